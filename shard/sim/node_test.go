@@ -360,6 +360,9 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 	for k := range out {
 		fx := &out[k]
 		w.checkSessionEffect(n, fx)
+		if w.plan.aloneAfter > 0 {
+			w.checkWitnessEffect(n, fx)
+		}
 		switch fx.Kind {
 		case lease.SendPing:
 			ping := lease.Event{Kind: lease.PingReceived, Store: n.member, Start: fx.Start, At: fx.At, Lease: fx.Lease,

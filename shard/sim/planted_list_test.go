@@ -370,4 +370,71 @@ var plantedBugs = []planted{
 	{rule: "R39", name: "a learner is named while the shard is out of sync", resize: true, seed: resizeSeeds + 2, slow: true, edits: []edit{
 		{"../views/planner.go", "return !v.InSync }); s >= 0 {", "return false }); s >= 0 {"},
 		{"../views/topology.go", "case v.InSync && move.From", "case move.From"}}},
+
+	{rule: "R42", name: "a leader that is alone names a witness", witness: true, seed: witnessSeeds + 70, slow: true, edits: []edit{
+		{"../lease/witness.go", "if !s.View.InSync || !p.Witnesses", "if shard.Witnessed(s.View) || !p.Witnesses"},
+		{"../views/witness.go", "old.InSync && w.Named == v.Epoch", "w.Named == v.Epoch"}}},
+	{rule: "R42", name: "the suffix of an earlier naming is kept", witness: true, seed: witnessSeeds + 24, slow: true, edits: []edit{
+		{"../replica/suffix.go", "if keeps(r) && k.Named == r.View.Witness.Named {", "if k.Suffix.Named > 0 {"},
+		{"../replica/role.go", "r.View.Backup == r.Self || keeps(&r):", "r.View.Backup == r.Self || r.Keeping != nil:"}}},
+	{rule: "R42", name: "the suffix is dropped in each epoch", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
+		{"../replica/suffix.go", "keeps(r) && k.Named == r.View.Witness.Named {", "keeps(r) && k.Named == r.View.Epoch && k.Suffix.Named == 0 {"}}},
+	{rule: "R43", name: "the leader stores a write before the witness has", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
+		{"../replica/leader.go", "until = min(r.Witness.Stored, r.Leading.Next)", "until = r.Leading.Next"},
+		{"../replica/invariants.go", "(!w.Level || submitted > w.Stored)", "!w.Level"}}},
+	{rule: "R43", name: "a leader needs no lease from its witness", witness: true, seed: witnessSeeds + 8, edits: []edit{
+		{"../replica/serve.go", " || now >= r.Witness.LeaseUntil", ""}}},
+	{rule: "R43", name: "a leader with a witness ignores its own promise", witness: true, seed: witnessSeeds + 8, slow: true, edits: []edit{
+		{"../replica/view.go", "\tr.FreeFrom = e.FreeFrom\n", "\tif r.FreeFrom = 0; !shard.Witnessed(v) {\n\t\tr.FreeFrom = e.FreeFrom\n\t}\n"}}},
+	{rule: "R44", name: "a new leader starts the suffix at its own end", witness: true, seed: witnessSeeds + 14, slow: true, edits: []edit{
+		{"../replica/witnessed.go", "max(r.Log.Shared, r.Leading.Takeover-", "max(r.Log.Submitted, r.Leading.Takeover-"}}},
+	{rule: "R44", name: "the suffix is trimmed past the backup's log", witness: true, seed: witnessSeeds + 20, slow: true, edits: []edit{
+		{"../replica/witnessed.go", "min(r.Stream.PeerStored, r.Log.Applied)", "r.Log.Applied"}}},
+	{rule: "R44", name: "the suffix is trimmed past the leader's log", witness: true, slow: true, edits: []edit{
+		{"../replica/witnessed.go", "min(r.Stream.PeerStored, r.Log.Applied)", "r.Stream.PeerStored"}}},
+	{rule: "R45", name: "a leader serves before its marker is stored", witness: true, seed: 25895697857380392, slow: true, edits: []edit{
+		{"../replica/serve.go", "!r.Witness.Level || now", "now"}}},
+	{rule: "R45", name: "the witness keeps what the leader lacks", witness: true, seed: 7881299347898408, slow: true, edits: []edit{
+		{"../replica/suffix.go", "\tkept := len(s.History)\n", "\tif len(e.Entries) == 0 {\n\t\te = &Event{LSN: s.End, Now: e.Now}\n\t}\n\tkept := len(s.History)\n"}}},
+	{rule: "R46", name: "the witness seals before its promise has ended", witness: true, seed: witnessSeeds + 12, slow: true, edits: []edit{
+		{"../lease/witness.go", "max(p.Timing.Grace, p.Timing.Silent+p.Slack)", "p.Timing.Grace/3"}}},
+	{rule: "R46", name: "a sealed witness stores writes", witness: true, seed: 12384898975268872, slow: true, edits: []edit{
+		{"../replica/suffix.go", " || k.Sealed || ", " || "}}},
+	{rule: "R46", name: "a sealed witness grants leases", witness: true, seed: 12384898975268872, slow: true, edits: []edit{
+		{"../lease/ping.go", " && !s.Sealed", ""}}},
+	{rule: "R46", name: "a restarted witness stores writes", witness: true, seed: witnessSeeds + 8, edits: []edit{
+		{"../replica/suffix.go", " || k.Closed || ", " || "}}},
+	{rule: "R46", name: "a restarted witness grants leases", witness: true, seed: witnessSeeds + 8, slow: true, edits: []edit{
+		{"../lease/view.go", "s.Resealing = inherited && shard.IsWitness(v, p.Self)", "s.Resealing = false"}}},
+	{rule: "R46", name: "a leader that meets a seal does not renew the view", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
+		{"../lease/witness.go", "case e.Notice == shard.WitnessSilent &&", "case false &&"}}},
+	{rule: "R47", name: "a takeover is proposed before the suffix is stored", witness: true, seed: witnessSeeds + 8, edits: []edit{
+		{"../replica/fetch.go", " || r.Log.Applied != r.Log.Submitted", " || r.Log.Applied != r.Log.Submitted && f.Fit != shard.LogComplete"}}},
+	{rule: "R47", name: "the log and the suffix are compared by LSN only", witness: true, seed: witnessSeeds, slow: true, edits: []edit{
+		{"../witness.go", "EpochAt(history, common) != EpochAt(s.History, common)", "common > end"}}},
+	{rule: "R47", name: "the marker is ignored", witness: true, seed: 30399297484750848, slow: true, edits: []edit{
+		{"../witness.go", "EpochAt(history, end) < s.Marker", "false"}}},
+	{rule: "R47", name: "the witness reports live request ids as expired", witness: true, seed: witnessSeeds + 8, slow: true, edits: []edit{
+		{"../replica/suffix.go", "\t\tfor _, a := range k.Arrivals {\n", "\t\tages[i] = k.Suffix.End\n\t\tfor _, a := range k.Arrivals {\n"}}},
+	{rule: "R48", name: "a backup that is behind is readmitted", witness: true, seed: witnessSeeds + 14, slow: true, edits: []edit{
+		{"../replica/repair.go", "caughtUp = caughtUp && r.Stream.PeerStored >= r.Leading.Next", "caughtUp = true"}}},
+	{rule: "R48", name: "the leader goes on with the witness after proposing the readmission", witness: true, seed: witnessSeeds + 12, slow: true, edits: []edit{
+		{"../replica/serve.go", "r.Witness != nil && r.Repair.AckRequired, ", ""},
+		{"../replica/leader.go", "r.Witness.Level && !r.Repair.AckRequired", "r.Witness.Level"}}},
+	{rule: "R48", name: "the logs are not compared after the readmission", witness: true, seed: witnessSeeds + 40, slow: true, edits: []edit{
+		{"../replica/view.go", " && !shard.Witnessed(r.View)\n", "\n"},
+		{"../replica/view.go", "isLeader && v.InSync && (shard.Witnessed(r.View) || r.Leading.Uncompared)", "false"}}},
+	{rule: "R48", name: "the readmission waits for the pending writes", witness: true, seed: 30399297484750872, slow: true, edits: []edit{
+		{"../replica/repair.go", "repair.Barrier = r.Log.Submitted", "repair.Barrier = r.Leading.Next"}}},
+	{rule: "R49", name: "the naming outlives the backup's store", witness: true, seed: witnessSeeds + 10, slow: true, edits: []edit{
+		{"../views/membership.go", "\t\t\tstate.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup}\n", "\t\t\tif v.Backup != node {\n\t\t\t\tv.Witness = shard.Witness{}\n\t\t\t}\n\t\t\tstate.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup, Witness: v.Witness}\n"}}},
+	{rule: "R49", name: "the naming outlives the witness's store", witness: true, seed: witnessSeeds + 32, slow: true, edits: []edit{
+		{"../views/membership.go", "v.Backup == node || shard.IsWitness(v, node) {", "v.Backup == node {"}}},
+	{rule: "R49", name: "a snapshot wipes the backup while the witness is named", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
+		{"../replica/repair.go", "> 1 || r.Witness != nil {", "> 1 {"},
+		{"../replica/repair.go", "case r.Scrub.Dispute != \"\" || r.Witness != nil:", "case r.Scrub.Dispute != \"\":"}}},
+	{rule: "R50", name: "a leader goes on alone without waiting for its witness", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
+		{"../lease/witness.go", " && e.Now-e.At >= p.Timing.AloneAfter", ""}}},
+	{rule: "R50", name: "a node with one neighbour has no session with a third", witness: true, single: true, slow: true, edits: []edit{
+		{"../lease/assign.go", "if own.Timing.AloneAfter > 0 {", "if own.Timing.AloneAfter < 0 {"}}},
 }

@@ -31,6 +31,7 @@ type planted struct {
 	seed       int64  // a seed that caught the bug, tried first; 0 for none. Simulator changes may invalidate it
 	single     bool   // search with single-fault runs, in which the bug makes a request miss its budget
 	resize     bool   // search with runs in which nodes are added, drained and replaced
+	witness    bool   // search with runs in which leaders name witnesses
 	slow       bool   // catching it takes more than a second or two
 	unreached  string // why the simulator cannot catch it; "" if it can
 	edits      []edit
@@ -129,8 +130,8 @@ func runWithBug(t *testing.T, bug planted) string {
 	if bug.single {
 		kind = "-sim.single"
 	}
-	return run("-sim.seeds=1000000", kind, fmt.Sprint("-sim.resize=", bug.resize), fmt.Sprint("-sim.from=", *plantedFrom),
-		fmt.Sprint("-sim.seconds=", plantedFor.Seconds()))
+	return run("-sim.seeds=1000000", kind, fmt.Sprint("-sim.resize=", bug.resize), fmt.Sprint("-sim.witness=", bug.witness),
+		fmt.Sprint("-sim.from=", *plantedFrom), fmt.Sprint("-sim.seconds=", plantedFor.Seconds()))
 }
 
 // The seeds that catch planted bugs pass on the unmodified sources.

@@ -131,9 +131,9 @@ func (w *simWorld) sendSnapshotChunk(n *simNode, peer int, r simRepair) {
 	w.step(n, &replica.Event{Kind: replica.FeedDone, Shard: s, Sender: peer + 1, Stream: fx.Stream, Epoch: fx.Epoch, LSN: r.last})
 }
 
-// checkSnapshotWindow checks that a replica that has just accepted a snapshot knows the request ids of the recent
-// acknowledged writes in it (rule R18). The clients' history alone rarely reveals a lost id: the replica would have to
-// become leader and receive a retry before the write's deadline.
+// checkSnapshotWindow checks that a replica that has just accepted a snapshot or a suffix knows the request ids of the
+// recent acknowledged writes in it (rule R18). The clients' history alone rarely reveals a lost id: the replica would
+// have to become leader and receive a retry before the write's deadline.
 func (w *simWorld) checkSnapshotWindow(n *simNode, s int) {
 	log := &n.replicas[s].Log
 
@@ -145,7 +145,7 @@ func (w *simWorld) checkSnapshotWindow(n *simNode, s int) {
 		}
 
 		if _, ok := log.Window.Places[op.change.Request]; !ok {
-			w.fail("node %d shard %d: the snapshot at LSN %d is missing the request id of LSN %d",
+			w.fail("node %d shard %d: the replica at LSN %d is missing the request id of LSN %d",
 				n.number, s, log.Submitted, op.reply.Record.LSN)
 		}
 	}

@@ -28,7 +28,8 @@ const (
 	suffixFetched trigger = "a backup has fetched the suffix"
 )
 
-// planWitness turns the plan of a seed from witnessSeeds on into one with witnesses. One in four also has operations.
+// planWitness turns the plan of a seed from witnessSeeds on into one with witnesses. One in four also has operations,
+// and one in eight follows a script.
 func planWitness(seed uint64, p plan) plan {
 	if seed < witnessSeeds {
 		return p
@@ -48,6 +49,10 @@ func planWitness(seed uint64, p plan) plan {
 	}
 	if p.single {
 		return p
+	}
+
+	if seed%8 == 0 {
+		return planScript(p, scripts[seed/8%uint64(len(scripts))])
 	}
 
 	p.every = (20 + rng.Int64N(400)) * ms
@@ -149,50 +154,6 @@ func (w *simWorld) actForWitness(n *simNode, s, peer int, fx *replica.Effect) {
 		}
 		w.counters["witness: a part of a suffix is fetched"]++
 		w.toLeader(fx.Caller.(*simStream), e)
-	}
-}
-
-// has reports whether a disk has the write at a position, in its replica or in its suffix.
-func (s *simShard) has(epoch, lsn uint64) bool {
-	return lsn <= s.last && shard.EpochAt(s.history, lsn) == epoch ||
-		slices.ContainsFunc(s.kept, func(e shard.Entry) bool { return e.LSN == lsn && e.Epoch == epoch })
-}
-
-// checkWitnessStep checks a replica's step in a run with witnesses.
-func (w *simWorld) checkWitnessStep(n *simNode, before, r *replica.State, out []replica.Effect) {
-	if shard.Witnessed(r.View) && r.View.Leader == n.number && w.serves(n, r.Shard) {
-		w.checkCopies(n, r)
-	}
-
-	if fit := r.Backing.Fetch.Fit; fit != before.Backing.Fetch.Fit && fit >= shard.LogLacks {
-		w.counters[map[shard.SuffixFit]string{shard.LogLacks: "witness: a backup's log ends before the base",
-			shard.LogDiverged: "witness: a backup has an abandoned write"}[fit]]++
-		if leader := w.nodes[r.View.Leader]; leader.dead || memberOf(w.newest(), leader.number) != leader.member ||
-			leader.disk.shards[r.Shard].corrupt {
-			w.beyondTolerance = true
-			w.counters["witness: the only usable copy is lost"]++
-		}
-	}
-
-	for k := range out {
-		if out[k].Kind == replica.Notify && out[k].Notice == shard.SuffixJoined {
-			w.atTrigger(suffixFetched, n.number, []int{r.View.Leader, r.View.Witness.Node}[w.rng.IntN(2)])
-		}
-	}
-}
-
-// checkCopies checks that all writes that a leader with a witness serves are on a second disk.
-func (w *simWorld) checkCopies(n *simNode, r *replica.State) {
-	backup, witness := w.nodes[r.View.Backup], w.nodes[r.View.Witness.Node]
-	if w.newest().Views[r.Shard] != r.View || !w.intact(backup) || !w.intact(witness) {
-		return
-	}
-
-	b, k := backup.disk.shards[r.Shard], witness.disk.shards[r.Shard]
-	for lsn := min(k.suffix.Base, r.Log.Applied); lsn <= r.Log.Applied; lsn = max(lsn+1, r.Log.Applied) {
-		if epoch := shard.EpochAt(r.Log.History, lsn); lsn > 0 && !b.has(epoch, lsn) && !k.has(epoch, lsn) && !b.corrupt {
-			w.fail("R43: node %d serves LSN %d of shard %d, which neither its backup nor its witness has", n.number, lsn, r.Shard)
-		}
 	}
 }
 

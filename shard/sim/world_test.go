@@ -85,6 +85,7 @@ type plan struct {
 	resizes         bool      // an operator adds, drains and replaces nodes
 	aloneAfter      int64     // lease.Timing.AloneAfter
 	steady          bool      // the operator does nothing, although resizes is set
+	script          script    // the sequence of faults to play instead of random ones; "" for none
 	cancels         int       // roughly the percentage of operations that are cancelled
 	lateStates      int64     // maximum delay of a state on its way to a lease loop, or of a proposal from it
 }
@@ -128,6 +129,8 @@ type simWorld struct {
 	repeats          bool           // clients reuse the request ids of their earlier writes
 	moving           int            // the shard whose learner was named last
 	moves            []*simMove     // every naming of a learner so far
+	ledgers          []simLedger    // by shard, in runs with witnesses
+	forgetful        bool           // some disk has silently lost writes
 	slowest          int64          // highest latency, in ns, of the requests that completed after injectedAt
 
 	// observer, if not nil, is called for every step before its effects are carried out.
@@ -281,6 +284,7 @@ func (w *simWorld) open() {
 	n := cmp.Or(w.plan.slots, w.plan.layout.Nodes)
 	w.plan.slots = n
 	w.acked = make([]uint64, w.plan.layout.Shards)
+	w.ledgers = make([]simLedger, w.plan.layout.Shards)
 	w.cut = make([][]bool, n+w.plan.gateways)
 	for i := range w.cut {
 		w.cut[i] = make([]bool, n+w.plan.gateways)
@@ -335,6 +339,8 @@ func (w *simWorld) run() *simWorld {
 		w.after(500*ms+w.delay(1500*ms), w.injectOnce)
 	case w.plan.single:
 		w.after(200*ms+w.delay(200*ms), w.injectOnce)
+	case w.plan.script != "":
+		w.after(50*ms+w.delay(100*ms), func() { w.when(w.healthy, w.runScript) })
 	case len(w.plan.faults) > 0:
 		w.after(w.delay(50*ms), w.chaos)
 	}

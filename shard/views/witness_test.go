@@ -100,3 +100,34 @@ func TestWitnessEntry(t *testing.T) {
 		t.Errorf("naming a node that was removed: got %+v, %v; want %+v", got.Views, err, want)
 	}
 }
+
+// With RaiseNew a version is activated without the wait, unless some member has restarted or does not support it.
+func TestOnlyNewClustersRaiseAtOnce(t *testing.T) {
+	for _, c := range []struct {
+		name                string
+		raiseNew, restarted bool
+		oldest, want        uint64
+	}{
+		{"a new cluster", true, false, InitialVersion + 1, InitialVersion + 1},
+		{"without RaiseNew", false, false, InitialVersion + 1, InitialVersion},
+		{"a member has restarted", true, true, InitialVersion + 1, InitialVersion},
+		{"a member runs an earlier release", true, false, InitialVersion, InitialVersion},
+	} {
+		n := newServiceNet(t, 3, 25)
+		n.most = []uint64{c.oldest, InitialVersion + 1, InitialVersion + 1}
+		for i, at := range n.nodes {
+			n.kill(i)
+			if i > 0 || !c.restarted { // nothing has run yet, so the next start can count as the first
+				at.nonces = nil
+			}
+			n.start(i)
+			at.service.Timing.RaiseNew = c.raiseNew
+		}
+
+		n.run(5000*msec, nil)
+		n.same()
+		if got := n.nodes[1].state.Version; got != c.want {
+			t.Errorf("%s: got version %d, want %d", c.name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+
+	"tandem/shard"
+)
+
+var witnessed = shard.View{Epoch: 2, Leader: 0, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}
+
+// askedWitness returns a witness without a suffix, which has responded to its leader on the stream "leader".
+func askedWitness() State {
+	r, _ := drive(New(Config{Self: 2, Copy: CopyEmpty}, 0), Event{Kind: ViewLearnt, View: inSync}, Event{Kind: ViewLearnt, View: witnessed},
+		Event{Kind: PositionAsked, Epoch: 2, Stream: 1, Caller: "leader"})
+	return r
+}
+
+// toWitness returns the event that gives a witness n entries after an LSN, and lets it trim up to base.
+func toWitness(after, n, base uint64, now int64) Event {
+	e := Event{Kind: WitnessAsked, Epoch: 2, Caller: "leader", LSN: after, Applied: base, Now: now}
+	for i := range n {
+		e.Entries = append(e.Entries, shard.Entry{Epoch: 2, LSN: after + 1 + i, ID: "id"})
+	}
+	return e
+}
+
+// lastEffect returns the last effect of a kind.
+func lastEffect(t *testing.T, effects []Effect, kind EffectKind) Effect {
+	t.Helper()
+	for _, fx := range slices.Backward(effects) {
+		if fx.Kind == kind {
+			return fx
+		}
+	}
+	t.Fatalf("got effects %+v, want one of kind %d", effects, kind)
+	return Effect{}
+}
+
+// A witness trims a long way in several writes. The base never moves back, nor past the end.
+func TestWitnessTrimsInSteps(t *testing.T) {
+	const end = 3 * trimEvery
+	r, _ := drive(askedWitness(), toWitness(0, end, 0, 1))
+
+	for _, c := range []struct{ asked, base uint64 }{{end - 1, 2 * trimEvery}, {end - 1, end - 1}, {5, end - 1}, {end + 9, end}} {
+		var effects []Effect
+		r, effects = drive(r, toWitness(end, 0, c.asked, 2))
+		s := lastEffect(t, effects, PersistSuffix).Suffix
+		if bytes := int64(end-c.base) * (shard.SuffixOverhead + 2); s.Base != c.base || s.End != end || s.Bytes != bytes {
+			t.Fatalf("trimming to LSN %d: got %+v, want base %d, end %d and %d bytes", c.asked, s, c.base, end, bytes)
+		}
+		if epoch := shard.EpochAt(s.History, s.Base); epoch != 2 {
+			t.Errorf("trimming to LSN %d: got epoch %d at the base, want 2", c.asked, epoch)
+		}
+	}
+}
+
+// An idle leader lets its witness trim what both replicas have stored, once that is worth a write (rule R44).
+func TestIdleLeaderTrimsWhatBothReplicasHave(t *testing.T) {
+	const applied = 3 * trimEvery
+
+	for _, c := range []struct{ backup, base uint64 }{
+		{trimEvery - 1, 0}, {trimEvery, trimEvery}, {applied, applied}, {applied + 1, applied},
+	} {
+		r := New(Config{LSN: applied, History: []shard.Position{{Epoch: 1, LSN: 1}}}, 0)
+		r, _ = drive(r, Event{Kind: ViewLearnt, View: witnessed}, Event{Kind: StreamUp, Stream: 1, Sender: 3},
+			Event{Kind: PeerPosition, Stream: 1, Sender: 3, Epoch: 2, LSN: applied},
+			Event{Kind: PeerStored, Stream: 1, Sender: 3, Epoch: 2, LSN: applied})
+		r.Repair.Compared, r.Stream.PeerStored = true, c.backup
+
+		effects := feedWitness(&r, 1, feedWitness(&r, 1, nil))
+		if len(effects) != int(min(c.base, 1)) || c.base > 0 && lastEffect(t, effects, SendToWitness).Applied != c.base {
+			t.Errorf("the backup has LSN %d: got effects %+v, want base %d, sent once unless it is 0", c.backup, effects, c.base)
+		}
+	}
+}
+
+// A witness reports the request ids of old entries as expired, but never those of writes that may still be pending.
+func TestWitnessReportsAges(t *testing.T) {
+	const old, end = 1000, 2000
+	r, _ := drive(askedWitness(), toWitness(0, old, 0, second), toWitness(old, end-old, 0, 2*second),
+		toWitness(end, 0, 0, 5*second), Event{Kind: SuffixStored, Epoch: 2, Applied: 3, LSN: end, Now: 5 * second},
+		Event{Kind: SealAsked, Epoch: 2, Now: 6 * second})
+
+	_, effects := drive(r, Event{Kind: FetchAsked, Epoch: 2, Caller: "backup", Now: 2*second + shard.RememberFor})
+	ages := lastEffect(t, effects, SendSuffix).Ages
+	if want := []uint64{old, old, old, end - MaxPending}; !slices.Equal(ages[:4], want) || slices.Max(ages) != end-MaxPending {
+		t.Errorf("got ages %v, want them to begin with %v and to grow no further", ages, want)
+	}
+}
+
+// A backup may fetch an abandoned write from the witness until it learns of its readmission. So the leader compares the
+// logs again before it serves (rule R48).
+func TestLogsAreComparedAfterAWitness(t *testing.T) {
+	for end, serves := range map[uint64]bool{7: true, 8: false} {
+		r, effects := drive(replicaAt(0, witnessed, 1000), Event{Kind: StreamUp, Stream: 1}, position(7, 1),
+			Event{Kind: Ticked, Now: CaughtUpEvery}, Event{Kind: LeaseCame, Epoch: 2, Until: second, Now: CaughtUpEvery})
+		if notices(effects, shard.CaughtUp) != 1 {
+			t.Fatalf("got effects %+v, want CaughtUp", effects)
+		}
+
+		const now = 2 * CaughtUpEvery
+		r, effects = drive(r, Event{Kind: ViewLearnt, View: shard.View{Epoch: 3, Backup: 1, InSync: true}, Now: now},
+			Event{Kind: LeaseCame, Epoch: 3, Until: second, Now: now})
+		if NotServing(&r, now) == "" || count(effects, SendAsk) != 1 {
+			t.Fatalf("got effects %+v, want the leader to ask for the backup's position and not to serve", effects)
+		}
+
+		r, _ = drive(r, Event{Kind: PeerPosition, Stream: 1, Epoch: 3, LSN: end, LastEpoch: 1, Now: now})
+		if reason := NotServing(&r, now); (reason == "") != serves {
+			t.Errorf("the backup's log ends at LSN %d: got reason %q, want serving to be %v", end, reason, serves)
+		}
+	}
+}
+
+// A restarted witness may have given out its suffix, so it stores nothing until the next epoch (rule R46).
+func TestRestartedWitnessStoresNothing(t *testing.T) {
+	r := New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, Marker: 2}}, 0)
+	for v, want := witnessed, 0; want <= 1; v.Epoch, want = v.Epoch+1, want+1 {
+		write := toWitness(0, 1, 0, 0)
+		write.Epoch = v.Epoch
+
+		var effects []Effect
+		r, effects = drive(r, Event{Kind: ViewLearnt, View: v},
+			Event{Kind: PositionAsked, Epoch: v.Epoch, Stream: 1, Caller: "leader"}, write)
+		if count(effects, PersistSuffix) != want {
+			t.Errorf("epoch %d: got effects %+v, want %d PersistSuffix", v.Epoch, effects, want)
+		}
+	}
+}

@@ -1,0 +1,271 @@
+package sim
+
+import (
+	"slices"
+
+	"tandem/shard"
+	"tandem/shard/lease"
+	"tandem/shard/replica"
+)
+
+// This file checks what a witness guarantees, against the simulated disks and after every step. A broken rule loses
+// data only if further faults coincide, which few runs would show.
+
+// simLedger is what the checks have recorded about one shard in a run with witnesses.
+type simLedger struct {
+	view     shard.View      // the latest view; the nodes that knew it may have restarted since
+	served   shard.Position  // the last write that a leader has acknowledged, or had applied while it could serve
+	reigns   []*simReign     // one for each epoch whose leader has learnt of it
+	proposed []shard.View    // every view that was proposed
+	givenOut map[uint64]bool // by epoch: the witness has given out its suffix
+}
+
+// simReign is the log with which a leader began its epoch, pending writes included.
+type simReign struct {
+	epoch   uint64
+	history []shard.Position
+	end     uint64
+	served  bool
+}
+
+// holds reports whether a log with the given history and end has the write at a position.
+func holds(history []shard.Position, end uint64, at shard.Position) bool {
+	return at.LSN == 0 || at.LSN <= end && shard.EpochAt(history, at.LSN) == at.Epoch
+}
+
+// inSuffix reports whether a disk has the write at a position in its suffix.
+func (s *simShard) inSuffix(at shard.Position) bool {
+	return slices.ContainsFunc(s.kept, func(e shard.Entry) bool { return e.LSN == at.LSN && e.Epoch == at.Epoch })
+}
+
+// omitted returns a write of a log that the leader of a later epoch began without. If served is set, only leaders that
+// have served count, so the write is abandoned.
+func (l *simLedger) omitted(history []shard.Position, end uint64, served bool) (at shard.Position, found bool) {
+	for _, h := range slices.Backward(history) {
+		at = shard.Position{Epoch: h.Epoch, LSN: end}
+		for _, r := range l.reigns {
+			if r.epoch > at.Epoch && (r.served || !served) && !holds(r.history, r.end, at) {
+				return at, true
+			}
+		}
+		end = h.LSN - 1
+	}
+	return at, false
+}
+
+// trustsDisks reports whether no disk has silently lost what it had stored. Once one has, only the responses are
+// checked.
+func (w *simWorld) trustsDisks() bool {
+	w.forgetful = w.forgetful || slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.rolledBack || n.logDamaged })
+	return !w.forgetful && !w.beyondTolerance
+}
+
+// copyOn returns a node's data of shard s, or nil if the cluster is yet to learn that it is lost or corrupt.
+func (w *simWorld) copyOn(node, s int) *simShard {
+	n := w.nodes[node]
+	if n.dead || memberOf(w.newest(), node) != n.member || n.disk.shards[s].corrupt {
+		return nil
+	}
+	return n.disk.shards[s]
+}
+
+// checkWitnessStep checks a replica's step in a run with witnesses.
+func (w *simWorld) checkWitnessStep(n *simNode, before, r *replica.State, out []replica.Effect) {
+	l := &w.ledgers[r.Shard]
+	if r.Known && r.View.Leader == n.number && r.View.Epoch != before.View.Epoch && !r.Restarted {
+		reign := &simReign{epoch: r.View.Epoch, history: slices.Clone(r.Log.History), end: r.Leading.Next}
+		for _, p := range r.Leading.Pending {
+			if p.Entry.LSN > r.Log.Submitted {
+				reign.history = append(reign.history, shard.Position{Epoch: p.Entry.Epoch, LSN: p.Entry.LSN})
+			}
+		}
+		l.reigns = append(l.reigns, reign)
+	}
+
+	if fit := r.Backing.Fetch.Fit; fit != before.Backing.Fetch.Fit && fit >= shard.LogLacks {
+		w.checkRefusal(n, r)
+	}
+	for k := range out {
+		if out[k].Kind == replica.Notify && out[k].Notice == shard.SuffixJoined {
+			w.atTrigger(suffixFetched, n.number, []int{r.View.Leader, r.View.Witness.Node}[w.rng.IntN(2)])
+		}
+	}
+	if !w.trustsDisks() {
+		return
+	}
+
+	for k := range out {
+		w.checkSeal(n, r, &out[k])
+		if out[k].Kind == replica.Notify && out[k].Notice == shard.SuffixJoined {
+			w.checkSnapshotWindow(n, r.Shard)
+		}
+		if reply := &out[k].Reply; out[k].Kind == replica.Answer && reply.Refusal == 0 && reply.Record.LSN > l.served.LSN {
+			l.served = shard.Position{Epoch: reply.Record.Epoch, LSN: reply.Record.LSN}
+		}
+	}
+	if w.serves(n, r.Shard) {
+		w.checkServer(n, r)
+	}
+	w.checkCopies(r.Shard)
+
+	d := w.copyOn(n.number, r.Shard)
+	if d != nil && r.Known && !n.disk.writing && len(out) == 0 && d.suffix.Named > 0 && d.suffix.Named != r.View.Witness.Named {
+		w.fail("R42: node %d keeps a suffix of shard %d from epoch %d in the view %+v", n.number, r.Shard, d.suffix.Named, r.View)
+	}
+}
+
+// checkSeal checks that a witness gives out its suffix only when the leader can no longer serve, and that it stores and
+// acks nothing in that epoch afterwards.
+func (w *simWorld) checkSeal(n *simNode, r *replica.State, fx *replica.Effect) {
+	l := &w.ledgers[r.Shard]
+
+	switch {
+	case !shard.IsWitness(r.View, n.number):
+	case fx.Kind == replica.SendSuffix:
+		if l.givenOut == nil {
+			l.givenOut = map[uint64]bool{}
+		}
+		l.givenOut[fx.Epoch] = true
+		if leader := w.nodes[r.View.Leader]; w.serves(leader, r.Shard) {
+			w.checkServer(leader, leader.replicas[r.Shard])
+		}
+	case l.givenOut[r.View.Epoch] && (fx.Kind == replica.PersistSuffix || fx.Kind == replica.SendStored):
+		w.fail("R46: node %d has given out its suffix of shard %d in epoch %d, and then does %s", n.number, r.Shard,
+			r.View.Epoch, effectNames[fx.Kind])
+	}
+}
+
+// checkWitnessEffect checks a lease session's effect in a run with witnesses.
+func (w *simWorld) checkWitnessEffect(n *simNode, fx *lease.Effect) {
+	if !w.trustsDisks() {
+		return
+	}
+
+	for _, p := range fx.Proposals {
+		if l := &w.ledgers[p.Shard]; !slices.Contains(l.proposed, p.View) {
+			l.proposed = append(l.proposed, p.View)
+			w.checkCopies(p.Shard)
+		}
+	}
+
+	for _, c := range fx.Claims {
+		v := w.epochs[[2]uint64{uint64(c.Shard), c.Epoch}]
+		if fx.Kind == lease.SendPong && shard.IsWitness(v, n.number) && w.ledgers[c.Shard].givenOut[c.Epoch] {
+			w.fail("R46: node %d has given out its suffix of shard %d in epoch %d, and then grants a lease", n.number, c.Shard, c.Epoch)
+		}
+	}
+}
+
+// checkServer checks a replica that may serve: no other leader does, and it continues the log that was served so far.
+func (w *simWorld) checkServer(n *simNode, r *replica.State) {
+	s, v, l := r.Shard, r.View, &w.ledgers[r.Shard]
+	for _, m := range w.nodes {
+		if m == n || !w.serves(m, s) {
+			continue
+		}
+		if other := m.replicas[s].View; shard.Witnessed(v) || shard.Witnessed(other) || v.Leader == n.number && other.Leader == m.number {
+			w.fail("R43: shard %d is served by node %d in the view %+v and by node %d in %+v", s, n.number, v, m.number, other)
+		}
+	}
+	if v.Leader != n.number || w.copyOn(n.number, s) == nil {
+		return
+	}
+
+	if l.givenOut[v.Epoch] {
+		w.fail("R46: node %d serves shard %d in epoch %d, whose suffix the witness has given out", n.number, s, v.Epoch)
+	}
+	if !holds(r.Log.History, r.Log.Applied, l.served) {
+		w.fail("R47: node %d serves shard %d without the write %+v, which was served before", n.number, s, l.served)
+	}
+	l.served = shard.Position{Epoch: shard.EpochAt(r.Log.History, r.Log.Applied), LSN: r.Log.Applied}
+	for _, reign := range l.reigns {
+		reign.served = reign.served || reign.epoch == v.Epoch
+	}
+}
+
+// checkCopies checks the disks against the current view of shard s, and against every view that may become the next.
+func (w *simWorld) checkCopies(s int) {
+	l := &w.ledgers[s]
+	if views := w.newest().Views; len(views) > 0 && views[s].Epoch > l.view.Epoch {
+		l.view = views[s]
+	}
+
+	w.checkDisksIn(s, l.view)
+	for _, v := range l.proposed {
+		if v.Epoch == l.view.Epoch+1 {
+			w.checkDisksIn(s, v)
+		}
+	}
+}
+
+// checkDisksIn checks that whoever may come to lead in or after a view has every served write and no abandoned one. For
+// the backup of a view with a witness, that must hold for its log plus the suffix.
+func (w *simWorld) checkDisksIn(s int, v shard.View) {
+	l := &w.ledgers[s]
+	complete := []int{v.Leader, v.Backup}
+	if !v.InSync {
+		complete = complete[:1]
+	}
+	for _, node := range complete {
+		d := w.copyOn(node, s)
+		if d == nil {
+			continue
+		}
+		if !holds(d.history, d.last, l.served) {
+			w.fail("node %d lacks the served write %+v of shard %d, which it needs for the view %+v", node, l.served, s, v)
+		}
+		if at, found := l.omitted(d.history, d.last, true); found {
+			w.fail("node %d has the abandoned write %+v of shard %d, which returns in the view %+v", node, at, s, v)
+		}
+	}
+
+	if shard.Witnessed(v) && w.copyOn(v.Witness.Node, s) != nil {
+		w.checkSuffixIn(s, v, w.copyOn(v.Witness.Node, s))
+	}
+}
+
+// checkSuffixIn checks the witness's disk k in a view.
+func (w *simWorld) checkSuffixIn(s int, v shard.View, k *simShard) {
+	l := &w.ledgers[s]
+	if k.suffix.Named != v.Witness.Named {
+		k = &simShard{}
+	}
+
+	base := shard.Position{Epoch: shard.EpochAt(k.suffix.History, k.suffix.Base), LSN: k.suffix.Base}
+	for _, node := range []int{v.Leader, v.Backup} {
+		switch d := w.copyOn(node, s); {
+		case d == nil:
+		case !holds(d.history, d.last, base):
+			w.fail("R44: node %d lacks the write %+v of shard %d, which the suffix follows in the view %+v", node, base, s, v)
+		case !holds(d.history, d.last, l.served) && !k.inSuffix(l.served):
+			w.fail("R43: neither node %d nor the witness has the served write %+v of shard %d in the view %+v", node, l.served, s, v)
+		}
+	}
+
+	if at, found := l.omitted(k.suffix.History, k.suffix.End, true); found {
+		w.fail("R45: the suffix of shard %d has the abandoned write %+v in the view %+v", s, at, v)
+	}
+}
+
+// checkRefusal checks a backup that finds that it cannot complete its log from the suffix. The one accepted reason is a
+// write that a later leader began without. If the leader's copy is lost as well, the shard needs an operator.
+func (w *simWorld) checkRefusal(n *simNode, r *replica.State) {
+	_, diverged := w.ledgers[r.Shard].omitted(r.Log.History, r.Log.Submitted, false)
+
+	switch {
+	case diverged:
+		w.counters["witness: a backup has an abandoned write"]++
+	case !w.trustsDisks():
+		w.counters["witness: a backup cannot use the suffix after a disk has lost writes"]++
+	case w.ledgers[r.Shard].view != r.View:
+		return
+	default:
+		w.fail("R47: node %d cannot complete its log of shard %d in the view %+v, although every leader had all its writes",
+			n.number, r.Shard, r.View)
+	}
+
+	if w.copyOn(r.View.Leader, r.Shard) == nil {
+		w.beyondTolerance = true
+		w.counters["witness: the only usable copy is lost"]++
+	}
+}

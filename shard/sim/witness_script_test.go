@@ -1,0 +1,165 @@
+package sim
+
+import (
+	"slices"
+
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// This file has the sequences of faults around a witness that random faults hardly ever produce. A run with a script
+// has no other faults, so it can also require progress.
+
+// script names such a sequence.
+type script string
+
+const (
+	abandonedWrite script = "the backup returns with an abandoned write when the leader is gone"
+	sealedWitness  script = "the leader returns to a witness that has given out its suffix"
+	witnessRestart script = "the witness restarts, and then the backup returns too late for the WAL"
+	witnessGone    script = "the backup returns when the witness is gone"
+	witnessLost    script = "the witness loses its suffix while the backup is away"
+	witnessAhead   script = "the witness has a write that its restarted leader has lost"
+)
+
+var scripts = []script{abandonedWrite, sealedWitness, witnessRestart, witnessGone, witnessLost, witnessAhead}
+
+// untilHealed is an outage that lasts until the load ends.
+const untilHealed = 60_000 * ms
+
+// planScript turns a plan into one with a script, on a calm network.
+func planScript(p plan, name script) plan {
+	p.script, p.faults, p.triggers, p.steady = name, nil, nil, true
+	p.lossy, p.late, p.lateStates, p.lateFrames, p.shortLog = 0, 2*ms, 0, 0, false
+	p.slow = slices.Repeat([]int64{2 * ms}, maxSimNodes)
+	p.aloneAfter, p.length, p.reads = untilHealed, 2500*ms, min(p.reads, 0.6)
+	if name == witnessLost { // Raft replaces a store without the backup's vote
+		p.layout.Nodes = 5
+	}
+	p.layout.Shards = p.layout.Nodes
+	return p
+}
+
+// when runs then as soon as a condition holds, unless the load ends first.
+func (w *simWorld) when(holds func() bool, then func()) {
+	switch {
+	case w.loadEnded:
+	case holds():
+		then()
+	default:
+		w.after(ms/2, func() { w.when(holds, then) })
+	}
+}
+
+// expect fails the run unless a condition holds at some time within a limit, or the load ends first.
+func (w *simWorld) expect(limit int64, what string, holds func() bool) {
+	deadline := w.now + limit
+	w.when(func() bool { return holds() || w.now > deadline }, func() {
+		if !holds() {
+			w.fail("%s within %d ms", what, limit/ms)
+		}
+	})
+}
+
+// bootNow ends a node's outage.
+func (w *simWorld) bootNow(n *simNode) {
+	if !n.up {
+		w.boot(n.number)
+	}
+}
+
+// runScript plays the plan's script on shard 0, whose leader is p and whose backup is q.
+func (w *simWorld) runScript() {
+	view := func() shard.View { return w.newest().Views[0] }
+	p, q := w.nodes[view().Leader], w.nodes[view().Backup]
+	witnessed := func() bool { return w.serves(p, 0) && shard.Witnessed(p.replicas[0].View) }
+
+	if w.plan.script == abandonedWrite {
+		w.when(func() bool { return q.disk.shards[0].last > p.replicas[0].Log.Submitted }, func() {
+			w.kill(p, w.delay(20*ms))
+			w.kill(q, untilHealed)
+			w.when(witnessed, func() {
+				w.after(w.delay([]int64{ms, 200 * ms}[w.rng.IntN(2)]), func() {
+					w.counters["witness script: "+string(abandonedWrite)]++
+					w.kill(p, 700*ms)
+					w.bootNow(q)
+				})
+			})
+		})
+		return
+	}
+
+	w.kill(q, untilHealed)
+	w.when(witnessed, func() {
+		w.after(w.delay(100*ms), func() {
+			if v := view(); shard.Witnessed(v) && !w.loadEnded {
+				w.counters["witness script: "+string(w.plan.script)]++
+				w.continueScript(v, p, q, w.nodes[v.Witness.Node])
+			}
+		})
+	})
+}
+
+// continueScript continues from the view v, in which p serves with the witness k while q is down.
+func (w *simWorld) continueScript(v shard.View, p, q, k *simNode) {
+	view := func() shard.View { return w.newest().Views[0] }
+	part := func(a, b *simNode) { w.cut[a.number][b.number], w.cut[b.number][a.number] = true, true }
+
+	switch w.plan.script {
+	case sealedWitness:
+		part(p, k)
+		part(p, q)
+		w.bootNow(q)
+		w.when(func() bool { return w.ledgers[0].givenOut[v.Epoch] }, func() {
+			w.after(w.delay(6*ms), func() {
+				w.pause(q, w.delay(500*ms))
+				if w.chance(50) {
+					w.kill(k, w.delay(10*ms))
+				}
+				w.endPartitions()
+			})
+		})
+
+	case witnessRestart:
+		w.kill(k, w.delay(300*ms))
+		renewed := func() bool { return view().Epoch > v.Epoch && view().Witness == v.Witness && w.serves(p, 0) }
+		w.expect(1500*ms, "R46, R50: the leader did not serve with its restarted witness again", renewed)
+		w.when(renewed, func() {
+			w.after(w.delay(200*ms), func() {
+				p.disk.shards[0].purged = len(p.disk.shards[0].wal)
+				w.bootNow(q)
+			})
+		})
+
+	case witnessGone:
+		w.kill(k, untilHealed)
+		w.bootNow(q)
+		w.expect(1500*ms, "R48: the backup was not readmitted without the witness", func() bool { return view().InSync })
+
+	case witnessLost:
+		if w.chance(50) {
+			w.wipeWitnessed(k, w.delay(50*ms))
+		} else {
+			k.disk.shards[0].corrupt = true
+			w.on(k, 1, func() { w.detectCorruption(k, 0) })
+		}
+		w.expect(1500*ms, "R49: the naming of a witness without its suffix did not end", func() bool { return view().Witness != v.Witness })
+
+	case witnessAhead:
+		w.when(func() bool { return k.disk.shards[0].suffix.End > p.replicas[0].Log.Submitted }, func() {
+			w.kill(p, w.delay(20*ms))
+			if w.chance(30) { // the leader reaches the witness, which must cut the write off
+				return
+			}
+			w.when(func() bool { return view().Epoch > v.Epoch && k.replicas[0].View == view() }, func() {
+				part(p, k)
+				w.bootNow(q)
+
+				// The backup finds its leader silent just when that proposes to readmit it.
+				w.when(func() bool { return p.replicas[0].Repair.AskedAt > 0 }, func() {
+					w.step(q, &replica.Event{Kind: replica.FetchDue, Epoch: q.replicas[0].View.Epoch})
+				})
+			})
+		})
+	}
+}
