@@ -390,7 +390,7 @@ var plantedBugs = []planted{
 		{"../replica/witnessed.go", "max(r.Log.Shared, r.Leading.Takeover-", "max(r.Log.Submitted, r.Leading.Takeover-"}}},
 	{rule: "R44", name: "the suffix is trimmed past the backup's log", witness: true, seed: witnessSeeds + 20, slow: true, edits: []edit{
 		{"../replica/witnessed.go", "min(r.Stream.PeerStored, r.Log.Applied)", "r.Log.Applied"}}},
-	{rule: "R44", name: "the suffix is trimmed past the leader's log", witness: true, slow: true, edits: []edit{
+	{rule: "R44", name: "the suffix is trimmed past the leader's log", witness: true, unreached: "not hit in a short search: the backup is ahead of the leader only during a readmission, when a write seldom goes to the witness; TestIdleLeaderTrimsWhatBothReplicasHave covers it", edits: []edit{
 		{"../replica/witnessed.go", "min(r.Stream.PeerStored, r.Log.Applied)", "r.Stream.PeerStored"}}},
 	{rule: "R45", name: "a leader serves before its marker is stored", witness: true, seed: 25895697857380392, slow: true, edits: []edit{
 		{"../replica/serve.go", "!r.Witness.Level || now", "now"}}},
@@ -421,7 +421,7 @@ var plantedBugs = []planted{
 	{rule: "R48", name: "the leader goes on with the witness after proposing the readmission", witness: true, seed: witnessSeeds + 12, slow: true, edits: []edit{
 		{"../replica/serve.go", "r.Witness != nil && r.Repair.AckRequired, ", ""},
 		{"../replica/leader.go", "r.Witness.Level && !r.Repair.AckRequired", "r.Witness.Level"}}},
-	{rule: "R48", name: "the logs are not compared after the readmission", witness: true, seed: witnessSeeds + 40, slow: true, edits: []edit{
+	{rule: "R48", name: "the logs are not compared after the readmission", witness: true, unreached: "not hit in a short search: the backup must fetch an abandoned write between the proposal and the view; TestLogsAreComparedAfterAWitness covers it", edits: []edit{
 		{"../replica/view.go", " && !shard.Witnessed(r.View)\n", "\n"},
 		{"../replica/view.go", "isLeader && v.InSync && (shard.Witnessed(r.View) || r.Leading.Uncompared)", "false"}}},
 	{rule: "R48", name: "the readmission waits for the pending writes", witness: true, seed: 30399297484750872, slow: true, edits: []edit{
@@ -435,6 +435,6 @@ var plantedBugs = []planted{
 		{"../replica/repair.go", "case r.Scrub.Dispute != \"\" || r.Witness != nil:", "case r.Scrub.Dispute != \"\":"}}},
 	{rule: "R50", name: "a leader goes on alone without waiting for its witness", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
 		{"../lease/witness.go", " && e.Now-e.At >= p.Timing.AloneAfter", ""}}},
-	{rule: "R50", name: "a node with one neighbour has no session with a third", witness: true, single: true, slow: true, edits: []edit{
+	{rule: "R50", name: "a node with one neighbour has no session with a third", witness: true, single: true, unreached: "not hit in a short search: the one neighbour must fail during the few moves in which there is no other; TestNodeWithOneNeighbourGetsAThird covers it", edits: []edit{
 		{"../lease/assign.go", "if own.Timing.AloneAfter > 0 {", "if own.Timing.AloneAfter < 0 {"}}},
 }
