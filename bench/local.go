@@ -45,6 +45,8 @@ func (c clusterCommand) Run(notice shutdown.Notice) error {
 		return err
 	}
 
+	plan = cluster.Resume(plan)
+
 	releaseGuard, err := cluster.StartGuard(plan.Dir)
 	defer releaseGuard()
 	if err != nil {
@@ -63,7 +65,9 @@ func (c clusterCommand) Run(notice shutdown.Notice) error {
 		return nil
 	}
 
+	go cluster.RecordNodes(plan, notice.Early)
 	running, err = cluster.Hold(plan, running, c.Restart, notice.Early)
+	cluster.SaveNodes(plan)
 	cluster.StopProcesses(running, cluster.StopGrace)
 	if err != nil {
 		return err

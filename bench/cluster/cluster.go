@@ -73,8 +73,8 @@ func awaitReady(n int, ready <-chan error, cancel <-chan struct{}) error {
 }
 
 // Hold supervises processes until early is closed, and returns the latest Process for each. Like an orchestrator, Hold
-// reports a process that exits and restarts it after pause. A pause of 0 disables restarts; Hold then fails once no
-// process is left.
+// reports a process that exits and restarts it after pause, unless it has been drained. A pause of 0 disables restarts;
+// Hold then fails once no process is left.
 func Hold(p Plan, processes []Process, pause time.Duration, early <-chan struct{}) ([]Process, error) {
 	exited := make(chan int, len(processes))
 	restart := make(chan int, len(processes))
@@ -102,6 +102,11 @@ func Hold(p Plan, processes []Process, pause time.Duration, early <-chan struct{
 			Warn("process exited: %s; its data is kept, %s\n", DescribeEnd(processes[i]), next)
 
 		case i := <-restart:
+			if hasLeft(p, processes[i].Name) {
+				Warn("%s has left the cluster, and is not restarted\n", processes[i].Name)
+				continue
+			}
+
 			child, err := Launch(p.Dir, processes[i].Name, Commands(p)[i])
 			if err != nil { // the binary may be in the middle of a rebuild
 				Warn("%v; retrying in %v\n", err, pause)

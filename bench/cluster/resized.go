@@ -1,0 +1,127 @@
+package cluster
+
+import (
+	"encoding/json"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"tandem/bench/cluster/textport"
+	"tandem/wire/resize"
+)
+
+// nodesFile, in a cluster's directory, has the last response to NODES since an operator has changed the nodes. The next
+// start needs it, because nodes give that response only once a majority of them runs.
+const nodesFile = "nodes.json"
+
+// recordInterval is the time between two updates of nodesFile.
+const recordInterval = 2 * time.Second
+
+// RecordNodes keeps nodesFile up to date until stop is closed.
+func RecordNodes(p Plan, stop <-chan struct{}) {
+	for {
+		select {
+		case <-stop:
+			return
+		case <-time.After(recordInterval):
+			SaveNodes(p)
+		}
+	}
+}
+
+// SaveNodes updates nodesFile from the first node that responds.
+func SaveNodes(p Plan) {
+	saved := savedNodes(p)
+
+	addrs := slices.Clone(p.Addrs)
+	for _, node := range saved.Nodes { // all nodes of the plan may have been replaced
+		if isLoopback(node.Address) {
+			addrs = append(addrs, node.Address)
+		}
+	}
+
+	for _, addr := range addrs {
+		listed, err := textport.QueryJSON[resize.Nodes](addr, "NODES")
+		if err != nil || len(listed.Nodes) == 0 {
+			continue
+		}
+
+		if listed.Revision > saved.Revision {
+			data, _ := json.Marshal(listed) // it was just decoded
+			path := filepath.Join(p.Dir, nodesFile)
+			if err = os.WriteFile(path+".new", data, 0o644); err == nil {
+				err = os.Rename(path+".new", path)
+			}
+		}
+		if err != nil {
+			Warn("cannot record the cluster's nodes: %v\n", err)
+		}
+		return
+	}
+}
+
+// savedNodes returns the contents of nodesFile. Its Revision is 0 if there is none.
+func savedNodes(p Plan) (listed resize.Nodes) {
+	if data, err := os.ReadFile(filepath.Join(p.Dir, nodesFile)); err == nil && json.Unmarshal(data, &listed) != nil {
+		return resize.Nodes{}
+	}
+
+	return listed
+}
+
+// hasLeft reports whether a process is a node that has been drained or replaced.
+func hasLeft(p Plan, name string) bool {
+	listed := savedNodes(p)
+
+	return listed.Revision > 0 && name != gatewayName &&
+		!slices.ContainsFunc(listed.Nodes, func(n resize.Node) bool { return n.Name == name })
+}
+
+func isLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr) // on failure the host is empty
+
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+// Resume adapts a settled plan to nodesFile. It leaves out the nodes that have left, and includes those that were added
+// on this machine with their data in the plan's directory, unless they are running already.
+func Resume(p Plan) Plan {
+	listed := savedNodes(p)
+	founders, founding := p.Names, p.Addrs
+
+	hasData := func(n resize.Node) bool {
+		_, err := os.Stat(dataDir(p, n.Name))
+		return err == nil
+	}
+	if !slices.ContainsFunc(listed.Nodes, hasData) { // the nodes have never changed, or their data was deleted
+		_ = os.Remove(filepath.Join(p.Dir, nodesFile))
+		return p
+	}
+
+	var members []string
+	p.Names, p.Addrs, p.Metrics = nil, nil, nil
+	for _, node := range listed.Nodes {
+		members = append(members, node.Name+"="+node.Address)
+
+		i := slices.Index(founders, node.Name)
+		own := i >= 0 && founding[i] == node.Address
+		if !own && (!node.Member || !isLoopback(node.Address) || !hasData(node) || CheckFree(node.Address) != nil) {
+			continue
+		}
+
+		if p.MetricsPort > 0 {
+			p.Metrics = append(p.Metrics, net.JoinHostPort("127.0.0.1", strconv.Itoa(p.MetricsPort+len(p.Names))))
+		}
+		p.Names = append(p.Names, node.Name)
+		p.Addrs = append(p.Addrs, node.Address)
+	}
+
+	p.Nodes = len(p.Names)
+	p.Lists = slices.Repeat([]string{strings.Join(members, ",")}, p.Nodes+1)
+
+	return p
+}
