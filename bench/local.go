@@ -67,7 +67,7 @@ func (c clusterCommand) Run(notice shutdown.Notice) error {
 
 	go cluster.RecordNodes(plan, notice.Early)
 	running, err = cluster.Hold(plan, running, c.Restart, notice.Early)
-	cluster.SaveNodes(plan)
+	err = cmp.Or(err, cluster.SaveNodes(plan))
 	cluster.StopProcesses(running, cluster.StopGrace)
 	if err != nil {
 		return err

@@ -15,6 +15,11 @@ func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
 		return nil
 	}
 
+	if v := views[s]; Witnessed(v) {
+		return fmt.Errorf("%w: %s is down and leads shard %d; run %s and the witness %s until the backup has taken over",
+			ErrRefused, name, s, SlotAt(t.Slots, v.Backup).Name, SlotAt(t.Slots, v.Witness.Node).Name)
+	}
+
 	return fmt.Errorf("%w: %s is down and has the only complete replica of shard %d; start it again, or else %s",
 		ErrRefused, name, s, AskOperator)
 }

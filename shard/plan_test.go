@@ -246,6 +246,9 @@ func TestCheckDeparture(t *testing.T) {
 	checkRefusal(t, CheckDeparture(&top, views, []bool{true, true, true}, "db-1"), "")
 	checkRefusal(t, CheckDeparture(&top, views, []bool{true, true, false}, "db-2"), "")
 	checkRefusal(t, CheckDeparture(&top, views, []bool{true, false, true}, "db-1"), "only complete replica of shard 1")
+
+	views[1].Witness = Witness{Node: 0, Named: 2}
+	checkRefusal(t, CheckDeparture(&top, views, []bool{true, false, true}, "db-1"), "run db-2 and the witness db-0")
 }
 
 func TestCancelMovesReplicasBack(t *testing.T) {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/json"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -28,13 +29,15 @@ func RecordNodes(p Plan, stop <-chan struct{}) {
 		case <-stop:
 			return
 		case <-time.After(recordInterval):
-			SaveNodes(p)
+			if err := SaveNodes(p); err != nil {
+				Warn("%v\n", err)
+			}
 		}
 	}
 }
 
 // SaveNodes updates nodesFile from the first node that responds.
-func SaveNodes(p Plan) {
+func SaveNodes(p Plan) error {
 	saved := savedNodes(p)
 
 	addrs := slices.Clone(p.Addrs)
@@ -58,10 +61,12 @@ func SaveNodes(p Plan) {
 			}
 		}
 		if err != nil {
-			Warn("cannot record the cluster's nodes: %v\n", err)
+			return fmt.Errorf("record the cluster's nodes: %w", err)
 		}
-		return
+		break
 	}
+
+	return nil
 }
 
 // savedNodes returns the contents of nodesFile. Its Revision is 0 if there is none.
@@ -103,7 +108,8 @@ func Resume(p Plan) Plan {
 	}
 
 	var members []string
-	p.Names, p.Addrs, p.Metrics = nil, nil, nil
+	p.Names, p.Addrs = nil, nil
+	p.Metrics = nil
 	for _, node := range listed.Nodes {
 		members = append(members, node.Name+"="+node.Address)
 

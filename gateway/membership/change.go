@@ -90,6 +90,9 @@ func CheckAddress(survey Survey, request Request) string {
 	}
 
 	reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(survey.cluster, r.route.Name))
+	if reason == "" && r.status.Removed {
+		reason = "its data directory has left the cluster; start it with --join and an empty directory"
+	}
 	if r.err != nil {
 		reason = r.err.Error()
 	}

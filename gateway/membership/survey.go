@@ -67,6 +67,7 @@ type nodeStatus struct {
 	Node, Cluster, Incarnation string
 	Shards                     int
 	FreeBytes                  *uint64
+	Removed                    bool
 }
 
 // replicaStatus is part of an element of the response to SHARDS.

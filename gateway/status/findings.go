@@ -36,7 +36,7 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 			What:     "no node serves shards " + strings.Join(unserved, " "),
 			Action:   unservedAction(o.Nodes, majorityLost),
 		})
-		findings = append(findings, unservedWitnessFindings(o.Shards)...)
+		findings = append(findings, unservedWitnessFindings(groupWitnessed(o.Shards, false))...)
 	}
 
 	for _, s := range o.Shards {
@@ -80,7 +80,7 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 			findings = append(findings, degraded(what, "do not stop "+n.Name+" until they have two copies again"))
 		}
 	}
-	findings = append(findings, witnessFindings(o.Shards)...)
+	findings = append(findings, witnessFindings(groupWitnessed(o.Shards, true))...)
 
 	if !down && len(findings) > 0 {
 		health = api.HealthDegraded

@@ -82,8 +82,8 @@ func groupWitnessed(shards []api.ShardOverview, served bool) (groups []witnessGr
 }
 
 // witnessFindings reports the shards that are served with a witness.
-func witnessFindings(shards []api.ShardOverview) (findings []api.Finding) {
-	for _, g := range groupWitnessed(shards, true) {
+func witnessFindings(groups []witnessGroup) (findings []api.Finding) {
+	for _, g := range groups {
 		what := fmt.Sprintf("%s stores the writes that %s lacks, as the witness of shards %s", g.Witness, g.Backup,
 			g.numbers)
 		action := fmt.Sprintf("do not stop %s or %s until %s has caught up", g.Leader, g.Witness, g.Backup)
@@ -94,8 +94,8 @@ func witnessFindings(shards []api.ShardOverview) (findings []api.Finding) {
 }
 
 // unservedWitnessFindings explains why shards are unserved although they have a witness.
-func unservedWitnessFindings(shards []api.ShardOverview) (findings []api.Finding) {
-	for _, g := range groupWitnessed(shards, false) {
+func unservedWitnessFindings(groups []witnessGroup) (findings []api.Finding) {
+	for _, g := range groups {
 		f := api.Finding{Severity: api.HealthDown}
 
 		switch {

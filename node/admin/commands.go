@@ -121,6 +121,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	checks := shard.NodeChecks(health)
 
 	fields["ready"] = shard.Ready(checks)
+	fields["removed"] = health.Drained || health.Replaced != ""
 	fields["checks"] = status.CheckResults(checks)
 	fields["raft"] = map[string]any{"leader": bus.NodeName(&wiring.Node, shard.NodeOf(raft.Lead)), "term": raft.Term,
 		"index": raft.State.Index, "silent": raft.Unhealthy}

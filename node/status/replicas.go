@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tandem/node/bus"
+	"tandem/shard"
 	"tandem/shard/replica"
 )
 
@@ -75,7 +76,8 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 			Epoch: r.View.Epoch, InSync: r.View.InSync, LSN: r.Log.Applied, Users: info.Users, Error: r.Log.DiskError,
 			Requests: info.Requests, ViewCounts: info.ViewCounts, State: *r, now: info.Now}
 		if r.Known {
-			describeReplication(node, &entry, info.Replication)
+			entry.Replication = shard.ReplicationOf(r.View)
+			describeReplication(&entry, info.Replication, bus.NodeName(node, r.View.Witness.Node))
 		} else {
 			entry.Role = unknownRole
 		}

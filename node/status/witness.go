@@ -51,9 +51,8 @@ func Witnessing(node *bus.Node, handles *bus.Replicas) Witness {
 }
 
 // describeReplication fills in how the writes of a replica's shard are stored. The replica must know its view.
-func describeReplication(node *bus.Node, entry *Replica, observed bus.Replication) {
+func describeReplication(entry *Replica, observed bus.Replication, witness string) {
 	r := &entry.State
-	entry.Replication = shard.ReplicationOf(r.View)
 	entry.Copies = 2
 	if !r.View.InSync {
 		entry.Since = observed.Since.UTC()
@@ -61,9 +60,9 @@ func describeReplication(node *bus.Node, entry *Replica, observed bus.Replicatio
 
 	switch {
 	case shard.Witnessed(r.View):
-		entry.Witness = bus.NodeName(node, r.View.Witness.Node)
+		entry.Witness = witness
 		entry.NoTakeover = shard.WhyNoTakeover(r.Backing.Fetch.Fit)
-	case shard.Alone(r.View) && r.View.Leader == node.Self:
+	case shard.Alone(r.View) && r.View.Leader == r.Self:
 		entry.WhyAlone = observed.WhyAlone
 	}
 

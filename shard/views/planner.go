@@ -65,7 +65,8 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 	}
 
 	if joining := shard.SlotWith(t.Slots, shard.SlotJoining); joining != shard.NoNode && state.Members[joining] == 0 {
-		return PlannerStep{Waiting: fmt.Sprintf("%s has not joined yet; start it with --join, reachable at %s",
+		return PlannerStep{Waiting: fmt.Sprintf("%s has not joined yet; it must run at %s with --join and an empty "+
+			"directory",
 			name(joining), t.Slots[joining].Address)}
 	}
 
