@@ -97,6 +97,10 @@ func TestNodesChangeUnderTLS(t *testing.T) {
 	if c.status(0).Ready {
 		t.Error("the drained node reports that it is ready")
 	}
+	again := changeJSON(cluster.Change{Action: "add", Name: "db-0", Address: plan.Addrs[0]})
+	if refusal := c.must(http.StatusConflict, "POST", "/admin/nodes", again); !strings.Contains(refusal.body, "empty directory") {
+		t.Errorf("add the drained node again: got %s, want the advice to empty its directory", refusal.body)
+	}
 	c.stop(0)
 	verify("stop of the drained node", all[1:]...)
 
