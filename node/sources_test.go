@@ -10,9 +10,11 @@ import (
 )
 
 // After start-up, only package replicas uses a shard's column family. Other readers get a scan that its loop opened.
+// The exception is a sealed suffix, whose reader checks that the scan shows that very suffix.
 func TestOnlyReplicaLoopsUseColumnFamilies(t *testing.T) {
 	allowed := map[string][]string{
-		"store.OpenScan":     {"startup/replicas.go", "replicas/effects.go", "replicas/scan.go"},
+		"store.OpenScan":     {"startup/replicas.go", "replicas/effects.go", "replicas/scan.go", "acceptloss/witness.go",
+			"witness/send.go"},
 		"store.OpenRawScan":  {"replicas/scan.go"},
 		"store.CachedUser":   {"replicas/replica.go"},
 		"store.GetUser":      {"replicas/fetch.go"},

@@ -43,7 +43,7 @@ func configsOf(t testing.TB) ([]config.Config, []net.Listener) {
 		t.Cleanup(func() { os.RemoveAll(dir) })
 		configs[i] = config.Config{Name: fmt.Sprintf("db-%d", i), Listen: l.Addr().String(), Data: filepath.Join(dir, "data"),
 			Nodes: strings.Join(names, ","), Cluster: "test", Shards: 24, CacheMB: 8, BufferedMB: 64, BufferedPerConnMB: 8,
-			WalKeepMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 2 * time.Second, Grace: 2200 * time.Millisecond,
+			WalKeepMB: 64, WitnessMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 2 * time.Second, Grace: 2200 * time.Millisecond,
 			PeerTimeout: 5 * time.Second, SlowDisk: 5 * time.Second,
 			HandoverTimeout: time.Second, MaxConnections: 256}
 	}

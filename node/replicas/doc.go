@@ -18,5 +18,5 @@
 // times as long as reading 100 users.
 //
 // Package purge gets the column family in a bus.ReplicaInfo. It serves nothing from it, and writes only to erase an
-// expired request-id window.
+// expired request-id window. Package witness opens its own scan of a sealed suffix.
 package replicas

@@ -77,7 +77,10 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 			Requests: info.Requests, ViewCounts: info.ViewCounts, State: *r, now: info.Now}
 		if r.Known {
 			entry.Replication = shard.ReplicationOf(r.View)
-			describeReplication(&entry, info.Replication, bus.NodeName(node, r.View.Witness.Node))
+			if shard.Witnessed(r.View) {
+				entry.Witness = bus.NodeName(node, r.View.Witness.Node)
+			}
+			describeReplication(&entry, info.Replication)
 		} else {
 			entry.Role = unknownRole
 		}

@@ -51,7 +51,7 @@ func Witnessing(node *bus.Node, handles *bus.Replicas) Witness {
 }
 
 // describeReplication fills in how the writes of a replica's shard are stored. The replica must know its view.
-func describeReplication(entry *Replica, observed bus.Replication, witness string) {
+func describeReplication(entry *Replica, observed bus.Replication) {
 	r := &entry.State
 	entry.Copies = 2
 	if !r.View.InSync {
@@ -60,7 +60,6 @@ func describeReplication(entry *Replica, observed bus.Replication, witness strin
 
 	switch {
 	case shard.Witnessed(r.View):
-		entry.Witness = witness
 		entry.NoTakeover = shard.WhyNoTakeover(r.Backing.Fetch.Fit)
 	case shard.Alone(r.View) && r.View.Leader == r.Self:
 		entry.WhyAlone = observed.WhyAlone
