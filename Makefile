@@ -204,7 +204,7 @@ planted: ## plant bugs in copies of the protocol and check that the simulator fi
 	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) | grep -E 'caught|FAIL|^ok|fails without'
 
 base-images: ## without a registry, create the images that the others start from; BASE=command that takes a Debian release's name
-	@$(if $(BASE),docker image inspect golang:1.26-trixie debian:trixie-slim >/dev/null 2>&1 || $(SUDO) $(BASE) trixie,:)
+	@$(if $(BASE),docker image inspect golang:1.26-trixie debian:trixie-slim >/dev/null 2>&1 || $(SUDO) env -u GOFLAGS $(BASE) trixie,:)
 
 # A --build-arg without a value comes from the environment, or else from the Dockerfile's default.
 images build-image: export COMMIT := $(COMMIT)
