@@ -13,7 +13,7 @@ import (
 // The exception is a sealed suffix, whose reader checks that the scan shows that very suffix.
 func TestOnlyReplicaLoopsUseColumnFamilies(t *testing.T) {
 	allowed := map[string][]string{
-		"store.OpenScan":     {"startup/replicas.go", "replicas/effects.go", "replicas/scan.go", "acceptloss/witness.go",
+		"store.OpenScan": {"startup/replicas.go", "replicas/effects.go", "replicas/scan.go", "acceptloss/witness.go",
 			"witness/send.go"},
 		"store.OpenRawScan":  {"replicas/scan.go"},
 		"store.CachedUser":   {"replicas/replica.go"},

@@ -90,7 +90,7 @@ var plantedBugs = []planted{
 		{"../lease/view.go", "FreeFrom:  promiseEnd(&p, s)", "FreeFrom: s.Answered"}}},
 	{rule: "R6", name: "a proposal wins regardless of its epoch", seed: 206, edits: []edit{
 		{"../views/state.go", "old.Epoch == p.Epoch && p.View.Epoch == p.Epoch+1 &&", "old.Epoch >= p.Epoch &&"},
-		{"../views/state.go", "views[p.Shard] = p.View", "views[p.Shard] = shard.View{old.Epoch + 1, p.View.Leader, p.View.Backup, p.View.InSync}"}}},
+		{"../views/state.go", "views[p.Shard] = p.View", "views[p.Shard] = shard.View{old.Epoch + 1, p.View.Leader, p.View.Backup, p.View.InSync, p.View.Witness}"}}},
 	{rule: "R6", name: "a replica out of sync becomes leader", seed: 4, edits: []edit{
 		{"../lease/tick.go", "\t\tcase s.View.InSync && !p.Leaving:", "\t\tdefault:"},
 		{"../views/state.go", "(old.InSync || shard.Witnessed(p.View))", "true"}}},
