@@ -220,7 +220,7 @@ build-image: base-images
 # On Debian 12, "make build-release" stands in for the Dockerfile's build stages, which would compile everything again.
 release-image: dir := bin/release-$(RELEASE)
 release-image: ## build a released commit's node image as tandem-db-released; RELEASE=commit, BASE=as for base-images
-	@$(if $(BASE),docker image inspect debian:bookworm-slim >/dev/null 2>&1 || $(SUDO) $(BASE) bookworm)
+	@$(if $(BASE),docker image inspect debian:bookworm-slim >/dev/null 2>&1 || $(SUDO) env -u GOFLAGS $(BASE) bookworm)
 	@if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then \
 	  $(MAKE) build-release; \
 	  { grep '^ARG DEBIAN_IMAGE' $(dir)/Dockerfile.db; printf 'FROM scratch AS build\nCOPY node /out/\n'; \
