@@ -68,7 +68,7 @@ func SampleShard(db DB, s int) (shard.Sample, error) {
 	options.SetMaxSkippableInternalKeys(shard.HollowGap)
 
 	it := db.rocks.NewIteratorCF(options, f.handle)
-	runtime.KeepAlive(f)
+	defer runtime.KeepAlive(f)
 	defer it.Close()
 
 	sample := shard.Sample{}

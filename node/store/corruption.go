@@ -44,7 +44,6 @@ func UnreadableShards(db DB) (map[int]string, error) {
 		}
 
 		it := db.rocks.NewIteratorCF(db.rawRead, family.handle)
-		runtime.KeepAlive(family)
 		for _, f := range files {
 			if f.ColumnFamilyName == familyName(s) {
 				it.Seek(f.SmallestKey) // makes RocksDB open f, even if newer files have the key
@@ -59,6 +58,7 @@ func UnreadableShards(db DB) (map[int]string, error) {
 			}
 		}
 		it.Close()
+		runtime.KeepAlive(family)
 	}
 
 	return reasons, diskErr

@@ -22,7 +22,7 @@ const droppedKey = "dropped"
 // RocksDB meanwhile syncs its manifest and rewrites its OPTIONS file.
 //
 // Reads in progress and open scans continue on the old column family, whose files stay open for them. released is
-// closed once only scans can still be using it; pass it to AwaitRelease.
+// closed once none of them is left; pass it to AwaitRelease.
 func RecreateFamily(db DB, s int) (released <-chan struct{}, err error) {
 	name := familyName(s)
 	old := db.families[s].Load()
@@ -68,8 +68,8 @@ func RecreateFamily(db DB, s int) (released <-chan struct{}, err error) {
 	return destroyed, nil
 }
 
-// AwaitRelease waits until the column family that RecreateFamily replaced is released. That frees its disk space, or
-// leaves this to the last open scan. It must precede Close.
+// AwaitRelease waits until the column family that RecreateFamily replaced is released, which frees its disk space.
+// It must precede Close.
 //
 // The release needs a garbage collection, which an idle process runs only every two minutes. So AwaitRelease forces one
 // after the given time, and then at growing intervals.

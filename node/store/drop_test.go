@@ -5,9 +5,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"tandem/shard"
 	"tandem/shard/replica"
@@ -39,7 +41,14 @@ func TestDropFreesTheFilesAfterTheLastScan(t *testing.T) {
 
 	released, err := RecreateFamily(db, 0)
 	mustDo(t, err)
-	AwaitRelease(released, 0)
+
+	// With RocksDB 9, a scan crashes if the handle has been destroyed.
+	runtime.GC()
+	select {
+	case <-released:
+		t.Fatal("the column family was released while a scan was open")
+	case <-time.After(50 * time.Millisecond):
+	}
 
 	if stray, err := StrayTables(db); err != nil || len(stray) > 0 {
 		t.Errorf("got stray files %v, error %v; want none", stray, err)
@@ -58,6 +67,7 @@ func TestDropFreesTheFilesAfterTheLastScan(t *testing.T) {
 	}
 
 	CloseScan(scan)
+	AwaitRelease(released, 0)
 	if open := unlinkedTables(t, db); open > 0 {
 		t.Errorf("%d deleted files are still open", open)
 	}

@@ -20,6 +20,9 @@ type Scan struct {
 	all     *grocksdb.Iterator // ignores range deletions; nil if the shard has no column family
 	live    *grocksdb.Iterator // applies range deletions; nil in a scan from OpenRawScan
 	options [2]*grocksdb.ReadOptions
+
+	// family keeps the handle from being destroyed before CloseScan. An iterator of RocksDB 9 uses it in each seek.
+	family *family
 }
 
 const scanReadahead = 256 << 10
@@ -30,7 +33,6 @@ func OpenScan(db DB, s int) Scan {
 	if f == nil {
 		return Scan{}
 	}
-	defer runtime.KeepAlive(f) // from then on, the iterators keep the column family's files open
 
 	all := grocksdb.NewDefaultReadOptions()
 	all.SetIgnoreRangeDeletions(true)
@@ -48,6 +50,7 @@ func OpenScan(db DB, s int) Scan {
 			all:     db.rocks.NewIteratorCF(all, f.handle),
 			live:    db.rocks.NewIteratorCF(live, f.handle),
 			options: [2]*grocksdb.ReadOptions{all, live},
+			family:  f,
 		}
 		if db.rocks.GetLatestSequenceNumber() == sequence {
 			return scan
@@ -65,13 +68,14 @@ func OpenRawScan(db DB, s int) Scan {
 	if f == nil {
 		return Scan{}
 	}
-	defer runtime.KeepAlive(f)
 
-	return Scan{all: db.rocks.NewIteratorCF(db.rawRead, f.handle)}
+	return Scan{all: db.rocks.NewIteratorCF(db.rawRead, f.handle), family: f}
 }
 
 // CloseScan closes a scan.
 func CloseScan(scan Scan) {
+	defer runtime.KeepAlive(scan.family)
+
 	if scan.all != nil {
 		scan.all.Close()
 	}
