@@ -102,6 +102,8 @@ func newSessions(wiring *bus.Wiring, stored []startup.Replica) lease.Sessions {
 // assignReplicas adds the replica loops to wiring, and returns the replicas of each loop. Every shard has a replica,
 // because any may move here. Those that the node holds now are assigned round-robin first, to spread the load.
 func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[int]store.Verdict) [][]replicas.Replica {
+	wiring.ByShard = slices.Clone(wiring.ByShard) // connections that were accepted early still read the old slice
+
 	loops := config.LoopCount(&wiring.Config)
 	for range loops {
 		wiring.Loops = append(wiring.Loops, bus.NewReplicaLoop())
