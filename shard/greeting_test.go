@@ -201,9 +201,9 @@ func TestHandshakesWithRosters(t *testing.T) {
 		}
 	}
 
-	mine, stranger := atGreeting(RoleNode, "a"), atGreeting(RoleNode, "d")
-	stranger.Roster, stranger.Incarnation = added, [16]byte{8}
-	if got, _ := Fits(mine, stranger, ""); got != OtherIncarnation {
+	mine, foreign := atGreeting(RoleNode, "a"), atGreeting(RoleNode, "d")
+	foreign.Roster, foreign.Incarnation = added, [16]byte{8}
+	if got, _ := Fits(mine, foreign, ""); got != OtherIncarnation {
 		t.Errorf("the roster of another cluster: got %q, want %q", got, OtherIncarnation)
 	}
 }

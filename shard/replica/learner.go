@@ -9,7 +9,7 @@ type Learner struct {
 	Name       string
 	Since      int64 // when the learner was named
 	ProgressAt int64 // when it last stored something, connected, or had nothing to store
-	Drain      int64 // identifies the drain for a cutover that is under way; 0 if there is none
+	Drain      int64 // identifies the drain for a cutover in progress; 0 if there is none
 	NoticeAt   int64 // when the lease session was last told that the learner is ready, or has failed
 	Feeding    bool  // repair data is in flight, so other shards' repairs must wait
 	Error      string

@@ -59,7 +59,7 @@ func (w *simWorld) intact(n *simNode) bool {
 	return n.stores == n.storesAtStart && !n.rolledBack && !n.logDamaged && !w.beyondTolerance
 }
 
-// checkSessionEffect checks a lease session's effect against the moves under way.
+// checkSessionEffect checks a lease session's effect against the moves in progress.
 func (w *simWorld) checkSessionEffect(n *simNode, fx *lease.Effect) {
 	for _, p := range fx.Proposals {
 		if m := w.moveIn(p.Shard, p.Epoch); m != nil && !m.proposed && p.View.Backup == m.learner {
@@ -92,7 +92,7 @@ func (w *simWorld) checkCutover(m *simMove) {
 	}
 }
 
-// checkReplicaStep checks a replica's step against the moves under way.
+// checkReplicaStep checks a replica's step against the moves in progress.
 func (w *simWorld) checkReplicaStep(n *simNode, before, r *replica.State, out []replica.Effect) {
 	if before.Known && !before.Restarted && r.Restarted {
 		w.fail("R36: node %d considers itself a restarted leader of shard %d, but has not restarted", n.number, r.Shard)
