@@ -31,6 +31,7 @@ var gatewayRows = map[string]row{
 		"gateway/nodetext")},
 	"gateway/nodetext":   {tool: true, imports: []string{"wire/proc", "gateway/api"}},
 	"gateway/tandem":     {tool: true, imports: []string{"gateway/cli"}},
+	"gateway/kafka":      {tool: true, imports: []string{"wire/textfile"}},
 	"gateway/judge":      {tool: true},
 	"gateway/fake":       {imports: gatewayBase},
 	"gateway/faketext":   {imports: gatewayBase},

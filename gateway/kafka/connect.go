@@ -1,0 +1,174 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"tandem/wire/textfile"
+)
+
+// Flags specify how to reach a Kafka cluster.
+type Flags struct {
+	Brokers      string `name:"kafka" help:"Kafka brokers to connect to first, as host:port,host:port,…" placeholder:"BROKERS"`
+	TLS          bool   `name:"kafka-tls" help:"Connect to Kafka with TLS. Implied by --kafka-ca and --kafka-cert."`
+	CA           string `name:"kafka-ca" help:"PEM file with the CA certificates to trust for Kafka. The default is the system's CAs." placeholder:"FILE"`
+	Cert         string `name:"kafka-cert" help:"PEM file with a client certificate for Kafka." placeholder:"FILE"`
+	Key          string `name:"kafka-key" help:"PEM file with the private key of --kafka-cert." placeholder:"FILE"`
+	SASL         string `name:"kafka-sasl" help:"SASL mechanism: plain, scram-sha-256 or scram-sha-512." placeholder:"MECHANISM"`
+	User         string `name:"kafka-user" help:"SASL user name." placeholder:"NAME"`
+	PasswordFile string `name:"kafka-password-file" help:"File that contains the SASL password. Without it, the password is read from TANDEM_KAFKA_PASSWORD." placeholder:"FILE"`
+}
+
+// PasswordVariable is the environment variable with the SASL password. There is no flag for the password, because
+// other local users can see command lines.
+const PasswordVariable = "TANDEM_KAFKA_PASSWORD"
+
+// requestTimeout limits each step that waits for a broker, except producing.
+const requestTimeout = 30 * time.Second
+
+// ErrUnreachable marks a failure to reach any broker, which a later attempt may overcome.
+var ErrUnreachable = errors.New("cannot reach Kafka")
+
+// Connect returns a client that has reached a broker. Its producer is idempotent, waits for all in-sync replicas, and
+// retries without limit, unless options say otherwise. The caller closes it.
+func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client, error) {
+	brokers := strings.Fields(strings.ReplaceAll(flags.Brokers, ",", " "))
+	if len(brokers) == 0 || strings.Contains(flags.Brokers, "/") {
+		return nil, fmt.Errorf("--kafka: expected host:port,host:port,…, found %q", flags.Brokers)
+	}
+
+	tlsConfig, err := loadTLS(flags)
+	if err != nil {
+		return nil, err
+	}
+
+	mechanisms, err := loadSASL(flags)
+	if err != nil {
+		return nil, err
+	}
+
+	// A new partition leader is found after at most MetadataMinAge, whose default is 5 s.
+	common := []kgo.Opt{kgo.SeedBrokers(brokers...), kgo.ClientID("tandem"), kgo.DialTLSConfig(tlsConfig),
+		kgo.SASL(mechanisms...), kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics()}
+	client, err := kgo.NewClient(append(common, options...)...)
+	if err != nil {
+		return nil, fmt.Errorf("--kafka %s: %w", flags.Brokers, err)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := client.Ping(ctx); err != nil {
+		client.Close()
+		return nil, explainConnect(flags, err)
+	}
+
+	return client, nil
+}
+
+// loadTLS returns nil if TLS is off.
+func loadTLS(flags Flags) (*tls.Config, error) {
+	if (flags.Cert == "") != (flags.Key == "") {
+		return nil, errors.New("--kafka-cert and --kafka-key must be given together")
+	}
+	if !flags.TLS && flags.CA == "" && flags.Cert == "" {
+		return nil, nil
+	}
+
+	config := &tls.Config{}
+	if flags.CA != "" {
+		text, err := textfile.Read(flags.CA)
+		if err != nil {
+			return nil, fmt.Errorf("--kafka-ca: %w", err)
+		}
+
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("--kafka-ca: %s contains no PEM certificates", flags.CA)
+		}
+	}
+
+	if flags.Cert != "" {
+		// The files are read for each connection, so that a renewed certificate needs no restart.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			pair, err := tls.LoadX509KeyPair(flags.Cert, flags.Key)
+			return &pair, err
+		}
+		if _, err := config.GetClientCertificate(nil); err != nil {
+			return nil, fmt.Errorf("--kafka-cert and --kafka-key: %w", err)
+		}
+	}
+
+	return config, nil
+}
+
+// loadSASL returns no mechanism if SASL is off. Its errors never quote the password.
+func loadSASL(flags Flags) ([]sasl.Mechanism, error) {
+	if flags.SASL == "" {
+		if flags.User != "" || flags.PasswordFile != "" {
+			return nil, errors.New("--kafka-user and --kafka-password-file need --kafka-sasl")
+		}
+		return nil, nil
+	}
+
+	password := os.Getenv(PasswordVariable)
+	if flags.PasswordFile != "" {
+		text, err := textfile.Read(flags.PasswordFile)
+		if err != nil {
+			return nil, fmt.Errorf("--kafka-password-file: %w", err)
+		}
+		password = strings.TrimRight(string(text), "\r\n")
+	}
+
+	mechanism, known := map[string]sasl.Mechanism{
+		"plain":         plain.Auth{User: flags.User, Pass: password}.AsMechanism(),
+		"scram-sha-256": scram.Auth{User: flags.User, Pass: password}.AsSha256Mechanism(),
+		"scram-sha-512": scram.Auth{User: flags.User, Pass: password}.AsSha512Mechanism(),
+	}[strings.ToLower(flags.SASL)]
+	switch {
+	case !known:
+		return nil, fmt.Errorf("--kafka-sasl: expected plain, scram-sha-256 or scram-sha-512, found %q", flags.SASL)
+	case flags.User == "":
+		return nil, errors.New("--kafka-sasl needs --kafka-user")
+	case password == "":
+		return nil, errors.New("--kafka-sasl needs a password, in --kafka-password-file or " + PasswordVariable)
+	}
+
+	return []sasl.Mechanism{mechanism}, nil
+}
+
+// explainConnect names the setting that probably corrects a failed connection.
+func explainConnect(flags Flags, err error) error {
+	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, rejected := errors.AsType[*kerr.Error](err)
+	_, closedEarly := errors.AsType[*kgo.ErrFirstReadEOF](err)
+
+	switch {
+	case unknownCA:
+		return fmt.Errorf("connect to Kafka at %s: %w; give its CA's certificate with --kafka-ca", flags.Brokers, err)
+	case untrusted:
+		return fmt.Errorf("connect to Kafka at %s: %w", flags.Brokers, err)
+	case rejected:
+		return fmt.Errorf("log in to Kafka at %s as %s: %w; check --kafka-sasl, --kafka-user and the password",
+			flags.Brokers, cmp.Or(flags.User, "nobody"), err)
+	case closedEarly || errors.Is(err, io.EOF):
+		return fmt.Errorf("%w at %s: %w; if the broker is up, check --kafka-tls, --kafka-sasl and the password",
+			ErrUnreachable, flags.Brokers, err)
+	}
+
+	return fmt.Errorf("%w at %s: %w", ErrUnreachable, flags.Brokers, err)
+}
