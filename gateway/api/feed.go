@@ -1,0 +1,140 @@
+package api
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"tandem/wire"
+)
+
+// FeedPath is the route of the change feed.
+const FeedPath = "/api/user/changes"
+
+// The response headers of the change feed.
+const (
+	ShardsHeader      = "Tandem-Shards"      // the cluster's number of shards
+	IncarnationHeader = "Tandem-Incarnation" // the cluster's permanent id, as a UUID
+)
+
+// The kinds of line in the change feed.
+const (
+	OpCopy       = "copy"       // a user that existed when the shard's copy began
+	OpCreate     = "create"     // a committed write
+	OpUpdate     = "update"     // a committed write, with the whole user after it
+	OpDelete     = "delete"     // a committed write, with only the user's id
+	OpReset      = "reset"      // forget this shard's users; a new copy follows
+	OpCheckpoint = "checkpoint" // a token from which to resume after all earlier lines
+	OpError      = "error"      // the last line of a feed that cannot continue
+)
+
+// MaxFeedLineBytes limits a line of the feed. It fits the largest user, even if every byte is escaped.
+const MaxFeedLineBytes = MaxBodyBytes
+
+// feedTime is the format of times in the feed.
+const feedTime = "2006-01-02T15:04:05.000Z"
+
+// FeedLine is a decoded line of the change feed. Op says which fields are set. The gateway writes lines with the Append
+// functions instead.
+type FeedLine struct {
+	Op    string `json:"op"`
+	Shard int    `json:"shard"`
+	Epoch uint64 `json:"epoch"`
+	LSN   uint64 `json:"lsn"`
+	User  User   `json:"user"`
+
+	// Time is the leader's clock for a write, and may go backwards. For a checkpoint, it is the gateway's clock when
+	// the round began: if CaughtUp is set, every write that was acknowledged before then has been delivered.
+	Time time.Time `json:"time"`
+
+	Token       string `json:"token"`
+	Complete    bool   `json:"complete"`    // no copy is in progress
+	CaughtUp    bool   `json:"caught_up"`   // Complete, and every shard has responded and has no more events
+	Copying     []int  `json:"copying"`     // the shards whose copy is not complete
+	Unavailable []int  `json:"unavailable"` // the shards that were skipped, because no replica responded
+
+	Problem FeedProblem `json:"problem"`
+}
+
+// FeedProblem is why a feed ended. Status is 410 for a gap, and 503 if resuming may succeed.
+type FeedProblem struct {
+	Status int    `json:"status"`
+	Detail string `json:"detail"`
+}
+
+// DecodeFeedLine decodes one line of the feed. The result shares no memory with the line. Unknown fields and kinds of
+// line are not errors, since a later release may add some.
+func DecodeFeedLine(text []byte) (FeedLine, error) {
+	var line FeedLine
+	if err := json.Unmarshal(text, &line); err != nil {
+		return FeedLine{}, fmt.Errorf("malformed line in the feed: %w", err)
+	}
+	if line.Op == "" {
+		return FeedLine{}, fmt.Errorf("malformed line in the feed: no op in %.80q", text)
+	}
+
+	return line, nil
+}
+
+// AppendFeedUser appends a line about a user: a copy, which has no time, or a write at the time wall, in ms since 1970.
+func AppendFeedUser(b []byte, op string, shard int, r *wire.Record, wall int64) []byte {
+	b = append(append(b, `{"op":"`...), op...)
+	b = strconv.AppendInt(append(b, `","shard":`...), int64(shard), 10)
+	b = strconv.AppendUint(append(b, `,"epoch":`...), r.Epoch, 10)
+	b = strconv.AppendUint(append(b, `,"lsn":`...), r.LSN, 10)
+	if op != OpCopy {
+		b = time.UnixMilli(wall).UTC().AppendFormat(append(b, `,"time":"`...), feedTime)
+		b = append(b, '"')
+	}
+
+	b, _ = jsontext.AppendQuote(append(b, `,"user":{"id":`...), r.ID)
+	if op != OpDelete {
+		b, _ = jsontext.AppendQuote(append(b, `,"name":`...), r.Name)
+		b, _ = jsontext.AppendQuote(append(b, `,"email":`...), r.Email)
+		b = strconv.AppendInt(append(b, `,"group":`...), r.Group, 10)
+	}
+
+	return append(b, "}}\n"...)
+}
+
+// AppendFeedReset appends a reset line.
+func AppendFeedReset(b []byte, shard int) []byte {
+	return fmt.Appendf(b, `{"op":"reset","shard":%d}`+"\n", shard)
+}
+
+// AppendFeedCheckpoint appends a checkpoint line with the checkpoint's fields of line.
+func AppendFeedCheckpoint(b []byte, line FeedLine) []byte {
+	b, _ = jsontext.AppendQuote(append(b, `{"op":"checkpoint","token":`...), line.Token)
+	b = strconv.AppendBool(append(b, `,"complete":`...), line.Complete)
+	b = strconv.AppendBool(append(b, `,"caught_up":`...), line.CaughtUp)
+	b = line.Time.UTC().AppendFormat(append(b, `,"time":"`...), feedTime)
+	b = append(b, '"')
+
+	for _, list := range [...]struct {
+		name   string
+		shards []int
+	}{{`,"copying":[`, line.Copying}, {`,"unavailable":[`, line.Unavailable}} {
+		if len(list.shards) == 0 {
+			continue
+		}
+
+		b = append(b, list.name...)
+		for _, s := range list.shards {
+			b = append(strconv.AppendInt(b, int64(s), 10), ',')
+		}
+		b[len(b)-1] = ']'
+	}
+
+	return append(b, "}\n"...)
+}
+
+// AppendFeedError appends an error line. problem is a result of EncodeProblem.
+func AppendFeedError(b, problem []byte) []byte {
+	b = append(b, `{"op":"error","problem":`...)
+	b = append(b, problem[:len(problem)-1]...) // without its newline
+
+	return append(b, "}\n"...)
+}
