@@ -90,6 +90,8 @@ type Reply struct {
 	Record  Record
 	Touched int    // how many nodes took part in serving the request
 	Users   uint64 // for a count: the number of users in the shard
+
+	Changes *Changes // for a read of changes
 }
 
 // Caller is the node's opaque handle for the receiver of a response. The state machines only compare and return it.

@@ -115,6 +115,8 @@
 //	30    witness      crc  leader → witness   shard epoch lsn lastepoch applied more entries
 //	31    fetch        -    backup → witness   shard epoch lsn
 //	32    suffix       crc  witness → backup   shard epoch named marker base lsn history expiry entries
+//	33    changes      -    gw → node          cursors
+//	34    events       crc  node → gw          runs text entries
 //
 // The purpose of each kind:
 //
@@ -157,6 +159,9 @@
 //	fetch        requests the suffix after lsn, which is where the backup's log ends
 //	suffix       response to fetch, once the witness has sealed the epoch. The suffix has the entries after base up to
 //	             lsn; entries holds the next ones that the backup lacks
+//	changes      requests the committed writes of shards, for the change feed
+//	events       response to changes: a run for each cursor, and the entries of all runs in order, about 256 KiB at most.
+//	             Earlier runs are filled first. text says why the first unavailable shard is unavailable
 //
 // # Fields
 //
@@ -185,6 +190,11 @@
 //	data                    bytes; nil is the same as empty
 //	greeting                [least most cluster role name build incarnation ring shards lease grace store start
 //	                        nonce revision slots], see below
+//	cursors                 [shard origin epoch lsn …], at most 1024. Origin 0 reads after the given position, 1 from the
+//	                        end of the committed log, and 2 from the oldest write that the node has
+//	runs                    [shard state epoch lsn horizonepoch horizon count …]: count entries follow the position, and
+//	                        the committed log ends at the horizon. State is 0 found, 1 unavailable, 2 expired (the next
+//	                        write is gone) or 3 diverged (the position is not in the log)
 //	known                   [start nonce]: the latest start of the dialer's store known to the cluster; zeros if none
 //	founders                [store store …], at most 64: the stores that bootstrapped the cluster; empty until then
 //	record                  [id name email group epoch lsn]; group is a signed 64-bit integer

@@ -38,12 +38,14 @@ var layouts = [][]field{
 	Witness: {shard, epoch, lsn, lastEpoch, applied, more, entries},
 	Fetch:   {shard, epoch, lsn},
 	Suffix:  {shard, epoch, named, marker, base, lsn, history, expiry, entries},
+	Changes: {cursors},
+	Events:  {runs, text, entries},
 }
 
 // hasChecksum marks the kinds whose last element is a CRC32C.
 var hasChecksum = [kindEnd]bool{Write: true, Outcome: true, Page: true, Append: true, SnapData: true, SnapEnd: true,
 	Raft: true, Views: true, Ages: true, SnapSum: true, Scrub: true, Cluster: true, Witness: true,
-	Suffix: true}
+	Suffix: true, Events: true}
 
 // kindCount returns the number of kinds in a protocol version.
 func kindCount(version uint64) Kind {

@@ -38,6 +38,8 @@ const (
 	Witness                 // leader to witness: log entries that follow LSN, to be stored in its suffix
 	Fetch                   // backup to witness: requests the suffix after LSN
 	Suffix                  // response to Fetch: the suffix's extent, and its next entries
+	Changes                 // requests the committed writes of shards after given positions
+	Events                  // response to Changes
 	kindEnd
 )
 
@@ -270,4 +272,7 @@ type Message struct {
 	Named  uint64 // the epoch in which the witness was named; 0 if it has stored nothing
 	Marker uint64 // the last epoch whose leader's whole log it has stored
 	Base   uint64
+
+	Cursors []Cursor // in Changes
+	Runs    []Run    // in Events: one for each cursor, in the same order
 }

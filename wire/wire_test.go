@@ -78,6 +78,10 @@ func samples() []*Message {
 		{Kind: Suffix, Shard: 1, Epoch: 7, Named: 5, Marker: 6, Base: 2, LSN: 1 << 33,
 			History: []LogPosition{{4, 2}, {5, 4}}, Expiry: []uint64{0, 3},
 			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 5, 4, 1790000000123}}},
+		{Kind: Changes, ID: 9, Cursors: []Cursor{{1, FromPosition, LogPosition{4, 3}}, {2, FromOldest, LogPosition{}}}},
+		{Kind: Events, ID: 9, Text: "shard 2: no lease from db-1",
+			Runs:    []Run{{1, RunFound, LogPosition{4, 3}, LogPosition{5, 1 << 33}, 1}, {Shard: 2, State: RunUnavailable}},
+			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 5, 4, 1790000000123}}},
 	}
 }
 

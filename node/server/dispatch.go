@@ -13,7 +13,8 @@ import (
 // admitFrame reports whether a frame should be dispatched. A request first waits for one of the connection's slots. If
 // rejection is not nil, admitFrame sends it and returns false.
 func admitFrame(conn *bus.Conn, m, rejection *wire.Message) bool {
-	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.Count || m.Kind == wire.List {
+	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.Count || m.Kind == wire.List ||
+		m.Kind == wire.Changes {
 		select { // back-pressure: stop reading while too many requests are in flight
 		case conn.Slots <- struct{}{}:
 		case <-conn.Done:
@@ -59,6 +60,10 @@ func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from
 	case wire.List:
 		request := *m
 		go serveList(node, replicas, clients, conn, &request)
+		return nil
+	case wire.Changes:
+		request := *m
+		go serveChanges(replicas, clients, conn, &request)
 		return nil
 	case wire.Get:
 		e.Kind = replica.GetAsked

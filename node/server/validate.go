@@ -23,6 +23,9 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 		single[0] = m.Shard
 		shards = single[:]
 	}
+	for _, c := range m.Cursors {
+		shards = append(shards, c.Shard)
+	}
 	isAbsent := func(s uint64) bool { return s >= uint64(len(replicas.ByShard)) || replicas.ByShard[s] == nil }
 	absent := slices.IndexFunc(shards, isAbsent)
 
@@ -44,7 +47,7 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 	case absent >= 0:
 		code = wire.NotHere
 		text = fmt.Sprintf("%s holds no replica of shard %d", node.Config.Name, shards[absent])
-	case !hasShard && m.Kind != wire.Count && m.Kind != wire.Ping && !isLease && !isRaft:
+	case !hasShard && m.Kind != wire.Count && m.Kind != wire.Changes && m.Kind != wire.Ping && !isLease && !isRaft:
 		text = fmt.Sprintf("frame kind %d is not a request", m.Kind)
 	case idErr != nil:
 		text = idErr.Error()
@@ -60,8 +63,8 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 		text = textErr.Error()
 	case m.Kind == wire.List && (m.Limit < 1 || m.Limit > 1000):
 		text = fmt.Sprintf("expected a limit of 1 to 1000, found %d", m.Limit)
-	case m.Kind == wire.Count && len(m.Set) > node.Layout.Shards:
-		text = fmt.Sprintf("expected at most %d shards, found %d", node.Layout.Shards, len(m.Set))
+	case !hasShard && len(shards) > node.Layout.Shards:
+		text = fmt.Sprintf("expected at most %d shards, found %d", node.Layout.Shards, len(shards))
 	default:
 		return nil
 	}

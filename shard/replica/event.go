@@ -94,6 +94,10 @@ const (
 	SuffixCame   // backup: the witness's response, with the fields of SendSuffix and possibly Entries
 
 	WitnessExpected // this node may be named as the witness from now on
+
+	// The change feed.
+
+	ChangesAsked // a read of the committed writes that Query selects
 )
 
 // Event is the input of Step. Step never modifies it, but keeps references to it and to its slices. Times are in ns on
@@ -158,6 +162,8 @@ type Event struct {
 	WitnessName string // ViewLearnt
 	Partial     bool
 	Suffix      *shard.Suffix
+
+	Query *shard.ChangesQuery
 }
 
 // EffectKind identifies what the node must do.

@@ -48,6 +48,8 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Waiting, out = onGet(&r, e, reason, out)
 	case CountAsked, PageAsked:
 		r.Waiting, out = onCountOrPage(&r, e, reason, out)
+	case ChangesAsked:
+		r.Waiting, out = onChanges(&r, e, reason, out)
 	case DiskStored, DiskWiped:
 		r, out = onDiskStored(r, e, out)
 	case DiskRefuses:

@@ -1,0 +1,96 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/wire"
+)
+
+// changesTimeout is how long a read of changes waits for the replicas to confirm their writes (rule R51). It is short
+// because one stalled shard holds up the others in the frame.
+const changesTimeout = 40 * time.Millisecond
+
+// serveChanges responds with the committed writes that follow each cursor. Like a page of a list, the response holds a
+// page slot until it is sent.
+func serveChanges(replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
+	if rejection := reservePage(clients, conn, m.ID); rejection != nil {
+		bus.Deliver(conn, bus.Responses{Message: rejection})
+		return
+	}
+	defer func() {
+		<-clients.Pages
+		<-conn.Pages
+	}()
+
+	response := &wire.Message{Kind: wire.Events, ID: m.ID}
+	room := wire.PageBytes
+	for i, reply := range queryReplicas(replicas, m.Cursors) {
+		s := m.Cursors[i].Shard
+		if reply.Refusal != 0 {
+			response.Runs = append(response.Runs, wire.Run{Shard: s, State: wire.RunUnavailable})
+			response.Text = cmp.Or(response.Text, fmt.Sprintf("shard %d: %s", s, reply.Reason))
+			continue
+		}
+
+		room = appendRun(response, s, reply.Changes, room)
+	}
+
+	sent := make(chan struct{})
+	bus.Deliver(conn, bus.Responses{Frames: conn.Codec.AppendFrame(nil, response), Count: 1, Sent: sent})
+
+	select {
+	case <-sent:
+	case <-conn.Done:
+	}
+}
+
+// queryReplicas returns a reply for each cursor. Each shard gets an equal share of the frame.
+func queryReplicas(replicas *bus.Replicas, cursors []wire.Cursor) []shard.Reply {
+	pending := make([]chan shard.Reply, len(cursors))
+	events := make([]*replica.Event, len(cursors))
+	for i, c := range cursors {
+		query := &shard.ChangesQuery{Origin: c.Origin, After: shard.Position(c.After), MaxBytes: wire.PageBytes / len(cursors)}
+		pending[i] = make(chan shard.Reply, 1)
+		events[i] = &replica.Event{Kind: replica.ChangesAsked, Shard: int(c.Shard), Caller: pending[i], Query: query}
+	}
+	bus.SendRequests(replicas, events)
+
+	expired := make(chan struct{})
+	timeout := time.AfterFunc(changesTimeout, func() { close(expired) })
+	defer timeout.Stop()
+
+	replies := make([]shard.Reply, len(cursors))
+	for i := range replies {
+		select {
+		case replies[i] = <-pending[i]:
+			continue
+		case <-expired:
+		}
+
+		select {
+		case replies[i] = <-pending[i]:
+		default:
+			replies[i] = shard.Reply{Refusal: shard.Unavailable, Reason: "timed out waiting for its writes to commit"}
+		}
+	}
+
+	return replies
+}
+
+// appendRun adds a shard's changes to a response, for as long as that has room. It returns the bytes of room left.
+func appendRun(response *wire.Message, s uint64, c *shard.Changes, room int) int {
+	run := wire.Run{Shard: s, State: c.State, From: wire.LogPosition(c.From), Horizon: wire.LogPosition(c.Horizon)}
+	for i := 0; i < len(c.Entries) && room > 0; i++ {
+		response.Entries = append(response.Entries, wire.Entry(c.Entries[i]))
+		room -= shard.ChangeSize(&c.Entries[i])
+		run.Count++
+	}
+	response.Runs = append(response.Runs, run)
+
+	return room
+}
