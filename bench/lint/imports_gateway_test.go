@@ -1,7 +1,7 @@
 package lint
 
 // gatewayBase is what the server's packages may import.
-var gatewayBase = []string{"wire/...", "shard", "shard/admit"}
+var gatewayBase = []string{"wire/...", "shard", "shard/admit", "shard/feed"}
 
 var gatewayRows = map[string]row{
 	"gateway":           {imports: with(gatewayBase, "gateway/...")},

@@ -14,6 +14,9 @@ import (
 // FeedPath is the route of the change feed.
 const FeedPath = "/api/user/changes"
 
+// IsFeedPath reports whether a decoded path is that of the change feed.
+func IsFeedPath(path string) bool { return path == FeedPath || path == FeedPath+"/" }
+
 // The response headers of the change feed.
 const (
 	ShardsHeader      = "Tandem-Shards"      // the cluster's number of shards

@@ -35,11 +35,15 @@ func ResumeFeed(ctx context.Context, gateways []Client, q FeedQuery, patience ti
 
 		for turn := 0; ; turn++ {
 			err := readFeed(ctx, gateways[turn%len(gateways)], q, func(item FeedItem) bool {
-				// A feed that only repeats its token while a shard is unavailable has made no progress.
-				if item.Op == api.OpCheckpoint && (item.CaughtUp || item.Token != q.Since) {
-					q.Since = item.Token
+				if item.Op != api.OpCheckpoint {
+					return yield(item, nil)
+				}
+
+				// A feed that must catch up gets no closer to its end while a shard is unavailable.
+				if item.CaughtUp || item.Token != q.Since && (q.Follow || len(item.Unavailable) == 0) {
 					failingSince, pause = time.Time{}, minResumePause
 				}
+				q.Since = item.Token
 
 				return yield(item, nil)
 			})

@@ -2,6 +2,7 @@ package fake
 
 import (
 	"bufio"
+	"cmp"
 	"net"
 	"slices"
 	"strconv"
@@ -45,6 +46,7 @@ type Node struct {
 	Views         []wire.View   // sent after each handshake, unless nil
 	Cluster       *wire.Message // if not nil, the cluster frame that precedes Views; welcomes then carry its roster
 	Gone          bool          // the node has stopped or left, so the test must not pass more pipes to Serve
+	MaxVersion    uint64        // if not 0, the highest protocol version that later handshakes offer
 	Open          []net.Conn
 	hook          Hook
 	deaf          bool
@@ -127,6 +129,7 @@ func (n *Node) Serve(conn net.Conn) {
 		views := n.Views
 		cluster := n.Cluster
 		incarnation := n.Incarnation
+		maxVersion := n.MaxVersion
 		failingChecks := n.FailingChecks
 		if isRequest {
 			n.received = append(n.received, m)
@@ -156,6 +159,7 @@ func (n *Node) Serve(conn net.Conn) {
 		switch m.Kind {
 		case wire.Hello:
 			response.Greeting.Incarnation = incarnation
+			response.Greeting.Most = cmp.Or(maxVersion, wire.Most)
 			if cluster != nil {
 				response.Revision, response.Slots = cluster.Revision, cluster.Slots
 			}

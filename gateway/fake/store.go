@@ -3,6 +3,7 @@ package fake
 import (
 	"cmp"
 	"slices"
+	"sort"
 	"strconv"
 	"sync"
 	"time"
@@ -24,12 +25,14 @@ type Store struct {
 	MaxPage int                              // the most records in one frame of a list response
 	Pause   time.Duration                    // the delay before each frame of a list response
 	Order   map[int][]wire.Record            // cache for Ordered, by shard; set it to nil after changing Users
+	Logs    map[int][]wire.Entry             // by shard: the writes that the change feed can read
+	Trimmed map[int]uint64                   // by shard: the LSN up to which Logs lacks the writes
 }
 
 // NewStore returns an empty store with the views of a new cluster.
 func NewStore(layout shard.Layout) *Store {
 	s := &Store{Layout: layout, Users: map[string]wire.Record{}, done: map[wire.RequestID]*wire.Message{},
-		MaxPage: 1000}
+		MaxPage: 1000, Logs: map[int][]wire.Entry{}, Trimmed: map[int]uint64{}}
 	for i := range layout.Shards {
 		s.Views = append(s.Views, shard.InitialView(layout, i))
 	}
@@ -71,6 +74,8 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 		return response
 	case wire.List:
 		return s.page(m)
+	case wire.Changes:
+		return s.changes(name, m)
 	}
 
 	// A repeated request id gets its first outcome again.
@@ -160,6 +165,7 @@ func (s *Store) write(m *wire.Message, current wire.Record, exists bool) *wire.M
 	if m.Op == wire.Delete {
 		delete(s.Users, next.ID)
 	}
+	s.logWrite(wire.Created+m.Op-wire.Create, next)
 	return &wire.Message{Kind: wire.Outcome, Result: wire.Created + m.Op - wire.Create, Touched: 2, Record: next}
 }
 
@@ -183,17 +189,19 @@ func (s *Store) Ordered(want int) []wire.Record {
 		}
 	}
 
-	key := func(id string) string {
-		_, bucket := shard.ShardOf(s.Layout, id)
-		return string(shard.AppendKey(nil, bucket, id))
-	}
-	slices.SortFunc(all, func(a, b wire.Record) int { return cmp.Compare(key(a.ID), key(b.ID)) })
+	slices.SortFunc(all, func(a, b wire.Record) int { return cmp.Compare(s.listKey(a.ID), s.listKey(b.ID)) })
 
 	if s.Order == nil {
 		s.Order = map[int][]wire.Record{}
 	}
 	s.Order[want] = all
 	return all
+}
+
+// listKey returns the key by which a user is sorted within its shard.
+func (s *Store) listKey(id string) string {
+	_, bucket := shard.ShardOf(s.Layout, id)
+	return string(shard.AppendKey(nil, bucket, id))
 }
 
 func (s *Store) page(m *wire.Message) *wire.Message {
@@ -205,7 +213,8 @@ func (s *Store) page(m *wire.Message) *wire.Message {
 	users := uint64(len(all))
 	start := int(m.Offset)
 	if len(m.After) > 0 {
-		start = 1 + slices.IndexFunc(all, func(u wire.Record) bool { return u.ID == string(m.After) })
+		after := s.listKey(string(m.After)) // that user may have been deleted
+		start = sort.Search(len(all), func(i int) bool { return s.listKey(all[i].ID) > after })
 	}
 	all = all[min(start, len(all)):]
 	all = all[:min(int(m.Limit), len(all))]
@@ -221,6 +230,10 @@ func (s *Store) Fill(n int) {
 		id := "u" + strconv.Itoa(i)
 		s.Users[id] = wire.Record{ID: id, Name: "n", Email: "e", Group: int64(i), Epoch: 1, LSN: uint64(i + 1)}
 	}
+
+	// The change feed finds these users only in its copy.
+	s.Last = max(s.Last, uint64(n))
+	s.trim()
 }
 
 // SetViews applies change to the view of each shard, and increments the epoch of each view that changed.

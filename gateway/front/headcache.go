@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+
+	"tandem/gateway/api"
 )
 
 // Limits on a cached head (request line and headers), so that an idle connection retains little memory.
@@ -83,7 +85,7 @@ func readCached(heads *headCache, in *bufio.Reader, head []byte) *http.Request {
 	rest, begins := bytes.CutPrefix(rest[len(path):], h.before)
 	number, ends := bytes.CutSuffix(rest, h.after)
 	r := h.request
-	if r == nil || !begins || !ends || h == &heads.noBody && len(number) > 0 {
+	if r == nil || !begins || !ends || h == &heads.noBody && len(number) > 0 || api.IsFeedPath(string(path)) {
 		return nil
 	}
 

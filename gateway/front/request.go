@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"tandem/gateway/api"
 )
 
 // plainPrefixes are the possible beginnings of a plain request, that is, one that the fast path serves.
@@ -78,11 +80,12 @@ func peekBriefly(conn net.Conn, in *bufio.Reader, n int) ([]byte, error) {
 var specialHeaders = [...]string{"Expect", "Upgrade", "Origin"}
 
 // isPlain reports whether the front may serve a parsed request. It excludes anything that net/http's server might
-// still reject, anything that affects the connection, and a body that does not fit the method.
+// still reject, anything that affects the connection, a body that does not fit the method, and the streamed feed.
 func isPlain(r *http.Request) bool {
 	needsBody := r.Method != http.MethodGet && r.Method != http.MethodDelete
 	plain := r.ProtoMajor == 1 && r.ProtoMinor == 1 && !r.Close && r.Host != "" && !hasUnusualChar(r.Host) &&
 		r.ContentLength < readBufferSize && needsBody == (r.ContentLength > 0) // a chunked body has length -1
+	plain = plain && !api.IsFeedPath(r.URL.Path)
 
 	for _, name := range specialHeaders {
 		plain = plain && r.Header[name] == nil

@@ -33,6 +33,11 @@ type Metrics struct {
 	BufferFull  prometheus.Counter
 	SlowClients prometheus.Counter
 
+	// Metrics of the change feeds.
+	Feeds     prometheus.Gauge
+	FeedLines *prometheus.CounterVec
+	FeedEnds  *prometheus.CounterVec
+
 	// Metrics of the nodes, and of the gateway's requests and connections to them.
 	Attempts        prometheus.Histogram
 	Retries         *prometheus.CounterVec
@@ -84,6 +89,12 @@ func New() Metrics {
 		SlowClients: counter("tandem_slow_clients_total",
 			"List responses that the client read too slowly, or not at all."),
 
+		Feeds: gauges("tandem_feeds", "Open change feeds.").WithLabelValues(),
+		FeedLines: counters("tandem_feed_lines_total",
+			"Lines sent in change feeds, by kind: copy, write or reset.", "kind"),
+		FeedEnds: counters("tandem_feed_ends_total",
+			"Change feeds that ended or could not begin, by reason: caught_up, client, gap or unavailable.", "reason"),
+
 		Retries: counters("tandem_retries_total",
 			"Retries, by the reason why the previous attempt failed.", "reason"),
 		ViewChanges: counters("tandem_view_changes_total",
@@ -96,6 +107,12 @@ func New() Metrics {
 			"1 if a node's health check fails, by node and check. /readyz?verbose gives the reason.", "node", "check"),
 		UnderReplicated: gauges("tandem_shards_under_replicated",
 			"Shards that a node leads without a backup in sync. Only that node has their latest writes.", "node"),
+	}
+	for _, kind := range []string{"copy", "write", "reset"} {
+		m.FeedLines.WithLabelValues(kind)
+	}
+	for _, reason := range []string{"caught_up", "client", "gap", "unavailable"} {
+		m.FeedEnds.WithLabelValues(reason)
 	}
 	for _, reason := range shard.ViewChangeNames {
 		m.ViewChanges.WithLabelValues(reason) // export the series as 0 before the first change

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/gateway/admission"
+	"tandem/gateway/api"
 	"tandem/gateway/audit"
 	"tandem/gateway/auth"
 	"tandem/gateway/front"
@@ -95,7 +96,7 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 			if token.Waited {
 				restartDeadline(w, r)
 			}
-			if r.URL.Path == eventsPath { // end the event stream if its token becomes invalid
+			if r.URL.Path == eventsPath || api.IsFeedPath(r.URL.Path) { // end a stream if its token becomes invalid
 				ctx, cancel := context.WithCancel(r.Context())
 				go auth.CancelWhenInvalid(ctx, cancel, lookup, secret, role)
 				r = r.WithContext(ctx)

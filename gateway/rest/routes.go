@@ -8,6 +8,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/julienschmidt/httprouter"
+
+	"tandem/gateway/api"
 )
 
 // handler returns the response to a request.
@@ -33,13 +35,14 @@ const (
 const countMethods = "GET, HEAD, OPTIONS"
 
 // routes lists everything that the gateway serves. Each GET route also serves HEAD, and paths under usersPath accept a
-// trailing slash. countPath must come before userPath.
+// trailing slash. countPath and api.FeedPath must come before userPath.
 var routes = []route{
 	{http.MethodPost, usersPath, "create", writeUser, nil},
 	{http.MethodPut, usersPath, "update", writeUser, nil},
 	{http.MethodGet, usersPath, "list", ifQueryHas("id", getUsers, listUsers), []string{"offset", "limit", "after", "id"}},
 	{http.MethodPost, "/api/user/batch", "batch", writeBatch, nil},
 	{http.MethodGet, countPath, "count", countUsers, nil},
+	{http.MethodGet, api.FeedPath, "changes", nil, feedParameters},
 	{http.MethodGet, userPath, "get", getUser, nil},
 	{http.MethodPatch, userPath, "update", writeUser, nil},
 	{http.MethodDelete, userPath, "delete", writeUser, nil},
@@ -75,14 +78,17 @@ func Routes(service *Service) http.Handler {
 	mux.GlobalOPTIONS = withoutParams(newEndpoint(service, "options", serveOptions, nil))
 	mux.PanicHandler = panicHandler(service)
 
-	streams := map[string]http.Handler{metricsPath: metricsHandler(service), eventsPath: eventsHandler(service)}
-	var readCount httprouter.Handle
+	streams := map[string]http.Handler{metricsPath: metricsHandler(service), eventsPath: eventsHandler(service),
+		api.FeedPath: feedHandler(service)}
+	var readCount, readFeed httprouter.Handle
 	writeCount := newEndpoint(service, "count", rejectCountWrite, nil)
 
 	for _, r := range routes {
 		paths := []string{r.path}
 		if strings.HasPrefix(r.path, usersPath) {
 			paths = append(paths, r.path+"/")
+		}
+		if strings.HasPrefix(r.path, usersPath) && r.handler != nil {
 			r.handler = admitted(r.handler)
 		}
 
@@ -97,10 +103,13 @@ func Routes(service *Service) http.Handler {
 		case r.path == countPath:
 			readCount = handle
 			continue
+		case r.path == api.FeedPath:
+			readFeed = handle
+			continue
 		case r.path == userPath && r.method == http.MethodGet:
-			handle = countOrUser(readCount, handle)
-		case r.path == userPath:
-			handle = countOrUser(writeCount, handle)
+			handle = reservedOrUser(readCount, readFeed, handle)
+		case r.path == userPath: // a migrated cluster can have a user with the id "changes", which must stay writable
+			handle = reservedOrUser(writeCount, handle, handle)
 		case r.operation == "console":
 			handle = withConsolePolicy(handle)
 		}
@@ -133,14 +142,17 @@ func rejectAmbiguousPaths(mux *httprouter.Router) http.Handler {
 	})
 }
 
-// countOrUser routes countPath and userPath, which httprouter cannot register side by side.
-func countOrUser(count, user httprouter.Handle) httprouter.Handle {
+// reservedOrUser routes countPath, api.FeedPath and userPath, which httprouter cannot register side by side.
+func reservedOrUser(count, changes, user httprouter.Handle) httprouter.Handle {
 	return func(w http.ResponseWriter, r *http.Request, params httprouter.Params) {
-		if params.ByName("id") == "count" {
+		switch params.ByName("id") {
+		case "count":
 			count(w, r, params)
-			return
+		case "changes":
+			changes(w, r, params)
+		default:
+			user(w, r, params)
 		}
-		user(w, r, params)
 	}
 }
 

@@ -62,6 +62,10 @@ type Service struct {
 	bodies  chan struct{}
 	batches chan struct{}
 
+	// Semaphores for the open feeds, and for those that are waiting for the nodes.
+	feeds     chan struct{}
+	feedReads chan struct{}
+
 	reservations chan<- reservation // to runBudgets
 	waves        chan *router.Wave  // a free list, shared by all batches
 	clients      chan clientTable   // one slot, taken to use the table; nil without per-client limits
@@ -75,6 +79,8 @@ func Start(s Service) *Service {
 	s.lists = make(chan struct{}, s.Config.Lists)
 	s.bodies = make(chan struct{}, maxLargeBodies)
 	s.batches = make(chan struct{}, maxBatches)
+	s.feeds = make(chan struct{}, maxFeeds)
+	s.feedReads = make(chan struct{}, maxFeedReads)
 	s.waves = make(chan *router.Wave, maxFreeWaves)
 	s.clients = newClientTable(s.Config)
 	s.failureLog = rate.NewLimiter(1, logBurst)

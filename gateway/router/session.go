@@ -56,9 +56,12 @@ func serveLink(router *Router, link *Link, s session) error {
 			holdIfBusy(&out, admission.Snapshot(router.gate).InFlight)
 			now := proc.Clock()
 			for more := true; more; {
-				if len(out.pending) < maxPending {
+				switch {
+				case r.message.Kind == wire.Changes && s.codec.Version() < changesSince:
+					failRequest(&r, outdatedError(link.name))
+				case len(out.pending) < maxPending:
 					frames = s.codec.AppendFrame(frames, addPending(&out, &r, &s, now))
-				} else {
+				default:
 					failRequest(&r, queueFullError(link.name))
 				}
 				more = len(frames) <= wire.PageBytes && pollRequest(link, &r)

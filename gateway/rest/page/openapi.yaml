@@ -166,6 +166,50 @@ paths:
         "429": {$ref: "#/components/responses/TooMany"}
         "500": {$ref: "#/components/responses/Bug"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /api/user/changes:
+    get:
+      tags: [users]
+      operationId: readChanges
+      summary: Read the change feed
+      description: |
+        Streams a copy of all users, and then every committed write, as one line of JSON each. Writes are in order
+        within a shard, and so for each user. To resume, at any gateway, pass the token of the last `checkpoint` line as
+        `since`. The response is exempt from the 250 ms limit. Use `curl -N` with `follow=true`; this page cannot
+        display an endless response.
+      parameters:
+        - name: since
+          in: query
+          description: "A checkpoint's token, `now`, or `oldest` for every write that the nodes still have. Without it, the feed begins with a copy of all users."
+          schema: {type: string, minLength: 1}
+        - {name: follow, in: query, description: Keep the response open after catching up., schema: {type: boolean, default: false}}
+        - name: partition
+          in: query
+          description: "`I/N` selects the shards whose number modulo N is I. A token remembers its partition."
+          schema: {type: string, pattern: "^[0-9]+/[0-9]+$"}
+        - name: on_gap
+          in: query
+          description: "What happens if a shard no longer has the next write: `fail` ends the feed with status 410, and `copy` sends a `reset` line and copies the shard again."
+          schema: {type: string, enum: [fail, copy], default: fail}
+      responses:
+        "200":
+          description: "The feed. It is complete only if its last line is a checkpoint with `caught_up`. A failure after the first line is reported in an `error` line."
+          headers:
+            Tandem-Shards: {description: The cluster's number of shards., schema: {type: integer}}
+            Tandem-Incarnation: {description: The cluster's permanent id., schema: {type: string, format: uuid}}
+          content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/FeedLine"}}}
+        "304": {$ref: "#/components/responses/Same"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "410":
+          description: Writes after the token are no longer available, or the token is from another cluster.
+          content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+        "412": {$ref: "#/components/responses/Unmet"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "500": {$ref: "#/components/responses/Bug"}
+        "501":
+          description: The nodes run a release without a change feed.
+          content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+        "503": {$ref: "#/components/responses/Unavailable"}
   /api/user/batch:
     post:
       tags: [users]
@@ -605,6 +649,25 @@ components:
         etag: {type: string}
         problem: {$ref: "#/components/schemas/Problem"}
       additionalProperties: false
+    FeedLine:
+      description: A line of the change feed. Ignore unknown fields and values of `op`.
+      type: object
+      required: [op]
+      properties:
+        op:
+          description: "`copy` is a user that existed when its shard's copy began. After `reset`, forget the shard's users; a new copy follows."
+          enum: [copy, create, update, delete, reset, checkpoint, error]
+        shard: {type: integer, minimum: 0}
+        epoch: {type: integer, minimum: 0}
+        lsn: {type: integer, minimum: 0, description: "The write's position in its shard's log. It increases, but not always by one."}
+        time: {type: string, format: date-time, description: "For a write, the leader's clock. For a checkpoint, the gateway's clock when it last asked the nodes."}
+        user: {$ref: "#/components/schemas/Fields", description: "The whole user after the write; only the id for a delete."}
+        token: {type: string, description: Resumes the feed after this checkpoint.}
+        complete: {type: boolean, description: No copy is in progress.}
+        caught_up: {type: boolean, description: "Every write that was acknowledged before `time` has been delivered."}
+        copying: {type: array, items: {type: integer}, description: The shards whose copy is not complete.}
+        unavailable: {type: array, items: {type: integer}, description: The shards that cannot be read now.}
+        problem: {$ref: "#/components/schemas/Problem"}
     Problem:
       description: RFC 9457.
       type: object

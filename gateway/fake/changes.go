@@ -1,0 +1,70 @@
+package fake
+
+import (
+	"sort"
+	"time"
+
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// logWrite records a write for the change feed. All shards draw their LSNs from Last, so those of one shard have holes.
+func (s *Store) logWrite(result uint8, user wire.Record) {
+	at, _ := shard.ShardOf(s.Layout, user.ID)
+	s.Logs[at] = append(s.Logs[at], wire.Entry{Result: result, ID: user.ID, Name: user.Name, Email: user.Email,
+		Group: user.Group, Epoch: user.Epoch, LSN: user.LSN, Wall: time.Now().UnixMilli()})
+}
+
+// Expire forgets all writes so far, so that a feed that has not read them finds a gap.
+func (s *Store) Expire() {
+	s.Mutex.Lock()
+	defer s.Mutex.Unlock()
+	for at, log := range s.Logs {
+		s.Trimmed[at] = log[len(log)-1].LSN
+	}
+	clear(s.Logs)
+}
+
+// trim makes Last the end of every shard's log, and forgets all writes.
+func (s *Store) trim() {
+	for at := range s.Layout.Shards {
+		s.Trimmed[at] = s.Last
+	}
+	clear(s.Logs)
+}
+
+// changes returns the named node's response to a Changes frame, with at most MaxPage writes for each shard.
+func (s *Store) changes(name string, m *wire.Message) *wire.Message {
+	response := &wire.Message{Kind: wire.Events}
+	for _, c := range m.Cursors {
+		log := s.Logs[int(c.Shard)]
+		oldest := wire.LogPosition{Epoch: 1, LSN: s.Trimmed[int(c.Shard)]}
+		run := wire.Run{Shard: c.Shard, From: c.After, Horizon: oldest}
+		if len(log) > 0 {
+			run.Horizon.LSN = log[len(log)-1].LSN
+		}
+
+		switch c.Origin {
+		case wire.FromNow:
+			run.From = run.Horizon
+		case wire.FromOldest:
+			run.From = oldest
+		}
+
+		switch rejection := s.checkRole(name, &wire.Message{Kind: wire.List, Shard: c.Shard}); {
+		case rejection != nil:
+			run.State, response.Text = wire.RunUnavailable, rejection.Text
+		case run.From.Epoch != 1 || run.From.LSN > run.Horizon.LSN:
+			run.State = wire.RunDiverged
+		case run.From.LSN < oldest.LSN:
+			run.State = wire.RunExpired
+		default:
+			log = log[sort.Search(len(log), func(i int) bool { return log[i].LSN > run.From.LSN }):]
+			run.Count = uint64(min(len(log), s.MaxPage))
+			response.Entries = append(response.Entries, log[:run.Count]...)
+		}
+		response.Runs = append(response.Runs, run)
+	}
+
+	return response
+}

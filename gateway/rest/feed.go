@@ -1,0 +1,130 @@
+package rest
+
+import (
+	"fmt"
+	"math/bits"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/shard/feed"
+	"tandem/wire/proc"
+)
+
+const (
+	maxFeeds = 64 // the most feeds that a gateway serves at a time
+
+	// maxFeedReads limits how many feeds wait for the nodes at a time. Each takes a page slot on its connections, and
+	// lists need the rest.
+	maxFeedReads = 12
+)
+
+// endingStatuses maps the reason for which a feed fails to the status of its problem.
+var endingStatuses = map[feed.Ending]int{feed.Gap: http.StatusGone, feed.Unavailable: http.StatusServiceUnavailable,
+	feed.Outdated: http.StatusNotImplemented}
+
+// feedHandler returns the handler of GET /api/user/changes. It runs feed.Step, which makes every decision. The next
+// request to the nodes waits until the client has taken the last lines, so a slow client slows only its own feed.
+//
+// A feed is exempt from the request deadline and from admission control: it is one long request, and under overload it
+// must keep up with the writes that were admitted.
+func feedHandler(service *Service) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		out := feedWriter{w: w, service: service}
+		set := service.Router.Views.Load()
+
+		token, options, bad := parseFeedQuery(r.URL.Query(), set)
+		if bad != nil {
+			failFeed(&out, http.StatusBadRequest, "invalid query parameters", bad)
+			return
+		}
+		if set.Cluster == [16]byte{} {
+			failFeed(&out, http.StatusServiceUnavailable, "the gateway has not reached the cluster yet", nil)
+			return
+		}
+
+		w.Header().Set(api.ShardsHeader, strconv.Itoa(len(set.Views)))
+		w.Header().Set(api.IncarnationHeader, uuid.UUID(set.Cluster).String())
+
+		select {
+		case service.feeds <- struct{}{}:
+			defer func() { <-service.feeds }()
+		default:
+			failFeed(&out, http.StatusServiceUnavailable, fmt.Sprintf("this gateway already serves %d feeds", maxFeeds), nil)
+			return
+		}
+		service.Metrics.Feeds.Inc()
+		defer service.Metrics.Feeds.Dec()
+
+		// Clear the read deadline, at which the server would cancel the request.
+		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
+		done := make(chan struct{})
+		go interruptFeed(w, r.Context(), service.Draining, done)
+		defer func() { done <- struct{}{} }()
+
+		options.Turn = rand.IntN(len(set.Views))
+		state := feed.Open(token, options)
+		var queried uint64 // the nodes of the first round, as a bit mask
+
+		for e := (feed.Event{}); ; {
+			set = service.Router.Views.Load()
+			e.Now, e.Wall = proc.Clock(), time.Now().UnixMilli()
+			e.Incarnation, e.Views = set.Cluster, set.Views
+
+			var fx feed.Effects
+			state, fx = feed.Step(state, &e)
+			e = feed.Event{}
+
+			if err := writeFeedLines(&out, fx.Lines); err != nil {
+				endFeed(&out, "client")
+				return
+			}
+
+			switch {
+			case fx.End == feed.CaughtUp, out.started && r.Method == http.MethodHead:
+				endFeed(&out, "caught_up")
+				return
+			case fx.End != 0:
+				failFeed(&out, endingStatuses[fx.End], fx.Reason, nil)
+				return
+			case fx.Pause > 0:
+				time.Sleep(time.Duration(fx.Pause))
+			case fx.Page != nil:
+				service.feedReads <- struct{}{}
+				e.Page = router.ReadFeedPage(service.Router, fx.Page)
+				<-service.feedReads
+			default:
+				if !out.started {
+					queried |= nodesOf(fx.Queries)
+					w.Header().Set("Tandem-Nodes-Touched", strconv.Itoa(bits.OnesCount64(queried)))
+				}
+				service.feedReads <- struct{}{}
+				e.Replies = router.ReadChanges(service.Router, fx.Queries)
+				<-service.feedReads
+			}
+
+			select {
+			case <-r.Context().Done(): // the client is gone, or its token has become invalid
+				endFeed(&out, "client")
+				return
+			case <-service.Draining:
+				failFeed(&out, http.StatusServiceUnavailable, "this gateway is shutting down; resume at another one", nil)
+				return
+			default:
+			}
+		}
+	}
+}
+
+// nodesOf returns the nodes that queries go to, as a bit mask.
+func nodesOf(queries []feed.Query) (nodes uint64) {
+	for _, q := range queries {
+		nodes |= 1 << q.Node
+	}
+	return nodes
+}

@@ -1,0 +1,66 @@
+package rest
+
+import (
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/shard/feed"
+)
+
+// feedParameters are the query parameters of the feed.
+var feedParameters = []string{"since", "follow", "partition", "on_gap"}
+
+// parseFeedQuery returns where a feed begins and its options, or its invalid parameters. A token of another cluster is
+// valid here; feed.Step reports it as a gap.
+func parseFeedQuery(query url.Values, set *router.ViewSet) (token feed.Token, o feed.Options, bad []api.FieldError) {
+	o = feed.Options{PageUsers: feed.MaxPageUsers, Follow: query.Get("follow") == "true",
+		CopyOnGap: query.Get("on_gap") == "copy"}
+	if query.Has("follow") && !o.Follow && query.Get("follow") != "false" {
+		bad = append(bad, api.FieldError{Field: "follow", Detail: "expected true or false"})
+	}
+	if query.Has("on_gap") && !o.CopyOnGap && query.Get("on_gap") != "fail" {
+		bad = append(bad, api.FieldError{Field: "on_gap", Detail: "expected fail or copy"})
+	}
+
+	shards := len(set.Views)
+	partition, valid := feed.Partition{Of: 1}, true
+	if query.Has("partition") {
+		partition, valid = parsePartition(query.Get("partition"), shards)
+	}
+	if !valid {
+		detail := fmt.Sprintf("expected I/N such as 0/3, with I below N, and N at most the %d shards", shards)
+		return token, o, append(bad, api.FieldError{Field: "partition", Detail: detail})
+	}
+
+	token = feed.NewToken(set.Cluster, shards, partition)
+	switch since := query.Get("since"); {
+	case since == "now":
+		o.Origin = shard.FromNow
+	case since == "oldest":
+		o.Origin = shard.FromOldest
+	case query.Has("since"): // an empty value is more likely a lost token than a wish for a copy
+		var err error
+		if token, err = feed.DecodeToken(since); err != nil {
+			bad = append(bad, api.FieldError{Field: "since", Detail: err.Error()})
+		} else if query.Has("partition") && token.Partition != partition {
+			detail := fmt.Sprintf("the token is for partition %d/%d", token.Partition.Index, token.Partition.Of)
+			bad = append(bad, api.FieldError{Field: "partition", Detail: detail})
+		}
+	}
+
+	return token, o, bad
+}
+
+// parsePartition parses a partition such as 1/3, and reports whether it is valid and has a shard.
+func parsePartition(text string, shards int) (feed.Partition, bool) {
+	first, second, _ := strings.Cut(text, "/")
+	index, indexErr := strconv.ParseUint(first, 10, 16)
+	of, ofErr := strconv.ParseUint(second, 10, 16)
+
+	return feed.Partition{Index: int(index), Of: int(of)}, indexErr == nil && ofErr == nil && index < of && int(of) <= shards
+}

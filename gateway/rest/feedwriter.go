@@ -1,0 +1,155 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/shard/feed"
+	"tandem/wire"
+)
+
+const (
+	// feedWriteTimeout is how long a client may take to accept writeChunkBytes. A stuck client must not keep one of the
+	// maxFeeds for ever, and it loses nothing, since it can resume.
+	feedWriteTimeout = time.Minute
+
+	// feedStopTimeout replaces feedWriteTimeout once the feed has to end.
+	feedStopTimeout = 500 * time.Millisecond
+)
+
+// writeOps maps the result of a write to its line's op.
+var writeOps = [256]string{shard.Created: api.OpCreate, shard.Updated: api.OpUpdate, shard.Deleted: api.OpDelete}
+
+// feedWriter is the response of a feed. Its status is sent with the first line, so that a feed that cannot begin gets
+// an error status.
+type feedWriter struct {
+	w       http.ResponseWriter
+	service *Service
+	started bool
+	buffer  []byte // encoded lines: less than writeChunkBytes, plus one line
+}
+
+// writeFeedLines encodes lines and sends them to the client.
+func writeFeedLines(out *feedWriter, runs []feed.Lines) error {
+	if len(runs) == 0 {
+		return nil
+	}
+
+	var copies, writes int
+	for _, run := range runs {
+		switch c := run.Checkpoint; {
+		case c != nil:
+			out.buffer = api.AppendFeedCheckpoint(out.buffer, api.FeedLine{Token: feed.EncodeToken(c.Token),
+				Complete: len(c.Copying) == 0, CaughtUp: c.CaughtUp, Time: time.UnixMilli(c.Wall), Copying: c.Copying,
+				Unavailable: c.Unavailable})
+		case run.Reset:
+			out.buffer = api.AppendFeedReset(out.buffer, run.Shard)
+			out.service.Metrics.FeedLines.WithLabelValues("reset").Inc()
+		}
+
+		for i := range len(run.Copies) + len(run.Writes) {
+			if run.Copies != nil {
+				out.buffer = api.AppendFeedUser(out.buffer, api.OpCopy, run.Shard, (*wire.Record)(&run.Copies[i]), 0)
+			} else {
+				e := &run.Writes[i]
+				user := wire.Record{ID: e.ID, Name: e.Name, Email: e.Email, Group: e.Group, Epoch: e.Epoch, LSN: e.LSN}
+				out.buffer = api.AppendFeedUser(out.buffer, writeOps[e.Result], run.Shard, &user, e.Wall)
+			}
+
+			if len(out.buffer) < writeChunkBytes {
+				continue
+			}
+			if err := flushFeed(out); err != nil {
+				return err
+			}
+		}
+		copies += len(run.Copies)
+		writes += len(run.Writes)
+	}
+
+	out.service.Metrics.FeedLines.WithLabelValues("copy").Add(float64(copies))
+	out.service.Metrics.FeedLines.WithLabelValues("write").Add(float64(writes))
+
+	return flushFeed(out)
+}
+
+// flushFeed sends the buffered lines, after the headers if they are the first.
+func flushFeed(out *feedWriter) error {
+	if !out.started {
+		out.started = true
+		header := out.w.Header()
+		header.Set("Content-Type", api.NDJSON)
+		header.Set("Cache-Control", "no-store, no-transform")
+		header.Set("X-Accel-Buffering", "no") // otherwise nginx holds lines back until its buffer is full
+	}
+
+	controller := http.NewResponseController(out.w)
+	_ = controller.SetWriteDeadline(time.Now().Add(feedWriteTimeout)) // test recorders have no deadline
+
+	_, err := out.w.Write(out.buffer)
+	out.buffer = out.buffer[:0]
+	if err != nil {
+		return err
+	}
+
+	return controller.Flush()
+}
+
+// failFeed ends a feed with a problem: as the response if nothing has been sent, and otherwise as the last line.
+func failFeed(out *feedWriter, status int, detail string, fields []api.FieldError) {
+	body := api.EncodeProblem(status, detail, fields)
+
+	switch status {
+	case http.StatusBadRequest:
+	case http.StatusGone:
+		out.service.Metrics.FeedEnds.WithLabelValues("gap").Inc()
+	default:
+		out.service.Metrics.FeedEnds.WithLabelValues("unavailable").Inc()
+	}
+
+	if out.started {
+		out.buffer = api.AppendFeedError(out.buffer, body)
+		_ = flushFeed(out) // the client may be gone
+		return
+	}
+
+	header := out.w.Header()
+	header.Set("Content-Type", problemType)
+	header.Set("Content-Length", strconv.Itoa(len(body)))
+	header.Set("Cache-Control", "no-store") // a cache may otherwise keep a 410 or a 501
+	if status == http.StatusServiceUnavailable {
+		header.Set("Retry-After", retryAfter)
+	}
+	out.w.WriteHeader(status)
+	_, _ = out.w.Write(body)
+}
+
+// endFeed counts a feed that ends without a problem line.
+func endFeed(out *feedWriter, reason string) {
+	out.service.Metrics.FeedEnds.WithLabelValues(reason).Inc()
+}
+
+// interruptFeed ends the writes to a slow client once the request is cancelled or the gateway shuts down. It returns on
+// receiving from done, which the handler must send on, because w may not be used after the handler has returned.
+func interruptFeed(w http.ResponseWriter, request context.Context, draining, done <-chan struct{}) {
+	select {
+	case <-done:
+		return
+	case <-request.Done():
+	case <-draining:
+	}
+
+	// Each write of the handler sets a new deadline, so one attempt is not enough.
+	for {
+		select {
+		case <-done:
+			return
+		case <-time.After(feedStopTimeout):
+			_ = http.NewResponseController(w).SetWriteDeadline(time.Now())
+		}
+	}
+}

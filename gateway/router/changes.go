@@ -1,0 +1,170 @@
+package router
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tandem/shard"
+	"tandem/shard/feed"
+	"tandem/wire"
+)
+
+// A feed has no deadline, and the heartbeat detects a dead node much sooner than these timeouts. They only end the wait
+// for a node whose disk hangs.
+const (
+	changesTimeout  = 500 * time.Millisecond
+	feedPageTimeout = time.Second
+)
+
+// changesSince is the first protocol version with the frames Changes and Events.
+const changesSince = 4
+
+// errOutdated is the class of errors for a request that the node's protocol version does not have.
+var errOutdated = errors.New("outdated node")
+
+// outdatedError reports that a node has no change feed.
+func outdatedError(node string) error {
+	return classified{errors.New(node + " runs a release without a change feed; upgrade the nodes"),
+		[]error{errOutdated}}
+}
+
+// ReadChanges sends each node its queries in one frame, and returns a reply for each query. The failure of one node
+// does not affect the replies of the others.
+func ReadChanges(router *Router, queries []feed.Query) []feed.Reply {
+	var frames []NodeFrame
+	var indexes [][]int // by frame: the query of each cursor
+	for k, q := range queries {
+		i := slices.IndexFunc(frames, func(f NodeFrame) bool { return f.node == q.Node })
+		if i < 0 {
+			i = len(frames)
+			frames = append(frames, NodeFrame{node: q.Node, message: &wire.Message{Kind: wire.Changes}})
+			indexes = append(indexes, nil)
+		}
+
+		cursor := wire.Cursor{Shard: uint64(q.Shard), Origin: q.Origin, After: wire.LogPosition(q.After)}
+		frames[i].message.Cursors = append(frames[i].message.Cursors, cursor)
+		indexes[i] = append(indexes[i], k)
+	}
+
+	nodes := router.Views.Load().Nodes
+	replies := make([]feed.Reply, len(queries))
+	for i, got := range queryEach(nodes, frames, changesTimeout) {
+		for j, reply := range splitEvents(nodes[frames[i].node].Name, frames[i].message.Cursors, got) {
+			replies[indexes[i][j]] = reply
+		}
+	}
+
+	return replies
+}
+
+// splitEvents returns the reply to each cursor of a frame.
+func splitEvents(node string, cursors []wire.Cursor, got reply) []feed.Reply {
+	var runs []wire.Run
+	var entries []shard.Entry
+	if got.err == nil {
+		runs = got.message.Runs
+		entries = make([]shard.Entry, len(got.message.Entries))
+		for i := range entries {
+			entries[i] = shard.Entry(got.message.Entries[i])
+		}
+	}
+
+	replies := make([]feed.Reply, 0, len(cursors))
+	for i, run := range runs {
+		if len(runs) != len(cursors) || run.Shard != cursors[i].Shard || run.Count > uint64(len(entries)) {
+			break
+		}
+
+		reply := feed.Reply{Changes: shard.Changes{State: run.State, From: shard.Position(run.From),
+			Horizon: shard.Position(run.Horizon), Entries: entries[:run.Count]}}
+		if run.State == wire.RunUnavailable {
+			reply.Reason = node + ": " + got.message.Text
+		}
+		replies = append(replies, reply)
+		entries = entries[run.Count:]
+	}
+	if len(replies) == len(cursors) && len(entries) == 0 {
+		return replies
+	}
+
+	failure := feed.Reply{Reason: node + " did not return the requested changes"}
+	failure.State = shard.ChangesUnavailable
+	if got.err != nil {
+		failure.Reason, failure.Outdated = got.err.Error(), errors.Is(got.err, errOutdated)
+	}
+
+	return slices.Repeat([]feed.Reply{failure}, len(cursors))
+}
+
+// ReadFeedPage reads one page of a feed's copy.
+func ReadFeedPage(router *Router, q *feed.PageQuery) feed.Page {
+	nodes := router.Views.Load().Nodes
+	list := &wire.Message{Kind: wire.List, Shard: uint64(q.Shard), After: []byte(q.After), Limit: uint64(q.Limit)}
+
+	got := queryEach(nodes, []NodeFrame{{node: q.Node, message: list}}, feedPageTimeout)[0]
+	if got.err != nil {
+		return feed.Page{Reason: got.err.Error()}
+	}
+
+	page := got.message
+	if page.Kind != wire.Page || page.Shard != list.Shard || len(page.Records) > q.Limit {
+		return feed.Page{Reason: nodes[q.Node].Name + " did not return the requested page"}
+	}
+
+	users := make([]shard.Record, len(page.Records))
+	for i := range users {
+		users[i] = shard.Record(page.Records[i])
+	}
+
+	return feed.Page{Users: users}
+}
+
+// queryEach sends all frames concurrently, and returns the response to each or its error. Unlike queryNodes, it waits
+// for the others when one fails.
+func queryEach(nodes []Node, frames []NodeFrame, timeout time.Duration) []reply {
+	results := make([]reply, len(frames))
+	arrivals := make(chan reply, len(frames))
+	pending := 0
+
+	for i, f := range frames {
+		node := nodes[f.node]
+		if node.Links == nil {
+			results[i].err = notMemberError(node.Name)
+			continue
+		}
+
+		select {
+		case node.Links[len(node.Links)-1].requests <- request{message: f.message, reply: arrivals, to: replyTo{i, f.node}}:
+			pending++
+		default:
+			results[i].err = queueFullError(node.Name)
+		}
+	}
+
+	expired := time.NewTimer(timeout)
+	defer expired.Stop()
+
+	for ; pending > 0; pending-- {
+		select {
+		case got := <-arrivals:
+			results[got.to.operation] = got
+		case <-expired.C:
+			pending = 0
+		}
+	}
+
+	for i, got := range results {
+		name := nodes[frames[i].node].Name
+		switch {
+		case got.err != nil:
+		case got.message == nil:
+			results[i].err = timeoutError(name)
+		case got.message.Kind == wire.Error:
+			results[i].err = fmt.Errorf("%s: %s", name, got.message.Text)
+		}
+	}
+
+	return results
+}

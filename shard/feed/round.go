@@ -1,0 +1,187 @@
+package feed
+
+import (
+	"slices"
+
+	"tandem/shard"
+)
+
+// beginRound returns the queries of a new round: one for each shard, to a cover of the nodes.
+func beginRound(f *State, e *Event) []Query {
+	f.rounds++
+	f.began, f.beganWall = e.Now, e.Wall
+	f.retrying = false
+
+	views := make([]shard.View, len(f.tracks))
+	avoided := map[[2]int]bool{}
+	for i, p := range f.token.Progress {
+		views[i] = e.Views[p.Shard]
+		if t := &f.tracks[i]; e.Now < t.avoidUntil && views[i].InSync {
+			avoided[[2]int{t.avoid, i}] = true
+		}
+	}
+
+	// Cover cannot fail: no node is down, and a replica is avoided only if the other one can serve.
+	nodes, _ := shard.Cover(shard.Layout{}, views, make([]bool, shard.MaxNodes), avoided, f.options.Turn)
+
+	// A node fills its response in the order of the queries. Rotate them, so that no shard starves when frames are full.
+	queries := make([]Query, len(nodes))
+	for k := range queries {
+		i := (k + f.rounds) % len(nodes)
+		p := &f.token.Progress[i]
+		queries[k] = Query{Node: nodes[i], Shard: p.Shard, Origin: f.options.Origin, After: p.Position}
+		if f.options.Origin == shard.FromPosition && p.Phase < Scanning {
+			queries[k].Origin = shard.FromNow
+		}
+	}
+
+	return queries
+}
+
+// onReplies records the replies to the queries in flight. It returns the queries to repeat at the other replicas, or
+// nil if the round is over.
+func onReplies(f *State, e *Event) (again []Query) {
+	for k, q := range f.queries {
+		t := &f.tracks[indexOf(f, q.Shard)]
+		reply := e.Replies[k]
+		if reply.State == shard.ChangesFound && !isContinuation(&q, &reply.Changes) {
+			reply = Reply{Reason: "a node sent writes that do not follow the position"}
+			reply.State = shard.ChangesUnavailable
+		}
+
+		if !f.retrying {
+			t.asked, t.gaps = q.Node, 0
+			t.reply = reply
+		}
+		reply.Outdated = reply.Outdated && t.reply.Outdated
+
+		switch reply.State {
+		case shard.ChangesFound:
+			t.reply, t.node = reply, q.Node
+			if f.retrying {
+				t.avoid, t.avoidUntil = t.asked, e.Now+avoidFor
+			}
+
+			// A backup holds a page back until its leader reports its progress, which can take as long as many pages.
+			if e.Now >= t.avoidUntil {
+				t.node = e.Views[q.Shard].Leader
+			}
+			continue
+		case shard.ChangesUnavailable:
+			t.reason = reply.Reason
+			t.reply.Outdated = reply.Outdated
+		default:
+			t.reply = reply
+			t.gaps++
+		}
+
+		if !f.retrying {
+			q.Node = otherReplica(e.Views[q.Shard], q.Node)
+			again = append(again, q)
+		}
+	}
+	f.retrying = true
+
+	return again
+}
+
+// isContinuation reports whether a response continues from the position in its query, in order and up to its horizon.
+func isContinuation(q *Query, c *shard.Changes) bool {
+	last := c.From.LSN
+	for i := range c.Entries {
+		if c.Entries[i].LSN <= last {
+			return false
+		}
+		last = c.Entries[i].LSN
+	}
+
+	return last <= c.Horizon.LSN && (q.Origin != shard.FromPosition || c.From == q.After)
+}
+
+// markUnavailable decides which shards a finished round skips. For every other shard, the reply is then either writes
+// or a gap.
+func markUnavailable(f *State, now int64) {
+	for i := range f.tracks {
+		t := &f.tracks[i]
+		if !isFailing(t) {
+			t.failingSince = now
+		}
+
+		// Only the opening round asks for the oldest write. If that has just expired, the next round finds another.
+		isGap := t.gaps == 2 || t.gaps == 1 && now-t.failingSince >= gapGrace
+		isGap = isGap && f.options.Origin == shard.FromPosition
+
+		unavailable := t.reply.State != shard.ChangesFound && !isGap
+		f.changed = f.changed || unavailable != t.unavailable
+		t.unavailable = unavailable
+	}
+}
+
+// takeOrigins gives a feed that begins now, or at the oldest writes, its positions. It reports whether the feed has
+// begun. That needs every shard at once: one that joined later would miss writes without a gap to show for it.
+func takeOrigins(f *State) bool {
+	if f.options.Origin == shard.FromPosition {
+		return true
+	}
+	if slices.ContainsFunc(f.tracks, func(t track) bool { return t.unavailable }) {
+		return false
+	}
+
+	for i := range f.tracks {
+		f.token.Progress[i].Phase = Live
+		f.token.Progress[i].Position = f.tracks[i].reply.From
+	}
+	f.options.Origin = shard.FromPosition
+
+	return true
+}
+
+// deliverWrites returns the writes of a finished round, with checkpoints between them, and advances the positions. A
+// connection's first line is a checkpoint, so that its consumer can resume whatever happens next.
+func deliverWrites(f *State, now int64) (lines []Lines) {
+	for i := range f.tracks {
+		p := &f.token.Progress[i]
+		writes := f.tracks[i].reply.Entries
+		f.tracks[i].reply.Entries = nil
+		if f.tracks[i].reply.State != shard.ChangesFound || p.Phase < Scanning {
+			continue
+		}
+
+		for len(writes) > 0 {
+			if f.unconfirmed == CheckpointLines || f.checkpointAt == 0 {
+				lines = append(lines, checkpoint(f, now, false))
+			}
+
+			n := min(len(writes), CheckpointLines-f.unconfirmed)
+			lines = append(lines, Lines{Shard: p.Shard, Writes: writes[:n]})
+			p.Position = shard.Position{Epoch: writes[n-1].Epoch, LSN: writes[n-1].LSN}
+			f.unconfirmed += n
+			writes = writes[n:]
+		}
+	}
+
+	return lines
+}
+
+// updateCaughtUp records whether a finished round has delivered everything. It reports whether a replica has more
+// writes ready.
+func updateCaughtUp(f *State) (behind bool) {
+	caughtUp := true
+	for i, p := range f.token.Progress {
+		reply := &f.tracks[i].reply
+		found := reply.State == shard.ChangesFound
+		behind = behind || found && p.Phase >= Scanning && p.Position.LSN < reply.Horizon.LSN
+		caughtUp = caughtUp && found && p.Phase == Live
+	}
+
+	caughtUp = caughtUp && !behind
+	f.changed = f.changed || caughtUp != f.caughtUp
+	f.caughtUp = caughtUp
+
+	f.drains++
+	if !behind {
+		f.drains = 0
+	}
+
+	return behind
+}

@@ -1,0 +1,127 @@
+package feed
+
+import (
+	"fmt"
+
+	"tandem/shard"
+)
+
+// Step advances a feed by the outcome of its previous Effects. It must not be called after an Ending.
+func Step(f State, e *Event) (State, Effects) {
+	// Positions mean nothing in another cluster, although they may well exist there (rule R52).
+	if e.Incarnation != f.token.Incarnation || len(e.Views) != f.token.Shards {
+		return f, Effects{End: Gap, Reason: "the feed's position is in another cluster (incarnation); start again " +
+			"without a token"}
+	}
+
+	var fx Effects
+	switch {
+	case f.page != nil:
+		fx.Lines = onPage(&f, e)
+		if f.page == nil && e.Page.Reason == "" && e.Now-f.began < roundEvery {
+			f.page = nextPage(&f)
+		}
+
+	case f.queries != nil:
+		if f.queries = onReplies(&f, e); f.queries != nil {
+			return f, Effects{Queries: f.queries}
+		}
+
+		markUnavailable(&f, e.Now)
+		if fx.End, fx.Reason = endingBefore(&f, e.Now); fx.End != 0 {
+			return f, fx
+		}
+		if !takeOrigins(&f) {
+			return f, Effects{Pause: minPause}
+		}
+
+		fx.Lines = deliverWrites(&f, e.Now)
+		delivered := len(fx.Lines) > 0
+		fx.Lines = append(fx.Lines, resetShards(&f, e.Now)...)
+		advanceCopy(&f)
+
+		behind := updateCaughtUp(&f)
+		if f.unconfirmed > 0 || f.changed || e.Now-f.checkpointAt >= checkpointEvery {
+			fx.Lines = append(fx.Lines, checkpoint(&f, e.Now, f.caughtUp))
+		}
+		if fx.End, fx.Reason = endingAfter(&f, e.Now); fx.End != 0 {
+			return f, fx
+		}
+
+		// Positions come first, because they expire and pages do not.
+		if f.drains%maxDrains == 0 {
+			f.page = nextPage(&f)
+		}
+		if f.page == nil && !behind {
+			f.pause = nextPause(f.pause, delivered)
+			fx.Pause = f.pause
+			return f, fx
+		}
+	}
+
+	switch {
+	case f.page != nil:
+		fx.Page = f.page
+	case e.Page.Reason != "" && !hasHealthyScan(&f):
+		fx.Pause = minPause
+	default:
+		f.queries = beginRound(&f, e)
+		fx.Queries = f.queries
+	}
+
+	return f, fx
+}
+
+// nextPause returns the pause after a round that left nothing to do.
+func nextPause(last int64, delivered bool) int64 {
+	if delivered {
+		return busyPause
+	}
+	return min(max(2*last, minPause), maxPause)
+}
+
+// endingBefore returns the ending, if any, that takes the place of a round's lines.
+func endingBefore(f *State, now int64) (Ending, string) {
+	for i, p := range f.token.Progress {
+		t := &f.tracks[i]
+		switch {
+		case t.reply.Outdated:
+			return Outdated, fmt.Sprintf("shard %d: %s", p.Shard, t.reason)
+
+		case t.unavailable:
+			if f.options.Origin != shard.FromPosition && now-t.failingSince >= giveUpAfter {
+				return Unavailable, fmt.Sprintf("shard %d is unavailable, so the feed has no position to begin at: %s",
+					p.Shard, t.reason)
+			}
+
+		case t.reply.State == shard.ChangesExpired && !f.options.CopyOnGap:
+			return Gap, fmt.Sprintf("shard %d no longer has the writes after LSN %d; resume with on_gap=copy, or keep "+
+				"writes for longer with the nodes' --event-retention", p.Shard, p.Position.LSN)
+
+		case t.reply.State == shard.ChangesDiverged && !f.options.CopyOnGap:
+			return Gap, fmt.Sprintf("the log of shard %d does not contain LSN %d of epoch %d, so the shard has lost "+
+				"writes that the feed delivered; resume with on_gap=copy", p.Shard, p.Position.LSN, p.Position.Epoch)
+		}
+	}
+
+	return 0, ""
+}
+
+// endingAfter returns the ending, if any, that follows a round's lines.
+func endingAfter(f *State, now int64) (Ending, string) {
+	if f.options.Follow {
+		return 0, ""
+	}
+	if f.caughtUp {
+		return CaughtUp, ""
+	}
+
+	for i, p := range f.token.Progress {
+		if t := &f.tracks[i]; isFailing(t) && now-t.failingSince >= giveUpAfter {
+			return Unavailable, fmt.Sprintf("shard %d is unavailable; resume from the last checkpoint later: %s", p.Shard,
+				t.reason)
+		}
+	}
+
+	return 0, ""
+}

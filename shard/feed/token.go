@@ -1,0 +1,144 @@
+package feed
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"tandem/shard"
+)
+
+// Phase is how far the feed of one shard has come.
+type Phase uint8
+
+// The phases. A shard passes through them in order, and returns to Resetting after a gap.
+const (
+	Resetting Phase = iota // the consumer must be told to forget the shard's users
+	Waiting                // the copy has not begun, and there is no position
+	Scanning               // the users up to Progress.After have been copied
+	Settling               // all pages have been read, but the position may precede writes that they showed
+	Live                   // the consumer has the shard's state at the position
+)
+
+// Progress is what a consumer has received of one shard.
+type Progress struct {
+	Shard    int
+	Phase    Phase
+	Position shard.Position // from Scanning on: the last write delivered
+	After    string         // while Scanning: the last id that the copy has passed; "" before the first page
+}
+
+// Partition selects the shards s with s mod Of = Index.
+type Partition struct{ Index, Of int }
+
+// Token is the point from which a feed resumes.
+type Token struct {
+	Incarnation [16]byte
+	Shards      int // in the cluster
+	Partition   Partition
+	Progress    []Progress // of each shard of the partition, in order
+}
+
+// ErrToken means that a text is not a token.
+var ErrToken = errors.New("expected now, oldest, or the token of a checkpoint")
+
+const (
+	tokenFormat = 1
+	phaseBits   = 3 // a shard's phase shares a varint with its epoch
+
+	// maxTokenBytes limits the text of a token. It exceeds that of the most shards, all with the largest positions.
+	maxTokenBytes = 32 << 10
+)
+
+// NewToken returns the token of a consumer that has received nothing. The partition must be valid.
+func NewToken(incarnation [16]byte, shards int, p Partition) Token {
+	t := Token{Incarnation: incarnation, Shards: shards, Partition: p}
+	for s := p.Index; s < shards; s += p.Of {
+		t.Progress = append(t.Progress, Progress{Shard: s, Phase: Waiting})
+	}
+
+	return t
+}
+
+// EncodeToken returns a token as text that needs no escaping in a URL. A checksum reveals a text that was cut or
+// mistyped. It is no signature: a token grants nothing that its holder could not request anyway.
+func EncodeToken(t Token) string {
+	b := append(make([]byte, 0, 64+8*len(t.Progress)), tokenFormat)
+	b = append(b, t.Incarnation[:]...)
+	for _, n := range [...]int{t.Shards, t.Partition.Index, t.Partition.Of} {
+		b = binary.AppendUvarint(b, uint64(n))
+	}
+
+	for _, p := range t.Progress {
+		b = binary.AppendUvarint(b, p.Position.Epoch<<phaseBits|uint64(p.Phase))
+		b = binary.AppendUvarint(b, p.Position.LSN)
+		if p.Phase == Scanning {
+			b = binary.AppendUvarint(b, uint64(len(p.After)))
+			b = append(b, p.After...)
+		}
+	}
+
+	b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
+
+	return base64.RawURLEncoding.EncodeToString(b)
+}
+
+// DecodeToken is the inverse of EncodeToken. Its only error is ErrToken.
+func DecodeToken(text string) (Token, error) {
+	if len(text) > maxTokenBytes {
+		return Token{}, fmt.Errorf("%w: found %d characters, more than any token has", ErrToken, len(text))
+	}
+
+	var t Token
+	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
+	end := len(b) - crc32.Size
+	if err != nil || end <= len(t.Incarnation) || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) {
+		return Token{}, fmt.Errorf("%w: the text is incomplete, altered or not a token", ErrToken)
+	}
+	if b[0] != tokenFormat {
+		return Token{}, fmt.Errorf("%w: the token has format %d, and this release reads %d", ErrToken, b[0], tokenFormat)
+	}
+
+	t.Incarnation = [16]byte(b[1:])
+	b = b[1+len(t.Incarnation) : end]
+
+	valid := true
+	next := func(limit uint64) uint64 {
+		n, size := binary.Uvarint(b)
+		if size <= 0 || n > limit {
+			valid = false
+			return 0
+		}
+		b = b[size:]
+		return n
+	}
+
+	t.Shards = int(next(shard.MaxShards))
+	t.Partition.Index = int(next(shard.MaxShards))
+	t.Partition.Of = int(next(uint64(t.Shards)))
+	valid = valid && t.Partition.Index < t.Partition.Of
+
+	scans := 0
+	for s := t.Partition.Index; valid && s < t.Shards; s += t.Partition.Of {
+		head := next(1<<64 - 1)
+		p := Progress{Shard: s, Phase: Phase(head & (1<<phaseBits - 1))}
+		p.Position = shard.Position{Epoch: head >> phaseBits, LSN: next(1<<63 - 1)}
+		if p.Phase == Scanning {
+			size := int(next(shard.MaxID))
+			p.After = string(b[:min(size, len(b))])
+			b = b[len(p.After):]
+			valid = valid && len(p.After) == size
+			scans++
+		}
+
+		valid = valid && p.Phase <= Live && scans <= maxScans
+		t.Progress = append(t.Progress, p)
+	}
+	if !valid || len(b) > 0 {
+		return Token{}, fmt.Errorf("%w: the token's content is invalid", ErrToken)
+	}
+
+	return t, nil
+}
