@@ -65,6 +65,7 @@ func startLoops(loaded startup.Loaded) {
 	go status.RunRepairProgress(node, handles)
 	go scrub.Run(node, handles, verdicts)
 	go witness.RunLimits(node, handles)
+	go witness.RunCleanup(node, handles)
 	go purge.RunReclaim(node, handles)
 	go purge.Run(node, handles, storage)
 	go disk.RunPruning(node, storage, loaded.Segments, wiring.Views.States[bus.ForPruning])

@@ -66,8 +66,10 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 }
 
 // isReclaimed reports whether RunReclaim looks after a replica's space. It leaves a witness's column family alone: all
-// of a suffix would count as dead bytes, because it has no users, and its files are deleted when the naming ends.
-func isReclaimed(r *replica.State) bool { return holdsData(r) && !shard.IsWitness(r.View, r.Self) }
+// of a suffix would count as dead bytes, because it has no users, and its files are deleted after the naming ends.
+func isReclaimed(r *replica.State) bool {
+	return holdsData(r) && !shard.IsWitness(r.View, r.Self) && !replica.HasUnusedSuffix(r)
+}
 
 // settleRefill cleans up after a replica was rebuilt from a snapshot: it erases the snapshot's request-id window once
 // the window has expired. Until then it returns false to delay compaction, so that a single compaction drops both the

@@ -54,7 +54,8 @@ func queryReplicas(replicas *bus.Replicas, cursors []wire.Cursor) []shard.Reply 
 	pending := make([]chan shard.Reply, len(cursors))
 	events := make([]*replica.Event, len(cursors))
 	for i, c := range cursors {
-		query := &shard.ChangesQuery{Origin: c.Origin, After: shard.Position(c.After), MaxBytes: wire.PageBytes / len(cursors)}
+		share := wire.PageBytes / len(cursors)
+		query := &shard.ChangesQuery{Origin: c.Origin, After: shard.Position(c.After), MaxBytes: share}
 		pending[i] = make(chan shard.Reply, 1)
 		events[i] = &replica.Event{Kind: replica.ChangesAsked, Shard: int(c.Shard), Caller: pending[i], Query: query}
 	}

@@ -16,6 +16,9 @@ import (
 // SuffixKey is the key of a witness's shard.Suffix. Followed by an LSN, it is the key of an entry of that suffix.
 const SuffixKey = "s"
 
+// maxKeyDeletes is the length of the longest suffix that is cleared without a range deletion.
+const maxKeyDeletes = 1024
+
 // ErrSuffix reports a stored suffix that is incomplete or malformed.
 var ErrSuffix = errors.New("corrupt suffix")
 
@@ -27,6 +30,16 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 	after := fx.Suffix
 	p := Part{Shard: s, Suffix: SuffixWrite{Number: fx.Applied, End: after.End, Marker: after.Marker}}
 
+	// A range deletion makes the WAL loop wait for RocksDB, so a short suffix is deleted key by key.
+	if after.Named == 0 && before.End-before.Base <= maxKeyDeletes {
+		remove := binary.AppendUvarint([]byte{tagFamilyDelete}, uint64(family))
+		p.Bytes = appendBytes(bytes.Clone(remove), []byte(SuffixKey))
+		for lsn := before.Base + 1; lsn <= before.End; lsn++ {
+			p.Bytes = appendSuffixKey(append(p.Bytes, remove...), lsn)
+		}
+		p.Records = 1 + uint32(before.End-before.Base)
+		return p
+	}
 	if after.Named == 0 { // see WipePart for the start of the range
 		b := binary.AppendUvarint([]byte{tagFamilyRange}, uint64(family))
 		p.Bytes = appendBytes(appendBytes(b, []byte{SuffixKey[0] - 1}), []byte{SuffixKey[0] + 1})

@@ -94,6 +94,7 @@ const (
 	SuffixCame   // backup: the witness's response, with the fields of SendSuffix and possibly Entries
 
 	WitnessExpected // this node may be named as the witness from now on
+	SuffixDropDue   // former witness: it is time to delete the suffix, whose naming has ended
 
 	// The change feed.
 

@@ -98,7 +98,7 @@ func adjustCopy(r State, out []Effect) (State, []Effect) {
 			return r, out
 		}
 
-	case r.Copy == CopyInUse && r.View.InSync && r.Scrub.Dispute == "":
+	case r.Copy == CopyInUse && r.View.InSync && r.Scrub.Dispute == "" && !HasUnusedSuffix(&r):
 		r.Copy = CopyEmpty
 		r.Scrub = Scrub{}
 

@@ -64,7 +64,7 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		r, out = leaveView(r, e, out)
 		r, out = applyView(r, e, out)
 		r.Witness = witnessOf(&r, e)
-		out = adjustSuffix(&r, first, out)
+		out = adjustSuffix(&r, first, e.Now, out)
 		r, out = adjustCopy(r, out)
 		r.Log.Window = forgetAfter(r.Log.Window, max(r.Log.Submitted, r.Leading.Next))
 	case LearnerNamed:
@@ -73,7 +73,7 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		out = prepareSuffix(&r, out)
 	case WitnessAsked:
 		out = extendSuffix(&r, e, out)
-	case SuffixStored, SealAsked, SuffixFull, FetchAsked:
+	case SuffixStored, SealAsked, SuffixFull, SuffixDropDue, FetchAsked:
 		out = onSuffixEvent(&r, e, out)
 	case WitnessLeased, LeaseCame, DrainAsked, DrainOff:
 		r = onLeaseEvent(r, e)

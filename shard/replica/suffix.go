@@ -23,6 +23,9 @@ type Keeping struct {
 	// But a promise may still hold, so it is not Sealed yet.
 	Closed bool
 
+	// EndedAt is when the naming was found to have ended, or 0. The unused suffix then waits for SuffixDropDue.
+	EndedAt int64
+
 	Full    bool         // the suffix has grown too large, so the leader must continue without it
 	Fetcher shard.Caller // the backup's request that awaits the seal; nil if there is none
 	From    uint64       // where that backup's log ends
@@ -41,9 +44,12 @@ type Arrival struct {
 // keeps reports whether this node is the witness of its view.
 func keeps(r *State) bool { return r.View.Witness.Named > 0 && r.View.Witness.Node == r.Self }
 
+// HasUnusedSuffix reports whether a replica waits for SuffixDropDue.
+func HasUnusedSuffix(r *State) bool { return r.Keeping != nil && r.Keeping.EndedAt > 0 }
+
 // adjustSuffix follows a new view. A suffix survives epochs and restarts, and is deleted once the view shows that its
 // naming has ended (rule R42). first means that this is the first view that the process has learned.
-func adjustSuffix(r *State, first bool, out []Effect) []Effect {
+func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 	if r.Keeping == nil && keeps(r) {
 		r.Keeping = &Keeping{}
 	}
@@ -59,13 +65,20 @@ func adjustSuffix(r *State, first bool, out []Effect) []Effect {
 		return out
 	}
 
+	// Replacing a column family stalls the node's other writes, and the namings of many shards end together, while their
+	// leaders wait for this node's vote. So the node chooses the time.
 	stored := k.Suffix.Named > 0
-	*k = Keeping{Named: r.View.Witness.Named, Submitted: k.Submitted, Stored: k.Stored, Closed: first}
+	nothingElse := r.Log.Submitted == 0 && r.Damage.Reason == ""
+	if stored && nothingElse && !keeps(r) && !HasRole(r) {
+		k.EndedAt = cmp.Or(k.EndedAt, now)
+		return out
+	}
 
+	*k = Keeping{Named: r.View.Witness.Named, Submitted: k.Submitted, Stored: k.Stored, Closed: first}
 	switch {
 	case !stored:
 		return out
-	case r.Log.Submitted == 0 && r.Damage.Reason == "": // the column family has nothing else
+	case nothingElse && !keeps(r):
 		r.Copy = CopyEmpty
 		return dropCopy(r, out)
 	}
@@ -94,6 +107,11 @@ func onSuffixEvent(r *State, e *Event, out []Effect) []Effect {
 
 	if e.Kind == SuffixStored {
 		k.Stored = e.Applied
+	}
+	if e.Kind == SuffixDropDue && k.EndedAt > 0 {
+		*k = Keeping{Submitted: k.Submitted, Stored: k.Stored}
+		r.Copy = CopyEmpty
+		return dropCopy(r, out)
 	}
 	if e.Epoch != r.View.Epoch || !keeps(r) {
 		return out

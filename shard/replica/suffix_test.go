@@ -128,3 +128,23 @@ func TestRestartedWitnessStoresNothing(t *testing.T) {
 		}
 	}
 }
+
+// Replacing a column family stalls the node, so neither the end of a naming nor the next naming may do that.
+func TestUnusedSuffixIsDroppedLater(t *testing.T) {
+	readmitted := Event{Kind: ViewLearnt, View: shard.View{Epoch: 3, Backup: 1, InSync: true}, Now: 2}
+	namedAgain := Event{Kind: ViewLearnt, View: shard.View{Epoch: 4, Backup: 1, Witness: shard.Witness{Node: 2, Named: 4}}}
+	due := Event{Kind: SuffixDropDue}
+
+	r, effects := drive(askedWitness(), toWitness(0, 3, 0, 1), readmitted)
+	if count(effects, Drop) != 0 || !HasUnusedSuffix(&r) {
+		t.Fatalf("after the readmission: got effects %+v, want the suffix kept", effects)
+	}
+	if r, effects = drive(r, due, due); count(effects, Drop) != 1 || HasUnusedSuffix(&r) {
+		t.Errorf("when it is due: got effects %+v, want one Drop", effects)
+	}
+
+	_, effects = drive(askedWitness(), toWitness(0, 3, 0, 1), readmitted, namedAgain, due)
+	if count(effects, Drop) != 0 || lastEffect(t, effects, PersistSuffix).Suffix.Named != 0 {
+		t.Errorf("named again: got effects %+v, want the suffix cleared without a Drop", effects)
+	}
+}

@@ -13,7 +13,8 @@ var (
 	eventNames = strings.Fields("- WriteAsked GetAsked CountAsked PageAsked DiskStored TablesWritten DiskWiped DiskRefuses DataDamaged ViewLearnt LeaseCame DrainAsked DrainOff NodeStopping StreamUp StreamDown " +
 		"PeerPosition PeerStored PeerStreamError PeerStoredPiece FeedDone FeedFailed PositionAsked EntriesCame LeaderTold SnapshotBegun SnapshotCame SnapshotEnded Ticked ReadFailed ReadDue ReadsWell " +
 		"AgesCame SnapshotSummed ScrubDue ScrubCame ShardScanned LearnerNamed FeedProgress " +
-		"WitnessLeased WitnessAsked SuffixStored SealAsked SuffixFull FetchAsked FetchDue SuffixCame WitnessExpected")
+		"WitnessLeased WitnessAsked SuffixStored SealAsked SuffixFull FetchAsked FetchDue SuffixCame WitnessExpected " +
+		"SuffixDropDue ChangesAsked")
 	effectNames = strings.Fields("- Answer Persist Wipe Drop PersistRecords PersistWindow PersistHistory SendAsk SendAppend SendApplied SendStored SendStoredPiece SendPosition SendStreamError Feed FeedSnapshot FeedNext FeedOver BreakStream " +
 		"SetAlarm Notify Relay TakeBackRelayed ReadUser TryReading SendScrub ScanShard SendToWitness PersistSuffix SendFetch SendSuffix")
 	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork BackupLate BackupCutOff " +

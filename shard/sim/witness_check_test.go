@@ -82,6 +82,11 @@ func (w *simWorld) checkWitnessStep(n *simNode, before, r *replica.State, out []
 		l.reigns = append(l.reigns, reign)
 	}
 
+	if replica.HasUnusedSuffix(r) && r.View.Epoch != before.View.Epoch {
+		drop := &replica.Event{Kind: replica.SuffixDropDue, Shard: r.Shard}
+		w.on(n, int64(r.View.Epoch%4)*200*ms, func() { w.step(n, drop) }) // sometimes not before the next naming
+	}
+
 	if fit := r.Backing.Fetch.Fit; fit != before.Backing.Fetch.Fit && fit >= shard.LogLacks {
 		w.checkRefusal(n, r)
 	}
@@ -109,7 +114,8 @@ func (w *simWorld) checkWitnessStep(n *simNode, before, r *replica.State, out []
 	w.checkCopies(r.Shard)
 
 	d := w.copyOn(n.number, r.Shard)
-	if d != nil && r.Known && !n.disk.writing && len(out) == 0 && d.suffix.Named > 0 && d.suffix.Named != r.View.Witness.Named {
+	settled := r.Known && !n.disk.writing && len(out) == 0 && !replica.HasUnusedSuffix(r)
+	if d != nil && settled && d.suffix.Named > 0 && d.suffix.Named != r.View.Witness.Named {
 		w.fail("R42: node %d keeps a suffix of shard %d from epoch %d in the view %+v", n.number, r.Shard, d.suffix.Named, r.View)
 	}
 }

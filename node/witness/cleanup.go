@@ -1,0 +1,43 @@
+package witness
+
+import (
+	"slices"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/wire/proc"
+)
+
+// dropInterval is the time between two deletions of unused suffixes. Each stalls RocksDB for tens of milliseconds.
+const dropInterval = 250 * time.Millisecond
+
+// RunCleanup deletes the suffixes whose naming has ended, one at a time.
+func RunCleanup(node *bus.Node, loops *bus.Replicas) {
+	var known []shard.View
+	var watchUntil int64 // only a new view ends a naming, so an idle node need not inspect its replicas
+
+	for range time.Tick(dropInterval) {
+		now := proc.Clock()
+		if views := node.State.Load().Views; !slices.Equal(views, known) {
+			known = views
+			watchUntil = now + shard.UnusedSuffixFor
+		}
+		if now > watchUntil {
+			continue
+		}
+
+		for _, info := range bus.InspectReplicas(loops) {
+			if !replica.HasUnusedSuffix(&info.State) {
+				continue
+			}
+
+			watchUntil = now + shard.UnusedSuffixFor
+			if now-info.State.Keeping.EndedAt >= shard.UnusedSuffixFor {
+				bus.SendEvents(loops, []*replica.Event{{Kind: replica.SuffixDropDue, Shard: info.State.Shard}})
+				break
+			}
+		}
+	}
+}
