@@ -60,7 +60,12 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 			// A suspended leader postpones readmitting its backup. Such a leader renews no leases for in-sync shards,
 			// so the backup would take over as soon as it was readmitted.
 			delays := p.Unhealthy && e.Now-p.TurnedAt <= 2*p.Timing.FreshFor
-			if s.AckRequired && s.Proposed.Epoch == 0 && !delays {
+
+			// A suspended backup is about to be dropped. Its readmission would start that timeout afresh, for writes that
+			// have already waited for it.
+			suspended := p.PeerUnhealthy && !p.Unhealthy
+
+			if s.AckRequired && s.Proposed.Epoch == 0 && !delays && !suspended {
 				readmit := shard.Proposal{Shard: s.Shard, Epoch: s.View.Epoch, View: nextView(s, p.Self, p.Peer, true)}
 				out = append(out, Effect{Kind: Propose, Proposals: []shard.Proposal{readmit}})
 			}

@@ -111,6 +111,8 @@ var plantedBugs = []planted{
 		{"../replica/repair.go", "r.Stream.Agreed && r.Stream.PeerStored >= repair.Barrier", "r.Stream.Agreed"}}},
 	{rule: "R7", name: "a broken stream undoes the re-admission barrier", seed: 544935554911830026, edits: []edit{
 		{"../replica/leader.go", "r.Repair = Repair{AckRequired: r.Repair.AckRequired, Barrier: max(r.Repair.Barrier, r.Log.Submitted)}", "r.Repair = Repair{}"}}},
+	{rule: "R7", name: "a suspended backup is readmitted", single: true, seed: 1798286518613143, edits: []edit{
+		{"../lease/notice.go", "p.PeerUnhealthy && !p.Unhealthy", "false"}}},
 	{rule: "R8", name: "a restarted leader keeps leading", seed: 92, edits: []edit{
 		{"../lease/view.go", "s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)", "s.Restarted = inherited && false"}}},
 	{rule: "R8", name: "a restarted leader without a backup keeps its epoch", seed: 2234, slow: true, edits: []edit{
