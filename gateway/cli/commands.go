@@ -24,8 +24,8 @@ const (
 
 // Exit codes that several commands share.
 const (
-	ExitIncomplete  = 2 // import and export
-	ExitUnreachable = 3 // user, status, purge and nodes
+	ExitIncomplete  = 2 // import, export, backup and restore
+	ExitUnreachable = 3 // user, status, purge, nodes, backup and restore
 )
 
 // exitFailed is the exit code of a failure that has no code of its own.
@@ -55,6 +55,8 @@ type commands struct {
 	Status     statusFlags     `cmd:"" help:"Show the state of the cluster."`
 	Import     importFlags     `cmd:"" help:"Create users from a file."`
 	Export     exportFlags     `cmd:"" help:"Write all users to a file."`
+	Backup     backupCommands  `cmd:"" help:"Back up all users to a directory, or verify a backup."`
+	Restore    restoreFlags    `cmd:"" help:"Create the users of a backup, as they were at any time that it covers."`
 	Purge      purgeFlags      `cmd:"" help:"Erase deleted data from the files of all nodes."`
 	Nodes      nodesCommands   `cmd:"" help:"List, add, drain and replace nodes."`
 	Version    versionFlags    `cmd:"" help:"Print the version."`

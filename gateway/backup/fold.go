@@ -1,0 +1,122 @@
+package backup
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"tandem/gateway/api"
+	"tandem/gateway/backup/shardfile"
+	"tandem/gateway/backup/spill"
+)
+
+// User is a user to restore.
+type User struct {
+	ID   string
+	JSON []byte // empty if the user was deleted
+}
+
+// Part is the users of one part of a shard, at the time that a plan restores.
+type Part struct {
+	ID     PartID
+	Users  []User // in order of first appearance, which is mostly that of the nodes' keys, and so the fastest to store
+	Digest Digest
+}
+
+// table is a part that is being folded.
+type table struct {
+	users []User
+	index map[string]int
+}
+
+// Fold returns the parts of a shard, one at a time. An error ends the sequence. A shard with several parts is first
+// split into temporary files, so each line is read twice at most, however large the shard is.
+func Fold(ctx context.Context, plan Plan, shard int) iter.Seq2[Part, error] {
+	return func(yield func(Part, error) bool) {
+		parts := plan.Sources[shard].Parts
+		if parts == 1 {
+			t := table{index: map[string]int{}}
+			err := replay(ctx, plan, shard, func(id string, text []byte) error {
+				t = apply(t, id, text)
+				return nil
+			})
+			yield(finish(t, PartID{shard, 0}), err)
+			return
+		}
+
+		files, err := spill.Create(parts)
+		defer spill.Close(files)
+		if err == nil {
+			err = replay(ctx, plan, shard, func(id string, text []byte) error {
+				return spill.Write(files[PartOf(plan, id).Part], id, text)
+			})
+		}
+		if err != nil {
+			yield(Part{}, err)
+			return
+		}
+
+		for i, file := range files {
+			t := table{index: map[string]int{}}
+			err := spill.Replay(file, func(id string, text []byte) { t = apply(t, id, text) })
+			if !yield(finish(t, PartID{shard, i}), err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// replay passes each write of a shard to visit, up to the plan's time. The user's JSON is empty for a delete, and valid
+// only during the call. Stopping at the first later event yields a prefix of the log, even if a clock went back.
+func replay(ctx context.Context, plan Plan, shard int, visit func(id string, text []byte) error) error {
+	span := plan.Range.Spans[shard]
+	var text []byte
+	var read int64
+
+	for line, err := range shardfile.Lines(plan.Dir, plan.Sources[shard].File, span.Last) {
+		if err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+
+		read++
+		if read > span.First && !plan.At.IsZero() && line.Time.After(plan.At) {
+			return nil
+		}
+
+		text = text[:0]
+		if line.Op != api.OpDelete {
+			text = appendUser(text, line.User)
+		}
+		if err = visit(line.User.ID, text); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// apply returns the table after a write. The old table must not be used afterwards.
+func apply(t table, id string, text []byte) table {
+	i, found := t.index[id]
+	if !found {
+		i = len(t.users)
+		t.index[id] = i
+		t.users = append(t.users, User{ID: id})
+	}
+	t.users[i].JSON = append(t.users[i].JSON[:0], text...)
+
+	return t
+}
+
+// finish returns the users that exist after all writes.
+func finish(t table, id PartID) Part {
+	part := Part{ID: id, Users: slices.DeleteFunc(t.users, func(u User) bool { return len(u.JSON) == 0 })}
+	for _, user := range part.Users {
+		part.Digest = part.Digest.With(user.JSON)
+	}
+
+	return part
+}

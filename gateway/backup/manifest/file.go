@@ -1,0 +1,125 @@
+package manifest
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"tandem/shard"
+)
+
+// Format is the version of the backup format. Raise it if an earlier release would misread a backup, or lose part of it
+// when it restores or extends it.
+const Format = 1
+
+// The manifest's name, and the name under which the next one is written.
+const (
+	Name     = "manifest.json"
+	TempName = Name + ".tmp"
+)
+
+// ErrCorrupt marks a file of a backup that is missing, truncated or altered.
+var ErrCorrupt = errors.New("corrupt backup")
+
+// envelope is the content of the manifest's file. The checksum covers the exact bytes of Backup.
+type envelope struct {
+	Format int            `json:"format"`
+	CRC    uint32         `json:"crc32c"`
+	Backup jsontext.Value `json:"backup"`
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Read returns the manifest in a directory. If there is none, the error matches os.ErrNotExist.
+func Read(dir string) (Manifest, error) {
+	path := filepath.Join(dir, Name)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return Manifest{}, err
+	}
+
+	// The version is decoded alone, because a later format may change every other field.
+	var version struct {
+		Format int `json:"format"`
+	}
+	if json.Unmarshal(text, &version) == nil && version.Format > Format {
+		return Manifest{}, fmt.Errorf("%s has backup format %d, but this release reads only up to format %d; use a "+
+			"later release", path, version.Format, Format)
+	}
+
+	m, err := decode(text)
+	if err != nil {
+		return Manifest{}, fmt.Errorf("%w: %s: %w", ErrCorrupt, path, err)
+	}
+
+	return m, nil
+}
+
+// decode returns the manifest in a text, if it is intact and consistent.
+func decode(text []byte) (m Manifest, err error) {
+	var e envelope
+	if json.Unmarshal(text, &e) != nil || e.Format != Format {
+		return m, errors.New("truncated, altered, or not the manifest of a backup")
+	}
+	if crc32.Checksum(e.Backup, castagnoli) != e.CRC {
+		return m, errors.New("altered: its checksum does not match")
+	}
+	if err = json.Unmarshal(e.Backup, &m); err != nil {
+		return m, err
+	}
+
+	shards := len(m.Current)
+	if shards == 0 || shards > shard.MaxShards || m.Open && len(m.Ranges) == 0 {
+		return m, errors.New("inconsistent shards or ranges")
+	}
+	for _, r := range m.Ranges {
+		if len(r.Spans) != shards {
+			return m, fmt.Errorf("a range has %d shards, expected %d", len(r.Spans), shards)
+		}
+	}
+
+	return m, nil
+}
+
+// Write replaces the manifest in a directory, atomically and durably. The files that it describes must be synced.
+func Write(dir string, m Manifest) error {
+	body, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	text := fmt.Appendf(nil, `{"format":%d,"crc32c":%d,"backup":%s}`+"\n", Format, crc32.Checksum(body, castagnoli), body)
+
+	temp, err := os.OpenFile(filepath.Join(dir, TempName), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = temp.Write(text)
+	if err = errors.Join(err, temp.Sync(), temp.Close()); err != nil {
+		return err
+	}
+
+	// The names of new files must be durable before a manifest that lists them.
+	if err = SyncDir(dir); err != nil {
+		return err
+	}
+	if err = os.Rename(temp.Name(), filepath.Join(dir, Name)); err != nil {
+		return err
+	}
+
+	return SyncDir(dir)
+}
+
+// SyncDir makes the entries of a directory durable.
+func SyncDir(dir string) error {
+	file, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+
+	return errors.Join(file.Sync(), file.Close())
+}

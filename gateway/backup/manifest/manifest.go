@@ -1,0 +1,116 @@
+package manifest
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+)
+
+// Manifest describes the committed contents of a backup directory.
+type Manifest struct {
+	Incarnation string `json:"incarnation"`
+	Token       string `json:"token"` // where the feed continues after the lines of Current
+
+	Current []File `json:"current"` // by shard: the file to which new lines are appended
+	Earlier []File `json:"earlier"` // files that were followed by a gap, and that a range needs
+
+	Ranges []Range `json:"ranges"` // oldest first
+	Open   bool    `json:"open"`   // the feed has had no gap since the last range began, so that range can grow
+}
+
+// File is the committed part of one copy of a shard, and of the events that followed it. An empty one may not exist.
+type File struct {
+	Shard int `json:"shard"`
+	Copy  int `json:"copy"` // counts the shard's copies, from 1
+
+	Bytes     int64  `json:"bytes"`
+	CRC       uint32 `json:"crc32c"`
+	Lines     int64  `json:"lines"`
+	TextBytes int64  `json:"text_bytes"` // the size of the lines before compression
+}
+
+// Range is a period in which every shard can be restored to any moment. Both ends are included.
+type Range struct {
+	From  time.Time `json:"from"`
+	Until time.Time `json:"until"`
+	Spans []Span    `json:"shards"`
+}
+
+// Span locates a range in a shard's file: First lines give the state at its start, and Last lines that at its end.
+type Span struct {
+	Copy  int   `json:"copy"`
+	First int64 `json:"first"`
+	Last  int64 `json:"last"`
+}
+
+var fileName = regexp.MustCompile(`^shard-\d{4}-\d{4,}\.ndjson\.zst$`)
+
+// Name returns the name of the file in the backup directory.
+func (f File) Name() string { return fmt.Sprintf("shard-%04d-%04d.ndjson.zst", f.Shard, f.Copy) }
+
+// IsFileName reports whether a name has the form that File.Name returns.
+func IsFileName(name string) bool { return fileName.MatchString(name) }
+
+// New returns the manifest of a backup that has no lines yet.
+func New(incarnation string, shards int) Manifest {
+	m := Manifest{Incarnation: incarnation, Current: make([]File, shards)}
+	for s := range m.Current {
+		m.Current[s] = File{Shard: s, Copy: 1}
+	}
+
+	return m
+}
+
+// Files returns all files of a backup.
+func Files(m Manifest) []File { return slices.Concat(m.Earlier, m.Current) }
+
+// FileOf returns the file of one copy of a shard, or the zero value if the manifest has none.
+func FileOf(m Manifest, shard, number int) File {
+	if m.Current[shard].Copy == number {
+		return m.Current[shard]
+	}
+	for _, f := range m.Earlier {
+		if f.Shard == shard && f.Copy == number {
+			return f
+		}
+	}
+
+	return File{}
+}
+
+// Reset records a gap in a shard: it ends the last range, and starts a new file. The old file is dropped if its copy
+// never became part of a range. The old manifest must not be used afterwards.
+func Reset(m Manifest, shard int) Manifest {
+	old := m.Current[shard]
+	if n := len(m.Ranges); n > 0 && m.Ranges[n-1].Spans[shard].Copy == old.Copy {
+		m.Earlier = append(m.Earlier, old)
+	}
+	m.Current[shard] = File{Shard: shard, Copy: old.Copy + 1}
+	m.Open = false
+
+	return m
+}
+
+// CatchUp records that the current files have every write acknowledged before a time. It extends the last range, or
+// begins one. The old manifest must not be used afterwards.
+func CatchUp(m Manifest, at time.Time) Manifest {
+	if !m.Open {
+		spans := make([]Span, len(m.Current))
+		for s, f := range m.Current {
+			spans[s] = Span{Copy: f.Copy, First: f.Lines}
+		}
+		m.Ranges = append(m.Ranges, Range{From: at, Until: at, Spans: spans})
+		m.Open = true
+	}
+
+	last := &m.Ranges[len(m.Ranges)-1]
+	if at.After(last.Until) { // the gateway's clock may go back
+		last.Until = at
+	}
+	for s, f := range m.Current {
+		last.Spans[s].Last = f.Lines
+	}
+
+	return m
+}

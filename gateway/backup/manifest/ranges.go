@@ -1,0 +1,54 @@
+package manifest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// ErrNoRange means that a backup has nothing to restore yet.
+var ErrNoRange = errors.New("the first copy is not complete, so nothing can be restored; run the backup again")
+
+// FormatTime returns a time in UTC, to the millisecond, in a form that "restore --at" accepts.
+func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+
+// String returns the ends of the range, or its only moment.
+func (r Range) String() string {
+	if r.From.Equal(r.Until) {
+		return FormatTime(r.From)
+	}
+
+	return FormatTime(r.From) + " to " + FormatTime(r.Until)
+}
+
+// RangeAt returns the range that contains a time, or the last range for the zero time. Its error lists the times that
+// can be restored.
+func RangeAt(m Manifest, at time.Time) (Range, error) {
+	if len(m.Ranges) == 0 {
+		return Range{}, ErrNoRange
+	}
+
+	for _, r := range slices.Backward(m.Ranges) {
+		if at.IsZero() || !at.Before(r.From) && !at.After(r.Until) {
+			return r, nil
+		}
+	}
+
+	text := ""
+	var earlier time.Time
+	for _, r := range m.Ranges {
+		text += "\n  " + r.String()
+		if r.Until.Before(at) && r.Until.After(earlier) {
+			earlier = r.Until
+		}
+	}
+	if !earlier.IsZero() {
+		text += "\nthe nearest earlier one is --at " + FormatTime(earlier)
+	}
+	if at.After(m.Ranges[len(m.Ranges)-1].Until) {
+		text += "\nif the cluster still retains its events, run the backup again to cover later times"
+	}
+
+	return Range{}, fmt.Errorf("the backup does not cover %s; these times can be restored:%s", FormatTime(at), text)
+}

@@ -1,0 +1,114 @@
+package backup
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Moment is a time that a person typed.
+type Moment struct {
+	Time     time.Time
+	Relative bool // it depends on when it was parsed
+	Local    bool // it named no zone, so the local one was assumed
+}
+
+// The patterns apply to text in upper case.
+var (
+	dateAndTime = regexp.MustCompile(`^(?:(\d{4}-\d\d-\d\d)(?:[T ]|$))?(?:(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)?)?` +
+		` ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$`)
+	amount = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?([A-Z]+) ?`)
+)
+
+const day = 24 * time.Hour
+
+var units = map[string]time.Duration{
+	"MS": time.Millisecond,
+	"S":  time.Second, "SEC": time.Second, "SECOND": time.Second,
+	"M": time.Minute, "MIN": time.Minute, "MINUTE": time.Minute,
+	"H": time.Hour, "HR": time.Hour, "HOUR": time.Hour,
+	"D": day, "DAY": day,
+	"W": 7 * day, "WEEK": 7 * day,
+}
+
+// ParseMoment parses a date with a time, either of them alone, or a duration followed by "ago". now supplies the local
+// zone and today's date. Abbreviations such as CST are rejected, because they are ambiguous.
+func ParseMoment(text string, now time.Time) (Moment, error) {
+	normal := strings.Join(strings.Fields(strings.ToUpper(text)), " ")
+
+	if period, isRelative := strings.CutSuffix(normal, " AGO"); isRelative {
+		if ago, ok := parsePeriod(period); ok {
+			return Moment{Time: now.Add(-ago).Truncate(time.Millisecond), Relative: true}, nil
+		}
+	} else if moment, ok := parseAbsolute(normal, now); ok {
+		return moment, nil
+	}
+
+	return Moment{}, fmt.Errorf("%q: expected a time such as 2027-01-05T09:30:00Z, '2027-01-05 10:30 +01:00', "+
+		"'2027-01-05 10:30', 10:30:15 or '10m ago'", text)
+}
+
+// parsePeriod parses amounts such as "1H30M" and "2 DAYS".
+func parsePeriod(text string) (time.Duration, bool) {
+	const longest = 100 * 365 * day
+	total := 0.0
+
+	for text != "" {
+		match := amount.FindStringSubmatch(text)
+		if match == nil {
+			return 0, false
+		}
+
+		unit, known := units[match[2]]
+		if !known {
+			unit, known = units[strings.TrimSuffix(match[2], "S")]
+		}
+		number, err := strconv.ParseFloat(match[1], 64)
+		total += number * float64(unit)
+		if !known || err != nil || total > float64(longest) {
+			return 0, false
+		}
+		text = text[len(match[0]):]
+	}
+
+	return time.Duration(total), true
+}
+
+// parseAbsolute parses a text that matches dateAndTime.
+func parseAbsolute(text string, now time.Time) (Moment, bool) {
+	match := dateAndTime.FindStringSubmatch(text)
+	if match == nil || match[1] == "" && match[2] == "" {
+		return Moment{}, false
+	}
+	date, clock := match[1], match[2]+match[3]
+	zone := strings.ReplaceAll(match[4], ":", "")
+
+	switch zone {
+	case "":
+	case "Z", "UTC", "GMT":
+		now = now.UTC()
+	default:
+		offset, err := time.Parse("-0700", (zone + "00")[:5])
+		if err != nil {
+			return Moment{}, false
+		}
+		_, seconds := offset.Zone()
+		now = now.In(time.FixedZone("", seconds))
+	}
+
+	if date == "" {
+		date = now.Format(time.DateOnly)
+	}
+	if clock == "" {
+		clock = "00:00"
+	}
+	if match[3] == "" {
+		clock += ":00"
+	}
+	parsed, err := time.ParseInLocation(time.DateTime, date+" "+clock, now.Location())
+
+	// The zero time is taken to mean the latest state.
+	return Moment{Time: parsed, Local: zone == ""}, err == nil && !parsed.IsZero()
+}

@@ -1,0 +1,57 @@
+package backup
+
+import (
+	"testing"
+	"time"
+)
+
+func TestParseMoment(t *testing.T) {
+	now := time.Date(2027, 1, 5, 0, 30, 0, 0, time.FixedZone("CET", 3600))
+
+	for typed, want := range map[string]string{
+		"2027-01-04T09:30:00Z":           "2027-01-04T09:30:00Z",
+		"2027-01-04t09:30:00.123z":       "2027-01-04T09:30:00.123Z",
+		"2027-01-04T09:30:00,5-05:30":    "2027-01-04T15:00:00.5Z",
+		" 2027-01-04  09:30:00 +0200 ":   "2027-01-04T07:30:00Z",
+		"2027-01-04 09:30:00.25+02":      "2027-01-04T07:30:00.25Z",
+		"2027-01-04 09:30 UTC":           "2027-01-04T09:30:00Z",
+		"2027-01-04T09:30:00":            "2027-01-04T08:30:00Z local",
+		"2027-01-04 9:30":                "2027-01-04T08:30:00Z local",
+		"2027-01-04":                     "2027-01-03T23:00:00Z local",
+		"00:10:15":                       "2027-01-04T23:10:15Z local",
+		"23:00Z":                         "2027-01-04T23:00:00Z",
+		"10m ago":                        "2027-01-04T23:20:00Z relative",
+		"1h30m ago":                      "2027-01-04T22:00:00Z relative",
+		"1.5 Hours ago":                  "2027-01-04T22:00:00Z relative",
+		"2 days 3 mins ago":              "2027-01-02T23:27:00Z relative",
+		"500ms ago":                      "2027-01-04T23:29:59.5Z relative",
+		"":                               "",
+		"ago":                            "",
+		"10m":                            "",
+		"10 ago":                         "",
+		"2 months ago":                   "",
+		"99999999999999999999999h ago":   "",
+		"UTC":                            "",
+		"2027-02-30 10:00":               "",
+		"2027-01-04 25:00":               "",
+		"2027-01-04 10:00 CST":           "",
+		"2027-01-04 10:00 +99:00":        "",
+		"04/01/2027":                     "",
+		"0001-01-01T00:00:00Z":           "",
+		"2027-01-04T09:30:00Z; and more": "",
+	} {
+		moment, err := ParseMoment(typed, now)
+		got := moment.Time.UTC().Format(time.RFC3339Nano)
+		switch {
+		case err != nil:
+			got = ""
+		case moment.Local:
+			got += " local"
+		case moment.Relative:
+			got += " relative"
+		}
+		if got != want {
+			t.Errorf("%q: got %q (error %v), want %q", typed, got, err, want)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package shardfile
+
+import (
+	"hash/crc32"
+	"os"
+	"path/filepath"
+
+	"github.com/klauspost/compress/zstd"
+
+	"tandem/gateway/backup/manifest"
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Appender appends to the files in one directory. It is not safe for concurrent use.
+type Appender struct {
+	dir      string
+	encoder  *zstd.Encoder
+	unsynced map[string]*os.File // kept open until Sync, which could otherwise miss a failed write-back
+}
+
+// NewAppender returns an appender for a directory.
+func NewAppender(dir string) Appender {
+	// The options are valid. One encoder serves all shards, because every frame stands alone.
+	encoder, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+
+	return Appender{dir, encoder, map[string]*os.File{}}
+}
+
+// Append writes whole lines as one frame, and returns the file with its new length and checksum.
+func Append(a Appender, f manifest.File, text []byte) (manifest.File, error) {
+	if len(text) == 0 {
+		return f, nil
+	}
+
+	name := f.Name()
+	if a.unsynced[name] == nil {
+		// A file that has vanished must not be created again, with a hole in place of its lines.
+		flags := os.O_WRONLY
+		if f.Bytes == 0 {
+			flags |= os.O_CREATE
+		}
+
+		file, err := os.OpenFile(filepath.Join(a.dir, name), flags, 0o600)
+		if err != nil {
+			return f, err
+		}
+		a.unsynced[name] = file
+	}
+
+	frame := a.encoder.EncodeAll(text, make([]byte, 0, len(text)/2))
+	if _, err := a.unsynced[name].WriteAt(frame, f.Bytes); err != nil {
+		return f, err
+	}
+
+	f.Bytes += int64(len(frame))
+	f.TextBytes += int64(len(text))
+	f.CRC = crc32.Update(f.CRC, castagnoli, frame)
+
+	return f, nil
+}
+
+// Sync makes everything that was appended durable.
+func Sync(a Appender) error {
+	defer Close(a)
+
+	for _, file := range a.unsynced {
+		if err := file.Sync(); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// Close closes the appender's open files. The appender remains usable.
+func Close(a Appender) {
+	for _, file := range a.unsynced {
+		_ = file.Close() // either it is synced, or its new bytes are abandoned
+	}
+	clear(a.unsynced)
+}

@@ -1,0 +1,91 @@
+package shardfile
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"iter"
+	"os"
+	"path/filepath"
+
+	"github.com/klauspost/compress/zstd"
+
+	"tandem/gateway/api"
+	"tandem/gateway/backup/manifest"
+)
+
+// maxWindow limits the memory that a frame may demand. No frame that Append writes needs more.
+const maxWindow = 8 << 20
+
+// Check compares a file's length and checksum with the manifest's.
+func Check(dir string, f manifest.File) error {
+	if f.Bytes == 0 {
+		return nil
+	}
+
+	file, err := os.Open(filepath.Join(dir, f.Name()))
+	if errors.Is(err, os.ErrNotExist) {
+		return Corrupt(dir, f, errors.New("missing"))
+	}
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+
+	sum := crc32.New(castagnoli)
+	n, err := io.CopyN(sum, file, f.Bytes)
+	switch {
+	case err == io.EOF:
+		return Corrupt(dir, f, fmt.Errorf("truncated: expected %d bytes, found %d", f.Bytes, n))
+	case err != nil:
+		return Corrupt(dir, f, err)
+	case sum.Sum32() != f.CRC:
+		return Corrupt(dir, f, errors.New("altered: its checksum does not match"))
+	}
+
+	return nil
+}
+
+// Lines returns the first n lines of a file. An error ends the sequence.
+func Lines(dir string, f manifest.File, n int64) iter.Seq2[api.FeedLine, error] {
+	return func(yield func(api.FeedLine, error) bool) {
+		if n == 0 {
+			return
+		}
+
+		file, err := os.Open(filepath.Join(dir, f.Name()))
+		if err != nil {
+			yield(api.FeedLine{}, err)
+			return
+		}
+		defer file.Close()
+
+		committed := bufio.NewReader(io.LimitReader(file, f.Bytes))
+		decoder, _ := zstd.NewReader(committed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+		defer decoder.Close() // the options are valid
+
+		in := bufio.NewReaderSize(decoder, api.MaxFeedLineBytes)
+		for i := range n {
+			var line api.FeedLine
+			text, err := in.ReadSlice('\n')
+			if err == nil {
+				line, err = api.DecodeFeedLine(text)
+			}
+			if err != nil {
+				yield(line, Corrupt(dir, f, fmt.Errorf("line %d: %w", i+1, err)))
+				return
+			}
+
+			if !yield(line, nil) {
+				return
+			}
+		}
+	}
+}
+
+// Corrupt returns a manifest.ErrCorrupt that names a file and the cause.
+func Corrupt(dir string, f manifest.File, cause error) error {
+	return fmt.Errorf("%w: %s: %w", manifest.ErrCorrupt, filepath.Join(dir, f.Name()), cause)
+}

@@ -1,0 +1,147 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"tandem/gateway/backup"
+	"tandem/gateway/backup/manifest"
+	"tandem/gateway/client"
+	"tandem/gateway/progress"
+)
+
+// backupCommands is the grammar of "tandem backup".
+type backupCommands struct {
+	client.Flags
+
+	Create backupFlags `cmd:"" default:"withargs" help:"Back up all users to a directory, or update the backup in it. The word create is optional."`
+	Verify verifyFlags `cmd:"" help:"Check a backup's files, and list the times that can be restored."`
+}
+
+// backupFlags are the flags of "tandem backup DIR".
+type backupFlags struct {
+	Dir      string        `arg:"" help:"Directory of the backup. It is created if necessary."`
+	Follow   bool          `help:"Keep running and save every change, until SIGINT or SIGTERM." env:"-"`
+	Interval time.Duration `help:"Time between commits with --follow." default:"10s" env:"-"`
+	Wait     time.Duration `help:"How long the gateway or a shard may be unavailable. With --follow there is no limit." default:"30s" env:"-"`
+}
+
+// verifyFlags are the flags of "tandem backup verify".
+type verifyFlags struct {
+	Dir string `arg:"" help:"Directory of the backup."`
+}
+
+// The exit codes of backups and restores, beside 0, exitFailed, ExitIncomplete and ExitUnreachable.
+const (
+	exitCorrupt = 4
+	exitDiffers = 5
+)
+
+const backupExitHelp = "Exit code: 0 done, 1 refused (such as a directory that is in use or of another cluster), " +
+	"2 incomplete (run it again), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing."
+
+// Help returns the details that kong prints for the command.
+func (backupCommands) Help() string {
+	return "\"backup DIR\" copies all users the first time, and later adds the changes since the last run. With " +
+		"--follow it keeps running. " + backupExitHelp
+}
+
+// Help returns the details that kong prints for the command.
+func (backupFlags) Help() string {
+	return "The first run copies all users. A later run adds the changes since then or, if the nodes have not retained " +
+		"them (--event-retention), a new copy. Earlier states stay restorable. " + backupExitHelp
+}
+
+// Help returns the details that kong prints for the command.
+func (verifyFlags) Help() string {
+	return "Needs no cluster, and can run during a backup. Exit code: 0 intact, 1 not a backup that this release can " +
+		"read, 2 the first copy is not complete, 4 a file is corrupt or missing."
+}
+
+// Run runs "tandem backup DIR".
+func (flags backupFlags) Run(std streams, parent *backupCommands) error {
+	gateway, err := client.New(parent.Flags, requestTimeout)
+	if err != nil {
+		return exitError{exitFailed, err}
+	}
+	if flags.Interval <= 0 || flags.Wait <= 0 {
+		return exitError{exitFailed, errors.New("--interval and --wait must be positive")}
+	}
+
+	ctx, cancel := cancelOnSignal()
+	defer cancel()
+
+	start := time.Now()
+	display := progress.Start(std.log)
+	summary, err := backup.Take(ctx, gateway, backup.Options(flags), display)
+	progress.Stop(display)
+
+	switch {
+	case errors.Is(err, manifest.ErrCorrupt):
+		return exitError{exitCorrupt, fmt.Errorf("%w\nback up to a new directory", err)}
+	case errors.Is(err, backup.ErrUnreachable):
+		return exitError{ExitUnreachable, err}
+	case errors.Is(err, backup.ErrIncomplete):
+		return exitError{ExitIncomplete, fmt.Errorf("%w; what was committed is kept, and the same command resumes", err)}
+	case err != nil:
+		return exitError{exitFailed, err}
+	}
+
+	fmt.Fprintf(std.out, "%d users copied and %d changes saved in %v\n", summary.Copied, summary.Changes,
+		time.Since(start).Round(time.Millisecond))
+	if len(summary.Recopied) > 0 {
+		fmt.Fprintf(std.out, "copied again after a gap: shards %v\n", summary.Recopied)
+	}
+	ranges := summary.Manifest.Ranges
+	printRanges(std.out, ranges[len(ranges)-1:])
+	if len(ranges) > 1 {
+		fmt.Fprintf(std.out, "  and %d earlier, which \"backup verify\" lists\n", len(ranges)-1)
+	}
+
+	return nil
+}
+
+// Run runs "tandem backup verify".
+func (flags verifyFlags) Run(std streams) error {
+	display := progress.Start(std.log)
+	report, err := backup.Verify(flags.Dir, display)
+	progress.Stop(display)
+	if err != nil {
+		return unusableBackup(err)
+	}
+
+	fmt.Fprintf(std.out, "cluster %s, %d shards\n%d intact files, %d lines, %d bytes\n", report.Manifest.Incarnation,
+		len(report.Manifest.Current), report.Files, report.Lines, report.Bytes)
+	printRanges(std.out, report.Intact)
+
+	switch {
+	case len(report.Problems) > 0:
+		return unusableBackup(errors.Join(report.Problems...))
+	case len(report.Intact) == 0:
+		return exitError{ExitIncomplete, manifest.ErrNoRange}
+	case !report.Manifest.Open:
+		fmt.Fprintln(std.out, "a later copy is not complete yet")
+	}
+
+	return nil
+}
+
+// unusableBackup gives its exit code to an error from reading a backup.
+func unusableBackup(err error) error {
+	if errors.Is(err, manifest.ErrCorrupt) {
+		return exitError{exitCorrupt, err}
+	}
+
+	return exitError{exitFailed, err}
+}
+
+func printRanges(out io.Writer, ranges []manifest.Range) {
+	if len(ranges) > 0 {
+		fmt.Fprintln(out, "times that can be restored:")
+	}
+	for _, r := range ranges {
+		fmt.Fprintf(out, "  %v\n", r)
+	}
+}

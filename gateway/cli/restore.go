@@ -1,0 +1,210 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"tandem/gateway/backup"
+	"tandem/gateway/backup/manifest"
+	"tandem/gateway/client"
+	"tandem/gateway/progress"
+)
+
+// restoreFlags are the flags of "tandem restore".
+type restoreFlags struct {
+	client.Flags
+	Dir    string  `arg:"" help:"Directory of the backup."`
+	At     *string `help:"Restore the state at this time, such as 2027-01-05T09:30:00Z, '2027-01-05 10:30' (local time) or '10m ago'. The default is the latest state." placeholder:"TIME" env:"-"`
+	Resume bool    `help:"Continue an interrupted restore: accept a cluster that has users, and create only the missing ones." env:"-"`
+	DryRun bool    `name:"dry-run" help:"Check the backup and count the users at that time, without contacting the gateway." env:"-"`
+}
+
+// digests summarizes a set of users by the parts in which a backup is folded.
+type digests = map[backup.PartID]backup.Digest
+
+// Help returns the details that kong prints for the command.
+func (restoreFlags) Help() string {
+	return "Creates the users of a backup in a cluster that has none, with any number of nodes and shards, and then " +
+		"compares the cluster with the backup. It never changes or deletes a user. Exit code: 0 restored exactly, " +
+		"1 refused (such as a cluster with users, or a time that the backup does not cover), 2 incomplete (the output " +
+		"shows how to resume), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing, 5 finished, " +
+		"but the cluster differs from the backup."
+}
+
+// Run runs "tandem restore".
+func (flags restoreFlags) Run(std streams) error {
+	start := time.Now()
+	gateway, err := client.NewBulk(flags.Flags, requestTimeout)
+	if err != nil {
+		return exitError{exitFailed, err}
+	}
+
+	plan, err := planRestore(flags, std.log)
+	if err != nil {
+		return unusableBackup(err)
+	}
+	state := "the state at " + manifest.FormatTime(cmp.Or(plan.At, plan.Range.Until))
+
+	ctx, cancel := cancelOnSignal()
+	defer cancel()
+
+	if flags.DryRun {
+		return countBackup(ctx, plan, state, std.out)
+	}
+	if err = checkTarget(gateway, flags); err != nil {
+		return err
+	}
+
+	// Printed first, because a process that is killed prints nothing more.
+	resume := "--resume"
+	if !plan.At.IsZero() {
+		resume += " --at " + manifest.FormatTime(plan.At)
+	}
+	fmt.Fprintf(std.log, "restoring %s; if interrupted, continue with %s\n", state, resume)
+
+	var present, found digests
+	var result restoreResult
+	display := progress.Start(std.log)
+	if flags.Resume {
+		present, err = digestCluster(ctx, gateway, plan, display)
+	}
+	if err == nil {
+		result, err = createUsers(ctx, gateway, plan, present, display)
+	}
+	if err == nil {
+		found, err = digestCluster(ctx, gateway, plan, display)
+	}
+	progress.Stop(display)
+
+	if err != nil {
+		return exitError{ExitIncomplete, fmt.Errorf("restore incomplete: %w; continue with %s", err, resume)}
+	}
+	if err = compareRestored(result, found); err != nil {
+		return exitError{exitDiffers, err}
+	}
+
+	fmt.Fprintf(std.out, "%d users restored and verified in %v\n", result.users, time.Since(start).Round(time.Millisecond))
+	if result.users == 0 {
+		fmt.Fprintln(std.out, "there were no users at that time; choose an earlier one with --at")
+	}
+
+	return nil
+}
+
+// planRestore interprets --at, and checks the files that the restore needs.
+func planRestore(flags restoreFlags, log io.Writer) (backup.Plan, error) {
+	var at backup.Moment
+	if flags.At != nil { // an empty value, as from an unset shell variable, must not mean the latest state
+		parsed, err := backup.ParseMoment(*flags.At, time.Now())
+		if err != nil {
+			return backup.Plan{}, fmt.Errorf("--at %w", err)
+		}
+		at = parsed
+	}
+
+	if at.Local {
+		fmt.Fprintf(log, "note: --at has no time zone; assuming local time: %s\n",
+			at.Time.Format("2006-01-02 15:04:05.999 MST (UTC-07:00)"))
+	}
+	if at.Relative && flags.Resume {
+		return backup.Plan{}, fmt.Errorf("--resume: %q now means another time; give the --at that the interrupted "+
+			"restore printed", *flags.At)
+	}
+
+	plan, err := backup.Prepare(flags.Dir, at.Time, backup.PartBytes)
+	if err == nil && plan.Running && flags.Resume && flags.At == nil {
+		err = errors.New("--resume: a backup is running, so the latest state has changed; give the --at that the " +
+			"interrupted restore printed")
+	}
+
+	return plan, err
+}
+
+// countBackup prints how many users a restore would create.
+func countBackup(ctx context.Context, plan backup.Plan, state string, out io.Writer) error {
+	users := 0
+
+	for shard := range plan.Sources {
+		for part, err := range backup.Fold(ctx, plan, shard) {
+			if ctx.Err() != nil {
+				return exitError{ExitIncomplete, errInterrupted}
+			}
+			if err != nil {
+				return unusableBackup(err)
+			}
+			users += len(part.Users)
+		}
+	}
+	fmt.Fprintf(out, "dry run: %s has %d users\n", state, users)
+
+	return nil
+}
+
+// checkTarget fails if the cluster cannot be reached, or has users although the restore is not being resumed.
+func checkTarget(gateway client.Client, flags restoreFlags) error {
+	users, err := client.CountUsers(gateway)
+	status := client.StatusOf(err)
+
+	switch {
+	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+		return exitError{exitFailed, err}
+	case err != nil:
+		return exitError{ExitUnreachable, err}
+	case users > 0 && !flags.Resume:
+		return exitError{exitFailed, fmt.Errorf("the cluster at %s is not empty: it has %d users; restore into an empty "+
+			"cluster, or use --resume to keep these users and create only the missing ones", flags.Gateway, users)}
+	}
+
+	return nil
+}
+
+// digestCluster reads all users of a cluster.
+func digestCluster(ctx context.Context, gateway client.Client, plan backup.Plan, display progress.Display) (
+	digests, error) {
+	found := digests{}
+	update := progress.Update{Phase: "comparing", Unit: "users"}
+	cursor, limit := "", maxPageUsers
+
+	for {
+		page, nextLimit, err := fetchPage(ctx, gateway, cursor, limit, progress.Notes(display))
+		if err == nil {
+			err = backup.AddPage(found, plan, page.Users)
+		}
+		if err != nil || page.Next == "" {
+			return found, err
+		}
+		cursor, limit = page.Next, nextLimit
+
+		update.Done += int64(len(page.Users))
+		update.Total = int64(page.Total)
+		progress.Set(display, update)
+	}
+}
+
+// compareRestored fails unless the cluster has exactly the users of the backup.
+func compareRestored(result restoreResult, found digests) error {
+	var problems []error
+	if result.rejected > 0 {
+		problems = append(problems, fmt.Errorf("the gateway rejected %d of %d users, which remain in the backup",
+			result.rejected, result.users))
+	}
+
+	var users int64
+	same := true
+	for id, want := range result.digests {
+		users += found[id].Users
+		same = same && found[id] == want
+	}
+	if !same {
+		problems = append(problems, fmt.Errorf("every user of the backup was created or already existed, but the "+
+			"cluster's %d users differ from the backup's %d: other clients wrote to the cluster, or an earlier restore "+
+			"used another time", users, result.users-result.rejected))
+	}
+
+	return errors.Join(problems...)
+}

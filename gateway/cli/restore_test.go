@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"sync/atomic"
+	"testing"
+)
+
+func TestInterruptedRestoreResumes(t *testing.T) {
+	f := newMockFeed(t)
+	f.backUp(f.users("copy", 0, 0, 3000, "old") + caughtUp(1))
+
+	// The proxy passes a limited number of batches. It loses the response to the first one.
+	target := newRig(t, ample, ample)
+	address, _ := url.Parse(target.URL)
+	forward := httputil.NewSingleHostReverseProxy(address)
+	var batches, limit atomic.Int64
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			switch n := batches.Add(1); {
+			case n == 1:
+				forward.ServeHTTP(httptest.NewRecorder(), r)
+				w.WriteHeader(http.StatusBadGateway)
+				return
+			case n > limit.Load():
+				w.WriteHeader(http.StatusForbidden)
+				return
+			}
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+
+	limit.Store(3)
+	expectRun(t, 2, "continue with --resume", "restore", f.dir, "--gateway", proxy.URL)
+	expectRun(t, 1, "is not empty", "restore", f.dir, "--gateway", proxy.URL)
+	expectRun(t, 1, "now means another time", "restore", f.dir, "--gateway", proxy.URL, "--resume", "--at", "1m ago")
+
+	limit.Store(1000)
+	expectRun(t, 0, "3000 users restored and verified", "restore", f.dir, "--gateway", proxy.URL, "--resume")
+	if got := namesIn(t, target.URL); !maps.Equal(got, map[string]int{"old": 3000}) {
+		t.Errorf("got the names %v", got)
+	}
+
+	// Nothing is sent for parts that are there already.
+	limit.Store(0)
+	expectRun(t, 0, "3000 users restored and verified", "restore", f.dir, "--gateway", proxy.URL, "--resume")
+}
+
+func TestRestoreKeepsOtherUsersAndReportsThem(t *testing.T) {
+	f := newMockFeed(t)
+	f.backUp(f.users("copy", 0, 0, 10, "old") + caughtUp(1))
+
+	target := newRig(t, ample, ample)
+	expectRun(t, 0, "", "user", "create", "u3", "--name=changed", "--email=u3@example.org", "--group=7", "--gateway",
+		target.URL)
+	expectRun(t, 5, "10 users differ from the backup's 10", "restore", f.dir, "--gateway", target.URL, "--resume")
+
+	if got := namesIn(t, target.URL); !maps.Equal(got, map[string]int{"old": 9, "changed": 1}) {
+		t.Errorf("got the names %v", got)
+	}
+}
+
+func TestRestoreNamesUsersThatCannotBeCreated(t *testing.T) {
+	f := newMockFeed(t)
+	f.backUp(f.users("copy", 0, 0, 10, "old") + f.line("copy", 0, "changes", "from an old release") + caughtUp(1))
+
+	target := newRig(t, ample, ample)
+	expectRun(t, 5, `user "changes" rejected`, "restore", f.dir, "--gateway", target.URL)
+	if got := namesIn(t, target.URL); !maps.Equal(got, map[string]int{"old": 10}) {
+		t.Errorf("got the names %v", got)
+	}
+}

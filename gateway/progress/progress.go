@@ -1,0 +1,151 @@
+// Package progress shows how far a long command has come: as a bar on a terminal, and otherwise as a line every few
+// seconds.
+package progress
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/vbauerster/mpb/v8"
+	"github.com/vbauerster/mpb/v8/decor"
+	"golang.org/x/term"
+)
+
+const (
+	lineInterval = 2 * time.Second
+	barWidth     = 30
+)
+
+// Update is the state of a phase. An update of another phase ends the previous one, as does the zero value.
+type Update struct {
+	Phase, Unit string
+	Done, Total int64 // Total may be an estimate, or 0 if it is unknown
+}
+
+// Display is a running display. Until Stop, nothing else may write to its output.
+type Display struct {
+	messages chan message
+	stopped  chan struct{}
+}
+
+// message is an update, or else a note.
+type message struct {
+	Update
+	note string
+}
+
+// Start starts a display on log.
+func Start(log io.Writer) Display {
+	d := Display{make(chan message, 64), make(chan struct{})}
+	if file, isFile := log.(*os.File); isFile && term.IsTerminal(int(file.Fd())) {
+		go drawBars(d, log)
+	} else {
+		go printLines(d, log)
+	}
+
+	return d
+}
+
+// Set reports progress.
+func Set(d Display, u Update) { d.messages <- message{Update: u} }
+
+// Note prints a line.
+func Note(d Display, text string) { d.messages <- message{note: text} }
+
+// Notes is a display as an io.Writer. Each write must be one line, and becomes a note.
+type Notes Display
+
+func (n Notes) Write(line []byte) (int, error) {
+	n.messages <- message{note: strings.TrimSuffix(string(line), "\n")}
+
+	return len(line), nil
+}
+
+// Stop returns when everything has been printed.
+func Stop(d Display) {
+	close(d.messages)
+	<-d.stopped
+}
+
+// printLines prints notes, and now and then the progress.
+func printLines(d Display, log io.Writer) {
+	defer close(d.stopped)
+
+	var phase string
+	var began, printed time.Time
+	for m := range d.messages {
+		switch {
+		case m.note != "":
+			fmt.Fprintln(log, m.note)
+		case m.Phase != phase:
+			phase = m.Phase
+			began, printed = time.Now(), time.Now()
+		case phase != "" && time.Since(printed) >= lineInterval:
+			fmt.Fprintf(log, "%s: %s\n", phase, describe(m.Update, time.Since(began)))
+			printed = time.Now()
+		}
+	}
+}
+
+// drawBars draws a bar for the current phase, and prints notes above it.
+func drawBars(d Display, log io.Writer) {
+	defer close(d.stopped)
+
+	var bars *mpb.Progress
+	var bar *mpb.Bar
+	var phase string
+	end := func() {
+		if phase != "" {
+			bar.Abort(true) // the command's summary takes its place
+			bars.Wait()
+		}
+	}
+	defer end()
+
+	for m := range d.messages {
+		switch {
+		case m.note != "" && phase != "":
+			fmt.Fprintln(bars, m.note)
+			continue
+		case m.note != "":
+			fmt.Fprintln(log, m.note)
+			continue
+		case m.Phase != phase:
+			end()
+			phase = m.Phase
+			if phase != "" {
+				bars = mpb.New(mpb.WithOutput(log), mpb.WithWidth(barWidth))
+				bar = addBar(bars, m.Update)
+			}
+		}
+
+		if phase != "" {
+			bar.SetTotal(m.Total, false)
+			bar.SetCurrent(m.Done)
+		}
+	}
+}
+
+// addBar adds the bar of a phase. Its initial total of 0 keeps it from completing when it reaches an estimate.
+func addBar(bars *mpb.Progress, u Update) *mpb.Bar {
+	began := time.Now()
+	text := decor.Any(func(s decor.Statistics) string {
+		return describe(Update{Unit: u.Unit, Done: s.Current, Total: s.Total}, time.Since(began))
+	})
+
+	return bars.AddBar(0, mpb.PrependDecorators(decor.Name(u.Phase)), mpb.AppendDecorators(text))
+}
+
+// describe returns the count, the rate and, if the total is known, the remaining time.
+func describe(u Update, elapsed time.Duration) string {
+	rate := float64(u.Done) / max(elapsed.Seconds(), 0.001)
+	if u.Total < u.Done || u.Done == 0 {
+		return fmt.Sprintf("%d %s, %.0f/s", u.Done, u.Unit, rate)
+	}
+	left := time.Duration(float64(u.Total-u.Done)/rate) * time.Second
+
+	return fmt.Sprintf("%d of %d %s, %.0f/s, %v left", u.Done, u.Total, u.Unit, rate, left)
+}
