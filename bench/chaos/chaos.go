@@ -22,10 +22,10 @@ type Command struct {
 	load.Flags
 	Rate        float64       `help:"Operations per second." default:"300"`
 	Each        int           `help:"Number of faults of each kind." default:"200"`
-	Kinds       []string      `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away; they need --alone-after); disk-…, slow-…, hang-… and lag-sync (see docs/bench.md). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
+	Kinds       []string      `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see docs/bench.md). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
 	Round       int           `help:"Faults per round. After each round, all users are read back and their histories checked." default:"20"`
 	Nodes       int           `help:"Number of nodes." default:"3"`
-	AloneAfter  string        `name:"alone-after" help:"The nodes' --alone-after, such as 1s, which makes them use witnesses (default: that of the nodes)."`
+	AloneAfter  string        `name:"alone-after" help:"The nodes' --alone-after; 0 turns witnesses off (default: that of the nodes)."`
 	Bin         string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a fault for all shards to be in sync." default:"60s"`
 	Strict      bool          `help:"Also fail if a request exceeds the latency budget, except in a double fault. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of their time."`

@@ -17,13 +17,13 @@ func checkAloneAfter(aloneAfter string, kinds []string) error {
 		return nil
 	}
 
-	d, err := time.ParseDuration(cmp.Or(aloneAfter, "0"))
+	d, err := time.ParseDuration(cmp.Or(aloneAfter, "1s"))
 	if err != nil || d < 0 {
 		return fmt.Errorf("%w: --alone-after: expected 0, never, or a duration such as 1s, found %q",
 			limits.ErrSettings, aloneAfter)
 	}
 	if i := slices.IndexFunc(kinds, fault.IsDouble); i >= 0 && d == 0 {
-		return fmt.Errorf("%w: --kinds %s needs witnesses: add --alone-after, such as --alone-after 1s",
+		return fmt.Errorf("%w: --kinds %s needs witnesses, which --alone-after 0 turns off",
 			limits.ErrSettings, kinds[i])
 	}
 

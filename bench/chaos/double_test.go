@@ -18,7 +18,7 @@ func TestDoubleFaultsNeedWitnesses(t *testing.T) {
 		{"0", "kill", ""},
 		{"1s", "double", ""},
 		{"never", "double-wipe", ""},
-		{"", "double", "double-stall needs witnesses"},
+		{"", "double", ""},
 		{"0s", "kill double-wipe", "double-wipe needs witnesses"},
 		{"0", "double-witness", "double-witness needs witnesses"},
 		{"soon", "kill", `found "soon"`},

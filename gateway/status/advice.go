@@ -147,7 +147,7 @@ func nodeAction(n api.NodeOverview, down bool) string {
 	case n.Membership == shard.SlotStatusNames[shard.SlotLeaving]:
 		return "it is being drained, so wait until its replicas have been rebuilt on other nodes, or start it again"
 	}
-	return restart + "; its shards have one replica until then"
+	return restart + "; its shards lack a replica until then"
 }
 
 // unservedAction returns the advice for shards that no node serves.

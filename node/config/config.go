@@ -38,7 +38,7 @@ type Config struct {
 	Grace             time.Duration    `help:"How long a node honours a lease that it granted, by not acting without the other replica; at most 10s." default:"120ms"`
 	PeerTimeout       time.Duration    `aliases:"silent" help:"How long a leader waits for its backup to respond. If a backup takes this long to store a write and the leader's disk is faster, the leader soon continues without it." default:"80ms"`
 	SlowDisk          time.Duration    `name:"slow-disk" help:"Latency above which the disk counts as slow. After a slow write the node suspends its leases, if a neighbour's disk is faster; after a slow read it hands its shards over." default:"70ms"`
-	AloneAfter        string           `name:"alone-after" help:"How long a leader without its backup waits for a witness, a third node that stores the writes meanwhile, before it continues on one disk. \"never\" waits without limit; 0 uses no witness." default:"0" placeholder:"1s"`
+	AloneAfter        string           `name:"alone-after" help:"How long a leader without its backup waits for a witness, a third node that stores the writes meanwhile, before it continues on one disk. \"never\" waits without limit; 0 uses no witness." default:"1s"`
 	WitnessMB         uint64           `name:"witness-mb" help:"Max size of the writes that this node stores as a witness, in MiB. Beyond it, the shard with the most continues on one disk." default:"1024"`
 	HandoverTimeout   time.Duration    `aliases:"leave-for" help:"How long a stopping node may take to hand over the shards that it leads." default:"20s"`
 	Loops             int              `help:"Number of event loops for the replicas; 0 means one for every two CPUs." default:"0"`
@@ -181,7 +181,7 @@ func parseAloneAfter(text string) (int64, error) {
 		return math.MaxInt64, nil
 	}
 
-	d, err := time.ParseDuration(cmp.Or(text, "0"))
+	d, err := time.ParseDuration(cmp.Or(text, "1s")) // an empty variable must not turn witnesses off
 	if err != nil || d != 0 && d < minAloneAfter {
 		return 0, fmt.Errorf("%w: --alone-after: expected 0, never, or a duration of at least %v, found %q",
 			proc.ErrSettings, minAloneAfter, text)
