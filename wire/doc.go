@@ -117,6 +117,7 @@
 //	32    suffix       crc  witness → backup   shard epoch named marker base lsn history expiry entries
 //	33    changes      -    gw → node          cursors
 //	34    events       crc  node → gw          runs text entries
+//	35    snapevents   crc  leader → backup    shard epoch entries
 //
 // The purpose of each kind:
 //
@@ -162,6 +163,8 @@
 //	changes      requests the committed writes of shards, for the change feed
 //	events       response to changes: a run for each cursor, and the entries of all runs in order, about 256 KiB at most.
 //	             Earlier runs are filled first. text says why the first unavailable shard is unavailable
+//	snapevents   a chunk of the leader's event log, oldest first and without request ids; sent after the last snapdata,
+//	             and acknowledged like it
 //
 // # Fields
 //

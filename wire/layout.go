@@ -40,12 +40,14 @@ var layouts = [][]field{
 	Suffix:  {shard, epoch, named, marker, base, lsn, history, expiry, entries},
 	Changes: {cursors},
 	Events:  {runs, text, entries},
+
+	SnapEvents: {shard, epoch, entries},
 }
 
 // hasChecksum marks the kinds whose last element is a CRC32C.
 var hasChecksum = [kindEnd]bool{Write: true, Outcome: true, Page: true, Append: true, SnapData: true, SnapEnd: true,
 	Raft: true, Views: true, Ages: true, SnapSum: true, Scrub: true, Cluster: true, Witness: true,
-	Suffix: true, Events: true}
+	Suffix: true, Events: true, SnapEvents: true}
 
 // kindCount returns the number of kinds in a protocol version.
 func kindCount(version uint64) Kind {

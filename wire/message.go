@@ -40,6 +40,7 @@ const (
 	Suffix                  // response to Fetch: the suffix's extent, and its next entries
 	Changes                 // requests the committed writes of shards after given positions
 	Events                  // response to Changes
+	SnapEvents              // a chunk of the retained events that a snapshot carries
 	kindEnd
 )
 

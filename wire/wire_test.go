@@ -82,6 +82,7 @@ func samples() []*Message {
 		{Kind: Events, ID: 9, Text: "shard 2: no lease from db-1",
 			Runs:    []Run{{1, RunFound, LogPosition{4, 3}, LogPosition{5, 1 << 33}, 1}, {Shard: 2, State: RunUnavailable}},
 			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 5, 4, 1790000000123}}},
+		{Kind: SnapEvents, Shard: 1, Epoch: 7, Entries: []Entry{{RequestID{}, Created, "a", "n", "e", 4, 5, 4, 1790000000123}}},
 	}
 }
 

@@ -144,7 +144,7 @@ func receiveSnapshot(r State, e *Event, out []Effect) (State, []shard.Entry, []E
 		return r, nil, append(out, Effect{Kind: Wipe})
 	case SnapshotCame:
 		r.Backing.Received = shard.AddDigests(r.Backing.Received, shard.DigestOf(e.Records))
-		return r, nil, append(out, Effect{Kind: PersistRecords, Records: e.Records})
+		return r, nil, append(out, Effect{Kind: PersistRecords, Records: e.Records, Entries: e.Entries})
 	case SnapshotSummed:
 		r.Backing.Sent = e.Digest
 		return r, nil, out

@@ -47,7 +47,7 @@ const (
 	EntriesCame     // backup: the leader sent Entries of its log, and its Applied LSN
 	LeaderTold      // backup: the leader has applied up to LSN
 	SnapshotBegun   // backup: a snapshot begins, in Epoch
-	SnapshotCame    // backup: the leader sent a chunk of the snapshot's users, in Records
+	SnapshotCame    // backup: the leader sent a chunk of the snapshot: users in Records, or retained events in Entries
 
 	// SnapshotEnded tells a backup that all users of the snapshot, which was taken at LSN, have been sent. History is
 	// the history of the leader's log, and Entries is the request-id window or a part of it.
@@ -179,7 +179,7 @@ const (
 	Persist        // store Entries and sync; report DiskStored
 	Wipe           // delete all data of the shard; report DiskWiped
 	Drop           // like Wipe, but delete the shard's files without reading them; create a new column family
-	PersistRecords // store Records of a snapshot
+	PersistRecords // store Records of a snapshot, and add its Entries to the event log
 	PersistWindow  // store Entries of a snapshot's request-id window
 	PersistHistory // finish a snapshot: store and sync LSN, LastEpoch, History and Entries; report DiskStored
 
