@@ -82,7 +82,36 @@ func (c spaceCommand) Run(notice shutdown.Notice) error {
 		"ratio         %.2f\n",
 		users, jsonBytes, float64(jsonBytes)/float64(users), diskBytes, float64(diskBytes)/float64(users),
 		float64(diskBytes)/float64(jsonBytes))
+	if err != nil {
+		return err
+	}
+
+	if events := min(eventBytes(dir), diskBytes); events > 0 {
+		_, err = fmt.Printf("events        %d of those bytes, %.2f times the JSON; ratio without them %.2f\n",
+			events, float64(events)/float64(jsonBytes), float64(diskBytes-events)/float64(jsonBytes))
+	}
 	return err
+}
+
+// eventBytes adds up the retained events of the nodes that run in dir. A node that does not respond is reported.
+func eventBytes(dir string) (bytes uint64) {
+	for name, addr := range cluster.Listening(dir) {
+		if !strings.HasPrefix(name, "db-") {
+			continue
+		}
+
+		var status struct{ Events struct{ Bytes uint64 } }
+		line, err := cluster.AskLine(addr, "STATUS")
+		if err == nil {
+			err = json.Unmarshal([]byte(line), &status)
+		}
+		if err != nil {
+			cluster.Warn("cannot ask %s for the size of its events: %v", name, err)
+		}
+		bytes += status.Events.Bytes
+	}
+
+	return bytes
 }
 
 // createUsers fills a service with the users that "bench fill" creates by default.

@@ -59,19 +59,28 @@ func Running(dir string) []Child {
 
 // GatewayOf returns the URL of the running gateway that logs to a directory, or "" if there is none.
 func GatewayOf(dir string) string {
+	if addr := Listening(dir)[gatewayName]; addr != "" {
+		return "http://" + addr
+	}
+	return ""
+}
+
+// Listening returns the value of --listen of each running process that logs to a directory, by name.
+func Listening(dir string) map[string]string {
 	dir, err := filepath.EvalSymlinks(dir)
 	if err != nil {
-		return ""
+		return nil
 	}
 
+	addrs := map[string]string{}
 	for _, child := range Running(dir) {
 		cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child.PID)) // it may have exited
 		args := strings.Split(string(cmdline), "\x00")
-		if i := slices.Index(args, "--listen"); child.Name == gatewayName && i >= 0 && i+1 < len(args) {
-			return "http://" + args[i+1]
+		if i := slices.Index(args, "--listen"); i >= 0 && i+1 < len(args) {
+			addrs[child.Name] = args[i+1]
 		}
 	}
-	return ""
+	return addrs
 }
 
 // supervisorOf returns the pid of another bench process that is the parent of one of the given processes, or 0 if there

@@ -141,6 +141,7 @@ func TestObservability(t *testing.T) {
 	// These metrics exist only while they have something to report.
 	metrics["tandem_repair_writes_to_go"], metrics["tandem_repair_seconds_left"] = true, true
 	metrics["tandem_links_refused"] = true
+	metrics["tandem_event_log_bytes"], metrics["tandem_event_log_oldest_timestamp_seconds"] = true, true
 	for _, query := range queries {
 		for _, word := range metricWord.FindAllString(query, -1) {
 			if !series[word] && !metrics[word] {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The timestamps that ask ListOffsets for the ends of a partition.
+// The timestamps with which a request for offsets names the ends of a partition.
 const (
 	latest   = -1
 	earliest = -2
@@ -21,8 +21,9 @@ const (
 //
 // Compaction never removes a partition's last record, so the reader always reaches the end.
 func ReadToEnd(ctx context.Context, flags Flags, topic string, partition int32, visit func(*kgo.Record) error) error {
+	start := kgo.NewOffset().AtStart()
 	client, err := Connect(ctx, flags, kgo.KeepControlRecords(), kgo.FetchMaxWait(100*time.Millisecond),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		kgo.ConsumeResetOffset(start))
 	if err != nil {
 		return err
 	}
@@ -38,7 +39,7 @@ func ReadToEnd(ctx context.Context, flags Flags, topic string, partition int32, 
 		return fmt.Errorf("find the end of the topic %s, partition %d: %w", topic, partition, err)
 	}
 
-	client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}})
+	client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: start}})
 	for next < end {
 		poll, cancel := context.WithTimeout(ctx, requestTimeout)
 		fetches := client.PollFetches(poll)

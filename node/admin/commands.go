@@ -130,6 +130,15 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	fields["oneReplica"] = bus.QueryOneReplica(&wiring.Node)
 	fields["purge"] = bus.QueryPurgeStatus(&wiring.Storage)
 
+	if wiring.Retention.For > 0 {
+		var bytes uint64
+		for _, log := range *wiring.EventLogs.Load() {
+			bytes += log.Bytes
+		}
+		fields["events"] = map[string]any{"retention": wiring.Config.EventRetention, "bytes": bytes,
+			"maxBytes": wiring.Retention.MaxBytes}
+	}
+
 	return fields
 }
 

@@ -35,7 +35,7 @@ type PurgeRequest struct {
 type PurgeReport struct {
 	State      string   `json:"state"`
 	Detail     string   `json:"detail,omitempty"`     // the current step, or why it failed
-	NotCovered []string `json:"notCovered,omitempty"` // paths that purges skip; they may hold deleted users
+	NotCovered []string `json:"notCovered,omitempty"` // what purges skip; it may hold deleted users
 }
 
 // PurgeStatus is the purge section of STATUS.

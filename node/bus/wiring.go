@@ -36,16 +36,17 @@ type Node struct {
 	Founders     []shard.Slot  // the nodes as they are until an operator first changes them
 	Self         int           // the number of this node
 	Identity     store.Identity
-	Member       uint64         // Raft member id of this node's store
-	Start        views.Start    // identifies this run of the process
-	FormerStarts []uint64       // random ids of the earlier process runs on this store, newest first
-	Handshake    shard.Greeting // the constant part of the handshake; the function Handshake adds the rest
-	Started      bool           // the loops are running; until then only handshakes are served
-	Serving      chan struct{}  // closed when the loops are running
-	Stopping     chan struct{}  // closed when this node begins to stop
-	Restart      chan string    // why this process must re-execute itself
-	Fatal        chan Fatal     // one slot: why this process must exit, or set its store aside
-	Witnesses    bool           // --alone-after lets this node name witnesses
+	Member       uint64          // Raft member id of this node's store
+	Start        views.Start     // identifies this run of the process
+	FormerStarts []uint64        // random ids of the earlier process runs on this store, newest first
+	Handshake    shard.Greeting  // the constant part of the handshake; the function Handshake adds the rest
+	Started      bool            // the loops are running; until then only handshakes are served
+	Serving      chan struct{}   // closed when the loops are running
+	Stopping     chan struct{}   // closed when this node begins to stop
+	Restart      chan string     // why this process must re-execute itself
+	Fatal        chan Fatal      // one slot: why this process must exit, or set its store aside
+	Witnesses    bool            // --alone-after lets this node name witnesses
+	Retention    shard.Retention // --event-retention and --event-retention-mb
 	Log          *slog.Logger
 	Output       proc.Output // where the log goes
 	Certs        certs.Source
@@ -64,7 +65,15 @@ type Node struct {
 	Roster        *atomic.Pointer[shard.Roster]  // the cluster's nodes; see AdoptRoster
 	State         *atomic.Pointer[views.State]   // the cluster state, which may be outdated; not for decisions
 	FailingChecks *atomic.Pointer[string]        // the readiness checks that failed at the last poll, or ""
+	EventLogs     *atomic.Pointer[[]EventLog]    // the replicas' event logs as of their last trim
 	SlowRequest   *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
+}
+
+// EventLog describes the event log of a replica.
+type EventLog struct {
+	Shard  int
+	Oldest int64  // time of the oldest event, in ms since 1970; 0 if there is none
+	Bytes  uint64 // size of the retained events in table files
 }
 
 // Fatal describes why this process must stop: its binary is incompatible with the cluster, or its store is a stale copy
@@ -89,6 +98,8 @@ func NewWiring(node Node) *Wiring {
 	}
 	hello.Build = proc.Build()
 	node.Handshake = hello
+	node.Retention = config.Retention(*c)
+	node.EventLogs = published(new([]EventLog))
 	node.Witnesses = config.LeaseTiming(*c).AloneAfter > 0
 
 	roster := peer.FoundingRoster(node.Members)

@@ -9,6 +9,7 @@ import (
 	"tandem/node/walreader"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/wire"
 	"tandem/wire/proc"
 )
 
@@ -97,8 +98,14 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 				users, snap.cursor, snap.err = store.ReadUsers(*snap.scan, snap.cursor, maxChunkUsers, request.MaxBytes)
 			}
 
+			var events []shard.Entry
+			if snap.err == nil && len(users) == 0 && snap.ends == nil && request.Version >= wire.Verifies {
+				events, snap.err = store.ReadEvents(*snap.scan, snap.lastEvent, snap.cursor.Last, maxChunkEvents,
+					request.MaxBytes)
+			}
+
 			if snap.err == nil {
-				snap, size = sendSnapshotChunk(node, loops, link, request, snap, users)
+				snap, size = sendSnapshotChunk(node, loops, link, request, snap, users, events)
 			} else {
 				reportSnapshotError(node, loops, request, snap)
 			}

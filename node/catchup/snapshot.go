@@ -14,6 +14,7 @@ import (
 
 const (
 	maxChunkUsers    = 1000
+	maxChunkEvents   = 1000
 	maxHistoryEpochs = 4000 // max epochs in a snapshot's history; older epochs are left out
 	maxWindowEntries = 256  // max entries of the request-id window in one frame
 )
@@ -26,9 +27,10 @@ type snapshot struct {
 	cursor   store.Cursor
 	err      error // the error from reading the scan
 
-	begun  bool            // wire.SnapBegin was sent
-	digest shard.Digest    // count and checksum of the users sent so far
-	ends   []*wire.Message // closing frames still to be sent; nil until all users are sent
+	begun     bool            // wire.SnapBegin was sent
+	digest    shard.Digest    // count and checksum of the users sent so far
+	lastEvent uint64          // LSN of the last event sent
+	ends      []*wire.Message // closing frames still to be sent; nil until all users and events are sent
 }
 
 // openSnapshot asks the replica's loop to open a scan. It is called only when the first chunk is due. If the scan were
@@ -64,11 +66,11 @@ func reportSnapshotError(node *bus.Node, loops *bus.Replicas, request bus.CatchU
 	time.AfterFunc(bus.DiskRetryInterval, func() { inbox <- failed })
 }
 
-// sendSnapshotChunk sends a chunk of users, and returns its size in bytes. When no users are left, each further call
-// sends one of the closing frames: the users' digest, the request ids and the epoch history. The last call reports the
-// snapshot's LSN to the replica.
+// sendSnapshotChunk sends a chunk of users or else of events, and returns its size in bytes. When neither is left, each
+// further call sends one of the closing frames: the users' digest, the request ids and the epoch history. The last call
+// reports the snapshot's LSN to the replica.
 func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, request bus.CatchUp, snap snapshot,
-	users []shard.Record) (snapshot, int) {
+	users []shard.Record, events []shard.Entry) (snapshot, int) {
 	last := snap.cursor.Last
 
 	var frames []*wire.Message
@@ -92,6 +94,16 @@ func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, requ
 			progress[0].Digest = snap.digest
 			loops.ByShard[request.Shard].In <- progress
 		}
+
+		return snap, send(link, request.Effect.Stream, append(frames, data))
+	}
+
+	if len(events) > 0 {
+		data := newFrame(wire.SnapEvents, request)
+		for _, event := range events {
+			data.Entries = append(data.Entries, wire.Entry(event))
+		}
+		snap.lastEvent = events[len(events)-1].LSN
 
 		return snap, send(link, request.Effect.Stream, append(frames, data))
 	}

@@ -31,6 +31,8 @@ type Config struct {
 	TableKB           uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
 	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max WAL to retain for a peer that is down, in MiB. The last few seconds are always retained." default:"1024"`
 	PurgeWithin       time.Duration    `name:"purge-within" help:"How long a deleted user's name and email may stay in this node's files; 0 for no limit." default:"24h"`
+	EventRetention    string           `name:"event-retention" help:"How long to keep every write for the change feed, such as 24h, or \"forever\". Deleted users stay in these events, whatever --purge-within says. With 0 the feed reaches back 10 s, and a start deletes the stored events." default:"0" placeholder:"DURATION"`
+	EventRetentionMB  uint64           `name:"event-retention-mb" help:"Max size of the events that this node keeps, in MiB; beyond it, the oldest are deleted early. 0 for no limit." default:"0"`
 	RepairMB          uint64           `name:"repair-mb" help:"Rate limit for repairing one node, in MiB per second. Client requests have priority over repairs. A repair exceeds the limit if new writes would otherwise outpace it." default:"16"`
 	ScrubEvery        time.Duration    `name:"scrub-every" help:"How often the two replicas of each shard are read and compared; with 0 only their user counts are compared." default:"24h"`
 	ScrubMB           uint64           `name:"scrub-mb" help:"Max rate at which the scrubber reads a shard, in MiB per second." default:"8"`
@@ -64,8 +66,11 @@ const (
 	// --grace also waits for the old period.
 	maxGrace = 10 * time.Second
 
-	// maxMB limits every size setting: 1 TiB.
+	// maxMB limits the size settings: 1 TiB.
 	maxMB = 1 << 20
+
+	// maxRetentionMB is higher, because events may fill any disk.
+	maxRetentionMB = 1 << 30
 )
 
 // Check validates the settings, and returns the ring and this node's index in it. Errors wrap proc.ErrSettings.
@@ -88,6 +93,7 @@ func Check(c Config) ([]proc.Member, int, error) {
 	}
 
 	_, aloneErr := parseAloneAfter(c.AloneAfter)
+	retention, retentionErr := parseRetention(c.EventRetention)
 	err = cmp.Or(proc.CheckName("--cluster", c.Cluster),
 		proc.CheckListen("--listen", c.Listen),
 		proc.CheckListen("--metrics-listen", c.MetricsListen),
@@ -97,6 +103,8 @@ func Check(c Config) ([]proc.Member, int, error) {
 		proc.Within("--repair-mb", c.RepairMB, 1, maxMB),
 		checkPurgeWithin(c.PurgeWithin),
 		aloneErr,
+		retentionErr,
+		proc.Within("--event-retention-mb", c.EventRetentionMB, 0, maxRetentionMB),
 		proc.Within("--scrub-every", c.ScrubEvery, 0, 365*24*time.Hour),
 		proc.Within("--scrub-mb", c.ScrubMB, 1, maxMB),
 		proc.Within("--witness-mb", c.WitnessMB, 1, maxMB),
@@ -116,6 +124,10 @@ func Check(c Config) ([]proc.Member, int, error) {
 		return nil, 0, fmt.Errorf("%w: expected --buffered-per-conn-mb of at least 1, and --buffered-mb from twice "+
 			"that to %d; found %d per connection and %d in total",
 			proc.ErrSettings, maxMB, c.BufferedPerConnMB, c.BufferedMB)
+	}
+	if c.EventRetentionMB > 0 && retention == 0 {
+		return nil, 0, fmt.Errorf("%w: --event-retention-mb needs --event-retention, which may be \"forever\"",
+			proc.ErrSettings)
 	}
 	if c.Data == "" {
 		return nil, 0, fmt.Errorf("%w: --data: expected a directory, found none", proc.ErrSettings)
@@ -188,6 +200,28 @@ func parseAloneAfter(text string) (int64, error) {
 	}
 
 	return int64(d), nil
+}
+
+// parseRetention returns the value of --event-retention in ns.
+func parseRetention(text string) (int64, error) {
+	if text == "forever" {
+		return shard.Forever, nil
+	}
+
+	d, err := time.ParseDuration(cmp.Or(text, "0"))
+	if err != nil || d != 0 && d < time.Second {
+		return 0, fmt.Errorf("%w: --event-retention: expected 0, forever, or a duration of at least 1s, such as 168h "+
+			"for a week; found %q", proc.ErrSettings, text)
+	}
+
+	return int64(d), nil
+}
+
+// Retention returns which events the node keeps.
+func Retention(c Config) shard.Retention {
+	duration, _ := parseRetention(c.EventRetention) // Check has rejected an invalid value
+
+	return shard.Retention{For: duration, MaxBytes: c.EventRetentionMB << 20}
 }
 
 // StoreOptions returns the settings that package store needs.

@@ -65,6 +65,22 @@ var nodeMetrics = [...]metric{
 		counter, nil, whenServing(func(s *scrape) float64 { return s.oneReplica.LedShardSeconds })},
 	{"tandem_shard_lsn", "LSN of the last write that the local replica has stored.", gauge, []string{"shard"},
 		byShard(func(r *status.Replica) float64 { return float64(r.LSN) })},
+	{"tandem_event_log_bytes", "Size of the local replica's retained events in table files.", gauge,
+		[]string{"shard"}, func(s *scrape) (all []sample) {
+			for _, log := range *s.wiring.EventLogs.Load() {
+				all = append(all, sample{float64(log.Bytes), []string{strconv.Itoa(log.Shard)}})
+			}
+			return all
+		}},
+	{"tandem_event_log_oldest_timestamp_seconds", "Time of the local replica's oldest retained event.", gauge,
+		[]string{"shard"}, func(s *scrape) (all []sample) {
+			for _, log := range *s.wiring.EventLogs.Load() {
+				if log.Oldest != 0 {
+					all = append(all, sample{float64(log.Oldest) / 1000, []string{strconv.Itoa(log.Shard)}})
+				}
+			}
+			return all
+		}},
 	{"tandem_shard_users", "Number of users in the local replica.", gauge, []string{"shard"},
 		byShard(func(r *status.Replica) float64 { return float64(r.Users) })},
 	{"tandem_shard_lag_writes", "Writes that the backup has not stored, as known to the leader.", gauge,

@@ -139,11 +139,12 @@ func purgeShard(handles *bus.Replicas, s int) error {
 			return nil
 		}
 
-		garbage, err := store.GarbageOf(db, s, info.Users)
-		if err == nil {
-			err = store.CheckCompactionSpace(db, shard.CompactionRoom(garbage, before.Bytes))
+		garbage, garbageErr := store.GarbageOf(db, s, info.Users)
+		space, spaceErr := store.EventSpaceOf(db, s, 0)
+		if err := errors.Join(garbageErr, spaceErr); err != nil {
+			return err
 		}
-		if err != nil {
+		if err := store.CheckCompactionSpace(db, shard.RoomWithEvents(garbage, space)); err != nil {
 			return err
 		}
 

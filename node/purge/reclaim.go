@@ -21,12 +21,15 @@ type reclaimState struct {
 	decision shard.Reclaiming
 	stamp    int64 // when the last snapshot arrived (store.SnapshotTime); set once its request ids are erased
 	refilled bool  // the data that a snapshot replaced is still in files, and needs a compaction
+	events   eventLog
 	retryAt  int64 // earliest time of the next attempt after a failure, in ns on the node's clock
 }
 
 // RunReclaim is the loop that compacts replicas whose deleted users cost too much space or scan time
 // (shard.NextReclaim). It reads the tombstone counts from RocksDB, so deletes from before a restart still count. It
 // compacts one replica at a time and then pauses, so that requests and RocksDB's own compactions get their turn.
+//
+// It also trims the event logs, whose space depends on the same compactions.
 func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	replicas := make([]reclaimState, node.Layout.Shards)
 	started := proc.Clock()
@@ -36,7 +39,10 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 		// check, seeing no new tombstones, would wrongly conclude that deletes have paused.
 		time.Sleep(reclaimInterval)
 
-		for _, info := range bus.InspectReplicas(handles) {
+		infos := bus.InspectReplicas(handles)
+		share := shard.EventShare(node.Retention, countReclaimed(infos))
+
+		for _, info := range infos {
 			s := info.State.Shard
 			r := &replicas[s]
 			if !isReclaimed(&info.State) {
@@ -46,11 +52,31 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 
 			// Skip a corrupt replica, because compacting a corrupt file would make RocksDB reject all writes. Also skip
 			// a replica that is being rebuilt, because its data is about to be replaced.
-			if info.State.Damage.Reason != "" || info.State.Backing.Filling || proc.Clock() < r.retryAt {
+			if info.State.Damage.Reason != "" || info.State.Backing.Filling {
 				continue
 			}
 
+			if node.Retention.For > 0 && proc.Clock() >= r.events.dueAt {
+				r.events.dueAt = proc.Clock() + shard.TrimInterval(node.Retention)
+
+				cutoff := shard.ExpiredBefore(node.Retention, time.Now().UnixMilli())
+				front, err := store.FindExpired(info.DB, s, cutoff)
+				if err == nil {
+					err = expireEvents(node, &r.events, info, front)
+				}
+				if err != nil {
+					node.Log.Warn("cannot trim the event log; will retry", "shard", s, "error", err)
+				}
+			}
+			if proc.Clock() < r.retryAt {
+				continue
+			}
+
+			// Until the data that a snapshot replaced is compacted away, its events would count towards the limit.
 			settled, err := settleRefill(r, info, started)
+			if err == nil && settled && !r.refilled {
+				err = capEvents(&r.events, info, share)
+			}
 			if err == nil && settled {
 				var took time.Duration
 				took, err = reclaim(node, r, info)
@@ -62,7 +88,21 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 				r.retryAt = proc.Clock() + int64(reclaimRetry)
 			}
 		}
+
+		publishEventLogs(node, replicas)
 	}
+}
+
+// countReclaimed returns how many of the replicas have data of their own.
+func countReclaimed(infos []bus.ReplicaInfo) int {
+	n := 0
+	for i := range infos {
+		if isReclaimed(&infos[i].State) {
+			n++
+		}
+	}
+
+	return n
 }
 
 // isReclaimed reports whether RunReclaim looks after a replica's space. It leaves a witness's column family alone: all
@@ -108,6 +148,15 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	if err != nil {
 		return 0, err
 	}
+
+	first := firstRetained(node.Retention, &r.events)
+	if node.Retention.For > 0 {
+		space, err := store.EventSpaceOf(db, s, first)
+		if err != nil {
+			return 0, err
+		}
+		garbage = shard.WithoutEvents(garbage, space)
+	}
 	garbage.Refilled = garbage.Refilled || r.refilled
 
 	var action shard.ReclaimAction
@@ -129,20 +178,32 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	r.decision.Sampled = 0 // forget the sample, so that the next check takes a new one if this compaction fails
 
 	before := store.TablesOf(db, s)
-	if err := store.CheckCompactionSpace(db, shard.CompactionRoom(garbage, before.Bytes)); err != nil {
+	space, err := store.EventSpaceOf(db, s, first)
+	if err == nil {
+		err = store.CheckCompactionSpace(db, shard.RoomWithEvents(garbage, space))
+	}
+	if err != nil {
 		return 0, err
 	}
 
+	// Deleted users are no reason to rewrite an event log, which may be far larger than the users.
+	whole := buckets == shard.AllBuckets()
 	began := time.Now()
-	store.Compact(db, s, buckets)
+	if whole && !garbage.Refilled && 2*space.Live > space.Files {
+		whole = false
+		store.CompactUsers(db, s)
+	} else {
+		store.Compact(db, s, buckets)
+	}
 	took := time.Since(began)
 
 	after := store.TablesOf(db, s)
-	if buckets == shard.AllBuckets() && !store.Rewritten(before, after) {
+	if whole && !store.Rewritten(before, after) {
 		return took, fmt.Errorf("%w: the compaction did not rewrite all files", store.ErrStore)
 	}
 
 	r.refilled = false
+	r.events.dueAt = 0 // measure the event log again
 	node.Log.Debug("compacted a shard", "shard", s, "tombstones", garbage.Deletes, "bytesBefore", before.Bytes,
 		"bytesAfter", after.Bytes, "took", took)
 

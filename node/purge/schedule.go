@@ -141,6 +141,10 @@ func reportPurge(node *bus.Node, end purgeProgress, took time.Duration) bus.Purg
 		node.Log.Warn("the purge did not touch these paths, which may contain deleted users; "+
 			"delete them when they are no longer needed", "paths", end.others)
 	}
+	if node.Retention.For > 0 {
+		end.others = append(end.others, "the event log (--event-retention "+node.Config.EventRetention+
+			"; a start without that flag deletes it)")
+	}
 
 	if end.err != nil {
 		detail := strings.ReplaceAll(end.err.Error(), "\n", "; ")

@@ -25,6 +25,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 	byShard := make([]*Replica, len(loops.ByShard))
 	for i := range replicas {
 		byShard[replicas[i].state.Shard] = &replicas[i]
+		replicas[i].keepsEvents = node.Retention.For > 0
 	}
 
 	var (

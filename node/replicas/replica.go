@@ -26,6 +26,8 @@ type Replica struct {
 	epoch    uint64        // epoch of the last entry
 	suffix   shard.Suffix  // what it stores as a witness
 
+	keepsEvents bool // entries are also written to the event log
+
 	scans        []bus.ScanRequest // scan requests that wait for RocksDB to catch up with the WAL
 	wantsTick    bool
 	hasNextEvent bool // scratch for markBatchedWrites: a later event in the batch is for this replica

@@ -35,7 +35,11 @@ func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replic
 		rest = rest[n:]
 
 		stamp := requestIDStamp(r, entries[n-1].LSN, now)
-		parts = append(parts, store.EntriesPart(target, entries, epoch != r.epoch, stamp))
+		part := store.EntriesPart(target, entries, epoch != r.epoch, stamp)
+		if r.keepsEvents {
+			part = store.WithEvents(part, target, entries)
+		}
+		parts = append(parts, part)
 		r.epoch = epoch
 
 		for i := range entries {
@@ -69,12 +73,19 @@ func serializeDrop(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Ef
 	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Renewed: true, AtOnce: true})
 }
 
-// serializeSnapshotUsers appends the part for a chunk of a snapshot's users.
+// serializeSnapshotUsers appends the part for a chunk of a snapshot's users or events. A node that keeps no events
+// still needs a part for them, because the sender waits until each chunk is reported as stored.
 func serializeSnapshotUsers(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
 	r.lastLSNs = allBuckets(shard.Unsettled)
 	r.users += uint64(len(fx.Records))
 
-	return append(parts, store.RecordsPart(storedCopy(l, r), fx.Records))
+	target := storedCopy(l, r)
+	part := store.RecordsPart(target, fx.Records)
+	if r.keepsEvents {
+		part = store.WithEvents(part, target, fx.Entries)
+	}
+
+	return append(parts, part)
 }
 
 // serializeSnapshotWindow appends the part for a chunk of a snapshot's request-id window.

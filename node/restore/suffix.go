@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -164,8 +165,9 @@ func complete(winner Found, s int, c Completion) error {
 func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) error {
 	scan := store.OpenScan(to.db, s)
 	cursor, err := store.NewCursor(scan)
+	_, keepsEvents, eventsErr := store.CheckEventLog(scan, cursor.Last)
 	store.CloseScan(scan)
-	if err != nil {
+	if err = errors.Join(err, eventsErr); err != nil {
 		return err
 	}
 	if shard.FitSuffix(suffix, cursor.History, cursor.Last) != shard.LogShorter {
@@ -175,7 +177,8 @@ func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) erro
 	scan = store.OpenScan(from, s)
 	defer store.CloseScan(scan)
 
-	target := store.Copy{Layout: to.layout, Shard: s, Family: store.FamilyID(to.db, s), Counts: &cursor.Counts}
+	target := store.Copy{Layout: to.layout, Shard: s, Family: store.FamilyID(to.db, s), Counts: &cursor.Counts,
+		Values: &store.Encoder{}}
 	epoch := shard.EpochAt(cursor.History, cursor.Last)
 
 	for last := cursor.Last; last < suffix.End; {
@@ -190,6 +193,9 @@ func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) erro
 		}
 
 		part := store.EntriesPart(target, entries, entries[0].Epoch != epoch, 0)
+		if keepsEvents {
+			part = store.WithEvents(part, target, entries)
+		}
 		if err := store.WriteBatch(to.db, store.JoinParts(nil, []store.Part{part})); err != nil {
 			return err
 		}

@@ -3,9 +3,11 @@ package server
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"time"
 
 	"tandem/node/bus"
+	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
@@ -15,9 +17,10 @@ import (
 // because one stalled shard holds up the others in the frame.
 const changesTimeout = 40 * time.Millisecond
 
-// serveChanges responds with the committed writes that follow each cursor. Like a page of a list, the response holds a
-// page slot until it is sent.
-func serveChanges(replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
+// serveChanges responds with the committed writes that follow each cursor. They come from the replica's request-id
+// window or, if they are older, from its event log. Like a page of a list, the response holds a page slot until it is
+// sent.
+func serveChanges(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
 	if rejection := reservePage(clients, conn, m.ID); rejection != nil {
 		bus.Deliver(conn, bus.Responses{Message: rejection})
 		return
@@ -30,7 +33,36 @@ func serveChanges(replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, 
 	response := &wire.Message{Kind: wire.Events, ID: m.ID}
 	room := wire.PageBytes
 	for i, reply := range queryReplicas(replicas, m.Cursors) {
-		s := m.Cursors[i].Shard
+		s, origin := m.Cursors[i].Shard, m.Cursors[i].Origin
+
+		if after, needed := eventLogStart(node, origin, reply); needed {
+			var events []shard.Entry
+			var err error
+			reason := ""
+
+			scanned, usable := openEventLog(node, replicas, int(s), after)
+			if !usable {
+				reason = "the replica is being rebuilt or has moved"
+			} else if busy := reserveScan(clients, m.ID, nil); busy != nil {
+				reason = busy.Text
+			} else {
+				events, err = store.ReadEvents(scanned.Scan, after, reply.Changes.Horizon.LSN, math.MaxInt,
+					wire.PageBytes/len(m.Cursors))
+				<-clients.Scans
+			}
+			store.CloseScan(scanned.Scan)
+
+			if err != nil {
+				bus.ReportReadError(node, replicas, int(s), err, store.IsCorruption(err))
+				reason = err.Error()
+			}
+
+			reply.Changes = withStoredEvents(*reply.Changes, origin, events)
+			if reason != "" {
+				reply = shard.Reply{Refusal: shard.Unavailable, Reason: reason}
+			}
+		}
+
 		if reply.Refusal != 0 {
 			response.Runs = append(response.Runs, wire.Run{Shard: s, State: wire.RunUnavailable})
 			response.Text = cmp.Or(response.Text, fmt.Sprintf("shard %d: %s", s, reply.Reason))

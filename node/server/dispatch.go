@@ -63,7 +63,7 @@ func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from
 		return nil
 	case wire.Changes:
 		request := *m
-		go serveChanges(replicas, clients, conn, &request)
+		go serveChanges(node, replicas, clients, conn, &request)
 		return nil
 	case wire.Get:
 		e.Kind = replica.GetAsked
@@ -96,6 +96,9 @@ func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from
 	case wire.SnapData:
 		e.Kind = replica.SnapshotCame
 		e.Records = framing.Records(m)
+	case wire.SnapEvents:
+		e.Kind = replica.SnapshotCame
+		e.Entries = framing.Entries(m)
 	case wire.SnapEnd:
 		e.Kind = replica.SnapshotEnded
 		e.Entries = framing.Entries(m)

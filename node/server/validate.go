@@ -76,7 +76,7 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 // receives.
 func isReplication(kind wire.Kind) bool {
 	switch kind {
-	case wire.Ages, wire.SnapSum, wire.Scrub, wire.Witness, wire.Fetch:
+	case wire.Ages, wire.SnapSum, wire.Scrub, wire.Witness, wire.Fetch, wire.SnapEvents:
 		return true
 	case wire.Position, wire.Stored, wire.StreamError: // the backup's responses
 		return false

@@ -14,17 +14,19 @@ import (
 
 // Replica is the stored state of a replica.
 type Replica struct {
-	Last       uint64 // LSN of the last stored write
-	History    []shard.Position
-	Counts     store.Buckets
-	Window     []shard.Entry // the request-id window, oldest first
-	Suffix     shard.Suffix  // what the node has stored as the shard's witness
-	Corruption string        // why the replica's data cannot be trusted; "" if it is intact
-	Wiped      bool          // it held an interrupted snapshot or holds a suffix, so its files may take space
+	Last        uint64 // LSN of the last stored write
+	History     []shard.Position
+	Counts      store.Buckets
+	Window      []shard.Entry // the request-id window, oldest first
+	Suffix      shard.Suffix  // what the node has stored as the shard's witness
+	Corruption  string        // why the replica's data cannot be trusted; "" if it is intact
+	StaleEvents bool          // it has an event log that must be discarded
+	Wiped       bool          // it held an interrupted snapshot or holds a suffix, so its files may take space
 }
 
 // LoadReplicas reads the metadata of the given shards, and returns it indexed by shard. It wipes a replica that has
-// data but no log position, which is what an interrupted snapshot leaves.
+// data but no log position, which is what an interrupted snapshot leaves. It also discards event logs that
+// the node would not continue without a hole.
 func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, store.Log, error) {
 	replicas := make([]Replica, wiring.Layout.Shards)
 	now := proc.Clock()
@@ -47,6 +49,14 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 			}
 			replicas[s].Wiped = true
 			continue
+		}
+		if r.StaleEvents {
+			wiring.Log.Warn("deleting the event log of a shard, because event retention is off or was off for some writes",
+				"shard", s)
+			log, err = store.Commit(wiring.DB, log, store.DiscardEventsPart(s, store.FamilyID(wiring.DB, s)))
+			if err != nil {
+				return nil, log, err
+			}
 		}
 		replicas[s] = r
 	}
@@ -101,6 +111,11 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 	})
 	if err == nil {
 		r.Suffix, err = store.LoadSuffix(scan)
+	}
+	if err == nil {
+		var exists, current bool
+		exists, current, err = store.CheckEventLog(scan, r.Last)
+		r.StaleEvents = exists && (!current || wiring.Retention.For == 0)
 	}
 	store.CloseScan(scan)
 

@@ -47,7 +47,7 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 	}
 
 	g.Deletes = active + immutable + sums[0]
-	g.Refilled = sums[1] > 0 // only a wipe and the clearing of a suffix delete ranges
+	g.Refilled = sums[1] > 0 // wipes and the clearing of a suffix delete ranges; see also shard.WithoutEvents
 	g.Bytes = sums[2] + sums[3]
 
 	return g, nil

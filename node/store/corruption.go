@@ -10,12 +10,12 @@ import (
 )
 
 // IsCorruption reports whether an error means corruption: a checksum mismatch, a missing file, users that disagree
-// with their bucket counts, or an incomplete suffix.
+// with their bucket counts, an incomplete suffix, or a malformed event log.
 func IsCorruption(err error) bool {
 	if err == nil {
 		return false
 	}
-	if errors.Is(err, shard.ErrScan) || errors.Is(err, ErrSuffix) {
+	if errors.Is(err, shard.ErrScan) || errors.Is(err, ErrSuffix) || errors.Is(err, ErrEvents) {
 		return true
 	}
 

@@ -14,6 +14,7 @@
 //	"mh" + epoch             LSN of the epoch's first write
 //	"mw"                     request ids received with a snapshot
 //	"ma"                     sequence number of the last WAL batch applied to this column family
+//	'o' + LSN                with event retention: the entries that end at that LSN, as a msgpack array
 //	"s"                      on a witness: the description of its suffix (shard.Suffix), as a msgpack array
 //	's' + LSN                on a witness: an entry of the suffix, as a msgpack array
 //
@@ -27,7 +28,8 @@
 // is disabled. Many WAL batches are usually merged into one write to RocksDB.
 //
 // A batch begins with a shard.BatchHead, followed by its parts. A part with a shard's entries consists of a LogData
-// header, the puts and deletes of the users, and the updated metadata. A part with users from a snapshot has no header.
+// header, the puts and deletes of the users, the updated metadata, and any records of the event log. A part with users
+// or events from a snapshot has no header.
 //
 // Headers and data directories of other versions are rejected. Opening a directory never converts it.
 package store

@@ -21,8 +21,8 @@ package store
 // No user is empty, so CachedUser reports the key as unknown, and GetUser then finds the value or the error.
 //
 // A range deletion corrupts a memtable (#12558, 9.2). Insert hints are shared between the skip list of keys and that
-// of range deletions, by the key's prefix. The range deletions of WipePart and SuffixPart therefore start with a byte
-// that no key starts with (hintPrefixSize).
+// of range deletions, by the key's prefix. The range deletions of wipes, suffixes and event logs therefore start with a
+// byte that no key starts with (hintPrefixSize).
 //
 // A repair misorders files (related to #10922, 7.10). RepairDb puts every file on level 0, which 7.8.3 orders by
 // sequence numbers. The sequence number ranges of compacted files overlap, so the repair fails its consistency check,

@@ -1,0 +1,59 @@
+package e2e
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+)
+
+// history returns the events of the feed from the oldest on, sorted.
+func (c *testCluster) history() []string {
+	c.t.Helper()
+
+	body := c.eventually(200, "GET", "/api/user/changes?since=oldest", "").body
+	lines := slices.Sorted(strings.Lines(body))
+
+	return slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"op":"checkpoint"`) })
+}
+
+// With retention, the feed starts at a new cluster's first write, even after both original replicas of a shard are
+// gone and the WAL no longer has it. The rebuilt replicas can then have it only from snapshots.
+func TestEventsSurviveSnapshots(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	plan.Shards = 3
+	plan.Flags = []string{"--event-retention", "forever"}
+	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, 4)
+	c := startPlan(t, plan)
+
+	const users = 300
+	c.createNamed("u", strings.Repeat("n", 4000), users) // several chunks for each snapshot, and pages for each feed
+	c.must(201, "POST", "/api/user/", `{"id":"gone","name":"first","email":"e","group":1}`)
+	c.must(200, "PUT", "/api/user/gone", `{"name":"second","email":"e","group":2}`)
+	c.must(204, "DELETE", "/api/user/gone", "")
+
+	want := c.history()
+	if len(want) != users+3 {
+		t.Fatalf("the feed has %d events, want %d", len(want), users+3)
+	}
+
+	if err := cluster.AwaitPruned(cluster.Site{Plan: c.plan, Limit: 2 * time.Minute}, nil); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 2 {
+		c.stop(i)
+		c.wipe(i)
+		c.start(i)
+		c.settle()
+	}
+	if !c.hasLogged(t, "db-0", "the backup was sent the whole shard") {
+		t.Error("the rebuilt db-0 has passed on no snapshot")
+	}
+
+	if got := c.history(); !slices.Equal(got, want) {
+		t.Errorf("after the snapshots the feed has %d events, want the same %d as before", len(got), len(want))
+	}
+}

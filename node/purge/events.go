@@ -1,0 +1,100 @@
+package purge
+
+import (
+	"errors"
+	"math"
+	"sort"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// trimsPerFlush limits the range deletions in a memtable. They all overlap, so the cost of indexing them grows with the
+// square of their number.
+const trimsPerFlush = 64
+
+// eventLog is what RunReclaim remembers about a replica's event log.
+type eventLog struct {
+	first  uint64 // LSN of the oldest retained event, or of the next write if there is none; 0 before the first trim
+	oldest int64  // that event's time, in ms since 1970; 0 if there is none
+	bytes  uint64 // size of the retained events in table files
+	trims  int
+	dueAt  int64 // time of the next trim, in ns on the node's clock
+}
+
+// expireEvents trims the expired events at the front of a replica's event log, and updates log.
+func expireEvents(node *bus.Node, log *eventLog, info bus.ReplicaInfo, front store.EventFront) error {
+	s := info.State.Shard
+
+	if front.Expired > 0 {
+		if err := store.TrimEvents(info.DB, s, front.Expired); err != nil {
+			return err
+		}
+		log.trims++
+	}
+
+	if log.trims >= trimsPerFlush && store.CheckSpace(node.Config.Data, store.Reserve) == nil {
+		log.trims = 0
+		if err := store.FlushShard(info.DB, s); err != nil {
+			return err
+		}
+	}
+
+	log.first, log.oldest = front.First, front.Time
+	if front.First == 0 {
+		log.first = max(front.Expired, info.State.Log.Overlay.Written) + 1
+	}
+
+	space, err := store.EventSpaceOf(info.DB, s, log.first)
+	log.bytes = space.Live
+
+	return err
+}
+
+// capEvents trims the oldest events until the rest takes at most maxBytes in table files.
+func capEvents(log *eventLog, info bus.ReplicaInfo, maxBytes uint64) error {
+	if log.bytes <= maxBytes {
+		return nil
+	}
+
+	s := info.State.Shard
+	retained := info.State.Log.Applied + 1 - min(log.first, info.State.Log.Applied+1)
+
+	var err error
+	excess := sort.Search(int(retained), func(i int) bool {
+		space, sizeErr := store.EventSpaceOf(info.DB, s, log.first+uint64(i))
+		err = errors.Join(err, sizeErr)
+		return space.Live <= maxBytes
+	})
+	if err != nil || excess == 0 {
+		return err
+	}
+
+	log.trims++
+	log.first += uint64(excess)
+	log.bytes = maxBytes // until the next measurement
+
+	return store.TrimEvents(info.DB, s, log.first-1)
+}
+
+// firstRetained returns the LSN before which a replica's events are trimmed.
+func firstRetained(retention shard.Retention, log *eventLog) uint64 {
+	if retention.For == 0 { // start-up has discarded them
+		return math.MaxUint64
+	}
+
+	return log.first
+}
+
+// publishEventLogs makes the state of the event logs available to metrics and text commands.
+func publishEventLogs(node *bus.Node, replicas []reclaimState) {
+	var logs []bus.EventLog
+	for s := range replicas {
+		if log := &replicas[s].events; log.first > 0 {
+			logs = append(logs, bus.EventLog{Shard: s, Oldest: log.oldest, Bytes: log.bytes})
+		}
+	}
+
+	node.EventLogs.Store(&logs)
+}

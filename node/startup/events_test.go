@@ -1,0 +1,44 @@
+package startup
+
+import (
+	"testing"
+
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// A start keeps an event log only if it will continue without a hole.
+func TestStartDiscardsEventsThatWouldNotBeContinued(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		retention  int64
+		withEvents int // how many of the four writes were stored with retention
+		want       int
+	}{
+		{"on", shard.Forever, 4, 4},
+		{"switched off", 0, 4, 0},
+		{"on again after writes without it", shard.Forever, 3, 0},
+	} {
+		wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+		wiring.Retention.For = c.retention
+		target := nodetest.EmptyCopy(wiring.DB, 0)
+		target.Values = &store.Encoder{}
+
+		entries := nodetest.Log(0, 1, 4, 1)
+		part := store.WithEvents(store.EntriesPart(target, entries, true, 1), target, entries[:c.withEvents])
+		log := nodetest.Store(t, wiring, nodetest.BeginWAL(t, wiring), part)
+
+		replicas, _, err := LoadReplicas(wiring, []int{0}, log)
+		if err != nil || replicas[0].Last != 4 || store.Total(replicas[0].Counts) != 4 {
+			t.Fatalf("%s: got %v, want the replica with its four users", c.name, err)
+		}
+
+		scan := store.OpenScan(wiring.DB, 0)
+		events, err := store.ReadEvents(scan, 0, 4, 10, 1<<20)
+		store.CloseScan(scan)
+		if len(events) != c.want || err != nil {
+			t.Errorf("%s: got %d events, %v; want %d", c.name, len(events), err, c.want)
+		}
+	}
+}

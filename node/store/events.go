@@ -1,0 +1,169 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/shard"
+)
+
+// A replica's event log is a series of records in its column family. Each has consecutive entries of one epoch, without
+// their request ids. The log is always a suffix of the replica's writes: it grows with each write, is trimmed from the
+// front, and is discarded at start-up if writes were stored without it.
+
+// eventPrefix, followed by the LSN of a record's last entry, is the record's key. It must sort after the metadata and
+// before the users, where releases without an event log never read. The byte before it must start no key, because trims
+// begin there (see WipePart).
+const eventPrefix = 'o'
+
+// maxEventRecordBytes ends a record, because a read decodes whole records, however few entries it needs.
+const maxEventRecordBytes = 8 << 10
+
+// ErrEvents reports a record of the event log that cannot be decoded.
+var ErrEvents = errors.New("corrupt event log")
+
+// eventRecord is the value of a record. Both it and its events are stored as msgpack arrays.
+type eventRecord struct {
+	Epoch  uint64
+	Events []struct {
+		Result          shard.Result
+		Wall            int64
+		ID, Name, Email string
+		Group           int64
+	}
+}
+
+// The numbers of fields in an eventRecord and in each of its events.
+const (
+	recordFields = 2
+	eventFields  = 6
+)
+
+// eventKey returns the key of the record that ends at an LSN.
+func eventKey(lsn uint64) []byte { return binary.BigEndian.AppendUint64([]byte{eventPrefix}, lsn) }
+
+// WithEvents returns a part that also adds entries to the event log. c.Values must be set.
+func WithEvents(p Part, c Copy, entries []shard.Entry) Part {
+	out := &c.Values.out
+	enc := msgpack.GetEncoder()
+	defer msgpack.PutEncoder(enc)
+	enc.Reset(out)
+
+	for len(entries) > 0 {
+		n := recordLength(entries)
+
+		out.Reset()
+		err := errors.Join(enc.EncodeArrayLen(recordFields), enc.EncodeUint(entries[0].Epoch), enc.EncodeArrayLen(n))
+		for i := range n {
+			e := &entries[i]
+			err = errors.Join(err, enc.EncodeArrayLen(eventFields), enc.EncodeUint(uint64(e.Result)), enc.EncodeInt(e.Wall),
+				enc.EncodeString(e.ID), enc.EncodeString(e.Name), enc.EncodeString(e.Email), enc.EncodeInt(e.Group))
+		}
+		if err != nil {
+			panic("store: encoding events: " + err.Error())
+		}
+
+		p.Bytes = binary.AppendUvarint(append(p.Bytes, tagFamilyPut), uint64(c.Family))
+		p.Bytes = binary.BigEndian.AppendUint64(append(p.Bytes, 1+8, eventPrefix), entries[n-1].LSN)
+		p.Bytes = appendBytes(p.Bytes, out.Bytes())
+		p.Records++
+		entries = entries[n:]
+	}
+
+	return p
+}
+
+// recordLength returns how many of the entries go into the next record.
+func recordLength(entries []shard.Entry) int {
+	size := 0
+	for i := range entries {
+		e := &entries[i]
+		if size >= maxEventRecordBytes || e.Epoch != entries[0].Epoch || e.LSN != entries[0].LSN+uint64(i) {
+			return i
+		}
+		size += entryOverhead + len(e.ID) + len(e.Name) + len(e.Email)
+	}
+
+	return len(entries)
+}
+
+// decodeEvents returns the entries of a record, of which there is at least one.
+func decodeEvents(key, value []byte) ([]shard.Entry, error) {
+	var record eventRecord
+	if err := msgpack.Unmarshal(value, &record); err != nil {
+		return nil, fmt.Errorf("%w: decoding the record %x: %w", ErrEvents, key, err)
+	}
+
+	count := uint64(len(record.Events))
+	if len(key) != 1+8 || count == 0 || count > binary.BigEndian.Uint64(key[1:]) {
+		return nil, fmt.Errorf("%w: the record %x has %d events", ErrEvents, key, count)
+	}
+
+	first := binary.BigEndian.Uint64(key[1:]) - count + 1
+	entries := make([]shard.Entry, count)
+	for i, e := range record.Events {
+		entries[i] = shard.Entry{Result: e.Result, ID: e.ID, Name: e.Name, Email: e.Email, Group: e.Group,
+			Epoch: record.Epoch, LSN: first + uint64(i), Wall: e.Wall}
+	}
+
+	return entries, nil
+}
+
+// ReadEvents returns the oldest events with after < LSN <= last: at most maxEntries, and none after the one that
+// reaches maxBytes (see shard.ChangeSize). The caller must check that they are the ones that it needs: the first may be
+// later than after+1.
+func ReadEvents(scan Scan, after, last uint64, maxEntries, maxBytes int) ([]shard.Entry, error) {
+	var entries []shard.Entry
+	size := 0
+
+	w := NewWalk(scan, eventKey(after+1))
+	for Advance(&w) && w.Key[0] == eventPrefix {
+		record, err := decodeEvents(w.Key, w.Value)
+		if err != nil {
+			return nil, err
+		}
+
+		for i := range record {
+			if record[i].LSN <= after {
+				continue
+			}
+			if record[i].LSN > last {
+				return entries, nil
+			}
+
+			entries = append(entries, record[i])
+			size += shard.ChangeSize(&record[i])
+			if len(entries) >= maxEntries || size >= maxBytes {
+				return entries, nil
+			}
+		}
+	}
+
+	return entries, w.Err
+}
+
+// CheckEventLog reports whether a replica has any events, and whether they include its last write, which has the LSN
+// last.
+func CheckEventLog(scan Scan, last uint64) (exists, current bool, err error) {
+	w := NewWalk(scan, []byte{eventPrefix})
+	if !Advance(&w) || w.Key[0] != eventPrefix {
+		return false, false, w.Err
+	}
+
+	newest, err := GetFrom(scan, eventKey(last))
+
+	return true, newest != nil, err
+}
+
+// DiscardEventsPart serializes the deletion of the whole event log of shard s, for Commit.
+func DiscardEventsPart(s int, family uint32) Part {
+	b := binary.AppendUvarint([]byte{tagFamilyRange}, uint64(family))
+	b = appendBytes(b, []byte{eventPrefix - 1})
+	b = appendBytes(b, eventKey(math.MaxUint64))
+
+	return Part{Shard: s, Records: 1, Bytes: b, AtOnce: true}
+}

@@ -1,0 +1,114 @@
+package store
+
+import (
+	"fmt"
+	"math"
+	"runtime"
+	"slices"
+
+	"github.com/linxGnu/grocksdb"
+
+	"tandem/shard"
+)
+
+// EventFront describes the oldest part of an event log.
+type EventFront struct {
+	Expired uint64 // the last LSN of the expired records at the front; 0 if there are none
+	First   uint64 // the first LSN after them; 0 if no event follows
+	Time    int64  // the time of that event, in ms since 1970
+}
+
+// FindExpired reads the event log of shard s up to the first record with an event at or after a time, in ms since 1970.
+// It does not bisect, because times can go backwards, and an event that has not expired must stay.
+//
+// It needs no Scan: if the iterator silently skips records, that only postpones their trim.
+func FindExpired(db DB, s int, before int64) (EventFront, error) {
+	f := db.families[s].Load()
+	if f == nil {
+		return EventFront{}, nil
+	}
+
+	options := grocksdb.NewDefaultReadOptions()
+	defer options.Destroy()
+	options.SetFillCache(false)
+
+	it := db.rocks.NewIteratorCF(options, f.handle)
+	defer runtime.KeepAlive(f)
+	defer it.Close()
+
+	var front EventFront
+	for it.Seek([]byte{eventPrefix}); it.Valid() && it.Key().Data()[0] == eventPrefix; it.Next() {
+		entries, err := decodeEvents(it.Key().Data(), it.Value().Data())
+		if err != nil {
+			return front, err
+		}
+
+		if slices.ContainsFunc(entries, func(e shard.Entry) bool { return e.Wall >= before }) {
+			front.First, front.Time = entries[0].LSN, entries[0].Wall
+			return front, nil
+		}
+		front.Expired = entries[len(entries)-1].LSN
+	}
+	if err := it.Err(); err != nil {
+		return front, fmt.Errorf("%w: reading the event log of shard %d: %w", ErrStore, s, err)
+	}
+
+	return front, nil
+}
+
+// TrimEvents deletes the records of shard s that end at or before an LSN. It bypasses the WAL, so it delays no write
+// and works while the disk is full, but may have to be repeated after a crash.
+func TrimEvents(db DB, s int, last uint64) error {
+	f := db.families[s].Load()
+	if f == nil {
+		return nil
+	}
+	defer runtime.KeepAlive(f)
+
+	batch := grocksdb.NewWriteBatch()
+	defer batch.Destroy()
+	batch.DeleteRangeCF(f.handle, []byte{eventPrefix - 1}, eventKey(last+1))
+
+	if err := db.rocks.Write(db.write, batch); err != nil {
+		return fmt.Errorf("%w: trimming the event log of shard %d: %w", ErrStore, s, err)
+	}
+
+	return nil
+}
+
+// EventSpaceOf estimates how much of the table files of shard s is events, given the LSN of the oldest one that is
+// retained. It reads only the files' indexes, and is exact to about a block per file.
+func EventSpaceOf(db DB, s int, first uint64) (shard.EventSpace, error) {
+	f := db.families[s].Load()
+	if f == nil {
+		return shard.EventSpace{}, nil
+	}
+	defer runtime.KeepAlive(f)
+
+	sizes, err := db.rocks.GetApproximateSizesCF(f.handle, []grocksdb.Range{
+		{Start: eventKey(0), Limit: eventKey(first)},
+		{Start: eventKey(first), Limit: eventKey(math.MaxUint64)},
+	})
+	if err != nil {
+		return shard.EventSpace{}, fmt.Errorf("%w: measuring the event log of shard %d: %w", ErrStore, s, err)
+	}
+	files, _ := db.rocks.GetIntPropertyCF("rocksdb.live-sst-files-size", f.handle)
+
+	return shard.EventSpace{Files: files, Trimmed: sizes[0], Live: sizes[1]}, nil
+}
+
+// CompactUsers is Compact for all buckets, but leaves the files alone that have only events.
+func CompactUsers(db DB, s int) {
+	f := db.families[s].Load()
+	if f == nil {
+		return
+	}
+
+	options := grocksdb.NewCompactRangeOptions()
+	defer options.Destroy()
+	options.SetExclusiveManualCompaction(false)
+	options.SetBottommostLevelCompaction(grocksdb.KForceOptimized)
+
+	db.rocks.CompactRangeCFOpt(f.handle, grocksdb.Range{Start: []byte{shard.UserPrefix}}, options)
+	runtime.KeepAlive(f)
+}

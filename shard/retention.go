@@ -1,0 +1,65 @@
+package shard
+
+import "math"
+
+// A replica may keep its writes in an event log, for consumers of the change feed that are further behind than the
+// request-id window. The functions here decide what is trimmed from that log, and how it affects compactions.
+
+// Forever is the Retention.For of events that never expire.
+const Forever = math.MaxInt64
+
+// Retention says which events a node keeps.
+type Retention struct {
+	For      int64  // how long, in ns; 0 if the node has no event log
+	MaxBytes uint64 // limit for the event logs of all its replicas together; 0 for none
+}
+
+// The bounds of TrimInterval, in ns.
+const (
+	minTrimInterval = 1e9
+	maxTrimInterval = 10e9
+)
+
+// TrimInterval returns the time between two trims of a replica's event log, in ns.
+func TrimInterval(r Retention) int64 { return min(max(r.For/8, minTrimInterval), maxTrimInterval) }
+
+// ExpiredBefore returns the time before which events have expired. Both times are in ms since 1970.
+func ExpiredBefore(r Retention, wall int64) int64 {
+	if r.For == Forever {
+		return math.MinInt64
+	}
+
+	return wall - r.For/1e6
+}
+
+// EventShare returns how many bytes the event log of each of a node's replicas may take.
+func EventShare(r Retention, replicas int) uint64 {
+	if r.MaxBytes == 0 {
+		return math.MaxUint64
+	}
+
+	return r.MaxBytes / uint64(max(replicas, 1))
+}
+
+// EventSpace divides up the bytes of a replica's table files. The rest of Files is users and metadata.
+type EventSpace struct {
+	Files   uint64
+	Live    uint64 // events that are retained
+	Trimmed uint64 // events that are trimmed, and wait for a compaction
+}
+
+// WithoutEvents corrects the garbage of a replica that has an event log. Retained events are not dead bytes. And each
+// trim deletes a range, as a snapshot does, but is worth a compaction only once much has been trimmed.
+func WithoutEvents(g Garbage, e EventSpace) Garbage {
+	others := e.Files - min(e.Files, e.Live+e.Trimmed)
+	g.Bytes = uint64(float64(g.Bytes) * float64(others) / float64(max(e.Files, 1)))
+	g.Refilled = e.Trimmed >= toleratedBytes && 4*e.Trimmed >= e.Files
+
+	return g
+}
+
+// RoomWithEvents is CompactionRoom for a replica that may have an event log. Retained events are rewritten in full,
+// however many users are deleted.
+func RoomWithEvents(g Garbage, e EventSpace) uint64 {
+	return e.Live + CompactionRoom(g, e.Files-min(e.Files, e.Live+e.Trimmed))
+}

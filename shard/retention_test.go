@@ -1,0 +1,19 @@
+package shard
+
+import "testing"
+
+func TestEventsAreNeitherGarbageNorFreeToCompact(t *testing.T) {
+	// Many deletes of users, in a shard that is mostly events, and that has just been trimmed a little.
+	g := Garbage{Users: 100_000, Deletes: 10_000, Bytes: 200 << 20, Refilled: true}
+	space := EventSpace{Files: 100 << 20, Live: 94 << 20, Trimmed: 1 << 20}
+
+	g = WithoutEvents(g, space)
+	if _, due := ReclaimSampled(g, Sample{Users: 1000, Bytes: 100_000}, 24); due || g.Refilled {
+		t.Errorf("%+v is compacted for the sake of its retained events", g)
+	}
+
+	g.Users = 0
+	if room := RoomWithEvents(g, space); room < space.Live {
+		t.Errorf("got room for %d bytes, want at least the %d of the events", room, space.Live)
+	}
+}
