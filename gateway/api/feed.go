@@ -71,6 +71,10 @@ type FeedProblem struct {
 // DecodeFeedLine decodes one line of the feed. The result shares no memory with the line. Unknown fields and kinds of
 // line are not errors, since a later release may add some.
 func DecodeFeedLine(text []byte) (FeedLine, error) {
+	if line, ok := scanUserLine(text); ok {
+		return line, nil
+	}
+
 	var line FeedLine
 	if err := json.Unmarshal(text, &line); err != nil {
 		return FeedLine{}, fmt.Errorf("malformed line in the feed: %w", err)

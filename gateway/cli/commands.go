@@ -57,6 +57,7 @@ type commands struct {
 	Export     exportFlags     `cmd:"" help:"Write all users to a file."`
 	Backup     backupCommands  `cmd:"" help:"Back up all users to a directory, or verify a backup."`
 	Restore    restoreFlags    `cmd:"" help:"Create the users of a backup, as they were at any time that it covers."`
+	Changes    changesFlags    `cmd:"" help:"Print the change feed: all users, then every write."`
 	Purge      purgeFlags      `cmd:"" help:"Erase deleted data from the files of all nodes."`
 	Nodes      nodesCommands   `cmd:"" help:"List, add, drain and replace nodes."`
 	Version    versionFlags    `cmd:"" help:"Print the version."`

@@ -38,7 +38,7 @@ type Exchange struct {
 }
 
 // Check returns an error if the response violates the OpenAPI document, or if the gateway accepted a request that
-// violates the document. A batch is checked line by line, because the document's schemas describe single lines.
+// violates the document. A batch or a feed is checked line by line, because the schemas describe single lines.
 func Check(j Judge, e Exchange) error {
 	if j.validate == nil {
 		return nil
@@ -65,6 +65,10 @@ func Check(j Judge, e Exchange) error {
 		return checkSchemas(j, e, normalizeRequest(e))
 	}
 
+	if e.Request.Method != http.MethodPost {
+		return checkFeed(j, e)
+	}
+
 	isBlank := func(line string) bool { return strings.TrimSpace(line) == "" }
 	lines := slices.DeleteFunc(strings.Split(e.Sent, "\n"), isBlank)
 	responses := strings.Split(strings.TrimSpace(e.Body), "\n")
@@ -86,6 +90,17 @@ func Check(j Judge, e Exchange) error {
 		errs = append(errs, checkSchemas(j, e, normalizeRequest(e)))
 	}
 	return errors.Join(errs...)
+}
+
+// checkFeed validates the lines of a change feed, up to the first that is invalid.
+func checkFeed(j Judge, e Exchange) error {
+	for line := range strings.Lines(e.Body) {
+		e.Body = line
+		if err := checkSchemas(j, e, normalizeRequest(e)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func decompress(body string) (string, error) {
@@ -177,7 +192,8 @@ func normalizeRequest(e Exchange) *http.Request {
 
 	// Replace user ids that the validator would mistake for another path.
 	dir, name := path.Split(trimSlash(request.URL))
-	if name == "." || name == ".." || name == "batch" && request.Method != http.MethodPost {
+	if name == "." || name == ".." || name == "batch" && request.Method != http.MethodPost ||
+		name == "changes" && request.Method != http.MethodGet {
 		name = "other"
 	}
 	request.URL = &url.URL{Path: dir + name, RawQuery: request.URL.RawQuery}

@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+
+	"tandem/gateway/api"
+)
+
+func runChanges(url string, args ...string) (code int, out, log string) {
+	var stdout, stderr strings.Builder
+	code = runCommand("changes", append(args, "--gateway", url), nil, &stdout, &stderr)
+	return code, stdout.String(), stderr.String()
+}
+
+func TestChangesContinuesFromItsToken(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	r.store.Fill(250)
+
+	code, out, log := runChanges(r.URL)
+	token := regexp.MustCompile(`--since (\S+)`).FindStringSubmatch(log)
+	if code != 0 || strings.Count(out, `{"op":"copy"`) != 250 || strings.Count(out, "\n") != 250 || token == nil {
+		t.Fatalf("got exit code %d, %d lines and %q, want 0, 250 users and a token", code, strings.Count(out, "\n"), log)
+	}
+
+	r.Must(204, "DELETE", "/api/user/u7", "")
+	if code, out, _ := runChanges(r.URL, "--since", token[1]); code != 0 || !strings.HasSuffix(out, `{"id":"u7"}}`+"\n") {
+		t.Errorf("got exit code %d and %q, want 0 and the delete", code, out)
+	}
+
+	r.store.Expire()
+	for args, want := range map[string]int{"--since " + token[1]: 2, "--on-gap copy --since " + token[1]: 0,
+		"--since yesterday": 1, "--partition 3/3": 1} {
+		if code, _, log := runChanges(r.URL, strings.Fields(args)...); code != want {
+			t.Errorf("%s: got exit code %d, want %d: %s", args, code, want, log)
+		}
+	}
+}
+
+func TestChangesPrintsNoLineTwice(t *testing.T) {
+	const first, second = `{"op":"reset","shard":1}` + "\n", `{"op":"reset","shard":2}` + "\n"
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(api.ShardsHeader, "3")
+		if r.URL.Query().Get("since") == "" {
+			fmt.Fprint(w, first, `{"op":"checkpoint","token":"a"}`+"\n", second)
+		} else {
+			fmt.Fprint(w, second, `{"op":"checkpoint","token":"b","caught_up":true}`+"\n")
+		}
+	}))
+
+	if code, out, log := runChanges(server.URL); code != 0 || out != first+second || !strings.Contains(log, "cut off") {
+		t.Errorf("got exit code %d, %q and %q, want each line once, and a note", code, out, log)
+	}
+
+	server.Close()
+	if code, _, log := runChanges(server.URL, "--follow"); code != ExitUnreachable {
+		t.Errorf("got exit code %d without a gateway, want %d: %s", code, ExitUnreachable, log)
+	}
+}
