@@ -147,4 +147,13 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 
 	b.find("count")
 	b.says("said", "reserved")
+
+	// The list of live writes shows markup as text, and large groups exactly.
+	b.press("#feed summary")
+	b.says("feed-state", "The last 20 writes")
+	b.press("#new")
+	b.submit(map[string]string{"id": "live", "name": "<img src=x>", "group": "9223372036854775807"})
+	b.says("writes", "<img src=x>")
+	b.says("writes", "9223372036854775807")
+	b.becomes("document.querySelectorAll('#writes tr').length === 1 && !document.querySelector('#writes img')")
 }

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -284,4 +286,35 @@ func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
 			t.Fatalf("%d feeds are still open", len(r.service.feeds))
 		}
 	}
+}
+
+func TestTheFeedRecipeRuns(t *testing.T) {
+	if err := exec.Command("python3", "-c", "import sqlite3").Run(); err != nil {
+		t.Skip("needs Python with SQLite: ", err)
+	}
+	page, err := os.ReadFile("../../docs/recipes.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), "\n## Follow the changes")
+	_, recipe, _ := strings.Cut(section, "```python\n")
+	recipe, _, _ = strings.Cut(recipe, "```")
+
+	r, dir := newRig(t, ample, ample/2), t.TempDir()
+	expect := func(want string) {
+		t.Helper()
+		run := exec.Command("python3", "-c", recipe)
+		run.Dir, run.Env = dir, append(os.Environ(), "TANDEM_GATEWAY="+r.URL)
+		if out, err := run.CombinedOutput(); err != nil || !strings.HasSuffix(string(out), want) {
+			t.Fatalf("got %s, %v; want %s", out, err, want)
+		}
+	}
+
+	r.store.Fill(250)
+	expect("250 users\n")
+	r.Must(204, "DELETE", "/api/user/u1", "")
+	expect("249 users\n")
+	r.Must(204, "DELETE", "/api/user/u2", "")
+	r.store.Expire()
+	expect("248 users\n")
 }
