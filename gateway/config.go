@@ -13,6 +13,7 @@ import (
 
 	"tandem/gateway/auth"
 	"tandem/gateway/cli"
+	"tandem/gateway/forward"
 	"tandem/gateway/rest"
 	"tandem/gateway/router"
 	"tandem/shard"
@@ -27,6 +28,7 @@ type config struct {
 	Cluster           string           `help:"Cluster name." default:"tandem"`
 	Shards            int              `help:"Number of shards. Must match the nodes' setting." default:"24"`
 	Incarnation       string           `help:"Serve only the cluster with this UUID, as shown by a node's STATUS. The default is the cluster that most nodes belong to." placeholder:"UUID"`
+	Aggregators       []string         `help:"Comma-separated addresses of the aggregators, in the order of their partitions. A GET by id then goes to the user's aggregator and may be stale, unless it has Cache-Control: no-cache. The default is none." placeholder:"HOST:PORT"`
 	Links             int              `help:"Number of connections to each node." default:"2"`
 	Deadline          time.Duration    `help:"Time limit for responding to a request; at most 9s." default:"240ms"`
 	AttemptTimeout    time.Duration    `name:"attempt-timeout" aliases:"try" help:"How long to wait for a node's response before retrying at the shard's other replica." default:"50ms"`
@@ -119,6 +121,10 @@ func check(c config) ([]proc.Member, shard.Layout, error) {
 
 	if _, err := rest.ParseProxies(c.TrustedProxies); err != nil {
 		return nil, layout, fmt.Errorf("%w: --trusted-proxies: %w", proc.ErrSettings, err)
+	}
+
+	if err := forward.CheckAddresses(c.Aggregators); err != nil {
+		return nil, layout, fmt.Errorf("%w: --aggregators: %w", proc.ErrSettings, err)
 	}
 
 	if (c.HTTPSCert == "") != (c.HTTPSKey == "") {

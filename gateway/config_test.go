@@ -149,3 +149,23 @@ func TestOldFlagNames(t *testing.T) {
 		expect(t)
 	})
 }
+
+// docker-compose sets TANDEM_AGGREGATORS to "" if there are none.
+func TestAggregatorsAreChecked(t *testing.T) {
+	for list, want := range map[string]string{"": "", "a:1,[::1]:2": "", "a": "host:port", "http://a:1": "host:port",
+		"aggregator-0=a:1": "host:port", "a:1,,b:1": "host:port", "a:1,a:1": "twice"} {
+		t.Setenv("TANDEM_AGGREGATORS", list)
+
+		var c config
+		parser := kong.Must(&c, parserOptions(new(bytes.Buffer), new(bytes.Buffer), func(int) {})...)
+		_, err := parser.Parse([]string{"--nodes", "a=h:1,b=h:2,c=h:3"})
+		if err == nil {
+			_, _, err = check(c)
+		}
+
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) ||
+			(list == "") != (len(c.Aggregators) == 0) {
+			t.Errorf("%q: got %q and error %v, want %q", list, c.Aggregators, err, want)
+		}
+	}
+}

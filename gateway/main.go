@@ -18,6 +18,7 @@ import (
 	"tandem/gateway/audit"
 	"tandem/gateway/auth"
 	"tandem/gateway/cli"
+	"tandem/gateway/forward"
 	"tandem/gateway/front"
 	"tandem/gateway/membership"
 	"tandem/gateway/metrics"
@@ -159,6 +160,7 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 		hasKeys = make(chan struct{})
 	}
 
+	incarnation := func() [16]byte { return nodes.Views.Load().Cluster }
 	restConfig := restConfigOf(c)
 	restConfig.TrustedProxies, _ = rest.ParseProxies(c.TrustedProxies) // check has already validated the flag
 
@@ -175,5 +177,7 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 		Draining: make(chan struct{}),
 		Metrics:  m,
 		Log:      log,
+
+		Aggregators: forward.Start(c.Aggregators, incarnation, source, m.Registry, log),
 	}), nil
 }

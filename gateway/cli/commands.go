@@ -60,6 +60,7 @@ type commands struct {
 	Changes    changesFlags    `cmd:"" help:"Print the change feed: all users, then every write."`
 	Purge      purgeFlags      `cmd:"" help:"Erase deleted data from the files of all nodes."`
 	Nodes      nodesCommands   `cmd:"" help:"List, add, drain and replace nodes."`
+	Aggregator aggregatorFlags `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`
 	Version    versionFlags    `cmd:"" help:"Print the version."`
 	Completion completionFlags `cmd:"" help:"Print a script that completes commands in a shell."`
 

@@ -19,6 +19,8 @@ type devFlags struct {
 	Port   int    `help:"Port of the first node. The others use the following ports." default:"7400" env:"-"`
 	Detach bool   `help:"Exit once the cluster is ready, and leave it running." xor:"mode" env:"-"`
 	Stop   bool   `help:"Stop the cluster that runs in the directory." xor:"mode" env:"-"`
+
+	Aggregators int `help:"Number of aggregators, on the ports from 7600. With any, reads by id may be stale." default:"0" env:"-"`
 }
 
 // Help returns the details that kong prints for the command.
@@ -42,6 +44,9 @@ func (flags devFlags) Run() error {
 
 	args := []string{os.Args[0], "cluster", "--dir=" + dir, "--http=" + flags.HTTP, "--nodes=" + strconv.Itoa(flags.Nodes),
 		"--port=" + strconv.Itoa(flags.Port), "--detach=" + strconv.FormatBool(flags.Detach)}
+	if flags.Aggregators != 0 {
+		args = append(args, "--aggregators="+strconv.Itoa(flags.Aggregators))
+	}
 	if flags.Stop {
 		args = []string{os.Args[0], "stop", "--dir=" + dir}
 	}

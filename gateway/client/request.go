@@ -120,6 +120,8 @@ func prepare(c Client, r request) (*http.Request, error) {
 	}
 	if r.method != http.MethodGet {
 		header.Set("Idempotency-Key", uuid.NewString())
+	} else {
+		header.Set("Cache-Control", "no-cache") // a gateway with aggregators could otherwise return a stale user
 	}
 	if r.ifMatch != "" {
 		header.Set("If-Match", r.ifMatch)

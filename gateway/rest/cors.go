@@ -20,7 +20,7 @@ func AllowOrigins(origins []string, next http.Handler) http.Handler {
 			http.MethodDelete},
 		AllowedHeaders: []string{"*"},
 		ExposedHeaders: []string{"Content-Location", "ETag", "Link", "Location", "Preference-Applied", "Retry-After",
-			"Tandem-Incarnation", "Tandem-Nodes-Touched", "Tandem-Shards", "X-Request-Id", "X-Total-Count"},
+			"Tandem-Incarnation", "Tandem-Nodes-Touched", "Tandem-Read-From", "Tandem-Shards", "X-Request-Id", "X-Total-Count"},
 		MaxAge:             int(time.Hour / time.Second),
 		OptionsPassthrough: true, // serveOptions handles preflight requests too
 	}).Handler(next)

@@ -102,8 +102,8 @@ func proxied(t *testing.T, byFront bool, config Config, next http.HandlerFunc) (
 	}
 }
 
-// forward sends a request for a client, as a proxy would.
-func forward(conn net.Conn, client string) {
+// sendForwarded sends a request for a client, as a proxy would.
+func sendForwarded(conn net.Conn, client string) {
 	fmt.Fprintf(conn, "GET /api/user/a HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: %s\r\n\r\n", client)
 }
 
@@ -133,7 +133,7 @@ func TestClientsShareAProxysConnection(t *testing.T) {
 			if client == "unknown" {
 				want = conn.LocalAddr().String()
 			}
-			forward(conn, client)
+			sendForwarded(conn, client)
 			if _, got := receive(t, conn); got != want {
 				t.Errorf("by the front %t: found %s, expected %s", byFront, got, want)
 			}
@@ -149,10 +149,10 @@ func TestRateLimitBehindAProxy(t *testing.T) {
 
 		detail := ""
 		for i := 0; i < 100 && detail == ""; i++ { // what the client itself puts first does not help it
-			forward(conn, fmt.Sprintf("198.51.100.%d, 203.0.113.7", i))
+			sendForwarded(conn, fmt.Sprintf("198.51.100.%d, 203.0.113.7", i))
 			_, detail = receive(t, conn)
 		}
-		forward(conn, "203.0.113.8")
+		sendForwarded(conn, "203.0.113.8")
 		if other, _ := receive(t, conn); other.StatusCode != 204 || !strings.Contains(detail, "from 203.0.113.7") {
 			t.Errorf("by the front %t: one client gets %q, the other %d", byFront, detail, other.StatusCode)
 		}
@@ -171,19 +171,19 @@ func TestConnectionLimitBehindAProxy(t *testing.T) {
 		var conns []net.Conn
 		for i := range 2 + maxExcessConnections { // more than the proxy could open as a client
 			conns = append(conns, dial())
-			forward(conns[i], fmt.Sprint("203.0.113.", i))
+			sendForwarded(conns[i], fmt.Sprint("203.0.113.", i))
 			<-entered
 		}
 
 		second := dial()
-		forward(second, "203.0.113.0")
+		sendForwarded(second, "203.0.113.0")
 		if got, body := receive(t, second); got.StatusCode != 429 || got.Close || !strings.Contains(body, "203.0.113.0") {
 			t.Errorf("by the front %t: %d %s, closed %t", byFront, got.StatusCode, body, got.Close)
 		}
 
 		close(release)
 		receive(t, conns[0])
-		forward(conns[0], "203.0.113.0")
+		sendForwarded(conns[0], "203.0.113.0")
 		if got, body := receive(t, conns[0]); got.StatusCode != 204 {
 			t.Errorf("by the front %t, a finished request still counts: %s", byFront, body)
 		}

@@ -40,6 +40,7 @@ type response struct {
 	allow           string
 	acceptPatch     string
 	challenge       string // WWW-Authenticate
+	readFrom        string // Tandem-Read-From
 
 	version      api.EntityTag // version of the user in the body; zero for other resources
 	nodesTouched int
@@ -71,7 +72,7 @@ var headerNames = [...]string{
 	"X-Request-Id", "Tandem-Nodes-Touched", "Etag", "Location", "Content-Location",
 	"Link", "X-Total-Count", "Allow", "Content-Type", "Connection",
 	"Retry-After", "Cache-Control", "Content-Length", "Content-Encoding", "Accept-Patch",
-	"Preference-Applied", "Www-Authenticate", "Www-Authenticate", "Vary",
+	"Preference-Applied", "Www-Authenticate", "Www-Authenticate", "Vary", api.ReadFromHeader,
 }
 
 // writeResponse sends a response. If it has a reservation, the caller must send the body with writePaced.
@@ -127,7 +128,7 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 		requestID, strconv.Itoa(resp.nodesTouched), resp.etag, resp.location, resp.contentLocation,
 		resp.link, resp.totalCount, allow, cmp.Or(resp.contentType, contentType), connection,
 		retry, cache, length, encoding, resp.acceptPatch,
-		preference, resp.challenge, basic, vary,
+		preference, resp.challenge, basic, vary, resp.readFrom,
 	}
 	front.WriteResponse(w, resp.status, headerNames[:], values[:], resp.body, resp.reservation != nil)
 }

@@ -43,7 +43,7 @@ var routes = []route{
 	{http.MethodPost, "/api/user/batch", "batch", writeBatch, nil},
 	{http.MethodGet, countPath, "count", countUsers, nil},
 	{http.MethodGet, api.FeedPath, "changes", nil, feedParameters},
-	{http.MethodGet, userPath, "get", getUser, nil},
+	{http.MethodGet, userPath, "get", preferAggregator(getUser), nil},
 	{http.MethodPatch, userPath, "update", writeUser, nil},
 	{http.MethodDelete, userPath, "delete", writeUser, nil},
 

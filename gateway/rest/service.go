@@ -9,6 +9,7 @@ import (
 
 	"tandem/gateway/admission"
 	"tandem/gateway/audit"
+	"tandem/gateway/forward"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
 	"tandem/gateway/status"
@@ -56,6 +57,8 @@ type Service struct {
 	Draining chan struct{}     // closed when a graceful shutdown begins
 	Metrics  metrics.Metrics
 	Log      *slog.Logger
+
+	Aggregators forward.Pool // nil if all reads go to the shards
 
 	// Semaphores for the lists, large bodies and batches in flight.
 	lists   chan struct{}

@@ -255,13 +255,24 @@ paths:
       tags: [users]
       operationId: getUser
       summary: Read a user
+      description: >-
+        Linearizable, unless the gateway runs with `--aggregators`. The user, or its absence, may then be stale, as the
+        response's `Tandem-Read-From` says.
       parameters:
+        - name: Cache-Control
+          in: header
+          description: "`no-cache` makes the read linearizable even at a gateway with aggregators."
+          schema: {type: string}
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
         "200":
           description: The user.
-          headers: {ETag: {$ref: "#/components/headers/ETag"}}
+          headers:
+            ETag: {$ref: "#/components/headers/ETag"}
+            Tandem-Read-From:
+              description: "Only with `--aggregators`: `shard`, or an aggregator, as in `aggregator-1; may-be-stale`."
+              schema: {type: string}
           content: {application/json: {schema: {$ref: "#/components/schemas/User"}}}
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}

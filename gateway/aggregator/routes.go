@@ -1,0 +1,119 @@
+package aggregator
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"tandem/gateway/aggregator/fold"
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+// monitoringRoutes serves what reveals no user.
+func monitoringRoutes(l loop) *http.ServeMux {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(l.metrics.registry, promhttp.HandlerOpts{}))
+	mux.HandleFunc("GET /readyz", readinessHandler(l))
+
+	return mux
+}
+
+func allRoutes(l loop) *http.ServeMux {
+	mux := monitoringRoutes(l)
+	mux.HandleFunc("GET /api/user/{id}", userHandler(l))
+
+	return mux
+}
+
+// ask queries the loop, and sets the headers that tell a gateway whose response this is. It aborts the request if the
+// client or the server gives up first.
+func ask(l loop, w http.ResponseWriter, r *http.Request, id string) answer {
+	q := query{id, make(chan answer, 1)}
+
+	for queries := l.queries; ; queries = nil {
+		select {
+		case queries <- q:
+		case <-r.Context().Done():
+			panic(http.ErrAbortHandler)
+
+		case a := <-q.reply:
+			w.Header().Set("Content-Type", "application/json")
+			w.Header().Set(api.PartitionHeader, a.position.Partition.String())
+			if a.position.Token != "" {
+				w.Header().Set(api.IncarnationHeader, a.position.Incarnation)
+			}
+			if time.Since(a.heard) > maxSilence {
+				w.Header().Set(api.DisconnectedHeader, "true")
+			}
+			return a
+		}
+	}
+}
+
+// userHandler returns the handler of GET /api/user/{id}.
+func userHandler(l loop) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		id := r.PathValue("id")
+		a := ask(l, w, r, id)
+
+		switch a.result {
+		case fold.Found:
+			incarnation, _ := uuid.Parse(a.position.Incarnation) // a gateway ignores a response with a wrong one
+			version := shard.Position{Epoch: a.user.Epoch, LSN: a.user.LSN}
+			tag := api.EntityTag{Position: version, Suffix: shard.TagSuffix(incarnation)}
+			w.Header().Set("Etag", string(api.AppendTag(nil, tag)))
+			_, _ = io.WriteString(w, a.user.JSON+"\n") // fails only if the client is gone
+
+		case fold.Missing:
+			writeProblem(w, http.StatusNotFound, "user "+id+" not found")
+		case fold.Incomplete:
+			writeProblem(w, http.StatusServiceUnavailable, "the user's shard has not been copied completely")
+		case fold.Foreign:
+			writeProblem(w, http.StatusMisdirectedRequest, "the user is not in partition "+a.position.Partition.String())
+		}
+	}
+}
+
+func writeProblem(w http.ResponseWriter, status int, detail string) {
+	w.Header().Set("Content-Type", "application/problem+json")
+	w.WriteHeader(status)
+	_, _ = w.Write(api.EncodeProblem(status, detail, nil))
+}
+
+// readinessHandler returns the handler of GET /readyz. Gateways use whatever an aggregator has, even if it is not
+// ready.
+func readinessHandler(l loop) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		s := ask(l, w, r, "").status
+		checks := failingChecks(s)
+		if len(checks) > 0 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+
+		_ = json.NewEncoder(w).Encode(api.AggregatorReadiness{Ready: len(checks) == 0, Checks: checks,
+			Partition: s.position.Partition.String(), Users: s.users, CaughtUp: s.caughtUp})
+	}
+}
+
+func failingChecks(s status) (checks []api.CheckResult) {
+	if s.position.Token == "" {
+		checks = append(checks, api.CheckResult{Name: "copy", Reason: "the copy of the users has not begun"})
+	} else if len(s.position.Copying) > 0 {
+		checks = append(checks, api.CheckResult{Name: "copy", Reason: fmt.Sprint("copying the shards ", s.position.Copying)})
+	}
+
+	if s.feedErr != "" {
+		checks = append(checks, api.CheckResult{Name: "feed", Reason: s.feedErr})
+	}
+	if s.saveErr != "" {
+		checks = append(checks, api.CheckResult{Name: "snapshot", Reason: s.saveErr})
+	}
+
+	return checks
+}

@@ -1,0 +1,106 @@
+package aggregator
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"tandem/gateway/aggregator/fold"
+	"tandem/gateway/aggregator/follow"
+	"tandem/gateway/aggregator/snapshot"
+	"tandem/gateway/client"
+	"tandem/gateway/forward"
+	"tandem/shard"
+	"tandem/wire/certs"
+	"tandem/wire/proc"
+)
+
+const (
+	headerTimeout = 5 * time.Second
+	writeTimeout  = 10 * time.Second
+	idleTimeout   = 5 * time.Minute // longer than a gateway keeps an idle connection
+)
+
+// Run restores the snapshot, serves it, and follows the feed until ctx is canceled. It then saves what has changed.
+func Run(ctx context.Context, s Settings, log *slog.Logger) error {
+	partition, err := check(s)
+	if err != nil {
+		return err
+	}
+
+	gateway, err := client.New(s.Feed, 0)
+	if err != nil {
+		return err
+	}
+
+	source, err := certs.Start(s.TLS, shard.Identity{Cluster: s.Cluster, Role: shard.RoleGateway}, log)
+	if err != nil {
+		return err
+	}
+	if !source.On() && !s.TLS.Insecure && !proc.OnLoopback(s.Listen) {
+		log.Warn("this aggregator is not secured", "reason", "it listens on "+s.Listen+
+			", and anyone who can connect can read its users. Set --certs, or --insecure if the network is trusted")
+	}
+
+	listener, err := proc.Listen(s.Listen)
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+
+	store, err := openStore(ctx, s, partition, log)
+	if err != nil {
+		return err
+	}
+
+	state := fold.Restore(store.Position, store.Users, s.SnapshotEvery)
+	log.Info("restored the snapshot", "partition", partition.String(), "users", state.Count,
+		"resumes", store.Position.Token != "")
+
+	l := newLoop(store, log)
+	go runLoop(l, state)
+	defer stopLoop(l)
+
+	if s.MetricsListen != "" {
+		open, err := proc.Listen(s.MetricsListen)
+		if err != nil {
+			return err
+		}
+		defer serve(open, monitoringRoutes(l)).Close()
+	}
+	if source.On() {
+		listener = forward.AcceptGateways(listener, source, log)
+	}
+	defer serve(listener, allRoutes(l)).Close()
+	log.Info("serving users", "listen", listener.Addr().String())
+
+	feed := follow.Feed{Gateway: gateway, Deliveries: l.deliveries, Log: log, OneCluster: store.IsShared,
+		Cluster: store.Owner}
+
+	return follow.Run(ctx, feed, store.Position)
+}
+
+func openStore(ctx context.Context, s Settings, partition fold.Partition, log *slog.Logger) (snapshot.Store, error) {
+	if s.Kafka.Brokers != "" {
+		return snapshot.OpenTopic(ctx, s.Kafka, s.KafkaTopic, partition, log)
+	}
+
+	store, err := snapshot.OpenFile(s.Data, partition, log)
+	if err != nil {
+		return store, fmt.Errorf("--data: %w", err)
+	}
+
+	return store, nil
+}
+
+// serve serves HTTP in the background, until the server is closed.
+func serve(listener net.Listener, routes http.Handler) *http.Server {
+	server := &http.Server{Handler: routes, ReadHeaderTimeout: headerTimeout, WriteTimeout: writeTimeout,
+		IdleTimeout: idleTimeout}
+	go func() { _ = server.Serve(listener) }() // Serve retries after a temporary error, such as too many open files
+
+	return server
+}

@@ -1,0 +1,250 @@
+package aggregator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"tandem/gateway/api"
+	"tandem/gateway/forward"
+	"tandem/shard"
+	"tandem/wire/certs"
+)
+
+const (
+	clusterA = "aaaaaaaa-0000-8000-8000-000000000000"
+	clusterB = "bbbbbbbb-0000-8000-8000-000000000000"
+	patience = time.Minute
+)
+
+var quiet = slog.New(slog.DiscardHandler)
+
+// connection is the script of one connection to a mock feed of one shard.
+type connection struct {
+	since   string // the token that the aggregator must send
+	cluster string // "" responds 410
+	lines   string
+	stays   bool // open after the lines
+}
+
+func line(op, id string, lsn int) string {
+	return fmt.Sprintf(`{"op":%q,"shard":0,"epoch":1,"lsn":%d,"user":{"id":%q,"name":"<é\u2028>","email":"e","group":%[2]d}}`+"\n",
+		op, lsn, id)
+}
+
+func checkpoint(token string) string {
+	return `{"op":"checkpoint","token":"` + token + `","complete":true}` + "\n"
+}
+
+// rig is an aggregator's settings and its mock feed.
+type rig struct {
+	*testing.T
+	settings Settings
+	script   chan connection
+	source   certs.Source // of the test's requests
+}
+
+func newRig(t *testing.T) *rig {
+	t.Parallel()
+	r := &rig{T: t, script: make(chan connection, 8)}
+
+	feed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		var c connection
+		select {
+		case c = <-r.script:
+		case <-request.Context().Done():
+			return
+		}
+
+		if got := request.URL.Query().Get("since"); got != c.since {
+			t.Errorf("the aggregator resumed from %q, want %q", got, c.since)
+		}
+		if c.cluster == "" {
+			w.WriteHeader(http.StatusGone)
+			return
+		}
+
+		w.Header().Set(api.ShardsHeader, "1")
+		w.Header().Set(api.IncarnationHeader, c.cluster)
+		_, _ = io.WriteString(w, c.lines)
+		w.(http.Flusher).Flush()
+		if c.stays {
+			<-request.Context().Done()
+		}
+	}))
+	t.Cleanup(feed.Close)
+
+	// An address of its own keeps the port free between restarts.
+	free, err := net.Listen("tcp", "127.0.7.6:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer free.Close()
+
+	r.settings = Settings{Partition: "0/1", Listen: free.Addr().String(), Data: t.TempDir(), SnapshotEvery: 100,
+		Cluster: "tandem", KafkaTopic: "Users"}
+	r.settings.Feed.Gateway = feed.URL
+
+	return r
+}
+
+// start runs the aggregator, and returns the function that stops it.
+func (r *rig) start(script ...connection) (stop func()) {
+	for _, c := range script {
+		r.script <- c
+	}
+
+	ctx, cancel := context.WithCancel(r.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- Run(ctx, r.settings, quiet) }()
+
+	return func() {
+		cancel()
+		if err := <-ended; err != nil {
+			r.Error(err)
+		}
+	}
+}
+
+// get describes the response to a read.
+func (r *rig) get(id string) string {
+	client := http.Client{Transport: forward.NewTransport(r.source), Timeout: patience}
+	defer client.CloseIdleConnections()
+
+	response, err := client.Get("http://" + r.settings.Listen + "/api/user/" + id)
+	if err != nil {
+		return "error"
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(response.Body)
+
+	return fmt.Sprintln(response.StatusCode, response.Header.Get("Etag"), string(body))
+}
+
+func (r *rig) await(id, prefix string) {
+	r.Helper()
+	for end := time.Now().Add(patience); !strings.HasPrefix(r.get(id), prefix); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			r.Fatalf("user %s: got %s, want %s", id, r.get(id), prefix)
+		}
+	}
+}
+
+func TestLinesAfterTheLastCheckpointAreDropped(t *testing.T) {
+	r := newRig(t)
+	const copying = `{"op":"checkpoint","token":"t1","copying":[0]}` + "\n"
+
+	// b is deleted between the connections, and the second one has no reason to mention it.
+	defer r.start(connection{"", clusterA, line("copy", "a", 1) + copying + line("copy", "b", 2), false})()
+	r.await("a", "503")
+
+	r.script <- connection{"t1", clusterA, line("copy", "c", 3) + checkpoint("t2"), true}
+	r.await("c", `200 "1-3-aaaaaaaa" {"id":"c","name":"<é`+"\u2028"+`>","email":"e","group":3}`+"\n")
+	r.await("a", "200")
+	r.await("b", "404")
+}
+
+func TestSnapshotIsServedWithoutAFeedAndReplacedForAnotherCluster(t *testing.T) {
+	r := newRig(t)
+	stop := r.start(connection{"", clusterA, line("copy", "a", 9) + checkpoint("t1") + line("update", "a", 10) +
+		checkpoint("t2"), true})
+	r.await("a", `200 "1-10-`)
+	stop()
+
+	stop = r.start()
+	r.await("a", `200 "1-10-`)
+
+	r.script <- connection{since: "t2"}
+	r.script <- connection{"", clusterB, line("copy", "b", 1) + checkpoint("u1"), true}
+	r.await("b", `200 "1-1-bbbbbbbb"`)
+	stop()
+
+	defer r.start()()
+	r.await("b", "200")
+	r.await("a", "404")
+}
+
+func TestTopicIsResumedButNotGivenToAnotherCluster(t *testing.T) {
+	r := newRig(t)
+	brokers, err := kfake.NewCluster()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer brokers.Close()
+	r.settings.Data, r.settings.Kafka.Brokers = "", brokers.ListenAddrs()[0]
+
+	stop := r.start(connection{"", clusterA, line("copy", "a", 1) + checkpoint("t1"), true})
+	r.await("a", "200")
+	before := r.get("a")
+	stop()
+
+	r.script <- connection{since: "t1"}
+	r.script <- connection{"", clusterB, checkpoint("u1"), true}
+	if err := Run(t.Context(), r.settings, quiet); err == nil || !strings.Contains(err.Error(), clusterA) {
+		t.Errorf("got %v, want an error that names the topic's cluster", err)
+	}
+
+	defer r.start(connection{"t1", clusterA, line("create", "b", 2) + checkpoint("t2"), true})()
+	r.await("b", "200")
+	r.await("a", before)
+}
+
+// issue writes a certificate to a new directory.
+func issue(t *testing.T, ca certs.Pair, role string) certs.Settings {
+	pair, err := certs.Issue(ca, certs.Wanted{Who: shard.Identity{Cluster: "tandem", Role: role, Name: "x"},
+		Life: time.Hour}, time.Now())
+
+	dir := t.TempDir()
+	for name, text := range map[string][]byte{"ca.crt": ca.Cert, "tls.crt": pair.Cert, "tls.key": pair.Key} {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), text, 0o600))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return certs.Settings{Certs: dir}
+}
+
+func TestOnlyGatewaysReadFromAProtectedAggregator(t *testing.T) {
+	r := newRig(t)
+	r.settings.Feed.Token = "secret"
+	if err := Run(t.Context(), r.settings, quiet); !errors.Is(err, errExposed) {
+		t.Fatalf("with a token but no certificate: got %v", err)
+	}
+
+	ca, err := certs.NewAuthority("tandem", time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	present := func(settings certs.Settings, role string) {
+		if r.source, err = certs.Start(settings, shard.Identity{Cluster: "tandem", Role: role}, quiet); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	r.settings.TLS = issue(t, ca, shard.RoleGateway)
+	defer r.start(connection{"", clusterA, line("copy", "a", 1) + checkpoint("t1"), true})()
+	present(issue(t, ca, shard.RoleGateway), shard.RoleGateway)
+	r.await("a", "200")
+	if readiness, err := Probe(r.settings); err != nil || readiness.Users != 1 {
+		t.Errorf("health check: got %+v, %v", readiness, err)
+	}
+
+	for role, settings := range map[string]certs.Settings{"": {}, shard.RoleDebug: issue(t, ca, shard.RoleDebug)} {
+		if present(settings, role); r.get("a") != "error" {
+			t.Errorf("role %q: got %s, want no response", role, r.get("a"))
+		}
+	}
+}

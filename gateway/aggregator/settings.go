@@ -1,0 +1,59 @@
+package aggregator
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"tandem/gateway/aggregator/fold"
+	"tandem/gateway/client"
+	"tandem/gateway/kafka"
+	"tandem/wire/certs"
+	"tandem/wire/proc"
+)
+
+// Settings are an aggregator's flags.
+type Settings struct {
+	Partition     string `help:"The shards to keep: those whose number modulo COUNT is INDEX." default:"0/1" placeholder:"INDEX/COUNT"`
+	Listen        string `help:"Address on which gateways read users. It also serves /readyz and /metrics." default:"127.0.0.1:7600"`
+	MetricsListen string `name:"metrics-listen" help:"Further address that serves only /readyz and /metrics, without TLS." placeholder:"HOST:PORT"`
+	Data          string `help:"Directory for the snapshot file. Ignored with --kafka." placeholder:"DIR"`
+	SnapshotEvery int    `name:"snapshot-every" help:"Save the users that have changed after this many events." default:"100"`
+	Cluster       string `help:"Cluster name, which the certificates of --certs must have." default:"tandem"`
+	Health        bool   `help:"Query /readyz of the aggregator at --listen, and exit with 0 if it is ready or 1 if not." env:"-"`
+
+	Feed       client.Flags     `embed:""`
+	Kafka      kafka.Flags      `embed:""`
+	KafkaTopic string           `name:"kafka-topic" help:"Compacted topic for the snapshots. It is created if it is missing." default:"Users"`
+	TLS        certs.Settings   `embed:""`
+	Log        proc.LogSettings `embed:""`
+}
+
+// errExposed keeps an aggregator from undoing the protection of the gateway that it reads from.
+var errExposed = errors.New("the feed is protected by a token or HTTPS, but anyone who can connect to this " +
+	"aggregator could read its users: set --certs to a gateway's certificate, or --insecure if the network is trusted")
+
+// check validates the settings, and returns the partition.
+func check(s Settings) (fold.Partition, error) {
+	partition, err := fold.ParsePartition(s.Partition)
+	if err != nil {
+		return partition, fmt.Errorf("--partition: %w", err)
+	}
+	if s.Data == "" && s.Kafka.Brokers == "" {
+		return partition, errors.New("expected --data or --kafka, as the place for snapshots")
+	}
+
+	isEncrypted := strings.HasPrefix(strings.ToLower(s.Feed.Gateway), "https:")
+	isProtected := isEncrypted || s.Feed.Token != "" || s.Feed.TokenFile != ""
+	if isProtected && s.TLS == (certs.Settings{}) {
+		return partition, errExposed
+	}
+
+	return partition, cmp.Or(
+		proc.CheckListen("--listen", s.Listen),
+		proc.CheckListen("--metrics-listen", s.MetricsListen),
+		proc.CheckName("--cluster", s.Cluster),
+		proc.Within("--snapshot-every", s.SnapshotEvery, 1, 1_000_000_000),
+		certs.Check(s.TLS))
+}

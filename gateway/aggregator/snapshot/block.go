@@ -1,0 +1,152 @@
+package snapshot
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"iter"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/gateway/aggregator/fold"
+)
+
+// A file is a sequence of blocks. Each has the length and the CRC-32C of its body, as big-endian 32-bit numbers, and
+// then the body as msgpack. A snapshot is one or more blocks, of which only the last has a position.
+const (
+	format        = 1
+	headerBytes   = 8
+	fullBlock     = 1 << 20       // a block ends once its users have this many bytes
+	maxBlockBytes = 4 * fullBlock // leaves room for one more user and a position
+)
+
+var (
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+	errTorn    = errors.New("the last snapshot is unfinished")
+	errCorrupt = errors.New("corrupt block")
+)
+
+type block struct {
+	Format   int
+	Users    []record
+	Position *fold.Position
+}
+
+// record is a user, or its deletion if JSON is empty.
+type record struct {
+	_msgpack   struct{} `msgpack:",as_array"`
+	Shard      int
+	ID         string
+	Epoch, LSN uint64
+	JSON       string
+}
+
+// writeBlocks writes one snapshot, and returns its size.
+func writeBlocks(w io.Writer, users iter.Seq2[fold.Key, fold.User], position fold.Position) (int64, error) {
+	var written int64
+	var buffer bytes.Buffer
+	encoder := msgpack.NewEncoder(&buffer)
+	encoder.UseCompactInts(true)
+
+	write := func(b block) error {
+		buffer.Reset()
+		buffer.Write(make([]byte, headerBytes))
+		if err := encoder.Encode(&b); err != nil {
+			return err
+		}
+
+		data := buffer.Bytes()
+		binary.BigEndian.PutUint32(data, uint32(len(data)-headerBytes))
+		binary.BigEndian.PutUint32(data[4:], crc32.Checksum(data[headerBytes:], castagnoli))
+		n, err := w.Write(data)
+		written += int64(n)
+
+		return err
+	}
+
+	var records []record
+	size := 0
+	for key, user := range users {
+		records = append(records, record{Shard: key.Shard, ID: key.ID, Epoch: user.Epoch, LSN: user.LSN, JSON: user.JSON})
+		size += len(key.ID) + len(user.JSON) + headerBytes
+		if size < fullBlock {
+			continue
+		}
+
+		if err := write(block{Format: format, Users: records}); err != nil {
+			return written, err
+		}
+		records, size = records[:0], 0
+	}
+	err := write(block{format, records, &position})
+
+	return written, err
+}
+
+// readBlocks folds the intact snapshots at the start of a file into users, and returns the last one's position and end.
+// Its error wraps errTorn or errCorrupt if the rest of the file is unusable.
+func readBlocks(r io.Reader, users fold.Users) (position fold.Position, end int64, err error) {
+	in := bufio.NewReaderSize(r, fullBlock)
+	var pending []block
+
+	for offset := int64(0); ; {
+		b, size, err := readBlock(in)
+		switch {
+		case err == io.EOF && len(pending) == 0:
+			return position, end, nil
+		case err == io.EOF || err == io.ErrUnexpectedEOF:
+			return position, end, errTorn
+		case err != nil:
+			return position, end, fmt.Errorf("at offset %d: %w", offset, err)
+		}
+
+		offset += size
+		pending = append(pending, b)
+		if b.Position == nil {
+			continue
+		}
+
+		for _, part := range pending {
+			for _, r := range part.Users {
+				fold.Put(users, fold.Key{Shard: r.Shard, ID: r.ID}, fold.User{Epoch: r.Epoch, LSN: r.LSN, JSON: r.JSON})
+			}
+		}
+		position, end = *b.Position, offset
+		pending = nil
+	}
+}
+
+// readBlock returns the next block and its size. Its error is io.EOF only at a block's boundary.
+func readBlock(in io.Reader) (b block, size int64, err error) {
+	var header [headerBytes]byte
+	if _, err := io.ReadFull(in, header[:]); err != nil {
+		return b, 0, err
+	}
+
+	length := binary.BigEndian.Uint32(header[:])
+	if length == 0 || length > maxBlockBytes {
+		return b, 0, fmt.Errorf("%w: length %d", errCorrupt, length)
+	}
+
+	body := make([]byte, length)
+	_, err = io.ReadFull(in, body)
+	switch {
+	case err == io.EOF:
+		return b, 0, io.ErrUnexpectedEOF
+	case err != nil:
+		return b, 0, err
+	case crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(header[4:]):
+		return b, 0, fmt.Errorf("%w: wrong checksum", errCorrupt)
+	}
+
+	if err := msgpack.Unmarshal(body, &b); err != nil || b.Format != format {
+		return b, 0, fmt.Errorf("%w: not in format %d", errCorrupt, format)
+	}
+
+	return b, headerBytes + int64(length), nil
+}

@@ -1,0 +1,170 @@
+package snapshot
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"tandem/gateway/aggregator/fold"
+)
+
+// FileName is the name of the snapshot file in its directory.
+const FileName = "users.snapshot"
+
+const (
+	// minRewriteBytes keeps a nearly empty file from being rewritten after every snapshot.
+	minRewriteBytes = 64 << 10
+
+	// rewritePause is the wait after a failed rewrite. Appending needs less space, and continues meanwhile.
+	rewritePause = time.Minute
+)
+
+// logFile is an open snapshot file.
+type logFile struct {
+	dir  *os.File // locked while it is open
+	path string
+	file *os.File
+	end  int64 // of the last intact snapshot
+}
+
+// OpenFile opens the snapshot file in a directory, and creates both if they are missing. If a part of the file is torn
+// or corrupt, it continues from the snapshot before that part.
+func OpenFile(dir string, partition fold.Partition, log *slog.Logger) (Store, error) {
+	f, err := openLocked(dir)
+	if err != nil {
+		return Store{}, err
+	}
+
+	store := newStore(partition)
+	position, end, err := readBlocks(f.file, store.Users)
+	if errors.Is(err, errTorn) || errors.Is(err, errCorrupt) {
+		log.Warn("dropping the end of the snapshot file; the feed supplies the rest", "file", f.path, "kept", end,
+			"error", err)
+		err = f.file.Truncate(end)
+	}
+	if err != nil {
+		return Store{}, errors.Join(fmt.Errorf("read %s: %w", f.path, err), f.file.Close(), f.dir.Close())
+	}
+
+	if position.Partition == partition {
+		store.Position = position
+	} else if end > 0 {
+		log.Warn("the snapshot is of another partition; copying all users again", "file", f.path,
+			"found", position.Partition.String(), "partition", partition.String())
+	}
+
+	f.end = end
+	go runFile(f, store.Snapshots, store.Results, log)
+
+	return store, nil
+}
+
+// openLocked opens the file, which only its owner may read because it has personal data.
+func openLocked(dir string) (f logFile, err error) {
+	if err = os.MkdirAll(dir, 0o700); err != nil {
+		return f, err
+	}
+
+	f.dir, err = os.Open(dir)
+	if err != nil {
+		return f, err
+	}
+	if err = syscall.Flock(int(f.dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		return f, errors.Join(fmt.Errorf("lock %s (is another aggregator using it?): %w", dir, err), f.dir.Close())
+	}
+
+	f.path = filepath.Join(dir, FileName)
+	_ = os.Remove(f.path + ".new") // left by a crash during a rewrite
+
+	f.file, err = os.OpenFile(f.path, os.O_RDWR|os.O_CREATE, 0o600)
+	if err == nil {
+		err = f.dir.Sync()
+	}
+	if err != nil {
+		return f, errors.Join(err, f.dir.Close())
+	}
+
+	return f, nil
+}
+
+// runFile appends each snapshot. Once the file has twice the size of the users, it asks for all of them, and replaces
+// the file.
+func runFile(f logFile, snapshots <-chan *fold.Snapshot, results chan<- Result, log *slog.Logger) {
+	var failedRewrite time.Time
+
+	for snapshot := range snapshots {
+		var err error
+		if snapshot.All != nil {
+			f, err = rewrite(f, snapshot)
+		}
+		if err != nil {
+			log.Warn("cannot rewrite the snapshot file; appending to it", "error", err)
+			failedRewrite = time.Now()
+		}
+		if snapshot.All == nil || err != nil {
+			f, err = appendChanged(f, snapshot)
+		}
+
+		isBloated := f.end > max(2*snapshot.LiveBytes, minRewriteBytes) && snapshot.All == nil
+		results <- Result{snapshot, err, isBloated && time.Since(failedRewrite) > rewritePause}
+	}
+
+	_ = f.file.Close() // everything has been synced
+	_ = f.dir.Close()
+	close(results)
+}
+
+func appendChanged(f logFile, snapshot *fold.Snapshot) (logFile, error) {
+	size, err := writeBlocks(io.NewOffsetWriter(f.file, f.end), maps.All(snapshot.Changed), snapshot.Position)
+	if err == nil {
+		err = f.file.Sync()
+	}
+	if err != nil {
+		return f, errors.Join(err, f.file.Truncate(f.end))
+	}
+
+	f.end += size
+
+	return f, nil
+}
+
+// rewrite replaces the file with one that has a single snapshot. After an error it returns f unchanged.
+func rewrite(f logFile, snapshot *fold.Snapshot) (logFile, error) {
+	file, err := os.OpenFile(f.path+".new", os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return f, err
+	}
+
+	all := func(yield func(fold.Key, fold.User) bool) {
+		for number, users := range snapshot.All {
+			for id, user := range users {
+				if !yield(fold.Key{Shard: number, ID: id}, user) {
+					return
+				}
+			}
+		}
+	}
+
+	size, err := writeBlocks(file, all, snapshot.Position)
+	if err == nil {
+		err = file.Sync()
+	}
+	if err == nil {
+		err = os.Rename(file.Name(), f.path)
+	}
+	if err != nil {
+		return f, errors.Join(err, file.Close(), os.Remove(file.Name()))
+	}
+
+	_ = f.dir.Sync() // if the rename is lost, the old file is still a valid, earlier snapshot
+	_ = f.file.Close()
+	f.file, f.end = file, size
+
+	return f, nil
+}

@@ -1,0 +1,189 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tandem/gateway/aggregator/fold"
+	"tandem/gateway/kafka"
+)
+
+// All aggregators write to partition 0 of the topic, because a snapshot relies on the order of its records. A user's
+// key is its id, and an aggregator's position has the key positionPrefix + "INDEX/COUNT". No id contains a slash.
+//
+// A snapshot is a tombstone for the position, then the changed users, then the new position. If it is cut short, no
+// position is left, and the next start copies all users again. That is rare, since Kafka stores a batch of up to 1 MB
+// atomically.
+const positionPrefix = "position/"
+
+const (
+	flushRecords    = 10_000           // how many records may be buffered
+	deliveryTimeout = 10 * time.Second // after which a snapshot counts as failed, and is retried
+)
+
+var errNoUser = errors.New("it has no user")
+
+// topicUser is the value of a user's record.
+type topicUser struct {
+	Shard int            `json:"shard"`
+	Epoch uint64         `json:"epoch"`
+	LSN   uint64         `json:"lsn"`
+	User  jsontext.Value `json:"user"`
+}
+
+// OpenTopic reads a partition's users from a compacted topic, which it creates if it is missing.
+func OpenTopic(ctx context.Context, flags kafka.Flags, topic string, partition fold.Partition, log *slog.Logger) (
+	Store, error) {
+	client, err := kafka.Connect(ctx, flags, kgo.DefaultProduceTopic(topic), kgo.ManualFlushing(),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(flushRecords),
+		kgo.RecordDeliveryTimeout(deliveryTimeout))
+	if err != nil {
+		return Store{}, err
+	}
+
+	store := newStore(partition)
+	store.IsShared = true
+
+	var positions map[fold.Partition]fold.Position
+	_, err = kafka.EnsureTopic(ctx, client, kafka.Topic{Name: topic, Partitions: 1, Compacted: true})
+	if err == nil {
+		positions, err = readTopic(ctx, flags, topic, partition, store.Users)
+	}
+	if err != nil {
+		client.Close()
+		return Store{}, err
+	}
+
+	// This aggregator is about to change users that positions with another partition count describe.
+	outdated := []fold.Partition{partition}
+	for other, position := range positions {
+		store.Owner = position.Incarnation
+		if other == partition {
+			store.Position = position
+		}
+		if other.Count != partition.Count {
+			log.Warn("dropping a snapshot for another number of partitions", "topic", topic, "found", other.String())
+			outdated = append(outdated, other)
+		}
+	}
+
+	go runTopic(client, outdated, store.Snapshots, store.Results)
+
+	return store, nil
+}
+
+// readTopic puts the users of a partition into users, and returns the positions of all aggregators.
+func readTopic(ctx context.Context, flags kafka.Flags, topic string, partition fold.Partition, users fold.Users) (
+	map[fold.Partition]fold.Position, error) {
+	positions := map[fold.Partition]fold.Position{}
+	latest := map[string]topicUser{}
+
+	err := kafka.ReadToEnd(ctx, flags, topic, 0, func(r *kgo.Record) error {
+		key := string(r.Key)
+		name, isPosition := strings.CutPrefix(key, positionPrefix)
+
+		var err error
+		if isPosition {
+			var position fold.Position
+			position.Partition, err = fold.ParsePartition(name)
+			delete(positions, position.Partition)
+			if r.Value != nil && err == nil {
+				err = json.Unmarshal(r.Value, &position)
+				positions[position.Partition] = position
+			}
+		} else {
+			var user topicUser
+			delete(latest, key)
+			if r.Value != nil {
+				err = json.Unmarshal(r.Value, &user)
+			}
+			if r.Value != nil && err == nil && (user.User == nil || user.Shard < 0) {
+				err = errNoUser
+			}
+			if r.Value != nil && partition.Has(user.Shard) {
+				latest[key] = user
+			}
+		}
+
+		if err != nil {
+			return fmt.Errorf("the record at offset %d of the topic %s is not an aggregator's; choose another "+
+				"--kafka-topic: %w", r.Offset, topic, err)
+		}
+
+		return nil
+	})
+
+	for id, u := range latest {
+		fold.Put(users, fold.Key{Shard: u.Shard, ID: id}, fold.User{Epoch: u.Epoch, LSN: u.LSN, JSON: string(u.User)})
+	}
+
+	return positions, err
+}
+
+// runTopic produces each snapshot. outdated lists the positions that the first one removes, this aggregator's first.
+func runTopic(client *kgo.Client, outdated []fold.Partition, snapshots <-chan *fold.Snapshot, results chan<- Result) {
+	for snapshot := range snapshots {
+		err := produceSnapshot(client, outdated, snapshot)
+		if err == nil {
+			outdated = outdated[:1]
+		}
+		results <- Result{Snapshot: snapshot, Err: err}
+	}
+
+	client.Close()
+	close(results)
+}
+
+func produceSnapshot(client *kgo.Client, outdated []fold.Partition, snapshot *fold.Snapshot) error {
+	var records []*kgo.Record
+	for _, partition := range outdated {
+		records = append(records, &kgo.Record{Key: []byte(positionPrefix + partition.String())})
+	}
+
+	for key, user := range snapshot.Changed {
+		if len(records) >= flushRecords-1 {
+			if err := produce(client, records); err != nil {
+				return err
+			}
+			records = nil
+		}
+
+		record := &kgo.Record{Key: []byte(key.ID)}
+		if user.JSON != "" {
+			record.Value = fmt.Appendf(nil, `{"shard":%d,"epoch":%d,"lsn":%d,"user":%s}`, key.Shard, user.Epoch, user.LSN,
+				user.JSON)
+		}
+		records = append(records, record)
+	}
+
+	position, err := json.Marshal(snapshot.Position)
+	if err != nil {
+		return err
+	}
+	key := positionPrefix + snapshot.Position.Partition.String()
+
+	return produce(client, append(records, &kgo.Record{Key: []byte(key), Value: position}))
+}
+
+// produce sends records in as few batches as possible, and waits for their acknowledgements. Once a batch fails, the
+// client fails all later ones of its partition.
+func produce(client *kgo.Client, records []*kgo.Record) error {
+	promise := kgo.AbortingFirstErrPromise(client)
+	for _, record := range records {
+		client.Produce(context.Background(), record, promise.Promise())
+	}
+
+	if err := client.Flush(context.Background()); err != nil {
+		return err
+	}
+
+	return promise.Err()
+}

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"log/slog"
+	"math"
+
+	"tandem/gateway/aggregator"
+	"tandem/gateway/api"
+	"tandem/wire/proc"
+)
+
+// aggregatorGCPercent lets the heap grow by half between collections, since the users take most of it.
+const aggregatorGCPercent = 50
+
+// aggregatorFlags are the flags of "gateway aggregator".
+type aggregatorFlags struct{ aggregator.Settings }
+
+// Help returns the details that kong prints for the command.
+func (aggregatorFlags) Help() string {
+	return "Follows the change feed of --gateway, keeps one partition of the users in memory, and serves them to " +
+		"gateways that list it in --aggregators. It saves snapshots in --data or --kafka, and resumes from them. " +
+		"With --certs it needs a gateway's certificate, and accepts only gateways."
+}
+
+// Run runs the aggregator until a signal stops it, or checks a running one.
+func (flags aggregatorFlags) Run(s streams) error {
+	if flags.Health {
+		readiness, err := aggregator.Probe(flags.Settings)
+		return exitError{code: ReportProbe(api.Readiness{Ready: readiness.Ready, Checks: readiness.Checks}, err, s.log)}
+	}
+
+	proc.TuneRuntime(aggregatorGCPercent, math.MaxInt64, 0)
+	output := proc.Start(proc.Program())
+	proc.SetLog(output, flags.Log)
+	proc.Reloads() // certificates are reloaded without SIGHUP, which must not end the process
+
+	ctx, cancel := cancelOnSignal()
+	defer cancel()
+
+	proc.StopIf(output, aggregator.Run(ctx, flags.Settings, slog.Default()))
+	slog.Info("stopped")
+	proc.Exit(output, 0)
+
+	return nil
+}

@@ -1,0 +1,101 @@
+package forward
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"tandem/gateway/aggregator/fold"
+	"tandem/gateway/api"
+	"tandem/wire/certs"
+)
+
+// maxReads limits the reads in flight to one aggregator. Further ones go to the shard, under admission control.
+const maxReads = 128
+
+// Pool holds the aggregators in the order of their partitions.
+type Pool []Aggregator
+
+// Aggregator is a gateway's connection to one aggregator.
+type Aggregator struct {
+	ReadFrom string // the value of api.ReadFromHeader for its responses
+
+	// Counters of the reads that it served, and of those that went to the shard instead.
+	Served, Bypassed prometheus.Counter
+
+	name, address string
+	partition     string
+	cluster       func() [16]byte // the incarnation that the gateway serves; zero if it has not chosen one
+	transport     *http.Transport
+	slots         chan struct{} // a semaphore for reads
+
+	usable   *atomic.Pointer[bool] // written only by watch
+	failures chan error            // of reads, for watch
+}
+
+// CheckAddresses validates the setting --aggregators.
+func CheckAddresses(addresses []string) error {
+	if len(addresses) > fold.MaxPartitions {
+		return fmt.Errorf("expected at most %d aggregators, found %d", fold.MaxPartitions, len(addresses))
+	}
+
+	for i, address := range addresses {
+		host, portText, _ := net.SplitHostPort(address) // both are empty after an error
+		port, err := strconv.ParseUint(portText, 10, 16)
+		if err != nil || port == 0 || host == "" || strings.ContainsAny(host, "/=@?# ") {
+			return fmt.Errorf("expected host:port,host:port,… in the order of the partitions, found %q", address)
+		}
+		if slices.Contains(addresses[:i], address) {
+			return fmt.Errorf("%s is listed twice", address)
+		}
+	}
+
+	return nil
+}
+
+// Start begins to watch the aggregators at the given addresses, until the process exits. Without any it returns nil.
+func Start(addresses []string, cluster func() [16]byte, source certs.Source, registry prometheus.Registerer,
+	log *slog.Logger) Pool {
+	if len(addresses) == 0 {
+		return nil
+	}
+
+	reads := promauto.With(registry).NewCounterVec(prometheus.CounterOpts{Name: "tandem_forwarded_reads_total",
+		Help: "Reads meant for an aggregator, by where they were served: aggregator or shard."},
+		[]string{"aggregator", "from"})
+	up := promauto.With(registry).NewGaugeVec(prometheus.GaugeOpts{Name: "tandem_aggregator_up",
+		Help: "1 if an aggregator responds, and has the expected partition of this cluster."}, []string{"aggregator"})
+
+	transport := NewTransport(source)
+	var pool Pool
+	for i, address := range addresses {
+		name := "aggregator-" + strconv.Itoa(i)
+		a := Aggregator{
+			ReadFrom:  name + api.MayBeStale,
+			Served:    reads.WithLabelValues(name, "aggregator"),
+			Bypassed:  reads.WithLabelValues(name, api.ReadFromShard),
+			name:      name,
+			address:   address,
+			partition: fold.Partition{Index: i, Count: len(addresses)}.String(),
+			cluster:   cluster,
+			transport: transport,
+			slots:     make(chan struct{}, maxReads),
+			usable:    new(atomic.Pointer[bool]),
+			failures:  make(chan error, 1),
+		}
+		a.usable.Store(new(false))
+
+		go watch(a, up.WithLabelValues(name), log)
+		pool = append(pool, a)
+	}
+
+	return pool
+}

@@ -1,0 +1,107 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/api"
+)
+
+// errStarting means that the gateway or the aggregator does not know its cluster yet.
+var errStarting = errors.New("the cluster is not known yet")
+
+// Reply is an aggregator's response.
+type Reply struct {
+	Status int // 0 if the request failed
+	ETag   string
+	Body   []byte
+
+	// Disconnected is set if the aggregator has lost the feed, so that its users are getting ever staler.
+	Disconnected bool
+}
+
+// Usable reports whether the reply has the user, or says that there is none.
+func (r Reply) Usable() bool { return r.Status == http.StatusOK || r.Status == http.StatusNotFound }
+
+// Read starts to read a user, whose id must be valid. The channel receives one reply, within timeout. Read returns nil
+// if the aggregator is down or busy.
+func Read(a *Aggregator, id string, timeout time.Duration) <-chan Reply {
+	if !*a.usable.Load() {
+		return nil
+	}
+
+	select {
+	case a.slots <- struct{}{}:
+	default:
+		return nil
+	}
+
+	replies := make(chan Reply, 1)
+	go func() {
+		reply, err := get(a, "/api/user/"+id, timeout)
+		<-a.slots
+		replies <- reply
+
+		if err != nil {
+			select {
+			case a.failures <- err:
+			default: // watch has one to handle already
+			}
+		}
+	}()
+
+	return replies
+}
+
+// get sends a request. It accepts only a response from the expected partition of this cluster, because a 404 from any
+// other server would deny that the user exists.
+func get(a *Aggregator, path string, timeout time.Duration) (Reply, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+a.address+path, nil)
+	if err != nil {
+		return Reply{}, err
+	}
+
+	response, err := a.transport.RoundTrip(request)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return Reply{}, fmt.Errorf("no response within %v", timeout)
+	}
+	if errors.Is(err, io.EOF) {
+		return Reply{}, fmt.Errorf("%w; if it is running, check that both or neither have --certs", err)
+	}
+	if err != nil {
+		return Reply{}, err
+	}
+	defer response.Body.Close()
+
+	body, err := io.ReadAll(io.LimitReader(response.Body, api.MaxBodyBytes))
+	if err != nil {
+		return Reply{}, err
+	}
+
+	partition := response.Header.Get(api.PartitionHeader)
+	theirs, ours := response.Header.Get(api.IncarnationHeader), uuid.UUID(a.cluster())
+
+	switch {
+	case partition == "":
+		return Reply{}, fmt.Errorf("it is not an aggregator: it returned %s without the header %s", response.Status,
+			api.PartitionHeader)
+	case partition != a.partition:
+		return Reply{}, fmt.Errorf("it has --partition %s, but its place in --aggregators is %s", partition, a.partition)
+	case theirs == "" || ours == uuid.Nil:
+		return Reply{}, errStarting
+	case theirs != ours.String():
+		return Reply{}, fmt.Errorf("it has users of the cluster %s, but this gateway serves %s", theirs, ours)
+	}
+
+	return Reply{response.StatusCode, response.Header.Get("Etag"), body,
+		response.Header.Get(api.DisconnectedHeader) != ""}, nil
+}

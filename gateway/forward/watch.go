@@ -1,0 +1,57 @@
+package forward
+
+import (
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+const (
+	probeTimeout = time.Second
+
+	// The time between two probes of an aggregator that is up, and of one that is down.
+	upInterval   = time.Second
+	downInterval = 100 * time.Millisecond
+
+	// logInterval is the least time between two warnings about an aggregator that stays down.
+	logInterval = 10 * time.Second
+)
+
+// watch decides whether reads go to an aggregator. A failed read or probe stops them, until a probe succeeds.
+func watch(a Aggregator, up prometheus.Gauge, log *slog.Logger) {
+	log = log.With("aggregator", a.name, "address", a.address)
+	var logged time.Time
+	var reason string
+
+	for {
+		_, err := get(&a, "/readyz", probeTimeout)
+		if err == nil {
+			if wasUsable := a.usable.Swap(new(true)); !*wasUsable {
+				log.Info("reading from an aggregator")
+				up.Set(1)
+				logged, reason = time.Time{}, ""
+			}
+
+			select {
+			case err = <-a.failures:
+			case <-time.After(upInterval):
+				continue
+			}
+		}
+
+		a.usable.Store(new(false))
+		up.Set(0)
+		if !errors.Is(err, errStarting) && err.Error() != reason && time.Since(logged) > logInterval {
+			logged, reason = time.Now(), err.Error()
+			log.Warn("cannot use an aggregator; reading its users from the shards", "error", err)
+		}
+
+		time.Sleep(downInterval)
+		select {
+		case <-a.failures: // of a read that began earlier
+		default:
+		}
+	}
+}

@@ -1,0 +1,156 @@
+package rest
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/api"
+	"tandem/gateway/fake"
+	"tandem/gateway/forward"
+	"tandem/wire"
+	"tandem/wire/certs"
+)
+
+const (
+	staleAda       = `{"id":"13AE742","name":"Stale","email":"","group":0}` + "\n"
+	fromAggregator = "aggregator-0" + api.MayBeStale
+)
+
+// mockReply is how a mock aggregator responds to reads. Its probes always succeed, so each read reaches it eventually.
+type mockReply struct {
+	status int
+	header http.Header // replaces the right headers
+	delay  time.Duration
+	asked  chan struct{}
+}
+
+// aggregatorRig is a gateway with one mock aggregator, and the user ada in its shard.
+type aggregatorRig struct {
+	*rig
+	reply atomic.Pointer[mockReply]
+}
+
+func newAggregatorRig(t *testing.T, deadline time.Duration) *aggregatorRig {
+	r := &aggregatorRig{rig: newRig(t, deadline, 50*time.Millisecond)}
+	cluster := uuid.New()
+
+	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		w.Header().Set(api.PartitionHeader, "0/1")
+		w.Header().Set(api.IncarnationHeader, cluster.String())
+		if request.URL.Path == "/readyz" {
+			return
+		}
+
+		reply := r.reply.Load()
+		select {
+		case reply.asked <- struct{}{}:
+		default:
+		}
+		select {
+		case <-time.After(reply.delay):
+		case <-t.Context().Done():
+		}
+
+		maps.Copy(w.Header(), reply.header)
+		w.Header().Set("Etag", `"1-99"`)
+		w.WriteHeader(reply.status)
+		fmt.Fprint(w, staleAda)
+	}))
+	t.Cleanup(mock.Close)
+
+	r.service.Aggregators = forward.Start([]string{mock.Listener.Addr().String()}, func() [16]byte { return cluster },
+		certs.Source{}, r.service.Metrics.Registry, r.service.Log)
+
+	return r
+}
+
+// set changes the mock's reply, and returns a channel that receives when a read arrives.
+func (r *aggregatorRig) set(reply mockReply) chan struct{} {
+	reply.asked = make(chan struct{}, 1)
+	r.reply.Store(&reply)
+
+	return reply.asked
+}
+
+// awaitAggregator repeats a read until the aggregator serves it, which a busy machine can delay.
+func (r *aggregatorRig) awaitAggregator(status int, headers ...string) string {
+	r.T.Helper()
+	for end := time.Now().Add(fake.Patience); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		got := r.Do("GET", "/api/user/13AE742", "", headers...)
+		if got.Header.Get(api.ReadFromHeader) != fromAggregator {
+			continue
+		}
+		if got.Status != status {
+			r.T.Fatalf("with %v: got status %d, want %d", headers, got.Status, status)
+		}
+		return got.Body
+	}
+	r.T.Fatal("no read was served by the aggregator")
+
+	return ""
+}
+
+func TestReadsGoToTheAggregatorUnlessTheClientForbidsIt(t *testing.T) {
+	r := newAggregatorRig(t, ample)
+	r.Must(201, "POST", "/api/user", ada)
+
+	r.set(mockReply{status: 200})
+	if got := r.awaitAggregator(200); got != staleAda {
+		t.Errorf("got %s, want the aggregator's user", got)
+	}
+	r.awaitAggregator(304, "If-None-Match", `"1-99"`)
+	r.awaitAggregator(412, "If-Match", `"1-1"`)
+	r.Must(422, "GET", "/api/user/a%20b", "")
+
+	for _, header := range [][]string{{"Cache-Control", "no-cache"}, {"Cache-Control", "no-transform, Max-Age=0"},
+		{"Pragma", "no-cache"}} {
+		got := r.Must(200, "GET", "/api/user/13AE742", "", header...)
+		if got.Body != ada+"\n" || got.Header.Get(api.ReadFromHeader) != api.ReadFromShard {
+			t.Errorf("with %v: got %s from %q", header, got.Body, got.Header.Get(api.ReadFromHeader))
+		}
+	}
+
+	r.set(mockReply{status: 404})
+	r.awaitAggregator(404)
+}
+
+func TestReadsFallBackToTheShard(t *testing.T) {
+	r := newAggregatorRig(t, ample)
+	r.Must(201, "POST", "/api/user", ada)
+
+	for name, reply := range map[string]mockReply{
+		"copying":           {status: 503},
+		"hung":              {status: 200, delay: time.Hour},
+		"without a feed":    {status: 200, header: http.Header{api.DisconnectedHeader: {"true"}}},
+		"another partition": {status: 404, header: http.Header{api.PartitionHeader: {"1/3"}}},
+		"another cluster":   {status: 404, header: http.Header{api.IncarnationHeader: {uuid.NewString()}}},
+		"another server":    {status: 404, header: http.Header{api.PartitionHeader: nil}},
+	} {
+		asked := r.set(reply)
+		for end := time.Now().Add(fake.Patience); len(asked) == 0; time.Sleep(time.Millisecond) {
+			got := r.Do("GET", "/api/user/13AE742", "")
+			if got.Body != ada+"\n" || got.Header.Get(api.ReadFromHeader) != api.ReadFromShard || time.Now().After(end) {
+				t.Fatalf("%s: got %s from %q", name, got.Body, got.Header.Get(api.ReadFromHeader))
+			}
+		}
+	}
+}
+
+func TestLateOrDisconnectedAggregatorServesIfTheShardFails(t *testing.T) {
+	r := newAggregatorRig(t, 300*time.Millisecond)
+	for _, node := range r.nodes {
+		node.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+	}
+
+	r.set(mockReply{status: 200, delay: 60 * time.Millisecond})
+	r.awaitAggregator(200)
+	r.set(mockReply{status: 200, header: http.Header{api.DisconnectedHeader: {"true"}}})
+	r.awaitAggregator(200)
+}
