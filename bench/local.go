@@ -22,6 +22,9 @@ type clusterCommand struct {
 	MetricsPort int    `name:"metrics-port" help:"Metrics port of db-0; db-1 uses the next one, and so on. 0 disables the nodes' metrics." default:"0"`
 	Detach      bool   `help:"Exit once the cluster is ready, and leave it running."`
 
+	Aggregators    int `help:"Number of aggregators. With any, reads by id may be stale, and the nodes keep all events." default:"0"`
+	AggregatorPort int `name:"aggregator-port" help:"Port of aggregator-0; aggregator-1 uses the next one, and so on." default:"7600"`
+
 	Restart time.Duration `help:"Delay before a process that exited is restarted; 0 never restarts. Ignored with --detach." default:"5s"`
 }
 
@@ -34,6 +37,11 @@ func (c clusterCommand) Run(notice shutdown.Notice) error {
 
 	plan, err := cluster.Settle(cluster.Plan{Dir: c.Dir, Bin: c.Bin, HTTP: c.HTTP, Nodes: c.Nodes, Port: c.Port,
 		MetricsPort: c.MetricsPort, Shards: c.Shards, Early: notice.Early})
+	if err != nil {
+		return err
+	}
+
+	plan, err = cluster.WithAggregators(plan, c.Aggregators, c.AggregatorPort)
 	if err != nil {
 		return err
 	}

@@ -17,9 +17,9 @@ var errAllExited = errors.New("all processes of the cluster have exited")
 // StopGrace is how long a process may take to stop before it is killed.
 const StopGrace = 15 * time.Second
 
-// Start launches the nodes of a plan, then its gateway. The plan must have been completed by Settle. Start returns when
-// all processes are ready or Plan.Early is closed. Even on an error it returns the processes that it launched, which
-// the caller must stop.
+// Start launches the nodes of a plan, then its gateway and aggregators. The plan must have been completed by Settle.
+// Start returns when the nodes and the gateway are ready or Plan.Early is closed. Even on an error it returns the
+// processes that it launched, which the caller must stop.
 func Start(p Plan) ([]Process, error) {
 	if old := Running(p.Dir); len(old) > 0 {
 		return nil, fmt.Errorf("%w: %s from an earlier start is still running (stop it with %s)",
@@ -27,7 +27,7 @@ func Start(p Plan) ([]Process, error) {
 	}
 
 	names := processNames(p)
-	for i, addr := range append(slices.Clone(p.Addrs), p.HTTP) {
+	for i, addr := range slices.Concat(p.Addrs, []string{p.HTTP}, p.Aggregators.Addrs) {
 		if err := CheckFree(addr); err != nil {
 			return nil, fmt.Errorf("%w: %s cannot listen on %s: %w", ErrPlan, names[i], addr, err)
 		}
@@ -52,9 +52,22 @@ func Start(p Plan) ([]Process, error) {
 	if err != nil {
 		return started, err
 	}
+	started = append(started, gateway)
 	go AwaitGateway(gateway, p.HTTP, ready)
+	if err := awaitReady(1, ready, p.Early); err != nil {
+		return started, err
+	}
 
-	return append(started, gateway), awaitReady(1, ready, p.Early)
+	// The gateway reads from the shards until the aggregators are ready.
+	for i := len(started); i < len(names); i++ {
+		aggregator, err := Launch(p.Dir, names[i], commands[i])
+		if err != nil {
+			return started, err
+		}
+		started = append(started, aggregator)
+	}
+
+	return started, nil
 }
 
 // awaitReady waits until n processes have reported that they are ready. It returns the first error.

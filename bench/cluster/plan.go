@@ -22,7 +22,8 @@ var ErrPlan = errors.New("cannot start the cluster")
 // gatewayName is the process name of the gateway, used for its log, pid file and certificate.
 const gatewayName = "gateway"
 
-// Plan describes a local cluster. Slices with an element per process list the nodes in order, then the gateway.
+// Plan describes a local cluster. Slices with an element per process list the nodes in order, then the gateway,
+// then any aggregators.
 type Plan struct {
 	Dir, Bin    string // Dir holds the data; Bin holds the binaries
 	HTTP        string // the gateway's address
@@ -33,6 +34,8 @@ type Plan struct {
 
 	// Each node's name, address and metrics address, filled in by Settle. Metrics stays empty if MetricsPort is 0.
 	Names, Addrs, Metrics []string
+
+	Aggregators Aggregators // optional: set by WithAggregators
 
 	Lists []string        // optional: each process's value of --nodes, the addresses at which it dials the nodes
 	Wraps [][]string      // optional: a prefix for each process's command line, such as "env NAME=VALUE"
@@ -101,9 +104,9 @@ func NodeNames(n int) []string {
 	return names
 }
 
-// processNames returns the names of the nodes, followed by that of the gateway.
+// processNames returns the names of the nodes, followed by those of the gateway and the aggregators.
 func processNames(p Plan) []string {
-	return slices.Concat(p.Names, []string{gatewayName})
+	return slices.Concat(p.Names, []string{gatewayName}, p.Aggregators.Names)
 }
 
 // dataDir returns the path of a node's data directory.
@@ -117,7 +120,7 @@ func ControlFile(p Plan, name string) string {
 }
 
 // Commands returns the command line of each process of a plan that Settle has completed: the nodes in order, then the
-// gateway.
+// gateway and the aggregators.
 func Commands(p Plan) [][]string {
 	lists := p.Lists
 	if len(lists) == 0 {
@@ -140,6 +143,10 @@ func Commands(p Plan) [][]string {
 	}
 	commands = append(commands, []string{proc.Binary(p.Bin, "gateway"), "--listen", p.HTTP, "--nodes", lists[p.Nodes],
 		"--shards", shards})
+	if len(p.Aggregators.Addrs) > 0 {
+		commands[p.Nodes] = append(commands[p.Nodes], "--aggregators", strings.Join(p.Aggregators.Addrs, ","))
+	}
+	commands = append(commands, p.Aggregators.Commands...)
 
 	if dir := os.Getenv(CertsVariable); dir != "" {
 		for i, name := range append(slices.Clone(p.Names), gatewayName) {
@@ -180,6 +187,9 @@ func Welcome(p Plan, detached bool, restart time.Duration) string {
 	fmt.Fprintf(&b, "Tandem is running. REST: http://%s/api/user/\n", p.HTTP)
 	for i, name := range p.Names {
 		fmt.Fprintf(&b, "  %-8s %s\n", name, p.Addrs[i])
+	}
+	if len(p.Aggregators.Addrs) > 0 {
+		fmt.Fprintf(&b, "Aggregators, which serve reads by id: %s\n", strings.Join(p.Aggregators.Addrs, ", "))
 	}
 	if len(p.Metrics) > 0 {
 		fmt.Fprintf(&b, "Metrics: http://%s/metrics, and the following ports for the other nodes\n", p.Metrics[0])

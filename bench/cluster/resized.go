@@ -82,7 +82,7 @@ func savedNodes(p Plan) (listed resize.Nodes) {
 func hasLeft(p Plan, name string) bool {
 	listed := savedNodes(p)
 
-	return listed.Revision > 0 && name != gatewayName &&
+	return listed.Revision > 0 && name != gatewayName && !isAggregator(name) &&
 		!slices.ContainsFunc(listed.Nodes, func(n resize.Node) bool { return n.Name == name })
 }
 

@@ -1,0 +1,290 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+var timedAggregators = flag.Bool("aggregators.timed", false,
+	"run TestAggregators with the default timeouts, and require every read to take at most 250 ms")
+
+const (
+	gatewayProcess  = 3
+	firstAggregator = 4 // among the processes
+	aggregatedUsers = 90
+)
+
+// aggregated is a cluster with three aggregators, and the users that it should have.
+type aggregated struct {
+	*testCluster
+	ids  []string
+	want map[string]string // by id: the ETag and the body, or "" if the user is deleted
+}
+
+func partitionOf(id string) int {
+	s, _ := shard.ShardOf(shard.Layout{Shards: 24}, id)
+	return s % 3
+}
+
+func userOf(r reply) string {
+	if r.status == http.StatusNotFound || r.status == http.StatusNoContent {
+		return ""
+	}
+	return r.header.Get("Etag") + " " + r.body
+}
+
+// write makes exactly one event, even if it has to be retried.
+func (c *aggregated) write(status int, method, id string, group int) {
+	c.t.Helper()
+	path, body := "/api/user", fmt.Sprintf(`{"id":%q,"name":"Zoë <%[1]s>","email":"e","group":%d}`, id, group)
+	if method == "DELETE" {
+		path, body = path+"/"+id, ""
+	}
+
+	key := strconv.FormatInt(time.Now().UnixNano(), 10)
+	c.want[id] = userOf(c.eventually(status, method, path, body, "Idempotency-Key", key))
+}
+
+// read reads a user through the gateway, and returns it and where it was read.
+func (c *aggregated) read(id string) (user, from string) {
+	c.t.Helper()
+	began := time.Now()
+	got, err := c.ask("GET", "/api/user/"+id, "")
+	if took := time.Since(began); err != nil || *timedAggregators && took > 250*time.Millisecond {
+		c.t.Fatalf("read %s: error %v after %v", id, err, took)
+	}
+
+	return userOf(got), got.header.Get(api.ReadFromHeader)
+}
+
+func (c *aggregated) poll(what string, holds func() bool) {
+	c.t.Helper()
+	for end := time.Now().Add(patience); !holds(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			c.t.Fatal("timed out waiting until " + what)
+		}
+	}
+}
+
+// awaitAggregators waits until the gateway reads the current version of each user from its aggregator.
+func (c *aggregated) awaitAggregators() {
+	c.t.Helper()
+	for _, id := range c.ids {
+		c.poll("the aggregator serves "+id+" as "+c.want[id], func() bool {
+			user, from := c.read(id)
+			return user == c.want[id] && from == fmt.Sprintf("aggregator-%d; may-be-stale", partitionOf(id))
+		})
+	}
+}
+
+// direct sends a request to an aggregator. The status is 0 if that fails.
+func (c *aggregated) direct(i int, path string) reply {
+	response, err := c.client.Get("http://" + c.plan.Aggregators.Addrs[i] + path)
+	if err != nil {
+		return reply{}
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(response.Body)
+
+	return reply{status: response.StatusCode, header: response.Header, body: string(body)}
+}
+
+// metric returns the sum of a metric over some aggregators.
+func (c *aggregated) metric(name string, aggregators ...int) (sum int) {
+	c.t.Helper()
+	for _, i := range aggregators {
+		found := regexp.MustCompile(`(?m)^tandem_aggregator_` + name + ` (\d+)$`).FindStringSubmatch(c.direct(i, "/metrics").body)
+		if found == nil {
+			c.t.Fatalf("aggregator %d has no metric %s", i, name)
+		}
+		n, _ := strconv.Atoi(found[1])
+		sum += n
+	}
+
+	return sum
+}
+
+// stop ends a process gracefully.
+func (c *aggregated) stop(i int) {
+	c.signal(i, syscall.SIGTERM)
+	if <-c.processes[i].Gone; !c.processes[i].Cmd.ProcessState.Success() {
+		c.t.Fatal(cluster.DescribeEnd(c.processes[i]))
+	}
+}
+
+func (c *aggregated) signal(i int, signal syscall.Signal) {
+	if err := c.processes[i].Cmd.Process.Signal(signal); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// TestAggregators shows each requirement of the event-sourced read side. Each step continues from the one before.
+func TestAggregators(t *testing.T) {
+	t.Parallel()
+	plan, err := cluster.WithAggregators(planTest(t, 3), 3, freePorts(t, 3))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !*timedAggregators {
+		settings := slices.Concat([]string{"env"}, patientSettings, []string{"TANDEM_DEADLINE=2s", "TANDEM_TRY=300ms"})
+		plan.Wraps = slices.Repeat([][]string{settings}, 4)
+	}
+
+	c := &aggregated{testCluster: startPlan(t, plan).judged(), want: map[string]string{}}
+	for i := range aggregatedUsers {
+		c.ids = append(c.ids, "user-"+strconv.Itoa(i))
+		c.write(201, "POST", c.ids[i], 0)
+	}
+
+	for _, step := range []struct {
+		name string
+		run  func(*aggregated)
+	}{
+		{"the gateway forwards reads to the user's partition", checkForwarding},
+		{"no event is missed while all are down", checkOutageOfAll},
+		{"snapshots have only changed users, and are served before the replay", checkSnapshots},
+		{"reads succeed with one hung and one dead", checkHungAndDead},
+		{"users are read while both replicas are down", checkBothReplicasDown},
+	} {
+		passed := t.Run(step.name, func(t *testing.T) {
+			c.t = t
+			step.run(c)
+		})
+		if !passed {
+			return
+		}
+	}
+}
+
+func checkForwarding(c *aggregated) {
+	c.write(200, "PUT", c.ids[0], 1)
+	c.write(204, "DELETE", c.ids[1], 0)
+	c.awaitAggregators()
+
+	if got := c.metric("users", 0, 1, 2); got != aggregatedUsers-1 {
+		c.t.Errorf("the aggregators have %d users together, want %d", got, aggregatedUsers-1)
+	}
+	if got := c.direct((partitionOf(c.ids[0])+1)%3, "/api/user/"+c.ids[0]); got.status != http.StatusMisdirectedRequest {
+		c.t.Errorf("another partition's aggregator: got %d %s", got.status, got.body)
+	}
+
+	tag, _, _ := strings.Cut(c.want[c.ids[0]], " ")
+	c.eventually(304, "GET", "/api/user/"+c.ids[0], "", "If-None-Match", tag)
+	current := c.eventually(200, "GET", "/api/user/"+c.ids[0], "", "Cache-Control", "no-cache")
+	if userOf(current) != c.want[c.ids[0]] || current.header.Get(api.ReadFromHeader) != "shard" {
+		c.t.Errorf("with no-cache: got %s and %v", current.body, current.header)
+	}
+}
+
+func checkOutageOfAll(c *aggregated) {
+	for i := range 3 {
+		c.stop(firstAggregator + i)
+	}
+
+	// Six events that leave no trace in the state, and then one for each user.
+	for range 2 {
+		c.write(201, "POST", "brief", 0)
+		c.write(200, "PUT", "brief", 1)
+		c.write(204, "DELETE", "brief", 0)
+	}
+	c.write(201, "POST", c.ids[1], 2)
+	c.write(204, "DELETE", c.ids[2], 0)
+	for _, id := range c.ids[3:] {
+		c.write(200, "PUT", id, 2)
+	}
+
+	// From here on only the event log has them. The last event makes its shard drop older ones from memory.
+	time.Sleep(time.Duration(shard.RememberFor) + time.Second)
+	c.write(200, "PUT", c.ids[0], 2)
+
+	for i := range 3 {
+		c.relaunch(firstAggregator + i)
+	}
+	c.awaitAggregators()
+	c.poll("every event is replayed", func() bool { return c.metric("events_total", 0, 1, 2) >= 6+aggregatedUsers })
+
+	if events, resets := c.metric("events_total", 0, 1, 2), c.metric("resets_total", 0, 1, 2); events != 6+aggregatedUsers ||
+		resets != 0 {
+		c.t.Errorf("got %d events and %d resets, want %d and none", events, resets, 6+aggregatedUsers)
+	}
+}
+
+func checkSnapshots(c *aggregated) {
+	id := c.ids[0]
+	i := partitionOf(id)
+	c.stop(firstAggregator + i) // so that the count of events starts at 0
+	c.relaunch(firstAggregator + i)
+
+	for group := range 99 {
+		c.write(200, "PUT", id, 100+group)
+	}
+	c.awaitAggregators()
+	if got := c.metric("snapshots_total", i); got != 0 {
+		c.t.Errorf("after 99 events: got %d snapshots", got)
+	}
+
+	c.write(200, "PUT", id, 199)
+	c.poll("a snapshot is saved", func() bool { return c.metric("saved_users_total", i) > 0 })
+	if saved, users := c.metric("saved_users_total", i), c.metric("users", i); saved != 1 || users < 10 {
+		c.t.Errorf("the snapshot has %d of %d users, want the one that changed", saved, users)
+	}
+
+	saved := c.want[id]
+	for group := range 5 {
+		c.write(200, "PUT", id, 200+group)
+	}
+	c.awaitAggregators()
+
+	// Without the gateway there is no feed, so the aggregator can only serve its snapshot.
+	c.kill(firstAggregator + i)
+	c.stop(gatewayProcess)
+	c.relaunch(firstAggregator + i)
+	c.poll("the aggregator responds", func() bool { return c.direct(i, "/api/user/"+id).status != 0 })
+	if got := userOf(c.direct(i, "/api/user/"+id)); got != saved {
+		c.t.Errorf("before the replay: got %s, want %s", got, saved)
+	}
+
+	c.start(gatewayProcess)
+	c.awaitAggregators()
+	if got := c.metric("events_total", i); got != 5 {
+		c.t.Errorf("replayed %d events, want the 5 after the snapshot", got)
+	}
+}
+
+func checkHungAndDead(c *aggregated) {
+	c.signal(firstAggregator, syscall.SIGSTOP)
+	c.kill(firstAggregator + 1)
+
+	for _, id := range c.ids {
+		if user, from := c.read(id); user != c.want[id] || partitionOf(id) < 2 && from != "shard" {
+			c.t.Errorf("%s: got %s from %q, want %s", id, user, from, c.want[id])
+		}
+	}
+
+	c.signal(firstAggregator, syscall.SIGCONT)
+	c.relaunch(firstAggregator + 1)
+	c.awaitAggregators()
+}
+
+func checkBothReplicasDown(c *aggregated) {
+	c.kill(0)
+	c.kill(1)
+
+	// db-0 and db-1 have the shards of partition 0.
+	lost := c.ids[slices.IndexFunc(c.ids, func(id string) bool { return partitionOf(id) == 0 })]
+	c.must(503, "GET", "/api/user/"+lost, "", "Cache-Control", "no-cache")
+	c.awaitAggregators()
+}
