@@ -1,7 +1,7 @@
 # TLS between the containers of docker-compose.yaml, and HTTPS for clients:
 #   docker-compose -f docker-compose.yaml -f docker-compose.tls.yaml up --build
 #
-# The certs service creates a CA and all certificates on first use. Each process sees only its own.
+# The certs service creates a CA and all certificates on first use. Each process sees only the one it uses.
 # To renew them without a restart:
 #   docker-compose -f docker-compose.yaml -f docker-compose.tls.yaml run --rm certs certs renew --dir /certs
 # If the CA was created without a certificate for db-3, run this in the same way before adding that node:
@@ -11,6 +11,16 @@ x-secured: &secured
   depends_on:
     certs:
       condition: service_completed_successfully
+
+# An aggregator may read every user, so it has the gateway's certificate. The same CA has signed the one for HTTPS.
+x-aggregator: &aggregator
+  <<: *secured
+  environment:
+    TANDEM_CERTS: /certs
+    TANDEM_GATEWAY: https://gateway:8080
+    TANDEM_CA: /certs/ca.crt
+  volumes:
+    - certs-gateway:/certs:ro
 
 services:
   certs:
@@ -82,6 +92,10 @@ services:
       TANDEM_CERTS: /certs
     volumes:
       - certs-db-3:/certs:ro
+
+  aggregator-0: *aggregator
+  aggregator-1: *aggregator
+  aggregator-2: *aggregator
 
 volumes:
   certs-authority:

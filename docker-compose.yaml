@@ -8,6 +8,8 @@
 #   TANDEM_GRAFANA_PORT         3000    host port in the observability profile
 #   TANDEM_PREFIX                       prefix of the container names; a second cluster on the same engine also needs
 #                                       its own COMPOSE_PROJECT_NAME and TANDEM_HTTP_PORT
+#   TANDEM_EVENT_RETENTION      0       how long the nodes keep events for the change feed
+#   TANDEM_AGGREGATORS                  aggregators that serve reads; events.env sets it for the events profile
 #   COMMIT                              commit that --version reports
 #   GOLANG_IMAGE, DEBIAN_IMAGE          base images; SECURITY.md explains how to pin them
 
@@ -54,6 +56,30 @@ x-node-settings: &node-settings
   TANDEM_LISTEN: 0.0.0.0:7400
   TANDEM_DATA: /var/lib/tandem
   TANDEM_METRICS_LISTEN: 0.0.0.0:7500
+  TANDEM_EVENT_RETENTION: ${TANDEM_EVENT_RETENTION:-0}
+
+x-aggregator: &aggregator
+  <<: *container
+  profiles:
+    - events
+  image: tandem-gateway
+  pull_policy: never
+  command: ["aggregator"]
+  depends_on:
+    - gateway
+  healthcheck:
+    test: ["CMD", "gateway", "aggregator", "--health"]
+    interval: 3s
+    timeout: 3s
+    retries: 5
+    start_period: 30s
+
+x-aggregator-settings: &aggregator-settings
+  TANDEM_CLUSTER: ${TANDEM_CLUSTER:-tandem}
+  TANDEM_GATEWAY: http://gateway:8080
+  TANDEM_LISTEN: 0.0.0.0:7600
+  TANDEM_METRICS_LISTEN: 0.0.0.0:7500
+  TANDEM_DATA: /snapshots
 
 services:
   gateway:
@@ -74,6 +100,7 @@ services:
       <<: *settings
       TANDEM_NODES: *founders
       TANDEM_LISTEN: 0.0.0.0:8080
+      TANDEM_AGGREGATORS: ${TANDEM_AGGREGATORS:-}
     healthcheck:
       test: ["CMD", "gateway", "--health"]
       interval: 3s
@@ -194,6 +221,34 @@ services:
     volumes:
       - db-3:/var/lib/tandem
 
+  # The event-sourced read side (docs/events.md): docker-compose --env-file events.env up --build
+  aggregator-0:
+    <<: *aggregator
+    container_name: ${TANDEM_PREFIX:-}aggregator-0
+    environment:
+      <<: *aggregator-settings
+      TANDEM_PARTITION: 0/3
+    volumes:
+      - aggregator-0:/snapshots
+
+  aggregator-1:
+    <<: *aggregator
+    container_name: ${TANDEM_PREFIX:-}aggregator-1
+    environment:
+      <<: *aggregator-settings
+      TANDEM_PARTITION: 1/3
+    volumes:
+      - aggregator-1:/snapshots
+
+  aggregator-2:
+    <<: *aggregator
+    container_name: ${TANDEM_PREFIX:-}aggregator-2
+    environment:
+      <<: *aggregator-settings
+      TANDEM_PARTITION: 2/3
+    volumes:
+      - aggregator-2:/snapshots
+
 volumes:
   results:
   prometheus:
@@ -202,3 +257,6 @@ volumes:
   db-1:
   db-2:
   db-3:
+  aggregator-0:
+  aggregator-1:
+  aggregator-2:
