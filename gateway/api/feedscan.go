@@ -12,8 +12,8 @@ type lineScanner struct {
 	failed bool
 }
 
-// scanUserLine decodes a line exactly as AppendFeedUser writes it, unless its text has escapes. It reports false for any
-// other line. Nearly all lines have this form, and it is twice as fast as the JSON decoder.
+// scanUserLine decodes a line exactly as AppendFeedUser writes it, unless its text has escapes. It reports false for
+// any other line. Nearly all lines have this form, and it is twice as fast as the JSON decoder.
 func scanUserLine(text []byte) (line FeedLine, ok bool) {
 	s := &lineScanner{rest: text}
 

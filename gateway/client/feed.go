@@ -99,7 +99,8 @@ func readFeed(ctx context.Context, c Client, q FeedQuery, deliver func(FeedItem)
 			return fmt.Errorf("%w: %v", ErrTruncated, err)
 		}
 
-		if item.FeedLine, err = api.DecodeFeedLine(item.Raw); err != nil {
+		item.FeedLine, err = api.DecodeFeedLine(item.Raw)
+		if err != nil {
 			return err
 		}
 		if item.Op == api.OpError {

@@ -24,10 +24,11 @@ const (
 	maxResumePause = time.Second
 )
 
-// ResumeFeed is ReadFeed across connections. After a failure it yields an OpDisconnected item, and resumes from the last
-// checkpoint at the next of the gateways. It ends with an error if that is permanent (ErrPermanent, ErrGap), if ctx
-// ends, or if connections have failed for longer than patience without progress. A patience of 0 is unlimited.
-func ResumeFeed(ctx context.Context, gateways []Client, q FeedQuery, patience time.Duration) iter.Seq2[FeedItem, error] {
+// ResumeFeed is ReadFeed across connections. After a failure it yields an OpDisconnected item, and resumes from the
+// last checkpoint at the next of the gateways. It ends with an error if that is permanent (ErrPermanent, ErrGap), if
+// ctx ends, or if connections have failed for longer than patience without progress. A patience of 0 is unlimited.
+func ResumeFeed(ctx context.Context, gateways []Client, q FeedQuery,
+	patience time.Duration) iter.Seq2[FeedItem, error] {
 	return func(yield func(FeedItem, error) bool) {
 		q := q
 		pause := minResumePause

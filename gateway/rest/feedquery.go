@@ -45,7 +45,8 @@ func parseFeedQuery(query url.Values, set *router.ViewSet) (token feed.Token, o 
 		o.Origin = shard.FromOldest
 	case query.Has("since"): // an empty value is more likely a lost token than a wish for a copy
 		var err error
-		if token, err = feed.DecodeToken(since); err != nil {
+		token, err = feed.DecodeToken(since)
+		if err != nil {
 			bad = append(bad, api.FieldError{Field: "since", Detail: err.Error()})
 		} else if query.Has("partition") && token.Partition != partition {
 			detail := fmt.Sprintf("the token is for partition %d/%d", token.Partition.Index, token.Partition.Of)
@@ -61,6 +62,7 @@ func parsePartition(text string, shards int) (feed.Partition, bool) {
 	first, second, _ := strings.Cut(text, "/")
 	index, indexErr := strconv.ParseUint(first, 10, 16)
 	of, ofErr := strconv.ParseUint(second, 10, 16)
+	valid := indexErr == nil && ofErr == nil && index < of && int(of) <= shards
 
-	return feed.Partition{Index: int(index), Of: int(of)}, indexErr == nil && ofErr == nil && index < of && int(of) <= shards
+	return feed.Partition{Index: int(index), Of: int(of)}, valid
 }

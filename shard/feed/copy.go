@@ -97,8 +97,8 @@ func nextPage(f *State) (q *PageQuery) {
 	return q
 }
 
-// onPage returns the lines of the page in flight, and advances the copy. After a failure at the first replica, it leaves
-// a request to the other one in flight.
+// onPage returns the lines of the page in flight, and advances the copy. After a failure at the first replica, it
+// leaves a request to the other one in flight.
 func onPage(f *State, e *Event) (lines []Lines) {
 	q := *f.page
 	f.page = nil

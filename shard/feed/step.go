@@ -23,12 +23,14 @@ func Step(f State, e *Event) (State, Effects) {
 		}
 
 	case f.queries != nil:
-		if f.queries = onReplies(&f, e); f.queries != nil {
+		f.queries = onReplies(&f, e)
+		if f.queries != nil {
 			return f, Effects{Queries: f.queries}
 		}
 
 		markUnavailable(&f, e.Now)
-		if fx.End, fx.Reason = endingBefore(&f, e.Now); fx.End != 0 {
+		fx.End, fx.Reason = endingBefore(&f, e.Now)
+		if fx.End != 0 {
 			return f, fx
 		}
 		if !takeOrigins(&f) {
@@ -44,7 +46,8 @@ func Step(f State, e *Event) (State, Effects) {
 		if f.unconfirmed > 0 || f.changed || e.Now-f.checkpointAt >= checkpointEvery {
 			fx.Lines = append(fx.Lines, checkpoint(&f, e.Now, f.caughtUp))
 		}
-		if fx.End, fx.Reason = endingAfter(&f, e.Now); fx.End != 0 {
+		fx.End, fx.Reason = endingAfter(&f, e.Now)
+		if fx.End != 0 {
 			return f, fx
 		}
 
