@@ -10,6 +10,7 @@ import (
 	"tandem/bench/chaos"
 	"tandem/bench/cluster"
 	"tandem/bench/fault"
+	"tandem/bench/feedbench"
 	"tandem/bench/inspect"
 	"tandem/bench/overload"
 	"tandem/bench/shutdown"
@@ -26,6 +27,7 @@ type settings struct {
 	Overload overload.Command     `cmd:"" help:"Measure successful requests per second at several connection counts, then latency and recovery under twice the peak rate."`
 	Upgrade  chaos.UpgradeCommand `cmd:"" help:"Start a cluster, upgrade it under load one process at a time, and check its responses."`
 	Resize   chaos.ResizeCommand  `cmd:"" help:"Start a cluster, add, drain and replace nodes under load, and check its responses."`
+	Feed     feedbench.Command    `cmd:"" help:"Start a cluster and measure its change feed: delivery latency, keeping up with writes, and the cost of a slow consumer."`
 	Verify   verifyCommand        `cmd:"" help:"Compare the digests of both replicas of every shard."`
 	Space    spaceCommand         `cmd:"" help:"Measure disk usage relative to the size of the users' JSON."`
 	Micro    microCommand         `cmd:"" help:"Count the nodes that each operation touches, in clusters of several sizes."`

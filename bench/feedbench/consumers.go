@@ -1,0 +1,103 @@
+package feedbench
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/gateway/client"
+)
+
+// consumer is a feed that follows from now on, in the background.
+type consumer struct {
+	until  chan time.Time // send a time to end the feed once it has every write that was acknowledged before then
+	result chan consumed
+	stop   context.CancelFunc
+}
+
+// consumed is what a consumer has received.
+type consumed struct {
+	writes   int
+	arrivals map[string]time.Time // by user id, if requested
+	last     time.Time            // when the last write arrived
+	err      error
+}
+
+// startConsumer returns once the consumer's feed has begun.
+func startConsumer(url string, recordArrivals bool) (consumer, error) {
+	gateway, err := client.New(client.Flags{Gateway: url}, 0)
+	if err != nil {
+		return consumer{}, err
+	}
+
+	ctx, stop := context.WithCancel(context.Background())
+	c := consumer{until: make(chan time.Time, 1), result: make(chan consumed, 1), stop: stop}
+	connected := make(chan struct{})
+	go func() { c.result <- consume(ctx, gateway, recordArrivals, connected, c.until) }()
+
+	select {
+	case <-connected:
+		return c, nil
+	case failed := <-c.result:
+		stop()
+		return consumer{}, failed.err
+	}
+}
+
+func consume(ctx context.Context, gateway client.Client, recordArrivals bool, connected chan<- struct{},
+	until <-chan time.Time) consumed {
+	got := consumed{arrivals: map[string]time.Time{}}
+	var end time.Time
+
+	for item, err := range client.ReadFeed(ctx, gateway, client.FeedQuery{Since: "now", Follow: true}) {
+		switch item.Op {
+		case "":
+			got.err = fmt.Errorf("the consumer failed after %d writes: %w", got.writes, err)
+		case client.OpConnected:
+			close(connected)
+		case api.OpCreate:
+			got.writes++
+			got.last = time.Now()
+			if recordArrivals {
+				got.arrivals[item.User.ID] = got.last
+			}
+		case api.OpCheckpoint:
+			select {
+			case end = <-until:
+			default:
+			}
+			if item.CaughtUp && !end.IsZero() && item.Time.After(end) {
+				return got
+			}
+		}
+	}
+
+	return got
+}
+
+// startSlowConsumer requests a copy of all users, and reads one byte of it a second until ctx ends.
+func startSlowConsumer(ctx context.Context, url string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+api.FeedPath+"?follow=true", nil)
+	if err != nil {
+		return err
+	}
+	response, err := (&http.Transport{}).RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	if response.StatusCode != http.StatusOK {
+		response.Body.Close()
+		return fmt.Errorf("the slow consumer's feed returned %s", response.Status)
+	}
+
+	go func() {
+		defer response.Body.Close()
+		for err := error(nil); err == nil && ctx.Err() == nil; time.Sleep(time.Second) {
+			_, err = response.Body.Read(make([]byte, 1))
+		}
+	}()
+
+	return nil
+}

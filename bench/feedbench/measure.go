@@ -1,0 +1,128 @@
+package feedbench
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"tandem/bench/load"
+	"tandem/bench/target"
+	"tandem/gateway/api"
+	"tandem/gateway/client"
+)
+
+// measureRequests returns the latencies of writes at the fixed rate, optionally beside a slow consumer.
+func measureRequests(s setup, seed uint64, withSlowConsumer bool) (latencies, error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+
+	if withSlowConsumer {
+		if err := startSlowConsumer(ctx, s.url); err != nil {
+			return latencies{}, err
+		}
+	}
+
+	writes, err := sendWrites(s, seed)
+
+	return requestLatencies(writes), err
+}
+
+// measureDelivery returns the latencies of writes at the fixed rate, and the time from each acknowledgement until a
+// consumer has the write. A write that is delivered before its acknowledgement counts as 0.
+func measureDelivery(s setup, seed uint64) (requests, delivery latencies, err error) {
+	c, err := startConsumer(s.url, true)
+	if err != nil {
+		return requests, delivery, err
+	}
+	defer c.stop()
+
+	writes, err := sendWrites(s, seed)
+	if err != nil {
+		return requests, delivery, err
+	}
+	c.until <- time.Now()
+	got := <-c.result
+	if got.err != nil {
+		return requests, delivery, got.err
+	}
+
+	for _, w := range writes {
+		arrived, delivered := got.arrivals[w.id]
+		switch {
+		case w.acked.IsZero():
+		case !delivered:
+			return requests, delivery, fmt.Errorf("the feed caught up without the acknowledged create of %s", w.id)
+		default:
+			delivery.sorted = append(delivery.sorted, max(0, arrived.Sub(w.acked)))
+		}
+	}
+	slices.Sort(delivery.sorted)
+
+	return requestLatencies(writes), delivery, nil
+}
+
+// fullRate is the result of creating users in batches as fast as the cluster allows.
+type fullRate struct {
+	without, with float64       // writes per second, without and with a consumer
+	lag           time.Duration // from the last acknowledgement until the consumer had every write
+}
+
+func measureFullRate(s setup, users uint64) (result fullRate, err error) {
+	result.without, err = fill(s, 3, users)
+	if err != nil {
+		return result, err
+	}
+
+	c, err := startConsumer(s.url, false)
+	if err != nil {
+		return result, err
+	}
+	defer c.stop()
+
+	result.with, err = fill(s, 4, users)
+	if err != nil {
+		return result, err
+	}
+	end := time.Now()
+	c.until <- end
+
+	got := <-c.result
+	result.lag = max(0, got.last.Sub(end))
+	if got.err == nil && uint64(got.writes) != users {
+		return result, fmt.Errorf("the feed delivered %d of %d creates", got.writes, users)
+	}
+
+	return result, got.err
+}
+
+// fill creates the users of a seed in batches, and returns how many it created per second.
+func fill(s setup, seed, users uint64) (float64, error) {
+	c := target.NewClient(target.Service{URL: s.url}, load.Workers, true, load.FillTimeout, time.Now())
+	defer c.Close()
+	c.Early = s.early
+
+	err := load.Fill(c, seed, load.UserRange{Count: users}, load.Workers, load.DefaultBatchSize)
+
+	return float64(users) / time.Since(c.Start).Seconds(), err
+}
+
+// measureCopy reads an initial copy, and returns its number of users and how long it took.
+func measureCopy(s setup) (users int, took time.Duration, err error) {
+	gateway, err := client.New(client.Flags{Gateway: s.url}, 0)
+	if err != nil {
+		return 0, 0, err
+	}
+
+	start := time.Now()
+	for item, err := range client.ReadFeed(context.Background(), gateway, client.FeedQuery{}) {
+		if err != nil {
+			return users, 0, fmt.Errorf("the copy failed after %d users: %w", users, err)
+		}
+		if item.Op == api.OpCopy {
+			users++
+		}
+	}
+
+	return users, time.Since(start), nil
+}
