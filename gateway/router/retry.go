@@ -66,6 +66,7 @@ const (
 	pauseStep        = 5 * time.Millisecond  // the pause before a retry grows by this per retryState.fastFailures
 	maxPause         = 15 * time.Millisecond // the limit on pauseStep times retryState.fastFailures
 	unavailablePause = 10 * time.Millisecond // the minimum pause after a node responds that it cannot serve a shard
+	readyPause       = 2 * time.Millisecond  // replaces unavailablePause at a new leader, and grows by this each time
 	busyBackoff      = 30 * time.Millisecond // added to the pause if the node is busy and the retry budget is used up
 )
 
@@ -80,6 +81,7 @@ type retryState struct {
 
 	last         failure // why the previous attempt failed
 	fastFailures int     // the number of attempts that failed with unsent, broken or notLeader
+	notReady     int     // how often the leader of view, which has no backup in sync, was unavailable
 	persistent   int     // the number of consecutive persistent failures; 2 means that both replicas had one
 }
 
@@ -97,6 +99,7 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 	if newer {
 		retry.view = view
 		retry.persistent = 0
+		retry.notReady = 0
 	}
 
 	if failed == none {
@@ -115,6 +118,16 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 		retry.persistent++
 	} else {
 		retry.persistent = 0
+	}
+
+	// Only the leader can serve, and after a takeover it is about to: it just waits for its witness. Trying the failed
+	// replica in between would use up what the takeover has left of the deadline.
+	if failed == unavailable && !moved && !retry.view.InSync && retry.node == retry.view.Leader {
+		retry.notReady++
+		retry.waiting = false
+		retry.due = now + int64(min(time.Duration(retry.notReady)*readyPause, unavailablePause))
+		retry.last = failed
+		return retry
 	}
 
 	// Choose the node.

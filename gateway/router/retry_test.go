@@ -156,11 +156,13 @@ func TestPlanRetry(t *testing.T) {
 		"a backup that is too busy": {retryState{view: initial, node: 2, waiting: true}, initial, busy, 1, 10},
 		"about to lead": {retryState{view: initial, node: 2, waiting: true, last: timedOut, fastFailures: 1},
 			taken, notLeader, 2, 5},
-		"an older view": {retryState{view: taken, node: 2, waiting: true}, initial, notLeader, 1, 0},
+		"a new leader that waits for its witness": {retryState{view: taken, node: 2, waiting: true}, taken, unavailable, 2, 2},
+		"a leader that keeps waiting":             {retryState{view: taken, node: 2, waiting: true, notReady: 9}, taken, unavailable, 2, 10},
+		"an older view":                           {retryState{view: taken, node: 2, waiting: true}, initial, notLeader, 1, 0},
 	} {
 		got := planRetry(c.from, c.view, c.failed, 20*ms)
 		want := retryState{view: got.view, node: c.node, due: (20 + c.after) * ms, last: got.last, fastFailures: got.fastFailures,
-			persistent: got.persistent}
+			persistent: got.persistent, notReady: got.notReady}
 		if c.after < 0 {
 			want.waiting, want.due = c.from.waiting, c.from.due
 		}

@@ -202,7 +202,8 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 	}
 
 	idle := k.Stored == k.Submitted && r.Log.Wiping == 0
-	if b.Asked != nil && (idle || failure != "") {
+	fresh := k.Suffix.Named == 0 // the disk is at most clearing an earlier suffix, which a takeover need not wait for
+	if b.Asked != nil && (idle || fresh || failure != "") {
 		b.Upstream = b.Asked
 		b.UpstreamEpoch = r.View.Epoch
 		b.Asked = nil

@@ -143,7 +143,12 @@ func TestUnusedSuffixIsDroppedLater(t *testing.T) {
 		t.Errorf("when it is due: got effects %+v, want one Drop", effects)
 	}
 
-	_, effects = drive(askedWitness(), toWitness(0, 3, 0, 1), readmitted, namedAgain, due)
+	asked := Event{Kind: PositionAsked, Epoch: 4, Stream: 1, Caller: "leader"}
+	r, _ = drive(askedWitness(), toWitness(0, 3, 0, 1), readmitted)
+	_, effects = drive(r, namedAgain, due, asked)
+	if count(effects, SendPosition) != 1 {
+		t.Errorf("named again: got effects %+v, want the position reported before the suffix is cleared", effects)
+	}
 	if count(effects, Drop) != 0 || lastEffect(t, effects, PersistSuffix).Suffix.Named != 0 {
 		t.Errorf("named again: got effects %+v, want the suffix cleared without a Drop", effects)
 	}
