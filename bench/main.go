@@ -7,6 +7,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/bench/backup"
 	"tandem/bench/chaos"
 	"tandem/bench/cluster"
 	"tandem/bench/fault"
@@ -28,6 +29,7 @@ type settings struct {
 	Upgrade  chaos.UpgradeCommand `cmd:"" help:"Start a cluster, upgrade it under load one process at a time, and check its responses."`
 	Resize   chaos.ResizeCommand  `cmd:"" help:"Start a cluster, add, drain and replace nodes under load, and check its responses."`
 	Feed     feedbench.Command    `cmd:"" help:"Start a cluster and measure its change feed: delivery latency, keeping up with writes, and the cost of a slow consumer."`
+	Backup   backup.Command       `cmd:"" help:"Start and fill a cluster, then measure a backup and a restore under load."`
 	Verify   verifyCommand        `cmd:"" help:"Compare the digests of both replicas of every shard."`
 	Space    spaceCommand         `cmd:"" help:"Measure disk usage relative to the size of the users' JSON."`
 	Micro    microCommand         `cmd:"" help:"Count the nodes that each operation touches, in clusters of several sizes."`

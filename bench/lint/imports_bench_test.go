@@ -35,6 +35,8 @@ var benchRows = map[string]row{
 		"bench/load", "bench/verdict", "gateway/api", "gateway/client")},
 	"bench/overload": {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/chart", "bench/target",
 		"bench/load", "bench/verdict", "bench/report")},
+	"bench/backup": {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/target", "bench/load",
+		"bench/verdict", "bench/report")},
 	"bench/chaos": {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/workload", "bench/target",
 		"bench/load", "bench/consistency", "bench/verdict", "bench/digest", "bench/fault", "bench/report",
 		"bench/membership")},

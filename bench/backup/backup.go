@@ -1,0 +1,130 @@
+// Package backup is "bench backup": it measures a backup and a restore, and their effect on other requests.
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"text/tabwriter"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
+	"tandem/bench/verdict"
+	"tandem/shard"
+)
+
+// Command is "bench backup".
+type Command struct {
+	Records uint64        `help:"Number of users to back up and restore." default:"1000000"`
+	Nodes   int           `help:"Number of nodes of each cluster." default:"3"`
+	Shards  int           `help:"Number of shards of each cluster." default:"24"`
+	Rate    float64       `help:"Requests per second of the concurrent load." default:"500"`
+	Rest    time.Duration `help:"Pause between creating the users and the backup, in which compactions finish." default:"5s"`
+	Bin     string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Dir     string        `help:"Directory for the clusters and the backup (default: tandem-backup in the temporary directory)." type:"path"`
+}
+
+// Run fills a cluster and backs it up, then restores the backup into a second cluster. It prints the measurements.
+func (c Command) Run(notice shutdown.Notice) error {
+	err := cmp.Or(
+		limits.CheckRange("--records", float64(c.Records), 1, limits.MaxUsers),
+		limits.CheckRange("--rate", c.Rate, 1, maxRate),
+		limits.CheckDuration("--rest", c.Rest, 0, limits.MaxWait),
+		shard.CheckLayout(shard.Layout{Nodes: c.Nodes, Shards: c.Shards}))
+	if err != nil {
+		return err
+	}
+
+	c.Dir = cmp.Or(c.Dir, filepath.Join(os.TempDir(), "tandem-backup"))
+	set := cluster.OwnSettings{Nodes: c.Nodes, Shards: c.Shards, Bin: c.Bin, Dir: filepath.Join(c.Dir, "source"),
+		Direct: true, Early: notice.Early, Running: notice.Clusters}
+	files := filepath.Join(set.Dir, "backup") // emptied together with the cluster
+
+	// Only one cluster runs at a time, so that the other takes no CPU time.
+	var steps [3]step
+	source := cluster.OpenOwn(set)
+	err = source.Err
+	if err == nil {
+		err = fill(c, source.Plan)
+	}
+	if err == nil {
+		steps[0], err = measure(c, source.Plan, true, "backup", files)
+	}
+	source.End()
+	if err != nil {
+		return err
+	}
+
+	set.Dir = filepath.Join(c.Dir, "target")
+	restored := cluster.OpenOwn(set)
+	defer restored.End()
+	if restored.Err != nil {
+		return restored.Err
+	}
+
+	if steps[1], err = measure(c, restored.Plan, false, "backup", "verify", files); err != nil {
+		return err
+	}
+	if steps[2], err = measure(c, restored.Plan, false, "restore", files); err != nil {
+		return err
+	}
+
+	size, _, err := cluster.DiskUsage(files)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("\n%d users, %d nodes, %d shards; the backup takes %.1f MiB\n", c.Records, c.Nodes, c.Shards,
+		float64(size)/(1<<20))
+
+	return conclude(steps[:])
+}
+
+// fill creates the users, and lets the cluster rest.
+func fill(c Command, plan cluster.Plan) error {
+	client := target.NewClient(target.Service{URL: "http://" + plan.HTTP}, load.Workers, true, load.FillTimeout, time.Now())
+	defer client.Close()
+	client.Early = plan.Early
+
+	if err := load.Fill(client, 1, load.UserRange{Count: c.Records}, load.Workers, load.DefaultBatchSize); err != nil {
+		return err
+	}
+
+	select {
+	case <-time.After(c.Rest):
+		return nil
+	case <-plan.Early:
+		return cluster.ErrInterrupted
+	}
+}
+
+// conclude prints the steps, and returns the first verdict that is not a pass.
+func conclude(steps []step) error {
+	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "command\ttime\tCPU\tpeak memory\trequests\tp99\tmax\tlate\tverdict")
+
+	var failed error
+	for _, s := range steps {
+		fmt.Fprintf(table, "%s\t%.1f s\t%.1f s\t%d MiB\t%d\t%v\t%v\t%d\t%s\n", s.name, s.elapsed.Seconds(), s.cpu.Seconds(),
+			s.peak>>20, s.budget.Requests, load.RoundDuration(s.p99), load.RoundDuration(s.budget.Max), s.budget.OverBudget,
+			s.verdict.Summary)
+		if s.verdict.Code != verdict.ExitPass && failed == nil {
+			failed = s.verdict
+		}
+	}
+	if err := table.Flush(); err != nil {
+		return err
+	}
+
+	for _, s := range steps {
+		for _, reason := range s.verdict.Reasons {
+			fmt.Printf("%s: %s\n", s.name, reason)
+		}
+	}
+
+	return failed
+}
