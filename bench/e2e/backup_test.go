@@ -175,10 +175,13 @@ func TestBackupThroughKillsRestoresOntoAnotherLayout(t *testing.T) {
 
 func TestRestoreUndoesDeletingAllUsers(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
-	continuous := t.TempDir()
+	plan := planTest(t, 3)
+	plan.Flags = []string{"--event-retention", "1h"}
+	c := startPlan(t, plan)
+	continuous, incremental := t.TempDir(), t.TempDir()
 
 	c.importBenchUsers(0, 300)
+	c.mustTandem("backup", incremental)
 	follower := c.followBackup(continuous)
 	awaitBackup(t, continuous)
 	c.importBenchUsers(300, 500)
@@ -196,15 +199,22 @@ func TestRestoreUndoesDeletingAllUsers(t *testing.T) {
 			c.eventually(http.StatusOK, "POST", "/api/user/batch", deletes.String(), "Content-Type", "application/x-ndjson")
 		}
 	}
-	deleteAll()
-	awaitBackup(t, continuous)
 
-	if said := c.mustTandem("restore", continuous, "--dry-run"); !strings.Contains(said, "has 0 users") {
-		t.Errorf("the latest state is not empty: %s", said)
-	}
-	c.mustTandem("restore", continuous, "--at", before.Format("2006-01-02 15:04:05.000"))
-	if got := c.exportedUsers(); !slices.Equal(got, want) {
-		t.Errorf("the %d restored users differ from the %d before the deletes", len(got), len(want))
+	for _, dir := range []string{incremental, continuous} {
+		deleteAll()
+		if dir == continuous {
+			awaitBackup(t, dir)
+		} else if said := c.mustTandem("backup", dir); !strings.HasPrefix(said, "0 users copied and 700 changes") {
+			t.Errorf("the second run was not incremental: %s", said)
+		}
+
+		if said := c.mustTandem("restore", dir, "--dry-run"); !strings.Contains(said, "has 0 users") {
+			t.Errorf("the latest state is not empty: %s", said)
+		}
+		c.mustTandem("restore", dir, "--at", before.Format("2006-01-02 15:04:05.000 -07:00"))
+		if got := c.exportedUsers(); !slices.Equal(got, want) {
+			t.Errorf("the %d restored users differ from the %d before the deletes", len(got), len(want))
+		}
 	}
 
 	_ = follower.Process.Signal(syscall.SIGTERM)
