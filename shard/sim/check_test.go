@@ -95,6 +95,7 @@ func (w *simWorld) verify() {
 			continue
 		}
 		states, byRequest := w.replay(s)
+		w.verifyFeeds(s, states)
 		var ops []*simOp
 		for _, op := range w.ops {
 			if op.shard == s && op.respondedAt != 0 && op.former == nil {

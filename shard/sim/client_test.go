@@ -289,6 +289,8 @@ func (w *simWorld) respond(n *simNode, caller shard.Caller, reply shard.Reply) {
 		w.reply(n, c, reply)
 	case *simList:
 		w.onListReply(n, c, reply)
+	case *simCallback:
+		c.receive(reply)
 	case *simRelay:
 		w.transmit(c.stream, 1, func() {
 			if !c.over {

@@ -439,4 +439,19 @@ var plantedBugs = []planted{
 		{"../lease/witness.go", " && e.Now-e.At >= p.Timing.AloneAfter", ""}}},
 	{rule: "R50", name: "a node with one neighbour has no session with a third", witness: true, single: true, unreached: "not hit in a short search: the one neighbour must fail during the few moves in which there is no other; TestNodeWithOneNeighbourGetsAThird covers it", edits: []edit{
 		{"../lease/assign.go", "if own.Timing.AloneAfter > 0 {", "if own.Timing.AloneAfter < 0 {"}}},
+	{rule: "R51", name: "a backup publishes beyond its leader's applied LSN", feed: true, seed: feedSeeds + 14, slow: true, edits: []edit{
+		{"../replica/serve.go", "case w.LSN <= committed && serving:", "case (w.LSN <= committed || w.Reply.Changes != nil && r.View.Leader != r.Self) && serving:"}}},
+	{rule: "R51", name: "a leader publishes pending writes", feed: true, seed: feedSeeds + 18, slow: true, edits: []edit{
+		{"../replica/changes.go", "horizon := r.Log.Submitted\n", "horizon := r.Log.Submitted\n\tif n := len(r.Leading.Pending); n > 0 && r.Leading.Pending[n-1].Entry.Epoch == shard.EpochAt(history, horizon) {\n\t\thorizon = r.Leading.Next\n\t}\n"},
+		{"../replica/changes.go", "Waiting{LSN: horizon,", "Waiting{LSN: r.Log.Submitted,"}}},
+	{rule: "R52", name: "the epoch of a position is not checked", feed: true, seed: feedSeeds, slow: true, edits: []edit{
+		{"../replica/changes.go", " || c.From != positionAt(history, c.From.LSN)", ""}}},
+	{rule: "R52", name: "expired writes are skipped silently", feed: true, seed: feedSeeds + 10, slow: true, edits: []edit{
+		{"../replica/changes.go", " || lsn != from+uint64(len(entries))+1", ""}}},
+	{rule: "R52", name: "a token of another incarnation is accepted", feed: true, seed: feedSeeds, slow: true, edits: []edit{
+		{"../feed/step.go", "e.Incarnation != f.token.Incarnation || ", ""}}},
+	{rule: "R53", name: "a row ahead of the position is kept", feed: true, seed: feedSeeds, slow: true, edits: []edit{
+		{"../feed/copy.go", "if user.LSN <= p.Position.LSN {", "if true {"}}},
+	{rule: "R53", name: "a copy is complete at its last page", feed: true, seed: feedSeeds + 16, slow: true, edits: []edit{
+		{"../feed/copy.go", "p.Phase, p.After = Settling, \"\"", "p.Phase, p.After = Live, \"\""}}},
 }

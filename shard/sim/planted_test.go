@@ -32,6 +32,7 @@ type planted struct {
 	single     bool   // search with single-fault runs, in which the bug makes a request miss its budget
 	resize     bool   // search with runs in which nodes are added, drained and replaced
 	witness    bool   // search with runs in which leaders name witnesses
+	feed       bool   // search with runs that have consumers of the change feed
 	slow       bool   // catching it takes more than a second or two
 	unreached  string // why the simulator cannot catch it; "" if it can
 	edits      []edit
@@ -131,7 +132,7 @@ func runWithBug(t *testing.T, bug planted) string {
 		kind = "-sim.single"
 	}
 	return run("-sim.seeds=1000000", kind, fmt.Sprint("-sim.resize=", bug.resize), fmt.Sprint("-sim.witness=", bug.witness),
-		fmt.Sprint("-sim.from=", *plantedFrom), fmt.Sprint("-sim.seconds=", plantedFor.Seconds()))
+		fmt.Sprint("-sim.feed=", bug.feed), fmt.Sprint("-sim.from=", *plantedFrom), fmt.Sprint("-sim.seconds=", plantedFor.Seconds()))
 }
 
 // The seeds that catch planted bugs pass on the unmodified sources.

@@ -26,6 +26,7 @@ var (
 	simMany     = flag.Bool("sim.many", false, "run only seeds that inject many faults")
 	simResize   = flag.Bool("sim.resize", false, "run the seeds in which nodes are added, drained and replaced")
 	simWitness  = flag.Bool("sim.witness", false, "run the seeds in which leaders name witnesses")
+	simFeed     = flag.Bool("sim.feed", false, "run the seeds that have consumers of the change feed")
 	simVariants = flag.Bool("sim.variants", false, "run the variants of the first seed: the same plan with different random draws")
 	simFault    = flag.String("sim.fault", "", "run only single-fault seeds that inject the fault with this name")
 	simSeconds  = flag.Float64("sim.seconds", 0, "stop starting runs in TestSimMany after this many seconds; 0 for no limit")
@@ -143,6 +144,18 @@ func TestSim(t *testing.T) {
 	}
 }
 
+// TestSimFeeds runs consumers of the change feed through ordinary faults, moves and witnesses.
+func TestSimFeeds(t *testing.T) {
+	for first, count := range map[uint64]uint64{0: 16, resizeSeeds: 4, witnessSeeds: 4} {
+		began := time.Now()
+		report := runSeeds(first|feedSeeds, count, 1, 0, 1)
+		report.log(t, time.Since(began), false)
+		if report.counters["feed: write delivered"] == 0 {
+			t.Errorf("the seeds from %d delivered no write", first|feedSeeds)
+		}
+	}
+}
+
 // TestSimMany is the test that "make sim" runs. Without flags it runs only a few seeds.
 func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)
@@ -151,6 +164,9 @@ func TestSimMany(t *testing.T) {
 	}
 	if *simWitness {
 		from |= witnessSeeds
+	}
+	if *simFeed {
+		from |= feedSeeds
 	}
 	switch {
 	case *simVariants:
@@ -179,7 +195,7 @@ func TestSimReplay(t *testing.T) {
 
 // A seed produces the same trace twice in this process, and once more in another process.
 func TestSimSameTrace(t *testing.T) {
-	for _, seed := range []uint64{2, 3, 4, 14, resizeSeeds + 2} {
+	for _, seed := range []uint64{2, 3, 4, 14, resizeSeeds + 2, feedSeeds + 4} {
 		first, second := fnv.New64a(), fnv.New64a()
 		runSim(seed, first, -1)
 		runSim(seed, second, -1)

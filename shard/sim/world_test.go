@@ -133,6 +133,10 @@ type simWorld struct {
 	forgetful        bool           // some disk has silently lost writes
 	slowest          int64          // highest latency, in ns, of the requests that completed after injectedAt
 
+	consumers   []*simConsumer // of the change feed
+	feedsAway   bool           // the consumers stay disconnected
+	feedsEnding bool           // the consumers catch up, and then stop
+
 	// observer, if not nil, is called for every step before its effects are carried out.
 	observer func(n *simNode, part string, event, effects any)
 }
@@ -319,6 +323,7 @@ func (w *simWorld) run() *simWorld {
 	for c := range w.plan.clients {
 		w.client(c, 0)
 	}
+	w.startConsumers()
 	if w.plan.scrubs {
 		w.scrub()
 	}
@@ -351,6 +356,7 @@ func (w *simWorld) run() *simWorld {
 	w.loadEnded = true
 	w.heal()
 	w.settle()
+	w.finishConsumers()
 	if w.failure == "" && !w.beyondTolerance {
 		w.verify()
 	}
