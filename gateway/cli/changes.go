@@ -23,6 +23,9 @@ type changesFlags struct {
 	RetryFor    time.Duration `name:"retry-for" help:"How long to reconnect without progress before giving up. 0 means for ever." default:"1m" env:"-"`
 }
 
+// quietOutage is how long shards may be unavailable before the command says so. A failover is over much sooner.
+const quietOutage = 2 * time.Second
+
 // Help returns the details that kong prints for the command.
 func (changesFlags) Help() string {
 	return "Prints the change feed, one JSON object per line, until it has caught up. It reconnects by itself, and " +
@@ -68,7 +71,8 @@ func (flags changesFlags) Run(std streams) error {
 func printFeed(ctx context.Context, gateway client.Client, flags changesFlags, std streams) (token string, err error) {
 	query := client.FeedQuery{Since: flags.Since, Follow: flags.Follow, Partition: flags.Partition, OnGap: flags.OnGap}
 	var held []byte
-	var trouble string // what was last reported, so that it is not repeated
+	var trouble string        // what was last reported, so that it is not repeated
+	var availableAt time.Time // of the last checkpoint with every shard, or else of the first
 	reached := false
 
 	for item, err := range client.ResumeFeed(ctx, []client.Client{gateway}, query, flags.RetryFor) {
@@ -99,8 +103,9 @@ func printFeed(ctx context.Context, gateway client.Client, flags changesFlags, s
 			}
 			held, token = held[:0], item.Token
 
-			now = ""
-			if len(item.Unavailable) > 0 {
+			if len(item.Unavailable) == 0 || availableAt.IsZero() {
+				availableAt, now = item.Time, ""
+			} else if item.Time.Sub(availableAt) > quietOutage {
 				now = fmt.Sprintf("waiting for the unavailable shards %v", item.Unavailable)
 			}
 
