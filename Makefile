@@ -73,8 +73,8 @@ deps: ## install the build dependencies that are missing: g++ and librocksdb-dev
 	@node/store/binding.sh modfile "$(MODFILE)"
 
 # Debian starts the service of a package that it installs, so the new ones are stopped and disabled.
-test-deps: deps ## install tshark, Prometheus, Chromium, nginx and HAProxy; a few tests are skipped without them
-	@missing=; for p in tshark prometheus chromium nginx haproxy; do \
+test-deps: deps ## install tshark, Prometheus, Chromium, nginx, HAProxy and kcat; a few tests are skipped without them
+	@missing=; for p in tshark prometheus chromium nginx haproxy kcat; do \
 	  PATH=$$PATH:/usr/sbin command -v $$p >/dev/null || missing="$$missing $$p"; done; \
 	[ -n "$$missing" ] || exit 0; \
 	echo "installing:$$missing"; $(SUDO) apt-get update -qq; \

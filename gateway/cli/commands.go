@@ -58,6 +58,7 @@ type commands struct {
 	Backup     backupCommands  `cmd:"" help:"Back up all users to a directory, or verify a backup."`
 	Restore    restoreFlags    `cmd:"" help:"Create the users of a backup, as they were at any time that it covers."`
 	Changes    changesFlags    `cmd:"" help:"Print the change feed: all users, then every write."`
+	Sink       sinkFlags       `cmd:"" help:"Publish the change feed to Kafka."`
 	Purge      purgeFlags      `cmd:"" help:"Erase deleted data from the files of all nodes."`
 	Nodes      nodesCommands   `cmd:"" help:"List, add, drain and replace nodes."`
 	Aggregator aggregatorFlags `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -31,6 +32,7 @@ type Flags struct {
 	SASL         string `name:"kafka-sasl" help:"SASL mechanism: plain, scram-sha-256 or scram-sha-512." placeholder:"MECHANISM"`
 	User         string `name:"kafka-user" help:"SASL user name." placeholder:"NAME"`
 	PasswordFile string `name:"kafka-password-file" help:"File that contains the SASL password. Without it, the password is read from TANDEM_KAFKA_PASSWORD." placeholder:"FILE"`
+	MaxVersion   string `name:"kafka-max-version" help:"Use no requests newer than this Kafka release, such as 2.3. Only for brokers that fail to negotiate versions." placeholder:"RELEASE"`
 }
 
 // PasswordVariable is the environment variable with the SASL password. There is no flag for the password, because
@@ -64,6 +66,14 @@ func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client,
 	// A new partition leader is found after at most MetadataMinAge, whose default is 5 s.
 	common := []kgo.Opt{kgo.SeedBrokers(brokers...), kgo.ClientID("tandem"), kgo.DialTLSConfig(tlsConfig),
 		kgo.SASL(mechanisms...), kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics()}
+	if flags.MaxVersion != "" {
+		versions := kversion.FromString(flags.MaxVersion)
+		if versions == nil {
+			return nil, fmt.Errorf("--kafka-max-version: expected a Kafka release, such as 2.3, found %q", flags.MaxVersion)
+		}
+		common = append(common, kgo.MaxVersions(versions))
+	}
+
 	client, err := kgo.NewClient(append(common, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("--kafka %s: %w", flags.Brokers, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,6 +28,19 @@ type Topic struct {
 	Name       string
 	Partitions int32 // or BrokerDefault
 	Compacted  bool
+}
+
+// maxTopicName is Kafka's limit for the length of a topic's name.
+const maxTopicName = 249
+
+// CheckTopicName returns an error unless Kafka accepts a name, also with a suffix of the given length.
+func CheckTopicName(name string, suffix int) error {
+	const valid = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
+	if name == "" || name == "." || name == ".." || len(name) > maxTopicName-suffix || strings.Trim(name, valid) != "" {
+		return fmt.Errorf("expected 1 to %d letters, digits, '.', '_' and '-', found %.80q", maxTopicName-suffix, name)
+	}
+
+	return nil
 }
 
 // EnsureTopic creates a topic if it is missing, and returns how many partitions it has, which for an existing topic may

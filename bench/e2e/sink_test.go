@@ -1,0 +1,81 @@
+package e2e
+
+import (
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tandem/gateway/api"
+	"tandem/gateway/kafka"
+)
+
+// The topic has a copy of the users and then every write, also those made while the sink was dead.
+func TestSinkIsKilledAndResumes(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	plan.Flags = []string{"--event-retention", "1h"}
+	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, 4)
+	c := startPlan(t, plan)
+
+	brokers, err := kfake.NewCluster(kfake.SeedTopics(1, "Events"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(brokers.Close)
+	flags := kafka.Flags{Brokers: strings.Join(brokers.ListenAddrs(), ",")}
+
+	start := func() *exec.Cmd {
+		sink := exec.CommandContext(t.Context(), filepath.Join(binaries, "gateway"), "sink", "--gateway",
+			"http://"+c.plan.HTTP, "--kafka", flags.Brokers)
+		sink.Stderr = t.Output()
+		if err := sink.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = sink.Wait() })
+		return sink
+	}
+
+	// awaitUsers waits until folding the topic gives that many users.
+	awaitUsers := func(want int) {
+		for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+			users := map[string]bool{}
+			err := kafka.ReadToEnd(t.Context(), flags, "Events", 0, func(r *kgo.Record) error {
+				line, err := api.DecodeFeedLine(r.Value)
+				users[string(r.Key)] = true
+				if line.Op == api.OpDelete {
+					delete(users, string(r.Key))
+				}
+				return err
+			})
+			if err == nil && len(users) == want {
+				return
+			}
+			if time.Now().After(end) {
+				t.Fatalf("the topic has %d users (error: %v), want %d", len(users), err, want)
+			}
+		}
+	}
+
+	c.createNamed("before", "n", 50)
+	sink := start()
+	awaitUsers(50)
+	_ = sink.Process.Kill()
+	_ = sink.Wait()
+
+	c.must(204, "DELETE", "/api/user/"+named("before", "n", 1)[0].ID, "")
+	c.createNamed("while", "n", 30)
+	sink = start()
+	awaitUsers(79)
+
+	_ = sink.Process.Signal(syscall.SIGTERM)
+	if err := sink.Wait(); err != nil {
+		t.Errorf("after SIGTERM: %v, want exit code 0", err)
+	}
+}

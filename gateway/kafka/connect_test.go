@@ -1,0 +1,82 @@
+package kafka
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+)
+
+func writeFile(t *testing.T, content []byte) string {
+	t.Helper()
+
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	return path
+}
+
+// Each case changes one of the settings that work with a broker that needs TLS, a client certificate and SASL.
+func TestTLSAndSASL(t *testing.T) {
+	server := httptest.NewTLSServer(nil) // only for its certificate, which is valid for loopback
+	server.Close()
+	pair := server.TLS.Certificates[0]
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	_, good := startBrokers(t, kfake.NumBrokers(1), kfake.EnableSASL(),
+		kfake.TLS(&tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAnyClientCert}),
+		kfake.Superuser("PLAIN", "ada", "s3cret"), kfake.Superuser("SCRAM-SHA-256", "ada", "s3cret"),
+		kfake.Superuser("SCRAM-SHA-512", "ada", "s3cret"))
+	good.CA = writeFile(t, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]}))
+	good.Cert, good.Key = good.CA, writeFile(t, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
+	good.SASL, good.User = "plain", "ada"
+	good.PasswordFile = writeFile(t, []byte("s3cret\r\n"))
+	t.Setenv(PasswordVariable, "s3cret")
+
+	for name, c := range map[string]struct {
+		change func(*Flags)
+		want   string // part of the error; "" for none
+	}{
+		"plain":             {func(*Flags) {}, ""},
+		"scram-sha-256":     {func(f *Flags) { f.SASL = "SCRAM-SHA-256" }, ""},
+		"scram-sha-512":     {func(f *Flags) { f.SASL = "scram-sha-512" }, ""},
+		"from the variable": {func(f *Flags) { f.PasswordFile = "" }, ""},
+		"wrong password":    {func(f *Flags) { f.PasswordFile = writeFile(t, []byte("s3cret2")) }, "the password"},
+		"empty password":    {func(f *Flags) { f.PasswordFile = writeFile(t, nil) }, "needs a password"},
+		"no user":           {func(f *Flags) { f.User = "" }, "needs --kafka-user"},
+		"no mechanism":      {func(f *Flags) { f.SASL = "" }, "need --kafka-sasl"},
+		"unknown mechanism": {func(f *Flags) { f.SASL = "gssapi" }, "expected plain"},
+		"no SASL":           {func(f *Flags) { f.SASL, f.User, f.PasswordFile = "", "", "" }, "--kafka-sasl"},
+		"no TLS":            {func(f *Flags) { f.CA, f.Cert, f.Key = "", "", "" }, "--kafka-tls"},
+		"unknown CA":        {func(f *Flags) { f.CA = "" }, "--kafka-ca"},
+		"no PEM":            {func(f *Flags) { f.CA = f.PasswordFile }, "no PEM certificates"},
+		"no certificate":    {func(f *Flags) { f.Cert, f.Key = "", "" }, "certificate"},
+		"no key":            {func(f *Flags) { f.Key = "" }, "together"},
+		"version":           {func(f *Flags) { f.MaxVersion = "new" }, "expected a Kafka release"},
+		"URL":               {func(f *Flags) { f.Brokers = "kafka://" + f.Brokers }, "expected host:port"},
+		"no brokers":        {func(f *Flags) { f.Brokers = " , " }, "expected host:port"},
+	} {
+		flags := good
+		c.change(&flags)
+
+		client, err := Connect(t.Context(), flags)
+		if err == nil {
+			client.Close()
+		}
+		if (err == nil) != (c.want == "") ||
+			err != nil && (!strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "s3cret")) {
+			t.Errorf("%s: got %v, want %q and no password", name, err, c.want)
+		}
+	}
+}

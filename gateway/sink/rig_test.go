@@ -1,0 +1,210 @@
+package sink
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tandem/gateway/api"
+	"tandem/gateway/client"
+	"tandem/gateway/kafka"
+)
+
+// script is a gateway whose feed is a fixed list of lines. A token is the number of lines before its checkpoint.
+type script struct {
+	lines    []string     // without newlines; "" stands for a checkpoint
+	released atomic.Int64 // how many of them exist so far
+	cutAt    atomic.Int64 // the next connection to reach this line breaks
+	gone     atomic.Bool  // every request gets 410
+}
+
+// updates returns a feed of n updates of seven users, with a checkpoint after every ten.
+func updates(n int) *script {
+	s := &script{lines: []string{""}}
+	for lsn := 1; lsn <= n; lsn++ {
+		s.lines = append(s.lines, fmt.Sprintf(`{"op":"update","shard":0,"epoch":1,"lsn":%d,`+
+			`"time":"2027-01-05T09:30:00.123Z","user":{"id":"u%d","name":"Zoë","email":"e","group":1}}`, lsn, lsn%7))
+		if lsn%10 == 0 {
+			s.lines = append(s.lines, "")
+		}
+	}
+	s.released.Store(int64(len(s.lines)))
+
+	return s
+}
+
+func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.gone.Load() {
+		http.Error(w, `{"status":410,"detail":"shard 0 no longer has the next event"}`, http.StatusGone)
+		return
+	}
+
+	w.Header().Set(api.ShardsHeader, "2")
+	next, _ := strconv.Atoi(r.URL.Query().Get("since"))
+	for r.Context().Err() == nil {
+		switch {
+		case next > 0 && s.cutAt.CompareAndSwap(int64(next), 0):
+			return
+		case next >= int(s.released.Load()):
+			w.(http.Flusher).Flush()
+			time.Sleep(time.Millisecond)
+			continue
+		case s.lines[next] == "":
+			_, _ = w.Write(api.AppendFeedCheckpoint(nil, api.FeedLine{Token: strconv.Itoa(next + 1)}))
+		default:
+			fmt.Fprintln(w, s.lines[next])
+		}
+		next++
+	}
+}
+
+// rig connects a script to Kafka.
+type rig struct {
+	t       *testing.T
+	config  Config
+	gateway client.Client
+}
+
+func newRig(t *testing.T, feed *script, brokers string) rig {
+	server := httptest.NewServer(feed)
+	t.Cleanup(server.Close)
+	gateway, err := client.New(client.Flags{Gateway: server.URL}, time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return rig{t, Config{Kafka: kafka.Flags{Brokers: brokers}, Topic: "Events", Partitions: 3, Log: t.Output()}, gateway}
+}
+
+// startFake starts kfake on loopback, and returns it with its addresses.
+func startFake(t *testing.T, options ...kfake.Opt) (*kfake.Cluster, string) {
+	cluster, err := kfake.NewCluster(options...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cluster.Close)
+
+	return cluster, strings.Join(cluster.ListenAddrs(), ",")
+}
+
+// run runs a sink until ctx ends. Without a StopGrace, that is a crash: it sends Kafka nothing more.
+func (r rig) run(ctx context.Context) error {
+	s, err := Open(ctx, r.config)
+	if err != nil {
+		return err
+	}
+	defer Close(s)
+
+	return Run(ctx, s, []client.Client{r.gateway})
+}
+
+// start runs a sink in the background, until stop is called or the test ends.
+func (r rig) start() (stop func()) {
+	ctx, cancel := context.WithCancel(r.t.Context())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if err := r.run(ctx); err != nil {
+			r.t.Errorf("the sink failed: %v", err)
+		}
+	}()
+
+	stop = func() {
+		cancel()
+		<-done
+	}
+	r.t.Cleanup(stop)
+
+	return stop
+}
+
+// read returns the records of a topic, partition after partition.
+func (r rig) read(topic string, partitions int32) (records []*kgo.Record, err error) {
+	for partition := int32(0); partition < partitions && err == nil; partition++ {
+		err = kafka.ReadToEnd(r.t.Context(), r.config.Kafka, topic, partition, func(record *kgo.Record) error {
+			records = append(records, record)
+			return nil
+		})
+	}
+
+	return records, err
+}
+
+func (r rig) events() []*kgo.Record {
+	r.t.Helper()
+
+	records, err := r.read("Events", 3)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+
+	return records
+}
+
+// position returns the saved token, or 0.
+func (r rig) position() int {
+	records, _ := r.read("Events.position", 1) // the sink may not have created it yet
+	if len(records) == 0 {
+		return 0
+	}
+	token, _ := strconv.Atoi(string(records[len(records)-1].Value))
+
+	return token
+}
+
+func (r rig) await(what string, done func() bool) {
+	r.t.Helper()
+
+	for end := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) || r.t.Failed() {
+			r.t.Fatalf("gave up waiting for %s", what)
+		}
+	}
+}
+
+func (r rig) awaitPosition(token int) {
+	r.t.Helper()
+	r.await(fmt.Sprint("the position ", token), func() bool { return r.position() == token })
+}
+
+// checkUpdates checks that records have every line of an updates feed, and that each user's lines have its id as the
+// key, share a partition and first appear in order. It returns the number of repeats.
+func checkUpdates(t *testing.T, feed *script, records []*kgo.Record) (repeats int) {
+	t.Helper()
+
+	seen, partitions := map[string]bool{}, map[string]int32{}
+	newest := map[string]uint64{}
+	for _, record := range records {
+		line, err := api.DecodeFeedLine(record.Value)
+		id := line.User.ID
+		if partition, known := partitions[id]; err != nil || id != string(record.Key) || known && partition != record.Partition {
+			t.Fatalf("%s has the key %q and the partition %d (error: %v)", record.Value, record.Key, record.Partition, err)
+		}
+		partitions[id] = record.Partition
+
+		if seen[string(record.Value)] {
+			repeats++
+		} else if line.LSN < newest[id] {
+			t.Fatalf("%s follows LSN %d", record.Value, newest[id])
+		}
+		seen[string(record.Value)] = true
+		newest[id] = max(newest[id], line.LSN)
+	}
+
+	for _, line := range feed.lines {
+		if line != "" && !seen[line] {
+			t.Fatalf("the topic lacks %s", line)
+		}
+	}
+
+	return repeats
+}
