@@ -19,6 +19,9 @@ import (
 // copyCommitInterval is the most work that is lost if a backup is killed before it has caught up.
 const copyCommitInterval = 2 * time.Second
 
+// quietOutage is how long shards may be unavailable without a note, because failovers are routine.
+const quietOutage = time.Second
+
 // ErrIncomplete marks a run that ended early. What it committed is kept, and the next run continues from there.
 var ErrIncomplete = errors.New("backup incomplete")
 
@@ -246,7 +249,9 @@ func watchShards(r *run, line api.FeedLine) error {
 	if r.Wait > 0 && time.Since(r.unavailableSince) > r.Wait {
 		return fmt.Errorf("giving up after %v: %s", r.Wait, problem)
 	}
-	report(r, problem+"; waiting")
+	if time.Since(r.unavailableSince) > quietOutage {
+		report(r, problem+"; waiting")
+	}
 
 	return nil
 }
