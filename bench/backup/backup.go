@@ -67,10 +67,12 @@ func (c Command) Run(notice shutdown.Notice) error {
 		return restored.Err
 	}
 
-	if steps[1], err = measure(c, restored.Plan, false, "backup", "verify", files); err != nil {
+	steps[1], err = measure(c, restored.Plan, false, "backup", "verify", files)
+	if err != nil {
 		return err
 	}
-	if steps[2], err = measure(c, restored.Plan, false, "restore", files); err != nil {
+	steps[2], err = measure(c, restored.Plan, false, "restore", files)
+	if err != nil {
 		return err
 	}
 
@@ -86,7 +88,8 @@ func (c Command) Run(notice shutdown.Notice) error {
 
 // fill creates the users, and lets the cluster rest.
 func fill(c Command, plan cluster.Plan) error {
-	client := target.NewClient(target.Service{URL: "http://" + plan.HTTP}, load.Workers, true, load.FillTimeout, time.Now())
+	service := target.Service{URL: "http://" + plan.HTTP}
+	client := target.NewClient(service, load.Workers, true, load.FillTimeout, time.Now())
 	defer client.Close()
 	client.Early = plan.Early
 
