@@ -105,6 +105,6 @@ func FitSuffix(s *Suffix, history []Position, end uint64) SuffixFit {
 	return LogComplete
 }
 
-// UnusedSuffixFor is how long, in ns, a former witness waits before it deletes a suffix. By then the readmissions of the
-// other shards are normally over, and a backup that flaps has had this node named again.
+// UnusedSuffixFor is how long, in ns, a former witness waits before it deletes a suffix. By then the readmissions of
+// the other shards are normally over, and a backup that flaps has had this node named again.
 const UnusedSuffixFor = 5000 * 1000 * 1000

@@ -30,7 +30,8 @@ type Command struct {
 }
 
 // Run fills a cluster and backs it up, then restores the backup into a second cluster. It prints the measurements.
-func (c Command) Run(notice shutdown.Notice) error {
+func (flags Command) Run(notice shutdown.Notice) error {
+	c := flags
 	err := cmp.Or(
 		limits.CheckRange("--records", float64(c.Records), 1, limits.MaxUsers),
 		limits.CheckRange("--rate", c.Rate, 1, maxRate),

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"tandem/bench/cluster"
@@ -41,6 +42,11 @@ func (flags Command) Run(notice shutdown.Notice) error {
 	connections, _, connectionsErr := limits.Connections(c.Connections, limits.FilesNeeded(nodes), files)
 	kinds, kindsErr := fault.ExpandKinds(c.Kinds)
 	sizeErr := limits.CheckClusterSize("--nodes", c.Nodes, load.DefaultLayout.Shards)
+
+	// These faults hit the only copy, and a leader with a witness does not have that. Earlier releases lack the flag.
+	if c.Bin == "" && slices.ContainsFunc(kinds, fault.IsSoleCopy) {
+		c.AloneAfter = cmp.Or(c.AloneAfter, "0")
+	}
 
 	err := cmp.Or(checkChaos(c), load.CheckFlags(c.Flags), sizeErr, filesErr, connectionsErr, kindsErr,
 		checkAloneAfter(c.AloneAfter, kinds))

@@ -33,7 +33,7 @@ func (c *testCluster) awaitHealthyWith(users []workload.User) {
 
 func TestAdviceForALostLeaderWithoutBackup(t *testing.T) {
 	t.Parallel()
-	c := startSmall(t, 3)
+	c := startWithoutWitnesses(t, planSmall(t, 3))
 	users := createMany(t, c, 0, 40)
 	c.settle()
 

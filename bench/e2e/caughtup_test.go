@@ -29,11 +29,11 @@ func (c *testCluster) awaitProbe(i int, flag string, code int, words string) {
 func TestCaughtUpWaitsForEveryReplica(t *testing.T) {
 	t.Parallel()
 
-	c := startTest(t, 3)
+	c := startWithoutWitnesses(t, planTest(t, 3))
 	c.awaitProbe(1, "--caught-up", 0, "")
 
 	c.stop(1)
-	c.awaitAdvice("16 with one and a witness, 0 with one, 0 not served")
+	c.awaitAdvice("16 with one, 0 not served")
 	c.awaitProbe(1, "--caught-up", 1, "query readiness")
 	c.awaitProbe(0, "--caught-up", 0, "") // db-0 is caught up although it leads without a backup
 

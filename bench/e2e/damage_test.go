@@ -284,7 +284,7 @@ func (c *testCluster) sort(t *testing.T, users []workload.User, other int) (serv
 // reported, and are not served until an operator accepts the loss. What remains then becomes their data on both nodes.
 func TestCorruptWALOfALeaderWithoutBackup(t *testing.T) {
 	t.Parallel()
-	c := startTest(t, 3)
+	c := startWithoutWitnesses(t, planTest(t, 3))
 	dir := filepath.Join(c.plan.Dir, "db-0")
 	users := createMany(t, c, 0, 100)
 	c.settle() // on a busy machine a backup may have fallen out of sync by now

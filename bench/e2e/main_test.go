@@ -152,6 +152,13 @@ func startPlan(t *testing.T, plan cluster.Plan) *testCluster {
 	return adopt(t, plan, processes, err)
 }
 
+// startWithoutWitnesses starts the cluster of a plan for a test in which the latest writes must be on one disk only.
+func startWithoutWitnesses(t *testing.T, plan cluster.Plan) *testCluster {
+	t.Helper()
+	plan.Flags = append(plan.Flags, "--alone-after", "0")
+	return startPlan(t, plan)
+}
+
 // patientSettings sets timeouts long enough that a busy machine does not affect a cluster. It is never modified.
 var patientSettings = []string{"TANDEM_DEADLINE=8s", "TANDEM_TRY=8s", "TANDEM_LEASE=1s", "TANDEM_GRACE=1200ms",
 	"TANDEM_SILENT=900ms", "TANDEM_SLOW_DISK=900ms"}
@@ -160,10 +167,15 @@ var patientSettings = []string{"TANDEM_DEADLINE=8s", "TANDEM_TRY=8s", "TANDEM_LE
 // responses that must not depend on machine load, or where a retry would distort a count.
 func startPatient(t *testing.T, nodes int) *testCluster {
 	t.Helper()
+	return startPlan(t, planPatient(t, nodes))
+}
+
+func planPatient(t *testing.T, nodes int) cluster.Plan {
+	t.Helper()
 	plan := planTest(t, nodes)
 	// CPU contention between the many processes must not cause view changes.
 	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, nodes+1)
-	return startPlan(t, plan)
+	return plan
 }
 
 // judged makes ask check every request and response against the OpenAPI description.

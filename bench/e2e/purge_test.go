@@ -115,7 +115,7 @@ func (c *testCluster) lose(i int) {
 
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		_, text := runGatewayStatus(c.t, c.plan.HTTP)
-		if strings.Contains(text, "16 with one and a witness, 0 with one, 0 not served") {
+		if strings.Contains(text, "8 with two copies") && strings.Contains(text, ", 0 not served") {
 			return
 		}
 		if time.Now().After(deadline) {
@@ -235,7 +235,7 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 // A node that is down is reported, and the others drop the WAL that they were retaining for it.
 func TestPurgeReportsUnreachableNodes(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startWithoutWitnesses(t, planPatient(t, 3))
 	name := newMarker()
 
 	c.writeMarked(201, "POST", "gone", name, "e")

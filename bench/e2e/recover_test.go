@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/bench/cluster"
 	"tandem/bench/workload"
 	"tandem/node/store"
 	"tandem/shard"
@@ -21,10 +22,15 @@ import (
 // startSmall starts a cluster with two shards for each pair of nodes.
 func startSmall(t *testing.T, nodes int) *testCluster {
 	t.Helper()
+	return startPlan(t, planSmall(t, nodes))
+}
+
+func planSmall(t *testing.T, nodes int) cluster.Plan {
+	t.Helper()
 	plan := planTest(t, nodes)
 	plan.Shards = 2 * nodes
 
-	return startPlan(t, plan)
+	return plan
 }
 
 // dataDirs returns the data directories of some nodes, or of all if none is named.
@@ -331,7 +337,7 @@ func TestRecoverVerifiesCopies(t *testing.T) {
 // TestRecoverPastACorruptWAL removes the WAL of the newest copy, so the recovery must fall back to the older ones.
 func TestRecoverPastACorruptWAL(t *testing.T) {
 	t.Parallel()
-	c := startSmall(t, 3)
+	c := startWithoutWitnesses(t, planSmall(t, 3))
 	users := createMany(t, c, 0, 40)
 	c.settle()
 	c.killNodes()

@@ -32,7 +32,7 @@ func TestEventsSurviveSnapshots(t *testing.T) {
 	const users = 300
 	c.createNamed("u", strings.Repeat("n", 4000), users) // several chunks for each snapshot, and pages for each feed
 	c.must(201, "POST", "/api/user/", `{"id":"gone","name":"first","email":"e","group":1}`)
-	c.must(200, "PUT", "/api/user/gone", `{"name":"second","email":"e","group":2}`)
+	c.must(200, "PUT", "/api/user/", `{"id":"gone","name":"second","email":"e","group":2}`)
 	c.must(204, "DELETE", "/api/user/gone", "")
 
 	want := c.history()

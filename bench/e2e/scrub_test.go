@@ -20,10 +20,11 @@ import (
 var scrubLayout = shard.Layout{Nodes: 3, Shards: 3}
 
 // startScrubbing starts a cluster of three shards that scrubs all the time, with small table files.
-func startScrubbing(t *testing.T) *testCluster {
+func startScrubbing(t *testing.T, flags ...string) *testCluster {
 	t.Helper()
 	plan := planTest(t, scrubLayout.Nodes)
 	plan.Shards = scrubLayout.Shards
+	plan.Flags = flags
 	env := slices.Concat([]string{"env", "TANDEM_SCRUB_EVERY=1ms", "TANDEM_TABLE_KB=4"}, patientSettings)
 	plan.Wraps = slices.Repeat([][]string{env}, plan.Nodes+1)
 
@@ -168,7 +169,7 @@ func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 // Discarding the only serving replica needs --force. The documented steps then restore the other replica's users.
 func TestOutOfSyncReplicaCanBeKept(t *testing.T) {
 	t.Parallel()
-	c := startScrubbing(t)
+	c := startScrubbing(t, "--alone-after", "0")
 	users := createMany(t, c, 0, 300)
 	short := c.dataDirs()[0]
 

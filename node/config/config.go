@@ -248,6 +248,8 @@ func LeaseTiming(c Config) lease.Timing {
 	t.Lease = int64(c.Lease)
 	t.Grace = int64(c.Grace)
 	t.Silent = int64(c.PeerTimeout)
-	t.AloneAfter = aloneAfter
+	if aloneAfter > 0 { // a witness is found silent only after --peer-timeout, and then needs time for a new epoch
+		t.AloneAfter = max(aloneAfter, 2*t.Silent)
+	}
 	return t
 }

@@ -37,3 +37,11 @@ func TestAloneAfterIsParsed(t *testing.T) {
 		}
 	}
 }
+
+func TestLongTimeoutsExtendAloneAfter(t *testing.T) {
+	for text, want := range map[string]time.Duration{"1s": 6 * time.Second, "0": 0} {
+		if got := LeaseTiming(Config{AloneAfter: text, PeerTimeout: 3 * time.Second}).AloneAfter; got != int64(want) {
+			t.Errorf("%s with a peer timeout of 3s: got %d ns, want %v", text, got, want)
+		}
+	}
+}
