@@ -119,7 +119,7 @@ func awaitCurrent(handles *bus.Replicas) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("shards %v may have missed deletes: %s", behind, reason)
+			return fmt.Errorf("shards %v may still have deleted users: %s", behind, reason)
 		}
 	}
 }

@@ -17,6 +17,10 @@ import (
 // because one stalled shard holds up the others in the frame.
 const changesTimeout = 40 * time.Millisecond
 
+// changesBytes limits a response, as measured by shard.ChangeSize. A frame has at most 4,096 entries, so a limit of
+// wire.PageBytes would be too high for the smallest ones.
+const changesBytes = 256 << 10
+
 // serveChanges responds with the committed writes that follow each cursor. They come from the replica's request-id
 // window or, if they are older, from its event log. Like a page of a list, the response holds a page slot until it is
 // sent.
@@ -31,7 +35,7 @@ func serveChanges(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, 
 	}()
 
 	response := &wire.Message{Kind: wire.Events, ID: m.ID}
-	room := wire.PageBytes
+	room := changesBytes
 	for i, reply := range queryReplicas(replicas, m.Cursors) {
 		s, origin := m.Cursors[i].Shard, m.Cursors[i].Origin
 
@@ -47,7 +51,7 @@ func serveChanges(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, 
 				reason = busy.Text
 			} else {
 				events, err = store.ReadEvents(scanned.Scan, after, reply.Changes.Horizon.LSN, math.MaxInt,
-					wire.PageBytes/len(m.Cursors))
+					changesBytes/len(m.Cursors))
 				<-clients.Scans
 			}
 			store.CloseScan(scanned.Scan)
@@ -86,7 +90,7 @@ func queryReplicas(replicas *bus.Replicas, cursors []wire.Cursor) []shard.Reply 
 	pending := make([]chan shard.Reply, len(cursors))
 	events := make([]*replica.Event, len(cursors))
 	for i, c := range cursors {
-		share := wire.PageBytes / len(cursors)
+		share := changesBytes / len(cursors)
 		query := &shard.ChangesQuery{Origin: c.Origin, After: shard.Position(c.After), MaxBytes: share}
 		pending[i] = make(chan shard.Reply, 1)
 		events[i] = &replica.Event{Kind: replica.ChangesAsked, Shard: int(c.Shard), Caller: pending[i], Query: query}
