@@ -118,7 +118,7 @@ func guarded(t *testing.T, w *Service, c auth.Config, handler http.Handler) http
 var leastRoles = map[string]string{
 	"GET /livez": "", "GET /readyz": "", "GET /healthz": "", "GET /docs": "", "GET /docs/{file}": "",
 	"GET /openapi.yaml": "", "GET /openapi.json": "", "OPTIONS /api/user": "",
-	"GET /metrics": "read", "GET /status": "read", "GET /api/user": "read", "GET /api/user/count": "read",
+	"GET /metrics": "read", "GET /status": "read", "GET /api/user": "read", "GET /api/user/count": "read", "GET /api/user/changes": "read",
 	"GET /api/user/{id}": "read", "GET /": "read", "GET /console.js": "read", "GET /status/events": "read",
 	"HEAD /api/user/{id}": "read", "GET /console.css": "read", "GET /icon.svg": "read",
 	"POST /api/user": "write", "PUT /api/user": "write", "POST /api/user/batch": "write", "PATCH /api/user/{id}": "write",
