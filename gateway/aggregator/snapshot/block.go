@@ -39,7 +39,6 @@ type block struct {
 
 // record is a user, or its deletion if JSON is empty.
 type record struct {
-	_msgpack   struct{} `msgpack:",as_array"`
 	Shard      int
 	ID         string
 	Epoch, LSN uint64
@@ -51,6 +50,7 @@ func writeBlocks(w io.Writer, users iter.Seq2[fold.Key, fold.User], position fol
 	var written int64
 	var buffer bytes.Buffer
 	encoder := msgpack.NewEncoder(&buffer)
+	encoder.UseArrayEncodedStructs(true)
 	encoder.UseCompactInts(true)
 
 	write := func(b block) error {
