@@ -53,7 +53,7 @@ func kcat(t *testing.T, brokers string, args ...string) string {
 	return string(out)
 }
 
-// The sink crashes, and then the brokers stand still for a while. Both the brokers and the reader are librdkafka's.
+// The sink crashes, and then the brokers hang for a while. Both the brokers and the reader are librdkafka's.
 func TestAgainstLibrdkafka(t *testing.T) {
 	t.Parallel()
 	mock, brokers := startMock(t)

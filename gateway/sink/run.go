@@ -74,7 +74,7 @@ func Run(ctx context.Context, s Sink, gateways []client.Client) error {
 
 		case api.OpCopy:
 			// The checkpoint before a shard's first copied user has the position from which its events follow. If a
-			// crash lost it, the copy would start anew, and a user deleted meanwhile would stay in the topic.
+			// crash lost it, the copy would restart, and a user deleted meanwhile would stay in the topic.
 			if !copying[item.Shard] {
 				copying[item.Shard] = true
 				at, kafkaErr = save(kafkaCtx, s, at)
