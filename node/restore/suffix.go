@@ -75,7 +75,8 @@ func planCompletions(p Plan) map[int]Completion {
 	return completions
 }
 
-// laterSuffix returns the store with the latest suffix of shard s, if that ends after the recovered shard's log.
+// laterSuffix returns the store with the latest suffix of shard s, if that has writes after the recovered shard's log.
+// A suffix without entries has no write to lose: it only shows that the copies were taken at different times.
 func laterSuffix(p Plan, s int) (later Found, ok bool) {
 	var latest shard.Position
 	if winner := p.Winners[s].Node; winner != shard.NoNode {
@@ -86,8 +87,9 @@ func laterSuffix(p Plan, s int) (later Found, ok bool) {
 	}
 
 	for _, f := range slices.Concat(p.Stores, p.Unused) {
-		if (f.Unusable == "" || f.Outside) && shard.ComparePositions(f.Suffixes[s].At, latest) > 0 {
-			latest = f.Suffixes[s].At
+		suffix := f.Suffixes[s]
+		if (f.Unusable == "" || f.Outside) && suffix.End > suffix.Base && shard.ComparePositions(suffix.At, latest) > 0 {
+			latest = suffix.At
 			later, ok = f, true
 		}
 	}

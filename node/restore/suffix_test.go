@@ -99,3 +99,15 @@ func TestRecoverReportsASuffixThatItCannotUse(t *testing.T) {
 		}
 	}
 }
+
+// A node that was named while no writes arrived keeps an empty suffix for some seconds after its naming has ended.
+func TestRecoverIgnoresASuffixWithoutEntries(t *testing.T) {
+	p, _ := planFor(t, witnessedCopies(t, shard.Position{Epoch: 1, LSN: 6}, 0))
+	suffix := p.Stores[2].Suffixes[0]
+	suffix.Base = suffix.End
+	p.Stores[2].Suffixes[0] = suffix
+
+	if regressed, notes := Regressed(p), suffixNotes(p, 0); len(regressed) > 0 || len(notes) > 0 {
+		t.Errorf("got the regressed shards %v and the notes %q, want none", regressed, notes)
+	}
+}
