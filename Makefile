@@ -200,8 +200,8 @@ sim planted sbom: GOFLAGS := -buildvcs=false
 sim: ## run the simulator; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, RESIZE=1 to add, drain and replace nodes, WITNESS=1 with witnesses, FEED=1 with consumers of the change feed, SECONDS=time limit
 	@go test ./shard/sim -count=1 -timeout 12h -v -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) $(if $(SINGLE),-sim.single) $(if $(RESIZE),-sim.resize) $(if $(WITNESS),-sim.witness) $(if $(FEED),-sim.feed) $(if $(SECONDS),-sim.seconds=$(SECONDS)) | grep -v '^=== '
 
-planted: ## plant bugs in copies of the protocol and check that the simulator finds each; PLANTED=short for the quick ones
-	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) | grep -E 'caught|FAIL|^ok|fails without'
+planted: ## plant bugs in copies of the protocol and check that the simulator finds each; PLANTED=short for the quick ones, ARGS=extra flags
+	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) $(ARGS) | grep -E 'caught|FAIL|^ok|fails without'
 
 base-images: ## without a registry, create the images that the others start from; BASE=command that takes a Debian release's name
 	@$(if $(BASE),docker image inspect golang:1.26-trixie debian:trixie-slim >/dev/null 2>&1 || $(SUDO) env -u GOFLAGS $(BASE) trixie,:)
