@@ -97,6 +97,28 @@ func readOne(t *testing.T, in *bufio.Reader) *wire.Message {
 	}
 }
 
+// The cause reaches the log even if the node's last logged outage was an ordinary one.
+func TestUndecodableFrameIsReported(t *testing.T) {
+	for sent, want := range map[string]string{
+		"HTTP/1.1 400":             "expected 0xce",
+		"\xce\x00\x00\x00\x01\x90": "found 0 elements",
+	} {
+		link := testLink()
+		link.tick = time.Hour // no heartbeat
+		theirs, ended := connectLink(t, link, 0)
+		if _, err := io.WriteString(theirs, sent); err != nil {
+			t.Fatal(err)
+		}
+
+		err := <-ended
+		now := outage{kind: outageKind(err), at: time.Now()}
+		last := outage{kind: outageLost, at: now.at.Add(-time.Minute)}
+		if !strings.Contains(err.Error(), want) || !shouldLog(now, last, last.at) {
+			t.Errorf("%q: got %q of the kind %s, want %q in the log", sent, err, now.kind, want)
+		}
+	}
+}
+
 // The latest pong sets the clock offset, whether the offset grows or shrinks. Other responses do not change it, and a
 // deadline converted to the node's clock is never too late.
 func TestLatestPongSetsClockOffset(t *testing.T) {

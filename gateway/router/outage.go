@@ -18,15 +18,16 @@ const (
 
 // The kinds of outage, apart from rejected handshakes, whose kind is a shard.Misfit.
 const (
-	outageLost       = "lost"       // the connection broke, or the dial failed
-	outageUndecided  = "undecided"  // the node or the gateway has no cluster yet
-	outageUnresolved = "unresolved" // the node's name has no address
+	outageLost        = "lost"        // the connection broke, or the dial failed
+	outageUndecided   = "undecided"   // the node or the gateway has no cluster yet
+	outageUnresolved  = "unresolved"  // the node's name has no address
+	outageUndecodable = "undecodable" // the node sent an invalid frame
 )
 
 // outage reports a failed dial or the end of a connection.
 type outage struct {
 	node     string
-	kind     string // outageLost, outageUndecided, outageUnresolved or a shard.Misfit
+	kind     string // one of the kinds above, or a shard.Misfit
 	err      error
 	lifetime time.Duration // how long the connection lasted; 0 for a failed dial
 	at       time.Time
@@ -42,6 +43,8 @@ func outageKind(err error) string {
 		return outageUndecided
 	case errors.Is(err, proc.ErrName):
 		return outageUnresolved
+	case errors.Is(err, errUndecodable):
+		return outageUndecodable
 	}
 	return outageLost
 }
@@ -81,5 +84,5 @@ func shouldLog(o, last outage, started time.Time) bool {
 
 // isMismatch reports whether an outage is a rejected handshake.
 func isMismatch(o outage) bool {
-	return o.kind != outageLost && o.kind != outageUndecided && o.kind != outageUnresolved
+	return o.kind != outageLost && o.kind != outageUndecided && o.kind != outageUnresolved && o.kind != outageUndecodable
 }

@@ -3,6 +3,7 @@ package router
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -23,9 +24,12 @@ const (
 	wakeMinPending = 8 // with fewer pending requests, the reader is woken only on heartbeat ticks
 )
 
+// errUndecodable ends a connection on which the node has sent something other than a valid frame.
+var errUndecodable = errors.New("cannot decode a frame from the node")
+
 // readLink decodes a session's frames and sends them to out in batches, until the connection fails or quit is closed.
-// It then closes out.
-func readLink(link *Link, s session, out chan<- []*wire.Message, quit <-chan struct{}) {
+// It then closes out. After a failure it first sends the cause to failure, which must have room for it.
+func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- error, quit <-chan struct{}) {
 	defer close(out)
 
 	in := bufio.NewReaderSize(wakeableReader{s.conn, s.in}, s.in.Size())
@@ -37,12 +41,14 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, quit <-chan str
 		for len(batch) == 0 || in.Buffered() >= wire.HeadSize && len(batch) < maxBatch {
 			body, err := wire.ReadFrame(in, buffer)
 			if err != nil {
+				failure <- readError(err)
 				return
 			}
 			buffer = body
 
 			m := &wire.Message{}
 			if err := codec.Decode(m, body); err != nil {
+				failure <- readError(err)
 				return
 			}
 
@@ -72,6 +78,18 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, quit <-chan str
 			return
 		}
 	}
+}
+
+// readError describes why a connection can no longer be read.
+func readError(err error) error {
+	switch {
+	case errors.Is(err, wire.ErrFrame), errors.Is(err, wire.ErrChecksum):
+		return fmt.Errorf("%w: %v", errUndecodable, err)
+	case err == io.EOF:
+		return errors.New("connection lost")
+	}
+
+	return fmt.Errorf("connection lost: %v", err)
 }
 
 // wakeReader makes the wakeableReader of a connection check the socket now.

@@ -34,7 +34,8 @@ type session struct {
 func serveLink(router *Router, link *Link, s session) error {
 	responses := make(chan []*wire.Message, 16)
 	quit := make(chan struct{})
-	go readLink(link, s, responses, quit)
+	readFailure := make(chan error, 1)
+	go readLink(link, s, responses, readFailure, quit)
 
 	ticker := time.NewTicker(link.tick)
 	defer ticker.Stop()
@@ -72,7 +73,7 @@ func serveLink(router *Router, link *Link, s session) error {
 
 		case batch, open := <-responses:
 			if !open {
-				err = errors.New("connection lost")
+				err = <-readFailure
 			}
 			beat.sinceFrame = 0
 			beat.awaiting = 0
