@@ -182,6 +182,9 @@ func TestUserFailures(t *testing.T) {
 		case "busy":
 			w.Header().Set("Retry-After", "60")
 			w.WriteHeader(http.StatusServiceUnavailable)
+		case "silent":
+			w.Header().Set("Retry-After", "60")
+			http.Error(w, `{"detail":"the write may have been applied or may still be"}`, http.StatusServiceUnavailable)
 		case "moved":
 			http.Redirect(w, r, "/site", http.StatusMovedPermanently)
 		case "site":
@@ -198,13 +201,14 @@ func TestUserFailures(t *testing.T) {
 		code int
 		says string
 	}{
-		server.URL + "/401":   {exitDenied, "--token-file"},
-		server.URL + "/403":   {exitDenied, `\x1b[2J`},
-		server.URL + "/busy":  {ExitUnreachable, "may have been applied"},
-		server.URL + "/moved": {ExitUnreachable, "redirected"},
-		server.URL + "/site":  {ExitUnreachable, "not a gateway"},
-		server.URL + "/other": {ExitUnreachable, "no gateway at"},
-		closed.URL:            {ExitUnreachable, "connection refused\n"},
+		server.URL + "/401":    {exitDenied, "--token-file"},
+		server.URL + "/403":    {exitDenied, `\x1b[2J`},
+		server.URL + "/busy":   {ExitUnreachable, "may have been applied"},
+		server.URL + "/silent": {ExitUnreachable, "may still be\n"},
+		server.URL + "/moved":  {ExitUnreachable, "redirected"},
+		server.URL + "/site":   {ExitUnreachable, "not a gateway"},
+		server.URL + "/other":  {ExitUnreachable, "no gateway at"},
+		closed.URL:             {ExitUnreachable, "connection refused\n"},
 	} {
 		if code, out, log := runUser(url, "delete", "a"); code != want.code || out != "" || !strings.Contains(log, want.says) {
 			t.Errorf("%s: exit code %d, want %+v:\n%s%s", url, code, want, out, log)

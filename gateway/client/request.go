@@ -30,6 +30,9 @@ const (
 	maxPageBytes = 128 << 20
 )
 
+// uncertainWrite is the warning about a failed write whose outcome is unknown. A gateway uses the same words.
+const uncertainWrite = "the write may have been applied"
+
 // temporaryStatuses are the HTTP statuses after which the same request may succeed a moment later.
 var temporaryStatuses = []int{http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway,
 	http.StatusServiceUnavailable, http.StatusGatewayTimeout}
@@ -97,8 +100,8 @@ func send(c Client, r request) (reply, error) {
 		if notConnected {
 			err = fmt.Errorf("cannot reach the gateway at %s (--gateway): %w", prepared.URL.Host, failed)
 		}
-		if mayBeApplied {
-			err = fmt.Errorf("%w; the write may have been applied", err)
+		if mayBeApplied && !strings.Contains(err.Error(), uncertainWrite) { // the gateway may have said so already
+			err = fmt.Errorf("%w; %s", err, uncertainWrite)
 		}
 
 		return reply{}, err
