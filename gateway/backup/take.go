@@ -124,7 +124,8 @@ func outcome(r run, feedErr error, stopped bool) error {
 	case errors.Is(feedErr, client.ErrGap): // other gaps are answered with a new copy
 		return fmt.Errorf("%s belongs to another cluster (%s); use a new directory: %w", r.Dir, r.Manifest.Incarnation,
 			feedErr)
-	case !r.connected && errors.Is(feedErr, client.ErrPermanent), errors.Is(feedErr, errOtherCluster):
+	case !r.connected && errors.Is(feedErr, client.ErrPermanent), errors.Is(feedErr, errOtherCluster),
+		client.IsDenied(feedErr):
 		return feedErr
 	case !r.connected:
 		return fmt.Errorf("%w: %w", ErrUnreachable, feedErr)

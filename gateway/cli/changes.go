@@ -30,8 +30,8 @@ const quietOutage = 2 * time.Second
 func (changesFlags) Help() string {
 	return "Prints the change feed, one JSON object per line, until it has caught up. It reconnects by itself, and " +
 		"prints no line twice. At the end it writes the token from which to continue to standard error. " +
-		"Exit code: 0 caught up, or interrupted while following; 1 invalid request, or the output failed; " +
-		"2 a gap, or interrupted before catching up; 3 the gateway or a shard cannot be reached."
+		"Exit code: 0 caught up, or interrupted while following; 1 invalid request, a refused token, or the output " +
+		"failed; 2 a gap, or interrupted before catching up; 3 the gateway or a shard cannot be reached."
 }
 
 // Run runs "tandem changes".
@@ -59,7 +59,7 @@ func (flags changesFlags) Run(std streams) error {
 		return exitError{ExitIncomplete, errInterrupted}
 	case errors.Is(err, client.ErrGap):
 		return exitError{ExitIncomplete, err}
-	case client.StatusOf(err) == http.StatusBadRequest:
+	case client.StatusOf(err) == http.StatusBadRequest, client.IsDenied(err):
 		return exitError{exitFailed, err}
 	}
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"time"
 
 	"tandem/gateway/backup"
@@ -31,9 +30,9 @@ type digests = map[backup.PartID]backup.Digest
 func (restoreFlags) Help() string {
 	return "Creates the users of a backup in a cluster that has none, with any number of nodes and shards, and then " +
 		"compares the cluster with the backup. It never changes or deletes a user. Exit code: 0 restored exactly, " +
-		"1 refused (such as a cluster with users, or a time that the backup does not cover), 2 incomplete (the output " +
-		"shows how to resume), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing, 5 finished, " +
-		"but the cluster differs from the backup."
+		"1 refused (such as a cluster with users, a token that may not write, or a time that the backup does not " +
+		"cover), 2 incomplete (the output shows how to resume), 3 the gateway is unavailable, 4 a file of the backup " +
+		"is corrupt or missing, 5 finished, but the cluster differs from the backup."
 }
 
 // Run runs "tandem restore".
@@ -81,7 +80,10 @@ func (flags restoreFlags) Run(std streams) error {
 	}
 	progress.Stop(display)
 
-	if err != nil {
+	switch {
+	case client.IsDenied(err):
+		return exitError{exitFailed, fmt.Errorf("%w; with such a token, continue with %s", err, resume)}
+	case err != nil:
 		return exitError{ExitIncomplete, fmt.Errorf("restore incomplete: %w; continue with %s", err, resume)}
 	}
 	if err = compareRestored(result, found); err != nil {
@@ -148,10 +150,9 @@ func countBackup(ctx context.Context, plan backup.Plan, state string, out io.Wri
 // checkTarget fails if the cluster cannot be reached, or has users although the restore is not being resumed.
 func checkTarget(gateway client.Client, flags restoreFlags) error {
 	users, err := client.CountUsers(gateway)
-	status := client.StatusOf(err)
 
 	switch {
-	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+	case client.IsDenied(err):
 		return exitError{exitFailed, err}
 	case err != nil:
 		return exitError{ExitUnreachable, err}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -8,6 +9,8 @@ import (
 	"net/url"
 	"sync/atomic"
 	"testing"
+
+	"tandem/gateway/api"
 )
 
 func TestInterruptedRestoreResumes(t *testing.T) {
@@ -27,7 +30,7 @@ func TestInterruptedRestoreResumes(t *testing.T) {
 				w.WriteHeader(http.StatusBadGateway)
 				return
 			case n > limit.Load():
-				w.WriteHeader(http.StatusForbidden)
+				w.WriteHeader(http.StatusNotFound)
 				return
 			}
 		}
@@ -73,5 +76,30 @@ func TestRestoreNamesUsersThatCannotBeCreated(t *testing.T) {
 	expectRun(t, 5, `user "changes" rejected`, "restore", f.dir, "--gateway", target.URL)
 	if got := namesIn(t, target.URL); !maps.Equal(got, map[string]int{"old": 10}) {
 		t.Errorf("got the names %v", got)
+	}
+}
+
+func TestRefusedTokenExitsWith1(t *testing.T) {
+	f := newMockFeed(t)
+	f.backUp(f.users("copy", 0, 0, 10, "old") + caughtUp(1))
+
+	// The token may not write, and is revoked once a feed has begun.
+	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodPost:
+			w.WriteHeader(http.StatusForbidden)
+		case r.URL.Path != api.FeedPath:
+			fmt.Fprint(w, `{"count":0}`)
+		case r.URL.Query().Get("since") == "":
+			w.Header().Set(api.ShardsHeader, "4")
+			fmt.Fprint(w, stillCopying(1))
+		default:
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer gateway.Close()
+
+	for _, command := range [][]string{{"restore", f.dir}, {"backup", t.TempDir()}, {"changes"}} {
+		expectRun(t, 1, "a token with a sufficient role", append(command, "--gateway", gateway.URL)...)
 	}
 }

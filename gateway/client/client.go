@@ -40,6 +40,16 @@ var ErrTooLarge = errors.New("request too large")
 // ErrBusy marks a 429 or 503 response: the client should retry later, and need not make the request smaller.
 var ErrBusy = errors.New("busy")
 
+// errDenied marks a 401 or 403 response where the error does not keep the status.
+var errDenied = errors.New("denied")
+
+// IsDenied reports whether a request failed because its token is missing, invalid or has too low a role.
+func IsDenied(err error) bool {
+	status := StatusOf(err)
+
+	return status == http.StatusUnauthorized || status == http.StatusForbidden || errors.Is(err, errDenied)
+}
+
 // classifiedError makes an error match a class, such as ErrPermanent or ErrBusy, without changing its text.
 type classifiedError struct {
 	error
@@ -157,12 +167,10 @@ func responseError(response *http.Response) error {
 	_ = json.NewDecoder(io.LimitReader(response.Body, MaxResponseBytes)).Decode(&problem) // a proxy may send no JSON
 	err := errors.New(strings.TrimSuffix("the gateway returned "+response.Status+": "+problem.Detail, ": "))
 
-	status := response.StatusCode
-	if status == http.StatusUnauthorized || status == http.StatusForbidden {
+	switch status := response.StatusCode; {
+	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		err = fmt.Errorf("a token with a sufficient role is required (--token-file or TANDEM_TOKEN): %w", err)
-	}
-
-	switch {
+		return classifiedError{err, errors.Join(errDenied, ErrPermanent)}
 	case status == http.StatusRequestEntityTooLarge:
 		return classifiedError{err, errors.Join(ErrTooLarge, ErrPermanent)}
 	case status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:
