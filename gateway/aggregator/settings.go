@@ -44,6 +44,10 @@ func check(s Settings) (fold.Partition, error) {
 		return partition, errors.New("expected --data or --kafka, as the place for snapshots")
 	}
 
+	if err := kafka.CheckTopicName(s.KafkaTopic, 0); err != nil && s.Kafka.Brokers != "" {
+		return partition, fmt.Errorf("--kafka-topic: %w", err)
+	}
+
 	isEncrypted := strings.HasPrefix(strings.ToLower(s.Feed.Gateway), "https:")
 	isProtected := isEncrypted || s.Feed.Token != "" || s.Feed.TokenFile != ""
 	if isProtected && s.TLS == (certs.Settings{}) {

@@ -45,8 +45,11 @@ func (flags sinkFlags) Validate() error {
 	if err := kafka.CheckTopicName(flags.Topic, len(sink.PositionSuffix)); err != nil {
 		return fmt.Errorf("--topic: %w", err)
 	}
+	if _, err := client.New(client.Flags{Gateway: flags.Gateway}, 0); err != nil { // checks only the URL
+		return err
+	}
 
-	return nil
+	return kafka.Check(flags.Kafka)
 }
 
 // Run runs "tandem sink".

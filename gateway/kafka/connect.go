@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -45,12 +47,47 @@ const requestTimeout = 30 * time.Second
 // ErrUnreachable marks a failure to reach any broker, which a later attempt may overcome.
 var ErrUnreachable = errors.New("cannot reach Kafka")
 
+// mechanisms has the constructor of each value of --kafka-sasl.
+var mechanisms = map[string]func(user, password string) sasl.Mechanism{
+	"plain":         func(u, p string) sasl.Mechanism { return plain.Auth{User: u, Pass: p}.AsMechanism() },
+	"scram-sha-256": func(u, p string) sasl.Mechanism { return scram.Auth{User: u, Pass: p}.AsSha256Mechanism() },
+	"scram-sha-512": func(u, p string) sasl.Mechanism { return scram.Auth{User: u, Pass: p}.AsSha512Mechanism() },
+}
+
+// Check validates the flags, without reading the files that they name.
+func Check(flags Flags) error {
+	brokers := strings.Fields(strings.ReplaceAll(flags.Brokers, ",", " "))
+	valid := len(brokers) > 0 && !strings.Contains(flags.Brokers, "/")
+	for _, address := range brokers {
+		if _, text, err := net.SplitHostPort(address); err == nil { // without a port, the client uses 9092
+			port, err := strconv.ParseUint(text, 10, 16)
+			valid = valid && err == nil && port > 0
+		}
+	}
+
+	switch {
+	case !valid:
+		return fmt.Errorf("--kafka: expected host:port,host:port,…, found %q", flags.Brokers)
+	case flags.MaxVersion != "" && kversion.FromString(flags.MaxVersion) == nil:
+		return fmt.Errorf("--kafka-max-version: expected a Kafka release, such as 2.3, found %q", flags.MaxVersion)
+	case (flags.Cert == "") != (flags.Key == ""):
+		return errors.New("--kafka-cert and --kafka-key must be given together")
+	case flags.SASL == "" && (flags.User != "" || flags.PasswordFile != ""):
+		return errors.New("--kafka-user and --kafka-password-file need --kafka-sasl")
+	case flags.SASL != "" && mechanisms[strings.ToLower(flags.SASL)] == nil:
+		return fmt.Errorf("--kafka-sasl: expected plain, scram-sha-256 or scram-sha-512, found %q", flags.SASL)
+	case flags.SASL != "" && flags.User == "":
+		return errors.New("--kafka-sasl needs --kafka-user")
+	}
+
+	return nil
+}
+
 // Connect returns a client that has reached a broker. Its producer is idempotent, waits for all in-sync replicas, and
 // retries without limit, unless options say otherwise. The caller closes it.
 func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client, error) {
-	brokers := strings.Fields(strings.ReplaceAll(flags.Brokers, ",", " "))
-	if len(brokers) == 0 || strings.Contains(flags.Brokers, "/") {
-		return nil, fmt.Errorf("--kafka: expected host:port,host:port,…, found %q", flags.Brokers)
+	if err := Check(flags); err != nil {
+		return nil, err
 	}
 
 	tlsConfig, err := loadTLS(flags)
@@ -58,19 +95,18 @@ func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client,
 		return nil, err
 	}
 
-	mechanisms, err := loadSASL(flags)
+	login, err := loadSASL(flags)
 	if err != nil {
 		return nil, err
 	}
 
+	brokers := strings.Fields(strings.ReplaceAll(flags.Brokers, ",", " "))
+
 	// A new partition leader is found after at most MetadataMinAge, whose default is 5 s.
 	common := []kgo.Opt{kgo.SeedBrokers(brokers...), kgo.ClientID("tandem"), kgo.DialTLSConfig(tlsConfig),
-		kgo.SASL(mechanisms...), kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics()}
+		kgo.SASL(login...), kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics()}
 	if flags.MaxVersion != "" {
 		versions := kversion.FromString(flags.MaxVersion)
-		if versions == nil {
-			return nil, fmt.Errorf("--kafka-max-version: expected a Kafka release, such as 2.3, found %q", flags.MaxVersion)
-		}
 		common = append(common, kgo.MaxVersions(versions))
 	}
 
@@ -91,9 +127,6 @@ func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client,
 
 // loadTLS returns nil if TLS is off.
 func loadTLS(flags Flags) (*tls.Config, error) {
-	if (flags.Cert == "") != (flags.Key == "") {
-		return nil, errors.New("--kafka-cert and --kafka-key must be given together")
-	}
 	if !flags.TLS && flags.CA == "" && flags.Cert == "" {
 		return nil, nil
 	}
@@ -128,9 +161,6 @@ func loadTLS(flags Flags) (*tls.Config, error) {
 // loadSASL returns no mechanism if SASL is off. Its errors never quote the password.
 func loadSASL(flags Flags) ([]sasl.Mechanism, error) {
 	if flags.SASL == "" {
-		if flags.User != "" || flags.PasswordFile != "" {
-			return nil, errors.New("--kafka-user and --kafka-password-file need --kafka-sasl")
-		}
 		return nil, nil
 	}
 
@@ -143,21 +173,13 @@ func loadSASL(flags Flags) ([]sasl.Mechanism, error) {
 		password = strings.TrimRight(string(text), "\r\n")
 	}
 
-	mechanism, known := map[string]sasl.Mechanism{
-		"plain":         plain.Auth{User: flags.User, Pass: password}.AsMechanism(),
-		"scram-sha-256": scram.Auth{User: flags.User, Pass: password}.AsSha256Mechanism(),
-		"scram-sha-512": scram.Auth{User: flags.User, Pass: password}.AsSha512Mechanism(),
-	}[strings.ToLower(flags.SASL)]
-	switch {
-	case !known:
-		return nil, fmt.Errorf("--kafka-sasl: expected plain, scram-sha-256 or scram-sha-512, found %q", flags.SASL)
-	case flags.User == "":
-		return nil, errors.New("--kafka-sasl needs --kafka-user")
-	case password == "":
+	if password == "" {
 		return nil, errors.New("--kafka-sasl needs a password, in --kafka-password-file or " + PasswordVariable)
 	}
 
-	return []sasl.Mechanism{mechanism}, nil
+	build := mechanisms[strings.ToLower(flags.SASL)]
+
+	return []sasl.Mechanism{build(flags.User, password)}, nil
 }
 
 // explainConnect names the setting that probably corrects a failed connection.
@@ -167,7 +189,13 @@ func explainConnect(flags Flags, err error) error {
 	_, rejected := errors.AsType[*kerr.Error](err)
 	_, closedEarly := errors.AsType[*kgo.ErrFirstReadEOF](err)
 
+	// The client has no error type for a failed negotiation of versions, but always names the request.
+	tooNew := errors.Is(err, kerr.UnsupportedVersion) || strings.Contains(err.Error(), "ApiVersions")
+
 	switch {
+	case tooNew:
+		return fmt.Errorf("agree on versions with Kafka at %s: %w; if the broker is old, give its release with "+
+			"--kafka-max-version, such as 2.3", flags.Brokers, err)
 	case unknownCA:
 		return fmt.Errorf("connect to Kafka at %s: %w; give its CA's certificate with --kafka-ca", flags.Brokers, err)
 	case untrusted:

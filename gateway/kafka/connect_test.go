@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func writeFile(t *testing.T, content []byte) string {
@@ -78,5 +80,17 @@ func TestTLSAndSASL(t *testing.T) {
 			err != nil && (!strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "s3cret")) {
 			t.Errorf("%s: got %v, want %q and no password", name, err, c.want)
 		}
+	}
+}
+
+func TestFailedNegotiationNamesTheFlag(t *testing.T) {
+	cluster, flags := startBrokers(t, kfake.NumBrokers(1))
+	cluster.ControlKey(int16(kmsg.ApiVersions), func(kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		return &kmsg.ApiVersionsResponse{ErrorCode: kerr.UnsupportedVersion.Code}, nil, true
+	})
+
+	if _, err := Connect(t.Context(), flags); err == nil || !strings.Contains(err.Error(), "--kafka-max-version") {
+		t.Errorf("got %v, want advice to limit the version", err)
 	}
 }

@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+// expectUsageError runs a command in its own process, because the parser exits.
+func expectUsageError(t *testing.T, says string, args ...string) {
+	t.Helper()
+	command, said := startCommand(t, "unlimited", args...)
+	if _ = command.Wait(); command.ProcessState.ExitCode() != 80 || !strings.Contains(said.String(), says) {
+		t.Errorf("%q: got %v, want exit code 80 and %q: %s", args, command.ProcessState, says, said)
+	}
+}
+
+func TestInvalidSinkFlagsAreUsageErrors(t *testing.T) {
+	t.Parallel()
+	f := newMockFeed(t)
+	broker := strings.TrimPrefix(f.url, "http://")
+
+	for flag, says := range map[string]string{
+		"--kafka=" + f.url:        "expected host:port",
+		"--kafka=127.0.0.1:99999": "expected host:port",
+		"--kafka-max-version=old": "expected a Kafka release",
+		"--kafka-sasl=gssapi":     "expected plain",
+		"--gateway=" + broker:     "expected http://host:port",
+	} {
+		expectUsageError(t, says, "sink", "--gateway", f.url, "--kafka", broker, flag)
+	}
+}
