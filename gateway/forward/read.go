@@ -16,6 +16,9 @@ import (
 // errStarting means that the gateway or the aggregator does not know its cluster yet.
 var errStarting = errors.New("the cluster is not known yet")
 
+// mismatchError means that a server responds, but is not the aggregator that belongs at its place in --aggregators.
+type mismatchError struct{ error }
+
 // Reply is an aggregator's response.
 type Reply struct {
 	Status int // 0 if the request failed
@@ -92,14 +95,17 @@ func get(a *Aggregator, path string, timeout time.Duration) (Reply, error) {
 
 	switch {
 	case partition == "":
-		return Reply{}, fmt.Errorf("it is not an aggregator: it returned %s without the header %s", response.Status,
+		err = fmt.Errorf("it is not an aggregator: it returned %s without the header %s", response.Status,
 			api.PartitionHeader)
 	case partition != a.partition:
-		return Reply{}, fmt.Errorf("it has --partition %s, but its place in --aggregators is %s", partition, a.partition)
+		err = fmt.Errorf("it has --partition %s, but its place in --aggregators is %s", partition, a.partition)
 	case theirs == "" || ours == uuid.Nil:
 		return Reply{}, errStarting
 	case theirs != ours.String():
-		return Reply{}, fmt.Errorf("it has users of the cluster %s, but this gateway serves %s", theirs, ours)
+		err = fmt.Errorf("it has users of the cluster %s, but this gateway serves %s", theirs, ours)
+	}
+	if err != nil {
+		return Reply{}, mismatchError{err}
 	}
 
 	return Reply{response.StatusCode, response.Header.Get("Etag"), body,

@@ -15,7 +15,8 @@ const (
 	upInterval   = time.Second
 	downInterval = 100 * time.Millisecond
 
-	// logInterval is the least time between two warnings about an aggregator that stays down.
+	// logInterval is the least time between two warnings about an aggregator that stays down. A new
+	// mismatch is logged regardless, because it does not pass by itself.
 	logInterval = 10 * time.Second
 )
 
@@ -43,7 +44,8 @@ func watch(a Aggregator, up prometheus.Gauge, log *slog.Logger) {
 
 		a.usable.Store(new(false))
 		up.Set(0)
-		if !errors.Is(err, errStarting) && err.Error() != reason && time.Since(logged) > logInterval {
+		_, mismatched := errors.AsType[mismatchError](err)
+		if !errors.Is(err, errStarting) && err.Error() != reason && (mismatched || time.Since(logged) > logInterval) {
 			logged, reason = time.Now(), err.Error()
 			log.Warn("cannot use an aggregator; reading its users from the shards", "error", err)
 		}

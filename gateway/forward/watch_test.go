@@ -1,0 +1,62 @@
+package forward
+
+import (
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tandem/gateway/api"
+	"tandem/wire/certs"
+)
+
+// logLines receives each line of a log, and drops those for which it has no room.
+type logLines chan string
+
+func (l logLines) Write(line []byte) (int, error) {
+	select {
+	case l <- string(line):
+	default:
+	}
+	return len(line), nil
+}
+
+func TestEachStateOfAnAggregatorIsReported(t *testing.T) {
+	cluster := uuid.New()
+	partitions := make(chan string) // of the response to each probe; "" breaks the connection
+	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		partition := <-partitions
+		if partition == "" {
+			panic(http.ErrAbortHandler)
+		}
+		w.Header().Set(api.PartitionHeader, partition)
+		w.Header().Set(api.IncarnationHeader, cluster.String())
+	}))
+	defer mock.Close()
+	defer close(partitions)
+
+	lines := make(logLines, 16)
+	Start([]string{mock.Listener.Addr().String()}, func() [16]byte { return cluster }, certs.Source{},
+		prometheus.NewRegistry(), slog.New(slog.NewTextHandler(lines, nil)))
+
+	for _, step := range []struct{ partition, logs string }{
+		{"", "cannot use an aggregator"},
+		{"1/2", "it has --partition 1/2"},
+		{"0/1", "reading from an aggregator"},
+	} {
+		end := time.After(logInterval / 2) // a warning that waits for the interval is too late
+		for line := ""; !strings.Contains(line, step.logs); {
+			select {
+			case partitions <- step.partition:
+			case line = <-lines:
+			case <-end:
+				t.Fatalf("%q was not logged", step.logs)
+			}
+		}
+	}
+}
