@@ -152,7 +152,10 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 		MaxConnections: c.MaxConnections, Deadline: c.Deadline}, m)
 	nodes := router.Start(routerConfigOf(c, traces != nil), members, layout, source, gate, m, log)
 
-	monitor := status.Start(nodes, source, exposure(c), m, log)
+	incarnation := func() [16]byte { return nodes.Views.Load().Cluster }
+	aggregators := forward.Start(c.Aggregators, incarnation, source, m.Registry, log)
+
+	monitor := status.Start(nodes, aggregators, source, exposure(c), m, log)
 	membership.Follow(membership.Cluster{Router: nodes, Certs: source}, m.Registry, &monitor.NodeOperation)
 
 	var hasKeys chan struct{}
@@ -160,7 +163,6 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 		hasKeys = make(chan struct{})
 	}
 
-	incarnation := func() [16]byte { return nodes.Views.Load().Cluster }
 	restConfig := restConfigOf(c)
 	restConfig.TrustedProxies, _ = rest.ParseProxies(c.TrustedProxies) // check has already validated the flag
 
@@ -178,6 +180,6 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 		Metrics:  m,
 		Log:      log,
 
-		Aggregators: forward.Start(c.Aggregators, incarnation, source, m.Registry, log),
+		Aggregators: aggregators,
 	}), nil
 }

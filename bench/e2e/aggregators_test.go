@@ -274,6 +274,12 @@ func checkHungAndDead(c *aggregated) {
 		}
 	}
 
+	listed := regexp.MustCompile(`(?m)^aggregator-1 .* 1/3 +unreachable: .+\naggregator-2 .* up$`)
+	c.poll("the status names the dead aggregator", func() bool {
+		out, _ := c.tandemCommand("status").Output() // a busy machine may be degraded
+		return listed.Match(out)
+	})
+
 	c.signal(firstAggregator, syscall.SIGCONT)
 	c.relaunch(firstAggregator + 1)
 	c.awaitAggregators()

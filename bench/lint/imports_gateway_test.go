@@ -13,7 +13,7 @@ var gatewayRows = map[string]row{
 	"gateway/front":     {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
 	"gateway/router":    {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/admission")},
 	"gateway/tracing":   {imports: with(gatewayBase, "gateway/router")},
-	"gateway/status":    {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router")},
+	"gateway/status":    {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward")},
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/audit", "gateway/auth",
 		"gateway/admission", "gateway/front", "gateway/router", "gateway/tracing", "gateway/status",
 		"gateway/forward", "gateway/membership")},

@@ -24,3 +24,20 @@ type AggregatorReadiness struct {
 	Users     int           `json:"users"`
 	CaughtUp  bool          `json:"caught_up"` // according to the last checkpoint
 }
+
+// The values of AggregatorOverview.State. Only in AggregatorUp do reads go to the aggregator.
+const (
+	AggregatorUp          = "up"
+	AggregatorStarting    = "starting" // it or the gateway does not know its cluster yet
+	AggregatorUnreachable = "unreachable"
+	AggregatorMismatched  = "mismatched" // it has another partition or cluster, or is no aggregator
+)
+
+// AggregatorOverview is what a gateway knows of an entry in its --aggregators.
+type AggregatorOverview struct {
+	Name      string `json:"name"`
+	Address   string `json:"address"`
+	Partition string `json:"partition"` // the one that the gateway expects
+	State     string `json:"state"`
+	Reason    string `json:"reason,omitempty"`
+}

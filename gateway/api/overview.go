@@ -48,6 +48,8 @@ type Overview struct {
 
 	Ring          []string       `json:"ring"`                    // the nodes in ring order after NodeOperation
 	NodeOperation *NodeOperation `json:"nodeOperation,omitempty"` // nil unless the nodes are being changed
+
+	Aggregators []AggregatorOverview `json:"aggregators,omitempty"` // Health ignores them: the shards serve their reads
 }
 
 // NodeOverview combines a node's own report with what the gateway observes.

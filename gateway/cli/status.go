@@ -89,6 +89,7 @@ func PrintStatus(out io.Writer, o api.Overview) {
 	fmt.Fprintf(out, "%s  %s: %s\n\n", strings.ToUpper(o.Health), usersSummary(o.Shards), copiesSummary(o.Shards))
 
 	printNodes(out, o)
+	printAggregators(out, o.Aggregators)
 	printOutOfSync(out, o.Shards)
 	fmt.Fprintf(out, "\nSCRUB  %s\n", scrubSummary(o.Shards))
 	fmt.Fprintf(out, "\nONE REPLICA  %s\n", oneReplicaSummary(o.OneReplica))
@@ -122,6 +123,24 @@ func printNodes(out io.Writer, o api.Overview) {
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%.1f GiB\t%s\t%s\n", n.Name, n.State, n.Leads, n.Backs, n.Disk.State,
 			float64(n.Disk.Free)/(1<<30), repair, n.Build)
+	}
+
+	_ = table.Flush() // the exit code still reports the health
+}
+
+func printAggregators(out io.Writer, aggregators []api.AggregatorOverview) {
+	if len(aggregators) == 0 {
+		return
+	}
+
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "\nAGGREGATOR\tADDRESS\tPARTITION\tSTATE")
+	for _, a := range aggregators {
+		state := a.State
+		if a.Reason != "" {
+			state += ": " + a.Reason
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", a.Name, a.Address, a.Partition, state)
 	}
 
 	_ = table.Flush() // the exit code still reports the health

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -37,8 +38,8 @@ type Aggregator struct {
 	transport     *http.Transport
 	slots         chan struct{} // a semaphore for reads
 
-	usable   *atomic.Pointer[bool] // written only by watch
-	failures chan error            // of reads, for watch
+	problem  *atomic.Pointer[error] // why reads do not go to it, or nil; written only by watch
+	failures chan error             // of reads, for watch
 }
 
 // CheckAddresses validates the setting --aggregators.
@@ -88,14 +89,34 @@ func Start(addresses []string, cluster func() [16]byte, source certs.Source, reg
 			cluster:   cluster,
 			transport: transport,
 			slots:     make(chan struct{}, maxReads),
-			usable:    new(atomic.Pointer[bool]),
+			problem:   new(atomic.Pointer[error]),
 			failures:  make(chan error, 1),
 		}
-		a.usable.Store(new(false))
+		a.problem.Store(new(errStarting))
 
 		go watch(a, up.WithLabelValues(name), log)
 		pool = append(pool, a)
 	}
 
 	return pool
+}
+
+// Describe returns the state of each aggregator, as of its last probe or failed read.
+func Describe(pool Pool) []api.AggregatorOverview {
+	var list []api.AggregatorOverview
+
+	for _, a := range pool {
+		o := api.AggregatorOverview{Name: a.name, Address: a.address, Partition: a.partition, State: api.AggregatorUp}
+		if problem := a.problem.Load(); problem != nil {
+			o.State, o.Reason = api.AggregatorUnreachable, (*problem).Error()
+			if _, mismatched := errors.AsType[mismatchError](*problem); mismatched {
+				o.State = api.AggregatorMismatched
+			} else if errors.Is(*problem, errStarting) {
+				o.State = api.AggregatorStarting
+			}
+		}
+		list = append(list, o)
+	}
+
+	return list
 }

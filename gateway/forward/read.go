@@ -35,7 +35,7 @@ func (r Reply) Usable() bool { return r.Status == http.StatusOK || r.Status == h
 // Read starts to read a user, whose id must be valid. The channel receives one reply, within timeout. Read returns nil
 // if the aggregator is down or busy.
 func Read(a *Aggregator, id string, timeout time.Duration) <-chan Reply {
-	if !*a.usable.Load() {
+	if a.problem.Load() != nil {
 		return nil
 	}
 

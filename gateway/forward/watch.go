@@ -29,7 +29,7 @@ func watch(a Aggregator, up prometheus.Gauge, log *slog.Logger) {
 	for {
 		_, err := get(&a, "/readyz", probeTimeout)
 		if err == nil {
-			if wasUsable := a.usable.Swap(new(true)); !*wasUsable {
+			if a.problem.Swap(nil) != nil {
 				log.Info("reading from an aggregator")
 				up.Set(1)
 				logged, reason = time.Time{}, ""
@@ -42,7 +42,7 @@ func watch(a Aggregator, up prometheus.Gauge, log *slog.Logger) {
 			}
 		}
 
-		a.usable.Store(new(false))
+		a.problem.Store(new(err))
 		up.Set(0)
 		_, mismatched := errors.AsType[mismatchError](err)
 		if !errors.Is(err, errStarting) && err.Error() != reason && (mismatched || time.Since(logged) > logInterval) {

@@ -41,13 +41,13 @@ func TestEachStateOfAnAggregatorIsReported(t *testing.T) {
 	defer close(partitions)
 
 	lines := make(logLines, 16)
-	Start([]string{mock.Listener.Addr().String()}, func() [16]byte { return cluster }, certs.Source{},
+	pool := Start([]string{mock.Listener.Addr().String()}, func() [16]byte { return cluster }, certs.Source{},
 		prometheus.NewRegistry(), slog.New(slog.NewTextHandler(lines, nil)))
 
-	for _, step := range []struct{ partition, logs string }{
-		{"", "cannot use an aggregator"},
-		{"1/2", "it has --partition 1/2"},
-		{"0/1", "reading from an aggregator"},
+	for _, step := range []struct{ partition, logs, state string }{
+		{"", "cannot use an aggregator", api.AggregatorUnreachable},
+		{"1/2", "it has --partition 1/2", api.AggregatorMismatched},
+		{"0/1", "reading from an aggregator", api.AggregatorUp},
 	} {
 		end := time.After(logInterval / 2) // a warning that waits for the interval is too late
 		for line := ""; !strings.Contains(line, step.logs); {
@@ -57,6 +57,10 @@ func TestEachStateOfAnAggregatorIsReported(t *testing.T) {
 			case <-end:
 				t.Fatalf("%q was not logged", step.logs)
 			}
+		}
+
+		if got := Describe(pool)[0]; got.State != step.state || (got.Reason == "") != (got.State == api.AggregatorUp) {
+			t.Errorf("got %+v, want the state %s", got, step.state)
 		}
 	}
 }

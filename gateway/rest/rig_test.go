@@ -59,7 +59,7 @@ func newSilenceRig(t testing.TB, deadline, try, silence time.Duration) *rig {
 
 	r.service = Start(Service{
 		Config: Config{Deadline: deadline, SlowRequest: time.Hour, Lists: 32, UnreadMB: 64, SlowKB: 1024},
-		Router: nodes, Monitor: status.Start(nodes, certs.Source{}, "", m, log), Gate: gate, Intake: intake,
+		Router: nodes, Monitor: status.Start(nodes, nil, certs.Source{}, "", m, log), Gate: gate, Intake: intake,
 		Draining: make(chan struct{}), Metrics: m, Log: log})
 	handler, stopping := Routes(r.service), make(chan struct{})
 	server := httptest.NewUnstartedServer(front.Linger(handler))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/gateway/forward"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
 	"tandem/shard"
@@ -23,11 +24,12 @@ type Monitor struct {
 	Subscriptions chan Subscription
 	NodeOperation atomic.Pointer[api.NodeOperation] // written by membership.Follow
 
-	router   *router.Router
-	certs    certs.Source
-	exposure string
-	metrics  metrics.Metrics
-	log      *slog.Logger
+	router      *router.Router
+	aggregators forward.Pool
+	certs       certs.Source
+	exposure    string
+	metrics     metrics.Metrics
+	log         *slog.Logger
 }
 
 // Subscription starts or cancels the delivery of overviews, encoded as JSON.
@@ -38,10 +40,12 @@ type Subscription struct {
 
 // Start starts the goroutine that builds overviews. exposure is a security warning for the overview: it describes what
 // unauthenticated clients could do to this gateway, and is empty if there is nothing to warn about.
-func Start(r *router.Router, source certs.Source, exposure string, m metrics.Metrics, log *slog.Logger) *Monitor {
+func Start(r *router.Router, aggregators forward.Pool, source certs.Source, exposure string, m metrics.Metrics,
+	log *slog.Logger) *Monitor {
 	monitor := &Monitor{
 		Subscriptions: make(chan Subscription),
 		router:        r,
+		aggregators:   aggregators,
 		certs:         source,
 		exposure:      exposure,
 		metrics:       m,
@@ -90,6 +94,7 @@ func runMonitor(monitor *Monitor) {
 		overview = buildOverview(monitor)
 		overview.Ring = ringNames(&monitor.router.Views.Load().Topology)
 		overview.NodeOperation = monitor.NodeOperation.Load()
+		overview.Aggregators = forward.Describe(monitor.aggregators)
 		unservedSince = markMoving(&overview, unservedSince)
 		samples = addSample(samples, monitor.metrics, overview.At)
 		overview.Operations = operationRates(samples[0], samples[len(samples)-1])

@@ -400,6 +400,7 @@ paths:
         A shard's `replication` is `in_sync`, `witnessed` (with `witness` and `since`), `alone` (with `since` and
         `whyAlone`, as far as they are known), or `unknown` if its backup is out of sync and no node has reported more.
         `noTakeover` says why a backup cannot take over although the shard has a witness.
+        `aggregators` lists those of the gateway, whose `state` is `up`, `starting`, `unreachable` or `mismatched`.
       responses:
         "200": {description: "Faults, nodes, shards, view changes and request rates.", content: {application/json: {schema: {type: object}}}}
         "304": {$ref: "#/components/responses/Same"}
