@@ -134,7 +134,10 @@ func TestBackupThroughKillsRestoresOntoAnotherLayout(t *testing.T) {
 	_ = follower.Wait()
 	close(stop)
 	<-stopped
-	source.mustTandem("backup", dir)
+	said, err := source.tandemCommand("backup", dir).CombinedOutput()
+	if err != nil || bytes.Count(said, []byte("warning: no events are kept on db-")) != 1 {
+		t.Fatalf("got %v, want success and one warning about the retention: %s", err, said)
+	}
 	source.mustTandem("backup", "verify", dir)
 	want := source.exportedUsers()
 	cluster.StopProcesses(source.processes, cluster.StopGrace)
@@ -181,7 +184,10 @@ func TestRestoreUndoesDeletingAllUsers(t *testing.T) {
 	continuous, incremental := t.TempDir(), t.TempDir()
 
 	c.importBenchUsers(0, 300)
-	c.mustTandem("backup", incremental)
+	if said, err := c.tandemCommand("backup", incremental).CombinedOutput(); err != nil ||
+		bytes.Contains(said, []byte("warning")) {
+		t.Fatalf("got %v, want success and no warning: %s", err, said)
+	}
 	follower := c.followBackup(continuous)
 	awaitBackup(t, continuous)
 	c.importBenchUsers(300, 500)

@@ -66,7 +66,13 @@ type NodeOverview struct {
 	Repair        RepairStatus  `json:"repair"`
 
 	OneReplica *OneReplicaStatus `json:"oneReplica,omitempty"` // nil if the node does not report this measurement
+
+	// EventRetention is the node's --event-retention: NoRetention if it keeps no events, and "" if that is unknown.
+	EventRetention string `json:"eventRetention,omitempty"`
 }
+
+// NoRetention is the NodeOverview.EventRetention of a node that keeps no events.
+const NoRetention = "0"
 
 // DiskStatus is a node's report on its disk. Sizes are in bytes.
 type DiskStatus struct {

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
+	"tandem/gateway/api"
 	"tandem/gateway/backup"
 	"tandem/gateway/backup/manifest"
 	"tandem/gateway/client"
@@ -99,8 +101,28 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 	if len(ranges) > 1 {
 		fmt.Fprintf(std.out, "  and %d earlier, which \"backup verify\" lists\n", len(ranges)-1)
 	}
+	if !flags.Follow {
+		warnWithoutRetention(gateway, std.log)
+	}
 
 	return nil
+}
+
+// warnWithoutRetention says if the next run will not find the writes since this one.
+func warnWithoutRetention(gateway client.Client, log io.Writer) {
+	_, overview, _ := client.Status(gateway) // without a status, there is only no warning
+
+	var nodes []string
+	for _, n := range overview.Nodes {
+		if n.EventRetention == api.NoRetention && n.Leads+n.Backs > 0 {
+			nodes = append(nodes, n.Name)
+		}
+	}
+
+	if len(nodes) > 0 {
+		fmt.Fprintf(log, "warning: no events are kept on %s, so restore --at cannot reach the times between two "+
+			"backups; use backup --follow, or start the nodes with --event-retention\n", strings.Join(nodes, ", "))
+	}
 }
 
 // Run runs "tandem backup verify".

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -91,6 +92,9 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 		}
 		if slot.Status != shard.SlotActive {
 			n.Membership = shard.SlotStatusNames[slot.Status]
+		}
+		if len(report.Status.Checks) > 0 { // the node has started
+			n.EventRetention = cmp.Or(report.Status.Events.Retention, api.NoRetention)
 		}
 		for _, check := range report.Status.Checks {
 			if !check.OK {

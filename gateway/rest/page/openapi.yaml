@@ -400,6 +400,7 @@ paths:
         A shard's `replication` is `in_sync`, `witnessed` (with `witness` and `since`), `alone` (with `since` and
         `whyAlone`, as far as they are known), or `unknown` if its backup is out of sync and no node has reported more.
         `noTakeover` says why a backup cannot take over although the shard has a witness.
+        A node's `eventRetention` is `0` if it keeps no events, and absent if the node has not reported it.
         `aggregators` lists those of the gateway, whose `state` is `up`, `starting`, `unreachable` or `mismatched`.
       responses:
         "200": {description: "Faults, nodes, shards, view changes and request rates.", content: {application/json: {schema: {type: object}}}}
