@@ -41,22 +41,27 @@ func TestInstalledTandem(t *testing.T) {
 	dir := filepath.Join(plan.Dir, "tandem", "dev")
 	t.Cleanup(func() { _ = cluster.Stop(dir, cluster.StopGrace) })
 
+	const anyCode = -1 // a new cluster may still be degraded
+
 	for _, step := range []struct {
 		args string
 		code int
 		says string
 	}{
-		{"dev --detach --http " + plan.HTTP + " --port " + strconv.Itoa(plan.Port), 0, "tandem dev --stop --dir " + dir},
+		{"dev --stop --event-retention 7d", 80, "such as 168h"},
+		{"dev --detach --event-retention 3h --http " + plan.HTTP + " --port " + strconv.Itoa(plan.Port), 0,
+			"tandem dev --stop --dir " + dir},
 		{"user create ada --name Ada --email ada@example.org --group 7", 0, "ada  Ada   ada@example.org  7"},
 		{"-o json user list", 0, `{"id":"ada","name":"Ada","email":"ada@example.org","group":7}`},
 		{"user get grace", 4, "td: user grace not found"},
+		{"-o json status", anyCode, `"eventRetention":"3h"`},
 		{"help user", 0, "Usage: td user"},
 		{"dev --stop", 0, ""},
 		{"user count", 3, "td: cannot reach the gateway"},
 	} {
 		run := command(step.args)
 		said, err := run.CombinedOutput()
-		if run.ProcessState.ExitCode() != step.code || !strings.Contains(string(said), step.says) {
+		if step.code != anyCode && run.ProcessState.ExitCode() != step.code || !strings.Contains(string(said), step.says) {
 			t.Fatalf("%s: %v, want exit code %d and %q:\n%s", step.args, err, step.code, step.says, said)
 		}
 	}

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
 	"syscall"
+	"time"
 
 	"tandem/wire/proc"
 )
@@ -17,16 +19,31 @@ type devFlags struct {
 	HTTP   string `name:"http" help:"Address on which the gateway serves REST." default:"127.0.0.1:8080" env:"-"`
 	Nodes  int    `help:"Number of founding nodes, at least 3; the same at every start." default:"3" env:"-"`
 	Port   int    `help:"Port of the first node. The others use the following ports." default:"7400" env:"-"`
-	Detach bool   `help:"Exit once the cluster is ready, and leave it running." xor:"mode" env:"-"`
+	Detach bool   `help:"Exit once the cluster is ready, and leave it running. A process that exits is then not restarted." xor:"mode" env:"-"`
 	Stop   bool   `help:"Stop the cluster that runs in the directory." xor:"mode" env:"-"`
 
-	Aggregators int `help:"Number of aggregators, on the ports from 7600. With any, reads by id may be stale." default:"0" env:"-"`
+	Aggregators    int    `help:"Number of aggregators, on the ports from 7600. With any, reads by id may be stale." default:"0" env:"-"`
+	EventRetention string `name:"event-retention" help:"How long the nodes keep every write for the change feed, such as 24h, or \"forever\". The default is 0, or forever with aggregators. Give it at every start, because a start with 0 deletes the stored events." placeholder:"DURATION" env:"-"`
+}
+
+// retentionVariable passes --event-retention through bench to the nodes.
+const retentionVariable = "TANDEM_EVENT_RETENTION"
+
+// Validate is called by kong. It applies the nodes' rule, so that no process is started in vain.
+func (flags devFlags) Validate() error {
+	d, err := time.ParseDuration(cmp.Or(flags.EventRetention, "0"))
+	if flags.EventRetention != "forever" && (err != nil || d != 0 && d < time.Second) {
+		return fmt.Errorf("--event-retention: expected 0, forever, or a duration of at least 1s, such as 168h for a "+
+			"week; found %q", flags.EventRetention)
+	}
+
+	return nil
 }
 
 // Help returns the details that kong prints for the command.
 func (devFlags) Help() string {
-	return "Runs nodes and a gateway until Ctrl-C, and restarts any that exit. The data is kept for the next start; " +
-		"delete the directory to start empty."
+	return "Runs nodes and a gateway until Ctrl-C, and restarts any that exit. With --detach they run until --stop, " +
+		"and none is restarted. The data is kept for the next start; delete the directory to start empty."
 }
 
 // Run runs "tandem dev". It replaces this process with the bench program, which therefore receives the signals and sets
@@ -46,6 +63,9 @@ func (flags devFlags) Run() error {
 		"--port=" + strconv.Itoa(flags.Port), "--detach=" + strconv.FormatBool(flags.Detach)}
 	if flags.Aggregators != 0 {
 		args = append(args, "--aggregators="+strconv.Itoa(flags.Aggregators))
+	}
+	if flags.EventRetention != "" {
+		_ = os.Setenv(retentionVariable, flags.EventRetention) // fails only for a NUL, which Validate rejects
 	}
 	if flags.Stop {
 		args = []string{os.Args[0], "stop", "--dir=" + dir}
