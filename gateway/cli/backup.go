@@ -24,7 +24,7 @@ type backupCommands struct {
 
 // backupFlags are the flags of "tandem backup DIR".
 type backupFlags struct {
-	Dir      string        `arg:"" help:"Directory of the backup. It is created if necessary."`
+	Dir      backupDir     `arg:"" help:"Directory of the backup. It is created if necessary."`
 	Follow   bool          `help:"Keep running and save every change, until SIGINT or SIGTERM." env:"-"`
 	Interval time.Duration `help:"Time between commits with --follow." default:"10s" env:"-"`
 	Wait     time.Duration `help:"How long the gateway or a shard may be unavailable. With --follow there is no limit." default:"30s" env:"-"`
@@ -62,22 +62,29 @@ func (verifyFlags) Help() string {
 		"read, 2 the first copy is not complete, 4 a file is corrupt or missing."
 }
 
+// Validate is called by kong.
+func (flags backupFlags) Validate() error {
+	if flags.Interval <= 0 || flags.Wait <= 0 {
+		return errors.New("--interval and --wait must be positive")
+	}
+
+	return nil
+}
+
 // Run runs "tandem backup DIR".
 func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 	gateway, err := client.New(parent.Flags, requestTimeout)
 	if err != nil {
 		return exitError{exitFailed, err}
 	}
-	if flags.Interval <= 0 || flags.Wait <= 0 {
-		return exitError{exitFailed, errors.New("--interval and --wait must be positive")}
-	}
 
 	ctx, cancel := cancelOnSignal()
 	defer cancel()
 
+	options := backup.Options{Dir: string(flags.Dir), Follow: flags.Follow, Interval: flags.Interval, Wait: flags.Wait}
 	start := time.Now()
 	display := progress.Start(std.log)
-	summary, err := backup.Take(ctx, gateway, backup.Options(flags), display)
+	summary, err := backup.Take(ctx, gateway, options, display)
 	progress.Stop(display)
 
 	switch {

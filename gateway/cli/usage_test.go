@@ -29,3 +29,17 @@ func TestInvalidSinkFlagsAreUsageErrors(t *testing.T) {
 		expectUsageError(t, says, "sink", "--gateway", f.url, "--kafka", broker, flag)
 	}
 }
+
+func TestBackupDoesNotTakeACommandForADirectory(t *testing.T) {
+	t.Parallel()
+	f := newMockFeed(t)
+	expectUsageError(t, `"verfy" looks like a command`, "backup", "verfy", f.dir, "--gateway", f.url)
+	expectUsageError(t, "must be positive", "backup", f.dir, "--interval=0", "--gateway", f.url)
+
+	for dir, valid := range map[string]bool{"list": false, "Verify": false, "veirfy": false, "craete": false,
+		"./list": true, "./verify": true, "list/": true, "backups": true, "daily": true, "data": true, "2027": true} {
+		if _, err := parseBackupDir(dir); (err == nil) != valid {
+			t.Errorf("%s: got %v", dir, err)
+		}
+	}
+}
