@@ -19,7 +19,7 @@ type restoreFlags struct {
 	client.Flags
 	Dir    string  `arg:"" help:"Directory of the backup."`
 	At     *string `help:"Restore the state at this time, such as 2027-01-05T09:30:00Z, '2027-01-05 10:30' (local time) or '10m ago'. The default is the latest state." placeholder:"TIME" env:"-"`
-	Resume bool    `help:"Continue an interrupted restore: accept a cluster that has users, and create only the missing ones." env:"-"`
+	Resume bool    `help:"Accept a cluster that has users, and create only the missing ones: to continue an interrupted restore, or to bring back deleted users." env:"-"`
 	DryRun bool    `name:"dry-run" help:"Check the backup and count the users at that time, without contacting the gateway." env:"-"`
 }
 
@@ -86,16 +86,8 @@ func (flags restoreFlags) Run(std streams) error {
 	case err != nil:
 		return exitError{ExitIncomplete, fmt.Errorf("restore incomplete: %w; continue with %s", err, resume)}
 	}
-	if err = compareRestored(result, found); err != nil {
-		return exitError{exitDiffers, err}
-	}
 
-	fmt.Fprintf(std.out, "%d users restored and verified in %v\n", result.users, time.Since(start).Round(time.Millisecond))
-	if result.users == 0 {
-		fmt.Fprintln(std.out, "there were no users at that time; choose an earlier one with --at")
-	}
-
-	return nil
+	return reportRestore(std.out, result, found, flags.Resume, time.Since(start).Round(time.Millisecond))
 }
 
 // planRestore interprets --at, and checks the files that the restore needs.
@@ -187,25 +179,42 @@ func digestCluster(ctx context.Context, gateway client.Client, plan backup.Plan,
 	}
 }
 
-// compareRestored fails unless the cluster has exactly the users of the backup.
-func compareRestored(result restoreResult, found digests) error {
-	var problems []error
-	if result.rejected > 0 {
-		problems = append(problems, fmt.Errorf("the gateway rejected %d of %d users, which remain in the backup",
-			result.rejected, result.users))
-	}
-
+// reportRestore prints the result of a restore that has finished. It fails unless the cluster has exactly the users of
+// the backup.
+func reportRestore(out io.Writer, result restoreResult, found digests, resumed bool, took time.Duration) error {
 	var users int64
 	same := true
 	for id, want := range result.digests {
 		users += found[id].Users
 		same = same && found[id] == want
 	}
+
+	exact := same && result.rejected == 0
+	if exact {
+		fmt.Fprintf(out, "%d users restored and verified in %v\n", result.users, took)
+	} else {
+		fmt.Fprintf(out, "restore finished in %v\n", took)
+	}
+	if resumed || !exact {
+		fmt.Fprintf(out, "%d users created; %d existed already and were left as they are\n", result.created,
+			result.users-result.created-result.rejected)
+	}
+	if result.users == 0 {
+		fmt.Fprintln(out, "there were no users at that time; choose an earlier one with --at")
+	}
 	if !same {
-		problems = append(problems, fmt.Errorf("every user of the backup was created or already existed, but the "+
-			"cluster's %d users differ from the backup's %d: other clients wrote to the cluster, or an earlier restore "+
-			"used another time", users, result.users-result.rejected))
+		fmt.Fprintf(out, "note: the cluster's %d users differ from the backup's %d (exit code %d). That is expected if "+
+			"clients have written since, or an earlier restore used another time.\n", users, result.users-result.rejected,
+			exitDiffers)
 	}
 
-	return errors.Join(problems...)
+	switch {
+	case result.rejected > 0:
+		return exitError{exitDiffers, fmt.Errorf("the gateway rejected %d of %d users, which remain in the backup",
+			result.rejected, result.users)}
+	case !same:
+		return exitError{code: exitDiffers}
+	}
+
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -61,7 +62,10 @@ func TestRestoreKeepsOtherUsersAndReportsThem(t *testing.T) {
 	target := newRig(t, ample, ample)
 	expectRun(t, 0, "", "user", "create", "u3", "--name=changed", "--email=u3@example.org", "--group=7", "--gateway",
 		target.URL)
-	expectRun(t, 5, "10 users differ from the backup's 10", "restore", f.dir, "--gateway", target.URL, "--resume")
+	said := expectRun(t, 5, "10 users differ from the backup's 10", "restore", f.dir, "--gateway", target.URL, "--resume")
+	if !strings.Contains(said, "restore finished") || !strings.Contains(said, "9 users created; 1 existed already") {
+		t.Errorf("the success and its counts were not reported: %s", said)
+	}
 
 	if got := namesIn(t, target.URL); !maps.Equal(got, map[string]int{"old": 9, "changed": 1}) {
 		t.Errorf("got the names %v", got)

@@ -25,6 +25,7 @@ type restoreResult struct {
 	users    int64   // read from the backup
 	share    float64 // the fraction of all ids that has been read
 	done     int64   // created, rejected, or present already
+	created  int64
 	rejected int64
 }
 
@@ -159,7 +160,9 @@ func countRestored(r restoreResult, plan backup.Plan, lines []importLine, displa
 		switch line.status {
 		case 0, http.StatusServiceUnavailable: // the batch has failed
 			continue
-		case http.StatusCreated, http.StatusConflict:
+		case http.StatusCreated:
+			r.created++
+		case http.StatusConflict:
 		default:
 			id := backup.PartOf(plan, line.ID)
 			r.digests[id] = r.digests[id].Without(line.Text)
