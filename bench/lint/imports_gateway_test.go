@@ -43,7 +43,7 @@ var gatewayRows = map[string]row{
 	"gateway/backup/spill": {tool: true},
 	"gateway/progress":     {tool: true},
 
-	"gateway/client": {tool: true, imports: []string{"wire/textfile", "gateway/api"}},
+	"gateway/client": {tool: true, imports: []string{"wire/textfile", "shard/feed", "gateway/api"}},
 	"gateway/cli": {tool: true, imports: with(gatewayBase, "gateway/api", "gateway/client", "gateway/userfile/...",
 		"gateway/backup", "gateway/backup/manifest", "gateway/progress",
 		"gateway/aggregator", "gateway/kafka", "gateway/sink", "gateway/nodetext")},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"tandem/gateway/api"
@@ -38,7 +39,7 @@ func (changesFlags) Help() string {
 func (flags changesFlags) Run(std streams) error {
 	gateway, err := client.New(flags.Flags, requestTimeout)
 	if err != nil {
-		return exitError{ExitUnreachable, err}
+		return exitError{exitFailed, err}
 	}
 
 	ctx, cancel := cancelOnSignal()
@@ -58,12 +59,17 @@ func (flags changesFlags) Run(std streams) error {
 	case ctx.Err() != nil:
 		return exitError{ExitIncomplete, errInterrupted}
 	case errors.Is(err, client.ErrGap):
-		return exitError{ExitIncomplete, err}
+		return exitError{ExitIncomplete, gapAdvice(err)}
 	case client.StatusOf(err) == http.StatusBadRequest, client.IsDenied(err):
 		return exitError{exitFailed, err}
 	}
 
 	return exitError{ExitUnreachable, err}
+}
+
+// gapAdvice names the flag in place of the query parameter that the gateway recommends after a gap.
+func gapAdvice(gap error) error {
+	return errors.New(strings.ReplaceAll(gap.Error(), "on_gap=copy", "--on-gap copy"))
 }
 
 // printFeed prints the feed, and returns the token after the last line that it has printed. It holds lines back until

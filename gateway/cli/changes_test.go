@@ -32,7 +32,10 @@ func TestChangesContinuesFromItsToken(t *testing.T) {
 		t.Errorf("got exit code %d and %q, want 0 and the delete", code, out)
 	}
 
+	expectRun(t, 1, "give that with --since", "changes", "--gateway", r.URL, "--token", token[1])
+
 	r.store.Expire()
+	expectRun(t, 2, "resume with --on-gap copy", "changes", "--gateway", r.URL, "--since", token[1])
 	for args, want := range map[string]int{"--since " + token[1]: 2, "--on-gap copy --since " + token[1]: 0,
 		"--since yesterday": 1, "--partition 3/3": 1} {
 		if code, _, log := runChanges(r.URL, strings.Fields(args)...); code != want {

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode"
 
+	"tandem/shard/feed"
 	"tandem/wire/textfile"
 )
 
@@ -114,6 +115,12 @@ func readToken(flags Flags) (string, error) {
 
 	if strings.ContainsFunc(token, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
 		return "", fmt.Errorf("%s: expected only the token, found several lines or a control character", source)
+	}
+
+	// A gateway without tokens would ignore it, and the feed would start over with a copy of all users.
+	if _, err := feed.DecodeToken(token); err == nil {
+		return "", fmt.Errorf("%s: expected an API token, found a resume token of the change feed; give that with "+
+			"--since", source)
 	}
 
 	return token, nil
