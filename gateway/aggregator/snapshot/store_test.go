@@ -267,8 +267,9 @@ func TestTopic(t *testing.T) {
 	if result := <-c.Results; result.Err == nil {
 		t.Error("the rejected snapshot counts as saved")
 	}
-	if got := contents(open(only)); !strings.HasPrefix(got, "[a=3 n") {
-		t.Errorf("after half a snapshot: got %.80s, want no token", got)
+	torn := open(only)
+	if got := contents(torn); !strings.HasPrefix(got, "[a=3 n") || torn.Owner != "one" {
+		t.Errorf("after half a snapshot: got %.80s of the cluster %q, want no token and the same cluster", got, torn.Owner)
 	}
 	save(t, c, changes(only, "v3", none...))
 	contents(c)

@@ -19,9 +19,10 @@ import (
 // All aggregators write to partition 0 of the topic, because a snapshot relies on the order of its records. A user's
 // key is its id, and an aggregator's position has the key positionPrefix + "INDEX/COUNT". No id contains a slash.
 //
-// A snapshot is a tombstone for the position, then the changed users, then the new position. If it is cut short, no
-// position is left, and the next start copies all users again. That is rare, since Kafka stores a batch of up to 1 MB
-// atomically.
+// A snapshot is a position without a token, then the changed users, then the new position. If it is cut short, the next
+// start copies all users again. That is rare, since Kafka stores a batch of up to 1 MB atomically. The first record
+// still names the cluster: in another one, an id can belong to another shard, and so the tombstone for the old user
+// could follow the record of the new one.
 const positionPrefix = "position/"
 
 const (
@@ -63,7 +64,7 @@ func OpenTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 	}
 
 	// This aggregator is about to change users that positions with another partition count describe.
-	outdated := []fold.Partition{partition}
+	var outdated []fold.Partition
 	for other, position := range positions {
 		store.Owner = position.Incarnation
 		if other == partition {
@@ -128,12 +129,12 @@ func readTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 	return positions, err
 }
 
-// runTopic produces each snapshot. outdated lists the positions that the first one removes, this aggregator's first.
+// runTopic produces each snapshot. outdated lists the positions that the first one removes.
 func runTopic(client *kgo.Client, outdated []fold.Partition, snapshots <-chan *fold.Snapshot, results chan<- Result) {
 	for snapshot := range snapshots {
 		err := produceSnapshot(client, outdated, snapshot)
 		if err == nil {
-			outdated = outdated[:1]
+			outdated = nil
 		}
 		results <- Result{Snapshot: snapshot, Err: err}
 	}
@@ -143,7 +144,14 @@ func runTopic(client *kgo.Client, outdated []fold.Partition, snapshots <-chan *f
 }
 
 func produceSnapshot(client *kgo.Client, outdated []fold.Partition, snapshot *fold.Snapshot) error {
-	var records []*kgo.Record
+	at := snapshot.Position
+	positionKey := []byte(positionPrefix + at.Partition.String())
+	unfinished, err := json.Marshal(fold.Position{Incarnation: at.Incarnation, Shards: at.Shards})
+	if err != nil {
+		return err
+	}
+
+	records := []*kgo.Record{{Key: positionKey, Value: unfinished}}
 	for _, partition := range outdated {
 		records = append(records, &kgo.Record{Key: []byte(positionPrefix + partition.String())})
 	}
@@ -164,13 +172,12 @@ func produceSnapshot(client *kgo.Client, outdated []fold.Partition, snapshot *fo
 		records = append(records, record)
 	}
 
-	position, err := json.Marshal(snapshot.Position)
+	finished, err := json.Marshal(at)
 	if err != nil {
 		return err
 	}
-	key := positionPrefix + snapshot.Position.Partition.String()
 
-	return produce(client, append(records, &kgo.Record{Key: []byte(key), Value: position}))
+	return produce(client, append(records, &kgo.Record{Key: positionKey, Value: finished}))
 }
 
 // produce sends records in as few batches as possible, and waits for their acknowledgements. Once a batch fails, the
