@@ -85,7 +85,7 @@ func OpenTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 func readTopic(ctx context.Context, flags kafka.Flags, topic string, partition fold.Partition, users fold.Users) (
 	map[fold.Partition]fold.Position, error) {
 	positions := map[fold.Partition]fold.Position{}
-	latest := map[string]topicUser{}
+	shards := map[string]int{} // by id, because a tombstone does not name its shard
 
 	err := kafka.ReadToEnd(ctx, flags, topic, 0, func(r *kgo.Record) error {
 		key := string(r.Key)
@@ -102,7 +102,10 @@ func readTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 			}
 		} else {
 			var user topicUser
-			delete(latest, key)
+			if old, exists := shards[key]; exists {
+				fold.Put(users, fold.Key{Shard: old, ID: key}, fold.User{})
+				delete(shards, key)
+			}
 			if r.Value != nil {
 				err = json.Unmarshal(r.Value, &user)
 			}
@@ -110,7 +113,9 @@ func readTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 				err = errNoUser
 			}
 			if r.Value != nil && partition.Has(user.Shard) {
-				latest[key] = user
+				shards[key] = user.Shard
+				fold.Put(users, fold.Key{Shard: user.Shard, ID: key},
+					fold.User{Epoch: user.Epoch, LSN: user.LSN, JSON: string(user.User)})
 			}
 		}
 
@@ -121,10 +126,6 @@ func readTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 
 		return nil
 	})
-
-	for id, u := range latest {
-		fold.Put(users, fold.Key{Shard: u.Shard, ID: id}, fold.User{Epoch: u.Epoch, LSN: u.LSN, JSON: string(u.User)})
-	}
 
 	return positions, err
 }
