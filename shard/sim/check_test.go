@@ -96,6 +96,7 @@ func (w *simWorld) verify() {
 		}
 		states, byRequest := w.replay(s)
 		w.verifyFeeds(s, states)
+		w.verifyEventLogs(s)
 		var ops []*simOp
 		for _, op := range w.ops {
 			if op.shard == s && op.respondedAt != 0 && op.former == nil {

@@ -49,6 +49,8 @@ type simShard struct {
 	suffix  shard.Suffix
 	kept    []shard.Entry // the entries of suffix; immutable
 	family  bool          // it has a column family; tracked only in runs with operations
+	events  []shard.Entry // the event log; append-only
+	trimmed uint64        // the events up to this LSN count as deleted
 }
 
 // copyAtStart returns what a starting process finds of the shard.
@@ -68,7 +70,8 @@ type simPart struct {
 	shard   int // -1 for the view service
 	effect  replica.Effect
 	entries []views.SavedEntry
-	probed  func() // set for a probe (a timed, empty write); called when it is synced
+	probed  func()        // set for a probe (a timed, empty write); called when it is synced
+	events  []shard.Entry // what it adds to the event log
 }
 
 func newSimDisk(l shard.Layout, slow int64) simDisk {
@@ -98,6 +101,7 @@ func (d *simDisk) savedEntries() []views.SavedEntry {
 
 func (s *simShard) wipe() {
 	s.records, s.last, s.history, s.filled, s.corrupt = map[string]shard.Record{}, 0, nil, nil, false
+	s.events, s.trimmed = nil, 0
 }
 
 // window returns the entries whose request ids are remembered: those received with a snapshot, followed by the logged
@@ -172,9 +176,9 @@ func (d *simDisk) apply(w *simWorld, n *simNode, p *simPart) {
 			}
 		}
 	}
-	s.take(&p.effect)
+	s.take(p)
 	if p.effect.Kind == replica.Persist {
-		w.queueForRocksDB(n, p.shard, p.effect.Entries)
+		w.queueForRocksDB(n, p)
 	} else if p.effect.Kind != replica.PersistSuffix {
 		n.tables[p.shard] = tablesOf(s)
 	}

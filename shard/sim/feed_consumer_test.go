@@ -18,6 +18,7 @@ type simConsumer struct {
 	breaks    int   // percentage of runs of lines before which its connection breaks
 	slow      int64 // maximum time that it takes to read the lines of one step
 	maxBytes  int   // a shard's share of a response
+	awayUntil int64 // it does not connect before this time, unless the run is ending
 
 	token    string    // of the last checkpoint; "" before the first
 	saved    []simFold // by shard: the state at that checkpoint
@@ -115,9 +116,14 @@ func (c *simConsumer) fault(w *simWorld, s int, format string, args ...any) {
 	c.claim(w, s, simClaim{fault: fmt.Sprintf(format, args...)})
 }
 
-// noteGap records a gap that no replica should report.
-func (c *simConsumer) noteGap(w *simWorld, q feed.Query, state shard.ChangesState) {
-	if state == shard.ChangesDiverged && c.forgery == "" {
+// noteGap records a gap that no replica should report, even if the other replica then spares the consumer.
+func (c *simConsumer) noteGap(w *simWorld, q feed.Query, got *shard.Changes) {
+	skips := got.State == shard.ChangesExpired || q.Origin == shard.FromOldest && got.From.LSN > 0
+
+	switch {
+	case skips && w.plan.retention == allEvents:
+		c.fault(w, q.Shard, "node %d reports a gap at LSN %d, although it retains events forever", q.Node, got.From.LSN)
+	case got.State == shard.ChangesDiverged && c.forgery == "":
 		c.fault(w, q.Shard, "node %d does not have the position %v that the feed delivered", q.Node, q.After)
 	}
 }
@@ -125,7 +131,7 @@ func (c *simConsumer) noteGap(w *simWorld, q feed.Query, state shard.ChangesStat
 // expectExpiry counts a gap. Unless writes have had the time to expire, no fault may cost a consumer its position.
 func (c *simConsumer) expectExpiry(w *simWorld, counter string) {
 	w.counters[counter]++
-	if w.now < shard.RememberFor/2 {
+	if w.now < shard.RememberFor/2 || w.plan.retention == allEvents {
 		c.fault(w, c.partition.Index, "got a gap, although no write can have expired")
 	}
 }

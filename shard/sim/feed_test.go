@@ -29,9 +29,10 @@ type simConnection struct {
 // simCallback is the caller of a feed's request to a replica.
 type simCallback struct{ receive func(shard.Reply) }
 
-// startConsumers starts the consumers of a run, at random times during the load.
+// startConsumers starts the consumers of a run, at random times during the load, unless they have started
+// before it.
 func (w *simWorld) startConsumers() {
-	if w.seed&feedSeeds == 0 {
+	if w.seed&feedSeeds == 0 || len(w.consumers) > 0 {
 		return
 	}
 
@@ -55,7 +56,7 @@ func (w *simWorld) finishConsumers() {
 		}
 	}
 
-	if w.seed%8 == 2 && !w.plan.resizes {
+	if w.seed%8 == 2 && !w.plan.resizes && w.plan.retention == noEvents {
 		w.counters["feed: consumers stay away until writes expire"]++
 		w.feedsAway = true
 		w.shortLoad(100)
@@ -87,7 +88,7 @@ func (w *simWorld) shortLoad(client int) {
 
 // connectFeed opens a connection at any gateway, from the consumer's last checkpoint.
 func (w *simWorld) connectFeed(c *simConsumer) {
-	if w.feedsAway && !w.feedsEnding {
+	if (w.feedsAway || w.now < c.awayUntil) && !w.feedsEnding {
 		w.after(100*ms, func() { w.connectFeed(c) })
 		return
 	}
@@ -146,12 +147,15 @@ func (w *simWorld) readChanges(conn *simConnection, queries []feed.Query) {
 	for k, q := range queries {
 		query := &shard.ChangesQuery{Origin: q.Origin, After: q.After, MaxBytes: conn.consumer.maxBytes}
 		w.askForFeed(conn.gate, q.Node, func(n *simNode, caller *simCallback) {
+			if w.plan.retention != noEvents {
+				caller = w.throughEventLog(n, q.Shard, query, caller)
+			}
 			w.step(n, &replica.Event{Kind: replica.ChangesAsked, Shard: q.Shard, Caller: caller, Query: query})
 		}, func(reply shard.Reply) {
 			replies[k] = feed.Reply{Changes: shard.Changes{State: shard.ChangesUnavailable}, Reason: reply.Reason}
 			if reply.Refusal == 0 {
 				replies[k].Changes = *reply.Changes
-				conn.consumer.noteGap(w, q, reply.Changes.State)
+				conn.consumer.noteGap(w, q, reply.Changes)
 			}
 			if left--; left == 0 {
 				w.stepFeed(conn, feed.Event{Replies: replies})
@@ -169,23 +173,14 @@ func (w *simWorld) readFeedPage(conn *simConnection, q feed.PageQuery) {
 			w.detectCorruption(n, q.Shard)
 		}
 
-		from := replica.ScanFrom(n.replicas[q.Shard])
-		var open func()
-		open = func() {
-			if replica.LacksForScan(n.replicas[q.Shard], from) {
-				w.writeTables(n, q.Shard)
-				w.on(n, ms, open)
-				return
-			}
-
+		w.whenScannable(n, q.Shard, replica.ScanFrom(n.replicas[q.Shard]), func() {
 			for _, user := range inOrder(n.tables[q.Shard].records) {
 				if len(users) < q.Limit && (q.After == "" || listKey(user.ID) > listKey(q.After)) {
 					users = append(users, user)
 				}
 			}
 			w.step(n, &replica.Event{Kind: replica.PageAsked, Shard: q.Shard, Caller: caller, Began: w.clock(n)})
-		}
-		open()
+		})
 	}, func(reply shard.Reply) {
 		page := feed.Page{Users: users}
 		if reply.Refusal != 0 {

@@ -36,6 +36,7 @@ func copyShards(list []*simShard) []*simShard {
 	for i, s := range list {
 		c := *s
 		c.records, c.history, c.filled = maps.Clone(s.records), slices.Clone(s.history), slices.Clone(s.filled)
+		c.events = slices.Clip(s.events)
 		all[i] = &c
 	}
 	return all
@@ -92,7 +93,7 @@ func takeParts(shards []*simShard, entries map[string][]byte, parts []simPart) {
 	for i := range parts {
 		p := &parts[i]
 		if p.shard >= 0 {
-			shards[p.shard].take(&p.effect)
+			shards[p.shard].take(p)
 			continue
 		}
 		for _, f := range p.entries {
@@ -105,8 +106,11 @@ func takeParts(shards []*simShard, entries map[string][]byte, parts []simPart) {
 	}
 }
 
-// take applies an effect to a shard.
-func (s *simShard) take(fx *replica.Effect) {
+// take applies a part to a shard.
+func (s *simShard) take(p *simPart) {
+	s.events = append(s.events, p.events...)
+
+	fx := &p.effect
 	switch fx.Kind {
 	case replica.Wipe, replica.Drop:
 		s.wipe()
@@ -216,7 +220,7 @@ func (w *simWorld) recover(n *simNode) {
 					s, found.last, before.last)
 			}
 			before.records, before.last, before.history, before.filled = found.records, found.last, found.history, found.filled
-			before.suffix, before.kept = found.suffix, found.kept
+			before.suffix, before.kept, before.events = found.suffix, found.kept, found.events
 		}
 		d.entries = entries
 		for _, s := range verdict.Missing {

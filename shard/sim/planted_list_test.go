@@ -448,6 +448,10 @@ var plantedBugs = []planted{
 		{"../replica/changes.go", " || c.From != positionAt(history, c.From.LSN)", ""}}},
 	{rule: "R52", name: "expired writes are skipped silently", feed: true, seed: feedSeeds + 10, slow: true, edits: []edit{
 		{"../replica/changes.go", " || lsn != from+uint64(len(entries))+1", ""}}},
+	{rule: "R52", name: "trimmed events are skipped silently", feed: true, seed: feedSeeds + 51, slow: true, edits: []edit{
+		{"../replica/repair.go", "return entry.LSN == want &&", "return entry.LSN >= want &&"}}},
+	{rule: "R52", name: "a snapshot omits the event log", feed: true, seed: feedSeeds + 244, slow: true, edits: []edit{
+		{"../replica/backup.go", "Records: e.Records, Entries: e.Entries}", "Records: e.Records}"}}},
 	{rule: "R52", name: "a token of another incarnation is accepted", feed: true, seed: feedSeeds, slow: true, edits: []edit{
 		{"../feed/step.go", "e.Incarnation != f.token.Incarnation || ", ""}}},
 	{rule: "R53", name: "a row ahead of the position is kept", feed: true, seed: feedSeeds, slow: true, edits: []edit{

@@ -17,6 +17,7 @@ type simRepair struct {
 	history []shard.Position
 	window  []shard.Entry
 	records []shard.Record
+	events  []shard.Entry
 	digest  shard.Digest // of the records
 	ages    []uint64
 }
@@ -25,7 +26,7 @@ type simRepair struct {
 func (w *simWorld) openSnapshot(n *simNode, s int, fx *replica.Effect) simRepair {
 	d := n.disk.shards[s]
 	r := simRepair{shard: s, effect: *fx, last: d.last, history: append([]shard.Position(nil), d.history...),
-		window: d.window()}
+		events: eventsAfter(d.events, d.trimmed), window: d.window()}
 	ids := []string{}
 	for id := range d.records {
 		ids = append(ids, id)
@@ -83,8 +84,8 @@ func (w *simWorld) sendCatchUp(n *simNode, s, peer int, fx *replica.Effect, ages
 		LSN: entries[len(entries)-1].LSN})
 }
 
-// sendSnapshotChunk sends the next chunk of a snapshot: one record or, after the last record, the request ids and the
-// metadata that complete it.
+// sendSnapshotChunk sends the next chunk of a snapshot: one record, then some events, and finally the request ids and
+// the metadata that complete it.
 func (w *simWorld) sendSnapshotChunk(n *simNode, peer int, r simRepair) {
 	fx, s := &r.effect, r.shard
 	if n.disk.shards[s].corrupt {
@@ -101,13 +102,19 @@ func (w *simWorld) sendSnapshotChunk(n *simNode, peer int, r simRepair) {
 		send(replica.Event{Kind: replica.SnapshotBegun, LSN: r.last})
 		r.begun = true
 	}
-	if len(r.records) > 0 {
-		chunk := r.records[:1]
-		r.records = r.records[1:]
+	if len(r.records)+len(r.events) > 0 {
+		chunk := replica.Event{Kind: replica.SnapshotCame}
+		if len(r.records) > 0 {
+			chunk.Records, r.records = w.alter(r.records[:1]), r.records[1:]
+		} else {
+			w.counters["event log: a chunk is sent with a snapshot"]++
+			some := min(len(r.events), chunkEvents)
+			chunk.Entries, r.events = r.events[:some], r.events[some:]
+		}
 		if n.repairing[s].effect.Stream == fx.Stream && n.repairing[s].effect.Epoch == fx.Epoch {
 			n.repairing[s] = r
 		}
-		send(replica.Event{Kind: replica.SnapshotCame, Records: w.alter(chunk)})
+		send(chunk)
 		return
 	}
 	if r.last == 0 {

@@ -32,7 +32,7 @@ func (w *simWorld) checkReplay(n *simNode) {
 			for _, b := range l.log {
 				for i := range b.parts {
 					if b.parts[i].shard == s && wanted(b.head.Number) {
-						to.take(&b.parts[i].effect)
+						to.take(&b.parts[i])
 					}
 				}
 			}

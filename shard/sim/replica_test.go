@@ -204,6 +204,9 @@ func (w *simWorld) peerOf(n *simNode, s int) int {
 // persist submits a replica's effect to the disk, and updates the user counts as a real node does.
 func (w *simWorld) persist(n *simNode, s int, fx *replica.Effect) {
 	part := simPart{shard: s, effect: *fx}
+	if w.plan.retention != noEvents && (fx.Kind == replica.Persist || fx.Kind == replica.PersistRecords) {
+		part.events = fx.Entries
+	}
 	n.counts[s] = n.counts[s].afterSubmit(fx)
 	switch fx.Kind {
 	case replica.Persist:

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"maps"
+	"slices"
 
 	"tandem/shard"
 	"tandem/shard/replica"
@@ -11,19 +12,23 @@ import (
 type simTables struct {
 	records   map[string]shard.Record
 	last      uint64
-	unwritten []shard.Entry // logged entries after last
+	events    []shard.Entry
+	unwritten []simPart // logged parts that RocksDB lacks
 }
 
 // tablesOf returns RocksDB's contents when it has caught up with the log. That is the case after a start, and after any
 // write other than log entries, since those go to RocksDB immediately.
-func tablesOf(s *simShard) simTables { return simTables{records: maps.Clone(s.records), last: s.last} }
+func tablesOf(s *simShard) simTables {
+	return simTables{records: maps.Clone(s.records), last: s.last, events: slices.Clip(s.events)}
+}
 
-// queueForRocksDB records logged entries that have not reached RocksDB. After a delay they are written, together with
+// queueForRocksDB records a logged part that has not reached RocksDB. After a delay it is written, together with
 // any that have arrived since, and the replica is notified.
-func (w *simWorld) queueForRocksDB(n *simNode, s int, entries []shard.Entry) {
+func (w *simWorld) queueForRocksDB(n *simNode, p *simPart) {
+	s := p.shard
 	t := &n.tables[s]
 	first := len(t.unwritten) == 0
-	t.unwritten = append(t.unwritten, entries...)
+	t.unwritten = append(t.unwritten, *p)
 	if first {
 		w.on(n, w.delay(w.plan.tables), func() { w.writeTables(n, s) })
 	}
@@ -34,16 +39,31 @@ func (w *simWorld) writeTables(n *simNode, s int) {
 	if len(t.unwritten) == 0 { // a later immediate write has already brought RocksDB up to date
 		return
 	}
-	for i := range t.unwritten {
-		e := &t.unwritten[i]
-		delete(t.records, e.ID)
-		if e.Result != shard.Deleted {
-			t.records[e.ID] = shard.Record{ID: e.ID, Name: e.Name, Email: e.Email, Group: e.Group, Epoch: e.Epoch, LSN: e.LSN}
+	for k := range t.unwritten {
+		p := &t.unwritten[k]
+		t.events = append(t.events, p.events...)
+		for i := range p.effect.Entries {
+			e := &p.effect.Entries[i]
+			delete(t.records, e.ID)
+			if e.Result != shard.Deleted {
+				t.records[e.ID] = shard.Record{ID: e.ID, Name: e.Name, Email: e.Email, Group: e.Group, Epoch: e.Epoch, LSN: e.LSN}
+			}
+			t.last = e.LSN
 		}
-		t.last = e.LSN
 	}
 	t.unwritten = nil
 	w.report(n, func() { w.step(n, &replica.Event{Kind: replica.TablesWritten, Shard: s, Written: t.last}) })
+}
+
+// whenScannable calls open once RocksDB has the writes up to an LSN. A waiting scan makes RocksDB write early.
+func (w *simWorld) whenScannable(n *simNode, s int, from uint64, open func()) {
+	if !replica.LacksForScan(n.replicas[s], from) {
+		open()
+		return
+	}
+
+	w.writeTables(n, s)
+	w.on(n, ms, func() { w.whenScannable(n, s, from, open) })
 }
 
 // report delivers a notification from the WAL or RocksDB to a node's loops. Notifications arrive in order.

@@ -156,6 +156,19 @@ func TestSimFeeds(t *testing.T) {
 	}
 }
 
+// TestSimEventLogs runs consumers that are too far behind for the request-id window.
+func TestSimEventLogs(t *testing.T) {
+	began := time.Now()
+	report := runSeeds(feedSeeds+eventLogSeeds+19, 2, 1, 0, 1) // the second has many snapshots
+	report.log(t, time.Since(began), false)
+
+	for _, what := range []string{"event log: event read", "event log: a chunk is sent with a snapshot"} {
+		if report.counters[what] == 0 {
+			t.Errorf("no run counted %q", what)
+		}
+	}
+}
+
 // TestSimMany is the test that "make sim" runs. Without flags it runs only a few seeds.
 func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)

@@ -88,6 +88,7 @@ type plan struct {
 	script          script    // the sequence of faults to play instead of random ones; "" for none
 	cancels         int       // roughly the percentage of operations that are cancelled
 	lateStates      int64     // maximum delay of a state on its way to a lease loop, or of a proposal from it
+	retention       retention // what the replicas keep in their event logs
 }
 
 // simWorld is the state of one run: the cluster, its clients, the event queue and what the checks have recorded.
@@ -261,7 +262,7 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	if p.unequal && times.IntN(2) == 0 { // other faults would mostly mask the effect of unequal lease times
 		p.faults, p.triggers = nil, nil
 	}
-	return planWitness(seed, planResize(seed, planBusy(seed, planStorage(seed, p))))
+	return planEventLog(seed, planWitness(seed, planResize(seed, planBusy(seed, planStorage(seed, p)))))
 }
 
 // variantStride separates the variants of a seed: runs with the same plan but different random draws.
@@ -320,6 +321,7 @@ func runSim(seed uint64, trace io.Writer, only int) *simWorld {
 func (w *simWorld) run() *simWorld {
 	w.tracef("plan %+v", w.plan)
 	w.until(400 * ms) // wait for the cluster to start serving
+	w.leaveConsumersBehind()
 	for c := range w.plan.clients {
 		w.client(c, 0)
 	}
