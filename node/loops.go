@@ -7,6 +7,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/disk"
+	"tandem/node/indexer"
 	"tandem/node/leadership"
 	"tandem/node/links"
 	"tandem/node/purge"
@@ -64,6 +65,7 @@ func startLoops(loaded startup.Loaded) {
 	go leadership.RunBroadcast(node, &wiring.Clients, wiring.Views.States[bus.ForGateways])
 	go status.RunRepairProgress(node, handles)
 	go scrub.Run(node, handles, verdicts)
+	go indexer.Run(node, handles, storage)
 	go witness.RunLimits(node, handles)
 	go witness.RunCleanup(node, handles)
 	go purge.RunReclaim(node, handles)
@@ -141,7 +143,7 @@ func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[i
 
 		loop := i % loops
 		wiring.ByShard[s] = wiring.Loops[loop]
-		shares[loop] = append(shares[loop], replicas.New(state, wiring.DB, r.Counts, newestEpoch(r.History)))
+		shares[loop] = append(shares[loop], replicas.New(state, wiring.DB, r.Counts, newestEpoch(r.History), r.Indexes))
 
 		if r.Corruption != "" {
 			wiring.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: r.Corruption}}

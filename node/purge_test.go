@@ -85,7 +85,7 @@ func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 	if err := store.FlushShard(w.DB, 0); err != nil {
 		t.Fatal(err)
 	}
-	scan := bus.OpenScan(&w.Replicas, 0)
+	scan := bus.OpenScan(&w.Replicas, 0, bus.ScanUsers)
 	writeAll(t, leader, ids, wire.Delete, "")
 
 	if found := fmt.Sprint(nodetest.FilesContaining(w.Config.Data, marker)); !strings.Contains(found, ".sst") || !strings.Contains(found, ".wal") {

@@ -69,6 +69,9 @@ type Entry struct {
 	Group           int64
 	Epoch, LSN      uint64
 	Wall            int64 // the leader's wall clock when it sequenced the write, in ms since 1970; informational only
+
+	// Before is left out of the msgpack encoding, which released versions have stored.
+	Before Before `msgpack:"-"`
 }
 
 // Change is a write as the client requested it. An update sets only the fields that Fields selects. The write takes

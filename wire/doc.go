@@ -65,7 +65,7 @@
 // # Requests, responses and streams
 //
 // The dialer chooses request ids, which must be unique among its in-flight requests on the connection. Responses arrive
-// in any order. Every request except list gets exactly one response: the kind named below, or an error. Replication
+// in any order. Every request except list and listby gets exactly one response: the kind named below, or an error. Replication
 // frames (kinds 12 to 20, 25 to 28, and 30 to 32) have request id 0, belong to the stream of the shard that they name,
 // and are ordered. Unsolicited frames (leases, Raft messages, views) also have request id 0.
 //
@@ -96,13 +96,13 @@
 //	11    page         crc  replica → gw       shard users more records
 //	12    ask          -    leader → backup    shard epoch stream
 //	13    position     -    backup → leader    shard epoch lsn lastepoch
-//	14    append       crc  leader → backup    shard epoch lsn applied entries
+//	14    append       crc  leader → backup    shard epoch lsn applied entries befores
 //	15    stored       -    backup → leader    shard epoch lsn
 //	16    applied      -    leader → backup    shard epoch lsn
 //	17    streamerror  -    backup → leader    shard epoch code text
 //	18    snapbegin    -    leader → backup    shard epoch lsn
 //	19    snapdata     crc  leader → backup    shard epoch records
-//	20    snapend      crc  leader → backup    shard epoch lsn history entries
+//	20    snapend      crc  leader → backup    shard epoch lsn history entries befores
 //	21    leaseping    -    node → node        start at lease state claims lastentries
 //	22    leasepong    -    node → node        at state claims
 //	23    raft         crc  node → node        data
@@ -112,12 +112,14 @@
 //	27    snapsum      crc  leader → backup    shard epoch users checksum
 //	28    scrub        crc  replica → replica  shard epoch lsn phase users checksum text
 //	29    cluster      crc  node → gw          revision slots ring targets learners
-//	30    witness      crc  leader → witness   shard epoch lsn lastepoch applied more entries
+//	30    witness      crc  leader → witness   shard epoch lsn lastepoch applied more entries befores
 //	31    fetch        -    backup → witness   shard epoch lsn
-//	32    suffix       crc  witness → backup   shard epoch named marker base lsn history expiry entries
+//	32    suffix       crc  witness → backup   shard epoch named marker base lsn history expiry entries befores
 //	33    changes      -    gw → node          cursors
 //	34    events       crc  node → gw          runs text entries
 //	35    snapevents   crc  leader → backup    shard epoch entries
+//	36    countby      -    gw → replica       shards fields email group
+//	37    listby       -    gw → replica       shard offset after limit fields email group
 //
 // The purpose of each kind:
 //
@@ -165,6 +167,10 @@
 //	             Earlier runs are filled first. text says why the first unavailable shard is unavailable
 //	snapevents   a chunk of the leader's event log, oldest first and without request ids; sent after the last snapdata,
 //	             and acknowledged like it
+//	countby      like count, for the users that have the email (ignoring ASCII case), the group, or both, as fields
+//	             says. Fails with noindex if the cluster lacks the index, with backfilling if this replica is still
+//	             building it, and with toomany if more than 1000 users of a shard have the email
+//	listby       like list, for the same users; the pages' "users" field counts only them
 //
 // # Fields
 //
@@ -186,7 +192,8 @@
 //	start                   the start number of the pinging process, which increases each time its store is started
 //	lease                   nanoseconds for which the pinging node relies on a granted lease
 //	at                      when the ping was sent, in nanoseconds on the pinging node's boot-time clock
-//	id text                 strings
+//	id text email           strings
+//	group                   signed 64-bit integer
 //	request                 16 bytes that identify a write across all its attempts
 //	after                   bytes: the list starts after this position; nil or empty to use offset instead
 //	more                    boolean: another page of the same list, or another witness frame, follows
@@ -223,6 +230,9 @@
 //	records                 [record record …], at most 1000
 //	entries                 [request result record wall …], at most 4096 groups; wall is the Unix time in milliseconds
 //	                        at which the leader sequenced the write
+//	befores                 since version 4: [entry emailhash group …], what an updated or deleted user was before the
+//	                        entry with that index; [] while the cluster has no index. emailhash is the low half of the
+//	                        xxhash64 of the email in ASCII lower case, but 1 instead of 0, and 0 for an empty email
 //
 // Integers may use any msgpack integer format; Tandem writes the shortest. Nothing else is converted. A nil, float,
 // negative number or string in a field of another type is rejected with an error that names the field. A frame with

@@ -21,6 +21,9 @@ const Verifies = 4
 // Resizes is the first protocol version with the kind Cluster, and with the list of nodes in the greeting.
 const Resizes = 4
 
+// Indexes is the first protocol version with the kinds CountBy and ListBy, and with Entry.Before.
+const Indexes = 4
+
 const (
 	// Uint32Byte is the first byte of every frame: msgpack's format byte for a uint32.
 	Uint32Byte = 0xce

@@ -16,14 +16,14 @@ var layouts = [][]field{
 	Page:        {shard, users, more, records},
 	Ask:         {shard, epoch, stream},
 	Position:    {shard, epoch, lsn, lastEpoch},
-	Append:      {shard, epoch, lsn, applied, entries},
+	Append:      {shard, epoch, lsn, applied, entries, befores},
 	Stored:      {shard, epoch, lsn},
 	Applied:     {shard, epoch, lsn},
 	StreamError: {shard, epoch, code, text},
 
 	SnapBegin: {shard, epoch, lsn},
 	SnapData:  {shard, epoch, records},
-	SnapEnd:   {shard, epoch, lsn, history, entries},
+	SnapEnd:   {shard, epoch, lsn, history, entries, befores},
 	LeasePing: {start, at, lease, state, claims, lastEntries},
 	LeasePong: {at, state, claims},
 	Raft:      {data},
@@ -35,13 +35,16 @@ var layouts = [][]field{
 	SnapSum: {shard, epoch, users, checksum},
 	Scrub:   {shard, epoch, lsn, phase, users, checksum, text},
 	Cluster: {revision, slots, ring, targets, learners},
-	Witness: {shard, epoch, lsn, lastEpoch, applied, more, entries},
+	Witness: {shard, epoch, lsn, lastEpoch, applied, more, entries, befores},
 	Fetch:   {shard, epoch, lsn},
-	Suffix:  {shard, epoch, named, marker, base, lsn, history, expiry, entries},
+	Suffix:  {shard, epoch, named, marker, base, lsn, history, expiry, entries, befores},
 	Changes: {cursors},
 	Events:  {runs, text, entries},
 
 	SnapEvents: {shard, epoch, entries},
+
+	CountBy: {shards, fields, email, group},
+	ListBy:  {shard, offset, after, limit, fields, email, group},
 }
 
 // hasChecksum marks the kinds whose last element is a CRC32C.
@@ -103,6 +106,8 @@ var (
 	result    = uint8Field("result", resultNames, func(m *Message) *uint8 { return &m.Result })
 	text      = stringField("text", func(m *Message) *string { return &m.Text })
 	userID    = stringField("id", func(m *Message) *string { return &m.Record.ID })
+	email     = stringField("email", func(m *Message) *string { return &m.Record.Email })
+	group     = intField("group", func(m *Message) *int64 { return &m.Record.Group })
 	request   = newField(Shape{Name: "request", Type: Bytes}, encodeRequest, decodeRequest)
 	after     = bytesField("after", func(m *Message) *[]byte { return &m.After })
 	data      = bytesField("data", func(m *Message) *[]byte { return &m.Data })

@@ -41,6 +41,8 @@ const (
 	Changes                 // requests the committed writes of shards after given positions
 	Events                  // response to Changes
 	SnapEvents              // a chunk of the retained events that a snapshot carries
+	CountBy                 // like Count, for the users that a filter selects
+	ListBy                  // like List, for the users that a filter selects
 	kindEnd
 )
 
@@ -68,6 +70,9 @@ const (
 	Stuck                            // the shard has been unavailable so long that retrying at this node is pointless
 	AnswerLost                       // the leader's response to a relayed request was lost; a write may take effect
 	WrongCertificate                 // handshake: a certificate is missing, invalid, or for another role or name
+	NoIndex                          // the filter needs an index that the cluster does not have
+	Backfilling                      // this replica has not finished building the filter's index; the other may have
+	TooMany                          // too many users of one shard have the filter's email
 )
 
 // Op is the operation of a write.
@@ -80,7 +85,7 @@ const (
 	Delete
 )
 
-// Bits of Message.Fields: the user fields that an update changes.
+// Bits of Message.Fields: the user fields that an update changes, or that a filter compares.
 const (
 	HasName = 1 << iota
 	HasEmail
@@ -157,6 +162,14 @@ type Entry struct {
 	Group           int64
 	Epoch, LSN      uint64
 	Wall            int64 // when the leader sequenced the write, in Unix milliseconds
+	Before          Before
+}
+
+// Before describes a user before an update or a delete, for the indexes. Version 3 does not transmit it.
+type Before = struct {
+	Known     bool
+	EmailHash uint32
+	Group     int64
 }
 
 // ShardCount is the number of users in one shard.
@@ -247,7 +260,7 @@ type Message struct {
 	Record      Record
 	Match       Condition // precondition that the user must satisfy
 	Unless      Condition // precondition that the user must not satisfy
-	Set         []uint64  // in Count: the shards whose users to count
+	Set         []uint64  // in Count and CountBy: the shards whose users to count
 	Counts      []ShardCount
 	Records     []Record
 	Entries     []Entry

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 )
 
@@ -52,15 +53,15 @@ func samples() []*Message {
 		{Kind: Ask, Shard: 1, Epoch: 2, Stream: 3},
 		{Kind: Position, Shard: 1, Epoch: 2, LSN: 3, LastEpoch: 1},
 		{Kind: Append, Shard: 1, Epoch: 2, LSN: 3, Applied: 2,
-			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 2, 3, 1790000000123},
-				{RequestID{6}, Deleted, "a", "", "", 0, 2, 4, -1}}},
+			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 2, 3, 1790000000123, Before{}},
+				{RequestID{6}, Deleted, "a", "", "", 0, 2, 4, -1, Before{true, 1 << 31, -4}}}},
 		{Kind: Stored, Shard: 1, Epoch: 2, LSN: 3},
 		{Kind: Applied, Shard: 1, Epoch: 2, LSN: 3},
 		{Kind: StreamError, Shard: 1, Epoch: 2, Code: Disk, Text: "no space left on device"},
 		{Kind: SnapBegin, Shard: 1, Epoch: 2, LSN: 3},
 		{Kind: SnapData, Shard: 1, Epoch: 2, Records: []Record{r, {ID: "b", Epoch: 1, LSN: 2}}},
 		{Kind: SnapEnd, Shard: 1, Epoch: 2, LSN: 3, History: []LogPosition{{1, 1}, {2, 3}},
-			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 2, 3, 1790000000123}}},
+			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 2, 3, 1790000000123, Before{}}}},
 		{Kind: LeasePing, Start: 5, At: 1 << 50, Lease: 100e6, State: IsUnhealthy | IsLeaving,
 			Claims: []Claim{{0, 1}, {23, 1 << 40}}, LastEntries: []LastEntry{{3, 7, 6, 1 << 33}}},
 		{Kind: LeasePong, At: 1 << 50, State: IsUnanswered, Claims: []Claim{{23, 1 << 40}}},
@@ -73,21 +74,30 @@ func samples() []*Message {
 		{Kind: Cluster, Revision: 300, Slots: nodes, Ring: []uint64{0, 3}, Targets: []Pair{{0, 3}, {3, 0}},
 			Learners: []Learner{{1, 3}}},
 		{Kind: Witness, Shard: 1, Epoch: 5, LSN: 3, LastEpoch: 4, Applied: 2, More: true,
-			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 5, 4, 1790000000123}}},
+			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 5, 4, 1790000000123, Before{}}}},
 		{Kind: Fetch, Shard: 1, Epoch: 5, LSN: 3},
 		{Kind: Suffix, Shard: 1, Epoch: 7, Named: 5, Marker: 6, Base: 2, LSN: 1 << 33,
 			History: []LogPosition{{4, 2}, {5, 4}}, Expiry: []uint64{0, 3},
-			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 5, 4, 1790000000123}}},
+			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 5, 4, 1790000000123, Before{}}}},
 		{Kind: Changes, ID: 9, Cursors: []Cursor{{1, FromPosition, LogPosition{4, 3}}, {2, FromOldest, LogPosition{}}}},
 		{Kind: Events, ID: 9, Text: "shard 2: no lease from db-1",
 			Runs:    []Run{{1, RunFound, LogPosition{4, 3}, LogPosition{5, 1 << 33}, 1}, {Shard: 2, State: RunUnavailable}},
-			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 5, 4, 1790000000123}}},
-		{Kind: SnapEvents, Shard: 1, Epoch: 7, Entries: []Entry{{RequestID{}, Created, "a", "n", "e", 4, 5, 4, 1790000000123}}},
+			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 5, 4, 1790000000123, Before{}}}},
+		{Kind: SnapEvents, Shard: 1, Epoch: 7, Entries: []Entry{{RequestID{}, Created, "a", "n", "e", 4, 5, 4, 1790000000123, Before{}}}},
+		{Kind: CountBy, ID: 10, Set: []uint64{0, 7}, Fields: HasEmail, Record: Record{Email: "ada@example.org"}},
+		{Kind: ListBy, ID: 11, Shard: 2, Offset: 5, After: []byte("k"), Limit: 100, Fields: HasEmail | HasGroup,
+			Record: Record{Email: "ada@example.org", Group: -7}},
 	}
 }
 
 // sentBy returns a sample as it is sent by a process whose highest protocol version is the given one.
 func sentBy(version uint64, m Message) *Message {
+	if version < Indexes {
+		m.Entries = slices.Clone(m.Entries)
+		for i := range m.Entries {
+			m.Entries[i].Before = Before{}
+		}
+	}
 	if m.Kind != Hello && m.Kind != Welcome {
 		return &m
 	}

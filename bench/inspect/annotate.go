@@ -36,7 +36,7 @@ const byRequestID = wire.Get
 // false. The response to an Append frame is the Stored frame that acknowledges the last entry in the Append.
 func exchangeOf(m *wire.Message, from, to string) (key exchangeKey, isRequest, isResponse bool) {
 	switch m.Kind {
-	case wire.Hello, wire.Ping, wire.Get, wire.Write, wire.Count, wire.List, wire.Changes:
+	case wire.Hello, wire.Ping, wire.Get, wire.Write, wire.Count, wire.List, wire.Changes, wire.CountBy, wire.ListBy:
 		return exchangeKey{from, to, byRequestID, m.ID, 0}, true, false
 	case wire.Error, wire.Welcome, wire.Pong, wire.Outcome, wire.Counts, wire.Page, wire.Events:
 		return exchangeKey{to, from, byRequestID, m.ID, 0}, false, true

@@ -61,5 +61,5 @@ func isBackground(k wire.Kind) bool {
 // hasShard reports whether frames of this kind have a shard field.
 func hasShard(k wire.Kind) bool {
 	isReplication := k >= wire.Ask && k <= wire.SnapEnd || k >= wire.StoredPiece
-	return isReplication || k == wire.Get || k == wire.Write || k == wire.List || k == wire.Page
+	return isReplication || k == wire.Get || k == wire.Write || k == wire.List || k == wire.ListBy || k == wire.Page
 }

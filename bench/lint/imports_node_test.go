@@ -1,15 +1,16 @@
 package lint
 
 // nodeBase is what every package above the storage layer may import.
-var nodeBase = []string{"wire/...", "shard", "shard/replica", "shard/lease", "shard/views", "node/store", "node/wal"}
+var nodeBase = []string{"wire/...", "shard", "shard/replica", "shard/lease", "shard/views", "shard/index",
+	"node/store", "node/wal"}
 
 var nodeRows = map[string]row{
 	"node/wal": {pure: true},
-	"node/store": {imports: []string{"shard", "shard/replica", "shard/views", "node/wal"},
+	"node/store": {imports: []string{"shard", "shard/replica", "shard/views", "shard/index", "node/wal"},
 		libraries: []string{rocksDB}, banned: []string{"net"}},
 	"node/migrate": {tool: true, imports: []string{"shard", "shard/views", "node/store", "wire/proc"},
 		libraries: []string{rocksDB, raft}, banned: []string{"net"}},
-	"node/restore": {tool: true, imports: []string{"shard", "shard/views", "node/store", "node/wal", "wire"},
+	"node/restore": {tool: true, imports: []string{"shard", "shard/views", "shard/index", "node/store", "node/wal", "wire"},
 		banned: []string{"net"}},
 
 	"node/histogram": {},
@@ -22,6 +23,7 @@ var nodeRows = map[string]row{
 	"node/walreader":  {imports: with(nodeBase, "node/bus", "node/framing")},
 	"node/listing":    {imports: with(nodeBase, "node/bus", "node/framing")},
 	"node/scrub":      {imports: with(nodeBase, "node/bus")},
+	"node/indexer":    {imports: with(nodeBase, "node/bus")},
 	"node/purge":      {imports: with(nodeBase, "node/bus")},
 	"node/witness":    {imports: with(nodeBase, "node/bus")},
 	"node/replicas":   {imports: with(nodeBase, "node/bus", "node/framing", "node/scrub", "node/watch", "node/witness")},

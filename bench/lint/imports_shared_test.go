@@ -11,6 +11,7 @@ var sharedRows = map[string]row{
 
 	"shard":         {pure: true},
 	"shard/admit":   {pure: true},
+	"shard/index":   {pure: true, imports: []string{"shard"}},
 	"shard/feed":    {pure: true, imports: []string{"shard"}},
 	"shard/lease":   {pure: true, imports: []string{"shard"}},
 	"shard/replica": {pure: true, imports: []string{"shard"}},

@@ -191,7 +191,7 @@ func handleGet(wiring *bus.Wiring, args []string) any {
 			askHolders(&wiring.Node, s)}
 	}
 
-	scanned := bus.OpenScan(&wiring.Replicas, s)
+	scanned := bus.OpenScan(&wiring.Replicas, s, bus.ScanUsers)
 	defer store.CloseScan(scanned.Scan)
 	if scanned.View.Epoch > 0 && !shard.HasRole(scanned.View, wiring.Self) { // the copy may be dropped or incomplete
 		return ErrorResponse{movedAway, askHolders(&wiring.Node, s)}
@@ -243,16 +243,16 @@ func handleList(wiring *bus.Wiring, args []string) any {
 	users := []userResponse{}
 	size := 0
 	for _, part := range shard.PlanOffset(counts, offset, limit) {
-		scanned := bus.OpenScan(&wiring.Replicas, part.Shard)
+		scanned := bus.OpenScan(&wiring.Replicas, part.Shard, bus.ScanUsers)
 		request := &wire.Message{Shard: uint64(part.Shard), Offset: part.Offset, Limit: limit - uint64(len(users))}
-		_, at, err := listing.Start(wiring.Layout, scanned, request)
+		_, at, err := listing.Start(wiring.Layout, &scanned, request)
 		var records []wire.Record
 		if err == nil {
 			records, at, err = listing.Read(scanned.Scan, at, wire.PageBytes)
 		}
 		store.CloseScan(scanned.Scan)
 		if err != nil {
-			bus.ReportReadError(&wiring.Node, &wiring.Replicas, part.Shard, err, listing.IsCorrupt(scanned, err))
+			bus.ReportReadError(&wiring.Node, &wiring.Replicas, part.Shard, err, listing.IsCorrupt(&scanned, err))
 			return ErrorResponse{Error: err.Error()}
 		}
 
@@ -337,7 +337,7 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 	}
 
 	began := time.Now()
-	scanned := bus.OpenScan(&wiring.Replicas, s)
+	scanned := bus.OpenScan(&wiring.Replicas, s, bus.ScanUsers)
 	defer store.CloseScan(scanned.Scan)
 
 	hash := xxhash.New()
@@ -345,6 +345,10 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 	meta, err := store.NewCursor(scanned.Scan)
 	if err == nil {
 		err = store.WalkScan(scanned.Scan, []byte{shard.UserPrefix}, func(key, value []byte) bool {
+			if key[0] != shard.UserPrefix {
+				return false
+			}
+
 			_, _ = hash.Write(key) // a hash never fails
 			_, _ = hash.Write(value)
 			found[key[1]]++
@@ -359,7 +363,7 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 		err = shard.CheckScan((*[256]uint64)(&meta.Counts), (*[256]uint64)(&found), 0, len(found))
 	}
 	if err != nil {
-		bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, err, listing.IsCorrupt(scanned, err))
+		bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, err, listing.IsCorrupt(&scanned, err))
 		return ErrorResponse{Error: err.Error()}
 	}
 	if scanned.Corruption != "" {

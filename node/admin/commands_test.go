@@ -10,6 +10,7 @@ import (
 	"tandem/node/replicas"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 )
 
@@ -30,7 +31,7 @@ func TestGetFromCorruptReplicaReportsCorruption(t *testing.T) {
 		state.Damage.Reason = reason
 		wiring.ByShard[5] = bus.NewReplicaLoop()
 		share := replicas.Share{Loop: wiring.ByShard[5],
-			Replicas: []replicas.Replica{replicas.New(state, db, store.Buckets{}, 0)}}
+			Replicas: []replicas.Replica{replicas.New(state, db, store.Buckets{}, 0, index.Progress{})}}
 		go replicas.Run(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, share)
 
 		want := "no user has the id"

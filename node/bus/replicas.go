@@ -6,6 +6,7 @@ import (
 
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 )
 
@@ -18,6 +19,7 @@ type Replicas struct {
 const (
 	eventQueue    = 1 << 10 // batches of events queued for a replica loop
 	requestQueue  = 8       // batches of client requests queued for a replica loop
+	scanQueue     = 64      // scan requests queued for a replica loop
 	MaxEventBatch = 256     // max events that a replica loop handles before it sends their effects
 )
 
@@ -29,23 +31,25 @@ type ReplicaLoop struct {
 	// only on the disk.
 	In chan []*replica.Event
 	// Requests carries client requests. Its buffer is small, so that clients take turns when the loop is overloaded.
-	Requests  chan []*replica.Event
-	Stored    chan []StoredPosition // one slot: the latest stored LSN of each replica
-	DiskError chan string           // one slot: why the disk rejects writes, or "" once it recovers
-	Inspect   chan chan<- []ReplicaInfo
-	Scans     chan ScanRequest
+	Requests   chan []*replica.Event
+	Stored     chan []StoredPosition // one slot: the latest stored LSN of each replica
+	DiskError  chan string           // one slot: why the disk rejects writes, or "" once it recovers
+	Inspect    chan chan<- []ReplicaInfo
+	Scans      chan ScanRequest
+	IndexTasks chan IndexTask
 }
 
 // NewReplicaLoop creates the channels of a replica loop.
 func NewReplicaLoop() *ReplicaLoop {
 	return &ReplicaLoop{
-		Leases:    make(chan []*replica.Event, eventQueue),
-		In:        make(chan []*replica.Event, eventQueue),
-		Requests:  make(chan []*replica.Event, requestQueue),
-		Stored:    make(chan []StoredPosition, 1),
-		DiskError: make(chan string, 1),
-		Inspect:   make(chan chan<- []ReplicaInfo),
-		Scans:     make(chan ScanRequest),
+		Leases:     make(chan []*replica.Event, eventQueue),
+		In:         make(chan []*replica.Event, eventQueue),
+		Requests:   make(chan []*replica.Event, requestQueue),
+		Stored:     make(chan []StoredPosition, 1),
+		DiskError:  make(chan string, 1),
+		Inspect:    make(chan chan<- []ReplicaInfo),
+		Scans:      make(chan ScanRequest, scanQueue),
+		IndexTasks: make(chan IndexTask),
 	}
 }
 
@@ -92,13 +96,24 @@ func EventsFor(replicas *Replicas, loop *ReplicaLoop, events []*replica.Event) (
 // buffer of one. Confirmed may be nil; otherwise it receives whether the scan may be served to a client.
 type ScanRequest struct {
 	Shard     int
+	Purpose   ScanPurpose
 	Opened    chan<- ShardScan
 	Confirmed chan shard.Reply
 	MinLSN    uint64 // LSN that RocksDB must have before the scan opens; 0 for the last stored LSN
-	// Snapshot marks a scan for a snapshot, which includes the request-id window. It does not wait for RocksDB, because
-	// the backup later gets the newer writes from the WAL.
-	Snapshot bool
 }
+
+// ScanPurpose selects how a scan is opened, and what comes with it.
+type ScanPurpose uint8
+
+// The purposes. Those from ScanSnapshot on do not wait for RocksDB, because they get the newer writes in another way.
+const (
+	ScanUsers    ScanPurpose = iota
+	ScanGroup                // reads scattered keys
+	ScanSnapshot             // comes with Window; the backup later gets the newer writes from the WAL
+	ScanBackfill             // comes with Written and CanIndex
+	ScanEmail                // reads scattered keys, and comes with Unapplied
+	ProbeEmail               // opens a probe (store.OpenProbe), and comes with Unapplied
+)
 
 // ShardScan gives read access to a shard's data as of the moment when the scan was opened.
 type ShardScan struct {
@@ -109,14 +124,38 @@ type ShardScan struct {
 	View             shard.View
 	Window           []replica.Chunk // request-id window; snapshots only
 	Corruption       string          // why the replica is corrupt, or empty
+
+	Indexes   index.State
+	Unapplied [][]shard.Entry // see replica.Unapplied
+	Written   uint64          // Scan has at least the writes up to this LSN
+	CanIndex  bool            // see replica.CanIndex
 }
 
 // OpenScan opens a scan of a shard. The scan may include uncommitted writes, and the caller must close it.
-func OpenScan(replicas *Replicas, s int) ShardScan {
+func OpenScan(replicas *Replicas, s int, purpose ScanPurpose) ShardScan {
 	opened := make(chan ShardScan, 1)
-	replicas.ByShard[s].Scans <- ScanRequest{Shard: s, Opened: opened}
+	replicas.ByShard[s].Scans <- ScanRequest{Shard: s, Purpose: purpose, Opened: opened}
 
 	return <-opened
+}
+
+// IndexTask is a finished task, for the replica of a shard to apply.
+type IndexTask struct {
+	Shard int
+	index.Task
+}
+
+// RejectIndexes logs that some indexes of shard s are wrong, and has them rebuilt. serial is that of the index.State
+// that came with the scan.
+func RejectIndexes(node *Node, replicas *Replicas, s int, serial uint64, wrong shard.IndexSet, reason string) {
+	for i, name := range shard.IndexNames {
+		if shard.HasIndex(wrong, shard.Index(i)) {
+			node.Log.Error("an index differs from the users; rebuilding it", "index", name, "shard", s, "reason", reason)
+		}
+	}
+
+	task := index.Task{Action: index.Reject, Indexes: wrong, Serial: serial}
+	replicas.ByShard[s].IndexTasks <- IndexTask{Shard: s, Task: task}
 }
 
 // ReportReadError logs a failed read and, if corrupt is set, reports the corruption to the replica.
@@ -142,6 +181,7 @@ type StoredPosition struct {
 type ReplicaInfo struct {
 	State      replica.State // a copy of the replica's state, without its large slices and its maps
 	Users      uint64
+	Indexes    index.State
 	Requests   RequestCounts
 	ViewCounts ViewCounts
 	Now        int64    // when the report was made, in ns on the node's clock

@@ -38,7 +38,7 @@ type snapshot struct {
 // for its turn (rule R17). The result has no scan if the epoch has changed or the replica is corrupt.
 func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
 	opened := make(chan bus.ShardScan, 1)
-	loops.ByShard[request.Shard].Scans <- bus.ScanRequest{Shard: request.Shard, Opened: opened, Snapshot: true}
+	loops.ByShard[request.Shard].Scans <- bus.ScanRequest{Shard: request.Shard, Purpose: bus.ScanSnapshot, Opened: opened}
 	scanned := <-opened
 
 	if scanned.View.Epoch != request.Effect.Epoch || scanned.Corruption != "" {

@@ -84,6 +84,11 @@ func Change(m *wire.Message) shard.Change {
 	return c
 }
 
+// Filter returns the filter of a CountBy or ListBy frame.
+func Filter(m *wire.Message) shard.Filter {
+	return shard.Filter{Fields: m.Fields, Email: m.Record.Email, Group: m.Record.Group}
+}
+
 // ErrorCodes maps a replica's rejections to wire error codes.
 var ErrorCodes = [...]wire.Code{
 	shard.NotLeader: wire.NotLeader, shard.Unavailable: wire.Unavailable, shard.Overdue: wire.Overdue,

@@ -23,12 +23,17 @@ type Cursor struct {
 
 	firstBucket   int
 	counts, found *[256]uint64 // users in each bucket: expected, and read so far
+
+	// For a filtered list, instead of the fields above.
+	filter shard.Filter
+	keys   [][]byte                // of the users still to return, and possibly of further ones
+	recent map[string]shard.Record // by id: those of them that RocksDB may not have yet
 }
 
 // Start returns the number of users in the shard, and a cursor for the list that m requests. The list is ordered by
 // (bucket, id), and begins after the id m.After or at m.Offset. Whole buckets before the offset are skipped by their
 // counts. If a bucket's count in memory may be newer than the scan, the count stored in the scan is used.
-func Start(l shard.Layout, scanned bus.ShardScan, m *wire.Message) (users uint64, cursor Cursor, err error) {
+func Start(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users uint64, cursor Cursor, err error) {
 	counts := [256]uint64(scanned.Counts)
 	for _, bucket := range scanned.UncertainBuckets {
 		value, err := store.GetFrom(scanned.Scan, append([]byte(store.MetaBucket), bucket))
@@ -114,7 +119,7 @@ func Read(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, 
 // IsCorrupt reports whether an error from a scan means that the replica is corrupt. Wrong bucket counts on an
 // out-of-sync backup are not corruption, because the backup may be receiving a snapshot, whose users arrive before
 // their counts.
-func IsCorrupt(scanned bus.ShardScan, err error) bool {
+func IsCorrupt(scanned *bus.ShardScan, err error) bool {
 	if errors.Is(err, shard.ErrScan) {
 		return scanned.Leads || scanned.View.InSync
 	}

@@ -49,13 +49,13 @@ func TestPageIsCheckedAgainstCounts(t *testing.T) {
 		"after the bucket":     {wire.Message{After: []byte(ids[end]), Limit: 1000}, false},
 	} {
 		scanned := bus.ShardScan{Scan: store.OpenScan(db, 2), Counts: *stored.Counts, Leads: true}
-		_, at, err := Start(nodetest.Layout, scanned, &c.list)
+		_, at, err := Start(nodetest.Layout, &scanned, &c.list)
 		for err == nil && at.Remaining > 0 {
 			_, at, err = Read(scanned.Scan, at, 2000)
 		}
 		store.CloseScan(scanned.Scan)
 
-		if errors.Is(err, shard.ErrScan) != c.fails || IsCorrupt(scanned, err) != c.fails || !c.fails && err != nil {
+		if errors.Is(err, shard.ErrScan) != c.fails || IsCorrupt(&scanned, err) != c.fails || !c.fails && err != nil {
 			t.Errorf("%s: got error %v, want ErrScan: %v", name, err, c.fails)
 		}
 	}

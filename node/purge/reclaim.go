@@ -7,6 +7,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/wire/proc"
 )
@@ -19,8 +20,9 @@ const (
 // reclaimState is what RunReclaim remembers about one replica.
 type reclaimState struct {
 	decision shard.Reclaiming
-	stamp    int64 // when the last snapshot arrived (store.SnapshotTime); set once its request ids are erased
-	refilled bool  // the data that a snapshot replaced is still in files, and needs a compaction
+	stamp    int64  // when the last snapshot arrived (store.SnapshotTime); set once its request ids are erased
+	refilled bool   // the data that a snapshot replaced, or a cleared index, is still in files and needs a compaction
+	clears   uint64 // index.State.Clears at the last check
 	events   eventLog
 	retryAt  int64 // earliest time of the next attempt after a failure, in ns on the node's clock
 }
@@ -144,7 +146,12 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	db := info.DB
 	s := info.State.Shard
 
-	garbage, err := store.GarbageOf(db, s, info.Users)
+	// The range deletion of an index may still be in a memtable, where the tombstone counts do not include it.
+	r.refilled = r.refilled || r.clears != info.Indexes.Clears
+	r.clears = info.Indexes.Clears
+
+	indexes := index.InUse(info.Indexes.Progress)
+	garbage, err := store.GarbageOf(db, s, info.Users*uint64(1+indexes))
 	if err != nil {
 		return 0, err
 	}
@@ -165,7 +172,7 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	buckets := shard.AllBuckets()
 	due := action == shard.CompactShard
 	if action == shard.SampleShard {
-		sample, err := store.SampleShard(db, s)
+		sample, err := store.SampleShard(db, s, indexes)
 		if err != nil {
 			return 0, err
 		}

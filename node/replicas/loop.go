@@ -63,8 +63,11 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 			continue
 		case request := <-loop.Scans:
 			events = openScan(storage, byShard[request.Shard], request, events)
+		case task := <-loop.IndexTasks:
+			box.parts = finishIndexTask(box.parts, node.Layout, byShard[task.Shard], &task)
 		}
 
+		enabled := node.State.Load().Indexes
 		now := proc.Clock()
 		wall := time.Now().UnixMilli()
 		for len(events) > 0 {
@@ -90,6 +93,8 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 
 				event.Now, event.Wall = now, wall
 				event.Users = r.users
+				event.Indexed = enabled != 0
+				r.enabled = enabled
 				r.state, effects = replica.Step(r.state, event, effects[:0])
 
 				for i := range effects {

@@ -6,6 +6,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/wire"
 	"tandem/wire/proc"
@@ -26,6 +27,9 @@ type Replica struct {
 	epoch    uint64        // epoch of the last entry
 	suffix   shard.Suffix  // what it stores as a witness
 
+	indexes index.State
+	enabled shard.IndexSet // the cluster's indexes, as of the current event
+
 	keepsEvents bool // entries are also written to the event log
 
 	scans        []bus.ScanRequest // scan requests that wait for RocksDB to catch up with the WAL
@@ -42,10 +46,11 @@ type Replica struct {
 	// Reused buffers.
 	encoder *store.Encoder
 	key     []byte
+	changes []index.Change
 }
 
 // New returns a replica that was loaded from the store. epoch is that of the last stored entry.
-func New(state replica.State, db store.DB, counts store.Buckets, epoch uint64) Replica {
+func New(state replica.State, db store.DB, counts store.Buckets, epoch uint64, indexes index.Progress) Replica {
 	var suffix shard.Suffix
 	if state.Keeping != nil {
 		suffix = state.Keeping.Suffix
@@ -59,6 +64,7 @@ func New(state replica.State, db store.DB, counts store.Buckets, epoch uint64) R
 		counts:  counts,
 		users:   store.Total(counts),
 		epoch:   epoch,
+		indexes: index.Load(indexes),
 		timings: &writeTimings{},
 		encoder: &store.Encoder{},
 	}
@@ -78,6 +84,7 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 		info := bus.ReplicaInfo{
 			State:      r.state,
 			Users:      r.users,
+			Indexes:    r.indexes,
 			Requests:   r.requests,
 			ViewCounts: r.viewCounts,
 			Now:        proc.Clock(),

@@ -9,7 +9,7 @@ import (
 // openScan opens the requested scan, or queues the request if RocksDB does not have all stored writes yet. If
 // request.Confirmed is set, it also appends an event that asks the replica whether the scan may be served.
 func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events []*replica.Event) []*replica.Event {
-	if request.MinLSN == 0 && !request.Snapshot {
+	if request.MinLSN == 0 && request.Purpose < bus.ScanSnapshot {
 		request.MinLSN = replica.ScanFrom(&r.state)
 	}
 	if replica.LacksForScan(&r.state, request.MinLSN) {
@@ -19,19 +19,33 @@ func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events 
 	}
 
 	opened := bus.ShardScan{
-		Counts:           r.counts,
-		UncertainBuckets: replica.BucketsAhead(&r.state, (*[256]uint64)(&r.lastLSNs)),
-		Leads:            r.state.Known && r.state.View.Leader == r.state.Self,
-		View:             r.state.View,
-		Corruption:       r.state.Damage.Reason,
+		Leads:      r.state.Known && r.state.View.Leader == r.state.Self,
+		View:       r.state.View,
+		Corruption: r.state.Damage.Reason,
+		Indexes:    r.indexes,
+		Written:    r.state.Log.Overlay.Written,
+		CanIndex:   replica.CanIndex(&r.state),
 	}
-	if opened.Corruption == "" {
-		opened.Scan = store.OpenScan(r.db, request.Shard)
-	} else { // a corrupt replica may have unreadable files, on which OpenScan is unsafe (see store.UnreadableShards)
+
+	switch {
+	case opened.Corruption != "": // OpenScan is unsafe on unreadable files (see store.UnreadableShards)
 		opened.Scan = store.OpenRawScan(r.db, request.Shard)
+	case request.Purpose == bus.ProbeEmail:
+		opened.Scan = store.OpenProbe(r.db, request.Shard)
+	case request.Purpose == bus.ScanEmail, request.Purpose == bus.ScanGroup:
+		opened.Scan = store.OpenScanAhead(r.db, request.Shard, 0)
+	default:
+		opened.Scan = store.OpenScan(r.db, request.Shard)
 	}
-	if request.Snapshot {
+
+	switch request.Purpose {
+	case bus.ScanUsers:
+		opened.Counts = r.counts
+		opened.UncertainBuckets = replica.BucketsAhead(&r.state, (*[256]uint64)(&r.lastLSNs))
+	case bus.ScanSnapshot:
 		opened.Window = replica.CopyChunks(&r.state.Log.Window)
+	case bus.ScanEmail, bus.ProbeEmail:
+		opened.Unapplied = replica.Unapplied(&r.state)
 	}
 	request.Opened <- opened
 

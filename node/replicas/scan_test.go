@@ -104,7 +104,7 @@ func TestPageIsConsistent(t *testing.T) {
 			want = all[4:35]
 		}
 		for offset := 0; offset <= len(want)+1; offset += 7 {
-			users, at, err := listing.Start(nodetest.Layout, scanned, &wire.Message{Shard: 2, Offset: uint64(offset), Limit: 10})
+			users, at, err := listing.Start(nodetest.Layout, &scanned, &wire.Message{Shard: 2, Offset: uint64(offset), Limit: 10})
 			got, pages := []string{}, 0
 			for more := true; more && err == nil; pages++ {
 				var records []wire.Record

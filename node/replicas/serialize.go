@@ -3,6 +3,7 @@ package replicas
 import (
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 )
 
@@ -39,6 +40,13 @@ func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replic
 		if r.keepsEvents {
 			part = store.WithEvents(part, target, entries)
 		}
+		if progress := r.indexes.Progress; progress != (index.Progress{}) {
+			r.indexes, r.changes = index.Maintain(r.indexes, l, entries, r.changes[:0])
+			part = store.WithIndexChanges(part, target.Family, r.changes)
+			if r.indexes.Progress != progress {
+				part = store.WithProgress(part, target.Family, r.indexes.Progress)
+			}
+		}
 		parts = append(parts, part)
 		r.epoch = epoch
 
@@ -61,14 +69,21 @@ func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replic
 // serializeWipe appends the part that deletes all keys of the shard.
 func serializeWipe(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
 	resetContents(r)
-	s := r.state.Shard
+	r.indexes = index.Emptied(r.indexes, r.enabled)
 
-	return append(parts, store.WipePart(s, store.FamilyID(r.db, s)))
+	family := store.FamilyID(r.db, r.state.Shard)
+	part := store.WipePart(r.state.Shard, family)
+	if r.enabled != 0 {
+		part = store.WithProgress(part, family, r.indexes.Progress)
+	}
+
+	return append(parts, part)
 }
 
 // serializeDrop appends the part that drops the shard's column family with its files.
 func serializeDrop(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
 	resetContents(r)
+	r.indexes = index.Emptied(r.indexes, 0)
 
 	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Renewed: true, AtOnce: true})
 }
@@ -84,8 +99,9 @@ func serializeSnapshotUsers(parts []store.Part, l shard.Layout, r *Replica, fx *
 	if r.keepsEvents {
 		part = store.WithEvents(part, target, fx.Entries)
 	}
+	changes := index.Derive(r.indexes.Progress, l, fx.Records, nil)
 
-	return append(parts, part)
+	return append(parts, store.WithIndexChanges(part, target.Family, changes))
 }
 
 // serializeSnapshotWindow appends the part for a chunk of a snapshot's request-id window.

@@ -8,6 +8,7 @@ import (
 
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 )
 
 // Suffix is the part of a shard's log that a store has as a witness.
@@ -168,8 +169,9 @@ func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) erro
 	scan := store.OpenScan(to.db, s)
 	cursor, err := store.NewCursor(scan)
 	_, keepsEvents, eventsErr := store.CheckEventLog(scan, cursor.Last)
+	progress, indexErr := store.GetFrom(scan, []byte(store.MetaIndexes))
 	store.CloseScan(scan)
-	if err = errors.Join(err, eventsErr); err != nil {
+	if err = errors.Join(err, eventsErr, indexErr); err != nil {
 		return err
 	}
 	if shard.FitSuffix(suffix, cursor.History, cursor.Last) != shard.LogShorter {
@@ -182,6 +184,7 @@ func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) erro
 	target := store.Copy{Layout: to.layout, Shard: s, Family: store.FamilyID(to.db, s), Counts: &cursor.Counts,
 		Values: &store.Encoder{}}
 	epoch := shard.EpochAt(cursor.History, cursor.Last)
+	indexes := index.Load(store.DecodeProgress(progress))
 
 	for last := cursor.Last; last < suffix.End; {
 		entries, err := store.ReadSuffixEntries(scan, suffix, last, scanUsers, scanBytes)
@@ -197,6 +200,12 @@ func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) erro
 		part := store.EntriesPart(target, entries, entries[0].Epoch != epoch, 0)
 		if keepsEvents {
 			part = store.WithEvents(part, target, entries)
+		}
+		if progress != nil {
+			var changes []index.Change
+			indexes, changes = index.Maintain(indexes, to.layout, entries, nil)
+			part = store.WithIndexChanges(part, target.Family, changes)
+			part = store.WithProgress(part, target.Family, indexes.Progress)
 		}
 		if err := store.WriteBatch(to.db, store.JoinParts(nil, []store.Part{part})); err != nil {
 			return err

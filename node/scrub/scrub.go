@@ -1,6 +1,7 @@
 package scrub
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/wire"
 )
@@ -15,6 +17,7 @@ import (
 const (
 	pollInterval = 500 * time.Millisecond
 	batchUsers   = 256      // max users read between two pauses
+	batchKeys    = 1024     // max index records read between two pauses
 	batchBytes   = 64 << 10 // max bytes read between two pauses
 	pauseRatio   = 9        // a pause lasts this many times as long as the read before it, to yield to load
 )
@@ -95,21 +98,33 @@ func logVerdicts(node *bus.Node, before, after map[int]store.Verdict) {
 }
 
 // DigestShard hashes all users in a scan of shard s, reading no faster than the configured rate. It sends the resulting
-// digest to the shard's local replica.
-func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, fx replica.Effect) {
+// digest to the shard's local replica. It also compares the scan's indexes with its users; indexSerial is the serial of
+// their index.State.
+func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, indexSerial uint64, fx replica.Effect) {
 	defer store.CloseScan(scan)
 
 	replaced, recent := replica.Overlaid(fx.Entries)
 	digest := shard.DigestOf(recent)
 	checked := time.Now()
 
-	cursor, err := store.NewCursor(scan)
-	for err == nil && !cursor.Done {
+	cursor, cursorErr := store.NewCursor(scan)
+	indexes, err := store.NewIndexCheck(scan)
+	err = cmp.Or(cursorErr, err)
+
+	for err == nil && (!cursor.Done || !indexes.Done) {
 		began := time.Now()
 
 		var users []shard.Record
-		users, cursor, err = store.ReadUsers(scan, cursor, batchUsers, batchBytes)
 		size := 0
+		if cursor.Done {
+			size, err = store.ReadIndexes(scan, &indexes, batchKeys)
+		} else {
+			users, cursor, err = store.ReadUsers(scan, cursor, batchUsers, batchBytes)
+		}
+
+		if !indexes.Done {
+			store.Expect(&indexes, index.Derive(indexes.Progress, node.Layout, users, nil))
+		}
 		for i := range users {
 			size += len(users[i].ID) + len(users[i].Name) + len(users[i].Email)
 		}
@@ -134,6 +149,9 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 	if err != nil {
 		report.Phase = replica.ScrubFailed
 		bus.ReportReadError(node, handles, s, err, store.IsCorruption(err))
+	}
+	if wrong := store.WrongIndexes(&indexes); err == nil && wrong != 0 {
+		bus.RejectIndexes(node, handles, s, indexSerial, wrong, "found by a scrub")
 	}
 	handles.ByShard[s].In <- []*replica.Event{report}
 }

@@ -14,7 +14,7 @@ import (
 // rejection is not nil, admitFrame sends it and returns false.
 func admitFrame(conn *bus.Conn, m, rejection *wire.Message) bool {
 	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.Count || m.Kind == wire.List ||
-		m.Kind == wire.Changes {
+		m.Kind == wire.Changes || m.Kind == wire.CountBy || m.Kind == wire.ListBy {
 		select { // back-pressure: stop reading while too many requests are in flight
 		case conn.Slots <- struct{}{}:
 		case <-conn.Done:
@@ -57,7 +57,11 @@ func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from
 		request := *m
 		go countShards(replicas, conn, &request)
 		return nil
-	case wire.List:
+	case wire.CountBy:
+		request := *m
+		go countFiltered(node, replicas, clients, conn, &request)
+		return nil
+	case wire.List, wire.ListBy:
 		request := *m
 		go serveList(node, replicas, clients, conn, &request)
 		return nil

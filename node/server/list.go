@@ -27,17 +27,38 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 		<-conn.Pages
 	}()
 
-	opened := make(chan bus.ShardScan, 1)
-	confirmed := make(chan shard.Reply, 1)
-	replicas.ByShard[m.Shard].Scans <- bus.ScanRequest{Shard: int(m.Shard), Opened: opened, Confirmed: confirmed}
-	scanned := <-opened
+	s := int(m.Shard)
+	filter := framing.Filter(m)
+	purpose := bus.ScanUsers
+	start, read := listing.Start, listing.Read
+	switch {
+	case m.Kind == wire.List:
+	case shard.IndexFor(&filter) == shard.EmailIndex:
+		purpose = bus.ScanEmail
+		start, read = listing.StartEmail, listing.ReadFiltered
+	default:
+		purpose = bus.ScanGroup
+		start, read = listing.StartGroup, listing.ReadFiltered
+	}
+
+	request := requestScan(replicas, s, purpose)
+	scanned := <-request.opened
+
+	var last *wire.Message         // the final frame: an error or the last page
+	confirmed := request.confirmed // nil once the scan is confirmed
+	if m.Kind == wire.ListBy {
+		last = confirmIndexed(m.ID, s, &scanned, &filter, confirmed)
+		confirmed = nil
+	}
+	if last == nil {
+		last = reserveScan(clients, m.ID, confirmed)
+	}
 
 	var users uint64
 	var cursor listing.Cursor
 	var err error
-	last := reserveScan(clients, m.ID, confirmed) // the final frame: an error or the last page
 	if last == nil {
-		users, cursor, err = listing.Start(node.Layout, scanned, m)
+		users, cursor, err = start(node.Layout, &scanned, m)
 		<-clients.Scans
 	}
 
@@ -49,7 +70,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 			busy = reserveScan(clients, m.ID, nil)
 		}
 		if err == nil && busy == nil {
-			page.Records, cursor, err = listing.Read(scanned.Scan, cursor, wire.PageBytes)
+			page.Records, cursor, err = read(scanned.Scan, cursor, wire.PageBytes)
 			<-clients.Scans
 		}
 		page.More = cursor.Remaining > 0
@@ -58,11 +79,11 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 		case busy != nil:
 			last = busy
 		case err != nil:
-			bus.ReportReadError(node, replicas, int(m.Shard), err, listing.IsCorrupt(scanned, err))
-			last = &wire.Message{Kind: wire.Error, ID: m.ID, Code: wire.Disk, Text: err.Error()}
-		case sent == nil:
+			last = reportFailedRead(node, replicas, m, s, &scanned, err, listing.IsCorrupt(&scanned, err))
+		case confirmed != nil:
 			last = awaitConfirmation(m.ID, confirmed)
-		default:
+			confirmed = nil
+		case sent != nil:
 			last = awaitSent(m.ID, sent, conn.Done)
 		}
 

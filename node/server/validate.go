@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tandem/node/bus"
+	"tandem/node/framing"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -15,7 +16,11 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 	isStream := isReplication(m.Kind)
 	isLease := m.Kind == wire.LeasePing
 	isRaft := m.Kind == wire.Raft
-	hasShard := isStream || m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.List
+	isList := m.Kind == wire.List || m.Kind == wire.ListBy
+	isCount := m.Kind == wire.Count || m.Kind == wire.CountBy
+	hasFilter := m.Kind == wire.CountBy || m.Kind == wire.ListBy
+	hasShard := isStream || m.Kind == wire.Get || m.Kind == wire.Write || isList
+	filter := framing.Filter(m)
 
 	shards := m.Set
 	var single [1]uint64
@@ -47,7 +52,7 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 	case absent >= 0:
 		code = wire.NotHere
 		text = fmt.Sprintf("%s holds no replica of shard %d", node.Config.Name, shards[absent])
-	case !hasShard && m.Kind != wire.Count && m.Kind != wire.Changes && m.Kind != wire.Ping && !isLease && !isRaft:
+	case !hasShard && !isCount && m.Kind != wire.Changes && m.Kind != wire.Ping && !isLease && !isRaft:
 		text = fmt.Sprintf("frame kind %d is not a request", m.Kind)
 	case idErr != nil:
 		text = idErr.Error()
@@ -61,10 +66,17 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 		text = fmt.Sprintf("expected a write operation from 1 to 3, found %d", m.Op)
 	case textErr != nil:
 		text = textErr.Error()
-	case m.Kind == wire.List && (m.Limit < 1 || m.Limit > 1000):
+	case isList && (m.Limit < 1 || m.Limit > 1000):
 		text = fmt.Sprintf("expected a limit of 1 to 1000, found %d", m.Limit)
 	case !hasShard && len(shards) > node.Layout.Shards:
 		text = fmt.Sprintf("expected at most %d shards, found %d", node.Layout.Shards, len(shards))
+	case hasFilter && (m.Fields == 0 || m.Fields&^(wire.HasEmail|wire.HasGroup) != 0):
+		text = fmt.Sprintf("expected the fields 2 (email), 4 (group) or 6 (both), found %d", m.Fields)
+	case hasFilter && m.Fields&wire.HasEmail != 0 && filter.Email == "":
+		text = "an empty email is not indexed"
+	case hasFilter && !shard.HasIndex(node.State.Load().Indexes, shard.IndexFor(&filter)):
+		code = wire.NoIndex
+		text = fmt.Sprintf("the cluster has no %s index", shard.IndexNames[shard.IndexFor(&filter)])
 	default:
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/wire/proc"
 )
@@ -19,9 +20,10 @@ type Replica struct {
 	Counts      store.Buckets
 	Window      []shard.Entry // the request-id window, oldest first
 	Suffix      shard.Suffix  // what the node has stored as the shard's witness
-	Corruption  string        // why the replica's data cannot be trusted; "" if it is intact
-	StaleEvents bool          // it has an event log that must be discarded
-	Wiped       bool          // it held an interrupted snapshot or holds a suffix, so its files may take space
+	Indexes     index.Progress
+	Corruption  string // why the replica's data cannot be trusted; "" if it is intact
+	StaleEvents bool   // it has an event log that must be discarded
+	Wiped       bool   // it held an interrupted snapshot or holds a suffix, so its files may take space
 }
 
 // LoadReplicas reads the metadata of the given shards, and returns it indexed by shard. It wipes a replica that has
@@ -38,7 +40,7 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 		}
 
 		if r.Suffix.Named > 0 && r.Last == 0 { // any other data is dropped with the suffix
-			replicas[s] = Replica{Suffix: r.Suffix, Wiped: true}
+			replicas[s] = Replica{Suffix: r.Suffix, Indexes: r.Indexes, Wiped: true}
 			continue
 		}
 		if hasData && r.Last == 0 {
@@ -76,7 +78,7 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 	scan := store.OpenScan(wiring.DB, s)
 	err = store.WalkScan(scan, []byte{0}, func(key, value []byte) bool {
 		name := string(key[:min(len(key), 2)])
-		hasData = hasData || name != store.MetaApplied
+		hasData = hasData || name != store.MetaApplied && name != store.MetaIndexes
 
 		switch {
 		case key[0] != store.MetaPrefix:
@@ -103,6 +105,8 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 				r.Window = append(r.Window, entries...)
 			}
 
+		case name == store.MetaIndexes:
+			r.Indexes = store.DecodeProgress(value)
 		case name != store.MetaApplied:
 			malformed = append(malformed,
 				fmt.Errorf("%w: unknown or malformed metadata key %q in shard %d (value of %d bytes)", store.ErrStore, key, s, len(value)))

@@ -18,8 +18,12 @@ const (
 	tagLogData      = 0x03 // a record that RocksDB ignores; it is not included in the record count
 	tagFamilyDelete = 0x04
 	tagFamilyPut    = 0x05
+	tagFamilyMerge  = 0x06 // adds its value to a count
 	tagFamilyRange  = 0x0e // deletes the keys in [start, end)
 )
+
+// countSize is the size of a count, and of what a merge adds to it: a little-endian number that wraps around.
+const countSize = 8
 
 // A Part that holds log entries begins with a header, stored as a LogData record. The sizes below are in bytes. Numbers
 // are big-endian.
@@ -27,6 +31,10 @@ const (
 	partHeaderVersion = 3
 	partHeaderSize    = 1 + 4 + 8 + 8 + 8 + 4 // version, shard, epoch, first LSN, timestamp, entry count
 	partEntrySize     = 16 + 1 + 8            // per entry: request id, result, wall time in Unix ms
+
+	// A part that has an entry with a shard.Before needs this version, which releases without indexes cannot read.
+	indexedHeaderVersion = 4
+	beforeSize           = 1 + 4 + 8 // added per entry: whether Before is known, its email hash and its group
 )
 
 // MetaPrefix is the first byte of every key of a shard's metadata.
@@ -104,7 +112,12 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 	last := &entries[len(entries)-1]
 	p := Part{Shard: c.Shard, Last: last.LSN, Entries: len(entries)}
 
-	headerSize := partHeaderSize + partEntrySize*len(entries)
+	version := byte(partHeaderVersion)
+	if slices.ContainsFunc(entries, func(e shard.Entry) bool { return e.Before.Known }) {
+		version = indexedHeaderVersion
+	}
+
+	headerSize := partHeaderSize + headerEntrySize(version)*len(entries)
 	size := headerSize
 	for i := range entries {
 		size += entryOverhead + len(entries[i].ID) + len(entries[i].Name) + len(entries[i].Email)
@@ -113,7 +126,7 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 	// Write the part's header.
 	b := append(make([]byte, 0, size), tagLogData)
 	b = binary.AppendUvarint(b, uint64(headerSize))
-	b = append(b, partHeaderVersion)
+	b = append(b, version)
 	b = binary.BigEndian.AppendUint32(b, uint32(c.Shard))
 	b = binary.BigEndian.AppendUint64(b, last.Epoch)
 	b = binary.BigEndian.AppendUint64(b, entries[0].LSN)
@@ -123,6 +136,9 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 		b = append(b, entries[i].Request[:]...)
 		b = append(b, entries[i].Result)
 		b = binary.BigEndian.AppendUint64(b, uint64(entries[i].Wall))
+		if version == indexedHeaderVersion {
+			b = appendBefore(b, &entries[i].Before)
+		}
 	}
 
 	var putBuf [8]byte
@@ -181,6 +197,32 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 	p.Bytes = b
 
 	return p
+}
+
+// headerEntrySize returns the bytes that each entry takes in a part header of the given version.
+func headerEntrySize(version byte) int {
+	if version == indexedHeaderVersion {
+		return partEntrySize + beforeSize
+	}
+
+	return partEntrySize
+}
+
+// appendBefore appends the stored form of an entry's Before.
+func appendBefore(b []byte, before *shard.Before) []byte {
+	known := byte(0)
+	if before.Known {
+		known = 1
+	}
+	b = binary.BigEndian.AppendUint32(append(b, known), before.EmailHash)
+
+	return binary.BigEndian.AppendUint64(b, uint64(before.Group))
+}
+
+// readBefore is the inverse of appendBefore.
+func readBefore(b []byte) shard.Before {
+	return shard.Before{Known: b[0] == 1, EmailHash: binary.BigEndian.Uint32(b[1:]),
+		Group: int64(binary.BigEndian.Uint64(b[5:]))}
 }
 
 // appendBucket appends the value of a MetaBucket key.

@@ -66,7 +66,7 @@ func ReadBatch(b []byte, wanted []bool) ([]Logged, error) {
 				parts = append(parts, part)
 				pending = part.Entries
 			}
-		case tagPut, tagFamilyPut, tagFamilyRange:
+		case tagPut, tagFamilyPut, tagFamilyMerge, tagFamilyRange:
 			value, b, err = cutBytes(b)
 			if err != nil {
 				return nil, err
@@ -128,7 +128,7 @@ func filterBatch(b []byte, keep func(family uint32) bool) ([]byte, error) {
 
 		var err error
 		_, rest, err = cutBytes(rest) // the key
-		if err == nil && (tag == tagFamilyPut || tag == tagFamilyRange) {
+		if err == nil && (tag == tagFamilyPut || tag == tagFamilyMerge || tag == tagFamilyRange) {
 			_, rest, err = cutBytes(rest) // the value, or the end of the range
 		}
 		if err != nil {
@@ -151,7 +151,7 @@ func filterBatch(b []byte, keep func(family uint32) bool) ([]byte, error) {
 
 // hasFamily reports whether a record's tag is followed by a column family id.
 func hasFamily(tag byte) bool {
-	return tag == tagFamilyPut || tag == tagFamilyDelete || tag == tagFamilyRange
+	return tag == tagFamilyPut || tag == tagFamilyDelete || tag == tagFamilyMerge || tag == tagFamilyRange
 }
 
 // cutBytes splits a length-prefixed value off the front of b.
@@ -170,14 +170,15 @@ func checkPartHeader(header []byte) (int, error) {
 	switch {
 	case len(header) > 0 && header[0] == batchHeadMagic:
 		return -1, nil
-	case len(header) > 0 && header[0] != partHeaderVersion:
-		return 0, fmt.Errorf("%w: header has version %d, expected version %d", ErrBatch, header[0], partHeaderVersion)
+	case len(header) > 0 && header[0] != partHeaderVersion && header[0] != indexedHeaderVersion:
+		return 0, fmt.Errorf("%w: header has version %d, expected version %d or %d", ErrBatch, header[0],
+			partHeaderVersion, indexedHeaderVersion)
 	case len(header) < partHeaderSize:
 		return 0, fmt.Errorf("%w: part header is truncated to %d bytes", ErrBatch, len(header))
 	}
 
 	count := int(binary.BigEndian.Uint32(header[29:]))
-	if len(header) != partHeaderSize+partEntrySize*count {
+	if len(header) != partHeaderSize+headerEntrySize(header[0])*count {
 		return 0, fmt.Errorf("%w: part header has %d bytes, the wrong size for its %d entries", ErrBatch, len(header), count)
 	}
 
@@ -197,13 +198,16 @@ func decodePartHeader(header []byte, sequence uint64) Logged {
 	}
 
 	for i := range part.Entries {
-		b := header[partHeaderSize+partEntrySize*i:]
+		b := header[partHeaderSize+headerEntrySize(header[0])*i:]
 		part.Entries[i] = shard.Entry{
 			Request: shard.RequestID(b[:16]),
 			Result:  b[16],
 			Wall:    int64(binary.BigEndian.Uint64(b[17:])),
 			Epoch:   epoch,
 			LSN:     firstLSN + uint64(i),
+		}
+		if header[0] == indexedHeaderVersion {
+			part.Entries[i].Before = readBefore(b[partEntrySize:])
 		}
 	}
 

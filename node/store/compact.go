@@ -55,14 +55,14 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 
 // SampleShard measures the size of the users in the first buckets of shard s. It also reads the start of each remaining
 // bucket, to find long runs of dead entries (tombstones and obsolete values). It gives up on a bucket after
-// shard.HollowGap dead entries in a row.
-func SampleShard(db DB, s int) (shard.Sample, error) {
+// shard.HollowGap dead entries in a row. A user's record in each of the indexes counts as one more user.
+func SampleShard(db DB, s, indexes int) (shard.Sample, error) {
 	f := db.families[s].Load()
 	if f == nil {
 		return shard.Sample{}, nil
 	}
 
-	options := grocksdb.NewDefaultReadOptions()
+	options := newReadOptions()
 	defer options.Destroy()
 	options.SetFillCache(false)
 	options.SetMaxSkippableInternalKeys(shard.HollowGap)
@@ -79,8 +79,9 @@ func SampleShard(db DB, s int) (shard.Sample, error) {
 		it.Seek(prefix)
 		for n := 0; (measure || n < shard.SampleRun) && it.Valid() && bytes.HasPrefix(it.Key().Data(), prefix); n++ {
 			if measure {
-				sample.Users++
-				sample.Bytes += uint64(it.Key().Size() + it.Value().Size())
+				key := it.Key().Size()
+				sample.Users += uint64(1 + indexes)
+				sample.Bytes += uint64(key + it.Value().Size() + indexes*(emailPrefixSize+key))
 			}
 			it.Next()
 		}

@@ -31,8 +31,8 @@ func compareRecords(x, y mergeRecord) int {
 }
 
 // MergeParts returns one batch with the same effect as applying parts in order. It keeps only the last record of each
-// key, and sorts the keys, which makes memtable inserts fast. It returns ErrBatch if a part is malformed or contains a
-// range deletion.
+// key, or the sum of its merges, and sorts the keys, which makes memtable inserts fast. A key that is merged must have no
+// other records. It returns ErrBatch if a part is malformed or contains a range deletion.
 func MergeParts(parts []Part) ([]byte, error) {
 	size := batchPrefixSize
 	var total uint32
@@ -50,7 +50,7 @@ func MergeParts(parts []Part) ([]byte, error) {
 
 			var family uint64
 			switch tag {
-			case tagFamilyPut, tagFamilyDelete:
+			case tagFamilyPut, tagFamilyDelete, tagFamilyMerge:
 				var n int
 				family, n = binary.Uvarint(rest)
 				rest = rest[max(n, 0):]
@@ -61,7 +61,7 @@ func MergeParts(parts []Part) ([]byte, error) {
 
 			key, afterKey, err := cutBytes(rest)
 			rest = afterKey
-			if err == nil && tag == tagFamilyPut {
+			if err == nil && (tag == tagFamilyPut || tag == tagFamilyMerge) {
 				_, rest, err = cutBytes(rest) // the value
 			}
 			if err != nil {
@@ -88,13 +88,24 @@ func MergeParts(parts []Part) ([]byte, error) {
 
 	merged := make([]byte, batchPrefixSize, size)
 	var count uint32
+	var sum uint64 // of the merges of the current key
 	for i := range records {
 		r := &records[i]
 		overwritten := i+1 < len(records) && r.prefix == records[i+1].prefix &&
 			bytes.Equal(recordKey(r), recordKey(&records[i+1]))
-		if !overwritten {
-			merged = append(merged, r.data...)
-			count++
+		isMerge := r.data[0] == tagFamilyMerge
+		if isMerge {
+			sum += binary.LittleEndian.Uint64(r.data[len(r.data)-countSize:])
+		}
+		if overwritten {
+			continue
+		}
+
+		merged = append(merged, r.data...)
+		count++
+		if isMerge {
+			binary.LittleEndian.PutUint64(merged[len(merged)-countSize:], sum)
+			sum = 0
 		}
 	}
 	binary.LittleEndian.PutUint32(merged[8:], count)

@@ -123,6 +123,9 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetMemTablePrefixBloomSizeRatio(memtableFilterRatio)
 	o.SetMemtableWholeKeyFiltering(true)
 
+	o.SetPrefixExtractor(emailPrefixExtractor())
+	o.SetUint64AddMergeOperator() // for the counts of groups
+
 	// Log as little as possible: RocksDB's info log is in the data directory, and RocksDB fails an assertion if a full
 	// disk truncates a line.
 	o.SetInfoLogLevel(grocksdb.FatalInfoLogLevel)
@@ -142,13 +145,16 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 		options:    o,
 		read:       grocksdb.NewDefaultReadOptions(),
 		cachedRead: grocksdb.NewDefaultReadOptions(),
-		rawRead:    grocksdb.NewDefaultReadOptions(),
+		rawRead:    newReadOptions(),
+		probeRead:  grocksdb.NewDefaultReadOptions(),
 		write:      grocksdb.NewDefaultWriteOptions(),
 	}
 	db.write.DisableWAL(true)                     // the node has its own WAL
 	db.write.SetIgnoreMissingColumnFamilies(true) // a batch may refer to a replica that was dropped since
 	db.cachedRead.SetReadTier(grocksdb.BlockCacheTier)
 	db.rawRead.SetIgnoreRangeDeletions(true)
+	db.probeRead.SetIgnoreRangeDeletions(true)
+	db.probeRead.SetPrefixSameAsStart(true)
 
 	for i, name := range names {
 		handle := handles[i]

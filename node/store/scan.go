@@ -28,17 +28,20 @@ type Scan struct {
 const scanReadahead = 256 << 10
 
 // OpenScan opens a scan of shard s, which takes a few microseconds.
-func OpenScan(db DB, s int) Scan {
+func OpenScan(db DB, s int) Scan { return OpenScanAhead(db, s, scanReadahead) }
+
+// OpenScanAhead is OpenScan with a given readahead in bytes. A scan for scattered keys should have none.
+func OpenScanAhead(db DB, s int, readahead uint64) Scan {
 	f := db.families[s].Load()
 	if f == nil {
 		return Scan{}
 	}
 
-	all := grocksdb.NewDefaultReadOptions()
+	all := newReadOptions()
 	all.SetIgnoreRangeDeletions(true)
-	all.SetReadaheadSize(scanReadahead)
+	all.SetReadaheadSize(readahead)
 
-	live := grocksdb.NewDefaultReadOptions() // needs no readahead: the iterator scan.all caches the blocks first
+	live := newReadOptions() // needs no readahead: the iterator scan.all caches the blocks first
 
 	// Both iterators must see the same writes, so they are reopened in the rare case that a batch was written in
 	// between. A RocksDB snapshot would avoid that, but it would have to stay open as long as the scan, because an

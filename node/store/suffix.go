@@ -67,7 +67,11 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 
 		value.Reset()
 		err = errors.Join(err, enc.Encode(&fx.Entries[i]))
-		b = appendBytes(appendSuffixKey(append(b, put...), fx.Entries[i].LSN), value.Bytes())
+		stored := value.Bytes()
+		if fx.Entries[i].Before.Known {
+			stored = appendBefore(stored, &fx.Entries[i].Before)
+		}
+		b = appendBytes(appendSuffixKey(append(b, put...), fx.Entries[i].LSN), stored)
 		p.Records++
 	}
 	if err != nil {
@@ -127,6 +131,9 @@ func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries
 		return nil, nil
 	}
 
+	decoder := msgpack.GetDecoder()
+	defer msgpack.PutDecoder(decoder)
+
 	var entries []shard.Entry
 	w := NewWalk(scan, appendSuffixKey(nil, after+1)[1:])
 	for lsn := after + 1; lsn <= suffix.End && len(entries) < maxEntries && maxBytes > 0; lsn++ {
@@ -136,9 +143,14 @@ func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries
 		}
 
 		var entry shard.Entry
-		found = found && w.Key[0] == SuffixKey[0] && msgpack.Unmarshal(w.Value, &entry) == nil
+		value := bytes.NewReader(w.Value)
+		decoder.Reset(value)
+		found = found && w.Key[0] == SuffixKey[0] && decoder.Decode(&entry) == nil
 		if !found || entry.LSN != lsn || entry.Epoch != shard.EpochAt(suffix.History, lsn) {
 			return nil, fmt.Errorf("%w: the entry at LSN %d is missing or malformed", ErrSuffix, lsn)
+		}
+		if value.Len() == beforeSize {
+			entry.Before = readBefore(w.Value[len(w.Value)-beforeSize:])
 		}
 
 		entries = append(entries, entry)

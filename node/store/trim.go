@@ -28,7 +28,7 @@ func FindExpired(db DB, s int, before int64) (EventFront, error) {
 		return EventFront{}, nil
 	}
 
-	options := grocksdb.NewDefaultReadOptions()
+	options := newReadOptions()
 	defer options.Destroy()
 	options.SetFillCache(false)
 

@@ -39,7 +39,7 @@ func SnapshotTime(db DB, s int) (int64, error) {
 // stamp is the timestamp that the caller has found to be expired; a window with another timestamp is left alone. erased
 // reports whether anything was removed. The change bypasses the WAL, so it may have to be repeated after a crash.
 func EraseWindow(db DB, s int, stamp int64) (erased bool, err error) {
-	options := grocksdb.NewDefaultReadOptions()
+	options := newReadOptions()
 	defer options.Destroy()
 	options.SetFillCache(false)
 	options.SetIterateUpperBound([]byte{MetaPrefix, MetaWindow[1] + 1})

@@ -130,6 +130,7 @@ type Event struct {
 	Exists    bool
 	More      bool // WriteAsked: another event for this replica follows immediately
 	Relayed   bool // WriteAsked, GetAsked: the other replica relayed the request
+	Indexed   bool // WriteAsked: the cluster has an index
 	Restarted bool
 	Broken    bool // PeerStreamError: the stream must be reopened
 	Summed    bool // SnapshotEnded: the leader's release sends a digest, so the backup must verify it

@@ -29,6 +29,7 @@ type Done struct {
 	Request                    shard.RequestID
 	Group, Wall                int64
 	Epoch, LSN                 uint64
+	Before                     shard.Before
 	Until                      int64  // when the request id expires, in ns on the node's clock
 	IDAt, NameAt, EmailAt, End uint32 // offsets in Chunk.Text: where each string starts, and where the last one ends
 	Result                     shard.Result
@@ -73,6 +74,7 @@ func entryOf(d *Done, text []byte) shard.Entry {
 		Epoch:   d.Epoch,
 		LSN:     d.LSN,
 		Wall:    d.Wall,
+		Before:  d.Before,
 	}
 }
 
@@ -111,6 +113,7 @@ func remember(w Window, entries []shard.Entry, touched int) Window {
 			Request: entry.Request,
 			Group:   entry.Group,
 			Wall:    entry.Wall,
+			Before:  entry.Before,
 			Epoch:   entry.Epoch,
 			LSN:     entry.LSN,
 			Until:   uncommitted,

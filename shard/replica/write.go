@@ -47,6 +47,11 @@ func onWrite(r State, e *Event, reason string, out []Effect) (State, []shard.Ent
 		}
 	}
 
+	var before shard.Before
+	if e.Indexed && result != shard.Created { // rule R54
+		before = shard.Before{Known: true, EmailHash: shard.EmailHash(current.Email), Group: current.Group}
+	}
+
 	r.Leading.Next++
 	r.Leading.Newest = append(r.Leading.Newest, shard.Entry{
 		Request: e.Change.Request,
@@ -58,6 +63,7 @@ func onWrite(r State, e *Event, reason string, out []Effect) (State, []shard.Ent
 		Epoch:   r.View.Epoch,
 		LSN:     r.Leading.Next,
 		Wall:    e.Wall,
+		Before:  before,
 	})
 
 	added := r.Leading.Newest[len(r.Leading.Newest)-1:]

@@ -50,6 +50,8 @@ type State struct {
 	// Invariant: its revision grows whenever it changes. It has a slot for each node. A shard has a learner only while
 	// its backup is in sync, and loses it only in a new epoch (rule R34).
 	Topology shard.Topology
+
+	Indexes shard.IndexSet // the indexes that every replica builds and maintains
 }
 
 // ErrState means that an encoded State, or the content of a Raft log entry, is malformed.

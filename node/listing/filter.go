@@ -1,0 +1,170 @@
+package listing
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tandem/node/bus"
+	"tandem/node/framing"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/wire"
+)
+
+// ErrTooMany means that more than shard.MaxEmailMatches users of a shard have the requested email.
+var ErrTooMany = errors.New("too many users have this email")
+
+// MayHaveEmail reports whether a probe, or one of the writes that it may lack, could have a user with the filter's email.
+func MayHaveEmail(probed *bus.ShardScan, filter *shard.Filter) (bool, error) {
+	for _, entries := range probed.Unapplied {
+		for i := range entries {
+			if shard.Matches(filter, entries[i].Email, entries[i].Group) {
+				return true, nil
+			}
+		}
+	}
+
+	return store.MayHaveEmail(probed.Scan, shard.EmailHash(filter.Email))
+}
+
+// StartEmail is Start for a filter with an email. It lays the writes that RocksDB may lack over the scan (rule R56), and
+// reads every user that the index names, because different emails can have the same hash.
+func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users uint64, cursor Cursor, err error) {
+	cursor = Cursor{filter: framing.Filter(m), recent: map[string]shard.Record{}}
+	hash := shard.EmailHash(cursor.filter.Email)
+	replaced, recent := replica.Overlaid(slices.Concat(scanned.Unapplied...))
+
+	var candidates, keys [][]byte
+	prefix := store.AppendEmailPrefix(nil, hash)
+	walk := store.NewWalk(scanned.Scan, prefix)
+	for store.Advance(&walk) && bytes.HasPrefix(walk.Key, prefix) {
+		if len(candidates) == shard.MaxEmailMatches {
+			return 0, Cursor{}, fmt.Errorf("%w: more than %d in one shard", ErrTooMany, shard.MaxEmailMatches)
+		}
+		candidates = append(candidates, store.UserKeyOf(walk.Key, prefix))
+	}
+	if walk.Err != nil {
+		return 0, Cursor{}, walk.Err
+	}
+
+	for _, key := range candidates {
+		id, _ := shard.KeyID(key)
+		if replaced[id] {
+			continue
+		}
+
+		var user shard.Record
+		value, err := store.GetFrom(scanned.Scan, key)
+		if value != nil {
+			user, err = store.DecodeValue(value)
+		}
+
+		switch {
+		case err != nil:
+			return 0, Cursor{}, err
+		case shard.EmailHash(user.Email) != hash:
+			return 0, Cursor{}, fmt.Errorf("%w: it has an outdated record of the user %s", store.ErrIndex, id)
+		case shard.Matches(&cursor.filter, user.Email, user.Group):
+			keys = append(keys, key)
+		}
+	}
+
+	for _, user := range recent {
+		if shard.Matches(&cursor.filter, user.Email, user.Group) {
+			_, bucket := shard.ShardOf(l, user.ID)
+			keys = append(keys, shard.AppendKey(nil, bucket, user.ID))
+			cursor.recent[user.ID] = user
+		}
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	users = uint64(len(keys))
+
+	if len(m.After) > 0 {
+		_, bucket := shard.ShardOf(l, string(m.After))
+		after := shard.AppendKey(nil, bucket, string(m.After))
+		keys = slices.DeleteFunc(keys, func(key []byte) bool { return bytes.Compare(key, after) <= 0 })
+	} else {
+		keys = keys[min(m.Offset, users):]
+	}
+	cursor.Remaining = min(m.Limit, uint64(len(keys)))
+	cursor.keys = keys
+
+	return users, cursor, nil
+}
+
+// StartGroup is Start for a filter with only a group. An offset is reached by stepping over index records.
+func StartGroup(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users uint64, cursor Cursor, err error) {
+	cursor = Cursor{filter: framing.Filter(m)}
+	byOffset := len(m.After) == 0
+
+	users, err = store.GroupCount(scanned.Scan, cursor.filter.Group)
+	if err != nil || m.Limit == 0 || byOffset && m.Offset >= users {
+		return users, Cursor{}, err
+	}
+
+	// A zero byte makes the start follow the key of the count, or the record of the user m.After.
+	prefix := store.AppendGroupPrefix(nil, cursor.filter.Group)
+	start := slices.Clone(prefix)
+	skip := m.Offset
+	if !byOffset {
+		_, bucket := shard.ShardOf(l, string(m.After))
+		start = append(start, shard.AppendKey(nil, bucket, string(m.After))[1:]...)
+		skip = 0
+	}
+
+	walk := store.NewWalk(scanned.Scan, append(start, 0))
+	for cursor.Remaining < m.Limit && store.Advance(&walk) && bytes.HasPrefix(walk.Key, prefix) {
+		if skip > 0 {
+			skip--
+			continue
+		}
+		cursor.keys = append(cursor.keys, store.UserKeyOf(walk.Key, prefix))
+		cursor.Remaining++
+	}
+
+	switch {
+	case walk.Err != nil:
+		return 0, Cursor{}, walk.Err
+	case cursor.Remaining > users, byOffset && cursor.Remaining != min(m.Limit, users-m.Offset):
+		return 0, Cursor{}, fmt.Errorf("%w: the records of group %d disagree with its count of %d", store.ErrIndex,
+			cursor.filter.Group, users)
+	}
+
+	return users, cursor, nil
+}
+
+// ReadFiltered is Read for a cursor from StartEmail or StartGroup.
+func ReadFiltered(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, error) {
+	var records []wire.Record
+
+	for size := 0; cursor.Remaining > 0; cursor.Remaining-- {
+		id, _ := shard.KeyID(cursor.keys[0])
+		user, found := cursor.recent[id]
+		if !found {
+			value, err := store.GetFrom(scan, cursor.keys[0])
+			found = value != nil
+			if found {
+				user, err = store.DecodeValue(value)
+			}
+			if err != nil {
+				return nil, Cursor{}, err
+			}
+		}
+		if !found || !shard.Matches(&cursor.filter, user.Email, user.Group) {
+			return nil, Cursor{}, fmt.Errorf("%w: it has an outdated record of the user %s", store.ErrIndex, id)
+		}
+		user.ID = id
+
+		size += framing.EntryOverhead + len(id) + len(user.Name) + len(user.Email)
+		if size > maxBytes && len(records) > 0 {
+			break
+		}
+		records = append(records, wire.Record(user))
+		cursor.keys = cursor.keys[1:]
+	}
+
+	return records, cursor, nil
+}

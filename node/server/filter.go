@@ -1,0 +1,132 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+
+	"tandem/node/bus"
+	"tandem/node/framing"
+	"tandem/node/listing"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/index"
+	"tandem/wire"
+)
+
+// requestedScan is a scan that a replica loop has been asked for.
+type requestedScan struct {
+	opened    chan bus.ShardScan
+	confirmed chan shard.Reply
+}
+
+// countFiltered responds with the number of users that a filter selects in each shard of m.Set. For an email, it first
+// probes all shards, and then scans the few that may have it. Each of these reads is linearizable by itself.
+func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
+	filter := framing.Filter(m)
+	response := &wire.Message{Kind: wire.Counts, ID: m.ID, Counts: make([]wire.ShardCount, len(m.Set))}
+
+	purpose := bus.ScanGroup
+	if shard.IndexFor(&filter) == shard.EmailIndex {
+		purpose = bus.ProbeEmail
+	}
+
+	scans := make([]requestedScan, len(m.Set))
+	counts := make([]*wire.ShardCount, len(m.Set)) // for each scan, where its result goes
+	for i, s := range m.Set {
+		response.Counts[i].Shard = s
+		counts[i] = &response.Counts[i]
+		scans[i] = requestScan(replicas, int(s), purpose)
+	}
+
+	// After a failure, the remaining scans must still be closed.
+	var failure *wire.Message
+	for i := 0; i < len(scans); i++ {
+		count := counts[i]
+		scanned := <-scans[i].opened
+		if failure == nil {
+			failure = confirmIndexed(m.ID, int(count.Shard), &scanned, &filter, scans[i].confirmed)
+		}
+		if failure == nil {
+			failure = reserveScan(clients, m.ID, nil)
+		}
+		if failure != nil {
+			store.CloseScan(scanned.Scan)
+			continue
+		}
+
+		var err error
+		var mayHave bool
+		switch {
+		case purpose == bus.ScanGroup:
+			count.Users, _, err = listing.StartGroup(node.Layout, &scanned, m)
+		case i < len(m.Set):
+			mayHave, err = listing.MayHaveEmail(&scanned, &filter)
+		default:
+			count.Users, _, err = listing.StartEmail(node.Layout, &scanned, m)
+		}
+		<-clients.Scans
+		store.CloseScan(scanned.Scan)
+
+		if mayHave {
+			scans = append(scans, requestScan(replicas, int(count.Shard), bus.ScanEmail))
+			counts = append(counts, count)
+		}
+		if err != nil {
+			failure = reportFailedRead(node, replicas, m, int(count.Shard), &scanned, err, listing.IsCorrupt(&scanned, err))
+		}
+	}
+
+	if failure != nil {
+		response = failure
+	}
+	bus.Deliver(conn, bus.Responses{Message: response})
+}
+
+// requestScan asks the replica of shard s for a scan that is served to a client.
+func requestScan(replicas *bus.Replicas, s int, purpose bus.ScanPurpose) requestedScan {
+	r := requestedScan{opened: make(chan bus.ShardScan, 1), confirmed: make(chan shard.Reply, 1)}
+	replicas.ByShard[s].Scans <- bus.ScanRequest{Shard: s, Purpose: purpose, Opened: r.opened, Confirmed: r.confirmed}
+
+	return r
+}
+
+// confirmIndexed waits until the replica of shard s confirms a scan, and checks that the scan has the filter's whole
+// index. It returns an error frame, or nil.
+func confirmIndexed(id uint64, s int, scanned *bus.ShardScan, filter *shard.Filter,
+	confirmed <-chan shard.Reply) *wire.Message {
+	if rejection := awaitConfirmation(id, confirmed); rejection != nil {
+		rejection.Text = fmt.Sprintf("shard %d: %s", s, rejection.Text)
+		return rejection
+	}
+
+	i := shard.IndexFor(filter)
+	if shard.HasIndex(scanned.Indexes.Ready, i) {
+		return nil
+	}
+
+	percent := min(99, 100*max(0, int(scanned.Indexes.Progress[i]))/index.Complete)
+	text := fmt.Sprintf("the %s index is still being built (%d%% of shard %d)", shard.IndexNames[i], percent, s)
+
+	return &wire.Message{Kind: wire.Error, ID: id, Code: wire.Backfilling, Text: text}
+}
+
+// reportFailedRead reports an error from reading a scan of shard s for the request m, and returns the error frame.
+// corrupt is the result of listing.IsCorrupt.
+func reportFailedRead(node *bus.Node, replicas *bus.Replicas, m *wire.Message, s int, scanned *bus.ShardScan, err error,
+	corrupt bool) *wire.Message {
+	failure := &wire.Message{Kind: wire.Error, ID: m.ID, Code: wire.Disk, Text: err.Error()}
+
+	switch {
+	case errors.Is(err, listing.ErrTooMany):
+		failure.Code = wire.TooMany
+	case errors.Is(err, store.ErrIndex):
+		filter := framing.Filter(m)
+		wrong := shard.IndexBit(shard.IndexFor(&filter))
+		bus.RejectIndexes(node, replicas, s, scanned.Indexes.Serial, wrong, err.Error())
+		failure.Code = wire.Backfilling
+	default:
+		bus.ReportReadError(node, replicas, s, err, corrupt)
+	}
+
+	return failure
+}

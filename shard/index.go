@@ -1,0 +1,116 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// IndexesSince is the first protocol version in which a cluster can have indexes.
+const IndexesSince = 4
+
+// Index identifies a secondary index. Each shard indexes its own users.
+type Index uint8
+
+// The indexes.
+const (
+	EmailIndex Index = iota
+	GroupIndex
+	NumIndexes
+)
+
+// IndexNames has the name of each index. It never changes.
+var IndexNames = [NumIndexes]string{"email", "group"}
+
+// ErrIndexName means that no index has the given name.
+var ErrIndexName = errors.New("unknown index")
+
+// ParseIndex returns the index with the given name, or an ErrIndexName.
+func ParseIndex(name string) (Index, error) {
+	i := slices.Index(IndexNames[:], name)
+	if i < 0 {
+		return 0, fmt.Errorf("%w %q: expected %s", ErrIndexName, name, strings.Join(IndexNames[:], " or "))
+	}
+
+	return Index(i), nil
+}
+
+// IndexSet has one bit for each index.
+type IndexSet uint8
+
+// IndexBit returns the set that has only the index i.
+func IndexBit(i Index) IndexSet { return 1 << i }
+
+// HasIndex reports whether a set has the index i.
+func HasIndex(set IndexSet, i Index) bool { return set>>i&1 == 1 }
+
+// Before is what the indexes knew of a user before an update or a delete. With it, a replica finds the records to
+// remove without a read (rule R54). It is an alias, so that an Entry converts to the entry type of package wire.
+type Before = struct {
+	Known     bool // false in a create, and if the leader knew of no index
+	EmailHash uint32
+	Group     int64
+}
+
+// EmailHash returns the number under which an email is indexed: the low half of the xxhash64 of the email in ASCII
+// lower case, or 1 if that is 0. An empty email is not indexed, and has the hash 0.
+func EmailHash(email string) uint32 {
+	if email == "" {
+		return 0
+	}
+
+	var space [128]byte
+	lower := append(space[:0], email...)
+	for i, c := range lower {
+		if c-'A' < 26 {
+			lower[i] = c | 0x20
+		}
+	}
+
+	return max(uint32(xxhash.Sum64(lower)), 1)
+}
+
+// MaxEmailMatches is the max number of users with one email that a query finds in a shard. Each must be read, even for
+// a count, because the index has only hashes.
+const MaxEmailMatches = 1000
+
+// Filter selects the users that have an email, a group, or both. The zero value selects all users.
+type Filter struct {
+	Fields uint8 // HasEmail, HasGroup, or both
+	Email  string
+	Group  int64
+}
+
+// IndexFor returns the index that serves a filter. An email selects fewer users than a group.
+func IndexFor(f *Filter) Index {
+	if f.Fields&HasEmail != 0 {
+		return EmailIndex
+	}
+
+	return GroupIndex
+}
+
+// Matches reports whether a filter selects a user. Emails match ignoring ASCII case.
+func Matches(f *Filter, email string, group int64) bool {
+	switch {
+	case f.Fields&HasGroup != 0 && group != f.Group:
+		return false
+	case f.Fields&HasEmail == 0:
+		return true
+	case len(email) != len(f.Email):
+		return false
+	}
+
+	for i := range len(email) {
+		a, b := email[i], f.Email[i]
+		isLetter := (a|0x20)-'a' < 26
+		if a != b && (!isLetter || a^0x20 != b) {
+			return false
+		}
+	}
+
+	return true
+}

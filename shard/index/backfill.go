@@ -1,0 +1,117 @@
+package index
+
+import (
+	"slices"
+
+	"tandem/shard"
+)
+
+// Action is the kind of a task.
+type Action uint8
+
+// The actions.
+const (
+	Idle    Action = iota
+	Clear          // delete all records of the indexes
+	Fill           // add the users of the buckets from First up to End
+	Publish        // let the indexes serve queries
+	Reject         // the indexes were found to be wrong
+)
+
+// Task is the next step in building or removing a replica's indexes.
+type Task struct {
+	Action  Action
+	Indexes shard.IndexSet
+	Serial  uint64 // of the state that the task is for
+
+	// For Fill. The reader may lower End. It then sets Rows from a scan that has all writes up to the LSN Seen, and
+	// possibly later ones.
+	First, End int16
+	Rows       []Row
+	Seen       uint64
+}
+
+// NextTask returns what brings a replica's indexes closer to the enabled set. A task may start only once RocksDB has
+// s.Progress. That is what Publish relies on, and it keeps a backfill from outrunning the disk.
+func NextTask(s State, enabled shard.IndexSet) Task {
+	remove := Task{Action: Clear, Serial: s.Serial}
+	publish := Task{Action: Publish, Serial: s.Serial}
+	fill := Task{Action: Fill, Serial: s.Serial, First: Complete, End: Complete}
+
+	for i := range shard.NumIndexes {
+		bit := shard.IndexBit(i)
+
+		switch buckets := s.Progress[i]; {
+		case buckets == Stale, buckets > 0 && enabled&bit == 0:
+			remove.Indexes |= bit
+		case enabled&bit == 0, s.Ready&bit != 0:
+		case buckets == Complete:
+			publish.Indexes |= bit
+		case buckets < fill.First: // catch up with the other index, so that both then share the reads
+			fill = Task{Action: Fill, Indexes: bit, Serial: s.Serial, First: buckets, End: fill.First}
+		case buckets == fill.First:
+			fill.Indexes |= bit
+		default:
+			fill.End = min(fill.End, buckets)
+		}
+	}
+
+	for _, task := range [...]Task{remove, publish, fill} {
+		if task.Indexes != 0 {
+			return task
+		}
+	}
+
+	return Task{}
+}
+
+// Finish applies a task, unless the state has changed since the task began. For Fill it appends the records to store
+// with the new progress, and since must be the entries after t.Seen that were submitted to the disk. They override the
+// rows: the scan may predate them, and Maintain has skipped them (rule R55).
+func Finish(s State, t *Task, l shard.Layout, since []shard.Entry, out []Change) (State, []Change) {
+	if t.Serial != s.Serial {
+		return s, out
+	}
+
+	rows := t.Rows
+	if t.Action == Fill {
+		written := make(map[string]bool, len(since))
+		var latest []Row
+		for _, e := range slices.Backward(since) {
+			_, bucket := shard.ShardOf(l, e.ID)
+			if !written[e.ID] && e.Result != shard.Deleted && t.First <= int16(bucket) && int16(bucket) < t.End {
+				latest = append(latest, Row{ID: e.ID, Bucket: bucket, EmailHash: shard.EmailHash(e.Email), Group: e.Group})
+			}
+			written[e.ID] = true
+		}
+
+		rows = slices.DeleteFunc(rows, func(row Row) bool { return written[row.ID] })
+		rows = append(rows, latest...)
+	}
+
+	for i := range shard.NumIndexes {
+		switch {
+		case !shard.HasIndex(t.Indexes, i):
+		case t.Action == Reject:
+			s = Invalidate(s, i)
+			s.Faults++
+		case t.Action == Publish:
+			s.Ready |= shard.IndexBit(i)
+		case t.Action == Clear:
+			s.Progress[i] = 0
+			s.Ready &^= shard.IndexBit(i)
+			s.Serial++
+			s.Clears++
+		case t.Action == Fill:
+			s.Progress[i] = t.End
+			s.Serial++
+			for n := range rows {
+				if isIndexed(i, &rows[n]) {
+					out = append(out, Change{Index: i, Row: rows[n]})
+				}
+			}
+		}
+	}
+
+	return s, out
+}

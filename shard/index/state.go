@@ -1,0 +1,70 @@
+package index
+
+import "tandem/shard"
+
+// Progress has, for each index, the number of buckets whose users it has, or Stale. It is stored with the index.
+type Progress [shard.NumIndexes]int16
+
+// Special elements of Progress.
+const (
+	Complete = 256
+	Stale    = -1 // the index has records, but they may be wrong and are not maintained
+)
+
+// State describes a replica's indexes, including the writes that are submitted to the disk but not stored yet.
+type State struct {
+	Progress Progress
+	Ready    shard.IndexSet // the indexes that are complete in RocksDB too, and so can serve queries
+	Serial   uint64         // grows with each change of Progress, which outdates the running task
+
+	// Counts since start-up.
+	Clears uint64 // indexes that were cleared
+	Faults uint64 // indexes that were found to differ from the users
+}
+
+// Load returns the state of a replica at start-up, when RocksDB has everything that was stored.
+func Load(stored Progress) State {
+	s := State{Progress: stored}
+	for i := range shard.NumIndexes {
+		if stored[i] == Complete {
+			s.Ready |= shard.IndexBit(i)
+		}
+	}
+
+	return s
+}
+
+// Emptied returns the state after a replica's data is deleted. The indexes in kept are then complete, so a snapshot
+// that follows fills them as its users arrive.
+func Emptied(s State, kept shard.IndexSet) State {
+	s = State{Ready: kept, Serial: s.Serial + 1, Clears: s.Clears, Faults: s.Faults}
+	for i := range shard.NumIndexes {
+		if shard.HasIndex(kept, i) {
+			s.Progress[i] = Complete
+		}
+	}
+
+	return s
+}
+
+// Invalidate returns the state after an index was found to be wrong. The next task clears it.
+func Invalidate(s State, i shard.Index) State {
+	if s.Progress[i] > 0 {
+		s.Progress[i] = Stale
+		s.Ready &^= shard.IndexBit(i)
+		s.Serial++
+	}
+
+	return s
+}
+
+// InUse returns the number of indexes that have records.
+func InUse(p Progress) (n int) {
+	for _, buckets := range p {
+		if buckets != 0 {
+			n++
+		}
+	}
+
+	return n
+}
