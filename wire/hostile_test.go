@@ -61,8 +61,8 @@ func TestHostileBodies(t *testing.T) {
 		"empty array":   {"\x90", "byte 0: expected an array of kind, request id and fields, found 0 elements"},
 		"kind alone": {"\x91\x03",
 			"byte 0: expected an array of kind, request id and fields, found 1 elements"},
-		"unknown kind":      {"\x92\x7f\x01", "byte 1: kind: expected at most 35, found 127"},
-		"kind 256":          {"\x92\xcd\x01\x00\x01", "byte 1: kind: expected at most 35, found 256"},
+		"unknown kind":      {"\x92\x7f\x01", "byte 1: kind: expected at most 37, found 127"},
+		"kind 256":          {"\x92\xcd\x01\x00\x01", "byte 1: kind: expected at most 37, found 256"},
 		"kind below zero":   {"\x92\xff\x01", "byte 1: kind: expected an unsigned integer, found 0xff"},
 		"request id of nil": {"\x92\x03\xc0", "byte 2: request id: expected an unsigned integer, found 0xc0"},
 		"field too few":     {"\x93\x05\x01\x06", "byte 0: expected 4 elements for kind 5, found 3"},
@@ -137,7 +137,7 @@ func TestHostileBodies(t *testing.T) {
 			"byte 3: field at: expected at most 9223372036854775807"},
 		"start text": {"\x98\x15\x00\xa0\x05\x00\x00\x90\x90",
 			"byte 3: field start: expected an integer, found 0xa0"},
-		"odd history": {"\x98\x14\x00\x01\x01\x01\x91\x01\x90\xce\x00\x00\x00\x00",
+		"odd history": {"\x99\x14\x00\x01\x01\x01\x91\x01\x90\x90\xce\x00\x00\x00\x00",
 			"byte 6: field history: expected pairs of epoch and lsn, found 1 elements"},
 		"raft text": {"\x94\x17\x00\xa1a\xce\x00\x00\x00\x00",
 			"byte 3: field data: expected bytes, found 0xa1"},
@@ -242,12 +242,19 @@ func TestHostileListsOfNodes(t *testing.T) {
 // TestHostileWitnessFrames is TestHostileBodies for the frames witness, fetch and suffix.
 func TestHostileWitnessFrames(t *testing.T) {
 	const crc = "\xce\x00\x00\x00\x00"
-	witness := func(end string) string { return "\x9a\x1e\x00\x01\x05\x03\x04\x02" + end + crc }
-	suffix := func(end string) string { return "\x9c\x20\x00\x01\x07" + end + crc }
+	witness := func(end string) string { return "\x9b\x1e\x00\x01\x05\x03\x04\x02" + end + "\x90" + crc }
+	suffix := func(end string) string { return "\x9d\x20\x00\x01\x07" + end + "\x90" + crc }
+	before := func(end string) string {
+		return "\x9b\x1e\x00\x01\x05\x03\x04\x02\xc2\x94\xc4\x10" + strings.Repeat("r", 16) +
+			"\x03\x96\xa1a\xa0\xa0\x00\x01\x01\x00" + end + crc
+	}
 	ones := func(n int) string { return "\xdc" + string([]byte{byte(n >> 8), byte(n)}) + strings.Repeat("\x01", n) }
 
 	for _, c := range []struct{ body, want string }{
-		{"\x99" + witness("\xc2")[1:], "expected 10 elements for kind 30, found 9"},
+		{"\x9a" + witness("\xc2")[1:], "expected 11 elements for kind 30, found 10"},
+		{before("\x93\x01\x05\x05"), "field befores: entry: expected at most 0, found 1"},
+		{before("\x92\x00\x05"), "field befores: expected groups of entry, emailhash and group, found 2"},
+		{before(ones(6)), "field befores: expected 0 to 3 elements, found 6"},
 		{witness("\x01\x90"), "field more: expected a boolean, found 0x01"},
 		{witness("\xc2\xc0"), "field entries: expected an array, found 0xc0"},
 		{witness("\xc2" + ones(4*(maxEntries+1))), "field entries: expected 0 to 16384 elements, found 16388"},

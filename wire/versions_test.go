@@ -122,11 +122,11 @@ func TestNewerCodecSpeaksOlderVersion(t *testing.T) {
 	later.version = 3
 	for _, m := range samples()[:kindCount(3)] {
 		m = sentBy(3, *m)
-		if got, want := later.AppendFrame(nil, m), NewCodec().AppendFrame(nil, m); !slices.Equal(got, want) {
+		if got, want := later.AppendFrame(nil, m), NewCodec().As(3).AppendFrame(nil, m); !slices.Equal(got, want) {
 			t.Errorf("kind %d: got % x, want % x", m.Kind, got, want)
 		}
 		got := &Message{}
-		if err := later.Decode(got, NewCodec().AppendFrame(nil, m)[HeadSize:]); err != nil ||
+		if err := later.Decode(got, NewCodec().As(3).AppendFrame(nil, m)[HeadSize:]); err != nil ||
 			!reflect.DeepEqual(got, m) {
 			t.Errorf("kind %d: the round trip returned %+v, %v", m.Kind, got, err)
 		}

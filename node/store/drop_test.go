@@ -90,7 +90,7 @@ func TestReadersSurviveDrops(t *testing.T) {
 
 			scan := OpenScan(db, 0)
 			_, getErr := GetUser(db, 0, garbageKey(1))
-			_, sampleErr := SampleShard(db, 0)
+			_, sampleErr := SampleShard(db, 0, 0)
 			_, scanErr := GetFrom(scan, garbageKey(1))
 			CachedUser(db, 0, garbageKey(1))
 			Compact(db, 0, shard.AllBuckets())
@@ -121,7 +121,7 @@ func TestShardWithoutAFamilyReadsAsEmpty(t *testing.T) {
 	stamp, stampErr := SnapshotTime(db, 0)
 	erased, eraseErr := EraseWindow(db, 0, 1)
 	garbage, garbageErr := GarbageOf(db, 0, 0)
-	sample, sampleErr := SampleShard(db, 0)
+	sample, sampleErr := SampleShard(db, 0, 0)
 	Compact(db, 0, shard.AllBuckets())
 	mustDo(t, getErr, scanErr, stampErr, eraseErr, garbageErr, sampleErr, FlushShard(db, 0))
 

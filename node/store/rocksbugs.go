@@ -57,13 +57,14 @@ package store
 // drops a key under a snapshot at sequence 0 (#13155, 9.10). These need change_level, file ingestion or snapshots,
 // none of which is used.
 //
-// A memtable's filter uses the wrong prefix (9.7), or a backward seek misses keys (9.5). There is no prefix extractor,
-// filters are of whole keys, and iterators only move forward. The bugs of readahead need async_io or
+// A memtable's filter uses the wrong prefix (9.7), or a backward seek misses keys (9.5). The prefix extractor never
+// changes while the database is open, and iterators only move forward. The bugs of readahead need async_io or
 // auto_readahead_size; scans use a fixed size.
 //
-// The remaining fixes of wrong results concern features that are not used: batched reads and scans, merge operators,
-// transactions, timestamps, blob files, wide columns, secondary caches, backups and checkpoints, and compaction styles
-// and priorities other than the default.
+// The fixes of merges concern GetMergeOperands, max_successive_merges, blob files and wide columns. None is used.
+//
+// The remaining fixes of wrong results concern other features that are not used: batched reads and scans, transactions,
+// timestamps, secondary caches, backups and checkpoints, and compaction styles and priorities other than the default.
 //
 // # Not silent
 //
