@@ -28,7 +28,7 @@ const minLaneNodes = shard.MaxGrownNodes + 1 // a replacement joins before the o
 // classNames and rejectionNames are the values of the "class" and "reason" labels of the admission metrics.
 var (
 	classNames = [admit.Classes]string{admit.Read: "read", admit.Write: "write", admit.Large: "large",
-		admit.Lines: "lines", admit.List: "list", admit.Batch: "batch"}
+		admit.Lines: "lines", admit.List: "list", admit.Batch: "batch", admit.Lookup: "lookup"}
 	rejectionNames = map[admit.Verdict]string{admit.Late: "late", admit.Full: "full", admit.Expired: "expired",
 		admit.Hold: "held"}
 )

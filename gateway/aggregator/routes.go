@@ -27,6 +27,8 @@ func monitoringRoutes(l loop) *http.ServeMux {
 func allRoutes(l loop) *http.ServeMux {
 	mux := monitoringRoutes(l)
 	mux.HandleFunc("GET /api/user/{id}", userHandler(l))
+	mux.HandleFunc("GET /api/user", rejectList)
+	mux.HandleFunc("GET /api/user/{$}", rejectList)
 
 	return mux
 }
@@ -59,6 +61,11 @@ func ask(l loop, w http.ResponseWriter, r *http.Request, id string) answer {
 // userHandler returns the handler of GET /api/user/{id}.
 func userHandler(l loop) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.RawQuery != "" {
+			writeProblem(w, http.StatusBadRequest, onlyByID)
+			return
+		}
+
 		id := r.PathValue("id")
 		a := ask(l, w, r, id)
 
@@ -78,6 +85,13 @@ func userHandler(l loop) http.HandlerFunc {
 			writeProblem(w, http.StatusMisdirectedRequest, "the user is not in partition "+a.position.Partition.String())
 		}
 	}
+}
+
+// onlyByID is the response to a list, and to a filter that would otherwise be ignored.
+const onlyByID = "an aggregator only reads users by id; send lists and filters to a gateway"
+
+func rejectList(w http.ResponseWriter, _ *http.Request) {
+	writeProblem(w, http.StatusBadRequest, onlyByID)
 }
 
 func writeProblem(w http.ResponseWriter, status int, detail string) {

@@ -154,6 +154,8 @@ func TestLinesAfterTheLastCheckpointAreDropped(t *testing.T) {
 	r.await("c", `200 "1-3-aaaaaaaa" {"id":"c","name":"<é`+"\u2028"+`>","email":"e","group":3}`+"\n")
 	r.await("a", "200")
 	r.await("b", "404")
+	r.await("a?email=other", "400")
+	r.await("?group=3", "400")
 }
 
 func TestSnapshotIsServedWithoutAFeedAndReplacedForAnotherCluster(t *testing.T) {

@@ -13,6 +13,7 @@ type ListQuery struct {
 	Offset, Limit uint64
 	Walk          bool   // page by cursor instead of by offset
 	After         string // when paging by cursor, the last id of the previous page; "" for the first page
+	Filter        shard.Filter
 }
 
 const (
@@ -23,6 +24,8 @@ const (
 
 // ParseListQuery parses the parameters of a list, and returns an entry for each invalid one.
 func ParseListQuery(values url.Values) (q ListQuery, bad []FieldError) {
+	q.Filter, bad = ParseFilter(values)
+
 	if values.Has("offset") {
 		offset, err := strconv.ParseUint(values.Get("offset"), 10, 63)
 		if err != nil {
@@ -74,17 +77,18 @@ func EncodeCursor(id string) string {
 // 5.2.2).
 func LinkHeader(q ListQuery, total, count uint64, lastID string, more bool) string {
 	limit := strconv.FormatUint(q.Limit, 10)
+	start := "<?" + filterParameters(q.Filter)
 
 	if q.Walk {
-		links := "<?after=&limit=" + limit + `>; rel="first"`
+		links := start + "after=&limit=" + limit + `>; rel="first"`
 		if count == q.Limit || count > 0 && more {
-			links += ", <?after=" + EncodeCursor(lastID) + "&limit=" + limit + `>; rel="next"`
+			links += ", " + start + "after=" + EncodeCursor(lastID) + "&limit=" + limit + `>; rel="next"`
 		}
 		return links
 	}
 
 	link := func(offset uint64, rel string) string {
-		return "<?offset=" + strconv.FormatUint(offset, 10) + "&limit=" + limit + `>; rel="` + rel + `"`
+		return start + "offset=" + strconv.FormatUint(offset, 10) + "&limit=" + limit + `>; rel="` + rel + `"`
 	}
 
 	var lastOffset uint64

@@ -172,7 +172,7 @@ func (n *Node) Serve(conn net.Conn) {
 		}
 		response.ID = m.ID
 
-		if m.Kind == wire.List && response.Kind == wire.Page {
+		if (m.Kind == wire.List || m.Kind == wire.ListBy) && response.Kind == wire.Page {
 			if err := n.sendPartialPages(conn, response); err != nil {
 				return
 			}

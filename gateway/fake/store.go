@@ -27,6 +27,7 @@ type Store struct {
 	Order   map[int][]wire.Record            // cache for Ordered, by shard; set it to nil after changing Users
 	Logs    map[int][]wire.Entry             // by shard: the writes that the change feed can read
 	Trimmed map[int]uint64                   // by shard: the LSN up to which Logs lacks the writes
+	Indexes shard.IndexSet
 }
 
 // NewStore returns an empty store with the views of a new cluster.
@@ -55,6 +56,10 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 		return rejection
 	}
 
+	if rejection := s.checkFilter(m); rejection != nil {
+		return rejection
+	}
+
 	current, exists := s.Users[m.Record.ID]
 	switch m.Kind {
 	case wire.Hello:
@@ -66,13 +71,13 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 			return &wire.Message{Kind: wire.Outcome, Result: wire.Missing, Touched: 1}
 		}
 		return &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Record: current}
-	case wire.Count:
+	case wire.Count, wire.CountBy:
 		response := &wire.Message{Kind: wire.Counts}
 		for _, want := range m.Set {
-			response.Counts = append(response.Counts, wire.ShardCount{Shard: want, Users: uint64(len(s.Ordered(int(want))))})
+			response.Counts = append(response.Counts, wire.ShardCount{Shard: want, Users: uint64(len(s.selected(want, m)))})
 		}
 		return response
-	case wire.List:
+	case wire.List, wire.ListBy:
 		return s.page(m)
 	case wire.Changes:
 		return s.changes(name, m)
@@ -96,7 +101,7 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 // checkRole returns an error response if the named node may not serve a request, and nil otherwise.
 func (s *Store) checkRole(name string, m *wire.Message) *wire.Message {
 	set := m.Set
-	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.List {
+	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.List || m.Kind == wire.ListBy {
 		set = []uint64{m.Shard}
 	}
 
@@ -209,7 +214,7 @@ func (s *Store) page(m *wire.Message) *wire.Message {
 		return &wire.Message{Kind: wire.Error, Code: wire.BadRequest, Text: "expected a limit of 1 to 1000"}
 	}
 
-	all := s.Ordered(int(m.Shard))
+	all := s.selected(m.Shard, m)
 	users := uint64(len(all))
 	start := int(m.Offset)
 	if len(m.After) > 0 {

@@ -47,7 +47,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		if hasResource && r.URL.RawQuery != "" {
 			c.query, c.badParams, invalid = parseQuery(r.URL.RawQuery, parameters)
 		}
-		if invalid == nil && operation != "list" {
+		if invalid == nil && !spansShards {
 			invalid = parameterProblem(c.badParams)
 		}
 

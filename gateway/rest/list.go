@@ -17,19 +17,27 @@ import (
 
 var errShardsEmptied = errors.New("concurrent deletes kept emptying the shards of the page")
 
+// listParameters are the query parameters of GET /api/user.
+var listParameters = []string{"offset", "limit", "after", "id", "email", "group"}
+
 // countUsers handles GET /api/user/count.
 func countUsers(service *Service, c *call) response {
-	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.List, noShard, 0), c.req) {
+	filter, badParams := api.ParseFilter(c.query)
+	if invalid := parameterProblem(append(c.badParams, badParams...)); invalid != nil {
+		return *invalid
+	}
+
+	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, classOf(filter), noShard, 0), c.req) {
 		return *rejectionFor(&c.pass)
 	}
 	endPhase(c, router.PhaseGateway)
 
 	deadline := c.start + int64(service.Config.Deadline)
 	excluded := router.NewExclusions()
-	counts, err := router.CountAll(service.Router, excluded, int(c.requestID[0]), deadline)
+	counts, err := router.CountAll(service.Router, filter, excluded, int(c.requestID[0]), deadline)
 	endPhase(c, phaseCounts)
 	if err != nil {
-		return problem(http.StatusServiceUnavailable, err.Error())
+		return queryProblem(filter, err)
 	}
 
 	body := strconv.AppendUint([]byte(`{"count":`), counts.Total, 10)
@@ -44,21 +52,24 @@ func listUsers(service *Service, c *call) response {
 		return *invalid
 	}
 
-	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.List, noShard, 0), c.req) {
+	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, classOf(query.Filter), noShard, 0), c.req) {
 		return *rejectionFor(&c.pass)
 	}
 
 	deadline := c.start + int64(service.Config.Deadline)
-	timeout := time.NewTimer(time.Duration(deadline - proc.Clock()))
-	defer timeout.Stop()
 
-	select {
-	case service.lists <- struct{}{}:
-		defer func() { <-service.lists }()
-	case <-timeout.C:
-		detail := fmt.Sprintf("%v: %d other lists are in flight", router.ErrDeadline, cap(service.lists))
-		return problem(http.StatusServiceUnavailable, detail)
+	// The slots limit the memory for pages. A lookup needs one only if its count turns out to be large.
+	hasSlot := !router.IsLookup(query.Filter)
+	if hasSlot {
+		if failed := awaitListSlot(service, deadline); failed != nil {
+			return *failed
+		}
 	}
+	defer func() {
+		if hasSlot {
+			<-service.lists
+		}
+	}()
 	endPhase(c, router.PhaseGateway)
 
 	firstShard := 0
@@ -69,15 +80,26 @@ func listUsers(service *Service, c *call) response {
 	excluded := router.NewExclusions()
 	lastErr := errShardsEmptied
 	for proc.Clock() < deadline {
-		counts, err := router.CountAll(service.Router, excluded, int(c.requestID[0]), deadline)
+		counts, err := router.CountAll(service.Router, query.Filter, excluded, int(c.requestID[0]), deadline)
 		endPhase(c, phaseCounts)
 		if err != nil {
-			return problem(http.StatusServiceUnavailable, err.Error())
+			return queryProblem(query.Filter, err)
+		}
+
+		if !hasSlot && !router.IsSmallLookup(counts) {
+			if failed := awaitListSlot(service, deadline); failed != nil {
+				return *failed
+			}
+			hasSlot = true
+			endPhase(c, router.PhaseGateway)
 		}
 
 		frames, nextShard := router.PlanPage(service.Router.Layout, query, firstShard, counts)
 		users, total, failedFrame, err := router.ReadPage(service.Router, frames, counts, query.Limit, deadline)
 		endPhase(c, phasePages)
+		if router.IsFinal(err) {
+			return queryProblem(query.Filter, err)
+		}
 		if err != nil {
 			service.Metrics.Retries.WithLabelValues(string(router.RetryCover)).Inc()
 			router.Exclude(excluded, frames[failedFrame], err)
@@ -93,14 +115,59 @@ func listUsers(service *Service, c *call) response {
 		}
 
 		body, lastID := api.EncodePage(users)
+		resp := response{status: http.StatusOK, body: body, nodesTouched: counts.NodesTouched,
+			totalCount: strconv.FormatUint(total, 10), link: api.LinkHeader(query, total, uint64(len(users)), lastID, more)}
+		if !hasSlot && len(body) <= api.SmallBodyBytes { // no larger than a single user, which reserves nothing either
+			return resp
+		}
+
 		reserved, failed := reserve(service, len(body), deadline)
 		if failed != nil {
 			return *failed
 		}
+		resp.reservation = reserved
 
-		return response{status: http.StatusOK, body: body, reservation: reserved, nodesTouched: counts.NodesTouched,
-			totalCount: strconv.FormatUint(total, 10), link: api.LinkHeader(query, total, uint64(len(users)), lastID, more)}
+		return resp
 	}
 
 	return problem(http.StatusServiceUnavailable, router.FailureError(true, lastErr).Error())
+}
+
+// classOf returns the admission class of a count or a list.
+func classOf(filter shard.Filter) admit.Class {
+	if router.IsLookup(filter) {
+		return admit.Lookup
+	}
+	return admit.List
+}
+
+// awaitListSlot takes a slot of service.lists, or returns an error response at the deadline.
+func awaitListSlot(service *Service, deadline int64) *response {
+	timeout := time.NewTimer(time.Duration(deadline - proc.Clock()))
+	defer timeout.Stop()
+
+	select {
+	case service.lists <- struct{}{}:
+		return nil
+	case <-timeout.C:
+		detail := fmt.Sprintf("%v: %d other lists are in flight", router.ErrDeadline, cap(service.lists))
+		return newProblem(http.StatusServiceUnavailable, detail)
+	}
+}
+
+// queryProblem returns the response to a count or a list that failed. Its detail goes into logs and traces, so it must
+// not quote the email.
+func queryProblem(filter shard.Filter, err error) response {
+	switch {
+	case errors.Is(err, router.ErrNoIndex):
+		name := shard.IndexNames[shard.IndexFor(&filter)]
+		return problem(http.StatusBadRequest,
+			fmt.Sprintf("finding users by %s needs an index; create it with `tandem index create %[1]s` (%v)", name, err))
+
+	case errors.Is(err, router.ErrTooMany):
+		return problem(http.StatusUnprocessableEntity, fmt.Sprintf("too many users have this email: more than %d in one "+
+			"shard; list without email, and select them in the client", shard.MaxEmailMatches))
+	}
+
+	return problem(http.StatusServiceUnavailable, err.Error())
 }

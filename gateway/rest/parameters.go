@@ -12,8 +12,11 @@ import (
 
 // parseQuery parses a query string and lists its unknown and repeated parameters, sorted by name. Only id and names
 // that end in [] may be repeated. It returns a problem if the query is malformed.
+//
+// A + is a plus, as in RFC 3986, not a space as in HTML forms: people type addresses such as ada+news@example.org
+// without escaping them.
 func parseQuery(raw string, known []string) (values url.Values, bad []api.FieldError, malformed *response) {
-	values, err := url.ParseQuery(raw)
+	values, err := url.ParseQuery(strings.ReplaceAll(raw, "+", "%2B"))
 	if err != nil {
 		return nil, nil, newProblem(http.StatusBadRequest, "malformed query: "+err.Error())
 	}

@@ -39,9 +39,9 @@ const countMethods = "GET, HEAD, OPTIONS"
 var routes = []route{
 	{http.MethodPost, usersPath, "create", writeUser, nil},
 	{http.MethodPut, usersPath, "update", writeUser, nil},
-	{http.MethodGet, usersPath, "list", ifQueryHas("id", getUsers, listUsers), []string{"offset", "limit", "after", "id"}},
+	{http.MethodGet, usersPath, "list", ifQueryHas("id", getUsers, listUsers), listParameters},
 	{http.MethodPost, "/api/user/batch", "batch", writeBatch, nil},
-	{http.MethodGet, countPath, "count", countUsers, nil},
+	{http.MethodGet, countPath, "count", countUsers, []string{"email", "group"}},
 	{http.MethodGet, api.FeedPath, "changes", nil, feedParameters},
 	{http.MethodGet, userPath, "get", preferAggregator(getUser), nil},
 	{http.MethodPatch, userPath, "update", writeUser, nil},

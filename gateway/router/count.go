@@ -1,6 +1,7 @@
 package router
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/bits"
@@ -17,15 +18,17 @@ type ShardCounts struct {
 	Total        uint64
 	NodesTouched int
 
+	filter shard.Filter
 	counts []uint64 // by shard: the number of users
 	nodes  []int    // by shard: the node that reported the count
 }
 
-// CountAll counts the users of all shards by querying a cover: a set of nodes that together can serve every shard.
-// Callers vary turn to spread the load over different covers. When a node fails, CountAll records the failure in
-// excluded and tries another cover.
-func CountAll(router *Router, excluded Exclusions, turn int, deadline int64) (ShardCounts, error) {
+// CountAll counts the users that a filter selects by querying a cover: a set of nodes that together can serve every
+// shard. Callers vary turn to spread the load over different covers. When a node fails, CountAll records the failure in
+// excluded and tries another cover, unless the error IsFinal.
+func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int, deadline int64) (ShardCounts, error) {
 	cause := ErrNotAttempted
+	var backfill error // the progress that a replica last reported
 	previous := router.Views.Load().Views
 
 	for round := 0; proc.Clock() < deadline; round++ {
@@ -68,8 +71,9 @@ func CountAll(router *Router, excluded Exclusions, turn int, deadline int64) (Sh
 			}
 		}
 
-		frames, touched := planCount(views, cover, excluded.split)
-		result := ShardCounts{NodesTouched: touched, counts: make([]uint64, router.Layout.Shards), nodes: cover}
+		frames, touched := planCount(views, cover, excluded.split, filter)
+		result := ShardCounts{NodesTouched: touched, counts: make([]uint64, router.Layout.Shards), nodes: cover,
+			filter: filter}
 		responses, failed, err := queryNodes(router, frames, time.Duration(deadline-proc.Clock()))
 		if err == nil {
 			failed, err = addCounts(set, &result, frames, responses)
@@ -77,12 +81,21 @@ func CountAll(router *Router, excluded Exclusions, turn int, deadline int64) (Sh
 		if err == nil {
 			return result, nil
 		}
+		if IsFinal(err) {
+			return ShardCounts{}, err
+		}
+		if errors.Is(err, errBackfilling) {
+			backfill = err
+		}
 
 		router.metrics.Retries.WithLabelValues(string(RetryCover)).Inc()
 		Exclude(excluded, frames[failed], err)
 		cause = err
 	}
 
+	if backfill != nil && !errors.Is(cause, errBackfilling) {
+		cause = fmt.Errorf("%w; %w", backfill, cause)
+	}
 	return ShardCounts{}, FailureError(proc.Clock() >= deadline, cause)
 }
 
@@ -114,7 +127,7 @@ func countNodes(cover []int) int {
 
 // planCount returns the frames of a count, and the number of nodes that they go to. cover[s] is the node that is to
 // count shard s.
-func planCount(views []shard.View, cover []int, split []bool) (frames []NodeFrame, touched int) {
+func planCount(views []shard.View, cover []int, split []bool, filter shard.Filter) (frames []NodeFrame, touched int) {
 	for s, node := range cover {
 		var roles [2]int
 		if split[node] {
@@ -124,7 +137,8 @@ func planCount(views []shard.View, cover []int, split []bool) (frames []NodeFram
 		i := slices.IndexFunc(frames, func(f NodeFrame) bool { return f.node == node && f.roles == roles })
 		if i < 0 {
 			i = len(frames)
-			frames = append(frames, NodeFrame{node: node, message: &wire.Message{Kind: wire.Count}, roles: roles})
+			m := newQuery(wire.Count, wire.CountBy, filter)
+			frames = append(frames, NodeFrame{node: node, message: m, roles: roles, small: IsLookup(filter)})
 		}
 		frames[i].message.Set = append(frames[i].message.Set, uint64(s))
 	}

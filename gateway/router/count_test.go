@@ -17,7 +17,7 @@ func TestExclude(t *testing.T) {
 		views = append(views, ledByBoth(l, s, shard.InitialView(l, s)))
 	}
 	cover, excluded := []int{0, 2, 0, 0, 2, 0}, NewExclusions()
-	frames, touched := planCount(views, cover, excluded.split)
+	frames, touched := planCount(views, cover, excluded.split, shard.Filter{})
 	if len(frames) != 2 || touched != 2 || !slices.Equal(frames[0].message.Set, []uint64{0, 2, 3, 5}) {
 		t.Fatalf("got frames %+v for %d nodes, want 2 frames for 2 nodes, the first for shards 0, 2, 3 and 5",
 			frames, touched)
@@ -27,7 +27,7 @@ func TestExclude(t *testing.T) {
 	if !excluded.unresponsive[2] || !excluded.unreachable[2] || excluded.unresponsive[0] || len(excluded.rejected) > 0 {
 		t.Fatalf("got %+v, want only node 2 excluded, as unreachable", excluded)
 	}
-	frames, touched = planCount(views, []int{0, 1, 0, 0, 1, 0}, excluded.split)
+	frames, touched = planCount(views, []int{0, 1, 0, 0, 1, 0}, excluded.split, shard.Filter{})
 	if len(frames) != 5 || touched != 2 {
 		t.Fatalf("after the split: got frames %+v for %d nodes, want 5 frames for 2 nodes", frames, touched)
 	}

@@ -20,7 +20,7 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 	switch {
 	case !q.Walk:
 		segments = shard.PlanOffset(c.counts, q.Offset, q.Limit)
-	case q.After != "" && first == cursorShard:
+	case q.After != "" && first == cursorShard && c.counts[first] > 0:
 		segments = shard.PlanAfter(c.counts, first, q.Limit)
 		after = []byte(q.After)
 	default:
@@ -34,7 +34,9 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 		// Request a full page from each shard: a shard may have grown since it was counted, and requesting only the
 		// counted number would then skip some of its users. The exception is the last shard of a page by offset, which
 		// is asked only for as many users as the page still has room for.
-		m := &wire.Message{Kind: wire.List, Shard: uint64(segment.Shard), Offset: segment.Offset, Limit: q.Limit}
+		m := newQuery(wire.List, wire.ListBy, c.filter)
+		m.Shard = uint64(segment.Shard)
+		m.Offset, m.Limit = segment.Offset, q.Limit
 		if !q.Walk && i == len(segments)-1 {
 			m.Limit = remaining
 		}
@@ -42,7 +44,7 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 			m.After = after
 		}
 
-		frames = append(frames, NodeFrame{node: c.nodes[segment.Shard], message: m})
+		frames = append(frames, NodeFrame{node: c.nodes[segment.Shard], message: m, small: IsSmallLookup(c)})
 		remaining -= segment.Limit
 		next = segment.Shard + 1
 	}
@@ -56,7 +58,7 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 // ReadPage sends the frames of a page and returns up to limit users, in frame order. On an error, failed is the index
 // of the frame that caused it.
 //
-// total is the number of users in the cluster. For each shard that was read, total includes the count that came with
+// total is the number of selected users. For each shard that was read, total includes the count that came with
 // the page rather than the older count in c, so that total is consistent with the page.
 func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, deadline int64) (
 	users []wire.Record, total uint64, failed int, err error) {

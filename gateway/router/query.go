@@ -14,6 +14,7 @@ type NodeFrame struct {
 	node    int
 	message *wire.Message
 	roles   [2]int // the leader and backup that all the frame's shards share; set only for nodes in Exclusions.split
+	small   bool   // part of a lookup whose response is small
 }
 
 // queryNodes sends all frames concurrently and returns their responses in order. On an error, failed is the index of
@@ -34,8 +35,14 @@ func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
 			continue
 		}
 
+		// Counts and pages keep to the last link, where they delay no single request. A lookup must not wait for them.
+		link := links[len(links)-1]
+		if f.small {
+			link = links[0]
+		}
+
 		select {
-		case links[len(links)-1].requests <- request{message: f.message, reply: replies[i], progress: progress}:
+		case link.requests <- request{message: f.message, reply: replies[i], progress: progress}:
 		default:
 			replies[i] <- reply{err: queueFullError(nodes[f.node].Name)}
 		}
@@ -68,10 +75,7 @@ func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
 
 		if got.message.Kind == wire.Error {
 			err = fmt.Errorf("%s: %s", node, got.message.Text)
-			if got.message.Code == wire.Stuck {
-				err = classified{err, []error{errPersistent}}
-			}
-			return nil, i, err
+			return nil, i, classified{err, rejectionClasses[got.message.Code]}
 		}
 		responses = append(responses, got.message)
 	}
@@ -110,7 +114,7 @@ func NewExclusions() Exclusions {
 func Exclude(excluded Exclusions, f NodeFrame, err error) {
 	persistent := errors.Is(err, errPersistent)
 	shards := f.message.Set
-	if f.message.Kind == wire.List {
+	if f.message.Kind == wire.List || f.message.Kind == wire.ListBy {
 		shards = []uint64{f.message.Shard}
 	}
 

@@ -60,6 +60,8 @@ func serveLink(router *Router, link *Link, s session) error {
 				switch {
 				case r.message.Kind == wire.Changes && s.codec.Version() < changesSince:
 					failRequest(&r, outdatedError(link.name))
+				case (r.message.Kind == wire.CountBy || r.message.Kind == wire.ListBy) && s.codec.Version() < wire.Indexes:
+					failRequest(&r, withoutIndexesError(link.name))
 				case len(out.pending) < maxPending:
 					frames = s.codec.AppendFrame(frames, addPending(&out, &r, &s, now))
 				default:

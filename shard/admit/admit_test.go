@@ -136,7 +136,7 @@ func ticket(class Class, node int, arrived int64) Ticket {
 		t.Cost = 15 << 10
 	case Lines:
 		t.Cost = 32
-	case List, Batch:
+	case List, Batch, Lookup:
 		t.Node = 0
 	}
 

@@ -5,7 +5,7 @@
 // # Lanes
 //
 // Work waits in first-in, first-out queues called lanes. Each node has a lane for reads, one for writes, one for large
-// writes and one for the lines of batch requests. Lists and batches have one lane each.
+// writes and one for the lines of batch requests. Lists, lookups by email and batches have one lane each.
 //
 // The gate has Limits.InFlight slots, and each running request takes one. A lane may start a request only while the
 // lane's running requests number less than half of the free slots. Lanes that are stuck on a dead or slow node

@@ -11,6 +11,7 @@ const (
 	Lines              // lines of an admitted batch; not counted in Gate.InFlight; Ticket.Cost is 1 per short line
 	List               // a list or count request
 	Batch
+	Lookup // a list or count of the users with one email
 
 	Classes = iota
 )
@@ -26,12 +27,13 @@ type share struct{ normal, contended int }
 // to a node can carry. Large and Lines have tight limits, because more of that work at once would delay the node's
 // other work, including its lease renewals.
 var shares = [Classes]share{
-	Read:  {900, 900},
-	Write: {900, 900},
-	Large: {96 << 10, 16 << 10},
-	Lines: {LinesPerNode, 32},
-	List:  {900, 4},
-	Batch: {900, 2},
+	Read:   {900, 900},
+	Write:  {900, 900},
+	Large:  {96 << 10, 16 << 10},
+	Lines:  {LinesPerNode, 32},
+	List:   {900, 4},
+	Batch:  {900, 2},
+	Lookup: {900, 4},
 }
 
 // Limits are the settings of a gate.
@@ -46,7 +48,7 @@ type Limits struct {
 // Ticket describes work that wants to start.
 type Ticket struct {
 	Class     Class
-	Node      int   // the node that leads the request's shard; 0 for a list or a batch
+	Node      int   // the node that leads the request's shard; 0 for a list, a lookup or a batch
 	Cost      int   // how much of its lane's capacity the work takes, in a unit that depends on Class; at least 1
 	Deadline  int64 // the time by which the work must be finished, in ns
 	Impatient bool  // the request immediately followed a rejection on the same connection

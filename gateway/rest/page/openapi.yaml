@@ -99,10 +99,16 @@ paths:
       operationId: listUsers
       summary: List users
       description: |
-        The order is stable, and a large offset costs no more than a small one. To iterate over all users, start with
-        an empty `after` and follow `rel="next"` in the `Link` header; concurrent inserts do not shift those pages.
-        Concurrent deletes can make a page shorter than `limit`, so stop only at a page without `rel="next"`.
+        The order is stable, and without a filter a large offset costs no more than a small one. To iterate over all
+        users, start with an empty `after` and follow `rel="next"` in the `Link` header; concurrent inserts do not shift
+        those pages. Concurrent deletes can make a page shorter than `limit`, so stop only at a page without
+        `rel="next"`.
+
+        `email` and `group` select users through an index, in the same order. If the cluster lacks the index, the
+        response is 400 and names the command that creates it. While the index is being built, it is 503.
       parameters:
+        - {$ref: "#/components/parameters/Email"}
+        - {$ref: "#/components/parameters/Group"}
         - name: offset
           in: query
           description: The number of users to skip.
@@ -130,7 +136,7 @@ paths:
           description: A page of users.
           headers:
             Link: {description: "Links to the first, prev, next and last pages (RFC 8288).", schema: {type: string}}
-            X-Total-Count: {description: The total number of users., schema: {type: integer}}
+            X-Total-Count: {description: The number of users on all pages., schema: {type: integer}}
           content:
             application/json:
               schema: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/User"}}
@@ -138,6 +144,7 @@ paths:
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
         "412": {$ref: "#/components/responses/Unmet"}
+        "422": {$ref: "#/components/responses/TooCommon"}
         "429": {$ref: "#/components/responses/TooMany"}
         "500": {$ref: "#/components/responses/Bug"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -146,7 +153,10 @@ paths:
       tags: [users]
       operationId: countUsers
       summary: Count the users
+      description: "`email` and `group` select users as in a list."
       parameters:
+        - {$ref: "#/components/parameters/Email"}
+        - {$ref: "#/components/parameters/Group"}
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
@@ -163,6 +173,7 @@ paths:
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
         "412": {$ref: "#/components/responses/Unmet"}
+        "422": {$ref: "#/components/responses/TooCommon"}
         "429": {$ref: "#/components/responses/TooMany"}
         "500": {$ref: "#/components/responses/Bug"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -825,6 +836,18 @@ components:
     ETag: {description: The user's version. It is opaque and is never reused by another version or a newer cluster., schema: {type: string}}
     PreferenceApplied: {description: The preference that was applied., schema: {type: string}}
   parameters:
+    Email:
+      name: email
+      in: query
+      description: |
+        Only the users with this email, ignoring ASCII case; at most 1,024 bytes. A `+` is a plus, so write a space as
+        `%20`. Needs `tandem index create email`.
+      schema: {type: string, minLength: 1, maxLength: 1024}
+    Group:
+      name: group
+      in: query
+      description: "Only the users of this group. Needs `tandem index create group`, unless `email` is given too."
+      schema: {type: integer, format: int64}
     IfMatch:
       name: If-Match
       in: header
@@ -893,6 +916,9 @@ components:
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Unfit:
       description: Some fields are invalid.
+      content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+    TooCommon:
+      description: More than 1,000 users of one shard have this email.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     TooMany:
       description: |
