@@ -277,7 +277,7 @@ func showProgress(r *run, line api.FeedLine) {
 	}
 
 	if len(r.copying) == 0 {
-		r.users, _ = client.CountUsers(r.gateway) // without a count, there is only no estimate
+		r.users, _ = client.CountUsers(r.gateway, nil) // without a count, there is only no estimate
 	}
 	for _, s := range line.Copying {
 		r.copying[s] = true

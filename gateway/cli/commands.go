@@ -100,7 +100,7 @@ func grammarOptions(out, log io.Writer) []kong.Option {
 	return []kong.Option{kong.Name(proc.Program()), kong.Description(description), proc.Envars("TANDEM"),
 		kong.Writers(out, log), kong.Vars{"version": versionLine()}, valueDecoder(parseUserID),
 		valueDecoder(parseExactText), valueDecoder(parseDecimal), valueDecoder(parseEntityTag),
-		valueDecoder(parseNewNode), valueDecoder(parseBackupDir)}
+		valueDecoder(parseSoughtEmail), valueDecoder(parseNewNode), valueDecoder(parseBackupDir)}
 }
 
 // cancelOnSignal returns a context that the first SIGINT or SIGTERM cancels. A second signal kills the process.

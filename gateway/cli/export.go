@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"net/url"
 	"os"
 	"strconv"
@@ -23,6 +24,7 @@ type exportFlags struct {
 	Format string `help:"ndjson, csv, tsv or xlsx. The default follows the file's extension, and is otherwise ndjson." enum:",ndjson,csv,tsv,xlsx" default:""`
 	Raw    bool   `help:"Write CSV and TSV without the apostrophes that keep a spreadsheet from running values as formulas."`
 	After  string `help:"Checkpoint to resume at, as printed by an interrupted export."`
+	filterFlags
 }
 
 // maxPageUsers is the largest page that a gateway returns.
@@ -33,7 +35,7 @@ var errOutput = errors.New("write the output")
 
 // Help returns the details that kong prints for the command.
 func (exportFlags) Help() string {
-	return "Writes all users as one JSON object per line, or as CSV, TSV or xlsx, and compresses a .gz file. It " +
+	return "Writes the users as one JSON object per line, or as CSV, TSV or xlsx, and compresses a .gz file. It " +
 		"reads them from a gateway page by page, so the result is not a point-in-time snapshot. It writes FILE.part " +
 		"and renames it to FILE when complete. " +
 		"Exit code: 0 complete, 2 incomplete (the output shows how to resume)."
@@ -49,6 +51,13 @@ func (flags exportFlags) Run(std streams) error {
 	at, err := parseCheckpoint(flags.After)
 	if err != nil {
 		return exitError{ExitIncomplete, err}
+	}
+
+	// A printed checksum also covers the filter, so that a file cannot be resumed with another. It adds 0 for no filter.
+	filter := filterQuery(flags.filterFlags)
+	filterSum := crc32.ChecksumIEEE([]byte(filter.Encode()))
+	if at.cursor != "" {
+		at.crc ^= filterSum
 	}
 
 	form := userfile.FormOf(flags.File, flags.Format, flags.Raw)
@@ -78,7 +87,7 @@ func (flags exportFlags) Run(std streams) error {
 		form = begun
 	}
 
-	at, err = exportUsers(gateway, form, at, std)
+	at, err = exportUsers(gateway, filter, form, at, std)
 	if err == nil && isPart {
 		err = publishExport(file)
 	}
@@ -96,14 +105,15 @@ func (flags exportFlags) Run(std streams) error {
 		_ = os.Remove(file.Name()) // there is nothing to resume
 	// After a failed write, only a .part file can be resumed, because resuming truncates its partial last line.
 	case at.cursor != "" && (isPart || !errors.Is(err, errOutput)):
-		fmt.Fprintf(std.log, "resume with --after '"+checkpointFormat+"'\n", at.users, at.bytes, at.crc, at.cursor)
+		fmt.Fprintf(std.log, "resume with --after '"+checkpointFormat+"'\n", at.users, at.bytes, at.crc^filterSum, at.cursor)
 	}
 
 	return exitError{code: ExitIncomplete}
 }
 
 // exportUsers writes the users after a checkpoint, page by page. It returns the last checkpoint that has a next page.
-func exportUsers(gateway client.Client, form userfile.Form, at checkpoint, std streams) (checkpoint, error) {
+func exportUsers(gateway client.Client, filter url.Values, form userfile.Form, at checkpoint, std streams) (
+	checkpoint, error) {
 	// A context cannot interrupt a blocked write, so if the output can block, signals keep their default action.
 	ctx := context.Background()
 	if !mayBlock(std.out) {
@@ -118,7 +128,7 @@ func exportUsers(gateway client.Client, form userfile.Form, at checkpoint, std s
 	encode := userfile.NewEncoder(form)
 
 	for limit := maxPageUsers; ; {
-		page, nextLimit, err := fetchPage(ctx, gateway, at.cursor, limit, std.log)
+		page, nextLimit, err := fetchPage(ctx, gateway, filter, at.cursor, limit, std.log)
 		if err != nil {
 			return at, err
 		}
@@ -155,14 +165,16 @@ func exportUsers(gateway client.Client, form userfile.Form, at checkpoint, std s
 
 // fetchPage returns the page after a cursor, and how many users to request for the next page. It retries temporary
 // failures, with smaller pages if the connection seems too slow.
-func fetchPage(ctx context.Context, gateway client.Client, cursor string, limit int, log io.Writer) (
+func fetchPage(ctx context.Context, gateway client.Client, filter url.Values, cursor string, limit int, log io.Writer) (
 	client.Page, int, error) {
 	reached := time.Now()
 	noted := false
 
 	for retries := 0; ctx.Err() == nil; retries++ {
 		start := time.Now()
-		page, err := client.ListUsers(gateway, url.Values{"limit": {strconv.Itoa(limit)}, "after": {cursor}})
+		query := url.Values{"limit": {strconv.Itoa(limit)}, "after": {cursor}}
+		maps.Copy(query, filter)
+		page, err := client.ListUsers(gateway, query)
 
 		switch {
 		case err == nil && retries == 0 && time.Since(start) < quickRequest:

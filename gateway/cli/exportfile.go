@@ -90,7 +90,8 @@ func reopenPart(path string, at checkpoint) (*os.File, error) {
 
 	sum := crc32.NewIEEE()
 	if _, err = io.CopyN(sum, file, at.bytes); err == io.EOF || err == nil && sum.Sum32() != at.crc {
-		err = fmt.Errorf("--after: %s does not match the checkpoint; start again without --after", path)
+		err = fmt.Errorf("--after: %s does not match the checkpoint, or --email or --group has changed; "+
+			"start again without --after", path)
 	}
 	if err == nil {
 		err = file.Truncate(at.bytes)

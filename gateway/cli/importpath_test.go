@@ -95,7 +95,7 @@ func TestUnreachableGatewayIsReportedAtTheFirstAttempt(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	log := cancelingLog{new(bytes.Buffer), cancel}
-	_, _, err = fetchPage(ctx, gateway, "", 1, log)
+	_, _, err = fetchPage(ctx, gateway, nil, "", 1, log)
 	if err != errInterrupted || !strings.Contains(log.text.String(), "cannot reach the gateway") {
 		t.Errorf("%v: %s", err, log.text)
 	}

@@ -141,7 +141,7 @@ func countBackup(ctx context.Context, plan backup.Plan, state string, out io.Wri
 
 // checkTarget fails if the cluster cannot be reached, or has users although the restore is not being resumed.
 func checkTarget(gateway client.Client, flags restoreFlags) error {
-	users, err := client.CountUsers(gateway)
+	users, err := client.CountUsers(gateway, nil)
 
 	switch {
 	case client.IsDenied(err):
@@ -164,7 +164,7 @@ func digestCluster(ctx context.Context, gateway client.Client, plan backup.Plan,
 	cursor, limit := "", maxPageUsers
 
 	for {
-		page, nextLimit, err := fetchPage(ctx, gateway, cursor, limit, progress.Notes(display))
+		page, nextLimit, err := fetchPage(ctx, gateway, nil, cursor, limit, progress.Notes(display))
 		if err == nil {
 			err = backup.AddPage(found, plan, page.Users)
 		}

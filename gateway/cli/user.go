@@ -135,16 +135,16 @@ func (flags deleteFlags) Run(std streams, user *userCommands) error {
 }
 
 // countFlags are the flags of "tandem user count".
-type countFlags struct{}
+type countFlags struct{ filterFlags }
 
 // Run runs "tandem user count".
-func (countFlags) Run(std streams, user *userCommands) error {
+func (flags countFlags) Run(std streams, user *userCommands) error {
 	gateway, err := client.New(user.Flags, requestTimeout)
 	if err != nil {
 		return exitError{ExitUnreachable, err}
 	}
 
-	count, err := client.CountUsers(gateway)
+	count, err := client.CountUsers(gateway, filterQuery(flags.filterFlags))
 	if err != nil {
 		return requestFailure(err)
 	}

@@ -16,6 +16,7 @@ type listFlags struct {
 	IDs    []userID `arg:"" name:"id" optional:"" help:"List only these users, in this order. Missing ones are omitted."`
 	Limit  *decimal `help:"Stop after this many users. The default is to list all." placeholder:"N" env:"-"`
 	Offset decimal  `help:"Skip this many users." placeholder:"N" env:"-"`
+	filterFlags
 }
 
 // The most users that the API returns for one request: in a page (maxListed), and when ids are given (maxNamed).
@@ -38,6 +39,8 @@ func (flags listFlags) Validate() error {
 		return errors.New("--offset: expected at least 0")
 	case len(flags.IDs) > 0 && (flags.Limit != nil || flags.Offset > 0):
 		return errors.New("ids cannot be combined with --limit or --offset")
+	case len(flags.IDs) > 0 && flags.filterFlags != filterFlags{}:
+		return errors.New("ids cannot be combined with --email or --group")
 	}
 
 	return nil
@@ -54,7 +57,7 @@ func (flags listFlags) Run(std streams, user *userCommands) error {
 	listed := 0
 
 	for at := startOfList(flags); at.left > 0; {
-		users, next, err := client.ReadUsers(gateway, pageQuery(at))
+		users, next, err := client.ReadUsers(gateway, pageQuery(flags.filterFlags, at))
 		if err != nil {
 			return requestFailure(err)
 		}
@@ -102,8 +105,8 @@ func startOfList(flags listFlags) listPosition {
 }
 
 // pageQuery returns the query for the next page.
-func pageQuery(at listPosition) url.Values {
-	query := url.Values{}
+func pageQuery(filter filterFlags, at listPosition) url.Values {
+	query := filterQuery(filter)
 	limit := strconv.FormatInt(min(at.left, maxListed), 10)
 
 	switch {
@@ -112,9 +115,11 @@ func pageQuery(at listPosition) url.Values {
 			query.Add("id", string(id))
 		}
 	case at.offset > 0:
-		query = url.Values{"offset": {strconv.FormatInt(at.offset, 10)}, "limit": {limit}}
+		query.Set("offset", strconv.FormatInt(at.offset, 10))
+		query.Set("limit", limit)
 	default:
-		query = url.Values{"after": {at.cursor}, "limit": {limit}}
+		query.Set("after", at.cursor)
+		query.Set("limit", limit)
 	}
 
 	return query

@@ -53,9 +53,14 @@ func DeleteUser(c Client, id, ifMatch string) error {
 	return err
 }
 
-// CountUsers returns the number of users.
-func CountUsers(c Client) (uint64, error) {
-	answer, err := send(c, request{method: http.MethodGet, path: usersPath + "/count", success: http.StatusOK})
+// CountUsers returns the number of users that a filter selects. A nil filter selects all.
+func CountUsers(c Client, filter url.Values) (uint64, error) {
+	path := usersPath + "/count"
+	if len(filter) > 0 {
+		path += "?" + api.EncodeQuery(filter)
+	}
+
+	answer, err := send(c, request{method: http.MethodGet, path: path, success: http.StatusOK})
 	if err != nil {
 		return 0, err
 	}
@@ -73,7 +78,8 @@ func CountUsers(c Client) (uint64, error) {
 // ReadUsers returns the users that a query selects, and the cursor of the next page if there is one. Unlike ListUsers,
 // it decodes the users and retries after temporary failures.
 func ReadUsers(c Client, query url.Values) (users []api.User, next string, err error) {
-	answer, err := send(c, request{method: http.MethodGet, path: usersPath + "?" + query.Encode(), success: http.StatusOK})
+	path := usersPath + "?" + api.EncodeQuery(query)
+	answer, err := send(c, request{method: http.MethodGet, path: path, success: http.StatusOK})
 	if err != nil {
 		return nil, "", err
 	}

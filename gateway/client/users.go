@@ -24,7 +24,7 @@ var nextLink = regexp.MustCompile(`<([^>]*)>; rel="next"`)
 
 // ListUsers returns one page of users.
 func ListUsers(c Client, query url.Values) (page Page, err error) {
-	response, err := c.http.Get(c.base + "/api/user?" + query.Encode())
+	response, err := c.http.Get(c.base + "/api/user?" + api.EncodeQuery(query))
 	if err != nil {
 		return page, err
 	}
