@@ -14,6 +14,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/gateway/fake"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -29,7 +30,7 @@ func (b browser) press(selector string) {
 	b.becomes(fmt.Sprintf("(e => { e?.click(); return e !== null; })(document.querySelector(%q))", selector))
 }
 
-// find shows only one user.
+// find types a text into the search box, and submits it.
 func (b browser) find(id string) {
 	b.t.Helper()
 	b.run(chromedp.Evaluate(fmt.Sprintf(`document.getElementById('list').replaceChildren();
@@ -147,6 +148,38 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 
 	b.find("count")
 	b.says("said", "reserved")
+
+	// A number is an id and a group. Without the index, the id is still found.
+	store.Put(wire.Record{ID: "77", Name: "Named by a number"}, wire.Record{ID: "plus", Email: "<b>a+b</b>@example.org"},
+		wire.Record{ID: "space", Email: "<b>a b</b>@example.org"})
+	for i := range 12 {
+		store.Put(wire.Record{ID: fmt.Sprint("member-", i), Name: "Member", Email: "shared", Group: 77})
+	}
+	b.find("77")
+	b.says("list", "Named by a number")
+	b.becomes("document.querySelector('#said code')?.textContent === 'tandem index create group'")
+	b.shoot("console-search")
+
+	store.AddIndexes(shard.EmailIndex, shard.GroupIndex)
+	b.find(" 77 ")
+	b.says("page", "1 to 10 of 12 in group 77")
+	b.becomes("document.querySelectorAll('#list tr').length === 11 && document.querySelector('#list tr').dataset.id === '77'")
+	b.press("#after")
+	b.says("page", "11 to 12 of 12 in group 77")
+	b.becomes("document.querySelectorAll('#list tr').length === 2")
+
+	for id, email := range map[string]string{"plus": "<B>A+B</B>@example.org", "space": "<b>a b</b>@example.org"} {
+		b.find(email)
+		b.says("page", "1 to 1 of 1 with the email "+email)
+		b.says("list", id)
+		b.becomes("!document.querySelector('#users b')")
+	}
+	b.find("email:shared")
+	b.says("page", "1 to 10 of 12 with the email shared")
+	b.find("nobody@example.org")
+	b.says("page", "no users with the email")
+	b.press("#all")
+	b.says("page", "1 to 10 of 17")
 
 	// The list of live writes shows markup as text, and large groups exactly.
 	b.press("#feed summary")

@@ -337,6 +337,8 @@ connect();
 
 const pageSize = 10;
 let offset = 0, total = 0, pageFailed = false;
+let search = {}; // the result of searchFor that the pages show; empty for all users
+let lastTurn = 0; // counts the requests to show users, so that a slow response does not replace a later one
 
 // parse reads JSON, but keeps groups as text, because a JavaScript number loses digits beyond 2^53. The pattern cannot
 // occur inside a string, where quotes are escaped.
@@ -390,26 +392,59 @@ const showUsers = users => $('list').replaceChildren(...users.map(u => make('tr'
   make('td', {class: 'number'}, make('button', {type: 'button', 'aria-label': `Change ${u.id}`, onclick: () => change(u.id)}, 'Change'),
     make('button', {type: 'button', 'aria-label': `Delete ${u.id}`, onclick: () => remove(u)}, 'Delete')))));
 
+// searchFor interprets the text in the search box. A number can be a group and an id. An email that looks like either
+// needs the prefix "email:". The filter is not built by URLSearchParams, whose + for a space the gateway reads as a plus.
+const searchFor = text => {
+  const byEmail = email => ({filter: `email=${encodeURIComponent(email)}&`, scope: ` with the email ${email}`});
+  if (text.startsWith('email:')) return byEmail(text.slice('email:'.length));
+
+  const word = text.trim();
+  if (/^-?\d+$/.test(word) && BigInt.asIntN(64, BigInt(word)) === BigInt(word)) {
+    return {id: word, filter: `group=${word}&`, scope: ` in group ${BigInt(word)}`};
+  }
+  return /^[\w.~-]*$/.test(word) ? {id: word} : byEmail(word);
+};
+
+// explain shows a message, with the commands that it quotes in backticks as code.
+const explain = text => $('said').replaceChildren(...text.split('`').map((part, i) => i % 2 ? make('code', {}, part) : part));
+
+// showPage shows a page of the search's users. Above the first page of a group goes the user with that number as its id.
 const showPage = async to => {
-  if (pageFailed) showMessage('');
+  const turn = ++lastTurn, {id, filter = '', scope = ''} = search;
+  if (pageFailed || id) showMessage('');
   pageFailed = false;
-  try {
-    const {body, headers} = await request('GET', `?offset=${to}&limit=${pageSize}`);
-    total = Number(headers.get('X-Total-Count'));
+
+  const results = await Promise.allSettled([request('GET', `?${filter}offset=${to}&limit=${pageSize}`),
+    id && to === 0 ? request('GET', '?id=' + id) : {body: []}]);
+  if (turn !== lastTurn) return;
+  const page = results[0].value, named = results[1].value?.body ?? [];
+  const notes = named.map(u => `The first row is the user with the id ${u.id}.`);
+
+  if (page) {
+    total = Number(page.headers.get('X-Total-Count'));
     if (to > 0 && to >= total) return showPage(Math.max(0, Math.ceil(total / pageSize) - 1) * pageSize); // after deletes
     offset = to;
-    showUsers(body);
-    $('page').textContent = total === 0 ? 'no users yet' : `${integer.format(to + 1)} to ${integer.format(to + body.length)} of ${integer.format(total)}`;
-  } catch (e) {
-    pageFailed = true;
-    showMessage(e.message);
+    showUsers([...named, ...page.body.filter(u => u.id !== named[0]?.id)]);
+    $('page').textContent = total === 0 ? `no users${scope || ' yet'}`
+      : `${integer.format(to + 1)} to ${integer.format(to + page.body.length)} of ${integer.format(total)}${scope}`;
+  } else if (filter && to === 0) {
+    showUsers(named);
+    offset = total = 0;
+    $('page').textContent = '';
+    if (id && results[1].value && named.length === 0) notes.push(`No user has the id ${id}.`);
   }
+
+  const error = results.find(r => r.reason)?.reason;
+  pageFailed = Boolean(error);
+  if (error) notes.push(error.message.replace(/^./, first => first.toUpperCase()));
+  if (notes.length > 0) explain(notes.join(' '));
   $('before').disabled = offset === 0;
   $('after').disabled = offset + pageSize >= total;
 };
 
 // showOnly replaces the page of users.
 const showOnly = (users, message) => {
+  lastTurn++;
   showUsers(users);
   showMessage(message);
   pageFailed = false;
@@ -417,7 +452,17 @@ const showOnly = (users, message) => {
   $('before').disabled = $('after').disabled = true;
 };
 
-const find = id => readByQuery(id).then(user => showOnly([user], ''), e => showOnly([], e.message));
+const find = async text => {
+  const wanted = searchFor(text);
+  search = wanted.filter ? wanted : {};
+  offset = 0;
+  showMessage('');
+  if (!wanted.id || wanted.filter) return showPage(0);
+
+  const turn = ++lastTurn;
+  const [users, message] = await readByQuery(wanted.id).then(user => [[user], ''], e => [[], e.message]);
+  if (turn === lastTurn) showOnly(users, message);
+};
 
 const fields = ['name', 'email', 'group'], inputs = $('user').elements;
 const refuse = text => { $('user').querySelector('.refused').textContent = text; };
@@ -505,8 +550,8 @@ const remove = u => {
   dialog.showModal();
 };
 
-$('find').addEventListener('submit', e => { e.preventDefault(); find($('id').value.trim()); });
-$('all').addEventListener('click', () => { showMessage(''); showPage(0); });
+$('find').addEventListener('submit', e => { e.preventDefault(); find($('id').value); });
+$('all').addEventListener('click', () => find(''));
 $('new').addEventListener('click', () => change(''));
 $('before').addEventListener('click', () => showPage(Math.max(0, offset - pageSize)));
 $('after').addEventListener('click', () => showPage(offset + pageSize));
