@@ -19,6 +19,7 @@ type clusterCommand struct {
 	Port        int    `help:"Port of db-0; db-1 uses the next one, and so on." default:"7400"`
 	Bin         string `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 	Shards      int    `help:"Number of shards, fixed at the first start." default:"24"`
+	Indexes     string `help:"Indexes that a new cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
 	MetricsPort int    `name:"metrics-port" help:"Metrics port of db-0; db-1 uses the next one, and so on. 0 disables the nodes' metrics." default:"0"`
 	Detach      bool   `help:"Exit once the cluster is ready, and leave it running."`
 
@@ -36,7 +37,7 @@ func (c clusterCommand) Run(notice shutdown.Notice) error {
 	}
 
 	plan, err := cluster.Settle(cluster.Plan{Dir: c.Dir, Bin: c.Bin, HTTP: c.HTTP, Nodes: c.Nodes, Port: c.Port,
-		MetricsPort: c.MetricsPort, Shards: c.Shards, Early: notice.Early})
+		MetricsPort: c.MetricsPort, Shards: c.Shards, Indexes: c.Indexes, Early: notice.Early})
 	if err != nil {
 		return err
 	}

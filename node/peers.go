@@ -24,27 +24,32 @@ func startLinks(wiring *bus.Wiring) {
 	}
 }
 
-// runRoster connects to the nodes that are added. After the first change of the nodes it also records this node's
-// number in the store, so that the order of --nodes no longer matters.
+// runRoster connects to the nodes that are added, and keeps the store's identity up to date. After the first change of
+// the nodes it records this node's number, so that the order of --nodes no longer matters. After the first index it
+// records the format that keeps earlier releases away from the WAL.
 func runRoster(wiring *bus.Wiring) {
-	_, saved := store.SlotOf(wiring.Identity)
-	var retry <-chan time.Time
+	identity := wiring.Identity
 
 	for {
+		var err error
+		switch {
+		case identity.Slot == nil && wiring.Roster.Load().Revision > 0:
+			identity, err = store.AssignSlot(wiring.DB, identity, wiring.Self)
+		case identity.Format != store.ExtendedFormat && wiring.State.Load().IndexRevision > 0:
+			identity, err = store.Extend(wiring.DB, identity)
+		}
+
+		var retry <-chan time.Time
+		if err != nil {
+			wiring.Log.Error("saving the node's number and format failed; retrying", "error", err)
+			retry = time.After(time.Second)
+		}
+
 		select {
 		case <-wiring.RosterChanged:
 			startLinks(wiring)
+		case <-wiring.IndexesChanged:
 		case <-retry:
-		}
-		if saved {
-			continue
-		}
-
-		_, err := store.AssignSlot(wiring.DB, wiring.Identity, wiring.Self)
-		saved = err == nil
-		if !saved {
-			wiring.Log.Error("saving the node's number failed; retrying", "error", err)
-			retry = time.After(time.Second)
 		}
 	}
 }

@@ -146,6 +146,11 @@ func TestCertificateRolesAreEnforced(t *testing.T) {
 		{"a person", debug, "NODES", `"revision":0`},
 		{"a person", debug, "CHANGE DRYRUN CANCEL", "only a certificate of the role gateway allows CHANGE"},
 		{"a node", second, "change drain db-2", "only a certificate of the role gateway allows CHANGE"},
+		{"a gateway", gateway, "INDEX LIST", `"enabled":false`},
+		{"a gateway", gateway, "INDEX CREATE name", "unknown index"}, // passes the role check
+		{"a person", debug, "INDEX LIST", `"enabled":false`},
+		{"a person", debug, "index create email", "only a certificate of the role gateway allows INDEX CREATE"},
+		{"a node", second, "INDEX DROP email", "only a certificate of the role gateway allows INDEX DROP"},
 		{"a gateway of another cluster", issued(t, ca, "else/gateway/gw", now, aYear), "STATUS", "is for cluster"},
 		{"expired", issued(t, ca, "test/debug/ada", now.Add(-time.Hour), time.Minute), "STATUS", "it expired at"},
 		{"not yet valid", issued(t, ca, "test/debug/ada", now.Add(time.Hour), aYear), "STATUS", "it is not valid before"},

@@ -18,8 +18,8 @@ var errAllExited = errors.New("all processes of the cluster have exited")
 const StopGrace = 15 * time.Second
 
 // Start launches the nodes of a plan, then its gateway and aggregators. The plan must have been completed by Settle.
-// Start returns when the nodes and the gateway are ready or Plan.Early is closed. Even on an error it returns the
-// processes that it launched, which the caller must stop.
+// Start returns when the nodes, the gateway and a new cluster's indexes are ready, or Plan.Early is closed. Even on an
+// error it returns the processes that it launched, which the caller must stop.
 func Start(p Plan) ([]Process, error) {
 	if old := Running(p.Dir); len(old) > 0 {
 		return nil, fmt.Errorf("%w: %s from an earlier start is still running (stop it with %s)",
@@ -33,6 +33,7 @@ func Start(p Plan) ([]Process, error) {
 		}
 	}
 
+	founds := isNew(p)
 	commands := Commands(p)
 	started := make([]Process, 0, len(names))
 	ready := make(chan error, len(names))
@@ -56,6 +57,12 @@ func Start(p Plan) ([]Process, error) {
 	go AwaitGateway(gateway, p.HTTP, ready)
 	if err := awaitReady(1, ready, p.Early); err != nil {
 		return started, err
+	}
+
+	if founds {
+		if err := AwaitIndexes(p); err != nil {
+			return started, err
+		}
 	}
 
 	// The gateway reads from the shards until the aggregators are ready.

@@ -11,6 +11,7 @@ import (
 type OwnSettings struct {
 	Nodes, Shards int
 	Bin, Dir      string
+	Indexes       string          // the indexes that the cluster starts with, comma-separated
 	Flags         []string        // further flags for each node
 	Disks         bool            // preload the library that injects disk faults into the nodes
 	Direct        bool            // omit the proxies, which saves CPU time but rules out network faults
@@ -45,7 +46,7 @@ func OpenOwn(set OwnSettings) Own {
 	}
 
 	own.Plan, err = Settle(Plan{Dir: set.Dir, Bin: set.Bin, HTTP: addrs[set.Nodes], Nodes: set.Nodes, Shards: set.Shards,
-		Port: minPort, Flags: set.Flags, Early: set.Early})
+		Port: minPort, Indexes: set.Indexes, Flags: set.Flags, Early: set.Early})
 	own.Plan.Addrs = addrs[:set.Nodes]
 	if err != nil {
 		return fail(err)

@@ -36,6 +36,7 @@ type Plan struct {
 	Names, Addrs, Metrics []string
 
 	Aggregators Aggregators // optional: set by WithAggregators
+	Indexes     string      // optional: the indexes that a new cluster starts with, comma-separated
 
 	Lists []string        // optional: each process's value of --nodes, the addresses at which it dials the nodes
 	Wraps [][]string      // optional: a prefix for each process's command line, such as "env NAME=VALUE"
@@ -49,6 +50,10 @@ type Plan struct {
 func Settle(p Plan) (Plan, error) {
 	if err := shard.CheckLayout(shard.Layout{Nodes: p.Nodes, Shards: p.Shards}); err != nil {
 		return p, fmt.Errorf("%w: %w", ErrPlan, err)
+	}
+
+	if _, err := shard.ParseIndexes(p.Indexes); err != nil {
+		return p, fmt.Errorf("%w: --indexes: %w", ErrPlan, err)
 	}
 
 	maxFirstPort := math.MaxUint16 - p.Nodes + 1
@@ -138,6 +143,9 @@ func Commands(p Plan) [][]string {
 			"--data", dataDir(p, name), "--nodes", lists[i], "--shards", shards}
 		if len(p.Metrics) > 0 {
 			argv = append(argv, "--metrics-listen", p.Metrics[i])
+		}
+		if p.Indexes != "" {
+			argv = append(argv, "--indexes", p.Indexes)
 		}
 		commands = append(commands, append(argv, p.Flags...))
 	}

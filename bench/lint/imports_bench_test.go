@@ -4,7 +4,8 @@ package lint
 var benchBase = []string{"wire", "wire/proc", "shard", "bench/cluster", "bench/httpload"}
 
 var benchRows = map[string]row{
-	"bench/cluster":  {imports: []string{"shard", "wire/proc", "wire/resize", "node/wal", "bench/cluster/textport"}},
+	"bench/cluster": {imports: []string{"shard", "wire/proc", "wire/resize", "wire/indexes", "node/wal",
+		"bench/cluster/textport"}},
 	"bench/httpload": {},
 	"bench/inspect":  {imports: []string{"wire/...", "shard", "bench/cluster", "bench/inspect/frametext"}},
 	"bench/lint":     {},

@@ -5,6 +5,7 @@ var sharedRows = map[string]row{
 	"wire":          {},
 	"wire/textfile": {},
 	"wire/resize":   {},
+	"wire/indexes":  {},
 	"wire/proc":     {imports: []string{"wire/textfile"}},
 	"wire/certs":    {imports: []string{"wire/proc", "wire/textfile", "shard"}},
 	"wire/peer":     {imports: []string{"wire", "wire/proc", "wire/certs", "shard"}},

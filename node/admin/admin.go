@@ -27,11 +27,12 @@ type command struct {
 	long        bool // the response may be large, so it occupies a slot of Wiring.LongResponses until it is written
 	// health marks a command that exposes no user data. Gateways may run it, and it works before the node has started.
 	health bool
-	run    func(wiring *bus.Wiring, args []string) any
+	// tool is set if the command changes something. With TLS only gateways may run it, and people use this tool.
+	tool string
+	run  func(wiring *bus.Wiring, args []string) any
 }
 
-// commands are the text commands by name, except HELP. All but PURGE and CHANGE are read-only. The map is never
-// modified.
+// commands are the text commands by name, except HELP. A name may have two words. The map is never modified.
 var commands = map[string]command{
 	"PING":  {usage: "PING", help: "PONG once this node is serving", health: true, run: handlePing},
 	"READY": {usage: "READY", help: "readiness, and any failing checks", health: true, run: handleReady},
@@ -52,13 +53,21 @@ var commands = map[string]command{
 	"DIGEST": {usage: "DIGEST shard", help: "user count, log position and hash of a local replica",
 		args: 1, long: true, run: handleDigest},
 	"PURGE": {usage: "PURGE id", help: "removes deleted users from this node's files; repeat the id to see progress",
-		args: 1, run: handlePurge},
+		args: 1, tool: "gateway purge", run: handlePurge},
 	"NODES": {usage: "NODES", help: "the cluster's nodes, and any operation that adds, drains or replaces one",
 		long: true, health: true, run: handleNodes},
 	"MOVES": {usage: "MOVES", help: "the replicas that this node is copying to another: phase, progress, why stalled",
 		health: true, run: handleMoves},
 	"CHANGE": {usage: changeUsage, help: "changes the cluster's nodes; \"tandem nodes\" makes further checks first",
-		args: anyArgs, run: handleChange},
+		args: anyArgs, tool: "tandem nodes", run: handleChange},
+	"INDEX LIST": {usage: "INDEX LIST", help: "each index, with its progress and size on the local replicas",
+		long: true, health: true, run: handleIndexList},
+	"INDEX SAMPLE": {usage: "INDEX SAMPLE", help: "the size of some local users as JSON, on disk, and in each index",
+		long: true, health: true, run: handleIndexSample},
+	"INDEX CREATE": {usage: "INDEX CREATE name", help: "enables an index; \"tandem index\" checks its size first",
+		args: 1, tool: "tandem index", run: indexChanger(true)},
+	"INDEX DROP": {usage: "INDEX DROP name", help: "disables an index, and deletes its records",
+		args: 1, tool: "tandem index", run: indexChanger(false)},
 	"WATCH": {usage: WatchUsage, help: "streams events, one per line: views, repairs, health and optionally writes",
 		args: anyArgs, run: handleWatch},
 }
@@ -76,7 +85,7 @@ func (e ErrorResponse) Line() string {
 }
 
 // Serve responds to the commands on a text connection, with one JSON line each, until the client stops sending.
-// isGateway limits the client to health commands, PURGE and CHANGE.
+// isGateway limits the client to health commands and those that change something.
 func Serve(wiring *bus.Wiring, raw net.Conn, in *bufio.Reader, isGateway bool) {
 	wiring.ConnEvents <- bus.ConnEvent{Raw: raw,
 		Info: bus.ConnInfo{Remote: raw.RemoteAddr().String(), Protocol: "lines"}}
@@ -135,26 +144,34 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 		return help, false
 	}
 
+	if len(args) > 0 {
+		if both := name + " " + strings.ToUpper(args[0]); commands[both].run != nil {
+			name, args = both, args[1:]
+		}
+	}
+
 	c, known := commands[name]
+	needsViews := name == "NODES" || strings.HasPrefix(name, "INDEX ")
 	switch {
+	case name == "INDEX":
+		return ErrorResponse{fmt.Sprintf("INDEX needs an action, found %q", strings.Join(args, " ")),
+			"INDEX LIST, INDEX SAMPLE, INDEX CREATE name or INDEX DROP name"}, false
 	case !known:
 		return ErrorResponse{fmt.Sprintf("unknown command %q", words[0]),
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
-				"NODES, MOVES, CHANGE, HELP"}, false
-	case name == "PURGE" && wiring.Certs.On() && !isGateway:
-		return ErrorResponse{"only a certificate of the role gateway allows PURGE", "the command gateway purge"}, false
-	case name == "CHANGE" && wiring.Certs.On() && !isGateway:
-		return ErrorResponse{"only a certificate of the role gateway allows CHANGE", "the command tandem nodes"}, false
-	case isGateway && !c.health && name != "PURGE" && name != "CHANGE":
+				"NODES, MOVES, CHANGE, INDEX, HELP"}, false
+	case c.tool != "" && wiring.Certs.On() && !isGateway:
+		return ErrorResponse{"only a certificate of the role gateway allows " + name, "the command " + c.tool}, false
+	case isGateway && !c.health && c.tool == "":
 		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
-			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE or PURGE, or a certificate of the role debug"}, false
+			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, INDEX or PURGE, or a certificate of the role debug"}, false
 	case c.args != anyArgs && len(args) != c.args:
 		noun := "arguments"
 		if c.args == 1 {
 			noun = "argument"
 		}
 		return ErrorResponse{fmt.Sprintf("%s takes %d %s, found %d", name, c.args, noun, len(args)), c.usage}, false
-	case !wiring.Started && (!c.health && name != "CONNS" || name == "NODES"): // the loops to query are not running yet
+	case !wiring.Started && (!c.health && name != "CONNS" || needsViews): // the loops to query are not running yet
 		return ErrorResponse{
 			Error: "this node has not opened its data yet, or is waiting for the other nodes of a new cluster"}, false
 	case !c.long:

@@ -48,7 +48,7 @@ func TestParseChange(t *testing.T) {
 
 // A node that waits to be added has no view service to ask.
 func TestNodesAndChangeNeedAStartedNode(t *testing.T) {
-	for _, text := range []string{"NODES", "CHANGE CANCEL"} {
+	for _, text := range []string{"NODES", "CHANGE CANCEL", "INDEX LIST", "INDEX SAMPLE", "INDEX DROP email"} {
 		if got, _ := execute(nodetest.Unopened(0), text, false); !strings.Contains(fmt.Sprint(got), "not opened its data") {
 			t.Errorf("%s: got %v, want an error", text, got)
 		}

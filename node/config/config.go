@@ -27,6 +27,7 @@ type Config struct {
 	Join              string           `help:"Join a running cluster through these nodes, as comma-separated name=host:port, instead of --nodes. The node waits until \"tandem nodes add\" has added its name." placeholder:"db-0=host:port,…" sep:","`
 	Cluster           string           `help:"Name of the cluster; saved in the data directory and checked on every connection." default:"tandem"`
 	Shards            int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
+	Indexes           string           `help:"Indexes that a new cluster starts with: email, group or both, comma-separated; the same on every node. An existing cluster ignores this; use \"tandem index\" there." placeholder:"email,group" sep:","`
 	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB. The caches of recently used users take up to a quarter of this size in addition." default:"128"`
 	TableKB           uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
 	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max WAL to retain for a peer that is down, in MiB. The last few seconds are always retained." default:"1024"`
@@ -90,6 +91,10 @@ func Check(c Config) ([]proc.Member, int, error) {
 	}
 	if err = shard.CheckLayout(LayoutOf(c, members)); err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", proc.ErrSettings, err)
+	}
+
+	if _, err = shard.ParseIndexes(c.Indexes); err != nil {
+		return nil, 0, fmt.Errorf("%w: --indexes: %w", proc.ErrSettings, err)
 	}
 
 	_, aloneErr := parseAloneAfter(c.AloneAfter)

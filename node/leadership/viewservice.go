@@ -70,9 +70,16 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 		}
 
 		// Publish the nodes' names before any loop learns of views that refer to them.
-		if service.State.Index != node.State.Load().Index {
+		if old := node.State.Load(); service.State.Index != old.Index {
 			bus.AdoptRoster(node, service.State.Topology.Roster)
 			node.State.Store(new(service.State))
+
+			if service.State.IndexRevision != old.IndexRevision {
+				select {
+				case node.IndexesChanged <- struct{}{}:
+				default:
+				}
+			}
 		}
 		applyViewEffects(node, peers, effects)
 		clear(effects)

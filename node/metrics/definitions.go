@@ -97,6 +97,24 @@ var nodeMetrics = [...]metric{
 		[]string{"shard"}, byShard(func(r *status.Replica) float64 { return float64(r.State.Scrub.Compared) / 1000 })},
 	{"tandem_scrub_differs", "1 while the shard's two replicas are known to differ.", gauge, []string{"shard"},
 		byShard(func(r *status.Replica) float64 { return oneIf(r.Differs != "") })},
+	{"tandem_index_enabled", "1 if the cluster has the index.", gauge, []string{"index"},
+		byIndex(func(i shard.Index, s *scrape) float64 { return oneIf(shard.HasIndex(s.views.State.Indexes, i)) })},
+	{"tandem_index_ready_replicas", "Local replicas on which the index serves queries.", gauge, []string{"index"},
+		byIndex(func(i shard.Index, s *scrape) (ready float64) {
+			for _, r := range s.replicas {
+				ready += oneIf(r.Indexes[i].Ready)
+			}
+			return ready
+		})},
+	{"tandem_index_progress_ratio", "Mean fraction of a local replica's users that the index has.", gauge,
+		[]string{"index"}, byIndex(func(i shard.Index, s *scrape) (sum float64) {
+			for _, r := range s.replicas {
+				sum += r.Indexes[i].Progress
+			}
+			return sum / float64(max(1, len(s.replicas)))
+		})},
+	{"tandem_index_faults_total", "Indexes of the local replica that differed from its users, and were rebuilt.",
+		counter, []string{"shard"}, byShard(func(r *status.Replica) float64 { return float64(r.IndexFaults) })},
 	{"tandem_leases_lost_total", "Shard leases that expired before they were renewed.", counter, nil,
 		func(s *scrape) []sample { return []sample{{value: float64(s.viewCounts.LeasesLost)}} }},
 	{"tandem_view_changes_total", "View changes of this node's shards, by reason.", counter,
@@ -196,6 +214,20 @@ func byLedShard(value func(r *status.Replica) float64) func(s *scrape) []sample 
 			if s.replicas[i].Role == "leader" {
 				all = append(all, sample{value(&s.replicas[i]), []string{strconv.Itoa(s.replicas[i].Shard)}})
 			}
+		}
+		return all
+	}
+}
+
+// byIndex yields a sample for each index, enabled or not, once the node is serving.
+func byIndex(value func(i shard.Index, s *scrape) float64) func(s *scrape) []sample {
+	return func(s *scrape) (all []sample) {
+		if !s.wiring.Started {
+			return nil
+		}
+
+		for i := range shard.NumIndexes {
+			all = append(all, sample{value(i, s), []string{shard.IndexNames[i]}})
 		}
 		return all
 	}

@@ -37,6 +37,7 @@ func Resume(dir string) error {
 // interrupted, the whole recovery can be repeated.
 func Apply(p Plan, now time.Time) error {
 	entries := savedState(p)
+	indexed := slices.ContainsFunc(p.Known, func(s views.State) bool { return s.IndexRevision > 0 })
 	stores := slices.DeleteFunc(slices.Clone(p.Stores), func(f Found) bool { return f.Dir == "" })
 
 	for _, f := range stores {
@@ -63,7 +64,7 @@ func Apply(p Plan, now time.Time) error {
 		if err := store.FinishSwap(f.Dir, swap); err != nil {
 			return err
 		}
-		if err := rewrite(f, entries, p.Topology.Revision > 0); err != nil {
+		if err := rewrite(f, entries, p.Topology.Revision > 0, indexed); err != nil {
 			return fmt.Errorf("%s: %w", f.Dir, err)
 		}
 	}
@@ -89,7 +90,7 @@ func savedState(p Plan) []views.SavedEntry {
 
 // rewrite gives the current store of a directory a new Raft state, and marks the replicas that failed verification so
 // that they are rebuilt. Like a node that starts, it records a new start of the store and begins a new WAL.
-func rewrite(f Found, entries []views.SavedEntry, resized bool) error {
+func rewrite(f Found, entries []views.SavedEntry, resized, indexed bool) error {
 	db, err := openDatabase(f.Dir)
 	if err != nil {
 		return err
@@ -109,11 +110,16 @@ func rewrite(f Found, entries []views.SavedEntry, resized bool) error {
 		return err
 	}
 
-	// A directory that was copied before the first change of the nodes is about to get a Raft state with a topology.
-	if resized {
-		if _, err := store.AssignSlot(db, o.identity, o.node); err != nil {
-			return err
-		}
+	// A directory that was copied before the first change of the nodes, or before the first index, is about to get a
+	// Raft state that has them.
+	switch {
+	case resized:
+		_, err = store.AssignSlot(db, o.identity, o.node)
+	case indexed:
+		_, err = store.Extend(db, o.identity)
+	}
+	if err != nil {
+		return err
 	}
 
 	// The marks must be on disk before BeginLog makes the old WAL obsolete: that WAL may be the only evidence of the

@@ -112,3 +112,39 @@ func TestRecoverDirectoriesOfBothFormats(t *testing.T) {
 		}
 	}
 }
+
+// The directory of db-0 was copied before the first index, and that of db-1 after it.
+func TestRecoveryKeepsTheIndexesAndTheirFormat(t *testing.T) {
+	dirs := []string{t.TempDir(), t.TempDir()}
+	before, _, first := newStore(t, dirs[0], 0, "db-0,db-1,db-2,db-3")
+	after, identity, second := newStore(t, dirs[1], 1, "db-0,db-1,db-2,db-3")
+	_, err := store.Extend(after, identity)
+	must(t, err)
+
+	members := []uint64{first, second, memberOf(2), memberOf(3)}
+	initial := views.InitialEntries(founders, members)
+	known := loadState(t, initial, first)
+	known.Version, known.Indexes, known.IndexRevision = wire.Most, shard.IndexBit(shard.GroupIndex), 1
+
+	indexed := views.Recovery{Known: []views.State{known}, Members: members, Epoch: 100}
+	for _, v := range known.Views {
+		indexed.Winners = append(indexed.Winners, shard.Winner{Node: v.Leader})
+	}
+	fillStore(t, before, dirs[0], initial, map[int]int{0: 2})
+	fillStore(t, after, dirs[1], views.RecoveredEntries(founders, indexed), map[int]int{0: 5})
+
+	inspect := func() []Found {
+		old, oldErr := Inspect(dirs[0])
+		recent, recentErr := Inspect(dirs[1])
+		must(t, oldErr, recentErr)
+		return append(old, recent...)
+	}
+	p, err := MakePlan(inspect(), testNow)
+	must(t, err, Apply(p, time.UnixMilli(testNow)))
+
+	for _, f := range inspect() {
+		if f.State.Indexes != known.Indexes || f.Identity.Format != store.ExtendedFormat || f.Identity.Slot != nil || isResized(f) {
+			t.Errorf("%s: got indexes %b and identity %+v", f.Identity.Node, f.State.Indexes, f.Identity)
+		}
+	}
+}

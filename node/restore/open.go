@@ -18,7 +18,7 @@ var errNoIdentity = errors.New("the store has no identity")
 type openStore struct {
 	db       store.DB
 	identity store.Identity
-	layout   shard.Layout // Nodes is the number of founders, and meaningless in store.ResizedFormat
+	layout   shard.Layout // Nodes is the number of founders, and meaningless once the identity has a slot
 	node     int          // shard.NoNode if the node was never given a number
 	member   uint64
 	held     []int // the shards that have a column family

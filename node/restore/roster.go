@@ -12,7 +12,7 @@ import (
 
 // isResized reports whether a store knows that its cluster's nodes have changed.
 func isResized(f Found) bool {
-	return f.Identity.Format == store.ResizedFormat || f.State.Topology.Revision > 0
+	return f.Identity.Slot != nil || f.State.Topology.Revision > 0
 }
 
 func byRevision(a, b views.State) int {

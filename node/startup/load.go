@@ -5,6 +5,7 @@ import (
 	"tandem/node/config"
 	"tandem/node/store"
 	"tandem/node/walreader"
+	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire/proc"
 )
@@ -39,6 +40,12 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	if err != nil {
 		return Loaded{}, err
 	}
+
+	// Only a cluster that this release has founded has a tagged incarnation.
+	if founds := len(recovered.raft) == 0 && len(raft) > 0; founds && shard.IsTagged(service.State.Incarnation) {
+		service.FirstIndexes, _ = shard.ParseIndexes(wiring.Config.Indexes) // config.Check has rejected an invalid value
+	}
+
 	wiring.Started = true
 	bus.RecordOrigin(wiring.Origin, service.State)
 	bus.AdoptRoster(&wiring.Node, service.State.Topology.Roster)

@@ -36,6 +36,11 @@ type Replica struct {
 	WhyAlone    string    `json:"whyAlone,omitempty"`   // on a leader
 	NoTakeover  string    `json:"noTakeover,omitempty"` // on a backup: why the witness's writes do not complete its log
 
+	Building map[string]float64 `json:"building,omitempty"` // the progress of each enabled index that is not ready
+
+	Indexes     [shard.NumIndexes]ReplicaIndex `json:"-"`
+	IndexFaults uint64                         `json:"-"` // how often an index was found to differ from the users
+
 	Requests   bus.RequestCounts `json:"-"`
 	ViewCounts bus.ViewCounts    `json:"-"`
 	State      replica.State     `json:"-"`
@@ -103,6 +108,7 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 			entry.Scrubbed = time.UnixMilli(r.Scrub.Compared).UTC()
 		}
 		entry.Differs = r.Scrub.Dispute
+		describeIndexes(&entry, &info, node.State.Load().Indexes)
 
 		list = append(list, entry)
 	}

@@ -13,14 +13,14 @@ import (
 // an unsupported format is rejected unchanged, so that the release that wrote it can still open it.
 const Format = 5
 
-// ResizedFormat is the format of a directory whose cluster has added, drained or replaced a node (see AssignSlot). It
-// differs from Format in that the identity has a slot, and Raft's state may have a topology.
-const ResizedFormat = 6
+// ExtendedFormat is the format of a directory whose cluster has changed its nodes (see AssignSlot) or enabled an index
+// (see Extend). The identity may then have a slot, and Raft's state and the WAL may be unreadable to earlier releases.
+const ExtendedFormat = 6
 
 // MigratableFormat is the earlier released format, which "node migrate" converts to Format.
 const MigratableFormat = 2
 
-// CheckFormat returns the format of a data directory. Unless that is Format or ResizedFormat, it also returns
+// CheckFormat returns the format of a data directory. Unless that is Format or ExtendedFormat, it also returns
 // ErrDataDir. It changes no file, and must be called before any write to the directory: merely opening a RocksDB
 // database for writing replaces its manifest and its log.
 //
@@ -54,7 +54,7 @@ func CheckFormat(dir string) (format int, err error) {
 // supported format.
 func formatError(dir string, format int) error {
 	switch {
-	case format == Format || format == ResizedFormat:
+	case format == Format || format == ExtendedFormat:
 		return nil
 	case format == MigratableFormat:
 		return fmt.Errorf("%w: %s has format %d, but this program reads format %d: stop the cluster and run "+
@@ -65,7 +65,7 @@ func formatError(dir string, format int) error {
 	}
 
 	return fmt.Errorf("%w: %s has format %d, which this program is too old to read (it reads formats %d and %d): "+
-		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format, ResizedFormat)
+		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format, ExtendedFormat)
 }
 
 // peekIdentity opens the database in dir read-only and returns its identity, or nil if it has none. foreign is true if

@@ -37,14 +37,14 @@ type Identity struct {
 	// that an operator has allowed to replace a lost store. When such a store rejoins Raft, its generation becomes
 	// Before+1.
 	Before uint8 `json:"before,omitempty"`
-	// Slot is the node's number. It is set exactly in ResizedFormat; in Format, the number is the position in Ring.
+	// Slot is the node's number. It is set once the nodes have changed; until then, the number is the position in Ring.
 	Slot *int `json:"slot,omitempty"`
 }
 
 // Claim checks that the data directory belongs to the node described by want, and returns the stored identity. A new
 // directory gets that identity, with a new store id. It returns ErrOtherSettings if the identities differ.
 //
-// The rings are not compared if the directory has ResizedFormat, or if want has no ring because the node is joining.
+// The rings are not compared if the directory has a slot, or if want has no ring because the node is joining.
 func Claim(db DB, want Identity) (Identity, error) {
 	value, err := GetLocal(db, identityKey)
 	if err != nil {
@@ -66,7 +66,7 @@ func Claim(db DB, want Identity) (Identity, error) {
 	want.Generation = have.Generation
 	want.Before = have.Before
 	want.Slot = have.Slot
-	if have.Format == ResizedFormat || want.Ring == "" {
+	if have.Slot != nil || want.Ring == "" {
 		want.Ring = have.Ring
 	}
 	if have == want {
@@ -123,23 +123,23 @@ func decodeIdentity(dir string, value []byte) (Identity, error) {
 	}
 
 	slot, hasSlot := SlotOf(identity)
-	if hasSlot != (identity.Format == ResizedFormat) || slot < 0 || slot >= shard.MaxNodes {
-		return identity, fmt.Errorf("%w: its identity must have a slot from 0 to %d in format %d, and none in format %d: %s",
-			ErrDataDir, shard.MaxNodes-1, ResizedFormat, Format, value)
+	if hasSlot && identity.Format != ExtendedFormat || slot < 0 || slot >= shard.MaxNodes {
+		return identity, fmt.Errorf("%w: its identity may have a slot from 0 to %d in format %d, and none in format %d: %s",
+			ErrDataDir, shard.MaxNodes-1, ExtendedFormat, Format, value)
 	}
 
 	return identity, nil
 }
 
-// AssignSlot durably converts the directory to ResizedFormat, with the given node number, and returns the new identity.
-// Earlier releases cannot open the directory afterwards.
+// AssignSlot durably converts the directory to ExtendedFormat, with the given node number, and returns the new
+// identity. Earlier releases cannot open the directory afterwards.
 func AssignSlot(db DB, identity Identity, slot int) (Identity, error) {
 	if slot < 0 || slot >= shard.MaxNodes {
 		return identity, fmt.Errorf("assigning slot %d: expected 0 to %d", slot, shard.MaxNodes-1)
 	}
 
 	assigned := identity
-	assigned.Format = ResizedFormat
+	assigned.Format = ExtendedFormat
 	assigned.Slot = &slot
 
 	value, err := json.Marshal(assigned)
@@ -153,7 +153,23 @@ func AssignSlot(db DB, identity Identity, slot int) (Identity, error) {
 	return assigned, nil
 }
 
-// SlotOf returns the node number in an identity. ok is false unless the identity has ResizedFormat.
+// Extend durably converts the directory to ExtendedFormat without giving it a slot, and returns the new identity.
+func Extend(db DB, identity Identity) (Identity, error) {
+	extended := identity
+	extended.Format = ExtendedFormat
+
+	value, err := json.Marshal(extended)
+	if err == nil {
+		err = PutLocal(db, identityKey, value)
+	}
+	if err != nil {
+		return identity, err
+	}
+
+	return extended, nil
+}
+
+// SlotOf returns the node number in an identity. ok is false unless AssignSlot has recorded one.
 func SlotOf(identity Identity) (slot int, ok bool) {
 	if identity.Slot == nil {
 		return 0, false
@@ -162,7 +178,7 @@ func SlotOf(identity Identity) (slot int, ok bool) {
 	return *identity.Slot, true
 }
 
-// NodeNumber returns the number of the node that a directory belongs to: its slot or, in Format, its position among the
+// NodeNumber returns the number of the node that a directory belongs to: its slot, or else its position among the
 // founders. It returns shard.NoNode for a node that was started with --join and has not been given a slot.
 func NodeNumber(identity Identity) int {
 	if slot, ok := SlotOf(identity); ok {

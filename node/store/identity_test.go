@@ -140,7 +140,7 @@ func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 	}
 
 	// A directory of another format is rejected unchanged.
-	for format, says := range map[int]string{Format - 1: "no longer reads", ResizedFormat + 1: "too old to read"} {
+	for format, says := range map[int]string{Format - 1: "no longer reads", ExtendedFormat + 1: "too old to read"} {
 		other := first
 		other.Format = format
 		value, err := json.Marshal(other)
@@ -198,8 +198,8 @@ func TestResizedDirectoryKeepsItsSlotAndIgnoresTheRing(t *testing.T) {
 	mustDo(t, err)
 	Close(db)
 
-	if format, err := CheckFormat(c.Data); format != ResizedFormat || err != nil {
-		t.Fatalf("got format %d, error %v; want %d", format, err, ResizedFormat)
+	if format, err := CheckFormat(c.Data); format != ExtendedFormat || err != nil {
+		t.Fatalf("got format %d, error %v; want %d", format, err, ExtendedFormat)
 	}
 	db, err = openForTest(c)
 	mustDo(t, err)
@@ -220,10 +220,32 @@ func TestResizedDirectoryKeepsItsSlotAndIgnoresTheRing(t *testing.T) {
 		}
 	}
 
-	for _, malformed := range []string{`{"format":6}`, `{"format":5,"slot":1}`, `{"format":6,"slot":64}`} {
+	for _, malformed := range []string{`{"format":5,"slot":1}`, `{"format":6,"slot":64}`} {
 		mustDo(t, PutLocal(db, identityKey, []byte(malformed)))
-		if _, err := Claim(db, mine); !errors.Is(err, ErrDataDir) || !strings.Contains(err.Error(), "must have a slot") {
+		if _, err := Claim(db, mine); !errors.Is(err, ErrDataDir) || !strings.Contains(err.Error(), "may have a slot") {
 			t.Errorf("identity %s: got %v, want an error about the slot", malformed, err)
 		}
+	}
+}
+
+// An index converts a directory to the later format, but the node's number still comes from the ring.
+func TestExtendedDirectoryStillComparesItsRing(t *testing.T) {
+	db, err := openForTest(Options{Data: t.TempDir(), Shards: 24, CacheMB: 8})
+	mustDo(t, err)
+	defer Close(db)
+
+	mine := Identity{Format: Format, Cluster: "test", Node: "db-1", Ring: "db-0,db-1,db-2", Shards: 24}
+	first, err := Claim(db, mine)
+	mustDo(t, err)
+	_, err = Extend(db, first)
+	mustDo(t, err)
+
+	if got, err := Claim(db, mine); err != nil || got.Format != ExtendedFormat || got.Slot != nil || NodeNumber(got) != 1 {
+		t.Errorf("got %+v, error %v; want node 1 in format %d without a slot", got, err, ExtendedFormat)
+	}
+
+	mine.Ring = "db-1,db-0,db-2"
+	if _, err := Claim(db, mine); !errors.Is(err, ErrOtherSettings) {
+		t.Errorf("claim with another ring: got %v, want ErrOtherSettings", err)
 	}
 }

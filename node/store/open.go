@@ -21,7 +21,10 @@ const (
 	// so that the WAL can be pruned.
 	memtableMB = 4
 	// maxMemtables is how many memtables of one shard may wait for a flush.
-	maxMemtables = 16
+	maxMemtables   = 16
+	tableBlockSize = 16 << 10 // bytes of a block in a table file, before compression
+	filterBits     = 10       // bits of a table file's Bloom filter for each entry
+
 	// memtableFilterRatio is the fraction of a memtable used for its Bloom filter.
 	memtableFilterRatio = 0.02
 	// hintPrefixSize is a key prefix length in bytes. For each distinct prefix, a memtable remembers the position of
@@ -88,13 +91,13 @@ func Close(db DB) {
 func databaseOptions(c Options) *grocksdb.Options {
 	table := grocksdb.NewDefaultBlockBasedTableOptions()
 	table.SetBlockCache(grocksdb.NewLRUCache(c.CacheMB << 20))
-	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(10))
-	table.SetBlockSize(16 << 10)
+	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(filterBits))
+	table.SetBlockSize(tableBlockSize)
 	table.SetFormatVersion(5) // RocksDB 7.8 cannot read the table format that 9.0 and later default to
 
 	o := grocksdb.NewDefaultOptions()
 	if size := c.TableKB << 10; size > 0 {
-		table.SetBlockSize(int(min(size/4, 16<<10)))
+		table.SetBlockSize(int(min(size/4, tableBlockSize)))
 		o.SetTargetFileSizeBase(size)
 		o.SetMaxBytesForLevelBase(4 * size)
 		o.SetLevel0FileNumCompactionTrigger(2)

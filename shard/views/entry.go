@@ -44,6 +44,9 @@ const (
 
 	// EntryWitness is like EntryViews, with witnessFields numbers for each proposal.
 	EntryWitness
+
+	// EntryIndex enables or disables an index; see IndexEntry.
+	EntryIndex
 )
 
 // EntryRule defines a kind of entry.
@@ -66,6 +69,7 @@ var EntryRules = map[uint64]EntryRule{
 	EntryTopology: {Since: shard.ResizesSince, Apply: applyTopology},
 	EntryLearner:  {Since: shard.ResizesSince, Apply: applyLearner},
 	EntryWitness:  {Since: shard.WitnessesSince, Apply: applyWitness},
+	EntryIndex:    {Since: shard.IndexesSince, Apply: applyIndex},
 }
 
 func applyViews(state State, numbers []uint64) (State, error) {
@@ -147,7 +151,8 @@ func raiseVersion(c Service, now int64) Service {
 		c.upgradableSince = 0
 	case c.upgradableSince == 0:
 		c.upgradableSince = max(now, 1)
-		if c.Timing.RaiseNew && !slices.ContainsFunc(c.State.Starts, func(s Start) bool { return s.Number > 1 }) {
+		restarted := slices.ContainsFunc(c.State.Starts, func(s Start) bool { return s.Number > 1 })
+		if c.Timing.RaiseNew && !restarted || c.FirstIndexes != 0 && next <= shard.IndexesSince {
 			c.upgradableSince -= c.Timing.RaiseAfter
 		}
 	case now-c.upgradableSince >= c.Timing.RaiseAfter:

@@ -40,6 +40,8 @@ func TestGoldenBytes(t *testing.T) {
 		"entry-witness":         packNumbers(entryNumbers(EntryWitness, witnessNumbers(witnessProposals())...)),
 		"state-witness":         packNumbers(stateNumbers(withWitness(someState()))),
 		"state-witness-resized": packNumbers(stateNumbers(withWitness(resized))),
+		"entry-index":           IndexEntry(7, shard.GroupIndex, true),
+		"state-indexed":         packNumbers(stateNumbers(withIndexes(resized))),
 		"entry-raft":            entry,
 		"state":                 packNumbers(stateNumbers(someState())),
 		"initial-snapshot":      initial[0].Value,
@@ -57,8 +59,8 @@ func TestGoldenBytes(t *testing.T) {
 		}
 	}
 	list, err := filepath.Glob("testdata/golden/*.hex")
-	if err != nil || len(list) != len(files) || len(EntryRules) != 6 {
-		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 6 kinds", len(list), len(files), len(EntryRules))
+	if err != nil || len(list) != len(files) || len(EntryRules) != 7 {
+		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 7 kinds", len(list), len(files), len(EntryRules))
 	}
 	if b, err := readState(files["state"], shard.Layout{Nodes: 3, Shards: 6}); err != nil ||
 		fmt.Sprint(b) != fmt.Sprint(someState()) {

@@ -87,6 +87,9 @@ func checkStateChange(old, state *State) error {
 		return fmt.Errorf("R22: the cluster's protocol version decreased from %d to %d", old.Version, state.Version)
 	case state.Incarnation != old.Incarnation:
 		return fmt.Errorf("R14: the cluster's incarnation changed from %x to %x, but must never change", old.Incarnation, state.Incarnation)
+	case state.IndexRevision < old.IndexRevision, state.IndexRevision == old.IndexRevision && state.Indexes != old.Indexes:
+		return fmt.Errorf("the indexes changed from %b at revision %d to %b at revision %d, but need a higher revision",
+			old.Indexes, old.IndexRevision, state.Indexes, state.IndexRevision)
 	case len(state.Replaced) < len(old.Replaced) || !slices.Equal(state.Replaced[:len(old.Replaced)], old.Replaced):
 		return fmt.Errorf("R13: the list of replaced stores changed from %x to %x, but may only be appended to", old.Replaced, state.Replaced)
 	}
@@ -127,7 +130,8 @@ func checkStateChange(old, state *State) error {
 func sameContent(a, b *State) bool {
 	return a.Version == b.Version && a.Incarnation == b.Incarnation && slices.Equal(a.Views, b.Views) &&
 		slices.Equal(a.Members, b.Members) && slices.Equal(a.Starts, b.Starts) && slices.Equal(a.Speaks, b.Speaks) &&
-		slices.Equal(a.Replaced, b.Replaced) && a.Topology.Revision == b.Topology.Revision
+		slices.Equal(a.Replaced, b.Replaced) && a.Topology.Revision == b.Topology.Revision &&
+		a.IndexRevision == b.IndexRevision
 }
 
 // checkService checks the invariants of the fields of Service that are local to one node.

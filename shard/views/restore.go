@@ -118,6 +118,9 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 	for _, known := range slices.SortedFunc(slices.Values(r.Known), byIndex) {
 		state.Incarnation = known.Incarnation
 		state.Version = max(state.Version, known.Version)
+		if known.IndexRevision >= state.IndexRevision {
+			state.Indexes, state.IndexRevision = known.Indexes, known.IndexRevision
+		}
 
 		for _, member := range slices.Concat(known.Replaced, known.Members) {
 			if member != 0 && !slices.Contains(state.Members, member) && !slices.Contains(state.Replaced, member) {

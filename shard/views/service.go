@@ -88,6 +88,10 @@ type Service struct {
 	// Invariant: once it is set, it stays set and State does not change.
 	Over bool
 
+	// FirstIndexes are the indexes that a new cluster starts with. The node sets them after Load, and only in the process
+	// that has founded the cluster. Their protocol version is then activated without a wait.
+	FirstIndexes shard.IndexSet
+
 	// Heard holds, for each node, the latest process that was seen taking part in the cluster; see StartHeard.
 	Heard []Heard
 
@@ -106,6 +110,7 @@ type Service struct {
 	nextConfChange    int64  // earliest time at which the leader may propose another membership change
 	nextPlannerStep   int64  // earliest time at which the leader may take another step of an operation
 	nextSnapshotRetry int64  // time at which the leader next checks for snapshots that were lost in transit
+	nextIndexProposal int64  // earliest time at which the leader may propose one of FirstIndexes again
 	upgradableSince   int64  // time from which all members have supported the next protocol version; 0 if not all do
 	rejectedJoiner    uint64 // member id of the last store that was refused, so that each refusal is logged once
 

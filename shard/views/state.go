@@ -51,7 +51,11 @@ type State struct {
 	// its backup is in sync, and loses it only in a new epoch (rule R34).
 	Topology shard.Topology
 
-	Indexes shard.IndexSet // the indexes that every replica builds and maintains
+	// Indexes are those that every replica builds and maintains.
+	//
+	// Invariant: IndexRevision grows whenever they change. It is 0 until the first index is enabled.
+	Indexes       shard.IndexSet
+	IndexRevision uint64
 }
 
 // ErrState means that an encoded State, or the content of a Raft log entry, is malformed.
@@ -62,7 +66,12 @@ const (
 	stateFormat   = 2
 	resizedFormat = 3 // the same, followed by the topology; used once that is not zero
 	witnessFormat = 4 // the same, with each shard's witness before any topology; used while some view has one
+	indexedFormat = 5 // any of these, followed by indexFields numbers; used once an index was enabled
 )
+
+// indexFields is how many numbers end a state of indexedFormat: the format of what precedes them, the set of indexes,
+// and its revision.
+const indexFields = 3
 
 // Decide returns the views after some proposals, without modifying the views passed in. Each proposal succeeds or fails
 // by itself (rule R6). To succeed, a proposal must be based on the shard's current epoch and keep the same two nodes,
@@ -184,6 +193,11 @@ func stateNumbers(state State) []uint64 {
 		numbers = appendTopology(numbers, &state.Topology)
 	}
 
+	if state.IndexRevision > 0 {
+		numbers = append(numbers, numbers[0], uint64(state.Indexes), state.IndexRevision)
+		numbers[0] = indexedFormat
+	}
+
 	return numbers
 }
 
@@ -199,11 +213,18 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, reader.Len())
 	}
 
-	if len(numbers) > 0 && numbers[0] > witnessFormat {
+	if len(numbers) > 0 && numbers[0] > indexedFormat {
 		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: the state has format %d, the binary reads format %d",
-			ErrVersion, ErrState, numbers[0], witnessFormat)
+			ErrVersion, ErrState, numbers[0], indexedFormat)
 	}
-	if len(numbers) < stateHeader || numbers[0] < stateFormat {
+
+	var indexes, indexRevision uint64
+	if end := len(numbers) - indexFields; end > 0 && numbers[0] == indexedFormat {
+		numbers[0] = numbers[end]
+		indexes, indexRevision = numbers[end+1], numbers[end+2]
+		numbers = numbers[:end]
+	}
+	if len(numbers) < stateHeader || numbers[0] < stateFormat || numbers[0] > witnessFormat {
 		return State{}, fmt.Errorf("%w: expected a state of format %d", ErrState, stateFormat)
 	}
 
@@ -226,7 +247,12 @@ func readState(data []byte, l shard.Layout) (State, error) {
 			len(numbers), replaced)
 	}
 
-	state := State{Index: numbers[1], Version: numbers[2]}
+	if indexes >= 1<<shard.NumIndexes {
+		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: the state has an unknown index",
+			ErrVersion, ErrState)
+	}
+
+	state := State{Index: numbers[1], Version: numbers[2], Indexes: shard.IndexSet(indexes), IndexRevision: indexRevision}
 	binary.BigEndian.PutUint64(state.Incarnation[:8], numbers[3])
 	binary.BigEndian.PutUint64(state.Incarnation[8:], numbers[4])
 	rest := numbers[stateHeader:]

@@ -29,6 +29,7 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		c = tick(c, e.Now)
 		c, out = promoteLearner(c, e.Now, out)
 		c = raiseVersion(c, e.Now)
+		c = enableFirstIndexes(c, e.Now)
 		if plans(&c, e.Now) {
 			moves := shard.Moves(&c.State.Topology, c.State.Views)
 			step := NextStep(&c.State, moves, presenceOf(&c, e.Now))

@@ -1,0 +1,111 @@
+package admin
+
+import (
+	"fmt"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/status"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/shard/views"
+	"tandem/wire/indexes"
+	"tandem/wire/resize"
+)
+
+// noIndexesYet is why a cluster that runs an earlier protocol version refuses to create an index.
+const noIndexesYet = "indexes need protocol 4, which becomes active ten minutes after the last node was upgraded, or " +
+	"started; the cluster still runs protocol 3"
+
+func handleIndexList(wiring *bus.Wiring, _ []string) any {
+	report := bus.InspectViews(&wiring.Peers)
+	if !report.Learnt {
+		return ErrorResponse{notLearnt, "the same command on another node"}
+	}
+
+	replicas := status.Replicas(&wiring.Node, &wiring.Replicas)
+	list := indexes.List{Revision: report.State.IndexRevision}
+	if report.State.Version < shard.IndexesSince {
+		list.Unsupported = noIndexesYet
+	}
+
+	for i := range shard.NumIndexes {
+		entry := indexes.Index{Name: shard.IndexNames[i], Enabled: shard.HasIndex(report.State.Indexes, i),
+			Replicas: []indexes.Replica{}}
+
+		for _, r := range replicas {
+			if r.State.Known {
+				entry.Replicas = append(entry.Replicas, indexes.Replica{Shard: r.Shard,
+					Leads: r.State.View.Leader == wiring.Self, Progress: r.Indexes[i].Progress, Ready: r.Indexes[i].Ready,
+					Users: r.Users, Bytes: store.IndexBytes(wiring.DB, r.Shard, i)})
+			}
+		}
+		list.Indexes = append(list.Indexes, entry)
+	}
+
+	return list
+}
+
+// handleIndexSample measures the first users of one replica after another, until the sample is large enough.
+func handleIndexSample(wiring *bus.Wiring, _ []string) any {
+	var sample store.Sample
+	for _, info := range bus.InspectReplicas(&wiring.Replicas) {
+		if !replica.CanIndex(&info.State) || store.SampleIsFull(&sample) {
+			continue
+		}
+
+		scanned := bus.OpenScan(&wiring.Replicas, info.State.Shard, bus.ScanBackfill)
+		err := store.AddToSample(&sample, scanned.Scan)
+		store.CloseScan(scanned.Scan)
+		if err != nil {
+			return ErrorResponse{err.Error(), "the same command on another node"}
+		}
+	}
+
+	response := indexes.Sample{Users: uint64(len(sample.Users)), JSON: sample.JSON,
+		Stored: store.TableBytes(sample.Users, 1), Indexes: map[string]uint64{}}
+	for i, name := range shard.IndexNames {
+		response.Indexes[name] = store.TableBytes(sample.Indexes[i], store.FilterEntries[i])
+	}
+
+	return response
+}
+
+// indexChanger returns the handler that enables or disables an index. It proposes that until a later cluster state
+// shows it, even if the index already seems to be as requested, because this node's state may be behind.
+func indexChanger(enable bool) func(*bus.Wiring, []string) any {
+	return func(wiring *bus.Wiring, args []string) any {
+		i, err := shard.ParseIndex(args[0])
+		if err != nil {
+			return indexes.Result{Code: resize.Invalid, Error: err.Error()}
+		}
+
+		first := bus.InspectViews(&wiring.Peers)
+		switch {
+		case !first.Learnt || first.Lead == 0 || bus.Drained(&wiring.Node):
+			return indexes.Result{Code: resize.Unavailable,
+				Error: wiring.Config.Name + " is not in contact with a majority of the nodes"}
+		case !enable && first.State.IndexRevision == 0: // an entry would convert the data directories for nothing
+			return indexes.Result{}
+		case first.State.Version < shard.IndexesSince:
+			return indexes.Result{Code: resize.Refused, Error: noIndexesYet}
+		}
+
+		for deadline := time.Now().Add(resize.Timeout); time.Now().Before(deadline); time.Sleep(proposeEvery) {
+			state := wiring.State.Load()
+			if state.IndexRevision > first.State.IndexRevision && shard.HasIndex(state.Indexes, i) == enable {
+				changed := shard.HasIndex(first.State.Indexes, i) != enable
+				return indexes.Result{Revision: state.IndexRevision, Changed: changed}
+			}
+
+			select {
+			case wiring.Views.Entries <- views.IndexEntry(state.IndexRevision, i, enable):
+			default:
+			}
+		}
+
+		return indexes.Result{Code: resize.Uncertain,
+			Error: fmt.Sprintf("the nodes did not agree on the change within %v; it may still take effect", resize.Timeout)}
+	}
+}

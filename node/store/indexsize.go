@@ -1,0 +1,120 @@
+package store
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/binary"
+	"runtime"
+	"slices"
+	"strconv"
+
+	"github.com/linxGnu/grocksdb"
+
+	"tandem/shard"
+)
+
+// IndexBytes returns the approximate size of an index in the table files of shard s, or 0 if that is unavailable.
+func IndexBytes(db DB, s int, i shard.Index) uint64 {
+	f := db.families[s].Load()
+	if f == nil {
+		return 0
+	}
+	defer runtime.KeepAlive(f)
+
+	prefix := [shard.NumIndexes]byte{emailPrefix, groupPrefix}[i]
+	sizes, err := db.rocks.GetApproximateSizesCF(f.handle,
+		[]grocksdb.Range{{Start: []byte{prefix}, Limit: []byte{prefix + 1}}})
+	if err != nil {
+		return 0
+	}
+
+	return sizes[0]
+}
+
+// The limits of a Sample.
+const (
+	sampleUsers = 4000
+	sampleBytes = 2 << 20
+)
+
+// SampleRecord is a key and its value.
+type SampleRecord struct{ Key, Value []byte }
+
+// Sample has some users, and the records that each index would have for them.
+type Sample struct {
+	Users   []SampleRecord
+	Indexes [shard.NumIndexes][]SampleRecord
+	JSON    uint64 // size of the users in the REST API, without escapes
+}
+
+// SampleIsFull reports whether a sample needs no more users.
+func SampleIsFull(s *Sample) bool { return len(s.Users) >= sampleUsers || s.JSON >= sampleBytes }
+
+// AddToSample adds the first users of a scan. They are as good as random ones, because keys begin with a hash.
+func AddToSample(s *Sample, scan Scan) error {
+	w := NewWalk(scan, []byte{shard.UserPrefix})
+	for !SampleIsFull(s) && Advance(&w) {
+		id, isUser := shard.KeyID(w.Key)
+		if !isUser {
+			break
+		}
+		user, err := DecodeValue(w.Value)
+		if err != nil {
+			return err
+		}
+
+		group := strconv.FormatInt(user.Group, 10)
+		s.JSON += uint64(len(`{"id":"","name":"","email":"","group":}`) + len(id) + len(user.Name) + len(user.Email) + len(group))
+		s.Users = append(s.Users, SampleRecord{bytes.Clone(w.Key), bytes.Clone(w.Value)})
+
+		key := append(AppendGroupPrefix(nil, user.Group), w.Key[1:]...)
+		s.Indexes[shard.GroupIndex] = append(s.Indexes[shard.GroupIndex], SampleRecord{Key: key})
+		if hash := shard.EmailHash(user.Email); hash != 0 {
+			key = append(AppendEmailPrefix(nil, hash), w.Key[1:]...)
+			s.Indexes[shard.EmailIndex] = append(s.Indexes[shard.EmailIndex], SampleRecord{Key: key})
+		}
+	}
+
+	return w.Err
+}
+
+// FilterEntries is, for each index, how many entries a record adds to a Bloom filter: its key, and for an email its
+// prefix too. It never changes.
+var FilterEntries = [shard.NumIndexes]int{2, 1}
+
+// TableBytes sorts records, and estimates their size in a fully compacted table file. It lays them out in blocks as
+// RocksDB does, and compresses those with Deflate, which comes close to the Zstandard of the last level.
+func TableBytes(records []SampleRecord, filterEntries int) uint64 {
+	const (
+		restartInterval = 16                                 // RocksDB stores every sixteenth key in full
+		trailer         = "\x01\x00\x00\x00\x00\x00\x00\x00" // a put whose sequence number compaction has zeroed
+	)
+	slices.SortFunc(records, func(a, b SampleRecord) int { return bytes.Compare(a.Key, b.Key) })
+
+	var file bytes.Buffer // writing to it cannot fail
+	var block, previous []byte
+	compressor, _ := flate.NewWriter(&file, flate.DefaultCompression)
+
+	for i, r := range records {
+		shared := 0
+		for i%restartInterval > 0 && shared < min(len(previous), len(r.Key)) && previous[shared] == r.Key[shared] {
+			shared++
+		}
+		previous = r.Key
+
+		for _, n := range [...]int{shared, len(r.Key) - shared + len(trailer), len(r.Value)} {
+			block = binary.AppendUvarint(block, uint64(n))
+		}
+		block = append(block, r.Key[shared:]...)
+		block = append(append(block, trailer...), r.Value...)
+
+		if len(block) >= tableBlockSize || i == len(records)-1 {
+			compressor.Reset(&file)
+			_, _ = compressor.Write(block)
+			_ = compressor.Close()
+			block = block[:0]
+		}
+	}
+
+	return uint64(file.Len() + len(records)*filterEntries*filterBits/8)
+}
