@@ -99,6 +99,7 @@ type ScanRequest struct {
 	Purpose   ScanPurpose
 	Opened    chan<- ShardScan
 	Confirmed chan shard.Reply
+	EmailHash uint32 // for ScanEmail and ProbeEmail
 	MinLSN    uint64 // LSN that RocksDB must have before the scan opens; 0 for the last stored LSN
 }
 

@@ -53,7 +53,8 @@ func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events 
 		return events
 	}
 
-	return append(events, &replica.Event{Kind: replica.PageAsked, Shard: request.Shard, Caller: request.Confirmed})
+	return append(events, &replica.Event{Kind: replica.PageAsked, Shard: request.Shard, Caller: request.Confirmed,
+		EmailHash: request.EmailHash})
 }
 
 // takeReadyScans removes and returns all queued scan requests, once the oldest one can be opened.

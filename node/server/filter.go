@@ -35,7 +35,7 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 	for i, s := range m.Set {
 		response.Counts[i].Shard = s
 		counts[i] = &response.Counts[i]
-		scans[i] = requestScan(replicas, int(s), purpose)
+		scans[i] = requestScan(replicas, int(s), purpose, &filter)
 	}
 
 	// After a failure, the remaining scans must still be closed.
@@ -68,7 +68,7 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 		store.CloseScan(scanned.Scan)
 
 		if mayHave {
-			scans = append(scans, requestScan(replicas, int(count.Shard), bus.ScanEmail))
+			scans = append(scans, requestScan(replicas, int(count.Shard), bus.ScanEmail, &filter))
 			counts = append(counts, count)
 		}
 		if err != nil {
@@ -83,9 +83,13 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 }
 
 // requestScan asks the replica of shard s for a scan that is served to a client.
-func requestScan(replicas *bus.Replicas, s int, purpose bus.ScanPurpose) requestedScan {
+func requestScan(replicas *bus.Replicas, s int, purpose bus.ScanPurpose, filter *shard.Filter) requestedScan {
 	r := requestedScan{opened: make(chan bus.ShardScan, 1), confirmed: make(chan shard.Reply, 1)}
-	replicas.ByShard[s].Scans <- bus.ScanRequest{Shard: s, Purpose: purpose, Opened: r.opened, Confirmed: r.confirmed}
+	request := bus.ScanRequest{Shard: s, Purpose: purpose, Opened: r.opened, Confirmed: r.confirmed}
+	if filter.Fields&shard.HasEmail != 0 {
+		request.EmailHash = shard.EmailHash(filter.Email)
+	}
+	replicas.ByShard[s].Scans <- request
 
 	return r
 }

@@ -41,7 +41,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 		start, read = listing.StartGroup, listing.ReadFiltered
 	}
 
-	request := requestScan(replicas, s, purpose)
+	request := requestScan(replicas, s, purpose, &filter)
 	scanned := <-request.opened
 
 	var last *wire.Message         // the final frame: an error or the last page

@@ -166,6 +166,8 @@ type Event struct {
 	Suffix      *shard.Suffix
 
 	Query *shard.ChangesQuery
+
+	EmailHash uint32 // PageAsked: if not 0, the scan is read only for the users with this shard.EmailHash
 }
 
 // EffectKind identifies what the node must do.

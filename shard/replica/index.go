@@ -30,3 +30,33 @@ func SubmittedAfter(r *State, lsn uint64) (entries []shard.Entry, ok bool) {
 func Unapplied(r *State) [][]shard.Entry {
 	return slices.Concat(r.Log.Overlay.Stored, r.Log.Overlay.Storing)
 }
+
+// lastVisible returns the LSN of the last write that a count or a page may reveal. For a lookup of an email's hash, it
+// leaves out the newest writes while they concern other emails. Otherwise nearly every lookup on a busy cluster would
+// wait for some backup to hear from its leader (rule R56).
+func lastVisible(r *State, emailHash uint32) uint64 {
+	last := r.Log.Submitted
+	if emailHash == 0 {
+		return last
+	}
+
+	committed := r.Backing.LeaderApplied
+	if r.View.Leader == r.Self {
+		committed = r.Log.Applied
+	}
+
+	for _, batches := range [...][][]shard.Entry{r.Log.Overlay.Storing, r.Log.Overlay.Stored} {
+		for _, entries := range slices.Backward(batches) {
+			for i := len(entries) - 1; i >= 0; i-- {
+				e := &entries[i]
+				mayRemove := e.Result != shard.Created && (!e.Before.Known || e.Before.EmailHash == emailHash)
+				if last <= committed || mayRemove || shard.EmailHash(e.Email) == emailHash {
+					return last
+				}
+				last = e.LSN - 1
+			}
+		}
+	}
+
+	return last
+}

@@ -35,15 +35,15 @@ func onGet(r *State, e *Event, reason string, out []Effect) ([]Waiting, []Effect
 }
 
 // onCountOrPage holds back the response to a count or a list page until every write that it may include is applied
-// (rule R2). reason is the result of NotServing.
-func onCountOrPage(r *State, e *Event, reason string, out []Effect) ([]Waiting, []Effect) {
+// (rule R2). reason is the result of NotServing, and last that of lastVisible.
+func onCountOrPage(r *State, e *Event, reason string, last uint64, out []Effect) ([]Waiting, []Effect) {
 	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
 		return r.Waiting, append(out, *diverted)
 	}
 
 	reply := shard.Reply{Users: e.Users, Touched: 1}
 
-	return append(r.Waiting, Waiting{LSN: r.Log.Submitted, Until: e.Now + WaitFor, Caller: e.Caller, Reply: reply}), out
+	return append(r.Waiting, Waiting{LSN: last, Until: e.Now + WaitFor, Caller: e.Caller, Reply: reply}), out
 }
 
 // needsFileRead reports whether a request must wait until its user has been read from a file (rule R26). No read is

@@ -47,7 +47,7 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	case GetAsked:
 		r.Waiting, out = onGet(&r, e, reason, out)
 	case CountAsked, PageAsked:
-		r.Waiting, out = onCountOrPage(&r, e, reason, out)
+		r.Waiting, out = onCountOrPage(&r, e, reason, lastVisible(&r, e.EmailHash), out)
 	case ChangesAsked:
 		r.Waiting, out = onChanges(&r, e, reason, out)
 	case DiskStored, DiskWiped:
