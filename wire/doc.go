@@ -65,9 +65,9 @@
 // # Requests, responses and streams
 //
 // The dialer chooses request ids, which must be unique among its in-flight requests on the connection. Responses arrive
-// in any order. Every request except list and listby gets exactly one response: the kind named below, or an error. Replication
-// frames (kinds 12 to 20, 25 to 28, and 30 to 32) have request id 0, belong to the stream of the shard that they name,
-// and are ordered. Unsolicited frames (leases, Raft messages, views) also have request id 0.
+// in any order. Every request except list and listby gets exactly one response: the kind named below, or an error.
+// Replication frames (kinds 12 to 20, 25 to 28, and 30 to 32) have request id 0, belong to the stream of the shard that
+// they name, and are ordered. Unsolicited frames (leases, Raft messages, views) also have request id 0.
 //
 // The response to a list is one or more pages with its request id; all but the last have the "more" field set.
 // Together they hold at most "limit" records, in order. The records and the "users" field all reflect the shard at a

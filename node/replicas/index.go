@@ -1,39 +1,63 @@
 package replicas
 
 import (
-	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
 )
 
-// finishIndexTask applies the result of a task, and appends the part that stores it. The task is dropped if the replica
-// has changed too much since it began; the indexer then starts another.
-func finishIndexTask(parts []store.Part, l shard.Layout, r *Replica, t *bus.IndexTask) []store.Part {
-	var since []shard.Entry
-	ok := replica.CanIndex(&r.state)
-	if ok && t.Action == index.Fill {
-		since, ok = replica.SubmittedAfter(&r.state, t.Seen)
-	}
+// taskHandler applies the result of an index task to a replica that CanIndex, and appends the part that stores it.
+type taskHandler func(parts []store.Part, l shard.Layout, r *Replica, t *index.Task) []store.Part
+
+// taskHandlers has the handler of each kind of index task.
+var taskHandlers = map[index.Action]taskHandler{
+	index.Fill:    finishFill,
+	index.Clear:   finishChange,
+	index.Publish: finishChange,
+	index.Reject:  finishChange,
+}
+
+// finishFill adds the records of further buckets. It drops the task if the writes since its scan are no longer known;
+// the indexer then starts another.
+func finishFill(parts []store.Part, l shard.Layout, r *Replica, t *index.Task) []store.Part {
+	since, ok := replica.SubmittedAfter(&r.state, t.Seen)
 	if !ok {
 		return parts
 	}
 
-	before := r.indexes
+	before := r.indexes.Progress
 	var changes []index.Change
-	r.indexes, changes = index.Finish(before, &t.Task, l, since, nil)
-	if r.indexes.Progress == before.Progress {
+	r.indexes, changes = index.Finish(r.indexes, t, l, since, nil)
+	if r.indexes.Progress == before {
 		return parts
 	}
 
-	// The disk reports each part's LSN as stored, and scans wait for those reports.
-	family := store.FamilyID(r.db, t.Shard)
-	part := store.Part{Shard: t.Shard, Last: r.state.Log.Submitted}
+	family := store.FamilyID(r.db, r.state.Shard)
+	part := store.WithIndexChanges(emptyPart(r), family, changes)
+
+	return append(parts, store.WithProgress(part, family, r.indexes.Progress))
+}
+
+// finishChange clears, publishes or rejects whole indexes.
+func finishChange(parts []store.Part, l shard.Layout, r *Replica, t *index.Task) []store.Part {
+	before := r.indexes.Progress
+	r.indexes, _ = index.Finish(r.indexes, t, l, nil, nil)
+	if r.indexes.Progress == before {
+		return parts
+	}
+
+	family := store.FamilyID(r.db, r.state.Shard)
+	part := emptyPart(r)
 	if t.Action == index.Clear {
 		part = store.WithoutIndexes(part, family, t.Indexes)
 	}
-	part = store.WithIndexChanges(part, family, changes)
 
 	return append(parts, store.WithProgress(part, family, r.indexes.Progress))
+}
+
+// emptyPart returns a part without entries. It repeats the last LSN, because the disk reports each part's LSN as stored
+// and scans wait for those reports.
+func emptyPart(r *Replica) store.Part {
+	return store.Part{Shard: r.state.Shard, Last: r.state.Log.Submitted}
 }

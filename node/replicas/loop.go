@@ -64,7 +64,10 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 		case request := <-loop.Scans:
 			events = openScan(storage, byShard[request.Shard], request, events)
 		case task := <-loop.IndexTasks:
-			box.parts = finishIndexTask(box.parts, node.Layout, byShard[task.Shard], &task)
+			r := byShard[task.Shard]
+			if handle, ok := taskHandlers[task.Action]; ok && replica.CanIndex(&r.state) {
+				box.parts = handle(box.parts, node.Layout, r, &task.Task)
+			}
 		}
 
 		enabled := node.State.Load().Indexes

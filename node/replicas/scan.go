@@ -33,7 +33,7 @@ func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events 
 	case request.Purpose == bus.ProbeEmail:
 		opened.Scan = store.OpenProbe(r.db, request.Shard)
 	case request.Purpose == bus.ScanEmail, request.Purpose == bus.ScanGroup:
-		opened.Scan = store.OpenScanAhead(r.db, request.Shard, 0)
+		opened.Scan = store.OpenScan(store.WithoutReadahead(r.db), request.Shard)
 	default:
 		opened.Scan = store.OpenScan(r.db, request.Shard)
 	}

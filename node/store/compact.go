@@ -62,8 +62,9 @@ func SampleShard(db DB, s, indexes int) (shard.Sample, error) {
 		return shard.Sample{}, nil
 	}
 
-	options := newReadOptions()
+	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()
+	options.SetTotalOrderSeek(true)
 	options.SetFillCache(false)
 	options.SetMaxSkippableInternalKeys(shard.HollowGap)
 

@@ -29,6 +29,7 @@ type DB struct {
 	rawRead    *grocksdb.ReadOptions // ignores range deletions, so that no read error is lost (see UnreadableShards)
 	probeRead  *grocksdb.ReadOptions // like rawRead, but stays within one email of the index, and uses the filters
 	write      *grocksdb.WriteOptions
+	readahead  uint64 // bytes that a scan reads at a time
 }
 
 // GetUser returns a copy of a user's value in shard s, or nil if there is none. key comes from shard.AppendKey.

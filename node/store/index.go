@@ -9,8 +9,8 @@ import (
 	"tandem/shard/index"
 )
 
-// An index record is a key without a value: a prefix for the email or group, then the user's key without its first byte.
-// The records of one email or group are therefore in list order.
+// An index record is a key without a value: a prefix for the email or group, then the user's key without its first
+// byte. The records of one email or group are therefore in list order.
 //
 // They sort after the users, so that CompactUsers covers them. The byte before each prefix must start no key, because
 // the deletion of an index begins there (see WipePart).

@@ -68,7 +68,7 @@ func checkIndexes(t *testing.T, db DB, users []shard.Record) shard.IndexSet {
 
 func countGroup(t *testing.T, db DB, group int64) uint64 {
 	t.Helper()
-	scan := OpenScanAhead(db, 0, 0)
+	scan := OpenScan(WithoutReadahead(db), 0)
 	defer CloseScan(scan)
 
 	n, err := GroupCount(scan, group)

@@ -27,8 +27,9 @@ type IndexCheck struct {
 func NewIndexCheck(scan Scan) (IndexCheck, error) {
 	value, err := GetFrom(scan, []byte(MetaIndexes))
 	p := DecodeProgress(value)
+	unused := p[shard.EmailIndex] <= 0 && p[shard.GroupIndex] <= 0
 
-	return IndexCheck{Progress: p, Done: p[shard.EmailIndex] <= 0 && p[shard.GroupIndex] <= 0, next: []byte{emailPrefix}}, err
+	return IndexCheck{Progress: p, Done: unused, next: []byte{emailPrefix}}, err
 }
 
 // Expect adds records that the indexes should have.

@@ -31,8 +31,8 @@ func compareRecords(x, y mergeRecord) int {
 }
 
 // MergeParts returns one batch with the same effect as applying parts in order. It keeps only the last record of each
-// key, or the sum of its merges, and sorts the keys, which makes memtable inserts fast. A key that is merged must have no
-// other records. It returns ErrBatch if a part is malformed or contains a range deletion.
+// key, or the sum of its merges, and sorts the keys, which makes memtable inserts fast. A key that is merged must have
+// no other records. It returns ErrBatch if a part is malformed or contains a range deletion.
 func MergeParts(parts []Part) ([]byte, error) {
 	size := batchPrefixSize
 	var total uint32

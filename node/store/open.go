@@ -148,7 +148,8 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 		options:    o,
 		read:       grocksdb.NewDefaultReadOptions(),
 		cachedRead: grocksdb.NewDefaultReadOptions(),
-		rawRead:    newReadOptions(),
+		rawRead:    grocksdb.NewDefaultReadOptions(),
+		readahead:  scanReadahead,
 		probeRead:  grocksdb.NewDefaultReadOptions(),
 		write:      grocksdb.NewDefaultWriteOptions(),
 	}
@@ -156,6 +157,7 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 	db.write.SetIgnoreMissingColumnFamilies(true) // a batch may refer to a replica that was dropped since
 	db.cachedRead.SetReadTier(grocksdb.BlockCacheTier)
 	db.rawRead.SetIgnoreRangeDeletions(true)
+	db.rawRead.SetTotalOrderSeek(true)
 	db.probeRead.SetIgnoreRangeDeletions(true)
 	db.probeRead.SetPrefixSameAsStart(true)
 

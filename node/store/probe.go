@@ -3,12 +3,12 @@ package store
 // #cgo LDFLAGS: -lrocksdb
 // #include <rocksdb/c.h>
 //
-// // The prefix extractor is in C because RocksDB calls it for every key. The numbers are emailPrefix and emailPrefixSize.
+// // The prefix extractor is in C because RocksDB calls it for every key. See emailPrefix and emailPrefixSize.
 // static void destroy(void *state) {}
 // static char *prefix(void *state, const char *key, size_t n, size_t *size) { *size = 5; return (char *)key; }
 // static unsigned char in_domain(void *state, const char *key, size_t n) { return n >= 5 && key[0] == 'w'; }
 // static unsigned char in_range(void *state, const char *key, size_t n) { return n == 5 && key[0] == 'w'; }
-// static const char *name(void *state) { return "tandem.EmailPrefix"; }
+// static const char *name(void *state) { return "tandem.email-prefix"; }
 //
 // static rocksdb_slicetransform_t *email_prefixes(void) {
 //     return rocksdb_slicetransform_create(NULL, destroy, prefix, in_domain, in_range, name);
@@ -22,21 +22,14 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// An email lookup asks every shard, and nearly all of them have no such user. A seek would read a block of each level to
-// find that out. So the Bloom filters also hold the prefixes of the email index, and a probe consults those.
+// An email lookup asks every shard, and nearly all of them have no such user. A seek would read a block of each level
+// to find that out. So the Bloom filters also hold the prefixes of the email index, and a probe consults those. Every
+// other iterator must ask for total order, or RocksDB may skip keys beyond the prefix that it has sought.
 
 // emailPrefixExtractor returns a prefix extractor that adds nothing to the filters for other keys. The options that get
 // it own it, and must not be destroyed: grocksdb would free it a second time.
 func emailPrefixExtractor() grocksdb.SliceTransform {
 	return grocksdb.NewNativeSliceTransform(unsafe.Pointer(C.email_prefixes()))
-}
-
-// newReadOptions returns the options of an iterator that may leave the prefix of the key that it seeks.
-func newReadOptions() *grocksdb.ReadOptions {
-	options := grocksdb.NewDefaultReadOptions()
-	options.SetTotalOrderSeek(true)
-
-	return options
 }
 
 // OpenProbe opens a scan of shard s that is good for MayHaveEmail only.
@@ -49,8 +42,8 @@ func OpenProbe(db DB, s int) Scan {
 	return Scan{all: db.rocks.NewIteratorCF(db.probeRead, f.handle), family: f}
 }
 
-// MayHaveEmail reports whether the email index may have a record with the given hash. Like a raw scan, a probe also sees
-// records that a range deletion has deleted.
+// MayHaveEmail reports whether the email index may have a record with the given hash. Like a raw scan, a probe also
+// sees records that a range deletion has deleted.
 func MayHaveEmail(probe Scan, hash uint32) (bool, error) {
 	if probe.all == nil {
 		return false, nil

@@ -61,7 +61,7 @@ package store
 // changes while the database is open, and iterators only move forward. The bugs of readahead need async_io or
 // auto_readahead_size; scans use a fixed size.
 //
-// The fixes of merges concern GetMergeOperands, max_successive_merges, blob files and wide columns. None is used.
+// The fixes of merges concern reading raw operands, max_successive_merges, blob files and wide columns. None is used.
 //
 // The remaining fixes of wrong results concern other features that are not used: batched reads and scans, transactions,
 // timestamps, secondary caches, backups and checkpoints, and compaction styles and priorities other than the default.

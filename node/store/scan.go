@@ -27,21 +27,27 @@ type Scan struct {
 
 const scanReadahead = 256 << 10
 
-// OpenScan opens a scan of shard s, which takes a few microseconds.
-func OpenScan(db DB, s int) Scan { return OpenScanAhead(db, s, scanReadahead) }
+// WithoutReadahead returns a handle whose scans suit scattered keys.
+func WithoutReadahead(db DB) DB {
+	db.readahead = 0
 
-// OpenScanAhead is OpenScan with a given readahead in bytes. A scan for scattered keys should have none.
-func OpenScanAhead(db DB, s int, readahead uint64) Scan {
+	return db
+}
+
+// OpenScan opens a scan of shard s, which takes a few microseconds.
+func OpenScan(db DB, s int) Scan {
 	f := db.families[s].Load()
 	if f == nil {
 		return Scan{}
 	}
 
-	all := newReadOptions()
+	all := grocksdb.NewDefaultReadOptions()
+	all.SetTotalOrderSeek(true)
 	all.SetIgnoreRangeDeletions(true)
-	all.SetReadaheadSize(readahead)
+	all.SetReadaheadSize(db.readahead)
 
-	live := newReadOptions() // needs no readahead: the iterator scan.all caches the blocks first
+	live := grocksdb.NewDefaultReadOptions() // needs no readahead: the iterator scan.all caches the blocks first
+	live.SetTotalOrderSeek(true)
 
 	// Both iterators must see the same writes, so they are reopened in the rare case that a batch was written in
 	// between. A RocksDB snapshot would avoid that, but it would have to stay open as long as the scan, because an

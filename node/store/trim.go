@@ -28,8 +28,9 @@ func FindExpired(db DB, s int, before int64) (EventFront, error) {
 		return EventFront{}, nil
 	}
 
-	options := newReadOptions()
+	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()
+	options.SetTotalOrderSeek(true)
 	options.SetFillCache(false)
 
 	it := db.rocks.NewIteratorCF(options, f.handle)

@@ -39,8 +39,9 @@ func SnapshotTime(db DB, s int) (int64, error) {
 // stamp is the timestamp that the caller has found to be expired; a window with another timestamp is left alone. erased
 // reports whether anything was removed. The change bypasses the WAL, so it may have to be repeated after a crash.
 func EraseWindow(db DB, s int, stamp int64) (erased bool, err error) {
-	options := newReadOptions()
+	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()
+	options.SetTotalOrderSeek(true)
 	options.SetFillCache(false)
 	options.SetIterateUpperBound([]byte{MetaPrefix, MetaWindow[1] + 1})
 

@@ -25,8 +25,8 @@ func SubmittedAfter(r *State, lsn uint64) (entries []shard.Entry, ok bool) {
 	return entries, entries != nil
 }
 
-// Unapplied returns the submitted entries that RocksDB may not have yet, in order. A scan that is opened now, with these
-// entries laid over it, shows the shard as of Log.Submitted (rule R56). Another goroutine may read the result.
+// Unapplied returns the submitted entries that RocksDB may not have yet, in order. A scan that is opened now, with
+// these entries laid over it, shows the shard as of Log.Submitted (rule R56). Another goroutine may read the result.
 func Unapplied(r *State) [][]shard.Entry {
 	return slices.Concat(r.Log.Overlay.Stored, r.Log.Overlay.Storing)
 }
