@@ -4,6 +4,7 @@
 #   TANDEM_HTTP_PORT            8080    host port of the gateway
 #   TANDEM_CLUSTER              tandem  cluster name; a node rejects another cluster's data
 #   TANDEM_SHARDS               24      fixed at the first start
+#   TANDEM_INDEXES              email   indexes that a new cluster starts with; empty for none
 #   TANDEM_PROMETHEUS_PORT      9090    host port in the observability profile
 #   TANDEM_GRAFANA_PORT         3000    host port in the observability profile
 #   TANDEM_PREFIX                       prefix of the container names; a second cluster on the same engine also needs
@@ -56,6 +57,7 @@ x-node-settings: &node-settings
   TANDEM_LISTEN: 0.0.0.0:7400
   TANDEM_DATA: /var/lib/tandem
   TANDEM_METRICS_LISTEN: 0.0.0.0:7500
+  TANDEM_INDEXES: ${TANDEM_INDEXES-email}
   TANDEM_EVENT_RETENTION: ${TANDEM_EVENT_RETENTION:-0}
 
 x-aggregator: &aggregator

@@ -51,8 +51,10 @@ func TestInstalledTandem(t *testing.T) {
 		{"dev --stop --event-retention 7d", 80, "such as 168h"},
 		{"dev --detach --event-retention 3h --http " + plan.HTTP + " --port " + strconv.Itoa(plan.Port), 0,
 			"tandem dev --stop --dir " + dir},
+		{"index list", 0, "48 of 48"}, // the email index, at once
 		{"user create ada --name Ada --email ada@example.org --group 7", 0, "ada  Ada   ada@example.org  7"},
 		{"-o json user list", 0, `{"id":"ada","name":"Ada","email":"ada@example.org","group":7}`},
+		{"user list --email ADA@example.org", 0, "ada  Ada"},
 		{"user get grace", 4, "td: user grace not found"},
 		{"-o json status", anyCode, `"eventRetention":"3h"`},
 		{"help user", 0, "Usage: td user"},

@@ -16,7 +16,8 @@ var gatewayRows = map[string]row{
 	"gateway/status":    {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward")},
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/audit", "gateway/auth",
 		"gateway/admission", "gateway/front", "gateway/router", "gateway/tracing", "gateway/status",
-		"gateway/forward", "gateway/membership")},
+		"gateway/forward", "gateway/membership", "gateway/indexing")},
+	"gateway/indexing":   {imports: with(gatewayBase, "gateway/api", "gateway/router", "gateway/membership")},
 	"gateway/membership": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router")},
 
 	"gateway/aggregator": {imports: with(gatewayBase, "gateway/api", "gateway/client", "gateway/forward",

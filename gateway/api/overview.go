@@ -46,6 +46,9 @@ type Overview struct {
 
 	OneReplica *OneReplicaOverview `json:"oneReplica,omitempty"` // nil if no node reports this measurement
 
+	// BuildingIndexes has the progress, from 0 to 1, of each index that some replica is building. Health ignores it.
+	BuildingIndexes map[string]float64 `json:"buildingIndexes,omitempty"`
+
 	Ring          []string       `json:"ring"`                    // the nodes in ring order after NodeOperation
 	NodeOperation *NodeOperation `json:"nodeOperation,omitempty"` // nil unless the nodes are being changed
 

@@ -24,8 +24,8 @@ const (
 
 // Exit codes that several commands share.
 const (
-	ExitIncomplete  = 2 // import, export, backup and restore
-	ExitUnreachable = 3 // user, status, purge, nodes, backup and restore
+	ExitIncomplete  = 2 // import, export, index, backup and restore
+	ExitUnreachable = 3 // user, status, purge, nodes, index, backup and restore
 )
 
 // exitFailed is the exit code of a failure that has no code of its own.
@@ -61,6 +61,7 @@ type commands struct {
 	Sink       sinkFlags       `cmd:"" help:"Publish the change feed to Kafka."`
 	Purge      purgeFlags      `cmd:"" help:"Erase deleted data from the files of all nodes."`
 	Nodes      nodesCommands   `cmd:"" help:"List, add, drain and replace nodes."`
+	Index      indexCommands   `cmd:"" help:"List, create and drop the indexes that find users by email or group."`
 	Aggregator aggregatorFlags `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`
 	Version    versionFlags    `cmd:"" help:"Print the version."`
 	Completion completionFlags `cmd:"" help:"Print a script that completes commands in a shell."`

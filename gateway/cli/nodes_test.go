@@ -15,9 +15,9 @@ import (
 // hangUp is a response with which the server closes the connection, like a gateway that stops.
 const hangUp = 0
 
-// nodesAgainst runs "tandem nodes" against a server that sends the given responses in order. A number stands for an
-// HTTP status code. sent is the body of the first request.
-func nodesAgainst(t *testing.T, args string, responses ...any) (code int, out, log, sent string) {
+// commandAgainst runs a command against a server that sends the given responses in order. A number stands for an HTTP
+// status code. sent is the body of the first request.
+func commandAgainst(t *testing.T, command, args string, responses ...any) (code int, out, log, sent string) {
 	t.Helper()
 	queue, bodies := make(chan any, len(responses)), make(chan string, 100)
 	for _, r := range responses {
@@ -45,7 +45,7 @@ func nodesAgainst(t *testing.T, args string, responses ...any) (code int, out, l
 	defer server.Close()
 
 	var stdout, stderr bytes.Buffer
-	code = runCommand("nodes", append(strings.Fields(args), "--gateway", server.URL), nil, &stdout, &stderr)
+	code = runCommand(command, append(strings.Fields(args), "--gateway", server.URL), nil, &stdout, &stderr)
 	if len(bodies) != len(responses) {
 		t.Errorf("%s: %d requests, want %d", args, len(bodies), len(responses))
 	}
@@ -127,7 +127,7 @@ func TestNodesCommands(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			code, out, log, sent := nodesAgainst(t, c.args, c.responses...)
+			code, out, log, sent := commandAgainst(t, "nodes", c.args, c.responses...)
 
 			all := sent + "\n" + out + log
 			if code != c.code || strings.Contains(all, "\x1b") || strings.Contains(out, "Cancelled") != (code == 2) {
@@ -145,7 +145,7 @@ func TestNodesCommands(t *testing.T) {
 func TestNodesPrintsOnlyJSONToStandardOutput(t *testing.T) {
 	adding := clusterOf(1, &api.NodeOperation{Kind: "add", Joining: "db-3"}, "db-0", "db-3")
 
-	code, out, log, _ := nodesAgainst(t, "add db-3=127.0.0.1:7403 --watch -o json", applied(adding), adding,
+	code, out, log, _ := commandAgainst(t, "nodes", "add db-3=127.0.0.1:7403 --watch -o json", applied(adding), adding,
 		clusterOf(2, nil, "db-0", "db-3"))
 	if code != 0 || strings.Count(out, "\n") != 3 || !strings.Contains(log, "node --name db-3") {
 		t.Errorf("exit code %d:\n%s%s", code, out, log)

@@ -3,6 +3,8 @@ package cli
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -93,6 +95,9 @@ func PrintStatus(out io.Writer, o api.Overview) {
 	printOutOfSync(out, o.Shards)
 	fmt.Fprintf(out, "\nSCRUB  %s\n", scrubSummary(o.Shards))
 	fmt.Fprintf(out, "\nONE REPLICA  %s\n", oneReplicaSummary(o.OneReplica))
+	for _, name := range slices.Sorted(maps.Keys(o.BuildingIndexes)) {
+		fmt.Fprintf(out, "\nINDEX  %s is being built: %d %%\n", name, int(100*o.BuildingIndexes[name]))
+	}
 	printChanges(out, o)
 
 	if len(o.Findings) > 0 {

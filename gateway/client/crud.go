@@ -42,7 +42,8 @@ func CreateUser(c Client, user Fields) (TaggedUser, error) {
 
 // UpdateUser changes a user. If ifMatch is not empty, the user's current ETag must match it.
 func UpdateUser(c Client, user Fields, ifMatch string) (TaggedUser, error) {
-	return decodeUser(send(c, request{http.MethodPut, usersPath, user, ifMatch, http.StatusOK}))
+	return decodeUser(send(c, request{method: http.MethodPut, path: usersPath, body: user,
+		ifMatch: ifMatch, success: http.StatusOK}))
 }
 
 // DeleteUser deletes a user. If ifMatch is not empty, the user's current ETag must match it.

@@ -43,6 +43,8 @@ type request struct {
 	body         any    // sent as JSON, unless it is nil
 	ifMatch      string // value of the If-Match header; "" for none
 	success      int    // the expected status
+
+	changesNothing bool // the request is a dry run
 }
 
 // reply is a successful response.
@@ -88,7 +90,7 @@ func send(c Client, r request) (reply, error) {
 		notConnected := isNetwork && (failed.Op == "dial" || failed.Op == "proxyconnect")
 		isFinal := errors.Is(err, ErrPermanent) || isRefusal && !slices.Contains(temporaryStatuses, refused.status)
 		if !isFinal && !notConnected && refused.status != http.StatusTooManyRequests {
-			mayBeApplied = r.method != http.MethodGet
+			mayBeApplied = r.method != http.MethodGet && !r.changesNothing
 		}
 
 		pause := max(retryPause, refused.retryAfter)

@@ -21,7 +21,7 @@ const Shards = 6
 // HangUp is a response that closes the connection instead.
 const HangUp = "hang up"
 
-// Script holds the responses of a node by command: "STATUS", "NODES", "CHANGE", "CHANGE DRYRUN" and so on.
+// Script holds the responses of a node by command: "STATUS", "NODES", "CHANGE", "CHANGE DRYRUN", "INDEX DROP email" and so on.
 type Script map[string]any
 
 // Node is the text port of a node.
@@ -29,7 +29,7 @@ type Node struct {
 	proc.Member
 	Listener net.Listener
 	Script   *atomic.Pointer[Script]
-	Changes  chan string   // the CHANGE lines received
+	Changes  chan string   // the CHANGE, INDEX CREATE and INDEX DROP lines received
 	Accepted *atomic.Int64 // the number of connections so far
 }
 
@@ -111,7 +111,10 @@ func serve(n Node, conn net.Conn) {
 
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
 		command, _, _ := strings.Cut(lines.Text(), " ")
-		if command == "CHANGE" {
+		if command == "INDEX" {
+			command = lines.Text()
+		}
+		if command == "CHANGE" || strings.HasPrefix(command, "INDEX CREATE") || strings.HasPrefix(command, "INDEX DROP") {
 			n.Changes <- lines.Text()
 		}
 		if strings.HasPrefix(lines.Text(), "CHANGE DRYRUN ") {

@@ -89,7 +89,7 @@ func CheckAddress(survey Survey, request Request) string {
 		return ""
 	}
 
-	reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(survey.cluster, r.route.Name))
+	reason := shard.WrongOccupant(occupant(r.status), ExpectedOccupant(survey.cluster, r.route.Name))
 	if reason == "" && r.status.Removed {
 		reason = "its data directory has left the cluster; start it with --join and an empty directory"
 	}

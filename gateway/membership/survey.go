@@ -121,7 +121,7 @@ func TakeSurvey(cluster Cluster, request Request) Survey {
 func queryMember(cluster Cluster, slot shard.Slot, result chan<- report) {
 	r := query(cluster, peer.RouteTo(cluster.Router.Book, slot))
 	if r.err == nil {
-		if reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name)); reason != "" {
+		if reason := shard.WrongOccupant(occupant(r.status), ExpectedOccupant(cluster, slot.Name)); reason != "" {
 			r = report{route: r.route, err: fmt.Errorf("another process is at %s: %s", r.route.Address, reason)}
 		}
 	}
@@ -212,8 +212,8 @@ func occupant(s nodeStatus) shard.Occupant {
 	return shard.Occupant{Name: s.Node, Cluster: s.Cluster, Incarnation: s.Incarnation, Shards: s.Shards}
 }
 
-// expectedOccupant returns what the named node of this cluster says about itself.
-func expectedOccupant(cluster Cluster, name string) shard.Occupant {
+// ExpectedOccupant returns what the named node of this cluster says about itself.
+func ExpectedOccupant(cluster Cluster, name string) shard.Occupant {
 	expected := shard.Occupant{Name: name, Cluster: cluster.Router.Config.Cluster, Shards: cluster.Router.Layout.Shards}
 	if id := cluster.Router.Views.Load().Cluster; id != [16]byte{} {
 		expected.Incarnation = uuid.UUID(id).String()

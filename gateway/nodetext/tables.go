@@ -20,14 +20,14 @@ func List(cluster api.ClusterNodes) string {
 	for _, n := range cluster.Nodes {
 		state, data := "down", "-"
 		if n.Up {
-			state, data = "up", size(n.Bytes)
+			state, data = "up", Size(n.Bytes)
 		} else {
 			down += fmt.Sprintf("%s is down: %s\n", n.Name, n.Reason)
 		}
 
 		free := "-"
 		if n.FreeBytes != nil {
-			free = size(*n.FreeBytes)
+			free = Size(*n.FreeBytes)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", n.Name, n.Address, n.Status, state, n.Leads, n.Backs,
 			n.Target, data, free)
@@ -62,7 +62,7 @@ func Plan(change api.NodeChange, result api.NodeChangeResult) string {
 		fmt.Fprintf(&text, "%s%s\n", heading, strings.TrimSpace(change.Action+" "+change.Node+change.Name))
 	default:
 		fmt.Fprintf(&text, "%s%s\n", heading, Title(result.After.Operation))
-		fmt.Fprintf(&text, "Replicas to move: %d (%s), in about %s\n", plan.Replicas, size(plan.Bytes),
+		fmt.Fprintf(&text, "Replicas to move: %d (%s), in about %s\n", plan.Replicas, Size(plan.Bytes),
 			duration(plan.Seconds))
 		fmt.Fprintf(&text, "Ring afterwards: %s\n", strings.Join(result.After.Ring, ", "))
 	}
@@ -73,9 +73,9 @@ func Plan(change api.NodeChange, result api.NodeChangeResult) string {
 		for _, s := range plan.Space {
 			free := "unknown"
 			if s.FreeBytes != nil {
-				free = size(*s.FreeBytes)
+				free = Size(*s.FreeBytes)
 			}
-			fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\n", s.Node, s.Replicas, size(s.Bytes), size(s.NeededBytes), free)
+			fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\n", s.Node, s.Replicas, Size(s.Bytes), Size(s.NeededBytes), free)
 		}
 		_ = table.Flush() // writes to memory
 		text.WriteString("\n")
@@ -95,7 +95,7 @@ func Plan(change api.NodeChange, result api.NodeChangeResult) string {
 // Progress describes a running operation in one line.
 func Progress(o *api.NodeOperation) string {
 	line := fmt.Sprintf("%s: %d of %d replicas moved, %s of %s", Title(o), o.MovesDone, o.MovesDone+o.MovesLeft,
-		size(o.BytesDone), size(o.BytesDone+o.BytesLeft))
+		Size(o.BytesDone), Size(o.BytesDone+o.BytesLeft))
 	if o.Repairs > 0 {
 		line += fmt.Sprintf(", %d under repair", o.Repairs)
 	}
@@ -138,7 +138,8 @@ func setsAddress(change api.NodeChange) bool {
 	return change.Action == api.ActionSetAddress || change.Action == api.ActionReplace && change.Node == change.Name
 }
 
-func size(bytes uint64) string {
+// Size formats a number of bytes with a binary unit.
+func Size(bytes uint64) string {
 	value, unit := float64(bytes)/1024, 0
 	for ; value >= 1024 && unit < 4; unit++ {
 		value /= 1024

@@ -124,6 +124,7 @@ var leastRoles = map[string]string{
 	"POST /api/user": "write", "PUT /api/user": "write", "POST /api/user/batch": "write", "PATCH /api/user/{id}": "write",
 	"DELETE /api/user/{id}": "write",
 	"PUT /purge/{id}":       "admin", "GET /admin/nodes": "admin", "POST /admin/nodes": "admin",
+	"GET /admin/indexes": "admin", "PUT /admin/indexes/{name}": "admin", "DELETE /admin/indexes/{name}": "admin",
 	"GET /anything": "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",
 }
 

@@ -67,7 +67,7 @@ func TestTheExamplesRun(t *testing.T) {
 	for _, method := range []string{"post", "get", "put", "patch", "delete"} {
 		for path, methods := range d.Paths {
 			operation, there := methods[method]
-			if !there || path == nodesPath { // these nodes have no text port; TestTheNodesExampleRuns covers that path
+			if !there || strings.HasPrefix(path, "/admin/") { // these nodes have no text port; see the tests of newNodesRig
 				continue
 			}
 			asked := strings.NewReplacer("{id}", "13AE742", "{file}", "swagger-ui.css").Replace(path)

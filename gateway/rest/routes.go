@@ -56,6 +56,9 @@ var routes = []route{
 	{http.MethodPut, "/purge/:id", "purge", servePurge, nil},
 	{http.MethodGet, nodesPath, "nodes", serveNodes, nil},
 	{http.MethodPost, nodesPath, "change_nodes", changeNodes, nil},
+	{http.MethodGet, indexesPath, "indexes", serveIndexes, nil},
+	{http.MethodPut, indexPath, "change_index", createIndex, createIndexParameters},
+	{http.MethodDelete, indexPath, "change_index", dropIndex, nil},
 
 	{http.MethodGet, "/", "console", serveFile(consoleFiles, "console/index.html"), nil},
 	{http.MethodGet, "/console.css", "console", serveFile(consoleFiles, "console/console.css"), nil},

@@ -39,6 +39,7 @@ func buildOverview(monitor *Monitor) api.Overview {
 	o.Nodes = describeNodes(set, links, reports)
 	o.OneReplica = clusterOneReplica(o.Nodes)
 	o.Shards = describeShards(set, links, reports)
+	o.BuildingIndexes = buildingIndexes(reports, len(o.Shards))
 	for i, v := range set.Views {
 		addReplication(&o.Shards[i], v, set.Nodes, reports)
 	}

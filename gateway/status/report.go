@@ -46,6 +46,7 @@ type replicaStatus struct {
 	Differs         string
 	Epoch           uint64
 	InSync          bool
+	Building        map[string]float64
 
 	// Releases without witnesses do not report these fields.
 	Replication, Witness string

@@ -521,6 +521,62 @@ paths:
         "415": {$ref: "#/components/responses/NotJSON"}
         "429": {$ref: "#/components/responses/TooMany"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /admin/indexes:
+    get:
+      tags: [operators]
+      operationId: listIndexes
+      summary: List the indexes, with their progress and size
+      description: Requires the `admin` role.
+      responses:
+        "200":
+          description: Every index, enabled or not.
+          content: {application/json: {schema: {$ref: "#/components/schemas/ClusterIndexes"}}}
+        "304": {$ref: "#/components/responses/Same"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "412": {$ref: "#/components/responses/Unmet"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /admin/indexes/{name}:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string, enum: [email, group]}, example: group}
+    put:
+      tags: [operators]
+      operationId: createIndex
+      summary: Create an index
+      description: |
+        Responds once the index is enabled; the replicas then build it while the cluster serves. The request is safe to
+        repeat. Requires the `admin` role.
+      parameters:
+        - {name: dryRun, in: query, description: Only project the space., schema: {type: boolean}, example: true}
+        - {name: force, in: query, description: Create the index even if the projection has `needsForce`., schema: {type: boolean}}
+      responses:
+        "200":
+          description: The index is enabled, unless this was a dry run.
+          content: {application/json: {schema: {$ref: "#/components/schemas/IndexChange"}}}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409":
+          description: The index needs `force`, or protocol 4 is not active yet. Nothing has changed.
+          content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    delete:
+      tags: [operators]
+      operationId: dropIndex
+      summary: Drop an index
+      description: Queries that need the index fail from now on. The request is safe to repeat. Requires the `admin` role.
+      responses:
+        "200":
+          description: The index is disabled, and the replicas delete it.
+          content: {application/json: {schema: {$ref: "#/components/schemas/IndexChange"}}}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
   /:
     get:
       tags: [console]
@@ -735,6 +791,55 @@ components:
           minimum: 0
       additionalProperties: false
     NodeName: {type: string, pattern: "^[A-Za-z0-9._-]{1,64}$"}
+    ClusterIndexes:
+      type: object
+      required: [revision, shards, users, indexes, unreachable]
+      properties:
+        revision: {type: integer, description: Increases with every create and drop.}
+        shards: {type: integer}
+        users: {type: integer}
+        indexes:
+          type: array
+          items:
+            type: object
+            required: [name, state, done, readyReplicas, readyShards, bytes]
+            properties:
+              name: {type: string}
+              state: {enum: ["off", building, partial, ready, dropping], description: "`partial` is ready on every replica that has reported, but some have not."}
+              done: {type: number, minimum: 0, maximum: 1}
+              readyReplicas: {type: integer, description: Each shard has two replicas.}
+              readyShards: {type: integer, description: Shards with at least one ready replica.}
+              bytes: {type: integer, description: "In the table files of both replicas, so without recent writes."}
+            additionalProperties: false
+        unreachable:
+          type: array
+          description: The nodes whose replicas are left out.
+          items:
+            type: object
+            required: [node, reason]
+            properties: {node: {type: string}, reason: {type: string}}
+            additionalProperties: false
+      additionalProperties: false
+    IndexChange:
+      type: object
+      required: [applied, changed, revision]
+      properties:
+        applied: {type: boolean, description: False for a dry run.}
+        changed: {type: boolean, description: False if the index already was as requested.}
+        revision: {type: integer, description: A list with at least this revision shows the change.}
+        projection:
+          type: object
+          description: The disk space with the index, on both replicas and after compaction. Absent for a drop.
+          required: [users, jsonBytes, indexBytes, totalBytes, ratio, needsForce]
+          properties:
+            users: {type: integer}
+            jsonBytes: {type: integer, description: The users as JSON.}
+            indexBytes: {type: integer}
+            totalBytes: {type: integer, description: "The users, this index and any other that is enabled."}
+            ratio: {type: number, description: "`totalBytes` / `jsonBytes`; 0 without users."}
+            needsForce: {type: boolean, description: "The index is new, `ratio` exceeds 2, and `totalBytes` exceeds 64 MiB."}
+          additionalProperties: false
+      additionalProperties: false
     NodeChange:
       description: |
         `add` takes `name` and `address`; `drain` takes `node`; `replace` takes all three; `set-address` takes `node` and

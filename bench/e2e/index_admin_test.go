@@ -1,0 +1,53 @@
+package e2e
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+
+	"tandem/bench/workload"
+)
+
+// TestIndexSurvivesFaultsUntilDropped creates an index on existing users, while nodes are killed and lose their data.
+func TestIndexSurvivesFaultsUntilDropped(t *testing.T) {
+	t.Parallel()
+	c := startTest(t, 3).judged()
+	c.importBenchUsers(0, 3000)
+
+	// Nodes get this flag from their next start on, and must ignore it: the cluster is not new.
+	c.plan.Indexes = "email,group"
+
+	if said := c.mustTandem("index", "create", "email", "--no-wait"); !strings.Contains(said, "is enabled") {
+		t.Fatalf("index create: got %s", said)
+	}
+	c.kill(1)
+	c.awaitGatewayResponse("/admin/indexes", `"name":"email","state":"partial"`, `"readyShards":24`, `"node":"db-1"`)
+
+	c.start(1)
+	said := c.mustTandem("index", "create", "email")
+	if !containsAll(said, []string{"Projected for 3000 users", "enabled already", "ready on all 48 replicas"}) {
+		t.Errorf("index create, repeated: got %s", said)
+	}
+	c.settle()
+
+	c.kill(2)
+	c.wipe(2)
+	c.start(2)
+	c.settle()
+	c.awaitGatewayResponse("/admin/indexes", `"name":"email","state":"ready"`, `"name":"group","state":"off"`)
+
+	for i := range uint64(60) { // reaches the shards of every node
+		user := workload.MakeUser(1, i)
+		if got := c.eventually(200, "GET", "/api/user?email="+url.QueryEscape(user.Email), ""); !strings.Contains(got.body, user.ID) {
+			t.Fatalf("lookup of %s: got %s", user.Email, got.body)
+		}
+	}
+
+	c.eventually(200, "DELETE", "/admin/indexes/email", "")
+	c.killNodes()
+	c.launchNodes()
+	c.settle()
+	c.awaitGatewayResponse("/admin/indexes", `"name":"email","state":"off"`, `"name":"group","state":"off"`,
+		`"unreachable":[]`)
+	c.eventually(400, "GET", "/api/user?email=ada@example.org", "")
+}

@@ -1,0 +1,56 @@
+package api
+
+// ClusterIndexes is the response to GET /admin/indexes.
+type ClusterIndexes struct {
+	Revision    uint64        `json:"revision"` // increases with every create and drop
+	Shards      int           `json:"shards"`
+	Users       uint64        `json:"users"` // extrapolated if some shard has no reachable replica
+	Indexes     []IndexStatus `json:"indexes"`
+	Unreachable []NodeFailure `json:"unreachable"` // the nodes whose replicas are left out
+}
+
+// IndexStatus describes one index, enabled or not.
+type IndexStatus struct {
+	Name          string  `json:"name"`
+	State         string  `json:"state"`
+	Done          float64 `json:"done"`          // mean progress of all replicas, from 0 to 1
+	ReadyReplicas int     `json:"readyReplicas"` // each shard has two
+	ReadyShards   int     `json:"readyShards"`   // those with at least one ready replica
+	Bytes         uint64  `json:"bytes"`         // in the table files of both replicas
+}
+
+// The values of IndexStatus.State.
+const (
+	IndexOff      = "off"
+	IndexBuilding = "building"
+	IndexPartial  = "partial" // ready on every replica that has reported, but some have not
+	IndexReady    = "ready"
+	IndexDropping = "dropping" // disabled, but some replica has not deleted it yet
+)
+
+// NodeFailure is why a node has not reported.
+type NodeFailure struct {
+	Node   string `json:"node"`
+	Reason string `json:"reason"`
+}
+
+// IndexChange is the response to PUT and DELETE /admin/indexes/{name}.
+type IndexChange struct {
+	Applied    bool             `json:"applied"`  // false for a dry run
+	Changed    bool             `json:"changed"`  // false if the index already was as requested
+	Revision   uint64           `json:"revision"` // a list with at least this revision shows the change
+	Projection *IndexProjection `json:"projection,omitempty"`
+}
+
+// IndexProjection is the disk space that a cluster would need with an index, on both replicas and after compaction.
+type IndexProjection struct {
+	Users      uint64  `json:"users"`
+	JSONBytes  uint64  `json:"jsonBytes"`  // the users as JSON
+	IndexBytes uint64  `json:"indexBytes"` // this index
+	TotalBytes uint64  `json:"totalBytes"` // the users, this index and any other that is enabled
+	Ratio      float64 `json:"ratio"`      // TotalBytes / JSONBytes; 0 without users
+	NeedsForce bool    `json:"needsForce"`
+}
+
+// MaxIndexRatio is the IndexProjection.Ratio beyond which creating an index must be forced.
+const MaxIndexRatio = 2

@@ -1,0 +1,93 @@
+package rest
+
+import (
+	"fmt"
+	"net/http"
+
+	"tandem/gateway/api"
+	"tandem/gateway/indexing"
+	"tandem/gateway/membership"
+	"tandem/shard"
+	"tandem/wire/indexes"
+	"tandem/wire/resize"
+)
+
+const (
+	indexesPath = "/admin/indexes"
+	indexPath   = indexesPath + "/:id"
+)
+
+// createIndexParameters are the query parameters of PUT /admin/indexes/{name}. Each is a boolean.
+var createIndexParameters = []string{"dryRun", "force"}
+
+// serveIndexes handles GET /admin/indexes.
+func serveIndexes(service *Service, _ *call) response {
+	survey := indexing.TakeSurvey(membership.Cluster{Router: service.Router, Certs: service.Certs}, false)
+	if len(survey.Reports) == 0 {
+		return problem(http.StatusServiceUnavailable, indexing.Silence(survey))
+	}
+
+	return jsonResponse(indexing.Describe(survey))
+}
+
+// createIndex handles PUT /admin/indexes/{name}.
+func createIndex(service *Service, c *call) response {
+	if _, err := shard.ParseIndex(c.pathID); err != nil {
+		return problem(http.StatusBadRequest, err.Error())
+	}
+	for _, name := range createIndexParameters {
+		if value := c.query.Get(name); c.query.Has(name) && value != "true" && value != "false" {
+			return *parameterProblem([]api.FieldError{{Field: name, Detail: "expected true or false"}})
+		}
+	}
+
+	dryRun := c.query.Get("dryRun") == "true"
+	force := c.query.Get("force") == "true"
+	if dryRun {
+		c.bodyID = "DRYRUN " + c.pathID
+	}
+
+	survey := indexing.TakeSurvey(membership.Cluster{Router: service.Router, Certs: service.Certs}, true)
+	if len(survey.Reports) == 0 {
+		return problem(http.StatusServiceUnavailable, indexing.Silence(survey))
+	}
+
+	latest := survey.Reports[0]
+	projection := indexing.Project(survey, c.pathID)
+	switch {
+	case latest.Unsupported != "":
+		return problem(http.StatusConflict, latest.Unsupported)
+	case dryRun:
+		return jsonResponse(api.IndexChange{Revision: latest.Revision, Projection: &projection})
+	case projection.NeedsForce && !force:
+		return problem(http.StatusConflict, fmt.Sprintf("with the index %s, the cluster would take %d MiB, which is %.2f "+
+			"times the users' JSON; more than %d times needs force=true, or --force", c.pathID, projection.TotalBytes>>20,
+			projection.Ratio, api.MaxIndexRatio))
+	}
+
+	return indexChangeResponse(indexing.Send(survey, "INDEX CREATE "+c.pathID), &projection)
+}
+
+// dropIndex handles DELETE /admin/indexes/{name}.
+func dropIndex(service *Service, c *call) response {
+	if _, err := shard.ParseIndex(c.pathID); err != nil {
+		return problem(http.StatusBadRequest, err.Error())
+	}
+
+	survey := indexing.TakeSurvey(membership.Cluster{Router: service.Router, Certs: service.Certs}, false)
+	if len(survey.Reports) == 0 {
+		return problem(http.StatusServiceUnavailable, indexing.Silence(survey))
+	}
+
+	return indexChangeResponse(indexing.Send(survey, "INDEX DROP "+c.pathID), nil)
+}
+
+// indexChangeResponse returns the response for the result of INDEX CREATE or INDEX DROP.
+func indexChangeResponse(result indexes.Result, projection *api.IndexProjection) response {
+	if result.Code != "" {
+		return changeProblem(resize.Result{Code: result.Code, Error: result.Error})
+	}
+
+	return jsonResponse(api.IndexChange{Applied: true, Changed: result.Changed, Revision: result.Revision,
+		Projection: projection})
+}

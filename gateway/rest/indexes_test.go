@@ -1,0 +1,113 @@
+package rest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/gateway/api"
+	"tandem/gateway/faketext"
+	"tandem/wire/indexes"
+	"tandem/wire/resize"
+)
+
+// setIndexes makes every node report replicas of the given number of users, on which the email index is as in email.
+// A user has 100 bytes of JSON. On each replica it takes 40 bytes, 30 in the email index and 50 in the group index.
+func (r nodesRig) setIndexes(users uint64, enabled bool, email indexes.Replica) {
+	for i, n := range r.nodes {
+		list := indexes.List{Revision: 1, Indexes: []indexes.Index{{Name: "email", Enabled: enabled}, {Name: "group"}}}
+		for s := range faketext.Shards {
+			if (s+1)%3 == i || s%3 == i {
+				email.Shard, email.Users = s, users
+				list.Indexes[0].Replicas = append(list.Indexes[0].Replicas, email)
+			}
+		}
+
+		done := indexes.Result{Revision: 2, Changed: true}
+		faketext.Set(script{"INDEX LIST": list, "INDEX CREATE email": done, "INDEX CREATE group": done,
+			"INDEX DROP email": done, "INDEX SAMPLE": indexes.Sample{Users: 10, JSON: 1000, Stored: 400,
+				Indexes: map[string]uint64{"email": 300, "group": 500}}}, n)
+	}
+}
+
+func TestIndexStates(t *testing.T) {
+	r := newNodesRig(t)
+	ready := indexes.Replica{Progress: 1, Ready: true, Bytes: 10}
+	check := func(enabled bool, replica indexes.Replica, unreachable int, want api.IndexStatus) {
+		t.Helper()
+		r.setIndexes(100, enabled, replica)
+		got := decodeAs[api.ClusterIndexes](t, r.Must(200, "GET", indexesPath, "").Body)
+		if want.Name = "email"; got.Indexes[0] != want || got.Users != 600 || len(got.Unreachable) != unreachable {
+			t.Errorf("got %+v, want 600 users, %d unreachable nodes and %+v", got, unreachable, want)
+		}
+	}
+
+	check(false, indexes.Replica{}, 0, api.IndexStatus{State: api.IndexOff})
+	check(true, indexes.Replica{Progress: 0.25}, 0, api.IndexStatus{State: api.IndexBuilding, Done: 0.25})
+	check(true, ready, 0, api.IndexStatus{State: api.IndexReady, Done: 1, ReadyReplicas: 12, ReadyShards: 6, Bytes: 120})
+	check(false, ready, 0, api.IndexStatus{State: api.IndexDropping, Done: 1, Bytes: 120})
+
+	faketext.Set(script{"STATUS": map[string]string{"node": "db-1", "cluster": "another"}}, r.nodes[1])
+	check(true, ready, 1, api.IndexStatus{State: api.IndexPartial, Done: 8.0 / 12, ReadyReplicas: 8, ReadyShards: 6, Bytes: 80})
+}
+
+func TestAnIndexBeyondTwiceTheDataNeedsForce(t *testing.T) {
+	r := newNodesRig(t)
+
+	r.setIndexes(1e6, true, indexes.Replica{})
+	got := decodeAs[api.IndexChange](t, r.Must(200, "PUT", indexesPath+"/group?dryRun=true", "").Body)
+	want := api.IndexProjection{Users: 6e6, JSONBytes: 600e6, IndexBytes: 600e6, TotalBytes: 1440e6, Ratio: 2.4, NeedsForce: true}
+	if got.Applied || *got.Projection != want || r.realChanges() != nil {
+		t.Errorf("a dry run: got %+v with %+v, want %+v and no change", got, got.Projection, want)
+	}
+
+	for _, c := range []struct {
+		users    uint64
+		hasEmail bool
+		path     string
+		status   int
+	}{
+		{1e6, true, "group", 409},
+		{1e6, true, "group?force=false", 409},
+		{1e6, true, "group?force=true", 200},
+		{1e6, false, "group", 200}, // 1.8 times
+		{1000, true, "group", 200},
+		{0, true, "group", 200},
+		{0, true, "group?force=yes", 400},
+		{0, true, "group?dryRun=", 400},
+		{0, true, "name", 400},
+	} {
+		r.setIndexes(c.users, c.hasEmail, indexes.Replica{})
+		r.Must(c.status, "PUT", indexesPath+"/"+c.path, "")
+		if lines := r.realChanges(); slices.Equal(lines, []string{"db-0: INDEX CREATE group"}) != (c.status == 200) {
+			t.Errorf("%+v: sent %q", c, lines)
+		}
+	}
+}
+
+func TestIndexChangesTryTheOtherNodes(t *testing.T) {
+	r := newNodesRig(t)
+	r.setIndexes(1, true, indexes.Replica{})
+	expect := func(status int, method, says string) {
+		t.Helper()
+		if body := r.Must(status, method, indexesPath+"/email", "").Body; !strings.Contains(body, says) {
+			t.Errorf("%s: got %s, want %q", method, body, says)
+		}
+	}
+
+	unavailable := script{"INDEX DROP email": indexes.Result{Code: resize.Unavailable, Error: "no majority"}}
+	faketext.Set(unavailable, r.nodes[:2]...)
+	expect(200, "DELETE", `{"applied":true,"changed":true,"revision":2}`)
+
+	faketext.Set(unavailable, r.nodes...)
+	expect(503, "DELETE", "db-2: no majority; nothing has changed")
+
+	faketext.Set(script{"INDEX DROP email": faketext.HangUp}, r.nodes[0])
+	expect(503, "DELETE", "may still take effect")
+
+	faketext.Set(script{"INDEX LIST": indexes.List{Unsupported: "needs protocol 4"}}, r.nodes...)
+	expect(409, "PUT", "needs protocol 4")
+
+	faketext.Set(script{"INDEX LIST": map[string]string{"error": `unknown command "INDEX"`}}, r.nodes...)
+	expect(503, "PUT", "db-0: its release has no indexes")
+}
