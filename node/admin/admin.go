@@ -52,6 +52,8 @@ var commands = map[string]command{
 	"CONNS": {usage: "CONNS", help: "the open connections", long: true, run: handleConns},
 	"DIGEST": {usage: "DIGEST shard", help: "user count, log position and hash of a local replica",
 		args: 1, long: true, run: handleDigest},
+	"VERIFY": {usage: "VERIFY shard", help: "compares a local replica's indexes with its users, and rebuilds a wrong one",
+		args: 1, long: true, run: handleVerify},
 	"PURGE": {usage: "PURGE id", help: "removes deleted users from this node's files; repeat the id to see progress",
 		args: 1, tool: "gateway purge", run: handlePurge},
 	"NODES": {usage: "NODES", help: "the cluster's nodes, and any operation that adds, drains or replaces one",
@@ -159,7 +161,7 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 	case !known:
 		return ErrorResponse{fmt.Sprintf("unknown command %q", words[0]),
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
-				"NODES, MOVES, CHANGE, INDEX, HELP"}, false
+				"NODES, MOVES, CHANGE, INDEX, VERIFY, HELP"}, false
 	case c.tool != "" && wiring.Certs.On() && !isGateway:
 		return ErrorResponse{"only a certificate of the role gateway allows " + name, "the command " + c.tool}, false
 	case isGateway && !c.health && c.tool == "":
