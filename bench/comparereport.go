@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tandem/bench/chart"
+	"tandem/bench/load"
 	"tandem/bench/report"
 	"tandem/bench/workload"
 )
@@ -113,8 +114,8 @@ func printComparison(both [2]contender, rows []ratioRow) error {
 			meanRate += t.report.Rate / float64(len(one.turns))
 		}
 
-		fmt.Printf("%d  %s: %.0f requests/s, %d of %d over budget or failed\n",
-			i+1, one.plan.target.URL, meanRate, overBudget, requests)
+		fmt.Printf("%d  %s: %.0f requests/s, %d of %d over budget or failed; indexes: %s\n",
+			i+1, one.plan.target.URL, meanRate, overBudget, requests, load.EnabledIndexes(one.plan.target))
 	}
 
 	return err

@@ -138,11 +138,11 @@ func publishKnee(c runCommand, job load.Job, s kneeSearch) error {
 	}
 
 	r := report.Report{Title: "highest rate within the budget, mix " + c.Mix, Began: time.Now(),
-		Settings: reportedSettings(c, job), Knee: s.attempts}
+		Settings: reportedSettings(c, job), Indexes: load.EnabledIndexes(job.Target), Knee: s.attempts}
 	_, r.Verdict = kneeVerdict(s)
 
 	err := report.WriteJSON(r, filepath.Join(c.Out, "knee.json"))
-	fmt.Println(r.Verdict.Summary)
+	fmt.Printf("indexes: %s\n%s\n", r.Indexes, r.Verdict.Summary)
 
 	return err
 }

@@ -69,7 +69,7 @@ func (c microCommand) Run(notice shutdown.Notice) error {
 
 // measureMicro runs the operations against a new cluster in dir.
 func measureMicro(c microCommand, nodes int, dir string, notice shutdown.Notice) (load.Tally, error) {
-	own := openCluster(dir, c.Bin, nodes, notice)
+	own := openCluster(dir, c.Bin, "", nodes, notice)
 	defer own.End()
 	if own.Err != nil {
 		return load.Tally{}, own.Err

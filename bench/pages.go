@@ -107,8 +107,8 @@ func (c pagesCommand) Run(notice shutdown.Notice) error {
 		}
 	}
 
-	_, err = fmt.Printf("LIST of %d users, limit %d, %d samples (ms)\n%s", first.total, c.Limit, c.Samples,
-		pagesTable(kinds))
+	_, err = fmt.Printf("LIST of %d users, limit %d, %d samples (ms); indexes: %s\n%s", first.total, c.Limit,
+		c.Samples, load.EnabledIndexes(service), pagesTable(kinds))
 	return err
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/bench/digest"
 	"tandem/bench/fault"
 	"tandem/bench/load"
 	"tandem/bench/report"
@@ -46,7 +47,7 @@ func (flags runCommand) Run(notice shutdown.Notice) error {
 	inject := fault.ShellCommands(c.FaultCommand)
 	if c.Cluster {
 		began := time.Now()
-		own = openCluster(filepath.Join(c.Out, "cluster"), c.Bin, c.Nodes, notice)
+		own = openCluster(filepath.Join(c.Out, "cluster"), c.Bin, c.Indexes, c.Nodes, notice)
 		defer own.End()
 
 		plan.target.URL = "http://" + own.Plan.HTTP
@@ -70,6 +71,10 @@ func (flags runCommand) Run(notice shutdown.Notice) error {
 		result.report.Skipped = target.SkippedChecks(c.Without)
 		result.report.Title = runTitle(c.Mix, plan.rate, plan.faults)
 		result.report.Settings = reportedSettings(c, job)
+		result.report.Indexes = load.EnabledIndexes(job.Target)
+		if c.Indexes != "" && !shutdown.Requested(notice.Early) {
+			result.report = withReplicaChecks(result.report, own.Plan, c.Settle)
+		}
 		err = publishRun(c, result.report)
 	}
 
@@ -77,9 +82,9 @@ func (flags runCommand) Run(notice shutdown.Notice) error {
 }
 
 // openCluster starts a disposable cluster with the default number of shards.
-func openCluster(dir, bin string, nodes int, notice shutdown.Notice) cluster.Own {
+func openCluster(dir, bin, indexes string, nodes int, notice shutdown.Notice) cluster.Own {
 	return cluster.OpenOwn(cluster.OwnSettings{Nodes: nodes, Shards: load.DefaultLayout.Shards, Bin: bin, Dir: dir,
-		Early: notice.Early, Running: notice.Clusters})
+		Indexes: indexes, Early: notice.Early, Running: notice.Clusters})
 }
 
 // newJob builds the load.Job for a run. The caller adds the script that injects faults.
@@ -142,6 +147,23 @@ func measure(c runCommand, plan runPlan, job load.Job, own cluster.Own) (runResu
 	r.Verdict = amendVerdict(r.Verdict, c, outcome)
 
 	return runResult{began: began, outcome: outcome, report: r}, nil
+}
+
+// withReplicaChecks adds the checks of "bench verify" to a report, unless a fault has left a replica out of sync.
+func withReplicaChecks(r report.Report, plan cluster.Plan, timeout time.Duration) report.Report {
+	if err := cluster.AwaitSync(plan.Addrs, timeout); err != nil {
+		r.Skipped = append(r.Skipped, "the replicas and their indexes: "+err.Error())
+		return r
+	}
+
+	compared := digest.Compare(plan.Addrs, timeout)
+	r.Digests = digest.Text(compared)
+	if failures := digest.Failures(compared); len(failures) > 0 {
+		r.Verdict = verdict.Verdict{Code: verdict.ExitWrong, Summary: verdict.Summaries[verdict.ExitWrong],
+			Reasons: append(failures, r.Verdict.Reasons...)}
+	}
+
+	return r
 }
 
 // amendVerdict overrides a verdict if the run was invalid: a process crashed, the run was interrupted, its users could

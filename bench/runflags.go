@@ -37,6 +37,7 @@ type runCommand struct {
 	FaultNodes   []string          `name:"fault-nodes" help:"Nodes that random faults choose from, with --fault-command (default: db-0,db-1,db-2)."`
 	Cluster      bool              `help:"Start a local cluster for this run, and stop it afterwards."`
 	Nodes        int               `help:"Number of nodes, with --cluster (default: 3)."`
+	Indexes      string            `help:"Indexes that the cluster starts with: email, group or both, comma-separated; needs --cluster." placeholder:"email,group"`
 	Bin          string            `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 	Compare      string            `help:"Print the ratios to an earlier run's report.json." type:"existingfile"`
 	Assert       []string          `help:"${assertHelp}" sep:"none" placeholder:"'p99<20ms'"`
@@ -153,6 +154,8 @@ func checkConflicts(c runCommand) error {
 		conflict = "--cluster and --shared: bench's own cluster has no other clients"
 	case !c.Cluster && c.Nodes != 0:
 		conflict = "--nodes requires --cluster"
+	case !c.Cluster && c.Indexes != "":
+		conflict = "--indexes requires --cluster"
 	case !c.Cluster && c.Bin != "":
 		conflict = "--bin requires --cluster"
 	case c.Phases == workload.PhaseLoad && c.Fault != "":

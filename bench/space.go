@@ -19,11 +19,13 @@ import (
 // spaceCommand is "bench space": it measures the disk usage per user.
 type spaceCommand struct {
 	target.AccessFlags
-	Users  uint64 `help:"Start a cluster and create this many users; 0 measures the running cluster at --target." default:"0"`
-	Nodes  int    `help:"Number of nodes, with --users; 0 means 3." default:"0"`
-	Bin    string `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
-	Dir    string `help:"The cluster's data directory (default: data; with --users, tandem-space in the temporary directory)." type:"path"`
-	Target string `help:"URL of the gateway (default: the one that runs in --dir, otherwise ${gateway})."`
+	Users   uint64        `help:"Start a cluster and create this many users; 0 measures the running cluster at --target." default:"0"`
+	Nodes   int           `help:"Number of nodes, with --users; 0 means 3." default:"0"`
+	Indexes string        `help:"Indexes that the cluster starts with: email, group or both, comma-separated; needs --users." placeholder:"email,group"`
+	Bin     string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Dir     string        `help:"The cluster's data directory (default: data; with --users, tandem-space in the temporary directory)." type:"path"`
+	Rest    time.Duration `help:"Pause between creating the users and measuring, with --users. The nodes free their WAL within 40s." default:"0s"`
+	Target  string        `help:"URL of the gateway (default: the one that runs in --dir, otherwise ${gateway})."`
 }
 
 // Run prints the bytes on disk, the bytes of JSON, and their ratio.
@@ -40,17 +42,18 @@ func (c spaceCommand) Run(notice shutdown.Notice) error {
 	service, err := target.NewService("--target", url, c.AccessFlags, target.DialectFlags{})
 	err = cmp.Or(err,
 		limits.CheckRange("--users", float64(c.Users), 0, limits.MaxUsers),
+		limits.CheckDuration("--rest", c.Rest, 0, limits.MaxWait),
 		limits.CheckClusterSize("--nodes", nodes, load.DefaultLayout.Shards))
 	if err != nil {
 		return err
 	}
-	if ownCluster && c.Target != "" || !ownCluster && (c.Nodes != 0 || c.Bin != "") {
-		return fmt.Errorf("%w: use either --users (with --nodes and --bin) to measure a new cluster, "+
+	if ownCluster && c.Target != "" || !ownCluster && (c.Nodes != 0 || c.Bin+c.Indexes != "") {
+		return fmt.Errorf("%w: use either --users (with --nodes, --indexes and --bin) to measure a new cluster, "+
 			"or --target to measure a running one", limits.ErrSettings)
 	}
 
 	if ownCluster {
-		own := openCluster(dir, c.Bin, nodes, notice)
+		own := openCluster(dir, c.Bin, c.Indexes, nodes, notice)
 		defer own.End()
 		if own.Err != nil {
 			return own.Err
@@ -59,6 +62,12 @@ func (c spaceCommand) Run(notice shutdown.Notice) error {
 		service = target.Service{URL: "http://" + own.Plan.HTTP}
 		if err = createUsers(service, c.Users, notice.Early); err != nil {
 			return err
+		}
+
+		select {
+		case <-time.After(c.Rest):
+		case <-notice.Early:
+			return cluster.ErrInterrupted
 		}
 	} else if _, files, err := diskUsage(dir); err != nil || files == 0 {
 		return fmt.Errorf("%w: no node data in --dir %s: %w", limits.ErrSettings, dir, cmp.Or(err, os.ErrNotExist))
@@ -77,11 +86,12 @@ func (c spaceCommand) Run(notice shutdown.Notice) error {
 	}
 
 	_, err = fmt.Printf("users         %d\n"+
+		"indexes       %s\n"+
 		"JSON as sent  %d bytes, %.1f per user\n"+
 		"on disk       %d bytes, %.1f per user, WAL and both replicas included\n"+
 		"ratio         %.2f\n",
-		users, jsonBytes, float64(jsonBytes)/float64(users), diskBytes, float64(diskBytes)/float64(users),
-		float64(diskBytes)/float64(jsonBytes))
+		users, load.EnabledIndexes(service), jsonBytes, float64(jsonBytes)/float64(users),
+		diskBytes, float64(diskBytes)/float64(users), float64(diskBytes)/float64(jsonBytes))
 	if err != nil {
 		return err
 	}

@@ -81,8 +81,9 @@ func (flags Command) Run(notice shutdown.Notice) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("\n%d users, %d nodes, %d shards; the backup takes %.1f MiB\n", c.Records, c.Nodes, c.Shards,
-		float64(size)/(1<<20))
+	indexes := load.EnabledIndexes(target.Service{URL: "http://" + restored.Plan.HTTP})
+	fmt.Printf("\n%d users, %d nodes, %d shards, indexes: %s; the backup takes %.1f MiB\n", c.Records, c.Nodes, c.Shards,
+		indexes, float64(size)/(1<<20))
 
 	return conclude(steps[:])
 }

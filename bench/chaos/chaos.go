@@ -27,6 +27,7 @@ type Command struct {
 	Round       int           `help:"Faults per round. After each round, all users are read back and their histories checked." default:"20"`
 	Nodes       int           `help:"Number of nodes." default:"3"`
 	AloneAfter  string        `name:"alone-after" help:"The nodes' --alone-after; 0 turns witnesses off (default: that of the nodes)."`
+	Indexes     string        `help:"Indexes that the cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
 	Bin         string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a fault for all shards to be in sync." default:"60s"`
 	Strict      bool          `help:"Also fail if a request exceeds the latency budget, except in a double fault. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of their time."`

@@ -22,6 +22,7 @@ type chaosReport struct {
 	Seed          uint64                   `json:"seed"`
 	UsersSeed     uint64                   `json:"usersSeed"`
 	Budget        time.Duration            `json:"budget"`
+	Indexes       string                   `json:"indexes"` // see load.EnabledIndexes
 	Faults        int                      `json:"faults"`
 	Requests      uint64                   `json:"requests"`
 	OverBudget    int                      `json:"beyond"`
@@ -190,6 +191,8 @@ func chaosText(r chaosReport) string {
 	fmt.Fprintf(&b, "\nrequests    %d; %d over %v (%d of them failed, max %v); %d more explained by generator stalls "+
 		"(max %v), and %d by stalls of the probed disk\n", r.Requests, r.OverBudget, r.Budget, r.Failed,
 		load.RoundDuration(r.Max), r.Explained, load.RoundDuration(r.Stall), r.DiskExplained)
+
+	fmt.Fprintf(&b, "indexes     %s\n", r.Indexes)
 
 	h := r.Histories
 	fmt.Fprintf(&b, "histories   %d users, %d operations, %d writes without a response: %d not linearizable, "+

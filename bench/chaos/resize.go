@@ -25,6 +25,7 @@ type ResizeCommand struct {
 	Kills       int           `help:"After the steps, keep adding and draining a node until each role has been killed and restarted this many times in each phase." default:"0"`
 	Rest        time.Duration `help:"How long the load runs before each step, to measure the p99 at rest. A drained node gets as long to free its space." default:"10s"`
 	Nodes       int           `help:"Number of nodes at the start." default:"3"`
+	Indexes     string        `help:"Indexes that the cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
 	Bin         string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 	SyncTimeout time.Duration `name:"sync-timeout" help:"How long an operation may make no progress, and how long to wait for all shards to be in sync." default:"60s"`
 	Strict      bool          `help:"Also fail if a request exceeds the latency budget, or if a step misses a target for p99 or nodes touched."`
@@ -46,7 +47,8 @@ func (c ResizeCommand) Run(notice shutdown.Notice) error {
 		return err
 	}
 
-	chaos := Command{Flags: c.Flags, Rate: c.Rate, Nodes: c.Nodes, Bin: c.Bin, SyncTimeout: c.SyncTimeout}
+	chaos := Command{Flags: c.Flags, Rate: c.Rate, Nodes: c.Nodes, Indexes: c.Indexes, Bin: c.Bin,
+		SyncTimeout: c.SyncTimeout}
 	chaos.Connections = connections
 	trials := fault.PlanResize(steps, c.Kills, c.Rest, c.Seed)
 	total, err := runTrials(chaos, trials, notice)

@@ -53,7 +53,7 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 			own.End()
 			own = cluster.OpenOwn(cluster.OwnSettings{Nodes: c.Nodes, Shards: load.DefaultLayout.Shards, Bin: c.Bin,
 				Dir: clusterDir(c.Out, total.Clusters), Disks: disks, Direct: direct, Early: notice.Early,
-				Running: notice.Clusters, Flags: nodeFlags(c)})
+				Running: notice.Clusters, Indexes: c.Indexes, Flags: nodeFlags(c)})
 			if own.Err == nil && trials[len(trials)-1].Kind == fault.KindKills {
 				total.ballast, own.Err = membership.CreateBallast(own.Plan, c.Settle)
 			}
@@ -61,6 +61,7 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 				return addStartFailure(total, own.Err)
 			}
 			total.Clusters++
+			total.Indexes = load.EnabledIndexes(target.Service{URL: "http://" + own.Plan.HTTP})
 			users = map[string]workload.User{}
 		}
 
@@ -165,7 +166,7 @@ func roundJob(c Command, own cluster.Own, w workload.Workload, round []fault.Tri
 	return job
 }
 
-// runRound runs a round's job, then checks the processes, the responses and the replicas' digests.
+// runRound runs a round's job, then checks the processes, the responses, and the replicas' digests and indexes.
 func runRound(job load.Job, own cluster.Own, flags load.Flags) roundResult {
 	began := time.Now()
 	done := make(chan load.Outcome, 1)
@@ -202,16 +203,14 @@ func runRound(job load.Job, own cluster.Own, flags load.Flags) roundResult {
 	if diskFailed || unavailable {
 		return result
 	}
-	if d := digest.Compare(cluster.Addresses(own.Plan), job.Settle); d.Err != nil || len(d.Unequal) > 0 {
-		result.wrong = append(result.wrong, fmt.Sprintf("the replicas' digests differ or cannot be read: mismatches %v, error: %v",
-			d.Unequal, d.Err))
-	}
+	compared := digest.Compare(cluster.Addresses(own.Plan), job.Settle)
+	result.wrong = append(result.wrong, digest.Failures(compared)...)
 
 	return result
 }
 
 // addFinalChecks runs the last checks on a cluster: its full list of users must match the users read back in all
-// rounds, and the digests of each shard's replicas must be equal.
+// rounds, the digests of each shard's replicas must be equal, and their indexes correct.
 func addFinalChecks(total chaosReport, plan cluster.Plan, users map[string]workload.User) chaosReport {
 	total.Users = len(users)
 	if !total.Stopped {
@@ -225,9 +224,8 @@ func addFinalChecks(total chaosReport, plan cluster.Plan, users map[string]workl
 
 	d := digest.Compare(cluster.Addresses(plan), target.PageTimeout)
 	total.Digests = digest.Text(d)
-	if d.Err != nil || len(d.Unequal) > 0 {
-		total.Wrong = append(total.Wrong, fmt.Sprintf("final digests differ or cannot be read: mismatches %v, error: %v",
-			d.Unequal, d.Err))
+	for _, failure := range digest.Failures(d) {
+		total.Wrong = append(total.Wrong, "at the end: "+failure)
 	}
 
 	return total

@@ -15,6 +15,7 @@ type OwnSettings struct {
 	Flags         []string        // further flags for each node
 	Disks         bool            // preload the library that injects disk faults into the nodes
 	Direct        bool            // omit the proxies, which saves CPU time but rules out network faults
+	Reuse         bool            // keep the data that an earlier disposable cluster left in Dir
 	Early         <-chan struct{} // closed to abort the start of the cluster
 	Running       chan string     // holds the cluster's directory while it runs; see shutdown.Notice.Clusters
 }
@@ -29,7 +30,7 @@ type Own struct {
 	Err    error      // why the cluster did not start
 }
 
-// OpenOwn starts a disposable cluster in an emptied directory.
+// OpenOwn starts a disposable cluster in a directory, which it first empties unless set.Reuse is set.
 func OpenOwn(set OwnSettings) Own {
 	own := Own{Orders: make(chan Order), Short: make(chan error, 16), End: func() {}}
 	fail := func(err error) Own {
@@ -37,7 +38,7 @@ func OpenOwn(set OwnSettings) Own {
 		return own
 	}
 
-	if err := resetDir(set.Dir); err != nil {
+	if err := resetDir(set.Dir, set.Reuse); err != nil {
 		return fail(err)
 	}
 	addrs, err := freeAddresses(set.Nodes + 1)
@@ -106,9 +107,9 @@ func OpenOwn(set OwnSettings) Own {
 // directory.
 const markerFile = ".made-by-bench"
 
-// resetDir creates an empty directory, deleting what an earlier disposable cluster left there. It rejects a directory
-// that has other contents or a running cluster.
-func resetDir(dir string) error {
+// resetDir creates an empty directory, deleting what an earlier disposable cluster left there unless keep is set. It
+// rejects a directory that has other contents or a running cluster.
+func resetDir(dir string, keep bool) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return err
@@ -125,6 +126,10 @@ func resetDir(dir string) error {
 	if running := Running(dir); len(running) > 0 {
 		return fmt.Errorf("%w: a cluster is running in %s (%s, pid %d); stop it with %s stop --dir", ErrPlan, dir,
 			running[0].Name, running[0].PID, typedBench())
+	}
+
+	if keep && len(entries) > 0 {
+		return nil
 	}
 
 	if err := os.RemoveAll(dir); err != nil {

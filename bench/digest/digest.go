@@ -21,18 +21,31 @@ type Result struct {
 	Users   uint64
 	Took    time.Duration
 	Unequal []string // one description per mismatch
-	Err     error    // set if the comparison could not be made
+	Indexes Indexes
+	Err     error // set if the comparison could not be made
 }
 
 // Text formats a result for a terminal.
 func Text(r Result) string {
 	if len(r.Unequal) == 0 {
 		return fmt.Sprintf("digests     %d shards, %d users: both replicas of each are equal (%v)\n",
-			r.Shards, r.Users, load.RoundDuration(r.Took))
+			r.Shards, r.Users, load.RoundDuration(r.Took)) + indexesText(r.Indexes)
 	}
 
 	return fmt.Sprintf("digests     %d of %d shards DIFFER:\n  %s\n",
-		len(r.Unequal), r.Shards, strings.Join(r.Unequal, "\n  "))
+		len(r.Unequal), r.Shards, strings.Join(r.Unequal, "\n  ")) + indexesText(r.Indexes)
+}
+
+// Failures lists what must not be found in a cluster that bench has started and tested. That includes an index that a
+// node has repaired by itself, and a backfill that does not end.
+func Failures(r Result) []string {
+	var failures []string
+	if r.Err != nil || len(r.Unequal) > 0 {
+		failures = append(failures, fmt.Sprintf("the replicas' digests differ or cannot be read: mismatches %v, error: %v",
+			r.Unequal, r.Err))
+	}
+
+	return slices.Concat(failures, r.Indexes.Wrong, r.Indexes.Building, r.Indexes.Rebuilt)
 }
 
 // ShardLocations returns, for each shard, the addresses of the nodes that have a replica of it, learners
@@ -62,8 +75,8 @@ func ShardLocations(addrs []string) (map[int][]string, error) {
 	return locations, nil
 }
 
-// Compare compares the replicas of every shard. Since a node may be starting or catching up, Compare tries again after
-// an error or a mismatch, until the timeout.
+// Compare compares the replicas of every shard, and then each replica's indexes with its users. Since a node may be
+// starting or catching up, each of the two steps tries again after an error or a mismatch, until the timeout.
 func Compare(addrs []string, timeout time.Duration) Result {
 	start := time.Now()
 
@@ -98,7 +111,9 @@ func Compare(addrs []string, timeout time.Duration) Result {
 		result.Unequal = append(result.Unequal, mismatches...)
 	}
 
+	result.Indexes = verifyIndexes(locations, timeout)
 	result.Took = time.Since(start)
+
 	return result
 }
 

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -120,7 +121,12 @@ func TestExitCodeOfIncorrectResults(t *testing.T) {
 // fakeNode starts a text protocol server that looks up its responses in a map, and returns its address.
 func fakeNode(t *testing.T, responses map[string]string) string {
 	t.Helper()
-	return listenNode(t, func(line string) string { return responses[line] })
+	return listenNode(t, func(line string) string {
+		if strings.HasPrefix(line, "VERIFY") { // by default, like a node of ad09b6c
+			return cmp.Or(responses[line], `{"error":"unknown command \"VERIFY\""}`)
+		}
+		return responses[line]
+	})
 }
 
 // emptyNode starts a text protocol server that calls told for each request and responds with an empty line.

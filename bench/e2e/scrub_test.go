@@ -86,6 +86,19 @@ func TestScrubsUnderWrites(t *testing.T) {
 // could.
 func shorten(t *testing.T, dir string, n int) {
 	t.Helper()
+	editShard(t, dir, n, func(db store.DB, cursor store.Cursor, users []shard.Record) store.Part {
+		deletes := []shard.Entry{}
+		for _, u := range users {
+			deletes = append(deletes, shard.Entry{Result: shard.Deleted, ID: u.ID, LSN: cursor.Last})
+		}
+		replica := store.Copy{Layout: scrubLayout, Family: store.FamilyID(db, 0), Counts: &cursor.Counts}
+		return store.EntriesPart(replica, deletes, false, 0)
+	})
+}
+
+// editShard reads the first n users of shard 0 from a stopped node, and stores the part that edit makes of them.
+func editShard(t *testing.T, dir string, n int, edit func(store.DB, store.Cursor, []shard.Record) store.Part) {
+	t.Helper()
 	out, err := exec.Command("cp", "-a", dir, dir+".open").CombinedOutput() // this process keeps RocksDB's lock on it
 	if err != nil {
 		t.Fatal(err, string(out))
@@ -103,12 +116,7 @@ func shorten(t *testing.T, dir string, n int) {
 		t.Fatalf("read %d users, want %d (error: %v)", len(users), n, err)
 	}
 
-	deletes := []shard.Entry{}
-	for _, u := range users {
-		deletes = append(deletes, shard.Entry{Result: shard.Deleted, ID: u.ID, LSN: cursor.Last})
-	}
-	replica := store.Copy{Layout: scrubLayout, Family: store.FamilyID(db, 0), Counts: &cursor.Counts}
-	batch := store.JoinParts(nil, []store.Part{store.EntriesPart(replica, deletes, false, 0)})
+	batch := store.JoinParts(nil, []store.Part{edit(db, cursor, users)})
 	if err = errors.Join(store.WriteBatch(db, batch), store.FlushShard(db, 0)); err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"tandem/bench/limits"
 	"tandem/bench/load"
 	"tandem/bench/shutdown"
+	"tandem/bench/target"
 	"tandem/bench/verdict"
 )
 
@@ -53,6 +54,8 @@ func (c Command) Run(notice shutdown.Notice) error {
 
 	s := setup{url: "http://" + own.Plan.HTTP, rate: c.Rate, count: int(c.Rate * c.Duration.Seconds()),
 		early: notice.Early}
+
+	fmt.Printf("%-28s %s\n", "indexes", load.EnabledIndexes(target.Service{URL: s.url}))
 
 	alone, err := measureRequests(s, 1, false)
 	if err != nil {

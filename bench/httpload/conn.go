@@ -27,6 +27,7 @@ type conn struct {
 	fd        int
 	state     connState
 	due, sent time.Duration // the scheduled and the actual send time of the current request
+	request   []byte        // the current request
 	written   int           // bytes of the request written so far
 	received  []byte        // the bytes received so far of an incomplete response
 	failure   string        // why the current request failed; "" if it has not
@@ -120,9 +121,16 @@ func write(l *loop, i int) {
 		c.sent = time.Since(l.begin)
 		c.written = 0
 		l.inFlight++
+
+		if l.load.Vary == nil {
+			c.request = l.load.Request
+		} else {
+			c.request = l.load.Vary(c.request[:0], l.started)
+		}
+		l.started++
 	}
 
-	n, err := unix.Write(c.fd, l.load.Request[c.written:])
+	n, err := unix.Write(c.fd, c.request[c.written:])
 	if err == unix.EAGAIN {
 		n, err = 0, nil
 	}
@@ -130,7 +138,7 @@ func write(l *loop, i int) {
 
 	c.state = reading
 	events := uint32(unix.EPOLLIN)
-	if c.written < len(l.load.Request) {
+	if c.written < len(c.request) {
 		c.state = writing
 		events = unix.EPOLLOUT
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -97,6 +98,20 @@ func TestCountsAgreeWithTheServer(t *testing.T) {
 		if c.rate > 0 && (got.Sent()+got.Blocked+got.Skipped != 310 || r.Sent()+r.Blocked+r.Skipped != 300) {
 			t.Errorf("%s: got %+v without the tail and %+v with it, want totals of 300 and 310", name, r.Counts, got)
 		}
+	}
+}
+
+func TestVariedRequestsAreEachSentOnce(t *testing.T) {
+	var sum atomic.Uint64
+	load := loadOn(t, 0, func(_ http.ResponseWriter, r *http.Request) {
+		n, _ := strconv.ParseUint(r.URL.Path[1:], 10, 64)
+		sum.Add(n)
+	})
+	load.Vary = func(b []byte, n uint64) []byte { return fmt.Appendf(b, "GET /%d HTTP/1.1\r\nHost: x\r\n\r\n", n+1) }
+
+	r, err := Run(load)
+	if n := r.Acknowledged; err != nil || r.Failure != "" || sum.Load() != n*(n+1)/2 {
+		t.Errorf("the numbers of %d requests add up to %d (error: %v, failure: %q)", n, sum.Load(), err, r.Failure)
 	}
 }
 

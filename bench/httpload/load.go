@@ -20,6 +20,9 @@ type Load struct {
 	Timeout     time.Duration // a request that takes longer fails, and its connection is replaced
 	Stop        <-chan struct{}
 
+	// Vary, if set, replaces Request. It appends request number n, counted from 0, to b.
+	Vary func(b []byte, n uint64) []byte
+
 	// Rate is the number of requests per second, sent on a fixed schedule (an open loop). A Rate of 0 selects a closed
 	// loop: each connection sends its next request as soon as it has a response, even after a rejection.
 	Rate float64

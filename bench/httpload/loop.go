@@ -31,6 +31,7 @@ type loop struct {
 	undialed []int
 	ended    []int // indexes of the connections to be closed at the end of this iteration
 	inFlight int
+	started  uint64 // requests so far
 
 	next     uint64        // index of the next request in an open loop's schedule
 	finished bool          // no more requests will be sent

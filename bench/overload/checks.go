@@ -34,6 +34,7 @@ const (
 type Report struct {
 	Began     time.Time         `json:"began"`
 	Target    string            `json:"target,omitempty"` // empty for bench's own cluster
+	Indexes   string            `json:"indexes"`          // see load.EnabledIndexes
 	Duration  time.Duration     `json:"duration"`         // the duration of each step
 	Budget    time.Duration     `json:"budget"`
 	Steps     []overloadStep    `json:"steps"`

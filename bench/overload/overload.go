@@ -43,6 +43,7 @@ type Command struct {
 	MaxMemoryMB     uint64        `name:"max-memory-mb" help:"Max peak memory of each process of the local cluster, in MiB." default:"1024"`
 	Cold            bool          `help:"Also test a newly started cluster at each connection count of 4000 or more; ignored with --target." default:"true" negatable:""`
 	Nodes           int           `help:"Number of nodes of the local cluster (default: 3)."`
+	Indexes         string        `help:"Indexes that the local cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
 	Bin             string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 	Out             string        `help:"Directory for the results." default:"results" type:"path"`
 }
@@ -96,7 +97,7 @@ func (flags Command) Run(notice shutdown.Notice) error {
 		if c.Target == "" {
 			t.own = cluster.OpenOwn(cluster.OwnSettings{Nodes: cmp.Or(c.Nodes, load.DefaultLayout.Nodes),
 				Shards: load.DefaultLayout.Shards, Bin: c.Bin, Dir: filepath.Join(c.Out, "cluster"), Direct: true,
-				Early: notice.Early, Running: notice.Clusters})
+				Indexes: c.Indexes, Early: notice.Early, Running: notice.Clusters})
 			at.URL = "http://" + t.own.Plan.HTTP
 		}
 		t.client = target.NewClient(at, 1, true, load.StatusTimeout, r.Began)
@@ -106,6 +107,8 @@ func (flags Command) Run(notice shutdown.Notice) error {
 			t.load, err = createLoad(c, at, notice.Early)
 		}
 		if err == nil {
+			r.Indexes = load.EnabledIndexes(at)
+
 			var acknowledged uint64
 			r, acknowledged, err = runOverloadSteps(t, steps, r)
 			if c.Target == "" {
@@ -144,8 +147,9 @@ func checkOverload(c Command) error {
 	case len(c.Connections) == 0 || c.Connections[0] < 1 || !slices.IsSorted(c.Connections):
 		return fmt.Errorf("%w: --connections: expected ascending numbers of at least 1, found %v",
 			limits.ErrSettings, c.Connections)
-	case c.Target != "" && (c.Nodes != 0 || c.Bin != ""):
-		return fmt.Errorf("%w: --nodes and --bin are for bench's own cluster, not for --target", limits.ErrSettings)
+	case c.Target != "" && (c.Nodes != 0 || c.Bin+c.Indexes != ""):
+		return fmt.Errorf("%w: --nodes, --indexes and --bin are for bench's own cluster, not for --target",
+			limits.ErrSettings)
 	case strings.HasPrefix(strings.ToLower(c.Target), "https:"):
 		return fmt.Errorf("%w: --target: expected http://host:port; overload does not support TLS", limits.ErrSettings)
 	case c.Rate != 0 && !(c.Rate >= 1 && c.Rate <= limits.MaxRate):

@@ -68,7 +68,7 @@ func overloadText(r Report) string {
 	}
 	_ = table.Flush() // a strings.Builder never fails
 
-	b.WriteString("\n")
+	fmt.Fprintf(&b, "\n%-11s %s\n", "indexes", r.Indexes)
 	for _, note := range r.Notes {
 		fmt.Fprintf(&b, "%-11s %s\n", "note", note)
 	}

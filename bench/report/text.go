@@ -24,6 +24,7 @@ func Text(r Report) string {
 	writeFaults(&b, r.Faults)
 
 	fmt.Fprintf(&b, "\nrate        %.0f requests/s\n", r.Rate)
+	fmt.Fprintf(&b, "indexes     %s\n", r.Indexes)
 	writeGenerator(&b, r.Generator)
 	if r.Replication != nil {
 		fmt.Fprintf(&b, "replicas    %v\n", r.Replication)
@@ -115,6 +116,7 @@ func writeChecks(w io.Writer, r Report) {
 	if r.ReadBack != "" {
 		fmt.Fprintf(w, "read back   %s\n", r.ReadBack)
 	}
+	fmt.Fprint(w, r.Digests)
 	for _, feature := range r.Skipped {
 		fmt.Fprintf(w, "not judged  %s\n", feature)
 	}

@@ -25,6 +25,9 @@ var (
 	domains = strings.Fields("example.org example.com example.net mail.example.org post.example.com")
 )
 
+// Groups is the number of groups of generated users, which are numbered from 0.
+const Groups = 1000
+
 // golden64 is 2^64 divided by the golden ratio. Its multiples are spread evenly over the 64-bit integers.
 const golden64 = 0x9e3779b97f4a7c15
 
@@ -38,7 +41,7 @@ func hash(x uint64) uint64 {
 }
 
 // MakeUser returns user number i of the sequence that seed generates. The result is deterministic, and distinct numbers
-// have distinct IDs.
+// have distinct IDs and emails.
 func MakeUser(seed, i uint64) User {
 	// Two independent hashes leave 122 bits after the UUID's version and variant are set, enough to avoid collisions.
 	base := hash(seed*golden64 + golden64)
@@ -62,7 +65,7 @@ func MakeUser(seed, i uint64) User {
 		ID:    id.String(),
 		Name:  first + " " + last,
 		Email: fmt.Sprintf("%s.%s.%d@%s", strings.ToLower(first), strings.ToLower(last), i, domain),
-		Group: int64((random >> 40) % 1000),
+		Group: int64((random >> 40) % Groups),
 	}
 }
 

@@ -1,0 +1,67 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"tandem/bench/cluster"
+	"tandem/bench/verdict"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/index"
+)
+
+// removeEmailRecord removes one record of the email index of shard 0 from a stopped node.
+func removeEmailRecord(t *testing.T, dir string) {
+	t.Helper()
+	editShard(t, dir, 1, func(db store.DB, _ store.Cursor, users []shard.Record) store.Part {
+		changes := index.Derive(index.Progress{shard.EmailIndex: index.Complete}, scrubLayout, users, nil)
+		changes[0].Remove = true
+		return store.WithIndexChanges(store.Part{}, store.FamilyID(db, 0), changes[:1])
+	})
+}
+
+func TestVerifyFindsAMissingIndexRecord(t *testing.T) {
+	t.Parallel()
+	plan := planPatient(t, scrubLayout.Nodes)
+	plan.Shards = scrubLayout.Shards
+	plan.Indexes = "email,group"
+	plan.Flags = []string{"--scrub-every", "0"} // a scrub would find the fault first
+	c := startPlan(t, plan)
+	createMany(t, c, 0, 60)
+
+	c.flushAndStop(0)
+	removeEmailRecord(t, c.dataDirs()[0])
+	c.start(0)
+	c.settle()
+
+	nodes := "db-0=" + plan.Addrs[0] + ",db-1=" + plan.Addrs[1] + ",db-2=" + plan.Addrs[2]
+	code, out := runBench(t, "verify", "--nodes", nodes)
+	if code != verdict.ExitWrong || !strings.Contains(out, "11 indexes of replicas match their users, 1 DO NOT") ||
+		!strings.Contains(out, "shard 0 on "+plan.Addrs[0]+": the email index differs") {
+		t.Fatalf("got exit code %d, want ExitWrong and only the email index of shard 0 on db-0: %s", code, out)
+	}
+
+	awaitText(t, "VERIFY 0", func() (string, error) { return cluster.AskLine(plan.Addrs[0], "VERIFY 0") }, `"faults":1`)
+	code, out = runBench(t, "verify", "--nodes", nodes)
+	if code != verdict.ExitPass || !strings.Contains(out, "12 indexes") || !strings.Contains(out, "found wrong earlier") {
+		t.Errorf("got exit code %d, want a pass that mentions the rebuilt index: %s", code, out)
+	}
+}
+
+// TestBenchIndex checks the responses and the report, not the latencies, which depend on the machine.
+func TestBenchIndex(t *testing.T) {
+	t.Parallel()
+	plan := planPatient(t, 3)
+	plan.Shards = 3
+	c := startPlan(t, plan)
+
+	for _, backfill := range []string{"requests meanwhile", "not measured"} {
+		code, out := runBench(t, "index", "--url", "http://"+c.plan.HTTP, "--records", "2000", "--rest", "0s",
+			"--load-rate", "50", "--rate", "100", "--duration", "100ms")
+		if code == verdict.ExitUsage || code == verdict.ExitWrong || strings.Count(out, " 0 failed, 0 wrong") != 3 ||
+			!strings.Contains(out, backfill) || !strings.Contains(out, "email,group") {
+			t.Fatalf("got exit code %d, want %q, both indexes and three kinds of correct queries: %s", code, backfill, out)
+		}
+	}
+}

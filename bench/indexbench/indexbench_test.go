@@ -1,0 +1,105 @@
+package indexbench
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/verdict"
+	"tandem/bench/workload"
+)
+
+func TestWrongResponsesAreFound(t *testing.T) {
+	want := workload.User{ID: "a", Email: "a@x", Group: 7}
+	const a, sameGroup = `{"id":"a","email":"a@x","group":7}`, `{"id":"b","email":"b@x","group":7}`
+	const sameEmail = `{"id":"c","email":"a@x","group":8}`
+
+	for i, c := range []struct {
+		check   func(*census, workload.User, []byte) string
+		others  uint64
+		body    string
+		correct bool
+	}{
+		{checkEmail, 0, "[" + a + "]", true},
+		{checkEmail, 0, "[]", false},
+		{checkEmail, 0, "[" + sameEmail + "]", false},
+		{checkEmail, 0, "[" + a + "," + sameEmail + "]", false},
+		{checkEmail, 1, "[" + a + "," + sameEmail + "]", true},
+		{checkEmail, 1, "[" + a + "," + sameGroup + "]", false},
+		{checkCount, 0, `{"count":2}`, true},
+		{checkCount, 0, `{"count":3}`, false},
+		{checkCount, 1, `{"count":3}`, true},
+		{checkCount, 1, `{"count":1}`, false},
+		{checkPage, 0, "[" + a + "," + sameGroup + "]", true},
+		{checkPage, 0, "[" + a + "]", false},
+		{checkPage, 0, "[" + a + "," + a + "]", false},
+		{checkPage, 0, "[" + a + "," + sameEmail + "]", false},
+	} {
+		users := census{others: c.others}
+		users.groups[want.Group] = 2
+		if mismatch := c.check(&users, want, []byte(c.body)); (mismatch == "") != c.correct {
+			t.Errorf("case %d, %s: got the mismatch %q, want correct = %v", i, c.body, mismatch, c.correct)
+		}
+	}
+}
+
+func TestVerdictOfQueries(t *testing.T) {
+	fast, slow := []time.Duration{emailTarget}, []time.Duration{emailTarget + 1}
+
+	for i, c := range []struct {
+		m    measurement
+		code int
+	}{
+		{measurement{latencies: fast, lags: fast}, verdict.ExitPass},
+		{measurement{latencies: slow, lags: fast}, verdict.ExitBudget},
+		{measurement{latencies: slow, lags: slow}, verdict.ExitLagged},
+		{measurement{latencies: fast, lags: fast, failed: []string{"503"}}, verdict.ExitBudget},
+		{measurement{latencies: slow, lags: slow, wrong: []string{"[]"}}, verdict.ExitWrong},
+	} {
+		if v := judgeQueries(queryKind{target: emailTarget}, c.m); v.Code != c.code {
+			t.Errorf("case %d: got %+v, want the code %d", i, v, c.code)
+		}
+	}
+}
+
+func TestEveryUpdateChangesEmailAndGroup(t *testing.T) {
+	const records = 3
+	users := map[string]workload.User{}
+	for i := range uint64(records) {
+		u := workload.MakeUser(usersSeed, i)
+		users[u.ID] = u
+	}
+
+	for n := range uint64(2 * records * workload.Groups) {
+		text := appendWrite(nil, workload.OpUpdate, records, n)
+		request, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(text)))
+		var u workload.User
+		if err == nil {
+			err = json.NewDecoder(request.Body).Decode(&u)
+		}
+
+		before, exists := users[u.ID]
+		after := workload.Merge(before, u)
+		if err != nil || !exists || after.Email == before.Email || after.Group == before.Group {
+			t.Fatalf("%q does not change both fields of %+v (error: %v)", text, before, err)
+		}
+		users[u.ID] = after
+	}
+}
+
+func TestVariantsAreComparedByTheirMedians(t *testing.T) {
+	good := round{{{rate: 100}, {rate: 100}}, {{rate: 96}, {rate: 96}}, {{rate: 89}, {rate: 87}}}
+	outlier := good
+	outlier[1][0].rate = 10
+
+	text, verdicts := compareVariants([]round{good, outlier, good})
+	missed := []string{"update, indexes email,group: the throughput is below 0.88 of that without"}
+	if len(verdicts) != 1 || !slices.Equal(verdicts[0].Reasons, missed) || !strings.Contains(text, "0.10 to 0.96") {
+		t.Errorf("got %#v, want only %q, and the range of the rounds in:%s", verdicts, missed, text)
+	}
+}

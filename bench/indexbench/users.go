@@ -1,0 +1,81 @@
+package indexbench
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/load"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
+	"tandem/bench/workload"
+)
+
+// settle is how long requests that prepare a measurement are retried.
+const settle = 30 * time.Second
+
+// census is what the queries should find.
+type census struct {
+	records uint64                  // the users of usersSeed
+	groups  [workload.Groups]uint64 // how many of them each group has
+	others  uint64                  // further users, which may have any email and group
+}
+
+// fill creates the first users of usersSeed, unless the last of them exists.
+func fill(c target.Client, records uint64) error {
+	if ready := load.AwaitCount(c, time.Now().Add(settle)); ready.Err != nil {
+		return ready.Err
+	}
+
+	last := workload.Operation{Kind: workload.OpGet, User: workload.User{ID: workload.MakeUser(usersSeed, records-1).ID}}
+	switch s := target.Send(c, last, "", 0); {
+	case s.Failed:
+		return fmt.Errorf("look for the users of an earlier run: %s%s", s.Err, s.Detail)
+	case s.Status == http.StatusOK:
+		return nil
+	}
+
+	return load.Fill(c, usersSeed, load.UserRange{Count: records}, load.Workers, load.DefaultBatchSize)
+}
+
+// takeCensus counts the cluster's users, and computes the groups of those that fill has created.
+func takeCensus(c target.Client, records uint64) (census, error) {
+	total := load.AwaitCount(c, time.Now().Add(settle))
+	if total.Err != nil {
+		return census{}, total.Err
+	}
+	if total.Count < records {
+		return census{}, fmt.Errorf("the cluster has %d users, fewer than --records %d; an earlier run may have been "+
+			"interrupted while it created them", total.Count, records)
+	}
+
+	users := census{records: records, others: total.Count - records}
+	for i := range records {
+		users.groups[workload.MakeUser(usersSeed, i).Group]++
+	}
+
+	return users, nil
+}
+
+// deleteUsers deletes users by id. One that remains only counts among the others in a census.
+func deleteUsers(c target.Client, users map[string]workload.User) error {
+	slots := make(chan struct{}, load.Workers)
+	for id := range users {
+		if shutdown.Requested(c.Early) {
+			return cluster.ErrInterrupted
+		}
+
+		slots <- struct{}{}
+		go func() {
+			target.Send(c, workload.Operation{Kind: workload.OpDelete, User: workload.User{ID: id}}, "", 0)
+			<-slots
+		}()
+	}
+
+	for range load.Workers {
+		slots <- struct{}{}
+	}
+
+	return nil
+}

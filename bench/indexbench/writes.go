@@ -1,0 +1,213 @@
+package indexbench
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/httpload"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
+	"tandem/bench/verdict"
+	"tandem/bench/workload"
+)
+
+// writesCommand is "bench index writes".
+type writesCommand struct {
+	Rounds      int           `help:"Number of rounds; each starts a cluster for every set of indexes." default:"6"`
+	Duration    time.Duration `help:"How long the creates, and then the updates, run on each cluster." default:"5s"`
+	Connections int           `help:"Number of connections, each with one write in flight." default:"64"`
+	Records     uint64        `help:"Number of users to create first; the updates change these." default:"50000"`
+	Nodes       int           `help:"Number of nodes." default:"3"`
+	Bin         string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Dir         string        `help:"The clusters' data directory (default: tandem-index-writes in the temporary directory)." type:"path"`
+}
+
+// variant is a set of indexes, and the share of the throughput without indexes that it must reach.
+type variant struct {
+	indexes  string
+	minRatio float64
+}
+
+// variants are the clusters of a round. The first is the baseline.
+var variants = [...]variant{{"", 0}, {"email", 0.95}, {"email,group", 0.88}}
+
+// writeKinds are the loads that each cluster gets, in order.
+var writeKinds = [...]string{workload.OpCreate, workload.OpUpdate}
+
+// maxBusy is the share of the time that the generator may be busy, without being the limit of the throughput.
+const maxBusy = 0.9
+
+// throughput is the result of one load.
+type throughput struct {
+	rate float64 // successful writes per second
+	cpu  float64 // µs per successful write, of the nodes and the gateway together
+	busy float64 // see httpload.Result
+}
+
+// round has the results by variant and kind of write.
+type round [len(variants)][len(writeKinds)]throughput
+
+// Run prints the throughput of each variant, and returns a verdict if one misses its target.
+func (c writesCommand) Run(notice shutdown.Notice) error {
+	files, filesErr := limits.MaxOpenFiles()
+	_, _, connectionsErr := limits.Connections(c.Connections, limits.BaseFiles, files)
+	err := cmp.Or(
+		limits.CheckRange("--rounds", float64(c.Rounds), 1, 1000),
+		limits.CheckDuration("--duration", c.Duration, httpload.SlotWidth, 10*time.Minute),
+		limits.CheckRange("--connections", float64(c.Connections), 1, limits.MaxUsers),
+		limits.CheckRange("--records", float64(c.Records), 1, limits.MaxUsers),
+		limits.CheckClusterSize("--nodes", c.Nodes, load.DefaultLayout.Shards),
+		filesErr, connectionsErr)
+	if err != nil {
+		return err
+	}
+
+	rounds := make([]round, c.Rounds)
+	for r := range rounds {
+		// Rotate the order, because each cluster leaves the machine in a state that affects the next.
+		for turn := range variants {
+			v := (r + turn) % len(variants)
+			rounds[r][v], err = measureWrites(c, variants[v].indexes, notice)
+			if err != nil {
+				return err
+			}
+		}
+	}
+
+	text, verdicts := compareVariants(rounds)
+	fmt.Print(text)
+
+	return conclude(verdicts)
+}
+
+// measureWrites runs each kind of write in a closed loop against a new cluster.
+func measureWrites(c writesCommand, indexes string, notice shutdown.Notice) ([len(writeKinds)]throughput, error) {
+	var results [len(writeKinds)]throughput
+
+	dir := cmp.Or(c.Dir, filepath.Join(os.TempDir(), "tandem-index-writes"))
+	own := cluster.OpenOwn(cluster.OwnSettings{Nodes: c.Nodes, Shards: load.DefaultLayout.Shards, Bin: c.Bin, Dir: dir,
+		Indexes: indexes, Direct: true, Early: notice.Early, Running: notice.Clusters})
+	defer own.End()
+	if own.Err != nil {
+		return results, own.Err
+	}
+
+	service := target.Service{URL: "http://" + own.Plan.HTTP}
+	client := target.NewClient(service, load.Workers, true, load.FillTimeout, time.Now())
+	defer client.Close()
+	client.Early = notice.Early
+
+	// A write costs less before its shard's backup is in sync.
+	if err := cluster.AwaitSync(own.Plan.Addrs, cluster.StartLimit); err != nil {
+		return results, err
+	}
+	if err := fill(client, c.Records); err != nil {
+		return results, err
+	}
+
+	for i, kind := range writeKinds {
+		cpu := cluster.CPUTime(own.Plan.Dir)
+		result, err := httpload.Run(httpload.Load{Addr: netip.MustParseAddrPort(own.Plan.HTTP),
+			Connections: c.Connections, Duration: c.Duration, Budget: load.FillTimeout, Timeout: load.FillTimeout,
+			Stop: notice.Early, Vary: func(b []byte, n uint64) []byte { return appendWrite(b, kind, c.Records, n) }})
+		cpu = cluster.CPUTime(own.Plan.Dir) - cpu
+
+		switch {
+		case shutdown.Requested(notice.Early):
+			return results, cluster.ErrInterrupted
+		case err != nil:
+			return results, err
+		case result.Failed > 0 || result.Good == 0:
+			return results, fmt.Errorf("%d %ss succeeded, %d were rejected and %d failed: %s", result.Good, kind,
+				result.Rejected, result.Failed, cmp.Or(result.Failure, "raise --duration"))
+		}
+
+		results[i] = throughput{rate: float64(result.Good) / c.Duration.Seconds(),
+			cpu: float64(cpu.Microseconds()) / float64(result.Acknowledged), busy: result.Busy}
+		cluster.Tell("indexes %s: %.0f %ss/s, %.1f µs each, %d rejected; generator CPU %.0f %%\n",
+			load.EnabledIndexes(service), results[i].rate, kind, results[i].cpu, result.Rejected, 100*result.CPU)
+	}
+
+	return results, nil
+}
+
+// appendWrite appends request number n. A create adds a user after the first records. An update changes the email and
+// the group of one of those. Generated users have no character that JSON would escape.
+func appendWrite(b []byte, kind string, records, n uint64) []byte {
+	var body string
+	method := "POST"
+
+	if kind == workload.OpCreate {
+		u := workload.MakeUser(usersSeed, records+n)
+		body = `{"id":"` + u.ID + `","name":"` + u.Name + `","email":"` + u.Email + `","group":` +
+			strconv.FormatInt(u.Group, 10) + "}"
+	} else {
+		method = "PUT"
+		u := workload.MakeUser(usersSeed, n%records)
+		pass := n / records
+		group := 1 + (uint64(u.Group)+pass)%workload.Groups
+		body = `{"id":"` + u.ID + `","email":"` + strconv.FormatUint(pass, 10) + "." + u.Email + `","group":` +
+			strconv.FormatUint(group, 10) + "}"
+	}
+
+	return fmt.Appendf(b, "%s /api/user/ HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\n"+
+		"Content-Length: %d\r\n\r\n%s", method, len(body), body)
+}
+
+// compareVariants returns a table of the medians over all rounds, and a verdict for each target that they miss.
+func compareVariants(rounds []round) (string, []verdict.Verdict) {
+	var b strings.Builder
+	var verdicts []verdict.Verdict
+	table := tabwriter.NewWriter(&b, 0, 8, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprint(table, "\nwrite\tindexes\twrites/s\tratio\tper round\tserver CPU (µs)\tratio\t\n")
+
+	for k, kind := range writeKinds {
+		var base throughput
+		for v, one := range variants {
+			var rates, cpus, busy, ratios []float64
+			for _, r := range rounds {
+				rates = append(rates, r[v][k].rate)
+				cpus = append(cpus, r[v][k].cpu)
+				busy = append(busy, r[v][k].busy)
+				ratios = append(ratios, r[v][k].rate/r[0][k].rate)
+			}
+
+			t := throughput{median(rates), median(cpus), median(busy)}
+			if v == 0 {
+				base = t
+			}
+			name := cmp.Or(one.indexes, "none")
+			fmt.Fprintf(table, "%s\t%s\t%.0f\t%.3f\t%.2f to %.2f\t%.1f\t%.3f\t\n", kind, name, t.rate, t.rate/base.rate,
+				slices.Min(ratios), slices.Max(ratios), t.cpu, t.cpu/base.cpu)
+
+			if t.busy > maxBusy {
+				reason := fmt.Sprintf("%s, indexes %s: the generator was busy for %.0f %% of the time", kind, name, 100*t.busy)
+				verdicts = append(verdicts, verdict.Verdict{Code: verdict.ExitLagged, Reasons: []string{reason}})
+			}
+			if t.rate < one.minRatio*base.rate {
+				reason := fmt.Sprintf("%s, indexes %s: the throughput is below %v of that without", kind, name, one.minRatio)
+				verdicts = append(verdicts, verdict.Verdict{Code: verdict.ExitAssert, Reasons: []string{reason}})
+			}
+		}
+	}
+	_ = table.Flush() // a strings.Builder never fails
+
+	return b.String(), verdicts
+}
+
+// median returns the median of some values.
+func median(values []float64) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
