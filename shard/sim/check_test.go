@@ -40,10 +40,12 @@ func (w *simWorld) settled() string {
 				a.Log.Wiping, b.Log.Wiping)
 		case a.View.Leader != shard.PreferredLeaders(w.plan.layout, &w.newest().Topology, views)[s]:
 			return fmt.Sprintf("shard %d is led by node %d, want its preferred leader", s, a.View.Leader)
+		case w.hasIndexes() && w.indexesSettled(s) != "":
+			return w.indexesSettled(s)
 		}
 	}
 	for _, op := range w.ops {
-		if op.respondedAt == 0 && w.now < op.invoked+w.plan.budget {
+		if op.respondedAt == 0 && !op.unindexed && w.now < op.invoked+w.plan.budget {
 			return "some requests are still waiting for a response"
 		}
 	}
@@ -97,6 +99,7 @@ func (w *simWorld) verify() {
 		states, byRequest := w.replay(s)
 		w.verifyFeeds(s, states)
 		w.verifyEventLogs(s)
+		w.verifyIndexes(s)
 		var ops []*simOp
 		for _, op := range w.ops {
 			if op.shard == s && op.respondedAt != 0 && op.former == nil {
@@ -190,6 +193,10 @@ func (w *simWorld) checkResponse(op *simOp, states []map[string]shard.Record,
 			return at
 		}
 	}
+	if op.filter.Fields != 0 {
+		w.fail("shard %d: client %d at %.3f ms: the query %+v (kind %d) found %d users %+v, which matches no state from LSN %d to %d",
+			op.shard, op.client, float64(op.respondedAt)/float64(ms), op.filter, op.kind, op.reply.Users, op.page, op.floor, op.ceil)
+	}
 	w.fail("shard %d: client %d at %.3f ms: request %+v (kind %d) got response %+v %+v, which matches no state from LSN %d to %d",
 		op.shard, op.client,
 		float64(op.respondedAt)/float64(ms), op.change, op.kind, op.reply, op.page, op.floor,
@@ -202,9 +209,9 @@ func (w *simWorld) matchesState(op *simOp, state map[string]shard.Record) bool {
 	current, exists := state[op.change.ID]
 	switch op.kind {
 	case opCount:
-		return op.reply.Users == uint64(len(state))
+		return op.reply.Users == uint64(len(selected(op.filter, state)))
 	case opList:
-		return listMatchesState(op, state)
+		return listMatchesState(op, selected(op.filter, state))
 	case opGet:
 		return exists == (op.reply.Result == shard.Found) && (!exists || current == op.reply.Record)
 	}

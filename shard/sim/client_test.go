@@ -26,10 +26,12 @@ type simOp struct {
 	abandoned   bool // no further attempts are made
 	rejected    bool // a rejection arrived but was not accepted as final
 	drained     bool // the drain for a cutover has rejected it
+	unindexed   bool // a node has refused it for lack of an index
 	client      int
 	kind        opKind
 	shard       int
 	change      shard.Change
+	filter      shard.Filter // count and list only
 	invoked     int64
 	respondedAt int64 // when the final response arrived; 0 until then
 	reply       shard.Reply
@@ -93,6 +95,9 @@ func (w *simWorld) client(number, count int) {
 	if w.rng.Float64() < w.plan.reads {
 		op.kind, op.offset, op.limit = opGet+opKind(w.rng.IntN(3)), uint64(count%3), uint64(1+count/3%5)
 	}
+	if w.hasIndexes() {
+		w.drawIndexed(op)
+	}
 	if w.repeats {
 		w.repeat(op)
 	}
@@ -111,6 +116,10 @@ func (w *simWorld) client(number, count int) {
 	w.attempt(op, gate, first)
 	var watch func()
 	watch = func() {
+		if op.unindexed {
+			w.client(number, count+1)
+			return
+		}
 		if op.respondedAt == 0 && w.now < op.invoked+w.plan.budget {
 			w.after(2*ms, watch)
 			return
@@ -309,6 +318,10 @@ func (w *simWorld) handleRequest(n *simNode, t *simAttempt, caller shard.Caller,
 	if disk.corrupt && op.kind != opWrite { // the read hits the corruption
 		w.detectCorruption(n, op.shard)
 	}
+	if op.filter.Fields != 0 {
+		w.query(n, t)
+		return
+	}
 	e := &replica.Event{Shard: op.shard, Caller: caller, Relayed: caller != shard.Caller(t), Change: op.change,
 		Deadline: deadline,
 		Began:    w.clock(n)}
@@ -379,6 +392,8 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 			if w.plan.resizes {
 				w.checkServers(op.shard)
 			}
+		case reply.Reason == unindexed && op.attempts > 1: // both replicas have had their turn
+			op.unindexed, op.abandoned = true, true
 		case !t.done && reply.Refusal == shard.NotLeader:
 			w.retry(t, ms)
 		case !t.done:

@@ -51,6 +51,7 @@ type simShard struct {
 	family  bool          // it has a column family; tracked only in runs with operations
 	events  []shard.Entry // the event log; append-only
 	trimmed uint64        // the events up to this LSN count as deleted
+	indexes simIndexes
 }
 
 // copyAtStart returns what a starting process finds of the shard.
@@ -72,6 +73,7 @@ type simPart struct {
 	entries []views.SavedEntry
 	probed  func()        // set for a probe (a timed, empty write); called when it is synced
 	events  []shard.Entry // what it adds to the event log
+	index   *indexWrite   // nil in runs without indexes
 }
 
 func newSimDisk(l shard.Layout, slow int64) simDisk {
@@ -101,7 +103,7 @@ func (d *simDisk) savedEntries() []views.SavedEntry {
 
 func (s *simShard) wipe() {
 	s.records, s.last, s.history, s.filled, s.corrupt = map[string]shard.Record{}, 0, nil, nil, false
-	s.events, s.trimmed = nil, 0
+	s.events, s.trimmed, s.indexes = nil, 0, simIndexes{}
 }
 
 // window returns the entries whose request ids are remembered: those received with a snapshot, followed by the logged
@@ -177,10 +179,17 @@ func (d *simDisk) apply(w *simWorld, n *simNode, p *simPart) {
 		}
 	}
 	s.take(p)
-	if p.effect.Kind == replica.Persist {
+	switch t := &n.tables[p.shard]; {
+	case p.isIndexTask() && p.index.cleared != 0: // a range deletion goes to RocksDB immediately
+		t.unwritten = append(t.unwritten, *p)
+		t.catchUp()
+	case p.isIndexTask(), p.effect.Kind == replica.Persist:
 		w.queueForRocksDB(n, p)
-	} else if p.effect.Kind != replica.PersistSuffix {
-		n.tables[p.shard] = tablesOf(s)
+	case p.effect.Kind != replica.PersistSuffix:
+		*t = tablesOf(s)
+	}
+	if w.hasIndexes() {
+		w.checkStoredIndexes(n, p.shard)
 	}
 }
 
@@ -265,7 +274,9 @@ func (w *simWorld) stored(n *simNode, group []simPart) {
 		case p.effect.Kind == replica.PersistSuffix:
 			w.step(n, &replica.Event{Kind: replica.SuffixStored, Shard: p.shard, Applied: p.effect.Applied,
 				LSN: p.effect.Suffix.End, Epoch: p.effect.Suffix.Marker})
-		case p.effect.Kind == replica.PersistHistory:
+		case p.isIndexTask() && p.index.cleared == 0:
+			w.step(n, &replica.Event{Kind: replica.DiskStored, Shard: p.shard, LSN: p.effect.LSN})
+		case p.isIndexTask(), p.effect.Kind == replica.PersistHistory:
 			w.step(n, &replica.Event{Kind: replica.DiskStored, Shard: p.shard, LSN: p.effect.LSN,
 				Written: p.effect.LSN})
 		case p.effect.Kind == replica.Persist:

@@ -36,7 +36,7 @@ func copyShards(list []*simShard) []*simShard {
 	for i, s := range list {
 		c := *s
 		c.records, c.history, c.filled = maps.Clone(s.records), slices.Clone(s.history), slices.Clone(s.filled)
-		c.events = slices.Clip(s.events)
+		c.events, c.indexes = slices.Clip(s.events), s.indexes.clone()
 		all[i] = &c
 	}
 	return all
@@ -139,6 +139,7 @@ func (s *simShard) take(p *simPart) {
 			}
 		}
 	}
+	s.indexes.take(p.index)
 }
 
 // corruptLog kills a node and makes one batch of its log unreadable, or truncates the log. If the node may have the
@@ -214,13 +215,14 @@ func (w *simWorld) recover(n *simNode) {
 				continue
 			}
 			same := found.last == before.last && reflect.DeepEqual(found.records, before.records) &&
-				reflect.DeepEqual(found.history, before.history) && reflect.DeepEqual(found.suffix, before.suffix)
+				reflect.DeepEqual(found.history, before.history) && reflect.DeepEqual(found.suffix, before.suffix) &&
+				found.indexes.equal(before.indexes)
 			if !same && !slices.Contains(verdict.Missing, s) && verdict.End == shard.DamagedEnd {
 				w.fail("node %d: shard %d lost writes to WAL corruption, but recovery did not report it: got LSN %d, want %d", n.number,
 					s, found.last, before.last)
 			}
 			before.records, before.last, before.history, before.filled = found.records, found.last, found.history, found.filled
-			before.suffix, before.kept, before.events = found.suffix, found.kept, found.events
+			before.suffix, before.kept, before.events, before.indexes = found.suffix, found.kept, found.events, found.indexes
 		}
 		d.entries = entries
 		for _, s := range verdict.Missing {

@@ -145,6 +145,10 @@ func (w *simWorld) wipe(n *simNode, down int64) {
 	w.kill(n, down)
 	n.disk = newSimDisk(w.plan.layout, w.plan.slow[n.number])
 	w.newStore(n)
+	if w.hasIndexes() {
+		n.enabled = 0
+		w.announceIndexes(n)
+	}
 }
 
 // corruptReplica corrupts one of a node's replicas, so that every read of it fails its checksum. To keep an intact copy

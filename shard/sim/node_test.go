@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/shard/views"
@@ -58,6 +59,9 @@ type simNode struct {
 	storesAtStart   int              // the value of stores when its process started as a member
 	logDamaged      bool             // its WAL was corrupted at some time
 	heldNotice      *lease.Event     // see holdsNotice
+	indexes         []index.State    // by shard
+	enabled         shard.IndexSet   // the indexes that it knows of
+	learnsAt        int64            // when it learns of the latest change to them
 }
 
 func newSimNode(w *simWorld, number int) *simNode {
@@ -130,6 +134,7 @@ func (w *simWorld) boot(number int) {
 	n.tickAt, n.repairs = make([]int64, w.plan.slots), make([]shard.Repairs, w.plan.slots)
 	n.repairing, n.learnt = make([]simRepair, w.plan.layout.Shards), make([]views.State, w.plan.slots)
 	n.tables, n.reported = make([]simTables, w.plan.layout.Shards), w.now
+	n.indexes = make([]index.State, w.plan.layout.Shards)
 	shared, ends := make([][]int, w.plan.slots), make([]shard.Position, w.plan.layout.Shards)
 	for s := range w.plan.layout.Shards {
 		first, second := shard.Pair(w.plan.layout, s)
@@ -144,10 +149,10 @@ func (w *simWorld) boot(number int) {
 		d := n.disk.shards[s]
 		corrupt := shard.MarkHolds(n.disk.marks[s], n.member, n.disk.copyOf(s))
 		if d.last == 0 && !corrupt {
-			d.wipe()
-			n.disk.writeAhead.shards[s].wipe() // the base state for later starts must match
+			d.wipeAtStart()
+			n.disk.writeAhead.shards[s].wipeAtStart() // the base state for later starts must match
 		}
-		n.tables[s] = tablesOf(d)
+		n.tables[s], n.indexes[s] = tablesOf(d), index.Load(d.indexes.progress)
 		r := replica.New(replica.Config{Shard: s, Self: number, Name: fmt.Sprint("db-", number),
 			Peer: fmt.Sprint("db-", peer), LSN: d.last,
 			History: append([]shard.Position(nil), d.history...), CacheSize: s % 3, Window: d.window(),
@@ -188,6 +193,9 @@ func (w *simWorld) boot(number int) {
 		}
 	}
 	w.ticks(n)
+	if w.hasIndexes() {
+		w.runIndexer(n)
+	}
 	for peer := range w.nodes {
 		if peer != number {
 			w.dial(n, peer, false)

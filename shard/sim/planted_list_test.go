@@ -458,4 +458,27 @@ var plantedBugs = []planted{
 		{"../feed/copy.go", "if user.LSN <= p.Position.LSN {", "if true {"}}},
 	{rule: "R53", name: "a copy is complete at its last page", feed: true, seed: feedSeeds + 16, slow: true, edits: []edit{
 		{"../feed/copy.go", "p.Phase, p.After = Settling, \"\"", "p.Phase, p.After = Live, \"\""}}},
+
+	{rule: "R54", name: "an email change leaves the old record", index: true, seed: indexSeeds, edits: []edit{
+		{"../index/maintain.go", "if existed && isIndexed(i, &before) {", "if existed && (!exists || i != shard.EmailIndex) && isIndexed(i, &before) {"}}},
+	{rule: "R54", name: "a group's count is replayed twice", index: true, seed: indexSeeds + 14, edits: []edit{
+		{"../recovery.go", "return applied < sequence", "return applied <= sequence"}}},
+	{rule: "R54", name: "the old values ignore the pending writes", index: true, seed: indexSeeds + 2, slow: true, edits: []edit{
+		{"../replica/write.go", "EmailHash: shard.EmailHash(current.Email), Group: current.Group}", "EmailHash: shard.EmailHash(e.Current.Email), Group: e.Current.Group}"}}},
+	{rule: "R55", name: "a backfill overwrites a newer write", index: true, seed: indexSeeds, edits: []edit{
+		{"../index/backfill.go", "range slices.Backward(since) {", "range slices.Backward(since[:0]) {"}}},
+	{rule: "R55", name: "an entry without the old values leaves the index valid", index: true, seed: indexSeeds + 4, slow: true, edits: []edit{
+		{"../index/maintain.go", "\t\t\t\ts = Invalidate(s, i)\n", ""}}},
+	{rule: "R55", name: "a task is applied after the state has changed", index: true, seed: indexSeeds + 2, slow: true, edits: []edit{
+		{"../index/backfill.go", "if t.Serial != s.Serial {", "if t.Serial > s.Serial {"}}},
+	{rule: "R55", name: "an index is published before RocksDB has it", index: true, seed: indexSeeds, slow: true, edits: []edit{
+		{"../index/backfill.go", "s.Progress[i] = t.End\n", "s.Progress[i] = t.End\n\t\t\tif t.End == Complete {\n\t\t\t\ts.Ready |= shard.IndexBit(i)\n\t\t\t}\n"}}},
+	{rule: "R55", name: "a write to a bucket that is done is skipped", index: true, seed: indexSeeds + 2, slow: true, edits: []edit{
+		{"../index/maintain.go", "case int16(bucket) >= s.Progress[i]:", "case s.Progress[i] < Complete:"}}},
+	{rule: "R55", name: "a snapshot's users are not indexed", index: true, seed: indexSeeds + 4, slow: true, edits: []edit{
+		{"../index/maintain.go", "if int16(bucket) < p[i] &&", "if int16(bucket) < -p[i] &&"}}},
+	{rule: "R55", name: "a stale index is never rebuilt", index: true, seed: indexSeeds + 4, slow: true, edits: []edit{
+		{"../index/backfill.go", "case buckets == Stale, buckets > 0", "case buckets == Stale:\n\t\tcase buckets > 0"}}},
+	{rule: "R56", name: "a lookup ignores the unapplied entries", index: true, seed: indexSeeds, slow: true, edits: []edit{
+		{"../replica/index.go", "slices.Concat(r.Log.Overlay.Stored, r.Log.Overlay.Storing)", "slices.Concat(r.Log.Overlay.Stored[:0])"}}},
 }

@@ -33,6 +33,7 @@ type planted struct {
 	resize     bool   // search with runs in which nodes are added, drained and replaced
 	witness    bool   // search with runs in which leaders name witnesses
 	feed       bool   // search with runs that have consumers of the change feed
+	index      bool   // search with runs that have indexes
 	slow       bool   // catching it takes more than a second or two
 	unreached  string // why the simulator cannot catch it; "" if it can
 	edits      []edit
@@ -132,7 +133,8 @@ func runWithBug(t *testing.T, bug planted) string {
 		kind = "-sim.single"
 	}
 	return run("-sim.seeds=1000000", kind, fmt.Sprint("-sim.resize=", bug.resize), fmt.Sprint("-sim.witness=", bug.witness),
-		fmt.Sprint("-sim.feed=", bug.feed), fmt.Sprint("-sim.from=", *plantedFrom), fmt.Sprint("-sim.seconds=", plantedFor.Seconds()))
+		fmt.Sprint("-sim.feed=", bug.feed), fmt.Sprint("-sim.index=", bug.index),
+		fmt.Sprint("-sim.from=", *plantedFrom), fmt.Sprint("-sim.seconds=", plantedFor.Seconds()))
 }
 
 // The seeds that catch planted bugs pass on the unmodified sources.

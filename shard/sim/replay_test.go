@@ -45,5 +45,9 @@ func (w *simWorld) checkReplay(n *simNode) {
 			w.fail("node %d: shard %d is missing writes after WAL replay: RocksDB had batches up to %d, the WAL was pruned up to %d",
 				n.number, s, applied, pruned)
 		}
+		if !found[s].indexes.equal(given[s].indexes) {
+			w.fail("node %d shard %d: WAL replay after batch %d changes the indexes: got %v, want %v", n.number, s, applied,
+				found[s].indexes, given[s].indexes)
+		}
 	}
 }

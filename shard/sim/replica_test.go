@@ -19,6 +19,9 @@ func (w *simWorld) sendToReplica(n *simNode, peer int, e *replica.Event) {
 	w.on(n, *p-w.now, func() { w.step(n, e) })
 }
 
+// hangs reports whether a node's replica loop hangs, or has yet to handle the events that were queued meanwhile.
+func (w *simWorld) hangs(n *simNode) bool { return w.now < n.held[1] || len(n.queued) > 0 }
+
 // hold queues an event while the replica loop hangs. The events are delivered in order when it resumes.
 func (w *simWorld) hold(n *simNode, e *replica.Event) {
 	n.queued = append(n.queued, e)
@@ -47,11 +50,11 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 		return
 	}
 	e.OldPeer = w.plan.oldPeers
-	if w.now < n.held[1] || len(n.queued) > 0 {
+	if w.hangs(n) {
 		w.hold(n, e)
 		return
 	}
-	e.Now = w.clock(n)
+	e.Now, e.Indexed = w.clock(n), n.enabled != 0
 	if e.Kind == replica.WriteAsked && e.Began == 0 {
 		if n.disk.shards[e.Shard].corrupt {
 			w.detectCorruption(n, e.Shard)
@@ -206,6 +209,9 @@ func (w *simWorld) persist(n *simNode, s int, fx *replica.Effect) {
 	part := simPart{shard: s, effect: *fx}
 	if w.plan.retention != noEvents && (fx.Kind == replica.Persist || fx.Kind == replica.PersistRecords) {
 		part.events = fx.Entries
+	}
+	if w.hasIndexes() {
+		part.index = w.maintainIndexes(n, s, fx)
 	}
 	n.counts[s] = n.counts[s].afterSubmit(fx)
 	switch fx.Kind {

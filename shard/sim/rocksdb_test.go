@@ -13,13 +13,14 @@ type simTables struct {
 	records   map[string]shard.Record
 	last      uint64
 	events    []shard.Entry
+	indexes   simIndexes
 	unwritten []simPart // logged parts that RocksDB lacks
 }
 
 // tablesOf returns RocksDB's contents when it has caught up with the log. That is the case after a start, and after any
-// write other than log entries, since those go to RocksDB immediately.
+// write other than log entries and backfills, since those go to RocksDB immediately.
 func tablesOf(s *simShard) simTables {
-	return simTables{records: maps.Clone(s.records), last: s.last, events: slices.Clip(s.events)}
+	return simTables{records: maps.Clone(s.records), last: s.last, events: slices.Clip(s.events), indexes: s.indexes.clone()}
 }
 
 // queueForRocksDB records a logged part that has not reached RocksDB. After a delay it is written, together with
@@ -39,9 +40,16 @@ func (w *simWorld) writeTables(n *simNode, s int) {
 	if len(t.unwritten) == 0 { // a later immediate write has already brought RocksDB up to date
 		return
 	}
+	t.catchUp()
+	w.report(n, func() { w.step(n, &replica.Event{Kind: replica.TablesWritten, Shard: s, Written: t.last}) })
+}
+
+// catchUp writes the parts that RocksDB lacks.
+func (t *simTables) catchUp() {
 	for k := range t.unwritten {
 		p := &t.unwritten[k]
 		t.events = append(t.events, p.events...)
+		t.indexes.take(p.index)
 		for i := range p.effect.Entries {
 			e := &p.effect.Entries[i]
 			delete(t.records, e.ID)
@@ -52,7 +60,6 @@ func (w *simWorld) writeTables(n *simNode, s int) {
 		}
 	}
 	t.unwritten = nil
-	w.report(n, func() { w.step(n, &replica.Event{Kind: replica.TablesWritten, Shard: s, Written: t.last}) })
 }
 
 // whenScannable calls open once RocksDB has the writes up to an LSN. A waiting scan makes RocksDB write early.

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"tandem/shard"
 )
 
 var (
@@ -27,6 +29,7 @@ var (
 	simResize   = flag.Bool("sim.resize", false, "run the seeds in which nodes are added, drained and replaced")
 	simWitness  = flag.Bool("sim.witness", false, "run the seeds in which leaders name witnesses")
 	simFeed     = flag.Bool("sim.feed", false, "run the seeds that have consumers of the change feed")
+	simIndex    = flag.Bool("sim.index", false, "run the seeds in which indexes are created, queried and dropped")
 	simVariants = flag.Bool("sim.variants", false, "run the variants of the first seed: the same plan with different random draws")
 	simFault    = flag.String("sim.fault", "", "run only single-fault seeds that inject the fault with this name")
 	simSeconds  = flag.Float64("sim.seconds", 0, "stop starting runs in TestSimMany after this many seconds; 0 for no limit")
@@ -142,6 +145,11 @@ func TestSim(t *testing.T) {
 		report = runSeeds(first+from%(witnessSeeds-resizeSeeds), 1000, 1, fresh/2, 1)
 		report.log(t, time.Since(began), false)
 	}
+	for _, kind := range []uint64{indexSeeds, indexSeeds | resizeSeeds, indexSeeds | witnessSeeds} {
+		began = time.Now()
+		report = runSeeds(kind|from%indexSeeds, 1000, 1, fresh/8, 1)
+		report.log(t, time.Since(began), false)
+	}
 }
 
 // TestSimFeeds runs consumers of the change feed through ordinary faults, moves and witnesses.
@@ -169,6 +177,24 @@ func TestSimEventLogs(t *testing.T) {
 	}
 }
 
+// TestSimIndexes checks that a few fixed seeds reach the situations that the rules for indexes are about.
+func TestSimIndexes(t *testing.T) {
+	began := time.Now()
+	report := runSeeds(indexSeeds, 10, 2, 0, 1)
+	report.log(t, time.Since(began), false)
+
+	for _, what := range []string{"query by email", "query by group", "task clear", "a task is outdated",
+		"entries follow a backfill's scan", "an entry without the old values makes it stale", "record derived from a snapshot"} {
+		if report.counters["index: "+what] == 0 {
+			t.Errorf("no run counted %q", what)
+		}
+	}
+
+	if last := simEmails[len(simEmails)-2:]; shard.EmailHash(last[0]) != shard.EmailHash(last[1]) {
+		t.Errorf("the emails %q have different hashes, want a collision", last)
+	}
+}
+
 // TestSimMany is the test that "make sim" runs. Without flags it runs only a few seeds.
 func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)
@@ -180,6 +206,9 @@ func TestSimMany(t *testing.T) {
 	}
 	if *simFeed {
 		from |= feedSeeds
+	}
+	if *simIndex {
+		from |= indexSeeds
 	}
 	switch {
 	case *simVariants:
@@ -208,7 +237,7 @@ func TestSimReplay(t *testing.T) {
 
 // A seed produces the same trace twice in this process, and once more in another process.
 func TestSimSameTrace(t *testing.T) {
-	for _, seed := range []uint64{2, 3, 4, 14, resizeSeeds + 2, feedSeeds + 4} {
+	for _, seed := range []uint64{2, 3, 4, 14, resizeSeeds + 2, feedSeeds + 4, indexSeeds + 4} {
 		first, second := fnv.New64a(), fnv.New64a()
 		runSim(seed, first, -1)
 		runSim(seed, second, -1)

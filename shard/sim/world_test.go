@@ -89,6 +89,7 @@ type plan struct {
 	cancels         int       // roughly the percentage of operations that are cancelled
 	lateStates      int64     // maximum delay of a state on its way to a lease loop, or of a proposal from it
 	retention       retention // what the replicas keep in their event logs
+	index           indexPlan
 }
 
 // simWorld is the state of one run: the cluster, its clients, the event queue and what the checks have recorded.
@@ -137,6 +138,8 @@ type simWorld struct {
 	consumers   []*simConsumer // of the change feed
 	feedsAway   bool           // the consumers stay disconnected
 	feedsEnding bool           // the consumers catch up, and then stop
+
+	enabled shard.IndexSet // the indexes that the operator has created
 
 	// observer, if not nil, is called for every step before its effects are carried out.
 	observer func(n *simNode, part string, event, effects any)
@@ -262,7 +265,8 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	if p.unequal && times.IntN(2) == 0 { // other faults would mostly mask the effect of unequal lease times
 		p.faults, p.triggers = nil, nil
 	}
-	return planEventLog(seed, planWitness(seed, planResize(seed, planBusy(seed, planStorage(seed, p)))))
+	p = planWitness(seed, planResize(seed, planBusy(seed, planStorage(seed, p))))
+	return planEventLog(seed, planIndexes(seed, p))
 }
 
 // variantStride separates the variants of a seed: runs with the same plan but different random draws.
@@ -326,6 +330,9 @@ func (w *simWorld) run() *simWorld {
 		w.client(c, 0)
 	}
 	w.startConsumers()
+	if w.hasIndexes() {
+		w.after(w.delay(100*ms), w.changeIndexes)
+	}
 	if w.plan.scrubs {
 		w.scrub()
 	}

@@ -1,0 +1,174 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+
+	"tandem/shard"
+	"tandem/shard/index"
+)
+
+// simIndexes is what a shard's column family has of its indexes.
+type simIndexes struct {
+	progress index.Progress
+	records  map[indexRecord]bool
+	counts   map[int64]int // by group, without zeros; only ever added to, so a repeated change shows
+}
+
+// indexRecord is the key of an index record. value is an email's hash or a group.
+type indexRecord struct {
+	index shard.Index
+	value int64
+	id    string
+}
+
+// indexWrite is what a part does to the indexes, in the order of its fields.
+type indexWrite struct {
+	task     bool // the part has nothing else; its effect has only the LSN that the disk reports
+	cleared  shard.IndexSet
+	changes  []index.Change
+	progress *index.Progress // nil if it is unchanged
+}
+
+func (p *simPart) isIndexTask() bool { return p.index != nil && p.index.task }
+
+func (x simIndexes) clone() simIndexes {
+	return simIndexes{x.progress, maps.Clone(x.records), maps.Clone(x.counts)}
+}
+
+func (x simIndexes) equal(y simIndexes) bool {
+	return x.progress == y.progress && maps.Equal(x.records, y.records) && maps.Equal(x.counts, y.counts)
+}
+
+// take applies a write, which may be nil.
+func (x *simIndexes) take(write *indexWrite) {
+	if write == nil {
+		return
+	}
+	if x.records == nil {
+		x.records, x.counts = map[indexRecord]bool{}, map[int64]int{}
+	}
+
+	maps.DeleteFunc(x.records, func(r indexRecord, _ bool) bool { return shard.HasIndex(write.cleared, r.index) })
+	if shard.HasIndex(write.cleared, shard.GroupIndex) {
+		clear(x.counts)
+	}
+
+	for _, c := range write.changes {
+		record := indexRecord{c.Index, int64(c.Row.EmailHash), c.Row.ID}
+		if c.Index == shard.GroupIndex {
+			record.value = c.Row.Group
+		}
+
+		delta := 1
+		x.records[record] = true
+		if c.Remove {
+			delta = -1
+			delete(x.records, record)
+		}
+
+		if c.Index == shard.GroupIndex {
+			x.counts[record.value] += delta
+			if x.counts[record.value] == 0 {
+				delete(x.counts, record.value)
+			}
+		}
+	}
+
+	if write.progress != nil {
+		x.progress = *write.progress
+	}
+}
+
+// wipeAtStart deletes what an interrupted snapshot has left in a shard without a log. Like a real node, it keeps the
+// progress of the indexes if the shard has nothing else, or has a suffix.
+func (s *simShard) wipeAtStart() {
+	progress := s.indexes.progress
+	hasData := len(s.records)+len(s.filled)+len(s.events) > 0
+
+	s.wipe()
+	if !hasData || s.suffix.Named > 0 {
+		s.indexes.progress = progress
+	}
+}
+
+// indexProblem returns "" if the indexes that are not stale have exactly the users of the buckets that are done, and
+// otherwise describes the difference. It does not use package index, so that it does not share its bugs.
+func (w *simWorld) indexProblem(x simIndexes, users map[string]shard.Record) string {
+	want := simIndexes{x.progress, map[indexRecord]bool{}, map[int64]int{}}
+	for id, u := range users {
+		_, bucket := shard.ShardOf(w.plan.layout, id)
+		if int16(bucket) < x.progress[shard.EmailIndex] && u.Email != "" {
+			want.records[indexRecord{shard.EmailIndex, int64(shard.EmailHash(u.Email)), id}] = true
+		}
+		if int16(bucket) < x.progress[shard.GroupIndex] {
+			want.records[indexRecord{shard.GroupIndex, u.Group, id}] = true
+			want.counts[u.Group]++
+		}
+	}
+
+	for record := range x.records {
+		if x.progress[record.index] == index.Stale {
+			want.records[record] = true
+		}
+	}
+	if x.progress[shard.GroupIndex] == index.Stale {
+		want.counts = x.counts
+	}
+
+	if x.equal(want) {
+		return ""
+	}
+
+	return fmt.Sprintf("the indexes differ from the users: got %v, want %v", x, want)
+}
+
+// checkStoredIndexes compares the indexes on a node's disk with the users there. They must agree after every part,
+// because a crash can end the WAL anywhere.
+func (w *simWorld) checkStoredIndexes(n *simNode, s int) {
+	d := n.disk.shards[s]
+	if d.corrupt || w.marked(n.number, s) {
+		return
+	}
+
+	if problem := w.indexProblem(d.indexes, d.records); problem != "" {
+		w.fail("node %d shard %d at LSN %d: %s", n.number, s, d.last, problem)
+	}
+}
+
+// indexesSettled returns "" if both replicas of a shard have built the enabled indexes and removed the others, and
+// otherwise describes what is missing.
+func (w *simWorld) indexesSettled(s int) string {
+	var want index.Progress
+	for i := range shard.NumIndexes {
+		if shard.HasIndex(w.enabled, i) {
+			want[i] = index.Complete
+		}
+	}
+
+	first, second := w.pairOf(s)
+	for _, n := range []*simNode{w.nodes[first], w.nodes[second]} {
+		got, stored := n.indexes[s], n.tables[s].indexes.progress
+		if n.learnsAt >= w.now || got.Ready != w.enabled || got.Progress != want || stored != want {
+			return fmt.Sprintf("node %d shard %d: got the indexes %+v, and the progress %v in RocksDB; want %02b ready",
+				n.number, s, got, stored, w.enabled)
+		}
+	}
+
+	return ""
+}
+
+// verifyIndexes compares the indexes of both replicas of a shard with their users, on disk and in RocksDB.
+func (w *simWorld) verifyIndexes(s int) {
+	if !w.hasIndexes() {
+		return
+	}
+
+	first, second := w.pairOf(s)
+	for _, n := range []*simNode{w.nodes[first], w.nodes[second]} {
+		w.checkStoredIndexes(n, s)
+		if problem := w.indexProblem(n.tables[s].indexes, n.tables[s].records); problem != "" {
+			w.fail("node %d shard %d, in RocksDB: %s", n.number, s, problem)
+		}
+	}
+}

@@ -1,0 +1,215 @@
+package sim
+
+import (
+	"math/rand/v2"
+
+	"tandem/shard"
+	"tandem/shard/index"
+	"tandem/shard/replica"
+)
+
+// indexSeeds is a bit in a seed. In runs that have it, an operator creates and drops indexes, and clients query them.
+// It combines with the other kinds of seeds.
+const indexSeeds = 1 << 47
+
+// allIndexes is the set of all indexes.
+const allIndexes = shard.IndexSet(1<<shard.NumIndexes - 1)
+
+// indexPlan is the part of a plan that concerns indexes. It is zero in runs without them. Durations are in nanoseconds.
+type indexPlan struct {
+	every   int64 // maximum time between two changes of the enabled set
+	learn   int64 // maximum time until a node learns of a change
+	read    int64 // maximum time between a task's scan and its arrival at the replica's loop
+	buckets int   // maximum number of buckets in a Fill task
+}
+
+// planIndexes gives indexes to the runs whose seeds have the bit indexSeeds.
+func planIndexes(seed uint64, p plan) plan {
+	if seed&indexSeeds == 0 {
+		return p
+	}
+
+	rng := rand.New(rand.NewPCG(seed, 61))
+	p.index = indexPlan{
+		every:   []int64{150 * ms, 600 * ms, 600 * ms, 2000 * ms}[rng.IntN(4)],
+		learn:   []int64{2 * ms, 60 * ms, 300 * ms}[rng.IntN(3)],
+		read:    []int64{ms, 15 * ms, 50 * ms}[rng.IntN(3)],
+		buckets: []int{64, 160, 512}[rng.IntN(3)],
+	}
+	p.keys = 2 + rng.IntN(7)
+	p.diverges, p.oldPeers = false, false // those runs add users behind the replica's back
+
+	return p
+}
+
+func (w *simWorld) hasIndexes() bool { return w.plan.index != indexPlan{} }
+
+// changeIndexes acts as the operator until the load ends. The enabled set is not replicated by Raft here: each node
+// just learns of a change after its own delay.
+func (w *simWorld) changeIndexes() {
+	if w.loadEnded {
+		return
+	}
+
+	// Entries lack their old values only while the leader knows of no index at all, so drop all indexes often.
+	lasts := w.delay(w.plan.index.every)
+	if w.enabled != 0 && w.chance(40) {
+		w.enabled, lasts = 0, 1+lasts/4
+	} else {
+		w.enabled = 1 + shard.IndexSet(w.rng.IntN(int(allIndexes)))
+	}
+	w.tracef("the enabled indexes are now %02b", w.enabled)
+
+	for _, n := range w.nodes {
+		w.announceIndexes(n)
+	}
+	if w.chance(20) {
+		w.after(w.delay(lasts), w.rejectIndexes)
+	}
+	w.after(lasts, w.changeIndexes)
+}
+
+// announceIndexes lets a node learn the enabled set after a delay. It never goes back to an earlier set.
+func (w *simWorld) announceIndexes(n *simNode) {
+	enabled := w.enabled
+	n.learnsAt = max(n.learnsAt, w.now+w.delay(w.plan.index.learn))
+	w.after(n.learnsAt-w.now, func() { n.enabled = enabled })
+}
+
+// rejectIndexes declares some indexes of a replica wrong, as a scrub may.
+func (w *simWorld) rejectIndexes() {
+	n, s := w.nodes[w.rng.IntN(len(w.nodes))], w.rng.IntN(w.plan.layout.Shards)
+	if n.up && n.replicas[s] != nil {
+		wrong := 1 + shard.IndexSet(w.rng.IntN(int(allIndexes)))
+		w.sendIndexTask(n, s, index.Task{Action: index.Reject, Indexes: wrong, Serial: n.indexes[s].Serial})
+	}
+}
+
+// runIndexer starts the next task of each replica of a node, at random intervals. It does not wait for earlier tasks,
+// so some are outdated when they arrive.
+func (w *simWorld) runIndexer(n *simNode) {
+	w.on(n, w.delay(20*ms), func() { w.runIndexer(n) })
+	if w.hangs(n) { // the loop opens the scans
+		return
+	}
+
+	for s, r := range n.replicas {
+		task := index.NextTask(n.indexes[s], n.enabled)
+		if r == nil || task.Action == index.Idle || !replica.CanIndex(r) || r.Log.DiskError != "" {
+			continue
+		}
+		if n.disk.shards[s].corrupt {
+			w.detectCorruption(n, s)
+			continue
+		}
+
+		if t := &n.tables[s]; t.indexes.progress == n.indexes[s].Progress {
+			task.Seen = r.Log.Overlay.Written
+			if task.Action == index.Fill {
+				task.End = min(task.End, task.First+1+int16(w.rng.IntN(w.plan.index.buckets)))
+				task.Rows = w.readRows(t, task.First, task.End)
+			}
+			w.sendIndexTask(n, s, task)
+		}
+		if w.chance(50) { // RocksDB does not always give the shard priority in time
+			w.writeTables(n, s)
+		}
+	}
+}
+
+// readRows returns the users that RocksDB has in the buckets from first up to end.
+func (w *simWorld) readRows(t *simTables, first, end int16) (rows []index.Row) {
+	for _, u := range inOrder(t.records) {
+		if _, bucket := shard.ShardOf(w.plan.layout, u.ID); first <= int16(bucket) && int16(bucket) < end {
+			rows = append(rows, index.Row{ID: u.ID, Bucket: bucket, EmailHash: shard.EmailHash(u.Email), Group: u.Group})
+		}
+	}
+
+	return rows
+}
+
+// sendIndexTask hands a task to the replica's loop, which has handled other events by then.
+func (w *simWorld) sendIndexTask(n *simNode, s int, task index.Task) {
+	w.on(n, w.delay(w.plan.index.read), func() {
+		w.inLoop(n, func() { w.finishIndexTask(n, s, &task) })
+	})
+}
+
+// inLoop calls run as a turn of a node's replica loop: at once, unless that loop hangs.
+func (w *simWorld) inLoop(n *simNode, run func()) {
+	if w.hangs(n) {
+		w.on(n, ms, func() { w.inLoop(n, run) })
+		return
+	}
+
+	run()
+}
+
+var actionNames = [...]string{index.Clear: "clear", index.Fill: "fill", index.Publish: "publish", index.Reject: "reject"}
+
+// finishIndexTask applies the result of a task and submits it to the disk, as a real node does (rule R55).
+func (w *simWorld) finishIndexTask(n *simNode, s int, task *index.Task) {
+	r := n.replicas[s]
+	var since []shard.Entry
+	ok := replica.CanIndex(r)
+	if ok && task.Action == index.Fill {
+		since, ok = replica.SubmittedAfter(r, task.Seen)
+	}
+	if !ok {
+		w.counters["index: a task is dropped"]++
+		return
+	}
+
+	before := n.indexes[s]
+	after, changes := index.Finish(before, task, w.plan.layout, since, nil)
+	n.indexes[s] = after
+	if after == before {
+		w.counters["index: a task is outdated"]++
+		return
+	}
+
+	w.counters["index: task "+actionNames[task.Action]]++
+	if len(since) > 0 {
+		w.counters["index: entries follow a backfill's scan"]++
+	}
+	if w.only < 0 || w.only == s {
+		w.tracef("node %d shard %d: %s indexes %02b, scanned at LSN %d, %d entries since: %+v", n.number, s,
+			actionNames[task.Action], task.Indexes, task.Seen, len(since), after)
+	}
+	if after.Progress == before.Progress {
+		return
+	}
+
+	write := &indexWrite{task: true, changes: changes, progress: &after.Progress}
+	if task.Action == index.Clear {
+		write.cleared = task.Indexes
+	}
+	w.write(n, simPart{shard: s, effect: replica.Effect{LSN: r.Log.Submitted}, index: write})
+}
+
+// maintainIndexes updates a replica's index.State for an effect that it submits to the disk, and returns what is stored
+// with the effect, as a real node does (rule R54).
+func (w *simWorld) maintainIndexes(n *simNode, s int, fx *replica.Effect) *indexWrite {
+	before := n.indexes[s]
+	after, write := before, &indexWrite{}
+
+	switch fx.Kind {
+	case replica.Persist:
+		after, write.changes = index.Maintain(before, w.plan.layout, fx.Entries, nil)
+		if after.Progress != before.Progress {
+			w.counters["index: an entry without the old values makes it stale"]++
+			write.progress = &after.Progress
+		}
+	case replica.PersistRecords:
+		write.changes = index.Derive(before.Progress, w.plan.layout, fx.Records, nil)
+		w.counters["index: record derived from a snapshot"] += len(write.changes)
+	case replica.Wipe:
+		after = index.Emptied(before, n.enabled)
+		write.progress = &after.Progress
+	case replica.Drop:
+		after = index.Emptied(before, 0)
+	}
+	n.indexes[s] = after
+
+	return write
+}
