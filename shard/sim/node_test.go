@@ -161,7 +161,7 @@ func (w *simWorld) boot(number int) {
 			r.Leading.BackoffLeast, r.Leading.NearEnd = w.delay(40*ms), w.plan.near
 		}
 		if w.plan.resizes {
-			r.Copy, r.Leading.StallFor = d.copyAtStart(), 500*ms
+			r.Copy = d.copyAtStart()
 		}
 		r.Leading.MaxInFlight = cmp.Or(w.plan.inFlight, replica.MaxInFlight)
 		n.replicas[s], n.users[s], n.counts[s] = &r, len(d.records), countRows(inOrder(d.records))
@@ -171,6 +171,9 @@ func (w *simWorld) boot(number int) {
 		if corrupt { // ignore the stored data
 			r = replica.New(replica.Config{Shard: s, Self: number, Peer: fmt.Sprint("db-", peer)}, w.clock(n))
 			w.on(n, 1, func() { w.step(n, &replica.Event{Kind: replica.DataDamaged, Shard: s, Reason: n.disk.marks[s].Reason}) })
+		}
+		if w.plan.resizes { // also for a corrupt replica, which may lead a move once it is rebuilt
+			r.Leading.StallFor = 500 * ms
 		}
 	}
 	for peer, list := range shared {
