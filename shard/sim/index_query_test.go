@@ -95,11 +95,12 @@ func (w *simWorld) scanIndex(n *simNode, t *simAttempt, read func(*simScan)) {
 	open := func() {
 		w.detectCorruption(n, s)
 		scan := &simScan{users: maps.Clone(n.tables[s].records), indexes: n.tables[s].indexes.clone(), ready: n.indexes[s].Ready}
+		e := &replica.Event{Kind: replica.PageAsked, Shard: s}
 		if i == shard.EmailIndex {
-			scan.unapplied = replica.Unapplied(n.replicas[s])
+			scan.unapplied, e.EmailHash = replica.Unapplied(n.replicas[s]), shard.EmailHash(t.op.filter.Email)
 		}
 
-		w.step(n, &replica.Event{Kind: replica.PageAsked, Shard: s, Caller: &simCallback{func(reply shard.Reply) {
+		e.Caller = &simCallback{func(reply shard.Reply) {
 			switch {
 			case reply.Refusal != 0:
 				w.reply(n, t, reply)
@@ -110,7 +111,8 @@ func (w *simWorld) scanIndex(n *simNode, t *simAttempt, read func(*simScan)) {
 				w.checkServedIndex(n, s, i, scan)
 				w.on(n, w.delay(min(w.plan.read, 10*ms)), func() { read(scan) })
 			}
-		}}})
+		}}
+		w.step(n, e)
 	}
 	w.whenScannable(n, s, from, func() { w.inLoop(n, open) })
 }

@@ -467,7 +467,7 @@ var plantedBugs = []planted{
 		{"../replica/write.go", "EmailHash: shard.EmailHash(current.Email), Group: current.Group}", "EmailHash: shard.EmailHash(e.Current.Email), Group: e.Current.Group}"}}},
 	{rule: "R55", name: "a backfill overwrites a newer write", index: true, seed: indexSeeds, edits: []edit{
 		{"../index/backfill.go", "range slices.Backward(since) {", "range slices.Backward(since[:0]) {"}}},
-	{rule: "R55", name: "an entry without the old values leaves the index valid", index: true, seed: indexSeeds + 4, slow: true, edits: []edit{
+	{rule: "R55", name: "an entry without the old values leaves the index valid", index: true, seed: 4644337115725828, slow: true, edits: []edit{
 		{"../index/maintain.go", "\t\t\t\ts = Invalidate(s, i)\n", ""}}},
 	{rule: "R55", name: "a task is applied after the state has changed", index: true, seed: indexSeeds + 2, slow: true, edits: []edit{
 		{"../index/backfill.go", "if t.Serial != s.Serial {", "if t.Serial > s.Serial {"}}},
@@ -475,10 +475,12 @@ var plantedBugs = []planted{
 		{"../index/backfill.go", "s.Progress[i] = t.End\n", "s.Progress[i] = t.End\n\t\t\tif t.End == Complete {\n\t\t\t\ts.Ready |= shard.IndexBit(i)\n\t\t\t}\n"}}},
 	{rule: "R55", name: "a write to a bucket that is done is skipped", index: true, seed: indexSeeds + 2, slow: true, edits: []edit{
 		{"../index/maintain.go", "case int16(bucket) >= s.Progress[i]:", "case s.Progress[i] < Complete:"}}},
-	{rule: "R55", name: "a snapshot's users are not indexed", index: true, seed: indexSeeds + 4, slow: true, edits: []edit{
+	{rule: "R55", name: "a snapshot's users are not indexed", index: true, seed: 27162335252578308, slow: true, edits: []edit{
 		{"../index/maintain.go", "if int16(bucket) < p[i] &&", "if int16(bucket) < -p[i] &&"}}},
-	{rule: "R55", name: "a stale index is never rebuilt", index: true, seed: indexSeeds + 4, slow: true, edits: []edit{
+	{rule: "R55", name: "a stale index is never rebuilt", index: true, seed: 4644337115725828, slow: true, edits: []edit{
 		{"../index/backfill.go", "case buckets == Stale, buckets > 0", "case buckets == Stale:\n\t\tcase buckets > 0"}}},
 	{rule: "R56", name: "a lookup ignores the unapplied entries", index: true, seed: indexSeeds, slow: true, edits: []edit{
 		{"../replica/index.go", "slices.Concat(r.Log.Overlay.Stored, r.Log.Overlay.Storing)", "slices.Concat(r.Log.Overlay.Stored[:0])"}}},
+	{rule: "R56", name: "a lookup passes an uncommitted write that removes its email", index: true, seed: indexSeeds + 142, slow: true, edits: []edit{
+		{"../replica/index.go", "last <= committed || mayRemove ||", "last <= committed || mayRemove && false ||"}}},
 }
