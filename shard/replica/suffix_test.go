@@ -113,6 +113,26 @@ func TestLogsAreComparedAfterAWitness(t *testing.T) {
 	}
 }
 
+// A write that a backup has fetched is on two disks only while that witness is named. If the backup is readmitted and
+// then takes over, the new suffix must include the write, because the old leader may lack it (rule R44).
+func TestFetchedWriteGoesToTheNextWitness(t *testing.T) {
+	suffix := shard.Suffix{Named: 2, Marker: 2, Base: 7, End: 8,
+		History: []shard.Position{{Epoch: 1, LSN: 1}, {Epoch: 2, LSN: 8}}}
+	fetched := []shard.Entry{{Epoch: 2, LSN: 8, ID: "a", Result: shard.Created}}
+	takeover := shard.View{Epoch: 4, Leader: 1, Backup: 0, Witness: shard.Witness{Node: 2, Named: 4}}
+
+	r, _ := drive(replicaAt(1, witnessed, 0), Event{Kind: StreamUp, Stream: 1, Sender: 3},
+		Event{Kind: SuffixCame, Stream: 1, Sender: 3, Epoch: 2, Suffix: &suffix, Entries: fetched},
+		Event{Kind: DiskStored, LSN: 8},
+		Event{Kind: ViewLearnt, View: shard.View{Epoch: 3, Backup: 1, InSync: true}},
+		Event{Kind: ViewLearnt, View: takeover})
+	_, effects := drive(r, Event{Kind: PeerPosition, Stream: 1, Sender: 3, Epoch: 4})
+
+	if sent := lastEffect(t, effects, SendToWitness); sent.LSN != 7 || !slices.Equal(sent.Entries, fetched) {
+		t.Errorf("got a suffix with base %d and entries %+v, want base 7 and %+v", sent.LSN, sent.Entries, fetched)
+	}
+}
+
 // A restarted witness may have given out its suffix, so it stores nothing until the next epoch (rule R46).
 func TestRestartedWitnessStoresNothing(t *testing.T) {
 	r := New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, Marker: 2}}, 0)

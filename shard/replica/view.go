@@ -40,6 +40,11 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 	}
 	r.Backing.Fetch = Fetching{}
 
+	// What a backup has fetched is no longer on two disks once that witness's naming ends (rule R44).
+	if !isLeader && shard.Witnessed(r.View) && v.Witness != r.View.Witness {
+		r.Log.Shared = 0
+	}
+
 	r.View = v
 	r.Known = true
 	r.Learning = e.Learning

@@ -390,6 +390,8 @@ var plantedBugs = []planted{
 		{"../replica/view.go", "\tr.FreeFrom = e.FreeFrom\n", "\tif r.FreeFrom = 0; !shard.Witnessed(v) {\n\t\tr.FreeFrom = e.FreeFrom\n\t}\n"}}},
 	{rule: "R44", name: "a new leader starts the suffix at its own end", witness: true, seed: witnessSeeds + 14, slow: true, edits: []edit{
 		{"../replica/witnessed.go", "max(r.Log.Shared, r.Leading.Takeover-", "max(r.Log.Submitted, r.Leading.Takeover-"}}},
+	{rule: "R44", name: "a fetched write counts as shared after its naming has ended", witness: true, index: true, seed: 3518437208903486, slow: true, edits: []edit{
+		{"../replica/view.go", "r.Log.Shared = 0", "_ = r.Log.Shared"}}},
 	{rule: "R44", name: "the suffix is trimmed past the backup's log", witness: true, seed: witnessSeeds + 20, slow: true, edits: []edit{
 		{"../replica/witnessed.go", "min(r.Stream.PeerStored, r.Log.Applied)", "r.Log.Applied"}}},
 	{rule: "R44", name: "the suffix is trimmed past the leader's log", witness: true, unreached: "not hit in a short search: the backup is ahead of the leader only during a readmission, when a write seldom goes to the witness; TestIdleLeaderTrimsWhatBothReplicasHave covers it", edits: []edit{
