@@ -44,7 +44,7 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 		count := counts[i]
 		scanned := <-scans[i].opened
 		if failure == nil {
-			failure = confirmIndexed(m.ID, int(count.Shard), &scanned, &filter, scans[i].confirmed)
+			failure = confirmIndexed(node, m.ID, int(count.Shard), &scanned, &filter, scans[i].confirmed)
 		}
 		if failure == nil {
 			failure = reserveScan(clients, m.ID, nil)
@@ -96,14 +96,19 @@ func requestScan(replicas *bus.Replicas, s int, purpose bus.ScanPurpose, filter 
 
 // confirmIndexed waits until the replica of shard s confirms a scan, and checks that the scan has the filter's whole
 // index. It returns an error frame, or nil.
-func confirmIndexed(id uint64, s int, scanned *bus.ShardScan, filter *shard.Filter,
+func confirmIndexed(node *bus.Node, id uint64, s int, scanned *bus.ShardScan, filter *shard.Filter,
 	confirmed <-chan shard.Reply) *wire.Message {
 	if rejection := awaitConfirmation(id, confirmed); rejection != nil {
 		rejection.Text = fmt.Sprintf("shard %d: %s", s, rejection.Text)
 		return rejection
 	}
 
+	// Only a node that serves may say that the index is missing. One that has just started may not know of it yet.
 	i := shard.IndexFor(filter)
+	if !shard.HasIndex(node.State.Load().Indexes, i) {
+		text := fmt.Sprintf("the cluster has no %s index", shard.IndexNames[i])
+		return &wire.Message{Kind: wire.Error, ID: id, Code: wire.NoIndex, Text: text}
+	}
 	if shard.HasIndex(scanned.Indexes.Ready, i) {
 		return nil
 	}

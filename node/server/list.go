@@ -47,7 +47,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 	var last *wire.Message         // the final frame: an error or the last page
 	confirmed := request.confirmed // nil once the scan is confirmed
 	if m.Kind == wire.ListBy {
-		last = confirmIndexed(m.ID, s, &scanned, &filter, confirmed)
+		last = confirmIndexed(node, m.ID, s, &scanned, &filter, confirmed)
 		confirmed = nil
 	}
 	if last == nil {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"tandem/node/bus"
-	"tandem/node/framing"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -20,7 +19,6 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 	isCount := m.Kind == wire.Count || m.Kind == wire.CountBy
 	hasFilter := m.Kind == wire.CountBy || m.Kind == wire.ListBy
 	hasShard := isStream || m.Kind == wire.Get || m.Kind == wire.Write || isList
-	filter := framing.Filter(m)
 
 	shards := m.Set
 	var single [1]uint64
@@ -72,11 +70,8 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 		text = fmt.Sprintf("expected at most %d shards, found %d", node.Layout.Shards, len(shards))
 	case hasFilter && (m.Fields == 0 || m.Fields&^(wire.HasEmail|wire.HasGroup) != 0):
 		text = fmt.Sprintf("expected the fields 2 (email), 4 (group) or 6 (both), found %d", m.Fields)
-	case hasFilter && m.Fields&wire.HasEmail != 0 && filter.Email == "":
+	case hasFilter && m.Fields&wire.HasEmail != 0 && m.Record.Email == "":
 		text = "an empty email is not indexed"
-	case hasFilter && !shard.HasIndex(node.State.Load().Indexes, shard.IndexFor(&filter)):
-		code = wire.NoIndex
-		text = fmt.Sprintf("the cluster has no %s index", shard.IndexNames[shard.IndexFor(&filter)])
 	default:
 		return nil
 	}

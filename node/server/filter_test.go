@@ -1,0 +1,39 @@
+package server
+
+import (
+	"testing"
+
+	"tandem/node/bus"
+	"tandem/node/nodetest"
+	"tandem/shard"
+	"tandem/shard/index"
+	"tandem/shard/views"
+	"tandem/wire"
+)
+
+// A gateway does not try the other replica after NoIndex, so a node that is behind must give another reason.
+func TestOnlyAServingReplicaJudgesTheIndex(t *testing.T) {
+	email := shard.IndexBit(shard.EmailIndex)
+
+	for _, c := range []struct {
+		refusal        shard.Refusal
+		enabled, ready shard.IndexSet
+		want           wire.Code
+	}{
+		{shard.Unavailable, 0, 0, wire.Unavailable},
+		{0, 0, email, wire.NoIndex},
+		{0, email, 0, wire.Backfilling},
+		{0, email, email, 0},
+	} {
+		node := &nodetest.Unopened(0).Node
+		node.State.Store(&views.State{Indexes: c.enabled})
+		confirmed := make(chan shard.Reply, 1)
+		confirmed <- shard.Reply{Refusal: c.refusal}
+
+		scanned := &bus.ShardScan{Indexes: index.State{Ready: c.ready}}
+		got := confirmIndexed(node, 1, 0, scanned, &shard.Filter{Fields: shard.HasEmail, Email: "a"}, confirmed)
+		if (got == nil) != (c.want == 0) || got != nil && got.Code != c.want {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}
