@@ -119,9 +119,9 @@ const (
 // ShardScan gives read access to a shard's data as of the moment when the scan was opened.
 type ShardScan struct {
 	Scan             store.Scan
-	Counts           store.Buckets // users per bucket; not valid for UncertainBuckets
-	UncertainBuckets []byte        // buckets whose entry in Counts may include writes that Scan does not show
-	Leads            bool          // this node was the shard's leader when the scan was opened
+	Counts           *store.Buckets // users per bucket; not valid for UncertainBuckets
+	UncertainBuckets []byte         // buckets whose entry in Counts may include writes that Scan does not show
+	Leads            bool           // this node was the shard's leader when the scan was opened
 	View             shard.View
 	Window           []replica.Chunk // request-id window; snapshots only
 	Corruption       string          // why the replica is corrupt, or empty

@@ -34,7 +34,7 @@ type Cursor struct {
 // (bucket, id), and begins after the id m.After or at m.Offset. Whole buckets before the offset are skipped by their
 // counts. If a bucket's count in memory may be newer than the scan, the count stored in the scan is used.
 func Start(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users uint64, cursor Cursor, err error) {
-	counts := [256]uint64(scanned.Counts)
+	counts := [256]uint64(*scanned.Counts)
 	for _, bucket := range scanned.UncertainBuckets {
 		value, err := store.GetFrom(scanned.Scan, append([]byte(store.MetaBucket), bucket))
 		if err != nil {

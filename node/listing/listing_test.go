@@ -48,7 +48,7 @@ func TestPageIsCheckedAgainstCounts(t *testing.T) {
 		"from a cursor":        {wire.Message{After: []byte(ids[end-1]), Limit: 1}, true},
 		"after the bucket":     {wire.Message{After: []byte(ids[end]), Limit: 1000}, false},
 	} {
-		scanned := bus.ShardScan{Scan: store.OpenScan(db, 2), Counts: *stored.Counts, Leads: true}
+		scanned := bus.ShardScan{Scan: store.OpenScan(db, 2), Counts: stored.Counts, Leads: true}
 		_, at, err := Start(nodetest.Layout, &scanned, &c.list)
 		for err == nil && at.Remaining > 0 {
 			_, at, err = Read(scanned.Scan, at, 2000)

@@ -40,7 +40,7 @@ func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events 
 
 	switch request.Purpose {
 	case bus.ScanUsers:
-		opened.Counts = r.counts
+		opened.Counts = new(r.counts)
 		opened.UncertainBuckets = replica.BucketsAhead(&r.state, (*[256]uint64)(&r.lastLSNs))
 	case bus.ScanSnapshot:
 		opened.Window = replica.CopyChunks(&r.state.Log.Window)

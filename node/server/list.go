@@ -145,13 +145,14 @@ func reservePage(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message 
 // reserveScan takes a slot for reading from a scan. It returns an error frame if no slot becomes free in time, which
 // happens when disk reads hang, or if the replica has already rejected the scan.
 func reserveScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *wire.Message {
-	timeout := time.NewTimer(replicaTimeout)
-	defer timeout.Stop()
-
 	select {
-	case clients.Scans <- struct{}{}:
-	case <-timeout.C:
-		return &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: "too many pages are waiting for disk reads"}
+	case clients.Scans <- struct{}{}: // needs no timer
+	default:
+		select {
+		case clients.Scans <- struct{}{}:
+		case <-time.After(replicaTimeout):
+			return &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: "too many pages are waiting for disk reads"}
+		}
 	}
 
 	select {
@@ -185,8 +186,10 @@ func awaitSent(id uint64, sent, closed <-chan struct{}) *wire.Message {
 
 // awaitConfirmation waits until the replica confirms a scan, or returns an error frame.
 func awaitConfirmation(id uint64, confirmed <-chan shard.Reply) *wire.Message {
-	timeout := time.NewTimer(replicaTimeout)
-	defer timeout.Stop()
+	var timeout <-chan time.Time
+	if len(confirmed) == 0 { // a lookup awaits every shard, and most have already responded
+		timeout = time.After(replicaTimeout)
+	}
 
 	select {
 	case r := <-confirmed:
@@ -194,7 +197,7 @@ func awaitConfirmation(id uint64, confirmed <-chan shard.Reply) *wire.Message {
 			return &wire.Message{Kind: wire.Error, ID: id, Code: framing.ErrorCodes[r.Refusal], Text: r.Reason}
 		}
 		return nil
-	case <-timeout.C:
+	case <-timeout:
 		return unconfirmed(id)
 	}
 }
