@@ -120,6 +120,7 @@
 //	35    snapevents   crc  leader → backup    shard epoch entries
 //	36    countby      -    gw → replica       shards fields email group
 //	37    listby       -    gw → replica       shard offset after limit fields email group
+//	38    matches      crc  replica → gw       counts records
 //
 // The purpose of each kind:
 //
@@ -171,6 +172,8 @@
 //	             says. Fails with noindex if the cluster lacks the index, with backfilling if this replica is still
 //	             building it, and with toomany if more than 1000 users of a shard have the email
 //	listby       like list, for the same users; the pages' "users" field counts only them
+//	matches      response to countby. records is empty, or has all the counted users, in the order of counts and then
+//	             in list order; that saves most email lookups a second request
 //
 // # Fields
 //

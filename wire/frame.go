@@ -21,7 +21,7 @@ const Verifies = 4
 // Resizes is the first protocol version with the kind Cluster, and with the list of nodes in the greeting.
 const Resizes = 4
 
-// Indexes is the first protocol version with the kinds CountBy and ListBy, and with Entry.Before.
+// Indexes is the first protocol version with the kinds CountBy, ListBy and Matches, and with Entry.Before.
 const Indexes = 4
 
 const (

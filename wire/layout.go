@@ -45,12 +45,13 @@ var layouts = [][]field{
 
 	CountBy: {shards, fields, email, group},
 	ListBy:  {shard, offset, after, limit, fields, email, group},
+	Matches: {counts, records},
 }
 
 // hasChecksum marks the kinds whose last element is a CRC32C.
 var hasChecksum = [kindEnd]bool{Write: true, Outcome: true, Page: true, Append: true, SnapData: true, SnapEnd: true,
 	Raft: true, Views: true, Ages: true, SnapSum: true, Scrub: true, Cluster: true, Witness: true,
-	Suffix: true, Events: true, SnapEvents: true}
+	Suffix: true, Events: true, SnapEvents: true, Matches: true}
 
 // kindCount returns the number of kinds in a protocol version.
 func kindCount(version uint64) Kind {

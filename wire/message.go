@@ -43,6 +43,7 @@ const (
 	SnapEvents              // a chunk of the retained events that a snapshot carries
 	CountBy                 // like Count, for the users that a filter selects
 	ListBy                  // like List, for the users that a filter selects
+	Matches                 // response to CountBy: the counts, and the users themselves if an email has few
 	kindEnd
 )
 

@@ -87,6 +87,7 @@ func samples() []*Message {
 		{Kind: CountBy, ID: 10, Set: []uint64{0, 7}, Fields: HasEmail, Record: Record{Email: "ada@example.org"}},
 		{Kind: ListBy, ID: 11, Shard: 2, Offset: 5, After: []byte("k"), Limit: 100, Fields: HasEmail | HasGroup,
 			Record: Record{Email: "ada@example.org", Group: -7}},
+		{Kind: Matches, ID: 10, Counts: []ShardCount{{0, 1}, {7, 0}}, Records: []Record{r}},
 	}
 }
 

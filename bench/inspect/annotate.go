@@ -38,7 +38,7 @@ func exchangeOf(m *wire.Message, from, to string) (key exchangeKey, isRequest, i
 	switch m.Kind {
 	case wire.Hello, wire.Ping, wire.Get, wire.Write, wire.Count, wire.List, wire.Changes, wire.CountBy, wire.ListBy:
 		return exchangeKey{from, to, byRequestID, m.ID, 0}, true, false
-	case wire.Error, wire.Welcome, wire.Pong, wire.Outcome, wire.Counts, wire.Page, wire.Events:
+	case wire.Error, wire.Welcome, wire.Pong, wire.Outcome, wire.Counts, wire.Page, wire.Events, wire.Matches:
 		return exchangeKey{to, from, byRequestID, m.ID, 0}, false, true
 
 	case wire.Append:

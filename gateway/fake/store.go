@@ -73,6 +73,9 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 		return &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Record: current}
 	case wire.Count, wire.CountBy:
 		response := &wire.Message{Kind: wire.Counts}
+		if m.Kind == wire.CountBy {
+			response.Kind = wire.Matches
+		}
 		for _, want := range m.Set {
 			response.Counts = append(response.Counts, wire.ShardCount{Shard: want, Users: uint64(len(s.selected(want, m)))})
 		}

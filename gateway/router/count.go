@@ -21,6 +21,8 @@ type ShardCounts struct {
 	filter shard.Filter
 	counts []uint64 // by shard: the number of users
 	nodes  []int    // by shard: the node that reported the count
+
+	users map[uint64][]wire.Record // by shard: all the counted users, if they came with the count
 }
 
 // CountAll counts the users that a filter selects by querying a cover: a set of nodes that together can serve every
@@ -73,7 +75,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 
 		frames, touched := planCount(views, cover, excluded.split, filter)
 		result := ShardCounts{NodesTouched: touched, counts: make([]uint64, router.Layout.Shards), nodes: cover,
-			filter: filter}
+			filter: filter, users: map[uint64][]wire.Record{}}
 		responses, failed, err := queryNodes(router, frames, time.Duration(deadline-proc.Clock()))
 		if err == nil {
 			failed, err = addCounts(set, &result, frames, responses)
@@ -156,7 +158,13 @@ func addCounts(set *ViewSet, result *ShardCounts, frames []NodeFrame, responses 
 			expected[s] = true
 		}
 
-		valid := response.Kind == wire.Counts && len(response.Counts) == len(shards)
+		kind := wire.Counts
+		if result.filter.Fields != 0 {
+			kind = wire.Matches
+		}
+
+		users := response.Records
+		valid := response.Kind == kind && len(response.Counts) == len(shards)
 		for _, c := range response.Counts {
 			valid = valid && c.Shard < uint64(len(expected)) && expected[c.Shard]
 			if !valid {
@@ -166,8 +174,15 @@ func addCounts(set *ViewSet, result *ShardCounts, frames []NodeFrame, responses 
 			expected[c.Shard] = false
 			result.counts[c.Shard] = c.Users
 			result.Total += c.Users
+
+			if c.Users > 0 && len(response.Records) > 0 {
+				valid = c.Users <= uint64(len(users))
+				n := min(c.Users, uint64(len(users)))
+				result.users[c.Shard] = users[:n]
+				users = users[n:]
+			}
 		}
-		if !valid {
+		if !valid || len(users) > 0 {
 			return i, fmt.Errorf("%s did not count each requested shard exactly once", set.Nodes[frames[i].node].Name)
 		}
 	}

@@ -62,9 +62,12 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 // the page rather than the older count in c, so that total is consistent with the page.
 func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, deadline int64) (
 	users []wire.Record, total uint64, failed int, err error) {
-	responses, failed, err := queryNodes(router, frames, time.Duration(deadline-proc.Clock()))
-	if err != nil {
-		return nil, 0, failed, err
+	responses := pagesFromCounts(frames, c)
+	if len(responses) < len(frames) {
+		responses, failed, err = queryNodes(router, frames, time.Duration(deadline-proc.Clock()))
+		if err != nil {
+			return nil, 0, failed, err
+		}
 	}
 
 	total = c.Total
@@ -81,4 +84,20 @@ func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, d
 		users = append(users, page.Records[:min(n, room)]...)
 	}
 	return users, total, -1, nil
+}
+
+// pagesFromCounts returns the responses to as many frames as the users that came with the counts can provide.
+func pagesFromCounts(frames []NodeFrame, c ShardCounts) (pages []*wire.Message) {
+	for _, f := range frames {
+		m := f.message
+		users := c.users[m.Shard]
+		if len(m.After) > 0 || m.Offset >= uint64(len(users)) {
+			break
+		}
+
+		end := min(m.Offset+m.Limit, uint64(len(users)))
+		pages = append(pages, &wire.Message{Kind: wire.Page, Shard: m.Shard, Users: uint64(len(users)),
+			Records: users[m.Offset:end]})
+	}
+	return pages
 }

@@ -22,6 +22,14 @@ func EntriesSize(entries []shard.Entry) (size int) {
 	return size
 }
 
+// RecordsSize returns an approximate upper bound on the encoded size of records, in bytes.
+func RecordsSize(records []wire.Record) (size int) {
+	for i := range records {
+		size += EntryOverhead + len(records[i].ID) + len(records[i].Name) + len(records[i].Email)
+	}
+	return size
+}
+
 // NextAppend fills m with an append frame of up to wire.PageBytes, but at least one entry, and returns the remaining
 // entries. It reuses m.Entries.
 func NextAppend(m *wire.Message, s int, epoch, applied uint64, entries []shard.Entry) (rest []shard.Entry) {

@@ -13,6 +13,9 @@ import (
 	"tandem/wire"
 )
 
+// maxMatchBytes is the size up to which the users with an email are returned with their count.
+const maxMatchBytes = 4 << 10
+
 // requestedScan is a scan that a replica loop has been asked for.
 type requestedScan struct {
 	opened    chan bus.ShardScan
@@ -23,7 +26,7 @@ type requestedScan struct {
 // probes all shards, and then scans the few that may have it. Each of these reads is linearizable by itself.
 func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
 	filter := framing.Filter(m)
-	response := &wire.Message{Kind: wire.Counts, ID: m.ID, Counts: make([]wire.ShardCount, len(m.Set))}
+	response := &wire.Message{Kind: wire.Matches, ID: m.ID, Counts: make([]wire.ShardCount, len(m.Set))}
 
 	purpose := bus.ScanGroup
 	if shard.IndexFor(&filter) == shard.EmailIndex {
@@ -40,6 +43,7 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 
 	// After a failure, the remaining scans must still be closed.
 	var failure *wire.Message
+	room := maxMatchBytes // negative once some user has been left out of the response
 	for i := 0; i < len(scans); i++ {
 		count := counts[i]
 		scanned := <-scans[i].opened
@@ -62,7 +66,19 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 		case i < len(m.Set):
 			mayHave, err = listing.MayHaveEmail(&scanned, &filter)
 		default:
-			count.Users, _, err = listing.StartEmail(node.Layout, &scanned, m)
+			var cursor listing.Cursor
+			var users []wire.Record
+			count.Users, cursor, err = listing.StartEmail(node.Layout, &scanned, m)
+			if err == nil && room >= 0 {
+				cursor.Remaining = count.Users
+				users, cursor, err = listing.ReadFiltered(scanned.Scan, cursor, room)
+			}
+
+			response.Records = append(response.Records, users...)
+			room -= framing.RecordsSize(users)
+			if cursor.Remaining > 0 {
+				room = -1
+			}
 		}
 		<-clients.Scans
 		store.CloseScan(scanned.Scan)
@@ -76,6 +92,9 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 		}
 	}
 
+	if room < 0 {
+		response.Records = nil
+	}
 	if failure != nil {
 		response = failure
 	}

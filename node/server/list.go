@@ -109,11 +109,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 
 // encodePage encodes a page into a new buffer, which is sized so that it never grows.
 func encodePage(codec wire.Codec, page *wire.Message) []byte {
-	size := framing.EntryOverhead + len(page.Text)
-	for i := range page.Records {
-		r := &page.Records[i]
-		size += framing.EntryOverhead + len(r.ID) + len(r.Name) + len(r.Email)
-	}
+	size := framing.EntryOverhead + len(page.Text) + framing.RecordsSize(page.Records)
 
 	return codec.AppendFrame(make([]byte, 0, size), page)
 }

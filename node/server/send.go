@@ -150,7 +150,8 @@ func queueResponses(codec wire.Codec, waiting []bus.Responses, more <-chan bus.R
 	r bus.Responses) (queue []bus.Responses, unread int) {
 	for size := 0; ; {
 		if m := r.Message; m != nil {
-			if m.Kind == wire.Outcome || m.Kind == wire.Counts || m.Kind == wire.Page || m.Kind == wire.Error {
+			switch m.Kind {
+			case wire.Outcome, wire.Counts, wire.Matches, wire.Page, wire.Error:
 				r.Count++
 			}
 			r.Frames = codec.AppendFrame(r.Frames, m)
