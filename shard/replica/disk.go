@@ -14,9 +14,16 @@ func onDiskStored(r State, e *Event, out []Effect) (State, []Effect) {
 	if r.Log.Applied < r.Leading.Takeover {
 		r.CompleteSince = e.Now
 	}
+	repeated := e.Kind == DiskStored && e.LSN <= r.Log.Applied
 	r.Log.Applied = min(max(r.Log.Applied, e.LSN), r.Log.Submitted)
 
 	if r.View.Backup != r.Self || r.Backing.Upstream == nil || r.Log.Wiping != 0 {
+		return r, out
+	}
+
+	// An index task stores no write. If the leader has begun a snapshot, it would take an ack of the old log for the
+	// ack of the snapshot, and readmit a backup that has no data (rule R55).
+	if repeated && !r.Backing.Filling {
 		return r, out
 	}
 

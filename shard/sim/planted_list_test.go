@@ -481,6 +481,8 @@ var plantedBugs = []planted{
 		{"../index/maintain.go", "if int16(bucket) < p[i] &&", "if int16(bucket) < -p[i] &&"}}},
 	{rule: "R55", name: "a stale index is never rebuilt", index: true, seed: 4644337115725828, slow: true, edits: []edit{
 		{"../index/backfill.go", "case buckets == Stale, buckets > 0", "case buckets == Stale:\n\t\tcase buckets > 0"}}},
+	{rule: "R55", name: "a backup acks its old log after an index task", witness: true, index: true, seed: 3518437208943264, slow: true, edits: []edit{
+		{"../replica/disk.go", "if repeated && !r.Backing.Filling {", "if repeated && e.Now < 0 {"}}},
 	{rule: "R56", name: "a lookup ignores the unapplied entries", index: true, seed: indexSeeds, slow: true, edits: []edit{
 		{"../replica/index.go", "slices.Concat(r.Log.Overlay.Stored, r.Log.Overlay.Storing)", "slices.Concat(r.Log.Overlay.Stored[:0])"}}},
 	{rule: "R56", name: "a lookup passes an uncommitted write that removes its email", index: true, seed: indexSeeds + 142, slow: true, edits: []edit{
