@@ -151,6 +151,11 @@ func (w *simWorld) checkSnapshotWindow(n *simNode, s int) {
 			continue
 		}
 
+		// A backup with an outdated view may have fetched an abandoned write with the same LSN.
+		if shard.EpochAt(log.History, op.reply.Record.LSN) != op.reply.Record.Epoch {
+			continue
+		}
+
 		if _, ok := log.Window.Places[op.change.Request]; !ok {
 			w.fail("node %d shard %d: the replica at LSN %d is missing the request id of LSN %d",
 				n.number, s, log.Submitted, op.reply.Record.LSN)

@@ -397,7 +397,7 @@ func (w *simWorld) until(end int64) {
 func (w *simWorld) settle() {
 	limit := 6
 	if w.plan.resizes {
-		limit = 12
+		limit = max(12, int(w.plan.budget/(1000*ms))+1) // a request to a lost shard waits for its whole budget
 	}
 	for range 10 * limit {
 		w.until(w.now + 100*ms)
