@@ -390,7 +390,7 @@ var plantedBugs = []planted{
 		{"../replica/view.go", "\tr.FreeFrom = e.FreeFrom\n", "\tif r.FreeFrom = 0; !shard.Witnessed(v) {\n\t\tr.FreeFrom = e.FreeFrom\n\t}\n"}}},
 	{rule: "R44", name: "a new leader starts the suffix at its own end", witness: true, seed: witnessSeeds + 14, slow: true, edits: []edit{
 		{"../replica/witnessed.go", "max(r.Log.Shared, r.Leading.Takeover-", "max(r.Log.Submitted, r.Leading.Takeover-"}}},
-	{rule: "R44", name: "a fetched write counts as shared after its naming has ended", witness: true, index: true, seed: 3518437208903486, slow: true, edits: []edit{
+	{rule: "R44", name: "a fetched write counts as shared after its naming has ended", witness: true, unreached: "only one run in thousands hits it; TestFetchedWriteGoesToTheNextWitness covers it", edits: []edit{
 		{"../replica/view.go", "r.Log.Shared = 0", "_ = r.Log.Shared"}}},
 	{rule: "R44", name: "the suffix is trimmed past the backup's log", witness: true, seed: witnessSeeds + 20, slow: true, edits: []edit{
 		{"../replica/witnessed.go", "min(r.Stream.PeerStored, r.Log.Applied)", "r.Log.Applied"}}},
@@ -463,7 +463,7 @@ var plantedBugs = []planted{
 
 	{rule: "R54", name: "an email change leaves the old record", index: true, seed: indexSeeds, edits: []edit{
 		{"../index/maintain.go", "if existed && isIndexed(i, &before) {", "if existed && (!exists || i != shard.EmailIndex) && isIndexed(i, &before) {"}}},
-	{rule: "R54", name: "a group's count is replayed twice", index: true, seed: indexSeeds + 14, edits: []edit{
+	{rule: "R54", name: "a group's count is replayed twice", index: true, seed: 22658735625207822, edits: []edit{
 		{"../recovery.go", "return applied < sequence", "return applied <= sequence"}}},
 	{rule: "R54", name: "the old values ignore the pending writes", index: true, seed: indexSeeds + 2, slow: true, edits: []edit{
 		{"../replica/write.go", "EmailHash: shard.EmailHash(current.Email), Group: current.Group}", "EmailHash: shard.EmailHash(e.Current.Email), Group: e.Current.Group}"}}},
