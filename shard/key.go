@@ -54,6 +54,10 @@ func CheckID(id string) error {
 		c := id[i]
 		letter := (c|0x20) >= 'a' && (c|0x20) <= 'z'
 		digit := c >= '0' && c <= '9'
+		if c == '@' {
+			return fmt.Errorf("%w: expected only letters, digits and . _ ~ -, found '@' at offset %d; to find a user by "+
+				"email, list users with the filter email", ErrID, i)
+		}
 		if !letter && !digit && c != '.' && c != '_' && c != '~' && c != '-' {
 			return fmt.Errorf("%w: expected only letters, digits and . _ ~ -, found %q at offset %d", ErrID, c, i)
 		}

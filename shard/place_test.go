@@ -224,7 +224,7 @@ func TestInvalidIDsAndLayouts(t *testing.T) {
 		"": "1 to 128 characters, found 0", strings.Repeat("a", 129): "found 129", "count": "path of the user count",
 		"changes": "reserved for another route",
 		".":       "cannot be a segment of a URL path", "..": "cannot be a segment of a URL path",
-		"a/b": `'/' at offset 1`, "é": "at offset 0", "a b": `' ' at offset 1`,
+		"a/b": `'/' at offset 1`, "é": "at offset 0", "a b": `' ' at offset 1`, "a@b": "the filter email",
 	} {
 		if err := CheckID(id); !errors.Is(err, ErrID) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: got %v, want an error with %q", id, err, want)

@@ -38,7 +38,7 @@ func (exportFlags) Help() string {
 	return "Writes the users as one JSON object per line, or as CSV, TSV or xlsx, and compresses a .gz file. It " +
 		"reads them from a gateway page by page, so the result is not a point-in-time snapshot. It writes FILE.part " +
 		"and renames it to FILE when complete. " +
-		"Exit code: 0 complete, 2 incomplete (the output shows how to resume)."
+		"Exit code: 0 complete, 2 incomplete (the output shows why, and how to resume if users were written)."
 }
 
 // Run runs "tandem export".

@@ -204,8 +204,11 @@ func objectRecord(r reading, text source.Text, scratch *object.Scratch, line int
 		note(r, "line %d: ignoring the fields %.40q, and any other unknown ones; to import one, use --map FIELD=NAME",
 			line, user.Ignored[:min(len(user.Ignored), maxNamesShown)])
 	}
-	if user.Padded != "" {
-		note(r, noteSpacesKept, line, user.Padded)
+	if name := user.Padded[fields.Name]; name != "" {
+		note(r, noteSpacesKept, line, name)
+	}
+	if email := user.Padded[fields.Email]; email != "" {
+		note(r, noteEmailSpaces, line, email)
 	}
 	if user.NeedsID {
 		note(r, noteDerivedID, line)

@@ -117,9 +117,11 @@ func note(r reading, format string, args ...any) {
 
 // Notes for the user that the readers of several file formats share.
 const (
-	noteEmpty      = "the file has no users"
-	noteSpacesKept = "line %d: kept the spaces around %.60q, and around any later values like it"
-	noteDerivedID  = "line %d has no id: such ids are made from the line number and text, so importing an edited " +
+	noteEmpty       = "the file has no users"
+	noteSpacesKept  = "line %d: kept the spaces around %.60q, and around any later values like it"
+	noteEmailSpaces = "line %d: kept the spaces around the email %.60q, and around any later ones; a lookup by email " +
+		"finds such users only with the same spaces"
+	noteDerivedID = "line %d has no id: such ids are made from the line number and text, so importing an edited " +
 		"file can duplicate users; --map id=COLUMN names a column of ids"
 	noteWindows1252 = "line %d is not UTF-8, so the file is read as Windows-1252: %.80q; " +
 		"if that looks wrong, use --encoding"

@@ -287,3 +287,15 @@ func TestLineCutByAnErrorIsNotAUser(t *testing.T) {
 		}
 	}
 }
+
+// A padded name must not use up the note, because a padded email hides its user from lookups.
+func TestAPaddedEmailGetsItsOwnNote(t *testing.T) {
+	for _, text := range []string{
+		"id,name,email,group\na,\" A \",a@x,1\nb,B,\"b@x \",1\n",
+		`{"id":"a","name":" A ","email":"a@x","group":1}` + "\n" + `{"id":"b","name":"B","email":"b@x ","group":1}`,
+	} {
+		if got := readText(t, text, Options{}).said; !strings.Contains(got, `the email "b@x "`) {
+			t.Errorf("%q: got the notes %s", text, got)
+		}
+	}
+}

@@ -93,7 +93,11 @@ func rowValues(r reading, h header, line int, cells []delimited.Cell) (values [4
 			values[field] = cell.Text[len(guard):]
 		case trimmed == cell.Text || field == fields.Group:
 		case cell.Quoted || h.mayBeExport && strings.TrimLeftFunc(cell.Text, unicode.IsSpace) == cell.Text:
-			note(r, noteSpacesKept, line, cell.Text)
+			format := noteSpacesKept
+			if field == fields.Email {
+				format = noteEmailSpaces
+			}
+			note(r, format, line, cell.Text)
 		default:
 			note(r, "line %d: removed the spaces around %.60q, and around any later values like it; quotes keep them",
 				line, trimmed)

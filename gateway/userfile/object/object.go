@@ -20,9 +20,9 @@ import (
 type User struct {
 	Values  [4]jsontext.Value // indexed by fields.ID, fields.Name and so on; nil if missing
 	ID      string
-	NeedsID bool     // the id is missing, null or empty
-	Ignored []string // names of the object's members that are not fields of a user
-	Padded  string   // a name or email with spaces around it
+	NeedsID bool                 // the id is missing, null or empty
+	Ignored []string             // names of the object's members that are not fields of a user
+	Padded  [fields.Group]string // by field: the name and the email, if they have spaces around them
 	Invalid error
 
 	keepInput bool // Encode returns the input unchanged: it is not an object, or two members match one field
@@ -70,9 +70,9 @@ func Convert(s *Scratch, text []byte, mapping fields.Mapping, decimal string) (U
 			user.Ignored = append(user.Ignored, name)
 		}
 	}
-	for _, value := range user.Values[fields.Name:fields.Group] {
-		if value.Kind() == '"' && (value[1] == ' ' || value[len(value)-2] == ' ') {
-			user.Padded = unquote(value)
+	for field := fields.Name; field < fields.Group; field++ {
+		if value := user.Values[field]; value.Kind() == '"' && (value[1] == ' ' || value[len(value)-2] == ' ') {
+			user.Padded[field] = unquote(value)
 		}
 	}
 
