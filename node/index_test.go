@@ -30,7 +30,12 @@ func TestIndexCommands(t *testing.T) {
 		{"INDEX CREATE group", `{"revision":3,"changed":true}`},
 		{"INDEX DROP email", `{"revision":4,"changed":true}`},
 	} {
-		if got := line(t, first, step[0]); !strings.Contains(got, step[1]) {
+		var got string
+		eventually(t, "the node knows a Raft leader", func() bool { // a busy machine can cause an election
+			got = line(t, first, step[0])
+			return !strings.Contains(got, "not in contact with a majority")
+		})
+		if !strings.Contains(got, step[1]) {
 			t.Fatalf("%s: got %s, want %s", step[0], got, step[1])
 		}
 	}

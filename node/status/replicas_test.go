@@ -23,7 +23,7 @@ func TestRoleIsUnknownUntilViewsAreLearned(t *testing.T) {
 		}
 	}()
 
-	for i, h := range Replicas(&bus.Node{}, &bus.Replicas{Loops: []*bus.ReplicaLoop{handle}}) {
+	for i, h := range Replicas(&bus.NewWiring(bus.Node{}).Node, &bus.Replicas{Loops: []*bus.ReplicaLoop{handle}}) {
 		if want := []string{unknownRole, "leader", "backup"}[i]; h.Role != want {
 			t.Errorf("shard %d: the role is %s, want %s", h.Shard, h.Role, want)
 		}
