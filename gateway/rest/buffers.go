@@ -10,6 +10,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/front"
+	"tandem/gateway/router"
 	"tandem/wire/proc"
 )
 
@@ -79,6 +80,11 @@ func reserve(service *Service, bytes int, deadline int64) (*reservation, *respon
 	if limit := longBudgetBytes(service.Config); bytes > limit {
 		detail := fmt.Sprintf("use a smaller limit: these users take %d bytes, max %d", bytes, limit)
 		return nil, newProblem(http.StatusBadRequest, "page too large", api.FieldError{Field: "limit", Detail: detail})
+	}
+
+	if proc.Clock() >= deadline { // not the buffers' fault
+		detail := fmt.Sprintf("%v: reading %d bytes of users took too long; ask for fewer", router.ErrDeadline, bytes)
+		return nil, newProblem(http.StatusServiceUnavailable, detail)
 	}
 
 	r := &reservation{bytes: bytes, granted: make(chan struct{}, 1)}

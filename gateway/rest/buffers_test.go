@@ -161,3 +161,12 @@ func TestFailedPreconditionReleasesReservation(t *testing.T) {
 		}
 	}
 }
+
+func TestALatePageDoesNotBlameSlowClients(t *testing.T) {
+	service := &Service{}
+	service.Config.UnreadMB = 256
+
+	if _, failed := reserve(service, 1<<20, 1); failed == nil || !strings.Contains(failed.detail, "deadline") {
+		t.Errorf("got %+v, want a problem that names the deadline", failed)
+	}
+}
