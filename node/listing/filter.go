@@ -40,22 +40,28 @@ func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 	var candidates, keys [][]byte
 	prefix := store.AppendEmailPrefix(nil, hash)
 	walk := store.NewWalk(scanned.Scan, prefix)
-	for store.Advance(&walk) && bytes.HasPrefix(walk.Key, prefix) {
-		if len(candidates) == shard.MaxEmailMatches {
-			return 0, Cursor{}, fmt.Errorf("%w: more than %d in one shard", ErrTooMany, shard.MaxEmailMatches)
+	for len(candidates) <= shard.MaxEmailMatches && store.Advance(&walk) && bytes.HasPrefix(walk.Key, prefix) {
+		key := store.UserKeyOf(walk.Key, prefix)
+		if id, _ := shard.KeyID(key); !replaced[id] {
+			candidates = append(candidates, key)
 		}
-		candidates = append(candidates, store.UserKeyOf(walk.Key, prefix))
 	}
-	if walk.Err != nil {
+
+	var added []shard.Record
+	for _, user := range recent {
+		if shard.EmailHash(user.Email) == hash {
+			added = append(added, user)
+		}
+	}
+
+	switch {
+	case walk.Err != nil:
 		return 0, Cursor{}, walk.Err
+	case len(candidates)+len(added) > shard.MaxEmailMatches:
+		return 0, Cursor{}, fmt.Errorf("%w: more than %d in one shard", ErrTooMany, shard.MaxEmailMatches)
 	}
 
 	for _, key := range candidates {
-		id, _ := shard.KeyID(key)
-		if replaced[id] {
-			continue
-		}
-
 		var user shard.Record
 		value, err := store.GetFrom(scanned.Scan, key)
 		if value != nil {
@@ -66,13 +72,14 @@ func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 		case err != nil:
 			return 0, Cursor{}, err
 		case shard.EmailHash(user.Email) != hash:
+			id, _ := shard.KeyID(key)
 			return 0, Cursor{}, fmt.Errorf("%w: it has an outdated record of the user %s", store.ErrIndex, id)
 		case shard.Matches(&cursor.filter, user.Email, user.Group):
 			keys = append(keys, key)
 		}
 	}
 
-	for _, user := range recent {
+	for _, user := range added {
 		if shard.Matches(&cursor.filter, user.Email, user.Group) {
 			_, bucket := shard.ShardOf(l, user.ID)
 			keys = append(keys, shard.AppendKey(nil, bucket, user.ID))
