@@ -14,8 +14,11 @@ const (
 	busyInterval = 10 * time.Millisecond  // time between two rounds over the replicas while some have work
 	retryAfter   = time.Second            // pause after a failed read
 
-	taskUsers  = 1000 // a task reads whole buckets until it has this many users
-	pauseRatio = 9    // a pause lasts this many times as long as the read before it, to yield to load
+	taskUsers = 1000 // a task reads whole buckets until it has this many users
+
+	// pauseRatio is the length of a pause relative to the read before it. Storing and compacting the records takes about
+	// five times the CPU of that read.
+	pauseRatio = 19
 )
 
 // Run gives each replica one task in turn, until its indexes are the enabled ones.
