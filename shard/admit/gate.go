@@ -24,8 +24,8 @@ const LinesPerNode = 192
 type share struct{ normal, contended int }
 
 // shares holds each class's limits on the cost in flight per lane. 900 stays below the 1,000 requests that a connection
-// to a node can carry. Large and Lines have tight limits, because more of that work at once would delay the node's
-// other work, including its lease renewals.
+// to a node can carry. Large, Lines and Lookup have tight limits, because more of that work at once would delay the
+// node's other work, including its lease renewals.
 var shares = [Classes]share{
 	Read:   {900, 900},
 	Write:  {900, 900},
@@ -33,7 +33,7 @@ var shares = [Classes]share{
 	Lines:  {LinesPerNode, 32},
 	List:   {900, 4},
 	Batch:  {900, 2},
-	Lookup: {900, 4},
+	Lookup: {32, 4},
 }
 
 // Limits are the settings of a gate.
