@@ -50,7 +50,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build install uninstall deb run bench overload chaos resize build-release upgrade test storage-test e2e nethttp-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
+.PHONY: help deps test-deps build install uninstall deb run bench compare overload chaos resize build-release upgrade test storage-test e2e peers-test nethttp-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -88,7 +88,7 @@ build: deps ## build bin/node, bin/gateway, bin/bench and bin/tandem
 	@go build -ldflags "-X $(PROC).commit=$(COMMIT) -X $(PROC).rocksDB=$$(dpkg-query -W -f '$${Version}' librocksdb-dev 2>/dev/null)" -o bin/ ./node
 
 # Builds only if a source has changed, so that "sudo make install" after "make build" needs no Go in root's PATH.
-bin/node: go.mod go.sum $(shell find $(SOURCES) -type f ! -name '*_test.go' ! -path '*/testdata/*' ! -name '* *')
+bin/node: go.mod go.sum $(shell find $(SOURCES) -type f ! -name '*_test.go' ! -path '*/testdata/*' ! -path 'bench/peers/*' ! -name '* *')
 	@$(MAKE) build
 
 install: bin/node ## install the programs, systemd units, example configs and shell completion; PREFIX=/usr/local, DESTDIR=staging directory
@@ -107,6 +107,15 @@ run: build ## build, then run three nodes and a gateway locally; DATA=directory,
 # make prints bench's exit code as "Error n": 2 latency budget missed, 3 wrong responses, 4 machine too busy for a verdict.
 bench: build ## run a minute of CRUD load with a node kill and restart, and check it; RATE=operations per second, ARGS=extra flags
 	@bin/bench run --cluster --rate $(RATE) --duration 60s --fault 'kill db-1 at 15s; start db-1 at 35s' --out $(RESULTS)/bench $(ARGS)
+
+# bench/peers is a module of its own, to which the modfile does not apply.
+PEERS_GO := GOFLAGS='-buildvcs=false $(BUILDFLAGS)' go -C bench/peers
+
+compare: build ## compare throughput and failover with etcd and NATS, in about six minutes; ARGS=extra flags
+	@echo "building bin/peers (the first time takes a few minutes)"
+	@$(PEERS_GO) build -o ../../bin/peers/ . github.com/nats-io/nats-server/v2
+	@$(PEERS_GO) build -o ../../bin/peers/etcd go.etcd.io/etcd/server/v3
+	@exec bin/peers/peers --out $(RESULTS)/compare $(ARGS)
 
 overload: build ## measure and check goodput at 256 to 8,000 connections, and an open loop at twice the peak; ARGS=extra flags
 	@bin/bench overload --out $(RESULTS)/overload $(ARGS)
@@ -142,6 +151,10 @@ storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=
 e2e: deps ## run all end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
 	@go test -count=1 -timeout 20m $(TESTFLAGS) ./bench/e2e
 
+# These packages import neither the peers' servers nor their clients, so they compile quickly.
+peers-test: ## run the unit tests of the comparison with etcd and NATS; TESTFLAGS=go test flags
+	@$(PEERS_GO) test $(TESTFLAGS) ./measure ./report ./system ./tandem
+
 # A test binary rejects unknown flags, so this selects the packages whose tests define -bylibrary.
 nethttp-test: deps ## run the gateway's tests with net/http serving every request, instead of the gateway's own HTTP front
 	@packages=$$(grep -rl --include='*_test.go' '"bylibrary"' ./gateway | xargs dirname | sort -u); \
@@ -165,6 +178,7 @@ lint: deps ## run gofmt, go vet, staticcheck and the project's own rules (bench/
 	@go vet -tags unjudged ./gateway/judge
 	@echo '{"Replace": {"go.mod": "bin/build.mod", "go.sum": "bin/build.sum"}}' >bin/overlay.json
 	@GOFLAGS='-buildvcs=false -overlay=bin/overlay.json $(BUILDFLAGS)' go tool staticcheck ./...
+	@$(PEERS_GO) vet ./...
 	@go test -count=1 ./bench/lint
 	@echo "lint: no findings"
 

@@ -1,12 +1,11 @@
 #!/bin/sh
-# Runs wrk against Tandem, a three-node etcd, and PostgreSQL with a synchronous standby behind a small REST server
-# (bench/pgrest), one after another on this machine, and prints a table. Run it from the repository root, after
-# make build:
+# Runs wrk against Tandem, and PostgreSQL with a synchronous standby behind a small REST server (bench/pgrest), one
+# after the other on this machine, and prints a table. Run it from the repository root, after make build:
 #
 #   bench/compare.sh
 #
-# It needs wrk, etcd, curl and PostgreSQL. With INSTALL=1 it lists the missing ones and installs them with apt-get.
-# BESIDE (default "etcd postgres") selects the stores that Tandem is compared with.
+# It needs wrk, curl and PostgreSQL. With INSTALL=1 it lists the missing ones and installs them with apt-get.
+# BESIDE (default "postgres") selects the stores that Tandem is compared with. For etcd and NATS, run make compare.
 #
 # To compare this build with another build of Tandem, set OTHER to the directory of that build's binaries. This needs
 # only wrk and curl:
@@ -34,9 +33,17 @@ fill=${FILL:-20s}
 rounds=${ROUNDS:-1}
 port=${PORT:-7500}
 other_bin=${OTHER:-}
-beside=${BESIDE:-etcd postgres}
+beside=${BESIDE:-postgres}
 [ -z "$other_bin" ] || beside="other ${BESIDE:-}"
 here=$(dirname "$0")
+
+for store in ${BESIDE:-}; do
+    case "$store" in
+    postgres) ;;
+    etcd | nats) echo "compare: BESIDE=$store: run make compare, which uses its native protocol" >&2 && exit 1 ;;
+    *) echo "compare: BESIDE=$store: expected postgres" >&2 && exit 1 ;;
+    esac
+done
 
 # lua/load.lua reserves user ids for ten runs; an eleventh would try to create users that already exist.
 runs=$((rounds * $(echo "$connections" | wc -w)))
@@ -48,7 +55,6 @@ command -v wrk >/dev/null || missing="$missing wrk"
 command -v curl >/dev/null || missing="$missing curl"
 has() { case " $beside " in *" $1 "*) return 0 ;; esac; return 1; }
 pg=$(find /usr/lib/postgresql -name initdb 2>/dev/null | sort -V | tail -n 1)
-! has etcd || command -v etcd >/dev/null || missing="$missing etcd-server"
 ! has postgres || [ -n "$pg" ] || missing="$missing postgresql"
 if [ -n "$missing" ]; then
     sudo=
@@ -65,15 +71,13 @@ fi
 pg=$(dirname "$pg")
 
 dir=$(mktemp -d)
-etcds=
 # PostgreSQL does not run as root.
 [ "$(id -u)" = 0 ] && as="setpriv --reuid=postgres --regid=postgres --clear-groups" || as=
 rest=
 finish() {
     bin/bench stop --dir "$dir/tandem" 2>/dev/null || true
     [ -z "$other_bin" ] || bin/bench stop --dir "$dir/other" 2>/dev/null || true
-    # shellcheck disable=SC2086 # several processes
-    [ -z "$etcds$rest" ] || kill $etcds $rest 2>/dev/null || true
+    [ -z "$rest" ] || kill "$rest" 2>/dev/null || true
     for data in "$dir"/postgres/*/postmaster.pid; do
         [ ! -f "$data" ] || $as "$pg/pg_ctl" -D "$(dirname "$data")" -m immediate stop >/dev/null 2>&1 || true
     done
@@ -83,7 +87,7 @@ finish() {
 trap finish EXIT
 trap 'exit 1' INT TERM
 
-mkdir "$dir/tandem" "$dir/etcd" "$dir/postgres"
+mkdir "$dir/tandem" "$dir/postgres"
 bin/bench cluster --detach --dir "$dir/tandem" --port "$port" --http "127.0.0.1:$((port + 9))" >"$dir/cluster.txt" || { cat "$dir/cluster.txt"; exit 1; }
 tandem=http://127.0.0.1:$((port + 9))
 
@@ -95,36 +99,6 @@ if [ -n "$other_bin" ]; then
     echo "tandem: $(bin/node --version)" >&2
     echo "other:  $("$other_bin/node" --version)" >&2
 fi
-
-# start_etcd starts three nodes and finds their leader. Requests go to the leader, which saves the hop from a follower.
-start_etcd() {
-    peers=
-    for i in 0 1 2; do
-        peers="$peers,etcd-$i=http://127.0.0.1:$((port + 20 + i))"
-    done
-    for i in 0 1 2; do
-        client=http://127.0.0.1:$((port + 10 + i)) peer=http://127.0.0.1:$((port + 20 + i))
-        etcd --name "etcd-$i" --data-dir "$dir/etcd/$i" --listen-client-urls "$client" --advertise-client-urls "$client" \
-            --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "${peers#,}" >"$dir/etcd/$i.log" 2>&1 &
-        etcds="$etcds $!"
-    done
-
-    etcd=
-    tries=0
-    while [ -z "$etcd" ]; do
-        for i in 0 1 2; do
-            status=$(curl -s -X POST -d '{}' "http://127.0.0.1:$((port + 10 + i))/v3/maintenance/status" || true)
-            self=$(printf %s "$status" | sed -n 's/.*"member_id":"\([0-9]*\)".*/\1/p')
-            leader=$(printf %s "$status" | sed -n 's/.*"leader":"\([0-9]*\)".*/\1/p')
-            if [ -n "$self" ] && [ "$self" = "$leader" ]; then
-                etcd=http://127.0.0.1:$((port + 10 + i))
-            fi
-        done
-        tries=$((tries + 1))
-        [ "$tries" -lt 300 ] || { echo "compare: etcd did not start; the end of its logs follows" >&2; tail -n 5 "$dir"/etcd/*.log >&2; exit 1; }
-        sleep 0.1
-    done
-}
 
 # start_postgres starts a primary, a synchronous standby and a REST server. Apart from replication and the socket
 # locations, PostgreSQL keeps its default settings.
@@ -147,7 +121,6 @@ start_postgres() {
         sleep 0.1
     done
 }
-! has etcd || start_etcd
 ! has postgres || start_postgres
 
 # spent PIDS: prints the CPU time used so far by these processes and their terminated children, in clock ticks
@@ -174,7 +147,7 @@ databases() {
 # prints wrk's output, and the script exits with an error at the end.
 failed=0
 load() {
-    case "$1" in tandem) url=$tandem ;; other) url=$other ;; etcd) url=$etcd ;; *) url=$postgres ;; esac
+    case "$1" in tandem) url=$tandem ;; other) url=$other ;; *) url=$postgres ;; esac
     [ "$5" -ge "$threads" ] && run_threads=$threads || run_threads=1
     wrk -t "$run_threads" -c "$5" -d "$4" --timeout 5s -s "$here/lua/load.lua" "$url" -- "$1" "$2" "$3" "$users" "$run_threads" >"$dir/wrk.txt" 2>&1 || { cat "$dir/wrk.txt" >&2; exit 1; }
     result=$(sed -n 's/^RESULT //p' "$dir/wrk.txt")
@@ -204,7 +177,6 @@ while [ "$round" -lt "$rounds" ]; do
             for target in $targets; do
                 case "$target" in
                 tandem | other) front=gateway back=nodes fronts=$(cat "$dir/$target/gateway.pid") backs=$(cat "$dir/$target"/db-*.pid) ;;
-                etcd) front='' back=etcd fronts='' backs=$etcds ;;
                 *) front=pgrest back=postgres fronts=$rest backs=$(databases) ;;
                 esac
                 of_front=$(spent "$fronts") of_back=$(spent "$backs")
@@ -213,7 +185,7 @@ while [ "$round" -lt "$rounds" ]; do
                 of_front=$(($(spent "$fronts") - of_front)) of_back=$(($(spent "$backs") - of_back))
                 # shellcheck disable=SC2086 # a list of figures
                 set -- $result
-                parts="${front:+$front $of_front }$back $of_back"
+                parts="$front $of_front $back $of_back"
                 # shellcheck disable=SC2086 # names and ticks
                 times=$(printf '%s %s\n' $parts | awk -v n="$1" -v hz="$ticks" '{ printf "%s %.0f  ", $1, $2 / hz * 1e6 / n }')
                 printf '%-8s %-8s %11s %10s %8s %8s %8s %7s   %s\n' "$target" "$act" "$count" "$2" "$5" "$6" "$7" "$(($3 + $4))" \

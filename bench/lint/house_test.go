@@ -32,13 +32,15 @@ func sortFindings(found []finding) []finding {
 }
 
 func TestHouseRules(t *testing.T) {
-	packages := loadModule(t)
-	found := checkUnusedRows(packages)
+	product, peers := loadModule(t, "."), loadModule(t, peersModule)
+	found := checkUnusedRows(slices.Concat(product, peers))
 
-	packages = slices.DeleteFunc(packages, isTestSupport)
-	found = append(found, checkCode(packages)...)
-	for _, p := range packages {
-		found = slices.Concat(found, checkLineLength(p), checkStatementsPerLine(p))
+	for _, packages := range [][]sourcePackage{product, peers} {
+		packages = slices.DeleteFunc(packages, isTestSupport)
+		found = append(found, checkCode(packages)...)
+		for _, p := range packages {
+			found = slices.Concat(found, checkLineLength(p), checkStatementsPerLine(p))
+		}
 	}
 
 	found = slices.DeleteFunc(sortFindings(found), func(f finding) bool { return !f.matches(*only) })

@@ -11,6 +11,15 @@ var benchRows = map[string]row{
 	"bench/lint":     {},
 	"bench/pgrest":   {},
 
+	"bench/peers":         {imports: []string{"bench/peers/..."}},
+	"bench/peers/system":  {},
+	"bench/peers/tandem":  {imports: []string{"bench/peers/system"}},
+	"bench/peers/etcd":    {imports: []string{"bench/peers/system"}},
+	"bench/peers/nats":    {imports: []string{"bench/peers/system"}},
+	"bench/peers/measure": {imports: []string{"bench/peers/system"}},
+	"bench/peers/rounds":  {imports: []string{"bench/peers/system", "bench/peers/measure"}},
+	"bench/peers/report":  {imports: []string{"bench/peers/measure"}},
+
 	"bench/cluster/textport":  {},
 	"bench/inspect/frametext": {imports: []string{"wire"}},
 	"bench/inspect/frametest": {imports: []string{"wire"}},

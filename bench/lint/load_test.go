@@ -21,6 +21,9 @@ import (
 const (
 	modulePath = "tandem"
 	root       = "../.." // of the repository, relative to this directory
+
+	// peersModule is the directory of a second module, whose import paths continue those of the first.
+	peersModule = "bench/peers"
 )
 
 // sourcePackage is a parsed and type-checked package of this module, without its test files.
@@ -58,16 +61,19 @@ func (l loader) Import(path string) (*types.Package, error) {
 	return l.libraries.Import(path)
 }
 
-// listPackages compiles the packages that match the patterns. It returns them with their dependencies, dependencies
-// first, and the positions of this module's functions that the compiler can inline.
-func listPackages(t *testing.T, patterns ...string) ([]listedPackage, map[string]bool) {
+// listPackages compiles the packages that match the patterns, in the module in dir. It returns them with their
+// dependencies, dependencies first, and the positions of the module's functions that the compiler can inline.
+func listPackages(t *testing.T, dir string, patterns ...string) ([]listedPackage, map[string]bool) {
 	t.Helper()
 
 	args := []string{"list", "-export", "-deps", "-gcflags=" + modulePath + "/...=-m",
 		"-json=ImportPath,Export,GoFiles,CgoFiles"}
 	var diagnostics bytes.Buffer
 	list := exec.Command("go", append(args, patterns...)...)
-	list.Dir = root
+	list.Dir = filepath.Join(root, dir)
+	if dir == peersModule { // the main module's -modfile does not apply
+		list.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false")
+	}
 	list.Stderr = &diagnostics
 	out, err := list.Output()
 	if err != nil {
@@ -86,7 +92,7 @@ func listPackages(t *testing.T, patterns ...string) ([]listedPackage, map[string
 	inlined := map[string]bool{}
 	for line := range strings.Lines(diagnostics.String()) {
 		if f := strings.SplitN(line, ":", 4); len(f) == 4 && strings.HasPrefix(f[3], " can inline ") {
-			inlined[f[0]+":"+f[1]] = true
+			inlined[filepath.Join(dir, f[0])+":"+f[1]] = true
 		}
 	}
 	return packages, inlined
@@ -141,11 +147,11 @@ func (l loader) typeCheck(t *testing.T, name string, files ...*ast.File) sourceP
 	return sourcePackage{name: name, fset: l.fset, files: files, info: l.info, types: pkg}
 }
 
-// loadModule returns every package of the module that has source files.
-func loadModule(t *testing.T) []sourcePackage {
+// loadModule returns every package of the module in dir that has source files.
+func loadModule(t *testing.T, dir string) []sourcePackage {
 	t.Helper()
 
-	listed, inlined := listPackages(t, "./...")
+	listed, inlined := listPackages(t, dir, "./...")
 	if len(inlined) == 0 {
 		t.Fatal("the compiler reported no inlinable functions")
 	}

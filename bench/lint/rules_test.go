@@ -11,7 +11,7 @@ import (
 func snippetLoader(t *testing.T) loader {
 	t.Helper()
 
-	listed, _ := listPackages(t, "bytes", "math/rand", "os", "sync", "sync/atomic", "time", rocksDB)
+	listed, _ := listPackages(t, ".", "bytes", "math/rand", "os", "sync", "sync/atomic", "time", rocksDB)
 	return newLoader(listed)
 }
 

@@ -1,0 +1,170 @@
+// Peers compares Tandem's throughput and failover with those of etcd and NATS. Run it with "make compare";
+// docs/bench.md describes the method.
+//
+// It is a module of its own, so that the peers' dependencies stay out of Tandem's go.mod. The servers are this module's
+// tools. It imports nothing of Tandem, whose newer libraries would replace those that the peers were released with.
+package main
+
+import (
+	"cmp"
+	"context"
+	"debug/buildinfo"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"tandem/bench/peers/etcd"
+	"tandem/bench/peers/measure"
+	"tandem/bench/peers/nats"
+	"tandem/bench/peers/report"
+	"tandem/bench/peers/rounds"
+	"tandem/bench/peers/system"
+	"tandem/bench/peers/tandem"
+)
+
+const (
+	// gcPercent trades memory for CPU in the clients. Those of the peers allocate for every request.
+	gcPercent = 400
+
+	// coresPerThread leaves the clients one thread on two cores. With a second, each of them used more CPU.
+	coresPerThread = 2
+)
+
+type flags struct {
+	Systems []string `help:"Systems to compare. etcd-fast has a shorter election timeout, and takes part only in the failover." enum:"tandem,etcd,etcd-fast,nats" default:"tandem,etcd,etcd-fast,nats"`
+	Only    string   `help:"Run only one part: throughput or failover." enum:",throughput,failover" default:"" placeholder:"PART"`
+
+	Rounds   int           `help:"Number of throughput rounds." default:"5"`
+	Duration time.Duration `help:"Time for each operation in a round." default:"3s"`
+	Callers  int           `help:"Number of concurrent callers." default:"64"`
+	Users    int           `help:"Number of users that are updated and read." default:"20000"`
+	Trials   int           `help:"Number of failover trials for each fault." default:"3"`
+
+	Bin      string `help:"Directory of Tandem's binaries." default:"bin" type:"path"`
+	PeersBin string `help:"Directory of etcd and nats-server." default:"bin/peers" type:"path"`
+	Dir      string `help:"Directory on a disk, for the clusters' temporary data." default:"/var/tmp" type:"path"`
+	Out      string `help:"Directory for comparison.txt, comparison.json and comparison.svg." default:"results/compare" type:"path"`
+	Port     int    `help:"First of the nine loopback ports that a cluster may use." default:"7700"`
+}
+
+// Validate is called by kong.
+func (f flags) Validate() error {
+	switch {
+	case min(f.Rounds, f.Trials, f.Callers) < 1 || f.Duration <= 0:
+		return errors.New("--rounds, --trials, --callers and --duration must be positive")
+	case f.Users < f.Callers:
+		return errors.New("--users must be at least --callers")
+	case f.Port < 1 || f.Port > math.MaxUint16-system.Ports+1:
+		return fmt.Errorf("--port must be between 1 and %d", math.MaxUint16-system.Ports+1)
+	}
+	return nil
+}
+
+func main() {
+	var f flags
+	parsed := kong.Parse(&f, kong.Description("Compare Tandem's throughput and failover with those of etcd and NATS."))
+	parsed.FatalIfErrorf(system.CoarsenTimers())
+	debug.SetGCPercent(gcPercent)
+	runtime.GOMAXPROCS(max(1, runtime.NumCPU()/coresPerThread))
+
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	err := compare(ctx, f)
+	if ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	stop()
+	parsed.FatalIfErrorf(err)
+}
+
+func compare(ctx context.Context, f flags) error {
+	if err := cmp.Or(os.MkdirAll(f.Dir, 0o755), system.CheckDisk(f.Dir), os.MkdirAll(f.Out, 0o755)); err != nil {
+		return err
+	}
+
+	plan := rounds.Plan{Site: system.Site{Dir: f.Dir, Port: f.Port}, Progress: os.Stderr}
+	setup := report.Setup{Cores: runtime.NumCPU(), Callers: f.Callers, Users: f.Users, Rounds: f.Rounds,
+		Seconds: f.Duration.Seconds(), Trials: f.Trials}
+	known := []system.System{tandem.New(f.Bin), etcd.New(f.PeersBin), etcd.NewFast(f.PeersBin), nats.New(f.PeersBin)}
+	for _, s := range known {
+		if !slices.Contains(f.Systems, s.Name) || s.FailoverOnly && f.Only == "throughput" {
+			continue
+		}
+
+		version, err := versionOf(s)
+		if err != nil {
+			return fmt.Errorf("%w; \"make compare\" builds the programs", err)
+		}
+		plan.Systems = append(plan.Systems, s)
+		setup.Systems = append(setup.Systems, report.System{Name: s.Name, Version: version, StaleReads: s.StaleReads})
+	}
+	if len(plan.Systems) == 0 {
+		return errors.New("--systems and --only leave nothing to measure")
+	}
+
+	var samples []measure.Sample
+	var trials []measure.Trial
+	var err error
+	if f.Only != "failover" {
+		load := measure.Load{Callers: f.Callers, Users: f.Users, Duration: f.Duration}
+		samples, err = rounds.Throughput(ctx, plan, load, f.Rounds)
+	}
+	if f.Only != "throughput" && err == nil {
+		trials, err = rounds.Failover(ctx, plan, f.Trials)
+	}
+	if err != nil {
+		return err
+	}
+
+	r := report.New(setup, samples, trials)
+	if err := publish(r, f.Out); err != nil {
+		return err
+	}
+	if s, failed := r.Failure(); failed {
+		return fmt.Errorf("%s, round %d: %d %ss failed: %s", s.System, s.Round, s.Failed, s.Operation, s.Failure)
+	}
+	return nil
+}
+
+// versionOf returns the version that Tandem prints, or that of a peer's module.
+func versionOf(s system.System) (string, error) {
+	if s.Name == report.Baseline {
+		out, err := exec.Command(s.Binary, "--version").Output()
+		return strings.TrimSpace(string(out)), err
+	}
+
+	info, err := buildinfo.ReadFile(s.Binary)
+	if err != nil {
+		return "", err
+	}
+	return info.Main.Version, nil
+}
+
+// publish prints the tables, and writes all forms of the report to a directory.
+func publish(r report.Report, dir string) error {
+	text := report.Text(r)
+	fmt.Print(text)
+
+	encoded, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return err
+	}
+
+	base := filepath.Join(dir, "comparison")
+	return errors.Join(
+		os.WriteFile(base+".txt", []byte(text), 0o644),
+		os.WriteFile(base+".json", append(encoded, '\n'), 0o644),
+		os.WriteFile(base+".svg", []byte(report.Chart(r)), 0o644))
+}

@@ -1,0 +1,137 @@
+package measure
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tandem/bench/peers/system"
+)
+
+func moments(start time.Time, ms ...int) []time.Time {
+	var list []time.Time
+	for _, m := range ms {
+		list = append(list, start.Add(time.Duration(m)*time.Millisecond))
+	}
+	return list
+}
+
+func TestLongestGap(t *testing.T) {
+	for name, test := range map[string]struct {
+		successes []int
+		want      float64
+	}{
+		"spans the fault":       {[]int{90, 95, 180, 190, 200}, 85},
+		"before the fault":      {[]int{0, 99, 130, 160, 190}, 31},
+		"second outage":         {[]int{99, 110, 111, 195}, 84},
+		"no recovery":           {[]int{95, 101}, 99},
+		"none before the fault": {[]int{170, 200}, 70},
+		"none at all":           {nil, 100},
+	} {
+		start := time.Now()
+		bounds := moments(start, 100, 200)
+		if got := milliseconds(longestGap(moments(start, test.successes...), bounds[0], bounds[1])); got != test.want {
+			t.Errorf("%s: got %v ms, want %v", name, got, test.want)
+		}
+	}
+}
+
+// A success just after the fault must not end a trial, nor must reads that continue while writes fail.
+func TestSteadyNeedsWritesAndReads(t *testing.T) {
+	start := time.Now()
+	outcomes := make(chan outcome, 2000)
+	for ms := 0; ms < 8000; ms += 10 {
+		at := moments(start, ms)[0]
+		outcomes <- outcome{at: at}
+		if ms <= 10 || ms >= 5000 {
+			outcomes <- outcome{write: true, at: at}
+		}
+	}
+
+	h, err := awaitSteady(t.Context(), history{}, outcomes, start)
+	if err != nil {
+		t.Fatal(err)
+	}
+	writes, reads := longestGap(h.writes, start, h.last()), longestGap(h.reads, start, h.last())
+	if milliseconds(writes) != 4990 || milliseconds(reads) != 10 {
+		t.Errorf("got gaps of %v and %v, want 4.99s and 10ms", writes, reads)
+	}
+}
+
+func TestSummarize(t *testing.T) {
+	tallies := []tally{{}, {failed: 2, failure: "refused"}}
+	for ms := 200; ms > 0; ms-- {
+		tallies[ms%2].latencies = append(tallies[ms%2].latencies, time.Duration(ms)*time.Millisecond)
+	}
+
+	want := Sample{Requests: 200, Failed: 2, Failure: "refused", Rate: 100, P50: 100, P99: 198, Max: 200,
+		ServerCPU: 50, ClientCPU: 5}
+	if got := summarize(tallies, 2*time.Second, 10*time.Millisecond, time.Millisecond); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if got := summarize(nil, time.Second, time.Second, time.Second); got != (Sample{}) {
+		t.Errorf("without requests: got %+v", got)
+	}
+}
+
+// store is a cluster and its client. Each request takes a millisecond.
+type store struct {
+	system.Cluster
+	values       sync.Map
+	losesUpdates bool
+}
+
+func (s *store) Servers() []int { return []int{os.Getpid()} }
+
+func (s *store) Callers(context.Context, int) ([]system.Client, error) {
+	return []system.Client{s, s, s}, nil
+}
+
+func (s *store) Create(_ context.Context, key string, value []byte) error {
+	time.Sleep(time.Millisecond)
+	if _, exists := s.values.LoadOrStore(key, string(value)); exists {
+		return errors.New("exists")
+	}
+	return nil
+}
+
+func (s *store) Update(_ context.Context, key string, value []byte) error {
+	time.Sleep(time.Millisecond)
+	if _, exists := s.values.Load(key); !exists {
+		return errors.New("missing")
+	}
+	if !s.losesUpdates {
+		s.values.Store(key, string(value))
+	}
+	return nil
+}
+
+func (s *store) Read(_ context.Context, key string) ([]byte, error) {
+	time.Sleep(time.Millisecond)
+	value, _ := s.values.Load(key)
+	return []byte(value.(string)), nil
+}
+
+func TestThroughputChecksEveryRead(t *testing.T) {
+	for _, loses := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			samples, err := Throughput(t.Context(), &store{losesUpdates: loses}, Load{3, 10, 100 * time.Millisecond})
+			if err != nil || len(samples) != 3 {
+				t.Fatalf("got %v, %v", samples, err)
+			}
+
+			for _, s := range samples {
+				wantFailure := loses && s.Operation == Read
+				if s.Requests+s.Failed != 300 || strings.HasPrefix(s.Failure, "got ") != wantFailure ||
+					s.Failed > 0 != wantFailure {
+					t.Errorf("loses updates: %v; got %+v", loses, s)
+				}
+			}
+		})
+	}
+}

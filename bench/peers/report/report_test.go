@@ -1,0 +1,91 @@
+package report
+
+import (
+	"encoding/json"
+	"encoding/xml"
+	"strings"
+	"testing"
+
+	"tandem/bench/peers/measure"
+)
+
+func example() Report {
+	setup := Setup{Systems: []System{{Name: Baseline}, {Name: "nats", StaleReads: true}}}
+
+	var samples []measure.Sample
+	for round, rates := range [][2]float64{{1000, 1000}, {6000, 2000}, {4000, 8000}} {
+		for i, s := range setup.Systems {
+			samples = append(samples, measure.Sample{System: s.Name, Operation: measure.Read, Round: round, Requests: 1,
+				Rate: rates[i], P99: float64(round), Max: float64(10 * round)})
+		}
+	}
+
+	return New(setup, samples, []measure.Trial{
+		{System: "nats", Fault: measure.Kill, WriteGap: 4000, ReadGap: 10},
+		{System: "nats", Fault: measure.Kill, WriteGap: 7000, ReadGap: 30},
+	})
+}
+
+func TestSummaries(t *testing.T) {
+	r := example()
+	if len(r.Throughput) != 2 || len(r.Failover) != 1 {
+		t.Fatalf("got %+v", r)
+	}
+
+	// The ratio of the medians would be 2.
+	want := Throughput{System: r.Setup.Systems[1], Operation: measure.Read, Rate: Spread{2000, 1000, 8000},
+		Ratio: Spread{1, 0.5, 3}, P99: 1, Max: 20}
+	if got := r.Throughput[1]; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if got := r.Failover[0]; got.WriteGap != (Spread{5500, 4000, 7000}) || got.ReadGap != (Spread{20, 10, 30}) {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestFailedRequestsFailTheRun(t *testing.T) {
+	r := example()
+	if s, failed := r.Failure(); failed {
+		t.Errorf("got the failure %+v", s)
+	}
+
+	r.Samples[1] = measure.Sample{System: "nats", Operation: measure.Read, Failed: 3}
+	r = New(r.Setup, r.Samples, nil)
+	if s, failed := r.Failure(); !failed || s.System != "nats" || r.Throughput[1].Failed != 3 {
+		t.Errorf("got %+v, %v", s, failed)
+	}
+	if _, err := json.Marshal(r); err != nil {
+		t.Errorf("a rate of zero: %v", err)
+	}
+}
+
+func TestText(t *testing.T) {
+	text := strings.Join(strings.Fields(Text(example())), " ")
+	for _, want := range []string{"read tandem 4000 1000–6000", "read nats* 2000", "1.00 0.50–3.00",
+		"kill nats 5500 4000–7000 20* 10–30", staleNote} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing from %s", want, text)
+		}
+	}
+}
+
+func TestChart(t *testing.T) {
+	chart := Chart(example())
+
+	var image struct {
+		Panels []struct {
+			Bars []struct {
+				Width float64 `xml:"width,attr"`
+			} `xml:"rect"`
+		} `xml:"g"`
+	}
+	if err := xml.Unmarshal([]byte(chart), &image); err != nil || len(image.Panels) != 2 {
+		t.Fatalf("got %+v, %v", image, err)
+	}
+	if bars := image.Panels[0].Bars; len(bars) != 2 || bars[0].Width != 2*bars[1].Width {
+		t.Errorf("got the bars %v, want the first twice as long as the second", bars)
+	}
+	if !strings.Contains(chart, ">2,000*<") || !strings.Contains(chart, staleNote) {
+		t.Errorf("stale reads are not marked in %s", chart)
+	}
+}

@@ -1,0 +1,114 @@
+// Package rounds lets the systems take turns. Each round and each trial gets a new cluster, and only one cluster runs
+// at a time, so that neither idle heartbeats nor earlier work disturb a measurement.
+package rounds
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"tandem/bench/peers/measure"
+	"tandem/bench/peers/system"
+)
+
+// allowance is the time that a cluster may take besides the periods of load, before it counts as stuck.
+const allowance = 5 * time.Minute
+
+// Plan is what all rounds and trials share.
+type Plan struct {
+	Systems  []system.System
+	Site     system.Site // each cluster gets a new directory below Site.Dir
+	Progress io.Writer
+}
+
+// Throughput measures every system once in each round.
+func Throughput(ctx context.Context, p Plan, load measure.Load, rounds int) ([]measure.Sample, error) {
+	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool { return s.FailoverOnly })
+	limit := allowance + 4*load.Duration
+
+	var all []measure.Sample
+	for round := range rounds {
+		for _, s := range rotate(systems, round) {
+			var samples []measure.Sample
+			err := withCluster(ctx, s, p.Site, limit, func(ctx context.Context, c system.Cluster) (err error) {
+				samples, err = measure.Throughput(ctx, c, load)
+				return err
+			})
+			if err != nil {
+				return all, fmt.Errorf("%s, round %d: %w", s.Name, round+1, err)
+			}
+
+			line := fmt.Sprintf("round %d of %d, %s:", round+1, rounds, s.Name)
+			for _, sample := range samples {
+				sample.System, sample.Round = s.Name, round+1
+				all = append(all, sample)
+				line += fmt.Sprintf(" %.0f %ss/s", sample.Rate, sample.Operation)
+			}
+			fmt.Fprintln(p.Progress, line)
+		}
+	}
+	return all, nil
+}
+
+// Failover applies each fault to every system several times.
+func Failover(ctx context.Context, p Plan, trials int) ([]measure.Trial, error) {
+	faults := []string{measure.Kill, measure.Pause}
+
+	var all []measure.Trial
+	for n := range trials * len(faults) {
+		number, fault := n/len(faults)+1, faults[n%len(faults)]
+
+		for _, s := range rotate(p.Systems, n) {
+			var trial measure.Trial
+			err := withCluster(ctx, s, p.Site, allowance, func(ctx context.Context, c system.Cluster) (err error) {
+				trial, err = measure.Failover(ctx, c, fault)
+				return err
+			})
+			if err != nil {
+				return all, fmt.Errorf("%s, %s %d: %w", s.Name, fault, number, err)
+			}
+
+			trial.System = s.Name
+			all = append(all, trial)
+			fmt.Fprintf(p.Progress, "%s %d of %d, %s: %.0f ms without writes, %.0f ms without reads\n",
+				fault, number, trials, s.Name, trial.WriteGap, trial.ReadGap)
+		}
+	}
+	return all, nil
+}
+
+// rotate returns the order of a round, so that each system takes each place equally often.
+func rotate(systems []system.System, round int) []system.System {
+	first := round % max(1, len(systems))
+	return slices.Concat(systems[first:], systems[:first])
+}
+
+// withCluster starts a cluster, uses it for at most limit, and removes it.
+func withCluster(ctx context.Context, s system.System, at system.Site, limit time.Duration,
+	use func(context.Context, system.Cluster) error,
+) error {
+	if err := system.CheckPorts(at); err != nil {
+		return err
+	}
+
+	dir, err := os.MkdirTemp(at.Dir, s.Name+"-")
+	if err != nil {
+		return err
+	}
+	defer syscall.Sync() // or the next cluster's syncs would pay for the removal
+	defer os.RemoveAll(dir)
+
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	cluster, processes, err := s.Start(ctx, s.Binary, system.Site{Dir: dir, Port: at.Port})
+	defer system.Stop(processes)
+	defer cancel() // closes the connections first
+	if err != nil {
+		return fmt.Errorf("start: %w", err)
+	}
+
+	return use(ctx, cluster)
+}

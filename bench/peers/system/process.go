@@ -1,0 +1,116 @@
+package system
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// logTail is how many bytes from the log of a failed process go into an error.
+const logTail = 2000
+
+// Process is a child process.
+type Process struct {
+	handle *os.Process
+	log    string
+	stop   syscall.Signal
+	gone   chan struct{}
+}
+
+// Command describes a child process.
+type Command struct {
+	Argv []string
+	Env  []string       // nil for the environment of this process
+	Log  string         // the file for its output
+	Stop syscall.Signal // ends it, and any processes of its own
+}
+
+// Launch starts a child, which the kernel kills if this process dies. The child has a session of its own, like the
+// processes of "bench cluster": Linux may divide the CPU among sessions first, and must treat all systems alike.
+func Launch(c Command) (Process, error) {
+	log, err := os.Create(c.Log)
+	if err != nil {
+		return Process{}, err
+	}
+	defer log.Close()
+
+	cmd := exec.Command(c.Argv[0], c.Argv[1:]...)
+	cmd.Env = c.Env
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		return Process{}, err
+	}
+
+	p := Process{handle: cmd.Process, log: c.Log, stop: c.Stop, gone: make(chan struct{})}
+	go func() {
+		_ = cmd.Wait() // the log says why it failed
+		close(p.gone)
+	}()
+	return p, nil
+}
+
+// Stop ends the processes and waits for them.
+func Stop(processes []Process) {
+	for _, p := range processes {
+		_ = p.handle.Signal(p.stop) // it may have exited
+	}
+	for _, p := range processes {
+		<-p.gone
+	}
+}
+
+// IDs returns the process ids.
+func IDs(processes []Process) []int {
+	var ids []int
+	for _, p := range processes {
+		ids = append(ids, p.handle.Pid)
+	}
+	return ids
+}
+
+// checkRunning returns an error with the end of its log if a process has exited.
+func checkRunning(processes []Process) error {
+	for _, p := range processes {
+		select {
+		case <-p.gone:
+			log, _ := os.ReadFile(p.log) // the exit is reported in any case
+			return fmt.Errorf("process %d exited; its log ends with:\n%s", p.handle.Pid, log[max(0, len(log)-logTail):])
+		default:
+		}
+	}
+	return nil
+}
+
+// CPUTime returns the user and system time that the processes have used.
+func CPUTime(pids ...int) (time.Duration, error) {
+	var total time.Duration
+	for _, pid := range pids {
+		// This is the clock that clock_getcpuclockid(3) returns. The times in /proc have a resolution of only 10 ms.
+		clock := int32(^pid<<3 | 2)
+
+		var t unix.Timespec
+		if err := unix.ClockGettime(clock, &t); err != nil {
+			return 0, fmt.Errorf("read the CPU time of process %d: %w", pid, err)
+		}
+		total += time.Duration(t.Nano())
+	}
+	return total, nil
+}
+
+// CheckDisk fails if a directory is in memory, where a sync costs nothing.
+func CheckDisk(dir string) error {
+	var fs unix.Statfs_t
+	if err := unix.Statfs(dir, &fs); err != nil {
+		return fmt.Errorf("--dir %s: %w", dir, err)
+	}
+
+	if kind := uint32(fs.Type); kind == unix.TMPFS_MAGIC || kind == unix.RAMFS_MAGIC {
+		return fmt.Errorf("--dir %s is in memory, where syncs are free; choose a directory on a disk", dir)
+	}
+	return nil
+}

@@ -1,0 +1,112 @@
+// Package system describes a store under comparison, and manages the processes of its cluster.
+package system
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"time"
+)
+
+const (
+	// Nodes is the size of every cluster.
+	Nodes = 3
+
+	// Ports is the number of consecutive ports that a cluster may use.
+	Ports = 3 * Nodes
+
+	startLimit   = time.Minute
+	attemptLimit = time.Second
+	pollInterval = 50 * time.Millisecond
+)
+
+// System is a store with its settings.
+type System struct {
+	Name   string
+	Binary string // the program that Start runs
+
+	// Start returns a new, empty cluster once all its nodes are in sync. The caller stops the processes, also after an
+	// error. All connections to the cluster close when the context ends.
+	Start        func(ctx context.Context, binary string, at Site) (Cluster, []Process, error)
+	StaleReads   bool // reads are not linearizable
+	FailoverOnly bool // differs from another system only in its election timing
+}
+
+// Site is where a cluster runs.
+type Site struct {
+	Dir  string
+	Port int // the first of its ports
+}
+
+// Addr returns the loopback address with the site's i-th port.
+func (s Site) Addr(i int) string { return "127.0.0.1:" + strconv.Itoa(s.Port+i) }
+
+// Cluster is a running system.
+type Cluster interface {
+	// Servers returns the ids of the processes that serve requests.
+	Servers() []int
+
+	// Leader returns the id of the process that orders the writes to the only stored user.
+	Leader(ctx context.Context) (int, error)
+
+	// Callers returns n clients, set up for throughput. Each serves one goroutine. To save a timer per request, they may
+	// ignore the context of a request, which then fails when ctx ends.
+	Callers(ctx context.Context, n int) ([]Client, error)
+
+	// Endpoints returns one client for each process that accepts requests. They allow concurrent requests.
+	Endpoints(ctx context.Context) ([]Client, error)
+}
+
+// Client sends requests. A write returns once the store has acknowledged it as durable.
+type Client interface {
+	Create(ctx context.Context, key string, value []byte) error
+	Update(ctx context.Context, key string, value []byte) error
+
+	// Read returns a value that is valid until the next request.
+	Read(ctx context.Context, key string) ([]byte, error)
+}
+
+// CheckPorts fails if a port of the site is in use, so that no request goes to somebody else's server.
+func CheckPorts(at Site) error {
+	for i := range Ports {
+		listener, err := net.Listen("tcp", at.Addr(i))
+		if err != nil {
+			return fmt.Errorf("%w; choose another --port", err)
+		}
+		_ = listener.Close()
+	}
+	return nil
+}
+
+// Await repeats a check until it passes. It gives up after a minute, or when one of the processes exits.
+func Await(ctx context.Context, processes []Process, check func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+
+	for {
+		attempt, done := context.WithTimeout(ctx, attemptLimit)
+		err := check(attempt)
+		done()
+		if err == nil {
+			return nil
+		}
+
+		if exit := checkRunning(processes); exit != nil {
+			return exit
+		}
+		if Sleep(ctx, pollInterval) != nil {
+			return fmt.Errorf("not ready: %w", err)
+		}
+	}
+}
+
+// Sleep waits for a duration, and returns an error if the context ends first.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
