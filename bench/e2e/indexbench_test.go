@@ -42,7 +42,8 @@ func TestVerifyFindsAMissingIndexRecord(t *testing.T) {
 		t.Fatalf("got exit code %d, want ExitWrong and only the email index of shard 0 on db-0: %s", code, out)
 	}
 
-	awaitText(t, "VERIFY 0", func() (string, error) { return cluster.AskLine(plan.Addrs[0], "VERIFY 0") }, `"faults":1`)
+	awaitText(t, "VERIFY 0", func() (string, error) { return cluster.AskLine(plan.Addrs[0], "VERIFY 0") },
+		`"correct":["email","group"]`, `"faults":1`)
 	code, out = runBench(t, "verify", "--nodes", nodes)
 	if code != verdict.ExitPass || !strings.Contains(out, "12 indexes") || !strings.Contains(out, "found wrong earlier") {
 		t.Errorf("got exit code %d, want a pass that mentions the rebuilt index: %s", code, out)

@@ -22,7 +22,7 @@ const (
 type verifyResponse struct {
 	Shard    int      `json:"shard"`
 	Correct  []string `json:"correct"`
-	Building []string `json:"building"` // enabled, but not ready; any part that exists is correct
+	Building []string `json:"building"` // enabled, but not ready: correct so far, or awaiting its rebuild
 	Wrong    []string `json:"wrong"`
 	Faults   uint64   `json:"faults"` // indexes that were found wrong before this check, since the node started
 }
@@ -60,7 +60,7 @@ func handleVerify(wiring *bus.Wiring, args []string) any {
 		return ErrorResponse{Error: err.Error()}
 	}
 
-	wrong := store.WrongIndexes(&check)
+	wrong := store.WrongIndexes(&check) &^ index.Rejected(scanned.Indexes)
 	if wrong != 0 {
 		bus.RejectIndexes(&wiring.Node, &wiring.Replicas, s, scanned.Indexes.Serial, wrong, "found by VERIFY")
 	}

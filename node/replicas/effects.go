@@ -55,7 +55,7 @@ func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 		}
 
 	case replica.ScanShard:
-		go scrub.DigestShard(node, loops, s, store.OpenScan(r.db, s), r.indexes.Serial, *fx)
+		go scrub.DigestShard(node, loops, s, store.OpenScan(r.db, s), r.indexes, *fx)
 
 	case replica.SendSuffix:
 		go witness.SendSuffix(node, loops, storage, s, *fx)

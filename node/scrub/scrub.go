@@ -98,9 +98,9 @@ func logVerdicts(node *bus.Node, before, after map[int]store.Verdict) {
 }
 
 // DigestShard hashes all users in a scan of shard s, reading no faster than the configured rate. It sends the resulting
-// digest to the shard's local replica. It also compares the scan's indexes with its users; indexSerial is the serial of
-// their index.State.
-func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, indexSerial uint64, fx replica.Effect) {
+// digest to the shard's local replica. It also compares the scan's indexes with its users; state is theirs when the
+// scan was opened.
+func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, state index.State, fx replica.Effect) {
 	defer store.CloseScan(scan)
 
 	replaced, recent := replica.Overlaid(fx.Entries)
@@ -150,8 +150,8 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 		report.Phase = replica.ScrubFailed
 		bus.ReportReadError(node, handles, s, err, store.IsCorruption(err))
 	}
-	if wrong := store.WrongIndexes(&indexes); err == nil && wrong != 0 {
-		bus.RejectIndexes(node, handles, s, indexSerial, wrong, "found by a scrub")
+	if wrong := store.WrongIndexes(&indexes) &^ index.Rejected(state); err == nil && wrong != 0 {
+		bus.RejectIndexes(node, handles, s, state.Serial, wrong, "found by a scrub")
 	}
 	handles.ByShard[s].In <- []*replica.Event{report}
 }

@@ -58,6 +58,18 @@ func Invalidate(s State, i shard.Index) State {
 	return s
 }
 
+// Rejected returns the indexes that were found to be wrong and are not cleared yet. RocksDB learns of that later than
+// the State, so a scan can still show them as complete. Checking them would report the same fault again.
+func Rejected(s State) (rejected shard.IndexSet) {
+	for i := range shard.NumIndexes {
+		if s.Progress[i] == Stale {
+			rejected |= shard.IndexBit(i)
+		}
+	}
+
+	return rejected
+}
+
 // InUse returns the number of indexes that have records.
 func InUse(p Progress) (n int) {
 	for _, buckets := range p {
