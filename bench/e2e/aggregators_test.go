@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -170,6 +171,8 @@ func TestAggregators(t *testing.T) {
 }
 
 func checkForwarding(c *aggregated) {
+	c.awaitAggregators() // or a user whose create has not arrived yet would pass for deleted
+
 	c.write(200, "PUT", c.ids[0], 1)
 	c.write(204, "DELETE", c.ids[1], 0)
 	c.awaitAggregators()
@@ -266,6 +269,10 @@ func checkSnapshots(c *aggregated) {
 
 func checkHungAndDead(c *aggregated) {
 	c.signal(firstAggregator, syscall.SIGSTOP)
+	c.poll("the signal has stopped the aggregator", func() bool {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.processes[firstAggregator].Cmd.Process.Pid))
+		return strings.Contains(string(status), "T (stopped)")
+	})
 	c.kill(firstAggregator + 1)
 
 	for _, id := range c.ids {

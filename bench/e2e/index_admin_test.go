@@ -1,12 +1,27 @@
 package e2e
 
 import (
+	"fmt"
 	"net/url"
 	"strings"
 	"testing"
 
+	"tandem/bench/cluster/textport"
 	"tandem/bench/workload"
+	"tandem/wire/indexes"
 )
+
+// awaitIndexSupport waits until every node accepts an index. A new cluster serves before it has activated the protocol
+// version that indexes need.
+func (c *testCluster) awaitIndexSupport() {
+	c.t.Helper()
+	for _, addr := range c.plan.Addrs {
+		awaitText(c.t, "INDEX LIST of "+addr, func() (string, error) {
+			list, err := textport.QueryJSON[indexes.List](addr, "INDEX LIST")
+			return fmt.Sprintf("supported: %v, %+v", len(list.Indexes) > 0 && list.Unsupported == "", list), err
+		}, "supported: true")
+	}
+}
 
 // TestIndexSurvivesFaultsUntilDropped creates an index on existing users, while nodes are killed and lose their data.
 func TestIndexSurvivesFaultsUntilDropped(t *testing.T) {
@@ -17,7 +32,9 @@ func TestIndexSurvivesFaultsUntilDropped(t *testing.T) {
 	// Nodes get this flag from their next start on, and must ignore it: the cluster is not new.
 	c.plan.Indexes = "email,group"
 
-	if said := c.mustTandem("index", "create", "email", "--no-wait"); !strings.Contains(said, "is enabled") {
+	// After an election the command repeats its request, and may then find the index enabled already.
+	c.awaitIndexSupport()
+	if said := c.mustTandem("index", "create", "email", "--no-wait"); !strings.Contains(said, " enabled") {
 		t.Fatalf("index create: got %s", said)
 	}
 	c.kill(1)

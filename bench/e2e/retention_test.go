@@ -49,9 +49,7 @@ func TestEventsSurviveSnapshots(t *testing.T) {
 		c.start(i)
 		c.settle()
 	}
-	if !c.hasLogged(t, "db-0", "the backup was sent the whole shard") {
-		t.Error("the rebuilt db-0 has passed on no snapshot")
-	}
+	c.awaitLog(t, "db-0", "the backup was sent the whole shard") // the rebuilt db-0 has passed on a snapshot
 
 	if got := c.history(); !slices.Equal(got, want) {
 		t.Errorf("after the snapshots the feed has %d events, want the same %d as before", len(got), len(want))
