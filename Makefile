@@ -102,7 +102,7 @@ deb: deps build ## build a Debian package for this system's release, as bin/tand
 	@docs/deploy/debian/build.sh
 
 run: build ## build, then run three nodes and a gateway locally; DATA=directory, ARGS=extra flags
-	@exec bin/bench cluster --dir $(DATA) --indexes email $(ARGS)
+	@exec bin/bench cluster --dir $(DATA) --default-indexes email $(ARGS)
 
 # make prints bench's exit code as "Error n": 2 latency budget missed, 3 wrong responses, 4 machine too busy for a verdict.
 bench: build ## run a minute of CRUD load with a node kill and restart, and check it; RATE=operations per second, ARGS=extra flags

@@ -3,30 +3,37 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
 	"tandem/bench/cluster"
 	"tandem/bench/limits"
+	"tandem/bench/load"
 	"tandem/bench/shutdown"
+	"tandem/bench/target"
+	"tandem/shard"
 )
 
 // clusterCommand is "bench cluster": it starts a local cluster.
 type clusterCommand struct {
-	Dir         string `help:"Directory for data, logs and pid files." required:"" type:"path"`
-	Nodes       int    `help:"Number of nodes, at least 3." default:"3"`
-	HTTP        string `name:"http" help:"Address on which the gateway serves REST." default:"127.0.0.1:8080"`
-	Port        int    `help:"Port of db-0; db-1 uses the next one, and so on." default:"7400"`
-	Bin         string `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
-	Shards      int    `help:"Number of shards, fixed at the first start." default:"24"`
-	Indexes     string `help:"Indexes that a new cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
-	MetricsPort int    `name:"metrics-port" help:"Metrics port of db-0; db-1 uses the next one, and so on. 0 disables the nodes' metrics." default:"0"`
-	Detach      bool   `help:"Exit once the cluster is ready, and leave it running."`
+	Dir         string  `help:"Directory for data, logs and pid files." required:"" type:"path"`
+	Nodes       int     `help:"Number of nodes, at least 3." default:"3"`
+	HTTP        string  `name:"http" help:"Address on which the gateway serves REST." default:"127.0.0.1:8080"`
+	Port        int     `help:"Port of db-0; db-1 uses the next one, and so on." default:"7400"`
+	Bin         string  `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Shards      int     `help:"Number of shards, fixed at the first start." default:"24"`
+	Indexes     *string `help:"Indexes that a new cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
+	MetricsPort int     `name:"metrics-port" help:"Metrics port of db-0; db-1 uses the next one, and so on. 0 disables the nodes' metrics." default:"0"`
+	Detach      bool    `help:"Exit once the cluster is ready, and leave it running."`
 
 	Aggregators    int `help:"Number of aggregators. With any, reads by id may be stale, and the nodes keep all events." default:"0"`
 	AggregatorPort int `name:"aggregator-port" help:"Port of aggregator-0; aggregator-1 uses the next one, and so on." default:"7600"`
 
 	Restart time.Duration `help:"Delay before a process that exited is restarted; 0 never restarts. Ignored with --detach." default:"5s"`
+
+	// "make run" and "tandem dev" pass this at every start, so an existing cluster ignores it without a note.
+	DefaultIndexes string `name:"default-indexes" help:"Indexes that a new cluster starts with, unless --indexes is given." hidden:"" env:"-"`
 }
 
 // Run starts the cluster. Without --detach, Run then supervises the processes until Ctrl-C.
@@ -36,8 +43,9 @@ func (c clusterCommand) Run(notice shutdown.Notice) error {
 		return err
 	}
 
+	indexes := *cmp.Or(c.Indexes, &c.DefaultIndexes)
 	plan, err := cluster.Settle(cluster.Plan{Dir: c.Dir, Bin: c.Bin, HTTP: c.HTTP, Nodes: c.Nodes, Port: c.Port,
-		MetricsPort: c.MetricsPort, Shards: c.Shards, Indexes: c.Indexes, Early: notice.Early})
+		MetricsPort: c.MetricsPort, Shards: c.Shards, Indexes: indexes, Early: notice.Early})
 	if err != nil {
 		return err
 	}
@@ -70,6 +78,9 @@ func (c clusterCommand) Run(notice shutdown.Notice) error {
 	}
 
 	fmt.Print(cluster.Welcome(plan, c.Detach, c.Restart))
+	if c.Indexes != nil {
+		fmt.Fprint(os.Stderr, ignoredIndexesNote(indexes, load.EnabledIndexes(target.Service{URL: "http://" + plan.HTTP})))
+	}
 	if c.Detach {
 		return nil
 	}
@@ -84,6 +95,29 @@ func (c clusterCommand) Run(notice shutdown.Notice) error {
 
 	fmt.Printf("Tandem is stopped. Its data remains in %s.\n", plan.Dir)
 	return nil
+}
+
+// ignoredIndexesNote says how to get the indexes of --indexes, given the result of load.EnabledIndexes. It returns ""
+// if the cluster has exactly those, or if its indexes are unknown.
+func ignoredIndexesNote(flag, enabled string) string {
+	want, _ := shard.ParseIndexes(flag) // cluster.Settle has checked it
+	have, err := shard.ParseIndexes(enabled)
+	if err != nil && enabled != "none" || want == have {
+		return ""
+	}
+
+	note := fmt.Sprintf("note: --indexes applies only to a new cluster. This one keeps its indexes (%s); to change "+
+		"them, run:\n", enabled)
+	for i, name := range shard.IndexNames {
+		switch {
+		case shard.HasIndex(want&^have, shard.Index(i)):
+			note += "  tandem index create " + name + "\n"
+		case shard.HasIndex(have&^want, shard.Index(i)):
+			note += "  tandem index drop " + name + "\n"
+		}
+	}
+
+	return note
 }
 
 // stopCommand is "bench stop": it stops a detached cluster.

@@ -41,6 +41,8 @@ func TestInstalledTandem(t *testing.T) {
 	dir := filepath.Join(plan.Dir, "tandem", "dev")
 	t.Cleanup(func() { _ = cluster.Stop(dir, cluster.StopGrace) })
 
+	start := "dev --detach --event-retention 3h --http " + plan.HTTP + " --port " + strconv.Itoa(plan.Port)
+
 	const anyCode = -1 // a new cluster may still be degraded
 
 	for _, step := range []struct {
@@ -49,8 +51,7 @@ func TestInstalledTandem(t *testing.T) {
 		says string
 	}{
 		{"dev --stop --event-retention 7d", 80, "such as 168h"},
-		{"dev --detach --event-retention 3h --http " + plan.HTTP + " --port " + strconv.Itoa(plan.Port), 0,
-			"tandem dev --stop --dir " + dir},
+		{start, 0, "tandem dev --stop --dir " + dir},
 		{"index list", 0, "48 of 48"}, // the email index, at once
 		{"user create ada --name Ada --email ada@example.org --group 7", 0, "ada  Ada   ada@example.org  7"},
 		{"-o json user list", 0, `{"id":"ada","name":"Ada","email":"ada@example.org","group":7}`},
@@ -58,6 +59,11 @@ func TestInstalledTandem(t *testing.T) {
 		{"user get grace", 4, "td: user grace not found"},
 		{"-o json status", anyCode, `"eventRetention":"3h"`},
 		{"help user", 0, "Usage: td user"},
+		{"index drop email", 0, ""},
+		{"dev --stop", 0, ""},
+		{start, 0, ""},
+		{"dev --stop", 0, ""},
+		{start + " --indexes email", 0, "tandem index create email"},
 		{"dev --stop", 0, ""},
 		{"user count", 3, "td: cannot reach the gateway"},
 	} {
@@ -65,6 +71,9 @@ func TestInstalledTandem(t *testing.T) {
 		said, err := run.CombinedOutput()
 		if step.code != anyCode && run.ProcessState.ExitCode() != step.code || !strings.Contains(string(said), step.says) {
 			t.Fatalf("%s: %v, want exit code %d and %q:\n%s", step.args, err, step.code, step.says, said)
+		}
+		if step.args == start && strings.Contains(string(said), "--indexes") {
+			t.Errorf("a start without --indexes mentions the flag:\n%s", said)
 		}
 	}
 }

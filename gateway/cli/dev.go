@@ -22,9 +22,9 @@ type devFlags struct {
 	Detach bool   `help:"Exit once the cluster is ready, and leave it running. A process that exits is then not restarted." xor:"mode" env:"-"`
 	Stop   bool   `help:"Stop the cluster that runs in the directory." xor:"mode" env:"-"`
 
-	Indexes        string `help:"Indexes that a new cluster starts with: email, group or both, comma-separated." default:"email" env:"-"`
-	Aggregators    int    `help:"Number of aggregators, on the ports from 7600. With any, reads by id may be stale." default:"0" env:"-"`
-	EventRetention string `name:"event-retention" help:"How long the nodes keep every write for the change feed, such as 24h, or \"forever\". The default is 0, or forever with aggregators. Give it at every start, because a start with 0 deletes the stored events." placeholder:"DURATION" env:"-"`
+	Indexes        *string `help:"Indexes that a new cluster starts with: email, group or both, comma-separated. The default is email." placeholder:"email,group" env:"-"`
+	Aggregators    int     `help:"Number of aggregators, on the ports from 7600. With any, reads by id may be stale." default:"0" env:"-"`
+	EventRetention string  `name:"event-retention" help:"How long the nodes keep every write for the change feed, such as 24h, or \"forever\". The default is 0, or forever with aggregators. Give it at every start, because a start with 0 deletes the stored events." placeholder:"DURATION" env:"-"`
 }
 
 // retentionVariable passes --event-retention through bench to the nodes.
@@ -62,7 +62,10 @@ func (flags devFlags) Run() error {
 
 	args := []string{os.Args[0], "cluster", "--dir=" + dir, "--http=" + flags.HTTP, "--nodes=" + strconv.Itoa(flags.Nodes),
 		"--port=" + strconv.Itoa(flags.Port), "--detach=" + strconv.FormatBool(flags.Detach),
-		"--indexes=" + flags.Indexes}
+		"--default-indexes=email"}
+	if flags.Indexes != nil {
+		args = append(args, "--indexes="+*flags.Indexes)
+	}
 	if flags.Aggregators != 0 {
 		args = append(args, "--aggregators="+strconv.Itoa(flags.Aggregators))
 	}

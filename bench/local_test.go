@@ -1,0 +1,22 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestIgnoredIndexesNote(t *testing.T) {
+	for _, c := range []struct{ flag, enabled, want string }{
+		{"group, email", "email,group", ""},
+		{"", "none", ""},
+		{"email", "unknown", ""},
+		{"email", "none", "  tandem index create email\n"},
+		{"", "email", "  tandem index drop email\n"},
+		{"group", "email", "  tandem index drop email\n  tandem index create group\n"},
+	} {
+		note := ignoredIndexesNote(c.flag, c.enabled)
+		if _, commands, _ := strings.Cut(note, "\n"); commands != c.want || c.want == "" && note != "" {
+			t.Errorf("--indexes=%s with %s: got %q, want the commands %q", c.flag, c.enabled, note, c.want)
+		}
+	}
+}
