@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -72,4 +73,22 @@ func preferTokenFile(parsed *kong.Context) {
 			flag.Target.SetZero()
 		}
 	}
+}
+
+// refuseRepeats fails if one of the named flags is given twice. It is for flags that select users: kong would keep the
+// last value, and the result would pass for the users of both.
+func refuseRepeats(parsed *kong.Context, names ...string) error {
+	given := map[string]bool{}
+
+	for _, step := range parsed.Path {
+		if step.Flag == nil || !slices.Contains(names, step.Flag.Name) {
+			continue
+		}
+		if given[step.Flag.Name] {
+			return fmt.Errorf("--%s can be given only once; run the command once for each value", step.Flag.Name)
+		}
+		given[step.Flag.Name] = true
+	}
+
+	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"tandem/gateway/api"
 	"tandem/gateway/client"
 	"tandem/wire/proc"
@@ -33,6 +35,11 @@ func (changesFlags) Help() string {
 		"prints no line twice. At the end it writes the token from which to continue to standard error. " +
 		"Exit code: 0 caught up, or interrupted while following; 1 invalid request, a refused token, or the output " +
 		"failed; 2 a gap, or interrupted before catching up; 3 the gateway or a shard cannot be reached."
+}
+
+// Validate is called by kong.
+func (changesFlags) Validate(parsed *kong.Context) error {
+	return refuseRepeats(parsed, "partition")
 }
 
 // Run runs "tandem changes".

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strconv"
 
+	"github.com/alecthomas/kong"
+
 	"tandem/gateway/api"
 )
 
@@ -12,6 +14,11 @@ import (
 type filterFlags struct {
 	Email soughtEmail `help:"Only the users with this email, ignoring ASCII case. Needs the email index." placeholder:"EMAIL" env:"-"`
 	Group *decimal    `help:"Only the users of this group. Needs the group index, unless --email is given too." placeholder:"N" env:"-"`
+}
+
+// Validate is called by kong.
+func (filterFlags) Validate(parsed *kong.Context) error {
+	return refuseRepeats(parsed, "email", "group")
 }
 
 // soughtEmail is an email to search for. It cannot be set to "", so an unset shell variable does not select all users.

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alecthomas/kong"
+
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire"
@@ -50,7 +52,7 @@ func TestInvalidFilterFlags(t *testing.T) {
 			t.Errorf("%.20q is accepted", email)
 		}
 	}
-	if (listFlags{IDs: []userID{"a"}, filterFlags: filterFlags{Group: new(decimal)}}).Validate() == nil {
+	if (listFlags{IDs: []userID{"a"}, filterFlags: filterFlags{Group: new(decimal)}}).Validate(&kong.Context{}) == nil {
 		t.Error("ids are accepted with --group")
 	}
 }

@@ -43,3 +43,14 @@ func TestBackupDoesNotTakeACommandForADirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedFiltersAreUsageErrors(t *testing.T) {
+	t.Parallel()
+	gateway := newRig(t, ample, ample).URL
+
+	for _, line := range []string{"user list --group=1 --group=2", "user list --email=a --group=1 --email=b",
+		"user count --group=0 --group=0", "user count --email=a --email=b", "export --group=1 --group=2",
+		"export --email=a --email=b", "changes --partition=0/3 --partition=1/3"} {
+		expectUsageError(t, "can be given only once", append(strings.Fields(line), "--gateway", gateway)...)
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strconv"
 
+	"github.com/alecthomas/kong"
+
 	"tandem/gateway/api"
 	"tandem/gateway/client"
 )
@@ -30,8 +32,8 @@ func (listFlags) Help() string {
 	return "Prints users as they arrive, in the cluster's order. The result is not a point-in-time snapshot."
 }
 
-// Validate rejects a limit or offset that is out of range or combined with ids.
-func (flags listFlags) Validate() error {
+// Validate rejects a limit or offset that is out of range or combined with ids, and a repeated filter.
+func (flags listFlags) Validate(parsed *kong.Context) error {
 	switch {
 	case flags.Limit != nil && *flags.Limit < 1:
 		return errors.New("--limit: expected at least 1")
@@ -43,7 +45,7 @@ func (flags listFlags) Validate() error {
 		return errors.New("ids cannot be combined with --email or --group")
 	}
 
-	return nil
+	return flags.filterFlags.Validate(parsed)
 }
 
 // Run runs "tandem user list". After a failure the JSON array stays open, so that no parser takes it for complete.
