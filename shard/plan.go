@@ -31,7 +31,6 @@ type Intent struct {
 // CheckIntent returns an ErrRefused if an operation cannot begin. t must have its slices filled in.
 func CheckIntent(t *Topology, in Intent) error {
 	nodes := len(t.Ring)
-	limit := min(MaxGrownNodes, len(t.Targets)/2)
 	adds := in.Kind != DrainNode
 	sameAddress := slices.IndexFunc(t.Slots, func(s Slot) bool {
 		return s.Status != SlotEmpty && s.Address == in.Address && s.Name != in.Leaving
@@ -49,9 +48,11 @@ func CheckIntent(t *Topology, in Intent) error {
 		reason = fmt.Sprintf(addressTaken, in.Address, t.Slots[sameAddress].Name)
 	case in.Kind == DrainNode && nodes <= MinNodes:
 		reason = fmt.Sprintf("a cluster needs at least %d nodes; add one first, or replace %s", MinNodes, in.Leaving)
-	case in.Kind == AddNode && nodes >= limit:
-		reason = fmt.Sprintf("a cluster with %d shards can grow to at most %d nodes, and this one has %d", len(t.Targets),
-			limit, nodes)
+	case in.Kind == AddNode && nodes >= MaxGrownNodes:
+		reason = fmt.Sprintf("only a cluster with fewer than %d nodes can grow, and this one has %d", MaxGrownNodes, nodes)
+	case in.Kind == AddNode && len(t.Targets) < 2*(nodes+1):
+		reason = fmt.Sprintf("growing to %d nodes needs at least %d shards, and this cluster has %d; to get more, restore "+
+			"a backup into a new cluster", nodes+1, 2*(nodes+1), len(t.Targets))
 	case adds && nodes >= MaxNodes:
 		reason = fmt.Sprintf("all %d node numbers are in use", MaxNodes)
 	default:

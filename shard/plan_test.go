@@ -230,8 +230,11 @@ func TestCheckIntent(t *testing.T) {
 		{founded(3, 24), replace("db-1", "new:1"), "already has a node db-1"},
 		{founded(3, 24), replace("new", "host:2"), "host:2 is the address of db-2"},
 		{founded(3, 24), drain, "at least 3 nodes"},
-		{founded(12, 24), add, "at most 12 nodes"},
-		{founded(16, 60), add, "at most 16 nodes"},
+		{founded(12, 24), add, "growing to 13 nodes needs at least 26 shards, and this cluster has 24"},
+		{founded(3, 4), add, "growing to 4 nodes needs at least 8 shards, and this cluster has 4"},
+		{founded(3, 7), add, "at least 8 shards"},
+		{founded(16, 60), add, "fewer than 16 nodes can grow, and this one has 16"},
+		{founded(20, 60), add, "fewer than 16 nodes can grow, and this one has 20"},
 		{founded(MaxNodes, 128), replace("new", "new:1"), "all 64 node numbers"},
 	} {
 		checkRefusal(t, CheckIntent(&c.top, c.in), c.want)
