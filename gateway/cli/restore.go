@@ -83,6 +83,9 @@ func (flags restoreFlags) Run(std streams) error {
 	switch {
 	case client.IsDenied(err):
 		return exitError{exitFailed, fmt.Errorf("%w; with such a token, continue with %s", err, resume)}
+	case errors.Is(err, manifest.ErrCorrupt):
+		return exitError{exitCorrupt, fmt.Errorf("restore incomplete: %w; with an intact copy of the backup, continue "+
+			"with %s", err, resume)}
 	case err != nil:
 		return exitError{ExitIncomplete, fmt.Errorf("restore incomplete: %w; continue with %s", err, resume)}
 	}

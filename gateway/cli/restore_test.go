@@ -7,11 +7,14 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"tandem/gateway/api"
+	"tandem/gateway/backup/manifest"
 )
 
 func TestInterruptedRestoreResumes(t *testing.T) {
@@ -80,6 +83,35 @@ func TestRestoreNamesUsersThatCannotBeCreated(t *testing.T) {
 	expectRun(t, 5, `user "changes" rejected`, "restore", f.dir, "--gateway", target.URL)
 	if got := namesIn(t, target.URL); !maps.Equal(got, map[string]int{"old": 10}) {
 		t.Errorf("got the names %v", got)
+	}
+}
+
+func TestCorruptionDuringARestoreExitsWith4(t *testing.T) {
+	for says, damage := range map[string]func(string) error{
+		"missing": os.Remove,
+		"line 1":  func(path string) error { return os.Truncate(path, 5) },
+	} {
+		f := newMockFeed(t)
+		f.backUp(f.users("copy", 0, 0, 100, "old") + caughtUp(1))
+		m, err := manifest.Read(f.dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		file := filepath.Join(f.dir, manifest.FileOf(m, 0, m.Ranges[0].Spans[0].Copy).Name())
+
+		// A restore counts the cluster's users after it has checked the files, and before it reads them.
+		gateway := newRig(t, ample, ample).behind(func(q *http.Request) int {
+			if strings.HasSuffix(q.URL.Path, "/count") {
+				if err := damage(file); err != nil {
+					t.Error(err)
+				}
+			}
+			return 0
+		})
+
+		if said := expectRun(t, 4, says, "restore", f.dir, "--gateway", gateway); !strings.Contains(said, "incomplete") {
+			t.Errorf("the restore is not reported as incomplete: %s", said)
+		}
 	}
 }
 

@@ -56,6 +56,9 @@ func Lines(dir string, f manifest.File, n int64) iter.Seq2[api.FeedLine, error] 
 		}
 
 		file, err := os.Open(filepath.Join(dir, f.Name()))
+		if errors.Is(err, os.ErrNotExist) {
+			err = Corrupt(dir, f, errors.New("missing"))
+		}
 		if err != nil {
 			yield(api.FeedLine{}, err)
 			return
