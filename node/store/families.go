@@ -9,7 +9,7 @@ import (
 // Names of column families.
 const (
 	raftFamily        = "raft" // holds Raft's saved state
-	shardFamilyFormat = "shard-%02d"
+	shardFamilyPrefix = "shard-"
 )
 
 // family is a shard's column family. When it has been replaced and is no longer reachable, a finalizer destroys its
@@ -19,11 +19,11 @@ type family struct {
 	id     uint32
 }
 
-func familyName(s int) string { return fmt.Sprintf(shardFamilyFormat, s) }
+func familyName(s int) string { return fmt.Sprintf("%s%02d", shardFamilyPrefix, s) }
 
 // parseFamilyName is the inverse of familyName.
 func parseFamilyName(name string) (s int, isShard bool) {
-	n, _ := fmt.Sscanf(name, shardFamilyFormat, &s)
+	n, _ := fmt.Sscanf(name, shardFamilyPrefix+"%d", &s) // a width, as in %02d, would limit the digits that are read
 	return s, n == 1
 }
 
