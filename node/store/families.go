@@ -80,6 +80,9 @@ func HasShard(db DB, s int) bool { return s < len(db.families) && db.families[s]
 func HasRaft(db DB) bool { return db.raft != nil }
 
 // AddFamilies creates the column families of Raft and of the given shards, unless they exist, and returns the new DB.
+//
+// The time grows with the square of their number, because RocksDB rewrites and verifies the options of all column
+// families after each. RocksDB 7.8 does so in Open too, and its C API cannot create several at once.
 func AddFamilies(db DB, shards []int) (DB, error) {
 	if db.raft == nil {
 		raft, err := createFamily(db, raftFamily)
