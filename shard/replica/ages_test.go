@@ -67,7 +67,7 @@ func TestRepairedWritesKeepTheirAge(t *testing.T) {
 	for at := int64(now + 1); at < now+2*shard.RememberFor; at += step {
 		leader, _ = drive(leader, Event{Kind: Ticked, Now: at})
 		backup, _ = drive(backup, Event{Kind: Ticked, Now: at + skew})
-		if extra := len(backup.Log.Window.Places) - len(leader.Log.Window.Places); extra < 0 || extra > second/step {
+		if extra := countWrites(&backup.Log.Window) - countWrites(&leader.Log.Window); extra < 0 || extra > second/step {
 			t.Fatalf("%d ms after the repair the backup has %d request ids more than its leader", (at-now)/1e6, extra)
 		}
 	}

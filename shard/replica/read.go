@@ -57,10 +57,10 @@ func needsFileRead(r *State, e *Event, reason string) bool {
 		return true
 	}
 
-	_, retry := r.Log.Window.Places[e.Change.Request]
+	original, _ := findRequest(&r.Log.Window, e.Change.Request)
 	pending := slices.ContainsFunc(r.Leading.Pending, func(p Pending) bool { return p.Entry.ID == e.Change.ID })
 
-	return !retry && !pending && e.Now <= e.Deadline
+	return original == nil && !pending && e.Now <= e.Deadline
 }
 
 // onFileRead starts a file read or handles its outcome. After a failure the replica asks the lease session to hand the

@@ -272,7 +272,7 @@ func TestReusedRequestID(t *testing.T) {
 		t.Errorf("got %+v from the window, want the write with LSN 9", done)
 	}
 	r, _ = drive(r, Event{Kind: LeaderTold, Caller: stream, Epoch: 1, Now: 2*shard.RememberFor + 20})
-	if len(r.Log.Window.Places)+len(r.Log.Window.Chunks) > 0 {
+	if len(r.Log.Window.Heads)+len(r.Log.Window.Chunks) > 0 {
 		t.Errorf("got window %+v, want it empty", r.Log.Window)
 	}
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"hash/maphash"
 	"iter"
 	"slices"
 
@@ -10,16 +11,21 @@ import (
 // Window is the request-id window. It holds the writes that are pending or were committed within shard.RememberFor, so
 // that a retry gets the same response (rule R18). The windows make up most of a busy node's heap. To keep garbage
 // collection cheap, the writes in them contain no pointers.
+//
+// The writes are found through a hash table whose chains run from newer to older writes (Done.Previous). A chain ends
+// at the first write that has expired, so expiry does not touch the table. A Go map would cost a cache miss for that.
 type Window struct {
-	Places map[shard.RequestID]uint64 // for each request id, the serial number (see Chunk.First) of its last write
-	Chunks []Chunk                    // the writes, in log order; no chunk is empty
-	Bytes  int                        // bytes of memory that the chunks take
-	Aging  uint64                     // the writes up to this LSN are committed, and so have an expiry time
+	Chunks []Chunk // the writes, in log order; no chunk is empty
+	Bytes  int     // bytes of memory that the chunks take
+	Aging  uint64  // the writes up to this LSN are committed, and so have an expiry time
+
+	Heads []uint64     // by hash of the request id: the serial number of the newest such write; its length is 2^n
+	Seed  maphash.Seed // random, because clients influence request ids; no result depends on it
 }
 
 // Chunk is a run of consecutive writes in a window.
 type Chunk struct {
-	First  uint64 // serial number of Writes[0] among all writes that were added to the window
+	First  uint64 // serial number of Writes[0] among all writes that were added to the window, from 1
 	Writes []Done
 	Text   []byte // the user ids, names and emails of Writes, concatenated
 }
@@ -30,6 +36,7 @@ type Done struct {
 	Group, Wall                int64
 	Epoch, LSN                 uint64
 	Before                     shard.Before
+	Previous                   uint64 // serial number of the next write in the same chain of Window.Heads
 	Until                      int64  // when the request id expires, in ns on the node's clock
 	IDAt, NameAt, EmailAt, End uint32 // offsets in Chunk.Text: where each string starts, and where the last one ends
 	Result                     shard.Result
@@ -43,7 +50,9 @@ const (
 	chunkWrites      = 64                // max writes in a chunk
 	minChunkText     = 6 << 10           // min capacity of Chunk.Text, in bytes
 	chunkLargeWrites = 8                 // a chunk's text holds at least this many times its first write's text
-	chunkBytes       = chunkWrites * 128 // bytes that a chunk takes without its text, including its keys in Places
+	chunkBytes       = chunkWrites * 128 // bytes that a chunk takes without its text, including its share of Heads
+
+	minHeads = 64
 
 	// largeText is the size of name and email, in bytes, above which a user counts as large.
 	largeText = 1 << 10
@@ -81,15 +90,19 @@ func entryOf(d *Done, text []byte) shard.Entry {
 // remember adds entries to a window. touched is how many nodes must store them. They have no expiry until startAging
 // sets one.
 func remember(w Window, entries []shard.Entry, touched int) Window {
-	if w.Places == nil && len(entries) > 0 {
-		w.Places = map[shard.RequestID]uint64{}
+	if len(entries) == 0 {
+		return w
+	}
+
+	if need := countWrites(&w) + len(entries); need > len(w.Heads) || len(w.Chunks) == 0 {
+		w = rehash(w, need)
 	}
 
 	for i := range entries {
 		entry := &entries[i]
 		size := len(entry.ID) + len(entry.Name) + len(entry.Email)
 
-		c := &Chunk{}
+		c := &Chunk{First: 1}
 		if len(w.Chunks) > 0 {
 			c = &w.Chunks[len(w.Chunks)-1]
 		}
@@ -109,22 +122,59 @@ func remember(w Window, entries []shard.Entry, touched int) Window {
 		emailAt := uint32(len(c.Text))
 		c.Text = append(c.Text, entry.Email...)
 
+		head := headOf(&w, entry.Request)
 		c.Writes = append(c.Writes, Done{
-			Request: entry.Request,
-			Group:   entry.Group,
-			Wall:    entry.Wall,
-			Before:  entry.Before,
-			Epoch:   entry.Epoch,
-			LSN:     entry.LSN,
-			Until:   uncommitted,
-			IDAt:    idAt,
-			NameAt:  nameAt,
-			EmailAt: emailAt,
-			End:     uint32(len(c.Text)),
-			Result:  entry.Result,
-			Touched: uint8(touched),
+			Previous: *head,
+			Request:  entry.Request,
+			Group:    entry.Group,
+			Wall:     entry.Wall,
+			Before:   entry.Before,
+			Epoch:    entry.Epoch,
+			LSN:      entry.LSN,
+			Until:    uncommitted,
+			IDAt:     idAt,
+			NameAt:   nameAt,
+			EmailAt:  emailAt,
+			End:      uint32(len(c.Text)),
+			Result:   entry.Result,
+			Touched:  uint8(touched),
 		})
-		w.Places[entry.Request] = serial
+		*head = serial
+	}
+
+	return w
+}
+
+// countWrites returns the number of writes in a window.
+func countWrites(w *Window) int {
+	if len(w.Chunks) == 0 {
+		return 0
+	}
+	last := &w.Chunks[len(w.Chunks)-1]
+
+	return int(last.First-w.Chunks[0].First) + len(last.Writes)
+}
+
+// headOf returns the start of the chain that a request id belongs to.
+func headOf(w *Window, request shard.RequestID) *uint64 {
+	return &w.Heads[maphash.Bytes(w.Seed, request[:])&uint64(len(w.Heads)-1)]
+}
+
+// rehash gives a window a new hash table, with room for the given number of writes.
+func rehash(w Window, writes int) Window {
+	size := minHeads
+	for size < writes {
+		size *= 2
+	}
+	w.Heads = make([]uint64, size)
+	w.Seed = maphash.MakeSeed()
+
+	for _, c := range w.Chunks {
+		for i := range c.Writes {
+			head := headOf(&w, c.Writes[i].Request)
+			c.Writes[i].Previous = *head
+			*head = c.First + uint64(i)
+		}
 	}
 
 	return w
@@ -136,10 +186,6 @@ func remember(w Window, entries []shard.Entry, touched int) Window {
 func forgetExpired(w Window, now int64, expired uint64) Window {
 	for len(w.Chunks) > 0 && (w.Chunks[0].Writes[0].Until < now || w.Chunks[0].Writes[0].LSN <= expired) {
 		c := &w.Chunks[0]
-		if request := c.Writes[0].Request; w.Places[request] == c.First {
-			delete(w.Places, request)
-		}
-
 		c.First++
 		c.Writes = c.Writes[1:]
 		if len(c.Writes) == 0 {
@@ -150,7 +196,7 @@ func forgetExpired(w Window, now int64, expired uint64) Window {
 	}
 
 	if len(w.Chunks) == 0 {
-		return Window{} // frees Places, because a Go map keeps its memory after deletions
+		return Window{} // frees Heads
 	}
 
 	return w
@@ -165,10 +211,7 @@ func forgetAfter(w Window, lsn uint64) Window {
 			break
 		}
 
-		if request := c.Writes[last].Request; w.Places[request] == c.First+uint64(last) {
-			delete(w.Places, request)
-		}
-
+		*headOf(&w, c.Writes[last].Request) = c.Writes[last].Previous
 		c.Writes = c.Writes[:last]
 		if last == 0 {
 			w.Bytes -= chunkBytes + cap(c.Text)
@@ -183,16 +226,33 @@ func forgetAfter(w Window, lsn uint64) Window {
 // findRequest returns the write that has the given request id, and the text of that write's chunk. It returns nil if
 // the window has no such write.
 func findRequest(w *Window, request shard.RequestID) (*Done, []byte) {
-	serial, ok := w.Places[request]
-	if !ok {
+	if len(w.Chunks) == 0 {
 		return nil, nil
 	}
 
-	for i := len(w.Chunks) - 1; ; i-- {
-		if c := &w.Chunks[i]; c.First <= serial {
-			return &c.Writes[serial-c.First], c.Text
+	oldest := w.Chunks[0].First
+	for serial := *headOf(w, request); serial >= oldest; {
+		i := int(serial-oldest) / chunkWrites // a lower bound, since no chunk has more writes
+		for i+1 < len(w.Chunks) && w.Chunks[i+1].First <= serial {
+			i++
 		}
+
+		c := &w.Chunks[i]
+		done := &c.Writes[serial-c.First]
+		if done.Request == request {
+			return done, c.Text
+		}
+		serial = done.Previous
 	}
+
+	return nil, nil
+}
+
+// Remembers reports whether a window has a write with the given request id.
+func Remembers(w *Window, request shard.RequestID) bool {
+	done, _ := findRequest(w, request)
+
+	return done != nil
 }
 
 // newestFirst iterates backwards over the writes of a window, each with the text of its chunk.

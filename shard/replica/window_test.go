@@ -15,11 +15,13 @@ import (
 func TestWindowMatchesListModel(t *testing.T) {
 	rng, w, list := rand.New(rand.NewPCG(1, 2)), Window{}, []shard.Entry(nil)
 	now, lsn := int64(0), uint64(0)
+	var added []shard.RequestID
 	for round := range 300 {
 		for i := range rng.IntN(40) {
 			lsn++
 			list = append(list, shard.Entry{Request: shard.RequestID{byte(round), byte(round >> 8), byte(i)}, LSN: lsn, Wall: now,
 				ID: fmt.Sprint(lsn), Name: strings.Repeat("n", rng.IntN(1<<rng.IntN(12))), Email: "e", Group: int64(i)})
+			added = append(added, list[len(list)-1].Request)
 			w = startAging(&State{Known: true, Log: Log{Applied: lsn, Window: remember(w, list[len(list)-1:], 2)}}, now)
 		}
 		if now += rng.Int64N(shard.RememberFor / 5); rng.IntN(8) == 0 {
@@ -32,13 +34,22 @@ func TestWindowMatchesListModel(t *testing.T) {
 		for _, c := range w.Chunks {
 			bytes += chunkBytes + cap(c.Text)
 		}
-		if !slices.Equal(EntriesOf(CopyChunks(&w)), list) || len(w.Places) != len(list) || w.Bytes != bytes {
-			t.Fatalf("round %d: got %d request ids in %d bytes, want %d in %d", round, len(w.Places), w.Bytes, len(list), bytes)
+		if !slices.Equal(EntriesOf(CopyChunks(&w)), list) || countWrites(&w) != len(list) || w.Bytes != bytes {
+			t.Fatalf("round %d: got %d request ids in %d bytes, want %d in %d", round, countWrites(&w), w.Bytes, len(list), bytes)
 		}
 		for _, n := range list {
 			if got := entryOf(findRequest(&w, n.Request)); got != n {
 				t.Fatalf("got %+v, want %+v", got, n)
 			}
+		}
+		known := 0
+		for _, request := range added {
+			if Remembers(&w, request) {
+				known++
+			}
+		}
+		if known != len(list) {
+			t.Fatalf("round %d: %d request ids are known, want %d", round, known, len(list))
 		}
 	}
 }

@@ -156,7 +156,7 @@ func (w *simWorld) checkSnapshotWindow(n *simNode, s int) {
 			continue
 		}
 
-		if _, ok := log.Window.Places[op.change.Request]; !ok {
+		if !replica.Remembers(&log.Window, op.change.Request) {
 			w.fail("node %d shard %d: the replica at LSN %d is missing the request id of LSN %d",
 				n.number, s, log.Submitted, op.reply.Record.LSN)
 		}
