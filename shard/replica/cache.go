@@ -7,28 +7,51 @@ import (
 )
 
 // Cache is the leader's row cache of recently requested users, as stored on this node. Without the cache, looking a
-// user up in RocksDB would take half the time of a get, even with the data in memory. The cache is direct-mapped and
-// write-through.
+// user up in RocksDB would take half the time of a get, even with the data in memory. The cache is write-through, and
+// two-way set-associative.
 type Cache struct {
-	Size int // number of rows; 0 disables the cache
+	Size      int   // number of rows; 0 disables the cache
+	Conflicts uint8 // counts the users that found their slots taken; it wraps around
 
 	// Rows is indexed by the hash of a user's id. It is allocated when the first user is cached.
 	//
 	// Invariant: it is nil on a backup (rule R1).
-	Rows []*shard.Record
+	Rows []Row
+}
+
+// Row is a slot of the cache.
+type Row struct {
+	Hash uint64 // of the user's id, so that a miss need not read the user
+	User *shard.Record
 }
 
 const (
 	// RowBytes is the max number of bytes that one row of the cache takes.
-	RowBytes = 344
+	RowBytes = 352
 
 	// maxRowText is the max total length of a cached user's id, name and email, in bytes. RowBytes includes it.
 	maxRowText = 255
+
+	// evictEvery makes only every eighth conflict evict a user. A user in demand still soon gets a slot, but requests
+	// that are spread over far more users than the cache holds do not each pay for a copy.
+	evictEvery = 8
 )
 
-// slotOf returns the slot for the hash of an id. It uses the low bits, because the high bits select the shard.
-func slotOf(rows []*shard.Record, hash uint64) **shard.Record {
-	return &rows[uint32(hash)%uint32(len(rows))]
+// slotOf returns the slot that has the hash of an id, or else the slot to fill with it. It uses the low bits, because
+// the high bits select the shard.
+func slotOf(rows []Row, hash uint64) *Row {
+	i := int(uint32(hash) % uint32(len(rows)))
+	first, second := &rows[i], &rows[min(i^1, len(rows)-1)]
+	if first.Hash != hash && (second.Hash == hash || second.User == nil) {
+		return second
+	}
+
+	return first
+}
+
+// holds reports whether a slot has the user with the given id and hash.
+func holds(slot *Row, hash uint64, id string) bool {
+	return slot.Hash == hash && slot.User != nil && slot.User.ID == id
 }
 
 // newRow returns a copy of a user, or nil if the user is too large to cache. The copy has its own strings, so that it
@@ -56,12 +79,12 @@ func Cached(r *State, id string) *shard.Record {
 		return nil
 	}
 
-	row := *slotOf(r.Cache.Rows, xxhash.Sum64String(id))
-	if row == nil || row.ID != id {
-		return nil
+	hash := xxhash.Sum64String(id)
+	if slot := slotOf(r.Cache.Rows, hash); holds(slot, hash, id) {
+		return slot.User
 	}
 
-	return row
+	return nil
 }
 
 // cacheUser caches the user that a serving leader has just looked up for a request. It does not cache a user that came
@@ -73,12 +96,20 @@ func cacheUser(r *State, e *Event, serving bool) Cache {
 	}
 
 	if c.Rows == nil {
-		c.Rows = make([]*shard.Record, c.Size)
+		c.Rows = make([]Row, c.Size)
 	}
 
-	slot := slotOf(c.Rows, xxhash.Sum64String(e.Current.ID))
-	if *slot == nil || (*slot).ID != e.Current.ID {
-		*slot = newRow(e.Current)
+	hash := xxhash.Sum64String(e.Current.ID)
+	slot := slotOf(c.Rows, hash)
+	if holds(slot, hash, e.Current.ID) {
+		return c
+	}
+
+	if slot.User != nil {
+		c.Conflicts++
+	}
+	if slot.User == nil || c.Conflicts%evictEvery == 0 {
+		*slot = Row{Hash: hash, User: newRow(e.Current)}
 	}
 
 	return c
@@ -94,15 +125,16 @@ func writeThrough(c Cache, log *Log) Cache {
 				return c
 			}
 
-			slot := slotOf(c.Rows, xxhash.Sum64String(entry.ID))
-			if *slot == nil || (*slot).ID != entry.ID {
+			hash := xxhash.Sum64String(entry.ID)
+			slot := slotOf(c.Rows, hash)
+			if !holds(slot, hash, entry.ID) {
 				continue
 			}
 
 			if entry.Result == shard.Deleted {
-				*slot = nil
+				slot.User = nil
 			} else {
-				*slot = newRow(recordOf(entry))
+				slot.User = newRow(recordOf(entry))
 			}
 		}
 	}

@@ -36,3 +36,24 @@ func TestTheRowCacheHasWhatIsStored(t *testing.T) {
 		}
 	}
 }
+
+// Two users fit whatever their hashes. A third evicts one only if it is requested repeatedly.
+func TestRowCacheEviction(t *testing.T) {
+	r := replicaAt(0, shard.View{Epoch: 1, Backup: 1}, 0)
+	r.Cache.Size = 2
+	get := func(id string) { r, _ = drive(r, Event{Kind: GetAsked, Exists: true, Current: shard.Record{ID: id}}) }
+
+	get("a")
+	get("b")
+	for range evictEvery - 1 {
+		get("c")
+	}
+	if Cached(&r, "a") == nil || Cached(&r, "b") == nil || Cached(&r, "c") != nil {
+		t.Fatal("want a and b in the cache, but not c")
+	}
+
+	get("c")
+	if Cached(&r, "c") == nil || (Cached(&r, "a") == nil) == (Cached(&r, "b") == nil) {
+		t.Error("want c in the cache in place of one other user")
+	}
+}

@@ -91,7 +91,7 @@ func TestCheckStep(t *testing.T) {
 		{"backup has 1 pending", idleBackup, func(_, a *State) { a.Leading.Pending = make([]Pending, 1) }},
 		{"backup has Stream.Agreed set", idleBackup, func(_, a *State) { a.Stream.Agreed = true }},
 		{"backup has set the readmission barrier", idleBackup, setBarrier},
-		{"backup has a row cache", idleBackup, func(_, a *State) { a.Cache.Rows = make([]*shard.Record, 1) }},
+		{"backup has a row cache", idleBackup, func(_, a *State) { a.Cache.Rows = make([]Row, 1) }},
 	} {
 		before, after := c.start(), c.start()
 		c.tamper(&before, &after)

@@ -24,7 +24,7 @@ var plantedBugs = []planted{
 	{rule: "R1", name: "the row cache survives a loss of leadership and a snapshot", unreached: "a former leader must receive a snapshot and lead again before its rows are replaced; TestTheRowCacheHasWhatIsStored covers it", edits: []edit{
 		{"../replica/view.go", "r.Cache.Rows = nil", "_ = r.Cache"}}},
 	{rule: "R1", name: "the row cache is not updated by a write", seed: 4, edits: []edit{
-		{"../replica/cache.go", "*slot = newRow(recordOf(entry))", "_ = slot"}}},
+		{"../replica/cache.go", "slot.User = newRow(recordOf(entry))", "_ = slot"}}},
 	{rule: "R1", name: "a scan is opened before RocksDB has all stored writes", seed: 4, edits: []edit{
 		{"../replica/overlay.go", "return r.Log.Overlay.Written < from && from <= r.Log.Applied", "return false"}}},
 	{rule: "I4", name: "a negative result does not wait for the pending write that caused it", seed: 10, edits: []edit{
@@ -182,7 +182,7 @@ var plantedBugs = []planted{
 	{rule: "R18", name: "request ids are forgotten", seed: 2, edits: []edit{
 		{"../replica/write.go", "; done != nil {", "; done != nil && e.Now < 0 {"}}},
 	{rule: "R18", name: "request ids are dropped by count", seed: 2, edits: []edit{
-		{"../replica/window.go", "w.Chunks[0].Writes[0].Until < now ||", "w.Chunks[0].Writes[0].Until < now || len(w.Places) > 2 ||"}}},
+		{"../replica/window.go", "w.Chunks[0].Writes[0].Until < now ||", "w.Chunks[0].Writes[0].Until < now || countWrites(&w) > 2 ||"}}},
 	{rule: "R18", name: "request ids are forgotten at a restart", seed: 4, edits: []edit{
 		{"node_test.go", "Window: d.window(),", ""}}},
 	{rule: "R18", name: "request ids are not sent with a snapshot", seed: 14, edits: []edit{
