@@ -148,11 +148,16 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 	value := valueBuf[:0]
 
 	// Write one put or delete record per entry.
-	var lastLSN Buckets // by bucket: LSN of its last entry; 0 if no entry is in the bucket
+	var lastLSN Buckets // by bucket: LSN of its last entry
+	var changedBuf [len(Buckets{})]byte
+	changed := changedBuf[:0] // the buckets that have an entry
 	for i := range entries {
 		entry := &entries[i]
 		_, bucket := shard.ShardOf(c.Layout, entry.ID)
 		key = shard.AppendKey(key[:0], bucket, entry.ID)
+		if lastLSN[bucket] == 0 {
+			changed = append(changed, bucket)
+		}
 		lastLSN[bucket] = entry.LSN
 		p.Records++
 
@@ -172,13 +177,10 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 	}
 
 	// Write the user count and last LSN of each bucket that changed.
-	for bucket, lsn := range &lastLSN {
-		if lsn == 0 {
-			continue
-		}
-
-		key = append(append(key[:0], MetaBucket...), byte(bucket))
-		value = appendBucket(value[:0], c.Counts[bucket], lsn)
+	slices.Sort(changed)
+	for _, bucket := range changed {
+		key = append(append(key[:0], MetaBucket...), bucket)
+		value = appendBucket(value[:0], c.Counts[bucket], lastLSN[bucket])
 		b = append(b, put...)
 		b = appendBytes(b, key)
 		b = appendBytes(b, value)
