@@ -25,3 +25,8 @@ func BirthView(l Layout, s int) View {
 func Abstains(disk DiskState, there, shared bool) bool {
 	return disk == DiskSlow || disk == DiskDistrusted && there && !shared
 }
+
+// FlushDue is NeedsFlush for a small store.
+//
+// Deprecated: Use NeedsFlush.
+func FlushDue(bytes, idle int64) bool { return NeedsFlush(bytes, 0, idle) }

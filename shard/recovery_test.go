@@ -138,6 +138,14 @@ func TestPruneLog(t *testing.T) {
 	}
 }
 
+func TestFlushesGrowWithTheStore(t *testing.T) {
+	for stored, limit := range map[int64]int64{0: FlushBytes, 90 << 20: FlushBytes, 300 << 20: 100 << 20, 1 << 40: MaxFlushBytes} {
+		if NeedsFlush(limit-1, stored, 0) || !NeedsFlush(limit, stored, 0) || !NeedsFlush(1, stored, FlushIdle) {
+			t.Errorf("with %d bytes stored, a flush must be due exactly at %d bytes, or when idle", stored, limit)
+		}
+	}
+}
+
 func TestFlushDue(t *testing.T) {
 	if FlushDue(0, 10*FlushIdle) || FlushDue(1, FlushIdle-1) || !FlushDue(1, FlushIdle) || !FlushDue(FlushBytes, 0) {
 		t.Error("a flush must be due exactly at FlushBytes, or after FlushIdle with unflushed data")

@@ -26,7 +26,7 @@ type Storage struct {
 	RocksDB       chan RocksDBWork      // WAL batches to apply to RocksDB
 	Priority      chan int              // shards whose queued writes RocksDB should apply first
 	Written       chan []StoredPosition // one slot: each shard's last position written to RocksDB
-	Flushed       chan uint64           // one slot: number of the last WAL batch that RocksDB has flushed to files
+	Flushed       chan Flush            // one slot
 	RocksDBFailed chan error            // one slot: a RocksDB write error; the process then stops writing
 
 	Synced         chan store.SyncNote // one slot, newest wins: the last synced batch
@@ -43,6 +43,12 @@ type Storage struct {
 	IndexLookups chan IndexLookup
 	Purges       Purges
 	WALHolds     chan WALHold // parts of the WAL that repairs need
+}
+
+// Flush reports that RocksDB has flushed its memtables to files.
+type Flush struct {
+	Sequence    uint64 // number of the last WAL batch in the files
+	StoredBytes int64  // size of all shards
 }
 
 const (

@@ -133,7 +133,7 @@ func NewWiring(node Node) *Wiring {
 			RocksDB:        make(chan RocksDBWork, RocksDBQueueSize),
 			Priority:       make(chan int, 1<<10),
 			Written:        make(chan []StoredPosition, 1),
-			Flushed:        make(chan uint64, 1),
+			Flushed:        make(chan Flush, 1),
 			RocksDBFailed:  make(chan error, 1),
 			Synced:         make(chan store.SyncNote, 1),
 			ClosedSegments: make(chan Segment, 1<<10),

@@ -68,6 +68,17 @@ func allDue(b backlog) []int {
 	return b.due
 }
 
+// dueInTurn returns the queue b.due, extended by the shards with a backlog whose turn it is.
+func dueInTurn(b backlog, turn int) []int {
+	for s := range b.shards {
+		if s%backlogTurns == turn && !slices.Contains(b.due, s) {
+			b.due = append(b.due, s)
+		}
+	}
+
+	return b.due
+}
+
 // takeNext removes the next shard to write from the backlog, alternating between the priority queue and the due queue.
 // The priority queue gets its turn only if inputEmpty is true: otherwise the writes that a scan waits for may still be
 // in the RocksDB loop's input channel.

@@ -78,7 +78,7 @@ func TestHangInIdleRotationIsDetected(t *testing.T) {
 	l := nodetest.Store(t, w, nodetest.BeginWAL(t, w), part)
 
 	w.ClosedSegments = make(chan bus.Segment) // nobody receives, so the turn never ends
-	w.Flushed <- 1
+	w.Flushed <- bus.Flush{Sequence: 1}
 	go RunWAL(&w.Node, &w.Replicas, &w.Storage, l)
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
 		if _, err := os.Stat(store.SegmentPath(w.Config.Data, 2)); err == nil {

@@ -9,9 +9,13 @@ import (
 )
 
 const (
-	maxBacklogBytes   = 8 << 20                // at this backlog size, new work waits until the backlog is written
-	maxBacklogDelay   = 500 * time.Millisecond // max wait before the whole backlog is queued for writing
-	flushPollInterval = 20 * time.Millisecond  // time between checks for the end of a flush, which are costly
+	maxBacklogBytes   = 8 << 20               // at this backlog size, new work waits until the backlog is written
+	flushPollInterval = 20 * time.Millisecond // time between checks for the end of a flush, which are costly
+
+	// The shards take turns to have their backlog written. Writing all at once would stall the node's requests for
+	// 15 ms, and soon those of the other nodes too.
+	backlogTurns = 24
+	turnInterval = 40 * time.Millisecond
 )
 
 // RunRocksDB writes committed parts to RocksDB. It lags behind the WAL, and writes one shard at a time, so that a scan,
@@ -24,6 +28,7 @@ const (
 func RunRocksDB(storage *bus.Storage) {
 	var (
 		flushing uint64 // sequence number of the last batch in the current flush
+		turn     int
 		delaySet bool
 		resume   <-chan struct{} // closed at the end of the current pause; nil if there is no pause
 	)
@@ -36,18 +41,20 @@ func RunRocksDB(storage *bus.Storage) {
 		var work bus.RocksDBWork
 		poll := false
 
+		if !delaySet && len(pending.shards) > 0 {
+			delaySet = true
+			delay.Reset(turnInterval)
+		}
+
 		storage.DiskHealth <- bus.DiskReport{Loop: bus.RocksDBLoop}
 		select { // RunHealth does not time this select, so no case may touch RocksDB or a file
 		case work = <-storage.RocksDB:
 			pending = addParts(pending, work)
-			if !delaySet {
-				delaySet = true
-				delay.Reset(maxBacklogDelay)
-			}
 		case s := <-storage.Priority:
 			pending.priority = append(pending.priority, s)
 		case <-delay.C:
-			pending.due = allDue(pending)
+			turn = (turn + 1) % backlogTurns
+			pending.due = dueInTurn(pending, turn)
 			delaySet = false
 		case <-flushPoll.C:
 			poll = true
@@ -57,7 +64,7 @@ func RunRocksDB(storage *bus.Storage) {
 		beginTurn(storage, bus.RocksDBLoop, len(pending.priority) > 0)
 
 		if poll && store.Flushed(db) {
-			storage.Flushed <- flushing
+			storage.Flushed <- bus.Flush{Sequence: flushing, StoredBytes: store.StoredBytes(db)}
 		} else if poll {
 			flushPoll.Reset(flushPollInterval)
 		}

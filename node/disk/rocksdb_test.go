@@ -13,7 +13,7 @@ import (
 // queuedBatches returns a storage whose RocksDB queue has ten batches, each with a write to shards 0 and 2.
 func queuedBatches(t *testing.T) *bus.Storage {
 	s := &bus.Storage{RocksDB: make(chan bus.RocksDBWork, bus.RocksDBQueueSize), Priority: make(chan int, 1),
-		Written: make(chan []bus.StoredPosition, 1), Flushed: make(chan uint64, 1), DiskHealth: nodetest.DiscardDiskReports()}
+		Written: make(chan []bus.StoredPosition, 1), Flushed: make(chan bus.Flush, 1), DiskHealth: nodetest.DiscardDiskReports()}
 	var err error
 	if s.DB, err = store.AddFamilies(nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0).DB, []int{0, 2}); err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func TestFlushCoversTheWholeBacklog(t *testing.T) {
 	go RunRocksDB(s)
 	flushed := <-s.Flushed
 	applied, err := store.Applied(s.DB)
-	if err != nil || flushed != 10 || applied[store.FamilyID(s.DB, 0)] != 10 || applied[store.FamilyID(s.DB, 2)] != 10 {
+	if err != nil || flushed.Sequence != 10 || applied[store.FamilyID(s.DB, 0)] != 10 || applied[store.FamilyID(s.DB, 2)] != 10 {
 		t.Errorf("got flushed up to %d, applied %v, error %v; want 10 for both", flushed, applied, err)
 	}
 }

@@ -19,6 +19,7 @@ const (
 // flushState tracks how far RocksDB's table files are behind the WAL.
 type flushState struct {
 	bytes     int64 // bytes appended to the WAL since the last flush was requested
+	stored    int64 // size of the table files after the last flush
 	inFlight  bool
 	lastWrite int64 // time of the last append, in ns on the node's clock
 }
@@ -58,9 +59,10 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		err := work.rocksDBErr
 		switch {
 		case work.flushed:
-			log = store.SetFlushed(log, work.flushedTo)
+			log = store.SetFlushed(log, work.flush.Sequence)
+			flush.stored = work.flush.StoredBytes
 			flush.inFlight = false
-			sealing.flushed = work.flushedTo >= sealing.sequence
+			sealing.flushed = work.flush.Sequence >= sealing.sequence
 
 			// If writes have stopped, start a new segment. Its header records the flush, which allows all earlier
 			// segments to be pruned.
@@ -89,7 +91,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			log, err = store.NextSegment(log, 1)
 			if err == nil {
 				sealing = beginSeal(storage, before, store.StateOf(log), work.seal, work.began)
-				flush.bytes = max(flush.bytes, shard.FlushBytes) // makes a flush due
+				flush.bytes = max(flush.bytes, shard.MaxFlushBytes) // makes a flush due
 			}
 
 		case work.written != nil:
@@ -157,8 +159,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 type walWork struct {
 	began      int64        // when the turn began, in ns on the node's clock
 	group      []store.Part // the parts to commit as one batch
-	flushed    bool         // RocksDB has flushed all batches up to flushedTo
-	flushedTo  uint64
+	flushed    bool         // RocksDB has finished the flush that the next field describes
+	flush      bus.Flush
 	written    []bus.StoredPosition // each shard's last position written to RocksDB
 	dropped    bool                 // dropReplica has finished, with the result rocksDBErr
 	rocksDBErr error
@@ -186,7 +188,7 @@ func awaitWork(storage *bus.Storage, ticks <-chan time.Time, dropped <-chan erro
 		// A probe is an empty write with which a neighbour tests this disk's speed. It must not count as a waiting
 		// request, or two nodes with slow disks would keep probing each other forever.
 		blocking = len(work.group) > 1
-	case work.flushedTo = <-storage.Flushed:
+	case work.flush = <-storage.Flushed:
 		work.flushed = true
 	case work.written = <-storage.Written:
 	case work.rocksDBErr = <-storage.RocksDBFailed:
@@ -262,7 +264,7 @@ func sendToRocksDB(storage *bus.Storage, group []store.Part, batch []byte, seque
 
 // flushIfDue asks the RocksDB loop to flush all batches up to sequence, if a flush is due and none is in flight.
 func flushIfDue(storage *bus.Storage, flush flushState, sequence uint64, now int64) flushState {
-	if !flush.inFlight && shard.FlushDue(flush.bytes, now-flush.lastWrite) {
+	if !flush.inFlight && shard.NeedsFlush(flush.bytes, flush.stored, now-flush.lastWrite) {
 		flush.inFlight = true
 		flush.bytes = 0
 		storage.RocksDB <- bus.RocksDBWork{Sequence: sequence, Flush: true}

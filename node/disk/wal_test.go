@@ -39,7 +39,7 @@ func TestFailedIdleRotationClosesNoSegment(t *testing.T) {
 
 	wiring.Config.Data = filepath.Join(dir, "missing") // the disk never recovers, which would restart this process
 	wiring.ClosedSegments = make(chan bus.Segment, 1)
-	wiring.Flushed <- state.Sequence
+	wiring.Flushed <- bus.Flush{Sequence: state.Sequence}
 	RunWAL(&wiring.Node, &wiring.Replicas, &wiring.Storage, log)
 
 	if len(wiring.ClosedSegments) > 0 {

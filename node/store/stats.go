@@ -89,3 +89,12 @@ func ShardBytes(db DB, s int) uint64 {
 
 	return memtables + files
 }
+
+// StoredBytes returns the size of the table files of all shards. It reads no file.
+func StoredBytes(db DB) (bytes int64) {
+	for _, table := range db.rocks.GetLiveFilesMetaData() {
+		bytes += table.Size
+	}
+
+	return bytes
+}
