@@ -21,9 +21,12 @@ const (
 	// so that the WAL can be pruned.
 	memtableMB = 4
 	// maxMemtables is how many memtables of one shard may wait for a flush.
-	maxMemtables   = 16
-	tableBlockSize = 16 << 10 // bytes of a block in a table file, before compression
-	filterBits     = 10       // bits of a table file's Bloom filter for each entry
+	maxMemtables = 16
+	filterBits   = 10 // bits of a table file's Bloom filter for each entry
+
+	// tableBlockSize is the size of a block in a table file, before compression. A read that misses the cache
+	// decompresses a whole block. Halving the size saves a quarter of that read, but costs 4% more space.
+	tableBlockSize = 8 << 10
 
 	// memtableFilterRatio is the fraction of a memtable used for its Bloom filter.
 	memtableFilterRatio = 0.02
