@@ -56,6 +56,7 @@ x-node-settings: &node-settings
   <<: *settings
   TANDEM_LISTEN: 0.0.0.0:7400
   TANDEM_DATA: /var/lib/tandem
+  TANDEM_COLOCATED: 4
   TANDEM_METRICS_LISTEN: 0.0.0.0:7500
   TANDEM_INDEXES: ${TANDEM_INDEXES-email}
   TANDEM_EVENT_RETENTION: ${TANDEM_EVENT_RETENTION:-0}
@@ -102,6 +103,7 @@ services:
       <<: *settings
       TANDEM_NODES: *founders
       TANDEM_LISTEN: 0.0.0.0:8080
+      TANDEM_COLOCATED: 4
       TANDEM_AGGREGATORS: ${TANDEM_AGGREGATORS:-}
     healthcheck:
       test: ["CMD", "gateway", "--health"]

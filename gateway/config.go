@@ -60,6 +60,7 @@ type config struct {
 	OpenMetrics bool              `name:"open-metrics" help:"Serve /metrics without a token."`
 	OpenConsole bool              `name:"open-console" help:"Serve the console and /status without a token. User data still requires one."`
 	certs.Settings
+	proc.CPUSettings
 	proc.LogSettings
 	proc.FileSettings
 }

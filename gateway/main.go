@@ -61,11 +61,13 @@ func main() {
 
 	heapLimit := int64(c.BufferedMB)<<20 + baseHeapLimit
 	proc.TuneRuntime(gcPercent, heapLimit, 0)
+	proc.UseHugePages()
 	go admission.AdjustMemoryLimit(gcPercent, heapLimit)
 	uuid.EnableRandPool()
 
 	members, layout, err := check(c)
 	proc.StopAs(output, err, proc.ExitCode(c.FileSettings, err))
+	proc.ShareCPUs(c.CPUSettings, members)
 
 	source, err := certs.Start(c.Settings, shard.Identity{Cluster: c.Cluster, Role: shard.RoleGateway}, log)
 	proc.StopIf(output, err)

@@ -50,7 +50,10 @@ func main() {
 	proc.StopAs(output, err, proc.ExitCode(settings.FileSettings, err))
 
 	layout := config.LayoutOf(settings, members)
+	proc.TuneMalloc()
 	proc.TuneRuntime(gcPercent, heapLimit(&settings, config.MaxReplicas(&settings)), offHeap(&settings))
+	proc.UseHugePages()
+	proc.ShareCPUs(settings.CPUSettings, members)
 
 	listener, err := proc.Listen(settings.Listen)
 	proc.StopIf(output, err)

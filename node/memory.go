@@ -3,6 +3,7 @@ package main
 import (
 	"tandem/node/config"
 	"tandem/shard/replica"
+	"tandem/wire/proc"
 )
 
 const (
@@ -27,5 +28,5 @@ func heapLimit(c *config.Config, shards int) int64 {
 
 // offHeap returns the bytes that a node uses outside Go's heap. They count against a container's memory limit, too.
 func offHeap(c *config.Config) int64 {
-	return int64(c.CacheMB)<<20 + rocksOverhead
+	return int64(config.BlockCacheMB(c.CacheMB, proc.AvailableMemory()))<<20 + rocksOverhead
 }

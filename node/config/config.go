@@ -28,7 +28,7 @@ type Config struct {
 	Cluster           string           `help:"Name of the cluster; saved in the data directory and checked on every connection." default:"tandem"`
 	Shards            int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
 	Indexes           string           `help:"Indexes that a new cluster starts with: email, group or both, comma-separated; the same on every node. An existing cluster ignores this; use \"tandem index\" there." placeholder:"email,group" sep:","`
-	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB. The caches of recently used users take up to a quarter of this size in addition." default:"128"`
+	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB; 0 means a sixteenth of the memory, from 128 to 512. The caches of recently used users take up to a quarter of this setting in addition, or 32 MiB with 0." default:"0"`
 	TableKB           uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
 	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max WAL to retain for a peer that is down, in MiB. The last few seconds are always retained." default:"1024"`
 	PurgeWithin       time.Duration    `name:"purge-within" help:"How long a deleted user's name and email may stay in this node's files; 0 for no limit." default:"24h"`
@@ -58,6 +58,7 @@ type Config struct {
 	Pace time.Duration `hidden:"" help:"Ignored."`
 
 	certs.Settings
+	proc.CPUSettings
 	proc.LogSettings
 	proc.FileSettings
 }
@@ -103,7 +104,7 @@ func Check(c Config) ([]proc.Member, int, error) {
 		proc.CheckListen("--listen", c.Listen),
 		proc.CheckListen("--metrics-listen", c.MetricsListen),
 		certs.Check(c.Settings),
-		proc.Within("--cache-mb", c.CacheMB, 1, maxMB),
+		proc.Within("--cache-mb", c.CacheMB, 0, maxMB),
 		proc.Within("--wal-keep-mb", c.WalKeepMB, 0, maxMB),
 		proc.Within("--repair-mb", c.RepairMB, 1, maxMB),
 		checkPurgeWithin(c.PurgeWithin),
@@ -231,13 +232,26 @@ func Retention(c Config) shard.Retention {
 
 // StoreOptions returns the settings that package store needs.
 func StoreOptions(c Config) store.Options {
-	return store.Options{Data: c.Data, Shards: c.Shards, CacheMB: c.CacheMB, TableKB: c.TableKB}
+	cacheMB := BlockCacheMB(c.CacheMB, proc.AvailableMemory())
+
+	return store.Options{Data: c.Data, Shards: c.Shards, CacheMB: cacheMB, TableKB: c.TableKB}
+}
+
+// The range of the block cache's default size. With the maximum, three nodes cache ten million users.
+const (
+	minDefaultCacheMB = 128
+	maxDefaultCacheMB = 512
+)
+
+// BlockCacheMB returns the size of the block cache for a value of --cache-mb, given the bytes of available memory.
+func BlockCacheMB(setting uint64, memory int64) uint64 {
+	return cmp.Or(setting, min(max(uint64(memory>>20)/16, minDefaultCacheMB), maxDefaultCacheMB))
 }
 
 // RowCacheSize returns the number of rows that each of the node's replicas may cache. Together they use at most a
-// quarter of --cache-mb.
+// quarter of --cache-mb. They do not grow with its default, because the garbage collector must visit every row.
 func RowCacheSize(c *Config, shards int) int {
-	return min(int(c.CacheMB<<20/4)/shards/replica.RowBytes, 1<<20)
+	return min(int(cmp.Or(c.CacheMB, minDefaultCacheMB)<<20/4)/shards/replica.RowBytes, 1<<20)
 }
 
 // Identity returns the identity that this node's certificate must have.

@@ -40,7 +40,6 @@ func TestSettingsAreChecked(t *testing.T) {
 		{"--slow-disk", func(c *Config) { c.SlowDisk = time.Hour }},
 		{"--loops", func(c *Config) { c.Loops = -5 }},
 		{"--loops", func(c *Config) { c.Loops = 100_000 }},
-		{"--cache-mb", func(c *Config) { c.CacheMB = 0 }},
 		{"--cache-mb", func(c *Config) { c.CacheMB = 1<<64 - 1 }},
 		{"--wal-keep-mb", func(c *Config) { c.WalKeepMB = 1<<64 - 1 }},
 		{"--repair-mb", func(c *Config) { c.RepairMB = 1<<64 - 1 }},
@@ -127,6 +126,18 @@ func TestLoopsFollowTheUsableCPUs(t *testing.T) {
 		runtime.GOMAXPROCS(c.cpus)
 		if got := LoopCount(&Config{Loops: c.flag}); got != c.loops {
 			t.Errorf("%d CPUs and --loops %d: %d loops, expected %d", c.cpus, c.flag, got, c.loops)
+		}
+	}
+}
+
+func TestBlockCacheFollowsTheMemory(t *testing.T) {
+	for _, c := range []struct {
+		setting  uint64
+		memoryMB int64
+		want     uint64
+	}{{0, 512, 128}, {0, 4096, 256}, {0, 1 << 20, 512}, {16, 4096, 16}, {2048, 4096, 2048}} {
+		if got := BlockCacheMB(c.setting, c.memoryMB<<20); got != c.want {
+			t.Errorf("%+v: got %d MiB", c, got)
 		}
 	}
 }

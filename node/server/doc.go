@@ -19,7 +19,7 @@
 //	text commands        4 with long responses at a time; LIST returns at most 1 MiB of users
 //	WATCH                16 connections, each with 1,024 queued lines and 1,000 lines a second
 //	request-id windows   64 MiB per shard; beyond that its leader rejects writes as busy
-//	row caches           a quarter of --cache-mb
+//	row caches           32 MiB, or a quarter of --cache-mb if that is set
 //	relayed requests     512 per peer
 //
 // STATUS shows the current usage. None of these limits ever blocks a replica loop or a lease loop.

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+	"golang.org/x/sys/unix"
 )
 
 // MemoryLimit returns the memory limit in bytes of this process's cgroup (v1 or v2) and its parents. If no limit can
@@ -15,6 +16,14 @@ func MemoryLimit() int64 {
 	}
 
 	return int64(min(limit, math.MaxInt64))
+}
+
+// AvailableMemory returns the smaller of MemoryLimit and the machine's memory, or 0 if the latter is unknown.
+func AvailableMemory() int64 {
+	var machine unix.Sysinfo_t
+	_ = unix.Sysinfo(&machine)
+
+	return min(MemoryLimit(), int64(machine.Totalram)*int64(machine.Unit))
 }
 
 // fitHeap lowers the wanted heap limit so that the heap plus offHeap bytes stay within a memory limit.
