@@ -55,7 +55,7 @@ type flags struct {
 
 	Bin      string `help:"Directory of Tandem's binaries." default:"bin" type:"path"`
 	PeersBin string `help:"Directory of etcd and nats-server." default:"bin/peers" type:"path"`
-	Dir      string `help:"Directory on a disk, for the clusters' temporary data." default:"/var/tmp" type:"path"`
+	Dir      string `help:"Directory on a disk, for the clusters' temporary data." default:"/var/tmp" type:"existingdir"`
 	Out      string `help:"Directory for comparison.txt, comparison.json and comparison.svg." default:"results/compare" type:"path"`
 	Port     int    `help:"First of the nine loopback ports that a cluster may use." default:"7700"`
 }
@@ -90,7 +90,7 @@ func main() {
 }
 
 func compare(ctx context.Context, f flags) error {
-	if err := cmp.Or(os.MkdirAll(f.Dir, 0o755), system.CheckDisk(f.Dir), os.MkdirAll(f.Out, 0o755)); err != nil {
+	if err := cmp.Or(system.CheckDisk(f.Dir), os.MkdirAll(f.Out, 0o755)); err != nil {
 		return err
 	}
 
@@ -121,15 +121,22 @@ func compare(ctx context.Context, f flags) error {
 		load := measure.Load{Callers: f.Callers, Users: f.Users, Duration: f.Duration}
 		samples, err = rounds.Throughput(ctx, plan, load, f.Rounds)
 	}
-	if f.Only != "throughput" && err == nil {
-		trials, err = rounds.Failover(ctx, plan, f.Trials)
-	}
 	if err != nil {
 		return err
 	}
 
+	if f.Only != "throughput" {
+		trials, err = rounds.Failover(ctx, plan, f.Trials)
+	}
+	if err != nil && len(samples) == 0 {
+		return err
+	}
+	if err != nil { // report the finished rounds of throughput without the incomplete trials
+		trials = nil
+	}
+
 	r := report.New(setup, samples, trials)
-	if err := publish(r, f.Out); err != nil {
+	if err := errors.Join(err, publish(r, f.Out)); err != nil {
 		return err
 	}
 	if s, failed := r.Failure(); failed {
@@ -142,7 +149,7 @@ func compare(ctx context.Context, f flags) error {
 func versionOf(s system.System) (string, error) {
 	if s.Name == report.Baseline {
 		out, err := exec.Command(s.Binary, "--version").Output()
-		return strings.TrimSpace(string(out)), err
+		return strings.TrimPrefix(strings.TrimSpace(string(out)), "bench "), err
 	}
 
 	info, err := buildinfo.ReadFile(s.Binary)
@@ -163,6 +170,7 @@ func publish(r report.Report, dir string) error {
 	}
 
 	base := filepath.Join(dir, "comparison")
+	fmt.Printf("\nreports: %s.txt, .json and .svg\n", base)
 	return errors.Join(
 		os.WriteFile(base+".txt", []byte(text), 0o644),
 		os.WriteFile(base+".json", append(encoded, '\n'), 0o644),

@@ -47,7 +47,11 @@ func Chart(r Report) string {
 		width, height = width+panelWidth, max(height, bottom)
 	}
 
-	notes := []string{"Bars show medians; lines show min to max."}
+	notes := []string{fmt.Sprintf("Three nodes and %d callers on %d cores. Bars show medians; lines show min to max.",
+		r.Setup.Callers, r.Setup.Cores)}
+	if len(r.Failover) > 0 {
+		notes = append(notes, timeoutsNote)
+	}
 	if hasStaleReads(r) {
 		notes = append(notes, staleNote)
 	}

@@ -12,22 +12,28 @@ import (
 // staleNote explains the mark after the figures of reads that are not linearizable.
 const staleNote = "* not linearizable: may return an outdated value"
 
+// timeoutsNote names what mostly decides the length of a failover.
+const timeoutsNote = "Failure timeouts: tandem 120 ms, etcd 1 s, etcd-fast 100 ms, nats 4 to 9 s"
+
 // Text returns the report as tables.
 func Text(r Report) string {
 	var b strings.Builder
 	for _, s := range r.Setup.Systems {
 		fmt.Fprintf(&b, "%s: %s\n", s.Name, s.Version)
 	}
-	fmt.Fprintf(&b, "Three nodes each, with synced writes. Servers and client share %d cores.\n", r.Setup.Cores)
+	fmt.Fprintln(&b, "Three nodes each, with synced writes. Tandem keeps two copies and has a gateway; the peers keep three.")
+	fmt.Fprintf(&b, "Servers and client share %d cores, so a client's CPU time lowers its system's rate too.\n",
+		r.Setup.Cores)
 
 	if len(r.Throughput) > 0 {
-		fmt.Fprintf(&b, "\nThroughput: %d callers, %d users; medians of %d rounds of %g s; CPU per request\n",
+		fmt.Fprintf(&b, "\nThroughput: %d callers, %d users; medians of %d × %g s; CPU time in µs per request\n",
 			r.Setup.Callers, r.Setup.Users, r.Setup.Rounds, r.Setup.Seconds)
 		b.WriteString(throughputTable(r.Throughput))
 	}
 	if len(r.Failover) > 0 {
-		fmt.Fprintf(&b, "\nFailover: the longest time without a success, in ms; medians of %d trials\n", r.Setup.Trials)
-		b.WriteString(failoverTable(r.Failover))
+		fmt.Fprintf(&b, "\nFailover: the longest time without a success after a fault of the leader, in ms; medians of %d\n",
+			r.Setup.Trials)
+		b.WriteString(failoverTable(r.Failover) + timeoutsNote + "\n")
 	}
 
 	if hasStaleReads(r) {
@@ -39,7 +45,8 @@ func Text(r Report) string {
 func throughputTable(rows []Throughput) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "\tsystem\tper s\tmin–max\tp50 ms\tp99 ms\tmax ms\tserver µs\tclient µs\tfailed\ttandem/this\tmin–max\t")
+	fmt.Fprintln(w, "\tsystem\tper s\tmin–max\tp50 ms\tp99 ms\tmax ms\tserver CPU\tclient CPU\tfailed\t"+
+		"Tandem's ratio\tmin–max\t")
 
 	for _, t := range rows {
 		ratio := "\t"
@@ -58,7 +65,7 @@ func throughputTable(rows []Throughput) string {
 func failoverTable(rows []Failover) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "leader\tsystem\twrites\tmin–max\treads\tmin–max\t")
+	fmt.Fprintln(w, "fault\tsystem\twrites\tmin–max\treads\tmin–max\t")
 
 	for _, f := range rows {
 		fmt.Fprintf(w, "%s\t%s\t%.0f\t%.0f–%.0f\t%.0f%s\t%.0f–%.0f\t\n", f.Fault, f.System.Name, f.WriteGap.Median,
