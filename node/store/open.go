@@ -17,8 +17,8 @@ type Options struct {
 }
 
 const (
-	// memtableMB is the size limit of a memtable, in MiB. It is seldom reached, because memtables are flushed regularly
-	// so that the WAL can be pruned.
+	// memtableMB is the size limit of a memtable, in MiB. Only bulk writes to a large store reach it, because memtables
+	// are flushed regularly so that the WAL can be pruned.
 	memtableMB = 4
 	// maxMemtables is how many memtables of one shard may wait for a flush.
 	maxMemtables = 16
