@@ -12,7 +12,7 @@ type CPUSettings struct {
 }
 
 // ShareCPUs sets GOMAXPROCS to 1 if the cluster's processes on this machine outnumber its CPUs. Further threads would
-// only spend their time waking each other, which costs a quarter of the throughput.
+// only spend their time waking each other, which costs up to a quarter of the throughput.
 func ShareCPUs(s CPUSettings, nodes []Member) {
 	if os.Getenv("GOMAXPROCS") == "" && colocated(s, nodes) > runtime.NumCPU() {
 		runtime.GOMAXPROCS(1)
