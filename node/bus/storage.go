@@ -48,7 +48,7 @@ type Storage struct {
 // Flush reports that RocksDB has flushed its memtables to files.
 type Flush struct {
 	Sequence    uint64 // number of the last WAL batch in the files
-	StoredBytes int64  // size of all shards
+	StoredBytes int64  // size of all table files
 }
 
 const (

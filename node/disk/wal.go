@@ -157,10 +157,10 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 
 // walWork is the one event that a turn of the WAL loop handles.
 type walWork struct {
-	began      int64        // when the turn began, in ns on the node's clock
-	group      []store.Part // the parts to commit as one batch
-	flushed    bool         // RocksDB has finished the flush that the next field describes
-	flush      bus.Flush
+	began      int64                // when the turn began, in ns on the node's clock
+	group      []store.Part         // the parts to commit as one batch
+	flushed    bool                 // RocksDB has finished a flush
+	flush      bus.Flush            // set with flushed
 	written    []bus.StoredPosition // each shard's last position written to RocksDB
 	dropped    bool                 // dropReplica has finished, with the result rocksDBErr
 	rocksDBErr error

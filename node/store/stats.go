@@ -90,7 +90,7 @@ func ShardBytes(db DB, s int) uint64 {
 	return memtables + files
 }
 
-// StoredBytes returns the size of the table files of all shards. It reads no file.
+// StoredBytes returns the size of all table files. It reads no file.
 func StoredBytes(db DB) (bytes int64) {
 	for _, table := range db.rocks.GetLiveFilesMetaData() {
 		bytes += table.Size

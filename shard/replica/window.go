@@ -19,7 +19,7 @@ type Window struct {
 	Bytes  int     // bytes of memory that the chunks take
 	Aging  uint64  // the writes up to this LSN are committed, and so have an expiry time
 
-	Heads []uint64     // by hash of the request id: the serial number of the newest such write; its length is 2^n
+	Heads []uint64     // by hash of the request id: the serial number of the newest such write; has 2^n slots
 	Seed  maphash.Seed // random, because clients influence request ids; no result depends on it
 }
 
@@ -36,7 +36,7 @@ type Done struct {
 	Group, Wall                int64
 	Epoch, LSN                 uint64
 	Before                     shard.Before
-	Previous                   uint64 // serial number of the next write in the same chain of Window.Heads
+	Previous                   uint64 // serial number of the next older write in the same hash chain
 	Until                      int64  // when the request id expires, in ns on the node's clock
 	IDAt, NameAt, EmailAt, End uint32 // offsets in Chunk.Text: where each string starts, and where the last one ends
 	Result                     shard.Result

@@ -8,7 +8,7 @@ import (
 
 // CPUSettings are the settings about the CPUs that a node or a gateway shares with others.
 type CPUSettings struct {
-	Colocated uint8 `help:"Number of nodes and gateways on this machine. If they outnumber its CPUs, each runs its Go code on one thread, unless GOMAXPROCS is set. 0 means the nodes with a loopback address in --nodes, plus a gateway." default:"0"`
+	Colocated uint16 `help:"Number of nodes and gateways on this machine. If they outnumber its CPUs, each runs its Go code on one thread, unless GOMAXPROCS is set. 0 means the nodes with a loopback address in --nodes, plus a gateway." default:"0"`
 }
 
 // ShareCPUs sets GOMAXPROCS to 1 if the cluster's processes on this machine outnumber its CPUs. Further threads would

@@ -8,7 +8,7 @@ import (
 func TestColocatedProcessesAreCounted(t *testing.T) {
 	for _, c := range []struct {
 		nodes   string
-		setting uint8
+		setting uint16
 		want    int
 	}{
 		{"a=127.0.0.1:1,b=localhost:2,c=[::1]:3", 0, 4},
@@ -24,15 +24,12 @@ func TestColocatedProcessesAreCounted(t *testing.T) {
 }
 
 func TestOnlyCrowdedProcessesGetOneThread(t *testing.T) {
-	if runtime.NumCPU() >= 255 {
-		t.Skip("--colocated cannot exceed the CPUs of this machine")
-	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 
-	cpus := uint8(runtime.NumCPU())
+	cpus := uint16(runtime.NumCPU())
 	for _, c := range []struct {
 		env       string
-		processes uint8
+		processes uint16
 		want      int
 	}{{"", cpus, 3}, {"", cpus + 1, 1}, {"3", cpus + 1, 3}} {
 		t.Setenv("GOMAXPROCS", c.env)
