@@ -5,34 +5,58 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"math/bits"
 	"slices"
 )
 
 // mergeRecord is a record of a batch, prepared for sorting.
 type mergeRecord struct {
-	prefix           uint64 // column family and first four bytes of the key; decides most comparisons
 	data             []byte // the complete record
+	family           uint32
 	keyStart, keyEnd uint16 // where the key starts and ends in data
-	index            int32  // position before sorting; of several records with one key, the last is kept
 }
 
 func recordKey(r *mergeRecord) []byte { return r.data[r.keyStart:r.keyEnd] }
 
-// compareRecords orders records by column family, key and original position.
-func compareRecords(x, y mergeRecord) int {
-	if x.prefix != y.prefix {
-		return cmp.Compare(x.prefix, y.prefix)
+// sortedOrder returns the positions of the records, with those of each column family in key order. Records with the
+// same key are adjacent, and keep their order.
+//
+// Sorting integers is several times as fast as comparing records. So it first sorts numbers that consist of the start
+// of a key and the position, and compares only the records whose keys start alike.
+func sortedOrder(records []mergeRecord) []uint64 {
+	positionMask := uint64(1)<<bits.Len(uint(len(records))) - 1
+
+	order := make([]uint64, len(records))
+	for i := range records {
+		start := [8]byte{byte(records[i].family)}
+		copy(start[1:], recordKey(&records[i]))
+		order[i] = binary.BigEndian.Uint64(start[:])&^positionMask | uint64(i)
 	}
-	if order := bytes.Compare(recordKey(&x), recordKey(&y)); order != 0 {
-		return order
+	slices.Sort(order)
+
+	for rest := order; len(rest) > 0; {
+		start := rest[0] &^ positionMask
+		n := 0
+		for ; n < len(rest) && rest[n]&^positionMask == start; n++ {
+			rest[n] &= positionMask
+		}
+
+		if n > 1 {
+			slices.SortFunc(rest[:n], func(i, j uint64) int {
+				x, y := &records[i], &records[j]
+				return cmp.Or(cmp.Compare(x.family, y.family), bytes.Compare(recordKey(x), recordKey(y)), cmp.Compare(i, j))
+			})
+		}
+		rest = rest[n:]
 	}
 
-	return int(x.index) - int(y.index)
+	return order
 }
 
 // MergeParts returns one batch with the same effect as applying parts in order. It keeps only the last record of each
-// key, or the sum of its merges, and sorts the keys, which makes memtable inserts fast. A key that is merged must have
-// no other records. It returns ErrBatch if a part is malformed or contains a range deletion.
+// key, or the sum of its merges unless that is 0, and sorts the keys, which makes memtable inserts fast. A key that is
+// merged must have no other records. It returns ErrBatch if a part is malformed or contains a range
+// deletion.
 func MergeParts(parts []Part) ([]byte, error) {
 	size := batchPrefixSize
 	var total uint32
@@ -71,33 +95,34 @@ func MergeParts(parts []Part) ([]byte, error) {
 				continue
 			}
 
-			var keyPrefix [4]byte
-			copy(keyPrefix[:], key)
 			keyEnd := len(start) - len(afterKey)
 			records = append(records, mergeRecord{
-				prefix:   family<<32 | uint64(binary.BigEndian.Uint32(keyPrefix[:])),
 				data:     start[:len(start)-len(rest)],
+				family:   uint32(family),
 				keyStart: uint16(keyEnd - len(key)),
 				keyEnd:   uint16(keyEnd),
-				index:    int32(len(records)),
 			})
 		}
 	}
 
-	slices.SortFunc(records, compareRecords)
+	order := sortedOrder(records)
 
 	merged := make([]byte, batchPrefixSize, size)
 	var count uint32
 	var sum uint64 // of the merges of the current key
-	for i := range records {
-		r := &records[i]
-		overwritten := i+1 < len(records) && r.prefix == records[i+1].prefix &&
-			bytes.Equal(recordKey(r), recordKey(&records[i+1]))
+	for i, position := range order {
+		r := &records[position]
+		overwritten := false
+		if i+1 < len(order) {
+			next := &records[order[i+1]]
+			overwritten = r.family == next.family && bytes.Equal(recordKey(r), recordKey(next))
+		}
+
 		isMerge := r.data[0] == tagFamilyMerge
 		if isMerge {
 			sum += binary.LittleEndian.Uint64(r.data[len(r.data)-countSize:])
 		}
-		if overwritten {
+		if overwritten || isMerge && sum == 0 {
 			continue
 		}
 

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -65,7 +66,7 @@ func TestMergedBatches(t *testing.T) {
 					entries = append(entries, shard.Entry{Result: shard.Created + shard.Result(rng.IntN(3)), Epoch: 1, LSN: lsn[s],
 						ID: fmt.Sprint("u", rng.IntN(9)), Name: fmt.Sprint(seed, lsn[s])})
 				}
-				parts = append(parts, EntriesPart(Copy{l, s, uint32(2 + s), &counts[s], nil}, entries, lsn[s] == 1, 1))
+				parts = append(parts, EntriesPart(Copy{Layout: l, Shard: s, Family: uint32(2 + s), Counts: &counts[s]}, entries, lsn[s] == 1, 1))
 			}
 			all = append(all, parts...)
 			applyToMap(t, want, JoinParts(nil, parts))
@@ -80,6 +81,32 @@ func TestMergedBatches(t *testing.T) {
 		if !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d: got %q from the merged batch, want %q as from the separate ones", seed, got, want)
 		}
+	}
+}
+
+// The numbers that are sorted first hold only the start of a key, and the low byte of its column family.
+func TestSortingKeysThatStartAlike(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	records := make([]mergeRecord, 3000)
+	for i := range records {
+		key := make([]byte, rng.IntN(11))
+		for k := range key {
+			key[k] = byte(rng.IntN(2))
+		}
+		records[i] = mergeRecord{data: key, family: 256 * rng.Uint32N(2), keyEnd: uint16(len(key))}
+	}
+
+	order := sortedOrder(records)
+	last := map[uint32]int{} // by family, the index in order
+	for i, position := range order {
+		r := &records[position]
+		if before, seen := last[r.family]; seen {
+			keys := bytes.Compare(records[order[before]].data, r.data)
+			if keys > 0 || keys == 0 && (order[before] >= position || before != i-1) {
+				t.Fatalf("record %d, %+v, follows record %d, %+v", position, r, order[before], records[order[before]])
+			}
+		}
+		last[r.family] = i
 	}
 }
 
@@ -101,7 +128,7 @@ func BenchmarkMergeParts(b *testing.B) {
 			s, _ := shard.ShardOf(l, id)
 			lsn[s]++
 			entries := []shard.Entry{{Result: shard.Created, Epoch: 1, LSN: lsn[s], ID: id, Name: "name", Email: "e@example.org"}}
-			parts = append(parts, EntriesPart(Copy{l, s, uint32(2 + s), &counts[s], nil}, entries, lsn[s] == 1, 1))
+			parts = append(parts, EntriesPart(Copy{Layout: l, Shard: s, Family: uint32(2 + s), Counts: &counts[s]}, entries, lsn[s] == 1, 1))
 		}
 		all = append(all, parts...)
 	}
