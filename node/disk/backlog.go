@@ -9,7 +9,7 @@ import (
 )
 
 // shardDueBytes is the size at which a shard's backlog is queued to be written to RocksDB.
-const shardDueBytes = 192 << 10
+const shardDueBytes = 512 << 10
 
 // flushMarker is a special entry in the queue backlog.due. When it reaches the front, RocksDB's memtables are flushed.
 const flushMarker = -1

@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"runtime"
 	"time"
 
 	"tandem/node/bus"
@@ -9,13 +8,14 @@ import (
 )
 
 const (
-	maxBacklogBytes   = 8 << 20               // at this backlog size, new work waits until the backlog is written
+	maxBacklogBytes   = 16 << 20              // at this backlog size, new work waits until the backlog is written
 	flushPollInterval = 20 * time.Millisecond // time between checks for the end of a flush, which are costly
 
-	// The shards take turns to have their backlog written. Writing all at once would stall the node's requests for
-	// 15 ms, and soon those of the other nodes too.
+	// The shards take turns to have their backlog written, because writing all at once would take the CPU from requests
+	// for tens of ms. A longer round saves inserts, since a batch has each bucket's and group's count only once. But
+	// scans then wait for larger batches, and lookups search a larger overlay.
 	backlogTurns = 24
-	turnInterval = 40 * time.Millisecond
+	turnInterval = 80 * time.Millisecond
 )
 
 // RunRocksDB writes committed parts to RocksDB. It lags behind the WAL, and writes one shard at a time, so that a scan,
@@ -36,6 +36,12 @@ func RunRocksDB(storage *bus.Storage) {
 	pending := backlog{shards: map[int]shardBacklog{}}
 	delay := time.NewTimer(time.Hour)
 	flushPoll := time.NewTimer(time.Hour)
+
+	writer, err := store.StartWriter(db)
+	if err != nil {
+		storage.RocksDBFailed <- err
+		rejectAllWork(storage, err)
+	}
 
 	for {
 		var work bus.RocksDBWork
@@ -83,7 +89,6 @@ func RunRocksDB(storage *bus.Storage) {
 			resume = nil
 		}
 
-		var err error
 		for err == nil && (work.Pause != nil || resume == nil && shouldWrite(storage, pending, drain)) {
 			// Time each shard separately, so that a long backlog does not look like one slow write.
 			beginTurn(storage, bus.RocksDBLoop, len(pending.priority) > 0)
@@ -106,7 +111,7 @@ func RunRocksDB(storage *bus.Storage) {
 				var merged []byte
 				merged, err = store.MergeParts(append(next.parts, applied))
 				if err == nil {
-					err = writeShard(storage, merged, next.parts[len(next.parts)-1])
+					err = writeShard(storage, writer, merged, next.parts[len(next.parts)-1])
 				}
 			}
 
@@ -117,7 +122,7 @@ func RunRocksDB(storage *bus.Storage) {
 			}
 		}
 		if err == nil && work.Batch != nil {
-			err = store.WriteBatch(db, work.Batch)
+			err = store.WriteWith(writer, work.Batch)
 		}
 
 		if work.Done != nil {
@@ -142,14 +147,12 @@ func shouldWrite(storage *bus.Storage, b backlog, drain bool) bool {
 }
 
 // writeShard writes a shard's merged parts, and reports the last part's LSN as written to RocksDB.
-func writeShard(storage *bus.Storage, merged []byte, last store.Part) error {
-	err := store.WriteBatch(storage.DB, merged)
+func writeShard(storage *bus.Storage, writer store.Writer, merged []byte, last store.Part) error {
+	err := store.WriteWith(writer, merged)
 	if err == nil && !last.Raft {
 		position := bus.StoredPosition{Shard: last.Shard, LSN: last.Last, InRocksDB: true, AlreadyReported: true}
 		storage.Written <- append(takeWritten(storage), position)
 	}
-
-	runtime.Gosched() // let other goroutines run: the write may have occupied the only CPU
 
 	return err
 }

@@ -1,6 +1,6 @@
 // Package store manages a node's data directory: the write-ahead log (WAL), the RocksDB database, and a few small
 // files next to them. It is the only serving code that calls RocksDB or touches WAL files, whose format is defined in
-// package wal. It starts no goroutines: the node decides when to write, flush and compact.
+// package wal. The node decides when to write, flush and compact.
 //
 // A DB is a set of handles. All its copies see the column family that RecreateFamily gives a shard. Functions that
 // replace Raft's handle return a new DB. RocksDB's errors wrap ErrStore; IsCorruption and IsDiskError classify them.

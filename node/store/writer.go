@@ -1,0 +1,89 @@
+package store
+
+// #include <errno.h>
+// #include <sys/socket.h>
+// #include <unistd.h>
+// #include <rocksdb/c.h>
+//
+// // Receives batches and responds to each with its error, both as pointers, until the socket's peer is closed.
+// static void serve_writes(rocksdb_t *db, rocksdb_writeoptions_t *options, int socket) {
+//     for (;;) {
+//         rocksdb_writebatch_t *batch;
+//         ssize_t n = recv(socket, &batch, sizeof batch, 0);
+//         if (n < 0 && errno == EINTR) continue;
+//         if (n != sizeof batch) break;
+//
+//         char *error = NULL;
+//         rocksdb_write(db, options, batch, &error);
+//         rocksdb_writebatch_destroy(batch);
+//         while (send(socket, &error, sizeof error, MSG_NOSIGNAL) < 0 && errno == EINTR) {}
+//     }
+//     close(socket);
+// }
+import "C"
+
+import (
+	"fmt"
+	"os"
+	"reflect"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Writer applies batches on a thread that stays in C, while its caller waits in Go's network poller.
+//
+// A goroutine that calls into C keeps its share of GOMAXPROCS until the runtime notices, which takes several ms (see
+// proc.CoarseTimers). With GOMAXPROCS=1, a direct call would therefore stop the whole node for each batch.
+type Writer struct{ socket *os.File }
+
+// StartWriter starts a writer, which runs for the life of the process.
+func StartWriter(db DB) (Writer, error) {
+	sockets, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
+	if err == nil {
+		err = unix.SetNonblock(sockets[0], true)
+	}
+	if err != nil {
+		return Writer{}, fmt.Errorf("%w: starting the thread that writes to RocksDB: %w", ErrStore, err)
+	}
+
+	rocks := (*C.rocksdb_t)(nativeHandle(db.rocks))
+	options := (*C.rocksdb_writeoptions_t)(nativeHandle(db.write))
+	go C.serve_writes(rocks, options, C.int(sockets[1]))
+
+	return Writer{os.NewFile(uintptr(sockets[0]), "the RocksDB writer's socket")}, nil
+}
+
+// nativeHandle returns the C pointer that a grocksdb object wraps. Not all supported versions have a getter for it.
+func nativeHandle(object any) unsafe.Pointer {
+	wrapper := reflect.ValueOf(object).Elem()
+
+	return wrapper.FieldByName("c").UnsafePointer()
+}
+
+// WriteWith is WriteBatch on the writer's thread. One goroutine may call it at a time.
+func WriteWith(w Writer, data []byte) error {
+	batch := C.rocksdb_writebatch_create_from((*C.char)(unsafe.Pointer(&data[0])), C.size_t(len(data)))
+	native := unsafe.Pointer(batch) // the writer's thread destroys it
+
+	var failure unsafe.Pointer
+	_, err := w.socket.Write(pointerBytes(&native))
+	if err == nil {
+		_, err = w.socket.Read(pointerBytes(&failure))
+	}
+
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: %w", ErrStore, err)
+	case failure != nil:
+		defer C.rocksdb_free(failure)
+		return fmt.Errorf("%w: %s", ErrStore, C.GoString((*C.char)(failure)))
+	}
+
+	return nil
+}
+
+// pointerBytes returns the memory of a variable that holds a C pointer.
+func pointerBytes(p *unsafe.Pointer) []byte {
+	return unsafe.Slice((*byte)(unsafe.Pointer(p)), unsafe.Sizeof(*p))
+}
