@@ -99,7 +99,7 @@ type ScanRequest struct {
 	Purpose   ScanPurpose
 	Opened    chan<- ShardScan
 	Confirmed chan shard.Reply
-	EmailHash uint32 // for ScanEmail and ProbeEmail
+	Email     string // for ScanEmail
 	MinLSN    uint64 // LSN that RocksDB must have before the scan opens; 0 for the last stored LSN
 }
 
@@ -112,8 +112,7 @@ const (
 	ScanGroup                // reads scattered keys
 	ScanSnapshot             // comes with Window; the backup later gets the newer writes from the WAL
 	ScanBackfill             // comes with Written and CanIndex
-	ScanEmail                // reads scattered keys, and comes with Unapplied
-	ProbeEmail               // opens a probe (store.OpenProbe), and comes with Unapplied
+	ScanEmail                // reads scattered keys, and comes with Unapplied, or is empty with NoMatch
 )
 
 // ShardScan gives read access to a shard's data as of the moment when the scan was opened.
@@ -128,6 +127,7 @@ type ShardScan struct {
 
 	Indexes   index.State
 	Unapplied [][]shard.Entry // see replica.Unapplied
+	NoMatch   bool            // no user has the requested email, so no iterator was opened
 	Written   uint64          // Scan has at least the writes up to this LSN
 	CanIndex  bool            // see replica.CanIndex
 }

@@ -17,19 +17,6 @@ import (
 // ErrTooMany means that more than shard.MaxEmailMatches users of a shard have the requested email.
 var ErrTooMany = errors.New("too many users have this email")
 
-// MayHaveEmail reports whether a probe, or a write that it may lack, could have a user with the filter's email.
-func MayHaveEmail(probed *bus.ShardScan, filter *shard.Filter) (bool, error) {
-	for _, entries := range probed.Unapplied {
-		for i := range entries {
-			if shard.Matches(filter, entries[i].Email, entries[i].Group) {
-				return true, nil
-			}
-		}
-	}
-
-	return store.MayHaveEmail(probed.Scan, shard.EmailHash(filter.Email))
-}
-
 // StartEmail is Start for a filter with an email. It lays the writes that RocksDB may lack over the scan (rule R56),
 // and reads every user that the index names, because different emails can have the same hash.
 func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users uint64, cursor Cursor, err error) {

@@ -31,6 +31,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 	var (
 		events       []*replica.Event
 		storedBuffer []replica.Event // reused memory for the events that appendStoredEvents creates
+		scanBuffer   replica.Event   // likewise for openScan: a lookup needs an event for every shard
 		effects      []replica.Effect
 		timerSet     bool
 	)
@@ -62,7 +63,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 			reply <- inspect(replicas)
 			continue
 		case request := <-loop.Scans:
-			events = openScan(storage, byShard[request.Shard], request, events)
+			events = openScan(storage, byShard[request.Shard], request, &scanBuffer, events)
 		case task := <-loop.IndexTasks:
 			r := byShard[task.Shard]
 			if handle, ok := taskHandlers[task.Action]; ok && replica.CanIndex(&r.state) {
@@ -122,7 +123,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 			events = events[:0]
 			for i := range replicas {
 				for _, request := range takeReadyScans(&replicas[i]) {
-					events = openScan(storage, &replicas[i], request, events)
+					events = openScan(storage, &replicas[i], request, &replica.Event{}, events)
 				}
 			}
 		}

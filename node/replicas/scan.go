@@ -3,12 +3,15 @@ package replicas
 import (
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard"
 	"tandem/shard/replica"
 )
 
 // openScan opens the requested scan, or queues the request if RocksDB does not have all stored writes yet. If
-// request.Confirmed is set, it also appends an event that asks the replica whether the scan may be served.
-func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events []*replica.Event) []*replica.Event {
+// request.Confirmed is set, it also appends an event that asks the replica whether the scan may be served. The event
+// is stored in buffer.
+func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, buffer *replica.Event,
+	events []*replica.Event) []*replica.Event {
 	if request.MinLSN == 0 && request.Purpose < bus.ScanSnapshot {
 		request.MinLSN = replica.ScanFrom(&r.state)
 	}
@@ -27,11 +30,13 @@ func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events 
 		CanIndex:   replica.CanIndex(&r.state),
 	}
 
+	hash := shard.EmailHash(request.Email)
 	switch {
 	case opened.Corruption != "": // OpenScan is unsafe on unreadable files (see store.UnreadableShards)
 		opened.Scan = store.OpenRawScan(r.db, request.Shard)
-	case request.Purpose == bus.ProbeEmail:
-		opened.Scan = store.OpenProbe(r.db, request.Shard)
+	case request.Purpose == bus.ScanEmail && !replica.MayHaveUnapplied(&r.state, request.Email) &&
+		!store.MayHaveEmail(r.db, request.Shard, hash):
+		opened.NoMatch = true
 	case request.Purpose == bus.ScanEmail, request.Purpose == bus.ScanGroup:
 		opened.Scan = store.OpenScan(store.WithoutReadahead(r.db), request.Shard)
 	default:
@@ -44,8 +49,10 @@ func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events 
 		opened.UncertainBuckets = replica.BucketsAhead(&r.state, (*[256]uint64)(&r.lastLSNs))
 	case bus.ScanSnapshot:
 		opened.Window = replica.CopyChunks(&r.state.Log.Window)
-	case bus.ScanEmail, bus.ProbeEmail:
-		opened.Unapplied = replica.Unapplied(&r.state)
+	case bus.ScanEmail:
+		if !opened.NoMatch {
+			opened.Unapplied = replica.Unapplied(&r.state)
+		}
 	}
 	request.Opened <- opened
 
@@ -53,8 +60,9 @@ func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events 
 		return events
 	}
 
-	return append(events, &replica.Event{Kind: replica.PageAsked, Shard: request.Shard, Caller: request.Confirmed,
-		EmailHash: request.EmailHash})
+	*buffer = replica.Event{Kind: replica.PageAsked, Shard: request.Shard, Caller: request.Confirmed, EmailHash: hash}
+
+	return append(events, buffer)
 }
 
 // takeReadyScans removes and returns all queued scan requests, once the oldest one can be opened.

@@ -12,6 +12,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/wire"
 )
@@ -37,7 +38,7 @@ func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
 		for timeout := time.After(time.Minute); ; {
 			select {
 			case request := <-loop.Scans:
-				openScan(nil, replicas[request.Shard], request, nil)
+				openScan(nil, replicas[request.Shard], request, &replica.Event{}, nil)
 			case out := <-link.Out:
 				if m := out[0].Message; m.Kind == wire.SnapBegin && m.Shard == uint64(s) {
 					return m.LSN
@@ -92,7 +93,7 @@ func TestPageIsConsistent(t *testing.T) {
 	for _, stored := range []bool{false, true} {
 		opened := make(chan bus.ShardScan, 1)
 		request := bus.ScanRequest{Shard: 2, Opened: opened, Confirmed: make(chan shard.Reply, 1)}
-		if events := openScan(nil, r, request, nil); len(events) != 1 || events[0].Kind != replica.PageAsked {
+		if events := openScan(nil, r, request, &replica.Event{}, nil); len(events) != 1 || events[0].Kind != replica.PageAsked {
 			t.Fatalf("got events %v, want one PageAsked", events)
 		}
 		scanned := <-opened
@@ -122,5 +123,40 @@ func TestPageIsConsistent(t *testing.T) {
 			}
 		}
 		store.CloseScan(scanned.Scan)
+	}
+}
+
+// Only a shard that may have an email opens iterators for it, whether the user is in RocksDB or still in the overlay.
+func TestALookupIsProbedFirst(t *testing.T) {
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2)
+	r := &Replica{state: replica.State{Shard: 2}, db: wiring.DB, indexes: index.Load(index.Progress{index.Complete})}
+
+	var entries []shard.Entry
+	for i, id := range nodetest.IDs(2, 3) {
+		email := []string{"Written", "Stored", "Storing"}[i]
+		entries = append(entries, shard.Entry{Result: shard.Created, ID: id, Email: email, Epoch: 1, LSN: uint64(i + 1)})
+	}
+	parts := serializeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: entries[:1]}, 1)
+	if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, parts)); err != nil {
+		t.Fatal(err)
+	}
+	r.state.Log.Overlay = replica.Overlay{Stored: [][]shard.Entry{entries[1:2]}, Storing: [][]shard.Entry{entries[2:]}}
+
+	for email, want := range map[string]uint64{"wRITTEN": 1, "sTORED": 1, "sTORING": 1, "absent": 0} {
+		opened := make(chan bus.ShardScan, 1)
+		request := bus.ScanRequest{Shard: 2, Purpose: bus.ScanEmail, Email: email, Opened: opened,
+			Confirmed: make(chan shard.Reply, 1)}
+		events := openScan(nil, r, request, &replica.Event{}, nil)
+		scanned := <-opened
+
+		query := &wire.Message{Fields: wire.HasEmail, Record: wire.Record{Email: email}}
+		got, _, err := listing.StartEmail(wiring.Layout, &scanned, query)
+		store.CloseScan(scanned.Scan)
+		if err != nil || got != want || scanned.NoMatch != (want == 0) {
+			t.Errorf("%s: got %d users, NoMatch %v and the error %v; want %d users", email, got, scanned.NoMatch, err, want)
+		}
+		if len(events) != 1 || events[0].EmailHash != shard.EmailHash(email) {
+			t.Errorf("%s: got the events %v, want one that confirms the lookup", email, events)
+		}
 	}
 }

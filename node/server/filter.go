@@ -22,33 +22,33 @@ type requestedScan struct {
 	confirmed chan shard.Reply
 }
 
-// countFiltered responds with the number of users that a filter selects in each shard of m.Set. For an email, it first
-// probes all shards, and then scans the few that may have it. Each of these reads is linearizable by itself.
+// countFiltered responds with the number of users that a filter selects in each shard of m.Set.
 func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
 	filter := framing.Filter(m)
 	response := &wire.Message{Kind: wire.Matches, ID: m.ID, Counts: make([]wire.ShardCount, len(m.Set))}
 
 	purpose := bus.ScanGroup
 	if shard.IndexFor(&filter) == shard.EmailIndex {
-		purpose = bus.ProbeEmail
+		purpose = bus.ScanEmail
 	}
 
 	scans := make([]requestedScan, len(m.Set))
-	counts := make([]*wire.ShardCount, len(m.Set)) // for each scan, where its result goes
 	for i, s := range m.Set {
 		response.Counts[i].Shard = s
-		counts[i] = &response.Counts[i]
 		scans[i] = requestScan(replicas, int(s), purpose, &filter)
 	}
 
 	// After a failure, the remaining scans must still be closed.
 	var failure *wire.Message
 	room := maxMatchBytes // negative once some user has been left out of the response
-	for i := 0; i < len(scans); i++ {
-		count := counts[i]
+	for i := range scans {
+		count := &response.Counts[i]
 		scanned := <-scans[i].opened
 		if failure == nil {
 			failure = confirmIndexed(node, m.ID, int(count.Shard), &scanned, &filter, scans[i].confirmed)
+		}
+		if scanned.NoMatch {
+			continue
 		}
 		if failure == nil {
 			failure = reserveScan(clients, m.ID, nil)
@@ -59,13 +59,9 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 		}
 
 		var err error
-		var mayHave bool
-		switch {
-		case purpose == bus.ScanGroup:
+		if purpose == bus.ScanGroup {
 			count.Users, _, err = listing.StartGroup(node.Layout, &scanned, m)
-		case i < len(m.Set):
-			mayHave, err = listing.MayHaveEmail(&scanned, &filter)
-		default:
+		} else {
 			var cursor listing.Cursor
 			var users []wire.Record
 			count.Users, cursor, err = listing.StartEmail(node.Layout, &scanned, m)
@@ -83,10 +79,6 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 		<-clients.Scans
 		store.CloseScan(scanned.Scan)
 
-		if mayHave {
-			scans = append(scans, requestScan(replicas, int(count.Shard), bus.ScanEmail, &filter))
-			counts = append(counts, count)
-		}
 		if err != nil {
 			failure = reportFailedRead(node, replicas, m, int(count.Shard), &scanned, err, listing.IsCorrupt(&scanned, err))
 		}
@@ -105,8 +97,8 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 func requestScan(replicas *bus.Replicas, s int, purpose bus.ScanPurpose, filter *shard.Filter) requestedScan {
 	r := requestedScan{opened: make(chan bus.ShardScan, 1), confirmed: make(chan shard.Reply, 1)}
 	request := bus.ScanRequest{Shard: s, Purpose: purpose, Opened: r.opened, Confirmed: r.confirmed}
-	if filter.Fields&shard.HasEmail != 0 {
-		request.EmailHash = shard.EmailHash(filter.Email)
+	if purpose == bus.ScanEmail {
+		request.Email = filter.Email
 	}
 	replicas.ByShard[s].Scans <- request
 

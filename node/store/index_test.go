@@ -5,8 +5,6 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/linxGnu/grocksdb"
-
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
@@ -148,28 +146,30 @@ func TestAProbeForAnAbsentEmailReadsNoBlock(t *testing.T) {
 		}
 	}
 
-	countFound := func(first int) (found, reads int) {
+	countFound := func(first int) (found int) {
 		for i := first; i < first+3000; i++ {
-			probe := OpenProbe(db, 0)
-			has, err := MayHaveEmail(probe, shard.EmailHash(fmt.Sprint(i, "@example.org")))
-			CloseScan(probe)
-			if err != nil {
-				reads++
-			} else if has {
+			if MayHaveEmail(db, 0, shard.EmailHash(fmt.Sprint(i, "@example.org"))) {
 				found++
 			}
 		}
-		return found, reads
+		return found
 	}
 
-	db.probeRead.SetReadTier(grocksdb.BlockCacheTier) // the cache is empty, so reading a block is an error
-	if found, reads := countFound(3000); found > 0 || reads > 150 {
-		t.Errorf("3000 absent emails: %d were found, and %d needed a block; want 0, and about 1%% per file", found, reads)
+	// The cache is empty, so a probe that needs a block returns true.
+	if found := countFound(3000); found > 150 {
+		t.Errorf("%d of 3000 absent emails needed a block, want about 1%% per file", found)
+	}
+	if found := countFound(0); found != 3000 {
+		t.Errorf("empty cache: found %d of 3000 emails", found)
 	}
 
-	db.probeRead.SetReadTier(grocksdb.ReadAllTier)
-	if found, _ := countFound(0); found != 3000 {
-		t.Errorf("found %d of 3000 emails", found)
+	scan := OpenScan(db, 0)
+	defer CloseScan(scan)
+	if err := WalkScan(scan, nil, func(_, _ []byte) bool { return true }); err != nil {
+		t.Fatal(err)
+	}
+	if present, absent := countFound(0), countFound(3000); present != 3000 || absent > 0 {
+		t.Errorf("all blocks cached: found %d of 3000 emails, and %d absent ones", present, absent)
 	}
 }
 

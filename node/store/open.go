@@ -163,6 +163,7 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 	db.rawRead.SetTotalOrderSeek(true)
 	db.probeRead.SetIgnoreRangeDeletions(true)
 	db.probeRead.SetPrefixSameAsStart(true)
+	db.probeRead.SetReadTier(grocksdb.BlockCacheTier)
 
 	for i, name := range names {
 		handle := handles[i]

@@ -16,7 +16,7 @@ package store
 import "C"
 
 import (
-	"fmt"
+	"runtime"
 	"unsafe"
 
 	"github.com/linxGnu/grocksdb"
@@ -32,27 +32,18 @@ func emailPrefixExtractor() grocksdb.SliceTransform {
 	return grocksdb.NewNativeSliceTransform(unsafe.Pointer(C.email_prefixes()))
 }
 
-// OpenProbe opens a scan of shard s that is good for MayHaveEmail only.
-func OpenProbe(db DB, s int) Scan {
+// MayHaveEmail reports whether the email index of shard s may have a record with the given hash. It never waits for the
+// disk, and returns true if it would have to. Like a raw scan, it also sees records that a range deletion has deleted.
+func MayHaveEmail(db DB, s int, hash uint32) bool {
 	f := db.families[s].Load()
 	if f == nil {
-		return Scan{}
+		return false
 	}
+	defer runtime.KeepAlive(f)
 
-	return Scan{all: db.rocks.NewIteratorCF(db.probeRead, f.handle), family: f}
-}
+	probe := db.rocks.NewIteratorCF(db.probeRead, f.handle)
+	defer probe.Close()
+	probe.Seek(AppendEmailPrefix(nil, hash))
 
-// MayHaveEmail reports whether the email index may have a record with the given hash. Like a raw scan, a probe also
-// sees records that a range deletion has deleted.
-func MayHaveEmail(probe Scan, hash uint32) (bool, error) {
-	if probe.all == nil {
-		return false, nil
-	}
-
-	probe.all.Seek(AppendEmailPrefix(nil, hash))
-	if err := probe.all.Err(); err != nil {
-		return false, fmt.Errorf("%w: probing the email index: %w", ErrStore, err)
-	}
-
-	return probe.all.Valid(), nil
+	return probe.Valid() || probe.Err() != nil
 }

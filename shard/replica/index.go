@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"strings"
 
 	"tandem/shard"
 )
@@ -29,6 +30,21 @@ func SubmittedAfter(r *State, lsn uint64) (entries []shard.Entry, ok bool) {
 // these entries laid over it, shows the shard as of Log.Submitted (rule R56). Another goroutine may read the result.
 func Unapplied(r *State) [][]shard.Entry {
 	return slices.Concat(r.Log.Overlay.Stored, r.Log.Overlay.Storing)
+}
+
+// MayHaveUnapplied reports whether some entry of Unapplied may have an email.
+func MayHaveUnapplied(r *State, email string) bool {
+	for _, batches := range [...][][]shard.Entry{r.Log.Overlay.Stored, r.Log.Overlay.Storing} {
+		for _, entries := range batches {
+			for i := range entries {
+				if other := entries[i].Email; len(other) == len(email) && strings.EqualFold(other, email) {
+					return true
+				}
+			}
+		}
+	}
+
+	return false
 }
 
 // lastVisible returns the LSN of the last write that a count or a page may reveal. For a lookup of an email's hash, it

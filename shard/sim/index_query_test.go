@@ -50,9 +50,10 @@ type simScan struct {
 	indexes   simIndexes
 	ready     shard.IndexSet
 	unapplied [][]shard.Entry // shared with the replica, as on a real node
+	noMatch   bool            // the probe has ruled the email out
 }
 
-// query serves a filtered count or list as a real node does. A count by email probes first, and scans only if the shard
+// query serves a filtered count or list as a real node does. A query by email probes first, and scans only if the shard
 // may have the email.
 func (w *simWorld) query(n *simNode, t *simAttempt) {
 	op, i := t.op, shard.IndexFor(&t.op.filter)
@@ -71,15 +72,11 @@ func (w *simWorld) query(n *simNode, t *simAttempt) {
 	}
 
 	w.scanIndex(n, t, func(scan *simScan) {
-		switch {
-		case op.kind == opList || i == shard.GroupIndex:
-			respond(scan)
-		case scan.mayHaveEmail(&op.filter):
-			w.scanIndex(n, t, respond)
-		default:
+		if scan.noMatch {
 			w.counters["index: a probe rules an email out"]++
-			w.reply(n, t, shard.Reply{})
+			scan = &simScan{}
 		}
+		respond(scan)
 	})
 }
 
@@ -98,6 +95,8 @@ func (w *simWorld) scanIndex(n *simNode, t *simAttempt, read func(*simScan)) {
 		e := &replica.Event{Kind: replica.PageAsked, Shard: s}
 		if i == shard.EmailIndex {
 			scan.unapplied, e.EmailHash = replica.Unapplied(n.replicas[s]), shard.EmailHash(t.op.filter.Email)
+			scan.noMatch = !replica.MayHaveUnapplied(n.replicas[s], t.op.filter.Email) &&
+				len(scan.named(shard.EmailIndex, int64(e.EmailHash))) == 0
 		}
 
 		e.Caller = &simCallback{func(reply shard.Reply) {
@@ -126,14 +125,6 @@ func (w *simWorld) checkServedIndex(n *simNode, s int, i shard.Index, scan *simS
 	if problem := w.indexProblem(scan.indexes, scan.users); problem != "" {
 		w.fail("node %d shard %d, in the scan of a query: %s", n.number, s, problem)
 	}
-}
-
-// mayHaveEmail reports whether the index has the hash of a filter's email, or an unapplied entry matches.
-func (scan *simScan) mayHaveEmail(f *shard.Filter) bool {
-	matches := func(e shard.Entry) bool { return shard.Matches(f, e.Email, e.Group) }
-
-	return slices.ContainsFunc(slices.Concat(scan.unapplied...), matches) ||
-		len(scan.named(shard.EmailIndex, int64(shard.EmailHash(f.Email)))) > 0
 }
 
 // named returns the users for which an index has a record with the given value.

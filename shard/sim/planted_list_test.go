@@ -485,6 +485,8 @@ var plantedBugs = []planted{
 		{"../replica/disk.go", "if repeated && !r.Backing.Filling {", "if repeated && e.Now < 0 {"}}},
 	{rule: "R56", name: "a lookup ignores the unapplied entries", index: true, seed: indexSeeds, slow: true, edits: []edit{
 		{"../replica/index.go", "slices.Concat(r.Log.Overlay.Stored, r.Log.Overlay.Storing)", "slices.Concat(r.Log.Overlay.Stored[:0])"}}},
+	{rule: "R56", name: "a probe ignores the unapplied entries", index: true, seed: indexSeeds, slow: true, edits: []edit{
+		{"../replica/index.go", "len(other) == len(email) &&", "len(other) < 0 &&"}}},
 	{rule: "R56", name: "a lookup passes an uncommitted write that removes its email", index: true, seed: indexSeeds + 142, slow: true, edits: []edit{
 		{"../replica/index.go", "last <= committed || mayRemove ||", "last <= committed || mayRemove && false ||"}}},
 }
