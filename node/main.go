@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"github.com/alecthomas/kong"
@@ -52,6 +53,7 @@ func main() {
 	layout := config.LayoutOf(settings, members)
 	proc.TuneMalloc()
 	proc.TuneRuntime(gcPercent, heapLimit(&settings, config.MaxReplicas(&settings)), offHeap(&settings))
+	defer runtime.KeepAlive(proc.Ballast())
 	proc.UseHugePages()
 	proc.ShareCPUs(settings.CPUSettings, members)
 

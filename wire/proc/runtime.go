@@ -23,6 +23,19 @@ func TuneRuntime(gcPercent int, maxHeap, offHeap int64) {
 	}
 }
 
+const ballastBytes = 24 << 20
+
+// Ballast returns a block that makes the garbage collector run less often while the heap is small, if memory allows.
+// With one CPU, each collection delays all requests by about 10 ms. The block is never touched, so only the additional
+// garbage takes memory. Call Ballast before UseHugePages, and keep the block alive.
+func Ballast() []byte {
+	if AvailableMemory() < hugeHeapMinLimit {
+		return nil
+	}
+
+	return make([]byte, ballastBytes)
+}
+
 const (
 	minYields = 2
 	maxYields = 5
