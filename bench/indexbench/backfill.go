@@ -1,6 +1,7 @@
 package indexbench
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 
 	"tandem/bench/load"
 	"tandem/bench/report"
+	"tandem/bench/shutdown"
 	"tandem/bench/target"
 	"tandem/bench/verdict"
 	"tandem/bench/workload"
@@ -71,7 +73,13 @@ func createIndexes(c target.Client, quit <-chan struct{}) error {
 	client := &http.Client{Transport: c.HTTP.Transport, Timeout: settle}
 	for _, name := range shard.IndexNames {
 		// A few users project a size that would be refused.
-		if _, err := send(client, http.MethodPut, c.URL+load.IndexesPath+"/"+name+"?force=true"); err != nil {
+		url := c.URL + load.IndexesPath + "/" + name + "?force=true"
+		_, err := send(client, http.MethodPut, url)
+		for began := time.Now(); errors.Is(err, errUnavailable) && time.Since(began) < settle && !shutdown.Requested(quit); {
+			time.Sleep(100 * time.Millisecond) // the view service may be electing a leader
+			_, err = send(client, http.MethodPut, url)
+		}
+		if err != nil {
 			return fmt.Errorf("create the %s index: %w", name, err)
 		}
 	}

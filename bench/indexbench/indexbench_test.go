@@ -5,11 +5,13 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"tandem/bench/target"
 	"tandem/bench/verdict"
 	"tandem/bench/workload"
 )
@@ -101,5 +103,20 @@ func TestVariantsAreComparedByTheirMedians(t *testing.T) {
 	missed := []string{"update, indexes email,group: the throughput is below 0.88 of that without"}
 	if len(verdicts) != 1 || !slices.Equal(verdicts[0].Reasons, missed) || !strings.Contains(text, "0.10 to 0.96") {
 		t.Errorf("got %#v, want only %q, and the range of the rounds in:%s", verdicts, missed, text)
+	}
+}
+
+func TestCreatingIndexesOutlastsAnElection(t *testing.T) {
+	statuses := make(chan int, 2)
+	statuses <- http.StatusServiceUnavailable
+	statuses <- http.StatusConflict
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(<-statuses) }))
+	defer server.Close()
+
+	client := target.NewClient(target.Service{URL: server.URL}, 1, true, time.Minute, time.Now())
+	defer client.Close()
+
+	if err := createIndexes(client, nil); err == nil || !strings.Contains(err.Error(), "409") {
+		t.Errorf("got %v, want the error of the second attempt", err)
 	}
 }

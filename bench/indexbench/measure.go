@@ -1,6 +1,7 @@
 package indexbench
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -16,6 +17,8 @@ import (
 
 // connections is the most queries in flight. A query that has to wait for one counts the wait as latency.
 const connections = 256
+
+var errUnavailable = errors.New("503 Service Unavailable")
 
 // measurement is the result of the queries of one kind.
 type measurement struct {
@@ -88,7 +91,11 @@ func send(client *http.Client, method, url string) ([]byte, error) {
 	defer response.Body.Close()
 
 	body, err := io.ReadAll(io.LimitReader(response.Body, target.MaxResponseSize))
-	if err == nil && response.StatusCode/100 != 2 {
+	switch {
+	case err != nil:
+	case response.StatusCode == http.StatusServiceUnavailable:
+		err = fmt.Errorf("%w: %.300s", errUnavailable, body)
+	case response.StatusCode/100 != 2:
 		err = fmt.Errorf("%s: %.300s", response.Status, body)
 	}
 
