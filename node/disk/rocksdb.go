@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	maxBacklogBytes   = 16 << 20              // at this backlog size, new work waits until the backlog is written
+	maxBacklogBytes   = 8 << 20               // at this backlog size, new work waits until the backlog is written
 	flushPollInterval = 20 * time.Millisecond // time between checks for the end of a flush, which are costly
 
 	// The shards take turns to have their backlog written, because writing all at once would take the CPU from requests

@@ -23,13 +23,16 @@ func TuneRuntime(gcPercent int, maxHeap, offHeap int64) {
 	}
 }
 
-const ballastBytes = 24 << 20
+const (
+	ballastBytes    = 24 << 20
+	ballastMinLimit = 256 << 20 // the ballast counts against the heap limit, so a tight one must not have it
+)
 
 // Ballast returns a block that makes the garbage collector run less often while the heap is small, if memory allows.
 // With one CPU, each collection delays all requests by about 10 ms. The block is never touched, so only the additional
-// garbage takes memory. Call Ballast before UseHugePages, and keep the block alive.
+// garbage takes memory. Call Ballast between TuneRuntime and UseHugePages, and keep the block alive.
 func Ballast() []byte {
-	if AvailableMemory() < hugeHeapMinLimit {
+	if min(AvailableMemory()/2, debug.SetMemoryLimit(-1)) < ballastMinLimit {
 		return nil
 	}
 
