@@ -155,3 +155,32 @@ func TestViewServicesAgree(t *testing.T) {
 		}
 	}
 }
+
+// Handshakes are served between Open and Load, while two nodes that have lost their data may be polling this one.
+func TestAStoreNamesItsClusterBeforeItIsLoaded(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 6}
+	newMember := func(node int) uint64 {
+		id, err := store.MemberID(node, store.Identity{Store: uuid.NewString()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return id
+	}
+
+	wiring := nodetest.Wiring(t, t.TempDir(), l, 2)
+	wiring.Origin.Store(&bus.Origin{Known: make(chan struct{})})
+	wiring.Member = newMember(2)
+	entries := views.FoundingEntries(l, views.Bootstrap{Members: []uint64{newMember(0), newMember(1), wiring.Member}})
+	part := store.RaftPart(store.RaftFamilyID(wiring.DB), entries, nil)
+	if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, []store.Part{part})); err != nil {
+		t.Fatal(err)
+	}
+
+	if saved, err := loadRaft(wiring); err != nil || len(saved) == 0 {
+		t.Fatalf("got %d entries and the error %v", len(saved), err)
+	}
+	greetings := []shard.Greeting{1: {Member: newMember(1)}, 2: bus.Handshake(&wiring.Node)}
+	if got := views.DecideBootstrap(l, newMember(0), greetings); !got.Join {
+		t.Errorf("an empty node 0 decides %+v, want it to join", got)
+	}
+}

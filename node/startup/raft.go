@@ -14,10 +14,15 @@ import (
 
 // loadRaft returns Raft's saved state. A node must not vote with corrupt state, so loadRaft discards a corrupt state
 // and returns no entries. The store then keeps its users and rejoins the cluster.
+//
+// It also publishes the store's cluster, which the node's very first handshake must name. Otherwise empty nodes could
+// take this store for an empty one, and found another cluster with it (rule R14).
 func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
+	var cluster views.State
 	saved, err := store.ReadRaftState(wiring.DB)
 	if err == nil && len(saved) > 0 {
-		_, err = views.Load(processOf(&wiring.Node), wiring.Layout, views.DefaultTiming, saved, proc.Clock())
+		loaded, loadErr := views.Load(processOf(&wiring.Node), wiring.Layout, views.DefaultTiming, saved, proc.Clock())
+		cluster, err = loaded.State, loadErr
 	}
 	if errors.Is(err, views.ErrVersion) || store.IsDiskError(err) { // neither means corruption
 		return nil, err
@@ -27,10 +32,14 @@ func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
 	if corruption == "" && err != nil {
 		corruption = err.Error()
 	}
-	if corruption == "" {
-		return saved, nil
+	if corruption != "" {
+		return nil, resetRaft(wiring, corruption)
 	}
-	return nil, resetRaft(wiring, corruption)
+
+	bus.RecordOrigin(wiring.Origin, cluster)
+	bus.AdoptRoster(&wiring.Node, cluster.Topology.Roster)
+
+	return saved, nil
 }
 
 // resetRaft discards Raft's saved state and increments the store's generation. That gives the store a new Raft member
