@@ -25,7 +25,26 @@ var hexLine = regexp.MustCompile(`(?m)^    ([<>]) ([0-9a-f]+)$`)
 
 // changing matches the parts of a response that differ between clusters or runs.
 var changing = regexp.MustCompile(
-	`"(clock|build|touched|incarnation|store|start|nonce|founders|known|lease|grace|epoch|lsn|crc)":("[^"]*"|\{[^}]*\}|\[[^\]]*\]|[0-9]+)`)
+	`"(clock|build|touched|incarnation|store|start|nonce|founders|known|lease|grace|epoch|lsn|times|crc)":` +
+		`("[^"]*"|\{[^}]*\}|\[[^\]]*\]|[0-9]+)`)
+
+// stableText decodes a frame, given in hexadecimal, without the parts that change.
+func stableText(t *testing.T, frame string) string {
+	t.Helper()
+	return changing.ReplaceAllString(runWire(t, frame+"\n", "dec"), `"$1":…`)
+}
+
+// A node adds timings only to slow responses, so TestTranscripts sees them only on a busy machine.
+func TestTranscriptsAllowSlowResponses(t *testing.T) {
+	t.Parallel()
+	const (
+		fast = "ce0000002b970702020296a731334145373432a3416461af616461406578616d706c652e6f726707010190ceffc82584"
+		slow = "ce00000033970702020296a731334145373432a3416461af616461406578616d706c652e6f7267070101940b00cd1c07cd1086ceb48f0178"
+	)
+	if got, want := stableText(t, slow), stableText(t, fast); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
 
 // TestTranscripts sends a node the bytes that docs/wire.md shows, and checks its responses against that page.
 func TestTranscripts(t *testing.T) {
@@ -62,9 +81,8 @@ func TestTranscripts(t *testing.T) {
 		}
 		got := fmt.Sprintf("ce%08x%x", len(body), body)
 		t.Logf("response %d is %s", seen["<"], got)
-		output := changing.ReplaceAllString(runWire(t, got+"\n", "dec"), `"$1":…`)
-		if want := changing.ReplaceAllString(runWire(t, m[2]+"\n", "dec"), `"$1":…`); output != want ||
-			strings.Contains(output, "malformed") {
+		output := stableText(t, got)
+		if want := stableText(t, m[2]); output != want || strings.Contains(output, "malformed") {
 			t.Errorf("got\n%swant\n%s", output, want)
 		}
 	}
