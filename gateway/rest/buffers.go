@@ -83,7 +83,8 @@ func reserve(service *Service, bytes int, deadline int64) (*reservation, *respon
 	}
 
 	if proc.Clock() >= deadline { // not the buffers' fault
-		detail := fmt.Sprintf("%v: reading %d bytes of users took too long; ask for fewer", router.ErrDeadline, bytes)
+		detail := fmt.Sprintf("%v: no time is left for %d bytes of users; retry, or use a smaller limit",
+			router.ErrDeadline, bytes)
 		return nil, newProblem(http.StatusServiceUnavailable, detail)
 	}
 
