@@ -317,6 +317,24 @@ func TestNoHandoverToALeavingPeer(t *testing.T) {
 	}
 }
 
+// A preferred leader gets no shard while its disk hangs, although its last lease request is still recent.
+func TestNoHandoverToASuspendedPeer(t *testing.T) {
+	led := shard.View{Epoch: 2, Leader: 1, Backup: 0, InSync: true} // node 0 is the preferred leader
+	for _, suspended := range []bool{false, true} {
+		p := sessionAt(1, led, 1000*ms)
+		pong := Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 2}}, Now: 1000 * ms}
+		ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: 1000 * ms, Lease: 100 * ms, Unhealthy: suspended,
+			Now: 1000 * ms}
+		p, _ = stepAll(p, pong, ping)
+		p.Timing.Silent = 1 << 40 // disable timeouts
+
+		_, out := stepAll(p, ticksOf(1005*ms, 2100*ms)...)
+		if n, _ := countEffects(out, TellDrain); n > 0 == suspended {
+			t.Errorf("peer suspended: %t: got %d TellDrain effects", suspended, n)
+		}
+	}
+}
+
 // A node that has taken over the shards of the previous node in the ring spreads the load: after a delay, it hands half
 // of its own shards to the next node.
 func TestLoadOfALostNodeIsShared(t *testing.T) {

@@ -157,8 +157,10 @@ func shouldHandOver(p *Session, s *Share, now int64) bool {
 	unreadable := max(p.Unreadable, s.Unreadable)
 	onlyPeerReads := unreadable > 0 && s.Asked > unreadable+p.Timing.PingEvery
 
+	// A suspended backup would have to be replaced at once, and the takeover's timeout would start afresh.
+	serves := !p.PeerUnhealthy && now-s.Asked < p.Timing.Silent
 	settled := now-max(s.Steady, s.PeerPreferred) > p.Timing.SteadyFor
-	preferred := unreadable == 0 && s.PeerPreferred > 0 && settled && now-s.Asked < p.Timing.Silent
+	preferred := unreadable == 0 && s.PeerPreferred > 0 && settled && serves
 
 	return s.Steady > 0 && !p.PeerLeaves && (p.Leaving || onlyPeerReads || preferred)
 }

@@ -280,6 +280,8 @@ var plantedBugs = []planted{
 		{"../replica/view.go", "\t\tr.Leading.BackoffUntil = 0\n", ""}}},
 	{rule: "preferred", name: "a node that stops being the preferred leader never becomes it again", seed: 18014398509482068, edits: []edit{
 		{"../lease/view.go", "preferred[s.Shard] == p.Peer, e.Now)", "preferred[s.Shard] == p.Peer || s.PeerPreferred > 0, e.Now)"}}},
+	{rule: "preferred", name: "a shard is handed to a suspended node", unreached: "it only delays a takeover, if a disk hangs just as a shard returns after an earlier fault; TestNoHandoverToASuspendedPeer covers it", edits: []edit{
+		{"../lease/tick.go", "serves := !p.PeerUnhealthy && ", "serves := "}}},
 	{rule: "stop", name: "a leadership is handed over with writes pending", seed: 100330, slow: true, edits: []edit{
 		{"../replica/leader.go", "if leading.Draining && idle && stream.Agreed && stream.PeerStored >= leading.Next {", "if _ = idle; leading.Draining {"},
 		{"../replica/serve.go", "case isLeader && r.Leading.Draining:", "case isLeader && r.Leading.Draining && now < 0:"}}},
