@@ -1,6 +1,6 @@
 #!/bin/sh
-# Runs wrk against Tandem, and PostgreSQL with a synchronous standby behind a small REST server (bench/pgrest), one
-# after the other on this machine, and prints a table. Run it from the repository root, after make build:
+# Runs wrk against Tandem and then against PostgreSQL on this machine, and prints a table. PostgreSQL has a synchronous
+# standby, and a small REST server (bench/pgrest) in front. Run this from the repository root, after make build:
 #
 #   bench/compare.sh
 #
@@ -40,7 +40,7 @@ here=$(dirname "$0")
 for store in ${BESIDE:-}; do
     case "$store" in
     postgres) ;;
-    etcd | nats) echo "compare: BESIDE=$store: run make compare, which uses its native protocol" >&2 && exit 1 ;;
+    etcd | nats) echo "compare: BESIDE=$store: not supported by this script; run make compare instead" >&2 && exit 1 ;;
     *) echo "compare: BESIDE=$store: expected postgres" >&2 && exit 1 ;;
     esac
 done
@@ -181,7 +181,7 @@ while [ "$round" -lt "$rounds" ]; do
                 esac
                 of_front=$(spent "$fronts") of_back=$(spent "$backs")
                 load "$target" "$act" "$run" "$duration" "$count"
-                [ "$target" != postgres ] || backs=$(databases) # there may be more connections now
+                [ "$target" != postgres ] || backs=$(databases) # the run may have added connections, each with a process
                 of_front=$(($(spent "$fronts") - of_front)) of_back=$(($(spent "$backs") - of_back))
                 # shellcheck disable=SC2086 # a list of figures
                 set -- $result
@@ -211,7 +211,7 @@ awk 'NR > 1 { if (!($3 in seen)) { seen[$3]; order[++m] = $3 } rate[$1, $2, $3] 
                 if (low == "" || ratio < low) low = ratio
                 if (high == "" || ratio > high) high = ratio
             }
-            printf "%s connections: Tandem does %.3f times the %ss of %s (%.2f to %.2f by round), p50 %.2f of its\n", order[j], \
+            printf "%s connections: Tandem does %.3f times as many %ss as %s (%.2f to %.2f by round), at %.2f times the p50\n", order[j], \
                 rate["tandem", at] / rate[other, at], acts[i], other, low, high, middle["tandem", at] / middle[other, at]
         } }' beside="$beside" "$dir/table.txt"
 [ "$failed" = 0 ]

@@ -21,18 +21,19 @@ type clusterCommand struct {
 	Nodes       int     `help:"Number of nodes, at least 3." default:"3"`
 	HTTP        string  `name:"http" help:"Address on which the gateway serves REST." default:"127.0.0.1:8080"`
 	Port        int     `help:"Port of db-0; db-1 uses the next one, and so on." default:"7400"`
-	Bin         string  `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Bin         string  `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 	Shards      int     `help:"Number of shards, fixed at the first start." default:"24"`
 	Indexes     *string `help:"Indexes that a new cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
 	MetricsPort int     `name:"metrics-port" help:"Metrics port of db-0; db-1 uses the next one, and so on. 0 disables the nodes' metrics." default:"0"`
 	Detach      bool    `help:"Exit once the cluster is ready, and leave it running."`
 
-	Aggregators    int `help:"Number of aggregators. With any, reads by id may be stale, and the nodes keep all events." default:"0"`
+	Aggregators    int `help:"Number of aggregators. With one or more, reads by id may be stale, and the nodes keep all events." default:"0"`
 	AggregatorPort int `name:"aggregator-port" help:"Port of aggregator-0; aggregator-1 uses the next one, and so on." default:"7600"`
 
 	Restart time.Duration `help:"Delay before a process that exited is restarted; 0 never restarts. Ignored with --detach." default:"5s"`
 
-	// "make run" and "tandem dev" pass this at every start, so an existing cluster ignores it without a note.
+	// Unlike --indexes, this flag prints no note if the cluster exists already, because "make run" and "tandem dev"
+	// pass it at every start.
 	DefaultIndexes string `name:"default-indexes" help:"Indexes that a new cluster starts with, unless --indexes is given." hidden:"" env:"-"`
 }
 
@@ -97,8 +98,9 @@ func (c clusterCommand) Run(notice shutdown.Notice) error {
 	return nil
 }
 
-// ignoredIndexesNote says how to get the indexes of --indexes, given the result of load.EnabledIndexes. It returns ""
-// if the cluster has exactly those, or if its indexes are unknown.
+// ignoredIndexesNote returns a note for a user whose --indexes was ignored because the cluster exists already. The note
+// lists the commands that create and drop indexes to match the flag. enabled is the result of load.EnabledIndexes. The
+// note is "" if the indexes already match, or are unknown.
 func ignoredIndexesNote(flag, enabled string) string {
 	want, _ := shard.ParseIndexes(flag) // cluster.Settle has checked it
 	have, err := shard.ParseIndexes(enabled)

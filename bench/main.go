@@ -31,7 +31,7 @@ type settings struct {
 	Resize   chaos.ResizeCommand  `cmd:"" help:"Start a cluster, add, drain and replace nodes under load, and check its responses."`
 	Feed     feedbench.Command    `cmd:"" help:"Start a cluster and measure its change feed: delivery latency, keeping up with writes, and the cost of a slow consumer."`
 	Backup   backup.Command       `cmd:"" help:"Start and fill a cluster, then measure a backup and a restore under load."`
-	Index    indexbench.Commands  `cmd:"" help:"Measure the indexes: their backfill, their queries, and what they cost a write."`
+	Index    indexbench.Commands  `cmd:"" help:"Measure the indexes: their backfill, their queries, and how much they slow down writes."`
 	Verify   verifyCommand        `cmd:"" help:"Compare the digests of both replicas of every shard, and their indexes with their users."`
 	Space    spaceCommand         `cmd:"" help:"Measure disk usage relative to the size of the users' JSON."`
 	Micro    microCommand         `cmd:"" help:"Count the nodes that each operation touches, in clusters of several sizes."`

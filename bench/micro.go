@@ -23,7 +23,7 @@ import (
 type microCommand struct {
 	Nodes      []int  `help:"Cluster sizes to measure." default:"3,5,9"`
 	Operations int    `help:"Number of operations per cluster." default:"600"`
-	Bin        string `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Bin        string `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 }
 
 // microRate is the load of "bench micro", in operations per second. It is low to avoid retries, which would contact

@@ -99,7 +99,7 @@ func (c pagesCommand) Run(notice shutdown.Notice) error {
 				return err
 			}
 
-			// The client's timeout keeps it within the histogram's range.
+			// Recording cannot fail: the client's timeout keeps the latency within the histogram's range.
 			_ = kind.latency.RecordValue(got.took.Microseconds())
 			if kind.cursor {
 				kinds[i].url = cmp.Or(got.next, cursorURL) // start over after the last page

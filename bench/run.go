@@ -149,7 +149,8 @@ func measure(c runCommand, plan runPlan, job load.Job, own cluster.Own) (runResu
 	return runResult{began: began, outcome: outcome, report: r}, nil
 }
 
-// withReplicaChecks adds the checks of "bench verify" to a report, unless a fault has left a replica out of sync.
+// withReplicaChecks adds the checks of "bench verify" to a report. If the cluster does not get in sync within timeout,
+// as after a fault that was not undone, it lists these checks as skipped.
 func withReplicaChecks(r report.Report, plan cluster.Plan, timeout time.Duration) report.Report {
 	if err := cluster.AwaitSync(plan.Addrs, timeout); err != nil {
 		r.Skipped = append(r.Skipped, "the replicas and their indexes: "+err.Error())

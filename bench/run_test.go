@@ -52,7 +52,7 @@ func TestEveryStepNeedsACommand(t *testing.T) {
 	}
 }
 
-// An invalid run overrides its verdict, unless there were incorrect responses.
+// If a run is invalid, that replaces its verdict, unless the verdict reports incorrect responses.
 func TestInvalidRunOverridesVerdict(t *testing.T) {
 	loaded := func(outcome string, n, failed uint64) load.Tally {
 		return load.Tally{Groups: map[load.GroupKey]load.Group{{Phase: workload.PhaseLoad, Kind: workload.OpCreate}: {Requests: 100, Failed: failed,

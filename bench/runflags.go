@@ -38,7 +38,7 @@ type runCommand struct {
 	Cluster      bool              `help:"Start a local cluster for this run, and stop it afterwards."`
 	Nodes        int               `help:"Number of nodes, with --cluster (default: 3)."`
 	Indexes      string            `help:"Indexes that the cluster starts with: email, group or both, comma-separated; needs --cluster." placeholder:"email,group"`
-	Bin          string            `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Bin          string            `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 	Compare      string            `help:"Print the ratios to an earlier run's report.json." type:"existingfile"`
 	Assert       []string          `help:"${assertHelp}" sep:"none" placeholder:"'p99<20ms'"`
 	JUnit        string            `name:"junit" help:"Also write the results of the checks to this file, as JUnit XML." type:"path"`

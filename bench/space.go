@@ -22,7 +22,7 @@ type spaceCommand struct {
 	Users   uint64        `help:"Start a cluster and create this many users; 0 measures the running cluster at --target." default:"0"`
 	Nodes   int           `help:"Number of nodes, with --users; 0 means 3." default:"0"`
 	Indexes string        `help:"Indexes that the cluster starts with: email, group or both, comma-separated; needs --users." placeholder:"email,group"`
-	Bin     string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Bin     string        `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 	Dir     string        `help:"The cluster's data directory (default: data; with --users, tandem-space in the temporary directory)." type:"path"`
 	Rest    time.Duration `help:"Pause between creating the users and measuring, with --users. The nodes free their WAL within 40s." default:"0s"`
 	Target  string        `help:"URL of the gateway (default: the one that runs in --dir, otherwise ${gateway})."`
@@ -103,7 +103,8 @@ func (c spaceCommand) Run(notice shutdown.Notice) error {
 	return err
 }
 
-// eventBytes adds up the retained events of the nodes that run in dir. A node that does not respond is reported.
+// eventBytes adds up the size of the events that the nodes running in dir retain. It prints a warning for a node that
+// does not respond.
 func eventBytes(dir string) (bytes uint64) {
 	for name, addr := range cluster.Listening(dir) {
 		if !strings.HasPrefix(name, "db-") {
@@ -116,7 +117,7 @@ func eventBytes(dir string) (bytes uint64) {
 			err = json.Unmarshal([]byte(line), &status)
 		}
 		if err != nil {
-			cluster.Warn("cannot ask %s for the size of its events: %v", name, err)
+			cluster.Warn("cannot query %s for the size of its retained events: %v\n", name, err)
 		}
 		bytes += status.Events.Bytes
 	}

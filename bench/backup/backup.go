@@ -25,7 +25,7 @@ type Command struct {
 	Shards  int           `help:"Number of shards of each cluster." default:"24"`
 	Rate    float64       `help:"Requests per second of the concurrent load." default:"500"`
 	Rest    time.Duration `help:"Pause between creating the users and the backup, in which compactions finish." default:"5s"`
-	Bin     string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Bin     string        `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 	Dir     string        `help:"Directory for the clusters and the backup (default: tandem-backup in the temporary directory)." type:"path"`
 }
 
@@ -44,9 +44,10 @@ func (flags Command) Run(notice shutdown.Notice) error {
 	c.Dir = cmp.Or(c.Dir, filepath.Join(os.TempDir(), "tandem-backup"))
 	set := cluster.OwnSettings{Nodes: c.Nodes, Shards: c.Shards, Bin: c.Bin, Dir: filepath.Join(c.Dir, "source"),
 		Direct: true, Early: notice.Early, Running: notice.Clusters}
-	files := filepath.Join(set.Dir, "backup") // emptied together with the cluster
+	// in the source cluster's directory, so that OpenOwn deletes an earlier run's backup
+	files := filepath.Join(set.Dir, "backup")
 
-	// Only one cluster runs at a time, so that the other takes no CPU time.
+	// The source cluster stops before the second one starts, so that they do not compete for CPU time.
 	var steps [3]step
 	source := cluster.OpenOwn(set)
 	err = source.Err
@@ -88,7 +89,7 @@ func (flags Command) Run(notice shutdown.Notice) error {
 	return conclude(steps[:])
 }
 
-// fill creates the users, and lets the cluster rest.
+// fill creates the users, and then pauses for --rest so that compactions can finish.
 func fill(c Command, plan cluster.Plan) error {
 	service := target.Service{URL: "http://" + plan.HTTP}
 	client := target.NewClient(service, load.Workers, true, load.FillTimeout, time.Now())

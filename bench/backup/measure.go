@@ -33,7 +33,7 @@ type usage struct {
 	peak         uint64 // resident bytes
 }
 
-// step is a command, and how the concurrent load fared.
+// step is the measurement of one command (a backup or a restore) and of the load that ran at the same time.
 type step struct {
 	name string
 	usage
@@ -42,8 +42,9 @@ type step struct {
 	verdict verdict.Verdict
 }
 
-// measure runs a subcommand of the gateway while the cluster is under load. Unless the load may write, it gets and
-// updates users that do not exist, because a restore verifies that the cluster has only the backup's users.
+// measure runs a subcommand of the gateway binary while the cluster is under load. If mayWrite is false, the load only
+// gets and updates users that do not exist, and so changes nothing. A restore needs that, because it verifies that the
+// cluster has only the backup's users.
 func measure(c Command, plan cluster.Plan, mayWrite bool, args ...string) (step, error) {
 	mix := "a"
 	if mayWrite {
@@ -88,8 +89,8 @@ func measure(c Command, plan cluster.Plan, mayWrite bool, args ...string) (step,
 	return s, nil
 }
 
-// runCommand runs a command to its end, or until quit is closed. It polls the peak memory, because the figure that wait
-// reports includes what bench itself used when it started the process.
+// runCommand runs a command to its end, or until quit is closed. It polls /proc for the peak memory, because the peak
+// that wait(2) reports includes the memory that bench itself was using when it forked the process.
 func runCommand(command *exec.Cmd, quit <-chan struct{}) (usage, error) {
 	start := time.Now()
 	if err := command.Start(); err != nil {

@@ -26,11 +26,11 @@ type Command struct {
 	Kinds       []string      `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see docs/bench.md). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
 	Round       int           `help:"Faults per round. After each round, all users are read back and their histories checked." default:"20"`
 	Nodes       int           `help:"Number of nodes." default:"3"`
-	AloneAfter  string        `name:"alone-after" help:"The nodes' --alone-after; 0 turns witnesses off (default: that of the nodes)."`
+	AloneAfter  string        `name:"alone-after" help:"Value of --alone-after to pass to the nodes; 0 turns witnesses off (default: the nodes' own default)."`
 	Indexes     string        `help:"Indexes that the cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
-	Bin         string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Bin         string        `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a fault for all shards to be in sync." default:"60s"`
-	Strict      bool          `help:"Also fail if a request exceeds the latency budget, except in a double fault. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of their time."`
+	Strict      bool          `help:"Also fail if a request exceeds the latency budget, except in a double fault. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of the time that the disks are slow."`
 	Brief       bool          `help:"Shorten each fault to 1.5 times the latency budget, and the pauses between faults to a quarter. Does not affect disk-…, double-… and noisy kinds."`
 	KeepGoing   bool          `name:"keep-going" aliases:"go-on" help:"After a failed check, continue with a new cluster, to see how often each kind of fault fails."`
 }
@@ -44,7 +44,8 @@ func (flags Command) Run(notice shutdown.Notice) error {
 	kinds, kindsErr := fault.ExpandKinds(c.Kinds)
 	sizeErr := limits.CheckClusterSize("--nodes", c.Nodes, load.DefaultLayout.Shards)
 
-	// These faults hit the only copy, and a leader with a witness does not have that. Earlier releases lack the flag.
+	// A sole-copy fault needs a leader that stores writes on its own disk only, so turn witnesses off. Do not do so
+	// with --bin, which may name an earlier release that lacks --alone-after.
 	if c.Bin == "" && slices.ContainsFunc(kinds, fault.IsSoleCopy) {
 		c.AloneAfter = cmp.Or(c.AloneAfter, "0")
 	}

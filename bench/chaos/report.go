@@ -18,17 +18,18 @@ import (
 // chaosReport holds the totals of all rounds of a run. It is written to chaos.json, upgrade.json or
 // resize.json.
 type chaosReport struct {
-	Began         time.Time                `json:"began"`
-	Seed          uint64                   `json:"seed"`
-	UsersSeed     uint64                   `json:"usersSeed"`
-	Budget        time.Duration            `json:"budget"`
-	Indexes       string                   `json:"indexes"` // see load.EnabledIndexes
-	Faults        int                      `json:"faults"`
-	Requests      uint64                   `json:"requests"`
-	OverBudget    int                      `json:"beyond"`
-	Failed        int                      `json:"failed"`
-	Explained     int                      `json:"explained"` // slow requests excused by load generator stalls
-	DiskExplained int                      `json:"struck"`    // slow requests excused by stalls of the --probe disk
+	Began      time.Time     `json:"began"`
+	Seed       uint64        `json:"seed"`
+	UsersSeed  uint64        `json:"usersSeed"`
+	Budget     time.Duration `json:"budget"`
+	Indexes    string        `json:"indexes"` // the cluster's indexes; see load.EnabledIndexes
+	Faults     int           `json:"faults"`
+	Requests   uint64        `json:"requests"`
+	OverBudget int           `json:"beyond"`
+	Failed     int           `json:"failed"`
+	Explained  int           `json:"explained"` // slow requests excused by load generator stalls
+	// slow requests excused by stalls of the disk that --probe names
+	DiskExplained int                      `json:"struck"`
 	Max           time.Duration            `json:"max"`
 	Stall         time.Duration            `json:"longestStall"`
 	Kinds         map[string]faultCost     `json:"kinds"`
@@ -51,9 +52,9 @@ type chaosReport struct {
 	Noisy       []load.NoisyResult `json:"noisyTrials,omitempty"`
 
 	uncreated int    // the number of initial users, over all rounds, that could not be created
-	ballast   uint64 // the number of users that are not part of the workload
+	ballast   uint64 // the number of extra users outside the workload; see membership.Ballast
 
-	lateInDoubles int // the part of OverBudget that fell into double faults, to which the budget does not apply
+	lateInDoubles int // requests in OverBudget that occurred during double faults, where the budget does not apply
 }
 
 // faultCost holds the effects of the faults of one kind. Outages and Gaps have one element per fault.

@@ -21,14 +21,14 @@ const maxNodes = 12
 type ResizeCommand struct {
 	load.Flags
 	Rate        float64       `help:"Operations per second." default:"1000"`
-	Steps       []string      `help:"Operations to run: add, drain, or replace (kill a node for good, and replace it by a new one). The default is add,add,drain,drain,replace, or none with --kills."`
-	Kills       int           `help:"After the steps, keep adding and draining a node until each role has been killed and restarted this many times in each phase." default:"0"`
-	Rest        time.Duration `help:"How long the load runs before each step, to measure the p99 at rest. A drained node gets as long to free its space." default:"10s"`
+	Steps       []string      `help:"Operations to run: add, drain, or replace (kill a node permanently, and replace it with a new one). The default is add,add,drain,drain,replace, or none with --kills."`
+	Kills       int           `help:"After --steps, keep adding and draining a node while killing and restarting the nodes involved, until each role (such as leader or learner) has been killed this many times in each phase of the change." default:"0"`
+	Rest        time.Duration `help:"How long the load runs before each step, to measure the undisturbed p99 latency. A drained node gets the same time to free its disk space." default:"10s"`
 	Nodes       int           `help:"Number of nodes at the start." default:"3"`
 	Indexes     string        `help:"Indexes that the cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
-	Bin         string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Bin         string        `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 	SyncTimeout time.Duration `name:"sync-timeout" help:"How long an operation may make no progress, and how long to wait for all shards to be in sync." default:"60s"`
-	Strict      bool          `help:"Also fail if a request exceeds the latency budget, or if a step misses a target for p99 or nodes touched."`
+	Strict      bool          `help:"Also fail if a request exceeds the latency budget, or if a step more than doubles the p99 latency or makes a request touch more than N/2+1 of N nodes."`
 }
 
 // Run treats the operations as the faults of a chaos run, so that the checks of "bench chaos" apply.
@@ -82,7 +82,7 @@ func checkResize(c ResizeCommand, steps []string) error {
 		case step == membership.Drain && nodes > shard.MinNodes:
 			nodes--
 		case step == membership.Add, step == membership.Drain:
-			return fmt.Errorf("%w: --steps: step %d cannot %s a node, because the cluster then has %d; expected %d to %d",
+			return fmt.Errorf("%w: --steps: step %d cannot %s a node, because the cluster then has %d nodes; expected %d to %d",
 				limits.ErrSettings, i+1, step, nodes, shard.MinNodes, maxNodes)
 		case step != membership.Replace:
 			return fmt.Errorf("%w: --steps: expected add, drain or replace, found %q", limits.ErrSettings, step)
@@ -90,7 +90,8 @@ func checkResize(c ResizeCommand, steps []string) error {
 	}
 
 	if c.Kills > 0 && nodes >= maxNodes {
-		return fmt.Errorf("%w: --kills adds a node, but a cluster can grow to at most %d", limits.ErrSettings, maxNodes)
+		return fmt.Errorf("%w: --kills adds a node, but a cluster can grow to at most %d nodes",
+			limits.ErrSettings, maxNodes)
 	}
 	return nil
 }

@@ -13,22 +13,22 @@ import (
 	"tandem/bench/verdict"
 )
 
-// The targets of an operation.
+// The performance targets for one operation (adding, draining or replacing a node).
 const (
-	maxMovedRatio = 1.5 // replicas moved, relative to the minimum
-	maxP99Ratio   = 2   // the p99 during the operation, relative to that before it
+	maxMovedRatio = 1.5 // replicas moved, divided by the fewest that the operation has to move
+	maxP99Ratio   = 2   // the p99 latency during the operation, divided by the p99 before it
 )
 
-// resizeCost is an operation and its effect on requests.
+// resizeCost is one operation (adding, draining or replacing a node) and its effect on requests.
 type resizeCost struct {
 	load.ResizeResult
-	Kind   string        `json:"kind"` // of its trial
+	Kind   string        `json:"kind"` // the trial's kind: add, drain, replace or kills
 	Before report.Window `json:"before"`
 	During report.Window `json:"during"`
 }
 
-// addResizes adds the operations of a round to a report. The period before an operation begins where the previous one
-// ended.
+// addResizes adds a round's changes of the nodes to a report. Each is compared with the quiet period before it, which
+// begins where the previous change ended.
 func addResizes(r chaosReport, o load.Outcome) chaosReport {
 	quietSince := o.From
 
@@ -43,7 +43,8 @@ func addResizes(r chaosReport, o load.Outcome) chaosReport {
 	return r
 }
 
-// resizeVerdict adds the targets of "bench resize" to the verdict of a chaos run.
+// resizeVerdict returns the verdict of a chaos run, and additionally checks the performance targets of "bench resize"
+// and the number of kills.
 func resizeVerdict(r chaosReport, c ResizeCommand, planned int) verdict.Verdict {
 	v := chaosVerdict(r, c.Strict, planned)
 	if v.Code != verdict.ExitPass {
@@ -54,14 +55,18 @@ func resizeVerdict(r chaosReport, c ResizeCommand, planned int) verdict.Verdict 
 	for _, cost := range r.Resizes {
 		timed := c.Strict && cost.Kind != fault.KindKills
 		if float64(cost.Moved) > maxMovedRatio*cost.Minimum {
-			missed = append(missed, fmt.Sprintf("%s moved over %v times the minimum", cost.Text, maxMovedRatio))
+			missed = append(missed, fmt.Sprintf("%s moved more than %v times the minimum number of replicas",
+				cost.Text, maxMovedRatio))
 		}
 		if timed && cost.Before.Requests > 0 && cost.During.P99 > maxP99Ratio*cost.Before.P99 {
-			missed = append(missed, fmt.Sprintf("%s raised the p99 over %v times", cost.Text, maxP99Ratio))
+			missed = append(missed, fmt.Sprintf("%s raised the p99 latency by a factor of more than %v",
+				cost.Text, maxP99Ratio))
 		}
-		// While a dead node is being replaced, a count may need one node more.
+		// A request may touch at most N/2+1 nodes. Replacements are exempt: with one node dead, a count may need one
+		// more.
 		if timed && cost.Kind != membership.Replace && cost.During.Touched > cost.Nodes/2+1 {
-			missed = append(missed, fmt.Sprintf("a request touched %d nodes during %s", cost.During.Touched, cost.Text))
+			missed = append(missed, fmt.Sprintf("a request touched %d nodes during %s, more than N/2+1",
+				cost.During.Touched, cost.Text))
 		}
 	}
 	if len(missed) > 0 {
@@ -72,13 +77,13 @@ func resizeVerdict(r chaosReport, c ResizeCommand, planned int) verdict.Verdict 
 	missed = slices.DeleteFunc(slices.Clone(membership.Targets), func(t string) bool { return kills[t] >= c.Kills })
 	if len(missed) > 0 {
 		return verdict.Verdict{Code: verdict.ExitUsage, Reasons: missed,
-			Summary: "no check failed, but some phases were too short for their kills; raise --records"}
+			Summary: "no check failed, but some phases ended too quickly for the kills of --kills; raise --records"}
 	}
 
 	return v
 }
 
-// countKills returns the number of kills of each of membership.Targets.
+// countKills returns how often each entry of membership.Targets (a role in a phase of an operation) was killed.
 func countKills(r chaosReport) map[string]int {
 	kills := map[string]int{}
 	for _, cost := range r.Resizes {
@@ -119,7 +124,7 @@ func resizesText(r chaosReport) string {
 	return b.String()
 }
 
-// killsText lists how many kills hit each role in each phase, or returns "" if none were wanted.
+// killsText lists how many kills hit each role in each phase of an operation, or returns "" if --kills is 0.
 func killsText(r chaosReport, wanted int) string {
 	if wanted == 0 {
 		return ""

@@ -25,7 +25,7 @@ import (
 type roundResult struct {
 	outcome load.Outcome
 	report  report.Report
-	wrong   []string // failed checks, other than those listed in the field report
+	wrong   []string // failed checks that are not already listed in this round's report
 	stopped bool     // the round was cut short by a signal, or by a lack of resources on this machine
 }
 
@@ -41,7 +41,7 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 	disks := slices.ContainsFunc(trials, func(t fault.Trial) bool {
 		return fault.IsDisk(t.Kind) || t.Kind == fault.KindNoisyStall
 	})
-	direct := fault.IsResize(trials[0].Kind) // "bench resize" cuts no connections
+	direct := fault.IsResize(trials[0].Kind) // no proxies are needed, because "bench resize" cuts no connections
 
 	own := cluster.Own{End: func() {}}
 	defer func() { own.End() }()
@@ -68,7 +68,7 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 		round := nextRound(trials[total.Faults:], c.Round)
 		job := roundJob(c, own, w, round, notice.Early)
 		result := runRound(job, own, c.Flags)
-		w.Users++ // change the seed of the users, so that each round has its own
+		w.Users++ // Users is the seed of the generated users: give each round different users
 
 		before := total
 		maps.Copy(users, result.outcome.ReadBack.Users)

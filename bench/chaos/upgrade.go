@@ -22,7 +22,7 @@ import (
 type UpgradeCommand struct {
 	load.Flags
 	From        string        `help:"Directory of the old binaries node and gateway." type:"path" required:"" placeholder:"BIN"`
-	Bin         string        `help:"Directory of the new binaries node and gateway (default: that of bench)." type:"path"`
+	Bin         string        `help:"Directory of the new binaries node and gateway (default: the directory of bench)." type:"path"`
 	Rate        float64       `help:"Operations per second." default:"300"`
 	Nodes       int           `help:"Number of nodes." default:"3"`
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a step for all shards to be in sync." default:"60s"`
@@ -54,7 +54,7 @@ func (c UpgradeCommand) Run(notice shutdown.Notice) error {
 	if bin == "" {
 		bin, err = proc.OwnDir()
 		if err != nil {
-			return fmt.Errorf("%w: --bin is not set: %w", limits.ErrSettings, err)
+			return fmt.Errorf("%w: --bin is not set, and the directory of bench is unknown: %w", limits.ErrSettings, err)
 		}
 	}
 	from, err := binaryVersion("--from", c.From)
@@ -94,7 +94,8 @@ func (c UpgradeCommand) Run(notice shutdown.Notice) error {
 // checkUpgrade validates the settings that are specific to an upgrade.
 func checkUpgrade(c UpgradeCommand) error {
 	if c.Grow && c.Nodes >= maxNodes {
-		return fmt.Errorf("%w: --grow adds a node, but a cluster can grow to at most %d", limits.ErrSettings, maxNodes)
+		return fmt.Errorf("%w: --grow adds a node, but a cluster can grow to at most %d nodes",
+			limits.ErrSettings, maxNodes)
 	}
 
 	return cmp.Or(

@@ -13,7 +13,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// aggregatorPrefix and its partition's index are an aggregator's process name.
+// aggregatorPrefix, followed by the index of an aggregator's partition, is that aggregator's process name.
 const aggregatorPrefix = "aggregator-"
 
 // Aggregators describes a plan's aggregators, in the order of their partitions.

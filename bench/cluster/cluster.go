@@ -65,7 +65,7 @@ func Start(p Plan) ([]Process, error) {
 		}
 	}
 
-	// The gateway reads from the shards until the aggregators are ready.
+	// Do not wait for the aggregators: until they are ready, the gateway reads from the shards.
 	for i := len(started); i < len(names); i++ {
 		aggregator, err := Launch(p.Dir, names[i], commands[i])
 		if err != nil {
@@ -159,7 +159,7 @@ func StopProcesses(started []Process, grace time.Duration) {
 				Tell("%s: %s did not stop within %v; killing it\n", proc.Program(), p.Name, grace)
 				_ = p.Cmd.Process.Kill()
 				<-p.Gone
-				timeout = time.After(0) // the remaining processes have used up their time too
+				timeout = time.After(0) // grace is shared, so kill the remaining processes without waiting
 			}
 			_ = os.Remove(strings.TrimSuffix(p.log, ".log") + ".pid")
 		}

@@ -32,8 +32,8 @@ const EndedMark = "exited unexpectedly "
 
 const (
 	retryPause    = 100 * time.Millisecond
-	hitTimeout    = 20 * time.Second // how long awaitHit waits; even an idle node writes its WAL sooner
-	startAttempts = 3                // the most attempts to start a process that exits during start-up
+	hitTimeout    = 20 * time.Second // how long awaitHit waits; even an idle node writes to its WAL within this time
+	startAttempts = 3                // the maximum number of attempts to start a process that exits during start-up
 )
 
 // diskStepHandlers holds the handlers for the kinds of step that only disk trials use, or that behave differently in

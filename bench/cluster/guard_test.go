@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 		_, _ = io.WriteString(os.Stdout, "started\n")
-		_, _ = io.ReadAll(os.Stdin) // until the test ends it
+		_, _ = io.ReadAll(os.Stdin) // blocks until the test ends this process
 	default:
 		os.Exit(m.Run())
 	}
@@ -62,7 +62,7 @@ func TestGuardSparesTheNextBench(t *testing.T) {
 		t.Fatalf("bench has no child or no guard: %q, %v", line, err)
 	}
 
-	next, err := Launch(dir, "db-1", sleeper) // this process is the next bench
+	next, err := Launch(dir, "db-1", sleeper) // the test process plays the next bench
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestGuardSparesTheNextBench(t *testing.T) {
 	if err = former.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	_ = former.Wait() // it was killed
+	_ = former.Wait() // fails, because the process was killed
 	for end := time.Now().Add(testTimeout); hasGuard(dir); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the guard did not exit")

@@ -30,7 +30,8 @@ func AwaitIndexes(p Plan) error {
 	for deadline := time.Now().Add(StartLimit); time.Now().Before(deadline); {
 		var ready [shard.NumIndexes]int
 		for _, addr := range p.Addrs {
-			list, _ := textport.QueryJSON[indexes.List](addr, "INDEX LIST") // a node that fails has nothing ready
+			// on failure, none of its replicas count as ready
+			list, _ := textport.QueryJSON[indexes.List](addr, "INDEX LIST")
 			for i, index := range list.Indexes {
 				ready[i] += len(slices.DeleteFunc(index.Replicas, func(r indexes.Replica) bool { return !r.Ready }))
 			}

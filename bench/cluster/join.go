@@ -26,8 +26,9 @@ func JoinCommand(p Plan, name, addr, seeds string) []string {
 	return argv
 }
 
-// StartJoining starts a node with a new name at a new address, and waits until it responds. The node then waits to be
-// added to the cluster, whose current nodes are given. bin is the directory of its binary, or "" for the plan's.
+// StartJoining starts a node with a new name at a new address, and waits until it responds. The node is not a member
+// until the caller adds it. nodes lists the cluster's current nodes. bin is the directory of the new node's binary, or
+// "" for Plan.Bin.
 func StartJoining(at Site, bin string, nodes []resize.Node) (name, addr string, err error) {
 	for n := at.Plan.Nodes; err == nil; n++ {
 		name = "db-" + strconv.Itoa(n)

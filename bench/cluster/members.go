@@ -13,11 +13,11 @@ import (
 	"tandem/wire/resize"
 )
 
-// Change is the body of POST /admin/nodes.
+// Change is the body of POST /admin/nodes, which adds, drains or replaces a node.
 type Change struct {
 	Action  string `json:"action"`
-	Node    string `json:"node,omitempty"` // an existing node
-	Name    string `json:"name,omitempty"` // a new node
+	Node    string `json:"node,omitempty"` // the existing node to drain or replace
+	Name    string `json:"name,omitempty"` // the name of the new node
 	Address string `json:"address,omitempty"`
 }
 
@@ -32,7 +32,7 @@ func ListNodes(p Plan) (resize.Nodes, error) {
 	return nodes, err
 }
 
-// ChangeNodes begins a change through a plan's gateway.
+// ChangeNodes asks a plan's gateway to add, drain or replace a node. It does not wait for the change to finish.
 func ChangeNodes(p Plan, change Change) error {
 	body, _ := json.Marshal(change) // strings can always be encoded
 	_, err := requestNodes(p, http.MethodPost, body)
@@ -79,8 +79,9 @@ func Addresses(p Plan) []string {
 	return addrs
 }
 
-// Follow returns the addresses of the nodes that hold replicas now, given a list of addresses that may be outdated. If
-// a node responds at a given address, that one is preferred to the cluster's, which may not be reachable from here.
+// Follow returns the addresses of the nodes that hold replicas now, given a list addrs that may be outdated. For a node
+// that responds at one of addrs, it returns that address, because the address that the cluster has recorded for the
+// node may not be reachable from this machine.
 func Follow(addrs []string) []string {
 	var latest resize.Nodes
 	for _, addr := range addrs {
@@ -93,7 +94,7 @@ func Follow(addrs []string) []string {
 		return addrs
 	}
 
-	given := map[string]string{} // by name
+	given := map[string]string{} // the entries of addrs, by node name
 	for _, addr := range addrs {
 		status, _ := textport.QueryJSON[struct{ Node string }](addr, "STATUS") // on failure the name is empty
 		given[status.Node] = addr

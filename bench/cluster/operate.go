@@ -128,7 +128,7 @@ func relaunch(dir string, old Process, argv []string, s Step) (Process, error) {
 func unexpectedExit(processes []Process, stopped []bool) error {
 	for i, p := range processes {
 		if hasExited(p) && !stopped[i] {
-			return fmt.Errorf("%w: died by itself: %s", ErrProcess, DescribeEnd(p))
+			return fmt.Errorf("%w: exited unexpectedly: %s", ErrProcess, DescribeEnd(p))
 		}
 	}
 	return nil

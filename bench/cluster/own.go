@@ -124,8 +124,8 @@ func resetDir(dir string, keep bool) error {
 			ErrPlan, dir)
 	}
 	if running := Running(dir); len(running) > 0 {
-		return fmt.Errorf("%w: a cluster is running in %s (%s, pid %d); stop it with %s stop --dir", ErrPlan, dir,
-			running[0].Name, running[0].PID, typedBench())
+		return fmt.Errorf("%w: a cluster is running in %s (%s, pid %d); stop it with %s stop --dir %s", ErrPlan, dir,
+			running[0].Name, running[0].PID, typedBench(), dir)
 	}
 
 	if keep && len(entries) > 0 {

@@ -93,7 +93,7 @@ func TestSectionsOfCorruptTables(t *testing.T) {
 	end, rejected := len(intact)-footerBytes, 0
 	for seed := range uint64(30_000) {
 		file, random := bytes.Clone(intact), rand.New(rand.NewPCG(seed, 1))
-		for range 1 + random.IntN(8) { // mostly near the block handles
+		for range 1 + random.IntN(8) { // corrupt a few bytes, mostly near the block handles
 			from := []int{0, end - 200, end, end}[random.IntN(4)]
 			file[from+random.IntN(len(file)-from)] = byte(random.Uint32())
 		}

@@ -69,7 +69,7 @@ func Settle(p Plan) (Plan, error) {
 	if p.Bin == "" {
 		own, err := proc.OwnDir()
 		if err != nil {
-			return p, fmt.Errorf("%w: --bin is not set: %w", ErrPlan, err)
+			return p, fmt.Errorf("%w: --bin is not set, and the directory of bench is unknown: %w", ErrPlan, err)
 		}
 		p.Bin = own
 	}
@@ -173,10 +173,10 @@ func typedBench() string {
 	return proc.Typed(proc.Binary(own, "bench"))
 }
 
-// stopHint returns the command that stops the cluster in dir. "tandem dev" runs bench under its own name, and its users
-// need not know bench.
+// stopHint returns the command that stops the cluster in dir. If this process was started by "tandem dev", the hint
+// uses that command, because its users may not know bench.
 func stopHint(dir string) string {
-	own, _ := proc.OwnDir() // if it is unknown, the hint has a bare name
+	own, _ := proc.OwnDir() // on failure, the command is shown without a directory
 	if strings.HasSuffix(proc.Program(), "bench") {
 		return proc.Typed(proc.Binary(own, "bench")) + " stop --dir " + dir
 	}

@@ -22,7 +22,7 @@ import (
 var ErrProcess = errors.New("process")
 
 // errEarlyExit marks a node that exited unexpectedly before it was ready.
-var errEarlyExit = errors.New("ended before it served")
+var errEarlyExit = errors.New("exited before it was ready")
 
 // StartLimit is how long a process may take to become ready.
 const StartLimit = 60 * time.Second

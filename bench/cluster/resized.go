@@ -15,8 +15,9 @@ import (
 	"tandem/wire/resize"
 )
 
-// nodesFile, in a cluster's directory, has the last response to NODES since an operator has changed the nodes. The next
-// start needs it, because nodes give that response only once a majority of them runs.
+// nodesFile, in a cluster's directory, stores the latest response to the text command NODES. It exists once an operator
+// has changed the nodes. The next start reads it to learn which nodes to launch. It cannot ask the nodes, because they
+// respond to NODES only while a majority is running.
 const nodesFile = "nodes.json"
 
 // recordInterval is the time between two updates of nodesFile.
@@ -41,7 +42,8 @@ func SaveNodes(p Plan) error {
 	saved := savedNodes(p)
 
 	addrs := slices.Clone(p.Addrs)
-	for _, node := range saved.Nodes { // all nodes of the plan may have been replaced
+	// also ask the saved nodes, because all of the plan's nodes may have been replaced
+	for _, node := range saved.Nodes {
 		if isLoopback(node.Address) {
 			addrs = append(addrs, node.Address)
 		}
@@ -54,7 +56,7 @@ func SaveNodes(p Plan) error {
 		}
 
 		if listed.Revision > saved.Revision {
-			data, _ := json.Marshal(listed) // it was just decoded
+			data, _ := json.Marshal(listed) // cannot fail for a value that was decoded from JSON
 			path := filepath.Join(p.Dir, nodesFile)
 			if err = os.WriteFile(path+".new", data, 0o644); err == nil {
 				err = os.Rename(path+".new", path)
@@ -69,7 +71,7 @@ func SaveNodes(p Plan) error {
 	return nil
 }
 
-// savedNodes returns the contents of nodesFile. Its Revision is 0 if there is none.
+// savedNodes returns the contents of nodesFile. The result's Revision is 0 if there is no such file.
 func savedNodes(p Plan) (listed resize.Nodes) {
 	if data, err := os.ReadFile(filepath.Join(p.Dir, nodesFile)); err == nil && json.Unmarshal(data, &listed) != nil {
 		return resize.Nodes{}
@@ -92,8 +94,9 @@ func isLoopback(addr string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// Resume adapts a settled plan to nodesFile. It leaves out the nodes that have left, and includes those that were added
-// on this machine with their data in the plan's directory, unless they are running already.
+// Resume updates the nodes of a plan that Settle has completed, according to nodesFile. It omits the nodes that have
+// left the cluster. It includes a node that was added later if the node has a loopback address, has its data in the
+// plan's directory, and is not running already.
 func Resume(p Plan) Plan {
 	listed := savedNodes(p)
 	founders, founding := p.Names, p.Addrs

@@ -133,7 +133,7 @@ func TestShimFails(t *testing.T) {
 				if k == i {
 					want = "-1 EIO"
 				}
-				if k == outside && c.ops == OpsRead { // it is empty
+				if k == outside && c.ops == OpsRead { // the file outside the data directory is empty
 					want = "0 -"
 				}
 				if got := p.call(t, c.call, k); got != want && !(k == outside && strings.HasSuffix(got, " -")) {
@@ -287,7 +287,7 @@ func TestShimTracksSyncedBytes(t *testing.T) {
 	if err := os.Remove(filepath.Join(p.dir, "000004.wal")); err != nil {
 		t.Fatal(err)
 	}
-	p.call(t, "close 0 0") // the next new file may reuse its inode
+	p.call(t, "close 0 0") // frees the removed file's inode, which the next new file may reuse
 	p.call(t, "open %s", filepath.Join(p.dir, "000008.wal"))
 	inode, err := InodeOf(filepath.Join(p.dir, "000008.wal"))
 	if s := p.state(t).Synced[inode]; err != nil || s.Bytes != 0 || !s.Known {

@@ -19,10 +19,11 @@ type View struct {
 	Backup string
 	InSync bool
 
-	Witness string // "" if the view has none
+	Witness string // the node that stores the writes that the backup lacks; "" if there is none
 }
 
-// Alone reports whether the leader stores new writes on its own disk only.
+// Alone reports whether the leader has neither an in-sync backup nor a witness, and so stores new writes on its own
+// disk only.
 func (v View) Alone() bool { return !v.InSync && v.Witness == "" }
 
 // AskViews returns a node's views of all shards.

@@ -109,8 +109,8 @@ func AwaitTakeover(p Plan, node string) bool {
 	return true
 }
 
-// CheckNotAlone returns an error if any running node knows a shard that leader leads alone. leader and down are the
-// nodes that are not running.
+// CheckNotAlone returns an error if any running node has a view in which leader stores a shard's writes on its own disk
+// only (see View.Alone). The nodes leader and down are not running, and are not queried.
 func CheckNotAlone(p Plan, leader, down string) error {
 	for i, addr := range p.Addrs {
 		if p.Names[i] == leader || p.Names[i] == down {
@@ -122,7 +122,7 @@ func CheckNotAlone(p Plan, leader, down string) error {
 			return err
 		}
 		if s := slices.IndexFunc(views, func(v View) bool { return v.Leader == leader && v.Alone() }); s >= 0 {
-			return fmt.Errorf("%s sees %+v", p.Names[i], views[s])
+			return fmt.Errorf("%s reports the view %+v", p.Names[i], views[s])
 		}
 	}
 

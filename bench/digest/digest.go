@@ -36,8 +36,8 @@ func Text(r Result) string {
 		len(r.Unequal), r.Shards, strings.Join(r.Unequal, "\n  ")) + indexesText(r.Indexes)
 }
 
-// Failures lists what must not be found in a cluster that bench has started and tested. That includes an index that a
-// node has repaired by itself, and a backfill that does not end.
+// Failures lists the findings in r that fail a test of bench's own cluster. Besides differing replicas and wrong
+// indexes, these are an index that a node had to rebuild, and a backfill that did not finish.
 func Failures(r Result) []string {
 	var failures []string
 	if r.Err != nil || len(r.Unequal) > 0 {
@@ -48,8 +48,9 @@ func Failures(r Result) []string {
 	return slices.Concat(failures, r.Indexes.Wrong, r.Indexes.Building, r.Indexes.Rebuilt)
 }
 
-// ShardLocations returns, for each shard, the addresses of the nodes that have a replica of it, learners
-// excepted. If the cluster's nodes have changed, addrs need only include one of the current nodes.
+// ShardLocations returns, for each shard, the addresses of the nodes that have a replica of it. It omits learners, the
+// incomplete replicas of a shard that is moving. If the cluster's nodes have changed, addrs need only include one of
+// the current nodes.
 func ShardLocations(addrs []string) (map[int][]string, error) {
 	locations := map[int][]string{}
 	for _, addr := range cluster.Follow(addrs) {

@@ -16,7 +16,7 @@ type Indexes struct {
 	Correct  int      // number of indexes, over all replicas, that are complete and match the users
 	Wrong    []string // an index differs from the users, or cannot be checked
 	Building []string // an index is not complete yet
-	Rebuilt  []string // the node had already found an index wrong
+	Rebuilt  []string // the node had found an index wrong before this check, and rebuilt it
 }
 
 // verification is a node's response to VERIFY.
@@ -33,7 +33,8 @@ func verifyIndexes(locations map[int][]string, timeout time.Duration) (result In
 
 	for _, shard := range slices.Sorted(maps.Keys(locations)) {
 		for _, addr := range locations[shard] {
-			// The node rebuilds a wrong index, so another attempt would hide it.
+			// Do not retry once an index is reported as wrong: the node then rebuilds it, and a retry would hide the
+			// fault.
 			v := askVerification(addr, shard)
 			for len(v.Wrong) == 0 && (v.Error != "" || len(v.Building) > 0) && time.Now().Before(deadline) {
 				time.Sleep(load.RetryPause)
@@ -60,7 +61,8 @@ func verifyIndexes(locations map[int][]string, timeout time.Duration) (result In
 	return result
 }
 
-// askVerification has a node check the indexes of a shard. A node that predates the command has no indexes.
+// askVerification has a node check the indexes of a shard. A node that is too old to know VERIFY counts as having no
+// indexes.
 func askVerification(addr string, shard int) verification {
 	v, err := textport.QueryJSON[verification](addr, fmt.Sprintf("VERIFY %d", shard))
 	if err != nil {
@@ -80,7 +82,7 @@ func indexesText(r Indexes) string {
 		return ""
 	}
 
-	summary := fmt.Sprintf("verified    %d indexes of replicas match their users", r.Correct)
+	summary := fmt.Sprintf("verified    %d indexes on the replicas match their users", r.Correct)
 	if len(r.Wrong) > 0 {
 		summary += fmt.Sprintf(", %d DO NOT", len(r.Wrong))
 	}

@@ -24,11 +24,11 @@ var timedAggregators = flag.Bool("aggregators.timed", false,
 
 const (
 	gatewayProcess  = 3
-	firstAggregator = 4 // among the processes
+	firstAggregator = 4 // index into the cluster's processes
 	aggregatedUsers = 90
 )
 
-// aggregated is a cluster with three aggregators, and the users that it should have.
+// aggregated is a cluster with three aggregators, and the users that the cluster is expected to have.
 type aggregated struct {
 	*testCluster
 	ids  []string
@@ -47,7 +47,8 @@ func userOf(r reply) string {
 	return r.header.Get("Etag") + " " + r.body
 }
 
-// write makes exactly one event, even if it has to be retried.
+// write sends a write with an Idempotency-Key, so that it causes exactly one event even if it is retried. It records
+// the expected user in c.want.
 func (c *aggregated) write(status int, method, id string, group int) {
 	c.t.Helper()
 	path, body := "/api/user", fmt.Sprintf(`{"id":%q,"name":"Zoë <%[1]s>","email":"e","group":%d}`, id, group)
@@ -59,7 +60,7 @@ func (c *aggregated) write(status int, method, id string, group int) {
 	c.want[id] = userOf(c.eventually(status, method, path, body, "Idempotency-Key", key))
 }
 
-// read reads a user through the gateway, and returns it and where it was read.
+// read reads a user through the gateway. It returns the user, and the source from which the gateway read it.
 func (c *aggregated) read(id string) (user, from string) {
 	c.t.Helper()
 	began := time.Now()
@@ -132,7 +133,8 @@ func (c *aggregated) signal(i int, signal syscall.Signal) {
 	}
 }
 
-// TestAggregators shows each requirement of the event-sourced read side. Each step continues from the one before.
+// TestAggregators checks each requirement of event-sourced reads. Each step continues with the state that the previous
+// one left.
 func TestAggregators(t *testing.T) {
 	t.Parallel()
 	plan, err := cluster.WithAggregators(planTest(t, 3), 3, freePorts(t, 3))
@@ -171,7 +173,7 @@ func TestAggregators(t *testing.T) {
 }
 
 func checkForwarding(c *aggregated) {
-	c.awaitAggregators() // or a user whose create has not arrived yet would pass for deleted
+	c.awaitAggregators() // wait for the creates: a user that has not arrived yet would look deleted
 
 	c.write(200, "PUT", c.ids[0], 1)
 	c.write(204, "DELETE", c.ids[1], 0)
@@ -197,7 +199,7 @@ func checkOutageOfAll(c *aggregated) {
 		c.stop(firstAggregator + i)
 	}
 
-	// Six events that leave no trace in the state, and then one for each user.
+	// Write six events that cancel each other out, and then one event for each user.
 	for range 2 {
 		c.write(201, "POST", "brief", 0)
 		c.write(200, "PUT", "brief", 1)
@@ -209,7 +211,8 @@ func checkOutageOfAll(c *aggregated) {
 		c.write(200, "PUT", id, 2)
 	}
 
-	// From here on only the event log has them. The last event makes its shard drop older ones from memory.
+	// Wait until these events are too old for the shards to keep in memory, so that the aggregators must read them from
+	// the event log. The write after the wait makes its shard drop them.
 	time.Sleep(time.Duration(shard.RememberFor) + time.Second)
 	c.write(200, "PUT", c.ids[0], 2)
 
@@ -228,7 +231,7 @@ func checkOutageOfAll(c *aggregated) {
 func checkSnapshots(c *aggregated) {
 	id := c.ids[0]
 	i := partitionOf(id)
-	c.stop(firstAggregator + i) // so that the count of events starts at 0
+	c.stop(firstAggregator + i) // restart the aggregator, so that its count of events starts at 0
 	c.relaunch(firstAggregator + i)
 
 	for group := range 99 {
@@ -283,7 +286,8 @@ func checkHungAndDead(c *aggregated) {
 
 	listed := regexp.MustCompile(`(?m)^aggregator-1 .* 1/3 +unreachable: .+\naggregator-2 .* up$`)
 	c.poll("the status names the dead aggregator", func() bool {
-		out, _ := c.tandemCommand("status").Output() // a busy machine may be degraded
+		// ignore the exit code: on a busy machine the cluster may be degraded
+		out, _ := c.tandemCommand("status").Output()
 		return listed.Match(out)
 	})
 

@@ -144,7 +144,7 @@ func scrapeCluster(c *testCluster, firstNode int) seriesValues {
 // promtoolCase converts a case to a promtool test. The input includes the cluster's series that the alert's expression
 // refers to.
 func promtoolCase(t *testing.T, c alertCase, expression string, cluster seriesValues) map[string]any {
-	all := seriesValues{} // a case that outlasts the scraped samples has only the series that it changes
+	all := seriesValues{} // the scraped series last 20 minutes, so a longer case gets only the series that it sets
 	for series, values := range cluster {
 		if name, _, _ := strings.Cut(series, "{"); strings.Contains(expression, name) && c.minute <= 20 {
 			all[series] = values
@@ -232,12 +232,14 @@ func TestAlerts(t *testing.T) {
 		tests = append(tests, promtoolCase(t, one, expressions[one.alert], healthy))
 	}
 
-	// Prometheus has no history here, so only the three surviving nodes can report the five shards of the killed pair.
+	// Kill two neighbours, which share five shards. The test input has no earlier samples from them, so the alert must
+	// fire on the series of the three surviving nodes alone.
 	c.kill(0)
 	c.kill(1)
 	outage := awaitSeries(c, 2, `^tandem_shard_serving.*shard="(0|5|10|15|20)".* 0`, 3*5)
 	lost := alertCase{alert: "TandemShardNotServed", story: "two neighbours were killed", minute: 2, firing: 5}
-	maps.DeleteFunc(outage, func(series, _ string) bool { // other shards may still be changing leader
+	// keep only those five shards; the others may still be changing leader
+	maps.DeleteFunc(outage, func(series, _ string) bool {
 		return !regexp.MustCompile(`shard="(0|5|10|15|20)"`).MatchString(series)
 	})
 	tests = append(tests, promtoolCase(t, lost, expressions[lost.alert], outage))

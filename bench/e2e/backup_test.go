@@ -86,7 +86,7 @@ func awaitManifest(t *testing.T, dir string, accept func(manifest.Manifest) bool
 	}
 }
 
-// awaitBackup waits until a continuous backup covers the present.
+// awaitBackup waits until a continuous backup contains all writes made so far.
 func awaitBackup(t *testing.T, dir string) {
 	t.Helper()
 	now := time.Now()
@@ -120,7 +120,7 @@ func TestBackupThroughKillsRestoresOntoAnotherLayout(t *testing.T) {
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go source.churnUsers(users, stop, stopped)
 	follower := source.followBackup(dir)
-	for _, process := range []int{1, 3, 0} { // 3 is the gateway
+	for _, process := range []int{1, 3, 0} { // process 3 is the gateway
 		source.kill(process)
 		if process < source.plan.Nodes {
 			awaitBackup(t, dir)
@@ -146,7 +146,8 @@ func TestBackupThroughKillsRestoresOntoAnotherLayout(t *testing.T) {
 	plan.Shards = 11
 	target := startPlan(t, plan)
 
-	// A proxy kills the first restore at its third batch, and a node at a batch of the second.
+	// The restores go through a proxy, which kills the process sent to doomed at the 3rd and the 12th batch. The first
+	// kill hits the first restore, and the second hits a node during the second restore.
 	var batches atomic.Int64
 	doomed := make(chan *os.Process, 1)
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: plan.HTTP})
@@ -193,7 +194,7 @@ func TestRestoreUndoesDeletingAllUsers(t *testing.T) {
 	c.importBenchUsers(300, 500)
 	want := c.exportedUsers()
 
-	// Times have whole milliseconds, and the deletes must fall in a later one.
+	// A restore's point in time has millisecond precision, so make sure that the deletes fall in a later millisecond.
 	before := time.Now()
 	time.Sleep(2 * time.Millisecond)
 	deleteAll := func() {

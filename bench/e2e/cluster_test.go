@@ -35,9 +35,8 @@ func gone(t *testing.T, p cluster.Plan) {
 	}
 }
 
-// checkTimerSlack checks that a process has set the timer slack of all its threads. Only root can read the slack that
-// the kernel
-// reports.
+// checkTimerSlack checks that a process has set the timer slack of all its threads. Only root can read another
+// process's timer slack.
 func checkTimerSlack(t *testing.T, name string, pid int) {
 	t.Helper()
 	environ, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "environ"))
@@ -89,7 +88,7 @@ func TestBenchCluster(t *testing.T) {
 		}
 		defer stderr.Close()
 		output := func() string {
-			text, _ := os.ReadFile(complaints) // created above
+			text, _ := os.ReadFile(complaints) // cannot fail: the file was created above
 			return string(text)
 		}
 		command.Stderr = stderr

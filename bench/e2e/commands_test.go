@@ -122,14 +122,15 @@ func TestExitCodeOfIncorrectResults(t *testing.T) {
 func fakeNode(t *testing.T, responses map[string]string) string {
 	t.Helper()
 	return listenNode(t, func(line string) string {
-		if strings.HasPrefix(line, "VERIFY") { // by default, like a node of ad09b6c
+		if strings.HasPrefix(line, "VERIFY") { // by default, respond like a release that predates VERIFY
 			return cmp.Or(responses[line], `{"error":"unknown command \"VERIFY\""}`)
 		}
 		return responses[line]
 	})
 }
 
-// emptyNode starts a text protocol server that calls told for each request and responds with an empty line.
+// emptyNode starts a text protocol server that calls the function told for each request, and responds with an empty
+// line.
 func emptyNode(t *testing.T, told func()) string {
 	t.Helper()
 	return listenNode(t, func(string) string { told(); return "" })

@@ -12,8 +12,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// weakeningNginx compresses JSON and speaks HTTP/1.1 to the gateway, so its ETags are weak. It sends the gateway's
-// address as Host, and nothing about the original request.
+// weakeningNginx is an nginx configuration that turns ETags into weak ones, because it compresses JSON and speaks
+// HTTP/1.1 to the gateway. It sends the gateway's address as Host, and no header that describes the original request.
 const weakeningNginx = `server { listen 80; gzip on; gzip_types application/json;
 	location /tandem/ { proxy_pass http://10.0.0.1:8080/; proxy_http_version 1.1; } }`
 
@@ -59,7 +59,7 @@ func TestConsoleBehindProxyInBrowser(t *testing.T) {
 		t.Errorf("another origin has created a user: %s", got)
 	}
 
-	// A browser has only six connections for these tabs.
+	// Open more tabs than the six connections that a browser allows per host.
 	tabs := []browser{first}
 	for range 7 {
 		tab := first.openTab(address)
@@ -91,7 +91,8 @@ func TestConsoleBehindProxyInBrowser(t *testing.T) {
 	}
 	last.becomes("document.getElementById('said').textContent === ''")
 
-	// The others go on when the tab that owns the stream is closed. The newest tab owns it.
+	// The tabs share one stream of updates, which the newest tab owns. When that tab is closed, the others must keep
+	// updating.
 	owner := first.openTab(address)
 	owner.says("health", "Healthy")
 	if err := chromedp.Cancel(owner.ctx); err != nil {

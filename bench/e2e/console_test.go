@@ -20,7 +20,7 @@ import (
 )
 
 // consoleShots is the directory for screenshots.
-var consoleShots = flag.String("console.shots", "", "folder for the screenshots; without it they are thrown away")
+var consoleShots = flag.String("console.shots", "", "directory for the screenshots (default: discard them)")
 
 // accessible is a script that checks the page. Every focusable element must have an accessible name, and all visible
 // text must have the contrast that WCAG 2.2 requires (1.4.3: a ratio of 4.5, or 3 for large text).

@@ -55,8 +55,8 @@ func (b browser) edit(id string, fields map[string]string) {
 	b.submit(fields)
 }
 
-// TestUnusualUsersInBrowser edits users through a real gateway. The nodes are fakes, which can hold the ids that only
-// a migration brings in.
+// TestUnusualUsersInBrowser edits users through a real gateway. The nodes are fakes, so that the test can store ids
+// that a real node would have only after a migration.
 func TestUnusualUsersInBrowser(t *testing.T) {
 	store, _, members := fake.StartCluster(t)
 	users := []wire.Record{
@@ -124,7 +124,8 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 		expect(wire.Record{ID: u.ID})
 	}
 
-	// An edited text keeps its line ends and spaces, and an edit does not undo someone else's.
+	// An edited text keeps its line endings and spaces, and saving it does not overwrite another client's concurrent
+	// change.
 	u := users[0]
 	put(u)
 	b.find(u.ID)
@@ -149,7 +150,7 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 	b.find("count")
 	b.says("said", "reserved")
 
-	// A number is an id and a group. Without the index, the id is still found.
+	// A search for a number looks for both an id and a group. Without the group index, it still finds the id.
 	store.Put(wire.Record{ID: "77", Name: "Named by a number"}, wire.Record{ID: "plus", Email: "<b>a+b</b>@example.org"},
 		wire.Record{ID: "space", Email: "<b>a b</b>@example.org"})
 	for i := range 12 {

@@ -151,7 +151,8 @@ func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
 			leaveFor, grace(node))
 	}
 
-	const drain, finish = 5 * time.Second, 16 * time.Second // see docs/operations.md
+	// how long a stopping gateway drains, then finishes requests; see docs/operations.md
+	const drain, finish = 5 * time.Second, 16 * time.Second
 	preStop := time.Duration(gateway.Containers[0].Lifecycle.PreStop.Sleep.Seconds) * time.Second
 	if preStop == 0 || preStop+drain+finish >= grace(gateway) {
 		t.Errorf("got a preStop sleep of %v, want more than 0, with time left to drain within the gateway's termination grace period of %v",

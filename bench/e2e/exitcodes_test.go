@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// TestExitCodesOfInvalidSettings checks that the systemd units, which stop at 80, restart only what may work later.
+// TestExitCodesOfInvalidSettings checks that invalid settings result in exit code 80, on which the systemd units do not
+// restart a program. A failure that may go away by itself must have another code.
 func TestExitCodesOfInvalidSettings(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)

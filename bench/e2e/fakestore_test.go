@@ -325,7 +325,7 @@ func TestGeneratorLagIsReported(t *testing.T) {
 	lagging := load.Clock{Now: time.Now, Sleep: func(d time.Duration) {
 		n := 1 + <-slept
 		slept <- n
-		if n == 200 || n == 201 || n == 202 { // both the scheduler and the stall watcher
+		if n == 200 || n == 201 || n == 202 { // several calls, to hit both the scheduler and the stall watcher
 			d = 500 * time.Millisecond
 		}
 		time.Sleep(d)

@@ -10,8 +10,8 @@ import (
 	"tandem/gateway/client"
 )
 
-// A feed that begins its copy under load delivers every write once and in order, on one connection, although a node is
-// killed and rejoins.
+// A feed that starts with a copy of all users under load delivers every write once and in order, on one connection,
+// although a node is killed and rejoins.
 func TestFeedThroughANodeKill(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
@@ -73,7 +73,8 @@ func TestFeedThroughANodeKill(t *testing.T) {
 	until <- time.Now()
 	<-ended
 
-	// Requiring exactly the feed's state also settles the writes whose outcome their clients never learned.
+	// The feed must agree with every acknowledged write. For a write with an unknown outcome, the cluster must then
+	// agree with the feed.
 	for i, r := range records {
 		if len(r.maybe) == 1 && users[r.id] != r.maybe[0] {
 			t.Errorf("the feed has %+v, but %+v was acknowledged", users[r.id], r.maybe[0])

@@ -97,7 +97,7 @@ func TestFilters(t *testing.T) {
 	c.touches(t, "lookup", 1, 3, 200, "GET", "/api/user?email=u5@x", "")
 	c.touches(t, "group", 1, 3, 200, "GET", "/api/user?group=0", "")
 
-	// A write to each shard waits until the others have taken over from the dead node.
+	// Write to every shard. That succeeds only once the other nodes have taken over from the killed one.
 	c.kill(2)
 	c.must(200, "POST", "/api/user/batch", renames.String(), "Content-Type", api.NDJSON)
 	check()

@@ -103,7 +103,7 @@ func (c *testCluster) whileServing(t *testing.T, attack func()) {
 	if s.failed > 0 || s.worked == 0 {
 		t.Errorf("well-behaved client: got %+v, want some successes and no failures", s)
 	}
-	for i := range c.plan.Nodes { // a stalled machine causes view changes, which are not the attack's fault
+	for i := range c.plan.Nodes { // wait out any view changes; a busy machine causes them even without an attack
 		c.awaitReady(i)
 	}
 }

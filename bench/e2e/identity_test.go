@@ -77,9 +77,9 @@ func (c *testCluster) readNamed(prefix, name string, n int) {
 	c.readAll(c.t, named(prefix, name, n))
 }
 
-// TestNodeOfAnotherClusterGetsNoRequests gives an address of cluster A to a node of cluster B that has the same name
-// and
-// settings, and newer views. A continues with its own nodes, and all sides report the reason.
+// TestNodeOfAnotherClusterGetsNoRequests starts a node of cluster B at an address of cluster A. The node has the same
+// name and settings as the one that it displaces, and newer views. A continues with its own nodes, and all sides report
+// the reason.
 func TestNodeOfAnotherClusterGetsNoRequests(t *testing.T) {
 	t.Parallel()
 	a, b := startTest(t, 3), startTest(t, 3)

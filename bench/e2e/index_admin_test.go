@@ -29,10 +29,11 @@ func TestIndexSurvivesFaultsUntilDropped(t *testing.T) {
 	c := startTest(t, 3).judged()
 	c.importBenchUsers(0, 3000)
 
-	// Nodes get this flag from their next start on, and must ignore it: the cluster is not new.
+	// From their next start on, the nodes get --indexes. They must ignore it, because the cluster is not new.
 	c.plan.Indexes = "email,group"
 
-	// After an election the command repeats its request, and may then find the index enabled already.
+	// Look only for " enabled": after a Raft election the command repeats its request, and may then report that the
+	// index was already enabled.
 	c.awaitIndexSupport()
 	if said := c.mustTandem("index", "create", "email", "--no-wait"); !strings.Contains(said, " enabled") {
 		t.Fatalf("index create: got %s", said)
@@ -53,7 +54,7 @@ func TestIndexSurvivesFaultsUntilDropped(t *testing.T) {
 	c.settle()
 	c.awaitGatewayResponse("/admin/indexes", `"name":"email","state":"ready"`, `"name":"group","state":"off"`)
 
-	for i := range uint64(60) { // reaches the shards of every node
+	for i := range uint64(60) { // enough lookups to reach the shards of every node
 		user := workload.MakeUser(1, i)
 		if got := c.eventually(200, "GET", "/api/user?email="+url.QueryEscape(user.Email), ""); !strings.Contains(got.body, user.ID) {
 			t.Fatalf("lookup of %s: got %s", user.Email, got.body)

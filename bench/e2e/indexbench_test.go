@@ -37,7 +37,7 @@ func TestVerifyFindsAMissingIndexRecord(t *testing.T) {
 
 	nodes := "db-0=" + plan.Addrs[0] + ",db-1=" + plan.Addrs[1] + ",db-2=" + plan.Addrs[2]
 	code, out := runBench(t, "verify", "--nodes", nodes)
-	if code != verdict.ExitWrong || !strings.Contains(out, "11 indexes of replicas match their users, 1 DO NOT") ||
+	if code != verdict.ExitWrong || !strings.Contains(out, "11 indexes on the replicas match their users, 1 DO NOT") ||
 		!strings.Contains(out, "shard 0 on "+plan.Addrs[0]+": the email index differs") {
 		t.Fatalf("got exit code %d, want ExitWrong and only the email index of shard 0 on db-0: %s", code, out)
 	}

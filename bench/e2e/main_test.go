@@ -46,7 +46,8 @@ func TestMain(m *testing.M) {
 		trickleAll(address)
 		return
 	}
-	if signal.Ignored(syscall.SIGHUP) { // as under nohup; catching it keeps child processes from ignoring it too
+	// ignored, as under nohup; catch it instead, so that child processes do not inherit that
+	if signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
 	dir, err := os.MkdirTemp("", "tandem-bin-")
@@ -119,7 +120,7 @@ type testCluster struct {
 	plan      cluster.Plan
 	processes []cluster.Process // the nodes in order, then the gateway
 	client    *http.Client
-	measured  int         // the number of requests whose touched nodes were counted
+	measured  int         // the number of requests for which the number of nodes touched was checked
 	judge     judge.Judge // if set, validates every request and response
 }
 

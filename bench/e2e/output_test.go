@@ -91,8 +91,7 @@ func (c *testCluster) fillUsers(n int) func() {
 }
 
 // TestUnreadLogDoesNotBlockServing has a node and the gateway log to pipes that are full from the start. They still
-// start, serve
-// all users and shut down gracefully, and their log lines can be read later.
+// start, serve all users and shut down gracefully, and their log lines can be read later.
 func TestUnreadLogDoesNotBlockServing(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)

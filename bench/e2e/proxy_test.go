@@ -18,8 +18,8 @@ import (
 	"tandem/bench/cluster"
 )
 
-// Configurations that leave everything to the proxy's defaults, except that they compress JSON. They have the addresses
-// of the files in deployDir.
+// Proxy configurations that use the proxy's defaults, except that they compress JSON. They use the same placeholder
+// addresses as the files in deployDir, which startProxy replaces.
 const (
 	plainNginx = `server { listen 80; gzip on; gzip_types application/json;
 	location / { proxy_pass http://10.0.0.1:8080; } }`
@@ -33,14 +33,14 @@ const (
 `
 )
 
-// nginxMain is what nginx needs around a site to run without root.
+// nginxMain is the main configuration around a site, with which nginx runs without root.
 const nginxMain = `daemon off; master_process off; pid nginx.pid; events {}
 http { access_log off; client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi;
 uwsgi_temp_path uwsgi; scgi_temp_path scgi;
 %s
 }`
 
-// proxyToken may write on a gateway with guardedSettings.
+// proxyToken is the token that has write access on a gateway with guardedSettings.
 const proxyToken = "made-up"
 
 // guardedSettings returns the environment of a gateway that needs proxyToken, and trusts 127.0.0.1 as a proxy.
@@ -53,7 +53,7 @@ func guardedSettings(t *testing.T) []string {
 	return []string{"TANDEM_TOKENS=" + tokens, "TANDEM_TRUSTED_PROXIES=127.0.0.1/32"}
 }
 
-// startGuarded is like startPatient, but the gateway has guardedSettings and more.
+// startGuarded is like startPatient, but adds guardedSettings and the settings in more to the gateway's environment.
 func startGuarded(t *testing.T, more ...string) *testCluster {
 	t.Helper()
 	plan := planTest(t, 3)
@@ -62,8 +62,8 @@ func startGuarded(t *testing.T, more ...string) *testCluster {
 	return startPlan(t, plan)
 }
 
-// startProxy runs nginx or haproxy in front of a gateway until the test ends, and returns its address. The second
-// gateway of the configuration is down.
+// startProxy runs nginx or haproxy in front of a gateway until the test ends, and returns the proxy's address. If the
+// configuration lists a second gateway, that one is down.
 func startProxy(t *testing.T, program, config, gateway string) string {
 	t.Helper()
 	path, err := exec.LookPath(program)
@@ -131,12 +131,12 @@ func TestProxies(t *testing.T) {
 		{"plain-haproxy", "haproxy", plainHAProxy, false},
 	} {
 		t.Run(p.name, func(t *testing.T) {
-			// The client has another address than the proxy, and accepts gzip.
+			// The client connects from a different IP address than the proxy does, and accepts gzip.
 			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 7)}}
 			via := &testCluster{t: t, plan: cluster.Plan{HTTP: startProxy(t, p.program, p.config, c.plan.HTTP)},
 				client: &http.Client{Timeout: patience, Transport: &http.Transport{DialContext: dialer.DialContext}}}
 			const auth, bearer = "Authorization", "Bearer " + proxyToken
-			const basic = "Basic Om1hZGUtdXA=" // no name, and proxyToken
+			const basic = "Basic Om1hZGUtdXA=" // an empty user name, and proxyToken as the password
 			path := "/api/user/" + p.name
 
 			via.must(201, "POST", "/api/user", `{"id":"`+p.name+`","name":"Ada","email":"ada@example.org","group":7}`, auth, bearer)
@@ -168,7 +168,8 @@ func TestProxies(t *testing.T) {
 	}
 }
 
-// checkEventsArrive expects a whole event. A proxy that buffers the stream would pass on only full buffers.
+// checkEventsArrive checks that a complete event arrives through the proxy. A proxy that buffers the stream would hold
+// the event back until its buffer is full.
 func checkEventsArrive(via *testCluster) {
 	via.t.Helper()
 	answer, err := via.client.Get("http://:" + proxyToken + "@" + via.plan.HTTP + "/status/events")

@@ -67,7 +67,7 @@ func whereIs(t *testing.T, dir, marker string) (kinds []string) {
 	return slices.Compact(kinds)
 }
 
-// purge runs "gateway purge", and returns its exit code and the state of each node.
+// purge runs "gateway purge", and returns its exit code and the state that it reports for each node.
 func (c *testCluster) purge() (int, string) {
 	c.t.Helper()
 	command := exec.Command(filepath.Join(binaries, "gateway"), "purge", "--gateway", "http://"+c.plan.HTTP, "-o", "json")
@@ -107,8 +107,8 @@ func (c *testCluster) deleteMarked(prefix string) {
 	}
 }
 
-// lose kills a node and waits until the others serve without it, because a gateway with patientSettings would be slow
-// to retry.
+// lose kills a node and waits until the other nodes have taken over. A request sent earlier could stall, because a
+// gateway with patientSettings is slow to retry.
 func (c *testCluster) lose(i int) {
 	c.t.Helper()
 	c.kill(i)

@@ -39,8 +39,7 @@ func epochsOf(t *testing.T, c *testCluster, node int) (epochs uint64, inSync int
 }
 
 // wipeAndRebuild creates users, deletes the first node's data directory, calls slow to throttle the rebuild, and
-// restarts the
-// node. The argument changes is the maximum number of view changes per shard until the node is in sync.
+// restarts the node. The argument changes is the maximum number of view changes per shard until the node is in sync.
 func (c *testCluster) wipeAndRebuild(t *testing.T, users []workload.User, changes int, slow func()) {
 	t.Helper()
 	c.createAll(t, users)

@@ -35,7 +35,7 @@ func TestRecoverDuringAReplacement(t *testing.T) {
 
 	c.change(cluster.Change{Action: "replace", Node: "db-1", Name: "db-3", Address: addr})
 	c.awaitLog(t, "db-1", "db-3")
-	c.stop(1) // the operation waits for db-3
+	c.stop(1) // the replacement is still waiting for db-3 to start
 	during := c.copyDataDir(1)
 	c.start(1)
 
@@ -47,7 +47,8 @@ func TestRecoverDuringAReplacement(t *testing.T) {
 	t.Log(nodeCommand(t, recoverArgs(append(c.dataDirs(), joinedDir)), 0, "200 users in 12 complete shards"))
 	startAndVerify()
 
-	// The state on db-2 no longer lists db-1, which has the only copy of the second batch in some shards.
+	// db-2 keeps its latest cluster state, which no longer lists db-1. Recovery must still use db-1, because in some
+	// shards it has the only copy of the second batch of users.
 	c.killNodes()
 	c.kill(joined)
 	c.restoreDataDir(0, before)

@@ -177,7 +177,7 @@ func checksums(t *testing.T, dirs []string) map[string][32]byte {
 func TestRecoverAfterAFailedStart(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
-	users := createMany(t, c, 0, 4) // so some shards are empty
+	users := createMany(t, c, 0, 4) // so few that some shards stay empty
 	path := "/api/user/" + users[0].ID
 	kept := c.eventually(200, "GET", path, "").header.Get("ETag")
 
@@ -381,7 +381,7 @@ func TestNewClusterRepeatsNoETag(t *testing.T) {
 	tag := c.eventually(200, "GET", path, "", "If-None-Match", old).header.Get("ETag")
 	c.eventually(412, "DELETE", path, "", "If-Match", old)
 
-	// The ETag suffix outlives the stores that founded the cluster.
+	// ETags must stay valid when a founding node's store is replaced: their cluster suffix must not change.
 	c.settle()
 	c.kill(0)
 	c.wipe(0)

@@ -21,12 +21,12 @@ import (
 
 // surveyed is a running cluster of any release, whose public interface a test records (surveys).
 type surveyed struct {
-	gateway, nodeMetrics string // URLs
-	node                 string // address
+	gateway, nodeMetrics string // the URLs of the gateway and of a node's metrics
+	node                 string // a node's host:port
 }
 
-// startSurveyed starts a cluster with the bench binary of the same build, which knows how to tell that its nodes are
-// ready.
+// startSurveyed starts a cluster from the binaries in bin. It uses the bench binary from there too, because releases
+// differ in how a node shows that it is ready.
 func startSurveyed(t *testing.T, bin string) surveyed {
 	dir := t.TempDir()
 	port := freePorts(t, 7)
@@ -202,7 +202,7 @@ func addFields(found offers, path string, value any) {
 }
 
 // addDescription adds the routes of the gateway's OpenAPI description, with their parameters and statuses. Other tests
-// check the gateway against its description. The first release had none.
+// check the gateway against its description. The first release had no description.
 func addDescription(t *testing.T, found offers, c surveyed) {
 	response := sendSurveyed("GET", c.gateway+"/openapi.json", "", "")
 	if response.status != http.StatusOK {
@@ -228,7 +228,7 @@ func addDescription(t *testing.T, found offers, c surveyed) {
 				Responses  map[string]any
 			}
 			if json.Unmarshal(text, &operation) != nil {
-				continue // a path's summary or parameters
+				continue // not a method, but the path's summary or parameters
 			}
 
 			route := "route " + strings.ToUpper(method) + " " + path
@@ -249,7 +249,7 @@ func addDescription(t *testing.T, found offers, c surveyed) {
 // addTextPort adds the commands that a node's HELP lists, and the fields of their responses.
 func addTextPort(found offers, c surveyed) {
 	ask := func(line string) (value any) {
-		text, _ := cluster.AskLine(c.node, line) // without a response nothing is offered
+		text, _ := cluster.AskLine(c.node, line) // on failure the text is empty, so nothing is recorded
 		_ = json.Unmarshal([]byte(text), &value)
 		return value
 	}
@@ -297,7 +297,7 @@ func addMetrics(found offers, program, url string) {
 	}
 	for _, m := range metricLine.FindAllStringSubmatch(text, -1) {
 		if strings.HasSuffix(m[1], "_bucket") || strings.HasSuffix(m[1], "_sum") {
-			continue // a histogram's labels are those of its count
+			continue // record a histogram's labels only once, from its _count series
 		}
 
 		for _, label := range metricLabel.FindAllStringSubmatch(m[2], -1) {

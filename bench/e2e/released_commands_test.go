@@ -20,7 +20,8 @@ var (
 
 // surveyCommands returns the commands of a build, their flags, and the environment variable of each flag.
 func surveyCommands(t *testing.T, source, bin string) offers {
-	// --help does not list the subcommands of node and gateway, but docs/settings.md does. The first release had none.
+	// Take the subcommands of node and gateway from docs/settings.md, because the --help of earlier releases does not
+	// list them. The first release did not have that page.
 	page, err := os.ReadFile(filepath.Join(source, "docs", "settings.md"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
@@ -82,18 +83,19 @@ func isHiddenFlag(bin, line string) bool {
 	if variable == "" {
 		out, err := commandOf(bin, command, name+"=1", "--help").CombinedOutput()
 
-		// If 1 is not a valid value, the error names the flag. For an alias, it gives the flag's current name.
+		// The flag exists if the command succeeds, or if it rejects the value 1 with an error that names a flag. Accept
+		// any name there, because for an alias the error gives the flag's current name.
 		return err == nil || regexp.MustCompile(`error: --[a-z-]+: `).Match(out)
 	}
 
-	// The variable of an alias shows in --help while it is set.
+	// --help shows the environment variable of a flag's alias only while that variable is set.
 	help := commandOf(bin, command, "--help")
 	help.Env = append(os.Environ(), variable+"=probe")
 	if out, _ := help.Output(); regexp.MustCompile(`\$` + variable + `\b`).Match(out) {
 		return true
 	}
 
-	// A variable that is read shows in the configuration, or in the error about its value.
+	// If the program reads the variable, its value appears in --print-config, or in an error that rejects the value.
 	probe := commandOf(bin, command, "--print-config")
 	probe.Env = append(os.Environ(), variable+"=probe")
 	out, _ := probe.CombinedOutput()

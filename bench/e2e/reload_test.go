@@ -69,8 +69,7 @@ func TestSettingsAreReloaded(t *testing.T) {
 }
 
 // TestSIGHUPDuringStartupIsNotFatal checks that SIGHUP does not kill a program that is still reading its settings. The
-// settings
-// file is a FIFO, so the program blocks opening it, and then rejects it.
+// settings file is a FIFO, so the program blocks opening it, and then rejects it.
 func TestSIGHUPDuringStartupIsNotFatal(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)

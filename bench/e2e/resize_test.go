@@ -60,7 +60,7 @@ func TestNodesChangeUnderTLS(t *testing.T) {
 		conn.Close()
 	}
 
-	c.change(add) // db-3 is not running, so the operation waits for it
+	c.change(add) // db-3 is not running yet, so the operation waits for it
 	c.change(cluster.Change{Action: "cancel"})
 	verify("cancel", "db-0", "db-1", "db-2")
 	c.dialAsVersion3(plan.Addrs[0], certs, wire.Error)
@@ -104,7 +104,7 @@ func TestNodesChangeUnderTLS(t *testing.T) {
 	c.stop(0)
 	verify("stop of the drained node", all[1:]...)
 
-	// Of these nodes, one has left and one has moved.
+	// bench verify must accept an outdated list: of the founding nodes, one has left and one has a new address.
 	founders := fmt.Sprintf("db-0=%s,db-1=%s,db-2=%s", plan.Addrs[0], plan.Addrs[1], plan.Addrs[2])
 	if code, text := runBench(t, "verify", "--nodes", founders); code != 0 || !strings.Contains(text, fmt.Sprint(len(users), " users")) {
 		t.Errorf("bench verify: got exit code %d, want 0 and %d users: %s", code, len(users), text)
@@ -116,8 +116,8 @@ func changeJSON(change cluster.Change) string {
 	return string(text)
 }
 
-// change begins a change of the nodes. It retries, because the change may depend on a process that has just started or
-// disconnected.
+// change asks the gateway to add, drain or replace a node. It retries, because the request may be rejected until the
+// cluster notices that a process has just started or disconnected.
 func (c *testCluster) change(change cluster.Change) {
 	c.t.Helper()
 	end := time.Now().Add(patience)
@@ -167,7 +167,8 @@ func (c *testCluster) launch(name string, argv []string) cluster.Process {
 	return p
 }
 
-// restartWith stops process i and starts it with a command line. It waits only for a gateway.
+// restartWith stops process i and starts it with the command line argv. If the process is the gateway, restartWith
+// waits until it is ready.
 func (c *testCluster) restartWith(i int, argv []string) {
 	c.t.Helper()
 	c.stop(i)
@@ -177,7 +178,8 @@ func (c *testCluster) restartWith(i int, argv []string) {
 	}
 }
 
-// dialAsVersion3 connects to a node as a released gateway does, and checks the kind of its response.
+// dialAsVersion3 connects to a node with protocol version 3, as the gateway of an earlier release does. It checks the
+// kind of the node's response.
 func (c *testCluster) dialAsVersion3(addr, certs string, want wire.Kind) net.Conn {
 	c.t.Helper()
 	pair, err := tls.LoadX509KeyPair(filepath.Join(certs, "gateway", "tls.crt"), filepath.Join(certs, "gateway", "tls.key"))
@@ -206,7 +208,8 @@ func (c *testCluster) dialAsVersion3(addr, certs string, want wire.Kind) net.Con
 	return conn
 }
 
-// TestBenchResizeReplacesADeadNode covers the step that "make upgrade" and TestNodesChangeUnderTLS do not.
+// TestBenchResizeReplacesADeadNode covers replacing a dead node, which "make upgrade" and TestNodesChangeUnderTLS do
+// not.
 func TestBenchResizeReplacesADeadNode(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()

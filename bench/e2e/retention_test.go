@@ -19,8 +19,8 @@ func (c *testCluster) history() []string {
 	return slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"op":"checkpoint"`) })
 }
 
-// With retention, the feed starts at a new cluster's first write, even after both original replicas of a shard are
-// gone and the WAL no longer has it. The rebuilt replicas can then have it only from snapshots.
+// With event retention, the feed can start at the cluster's first write, even after both original replicas of a shard
+// were lost and the WAL was pruned. The rebuilt replicas can only have received the old events in snapshots.
 func TestEventsSurviveSnapshots(t *testing.T) {
 	t.Parallel()
 	plan := planTest(t, 3)
@@ -30,7 +30,8 @@ func TestEventsSurviveSnapshots(t *testing.T) {
 	c := startPlan(t, plan)
 
 	const users = 300
-	c.createNamed("u", strings.Repeat("n", 4000), users) // several chunks for each snapshot, and pages for each feed
+	// large enough for several chunks per snapshot and several pages per feed
+	c.createNamed("u", strings.Repeat("n", 4000), users)
 	c.must(201, "POST", "/api/user/", `{"id":"gone","name":"first","email":"e","group":1}`)
 	c.must(200, "PUT", "/api/user/", `{"id":"gone","name":"second","email":"e","group":2}`)
 	c.must(204, "DELETE", "/api/user/gone", "")
@@ -49,7 +50,7 @@ func TestEventsSurviveSnapshots(t *testing.T) {
 		c.start(i)
 		c.settle()
 	}
-	c.awaitLog(t, "db-0", "the backup was sent the whole shard") // the rebuilt db-0 has passed on a snapshot
+	c.awaitLog(t, "db-0", "the backup was sent the whole shard") // the rebuilt db-0 has in turn sent a snapshot
 
 	if got := c.history(); !slices.Equal(got, want) {
 		t.Errorf("after the snapshots the feed has %d events, want the same %d as before", len(got), len(want))

@@ -29,7 +29,7 @@ import (
 
 // These tests open the data directories that released commits wrote; see testdata/saved/README.md.
 
-// savedUser is a user as the release that stored it returned it.
+// savedUser is a user in a saved cluster, as returned by the release that wrote the data.
 type savedUser struct {
 	User workload.User
 	ETag string
@@ -115,14 +115,15 @@ func (c *testCluster) hasSavedUsers(t *testing.T, want map[string]savedUser) {
 			t.Errorf("user %q: got %.200s, want %.200v", id, got.body, saved.User)
 		}
 
-		// A failed precondition returns the current ETag, also for ids that have no URL.
+		// Get the current ETag from a failed precondition in a batch. That works even for ids that cannot appear in a
+		// URL.
 		line := fmt.Sprintf(`{"op":"delete","user":{"id":%q},"if_none_match":"*"}`, id)
 		if status, etag := c.batchLine(t, line); status != 412 || etag != saved.ETag {
 			t.Errorf("user %q: got ETag %s with status %d, want %s with 412", id, etag, status, saved.ETag)
 		}
 	}
 
-	// With pages of one, every id becomes a cursor.
+	// A page size of 1 makes every id serve as a cursor.
 	ids := slices.Sorted(maps.Keys(want))
 	for _, listed := range [][]string{c.walkByCursor(1), c.walkByOffset(20)} {
 		if slices.Sort(listed); !slices.Equal(listed, ids) {
@@ -292,7 +293,7 @@ func TestSavedFormat2Migrates(t *testing.T) {
 	c.must(200, "PUT", "/api/user/", `{"id":"largest","name":"n"}`)
 	c.must(422, "PUT", "/api/user/", `{"id":"largest","name":"nn"}`)
 
-	unjudged := *c // the OpenAPI description has this path only for the feed
+	unjudged := *c // skip the OpenAPI check: it describes this path as the change feed, not as a user
 	unjudged.judge = judge.Judge{}
 	unjudged.must(204, "DELETE", "/api/user/changes", "")
 	c.must(204, "DELETE", "/api/user/%2E", "")
@@ -397,7 +398,7 @@ func TestCorruptShardIsRebuiltAfterMigration(t *testing.T) {
 	plan, users := unpackSaved(t, 2)
 	dir := filepath.Join(plan.Dir, "db-0")
 
-	// A table of shard 0, whose other replica is in sync.
+	// Corrupt a table file of shard 0. That shard's other replica is in sync, so the shard can be rebuilt.
 	flip(t, filepath.Join(dir, "000020.sst"), func(int) int { return 20 })
 	if out, err := migrateNode(plan, 0); err == nil || !strings.Contains(out, "shard 0: ") {
 		t.Fatalf("migrating a corrupt directory: got error %v, want a failure that names shard 0: %s", err, out)

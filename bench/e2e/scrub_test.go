@@ -82,8 +82,8 @@ func TestScrubsUnderWrites(t *testing.T) {
 	}
 }
 
-// shorten removes users of shard 0 from a stopped node and adjusts its counts to match, as a rebuild by commit ad09b6c
-// could.
+// shorten removes users of shard 0 from a stopped node and adjusts its counts to match. A rebuild in release ad09b6c
+// could leave a replica in that state.
 func shorten(t *testing.T, dir string, n int) {
 	t.Helper()
 	editShard(t, dir, n, func(db store.DB, cursor store.Cursor, users []shard.Record) store.Part {
@@ -96,10 +96,12 @@ func shorten(t *testing.T, dir string, n int) {
 	})
 }
 
-// editShard reads the first n users of shard 0 from a stopped node, and stores the part that edit makes of them.
+// editShard reads the first n users of shard 0 from a stopped node, passes them to edit, and writes the changes that
+// edit returns.
 func editShard(t *testing.T, dir string, n int, edit func(store.DB, store.Cursor, []shard.Record) store.Part) {
 	t.Helper()
-	out, err := exec.Command("cp", "-a", dir, dir+".open").CombinedOutput() // this process keeps RocksDB's lock on it
+	// edit a copy, because this process never releases RocksDB's lock
+	out, err := exec.Command("cp", "-a", dir, dir+".open").CombinedOutput()
 	if err != nil {
 		t.Fatal(err, string(out))
 	}

@@ -42,7 +42,7 @@ func TestSinkIsKilledAndResumes(t *testing.T) {
 		return sink
 	}
 
-	// awaitUsers waits until folding the topic gives that many users.
+	// awaitUsers waits until replaying the topic's records results in want users.
 	awaitUsers := func(want int) {
 		for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 			users := map[string]bool{}

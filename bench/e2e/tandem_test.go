@@ -16,7 +16,7 @@ func TestInstalledTandem(t *testing.T) {
 	t.Parallel()
 	plan := planTest(t, 3)
 
-	// Below binaries, where hard links work and the watchdog looks for processes.
+	// Install below the directory binaries, so that hard links work and the watchdog finds the processes.
 	installed, err := os.MkdirTemp(binaries, "installed")
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func TestInstalledTandem(t *testing.T) {
 
 	start := "dev --detach --event-retention 3h --http " + plan.HTTP + " --port " + strconv.Itoa(plan.Port)
 
-	const anyCode = -1 // a new cluster may still be degraded
+	const anyCode = -1 // accepts any exit code, because a new cluster may still be degraded
 
 	for _, step := range []struct {
 		args string
@@ -52,7 +52,7 @@ func TestInstalledTandem(t *testing.T) {
 	}{
 		{"dev --stop --event-retention 7d", 80, "such as 168h"},
 		{start, 0, "tandem dev --stop --dir " + dir},
-		{"index list", 0, "48 of 48"}, // the email index, at once
+		{"index list", 0, "48 of 48"}, // the email index is ready on all replicas immediately
 		{"user create ada --name Ada --email ada@example.org --group 7", 0, "ada  Ada   ada@example.org  7"},
 		{"-o json user list", 0, `{"id":"ada","name":"Ada","email":"ada@example.org","group":7}`},
 		{"user list --email ADA@example.org", 0, "ada  Ada"},

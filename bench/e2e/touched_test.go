@@ -42,7 +42,7 @@ func TestNodesTouched(t *testing.T) {
 			}
 			c.touches(t, "whole list", 1, half, 200, "GET", "/api/user?limit=1000", "")
 			c.touches(t, "missing", 1, 1, 404, "GET", "/api/user/nobody", "")
-			if c.measured < 150 { // out of about 212
+			if c.measured < 150 { // the test sends about 212 requests
 				t.Errorf("got %d requests that needed no retry, want at least 150", c.measured)
 			}
 		})

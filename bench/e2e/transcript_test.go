@@ -133,7 +133,8 @@ func TestDissectorReadsARealRun(t *testing.T) {
 		c.eventually(201, "POST", "/api/user/", u)
 		c.eventually(200, "GET", fmt.Sprint("/api/user/w", i), "")
 	}
-	// dumpcap loses what it has not written when it is stopped, and it lags on a busy machine.
+	// Wait until the capture file contains the last user. dumpcap lags on a busy machine, and loses what it has not
+	// written when it is stopped.
 	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		if so, _ := os.ReadFile(capture); bytes.Contains(so, []byte("w19")) {
 			break

@@ -111,7 +111,7 @@ func TestWireTools(t *testing.T) {
 	tap := func() string { return "" }
 	if os.Getuid() == 0 {
 		tap = beginWire(t, "tap", "--ports", port, "--id", "13AE742")
-		time.Sleep(300 * time.Millisecond) // the tap prints nothing until it sees a frame
+		time.Sleep(300 * time.Millisecond) // give the tap time to start; it prints nothing until it sees a frame
 	}
 	script := `# a create, sent to any node
 help get

@@ -40,8 +40,8 @@ func (c *testCluster) awaitWitnessBytes(i int, limit float64) {
 	}
 }
 
-// TestWitnessKeepsASecondCopy takes db-1 away twice. Leaders never time out on a witness here, so a busy machine cannot
-// make a shard go alone.
+// TestWitnessKeepsASecondCopy takes db-1 down twice. Leaders never time out on a witness here, so a busy machine cannot
+// make a leader continue without one.
 func TestWitnessKeepsASecondCopy(t *testing.T) {
 	t.Parallel()
 

@@ -235,9 +235,9 @@ func TestTheOnlyCopyIsSpared(t *testing.T) {
 func TestLastLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"process db-1 (exit status 1; the end of x/db-1.log:\n  level=INFO msg=a\n" +
-			"  node: store: Corruption\n) ended before it served": "node: store: Corruption",
+			"  node: store: Corruption\n) exited before it was ready": "node: store: Corruption",
 		"it does not serve": "it does not serve",
-		"process db-1: died by itself: db-1 (exit status 2; the end of x:\n  panic\n)": "panic"} {
+		"process db-1: exited unexpectedly: db-1 (exit status 2; the end of x:\n  panic\n)": "panic"} {
 		if got := cluster.LastLine(errors.New(text)); got != want {
 			t.Errorf("LastLine(%q) = %q, want %q", text, got, want)
 		}

@@ -13,7 +13,8 @@ import (
 	"tandem/bench/target"
 )
 
-// Trial kinds in which a second node fails while a shard's backup is away. They need nodes that name witnesses.
+// The kinds of double fault, in which a second node fails while a shard's backup is unavailable. They need a cluster
+// with witnesses enabled.
 const (
 	trialDoubleStall   = "double-stall"   // the backup stalls, then its leader is killed
 	trialDoubleWipe    = "double-wipe"    // the backup is down, then its leader loses its disk
@@ -22,18 +23,19 @@ const (
 
 var doubleKinds = []string{trialDoubleStall, trialDoubleWipe, trialDoubleWitness}
 
-// doubleFaults maps each double kind to the function that makes two nodes of a view fail, and leaves them down.
+// doubleFaults maps each kind of double fault to the function that injects it into the shard of view v. The caller
+// restarts the nodes afterwards.
 var doubleFaults = map[string]func(r trialRun, v cluster.View) error{
 	trialDoubleStall:   stallThenKill,
 	trialDoubleWipe:    stopThenLose,
 	trialDoubleWitness: stopThenLose,
 }
 
-// doubleAttempts is how often a trial takes the backup down before it fails because shards keep going alone.
+// doubleAttempts is how often a trial tries to inject a double fault. An attempt is repeated if it ends with errAlone.
 const doubleAttempts = 5
 
-// errAlone marks an attempt that was given up because a shard had no witness. That is legitimate on a machine so busy
-// that the witness is late for --alone-after.
+// errAlone marks an attempt that was abandoned because a leader was storing writes on its own disk only. That is not a
+// bug: on a busy machine, a witness may not respond within --alone-after, and the leader then continues without it.
 var errAlone = errors.New("a shard has neither an in-sync backup nor a witness")
 
 // IsDouble reports whether a trial kind makes two nodes fail. The latency budget does not apply to such a trial.
@@ -54,7 +56,7 @@ func runDoubleTrial(r trialRun) error {
 		}
 		v := views[choose(t, 0, len(views))]
 
-		// A repeated attempt is part of the same fault.
+		// Mark a repeated attempt as Heal, so that reports do not count it as another fault.
 		text := fmt.Sprintf("%s of shard %d (leader %s, backup %s)", t.Kind, v.Shard, v.Leader, v.Backup)
 		r.events <- load.Event{Kind: t.Kind, Text: text, Heal: attempt > 1, At: time.Since(r.begin)}
 
@@ -76,7 +78,8 @@ func runDoubleTrial(r trialRun) error {
 }
 
 // stallThenKill pauses a shard's backup and kills its leader, then checks that all shards are served without the
-// leader. The backup resumes either just after the kill, or so shortly before it that it is still being readmitted.
+// leader. The backup resumes either just after the kill, or just before it, so that the kill hits while the backup is
+// getting back in sync.
 func stallThenKill(r trialRun, v cluster.View) error {
 	t := r.trial
 	if err := r.site.Do(cluster.Step{Kind: cluster.FaultPause, Node: v.Backup}); err != nil {
@@ -107,8 +110,9 @@ func stallThenKill(r trialRun, v cluster.View) error {
 	return nil
 }
 
-// stopThenLose stops a shard's backup, lets the witness store writes, and then kills the witness or destroys the
-// leader's disk. It destroys no shard's only copy: if a shard is alone, it returns errAlone.
+// stopThenLose stops a shard's backup, lets the witness store writes, and then kills the witness or deletes the
+// leader's data. It never destroys the only copy of a write: if a shard has neither an in-sync backup nor a witness, it
+// returns errAlone.
 func stopThenLose(r trialRun, v cluster.View) error {
 	t := r.trial
 	plan := r.site.Plan
@@ -128,11 +132,12 @@ func stopThenLose(r trialRun, v cluster.View) error {
 
 	if t.Kind == trialDoubleWitness {
 		witness := views[v.Shard].Witness
-		if witness == "" { // the shard has moved on since v was read
+		if witness == "" { // the shard's view has changed since v was read, and needs no witness
 			return fmt.Errorf("%w: %+v", errAlone, views[v.Shard])
 		}
 
-		// The longest waits exceed an --alone-after of 1s, so that some leaders give the witness up.
+		// Keep the witness down for up to 1.3 s. That exceeds the default --alone-after of 1 s, so in some trials the
+		// leader continues without a witness.
 		err = r.site.Do(cluster.Step{Kind: cluster.FaultKill, Node: witness})
 		sleepUnless(r.quit, time.Duration(choose(t, 2, 14))*100*time.Millisecond)
 		return err
@@ -142,7 +147,8 @@ func stopThenLose(r trialRun, v cluster.View) error {
 		return err
 	}
 
-	// The leader may have gone alone since it was asked. Its neighbours may go alone from now on, but keep their disks.
+	// Check again, because the leader may have lost its witness between the last check and the kill. Other leaders may
+	// lose theirs from now on; that is safe, because their data is not deleted.
 	if err = cluster.CheckNotAlone(plan, v.Leader, v.Backup); err != nil {
 		return fmt.Errorf("%w: %w", errAlone, err)
 	}
@@ -150,8 +156,8 @@ func stopThenLose(r trialRun, v cluster.View) error {
 	return cluster.DeleteData(plan, v.Leader)
 }
 
-// witnessedViews returns the views that a running node knows, or errAlone if any running node knows a shard that is
-// alone. down is the node that is not running.
+// witnessedViews returns one running node's views of all shards. It returns errAlone if, according to any running node,
+// some shard has neither an in-sync backup nor a witness. down is the node that is not running.
 func witnessedViews(plan cluster.Plan, down string) (views []cluster.View, err error) {
 	for i, addr := range plan.Addrs {
 		if plan.Names[i] == down {
@@ -173,7 +179,8 @@ func witnessedViews(plan cluster.Plan, down string) (views []cluster.View, err e
 // reviveNodes starts the stopped nodes in the trial's random order, up to 150 ms apart, and waits until they are ready.
 func reviveNodes(r trialRun) error {
 	t := r.trial
-	if err := r.site.Do(cluster.Step{Kind: cluster.FaultLook}); err != nil { // a start would hide a crash
+	// check for crashed nodes first, because the restarts below would hide them
+	if err := r.site.Do(cluster.Step{Kind: cluster.FaultLook}); err != nil {
 		return err
 	}
 

@@ -12,12 +12,12 @@ import (
 	"tandem/bench/shutdown"
 )
 
-// KindKills is the kind of trial that alternately adds and drains a node, until each of membership.Targets has been
-// killed Trial.Kills times.
+// KindKills is the kind of trial that kills nodes during changes of the cluster. It alternately adds and drains a node,
+// until each role has been killed Trial.Kills times in each phase (see membership.Targets).
 const KindKills = "kills"
 
-// maxMisses is how many consecutive operations without a kill end a trial of KindKills. Some phases are too short to be
-// observed in a cluster with little data.
+// maxMisses is the number of consecutive operations without a kill after which a KindKills trial gives up. In a cluster
+// with little data, some phases of an operation are too short to be hit.
 const maxMisses = 10
 
 // IsResize reports whether a kind of trial changes the cluster's nodes.
@@ -25,8 +25,8 @@ func IsResize(kind string) bool {
 	return kind == membership.Add || kind == membership.Drain || kind == membership.Replace || kind == KindKills
 }
 
-// PlanResize returns one round with a trial for each kind of operation, followed by one of KindKills if kills is not 0.
-// rest is the time before each operation, and the time that a drained node gets to free its space.
+// PlanResize returns one round of trials: one for each entry of kinds, followed by a KindKills trial if kills is not 0.
+// rest is the pause before each operation, and also the time that a drained node gets to free its space.
 func PlanResize(kinds []string, kills int, rest time.Duration, seed uint64) []Trial {
 	random := rand.New(rand.NewPCG(seed, 0x2e51))
 
@@ -42,7 +42,8 @@ func PlanResize(kinds []string, kills int, rest time.Duration, seed uint64) []Tr
 	return trials
 }
 
-// runResizeTrial runs a trial's operations. Each of them ends with an event that has its result.
+// runResizeTrial adds, drains or replaces a node, repeatedly in a KindKills trial. After each operation it sends an
+// event with the result.
 func runResizeTrial(r trialRun) error {
 	t := r.trial
 	sleepUnless(r.quit, t.Quiet)

@@ -21,9 +21,9 @@ type Trial struct {
 	Lasts time.Duration // duration of the fault
 	Order []int         // node indexes in random order, for faults that affect all nodes
 	Draw  uint64        // random bits that select the variant of a disk, noisy, double or resize trial
-	Kills int           // for KindKills: how often each role is killed in each phase
+	Kills int           // for KindKills: how often each entry of membership.Targets is killed
 
-	// The remaining fields are set only in a rolling upgrade, and EndRound also by PlanResize.
+	// The remaining fields are set only in a rolling upgrade, except that PlanResize also sets EndRound.
 	Stop     string // how the process is stopped: cluster.FaultKill or cluster.FaultTerm
 	Bin      string // the directory of the binary with which the process is restarted
 	EndRound bool   // the round ends after this trial, and all data is checked

@@ -19,8 +19,8 @@ func TestUpgradePlanKillsInEveryMixedState(t *testing.T) {
 			runs[node] = "old"
 		}
 
-		killed := map[string]bool{} // by state
-		wiped := map[string]bool{}  // by version
+		killed := map[string]bool{} // keyed by the versions that the processes run
+		wiped := map[string]bool{}  // keyed by the version of the wiped node
 		for _, step := range PlanUpgrade(UpgradeRounds(nodes, true), "old", "new", 1, 0) {
 			kind := strings.TrimSuffix(step.Kind, " "+GatewayName)
 			if changes := step.Bin != runs[step.Node]; changes != (kind == trialUpgrade || kind == trialRollback) {

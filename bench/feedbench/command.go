@@ -20,18 +20,19 @@ import (
 type Command struct {
 	Rate     float64       `help:"Writes per second while latencies are measured." default:"2000"`
 	Duration time.Duration `help:"Length of each measurement of latency." default:"10s"`
-	Users    uint64        `help:"Number of users to create at the full rate, with and without a consumer." default:"300000"`
+	Users    uint64        `help:"Number of users to create as fast as possible, with and without a consumer." default:"300000"`
 	Delivery time.Duration `help:"Limit for the 99th percentile of the time from a write's acknowledgement to its delivery." default:"50ms"`
-	Budget   time.Duration `help:"Latency that no request may exceed beside a slow consumer." default:"250ms"`
+	Budget   time.Duration `help:"Latency that no request may exceed while a slow consumer reads the feed." default:"250ms"`
 	Nodes    int           `help:"Number of nodes." default:"3"`
-	Bin      string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Bin      string        `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 	Dir      string        `help:"The cluster's data directory (default: tandem-feed in the temporary directory)." type:"path"`
 }
 
-// maxLag is how long after the last write a consumer that has kept up may take to receive it.
+// maxLag is the longest time after the last write's acknowledgement until a consumer must have received that write. A
+// later delivery means that the consumer did not keep up.
 const maxLag = time.Second
 
-// Run starts a cluster, prints the measurements, and returns a verdict if one misses its target.
+// Run starts a cluster and prints the measurements. If one misses its target, Run returns the verdict as an error.
 func (c Command) Run(notice shutdown.Notice) error {
 	err := cmp.Or(
 		limits.CheckRange("--rate", c.Rate, 1, 100_000),
@@ -74,7 +75,8 @@ func (c Command) Run(notice shutdown.Notice) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%-28s %.0f writes/s without a consumer, %.0f with one, which had the last write after %v\n", "full rate",
+	fmt.Printf("%-28s %.0f writes/s without a consumer, %.0f with one, "+
+		"which received the last write %v after its acknowledgement\n", "full rate",
 		full.without, full.with, load.RoundDuration(full.lag))
 
 	copied, took, err := measureCopy(s)
@@ -92,19 +94,19 @@ func (c Command) Run(notice shutdown.Notice) error {
 
 	var missed []string
 	if percentile(delivery, 0.99) > c.Delivery {
-		missed = append(missed, fmt.Sprintf("the 99th percentile of delivery exceeds %v", c.Delivery))
+		missed = append(missed, fmt.Sprintf("the 99th percentile of the delivery time exceeds %v (--delivery)", c.Delivery))
 	}
 	if full.lag > maxLag {
 		missed = append(missed, fmt.Sprintf("at the full rate, the consumer was more than %v behind", maxLag))
 	}
 	if slowed.failed > 0 || percentile(slowed, 1) > c.Budget {
-		missed = append(missed, fmt.Sprintf("beside a slow consumer, a write failed or exceeded %v", c.Budget))
+		missed = append(missed, fmt.Sprintf("a write failed or exceeded %v while a slow consumer read the feed", c.Budget))
 	}
 
 	return conclude(missed)
 }
 
-// conclude prints the verdict, and returns it if a target was missed.
+// conclude prints the verdict. If a target was missed, it also returns the verdict as an error.
 func conclude(missed []string) error {
 	if len(missed) == 0 {
 		fmt.Println(verdict.Summaries[verdict.ExitPass])

@@ -10,9 +10,9 @@ import (
 	"tandem/gateway/client"
 )
 
-// consumer is a feed that follows from now on, in the background.
+// consumer reads the change feed in the background, starting with the writes made after it connects.
 type consumer struct {
-	until  chan time.Time // send a time to end the feed once it has every write that was acknowledged before then
+	until  chan time.Time // receives a time; the consumer stops once it has all writes acknowledged before that time
 	result chan consumed
 	stop   context.CancelFunc
 }
@@ -20,12 +20,12 @@ type consumer struct {
 // consumed is what a consumer has received.
 type consumed struct {
 	writes   int
-	arrivals map[string]time.Time // by user id, if requested
+	arrivals map[string]time.Time // when each write arrived, by user id; only if recordArrivals was set
 	last     time.Time            // when the last write arrived
 	err      error
 }
 
-// startConsumer returns once the consumer's feed has begun.
+// startConsumer starts a consumer, and returns once it has connected to the feed.
 func startConsumer(url string, recordArrivals bool) (consumer, error) {
 	gateway, err := client.New(client.Flags{Gateway: url}, 0)
 	if err != nil {
@@ -77,7 +77,7 @@ func consume(ctx context.Context, gateway client.Client, recordArrivals bool, co
 	return got
 }
 
-// startSlowConsumer requests a copy of all users, and reads one byte of it a second until ctx ends.
+// startSlowConsumer requests a feed that starts with a copy of all users, and reads one byte per second until ctx ends.
 func startSlowConsumer(ctx context.Context, url string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+api.FeedPath+"?follow=true", nil)
 	if err != nil {

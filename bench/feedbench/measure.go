@@ -12,7 +12,7 @@ import (
 	"tandem/gateway/client"
 )
 
-// measureRequests returns the latencies of writes at the fixed rate, optionally beside a slow consumer.
+// measureRequests returns the latencies of writes at --rate, optionally while a slow consumer reads the feed.
 func measureRequests(s setup, seed uint64, withSlowConsumer bool) (latencies, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -28,8 +28,8 @@ func measureRequests(s setup, seed uint64, withSlowConsumer bool) (latencies, er
 	return requestLatencies(writes), err
 }
 
-// measureDelivery returns the latencies of writes at the fixed rate, and the time from each acknowledgement until a
-// consumer has the write. A write that is delivered before its acknowledgement counts as 0.
+// measureDelivery returns the latencies of writes at --rate, and for each write the time from its acknowledgement until
+// a consumer receives it. That time counts as 0 if the delivery comes first.
 func measureDelivery(s setup, seed uint64) (requests, delivery latencies, err error) {
 	c, err := startConsumer(s.url, true)
 	if err != nil {
@@ -52,7 +52,7 @@ func measureDelivery(s setup, seed uint64) (requests, delivery latencies, err er
 		switch {
 		case w.acked.IsZero():
 		case !delivered:
-			return requests, delivery, fmt.Errorf("the feed caught up without the acknowledged create of %s", w.id)
+			return requests, delivery, fmt.Errorf("the feed never delivered the acknowledged create of %s", w.id)
 		default:
 			delivery.sorted = append(delivery.sorted, max(0, arrived.Sub(w.acked)))
 		}
@@ -107,7 +107,8 @@ func fill(s setup, seed, users uint64) (float64, error) {
 	return float64(users) / time.Since(c.Start).Seconds(), err
 }
 
-// measureCopy reads an initial copy, and returns its number of users and how long it took.
+// measureCopy reads the copy of all users with which a feed can start. It returns the number of users and how long the
+// copy took.
 func measureCopy(s setup) (users int, took time.Duration, err error) {
 	gateway, err := client.New(client.Flags{Gateway: s.url}, 0)
 	if err != nil {

@@ -14,21 +14,22 @@ import (
 	"tandem/bench/workload"
 )
 
-// writers is the most writes in flight. A write that has to wait for one counts the wait as latency.
+// writers is the maximum number of writes in flight. If a write has to wait because of this limit, the wait counts as
+// part of its latency.
 const writers = 256
 
 // setup is what all measurements share.
 type setup struct {
 	url   string
 	rate  float64
-	count int // the writes in a measurement of latency
+	count int // the number of writes in each measurement of latency
 	early <-chan struct{}
 }
 
 // write is the outcome of one create.
 type write struct {
 	id         string
-	due, acked time.Time // acked is zero if the write failed
+	due, acked time.Time // the scheduled start, and the acknowledgement; acked is zero if the write failed
 }
 
 // latencies are the results of one measurement.
@@ -37,7 +38,7 @@ type latencies struct {
 	failed int
 }
 
-// percentile returns the latency that the fraction p does not exceed, or 0 if nothing was measured.
+// percentile returns the p-quantile of the latencies, for p from 0 to 1, or 0 if nothing was measured.
 func percentile(l latencies, p float64) time.Duration {
 	if len(l.sorted) == 0 {
 		return 0
@@ -103,7 +104,7 @@ func create(client *http.Client, url string, user workload.User, due time.Time) 
 	return w
 }
 
-// requestLatencies returns the time from each write's place in the schedule to its acknowledgement.
+// requestLatencies returns the time from each write's scheduled start to its acknowledgement.
 func requestLatencies(writes []write) (l latencies) {
 	for _, w := range writes {
 		if w.acked.IsZero() {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	batchSize      = 256                   // most events, sends or dials per iteration, so none starves the rest
+	batchSize      = 256                   // max events, sends or dials per iteration, so that none starves the others
 	connectTimeout = 3 * time.Second       // longest wait for all connections before the load starts anyway
 	sweepInterval  = 50 * time.Millisecond // how often timeouts are checked and failed dials retried
 	maxLag         = 50 * time.Millisecond // a request that is overdue by more than this is skipped
@@ -31,7 +31,7 @@ type loop struct {
 	undialed []int
 	ended    []int // indexes of the connections to be closed at the end of this iteration
 	inFlight int
-	started  uint64 // requests so far
+	started  uint64 // the number of requests started so far
 
 	next     uint64        // index of the next request in an open loop's schedule
 	finished bool          // no more requests will be sent

@@ -22,12 +22,13 @@ import (
 // pollInterval is how often the gateway is asked whether the indexes are ready.
 const pollInterval = 250 * time.Millisecond
 
-// loadFlags describe the load during the backfill, with the defaults of "bench run". It has its own users.
+// loadFlags describe the load that runs during the backfill, with the defaults of "bench run". That load creates users
+// separate from those that are queried.
 var loadFlags = load.Flags{Records: 1000, Seed: 1, Connections: connections, KeepAlive: true, Timeout: time.Second,
 	Budget: 250 * time.Millisecond, MaxStall: 100 * time.Millisecond, Settle: settle, CheckTimeout: 20 * time.Second}
 
 // measureBackfill creates the indexes while the cluster is under load, prints the result, and returns the verdict of
-// the load. It then deletes the load's users, so that the size of each group is known.
+// the load. It then deletes the users that the load created, so that the queries can predict the size of each group.
 func measureBackfill(c queriesCommand, service target.Service, client target.Client) (verdict.Verdict, error) {
 	list, err := load.ReadIndexes(client)
 	if err != nil {
@@ -57,7 +58,7 @@ func measureBackfill(c queriesCommand, service target.Service, client target.Cli
 	}
 
 	flags := loadFlags
-	flags.Out = os.TempDir() // for the drawing of a history that is not linearizable
+	flags.Out = os.TempDir() // where Assess writes its HTML page if a history is not linearizable
 	r := report.Assess(outcome, job, flags, began)
 	latencies, _ := report.RunHistograms(outcome.Tally.Groups)
 	p99 := load.Microseconds(latencies.ValueAtQuantile(99))
@@ -72,7 +73,7 @@ func measureBackfill(c queriesCommand, service target.Service, client target.Cli
 func createIndexes(c target.Client, quit <-chan struct{}) error {
 	client := &http.Client{Transport: c.HTTP.Transport, Timeout: settle}
 	for _, name := range shard.IndexNames {
-		// A few users project a size that would be refused.
+		// Without force, the gateway rejects an index whose projected size is too large relative to the users.
 		url := c.URL + load.IndexesPath + "/" + name + "?force=true"
 		_, err := send(client, http.MethodPut, url)
 		for began := time.Now(); errors.Is(err, errUnavailable) && time.Since(began) < settle && !shutdown.Requested(quit); {

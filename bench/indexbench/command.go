@@ -27,23 +27,23 @@ type queriesCommand struct {
 	target.AccessFlags
 	Records   uint64        `help:"Number of users to create, unless the cluster has them already." default:"1000000"`
 	Rest      time.Duration `help:"Pause before the backfill and before the queries, in which compactions finish." default:"5s"`
-	LoadRate  float64       `name:"load-rate" help:"Operations per second of the mix crud during the backfill." default:"500"`
+	LoadRate  float64       `name:"load-rate" help:"Operations per second of the background load (the mix crud) during the backfill." default:"500"`
 	Rate      float64       `help:"Email lookups per second." default:"1000"`
-	GroupRate float64       `name:"group-rate" help:"Counts, and then first pages, of groups per second." default:"50"`
+	GroupRate float64       `name:"group-rate" help:"Queries by group per second: first counts of a group's users, then first pages of them." default:"50"`
 	Duration  time.Duration `help:"How long each kind of query is measured." default:"20s"`
-	Target    string        `aliases:"url" help:"URL of a gateway (default: start a local cluster). The users and the indexes stay."`
+	Target    string        `aliases:"url" help:"URL of a gateway (default: start a local cluster). The created users and indexes are not removed afterwards."`
 	Nodes     int           `help:"Number of nodes of the local cluster (default: 3)."`
-	Bin       string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Bin       string        `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 	Dir       string        `help:"The local cluster's data directory (default: tandem-index in the temporary directory)." type:"path"`
 	Reuse     bool          `help:"Start the local cluster with the data that an earlier run left in --dir."`
 }
 
 const (
-	usersSeed = 1 // the default of "bench fill", so that its users can be queried
+	usersSeed = 1 // the default seed of "bench fill", so that users created by that command can be queried
 	maxRate   = 100_000
 )
 
-// Run prints the measurements, and returns a verdict if a response is wrong or a target is missed.
+// Run prints the measurements. If a response is wrong or a target is missed, it returns the verdict as an error.
 func (c queriesCommand) Run(notice shutdown.Notice) error {
 	service, err := target.NewService("--target", cmp.Or(c.Target, target.LocalURL), c.AccessFlags, target.DialectFlags{})
 	if err = cmp.Or(err, checkQueries(c)); err != nil {
@@ -78,7 +78,7 @@ func (c queriesCommand) Run(notice shutdown.Notice) error {
 	if err = cmp.Or(err, rest(c.Rest, notice.Early)); err != nil {
 		return err
 	}
-	fmt.Printf("%-12s %d of bench in %d groups, %d others\n", "users", users.records, workload.Groups, users.others)
+	fmt.Printf("%-12s %d created by bench in %d groups, %d others\n", "users", users.records, workload.Groups, users.others)
 	fmt.Printf("%-12s %s\n", "indexes", load.EnabledIndexes(service))
 
 	verdicts := []verdict.Verdict{backfilled}
@@ -125,7 +125,8 @@ func rest(d time.Duration, early <-chan struct{}) error {
 // precedence lists the exit codes of failed measurements, the most important first.
 var precedence = []int{verdict.ExitWrong, verdict.ExitLagged, verdict.ExitBudget, verdict.ExitAssert}
 
-// conclude prints the most important verdict with the reasons of all, and returns it unless it is a pass.
+// conclude combines verdicts: it takes the most important exit code and the reasons of all. It prints the result, and
+// returns it as an error unless it is a pass.
 func conclude(verdicts []verdict.Verdict) error {
 	var reasons []string
 	summaries := map[int]string{}

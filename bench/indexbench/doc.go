@@ -1,3 +1,3 @@
-// Package indexbench is "bench index", which measures the secondary indexes: their backfill, their queries, and what
-// they cost a write.
+// Package indexbench is "bench index", which measures the secondary indexes: their backfill, their queries, and how
+// much they slow down writes.
 package indexbench

@@ -100,7 +100,7 @@ func TestVariantsAreComparedByTheirMedians(t *testing.T) {
 	outlier[1][0].rate = 10
 
 	text, verdicts := compareVariants([]round{good, outlier, good})
-	missed := []string{"update, indexes email,group: the throughput is below 0.88 of that without"}
+	missed := []string{"update, indexes email,group: the throughput is below 0.88 times that without indexes"}
 	if len(verdicts) != 1 || !slices.Equal(verdicts[0].Reasons, missed) || !strings.Contains(text, "0.10 to 0.96") {
 		t.Errorf("got %#v, want only %q, and the range of the rounds in:%s", verdicts, missed, text)
 	}

@@ -15,15 +15,16 @@ import (
 	"tandem/bench/verdict"
 )
 
-// connections is the most queries in flight. A query that has to wait for one counts the wait as latency.
+// connections is the maximum number of queries in flight. If a query has to wait because of this limit, the wait counts
+// as part of its latency.
 const connections = 256
 
 var errUnavailable = errors.New("503 Service Unavailable")
 
 // measurement is the result of the queries of one kind.
 type measurement struct {
-	latencies     []time.Duration // sorted; from each query's place in the schedule
-	lags          []time.Duration // sorted; how late the generator was for each query
+	latencies     []time.Duration // sorted; measured from each query's scheduled start
+	lags          []time.Duration // sorted; how far behind schedule each query was sent
 	failed, wrong []string
 }
 
@@ -102,7 +103,7 @@ func send(client *http.Client, method, url string) ([]byte, error) {
 	return body, err
 }
 
-// percentile returns the time that the fraction p of some sorted times does not exceed.
+// percentile returns the p-quantile of the sorted times, for p from 0 to 1.
 func percentile(sorted []time.Duration, p float64) time.Duration {
 	return sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]
 }
@@ -115,8 +116,8 @@ func measurementText(m measurement) string {
 		load.RoundDuration(percentile(m.lags, 0.99)))
 }
 
-// judgeQueries returns the verdict of a measurement. A missed target is inconclusive if the generator's own delay
-// would have been enough to miss it.
+// judgeQueries returns the verdict of a measurement. The verdict is inconclusive if the load generator's delay in
+// sending the queries by itself exceeds the target.
 func judgeQueries(kind queryKind, m measurement) verdict.Verdict {
 	code, reason := verdict.ExitBudget, ""
 

@@ -12,7 +12,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// The targets for the 99th percentile.
+// The targets for the 99th percentile of the queries' latency.
 const (
 	emailTarget = 10 * time.Millisecond
 	groupTarget = 20 * time.Millisecond
@@ -27,7 +27,8 @@ type query struct {
 	want workload.User
 }
 
-// queryKind is one measurement. Its queries are all about a random user, or about that user's group.
+// queryKind describes one kind of query to measure. Each query picks a random user, and asks for that user's email or
+// group.
 type queryKind struct {
 	name   string
 	rate   float64
@@ -36,7 +37,7 @@ type queryKind struct {
 	check  func(users *census, want workload.User, body []byte) (mismatch string)
 }
 
-// queryKinds returns the measurements in their order.
+// queryKinds returns the kinds of query in the order in which they are measured.
 func queryKinds(c queriesCommand) []queryKind {
 	return []queryKind{
 		{"email", c.Rate, emailTarget, emailPath, checkEmail},
@@ -61,7 +62,8 @@ func pagePath(u workload.User) string {
 	return fmt.Sprintf("/api/user?group=%d&limit=%d", u.Group, pageSize)
 }
 
-// checkEmail expects the user, and no other unless the cluster has users that bench does not know.
+// checkEmail checks the response to a lookup by email, and returns the mismatch or "". The response must contain want.
+// It may contain further users with that email only if the cluster has users that bench did not create.
 func checkEmail(users *census, want workload.User, body []byte) string {
 	var found []workload.User
 	err := json.Unmarshal(body, &found)
@@ -74,7 +76,7 @@ func checkEmail(users *census, want workload.User, body []byte) string {
 	return ""
 }
 
-// checkCount expects the size of the user's group.
+// checkCount checks that a count equals the size of want's group, and returns the mismatch or "".
 func checkCount(users *census, want workload.User, body []byte) string {
 	var found struct{ Count uint64 }
 	err := json.Unmarshal(body, &found)
@@ -86,7 +88,7 @@ func checkCount(users *census, want workload.User, body []byte) string {
 	return ""
 }
 
-// checkPage expects as many distinct users of the group as fit on a page.
+// checkPage checks that a page has distinct users of want's group, as many as fit, and returns the mismatch or "".
 func checkPage(users *census, want workload.User, body []byte) string {
 	var found []workload.User
 	if err := json.Unmarshal(body, &found); err != nil {
@@ -96,7 +98,7 @@ func checkPage(users *census, want workload.User, body []byte) string {
 	seen := make(map[string]bool, len(found))
 	for _, u := range found {
 		if u.Group != want.Group || seen[u.ID] {
-			return fmt.Sprintf("%+v is of another group, or is listed twice", u)
+			return fmt.Sprintf("%+v belongs to another group, or is listed twice", u)
 		}
 		seen[u.ID] = true
 	}

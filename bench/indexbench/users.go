@@ -15,14 +15,14 @@ import (
 // settle is how long requests that prepare a measurement are retried.
 const settle = 30 * time.Second
 
-// census is what the queries should find.
+// census describes the users in the cluster, from which the expected results of the queries follow.
 type census struct {
-	records uint64                  // the users of usersSeed
-	groups  [workload.Groups]uint64 // how many of them each group has
-	others  uint64                  // further users, which may have any email and group
+	records uint64                  // the number of users generated from usersSeed
+	groups  [workload.Groups]uint64 // the number of those users in each group
+	others  uint64                  // the number of other users, which may have any email and group
 }
 
-// fill creates the first users of usersSeed, unless the last of them exists.
+// fill creates users 0 to records-1 of usersSeed. It does nothing if the last of them exists from an earlier run.
 func fill(c target.Client, records uint64) error {
 	if ready := load.AwaitCount(c, time.Now().Add(settle)); ready.Err != nil {
 		return ready.Err
@@ -31,7 +31,7 @@ func fill(c target.Client, records uint64) error {
 	last := workload.Operation{Kind: workload.OpGet, User: workload.User{ID: workload.MakeUser(usersSeed, records-1).ID}}
 	switch s := target.Send(c, last, "", 0); {
 	case s.Failed:
-		return fmt.Errorf("look for the users of an earlier run: %s%s", s.Err, s.Detail)
+		return fmt.Errorf("check whether an earlier run created the users: %s%s", s.Err, s.Detail)
 	case s.Status == http.StatusOK:
 		return nil
 	}
@@ -58,7 +58,7 @@ func takeCensus(c target.Client, records uint64) (census, error) {
 	return users, nil
 }
 
-// deleteUsers deletes users by id. One that remains only counts among the others in a census.
+// deleteUsers deletes users by id. It ignores failures, because a user that remains is merely counted in census.others.
 func deleteUsers(c target.Client, users map[string]workload.User) error {
 	slots := make(chan struct{}, load.Workers)
 	for id := range users {

@@ -29,36 +29,38 @@ type writesCommand struct {
 	Connections int           `help:"Number of connections, each with one write in flight." default:"64"`
 	Records     uint64        `help:"Number of users to create first; the updates change these." default:"50000"`
 	Nodes       int           `help:"Number of nodes." default:"3"`
-	Bin         string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Bin         string        `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 	Dir         string        `help:"The clusters' data directory (default: tandem-index-writes in the temporary directory)." type:"path"`
 }
 
-// variant is a set of indexes, and the share of the throughput without indexes that it must reach.
+// variant is a set of indexes and its target: the minimum write throughput, as a share of the throughput without
+// indexes.
 type variant struct {
 	indexes  string
 	minRatio float64
 }
 
-// variants are the clusters of a round. The first is the baseline.
+// variants are the sets of indexes to compare; each round starts a cluster for each. The first is the baseline.
 var variants = [...]variant{{"", 0}, {"email", 0.95}, {"email,group", 0.88}}
 
 // writeKinds are the loads that each cluster gets, in order.
 var writeKinds = [...]string{workload.OpCreate, workload.OpUpdate}
 
-// maxBusy is the share of the time that the generator may be busy, without being the limit of the throughput.
+// maxBusy is the largest share of the time for which the load generator may be busy. Above it, the generator rather
+// than the cluster may have limited the throughput.
 const maxBusy = 0.9
 
 // throughput is the result of one load.
 type throughput struct {
 	rate float64 // successful writes per second
-	cpu  float64 // µs per successful write, of the nodes and the gateway together
-	busy float64 // see httpload.Result
+	cpu  float64 // µs of CPU time per successful write, for the nodes and the gateway together
+	busy float64 // the share of the time in which the load generator was busy
 }
 
-// round has the results by variant and kind of write.
+// round holds the results of one round, indexed like variants and then like writeKinds.
 type round [len(variants)][len(writeKinds)]throughput
 
-// Run prints the throughput of each variant, and returns a verdict if one misses its target.
+// Run prints the throughput with each set of indexes. If one misses its target, Run returns the verdict as an error.
 func (c writesCommand) Run(notice shutdown.Notice) error {
 	files, filesErr := limits.MaxOpenFiles()
 	_, _, connectionsErr := limits.Connections(c.Connections, limits.BaseFiles, files)
@@ -108,7 +110,7 @@ func measureWrites(c writesCommand, indexes string, notice shutdown.Notice) ([le
 	defer client.Close()
 	client.Early = notice.Early
 
-	// A write costs less before its shard's backup is in sync.
+	// Wait for the backups, because writes are cheaper while a backup is not in sync, which would inflate the result.
 	if err := cluster.AwaitSync(own.Plan.Addrs, cluster.StartLimit); err != nil {
 		return results, err
 	}
@@ -142,8 +144,9 @@ func measureWrites(c writesCommand, indexes string, notice shutdown.Notice) ([le
 	return results, nil
 }
 
-// appendWrite appends request number n. A create adds a user after the first records. An update changes the email and
-// the group of one of those. Generated users have no character that JSON would escape.
+// appendWrite appends HTTP request number n to b. Users 0 to records-1 exist already: a create adds a user beyond them,
+// and an update changes the email and the group of one of them. The JSON needs no escaping, because generated users
+// contain no special characters.
 func appendWrite(b []byte, kind string, records, n uint64) []byte {
 	var body string
 	method := "POST"
@@ -165,7 +168,7 @@ func appendWrite(b []byte, kind string, records, n uint64) []byte {
 		"Content-Length: %d\r\n\r\n%s", method, len(body), body)
 }
 
-// compareVariants returns a table of the medians over all rounds, and a verdict for each target that they miss.
+// compareVariants returns a table of the medians over all rounds, and a verdict for each target that a median misses.
 func compareVariants(rounds []round) (string, []verdict.Verdict) {
 	var b strings.Builder
 	var verdicts []verdict.Verdict
@@ -196,7 +199,8 @@ func compareVariants(rounds []round) (string, []verdict.Verdict) {
 				verdicts = append(verdicts, verdict.Verdict{Code: verdict.ExitLagged, Reasons: []string{reason}})
 			}
 			if t.rate < one.minRatio*base.rate {
-				reason := fmt.Sprintf("%s, indexes %s: the throughput is below %v of that without", kind, name, one.minRatio)
+				reason := fmt.Sprintf("%s, indexes %s: the throughput is below %v times that without indexes",
+					kind, name, one.minRatio)
 				verdicts = append(verdicts, verdict.Verdict{Code: verdict.ExitAssert, Reasons: []string{reason}})
 			}
 		}

@@ -183,7 +183,7 @@ local function dissect_frame(tvb, pinfo, root)
 end
 
 function proto.dissector(tvb, pinfo, root)
-  if tvb(0, 1):uint() ~= 0xce then return 0 end -- a text command
+  if tvb(0, 1):uint() ~= 0xce then return 0 end -- not a frame header, so this is a text command
   pinfo.cols.info:clear()
   dissect_tcp_pdus(tvb, root, 5, function(buffer, _, at) return 5 + buffer(at + 1, 4):uint() end, dissect_frame)
   return tvb:len()

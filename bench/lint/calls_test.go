@@ -9,11 +9,13 @@ import (
 	"strings"
 )
 
-// This file builds the static call graph. A function value is followed through variables, arguments and slices that a
-// loop runs in order, and counts as called wherever that happens synchronously. A function value that is looked up by
-// key, stored in a struct, returned or registered with a library is a handler: it becomes a root of the graph.
+// This file builds the static call graph. It tracks a function value through variables, through arguments, and through
+// slices that a loop runs in order. The value counts as called at each place that calls it synchronously. A function
+// value that is looked up by key, stored in a struct, returned or registered with a library is a handler: it becomes a
+// root of the graph.
 //
-// A function literal that is called synchronously adds no level of its own. Its calls belong to whoever runs it.
+// A function literal that is called synchronously adds no level of depth. The calls in its body count as calls by the
+// function that runs it.
 
 // asyncLibraries lists the library packages and functions that keep a function argument and call it later. All others
 // are assumed to call it before they return.
@@ -28,20 +30,22 @@ type function struct {
 	pkg  string
 	pos  token.Pos
 
-	object  *types.Func // nil unless declared
-	body    ast.Node    // nil once it has been analyzed
+	object  *types.Func // nil unless this is a declared function
+	body    ast.Node    // nil once the body has been analyzed
 	inlined bool
 	root    bool
-	startUp bool // an initializer of a package variable
+	startUp bool // this is the initializer of a package variable
 
-	calls     []call
-	callbacks map[*types.Var][]*function // the function parameters that it calls, each with the functions through which the call passes
+	calls []call
+	// callbacks has a key for each parameter of function type that this function calls. The value lists the functions
+	// through which the parameter is passed on before it is called.
+	callbacks map[*types.Var][]*function
 }
 
 // call is an edge of the call graph.
 type call struct {
 	pos    token.Pos
-	via    []*function // functions that received the callee as an argument and stand between it and the caller
+	via    []*function // the functions through which the caller passed the callee as an argument before it was called
 	callee *function
 	inline bool // the compiler can inline this call: it is neither a goroutine nor a call through an interface
 }
@@ -210,7 +214,8 @@ func (g *callGraph) origins(e ast.Expr, seen map[*types.Var]bool) []ast.Expr {
 	case *ast.IndexListExpr:
 		sources = append(sources, x.X)
 	case *ast.IndexExpr:
-		// Follow an instance of a generic function, or a table that a loop runs in order. Any other index selects a handler.
+		// Follow an index expression if it instantiates a generic function, or indexes a table with a loop counter. Any
+		// other index selects a handler, which is a root of its own.
 		if isFunction(g.info.TypeOf(x.X)) || g.counters[g.variable(x.Index)] {
 			sources = append(sources, x.X)
 		}
@@ -236,7 +241,7 @@ func isKeyed(literal *ast.CompositeLit) bool {
 	return keyed
 }
 
-// analyze finds the calls of a function, unless that has been done or is in progress.
+// analyze finds the calls that a function makes. It does nothing if the analysis of f has already begun.
 func (g *callGraph) analyze(f *function) {
 	if body := f.body; body != nil {
 		f.body = nil
@@ -252,7 +257,7 @@ func (g *callGraph) walk(at site, body ast.Node) {
 	ast.Inspect(body, func(n ast.Node) bool {
 		switch x := n.(type) {
 		case *ast.FuncLit:
-			return false // walked where it is called
+			return false // invoke walks a literal's body at the place that calls it
 		case *ast.GoStmt:
 			start := site{caller: at.caller, via: at.via, goroutine: true}
 			if !awaited[x] {
@@ -307,7 +312,7 @@ func (g *callGraph) recordCall(at site, c *ast.CallExpr) {
 			if isFunction(argType) && !isAsync(object) {
 				g.invoke(site{caller: at.caller, via: at.via, library: true}, arg, arg.Pos())
 			}
-		case literal: // the callee is unknown
+		case literal: // the callee is unknown, so assume that it calls the literal
 			g.invoke(site{caller: at.caller, via: at.via}, arg, arg.Pos())
 		}
 	}
@@ -366,7 +371,7 @@ func (g *callGraph) invoke(at site, e ast.Expr, pos token.Pos) {
 	}
 }
 
-// recordCallback records that a variable is called, if it is a parameter of the caller.
+// recordCallback records that the calling function calls v, provided that v is one of its parameters.
 func (at site) recordCallback(v *types.Var) {
 	f := at.caller
 	if f.object == nil || !slices.Contains(slices.Collect(f.object.Signature().Params().Variables()), v) {
@@ -421,7 +426,7 @@ func (g *callGraph) addLiteralRoots(p sourcePackage) {
 	}
 }
 
-// markHandlers makes a root of each function that is used as a value for which no call was found.
+// markHandlers makes a root of each function that is used as a value, if no call of that value was found.
 func (g *callGraph) markHandlers(p sourcePackage) {
 	for n := range p.nodes() {
 		if id, ok := n.(*ast.Ident); ok && !g.called[id] {

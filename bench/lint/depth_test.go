@@ -13,8 +13,8 @@ const maxDepth = 3
 // kongMethods are the methods that kong calls on a command or its flags.
 var kongMethods = []string{"Run", "Validate", "BeforeReset", "BeforeResolve", "BeforeApply", "AfterApply", "AfterRun"}
 
-// isStartUp reports whether the chains from a root are start-up code or part of a command-line tool. All other roots
-// are goroutines, handlers and Step functions, whose chains are serving code.
+// isStartUp reports whether the call chains from a root of the call graph are start-up code or part of a command-line
+// tool. All other roots are goroutines, handlers and Step functions, whose chains are serving code.
 func isStartUp(f *function) bool {
 	if f.startUp || isTool(f.pkg) || isDial(f) {
 		return true
@@ -48,7 +48,8 @@ func (c call) counts() bool {
 	return !(c.inline && c.callee.inlined && leaf) && !isStep(c.callee) && !isDial(c.callee)
 }
 
-// extend returns a chain with some more functions. In start-up code, a call into another package starts a new chain.
+// extend returns a copy of a call chain with more functions appended. In start-up code, a call into another package
+// starts a new chain.
 func extend(chain []*function, startUp bool, more ...*function) []*function {
 	chain = slices.Clone(chain)
 	for _, f := range more {
@@ -60,8 +61,9 @@ func extend(chain []*function, startUp bool, more ...*function) []*function {
 	return chain
 }
 
-// depthSearch visits each function once for every depth, and for every package whose chains reach it. A long chain from
-// one package therefore does not hide a shorter one from another.
+// depthSearch is the state of the search for call chains that are too deep. It visits a function once for each
+// combination of depth and starting package, so that a long chain from one package does not hide a shorter violation
+// from another.
 type depthSearch struct {
 	graph    *callGraph
 	visited  map[visit]bool

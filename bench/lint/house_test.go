@@ -45,7 +45,7 @@ func TestHouseRules(t *testing.T) {
 
 	found = slices.DeleteFunc(sortFindings(found), func(f finding) bool { return !f.matches(*only) })
 	for _, f := range found {
-		fmt.Println(f) // t.Error would put its own position first
+		fmt.Println(f) // not t.Error, which would prefix the finding's position with that of this line
 	}
 	if len(found) > 0 {
 		t.Errorf("got %d findings, want none", len(found))

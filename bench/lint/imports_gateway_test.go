@@ -1,6 +1,6 @@
 package lint
 
-// gatewayBase is what the server's packages may import.
+// gatewayBase is what the packages of the gateway's server may import.
 var gatewayBase = []string{"wire/...", "shard", "shard/admit", "shard/feed"}
 
 var gatewayRows = map[string]row{

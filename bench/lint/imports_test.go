@@ -13,7 +13,7 @@ import (
 // row describes one package: its kind and what it may import.
 type row struct {
 	pure bool // no clock, I/O, randomness, goroutines or atomics
-	tool bool // never serves requests, so even its goroutines count as start-up code; implied under bench
+	tool bool // never serves requests, so even its goroutines count as start-up code; always true under bench/
 
 	imports   []string // permitted packages of this module; "wire/..." means wire and everything below it
 	libraries []string // permitted entries of restrictedLibraries

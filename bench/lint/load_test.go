@@ -20,9 +20,10 @@ import (
 
 const (
 	modulePath = "tandem"
-	root       = "../.." // of the repository, relative to this directory
+	root       = "../.." // the repository's root, relative to this directory
 
-	// peersModule is the directory of a second module, whose import paths continue those of the first.
+	// peersModule is the directory of a second Go module. Its import paths are those that it would have in the main
+	// module.
 	peersModule = "bench/peers"
 )
 

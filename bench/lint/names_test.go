@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// foreignWords look like identifiers but are not.
+// foreignWords are mixed-case words that look like identifiers but are not.
 var foreignWords = map[string]bool{"OpenTelemetry": true, "PowerShell": true,
 	"LogData": true, "PacificA": true, "HdrHistogram": true, "OpenAPI": true, "RocksDB": true,
 	"KiB": true, "MiB": true, "GiB": true, "TiB": true, "SipHash": true, "GitHub": true, "W3C": true, "McKenney": true,
@@ -22,7 +22,7 @@ var foreignWords = map[string]bool{"OpenTelemetry": true, "PowerShell": true,
 var (
 	mixedCase  = regexp.MustCompile(`\b(?:[a-z]+[A-Z]\w*|[A-Z][a-z0-9]+[A-Z]\w*)\b`)
 	quoted     = regexp.MustCompile("`([^`\n]+)`")
-	shortFlags = regexp.MustCompile(` -[A-Za-z]+`) // of a shell command; they can look like an identifier
+	shortFlags = regexp.MustCompile(` -[A-Za-z]+`) // flags in a shell command, which can look like identifiers
 )
 
 // sourceFile is a Go file, parsed with its comments.

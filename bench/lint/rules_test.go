@@ -203,7 +203,7 @@ func TestEachRuleReportsItsViolations(t *testing.T) {
 				clause = "package shard\n"
 			}
 			p := l.typeCheck(t, c.pkg, l.parse(t, "snippet.go", clause+c.source))
-			p.inlined = map[string]bool{"snippet.go:3": true} // the second line of a snippet
+			p.inlined = map[string]bool{"snippet.go:3": true} // a function on a snippet's second line counts as inlined
 
 			var got []string
 			for _, f := range checkCode([]sourcePackage{p}) {

@@ -12,7 +12,7 @@ import (
 func awaitedGoroutines(info *types.Info, body ast.Node) map[*ast.GoStmt]bool {
 	found := map[*ast.GoStmt]bool{}
 	ast.Inspect(body, func(n ast.Node) bool {
-		others := 0 // goroutines started by the previous statement
+		others := 0 // the number of goroutines that the previous statement started
 		for i, s := range statements(n) {
 			starts, rest := lastStarts(s), statements(n)[i+1:]
 			if isInert(s) {
@@ -73,7 +73,7 @@ func isInert(s ast.Stmt) bool {
 	return inert
 }
 
-// lastStarts returns the go statements that end a statement or any of its branches.
+// lastStarts returns the go statements that come last in a statement or in any of its branches.
 func lastStarts(s ast.Stmt) []*ast.GoStmt {
 	switch x := s.(type) {
 	case *ast.GoStmt:
@@ -105,7 +105,7 @@ func lastOfEach(body *ast.BlockStmt) []*ast.GoStmt {
 	return starts
 }
 
-// received returns the channels that a statement receives from first and unconditionally.
+// received returns the channels from which a statement receives unconditionally, before it does anything else.
 func received(info *types.Info, s ast.Stmt) map[types.Object]bool {
 	from := map[types.Object]bool{}
 	record := func(n ast.Node) {

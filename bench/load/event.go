@@ -24,12 +24,12 @@ type ResizeResult struct {
 	At      time.Duration `json:"at"`      // when the preparations began, such as starting the new node
 	End     time.Duration `json:"end"`     // when the operation had finished
 	Took    time.Duration `json:"took"`    // from the request until the operation had finished
-	Nodes   int           `json:"nodes"`   // including those that joined and left
-	Moved   int           `json:"moved"`   // replicas
-	Minimum float64       `json:"minimum"` // one node's share of the replicas
+	Nodes   int           `json:"nodes"`   // the number of nodes, including the one that joined or left
+	Moved   int           `json:"moved"`   // the number of replicas that moved to another node
+	Minimum float64       `json:"minimum"` // the fewest replicas that must move: one node's share
 	Kills   []string      `json:"kills,omitempty"`
 
-	// The bytes in a drained node's data directory.
+	// The size of a drained node's data directory in bytes, before and after the drain.
 	DiskBefore uint64 `json:"diskBefore,omitempty"`
 	DiskAfter  uint64 `json:"diskAfter,omitempty"`
 }

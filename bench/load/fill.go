@@ -29,7 +29,8 @@ const (
 )
 
 const (
-	// Concurrent batch requests; more add no throughput, and the gateway serves only a few at once.
+	// maxBatchesInFlight limits concurrent batch requests. More would add no throughput, because the gateway serves
+	// only a few at a time.
 	maxBatchesInFlight   = 6
 	fillAttempts         = 10 // the maximum number of attempts for a create that gets 503
 	fillRetryDelay       = 200 * time.Millisecond

@@ -12,9 +12,9 @@ import (
 	"tandem/bench/target"
 )
 
-// How often a gateway's /status is read during a run, and how long a read may take. The nodes themselves count the time
-// without an in-sync backup. Reading at the start and the end would suffice, except that a node's counter is lost when
-// the node restarts.
+// How often a gateway's /status is read during a run, and how long a read may take. /status has each node's count of
+// the time without an in-sync backup. A node loses its count when it restarts, so reading only at the start and the end
+// of the run is not enough.
 const (
 	statusInterval = time.Second
 	StatusTimeout  = 3 * time.Second

@@ -37,7 +37,7 @@ function init(args)
   if act == "fill" then
     response = function()
       done_here = done_here + 1
-      if done_here == share + 256 then -- the margin lets all creates of this thread's share complete
+      if done_here == share + 256 then -- 256 extra, so that no create of this thread's share is still in flight
         wrk.thread:stop()
       end
     end

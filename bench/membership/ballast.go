@@ -15,15 +15,16 @@ import (
 	"tandem/shard"
 )
 
-// A move has a log phase only if its shard takes some hundred writes during the snapshot, which a steady load does not
-// cause. So each shard gets extra users, the ballast, that are all updated at that moment. They are not part of the
-// workload, and updates do not change the count.
+// A shard moves as a snapshot, followed by a log phase that sends the writes made meanwhile. The log phase occurs only
+// if there were several hundred such writes, more than a steady load makes. To provoke it, each shard gets extra users
+// (the ballast), which are all updated during the snapshot. They are not part of the workload, and updating them does
+// not change the count of users.
 const (
 	ballastPerShard = 600
 	ballastNameSize = 1000
 )
 
-// Ballast returns the extra users of each shard.
+// Ballast returns, by shard, the extra users whose updates give a shard's move a log phase.
 func Ballast() [][]workload.User {
 	layout := load.DefaultLayout
 	name := strings.Repeat("b", ballastNameSize)
@@ -51,8 +52,8 @@ func CreateBallast(p cluster.Plan, timeout time.Duration) (created uint64, err e
 		results, err := writeBallast(p, "create", users)
 		for err != nil || slices.ContainsFunc(results, absent) {
 			if time.Now().After(deadline) {
-				return created, fmt.Errorf("%w: extra users not created within %v (--settle), error: %v", cluster.ErrFault,
-					timeout, err)
+				return created, fmt.Errorf("%w: the extra users for --kills were not created within %v (--settle), error: %v",
+					cluster.ErrFault, timeout, err)
 			}
 
 			time.Sleep(load.RetryPause)

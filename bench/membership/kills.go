@@ -10,7 +10,8 @@ import (
 	"tandem/wire/resize"
 )
 
-// Targets lists the roles to kill, each with the phase in which to kill it. The table never changes.
+// Targets lists the possible kills during a change of the nodes, as "phase: role". The role selects the node to kill in
+// that phase. The list is read-only.
 var Targets = []string{
 	"join: node", "join: Raft leader",
 	"snapshot: leader", "snapshot: old backup", "snapshot: learner", "snapshot: Raft leader",
@@ -19,14 +20,16 @@ var Targets = []string{
 	"removal: node", "removal: Raft leader",
 }
 
-// The range of times for which a killed node stays down. It includes restarts before and after a takeover.
+// A killed node stays down for a random time in this range. The range is wide enough that some restarts come before the
+// other nodes have taken over, and some after.
 const (
 	minDowntime = 20 * time.Millisecond
 	maxDowntime = 700 * time.Millisecond
 )
 
-// observe returns the node that each of Targets refers to right now, as seen from the node at addr. It omits the
-// targets of other phases. A failed query yields no targets. move is the zero value unless a shard is moving.
+// observe asks the node at addr for the current phase of the operation. For each entry of Targets in that phase, it
+// returns the node that has the entry's role. If a query fails, it returns no targets. move is the zero value unless a
+// shard is moving.
 func observe(addr string) (targets map[string]resize.Node, move resize.Progress) {
 	status, _ := textport.QueryJSON[struct{ Raft struct{ Leader string } }](addr, "STATUS")
 	listed, _ := textport.QueryJSON[resize.Nodes](addr, "NODES")
@@ -48,7 +51,8 @@ func observe(addr string) (targets map[string]resize.Node, move resize.Progress)
 		return map[string]resize.Node{"removal: node": nodes[op.Leaving], "removal: Raft leader": raftLeader}, move
 	}
 
-	// Only a shard's leader reports its move. The kill follows this query at once.
+	// Ask every node, because only a shard's leader reports the shard's move. Query this last, so that the phase has
+	// little time to change before the kill.
 	for _, leader := range listed.Nodes {
 		moves, _ := textport.QueryJSON[[]resize.Progress](leader.Address, "MOVES")
 		if len(moves) > 0 {
@@ -61,14 +65,16 @@ func observe(addr string) (targets map[string]resize.Node, move resize.Progress)
 	return nil, move
 }
 
-// needsLogPhase reports whether a target of the phase "log" needs a kill and is not among those already killed.
+// needsLogPhase reports whether a kill in the log phase of a move is still needed. needed has the number of outstanding
+// kills for each target, and killed lists the targets already hit in this operation.
 func needsLogPhase(needed map[string]int, killed []string) bool {
 	return slices.ContainsFunc(Targets, func(target string) bool {
 		return strings.HasPrefix(target, "log:") && needed[target] > 0 && !slices.Contains(killed, target)
 	})
 }
 
-// choose returns the available target that needs the most kills, except those already killed, or "" if none needs any.
+// choose returns the available target with the most outstanding kills, and its node. It skips the targets in killed,
+// and returns "" if no other target needs a kill.
 func choose(available map[string]resize.Node, needed map[string]int, killed []string) (string, resize.Node) {
 	best := ""
 	for _, target := range Targets {
@@ -80,7 +86,8 @@ func choose(available map[string]resize.Node, needed map[string]int, killed []st
 	return best, available[best]
 }
 
-// killAndRestart returns when the nodes at the addresses staying are in sync again, so that faults do not overlap.
+// killAndRestart kills a node and restarts it after a random downtime. It then waits until the cluster is in sync, so
+// that faults do not overlap. staying has the addresses of the nodes that remain in the cluster.
 func killAndRestart(o Operation, victim resize.Node, staying []string) error {
 	if err := o.Site.Do(cluster.Step{Kind: cluster.FaultKill, Node: victim.Name}); err != nil {
 		return err

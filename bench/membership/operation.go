@@ -16,34 +16,35 @@ import (
 	"tandem/wire/resize"
 )
 
-// The kinds of operation.
+// The kinds of operation that change a cluster's nodes.
 const (
 	Add     = "add"
 	Drain   = "drain"
-	Replace = "replace" // the old node is first killed for good
+	Replace = "replace" // kills the old node permanently, then replaces it with a new one
 )
 
-// ErrStuck means that an operation did not finish by itself.
+// ErrStuck means that an operation made no progress for longer than Site.Limit.
 var ErrStuck = errors.New("the operation makes no progress")
 
-// How often a running operation is observed. A cutover lasts about 130 ms, so aiming a kill needs a short interval.
+// How often a running operation is polled: aimInterval while a kill is pending, and otherwise pollInterval. aimInterval
+// is short because the cutover phase of a move lasts only about 130 ms.
 const (
 	pollInterval = 250 * time.Millisecond
 	aimInterval  = 5 * time.Millisecond
 )
 
-// Operation describes an operation to run.
+// Operation describes how to add, drain or replace one node.
 type Operation struct {
 	Kind   string
-	Site   cluster.Site   // its Limit also bounds the time between two steps of the operation
+	Site   cluster.Site   // Site.Limit is also how long the operation may go without progress
 	Bin    string         // the directory of the new node's binary; "" for that of the cluster
 	Linger time.Duration  // how long a drained node keeps running before its disk usage is measured
-	Kills  map[string]int // how many kills each of Targets still needs; at most one of each is made
+	Kills  map[string]int // outstanding kills for each entry of Targets; one operation makes at most one of each
 	Random *rand.Rand     // chooses the node to remove, and how long a killed node stays down
-	Start  time.Time      // the origin of the times in the result
+	Start  time.Time      // the times in the result are relative to this
 	Quit   <-chan struct{}
 
-	Ballast [][]workload.User // the result of Ballast, if there are Kills; the cluster must have these users
+	Ballast [][]workload.User // the result of Ballast; needed only with Kills, and these users must exist
 }
 
 // Run carries out an operation, and returns when the cluster is in sync and a drained node has been stopped.
@@ -75,7 +76,8 @@ func Run(o Operation) (load.ResizeResult, error) {
 		return result, err
 	}
 
-	// The node that joins or leaves has its share of the replicas in the larger of the two clusters.
+	// The minimum to move is the share of the replicas that one node has while the joining or leaving node is a member.
+	// Each shard has two replicas.
 	result.Minimum = float64(2*len(before)) / float64(len(listed.Nodes))
 	oldData := filepath.Join(o.Site.Plan.Dir, change.Node)
 	switch o.Kind {
@@ -114,8 +116,8 @@ func Run(o Operation) (load.ResizeResult, error) {
 	return result, err
 }
 
-// supervise waits until an operation has finished, and returns the targets that it killed meanwhile. former lists the
-// nodes from before the operation.
+// supervise waits until an operation has finished, and meanwhile makes the kills in o.Kills. It returns the entries of
+// Targets that it hit. former lists the nodes from before the operation.
 func supervise(o Operation, change cluster.Change, former []resize.Node) (killed []string, err error) {
 	var staying []string
 	for _, node := range former {
@@ -152,7 +154,8 @@ func supervise(o Operation, change cluster.Change, former []resize.Node) (killed
 			available, move := observe(staying[0])
 			target, victim := choose(available, o.Kills, killed)
 			if target == "" && move.Phase == "snapshot" && needsLogPhase(o.Kills, killed) {
-				_, _ = writeBallast(o.Site.Plan, "update", o.Ballast[move.Shard]) // on failure, the next move is tried
+				// provokes a log phase; if that fails, a later move gets another attempt
+				_, _ = writeBallast(o.Site.Plan, "update", o.Ballast[move.Shard])
 			}
 			if target == "" {
 				continue
@@ -168,8 +171,8 @@ func supervise(o Operation, change cluster.Change, former []resize.Node) (killed
 	return killed, cluster.ErrInterrupted
 }
 
-// hasFinished reports whether a list of nodes shows the end of a change. The absence of an operation is not enough,
-// because the list may come from a node that has not learned of the change yet.
+// hasFinished reports whether a list of nodes shows that a change is complete. It checks the nodes as well as the
+// absence of a running operation, because the list may come from a node that has not learned of the change yet.
 func hasFinished(listed resize.Nodes, change cluster.Change) bool {
 	added := slices.ContainsFunc(listed.Nodes, func(n resize.Node) bool { return n.Name == change.Name })
 	removed := !slices.ContainsFunc(listed.Nodes, func(n resize.Node) bool { return n.Name == change.Node })

@@ -34,7 +34,7 @@ const (
 type Report struct {
 	Began     time.Time         `json:"began"`
 	Target    string            `json:"target,omitempty"` // empty for bench's own cluster
-	Indexes   string            `json:"indexes"`          // see load.EnabledIndexes
+	Indexes   string            `json:"indexes"`          // the cluster's indexes; see load.EnabledIndexes
 	Duration  time.Duration     `json:"duration"`         // the duration of each step
 	Budget    time.Duration     `json:"budget"`
 	Steps     []overloadStep    `json:"steps"`
@@ -149,7 +149,8 @@ func stepsOfKind(r Report, kind string) []overloadStep {
 	return slices.DeleteFunc(slices.Clone(r.Steps), func(s overloadStep) bool { return s.Kind != kind })
 }
 
-// kneeOf returns the highest goodput on the curve of goodput against the number of connections.
+// kneeOf returns the peak goodput (successful requests per second) over the steps with different numbers of
+// connections.
 func kneeOf(r Report) float64 {
 	knee := 0.0
 	for _, s := range r.Steps {
@@ -209,7 +210,7 @@ func checkGoodput(s, baseline overloadStep) overloadCheck {
 
 	switch {
 	case baseline.Good == 0:
-		c.Code, c.Found = verdict.ExitAssert, "no request of the baseline succeeded"
+		c.Code, c.Found = verdict.ExitAssert, "no request succeeded in the baseline step"
 	case share < want && s.Bottleneck != "":
 		c.Code, c.Found = verdict.ExitLagged, c.Found+", but "+s.Bottleneck
 	case share < want:

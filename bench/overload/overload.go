@@ -44,7 +44,7 @@ type Command struct {
 	Cold            bool          `help:"Also test a newly started cluster at each connection count of 4000 or more; ignored with --target." default:"true" negatable:""`
 	Nodes           int           `help:"Number of nodes of the local cluster (default: 3)."`
 	Indexes         string        `help:"Indexes that the local cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
-	Bin             string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Bin             string        `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 	Out             string        `help:"Directory for the results." default:"results" type:"path"`
 }
 
@@ -205,7 +205,8 @@ func createLoad(c Command, at target.Service, stop <-chan struct{}) (httpload.Lo
 	ctx, cancel := context.WithTimeout(context.Background(), target.LookupTimeout)
 	defer cancel()
 	host, port := target.HostPort(at.URL)
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(host, port)) // to find a reachable address
+	// Dial once to find out which of the host's addresses is reachable.
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(host, port))
 	if err != nil {
 		return load, fmt.Errorf("%w: %w", target.ErrUnreachable, err)
 	}

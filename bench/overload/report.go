@@ -148,7 +148,7 @@ func curveCharts(curve []overloadStep) []chart.Chart {
 		p99 = append(p99, float64(s.Latency.P99)/1e6)
 	}
 
-	from, to := x[0], x[len(x)-1]+0.05 // room for the last label
+	from, to := x[0], x[len(x)-1]+0.05 // leave room for the last label
 	return []chart.Chart{
 		{Title: "Requests per second, by connections", From: from, To: to, Ticks: ticks, Series: []chart.Series{
 			{Name: "goodput", Class: "c", X: x, Y: goodput}, {Name: "target", Class: "b", X: x[:len(target)], Y: target},

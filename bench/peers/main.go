@@ -1,8 +1,9 @@
 // Peers compares Tandem's throughput and failover with those of etcd and NATS. Run it with "make compare";
 // docs/bench.md describes the method.
 //
-// It is a module of its own, so that the peers' dependencies stay out of Tandem's go.mod. The servers are this module's
-// tools. It imports nothing of Tandem, whose newer libraries would replace those that the peers were released with.
+// It is a separate module, so that the dependencies of etcd and NATS stay out of Tandem's go.mod. Their servers are
+// built from the tool directives in this module's go.mod. It imports no Tandem package, because Tandem's newer
+// libraries would then replace the versions that etcd and NATS were released with.
 package main
 
 import (
@@ -36,10 +37,12 @@ import (
 )
 
 const (
-	// gcPercent trades memory for CPU in the clients. Those of the peers allocate for every request.
+	// gcPercent is the GOGC of this process. A high value saves CPU time, because the etcd and NATS clients allocate
+	// for every request.
 	gcPercent = 400
 
-	// coresPerThread leaves the clients one thread on two cores. With a second, each of them used more CPU.
+	// coresPerThread sets this process's GOMAXPROCS to half the cores. On two cores, every system's client used more
+	// CPU time with two threads than with one.
 	coresPerThread = 2
 )
 
@@ -48,8 +51,8 @@ type flags struct {
 	Only    string   `help:"Run only one part: throughput or failover." enum:",throughput,failover" default:"" placeholder:"PART"`
 
 	Rounds   int           `help:"Number of throughput rounds." default:"5"`
-	Duration time.Duration `help:"Time for each operation in a round." default:"3s"`
-	Callers  int           `help:"Number of concurrent callers." default:"64"`
+	Duration time.Duration `help:"How long each operation (update, read, create) is measured in a round." default:"3s"`
+	Callers  int           `help:"Number of concurrent clients, each with one request in flight." default:"64"`
 	Users    int           `help:"Number of users that are updated and read." default:"20000"`
 	Trials   int           `help:"Number of failover trials for each fault." default:"3"`
 
@@ -131,7 +134,7 @@ func compare(ctx context.Context, f flags) error {
 	if err != nil && len(samples) == 0 {
 		return err
 	}
-	if err != nil { // report the finished rounds of throughput without the incomplete trials
+	if err != nil { // drop the incomplete failover trials, but still report the finished throughput rounds
 		trials = nil
 	}
 

@@ -16,7 +16,7 @@ type Report struct {
 	Title      string                 `json:"title"`
 	Began      time.Time              `json:"began"`
 	Settings   map[string]string      `json:"settings"`
-	Indexes    string                 `json:"indexes"` // see load.EnabledIndexes
+	Indexes    string                 `json:"indexes"` // the target's indexes; see load.EnabledIndexes
 	Verdict    verdict.Verdict        `json:"verdict"`
 	Budget     verdict.BudgetStats    `json:"budget"`
 	Generator  verdict.GeneratorStats `json:"generator"`
@@ -31,8 +31,9 @@ type Report struct {
 	Histories  consistency.Result     `json:"histories"`
 	Counts     int                    `json:"countsChecked"`
 	ReadBack   string                 `json:"readBack,omitempty"`
-	Digests    string                 `json:"digests,omitempty"`   // the comparison of the replicas, as text
-	Skipped    []string               `json:"notJudged,omitempty"` // checks of features that the target lacks
+	Digests    string                 `json:"digests,omitempty"` // the comparison of the replicas, as text
+	// checks that were skipped, as for features that the target lacks
+	Skipped []string `json:"notJudged,omitempty"`
 	// Touched[kind][n] is the number of requests of that operation kind that involved n nodes.
 	Touched map[string][]uint64 `json:"nodesTouched,omitempty"`
 	Knee    []KneeAttempt       `json:"knee,omitempty"`

@@ -12,13 +12,13 @@ import (
 type Window struct {
 	Requests int           `json:"requests"`
 	Failed   int           `json:"failed"`
-	Late     int           `json:"late"` // succeeded, but not within the latency budget
+	Late     int           `json:"late"` // requests that succeeded, but exceeded the latency budget
 	P99      time.Duration `json:"p99"`
 	Max      time.Duration `json:"max"`
 	Touched  int           `json:"touched"` // the max number of nodes that a request touched
 }
 
-// WindowOf describes the requests of the mix that were scheduled in [from, to).
+// WindowOf describes the requests of the run phase that were scheduled in [from, to).
 func WindowOf(o load.Outcome, from, to time.Duration) (w Window) {
 	var latencies []time.Duration
 	for _, s := range o.Samples {

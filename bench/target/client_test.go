@@ -19,7 +19,7 @@ import (
 )
 
 func TestErrorsAreBlamedOnTheRightParty(t *testing.T) {
-	wrap := func(err error) error { // as an HTTP client returns it
+	wrap := func(err error) error { // wraps an error as an HTTP client would
 		dial := &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", err)}
 		return &url.Error{Op: "Get", URL: "http://x", Err: dial}
 	}
@@ -40,7 +40,7 @@ func TestErrorsAreBlamedOnTheRightParty(t *testing.T) {
 		{wrap(&net.DNSError{Err: "no such host", Name: "x", IsNotFound: true}), cluster.OfNetwork},
 		{wrap(&net.DNSError{Err: "i/o timeout", Name: "x", IsTimeout: true}), cluster.OfNetwork},
 		{wrap(&net.DNSError{UnwrapErr: syscall.EMFILE, Err: "socket", Name: "x"}), cluster.OfGenerator},
-		{wrap(syscall.EHOSTUNREACH), cluster.OfTarget}, // its host or container is gone
+		{wrap(syscall.EHOSTUNREACH), cluster.OfTarget}, // the target's host or container is gone
 		{wrap(syscall.ECONNREFUSED), cluster.OfTarget},
 		{wrap(syscall.ECONNRESET), cluster.OfTarget},
 		{wrap(syscall.EPIPE), cluster.OfTarget},

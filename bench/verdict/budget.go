@@ -110,7 +110,8 @@ func shortages(o load.Outcome) []string {
 	slices.Sort(list)
 
 	if o.ConnectionLimit != "" && o.Tally.Queued > 0 {
-		list = append(list, fmt.Sprintf("%d requests waited for one of %s", o.Tally.Queued, o.ConnectionLimit))
+		list = append(list, fmt.Sprintf("%d requests waited for a connection: bench opens %s",
+			o.Tally.Queued, o.ConnectionLimit))
 	}
 	if o.Suspended > 0 {
 		list = append(list, fmt.Sprintf("this machine was suspended for %v", o.Suspended))

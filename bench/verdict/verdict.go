@@ -97,7 +97,7 @@ func generatorProblems(budget BudgetStats, gen GeneratorStats, maxStall time.Dur
 	excused := gen.Explained + gen.DiskExplained
 	if uint64(excused)*requestsPerExcuse > budget.Requests && excused >= budget.OverBudget {
 		problems = append(problems,
-			fmt.Sprintf("%d of %d requests missed the budget during generator or disk stalls; at most 1 in %d may",
+			fmt.Sprintf("%d of %d requests missed the budget during generator or disk stalls; at most 1 in %d is allowed",
 				excused, budget.Requests, requestsPerExcuse))
 	}
 

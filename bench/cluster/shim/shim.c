@@ -34,11 +34,13 @@ enum { FILE_LOG = 1, FILE_TABLE = 2, FILE_MANIFEST = 4, FILE_CURRENT = 8, FILE_O
 enum { ACTION_FAIL = 1, ACTION_SHORT = 2, ACTION_SLOW = 3, ACTION_HANG = 4 };
 enum { TABLE = 8192, MAX_FDS = 65536, POISON = 1 };
 
+/* How many bytes of a file are synced. poison is set once a rule has failed a sync of the file. */
 struct entry {
   uint64_t inode, synced, poison;
 };
 
-/* Each word has 64 bits, in native byte order. ops is written last when a fault begins, and first when it ends. */
+/* The layout of the control file. Each word has 64 bits, in native byte order.
+ * ops is written last when a fault begins, and first when it ends. */
 struct control {
   uint64_t ops, files, action, error, micros, every, most, calls, hits, loads, rate, spare[5];
   struct entry table[TABLE];
@@ -60,7 +62,7 @@ __attribute__((constructor)) static void attach(void) {
   close(fd);
   if (map != MAP_FAILED) {
     control = map;
-    __atomic_fetch_add(&control->loads, 1, __ATOMIC_SEQ_CST); /* how many processes have loaded it */
+    __atomic_fetch_add(&control->loads, 1, __ATOMIC_SEQ_CST); /* counts the processes that loaded this library */
   }
 }
 
@@ -124,7 +126,7 @@ static void trackOpen(int fd, int kind, int flags) {
   synced[fd] = (flags & O_DSYNC) != 0;
 
   struct stat now;
-  /* A new file may reuse the inode of a deleted one. */
+  /* Reset the entry of an empty file, because a new file may reuse the inode of a deleted one. */
   if (kind && fstat(fd, &now) == 0 && S_ISREG(now.st_mode) && now.st_size == 0) {
     struct entry *e = entryOf(now.st_ino);
     if (e) e->synced = 0, e->poison = 0;
@@ -302,8 +304,8 @@ int fdatasync(int fd) {
   return syncFile(fd, next);
 }
 
-/* This call makes nothing durable (sync_file_range(2)), so it does not advance the synced size. It never fails without
- * flags: RocksDB probes for support that way, and aborts on an error. */
+/* This call makes nothing durable (sync_file_range(2)), so it does not advance the synced size. A call without flags is
+ * exempt from the rule, because RocksDB probes for support with such a call, and aborts if it fails. */
 int sync_file_range(int fd, off64_t at, off64_t n, unsigned int flags) {
   NEXT(int, "sync_file_range", int, off64_t, off64_t, unsigned int);
   return flags && applyRule(OP_SYNC, kindAt(fd)) ? -1 : next(fd, at, n, flags);

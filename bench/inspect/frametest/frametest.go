@@ -18,7 +18,7 @@ var notData = regexp.MustCompile(`(?m)^[0-9a-f]{8}|\|.*$|\s`)
 // Golden returns one frame of each kind, by the kind's name. root is the path of the repository.
 func Golden(t testing.TB, root string) map[string][]byte {
 	t.Helper()
-	// Sorted, so newer versions come last.
+	// Glob sorts its results, so the frames of newer versions come last and overwrite older ones.
 	files, _ := filepath.Glob(filepath.Join(root, "wire/testdata/golden/v*/*.hex"))
 
 	frames := map[string][]byte{}

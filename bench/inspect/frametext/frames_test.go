@@ -40,7 +40,7 @@ func TestFramesAsJSON(t *testing.T) {
 	}
 }
 
-// TestListOfNodes also checks that a greeting has the elements of its own version.
+// TestListOfNodes encodes and shows frames that list nodes. A greeting must have that list only if its version does.
 func TestListOfNodes(t *testing.T) {
 	const slots = `"revision":2,"slots":[{"name":"db-3","address":"h:1","status":"joining"}]`
 
@@ -118,7 +118,7 @@ func FuzzFrames(f *testing.F) {
 			return
 		}
 		if _, known := codec.Agree(m.Greeting); !known && (m.Kind == wire.Hello || m.Kind == wire.Welcome) {
-			return // only the version range of such a greeting is decoded
+			return // of a greeting with an unsupported version, only the version range is decoded
 		}
 		frame, err := Make(codec, line, true)
 		if err != nil && !errors.Is(err, wire.ErrFrame) {

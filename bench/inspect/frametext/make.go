@@ -95,8 +95,9 @@ func findKind(table []wire.Layout, value any) (int, error) {
 	return 0, fmt.Errorf("%w: kind: expected one of %s; found %v", ErrLine, strings.Join(names, " "), value)
 }
 
-// fitGreeting removes the list of nodes from the shape of a frame whose greeting is from a version without that list.
-// It keeps a list that the greeting gives anyway, so that such an invalid frame can be built.
+// fitGreeting adapts the shape of a frame to the protocol version in its greeting (the handshake): older versions have
+// no list of nodes. If the JSON greeting includes that list anyway, the shape keeps it, so that such an invalid frame
+// can be built on purpose.
 func fitGreeting(frame wire.Shape, greeting map[string]any) wire.Shape {
 	most, _ := greeting["most"].(json.Number)
 	version, _ := strconv.ParseUint(most.String(), 10, 64) // encodeBody reports an invalid number

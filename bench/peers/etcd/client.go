@@ -30,7 +30,8 @@ func (c client) Read(ctx context.Context, key string) ([]byte, error) {
 	return response.Kvs[0].Value, nil
 }
 
-// caller drops the deadline of a request, which would cost a header and a timer in the server.
+// caller is a client for measuring throughput. It ignores each request's context, because sending a deadline would cost
+// a header, and a timer in the server.
 type caller struct{ client client }
 
 func (c caller) Create(_ context.Context, key string, value []byte) error {

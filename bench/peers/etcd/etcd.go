@@ -28,8 +28,9 @@ func New(bin string) system.System {
 	return withFlags("etcd", bin)
 }
 
-// NewFast returns etcd with a tenth of the default election timing, which is close to that of Tandem's leases. etcd's
-// tuning guide allows this where a round trip, including the disk, stays below 10 ms.
+// NewFast returns etcd with a tenth of the default heartbeat interval and election timeout. The timeout is then close
+// to the length of Tandem's leases. etcd's tuning guide allows this if a round trip, including the disk, takes under 10
+// ms.
 func NewFast(bin string) system.System {
 	s := withFlags("etcd-fast", bin, "--heartbeat-interval=10", "--election-timeout=100")
 	s.FailoverOnly = true
@@ -46,9 +47,9 @@ func withFlags(name, bin string, flags ...string) system.System {
 	}
 }
 
-// command returns the settings that all members share. They were chosen on two cores. With one thread, a member does
-// nothing else during a sync. A higher GOGC and a longer --backend-batch-interval gained nothing. At lower log levels,
-// etcd would log every slow request.
+// command returns the settings that all etcd members share. They were tuned on two cores. A member gets at least two
+// threads, because with one it does nothing else during a sync. Raising GOGC further or lengthening
+// --backend-batch-interval gained nothing. Only errors are logged, because etcd would otherwise log every slow request.
 func command(binary string, flags []string) system.Command {
 	threads := max(2, runtime.NumCPU()/2)
 
@@ -62,7 +63,7 @@ func command(binary string, flags []string) system.Command {
 type cluster struct {
 	at      system.Site
 	pids    []int
-	members []client // one for each
+	members []client // one client for each etcd member
 }
 
 func start(ctx context.Context, shared system.Command, at system.Site) (system.Cluster, []system.Process, error) {
@@ -82,7 +83,7 @@ func start(ctx context.Context, shared system.Command, at system.Site) (system.C
 			"--listen-client-urls", clientURL, "--advertise-client-urls", clientURL, "--listen-peer-urls", peerURL,
 			"--initial-advertise-peer-urls", peerURL, "--initial-cluster", strings.Join(peers, ",")})
 
-		// With HTTP on a port of its own, gRPC connections bypass the multiplexer that tells the two apart.
+		// Give HTTP a separate port, so that gRPC connections bypass the multiplexer that etcd needs on a shared port.
 		member.Argv = append(member.Argv, "--listen-client-http-urls", "http://"+at.Addr(2*system.Nodes+i))
 
 		p, err := system.Launch(member)
@@ -101,7 +102,7 @@ func start(ctx context.Context, shared system.Command, at system.Site) (system.C
 		c.members = append(c.members, member)
 	}
 
-	// A member that serves a linearizable read knows the leader and has caught up with it.
+	// Wait until every member serves a linearizable read, which shows that it knows the leader and has caught up.
 	err := system.Await(ctx, processes, func(ctx context.Context) error {
 		for _, member := range c.members {
 			if _, err := member.etcd.Get(ctx, "ready"); err != nil {
@@ -114,7 +115,8 @@ func start(ctx context.Context, shared system.Command, at system.Site) (system.C
 }
 
 func connect(ctx context.Context, addr string) (client, error) {
-	// The first attempt usually precedes the member's start, and gRPC would wait for a second before the next.
+	// Retry quickly: the first attempt to connect usually comes before the member listens, and by default gRPC waits a
+	// second before the next.
 	retry := grpc.ConnectParams{MinConnectTimeout: time.Second}
 	retry.Backoff.BaseDelay, retry.Backoff.MaxDelay = 50*time.Millisecond, 50*time.Millisecond
 	retry.Backoff.Multiplier = 1
@@ -140,7 +142,7 @@ func (c cluster) leader(ctx context.Context) (int, error) {
 			return i, nil
 		}
 	}
-	return 0, errors.New("no member leads")
+	return 0, errors.New("the etcd cluster has no leader")
 }
 
 func (c cluster) Servers() []int { return c.pids }
@@ -150,8 +152,9 @@ func (c cluster) Leader(ctx context.Context) (int, error) {
 	return c.pids[i], err
 }
 
-// Callers shares one connection to the leader, on which gRPC batches its writes. More connections, and connections to
-// followers, cost more CPU. Larger flow-control windows gained nothing.
+// Callers returns n clients that share one connection to the leader, so that gRPC batches their requests. In
+// measurements, more connections or connections to followers cost more CPU, and larger flow-control windows gained
+// nothing.
 func (c cluster) Callers(ctx context.Context, n int) ([]system.Client, error) {
 	i, err := c.leader(ctx)
 	return slices.Repeat([]system.Client{caller{c.members[i]}}, n), err

@@ -18,16 +18,17 @@ const (
 )
 
 const (
-	// Probes start on a schedule and do not wait for each other. So a gap shows when the store could serve again, and
-	// does not depend on a client's timeouts and back-off.
+	// probeInterval is the time between probes, the requests that test availability. Probes do not wait for each other,
+	// so the measured outage ends when the store can serve again, regardless of a client's timeouts and back-off.
 	probeInterval = 5 * time.Millisecond
 	probeTimeout  = 250 * time.Millisecond
 
-	// A store is steady once it has served writes and reads for this long, without a gap as long as probeTimeout.
+	// A store counts as steady once it has served both writes and reads for steadyFor, with every gap between successes
+	// shorter than probeTimeout.
 	steadyFor = 1200 * time.Millisecond
 
-	// The fault is delayed at random by up to the longest heartbeat interval of any system, that of NATS. A cluster's
-	// heartbeats would otherwise have the same phase in every trial.
+	// The fault is injected after a random delay of up to maxJitter, the longest heartbeat interval of any system
+	// (NATS). Otherwise the fault would hit at the same point between two heartbeats in every trial.
 	maxJitter = time.Second
 
 	steadyLimit = 45 * time.Second
@@ -41,17 +42,18 @@ type Trial struct {
 	ReadGap  float64 `json:"readGapMs"`
 }
 
-// outcome is a probe that got a response.
+// outcome is the result of a probe (a write or a read) that got a response.
 type outcome struct {
 	write bool
 	at    time.Time
-	wrong error // the value was never written
+	wrong error // set if a read returned a value that was never written
 }
 
 // history has the times of the successful probes.
 type history struct{ writes, reads []time.Time }
 
-// Failover probes one user of an empty cluster, kills or pauses its leader, and waits until the store is steady again.
+// Failover measures one failover. It keeps writing and reading one user of an empty cluster, kills or pauses the
+// leader, and waits until the store is steady again (see steadyFor).
 func Failover(ctx context.Context, c system.Cluster, fault string) (Trial, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -73,7 +75,7 @@ func Failover(ctx context.Context, c system.Cluster, fault string) (Trial, error
 		return Trial{}, fmt.Errorf("before the fault: %w", err)
 	}
 
-	// Under load, a replica may be behind for a moment.
+	// Retry, because Leader fails while a replica is behind, which can happen briefly under load.
 	var leader int
 	err = system.Await(ctx, nil, func(ctx context.Context) (err error) {
 		leader, err = c.Leader(ctx)
@@ -86,7 +88,7 @@ func Failover(ctx context.Context, c system.Cluster, fault string) (Trial, error
 	signal := syscall.SIGKILL
 	if fault == Pause {
 		signal = syscall.SIGSTOP
-		defer syscall.Kill(leader, syscall.SIGKILL) // a paused process would not stop with its cluster
+		defer syscall.Kill(leader, syscall.SIGKILL) // a paused leader would not exit when the cluster is stopped
 	}
 	struck := time.Now()
 	if err := syscall.Kill(leader, signal); err != nil {
@@ -121,7 +123,7 @@ func startProbes(ctx context.Context, endpoints []system.Client, key string, out
 	}
 }
 
-// probe makes one attempt. Writes overlap, so a read may return any version of the value.
+// probe sends one write or read, without retrying. Writes overlap, so a read may return any version of the value.
 func probe(ctx context.Context, c system.Client, key string, value []byte, write bool, outcomes chan<- outcome) {
 	attempt, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -149,7 +151,8 @@ func probe(ctx context.Context, c system.Client, key string, value []byte, write
 	}
 }
 
-// awaitSteady adds outcomes to a history until it ends with a steady period that began after since.
+// awaitSteady adds outcomes to a history until the store has been steady (see steadyFor) for a period that began after
+// since.
 func awaitSteady(ctx context.Context, h history, outcomes <-chan outcome, since time.Time) (history, error) {
 	limit := time.After(steadyLimit)
 
@@ -177,7 +180,7 @@ func awaitSteady(ctx context.Context, h history, outcomes <-chan outcome, since 
 	}
 }
 
-// last returns the time of the last success of either kind. There must be one of each.
+// last returns the time of the last successful write or read. The history must have at least one of each.
 func (h history) last() time.Time {
 	write, read := h.writes[len(h.writes)-1], h.reads[len(h.reads)-1]
 	if write.After(read) {
@@ -186,8 +189,8 @@ func (h history) last() time.Time {
 	return read
 }
 
-// longestGap returns the longest time between two consecutive successes, or between the last one and end. It counts the
-// gaps that end after from, at their full length. Before the first success, a gap begins at from.
+// longestGap returns the longest time without a success, up to end. It considers only gaps that end after from, but
+// includes their part before from. If there is no earlier success, the first gap begins at from.
 func longestGap(successes []time.Time, from, end time.Time) time.Duration {
 	var longest time.Duration
 	for i := len(successes) - 1; i >= 0 && end.After(from); i-- {

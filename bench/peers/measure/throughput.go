@@ -22,7 +22,8 @@ const (
 	Read   = "read"
 )
 
-// rest precedes each measurement. Replicas catch up in it, so that even a read from a follower must be current.
+// rest is the pause before each measurement. It lets the replicas catch up, so that even a read from a follower can be
+// required to return the latest value.
 const rest = 200 * time.Millisecond
 
 // Load describes a round.
@@ -39,8 +40,8 @@ type Sample struct {
 	Round     int    `json:"round"`
 
 	Requests int    `json:"requests"`
-	Failed   int    `json:"failed"`            // errors and wrong values
-	Failure  string `json:"failure,omitempty"` // one of them
+	Failed   int    `json:"failed"`            // the number of errors and wrong values
+	Failure  string `json:"failure,omitempty"` // the description of one such failure
 
 	Rate      float64 `json:"perSecond"`
 	P50       float64 `json:"p50Ms"`
@@ -50,7 +51,7 @@ type Sample struct {
 	ClientCPU float64 `json:"clientCpuMicros"`
 }
 
-// phase is a period in which all callers repeat one operation.
+// phase is a period in which all callers (the concurrent clients) repeat one operation.
 type phase struct {
 	operation string
 	duration  time.Duration
@@ -71,8 +72,9 @@ type tally struct {
 	failure   string
 }
 
-// Throughput fills an empty cluster, warms it up so that its heaps have grown, and then measures updates, reads and
-// creates. Creates come last, so that a faster system does not have to update and read among more users.
+// Throughput fills an empty cluster, warms it up so that the servers' heaps have grown, and then measures updates,
+// reads and creates. Creates come last, because a faster system creates more users, which would slow down its updates
+// and reads.
 func Throughput(ctx context.Context, c system.Cluster, load Load) ([]Sample, error) {
 	clients, err := c.Callers(ctx, load.Callers)
 	if err != nil {
@@ -112,7 +114,7 @@ func run(ctx context.Context, c system.Cluster, p phase) (Sample, error) {
 	if err != nil {
 		return Sample{}, err
 	}
-	clientBefore, _ := system.CPUTime(os.Getpid()) // this process exists
+	clientBefore, _ := system.CPUTime(os.Getpid()) // cannot fail for our own process
 	began := time.Now()
 
 	tallies := make(chan tally, len(p.clients))
@@ -135,7 +137,7 @@ func run(ctx context.Context, c system.Cluster, p phase) (Sample, error) {
 
 // call is the loop of caller i: it sends a request as soon as it has the response to the previous one.
 func call(ctx context.Context, p phase, i int, began time.Time) tally {
-	// With a context of its own, a caller does not contend with the others for one Done channel.
+	// Give each caller its own context, so that the callers do not contend for one Done channel.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 

@@ -27,7 +27,8 @@ const (
 	bucket = "users"
 	stream = "KV_" + bucket
 
-	// Followers start to serve reads at a check that runs every 2 s. Until then, reads would fail with the leader.
+	// directGetDelay is how long to wait after creating the bucket. Followers begin to serve reads (direct gets) only
+	// after a check that NATS runs every 2 s. Without the wait, a failure of the leader would stop reads too.
 	directGetDelay = 2200 * time.Millisecond
 
 	configuration = `server_name: %s
@@ -37,7 +38,7 @@ cluster { name: peers, listen: %q, routes: [%s] }
 `
 )
 
-// New returns NATS. Its election timeout of 4 to 9 s has no setting.
+// New returns NATS. Its election timeout is 4 to 9 s, and cannot be configured.
 func New(bin string) system.System {
 	return system.System{
 		Name:       "nats",
@@ -74,8 +75,8 @@ func start(ctx context.Context, binary string, at system.Site) (system.Cluster, 
 		return nil, processes, err
 	}
 
-	// With a history, an update need not remove the previous value, and is cheaper. A bucket serves reads as direct
-	// gets, at any replica; reads through the leader's JSON API were a quarter slower.
+	// Keep old values (History), which makes an update cheaper because it need not remove the previous value. A bucket
+	// serves reads as direct gets, from any replica; reading through the leader's JSON API was a quarter slower.
 	settings := jetstream.KeyValueConfig{Bucket: bucket, Replicas: system.Nodes, Storage: jetstream.FileStorage,
 		History: jetstream.KeyValueMaxHistory}
 	err = system.Await(ctx, processes, func(ctx context.Context) error {
@@ -109,7 +110,8 @@ func launch(binary string, at system.Site, i int) (system.Process, error) {
 		return system.Process{}, err
 	}
 
-	// On two cores, a second thread cost more CPU per write, and a higher GOGC gained nothing.
+	// Use half the cores: on two cores, a second thread raised the CPU time per write. Raising GOGC further gained
+	// nothing.
 	threads := max(1, runtime.NumCPU()/2)
 
 	return system.Launch(system.Command{
@@ -120,7 +122,7 @@ func launch(binary string, at system.Site, i int) (system.Process, error) {
 	})
 }
 
-// connect opens a connection that stays with one server.
+// connect opens a connection to one server, and never fails over to another.
 func connect(ctx context.Context, addr string) (jetstream.JetStream, error) {
 	conn, err := nats.Connect("nats://"+addr, nats.NoReconnect())
 	if err != nil {
@@ -169,8 +171,8 @@ func (c cluster) Leader(ctx context.Context) (int, error) {
 	return c.pids[i], err
 }
 
-// Callers shares one connection to the leader, on which the client batches its writes. More connections, and
-// connections to followers, were slower.
+// Callers returns n clients that share one connection to the leader, so that their requests are batched. In
+// measurements, more connections or connections to followers were slower.
 func (c cluster) Callers(ctx context.Context, n int) ([]system.Client, error) {
 	i, err := c.leader(ctx)
 	if err != nil {

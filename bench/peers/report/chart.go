@@ -67,7 +67,7 @@ func Chart(r Report) string {
 `, width, height, textColor, body.String())
 }
 
-// panels returns the panels that have data. Those of the faults share a scale.
+// panels returns the panels that have data. The failover panels share a scale.
 func panels(r Report) []panel {
 	var all []panel
 

@@ -8,7 +8,7 @@ import (
 	"tandem/bench/peers/measure"
 )
 
-// Baseline is the system whose rates are divided by those of the others.
+// Baseline is the system that the others are compared with: each ratio is its rate divided by another system's.
 const Baseline = "tandem"
 
 // Setup describes a comparison.
@@ -18,7 +18,7 @@ type Setup struct {
 	Callers int      `json:"callers"`
 	Users   int      `json:"users"`
 	Rounds  int      `json:"rounds"`
-	Seconds float64  `json:"seconds"` // of each operation in a round
+	Seconds float64  `json:"seconds"` // how long each operation runs in a round
 	Trials  int      `json:"trials"`
 }
 
@@ -51,9 +51,10 @@ type Throughput struct {
 	Operation string `json:"operation"`
 	Failed    int    `json:"failed"`
 
-	Rate      Spread  `json:"perSecond"`
-	Ratio     Spread  `json:"tandemRatio,omitzero"` // the baseline's rate divided by this one, round by round
-	P50       float64 `json:"p50Ms"`                // the median of the rounds, like the other figures except Max
+	Rate  Spread `json:"perSecond"`
+	Ratio Spread `json:"tandemRatio,omitzero"` // Tandem's rate divided by this system's, computed for each round
+	// the median over the rounds, as are all following figures except Max
+	P50       float64 `json:"p50Ms"`
 	P99       float64 `json:"p99Ms"`
 	Max       float64 `json:"maxMs"`
 	ServerCPU float64 `json:"serverCpuMicros"`

@@ -32,7 +32,7 @@ func TestSummaries(t *testing.T) {
 		t.Fatalf("got %+v", r)
 	}
 
-	// The ratio of the medians would be 2.
+	// Ratio is computed for each round. Dividing the median rates instead would give 2.
 	want := Throughput{System: r.Setup.Systems[1], Operation: measure.Read, Rate: Spread{2000, 1000, 8000},
 		Ratio: Spread{1, 0.5, 3}, P99: 1, Max: 20}
 	if got := r.Throughput[1]; got != want {

@@ -9,10 +9,10 @@ import (
 	"tandem/bench/peers/measure"
 )
 
-// staleNote explains the mark after the figures of reads that are not linearizable.
+// staleNote is the footnote for figures of reads that are not linearizable.
 const staleNote = "* not linearizable: may return an outdated value"
 
-// timeoutsNote names what mostly decides the length of a failover.
+// timeoutsNote lists each system's failure timeout, which mostly determines the length of its failover.
 const timeoutsNote = "Failure timeouts: tandem 120 ms, etcd 1 s, etcd-fast 100 ms, nats 4 to 9 s"
 
 // Text returns the report as tables.
@@ -76,7 +76,7 @@ func failoverTable(rows []Failover) string {
 	return b.String()
 }
 
-// mark returns the reference to staleNote, if a figure needs it.
+// mark returns the asterisk that refers to staleNote if a figure is for reads that may be stale, and otherwise "".
 func mark(s System, ofReads bool) string {
 	if ofReads && s.StaleReads {
 		return "*"

@@ -15,7 +15,8 @@ import (
 	"tandem/bench/peers/system"
 )
 
-// allowance is the time that a cluster may take besides the periods of load, before it counts as stuck.
+// allowance is the time that a cluster gets in addition to its periods of load. A cluster that takes longer counts as
+// stuck.
 const allowance = 5 * time.Minute
 
 // Plan is what all rounds and trials share.
@@ -81,7 +82,7 @@ func Failover(ctx context.Context, p Plan, trials int) ([]measure.Trial, error) 
 	return all, nil
 }
 
-// rotate returns the order of a round, so that each system takes each place equally often.
+// rotate returns the systems in their order for a round. Rotating gives each system each position equally often.
 func rotate(systems []system.System, round int) []system.System {
 	first := round % max(1, len(systems))
 	return slices.Concat(systems[first:], systems[:first])
@@ -99,13 +100,13 @@ func withCluster(ctx context.Context, s system.System, at system.Site, limit tim
 	if err != nil {
 		return err
 	}
-	defer syscall.Sync() // or the next cluster's syncs would pay for the removal
+	defer syscall.Sync() // flush the removal now, so that it does not slow down the next cluster's syncs
 	defer os.RemoveAll(dir)
 
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	cluster, processes, err := s.Start(ctx, s.Binary, system.Site{Dir: dir, Port: at.Port})
 	defer system.Stop(processes)
-	defer cancel() // closes the connections first
+	defer cancel() // runs before Stop, so the connections close before the servers exit
 	if err != nil {
 		return fmt.Errorf("start: %w", err)
 	}

@@ -26,11 +26,12 @@ type Command struct {
 	Argv []string
 	Env  []string       // nil for the environment of this process
 	Log  string         // the file for its output
-	Stop syscall.Signal // ends it, and any processes of its own
+	Stop syscall.Signal // the signal that ends the process and its children
 }
 
-// Launch starts a child, which the kernel kills if this process dies. The child has a session of its own, like the
-// processes of "bench cluster": Linux may divide the CPU among sessions first, and must treat all systems alike.
+// Launch starts a child, which the kernel kills if this process dies. The child gets its own session, like the
+// processes of "bench cluster". Linux may share CPU time among sessions before processes, so the comparison is fair
+// only if all systems use sessions alike.
 func Launch(c Command) (Process, error) {
 	log, err := os.Create(c.Log)
 	if err != nil {
@@ -48,7 +49,7 @@ func Launch(c Command) (Process, error) {
 
 	p := Process{handle: cmd.Process, log: c.Log, stop: c.Stop, gone: make(chan struct{})}
 	go func() {
-		_ = cmd.Wait() // the log says why it failed
+		_ = cmd.Wait() // if the process failed, its log has the reason
 		close(p.gone)
 	}()
 	return p, nil
@@ -73,12 +74,12 @@ func IDs(processes []Process) []int {
 	return ids
 }
 
-// checkRunning returns an error with the end of its log if a process has exited.
+// checkRunning returns an error if a process has exited. The error includes the end of that process's log.
 func checkRunning(processes []Process) error {
 	for _, p := range processes {
 		select {
 		case <-p.gone:
-			log, _ := os.ReadFile(p.log) // the exit is reported in any case
+			log, _ := os.ReadFile(p.log) // report the exit even if the log cannot be read
 			return fmt.Errorf("process %d exited; its log ends with:\n%s", p.handle.Pid, log[max(0, len(log)-logTail):])
 		default:
 		}

@@ -17,16 +17,16 @@ const timerSlack = 2 * time.Millisecond
 const slackVariable = "PEERS_TIMER_SLACK_SET"
 
 // CoarsenTimers raises the timer slack of this program and of the servers that it starts. The Go runtime's monitor
-// thread then wakes less often, which saves NATS about 30% of its CPU time per write, and etcd and the clients less.
-// Without it, only Tandem's servers would have this advantage.
+// thread then wakes less often. That saves NATS about 30% of its CPU time per write; etcd and the clients save less.
+// Tandem's servers raise their own slack, so without this call the comparison would favour them.
 //
-// That thread inherits its slack before main runs, so the first call restarts the program.
+// The monitor thread inherits its slack before main runs, so the first call re-executes the program.
 func CoarsenTimers() error {
 	if os.Getenv(slackVariable) != "" {
 		return nil
 	}
 
-	// The slack belongs to a thread, which must also be the one that calls exec.
+	// Timer slack is set per thread, so the thread that sets it must also call exec.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 

@@ -30,10 +30,10 @@ type System struct {
 	// error. All connections to the cluster close when the context ends.
 	Start        func(ctx context.Context, binary string, at Site) (Cluster, []Process, error)
 	StaleReads   bool // reads are not linearizable
-	FailoverOnly bool // differs from another system only in its election timing
+	FailoverOnly bool // skip the throughput rounds: it differs from another system only in election timing
 }
 
-// Site is where a cluster runs.
+// Site is the directory and the ports that a cluster may use.
 type Site struct {
 	Dir  string
 	Port int // the first of its ports
@@ -47,11 +47,11 @@ type Cluster interface {
 	// Servers returns the ids of the processes that serve requests.
 	Servers() []int
 
-	// Leader returns the id of the process that orders the writes to the only stored user.
+	// Leader returns the pid of the leader for the only stored user, that is, of the process that orders its writes.
 	Leader(ctx context.Context) (int, error)
 
-	// Callers returns n clients, set up for throughput. Each serves one goroutine. To save a timer per request, they may
-	// ignore the context of a request, which then fails when ctx ends.
+	// Callers returns n clients for measuring throughput, each for use by one goroutine. To save a timer per request, a
+	// client may ignore a request's own context; the request then fails when ctx ends.
 	Callers(ctx context.Context, n int) ([]Client, error)
 
 	// Endpoints returns one client for each process that accepts requests. They allow concurrent requests.

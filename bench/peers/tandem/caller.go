@@ -16,12 +16,12 @@ const (
 	readHeader  = " HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"
 )
 
-// caller is a minimal HTTP/1.1 client on one connection, without pipelining. It costs no more CPU than wrk, but
-// also returns the bodies, and lets all systems share one loop and one measure of latency.
+// caller is a minimal HTTP/1.1 client on one connection, without pipelining. It is as cheap in CPU time as wrk. Unlike
+// wrk, it returns the response bodies, and lets all systems be measured by the same code.
 type caller struct {
 	conn    net.Conn
 	in      *bufio.Reader
-	request []byte // an empty buffer
+	request []byte // always empty; its capacity is reused to build each request
 }
 
 func newCaller(conn net.Conn) caller {
@@ -54,7 +54,8 @@ func appendWrite(b []byte, method string, value []byte) []byte {
 
 // exchange sends a request and returns the body of its response, whose first line must start with status.
 func (c caller) exchange(request []byte, status string) ([]byte, error) {
-	// Like wrk, read all responses that have arrived before sending again. The gateway then gets larger batches.
+	// Yield first, so that the other callers read the responses that have arrived before anyone sends again, as in wrk.
+	// Requests then reach the gateway in larger batches.
 	runtime.Gosched()
 
 	if _, err := c.conn.Write(request); err != nil {
@@ -77,7 +78,8 @@ func (c caller) exchange(request []byte, status string) ([]byte, error) {
 			return nil, err
 		}
 		if digits, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
-			length, _ = strconv.Atoi(string(bytes.TrimSpace(digits))) // a wrong length makes the next response fail
+			// an invalid length goes unnoticed until the next response fails to parse
+			length, _ = strconv.Atoi(string(bytes.TrimSpace(digits)))
 		}
 	}
 
@@ -85,6 +87,6 @@ func (c caller) exchange(request []byte, status string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read a body of %d bytes: %w", length, err)
 	}
-	_, _ = c.in.Discard(length) // these bytes are buffered
+	_, _ = c.in.Discard(length) // cannot fail, because Peek has buffered these bytes
 	return bytes.TrimSuffix(body, []byte("\n")), failure
 }

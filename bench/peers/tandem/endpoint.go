@@ -8,7 +8,8 @@ import (
 	"net/http"
 )
 
-// idleConnections exceeds the number of probes in flight.
+// idleConnections is the size of the connection pool. It exceeds the number of probes in flight, so that probes can
+// reuse connections.
 const idleConnections = 128
 
 // endpoint is an ordinary HTTP client, for concurrent requests with timeouts.
@@ -57,7 +58,7 @@ func (e endpoint) send(ctx context.Context, method, key string, value []byte) ([
 	return bytes.TrimSuffix(body, []byte("\n")), err
 }
 
-// checkHealth passes if a gateway reaches the leader of every shard.
+// checkHealth returns nil if a gateway can reach the leader of every shard.
 func checkHealth(ctx context.Context, addr string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/healthz", nil)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 // shards is the default number of shards.
 const shards = 24
 
-// New returns Tandem as built into a directory.
+// New returns Tandem, using the binaries in the directory bin.
 func New(bin string) system.System {
 	return system.System{Name: "tandem", Binary: filepath.Join(bin, "bench"), Start: start}
 }
@@ -37,7 +37,8 @@ type replica struct {
 	InSync bool
 }
 
-// start runs "bench cluster" in the foreground. Its guard then ends the cluster even if this process is killed.
+// start runs "bench cluster" in the foreground. That command's guard process then stops the cluster even if this
+// process is killed.
 func start(ctx context.Context, binary string, at system.Site) (system.Cluster, []system.Process, error) {
 	supervisor, err := system.Launch(system.Command{
 		Argv: []string{binary, "cluster", "--dir", at.Dir, "--restart", "0", "--shards", strconv.Itoa(shards),
@@ -69,7 +70,7 @@ func start(ctx context.Context, binary string, at system.Site) (system.Cluster, 
 	return c, processes, nil
 }
 
-// checkReady passes once the gateway is healthy, and each node leads its share of the shards with a backup in sync.
+// checkReady returns nil if the gateway is healthy, and each node leads its share of the shards with in-sync backups.
 func checkReady(ctx context.Context, at system.Site) error {
 	for node := range system.Nodes {
 		replicas, err := queryReplicas(ctx, at.Addr(node))
@@ -84,7 +85,8 @@ func checkReady(ctx context.Context, at system.Site) error {
 			}
 		}
 		if led != shards/system.Nodes {
-			return fmt.Errorf("db-%d leads %d shards that are in sync", node, led)
+			return fmt.Errorf("db-%d leads %d shards with an in-sync backup, expected %d",
+				node, led, shards/system.Nodes)
 		}
 	}
 

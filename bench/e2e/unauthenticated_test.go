@@ -31,8 +31,7 @@ const (
 var halfGreeting = string([]byte{wire.Uint32Byte, 0, 0, 0x10, 0}) + strings.Repeat("x", 4000)
 
 // exposedProcess describes a process that runs without its peers, and the data (says) that an unauthenticated client
-// sends it.
-// If handshake is set, the client sends the data over TLS.
+// sends it. If handshake is set, the client sends the data over TLS.
 type exposedProcess struct {
 	program   string
 	certified bool
@@ -131,7 +130,7 @@ func TestMemoryOfStrangers(t *testing.T) {
 // TestGarbageAtEveryPort sends random bytes, TLS to plaintext ports, and plaintext to TLS ports. The process must keep
 // running, and its memory must not grow.
 func TestGarbageAtEveryPort(t *testing.T) {
-	hello := halfHandshake + strings.Repeat("\x00", 0x1fb) // complete according to its length field
+	hello := halfHandshake + strings.Repeat("\x00", 0x1fb) // pad the TLS record to the length that it announces
 	for _, v := range []exposedProcess{{program: "gateway"}, {program: "gateway", certified: true}, {program: "node"},
 		{program: "node", certified: true}} {
 		t.Run(fmt.Sprintf("%s, TLS %t", v.program, v.certified), func(t *testing.T) {

@@ -16,9 +16,8 @@ type keyedWrite struct {
 }
 
 // TestIdempotencyKeySurvivesLeaderAndGateway resends a write of every method after killing the leader and the gateway
-// that
-// handled it. Through a gateway that has never seen the keys, the backup returns the original responses and applies
-// nothing.
+// that handled it. Through a gateway that has never seen the keys, the backup returns the original responses and
+// applies nothing.
 func TestIdempotencyKeySurvivesLeaderAndGateway(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3).judged()

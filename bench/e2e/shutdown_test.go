@@ -226,7 +226,7 @@ func TestNoProcessOutlivesBench(t *testing.T) {
 			}
 			if len(c.sign) > 1 && c.sign[0] == syscall.SIGINT {
 				for _, pid := range s.children() {
-					_ = syscall.Kill(pid, syscall.SIGSTOP) // keeps them from shutting down gracefully
+					_ = syscall.Kill(pid, syscall.SIGSTOP) // keeps the children from shutting down gracefully
 				}
 			}
 			for i, sign := range c.sign {
@@ -234,7 +234,7 @@ func TestNoProcessOutlivesBench(t *testing.T) {
 					t.Fatal(err)
 				}
 				if len(c.sign) > 1 && sign == syscall.SIGINT && i == 0 {
-					s.until(t, "once more") // two identical pending signals would be merged
+					s.until(t, "once more") // wait until bench has handled the first SIGINT, or the two could be merged
 				}
 			}
 			if code, text := s.end(t); code != c.code {
