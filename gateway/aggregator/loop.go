@@ -16,7 +16,8 @@ const (
 	// retryPause is the wait after a snapshot has failed.
 	retryPause = time.Second
 
-	// stopTimeout limits the wait for the last snapshot. Without it, the next start only replays more.
+	// stopTimeout limits the wait for the final snapshot at shutdown. Missing that snapshot is harmless: the next start
+	// just replays more events.
 	stopTimeout = 5 * time.Second
 
 	// maxSilence is how long the feed may deliver nothing before the aggregator counts as disconnected. A gateway sends
@@ -37,10 +38,10 @@ type loop struct {
 	log     *slog.Logger
 }
 
-// query asks the loop for its status and, unless id is empty, a user.
+// query is a request for the loop's status and, if id is not empty, for that user.
 type query struct {
 	id    string
-	reply chan answer // has room for the answer
+	reply chan answer // buffered, so that the loop never blocks on it
 }
 
 type answer struct {
@@ -114,27 +115,28 @@ func runLoop(l loop, state fold.State) {
 	}
 
 	close(l.snapshots)
-	for range l.results { // closed once the store is
+	for range l.results { // wait for the store to close, which closes l.results
 	}
 	close(l.stopped)
 }
 
-// stopLoop waits for the loop to save what has changed.
+// stopLoop stops the loop, and waits up to stopTimeout for it to save the remaining changes.
 func stopLoop(l loop) {
 	close(l.stop)
 
 	select {
 	case <-l.stopped:
 	case <-time.After(stopTimeout):
-		l.log.Warn("stopping without a last snapshot", "waited", stopTimeout)
+		l.log.Warn("stopping without a final snapshot; the next start replays more events", "waited", stopTimeout)
 	}
 }
 
-// noteDelivery records the state of the feed, and logs when it changes.
+// noteDelivery updates the status and metrics after a delivery from the feed. It logs when the feed breaks or recovers,
+// and when a shard is reset.
 func noteDelivery(l loop, s status, d follow.Delivery) status {
 	if d.Err != nil {
 		if s.feedErr != d.Err.Error() {
-			l.log.Warn("cannot read the feed; serving the users as they are", "error", d.Err)
+			l.log.Warn("cannot read the feed; serving users that may be stale", "error", d.Err)
 		}
 		s.feedErr, s.caughtUp = d.Err.Error(), false
 		return s
@@ -145,7 +147,7 @@ func noteDelivery(l loop, s status, d follow.Delivery) status {
 	}
 	for _, e := range d.Batch.Events {
 		if e.Kind == fold.Reset {
-			l.log.Warn("events are missing; copying their shard again", "shard", e.Key.Shard)
+			l.log.Warn("gap in the feed; copying the shard again", "shard", e.Key.Shard)
 			l.metrics.resets.Inc()
 		}
 		if e.Kind != fold.Reset && e.Kind != fold.ResetAll {
@@ -162,7 +164,8 @@ func noteDelivery(l loop, s status, d follow.Delivery) status {
 	return s
 }
 
-// noteResult records the outcome of a snapshot, and logs when it changes.
+// noteResult updates the status and metrics after an attempt to save a snapshot. It logs when saving starts to fail,
+// and when it works again.
 func noteResult(l loop, s status, r snapshot.Result) status {
 	if r.Err != nil {
 		if s.saveErr == "" {

@@ -15,7 +15,7 @@ import (
 	"tandem/shard"
 )
 
-// monitoringRoutes serves what reveals no user.
+// monitoringRoutes returns /metrics and /readyz, the routes that reveal no user data.
 func monitoringRoutes(l loop) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(l.metrics.registry, promhttp.HandlerOpts{}))
@@ -33,8 +33,9 @@ func allRoutes(l loop) *http.ServeMux {
 	return mux
 }
 
-// ask queries the loop, and sets the headers that tell a gateway whose response this is. It aborts the request if the
-// client or the server gives up first.
+// ask queries the loop, and sets the response headers from which a gateway learns this aggregator's partition, its
+// cluster, and whether it is disconnected from the feed. It aborts the request if that is canceled before the loop
+// replies.
 func ask(l loop, w http.ResponseWriter, r *http.Request, id string) answer {
 	q := query{id, make(chan answer, 1)}
 
@@ -71,7 +72,8 @@ func userHandler(l loop) http.HandlerFunc {
 
 		switch a.result {
 		case fold.Found:
-			incarnation, _ := uuid.Parse(a.position.Incarnation) // a gateway ignores a response with a wrong one
+			// The error can be ignored, because a gateway discards a response whose incarnation is not its cluster's.
+			incarnation, _ := uuid.Parse(a.position.Incarnation)
 			version := shard.Position{Epoch: a.user.Epoch, LSN: a.user.LSN}
 			tag := api.EntityTag{Position: version, Suffix: shard.TagSuffix(incarnation)}
 			w.Header().Set("Etag", string(api.AppendTag(nil, tag)))
@@ -87,7 +89,8 @@ func userHandler(l loop) http.HandlerFunc {
 	}
 }
 
-// onlyByID is the response to a list, and to a filter that would otherwise be ignored.
+// onlyByID is the error for a list request, and for a read by id with query parameters, which would otherwise be
+// silently ignored.
 const onlyByID = "an aggregator only reads users by id; send lists and filters to a gateway"
 
 func rejectList(w http.ResponseWriter, _ *http.Request) {
@@ -100,8 +103,8 @@ func writeProblem(w http.ResponseWriter, status int, detail string) {
 	_, _ = w.Write(api.EncodeProblem(status, detail, nil))
 }
 
-// readinessHandler returns the handler of GET /readyz. Gateways use whatever an aggregator has, even if it is not
-// ready.
+// readinessHandler returns the handler of GET /readyz. Readiness does not control routing: gateways also read from an
+// aggregator that is not ready.
 func readinessHandler(l loop) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s := ask(l, w, r, "").status

@@ -24,7 +24,8 @@ const (
 	idleTimeout   = 5 * time.Minute // longer than a gateway keeps an idle connection
 )
 
-// Run restores the snapshot, serves it, and follows the feed until ctx is canceled. It then saves what has changed.
+// Run loads the stored snapshot, serves its users, and follows the feed until ctx is canceled. It then saves the
+// remaining changes.
 func Run(ctx context.Context, s Settings, log *slog.Logger) error {
 	partition, err := check(s)
 	if err != nil {

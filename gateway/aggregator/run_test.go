@@ -34,9 +34,9 @@ var quiet = slog.New(slog.DiscardHandler)
 // connection is the script of one connection to a mock feed of one shard.
 type connection struct {
 	since   string // the token that the aggregator must send
-	cluster string // "" responds 410
+	cluster string // the incarnation that the feed reports; with "" it responds 410 Gone
 	lines   string
-	stays   bool // open after the lines
+	stays   bool // the connection stays open after the lines
 }
 
 func line(op, id string, lsn int) string {
@@ -53,7 +53,7 @@ type rig struct {
 	*testing.T
 	settings Settings
 	script   chan connection
-	source   certs.Source // of the test's requests
+	source   certs.Source // the certificates with which the test sends its requests
 }
 
 func newRig(t *testing.T) *rig {
@@ -86,7 +86,7 @@ func newRig(t *testing.T) *rig {
 	}))
 	t.Cleanup(feed.Close)
 
-	// An address of its own keeps the port free between restarts.
+	// No other test uses this loopback address, so the port stays free while the aggregator restarts.
 	free, err := net.Listen("tcp", "127.0.7.6:0")
 	if err != nil {
 		t.Fatal(err)
@@ -118,7 +118,7 @@ func (r *rig) start(script ...connection) (stop func()) {
 	}
 }
 
-// get describes the response to a read.
+// get reads a user, and returns the response's status, ETag and body as one string.
 func (r *rig) get(id string) string {
 	client := http.Client{Transport: forward.NewTransport(r.source), Timeout: patience}
 	defer client.CloseIdleConnections()
@@ -146,7 +146,8 @@ func TestLinesAfterTheLastCheckpointAreDropped(t *testing.T) {
 	r := newRig(t)
 	const copying = `{"op":"checkpoint","token":"t1","copying":[0]}` + "\n"
 
-	// b is deleted between the connections, and the second one has no reason to mention it.
+	// The first connection copies b after its last checkpoint. b is then deleted, so the second connection neither
+	// copies b nor reports its deletion.
 	defer r.start(connection{"", clusterA, line("copy", "a", 1) + copying + line("copy", "b", 2), false})()
 	r.await("a", "503")
 

@@ -17,10 +17,10 @@ import (
 type Settings struct {
 	Partition     string `help:"The shards to keep: those whose number modulo COUNT is INDEX." default:"0/1" placeholder:"INDEX/COUNT"`
 	Listen        string `help:"Address on which gateways read users. It also serves /readyz and /metrics." default:"127.0.0.1:7600"`
-	MetricsListen string `name:"metrics-listen" help:"Further address that serves only /readyz and /metrics, without TLS." placeholder:"HOST:PORT"`
+	MetricsListen string `name:"metrics-listen" help:"Additional address that serves only /readyz and /metrics, without TLS." placeholder:"HOST:PORT"`
 	Data          string `help:"Directory for the snapshot file. Ignored with --kafka." placeholder:"DIR"`
-	SnapshotEvery int    `name:"snapshot-every" help:"Save the users that have changed after this many events." default:"100"`
-	Cluster       string `help:"Cluster name, which the certificates of --certs must have." default:"tandem"`
+	SnapshotEvery int    `name:"snapshot-every" help:"Number of events after which the changed users are saved in a snapshot." default:"100"`
+	Cluster       string `help:"Cluster name. The certificates in --certs must be issued for this cluster." default:"tandem"`
 	Health        bool   `help:"Query /readyz of the aggregator at --listen, and exit with 0 if it is ready or 1 if not." env:"-"`
 
 	Feed       client.Flags     `embed:""`
@@ -30,7 +30,8 @@ type Settings struct {
 	Log        proc.LogSettings `embed:""`
 }
 
-// errExposed keeps an aggregator from undoing the protection of the gateway that it reads from.
+// errExposed stops an aggregator that would serve users without TLS although its gateway is protected by a token or
+// HTTPS.
 var errExposed = errors.New("the feed is protected by a token or HTTPS, but anyone who can connect to this " +
 	"aggregator could read its users: set --certs to a gateway's certificate, or --insecure if the network is trusted")
 
@@ -41,7 +42,7 @@ func check(s Settings) (fold.Partition, error) {
 		return partition, fmt.Errorf("--partition: %w", err)
 	}
 	if s.Data == "" && s.Kafka.Brokers == "" {
-		return partition, errors.New("expected --data or --kafka, as the place for snapshots")
+		return partition, errors.New("--data or --kafka is required, to store the snapshots")
 	}
 
 	if err := kafka.CheckTopicName(s.KafkaTopic, 0); err != nil && s.Kafka.Brokers != "" {

@@ -12,16 +12,16 @@ import (
 // Digest summarizes a set of users, whatever their order.
 type Digest struct {
 	Users int64
-	Sum   uint64 // of the hashes of their JSON
+	Sum   uint64 // sum of the hashes of the users' JSON
 }
 
-// With returns the digest with one more user, given as Fold encodes it.
+// With returns the digest with one more user. text is the user's JSON, encoded as Fold returns it.
 func (d Digest) With(text []byte) Digest { return Digest{d.Users + 1, d.Sum + xxhash.Sum64(text)} }
 
 // Without is the inverse of With.
 func (d Digest) Without(text []byte) Digest { return Digest{d.Users - 1, d.Sum - xxhash.Sum64(text)} }
 
-// AddPage adds a page of a cluster's users to the digests of their parts.
+// AddPage adds each user in a page from the list API to the digest of the part (see PartID) that the user belongs to.
 func AddPage(digests map[PartID]Digest, plan Plan, page []jsontext.Value) error {
 	var text []byte
 
@@ -31,7 +31,8 @@ func AddPage(digests map[PartID]Digest, plan Plan, page []jsontext.Value) error 
 			return err
 		}
 
-		text = appendUser(text[:0], user) // another release may spell the same user differently
+		// Encode the user again, because a gateway of another release may format the same user's JSON differently.
+		text = appendUser(text[:0], user)
 		id := PartOf(plan, user.ID)
 		digests[id] = digests[id].With(text)
 	}

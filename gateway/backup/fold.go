@@ -16,21 +16,24 @@ type User struct {
 	JSON []byte // empty if the user was deleted
 }
 
-// Part is the users of one part of a shard, at the time that a plan restores.
+// Part has the users of one part of a shard (see PartID), as they were at the time that a plan restores.
 type Part struct {
-	ID     PartID
-	Users  []User // in order of first appearance, which is mostly that of the nodes' keys, and so the fastest to store
+	ID PartID
+	// Users are in order of first appearance in the backup. That is mostly the order of the nodes' keys, in which the
+	// nodes store them fastest.
+	Users  []User
 	Digest Digest
 }
 
-// table is a part that is being folded.
+// table holds the users of a part while its writes are replayed.
 type table struct {
 	users []User
 	index map[string]int
 }
 
-// Fold returns the parts of a shard, one at a time. An error ends the sequence. A shard with several parts is first
-// split into temporary files, so each line is read twice at most, however large the shard is.
+// Fold replays a shard's writes up to the plan's time, and yields the resulting users one part at a time. An error ends
+// the sequence. A shard with several parts is first split into a temporary file per part, so each line is read twice at
+// most, however large the shard is.
 func Fold(ctx context.Context, plan Plan, shard int) iter.Seq2[Part, error] {
 	return func(yield func(Part, error) bool) {
 		parts := plan.Sources[shard].Parts
@@ -66,8 +69,9 @@ func Fold(ctx context.Context, plan Plan, shard int) iter.Seq2[Part, error] {
 	}
 }
 
-// replay passes each write of a shard to visit, up to the plan's time. The user's JSON is empty for a delete, and valid
-// only during the call. Stopping at the first later event yields a prefix of the log, even if a clock went back.
+// replay passes each write of a shard to visit, up to the plan's time. text is the user's JSON, which is empty for a
+// delete and valid only during the call. replay stops at the first event after that time, so the result is a prefix of
+// the shard's log even if a clock went back.
 func replay(ctx context.Context, plan Plan, shard int, visit func(id string, text []byte) error) error {
 	span := plan.Range.Spans[shard]
 	var text []byte

@@ -11,7 +11,7 @@ import (
 // Moment is a time that a person typed.
 type Moment struct {
 	Time     time.Time
-	Relative bool // it depends on when it was parsed
+	Relative bool // it was given as "… ago", and so depends on when it was parsed
 	Local    bool // it named no zone, so the local one was assumed
 }
 
@@ -109,6 +109,6 @@ func parseAbsolute(text string, now time.Time) (Moment, bool) {
 	}
 	parsed, err := time.ParseInLocation(time.DateTime, date+" "+clock, now.Location())
 
-	// The zero time is taken to mean the latest state.
+	// Reject the zero time, because Prepare would take it to mean the latest state.
 	return Moment{Time: parsed, Local: zone == ""}, err == nil && !parsed.IsZero()
 }

@@ -12,14 +12,14 @@ import (
 	"tandem/shard"
 )
 
-// A shard is folded in parts of about PartBytes of lines each. Every part of a shard needs an open file, so beyond
-// maxParts the parts grow instead.
+// To limit memory, a restore splits each shard into parts of about PartBytes of lines, and replays one part at a time.
+// Every part needs an open temporary file, so a very large shard gets maxParts larger parts instead.
 const (
 	PartBytes = 16 << 20
 	maxParts  = 1024
 )
 
-// Plan says which lines of a backup give the state to restore.
+// Plan specifies which lines of a backup must be replayed to get the state to restore.
 type Plan struct {
 	Dir     string
 	Range   manifest.Range
@@ -28,13 +28,13 @@ type Plan struct {
 	Sources []Source  // by shard
 }
 
-// Source is the file from which a shard is restored, and the number of parts in which it is folded.
+// Source is the file from which a shard is restored, and the number of parts into which the restore splits it.
 type Source struct {
 	File  manifest.File
 	Parts int
 }
 
-// PartID identifies a set of user ids that is folded together.
+// PartID identifies a part: a subset of one shard's user ids, small enough to be replayed in memory.
 type PartID struct{ Shard, Part int }
 
 // Prepare chooses the state at a time, or the latest one for the zero time, and checks every file that it needs.
@@ -50,8 +50,8 @@ func Prepare(dir string, at time.Time, partBytes int64) (Plan, error) {
 		return Plan{}, err
 	}
 
-	// The end of a growing backup cannot be found again, but resuming must. So use the last moment whose events are
-	// all there; those of the final millisecond may not be.
+	// While a backup is running, its latest state keeps changing, but a resumed restore must get the same state again.
+	// So fix a time: one millisecond before the end, because events of the final millisecond may still be missing.
 	if at.IsZero() && running {
 		at = chosen.Until.Add(-time.Millisecond)
 		if at.Before(chosen.From) {
@@ -70,8 +70,8 @@ func Prepare(dir string, at time.Time, partBytes int64) (Plan, error) {
 	return plan, err
 }
 
-// PartOf returns the part that a user id belongs to. The shard depends on the hash's high bits, and the part on its low
-// ones.
+// PartOf returns the part that a user id belongs to. The shard depends on the high bits of the id's hash and the part
+// on the low bits, so a shard's users spread evenly over its parts.
 func PartOf(plan Plan, id string) PartID {
 	s, _ := shard.ShardOf(shard.Layout{Shards: len(plan.Sources)}, id)
 

@@ -16,10 +16,12 @@ import (
 	"tandem/gateway/progress"
 )
 
-// copyCommitInterval is the most work that is lost if a backup is killed before it has caught up.
+// copyCommitInterval is the longest time between commits until the backup has caught up. It limits the work that is
+// lost if the process is killed.
 const copyCommitInterval = 2 * time.Second
 
-// quietOutage is how long shards may be unavailable without a note, because failovers are routine.
+// quietOutage is how long shards may be unavailable before the backup reports it. Shorter outages are routine
+// failovers.
 const quietOutage = time.Second
 
 // ErrIncomplete marks a run that ended early. What it committed is kept, and the next run continues from there.
@@ -32,7 +34,7 @@ var ErrUnreachable = errors.New("nothing backed up")
 type Options struct {
 	Dir      string
 	Follow   bool          // continue after catching up, until the context ends
-	Interval time.Duration // between commits
+	Interval time.Duration // time between commits
 	Wait     time.Duration // how long the gateway or a shard may be unavailable; unlimited with Follow
 }
 
@@ -51,14 +53,14 @@ type run struct {
 	display progress.Display
 	writer  writer.State
 
-	connected, caughtUp bool  // at least once in this run
-	copied, changes     int64 // lines since the last checkpoint
+	connected, caughtUp bool  // whether this run has ever connected, and has ever caught up
+	copied, changes     int64 // copied users and changes received since the last checkpoint
 	uncommitted         bool
 	committedAt         time.Time
 	unavailableSince    time.Time
 	outage              string // the last reported problem; "" while all is well
 
-	users   uint64       // in the cluster, when the first copy began
+	users   uint64       // number of users in the cluster when this run began to copy
 	copying map[int]bool // the shards that this run has copied, or is copying
 }
 
@@ -114,14 +116,16 @@ func Take(ctx context.Context, gateway client.Client, o Options, display progres
 	return r.Summary, outcome(r, feedErr, ctx.Err() != nil)
 }
 
-// outcome returns the result of a run whose files are in order, given why its feed ended.
+// outcome returns the error of a run that has committed its files, or nil if the run succeeded. feedErr is why the feed
+// ended, and stopped is whether the run was interrupted.
 func outcome(r run, feedErr error, stopped bool) error {
 	switch {
 	case feedErr == nil, stopped && r.caughtUp && r.Manifest.Open:
 		return nil
 	case stopped:
 		return fmt.Errorf("%w: interrupted before it had caught up", ErrIncomplete)
-	case errors.Is(feedErr, client.ErrGap): // other gaps are answered with a new copy
+	// With OnGap "copy", missing events only cause a new copy. So ErrGap means that the token is another cluster's.
+	case errors.Is(feedErr, client.ErrGap):
 		return fmt.Errorf("%s belongs to another cluster (%s); use a new directory: %w", r.Dir, r.Manifest.Incarnation,
 			feedErr)
 	case !r.connected && errors.Is(feedErr, client.ErrPermanent), errors.Is(feedErr, errOtherCluster),
@@ -154,13 +158,14 @@ func connect(r *run, item client.FeedItem) error {
 		return nil
 	}
 
-	// The manifest comes first, so that shards' files without one are always a sign of damage.
+	// Commit an empty manifest before any shard file exists, so that shard files without a manifest always mean
+	// corruption.
 	r.writer = writer.Open(r.Dir, manifest.New(item.Incarnation, item.Shards))
 
 	return writer.Commit(&r.writer)
 }
 
-// disconnect handles a failed connection. It commits immediately, because the cluster may be gone for good.
+// disconnect handles a failed connection. It commits what it has immediately, because the cluster may never come back.
 func disconnect(r *run, cause string) error {
 	writer.Discard(&r.writer)
 	r.copied, r.changes = 0, 0
@@ -169,7 +174,7 @@ func disconnect(r *run, cause string) error {
 	return commit(r)
 }
 
-// add handles a line about a shard.
+// add handles a line of the feed that is a copied user, a write, or the reset of a shard.
 func add(r *run, item client.FeedItem) error {
 	switch item.Op {
 	case api.OpCopy:
@@ -177,14 +182,15 @@ func add(r *run, item client.FeedItem) error {
 	case api.OpCreate, api.OpUpdate, api.OpDelete:
 		r.changes++
 	case api.OpReset:
-	default: // skipping it could lose data
-		return fmt.Errorf("the feed has a line of the unknown kind %q; use the gateway's release for backups", item.Op)
+	default: // skipping an unknown kind of line could lose data
+		return fmt.Errorf("the feed has a line of the unknown kind %q; run the backup with the same release as the "+
+			"gateway", item.Op)
 	}
 
 	return writer.Add(&r.writer, item.FeedLine, item.Raw)
 }
 
-// checkpoint accepts the lines before a checkpoint, and commits if that is due.
+// checkpoint handles a checkpoint line: it adds the lines before it to the backup, and commits if a commit is due.
 func checkpoint(r *run, line api.FeedLine) error {
 	wasOpen := r.writer.Manifest.Open
 	reset, err := writer.Checkpoint(&r.writer, line)
@@ -237,7 +243,7 @@ func commit(r *run) error {
 	return writer.Commit(&r.writer)
 }
 
-// watchShards reports unavailable shards, and fails once they have been so for too long.
+// watchShards reports unavailable shards, and fails once shards have been unavailable for longer than Options.Wait.
 func watchShards(r *run, line api.FeedLine) error {
 	if len(line.Unavailable) == 0 {
 		r.unavailableSince = time.Time{}
@@ -257,7 +263,7 @@ func watchShards(r *run, line api.FeedLine) error {
 	return nil
 }
 
-// report prints a problem unless it is the same as before, and the end of a problem.
+// report prints a problem if it differs from the previous one. An empty problem reports that the feed has resumed.
 func report(r *run, problem string) {
 	if problem != r.outage {
 		progress.Note(r.display, cmp.Or(problem, "the feed has resumed"))
@@ -265,7 +271,8 @@ func report(r *run, problem string) {
 	r.outage = problem
 }
 
-// showProgress updates the display: users copied out of an estimate, or else the changes so far.
+// showProgress updates the display. During a copy it shows the users copied and their estimated total, and otherwise
+// the number of changes read.
 func showProgress(r *run, line api.FeedLine) {
 	if line.Complete {
 		if !r.caughtUp && r.Copied == 0 {
@@ -277,7 +284,7 @@ func showProgress(r *run, line api.FeedLine) {
 	}
 
 	if len(r.copying) == 0 {
-		r.users, _ = client.CountUsers(r.gateway, nil) // without a count, there is only no estimate
+		r.users, _ = client.CountUsers(r.gateway, nil) // if this fails, the display just shows no total
 	}
 	for _, s := range line.Copying {
 		r.copying[s] = true

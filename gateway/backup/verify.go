@@ -19,7 +19,7 @@ type Report struct {
 	Files        int
 	Lines, Bytes int64
 	Problems     []error          // one for each file that cannot be used
-	Intact       []manifest.Range // the ranges that need none of those files
+	Intact       []manifest.Range // the ranges that can be restored despite the Problems
 }
 
 // Verify reads every file of a backup, and checks its length, checksum and lines. A backup may be running meanwhile.
@@ -94,7 +94,8 @@ func checkLines(dir string, f manifest.File, shards int) error {
 	return nil
 }
 
-// wasDropped reports whether a running backup has abandoned a file since the manifest was read.
+// wasDropped reports whether the current manifest no longer lists a file. A running backup deletes the file of an
+// incomplete copy after another gap, which is not corruption.
 func wasDropped(dir string, f manifest.File) bool {
 	latest, err := manifest.Read(dir)
 

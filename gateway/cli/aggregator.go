@@ -9,7 +9,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// aggregatorGCPercent lets the heap grow by half between collections, since the users take most of it.
+// aggregatorGCPercent lets the heap grow by only half between collections. The live users make up most of the heap, so
+// Go's default of 100 would double the aggregator's memory.
 const aggregatorGCPercent = 50
 
 // aggregatorFlags are the flags of "gateway aggregator".
@@ -32,7 +33,7 @@ func (flags aggregatorFlags) Run(s streams) error {
 	proc.TuneRuntime(aggregatorGCPercent, math.MaxInt64, 0)
 	output := proc.Start(proc.Program())
 	proc.SetLog(output, flags.Log)
-	proc.Reloads() // certificates are reloaded without SIGHUP, which must not end the process
+	proc.Reloads() // catch and ignore SIGHUP, which would end the process; certificates are reloaded without it
 
 	ctx, cancel := cancelOnSignal()
 	defer cancel()

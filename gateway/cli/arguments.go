@@ -8,8 +8,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// leadingFlags may also precede the command, as in etcdctl and kubectl. Each takes a value, and the server has none of
-// them.
+// leadingFlags are the flags that may also precede the subcommand, as in etcdctl and kubectl. Each takes a value. The
+// gateway server has no flag with one of these names.
 var leadingFlags = []string{"--gateway", "--token", "--token-file", "--ca", "--output", "-o"}
 
 // IsCommand reports whether the gateway's arguments name a subcommand, and not settings of the server.
@@ -19,14 +19,14 @@ func IsCommand(args []string) bool {
 	return len(rest) > 0 && !strings.HasPrefix(rest[0], "-")
 }
 
-// inGrammarOrder moves leading flags behind the command that they belong to. It turns a missing command, and
-// "help COMMAND", into a request for --help.
+// inGrammarOrder rewrites args for kong: it moves leadingFlags behind the subcommand that they belong to. It turns an
+// empty command line, and "help COMMAND", into a request for --help.
 func inGrammarOrder(args []string) []string {
 	flags, rest := cutLeadingFlags(args)
 
 	switch {
 	case len(rest) == 0 && len(flags) > 0:
-		return nil // a usage error, which lists the commands
+		return nil // flags without a command: kong then prints a usage error, which lists the commands
 	case len(rest) == 0:
 		return []string{"--help"}
 	case rest[0] == "help":
@@ -38,7 +38,7 @@ func inGrammarOrder(args []string) []string {
 	return slices.Concat(rest[:1], flags, rest[1:])
 }
 
-// cutLeadingFlags splits args after the leadingFlags at their start.
+// cutLeadingFlags splits args into the leadingFlags at their start, with their values, and the rest.
 func cutLeadingFlags(args []string) (flags, rest []string) {
 	end := 0
 
@@ -75,8 +75,8 @@ func preferTokenFile(parsed *kong.Context) {
 	}
 }
 
-// refuseRepeats fails if one of the named flags is given twice. It is for flags that select users: kong would keep the
-// last value, and the result would pass for the users of both.
+// refuseRepeats fails if one of the named flags is given twice. It is for flags that select users: kong would use only
+// the last value, and the output could be mistaken for the users that match either value.
 func refuseRepeats(parsed *kong.Context, names ...string) error {
 	given := map[string]bool{}
 

@@ -26,8 +26,8 @@ type backupCommands struct {
 type backupFlags struct {
 	Dir      backupDir     `arg:"" help:"Directory of the backup. It is created if necessary."`
 	Follow   bool          `help:"Keep running and save every change, until SIGINT or SIGTERM." env:"-"`
-	Interval time.Duration `help:"Time between commits with --follow." default:"10s" env:"-"`
-	Wait     time.Duration `help:"How long the gateway or a shard may be unavailable. With --follow there is no limit." default:"30s" env:"-"`
+	Interval time.Duration `help:"With --follow, how often the received changes are committed to disk." default:"10s" env:"-"`
+	Wait     time.Duration `help:"How long to wait for an unavailable gateway or shard before giving up. With --follow there is no limit." default:"30s" env:"-"`
 }
 
 // verifyFlags are the flags of "tandem backup verify".
@@ -41,8 +41,8 @@ const (
 	exitDiffers = 5
 )
 
-const backupExitHelp = "Exit code: 0 done, 1 refused (such as a directory that is in use or of another cluster), " +
-	"2 incomplete (run it again), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing."
+const backupExitHelp = "Exit code: 0 done, 1 refused (such as a directory that is in use or belongs to another " +
+	"cluster), 2 incomplete (run it again), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing."
 
 // Help returns the details that kong prints for the command.
 func (backupCommands) Help() string {
@@ -106,7 +106,7 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 	ranges := summary.Manifest.Ranges
 	printRanges(std.out, ranges[len(ranges)-1:])
 	if len(ranges) > 1 {
-		fmt.Fprintf(std.out, "  and %d earlier, which \"backup verify\" lists\n", len(ranges)-1)
+		fmt.Fprintf(std.out, "  earlier periods: %d (\"backup verify\" lists them)\n", len(ranges)-1)
 	}
 	if !flags.Follow {
 		warnWithoutRetention(gateway, std.log)
@@ -115,9 +115,10 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 	return nil
 }
 
-// warnWithoutRetention says if the next run will not find the writes since this one.
+// warnWithoutRetention prints a warning if a node retains no events, because the next backup run then cannot get the
+// writes since this one.
 func warnWithoutRetention(gateway client.Client, log io.Writer) {
-	_, overview, _ := client.Status(gateway) // without a status, there is only no warning
+	_, overview, _ := client.Status(gateway) // if this fails, the warning is just omitted
 
 	var nodes []string
 	for _, n := range overview.Nodes {
@@ -151,13 +152,13 @@ func (flags verifyFlags) Run(std streams) error {
 	case len(report.Intact) == 0:
 		return exitError{ExitIncomplete, manifest.ErrNoRange}
 	case !report.Manifest.Open:
-		fmt.Fprintln(std.out, "a later copy is not complete yet")
+		fmt.Fprintln(std.out, "later times cannot be restored yet, because the copy after a gap is not complete")
 	}
 
 	return nil
 }
 
-// unusableBackup gives its exit code to an error from reading a backup.
+// unusableBackup wraps an error from reading a backup with its exit code.
 func unusableBackup(err error) error {
 	if errors.Is(err, manifest.ErrCorrupt) {
 		return exitError{exitCorrupt, err}

@@ -52,7 +52,8 @@ func TestEarlierStateSurvivesAGap(t *testing.T) {
 	f := newMockFeed(t)
 	f.backUp(f.users("copy", 0, 0, 100, "old") + caughtUp(1))
 
-	// All users were deleted and no events retained. The first new copy is itself abandoned.
+	// All users were deleted, and the cluster retained no events, so the shards are reset. A second reset then replaces
+	// the first new copy before it is complete.
 	said := f.backUp(resetAll()+f.users("copy", 0, 200, 220, "abandoned")+stillCopying(50), "",
 		resetAll()+f.users("copy", 0, 200, 202, "new")+caughtUp(60))
 	if !strings.Contains(said, "copied again after a gap: shards [0 1 2 3]") {
@@ -67,7 +68,7 @@ func TestEarlierStateSurvivesAGap(t *testing.T) {
 	expectRestored(t, map[string]int{"old": 100}, f.dir, atSecond(1))
 	expectRestored(t, map[string]int{"new": 2}, f.dir)
 
-	// Damage to the old copy costs only the old state.
+	// Losing a file of the old copy makes only the state before the gap unrestorable.
 	if err := os.Remove(filepath.Join(f.dir, "shard-0001-0001.ndjson.zst")); err != nil {
 		t.Fatal(err)
 	}
@@ -207,14 +208,15 @@ func TestKilledBackupResumes(t *testing.T) {
 	_ = killed.Process.Kill()
 	_ = killed.Wait()
 
-	// What a kill in the middle of a commit leaves behind.
+	// Simulate a kill in the middle of a commit, which leaves uncommitted bytes and files.
 	for _, name := range []string{"shard-0000-0001.ndjson.zst", "shard-0001-0002.ndjson.zst", manifest.TempName} {
 		file, _ := os.OpenFile(filepath.Join(f.dir, name), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 		_, _ = file.WriteString(strings.Repeat("torn", 1000))
 		_ = file.Close()
 	}
 
-	// Another server, because the first may not have noticed the kill, and would take the next script.
+	// Use a new mock feed. The first one may not have noticed the kill, and would send the next script to the dead
+	// connection.
 	next := newMockFeed(t)
 	next.dir = f.dir
 	next.backUp(f.users("copy", 0, 50, 100, "old") + caughtUp(2))
@@ -245,7 +247,7 @@ func TestFullDiskDuringANewCopy(t *testing.T) {
 		t.Fatalf("got %v, want exit code 2 and the cause: %s", full.ProcessState, said)
 	}
 
-	expectRun(t, 0, "a later copy is not complete", "backup", "verify", f.dir)
+	expectRun(t, 0, "the copy after a gap is not complete", "backup", "verify", f.dir)
 	expectRestored(t, map[string]int{"old": 100}, f.dir)
 
 	f.backUp(large + caughtUp(60))

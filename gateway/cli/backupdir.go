@@ -9,14 +9,15 @@ import (
 // backupDir is the directory in "tandem backup DIR".
 type backupDir string
 
-// commandWords are what people try as subcommands of backup.
+// commandWords are words that a user may type after "backup" in the belief that they are subcommands.
 var commandWords = []string{"check", "delete", "help", "info", "inspect", "list", "ls", "prune", "remove", "restore",
 	"rm", "run", "show", "start", "status", "stop", "validate"}
 
 // maxTypos is the edit distance up to which a word counts as a mistyped subcommand.
 const maxTypos = 2
 
-// parseBackupDir rejects a word that was probably meant as a subcommand, and would otherwise get a copy of all users.
+// parseBackupDir rejects a word that was probably meant as a subcommand. Otherwise the backup would copy all users into
+// a new directory of that name.
 func parseBackupDir(text string) (backupDir, error) {
 	word := strings.ToLower(text)
 	isTypo := min(editDistance(word, "verify"), editDistance(word, "create")) <= maxTypos

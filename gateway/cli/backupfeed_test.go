@@ -32,17 +32,18 @@ func mockTime(second int) time.Time { return mockEpoch.Add(time.Duration(second)
 
 func atSecond(second int) string { return "--at=" + manifest.FormatTime(mockTime(second)) }
 
-// mockFeed serves scripted lines. A connection reads scripts from a channel, and is cut by the script "".
+// mockFeed serves a scripted change feed. A connection sends each string that it receives from scripts, and ends when
+// it receives "".
 type mockFeed struct {
 	t       *testing.T
 	url     string
-	dir     string // of the backup
+	dir     string // the backup directory
 	scripts chan string
 	lsn     uint64
 
 	mutex       sync.Mutex
 	incarnation string
-	since       []string // the token of each connection
+	since       []string // the resume token that each connection requested
 }
 
 func newMockFeed(t *testing.T) *mockFeed {
@@ -80,7 +81,7 @@ func newMockFeed(t *testing.T) *mockFeed {
 	return f
 }
 
-// users returns a line for each of the users u<from> to u<to-1>, with a name.
+// users returns a feed line for each of the users u<from> to u<to-1>. They all get the given name.
 func (f *mockFeed) users(op string, second, from, to int, name string) string {
 	var b []byte
 	for i := from; i < to; i++ {
@@ -113,7 +114,7 @@ func stillCopying(second int) string {
 		Copying: []int{0, 1, 2, 3}}))
 }
 
-// backUp runs a backup that receives the scripts, and must succeed.
+// backUp runs a backup while the feed sends the scripts, and returns its output. The backup must succeed.
 func (f *mockFeed) backUp(scripts ...string) string {
 	f.t.Helper()
 	for _, script := range scripts {
@@ -128,7 +129,7 @@ func (f *mockFeed) tokens() string {
 	return strings.Join(f.since, ",")
 }
 
-// awaitCommit waits until the manifest has the token of a checkpoint.
+// awaitCommit waits until the backup has committed the checkpoint of the given second.
 func (f *mockFeed) awaitCommit(second int) {
 	f.t.Helper()
 	for end := time.Now().Add(ample); ; time.Sleep(2 * time.Millisecond) {
@@ -170,7 +171,7 @@ func namesIn(t *testing.T, gateway string) map[string]int {
 	}
 }
 
-// expectRestored restores into a new cluster, and compares the numbers of its users by name.
+// expectRestored restores a backup into a new cluster, and checks how many of its users have each name.
 func expectRestored(t *testing.T, want map[string]int, args ...string) {
 	t.Helper()
 	target := newRig(t, ample, ample)
@@ -191,8 +192,8 @@ func TestCommandProcess(t *testing.T) {
 	os.Exit(Run(strings.Split(args, "\n"), nil, os.Stdout, os.Stderr))
 }
 
-// startCommand runs a command in its own process, whose files are limited to a number of blocks. The output may be read
-// once the process has exited.
+// startCommand runs a command in its own process. fileLimit limits the size of its files, in the blocks of "ulimit -f".
+// The output may be read once the process has exited.
 func startCommand(t *testing.T, fileLimit string, args ...string) (*exec.Cmd, *bytes.Buffer) {
 	t.Helper()
 	var out bytes.Buffer

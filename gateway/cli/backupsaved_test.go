@@ -14,7 +14,8 @@ import (
 	"tandem/gateway/backup/manifest"
 )
 
-// TestSavedBackupsRestore restores the saved backup of every format to the moments at which its cluster was exported.
+// TestSavedBackupsRestore checks that the backups in bench/testdata, one for each format version, can still be
+// restored. It compares each restored state with an export that was taken at the same moment.
 func TestSavedBackupsRestore(t *testing.T) {
 	for format := 1; format <= manifest.Format; format++ {
 		dir := fmt.Sprintf("../../bench/testdata/saved/backup-format-%d", format)

@@ -22,19 +22,19 @@ type changesFlags struct {
 	Follow      bool          `help:"Keep printing new changes until interrupted." short:"f" env:"-"`
 	Partition   string        `help:"Print only the shards whose number modulo N is I." placeholder:"I/N" env:"-"`
 	OnGap       string        `name:"on-gap" help:"What to do if a shard no longer has the next change: fail, or print a reset line and copy the shard again." enum:"fail,copy" default:"fail" env:"-"`
-	Checkpoints bool          `help:"Also print the checkpoint lines, which have the tokens." env:"-"`
-	RetryFor    time.Duration `name:"retry-for" help:"How long to reconnect without progress before giving up. 0 means for ever." default:"1m" env:"-"`
+	Checkpoints bool          `help:"Also print the checkpoint lines, which have the resume tokens for --since." env:"-"`
+	RetryFor    time.Duration `name:"retry-for" help:"How long to keep reconnecting without progress before giving up. 0 means forever." default:"1m" env:"-"`
 }
 
-// quietOutage is how long shards may be unavailable before the command says so. A failover is over much sooner.
+// quietOutage is how long shards may be unavailable before the command reports it. A failover is over much sooner.
 const quietOutage = 2 * time.Second
 
 // Help returns the details that kong prints for the command.
 func (changesFlags) Help() string {
 	return "Prints the change feed, one JSON object per line, until it has caught up. It reconnects by itself, and " +
-		"prints no line twice. At the end it writes the token from which to continue to standard error. " +
-		"Exit code: 0 caught up, or interrupted while following; 1 invalid request, a refused token, or the output " +
-		"failed; 2 a gap, or interrupted before catching up; 3 the gateway or a shard cannot be reached."
+		"prints no line twice. At the end it writes a resume token for --since to standard error. " +
+		"Exit code: 0 caught up, or interrupted while following; 1 invalid request, a rejected API token, or the " +
+		"output failed; 2 a gap, or interrupted before catching up; 3 the gateway or a shard cannot be reached."
 }
 
 // Validate is called by kong.
@@ -74,18 +74,19 @@ func (flags changesFlags) Run(std streams) error {
 	return exitError{ExitUnreachable, err}
 }
 
-// gapAdvice names the flag in place of the query parameter that the gateway recommends after a gap.
+// gapAdvice rewrites the gateway's error about a gap, so that it recommends the flag --on-gap instead of the query
+// parameter.
 func gapAdvice(gap error) error {
 	return errors.New(strings.ReplaceAll(gap.Error(), "on_gap=copy", "--on-gap copy"))
 }
 
-// printFeed prints the feed, and returns the token after the last line that it has printed. It holds lines back until
-// their checkpoint, because a new connection repeats what followed the last one.
+// printFeed prints the feed, and returns the resume token after the last line that it has printed. It prints lines only
+// once the checkpoint after them has arrived, because a new connection repeats the lines since the last checkpoint.
 func printFeed(ctx context.Context, gateway client.Client, flags changesFlags, std streams) (token string, err error) {
 	query := client.FeedQuery{Since: flags.Since, Follow: flags.Follow, Partition: flags.Partition, OnGap: flags.OnGap}
 	var held []byte
-	var trouble string        // what was last reported, so that it is not repeated
-	var availableAt time.Time // of the last checkpoint with every shard, or else of the first
+	var trouble string        // the problem that was last reported, so that it is not repeated
+	var availableAt time.Time // time of the last checkpoint with all shards available, or else of the first checkpoint
 	reached := false
 
 	for item, err := range client.ResumeFeed(ctx, []client.Client{gateway}, query, flags.RetryFor) {
@@ -99,7 +100,8 @@ func printFeed(ctx context.Context, gateway client.Client, flags changesFlags, s
 			reached = true
 
 		case client.OpDisconnected:
-			if !reached && item.Problem.Status == 0 { // more likely a wrong address than an outage
+			// The gateway has never responded. That is more likely a wrong address than an outage, so do not retry.
+			if !reached && item.Problem.Status == 0 {
 				return token, errors.New(item.Problem.Detail)
 			}
 			held = held[:0]

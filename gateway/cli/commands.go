@@ -24,8 +24,8 @@ const (
 
 // Exit codes that several commands share.
 const (
-	ExitIncomplete  = 2 // import, export, index, backup and restore
-	ExitUnreachable = 3 // user, status, purge, nodes, index, backup and restore
+	ExitIncomplete  = 2 // import, export, changes, index, backup and restore
+	ExitUnreachable = 3 // user, status, changes, sink, purge, nodes, index, backup and restore
 )
 
 // exitFailed is the exit code of a failure that has no code of its own.

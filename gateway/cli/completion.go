@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Kong has no shell completion, so we copy its commands and flags into cobra, which has. Cobra's scripts run this
-// program to complete each word, and therefore stay valid across upgrades.
+// Kong has no shell completion, but cobra does, so we copy kong's commands and flags into cobra. Cobra's scripts run
+// this program to complete each word, and therefore stay valid across upgrades.
 
 // completionFlags are the flags of "tandem completion".
 type completionFlags struct {
@@ -76,7 +76,7 @@ func complete(grammar *kong.Application, args []string, out io.Writer) int {
 func copyCommand(node *kong.Node) *cobra.Command {
 	command := &cobra.Command{Use: node.Name, Short: node.Help, Hidden: node.Hidden,
 		ValidArgsFunction: cobra.NoFileCompletions,
-		Run:               func(*cobra.Command, []string) {}} // cobra omits a command that cannot run
+		Run:               func(*cobra.Command, []string) {}} // cobra does not offer a command that has no Run function
 
 	flags := command.PersistentFlags()
 	for _, flag := range node.Flags {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The last line of a response tells the script what else to offer: 0 files, 4 nothing, 16 directories.
+// The last line of the output is cobra's directive for what else the shell offers: 0 files, 4 nothing, 16 directories.
 func TestCompletion(t *testing.T) {
 	for line, want := range map[string]string{
 		"us":                      "user :4",

@@ -17,20 +17,22 @@ import (
 type devFlags struct {
 	Dir    string `help:"Directory for data and logs. The default is tandem/dev in XDG_DATA_HOME, or in ~/.local/share." env:"TANDEM_DEV_DIR" placeholder:"DIR"`
 	HTTP   string `name:"http" help:"Address on which the gateway serves REST." default:"127.0.0.1:8080" env:"-"`
-	Nodes  int    `help:"Number of founding nodes, at least 3; the same at every start." default:"3" env:"-"`
+	Nodes  int    `help:"Number of nodes that the cluster is created with, at least 3. Give the same number at every start." default:"3" env:"-"`
 	Port   int    `help:"Port of the first node. The others use the following ports." default:"7400" env:"-"`
 	Detach bool   `help:"Exit once the cluster is ready, and leave it running. A process that exits is then not restarted." xor:"mode" env:"-"`
 	Stop   bool   `help:"Stop the cluster that runs in the directory." xor:"mode" env:"-"`
 
 	Indexes        *string `help:"Indexes that a new cluster starts with: email, group or both, comma-separated. The default is email." placeholder:"email,group" env:"-"`
-	Aggregators    int     `help:"Number of aggregators, on the ports from 7600. With any, reads by id may be stale." default:"0" env:"-"`
+	Aggregators    int     `help:"Number of aggregators, on ports 7600 and up. If there are any, reads by id may be stale." default:"0" env:"-"`
 	EventRetention string  `name:"event-retention" help:"How long the nodes keep every write for the change feed, such as 24h, or \"forever\". The default is 0, or forever with aggregators. Give it at every start, because a start with 0 deletes the stored events." placeholder:"DURATION" env:"-"`
 }
 
-// retentionVariable passes --event-retention through bench to the nodes.
+// retentionVariable is the environment variable that passes --event-retention to the nodes, through the bench program
+// that starts them.
 const retentionVariable = "TANDEM_EVENT_RETENTION"
 
-// Validate is called by kong. It applies the nodes' rule, so that no process is started in vain.
+// Validate is called by kong. It checks --event-retention as a node would, so that a bad value is reported before any
+// process starts.
 func (flags devFlags) Validate() error {
 	d, err := time.ParseDuration(cmp.Or(flags.EventRetention, "0"))
 	if flags.EventRetention != "forever" && (err != nil || d != 0 && d < time.Second) {

@@ -35,9 +35,9 @@ var errOutput = errors.New("write the output")
 
 // Help returns the details that kong prints for the command.
 func (exportFlags) Help() string {
-	return "Writes the users as one JSON object per line, or as CSV, TSV or xlsx, and compresses a .gz file. It " +
-		"reads them from a gateway page by page, so the result is not a point-in-time snapshot. It writes FILE.part " +
-		"and renames it to FILE when complete. " +
+	return "Writes the users as one JSON object per line, or as CSV, TSV or xlsx, with gzip if FILE ends in .gz. " +
+		"It reads them from a gateway page by page, so the result is not a point-in-time snapshot. It writes " +
+		"FILE.part and renames it to FILE when complete. " +
 		"Exit code: 0 complete, 2 incomplete (the output shows why, and how to resume if users were written)."
 }
 
@@ -53,7 +53,8 @@ func (flags exportFlags) Run(std streams) error {
 		return exitError{ExitIncomplete, err}
 	}
 
-	// A printed checksum also covers the filter, so that a file cannot be resumed with another. It adds 0 for no filter.
+	// The checksum in a printed checkpoint is XORed with a checksum of the filter, so that an export cannot be resumed
+	// with a different filter. Without a filter, filterSum is 0.
 	filter := filterQuery(flags.filterFlags)
 	filterSum := crc32.ChecksumIEEE([]byte(filter.Encode()))
 	if at.cursor != "" {
@@ -62,7 +63,7 @@ func (flags exportFlags) Run(std streams) error {
 
 	form := userfile.FormOf(flags.File, flags.Format, flags.Raw)
 	if form.Format == userfile.XLSX && at.cursor != "" {
-		return exitError{ExitIncomplete, errors.New("--after: a workbook cannot be resumed; start again without it")}
+		return exitError{ExitIncomplete, errors.New("--after: a workbook cannot be resumed; start again without --after")}
 	}
 
 	var file *os.File
@@ -111,10 +112,12 @@ func (flags exportFlags) Run(std streams) error {
 	return exitError{code: ExitIncomplete}
 }
 
-// exportUsers writes the users after a checkpoint, page by page. It returns the last checkpoint that has a next page.
+// exportUsers writes the users after a checkpoint, page by page. After an error, it returns the checkpoint from which
+// the export can resume.
 func exportUsers(gateway client.Client, filter url.Values, form userfile.Form, at checkpoint, std streams) (
 	checkpoint, error) {
-	// A context cannot interrupt a blocked write, so if the output can block, signals keep their default action.
+	// Catch signals only if the output cannot block. A canceled context does not interrupt a blocked write, so on a
+	// pipe Ctrl-C must still kill the process.
 	ctx := context.Background()
 	if !mayBlock(std.out) {
 		var cancel context.CancelFunc

@@ -12,8 +12,8 @@ import (
 	"syscall"
 )
 
-// partSuffix ends the name of the part file, which an export writes and renames when complete. A failed export
-// therefore does not destroy the previous file.
+// partSuffix is appended to the file's name while an export is being written. The file gets its final name only when it
+// is complete, so a failed export does not destroy the previous file.
 const partSuffix = ".part"
 
 // checkpoint is a position in an export. The zero value is the start.
@@ -61,7 +61,7 @@ func openExport(path string, at checkpoint) (*os.File, error) {
 		return reopenPart(path, at)
 	}
 
-	_ = os.Remove(path) // if this fails, so does the exclusive create
+	_ = os.Remove(path) // remove an earlier export's .part file; if this fails, so does the exclusive create below
 	if !exists {
 		return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	}
@@ -71,7 +71,8 @@ func openExport(path string, at checkpoint) (*os.File, error) {
 		return nil, err
 	}
 
-	// If the group or mode cannot be copied, the file stays private. Only root may change the owner.
+	// Copy the old file's group, mode and owner as far as permitted. If the group cannot be copied, the mode stays
+	// 0600. Only root can change the owner.
 	owner := old.Sys().(*syscall.Stat_t)
 	if err := file.Chown(-1, int(owner.Gid)); err == nil {
 		_ = file.Chmod(old.Mode())
@@ -102,7 +103,7 @@ func reopenPart(path string, at checkpoint) (*os.File, error) {
 	return file, nil
 }
 
-// publishExport renames a complete part file into place. It fails if another export has replaced the part file.
+// publishExport gives a complete .part file its final name. It fails if another export has replaced that file.
 func publishExport(part *os.File) error {
 	if err := part.Sync(); err != nil {
 		return err

@@ -16,8 +16,8 @@ const ada = `{"id":"13AE742","name":"Ada","email":"ada@example.org","group":7}`
 // ample is a timeout that these tests never reach.
 const ample = 20 * time.Second
 
-// byLibrary serves all requests through net/http, so that the same tests show that it responds like the front.
-var byLibrary = flag.Bool("bylibrary", false, "serve plain requests by net/http, too")
+// byLibrary makes net/http serve all requests instead of gateway/front, so that the same tests cover both paths.
+var byLibrary = flag.Bool("bylibrary", false, "serve all requests with net/http instead of gateway/front")
 
 // frontUnlessByLibrary starts the front, unless -bylibrary is set, and returns the listener for net/http.
 func frontUnlessByLibrary(t testing.TB, handler http.Handler, l net.Listener, stopping chan struct{}) net.Listener {

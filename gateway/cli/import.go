@@ -38,8 +38,8 @@ type importEvents struct {
 
 // Help returns the details that kong prints for the command.
 func (importFlags) Help() string {
-	return "Creates users through a gateway. The file is JSON, CSV, TSV or xlsx, also compressed with gzip, and has " +
-		"the fields name, email, group and optionally id. Exit code: 0 all lines imported, 1 some lines rejected, " +
+	return "Creates users through a gateway. The file is JSON, CSV, TSV or xlsx, optionally compressed with gzip, and " +
+		"has the fields name, email, group and optionally id. Exit code: 0 all lines imported, 1 some lines rejected, " +
 		"2 incomplete (the output shows how to resume)."
 }
 
@@ -65,8 +65,8 @@ func (flags importFlags) Run(std streams) error {
 		return exitError{ExitIncomplete, err}
 	}
 
-	// Run removes the temporary directory, because an interrupted import exits without waiting for the goroutine that
-	// reads the input and uses the directory.
+	// The temporary directory is removed here, and not by the goroutine that reads the input and uses it. An
+	// interrupted import exits without waiting for that goroutine.
 	tempDir := filepath.Join(os.TempDir(), "tandem-import-"+rand.Text())
 	defer os.RemoveAll(tempDir)
 

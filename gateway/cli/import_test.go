@@ -18,7 +18,7 @@ import (
 	"testing/iotest"
 )
 
-// unreadable marks the position in an import's input at which reading fails.
+// unreadable is a marker in a test's input: the reader returns an I/O error when it gets there.
 const unreadable = "<EIO>"
 
 // runImport imports text and returns the exit code, the output and the rejected lines.
@@ -125,8 +125,8 @@ func TestImportResumes(t *testing.T) {
 	}
 }
 
-// lossyProxy returns the URL of a proxy that forwards and counts all requests. If a request's number is in lost, the
-// proxy replaces its response with a 503.
+// lossyProxy returns the URL of a proxy that forwards and counts all requests. lost lists the numbers of the requests
+// whose responses the proxy replaces with a 503.
 func (r *rig) lossyProxy(requests *atomic.Int64, lost ...int64) string {
 	target, err := url.Parse(r.URL)
 	if err != nil {
@@ -144,7 +144,8 @@ func (r *rig) lossyProxy(requests *atomic.Int64, lost ...int64) string {
 	return server.URL
 }
 
-// After a lost response, the import's own users count as created, but a different existing user is still a conflict.
+// After a lost response, the retry gets 409 for the users that the first attempt created. Those count as created, but
+// an existing user with different fields is still a conflict.
 func TestImportDetectsConflictAfterLostResponse(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", ada)
@@ -180,7 +181,8 @@ func TestAUserWithoutAnIDIsImportedOnce(t *testing.T) {
 	}
 }
 
-// Lines beyond --first may already be imported, which is not a conflict. Earlier rejected lines are kept.
+// An interrupted import may already have created users beyond line --first, and those are not conflicts. The rejected
+// lines of the earlier import are kept.
 func TestResumedImportAcceptsFinishedLines(t *testing.T) {
 	r, out, log := newRig(t, ample, ample/2), filepath.Join(t.TempDir(), "rejected"), bytes.Buffer{}
 	done := strings.Replace(ada, "13AE742", "done", 1)

@@ -47,7 +47,8 @@ func newImportBatch(number int) importBatch {
 func cutBatches(ctx context.Context, next userReader, flags importFlags, batches chan<- importBatch) {
 	defer close(batches)
 
-	// When resuming, users from line --first on may exist already, because batches finish out of order.
+	// When resuming, users from line --first on may exist already, because the interrupted import finished its batches
+	// out of order.
 	resumed := flags.First > 1 && flags.OnConflict == "fail"
 	batch := newImportBatch(0)
 	var inFlight []importBatch

@@ -19,7 +19,9 @@ const maxInvalidStart = 1000
 // fileUser is one user read from the input.
 type fileUser struct {
 	userfile.Record
-	offset int64 // approximate input bytes read so far; 0 if all of them were read while opening the input
+	// offset is about how many input bytes have been read, for the time estimate. It is 0 until reading goes beyond
+	// what userfile.Open consumed, which for a workbook is the whole file.
+	offset int64
 }
 
 // userReader returns the next user, or io.EOF at the end. Any error is final.
@@ -46,7 +48,7 @@ func readInput(ctx context.Context, in io.Reader, flags importFlags, tempDir str
 	var next userfile.Reader
 	var decoder api.UserDecoder
 	var opened int64            // bytes that userfile.Open consumed; for a workbook, the whole file
-	anyValid := flags.First > 1 // true from the start when resuming, so that maxInvalidStart does not apply
+	anyValid := flags.First > 1 // whether a valid user has been seen; when resuming, maxInvalidStart does not apply
 	invalid := 0
 
 	return func() (user fileUser, err error) {

@@ -17,7 +17,8 @@ import (
 	"tandem/gateway/rest"
 )
 
-// behind returns the URL of a proxy that forwards a request unless refuse returns a status for it.
+// behind returns the URL of a proxy in front of the rig's gateway. If refuse returns a nonzero status for a request,
+// the proxy responds with that status instead of forwarding.
 func (r *rig) behind(refuse func(*http.Request) int) string {
 	gateway := rest.Routes(r.service)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -74,7 +75,7 @@ func TestPagesShrinkToFitThePath(t *testing.T) {
 	}
 }
 
-// cancelingLog cancels a context at the first message.
+// cancelingLog is a log that cancels a context when the first message is written to it.
 type cancelingLog struct {
 	text   *bytes.Buffer
 	cancel func()

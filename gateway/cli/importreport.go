@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	linesShown    = 5   // the most rejected lines that are printed, and the most users that a dry run prints
-	excerptLength = 250 // the most characters printed of a message that quotes the input
+	linesShown    = 5   // max rejected lines to print, and max users that a dry run prints
+	excerptLength = 250 // max characters to print of a message that quotes the input
 )
 
 // importProgress is the state of an import. Batches can finish out of order.
@@ -88,7 +88,7 @@ func collectResults(flags importFlags, size int64, events importEvents, cancel f
 		if len(rejected) > 0 && saveErr == nil && !flags.DryRun {
 			saveErr = saveRejected(flags.Rejected, rejected)
 		}
-		if saveErr != nil { // a rejected line is finished only once it is saved
+		if saveErr != nil { // The batch's rejected lines were not saved, so a resumed import must process them again.
 			progress.done.line = savedLine
 			failure = cmp.Or(failure, saveErr)
 		}
@@ -192,8 +192,8 @@ func saveRejected(path string, lines []rejectedLine) error {
 	return errors.Join(err, file.Close())
 }
 
-// describeRejected returns messages for those lines that are among the import's first linesShown rejections. earlier is
-// the number of rejections in previous batches.
+// describeRejected returns the messages for a batch's rejected lines, up to a total of linesShown lines for the whole
+// import. earlier is the number of rejections in previous batches.
 func describeRejected(lines []rejectedLine, earlier int) (messages []string) {
 	for _, line := range lines[:min(len(lines), max(linesShown-earlier, 0))] {
 		messages = append(messages, fmt.Sprintf("line %d rejected: %s", line.Line, line.Reason), "    "+string(line.User))

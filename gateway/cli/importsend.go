@@ -21,11 +21,11 @@ import (
 // errNoProgress ends an import whose lines keep failing although the gateway responds.
 var errNoProgress = errors.New("requests keep timing out")
 
-// maxLookup is the most users that one request looks up by id. Even with the longest ids, the request's URL then fits
-// in the 8 KiB that proxies allow.
+// maxLookup limits how many users one request looks up by id. Even with the longest ids, the request's URL then fits in
+// the 8 KiB that proxies allow.
 const maxLookup = 50
 
-// quickRequest is a duration. If a request succeeds in less, the next request may carry or fetch twice as much.
+// quickRequest is the time within which a request must succeed for the next one to send or fetch twice as much.
 const quickRequest = requestTimeout / 5
 
 // requestSize is how many bytes of users a request may carry. It adapts to the speed of the network and to the size
@@ -35,7 +35,8 @@ type requestSize struct {
 	ceiling int // upper limit for current; an HTTP 413 response lowers it
 }
 
-// sendBatches imports one batch after another, and sends each to events.results. It sends nil there when it ends.
+// sendBatches imports one batch after another, and passes each finished batch to events.results. Before it returns, it
+// sends nil on that channel.
 func sendBatches(ctx context.Context, gateway client.Client, flags importFlags, batches <-chan importBatch,
 	events importEvents) {
 	size := requestSize{maxBatchBytes, maxBatchBytes}
@@ -45,7 +46,7 @@ func sendBatches(ctx context.Context, gateway client.Client, flags importFlags, 
 		var more bool
 		select {
 		case batch, more = <-batches:
-		case <-ctx.Done(): // batches may never be closed, if reading the input blocks on an idle pipe
+		case <-ctx.Done(): // if reading the input blocks on an idle pipe, the batches channel is never closed
 		}
 		if !more {
 			events.results <- nil
@@ -172,7 +173,8 @@ func resize(size requestSize, sent int, took time.Duration, err error) requestSi
 	return size
 }
 
-// isUncertain reports whether it is unknown if the last attempt wrote the line's user.
+// isUncertain reports whether the last attempt at a line had an unknown outcome, so that its user may or may not have
+// been written.
 func isUncertain(line *importLine) bool {
 	return line.status == 0 || line.status == http.StatusServiceUnavailable
 }

@@ -64,7 +64,7 @@ func (indexListFlags) Run(std streams, index *indexCommands) error {
 	_ = table.Flush() // writing to a strings.Builder cannot fail
 
 	for _, failure := range all.Unreachable {
-		fmt.Fprintf(&advice, "%s is left out: %s\n", failure.Node, failure.Reason)
+		fmt.Fprintf(&advice, "the replicas on %s are not counted: %s\n", failure.Node, failure.Reason)
 	}
 
 	return outputFailure(nodetext.Print(indexPrinter(std, index), all, text.String(), advice.String()))
@@ -133,7 +133,7 @@ func (flags indexCreateFlags) Run(std streams, index *indexCommands) error {
 // describeProjection returns the lines that show a projection.
 func describeProjection(name string, p *api.IndexProjection) string {
 	if p.JSONBytes == 0 {
-		return fmt.Sprintf("With %d users, there is nothing to measure yet.\n", p.Users)
+		return fmt.Sprintf("With %d users, the size of the index cannot be estimated yet.\n", p.Users)
 	}
 
 	return fmt.Sprintf("Projected for %d users, on both replicas: %s for the index %s, and %s in all.\n"+

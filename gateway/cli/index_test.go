@@ -32,7 +32,7 @@ func TestIndexCommands(t *testing.T) {
 		args      string
 		responses []any
 		code      int
-		want      string // in the output or the log
+		want      string // text that must appear in the output or the log
 	}{
 		{"list", []any{emailIndex(3, api.IndexBuilding, 12)}, 0, "email  building  25 %  12 of 48        3.0 MiB\ngroup  off "},
 		{"list --json", []any{ready}, 0, `"state":"ready"`},

@@ -13,17 +13,17 @@ import (
 	"tandem/gateway/progress"
 )
 
-// patience is how long "tandem index create" waits while nothing improves.
+// patience has the poll interval and the timeouts of "tandem index create".
 type patience struct {
-	poll    time.Duration // between two requests
-	absent  time.Duration // when only the replicas of unreachable nodes remain
-	stalled time.Duration // in any other case
+	poll    time.Duration // pause between two requests
+	absent  time.Duration // max time without progress if only the replicas on unreachable nodes are missing
+	stalled time.Duration // max time without progress in any other case
 }
 
 var indexPatience = patience{poll: 250 * time.Millisecond, absent: 10 * time.Second, stalled: 2 * time.Minute}
 
 // watchIndex shows the progress of an index until it is ready on every replica, and returns the last state that it saw.
-// It ignores states before the given revision.
+// It ignores responses older than the given revision of the cluster state, because they do not include the change yet.
 func watchIndex(gateway client.Client, name string, revision uint64, wait patience, log io.Writer) (
 	api.ClusterIndexes, error) {
 	ctx, cancel := cancelOnSignal()
@@ -69,7 +69,7 @@ func watchIndex(gateway client.Client, name string, revision uint64, wait patien
 	}
 }
 
-// describeStall says how far an index has come, and which nodes it waits for.
+// describeStall returns a message with the progress of a stalled index, and the nodes that cannot be reached.
 func describeStall(all api.ClusterIndexes, index api.IndexStatus, name string) string {
 	text := fmt.Sprintf("the index %s makes no progress: it is ready on %d of %d replicas, in %d of %d shards", name,
 		index.ReadyReplicas, 2*all.Shards, index.ReadyShards, all.Shards)

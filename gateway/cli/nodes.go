@@ -27,7 +27,8 @@ type nodesCommands struct {
 // exitCancelled is the exit code of --watch if the operation was undone.
 const exitCancelled = 2
 
-// changeTimeout exceeds the time that a gateway may spend on the nodes' reports, the dry run and the change.
+// changeTimeout is the request timeout for changing nodes or indexes. It exceeds the time that a gateway may need to
+// query the nodes, check the change with a dry run, and make it.
 const changeTimeout = 30 * time.Second
 
 // Help returns the details that kong prints for the command.
@@ -37,7 +38,7 @@ func (nodesCommands) Help() string {
 		"cluster is unavailable, 5 refused, 6 the token is missing or insufficient, 80 invalid flags."
 }
 
-// changeFlags are the flags of every change.
+// changeFlags are the flags shared by all "tandem nodes" subcommands that change the cluster.
 type changeFlags struct {
 	DryRun bool `help:"Show the plan, and change nothing." xor:"mode" env:"-"`
 	Watch  bool `help:"Show progress until the operation has finished." xor:"mode" env:"-"`

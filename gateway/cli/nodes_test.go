@@ -12,7 +12,7 @@ import (
 	"tandem/gateway/api"
 )
 
-// hangUp is a response with which the server closes the connection, like a gateway that stops.
+// hangUp is a scripted response that makes the server close the connection, like a gateway that stops.
 const hangUp = 0
 
 // commandAgainst runs a command against a server that sends the given responses in order. A number stands for an HTTP
@@ -28,7 +28,7 @@ func commandAgainst(t *testing.T, command, args string, responses ...any) (code 
 		body, _ := io.ReadAll(r.Body)
 		bodies <- string(body)
 		if len(queue) == 0 {
-			queue <- http.StatusForbidden // ends the command
+			queue <- http.StatusForbidden // no responses are left, so send one that ends the command
 		}
 
 		next := <-queue
@@ -53,7 +53,7 @@ func commandAgainst(t *testing.T, command, args string, responses ...any) (code 
 	return code, stdout.String(), stderr.String(), <-bodies
 }
 
-// clusterOf returns a cluster of the named nodes. A joining node has not started.
+// clusterOf returns a cluster of the named nodes. If the operation has a joining node, that node is down.
 func clusterOf(revision uint64, o *api.NodeOperation, names ...string) api.ClusterNodes {
 	c := api.ClusterNodes{Cluster: "tandem", Shards: 24, Revision: revision, Ring: names, Operation: o}
 	for _, name := range names {
@@ -87,7 +87,7 @@ func TestNodesCommands(t *testing.T) {
 		args      string
 		responses []any
 		code      int
-		want      []string // in the request's body, the output or the log
+		want      []string // texts that must appear in the request's body, the output or the log
 	}{
 		"list": {"list", []any{adding}, 0, []string{"db-3  127.0.0.1:7403  joining  down", "0 of 12", "1m1s left"}},
 		"dry run": {add + " --dry-run", []any{api.NodeChangeResult{Plan: plan, After: adding}}, 0,
@@ -116,7 +116,7 @@ func TestNodesCommands(t *testing.T) {
 		"watch a cancellation": {"cancel --watch", []any{applied(undoing), clusterOf(3, nil, three...)}, 0,
 			[]string{"Finished: undo add db-3", "db-3 can be stopped"}},
 		"nothing to watch": {"list --watch", []any{clusterOf(0, nil, three...)}, 0, []string{"No operation"}},
-		"token revoked":    {"list --watch", []any{adding, 401}, exitDenied, []string{"continues unwatched"}},
+		"token revoked":    {"list --watch", []any{adding, 401}, exitDenied, []string{"stopped watching, but"}},
 
 		"invalid":     {add, []any{400}, exitFailed, []string{"because"}},
 		"refused":     {add, []any{409}, exitConflict, []string{"because"}},

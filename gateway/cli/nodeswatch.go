@@ -32,14 +32,15 @@ func watchOperation(printer nodetext.Printer, gateway client.Client, cluster api
 		case err == nil:
 			failingSince = time.Time{}
 		case status == http.StatusUnauthorized || status == http.StatusForbidden:
-			return exitError{exitDenied, fmt.Errorf("the operation continues unwatched: %w", err)}
+			return exitError{exitDenied, fmt.Errorf("stopped watching, but the operation continues: %w", err)}
 		case errors.Is(err, client.ErrPermanent) || !failingSince.IsZero() && time.Since(failingSince) > watchPatience:
-			return exitError{ExitUnreachable, fmt.Errorf("the operation continues unwatched: %w", err)}
+			return exitError{ExitUnreachable, fmt.Errorf("stopped watching, but the operation continues: %w", err)}
 		case failingSince.IsZero():
 			failingSince = time.Now()
 			fmt.Fprintf(printer.Log, "retrying for up to %s: %q\n", watchPatience, err)
 		}
-		if err != nil || latest.Revision < cluster.Revision { // only nodes with an outdated state have responded
+		// A lower revision means that only nodes with an outdated cluster state responded to the gateway.
+		if err != nil || latest.Revision < cluster.Revision {
 			continue
 		}
 		cluster = latest
@@ -67,7 +68,8 @@ func watchOperation(printer nodetext.Printer, gateway client.Client, cluster api
 	}
 }
 
-// involvesSameNodes reports whether two operations add and remove the same nodes, in either direction.
+// involvesSameNodes reports whether two operations concern the same nodes. The joining and the leaving node may be
+// swapped, because cancelling an operation swaps them.
 func involvesSameNodes(a, b *api.NodeOperation) bool {
 	return a.Joining+a.Leaving == b.Joining+b.Leaving || a.Joining+a.Leaving == b.Leaving+b.Joining
 }

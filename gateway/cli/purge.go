@@ -32,15 +32,15 @@ const (
 
 const (
 	purgePollInterval = time.Second
-	purgeRetries      = 10 // requests in a row that may fail once the purge has started
+	purgeRetries      = 10 // how many consecutive requests may fail once the purge has started
 )
 
 // Help returns the details that kong prints for the command.
 func (purgeFlags) Help() string {
 	return "Removes deleted users, and earlier values of changed ones, from the files of all nodes. It waits for the " +
 		"result, at least 20 s, and reports on each node. Exit code: 0 all nodes purged, 1 a node is not purged, " +
-		"2 all purged, but the listed paths, such as set-aside stores, or retained events were not touched (delete " +
-		"them when no longer needed), 3 the gateway cannot be queried."
+		"2 all nodes purged, but the data may remain in retained events or in the listed paths, such as set-aside " +
+		"stores (delete them when no longer needed), 3 the gateway cannot be queried."
 }
 
 // Run runs "tandem purge".

@@ -64,7 +64,7 @@ func TestPurgeCommandOutcomes(t *testing.T) {
 		"a set-aside store":  {[]any{`{"nodes":[{"name":"db-0","state":"purged","notCovered":["data/x"]}]}`}, nil, 2, "data/x"},
 		"the wrong role":     {[]any{403}, nil, 3, "--token"},
 		"an earlier release": {[]any{404}, nil, 3, "404"},
-		"no gateway":         {[]any{"{}"}, nil, 3, "not that of a gateway"},
+		"no gateway":         {[]any{"{}"}, nil, 3, "is not a gateway"},
 	} {
 		if code, output := purgeAgainst(t, c.responses, c.flags...); code != c.code || !strings.Contains(output, c.want) {
 			t.Errorf("%s: exit code %d, expected %d and %q in:\n%s", name, code, c.code, c.want, output)

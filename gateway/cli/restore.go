@@ -23,7 +23,8 @@ type restoreFlags struct {
 	DryRun bool    `name:"dry-run" help:"Check the backup and count the users at that time, without contacting the gateway." env:"-"`
 }
 
-// digests summarizes a set of users by the parts in which a backup is folded.
+// digests has a count and checksum of the users in each part of a shard. A restore uses them to compare the cluster
+// with the backup.
 type digests = map[backup.PartID]backup.Digest
 
 // Help returns the details that kong prints for the command.
@@ -59,7 +60,7 @@ func (flags restoreFlags) Run(std streams) error {
 		return err
 	}
 
-	// Printed first, because a process that is killed prints nothing more.
+	// Print how to resume before starting, because a process that is killed cannot print it afterwards.
 	resume := "--resume"
 	if !plan.At.IsZero() {
 		resume += " --at " + manifest.FormatTime(plan.At)
@@ -82,7 +83,7 @@ func (flags restoreFlags) Run(std streams) error {
 
 	switch {
 	case client.IsDenied(err):
-		return exitError{exitFailed, fmt.Errorf("%w; with such a token, continue with %s", err, resume)}
+		return exitError{exitFailed, fmt.Errorf("%w; once you have such a token, continue with %s", err, resume)}
 	case errors.Is(err, manifest.ErrCorrupt):
 		return exitError{exitCorrupt, fmt.Errorf("restore incomplete: %w; with an intact copy of the backup, continue "+
 			"with %s", err, resume)}
@@ -109,8 +110,8 @@ func planRestore(flags restoreFlags, log io.Writer) (backup.Plan, error) {
 			at.Time.Format("2006-01-02 15:04:05.999 MST (UTC-07:00)"))
 	}
 	if at.Relative && flags.Resume {
-		return backup.Plan{}, fmt.Errorf("--resume: %q now means another time; give the --at that the interrupted "+
-			"restore printed", *flags.At)
+		return backup.Plan{}, fmt.Errorf("--resume: the relative time %q now means another time; give the --at that the "+
+			"interrupted restore printed", *flags.At)
 	}
 
 	plan, err := backup.Prepare(flags.Dir, at.Time, backup.PartBytes)
@@ -142,7 +143,7 @@ func countBackup(ctx context.Context, plan backup.Plan, state string, out io.Wri
 	return nil
 }
 
-// checkTarget fails if the cluster cannot be reached, or has users although the restore is not being resumed.
+// checkTarget fails if the cluster cannot be reached. Without --resume, it also fails if the cluster has users.
 func checkTarget(gateway client.Client, flags restoreFlags) error {
 	users, err := client.CountUsers(gateway, nil)
 
@@ -159,7 +160,7 @@ func checkTarget(gateway client.Client, flags restoreFlags) error {
 	return nil
 }
 
-// digestCluster reads all users of a cluster.
+// digestCluster reads all users of a cluster, and returns their digests.
 func digestCluster(ctx context.Context, gateway client.Client, plan backup.Plan, display progress.Display) (
 	digests, error) {
 	found := digests{}

@@ -21,7 +21,7 @@ func TestInterruptedRestoreResumes(t *testing.T) {
 	f := newMockFeed(t)
 	f.backUp(f.users("copy", 0, 0, 3000, "old") + caughtUp(1))
 
-	// The proxy passes a limited number of batches. It loses the response to the first one.
+	// The proxy forwards only as many batches as limit allows. It replaces the response to the first one with a 502.
 	target := newRig(t, ample, ample)
 	address, _ := url.Parse(target.URL)
 	forward := httputil.NewSingleHostReverseProxy(address)
@@ -53,7 +53,7 @@ func TestInterruptedRestoreResumes(t *testing.T) {
 		t.Errorf("got the names %v", got)
 	}
 
-	// Nothing is sent for parts that are there already.
+	// If the cluster already has all users, a resumed restore sends no batch.
 	limit.Store(0)
 	expectRun(t, 0, "3000 users restored and verified", "restore", f.dir, "--gateway", proxy.URL, "--resume")
 }
@@ -99,7 +99,8 @@ func TestCorruptionDuringARestoreExitsWith4(t *testing.T) {
 		}
 		file := filepath.Join(f.dir, manifest.FileOf(m, 0, m.Ranges[0].Spans[0].Copy).Name())
 
-		// A restore counts the cluster's users after it has checked the files, and before it reads them.
+		// Damage the file when the restore counts the cluster's users, which it does after checking the files and
+		// before reading them.
 		gateway := newRig(t, ample, ample).behind(func(q *http.Request) int {
 			if strings.HasSuffix(q.URL.Path, "/count") {
 				if err := damage(file); err != nil {
@@ -119,7 +120,7 @@ func TestRefusedTokenExitsWith1(t *testing.T) {
 	f := newMockFeed(t)
 	f.backUp(f.users("copy", 0, 0, 10, "old") + caughtUp(1))
 
-	// The token may not write, and is revoked once a feed has begun.
+	// The mock gateway rejects writes with 403, and a resumed feed with 401, as if the token had been revoked.
 	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method == http.MethodPost:

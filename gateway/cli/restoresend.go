@@ -12,24 +12,25 @@ import (
 	"tandem/gateway/userfile"
 )
 
-// restoreReaders is how many shards are folded at a time. The users of one shard mostly go to the same node, so mixing
-// several shards spreads the load. Each reader holds one part in memory.
+// restoreReaders is how many shards of the backup are read concurrently. The users of one shard mostly go to the same
+// node, so mixing several shards spreads the load. Each reader holds one backup.Part in memory.
 const restoreReaders = 3
 
-// rejectionsShown is the most rejected users that a restore names.
+// rejectionsShown limits how many rejected users a restore prints.
 const rejectionsShown = 100
 
 // restoreResult is what a restore has read and sent.
 type restoreResult struct {
 	digests  digests // what the cluster should have: the users that were read, except the rejected ones
-	users    int64   // read from the backup
-	share    float64 // the fraction of all ids that has been read
-	done     int64   // created, rejected, or present already
+	users    int64   // number of users read from the backup
+	share    float64 // the fraction of the backup's parts that has been read, weighted by their share of all ids
+	done     int64   // number of users that were created, rejected, or present already
 	created  int64
 	rejected int64
 }
 
-// foldedPart is a reader's report on a part, sent before the part's batches. A reader's last report is nil.
+// foldedPart describes a part of a shard that readShards has read. readShards sends it before the part's batches, and
+// sends nil when it ends.
 type foldedPart struct {
 	id      backup.PartID
 	digest  backup.Digest
@@ -37,7 +38,8 @@ type foldedPart struct {
 	err     error
 }
 
-// createUsers creates the users of a backup with the senders of an import. It skips the parts that are present.
+// createUsers creates the users of a backup, using the same sendBatches goroutines as an import. present has the
+// digests of the users that the cluster already has; a part with a matching digest is skipped.
 func createUsers(parent context.Context, gateway client.Client, plan backup.Plan, present digests,
 	display progress.Display) (restoreResult, error) {
 	ctx, cancel := context.WithCancel(parent)
@@ -55,7 +57,8 @@ func createUsers(parent context.Context, gateway client.Client, plan backup.Plan
 	for range restoreReaders {
 		go readShards(ctx, plan, present, shards, parts, batches)
 	}
-	// A conflict may stem from an earlier attempt. The final comparison shows whether the stored user is the right one.
+	// Skip existing users, because an earlier attempt may have created them. The final comparison with the backup shows
+	// whether they are the right ones.
 	for range importSenders {
 		go sendBatches(ctx, gateway, importFlags{OnConflict: "skip"}, batches, events)
 	}
@@ -106,7 +109,7 @@ func createUsers(parent context.Context, gateway client.Client, plan backup.Plan
 	return result, failure
 }
 
-// readShards folds one shard after another, and cuts their users into batches.
+// readShards reads one shard of the backup after another, and submits their users in batches.
 func readShards(ctx context.Context, plan backup.Plan, present digests, shards <-chan int, parts chan<- *foldedPart,
 	batches chan<- importBatch) {
 	defer func() { parts <- nil }()
@@ -153,12 +156,12 @@ func countPart(r restoreResult, plan backup.Plan, part foldedPart) restoreResult
 	return r
 }
 
-// countRestored adds a finished batch to the result, and names its rejected users. An older release may have stored
-// users that a gateway no longer accepts.
+// countRestored adds a finished batch to the result, and prints its rejected users. A user can be rejected because an
+// older release stored it under rules that a gateway no longer accepts.
 func countRestored(r restoreResult, plan backup.Plan, lines []importLine, display progress.Display) restoreResult {
 	for _, line := range lines {
 		switch line.status {
-		case 0, http.StatusServiceUnavailable: // the batch has failed
+		case 0, http.StatusServiceUnavailable: // the batch failed before this line had a final result
 			continue
 		case http.StatusCreated:
 			r.created++

@@ -14,7 +14,7 @@ import (
 // exitSinkGap is the exit code of "tandem sink" after a gap in the feed.
 const exitSinkGap = 4
 
-// sinkFlags is "tandem sink".
+// sinkFlags are the flags of "tandem sink".
 type sinkFlags struct {
 	client.Flags
 	Kafka kafka.Flags `embed:""`

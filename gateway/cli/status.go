@@ -163,7 +163,7 @@ func printChanges(out io.Writer, o api.Overview) {
 		}
 
 		format, known := changeFormats[c.Reason]
-		if !known { // another release may report other reasons
+		if !known { // a reason without a format of its own, such as "moved" or one from another release
 			format = "%[1]s leads %[2]s with %[3]s"
 		}
 		fmt.Fprintf(out, "%s  %s\n", c.At.Format(time.DateTime), fmt.Sprintf(format, c.Leader, shards, c.Backup))

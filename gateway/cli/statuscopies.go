@@ -13,7 +13,8 @@ import (
 	"tandem/shard"
 )
 
-// copiesSummary counts the shards by where their writes are stored. It mentions witnesses only if there are any.
+// copiesSummary counts the shards by how many copies of their writes exist. It mentions witnesses only if a shard has
+// one.
 func copiesSummary(shards []api.ShardOverview) string {
 	var inSync, witnessed, single, unserved int
 	for _, s := range shards {
@@ -38,7 +39,7 @@ func copiesSummary(shards []api.ShardOverview) string {
 }
 
 // printOutOfSync lists the shards whose backup is out of sync. Shards with the same nodes and state share a row, which
-// shows the earliest of their times.
+// shows when the first of them went out of sync.
 func printOutOfSync(out io.Writer, shards []api.ShardOverview) {
 	type row struct {
 		leader, backup, state, shards string

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// expectUsageError runs a command in its own process, because the parser exits.
+// expectUsageError checks that a command fails with a usage error. It runs the command in its own process, because kong
+// exits after such an error.
 func expectUsageError(t *testing.T, says string, args ...string) {
 	t.Helper()
 	command, said := startCommand(t, "unlimited", args...)

@@ -32,7 +32,7 @@ func userOutput[T any](t *testing.T, gateway string, args ...string) (result T) 
 }
 
 func TestUserLifeCycle(t *testing.T) {
-	t.Setenv("TANDEM_NAME", "db-0") // a node's setting
+	t.Setenv("TANDEM_NAME", "db-0") // meant for a node; it must not set --name
 	url := newRig(t, ample, ample).URL
 
 	want := api.User{ID: "a~1", Name: "A\x1b[2J\n<\u202e>", Email: "a@example.org", Group: 1<<53 + 1}

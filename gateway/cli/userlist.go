@@ -21,7 +21,7 @@ type listFlags struct {
 	filterFlags
 }
 
-// The most users that the API returns for one request: in a page (maxListed), and when ids are given (maxNamed).
+// The API's limits on the users in one response: maxListed for a page, and maxNamed for a request that lists ids.
 const (
 	maxListed = 1000
 	maxNamed  = 100
@@ -48,7 +48,8 @@ func (flags listFlags) Validate(parsed *kong.Context) error {
 	return flags.filterFlags.Validate(parsed)
 }
 
-// Run runs "tandem user list". After a failure the JSON array stays open, so that no parser takes it for complete.
+// Run runs "tandem user list". After a failure it leaves the JSON array unclosed, so that no parser mistakes the output
+// for a complete list.
 func (flags listFlags) Run(std streams, user *userCommands) error {
 	gateway, err := client.New(user.Flags, requestTimeout)
 	if err != nil {
@@ -89,7 +90,8 @@ func (flags listFlags) Run(std streams, user *userCommands) error {
 	return outputFailure(err)
 }
 
-// listPosition says which users remain to be listed: those in ids, or up to left users from an offset or a cursor.
+// listPosition describes the users that remain to be listed. These are either the ones in ids, or a number of users
+// (left) starting at an offset or a cursor.
 type listPosition struct {
 	ids    []userID
 	offset int64

@@ -39,7 +39,8 @@ func printUser(out io.Writer, format string, user client.TaggedUser) error {
 	return err
 }
 
-// arrayElements returns users as part of a JSON array, one to a line. The first part opens the array.
+// arrayElements returns users as a fragment of a JSON array, one to a line. With isFirst, the fragment includes the
+// opening bracket.
 func arrayElements(users []api.User, isFirst bool) string {
 	var text []byte
 
@@ -71,7 +72,7 @@ func userRows(users []api.User, withHeader bool) [][]string {
 }
 
 // printable replaces the characters that a terminal would act on or hide, such as ESC, line breaks and direction
-// overrides, with escapes. It keeps the two joiners, which emoji and several scripts need.
+// overrides, with escapes. It keeps the zero-width joiner and non-joiner, which emoji and several scripts need.
 func printable(text string) string {
 	var shown strings.Builder
 

@@ -36,7 +36,7 @@ func valueDecoder[T any](parse func(string) (T, error)) kong.Option {
 	}))
 }
 
-// popValue takes the next argument. Kong alone would take a negative number for a short flag.
+// popValue takes the next argument as a value, even a negative number, which kong would mistake for a short flag.
 func popValue(scan *kong.Scanner) (string, error) {
 	if _, err := strconv.ParseInt(scan.Peek().String(), 10, 64); err == nil {
 		return scan.Pop().String(), nil

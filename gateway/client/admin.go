@@ -46,7 +46,7 @@ func Purge(c Client, id string) (api.ClusterPurge, error) {
 
 	err = json.NewDecoder(io.LimitReader(response.Body, MaxResponseBytes)).Decode(&result)
 	if err != nil || len(result.Nodes) == 0 {
-		return result, errors.New("the response is not that of a gateway")
+		return result, errors.New("the server is not a gateway (--gateway): its response lists no nodes")
 	}
 
 	return result, nil

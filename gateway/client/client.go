@@ -41,7 +41,7 @@ var ErrTooLarge = errors.New("request too large")
 // ErrBusy marks a 429 or 503 response: the client should retry later, and need not make the request smaller.
 var ErrBusy = errors.New("busy")
 
-// errDenied marks a 401 or 403 response where the error does not keep the status.
+// errDenied marks a 401 or 403 response in the errors of responseError, from which StatusOf cannot get the status.
 var errDenied = errors.New("denied")
 
 // IsDenied reports whether a request failed because its token is missing, invalid or has too low a role.
@@ -117,7 +117,8 @@ func readToken(flags Flags) (string, error) {
 		return "", fmt.Errorf("%s: expected only the token, found several lines or a control character", source)
 	}
 
-	// A gateway without tokens would ignore it, and the feed would start over with a copy of all users.
+	// Catch a resume token of the feed that was given as the API token. A gateway without authentication would ignore
+	// it, and the feed would start over with a copy of all users.
 	if _, err := feed.DecodeToken(token); err == nil {
 		return "", fmt.Errorf("%s: expected an API token, found a resume token of the change feed; give that with "+
 			"--since", source)

@@ -12,9 +12,9 @@ import (
 
 const usersPath = "/api/user"
 
-var errNotGateway = errors.New("the response is not that of a gateway (--gateway)")
+var errNotGateway = errors.New("the server is not a gateway (--gateway): its response has an unexpected format")
 
-// TaggedUser is one version of a user.
+// TaggedUser is a user with the ETag of that version.
 type TaggedUser struct {
 	api.User
 	ETag string `json:"etag"`
@@ -101,7 +101,7 @@ func ReadUsers(c Client, query url.Values) (users []api.User, next string, err e
 	return users, target.Query().Get("after"), nil
 }
 
-// decodeUser returns the user in the result of send.
+// decodeUser decodes the user in a reply. It takes both results of send, and passes the error through.
 func decodeUser(answer reply, err error) (TaggedUser, error) {
 	if err != nil {
 		return TaggedUser{}, err

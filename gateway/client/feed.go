@@ -15,17 +15,19 @@ import (
 	"tandem/gateway/api"
 )
 
-// defaultStall is how long a feed may send nothing. A gateway sends a checkpoint every second.
+// defaultStall is how long a feed may send nothing before it fails with ErrStalled. A gateway sends a checkpoint every
+// second.
 const defaultStall = 5 * time.Second
 
-// OpConnected is the Op of the item that starts each connection. It is not a line of the feed, and has no Raw.
+// OpConnected is the Op of the FeedItem that starts each connection. The client creates this item; it is not a line of
+// the feed, and has no Raw.
 const OpConnected = "connected"
 
 // ErrGap marks a feed that cannot resume from its token, because events are missing or the token is from another
 // cluster. Such an error also matches ErrPermanent.
 var ErrGap = errors.New("gap in the feed")
 
-// ErrTruncated means that a feed's response ended before the feed did.
+// ErrTruncated means that the HTTP response ended although the feed had not finished, as when a connection breaks.
 var ErrTruncated = errors.New("the feed was cut off")
 
 // ErrStalled means that a feed sent nothing for too long.
@@ -49,10 +51,11 @@ type FeedItem struct {
 	Incarnation string // the cluster's permanent id
 }
 
-// ReadFeed reads the feed over one connection. It yields an OpConnected item, and then each line. The sequence ends
-// without an error only if the query does not follow and the feed has caught up; otherwise its last element is an
-// error, as which an error line is reported too. The client's timeout does not apply, and the time that the caller
-// spends on an item does not count as a stall.
+// ReadFeed reads the feed over one connection. It yields an OpConnected item, and then each line. Without q.Follow, the
+// sequence ends once the feed has caught up. Any other end is yielded as a final error, including an error line from
+// the gateway.
+//
+// The client's timeout does not apply, and the time that the caller spends on an item does not count toward q.Stall.
 func ReadFeed(ctx context.Context, c Client, q FeedQuery) iter.Seq2[FeedItem, error] {
 	return func(yield func(FeedItem, error) bool) {
 		if err := readFeed(ctx, c, q, func(item FeedItem) bool { return yield(item, nil) }); err != nil {
@@ -129,7 +132,7 @@ func openFeed(ctx context.Context, c Client, q FeedQuery) (io.ReadCloser, FeedIt
 	if err != nil {
 		return nil, FeedItem{}, classifiedError{err, ErrPermanent}
 	}
-	request.Header.Set("Accept-Encoding", "identity") // a proxy that compresses also buffers
+	request.Header.Set("Accept-Encoding", "identity") // a proxy that compresses the response would also delay its lines
 
 	transport := c.http.Transport.(gatewayTransport)
 	transport.RoundTripper = refusalTransport{transport.RoundTripper}
@@ -139,7 +142,8 @@ func openFeed(ctx context.Context, c Client, q FeedQuery) (io.ReadCloser, FeedIt
 	if refused, isRefusal := errors.AsType[refusal](err); isRefusal {
 		return nil, FeedItem{}, classifiedError{refused, feedClass(refused.status)}
 	}
-	if failed, isURL := errors.AsType[*url.Error](err); isURL { // the URL has the token, which is long
+	// Leave the URL out of the message, because it contains the long resume token.
+	if failed, isURL := errors.AsType[*url.Error](err); isURL {
 		return nil, FeedItem{}, fmt.Errorf("cannot read the feed at %s (--gateway): %w", request.URL.Host, failed.Err)
 	}
 	if err != nil {

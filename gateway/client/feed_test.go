@@ -97,7 +97,8 @@ func TestResumeFeedContinuesAtTheNextGateway(t *testing.T) {
 	}
 }
 
-// New tokens are no progress for a feed that cannot catch up, because a shard stays unavailable.
+// While a shard stays unavailable, the feed cannot catch up. ResumeFeed must then give up, although new tokens keep
+// arriving.
 func TestResumeFeedGivesUp(t *testing.T) {
 	gateway := feedClient(t, func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `{"op":"checkpoint","token":"%sx","unavailable":[1]}`+"\n", r.URL.Query().Get("since"))

@@ -26,7 +26,7 @@ func Indexes(c Client) (api.ClusterIndexes, error) {
 	return all, err
 }
 
-// CreateIndex enables an index, or with dryRun only projects its size. The result has a projection.
+// CreateIndex enables an index, or with dryRun only estimates its size. In both cases, the result's Projection is set.
 func CreateIndex(c Client, name string, dryRun, force bool) (api.IndexChange, error) {
 	var change api.IndexChange
 	path := fmt.Sprintf("%s/%s?dryRun=%t&force=%t", indexesPath, url.PathEscape(name), dryRun, force)

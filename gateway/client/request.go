@@ -37,7 +37,7 @@ const uncertainWrite = "the write may have been applied"
 var temporaryStatuses = []int{http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway,
 	http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
-// request is a request about users.
+// request describes a REST request that send may repeat.
 type request struct {
 	method, path string
 	body         any    // sent as JSON, unless it is nil
@@ -62,7 +62,8 @@ type refusal struct {
 
 func (r refusal) Error() string { return r.text }
 
-// StatusOf returns the HTTP status with which a request about users was refused, or 0 for any other error.
+// StatusOf returns the HTTP status with which the gateway rejected a request. It returns 0 for any other error, and for
+// the errors of Status, Purge, ListUsers and PostBatch, which do not keep the status.
 func StatusOf(err error) int {
 	refused, _ := errors.AsType[refusal](err)
 	return refused.status
@@ -102,7 +103,8 @@ func send(c Client, r request) (reply, error) {
 		if notConnected {
 			err = fmt.Errorf("cannot reach the gateway at %s (--gateway): %w", prepared.URL.Host, failed)
 		}
-		if mayBeApplied && !strings.Contains(err.Error(), uncertainWrite) { // the gateway may have said so already
+		// Append the warning, unless the gateway's error already includes it.
+		if mayBeApplied && !strings.Contains(err.Error(), uncertainWrite) {
 			err = fmt.Errorf("%w; %s", err, uncertainWrite)
 		}
 
@@ -158,7 +160,8 @@ func sendOnce(c Client, prepared *http.Request, success int) (reply, error) {
 	}
 	defer response.Body.Close()
 
-	// A redirect with 301 or 302 turns a write into a GET, which then succeeds.
+	// http.Client follows a 301 or 302 redirect of a write with a GET. That GET may succeed although nothing was
+	// written.
 	if response.Request.Method != prepared.Method {
 		return reply{}, refusal{text: "the request was redirected to " + response.Request.URL.Redacted() +
 			"; give the gateway's final URL (--gateway)"}

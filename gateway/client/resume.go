@@ -10,23 +10,25 @@ import (
 	"tandem/gateway/api"
 )
 
-// OpDisconnected is the Op of the item with which ResumeFeed reports a failed connection, or a failed attempt at one.
-// Problem.Detail has the cause. It is not a line of the feed, and has no Raw.
+// OpDisconnected is the Op of the FeedItem with which ResumeFeed reports a broken connection, or a failure to connect.
+// Problem.Detail has the cause. The item is not a line of the feed, and has no Raw.
 //
-// The feed resumes from the last checkpoint, so what followed that checkpoint is delivered again: the same events, and
-// the copied users as they are by then. To apply each write exactly once, discard what followed the checkpoint. A
-// consumer that only overwrites and deletes whole users may keep it instead, and still converges.
+// The feed resumes from the last checkpoint, so the lines after that checkpoint are delivered again. Events are
+// repeated exactly, but copied users have their values as of the new connection. To apply each write exactly once, a
+// consumer must discard the lines since the last checkpoint. A consumer that only overwrites and deletes whole users
+// may keep them instead, and still reaches the right state.
 const OpDisconnected = "disconnected"
 
-// The pause after every gateway has failed doubles from the first of these to the second.
+// ResumeFeed pauses each time that it has tried all gateways. The pause doubles from minResumePause to maxResumePause.
 const (
 	minResumePause = 50 * time.Millisecond
 	maxResumePause = time.Second
 )
 
-// ResumeFeed is ReadFeed across connections. After a failure it yields an OpDisconnected item, and resumes from the
-// last checkpoint at the next of the gateways. It ends with an error if that is permanent (ErrPermanent, ErrGap), if
-// ctx ends, or if connections have failed for longer than patience without progress. A patience of 0 is unlimited.
+// ResumeFeed is like ReadFeed, but reconnects. After a failure it yields an OpDisconnected item, and resumes from the
+// last checkpoint at the next of the gateways. It ends with an error if the failure is permanent (ErrPermanent,
+// ErrGap), if ctx ends, or if connections have failed for longer than patience without progress. A patience of 0 is
+// unlimited.
 func ResumeFeed(ctx context.Context, gateways []Client, q FeedQuery,
 	patience time.Duration) iter.Seq2[FeedItem, error] {
 	return func(yield func(FeedItem, error) bool) {
@@ -40,7 +42,8 @@ func ResumeFeed(ctx context.Context, gateways []Client, q FeedQuery,
 					return yield(item, nil)
 				}
 
-				// A feed that must catch up gets no closer to its end while a shard is unavailable.
+				// Progress restarts the patience. Without Follow, a new token does not count as progress while a shard
+				// is unavailable, because the feed cannot finish without that shard.
 				if item.CaughtUp || item.Token != q.Since && (q.Follow || len(item.Unavailable) == 0) {
 					failingSince, pause = time.Time{}, minResumePause
 				}

@@ -7,11 +7,12 @@ import (
 	"tandem/wire/indexes"
 )
 
-// smallCluster is the projected size in bytes up to which an index never needs to be forced. The ratio of a few users
-// says little, and their space does not matter.
+// smallCluster is the projected size of a cluster, in bytes, up to which creating an index never needs --force. With so
+// little data, the ratio of stored size to JSON size is unreliable, and the space does not matter.
 const smallCluster = 64 << 20
 
-// Describe combines the reports of a survey, which must have at least one.
+// Describe combines the nodes' reports into the state of the cluster's indexes. The survey must have at least one
+// report.
 func Describe(survey Survey) api.ClusterIndexes {
 	latest := survey.Reports[0]
 	all := api.ClusterIndexes{Revision: latest.Revision, Shards: survey.Shards, Users: countUsers(survey),
@@ -24,10 +25,11 @@ func Describe(survey Survey) api.ClusterIndexes {
 	return all
 }
 
-// describeIndex describes an index, given the latest report on it.
+// describeIndex sums up the progress of an index on all replicas. latest is the index as reported by the node with the
+// most recent cluster state.
 func describeIndex(survey Survey, latest indexes.Index) api.IndexStatus {
 	status := api.IndexStatus{Name: latest.Name}
-	ready := map[int]int{} // by shard
+	ready := map[int]int{} // number of ready replicas, by shard
 	var progress float64
 	var reported, pending int
 
@@ -45,7 +47,7 @@ func describeIndex(survey Survey, latest indexes.Index) api.IndexStatus {
 			switch {
 			case !r.Ready || !report.Indexes[i].Enabled || !latest.Enabled:
 				pending++
-			case ready[r.Shard] < 2: // around a move, three nodes may report a shard
+			case ready[r.Shard] < 2: // count at most two: while a replica moves, three nodes may report the shard
 				ready[r.Shard]++
 				status.ReadyReplicas++
 			}
@@ -72,9 +74,10 @@ func describeIndex(survey Survey, latest indexes.Index) api.IndexStatus {
 	return status
 }
 
-// countUsers returns the number of users. A shard that no node reports is taken to have as many as the others.
+// countUsers returns the number of users in the cluster. A shard that no node reports counts as having the average of
+// the other shards.
 func countUsers(survey Survey) (total uint64) {
-	users := map[int]uint64{} // by shard
+	users := map[int]uint64{} // number of users, by shard
 	for _, report := range survey.Reports {
 		for _, index := range report.Indexes {
 			for _, r := range index.Replicas {
@@ -90,7 +93,8 @@ func countUsers(survey Survey) (total uint64) {
 	return total * uint64(survey.Shards) / uint64(max(1, len(users)))
 }
 
-// Project scales the samples of a survey to the whole cluster, with the named index enabled.
+// Project estimates the cluster's size with the named index enabled. It extrapolates from the users that the nodes
+// sampled for the survey.
 func Project(survey Survey, name string) api.IndexProjection {
 	var sampled, asJSON, own, total uint64
 	exists := false

@@ -23,8 +23,8 @@ const (
 	dialTimeout  = time.Second
 	queryTimeout = 2 * time.Second
 
-	// sendWindow is how long after the start of the survey Send may still try a node. The last attempt then ends before
-	// the gateway's timeout for writing the response.
+	// sendWindow is how long after the start of the survey Send may still try another node. It is short enough for the
+	// last attempt to end before the gateway's timeout for writing its HTTP response.
 	sendWindow = 8 * time.Second
 )
 
@@ -33,7 +33,7 @@ var errNotSent = errors.New("cannot connect")
 
 // Survey is what the nodes reported at one time.
 type Survey struct {
-	Reports []Report // of the nodes that responded, those with the latest revision first
+	Reports []Report // one for each node that responded, those with the latest revision first
 	Silent  []api.NodeFailure
 	Shards  int
 
@@ -50,7 +50,8 @@ type Report struct {
 	err  error
 }
 
-// TakeSurvey queries all nodes concurrently, and with sample also has them measure some users.
+// TakeSurvey queries all nodes concurrently. With sample, each node also measures the size of some of its users, for
+// Project.
 func TakeSurvey(cluster membership.Cluster, sample bool) Survey {
 	survey := Survey{Silent: []api.NodeFailure{}, Shards: cluster.Router.Layout.Shards, cluster: cluster,
 		start: time.Now()}
@@ -76,7 +77,7 @@ func TakeSurvey(cluster membership.Cluster, sample bool) Survey {
 	return survey
 }
 
-// query sends the report of one node to result. It disregards any other node at that address.
+// query sends the report of one node to result. If a different node responds at that address, the report has an error.
 func query(cluster membership.Cluster, slot shard.Slot, sample bool, result chan<- Report) {
 	r := Report{slot: slot}
 	var status struct {
@@ -99,7 +100,8 @@ func query(cluster membership.Cluster, slot shard.Slot, sample bool, result chan
 	result <- r
 }
 
-// exchange sends commands to a node, and decodes the response to each. A rejection without a code is an error.
+// exchange sends commands to a node, and decodes the response to each into responses. A rejection without a Code is
+// returned as an error; one with a Code is left in the response for the caller.
 func exchange(cluster membership.Cluster, slot shard.Slot, timeout time.Duration, commands []string,
 	responses ...any) error {
 	conn := peer.Reach(peer.RouteTo(cluster.Router.Book, slot).Names, dialTimeout, slot.Name, cluster.Certs)
@@ -133,7 +135,7 @@ func exchange(cluster membership.Cluster, slot shard.Slot, timeout time.Duration
 	return nil
 }
 
-// Silence explains why a survey has no reports.
+// Silence returns the error message for a survey without reports, with each node's reason.
 func Silence(survey Survey) string {
 	text := "no node reports the cluster's indexes"
 	for _, failure := range survey.Silent {
@@ -143,8 +145,8 @@ func Silence(survey Survey) string {
 	return text
 }
 
-// Send sends INDEX CREATE or INDEX DROP to one node after another, until one responds that it is done or
-// impossible. Both commands are safe to repeat.
+// Send sends INDEX CREATE or INDEX DROP to one node after another, until a node makes the change or rejects it for
+// good. Trying the next node after an unknown outcome is safe, because both commands are idempotent.
 func Send(survey Survey, command string) indexes.Result {
 	reasons := "no node can make the change now"
 	outcome := "; nothing has changed"

@@ -47,7 +47,7 @@ const requestTimeout = 30 * time.Second
 // ErrUnreachable marks a failure to reach any broker, which a later attempt may overcome.
 var ErrUnreachable = errors.New("cannot reach Kafka")
 
-// mechanisms has the constructor of each value of --kafka-sasl.
+// mechanisms maps each value of --kafka-sasl to the constructor of its SASL mechanism.
 var mechanisms = map[string]func(user, password string) sasl.Mechanism{
 	"plain":         func(u, p string) sasl.Mechanism { return plain.Auth{User: u, Pass: p}.AsMechanism() },
 	"scram-sha-256": func(u, p string) sasl.Mechanism { return scram.Auth{User: u, Pass: p}.AsSha256Mechanism() },
@@ -102,7 +102,8 @@ func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client,
 
 	brokers := strings.Fields(strings.ReplaceAll(flags.Brokers, ",", " "))
 
-	// A new partition leader is found after at most MetadataMinAge, whose default is 5 s.
+	// Lower MetadataMinAge from its default of 5 s, because the client may wait that long before it looks up a
+	// partition's new leader.
 	common := []kgo.Opt{kgo.SeedBrokers(brokers...), kgo.ClientID("tandem"), kgo.DialTLSConfig(tlsConfig),
 		kgo.SASL(login...), kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics()}
 	if flags.MaxVersion != "" {
@@ -125,7 +126,7 @@ func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client,
 	return client, nil
 }
 
-// loadTLS returns nil if TLS is off.
+// loadTLS returns the TLS configuration that the flags specify, or nil if TLS is off.
 func loadTLS(flags Flags) (*tls.Config, error) {
 	if !flags.TLS && flags.CA == "" && flags.Cert == "" {
 		return nil, nil
@@ -158,7 +159,8 @@ func loadTLS(flags Flags) (*tls.Config, error) {
 	return config, nil
 }
 
-// loadSASL returns no mechanism if SASL is off. Its errors never quote the password.
+// loadSASL returns the SASL mechanism that the flags specify, or none if SASL is off. Its errors never quote the
+// password.
 func loadSASL(flags Flags) ([]sasl.Mechanism, error) {
 	if flags.SASL == "" {
 		return nil, nil
@@ -182,20 +184,21 @@ func loadSASL(flags Flags) ([]sasl.Mechanism, error) {
 	return []sasl.Mechanism{build(flags.User, password)}, nil
 }
 
-// explainConnect names the setting that probably corrects a failed connection.
+// explainConnect wraps a connection error with a hint at the flag that probably corrects it.
 func explainConnect(flags Flags, err error) error {
 	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, rejected := errors.AsType[*kerr.Error](err)
 	_, closedEarly := errors.AsType[*kgo.ErrFirstReadEOF](err)
 
-	// The client has no error type for a failed negotiation of versions, but always names the request.
+	// franz-go has no error type for a failed version negotiation, but its message always names the ApiVersions
+	// request.
 	tooNew := errors.Is(err, kerr.UnsupportedVersion) || strings.Contains(err.Error(), "ApiVersions")
 
 	switch {
 	case tooNew:
-		return fmt.Errorf("agree on versions with Kafka at %s: %w; if the broker is old, give its release with "+
-			"--kafka-max-version, such as 2.3", flags.Brokers, err)
+		return fmt.Errorf("negotiate protocol versions with Kafka at %s: %w; if the broker is old, give its "+
+			"release with --kafka-max-version, such as 2.3", flags.Brokers, err)
 	case unknownCA:
 		return fmt.Errorf("connect to Kafka at %s: %w; give its CA's certificate with --kafka-ca", flags.Brokers, err)
 	case untrusted:

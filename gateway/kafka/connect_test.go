@@ -26,7 +26,7 @@ func writeFile(t *testing.T, content []byte) string {
 	return path
 }
 
-// Each case changes one of the settings that work with a broker that needs TLS, a client certificate and SASL.
+// The broker requires TLS, a client certificate and SASL. Each case starts from working settings, and changes one.
 func TestTLSAndSASL(t *testing.T) {
 	server := httptest.NewTLSServer(nil) // only for its certificate, which is valid for loopback
 	server.Close()

@@ -1,3 +1,3 @@
-// Package kafka has what the sink and the aggregators need of Kafka: the connection settings, topics that are created
-// if they are missing, and reading a compacted topic to its end. Records are produced with franz-go's client directly.
+// Package kafka has the Kafka code that the sink and the aggregators share: connecting, creating missing topics, and
+// reading a compacted topic to its end. Callers produce records with franz-go's client directly.
 package kafka

@@ -10,16 +10,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The timestamps with which a request for offsets names the ends of a partition.
+// The special timestamps with which a ListOffsets request asks for the end or the start of a partition.
 const (
 	latest   = -1
 	earliest = -2
 )
 
-// ReadToEnd passes visit every record that one partition has at the time of the call, oldest first. A tombstone has a
-// nil Value. It stops at visit's first error. The reader has its own connections.
+// ReadToEnd calls visit for every record that one partition has at the time of the call, oldest first. A tombstone has
+// a nil Value. ReadToEnd stops at visit's first error, and uses connections of its own.
 //
-// Compaction never removes a partition's last record, so the reader always reaches the end.
+// Compaction never removes a partition's last record, so ReadToEnd always reaches the end.
 func ReadToEnd(ctx context.Context, flags Flags, topic string, partition int32, visit func(*kgo.Record) error) error {
 	start := kgo.NewOffset().AtStart()
 	client, err := Connect(ctx, flags, kgo.KeepControlRecords(), kgo.FetchMaxWait(100*time.Millisecond),

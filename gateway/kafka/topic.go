@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// BrokerDefault as a number of partitions leaves the choice to the broker.
+// BrokerDefault, used as the number of partitions or replicas, leaves the choice to the broker.
 const BrokerDefault = -1
 
 const (
@@ -20,7 +20,7 @@ const (
 	compact       = "compact"
 )
 
-// topicPoll is the wait between checks whether a new topic has reached the brokers' metadata.
+// topicPoll is the pause between attempts while waiting for the brokers to know a new topic or a partition's leader.
 const topicPoll = 100 * time.Millisecond
 
 // Topic describes a topic to create. Its replication factor is the broker's default.
@@ -33,7 +33,7 @@ type Topic struct {
 // maxTopicName is Kafka's limit for the length of a topic's name.
 const maxTopicName = 249
 
-// CheckTopicName returns an error unless Kafka accepts a name, also with a suffix of the given length.
+// CheckTopicName returns an error if name is not a valid topic name, or has no room for a suffix of the given length.
 func CheckTopicName(name string, suffix int) error {
 	const valid = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 	if name == "" || name == "." || name == ".." || len(name) > maxTopicName-suffix || strings.Trim(name, valid) != "" {
@@ -86,7 +86,7 @@ func countPartitions(ctx context.Context, client *kgo.Client, topic string) (int
 	return int32(len(response.Topics[0].Partitions)), kerr.ErrorForCode(response.Topics[0].ErrorCode)
 }
 
-// createTopic also succeeds if another process has just created the topic.
+// createTopic creates a topic. It also succeeds if another process has just created it.
 func createTopic(ctx context.Context, client *kgo.Client, topic Topic) error {
 	wanted := kmsg.CreateTopicsRequestTopic{Topic: topic.Name, NumPartitions: topic.Partitions,
 		ReplicationFactor: BrokerDefault}
@@ -115,7 +115,8 @@ func createTopic(ctx context.Context, client *kgo.Client, topic Topic) error {
 	return nil
 }
 
-// checkCompacted accepts a topic whose settings it cannot read, because that takes a permission of its own.
+// checkCompacted fails if a topic's cleanup policy is not "compact". It accepts a topic whose settings it cannot read,
+// because reading them needs a separate Kafka permission.
 func checkCompacted(ctx context.Context, client *kgo.Client, topic string) error {
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	request.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic,

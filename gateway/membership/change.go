@@ -15,22 +15,23 @@ import (
 	"tandem/wire/resize"
 )
 
-// sendWindow is how long after the start of the survey Send may still try a node. The last attempt then ends before the
-// gateway's timeout for writing the response.
+// sendWindow is how long after the start of the survey Send may still try another node. It is short enough for the last
+// attempt to end before the gateway's timeout for writing its HTTP response.
 const sendWindow = 9 * time.Second
 
 // uncertainAdvice ends the error of a change whose outcome is unknown.
 const uncertainAdvice = "; the change may still take effect, so list the nodes before repeating it"
 
-// Send sends CHANGE to one node after another, until one does not respond that it is unavailable. The result has
-// either an After or a Code.
+// Send sends the CHANGE command to one node after another, skipping the nodes that are unavailable. The result has
+// After on success, and Code on failure.
 func Send(survey Survey, request Request, dryRun bool) resize.Result {
 	line := "CHANGE " + request.Arguments + "\n"
 	if dryRun {
 		line = "CHANGE DRYRUN " + request.Arguments + "\n"
 	}
 
-	// A node with an outdated state could refuse a change that is possible, so begin with the most recent.
+	// A node with an outdated cluster state could reject a valid change, so try the nodes with the most recent state
+	// first.
 	reports := slices.Clone(survey.reports)
 	slices.SortStableFunc(reports, func(a, b report) int { return cmp.Compare(b.nodes.Index, a.nodes.Index) })
 
@@ -73,7 +74,8 @@ func sendTo(cluster Cluster, route peer.Route, line string) resize.Result {
 	switch {
 	case err != nil:
 		return resize.Result{Code: resize.Uncertain, Error: fmt.Sprintf("no response from %s: %v", route.Name, err)}
-	case result.Error != "" && result.Code == "": // rejected before it ran, for example by a node that has restarted
+	// The node rejected the command without running it, for example because it has just restarted.
+	case result.Error != "" && result.Code == "":
 		result.Code = resize.Unavailable
 	case result.Error == "" && result.After == nil:
 		return resize.Result{Code: resize.Uncertain, Error: "empty response from " + route.Name}
@@ -82,7 +84,8 @@ func sendTo(cluster Cluster, route peer.Route, line string) resize.Result {
 	return result
 }
 
-// CheckAddress returns why the address in a request cannot be used, or "" if it has the named node or nothing yet.
+// CheckAddress returns why the address in a request cannot be used. It returns "" if the named node responds there, or
+// if nothing responds there yet.
 func CheckAddress(survey Survey, request Request) string {
 	r := survey.newcomer
 	if request.Address == "" || isSilent(r.err) {

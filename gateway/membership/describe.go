@@ -10,17 +10,18 @@ import (
 	"tandem/wire/resize"
 )
 
-// minSpeedSample is for how many seconds a snapshot must have been sent before its speed replaces the default.
+// minSpeedSample is how many seconds the transfer of a snapshot must have run before the time estimate uses its
+// measured speed instead of the default speed.
 const minSpeedSample = 3
 
 // shardFacts is what the replicas of a shard report.
 type shardFacts struct {
 	sized   bool
-	bytes   uint64 // of the larger replica
+	bytes   uint64 // size of the larger replica
 	differs string
 
-	leader  string // "" if the leader has not responded
-	lagging string // the backup, if it is out of sync
+	leader  string // the leader's name; "" if it has not responded
+	lagging string // the backup's name, if it is out of sync
 	repair  repairStatus
 	move    *resize.Progress
 }
@@ -69,7 +70,7 @@ func describeNode(survey Survey, n resize.Node) api.ClusterNode {
 	return node
 }
 
-// gatherFacts returns the facts by shard.
+// gatherFacts groups the nodes' reports on replicas, moves and repairs by shard.
 func gatherFacts(survey Survey) map[int]shardFacts {
 	facts := map[int]shardFacts{}
 
@@ -111,7 +112,7 @@ func describeOperation(o *resize.Operation, facts map[int]shardFacts) *api.NodeO
 		MovesDone: max(o.Replicas-len(o.Moves), 0), MovesLeft: len(o.Moves), Moves: []api.ReplicaMove{},
 		Waiting: o.Waiting}
 
-	var left, speed float64 // in bytes, and bytes per second
+	var left, speed float64 // the bytes left to copy, and bytes per second
 	for _, m := range o.Moves {
 		f := facts[m.Shard]
 		move := api.ReplicaMove{Shard: m.Shard, From: m.From, To: m.To, Bytes: f.bytes}
@@ -131,7 +132,8 @@ func describeOperation(o *resize.Operation, facts map[int]shardFacts) *api.NodeO
 		left += (1 - move.Done) * float64(f.bytes)
 	}
 
-	// The replicas of a dead node are not moved but rebuilt: each is assigned to its new node at once, and repaired.
+	// Count repairs as remaining work too. The replicas of a dead node cannot be moved, so each is assigned to its new
+	// node immediately and then rebuilt by a repair.
 	var total, sized float64
 	for s := range len(facts) {
 		f := facts[s]
@@ -147,7 +149,8 @@ func describeOperation(o *resize.Operation, facts map[int]shardFacts) *api.NodeO
 		}
 	}
 
-	// The cluster state does not list finished moves. Hashing makes all shards about as large as the average one.
+	// The cluster state does not list finished moves, so estimate their bytes from the average shard size. Ids are
+	// hashed, so all shards are about equally large.
 	copied := max(float64(o.Replicas)-described.ReplicasLeft, 0)
 	described.BytesDone = uint64(copied * total / max(sized, 1))
 	described.BytesLeft = uint64(left)
@@ -156,7 +159,7 @@ func describeOperation(o *resize.Operation, facts map[int]shardFacts) *api.NodeO
 	return described
 }
 
-// fractionDone returns how much of a shard its learner has stored, from 0 to 1.
+// fractionDone returns how much of a shard the receiving node has stored, from 0 to 1.
 func fractionDone(p *resize.Progress) float64 {
 	switch p.Phase {
 	case "snapshot":

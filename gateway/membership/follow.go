@@ -21,16 +21,16 @@ type gauges struct {
 	nodes                    *prometheus.GaugeVec
 }
 
-// Follow starts a goroutine that keeps the metrics and published up to date, until the process exits. published is nil
-// while no operation runs.
+// Follow starts a goroutine that tracks the running node operation until the process exits. It updates the metrics, and
+// stores the operation in published, or nil while none runs.
 func Follow(cluster Cluster, registry prometheus.Registerer, published *atomic.Pointer[api.NodeOperation]) {
 	g := gauges{
 		running: prometheus.NewGauge(prometheus.GaugeOpts{Name: "tandem_resize_running",
 			Help: "1 while a node is being added, drained or replaced."}),
 		remaining: prometheus.NewGauge(prometheus.GaugeOpts{Name: "tandem_resize_replicas_remaining",
-			Help: "Replicas that the running operation has yet to move or repair."}),
+			Help: "Replicas that the running add, drain or replace operation has yet to move or repair."}),
 		idle: prometheus.NewGauge(prometheus.GaugeOpts{Name: "tandem_resize_idle_seconds",
-			Help: "Time since this gateway saw the running operation make progress."}),
+			Help: "Time since this gateway last saw the running add, drain or replace operation make progress."}),
 		nodes: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "tandem_cluster_nodes",
 			Help: "Nodes of the cluster, by status: joining, active or leaving."}, []string{"status"}),
 	}
@@ -39,7 +39,8 @@ func Follow(cluster Cluster, registry prometheus.Registerer, published *atomic.P
 	go follow(cluster, g, published)
 }
 
-// follow has the nodes polled while the topology has a joining or a leaving node. At rest it only waits for a change.
+// follow polls the nodes while the topology has a joining or a leaving node. Otherwise it only waits for the topology
+// to change.
 func follow(cluster Cluster, g gauges, published *atomic.Pointer[api.NodeOperation]) {
 	var headway shard.Headway
 	var polled chan *api.NodeOperation // nil unless a poll is in flight
@@ -76,7 +77,8 @@ func follow(cluster Cluster, g gauges, published *atomic.Pointer[api.NodeOperati
 		case o := <-polled:
 			polled = nil
 			observed.At = proc.Clock()
-			if o != nil && o.Joining == joining && o.Leaving == leaving { // otherwise no progress is known
+			// A report on another operation, or no report, does not count as progress.
+			if o != nil && o.Joining == joining && o.Leaving == leaving {
 				observed.Left = o.ReplicasLeft
 				published.Store(o)
 				g.remaining.Set(float64(o.MovesLeft + o.Repairs))

@@ -16,7 +16,7 @@ import (
 	"tandem/wire/resize"
 )
 
-// awaitGauge polls until a gauge, named with its label's value if it has one, satisfies a condition.
+// awaitGauge polls until a gauge satisfies a condition. For a gauge with a label, name includes the label's value.
 func awaitGauge(t *testing.T, registry *prometheus.Registry, name string, holds func(float64) bool) {
 	t.Helper()
 
@@ -71,7 +71,7 @@ func TestAnOperationIsFollowedOnlyWhileItRuns(t *testing.T) {
 	awaitGauge(t, registry, "tandem_resize_replicas_remaining", is(3))
 	awaitGauge(t, registry, "tandem_resize_idle_seconds", func(v float64) bool { return v > 0 })
 
-	// Part of a snapshot counts as progress, or a large shard would raise the alert.
+	// A partly sent snapshot must count as progress, or moving a large shard would raise the alert for a stalled move.
 	progress := resize.Progress{Move: adding.Operation.Moves[0], Phase: "snapshot", Users: 10, SentUsers: 5}
 	faketext.Set(faketext.Script{"MOVES": []resize.Progress{progress}}, nodes[0])
 	awaitGauge(t, registry, "tandem_resize_idle_seconds", is(0))

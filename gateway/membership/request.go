@@ -12,13 +12,14 @@ import (
 	"tandem/wire/proc"
 )
 
-// action describes the CHANGE command for an action, and which fields are its arguments. They are in this order.
+// action has the verb of a CHANGE command, and says which fields of an api.NodeChange follow it as arguments. The
+// arguments are in the order node, name, address.
 type action struct {
 	verb                string
 	node, name, address bool
 }
 
-// actions is never modified.
+// actions maps the API's actions to their CHANGE commands. It is never modified.
 var actions = map[string]action{
 	api.ActionAdd:        {verb: "ADD", name: true, address: true},
 	api.ActionDrain:      {verb: "DRAIN", node: true},
@@ -30,14 +31,15 @@ var actions = map[string]action{
 var (
 	namePattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,` + strconv.Itoa(proc.NameMost) + `}$`)
 
-	// hostPattern matches a host name or an IP address, and nothing that could split a command.
+	// hostPattern matches a host name or an IP address. It excludes spaces and line breaks, which would split the text
+	// command that contains the host.
 	hostPattern = regexp.MustCompile(`^[A-Za-z0-9._:%-]{1,253}$`)
 )
 
-// Request is a valid change.
+// Request is a change of the nodes that has passed Validate.
 type Request struct {
 	api.NodeChange
-	Arguments string // of the CHANGE command
+	Arguments string // the words that follow CHANGE in the text command
 }
 
 // Validate returns the request for a change, or its invalid fields. Replacing a node under its own name only changes

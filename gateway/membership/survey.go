@@ -26,7 +26,8 @@ const (
 	// queryTimeout is how long a node may take to accept a connection, and then to respond.
 	queryTimeout = time.Second
 
-	// maxResponseBytes limits what is read from a connection, since a new address may belong to anything.
+	// maxResponseBytes limits what is read from a connection, because an address that an operator gives may belong to
+	// any kind of server.
 	maxResponseBytes = 8 << 20
 )
 
@@ -41,15 +42,15 @@ type Cluster struct {
 
 // Survey is what the nodes reported at one time.
 type Survey struct {
-	Latest *resize.Nodes // the most recent response to NODES; nil if there is none
+	Latest *resize.Nodes // the response to NODES with the most recent cluster state; nil if there is none
 
 	cluster  Cluster
 	start    time.Time
 	reports  []report
-	newcomer report // from the address in the request, if it has one
+	newcomer report // the report from the address in the request, if the request has an address
 }
 
-// report holds a node's responses. Those that it rejected are empty.
+// report holds a node's responses. If the node rejected a command, the field for its response is empty.
 type report struct {
 	route    peer.Route
 	err      error  // why the node did not respond
@@ -116,8 +117,8 @@ func TakeSurvey(cluster Cluster, request Request) Survey {
 	return survey
 }
 
-// queryMember sends the report of a node of the cluster to result. It disregards any other node at that address, whose
-// cluster state could otherwise pass for the latest.
+// queryMember sends the report of a node of the cluster to result. If a different node responds at that address, the
+// report has only an error, so that a foreign cluster state is never taken for the latest.
 func queryMember(cluster Cluster, slot shard.Slot, result chan<- report) {
 	r := query(cluster, peer.RouteTo(cluster.Router.Book, slot))
 	if r.err == nil {
@@ -130,12 +131,12 @@ func queryMember(cluster Cluster, slot shard.Slot, result chan<- report) {
 }
 
 // queryAddress sends the report of whatever listens on an address to result. It resolves the address itself, because
-// the router's book would keep resolving a mistyped one forever.
+// the router's address book would keep resolving a mistyped name forever.
 func queryAddress(cluster Cluster, name, address string, result chan<- report) {
 	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 	defer cancel()
 
-	host, port, _ := net.SplitHostPort(address) // validated
+	host, port, _ := net.SplitHostPort(address) // Validate has checked the address
 	ips, err := proc.AskNameServer(ctx, host)
 	r := report{route: peer.Route{Name: name, Address: address}, err: cmp.Or(err, proc.ErrName)}
 
@@ -162,7 +163,7 @@ func query(cluster Cluster, route peer.Route) report {
 	lines := bufio.NewReader(io.LimitReader(conn.In, maxResponseBytes))
 	r := report{route: route}
 
-	// STATUS goes first and alone, so that another kind of server gets no more than that.
+	// Send STATUS by itself first, so that a server that is not a node receives no further commands.
 	_, _ = io.WriteString(conn.Raw, "STATUS\n") // if this fails, so does the read
 	line, err := lines.ReadBytes('\n')
 	switch {
@@ -201,7 +202,7 @@ func query(cluster Cluster, route peer.Route) report {
 	return r
 }
 
-// isSilent reports whether a query failed without showing who is at the address.
+// isSilent reports whether a query failed without identifying the server at the address, as when nothing listens there.
 func isSilent(err error) bool {
 	_, isMisfit := errors.AsType[peer.MisfitError](err)
 
@@ -212,7 +213,7 @@ func occupant(s nodeStatus) shard.Occupant {
 	return shard.Occupant{Name: s.Node, Cluster: s.Cluster, Incarnation: s.Incarnation, Shards: s.Shards}
 }
 
-// ExpectedOccupant returns what the named node of this cluster says about itself.
+// ExpectedOccupant returns the identity that the named node must report in STATUS if it belongs to this cluster.
 func ExpectedOccupant(cluster Cluster, name string) shard.Occupant {
 	expected := shard.Occupant{Name: name, Cluster: cluster.Router.Config.Cluster, Shards: cluster.Router.Layout.Shards}
 	if id := cluster.Router.Views.Load().Cluster; id != [16]byte{} {
@@ -222,7 +223,7 @@ func ExpectedOccupant(cluster Cluster, name string) shard.Occupant {
 	return expected
 }
 
-// Silence explains why a survey has no Latest.
+// Silence returns the error message for a survey in which no node responded to NODES, with each node's reason.
 func Silence(survey Survey) string {
 	text := "no node reports the cluster's nodes"
 	for _, r := range survey.reports {

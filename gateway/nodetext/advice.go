@@ -17,8 +17,8 @@ const (
 	defaultShards  = 24
 )
 
-// AfterChange returns the operator's next steps after a change or its dry run. watches means that the command goes on
-// to follow the operation.
+// AfterChange returns the operator's next steps after a change or its dry run. watches is true if the command will go
+// on to show the operation's progress (--watch).
 func AfterChange(change api.NodeChange, result api.NodeChangeResult, watches bool) string {
 	cluster := result.After
 	node, _ := find(cluster, change.Node)
@@ -67,8 +67,8 @@ func WhileRunning(cluster api.ClusterNodes, watches bool) string {
 	return text
 }
 
-// Outcome describes the end of an operation, and the operator's next step. It compares the nodes with the operation's
-// goal, because a cancellation can begin and end between two polls.
+// Outcome describes the end of an operation, and the operator's next step. reached is false if the operation was
+// cancelled. Outcome infers that from the cluster's nodes, because a cancellation can begin and end between two polls.
 func Outcome(o *api.NodeOperation, cluster api.ClusterNodes) (text string, reached bool) {
 	_, joined := find(cluster, o.Joining)
 	_, stayed := find(cluster, o.Leaving)
@@ -99,7 +99,8 @@ func startCommand(cluster api.ClusterNodes, node api.ClusterNode) string {
 		}
 	}
 
-	// A host name may be that of a service or a proxy, to which the node cannot bind.
+	// If the address has a host name, listen on all interfaces. The name may be that of a service or a proxy, to which
+	// the node cannot bind.
 	listen := node.Address
 	host, port, _ := net.SplitHostPort(node.Address)
 	if _, err := netip.ParseAddr(host); err != nil && host != "localhost" {

@@ -1,2 +1,2 @@
-// Package nodetext words the output of "tandem nodes": the list, a plan, progress, and the operator's next step.
+// Package nodetext formats the output of "tandem nodes": the list, a plan, progress, and the operator's next step.
 package nodetext

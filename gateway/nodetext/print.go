@@ -13,8 +13,8 @@ type Printer struct {
 	JSON     bool
 }
 
-// Print writes a result as text, followed by advice. With JSON it writes value as one line instead, and the advice
-// goes to the log.
+// Print writes text and then advice to p.Out. If p.JSON is set, it instead writes value to p.Out as one line of JSON,
+// and advice to p.Log.
 func Print(p Printer, value any, text, advice string) error {
 	if !p.JSON {
 		_, err := io.WriteString(p.Out, strings.Map(harmless, text+advice))
@@ -27,7 +27,7 @@ func Print(p Printer, value any, text, advice string) error {
 	return err
 }
 
-// harmless replaces a character on which a terminal would act. Reasons can quote what a remote process sent.
+// harmless replaces a character on which a terminal would act, because the output can quote text from a remote process.
 func harmless(r rune) rune {
 	if r == '\n' || strconv.IsGraphic(r) {
 		return r

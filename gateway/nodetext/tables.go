@@ -32,7 +32,7 @@ func List(cluster api.ClusterNodes) string {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", n.Name, n.Address, n.Status, state, n.Leads, n.Backs,
 			n.Target, data, free)
 	}
-	_ = table.Flush() // writes to memory
+	_ = table.Flush() // writing to a strings.Builder cannot fail
 
 	text.WriteString("\n" + down)
 	if cluster.Operation == nil {
@@ -42,7 +42,7 @@ func List(cluster api.ClusterNodes) string {
 	return text.String() + "Ring afterwards: " + strings.Join(cluster.Ring, ", ") + "\n" + Progress(cluster.Operation)
 }
 
-// Plan describes a change that has been made or tried out.
+// Plan describes a change that has been started, or its dry run.
 func Plan(change api.NodeChange, result api.NodeChangeResult) string {
 	var text strings.Builder
 	plan := result.Plan
@@ -77,7 +77,7 @@ func Plan(change api.NodeChange, result api.NodeChangeResult) string {
 			}
 			fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\n", s.Node, s.Replicas, Size(s.Bytes), Size(s.NeededBytes), free)
 		}
-		_ = table.Flush() // writes to memory
+		_ = table.Flush() // writing to a strings.Builder cannot fail
 		text.WriteString("\n")
 	}
 
@@ -123,7 +123,7 @@ func Title(o *api.NodeOperation) string {
 		undo = "undo "
 		joining, leaving = leaving, joining
 	}
-	if o.Kind == "rebalance" { // begun by "node recover", not for a node
+	if o.Kind == "rebalance" { // "node recover" starts this kind, which has no joining or leaving node
 		return o.Kind
 	}
 	if joining != "" && leaving != "" {

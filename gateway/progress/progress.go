@@ -19,19 +19,20 @@ const (
 	barWidth     = 30
 )
 
-// Update is the state of a phase. An update of another phase ends the previous one, as does the zero value.
+// Update is the progress of one phase of a command, such as copying. An Update with a different Phase ends the previous
+// phase, and so does the zero value.
 type Update struct {
 	Phase, Unit string
 	Done, Total int64 // Total may be an estimate, or 0 if it is unknown
 }
 
-// Display is a running display. Until Stop, nothing else may write to its output.
+// Display shows progress and notes, from its own goroutine. Until Stop, nothing else may write to its output.
 type Display struct {
 	messages chan message
 	stopped  chan struct{}
 }
 
-// message is an update, or else a note.
+// message is a line to print if note is set, and otherwise a progress update.
 type message struct {
 	Update
 	note string
@@ -55,7 +56,7 @@ func Set(d Display, u Update) { d.messages <- message{Update: u} }
 // Note prints a line.
 func Note(d Display, text string) { d.messages <- message{note: text} }
 
-// Notes is a display as an io.Writer. Each write must be one line, and becomes a note.
+// Notes adapts a Display to io.Writer. Each write must be one line, which is printed as by Note.
 type Notes Display
 
 func (n Notes) Write(line []byte) (int, error) {
@@ -64,13 +65,13 @@ func (n Notes) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Stop returns when everything has been printed.
+// Stop ends the display, and returns when everything has been printed.
 func Stop(d Display) {
 	close(d.messages)
 	<-d.stopped
 }
 
-// printLines prints notes, and now and then the progress.
+// printLines prints each note, and a progress line at most once per lineInterval.
 func printLines(d Display, log io.Writer) {
 	defer close(d.stopped)
 
@@ -99,7 +100,7 @@ func drawBars(d Display, log io.Writer) {
 	var phase string
 	end := func() {
 		if phase != "" {
-			bar.Abort(true) // the command's summary takes its place
+			bar.Abort(true) // remove the bar; the command prints a summary instead
 			bars.Wait()
 		}
 	}
@@ -129,7 +130,8 @@ func drawBars(d Display, log io.Writer) {
 	}
 }
 
-// addBar adds the bar of a phase. Its initial total of 0 keeps it from completing when it reaches an estimate.
+// addBar adds the bar of a phase. It passes a total of 0, because mpb would otherwise end the bar on reaching the
+// total, which may be only an estimate.
 func addBar(bars *mpb.Progress, u Update) *mpb.Bar {
 	began := time.Now()
 	text := decor.Any(func(s decor.Statistics) string {

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// startMock starts librdkafka's mock cluster inside a kcat that only waits for input to produce. The mock replaces the
-// brokers in -b with its own, on free ports of loopback.
+// startMock starts librdkafka's mock cluster, and returns its addresses. The mock runs inside a kcat producer that
+// never gets input. It ignores the brokers in -b, and listens on free loopback ports.
 func startMock(t *testing.T) (*exec.Cmd, string) {
 	if _, err := exec.LookPath("kcat"); err != nil {
 		t.Skip("Debian's package kcat is not installed")
@@ -60,7 +60,7 @@ func TestAgainstLibrdkafka(t *testing.T) {
 	feed := updates(100)
 	feed.released.Store(34)
 	r := newRig(t, feed, brokers)
-	r.config.Kafka.MaxVersion = "2.3" // the mock's rejection of a newer request for versions is malformed
+	r.config.Kafka.MaxVersion = "2.3" // the mock's response to a newer ApiVersions request is malformed
 
 	for _, topic := range []string{"Events", "Events.position"} { // the mock creates a topic when it is looked up
 		kcat(t, brokers, "-L", "-t", topic)

@@ -11,10 +11,11 @@ import (
 	"tandem/gateway/kafka"
 )
 
-// PositionSuffix follows a topic's name in the name of the compacted topic that has the sink's position.
+// PositionSuffix is appended to the topic's name to name the compacted topic that stores the sink's position.
 const PositionSuffix = ".position"
 
-// maxBufferedBytes limits the records that Kafka has not acknowledged. Beyond it, the sink stops reading the feed.
+// maxBufferedBytes limits the size of the records that Kafka has not acknowledged. At the limit, the sink pauses
+// reading the feed.
 const maxBufferedBytes = 32 << 20
 
 // Config describes a sink.
@@ -35,8 +36,8 @@ type Sink struct {
 	Config
 	client     *kgo.Client
 	partitions int32
-	saved      string     // the position that was found at the start; "" if none
-	failed     chan error // has the error of the first record that Kafka did not take
+	saved      string     // the resume token that Open found in the position topic; "" if none
+	failed     chan error // receives the error of the first record that could not be produced
 }
 
 // Open connects to Kafka, creates the topics if they are missing, and reads the saved position. The caller calls Close.

@@ -22,9 +22,9 @@ import (
 // script is a gateway whose feed is a fixed list of lines. A token is the number of lines before its checkpoint.
 type script struct {
 	lines    []string     // without newlines; "" stands for a checkpoint
-	released atomic.Int64 // how many of them exist so far
+	released atomic.Int64 // how many of the lines the feed may serve so far
 	cutAt    atomic.Int64 // the next connection to reach this line breaks
-	gone     atomic.Bool  // every request gets 410
+	gone     atomic.Bool  // if set, every request gets 410 Gone
 }
 
 // updates returns a feed of n updates of seven users, with a checkpoint after every ten.
@@ -96,7 +96,8 @@ func startFake(t *testing.T, options ...kfake.Opt) (*kfake.Cluster, string) {
 	return cluster, strings.Join(cluster.ListenAddrs(), ",")
 }
 
-// run runs a sink until ctx ends. Without a StopGrace, that is a crash: it sends Kafka nothing more.
+// run runs a sink until ctx ends. If the config has no StopGrace, ending ctx simulates a crash: the sink sends Kafka
+// nothing more.
 func (r rig) run(ctx context.Context) error {
 	s, err := Open(ctx, r.config)
 	if err != nil {
@@ -176,8 +177,9 @@ func (r rig) awaitPosition(token int) {
 	r.await(fmt.Sprint("the position ", token), func() bool { return r.position() == token })
 }
 
-// checkUpdates checks that records have every line of an updates feed, and that each user's lines have its id as the
-// key, share a partition and first appear in order. It returns the number of repeats.
+// checkUpdates checks that records contain every line of a feed made by updates. It also checks that each user's
+// records have the user's id as their key, are in one partition, and are in order apart from duplicates. It returns the
+// number of duplicates.
 func checkUpdates(t *testing.T, feed *script, records []*kgo.Record) (repeats int) {
 	t.Helper()
 

@@ -13,20 +13,21 @@ import (
 	"tandem/gateway/client"
 )
 
-// slowAfter is how long the sink waits for Kafka before it says so.
+// slowAfter is how long the sink waits for Kafka before it logs a warning.
 const slowAfter = 5 * time.Second
 
-// progress is how far the sink has come.
+// progress has the sink's positions in the feed.
 type progress struct {
 	produced string // the token up to which all lines were passed to the producer
 	saved    string // the token in the position topic
 	savedAt  time.Time
 }
 
-// Run publishes the feed until ctx ends, which is not an error. It waits out failures of the gateway and of Kafka, and
-// fails if either rejects it for good. A gap is a client.ErrGap.
+// Run publishes the feed until ctx ends, and then returns nil. It retries while the gateway or Kafka is unavailable,
+// and fails if either rejects a request permanently. After a gap in the feed, the error matches client.ErrGap.
 func Run(ctx context.Context, s Sink, gateways []client.Client) error {
-	// Kafka gets a little longer than the feed, so that a stop saves the position and the next start repeats nothing.
+	// kafkaCtx ends StopGrace after ctx, so that a stopping sink can still save its position, and the next start
+	// publishes no duplicates.
 	kafkaCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(s.StopGrace, cancel) })()
@@ -73,8 +74,9 @@ func Run(ctx context.Context, s Sink, gateways []client.Client) error {
 			}
 
 		case api.OpCopy:
-			// The checkpoint before a shard's first copied user has the position from which its events follow. If a
-			// crash lost it, the copy would restart, and a user deleted meanwhile would stay in the topic.
+			// Save the position before publishing a shard's first copied user. That token records the point from which
+			// the shard's events follow the copy. If a crash lost it, the copy would restart from a later point, and a
+			// user who was published and then deleted in between would stay in the topic.
 			if !copying[item.Shard] {
 				copying[item.Shard] = true
 				at, kafkaErr = save(kafkaCtx, s, at)
@@ -82,7 +84,8 @@ func Run(ctx context.Context, s Sink, gateways []client.Client) error {
 			pending = appendRecords(pending, s, item)
 
 		case api.OpReset:
-			// The checkpoint before a reset announces it. Once that is saved, the new copy follows even after a crash.
+			// Save the position before publishing a reset. The token before a reset already records that the shard must
+			// be copied again, so the new copy follows even after a crash.
 			delete(copying, item.Shard)
 			at, kafkaErr = save(kafkaCtx, s, at)
 			pending = appendRecords(pending, s, item)
@@ -115,14 +118,16 @@ func appendRecords(records []*kgo.Record, s Sink, item client.FeedItem) []*kgo.R
 	value := bytes.Clone(bytes.TrimSuffix(item.Raw, []byte("\n")))
 
 	if item.Op == api.OpReset {
-		key := fmt.Appendf(nil, "reset/%d", item.Shard) // no user's id has a slash
+		// This key cannot collide with a user's, because ids contain no slash.
+		key := fmt.Appendf(nil, "reset/%d", item.Shard)
 		for partition := range s.partitions {
 			records = append(records, &kgo.Record{Topic: s.Topic, Partition: partition, Key: key, Value: value})
 		}
 		return records
 	}
 
-	// This is the hash of Kafka's Java client, so the topic can be joined with others that are keyed by user id.
+	// Choose the partition with the same key hash as Kafka's Java client, so that the topic can be joined with others
+	// that are keyed by user id.
 	record := &kgo.Record{Topic: s.Topic, Key: []byte(item.User.ID), Value: value}
 	byKey := kgo.StickyKeyPartitioner(nil).ForTopic(s.Topic)
 	record.Partition = int32(byKey.Partition(record, int(s.partitions)))
@@ -130,7 +135,7 @@ func appendRecords(records []*kgo.Record, s Sink, item client.FeedItem) []*kgo.R
 	return append(records, record)
 }
 
-// produce passes records to the producer. It waits only if too many are unacknowledged.
+// produce passes records to the producer. It blocks only while too many records are unacknowledged.
 func produce(ctx context.Context, s Sink, records []*kgo.Record) {
 	defer warnIfSlow(s).Stop()
 
@@ -140,10 +145,10 @@ func produce(ctx context.Context, s Sink, records []*kgo.Record) {
 	}
 }
 
-// keepFirstError returns the function with which the producer reports the outcome of a record.
+// keepFirstError returns a callback for Produce that sends a record's error to failed, unless failed already holds one.
 func keepFirstError(failed chan<- error) func(*kgo.Record, error) {
 	return func(_ *kgo.Record, err error) {
-		if err != nil && len(failed) == 0 { // the producer reports one record at a time
+		if err != nil && len(failed) == 0 { // the send cannot block, because the producer runs one callback at a time
 			failed <- err
 		}
 	}
@@ -170,7 +175,7 @@ func save(ctx context.Context, s Sink, at progress) (progress, error) {
 	return progress{produced: at.produced, saved: at.produced, savedAt: time.Now()}, nil
 }
 
-// flush waits for all records, and returns the error of the first that has failed.
+// flush waits until every record is acknowledged or has failed, and returns the first failure.
 func flush(ctx context.Context, s Sink) error {
 	if err := s.client.Flush(ctx); err != nil {
 		return err
@@ -180,7 +185,8 @@ func flush(ctx context.Context, s Sink) error {
 	case err := <-s.failed:
 		return err
 	default:
-		return ctx.Err() // Flush does not wait for a record that was cancelled before it was buffered
+		// If ctx has ended, a record may have been dropped before it was buffered, and Flush does not wait for those.
+		return ctx.Err()
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 func TestCutFeedAndRestartRepeatNothing(t *testing.T) {
 	t.Parallel()
 	feed := updates(100)
-	feed.released.Store(60) // four lines after a checkpoint
+	feed.released.Store(60) // the feed pauses four lines after a checkpoint
 	feed.cutAt.Store(27)
 	_, brokers := startFake(t)
 	r := newRig(t, feed, brokers)
@@ -36,7 +36,8 @@ func TestCutFeedAndRestartRepeatNothing(t *testing.T) {
 	}
 }
 
-// dropProduces makes the brokers close each connection that produces, while down is set. It counts those.
+// dropProduces makes the brokers close the connection on every produce request while down is set. It returns the number
+// of requests dropped so far.
 func dropProduces(cluster *kfake.Cluster, down *atomic.Bool) *atomic.Int64 {
 	dropped := &atomic.Int64{}
 	cluster.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
@@ -51,7 +52,8 @@ func dropProduces(cluster *kfake.Cluster, down *atomic.Bool) *atomic.Int64 {
 	return dropped
 }
 
-// The first crash leaves events in Kafka without their position. The second happens while Kafka takes nothing.
+// The sink crashes twice: first after Kafka has stored events but not their position, and then while Kafka accepts no
+// records.
 func TestCrashesRepeatEventsButLoseNone(t *testing.T) {
 	t.Parallel()
 	feed := updates(100)
@@ -113,7 +115,8 @@ func TestBrokerOutageIsWaitedOut(t *testing.T) {
 func TestRejectedRecordStopsTheSinkBeforeItsPosition(t *testing.T) {
 	t.Parallel()
 	feed := updates(10)
-	feed.lines = feed.lines[1:] // so the first request to produce has events
+	// Drop the first checkpoint, so that the first produce request has events, not a position.
+	feed.lines = feed.lines[1:]
 	feed.released.Add(-1)
 	cluster, brokers := startFake(t)
 	cluster.ControlKey(kmsg.Produce.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
@@ -135,7 +138,8 @@ func TestRejectedRecordStopsTheSinkBeforeItsPosition(t *testing.T) {
 	}
 }
 
-// A reset goes to every partition. The checkpoints before it and before the copy are saved at once.
+// A reset is published to every partition. The checkpoints just before the reset and the copy are saved immediately,
+// regardless of SaveEvery.
 func TestResetAndCopy(t *testing.T) {
 	t.Parallel()
 	feed := &script{lines: []string{"", "", `{"op":"reset","shard":1}`, "",

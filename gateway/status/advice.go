@@ -14,12 +14,13 @@ const (
 	recoverAdvice = "stop all nodes, run `node recover --dry-run DIR...` on all their data directories, " +
 		"run it again without --dry-run, and start them"
 
-	lostMajorityAdvice = "half of the nodes or more have a store that is not a cluster member, as happens after " +
-		"restoring copies or losing directories. If this persists, " + recoverAdvice
+	lostMajorityAdvice = "half of the nodes or more have a data directory that is not a cluster member, as " +
+		"happens after restoring copies or losing directories. If this persists, " + recoverAdvice
 
 	replacedAdvice = "stop the node with that store, move its data directory away, and start it with an empty one"
 
-	// notListed is how shard.Fits describes a node that was drained, or was started with --join and not added yet.
+	// notListed is the text with which shard.Fits rejects a node that was drained, or that was started with --join and
+	// has not been added yet.
 	notListed       = "is not one of the cluster's nodes"
 	notListedAdvice = "if that node was drained, stop it; if it is new, add it with `tandem nodes add`"
 
@@ -27,7 +28,7 @@ const (
 		"its first start, so a node that started with wrong ones also needs an empty directory"
 )
 
-// checkActions has the default advice for each failing check of a node.
+// checkActions has the default advice for each of a node's health checks, by the check's name.
 var checkActions = map[string]string{
 	"data": "wait while the node opens its data; in a new cluster, start all nodes; if this persists, the node's log " +
 		"says what it is waiting for",
@@ -38,7 +39,8 @@ var checkActions = map[string]string{
 	"peers":  "check the logs of both sides, which name the mismatch",
 }
 
-// mismatchActions has the advice for two processes that reject each other, in the order in which it is shown.
+// mismatchActions has the advice for each reason why two processes reject each other's handshake, in the order in which
+// the advice is shown.
 var mismatchActions = []struct {
 	mismatch shard.Misfit
 	action   string
@@ -51,12 +53,13 @@ var mismatchActions = []struct {
 		"one; for a gateway, check --incarnation"},
 	{shard.OtherLease, "restart the node whose --lease or --grace differs, using the values of the others"},
 	{shard.OtherName, "check --name, and the addresses in --nodes, on both sides"},
-	{shard.OtherCertificate, "give each side a valid certificate for this cluster and its role and name (node certs)"},
+	{shard.OtherCertificate, "give each side a valid certificate for this cluster and its role and name " +
+		"(see `node certs`)"},
 	{shard.OtherStore, replacedAdvice},
 }
 
-// isMajorityLost reports whether so many nodes have a data directory that is not a cluster member that the remaining
-// nodes cannot elect a Raft leader. Without a Raft leader, the non-members can never rejoin.
+// isMajorityLost reports whether half of the nodes or more have a data directory that is not a member of the Raft
+// group. The remaining nodes then cannot elect a Raft leader, and without one the non-members can never rejoin.
 func isMajorityLost(nodes []api.NodeOverview) bool {
 	voters, nonMembers := 0, 0
 	for _, n := range nodes {
@@ -96,11 +99,11 @@ func checkAction(o *api.Overview, node string, c api.CheckResult, majorityLost, 
 	case strings.Contains(c.Reason, shard.StoreReplaced):
 		return replacedAdvice
 	case nonMember && ledWithoutBackup:
-		return "only its former store had all writes of some shards. If you still have that directory, start the node " +
-			"with it. If it was restored from a copy and set aside, " + recoverAdvice + ". To give up those writes, " +
-			acceptLoss
+		return "only its former data directory had all writes of some shards. If you still have that directory, " +
+			"start the node with it. If it was restored from a copy and set aside, " + recoverAdvice +
+			". To give up those writes, " + acceptLoss
 	case nonMember && ledWithWitness:
-		return "wait: it joins once its backups have taken over, for which they and their witnesses must run"
+		return "wait: it joins once its backups have taken over its shards; the backups and their witnesses must be running"
 	case nonMember:
 		return "wait: it joins once more than half of the nodes run with their data and can reach each other"
 	case strings.Contains(c.Reason, shard.OnlyCopy):
@@ -141,7 +144,7 @@ func nodeAction(n api.NodeOverview, down bool) string {
 	case n.State == stateSuspect && len(n.FailingChecks) > 0:
 		return "see its failing checks below"
 	case n.State == stateSuspect:
-		return "wait a moment; if this persists, its log says more"
+		return "wait a moment; if this persists, check its log"
 	case down:
 		return restart
 	case n.Membership == shard.SlotStatusNames[shard.SlotLeaving]:
@@ -171,7 +174,7 @@ func divergenceAction(s api.ShardOverview) string {
 		return "decide which replica is wrong (usually the one with fewer users), stop its node, " + discard
 	}
 
-	return fmt.Sprintf("%s leads it without a backup. If that replica is the right one, stop %s, %s. If it is the wrong "+
-		`one (usually the one with fewer users) and %s does not catch up, follow "Keep a replica that is out of sync" in `+
-		"docs/operations.md", s.Leader, s.Backup, discard, s.Backup)
+	return fmt.Sprintf("%s leads the shard without a backup. If its replica is the right one, stop %s, %s. If it is "+
+		"the wrong one (usually the one with fewer users) and %s does not catch up, follow "+
+		`"Keep a replica that is out of sync" in docs/operations.md`, s.Leader, s.Backup, discard, s.Backup)
 }

@@ -8,7 +8,8 @@ import (
 	"tandem/shard"
 )
 
-// The reasons come from shard.NodeChecks, so that the advice cannot drift from the wording that nodes use.
+// The test takes its reasons from shard.NodeChecks, so it fails if the advice no longer recognizes the wording that
+// nodes use.
 func TestAdviceMatchesReason(t *testing.T) {
 	rejected := func(in shard.Misfit) shard.NodeStatus {
 		return shard.NodeStatus{Learnt: true, Refused: map[string]string{"node db-2": string(in) + ": details"}}
@@ -23,7 +24,7 @@ func TestAdviceMatchesReason(t *testing.T) {
 		nodes  int    // how many of the three nodes have this status
 	}{
 		"wait: it joins":                  {shard.NodeStatus{Joins: true}, "db-2", 1},
-		"only its former store had all":   {shard.NodeStatus{Joins: true}, "db-0", 1},
+		"only its former data directory":  {shard.NodeStatus{Joins: true}, "db-0", 1},
 		"half of the nodes or more":       {shard.NodeStatus{Joins: true}, "db-2", 2},
 		"so it cannot help":               {corrupt(shard.DamagedCopy{Leads: true}), "db-0", 1},
 		"--shards N,...":                  {corrupt(shard.DamagedCopy{InSync: true}), "db-2", 1},

@@ -49,7 +49,7 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 	var builds []string
 	for _, n := range o.Nodes {
 		if n.State == stateStandby && n.Membership == shard.SlotStatusNames[shard.SlotLeaving] {
-			continue // neither its disk nor its build matters any more
+			continue // a drained node's disk and build no longer matter
 		}
 
 		if n.State != stateLive && n.State != stateStandby {

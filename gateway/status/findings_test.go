@@ -57,7 +57,7 @@ func TestDiagnose(t *testing.T) {
 	}
 }
 
-// An unserved shard becomes a finding only after a second.
+// An unserved shard is reported as a problem only after a second, because it may just be changing leaders.
 func TestLeaderChangeIsNotAFinding(t *testing.T) {
 	began := time.Now()
 	var unservedSince map[int]time.Time

@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	maxChanges = 60          // the maximum number of groups of view changes in an overview
+	maxChanges = 60          // max number of entries in Overview.Changes, each a group of view changes
 	moveGrace  = time.Second // a shard that is unserved for less than this may just be changing leaders
 )
 
 // The states of a node.
 const (
 	stateLive    = "live"
-	stateSuspect = "suspect" // the node is not ready, or either its link or its text port does not work
-	stateDead    = "dead"    // neither the node's link nor its text port works
+	stateSuspect = "suspect" // the node is not ready, or only one of the gateway's link and the status query works
+	stateDead    = "dead"    // the gateway's link to the node is down, and the status query fails too
 
-	// stateStandby replaces the other states for a joining or leaving node that leads and backs no shard, unless
-	// something is wrong that keeps a joining node from receiving replicas.
+	// stateStandby is the state of a joining or leaving node that has no replicas. A joining node gets one of the other
+	// states instead if a problem keeps it from receiving replicas.
 	stateStandby = "standby"
 )
 
 // buildOverview queries the nodes and describes the cluster. The caller adds the parts that depend on earlier
-// overviews: request rates, moving shards and findings.
+// overviews: request rates, the shards that may just be changing leaders, and findings.
 func buildOverview(monitor *Monitor) api.Overview {
 	set := monitor.router.Views.Load()
 	links := router.NodeStates(monitor.router, set)
@@ -72,7 +72,7 @@ func listExposures(monitor *Monitor, slots []shard.Slot, reports []nodeReport) [
 	return exposures
 }
 
-// describeNodes combines the state of each node's links with its report.
+// describeNodes combines the state of the gateway's link to each node with that node's report.
 func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeReport) []api.NodeOverview {
 	var nodes []api.NodeOverview
 	for i, slot := range set.Topology.Slots {
@@ -121,8 +121,9 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 	return nodes
 }
 
-// markStandby removes from the description of a node without replicas what is normal for such a node: it may be
-// stopped, may not be a member, and serves nothing. A leaving node is not needed again, so none of its faults matter.
+// markStandby sets the state of a node without replicas to stateStandby, unless it is joining and has a real problem.
+// It drops the failing checks that are normal for such a node, which may be stopped, may not be a Raft member, and
+// serves nothing. For a leaving node it drops all checks, because that node is not needed again.
 func markStandby(n *api.NodeOverview, link api.NodeHealth) {
 	leaving := n.Membership == shard.SlotStatusNames[shard.SlotLeaving]
 	n.FailingChecks = slices.DeleteFunc(n.FailingChecks, func(c api.CheckResult) bool {
@@ -198,7 +199,7 @@ func describeShards(set *router.ViewSet, links []api.NodeHealth, reports []nodeR
 			}
 		}
 
-		// Either replica may have the result of the last scrub.
+		// Either replica may have the result of the last scrub, which compares the two.
 		for _, replica := range slices.Concat(reports[v.Leader].Shards, reports[v.Backup].Shards) {
 			if replica.Shard == i && replica.Scrubbed.After(s.Scrubbed) {
 				s.Scrubbed = replica.Scrubbed
@@ -241,9 +242,8 @@ func addRepairProgress(n *api.NodeOverview, shards []api.ShardOverview, reports 
 	n.Repair.Done = done / max(replicas, 1)
 }
 
-// markMoving marks the shards that have been unserved so briefly that they may just be changing leaders. It returns the
-// time at which each unserved shard became unserved. previous is the map that markMoving returned for the previous
-// overview.
+// markMoving sets Moving on the shards that have been unserved so briefly that they may just be changing leaders. It
+// returns since when each unserved shard has been unserved. previous is its result for the previous overview.
 func markMoving(o *api.Overview, previous map[int]time.Time) map[int]time.Time {
 	unservedSince := map[int]time.Time{}
 	for i := range o.Shards {

@@ -42,7 +42,7 @@ func purgeNode(monitor *Monitor, slot shard.Slot, id string, reply chan<- api.No
 	name := slot.Name
 
 	// The gateway cannot tell a joining node that has never run from one that stopped while it was receiving a replica.
-	// So such a node never counts as purged, but the operator is told.
+	// So an unreachable joining node never counts as purged, and the operator gets a hint instead.
 	var hint string
 	if slot.Status == shard.SlotJoining {
 		hint = "; the node is joining, and has nothing to purge if it has never received a replica"

@@ -54,7 +54,7 @@ type replicaStatus struct {
 	WhyAlone, NoTakeover string
 }
 
-// suffixStatus describes a shard of which a node is the witness.
+// suffixStatus describes a shard for which a node is the witness, storing the writes that the shard's backup lacks.
 type suffixStatus struct {
 	Shard int
 	Epoch uint64
@@ -68,8 +68,8 @@ type repairStatus struct {
 	SecondsLeft float64
 }
 
-// queryNodes queries all nodes concurrently. It returns a report for every possible node number, which is empty if the
-// slot is.
+// queryNodes queries all nodes concurrently. It returns their reports indexed by node number, with an empty report for
+// each unused number.
 func queryNodes(monitor *Monitor, slots []shard.Slot) []nodeReport {
 	results := map[int]chan nodeReport{}
 	for node, slot := range slots {

@@ -12,11 +12,13 @@ import (
 	"tandem/shard"
 )
 
-// replicationUnknown is the replication of a shard whose backup is out of sync, if no node reports on that view.
+// replicationUnknown is the Replication value of a shard whose backup is out of sync, when no node has reported on the
+// shard's current view.
 const replicationUnknown = "unknown"
 
-// addReplication records where a shard's writes are stored. The views that a gateway receives name no witness, so that
-// comes from the nodes' reports. A report on an earlier view is ignored, because its witness may be gone.
+// addReplication records where a shard's writes are stored: on both replicas, on the leader and a witness, or on the
+// leader alone. The gateway's views do not name witnesses, so it takes the witness from the nodes' reports. It ignores
+// a report on an earlier view, whose witness may be gone.
 func addReplication(s *api.ShardOverview, v shard.View, nodes []router.Node, reports []nodeReport) {
 	if v.InSync {
 		s.Replication = shard.ReplicationInSync
@@ -40,7 +42,7 @@ func addReplication(s *api.ShardOverview, v shard.View, nodes []router.Node, rep
 		s.NoTakeover = cmp.Or(s.NoTakeover, r.NoTakeover)
 	}
 
-	// If neither replica has reported, a witness still may have.
+	// If neither replica has reported, look for a node that reports being the shard's witness.
 	for i := 0; i < len(nodes) && s.Replication == ""; i++ {
 		for _, suffix := range reports[i].Status.Witness.Shards {
 			if suffix.Shard == s.Shard && suffix.Epoch >= v.Epoch {
@@ -54,13 +56,14 @@ func addReplication(s *api.ShardOverview, v shard.View, nodes []router.Node, rep
 	s.Replication = cmp.Or(s.Replication, replicationUnknown)
 }
 
-// witnessGroup is a list of shards that have the same three nodes and the same problem.
+// witnessGroup is a list of shards that have the same leader, backup, witness and problem.
 type witnessGroup struct {
 	api.ShardOverview        // the first of the shards
-	numbers           string // all of them, separated by spaces
+	numbers           string // the numbers of all the shards, separated by spaces
 }
 
-// groupWitnessed groups the shards that have a witness, and either are served or have been unserved for some time.
+// groupWitnessed groups the shards that have a witness. It takes the served shards if served is true, and otherwise the
+// unserved ones, except those that may just be changing leaders.
 func groupWitnessed(shards []api.ShardOverview, served bool) (groups []witnessGroup) {
 	for _, s := range shards {
 		if s.Witness == "" || s.Served != served || s.Moving {

@@ -73,7 +73,8 @@ func TestStatusShowsWitnesses(t *testing.T) {
 	}
 }
 
-// The new store of a leader that had a witness needs an operator only if the backup cannot take over.
+// A leader that had a witness restarts with an empty data directory. The operator must act only if the backup cannot
+// take over.
 func TestAdviceForALostLeaderWithAWitness(t *testing.T) {
 	check := api.CheckResult{Name: "views", Reason: shard.NoMember + "; " + shard.AskOperator}
 	for noTakeover, want := range map[string]string{"": "once its backups have taken over", "it lacks writes": "accept-loss"} {

@@ -18,7 +18,8 @@ const separators = ",;\t|"
 // dosEndOfFile is the Ctrl-Z byte that the Windows command "copy a.csv+b.csv" appends to its output.
 const dosEndOfFile = "\x1a"
 
-// openDelimited reads a CSV or TSV file up to its header. If it fails, it has consumed nothing.
+// openDelimited finds the header of a CSV or TSV file, and returns a reader of the rows below it. If it fails, it has
+// consumed no input.
 func openDelimited(r reading, text source.Text) (Reader, error) {
 	candidates, starts := headerCandidates(text, 1+maxTitleRows)
 	h, i, err := findHeader(candidates, r.mapping)
@@ -76,7 +77,7 @@ func headerCandidates(text source.Text, lines int) (candidates []candidate, star
 	return candidates, starts
 }
 
-// readDelimited reads the rows below the header, which start at line next.
+// readDelimited returns a reader of the rows below the header. next is the line number of the first of them.
 func readDelimited(r reading, text source.Text, dialect delimited.Dialect, t table, next int) Reader {
 	isEmpty := true
 	width := 0 // number of cells in the previous user's row
@@ -101,7 +102,8 @@ func readDelimited(r reading, text source.Text, dialect delimited.Dialect, t tab
 				continue
 			}
 
-			// Files that were concatenated each have a header, and their columns may differ.
+			// A row that does not look like a user may be another header. Concatenated files each have one, and their
+			// columns may differ.
 			if len(raw) <= source.SampleSize && (row.Malformed != nil || !hasGroup(t, row.Cells)) {
 				part := text
 				part.Sample = bytes.TrimPrefix(row.Raw, []byte(source.ByteOrderMark))
@@ -168,13 +170,15 @@ func noteSyntax(r reading, dialect delimited.Dialect, line int, raw []byte) {
 	}
 }
 
-// checkWidth rejects or warns about a row that has more cells (width) than the header, the extra cells being empty.
-// That is harmless if a program ends every row with a separator. But it can also mean that a value contains an unquoted
-// separator, which shifts the later values. previous is the width of the previous row.
+// checkWidth handles a row that has empty cells beyond the header's last column. That is harmless if a program ends
+// every row with a separator. But it can also mean that a value contains an unquoted separator, which shifts the later
+// values. So the row is rejected if the previous row had no extra cells, and otherwise gets a note. width and previous
+// are the numbers of cells in this row and in the previous one.
 func checkWidth(r reading, h header, line, width, previous int) error {
 	switch {
 	case width <= len(h.titles):
-	// If the group is the last field, a shift puts text in its column, and the row is rejected later.
+	// No check is needed if the group is the last field: a shift would put text in its column, and rowRecord rejects
+	// that.
 	case h.columns[fields.Group] == slices.Max(h.columns[:]):
 	case previous == len(h.titles):
 		return fmt.Errorf("expected %d values, found %d: wrong number of fields", len(h.titles), width)

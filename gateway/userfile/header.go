@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	maxTitleRows  = 100 // the most rows that may precede the header
-	maxNamesShown = 20  // the most column or field names that one message lists
+	maxTitleRows  = 100 // max rows above the header
+	maxNamesShown = 20  // max column or field names in one message
 )
 
 // candidate is a row that may be the header.
@@ -26,8 +26,9 @@ type header struct {
 	columns fields.Columns
 	named   int // the number of columns, without trailing ones that have no title
 
-	// mayBeExport is set if the titles are exactly those that "tandem export" writes. Values that an export can contain
-	// are then accepted unchanged. That includes unquoted trailing spaces, which earlier releases wrote.
+	// mayBeExport is set if the titles are exactly those that "tandem export" writes. The import then leaves values
+	// unchanged that it would otherwise trim or reject, such as unquoted trailing spaces, which earlier releases
+	// exported.
 	mayBeExport bool
 }
 
@@ -54,7 +55,7 @@ func findHeader(candidates []candidate, mapping fields.Mapping) (header, int, er
 	}
 
 	return header{}, -1, fmt.Errorf("expected a header with the columns name, email, group and optionally id, but "+
-		"line %d has %.40q and lacks %q; name other columns with --map, as in --map 'name=Full name'",
+		"line %d has %.40q and lacks %q; if a column has another title, use --map, as in --map 'name=Full name'",
 		closest.line, closest.titles[:min(len(closest.titles), maxNamesShown)], missing)
 }
 
@@ -82,7 +83,7 @@ func noteLaterHeader(r reading, previous, h header, line int) {
 		return
 	}
 
-	note(r, "line %d: found another header, and read the rows below it by its columns", line)
+	note(r, "line %d: found another header, which applies to the rows below it", line)
 	h.line = 1 // keeps noteHeader from reporting the lines above as skipped
 	noteHeader(r, h)
 }

@@ -13,7 +13,7 @@ import (
 	"tandem/gateway/userfile/source"
 )
 
-// lenient are decoder options that accept invalid UTF-8 and duplicate names. Each user is checked for those later, so
+// lenient has decoder options that accept invalid UTF-8 and duplicate names. Each user is checked for both later, so
 // that one bad user does not stop the reading of a whole document.
 var lenient = []jsontext.Options{jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)}
 
@@ -113,7 +113,7 @@ func readLines(r reading, text source.Text) Reader {
 // wraps an array of that name. A syntax error ends the reading, because nothing marks the start of the next user.
 func readDocument(r reading, text source.Text, list string) Reader {
 	var scratch object.Scratch
-	var unread bytes.Buffer // input after offset that the decoder has consumed, kept for counting lines
+	var unread bytes.Buffer // the input after offset that the decoder has read, kept for counting lines
 	decoder := jsontext.NewDecoder(io.TeeReader(text.Reader, &unread), lenient...)
 	var offset int64
 	line, previous := 1, 0
@@ -134,14 +134,15 @@ func readDocument(r reading, text source.Text, list string) Reader {
 			return Record{}, err
 		}
 		if list != "" {
-			note(r, "reading the users in %.40q, and nothing else", list)
+			note(r, "reading the users in the array %.40q, and ignoring the rest of the file", list)
 		}
 
 		start := decoder.InputOffset() - int64(len(value))
 		line += source.CountLines(unread.Next(int(start-offset)), text.CREndings)
 		offset = start
 
-		// Users that share a line are numbered consecutively, so that an import can resume between them.
+		// Give each user a higher line number than the previous one, even if they share a line, so that an import can
+		// resume between them with --first.
 		previous = max(line, previous+1)
 
 		return objectRecord(r, text, &scratch, previous, value), nil

@@ -1,7 +1,7 @@
 // Package userfile reads users from JSON, CSV, TSV and xlsx files, and writes users to such files.
 //
-// Reading is tolerant but never silent: what it skips, trims or assumes is reported in a note, and an ambiguous row is
-// rejected. Its errors and notes name the flags of the import command.
+// Reading tolerates untidy files, but reports in a note whatever it skips, trims or assumes. It rejects an ambiguous
+// row. Its errors and notes name the flags of the import command.
 package userfile
 
 import (
@@ -32,7 +32,7 @@ const (
 // empty rows of a saved sheet never exceed it.
 const maxEmptyLines = 1 << 21
 
-var errEmptyLines = fmt.Errorf("more than %d empty lines in a row", maxEmptyLines)
+var errEmptyLines = fmt.Errorf("more than %d consecutive empty lines", maxEmptyLines)
 
 // Options control how a file is read. An empty Format, Encoding, Decimal or Sheet is detected from the file.
 type Options struct {
@@ -47,7 +47,9 @@ type Options struct {
 
 // Record is one user of a file.
 type Record struct {
-	Line int            // the line on which the record begins, raised if needed to exceed the previous record's
+	// Line is the line on which the record begins. If records share a line, the later ones get higher numbers, so that
+	// Line always increases.
+	Line int
 	Text jsontext.Value // the user for the API, or the raw input if Malformed is set
 	ID   string         // the user's id; empty if the record has no usable id
 
@@ -121,16 +123,18 @@ const (
 	noteSpacesKept  = "line %d: kept the spaces around %.60q, and around any later values like it"
 	noteEmailSpaces = "line %d: kept the spaces around the email %.60q, and around any later ones; a lookup by email " +
 		"finds such users only with the same spaces"
-	noteDerivedID = "line %d has no id: such ids are made from the line number and text, so importing an edited " +
-		"file can duplicate users; --map id=COLUMN names a column of ids"
+	noteDerivedID = "line %d has no id: missing ids are derived from the line number and text, so importing an " +
+		"edited file can duplicate users; --map id=COLUMN names a column of ids"
 	noteWindows1252 = "line %d is not UTF-8, so the file is read as Windows-1252: %.80q; " +
 		"if that looks wrong, use --encoding"
 )
 
-// deriveID returns the id of a user that has none, so that retries and repeated imports create it only once. text must
-// stay what earlier releases passed for the same file, or an import after an upgrade would duplicate users.
+// deriveID returns a deterministic id for a user that has none, so that retries and repeated imports create the user
+// only once. For a given file, callers must pass the same line and text as earlier releases did, or an import after an
+// upgrade would duplicate users.
 func deriveID(line int, text []byte) string {
-	// An Idempotency-Key cannot contain a space, so no client's key yields the same id.
+	// A gateway derives ids from Idempotency-Keys in the same namespace. Such a key cannot contain a space, so the
+	// space here prevents collisions.
 	seed := fmt.Appendf(nil, "%d %s", line, text)
 	return uuid.NewHash(sha256.New(), api.IDNamespace, seed, 8).String()
 }

@@ -252,7 +252,7 @@ func TestLineNumbers(t *testing.T) {
 	}
 }
 
-// The ids are those that release ad09b6c gives to the same lines.
+// The expected ids are those that the released commit ad09b6c derives for the same lines.
 func TestDerivedIDsStayTheSame(t *testing.T) {
 	for text, want := range map[string]string{
 		"\uFEFFgroup,name,email\r\n\r\n+07,\" é\r\n\"\"\", e \r\n":    "9f6edfdc-827e-88a1-bc5f-da958ac9cc2b",
@@ -288,7 +288,8 @@ func TestLineCutByAnErrorIsNotAUser(t *testing.T) {
 	}
 }
 
-// A padded name must not use up the note, because a padded email hides its user from lookups.
+// Each kind of note is printed only once. A padded email needs its own kind, because it hides its user from lookups by
+// email, and an earlier note about a padded name must not suppress it.
 func TestAPaddedEmailGetsItsOwnNote(t *testing.T) {
 	for _, text := range []string{
 		"id,name,email,group\na,\" A \",a@x,1\nb,B,\"b@x \",1\n",

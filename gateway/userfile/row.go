@@ -26,7 +26,7 @@ var totalLabel = regexp.MustCompile(`(?i)^(grand |sub)?(totals?|sum|summe|gesamt
 
 var errTotals = errors.New("this is a row of totals, not a user")
 
-// hasGroup reports whether a row has a number as its group, and so is no header.
+// hasGroup reports whether a row has a number in the group column, and so cannot be a header.
 func hasGroup(t table, cells []delimited.Cell) bool {
 	group := cells[t.columns[fields.Group]].Text
 	return strings.ContainsAny(group, "0123456789") && !strings.ContainsFunc(group, unicode.IsLetter)
@@ -99,8 +99,8 @@ func rowValues(r reading, h header, line int, cells []delimited.Cell) (values [4
 			}
 			note(r, format, line, cell.Text)
 		default:
-			note(r, "line %d: removed the spaces around %.60q, and around any later values like it; quotes keep them",
-				line, trimmed)
+			note(r, "line %d: removed the spaces around %.60q, and around any later values like it; "+
+				"put a value in quotes to keep its spaces", line, trimmed)
 			values[field] = trimmed
 		}
 	}

@@ -120,7 +120,8 @@ func readSheet(r reading, h header, next func() (xlsx.Row, error)) Reader {
 
 			if column := t.columns[fields.Group]; column < len(row.Values) {
 				t.decimal = r.Decimal
-				// Only a numeric cell is displayed differently from its stored value, which always has a decimal point.
+				// If the displayed text differs from the stored value, the cell is numeric. A stored number always uses
+				// a point as its decimal mark, whatever --decimal says.
 				if cells[column].Text != row.Values[column] {
 					t.decimal = fields.Point
 				}

@@ -44,7 +44,8 @@ func typedWorkbook(t *testing.T, sheets ...string) string {
 	return out.String()
 }
 
-// edited returns a workbook in which the first old of a part is replaced.
+// edited returns a copy of a workbook in which one file of its zip archive (part) has its first occurrence of old
+// replaced.
 func edited(t *testing.T, book, part, old, replacement string) string {
 	t.Helper()
 	in, err := zip.NewReader(strings.NewReader(book), int64(len(book)))
@@ -94,7 +95,7 @@ func TestLaterHeaderInASheetApplies(t *testing.T) {
 func TestWorkbookIsReadAsDisplayed(t *testing.T) {
 	got := readText(t, typedWorkbook(t, "North"), Options{})
 	want := []api.User{{ID: "00042", Name: "North", Email: "e", Group: 4500}}
-	if !slices.Equal(got.users, want) || !strings.Contains(got.said, `rejected 6: group: expected an integer of 64 bits, found "2.5"`) {
+	if !slices.Equal(got.users, want) || !strings.Contains(got.said, `rejected 6: group: expected a 64-bit integer, found "2.5"`) {
 		t.Errorf("%+v", got)
 	}
 }

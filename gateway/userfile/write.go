@@ -26,10 +26,10 @@ import (
 
 // guard is the prefix that keeps a spreadsheet from running an exported value as a formula.
 //
-// In a row with a guarded value, the group gets the prefix too. That tells an import to strip the row's guards, which
-// it could otherwise not tell from data. The group suits this purpose: no earlier export has an apostrophe there,
-// earlier releases reject such a row instead of misreading it, and the prefix survives when a spreadsheet saves the
-// file again. All other rows stay plain CSV.
+// In a row with a guarded value, the group gets the prefix too. That marks the row, so that an import knows that its
+// leading apostrophes are guards and not data. The group column is a good marker for three reasons: no earlier export
+// has an apostrophe there, earlier releases reject such a row instead of misreading it, and the prefix survives when a
+// spreadsheet saves the file again. All other rows stay plain CSV.
 const guard = "'"
 
 // MaxWorkbookUsers is how many users fit below the header of a sheet.
@@ -42,7 +42,7 @@ type Form struct {
 	Raw    bool // write CSV and TSV without the apostrophes that keep spreadsheets from running formulas
 }
 
-// FormOf returns the form that a file's name asks for. format overrides the name, unless it is empty.
+// FormOf returns the Form that a file name's extensions indicate. A format that is not empty overrides the extension.
 func FormOf(name, format string, raw bool) Form {
 	name, isGzip := strings.CutSuffix(strings.ToLower(name), ".gz")
 	extension := strings.TrimPrefix(filepath.Ext(name), ".")
@@ -64,7 +64,7 @@ func FormOfPart(part io.ReaderAt, form Form) Form {
 	unzipped, err := gzip.NewReader(io.NewSectionReader(part, 0, math.MaxInt64))
 	form.Gzip = err == nil
 	if form.Gzip {
-		_, _ = io.ReadFull(unzipped, start) // the first pages may be empty
+		_, _ = io.ReadFull(unzipped, start) // if the pages so far are empty, this fails, and the format in form is kept
 	}
 
 	formats := map[string]string{"id,": CSV, "id\t": TSV, `{"i`: NDJSON}

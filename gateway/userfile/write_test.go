@@ -17,7 +17,7 @@ import (
 	"tandem/gateway/api"
 )
 
-// awkwardUsers returns users whose text is made of what formats and spreadsheets treat specially.
+// awkwardUsers returns users whose fields consist of text that file formats and spreadsheets treat specially.
 func awkwardUsers(seed uint64, n int) []api.User {
 	pieces := []string{"=", "+", "-", "@", "'", "'", `"`, ",", ";", "\t", "\n", "\r", "\r\n", " ", "\u00a0", "\x00",
 		"\x1b", "\uFEFF", "\uFFFD", "\uFFFF", "\\", "_x0041_", "_x005F", "x000D_", "<&>", "é", "😀", "007", "1E5", "name",
@@ -62,7 +62,7 @@ func export(t testing.TB, form Form, users []api.User) (file []byte) {
 	return file
 }
 
-// A raw CSV file is also what earlier releases exported.
+// The Raw form also covers the CSV files of earlier releases, which exported the same text.
 func TestEveryFormIsReadBackExactly(t *testing.T) {
 	for _, name := range []string{"a", "a.csv", "a.TSV", "a.xlsx", "a.ndjson.gz", "a.csv.gz", "a.xlsx.gz"} {
 		for seed, size := range []int{0, 0, 1, 1, 2, 2, 3, 3, 600, 600} {

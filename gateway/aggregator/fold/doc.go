@@ -1,4 +1,4 @@
-// Package fold is the state machine of an aggregator. It folds the events of the change feed into the users of one
-// partition, and decides when they are saved. It is pure: package aggregator feeds it, and package snapshot stores what
-// it returns.
+// Package fold is the state machine of an aggregator. It applies the events of the change feed to the users of one
+// partition, and decides when to save a snapshot of them. It is pure: package aggregator supplies its inputs, and
+// package snapshot stores the snapshots that it returns.
 package fold

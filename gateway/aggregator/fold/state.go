@@ -24,34 +24,36 @@ type User struct {
 // Users holds users by shard and id.
 type Users map[int]map[string]User
 
-// Position says which state of which cluster a set of users is.
+// Position identifies the cluster that a set of users comes from, and the point in its change feed that they reflect.
 type Position struct {
 	Incarnation string    `json:"incarnation"`
 	Shards      int       `json:"shards"`
 	Partition   Partition `json:"-"`
-	Token       string    `json:"token"`             // resumes the feed; "" if the users are of no use
-	Copying     []int     `json:"copying,omitempty"` // the shards that still lack users
+	Token       string    `json:"token"`             // resume token of the feed; "" if all users must be copied again
+	Copying     []int     `json:"copying,omitempty"` // the shards whose copy is not complete yet
 }
 
-// State is an aggregator's state. Step takes over its maps.
+// State is an aggregator's state. Step modifies its maps in place, so only the State that Step returns may be used.
 type State struct {
 	Position Position
 	Users    Users
-	Count    int   // of Users
+	Count    int   // number of users in Users
 	Bytes    int64 // estimated size of a snapshot of all users
 
-	applied map[int]uint64 // by shard: the LSN of the last write since the start or the shard's reset
+	// applied has, by shard, the LSN of the last write applied since the process started or the shard was reset.
+	applied map[int]uint64
 
 	saveEvery int
-	changed   map[Key]User // since the last snapshot
-	events    int          // since the last snapshot
+	changed   map[Key]User // the users that were written or deleted since the last snapshot
+	events    int          // number of events since the last snapshot
 	moved     bool         // Position has changed since the last snapshot
 	saveSoon  bool         // the next snapshot does not wait for saveEvery events
-	saveAll   bool         // the store has asked for all users
-	Saving    bool         // a snapshot has been returned, and its Saved has not arrived
+	saveAll   bool         // the store requested that the next snapshot has all users
+	Saving    bool         // Step has returned a snapshot, and has not yet received the Saved input for it
 }
 
-// Restore returns the state of a snapshot. A snapshot becomes due after saveEvery events.
+// Restore returns the State for the position and users of a stored snapshot. saveEvery is the number of events after
+// which the next snapshot is due.
 func Restore(position Position, users Users, saveEvery int) State {
 	s := State{Position: position, Users: users, applied: map[int]uint64{}, saveEvery: saveEvery,
 		changed: map[Key]User{}}
@@ -83,7 +85,7 @@ func Put(users Users, key Key, user User) {
 // Result is the outcome of a Lookup.
 type Result int
 
-// Only Found and Missing say anything about the user.
+// The results of a Lookup. With Incomplete and Foreign, it is unknown whether the user exists.
 const (
 	Found      Result = iota
 	Missing           // the user did not exist at the state's position

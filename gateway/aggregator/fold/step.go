@@ -9,7 +9,7 @@ type Kind int
 const (
 	Copy     Kind = iota // a user as it was during the copy of its shard
 	Write                // a create or an update
-	Delete               // only User.LSN is set
+	Delete               // a deletion; Event.User has its LSN, and no JSON
 	Reset                // forget the users of Key.Shard
 	ResetAll             // forget all users
 )
@@ -24,20 +24,20 @@ type Event struct {
 // Input is a Batch, a Flush or a Saved.
 type Input interface{ isInput() }
 
-// Batch is the events between two checkpoints, and the position after them. They are applied together, so that the
-// users always match a token. Otherwise a connection that broke during a copy could leave a user whose deletion the
-// next connection does not report.
+// Batch has the events between two checkpoints of the feed, and the position after them. Step applies both together, so
+// that the users in memory always match a resume token. Otherwise a user could be copied just before the connection
+// breaks, be deleted before the next one, and stay in memory forever: the resumed feed would not report that deletion.
 type Batch struct {
 	Events   []Event
 	Position Position
 }
 
-// Flush asks for a snapshot of whatever has changed, however little.
+// Flush requests a snapshot if anything has changed, without waiting for the usual number of events.
 type Flush struct{}
 
 // Saved is the store's response to a Snapshot.
 type Saved struct {
-	Failed   *Snapshot // nil if the snapshot was stored
+	Failed   *Snapshot // the snapshot that could not be stored; nil on success
 	WantsAll bool      // the next snapshot should have all users
 }
 
@@ -48,13 +48,13 @@ func (Saved) isInput() {}
 // Snapshot is what a store must save, atomically. It shares no maps with the State.
 type Snapshot struct {
 	Position  Position
-	Changed   map[Key]User // since the previous snapshot
-	All       Users        // nil unless the store asked for it
+	Changed   map[Key]User // the users that were written or deleted since the previous snapshot
+	All       Users        // all users if Saved.WantsAll requested them; otherwise nil
 	LiveBytes int64        // see State.Bytes
 }
 
-// Step applies an input, and returns a snapshot if one is due. There is at most one snapshot in flight, so a slow store
-// delays no event: the next snapshot just covers more of them.
+// Step applies an input, and returns a snapshot if one is due. It returns no further snapshot while one is being saved.
+// A slow store therefore does not delay events: the next snapshot just covers more of them.
 func Step(s State, input Input) (State, *Snapshot) {
 	switch in := input.(type) {
 	case Batch:
@@ -83,7 +83,8 @@ func Step(s State, input Input) (State, *Snapshot) {
 	return takeSnapshot(s)
 }
 
-// apply folds one event into the state. It ignores a repeated one, so that no user's version goes back.
+// apply applies one event to the state. It ignores an event that is repeated or older than the stored user, so that a
+// user never returns to an earlier version.
 func apply(s State, e Event) State {
 	if e.Kind == Reset || e.Kind == ResetAll {
 		return reset(s, e)
@@ -115,7 +116,8 @@ func apply(s State, e Event) State {
 	return s
 }
 
-// reset forgets one shard or all. The next snapshot lists their users as deleted, unless they have been copied again.
+// reset removes the users of one shard, or of all shards. The next snapshot lists them as deleted, unless they have
+// been copied again by then.
 func reset(s State, e Event) State {
 	isReset := func(number int, _ uint64) bool { return e.Kind == ResetAll || number == e.Key.Shard }
 	maps.DeleteFunc(s.applied, isReset)
@@ -136,7 +138,8 @@ func reset(s State, e Event) State {
 	return s
 }
 
-// advance moves the state to a checkpoint. The end of a copy is saved immediately, so that a restart can serve.
+// advance sets the state's position to that of a checkpoint. If that completes a copy, a snapshot becomes due
+// immediately, so that a restarted aggregator can serve without copying again.
 func advance(s State, to Position) State {
 	wasCopying := s.Position.Token == "" || len(s.Position.Copying) > 0
 	if wasCopying && to.Token != "" && len(to.Copying) == 0 {

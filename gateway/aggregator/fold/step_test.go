@@ -101,7 +101,7 @@ func TestResetShardIsNotServedUntilItIsCopiedAgain(t *testing.T) {
 		t.Errorf("the snapshot at the end of the copy has %v, want the deletion of a", due.Changed)
 	}
 
-	s, _ = Step(s, batch(event(Write, "a", 7))) // the shard's new history is shorter
+	s, _ = Step(s, batch(event(Write, "a", 7))) // after a reset, a write with a lower LSN than before must apply
 	if user, _ := Lookup(&s, "a"); user.LSN != 7 || s.Count != 2 {
 		t.Errorf("got %v among %d users, want LSN 7 among 2", user, s.Count)
 	}

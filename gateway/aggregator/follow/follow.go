@@ -24,27 +24,27 @@ const (
 // errUnusable marks a failure that ends the process, because no reconnect can overcome it.
 var errUnusable = errors.New("cannot follow this cluster")
 
-// Delivery is a batch, or why the feed has broken.
+// Delivery is a batch of events, or the error with which the feed has broken.
 type Delivery struct {
 	Batch    fold.Batch
 	CaughtUp bool
 	Err      error
 }
 
-// Feed says where to read, and where to deliver.
+// Feed configures Run: the gateway to read the feed from, and the channel to deliver it to.
 type Feed struct {
 	Gateway    client.Client
 	Deliveries chan<- Delivery
 	Log        *slog.Logger
 
-	// If OneCluster is set, the snapshots cannot change clusters. Cluster is then their incarnation, or "" for the first
-	// one that responds.
+	// OneCluster is set if the snapshot store can hold the users of only one cluster. Cluster is then that cluster's id
+	// (its incarnation). If Cluster is "", Run adopts the first cluster that it reads from.
 	OneCluster bool
 	Cluster    string
 }
 
-// Run delivers the feed from a position until ctx is canceled. It outlasts every failure of the gateway, because the
-// users in memory may then be the only ones that can be read.
+// Run delivers the feed from a position until ctx is canceled. It retries after every failure of the gateway instead of
+// exiting, because during an outage the aggregator's memory may be the only place where users can be read.
 func Run(ctx context.Context, f Feed, at fold.Position) error {
 	pause := minPause
 
@@ -63,7 +63,8 @@ func Run(ctx context.Context, f Feed, at fold.Position) error {
 			f.Cluster = at.Incarnation
 		}
 
-		// A gap within a cluster resets only its shard, so this token is another cluster's, or unreadable.
+		// The gateway rejected the token. Missing events cannot be the cause, because with OnGap "copy" they only reset
+		// their shard. So the token is unreadable or from another cluster, and we must start over.
 		if at.Token != "" && (errors.Is(err, client.ErrGap) || client.StatusOf(err) == http.StatusBadRequest) {
 			f.Log.Warn("the gateway cannot resume from this aggregator's position; copying all users again", "error", err)
 			at.Token = ""
@@ -102,8 +103,8 @@ func readConnection(ctx context.Context, f Feed, at fold.Position) (fold.Positio
 		switch item.Op {
 		case client.OpConnected:
 			if f.Cluster != "" && f.Cluster != item.Incarnation {
-				return at, fmt.Errorf("%w: it is %s, but the topic has snapshots of the cluster %s; delete the topic, or "+
-					"choose another --kafka-topic", errUnusable, item.Incarnation, f.Cluster)
+				return at, fmt.Errorf("%w: its id is %s, but the topic has snapshots of the cluster %s; delete the "+
+					"topic, or choose another --kafka-topic", errUnusable, item.Incarnation, f.Cluster)
 			}
 
 		case api.OpCheckpoint:
@@ -122,11 +123,12 @@ func readConnection(ctx context.Context, f Feed, at fold.Position) (fold.Positio
 	return at, client.ErrTruncated
 }
 
-// eventKinds maps the feed's ops to events. A later release may add ops, which do not concern an aggregator.
+// eventKinds maps the feed's ops to kinds of event. Other ops, which a later release may add, are ignored.
 var eventKinds = map[string]fold.Kind{api.OpCopy: fold.Copy, api.OpCreate: fold.Write, api.OpUpdate: fold.Write,
 	api.OpDelete: fold.Delete, api.OpReset: fold.Reset}
 
-// eventOf encodes the user as a gateway does, so that an ETag stands for the same bytes wherever the user is read.
+// eventOf converts a line of the feed to an event. It encodes the user as a gateway does, so that an ETag stands for
+// the same bytes whether a gateway or an aggregator serves the user.
 func eventOf(kind fold.Kind, line *api.FeedLine) fold.Event {
 	e := fold.Event{Kind: kind, Key: fold.Key{Shard: line.Shard, ID: line.User.ID},
 		User: fold.User{Epoch: line.Epoch, LSN: line.LSN}}

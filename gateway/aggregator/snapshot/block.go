@@ -15,8 +15,8 @@ import (
 	"tandem/gateway/aggregator/fold"
 )
 
-// A file is a sequence of blocks. Each has the length and the CRC-32C of its body, as big-endian 32-bit numbers, and
-// then the body as msgpack. A snapshot is one or more blocks, of which only the last has a position.
+// A snapshot file is a sequence of blocks. Each has the length and the CRC-32C of its body, as big-endian 32-bit
+// numbers, and then the body as msgpack. A snapshot is one or more blocks, of which only the last has a feed position.
 const (
 	format        = 1
 	headerBytes   = 8
@@ -88,8 +88,9 @@ func writeBlocks(w io.Writer, users iter.Seq2[fold.Key, fold.User], position fol
 	return written, err
 }
 
-// readBlocks folds the intact snapshots at the start of a file into users, and returns the last one's position and end.
-// Its error wraps errTorn or errCorrupt if the rest of the file is unusable.
+// readBlocks applies the intact snapshots at the start of a file to users. It returns the feed position of the last
+// one, and the file offset at which that snapshot ends. Its error wraps errTorn or errCorrupt if the rest of the file
+// is unusable.
 func readBlocks(r io.Reader, users fold.Users) (position fold.Position, end int64, err error) {
 	in := bufio.NewReaderSize(r, fullBlock)
 	var pending []block

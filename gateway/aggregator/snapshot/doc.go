@@ -1,3 +1,4 @@
-// Package snapshot stores an aggregator's snapshots, in a local file or in a compacted Kafka topic. Either store takes
-// only the users that have changed, and after a crash returns users that match their position exactly.
+// Package snapshot stores an aggregator's snapshots, in a local file or in a compacted Kafka topic. Both stores are
+// incremental: a snapshot writes only the users that have changed. After a crash, the stored users always match the
+// stored feed position.
 package snapshot

@@ -30,7 +30,7 @@ type logFile struct {
 	dir  *os.File // locked while it is open
 	path string
 	file *os.File
-	end  int64 // of the last intact snapshot
+	end  int64 // the offset at which the last intact snapshot ends
 }
 
 // OpenFile opens the snapshot file in a directory, and creates both if they are missing. If a part of the file is torn
@@ -44,8 +44,8 @@ func OpenFile(dir string, partition fold.Partition, log *slog.Logger) (Store, er
 	store := newStore(partition)
 	position, end, err := readBlocks(f.file, store.Users)
 	if errors.Is(err, errTorn) || errors.Is(err, errCorrupt) {
-		log.Warn("dropping the end of the snapshot file; the feed supplies the rest", "file", f.path, "kept", end,
-			"error", err)
+		log.Warn("dropping the unusable end of the snapshot file; its changes will be read from the feed again",
+			"file", f.path, "kept", end, "error", err)
 		err = f.file.Truncate(end)
 	}
 	if err != nil {
@@ -65,7 +65,8 @@ func OpenFile(dir string, partition fold.Partition, log *slog.Logger) (Store, er
 	return store, nil
 }
 
-// openLocked opens the file, which only its owner may read because it has personal data.
+// openLocked locks the directory and opens the snapshot file in it. Only the owner may read the file, because it has
+// personal data.
 func openLocked(dir string) (f logFile, err error) {
 	if err = os.MkdirAll(dir, 0o700); err != nil {
 		return f, err
@@ -93,8 +94,8 @@ func openLocked(dir string) (f logFile, err error) {
 	return f, nil
 }
 
-// runFile appends each snapshot. Once the file has twice the size of the users, it asks for all of them, and replaces
-// the file.
+// runFile appends each snapshot to the file. Once the file is twice as large as the current users need, it requests a
+// snapshot of all users, and replaces the file with that snapshot.
 func runFile(f logFile, snapshots <-chan *fold.Snapshot, results chan<- Result, log *slog.Logger) {
 	var failedRewrite time.Time
 
@@ -104,7 +105,7 @@ func runFile(f logFile, snapshots <-chan *fold.Snapshot, results chan<- Result, 
 			f, err = rewrite(f, snapshot)
 		}
 		if err != nil {
-			log.Warn("cannot rewrite the snapshot file; appending to it", "error", err)
+			log.Warn("cannot compact the snapshot file; appending to it instead", "error", err)
 			failedRewrite = time.Now()
 		}
 		if snapshot.All == nil || err != nil {
@@ -162,7 +163,7 @@ func rewrite(f logFile, snapshot *fold.Snapshot) (logFile, error) {
 		return f, errors.Join(err, file.Close(), os.Remove(file.Name()))
 	}
 
-	_ = f.dir.Sync() // if the rename is lost, the old file is still a valid, earlier snapshot
+	_ = f.dir.Sync() // If this fails and a crash undoes the rename, the old file is still a valid, earlier snapshot.
 	_ = f.file.Close()
 	f.file, f.end = file, size
 

@@ -2,14 +2,15 @@ package snapshot
 
 import "tandem/gateway/aggregator/fold"
 
-// Store is an open store, and what it held at that time. One goroutine saves each snapshot that is sent to Snapshots,
-// and responds on Results. Closing Snapshots closes the store, and then Results.
+// Store is an open snapshot store. Position and Users are what it contained when it was opened. Its goroutine saves
+// each snapshot that is sent to Snapshots, and responds on Results. Closing Snapshots closes the store, and then
+// Results.
 type Store struct {
-	Position fold.Position // without a token if there is no snapshot of this partition
-	Users    fold.Users    // may be left from another partition or an unfinished snapshot, if there is no token
+	Position fold.Position // has no token if there is no complete snapshot of this partition
+	Users    fold.Users    // without a token, these may be leftovers of another partition or an unfinished snapshot
 
-	// A store that other aggregators share can hold only one cluster's users. Owner is that cluster's incarnation, or
-	// "" if the store is private or has no position.
+	// IsShared is set if other aggregators use the store too. Such a store can hold the users of only one cluster, and
+	// Owner is that cluster's incarnation. Owner is "" if the store is not shared, or has no position yet.
 	IsShared bool
 	Owner    string
 

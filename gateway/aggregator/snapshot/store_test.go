@@ -27,8 +27,8 @@ var (
 	first = fold.Partition{Index: 0, Count: 2}
 )
 
-// changes returns a snapshot of users given as id=text, where an empty text deletes. Their shard is the partition's
-// index.
+// changes returns a snapshot of users given as id=text, where an empty text is a deletion. All the users are in shard
+// p.Index.
 func changes(p fold.Partition, token string, users ...string) *fold.Snapshot {
 	s := &fold.Snapshot{Position: fold.Position{Incarnation: "one", Shards: 24, Partition: p, Token: token,
 		Copying: []int{6}}, Changed: map[fold.Key]fold.User{}, LiveBytes: 1 << 40}
@@ -144,7 +144,7 @@ func TestFullDiskKeepsThePreviousSnapshot(t *testing.T) {
 	store := openFile(t, dir, first)
 	save(t, store, changes(first, "t1", "a=1"))
 
-	// The limit lets the first of several blocks through.
+	// The file size limit lets the snapshot's first block be written, but not the second.
 	text := strings.Repeat("x", fullBlock)
 	large := changes(first, "t2", "b="+text, "c="+text)
 	var limit syscall.Rlimit
@@ -243,7 +243,7 @@ func TestTopic(t *testing.T) {
 		t.Errorf("after compaction: got %s of the cluster %q", got, a.Owner)
 	}
 
-	// After a change of the count, the old positions no longer describe the topic's users.
+	// After the number of partitions has changed, the old positions no longer describe the topic's users.
 	only := fold.Partition{Index: 0, Count: 1}
 	c := open(only)
 	save(t, c, changes(only, "v1", "a=3"))

@@ -16,21 +16,24 @@ import (
 	"tandem/gateway/kafka"
 )
 
-// All aggregators write to partition 0 of the topic, because a snapshot relies on the order of its records. A user's
-// key is its id, and an aggregator's position has the key positionPrefix + "INDEX/COUNT". No id contains a slash.
+// positionPrefix starts the key of an aggregator's position record, which is positionPrefix + "INDEX/COUNT". The key of
+// a user's record is the user's id, which cannot contain a slash. All aggregators write to Kafka partition 0, because a
+// snapshot relies on the order of its records.
 //
-// A snapshot is a position without a token, then the changed users, then the new position. If it is cut short, the next
-// start copies all users again. That is rare, since Kafka stores a batch of up to 1 MB atomically. The first record
-// still names the cluster: in another one, an id can belong to another shard, and so the tombstone for the old user
-// could follow the record of the new one.
+// A snapshot consists of a position without a token, the changed users, and then the new position. If it is cut short,
+// the next start finds no token and copies all users again. That is rare, since Kafka stores a batch of up to 1 MB
+// atomically.
+//
+// The position without a token still names the cluster, so that the topic is never used for another cluster. There, an
+// id could belong to another aggregator, and one aggregator's tombstone could erase the other's record.
 const positionPrefix = "position/"
 
 const (
 	flushRecords    = 10_000           // how many records may be buffered
-	deliveryTimeout = 10 * time.Second // after which a snapshot counts as failed, and is retried
+	deliveryTimeout = 10 * time.Second // a snapshot that Kafka has not accepted by then fails, and is retried
 )
 
-var errNoUser = errors.New("it has no user")
+var errNoUser = errors.New("its value has no user")
 
 // topicUser is the value of a user's record.
 type topicUser struct {
@@ -63,7 +66,8 @@ func OpenTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 		return Store{}, err
 	}
 
-	// This aggregator is about to change users that positions with another partition count describe.
+	// Positions that were saved with another number of partitions become invalid once this aggregator changes users in
+	// the topic. Its first snapshot therefore deletes them.
 	var outdated []fold.Partition
 	for other, position := range positions {
 		store.Owner = position.Incarnation
@@ -71,7 +75,8 @@ func OpenTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 			store.Position = position
 		}
 		if other.Count != partition.Count {
-			log.Warn("dropping a snapshot for another number of partitions", "topic", topic, "found", other.String())
+			log.Warn("dropping a snapshot that was saved with a different COUNT in --partition", "topic", topic,
+				"found", other.String())
 			outdated = append(outdated, other)
 		}
 	}
@@ -85,7 +90,7 @@ func OpenTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 func readTopic(ctx context.Context, flags kafka.Flags, topic string, partition fold.Partition, users fold.Users) (
 	map[fold.Partition]fold.Position, error) {
 	positions := map[fold.Partition]fold.Position{}
-	shards := map[string]int{} // by id, because a tombstone does not name its shard
+	shards := map[string]int{} // each user's shard, by id, because a tombstone does not name its shard
 
 	err := kafka.ReadToEnd(ctx, flags, topic, 0, func(r *kgo.Record) error {
 		key := string(r.Key)
@@ -120,8 +125,8 @@ func readTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 		}
 
 		if err != nil {
-			return fmt.Errorf("the record at offset %d of the topic %s is not an aggregator's; choose another "+
-				"--kafka-topic: %w", r.Offset, topic, err)
+			return fmt.Errorf("the record at offset %d of the topic %s was not written by an aggregator (%w); "+
+				"choose another --kafka-topic", r.Offset, topic, err)
 		}
 
 		return nil
@@ -130,7 +135,8 @@ func readTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 	return positions, err
 }
 
-// runTopic produces each snapshot. outdated lists the positions that the first one removes.
+// runTopic writes each snapshot to the topic. The first successful snapshot also deletes the positions of the
+// partitions in outdated.
 func runTopic(client *kgo.Client, outdated []fold.Partition, snapshots <-chan *fold.Snapshot, results chan<- Result) {
 	for snapshot := range snapshots {
 		err := produceSnapshot(client, outdated, snapshot)
@@ -182,7 +188,7 @@ func produceSnapshot(client *kgo.Client, outdated []fold.Partition, snapshot *fo
 }
 
 // produce sends records in as few batches as possible, and waits for their acknowledgements. Once a batch fails, the
-// client fails all later ones of its partition.
+// Kafka client also fails all later batches, so a position is never stored without the users before it.
 func produce(client *kgo.Client, records []*kgo.Record) error {
 	promise := kgo.AbortingFirstErrPromise(client)
 	for _, record := range records {

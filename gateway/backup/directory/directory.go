@@ -14,12 +14,14 @@ import (
 // ErrNoBackup means that a directory has neither a manifest nor any other file of a backup.
 var ErrNoBackup = errors.New("no backup")
 
-// harmless are the entries that a directory may have before its first backup. The last belongs to a mount point.
+// harmless lists the entries that a directory may have before its first backup. lost+found exists if the directory is a
+// mount point.
 var harmless = []string{lockName, manifest.TempName, "lost+found"}
 
 // Read returns the manifest of the backup in a directory.
 func Read(dir string) (manifest.Manifest, error) {
-	// List first: a backup that is just starting writes its manifest before any other file.
+	// List the directory before reading the manifest. A new backup writes its manifest before any shard file, so in
+	// this order a backup that is just starting is not mistaken for one that has lost its manifest.
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return manifest.Manifest{}, err
@@ -41,7 +43,8 @@ func Read(dir string) (manifest.Manifest, error) {
 // Open prepares a directory for a run of the backup, and creates it if necessary. It returns the directory's lock,
 // which the caller must close, and its manifest, which is the zero value if the backup is new.
 func Open(dir string) (*os.File, manifest.Manifest, error) {
-	// Look before locking, so that no lock file is left in a directory that is not ours.
+	// Check the directory before locking it, so that no lock file is left in a directory that is used for something
+	// else.
 	_, err := Read(dir)
 	if errors.Is(err, ErrNoBackup) || errors.Is(err, os.ErrNotExist) {
 		err = create(dir)
@@ -60,7 +63,7 @@ func Open(dir string) (*os.File, manifest.Manifest, error) {
 		return locked, m, nil
 	}
 
-	// Lines that are appended to a corrupt file could never be restored.
+	// Verify the files that this run will extend, because lines appended to a corrupt file could never be restored.
 	for _, f := range m.Current {
 		err = errors.Join(err, shardfile.Check(dir, f))
 	}
@@ -105,7 +108,8 @@ func create(dir string) error {
 	return err
 }
 
-// Trim removes the bytes and the shards' files that the manifest does not list. The caller must hold the lock.
+// Trim removes uncommitted data: it deletes shard files that the manifest does not list, and truncates the others to
+// their listed lengths. The caller must hold the lock.
 func Trim(dir string) error {
 	m, err := manifest.Read(dir)
 	if err != nil {
@@ -116,7 +120,8 @@ func Trim(dir string) error {
 		return err
 	}
 
-	// After a crash during a commit, a power loss could still bring back the previous manifest and need its files.
+	// Make the current manifest durable before deleting anything. If a run crashed during a commit, a power loss could
+	// otherwise bring back the previous manifest, which may need the deleted files.
 	if err = manifest.SyncDir(dir); err != nil {
 		return err
 	}

@@ -1,3 +1,3 @@
-// Package directory locks a backup directory for writing, tells it from other directories, and removes what a failed
+// Package directory checks that a directory is empty or holds a backup, locks it for writing, and removes what a failed
 // run left in it.
 package directory

@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-// lockName is the empty file that a running backup locks. The lock ends with the process, however that exits.
+// lockName is the empty file that a running backup locks. The lock is released when the process exits or is killed.
 const lockName = "lock"
 
-// IsLocked holds the lock for an instant, so a backup tries several times before it concludes that another one runs.
+// A backup tries the lock several times before it concludes that another backup is running, because IsLocked in another
+// process also takes the lock for an instant.
 const (
 	lockAttempts = 5
 	lockPause    = 20 * time.Millisecond

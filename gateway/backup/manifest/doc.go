@@ -1,3 +1,3 @@
-// Package manifest reads and atomically replaces the file that describes a backup, and decides which of its lines make
-// up the state at a given time.
+// Package manifest reads and atomically replaces the file that describes a backup. It also determines which lines of
+// the shard files make up the state at a given time.
 package manifest

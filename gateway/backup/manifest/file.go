@@ -43,7 +43,7 @@ func Read(dir string) (Manifest, error) {
 		return Manifest{}, err
 	}
 
-	// The version is decoded alone, because a later format may change every other field.
+	// Decode only the format version first, because a later format may change every other field.
 	var version struct {
 		Format int `json:"format"`
 	}
@@ -86,7 +86,8 @@ func decode(text []byte) (m Manifest, err error) {
 	return m, nil
 }
 
-// Write replaces the manifest in a directory, atomically and durably. The files that it describes must be synced.
+// Write replaces the manifest in a directory, atomically and durably. The caller must first sync the files that the
+// manifest describes.
 func Write(dir string, m Manifest) error {
 	body, err := json.Marshal(m)
 	if err != nil {
@@ -103,7 +104,7 @@ func Write(dir string, m Manifest) error {
 		return err
 	}
 
-	// The names of new files must be durable before a manifest that lists them.
+	// Sync the directory, so that new shard files cannot vanish in a crash after the manifest has listed them.
 	if err = SyncDir(dir); err != nil {
 		return err
 	}

@@ -10,19 +10,20 @@ import (
 // Manifest describes the committed contents of a backup directory.
 type Manifest struct {
 	Incarnation string `json:"incarnation"`
-	Token       string `json:"token"` // where the feed continues after the lines of Current
+	Token       string `json:"token"` // resume token of the feed, after the last line in the Current files
 
 	Current []File `json:"current"` // by shard: the file to which new lines are appended
-	Earlier []File `json:"earlier"` // files that were followed by a gap, and that a range needs
+	Earlier []File `json:"earlier"` // files that ended at a gap in the feed, and are kept because a range needs them
 
-	Ranges []Range `json:"ranges"` // oldest first
-	Open   bool    `json:"open"`   // the feed has had no gap since the last range began, so that range can grow
+	Ranges []Range `json:"ranges"` // the periods that can be restored, oldest first
+	Open   bool    `json:"open"`   // the last range can still grow: the feed has had no gap since it began
 }
 
-// File is the committed part of one copy of a shard, and of the events that followed it. An empty one may not exist.
+// File describes the committed part of a shard file, which has one copy of the shard's users and the events that
+// followed. If it has no bytes, the file need not exist on disk.
 type File struct {
 	Shard int `json:"shard"`
-	Copy  int `json:"copy"` // counts the shard's copies, from 1
+	Copy  int `json:"copy"` // which copy of the shard this is, from 1; each gap starts a new copy
 
 	Bytes     int64  `json:"bytes"`
 	CRC       uint32 `json:"crc32c"`
@@ -37,7 +38,8 @@ type Range struct {
 	Spans []Span    `json:"shards"`
 }
 
-// Span locates a range in a shard's file: First lines give the state at its start, and Last lines that at its end.
+// Span locates a range in one shard's file. Replaying the file up to line First gives the state at the start of the
+// range, and replaying it up to line Last gives the state at the end.
 type Span struct {
 	Copy  int   `json:"copy"`
 	First int64 `json:"first"`
@@ -79,8 +81,8 @@ func FileOf(m Manifest, shard, number int) File {
 	return File{}
 }
 
-// Reset records a gap in a shard: it ends the last range, and starts a new file. The old file is dropped if its copy
-// never became part of a range. The old manifest must not be used afterwards.
+// Reset records a gap in a shard's feed: it ends the last range, and starts a new file for the shard. The old file is
+// dropped if no range uses it. Reset modifies the slices of m, so only the result may be used afterwards.
 func Reset(m Manifest, shard int) Manifest {
 	old := m.Current[shard]
 	if n := len(m.Ranges); n > 0 && m.Ranges[n-1].Spans[shard].Copy == old.Copy {
@@ -92,8 +94,9 @@ func Reset(m Manifest, shard int) Manifest {
 	return m
 }
 
-// CatchUp records that the current files have every write acknowledged before a time. It extends the last range, or
-// begins one. The old manifest must not be used afterwards.
+// CatchUp records that the current files have every write that was acknowledged before the given time. It extends the
+// last range, or begins a new one if none is open. It modifies the slices of m, so only the result may be used
+// afterwards.
 func CatchUp(m Manifest, at time.Time) Manifest {
 	if !m.Open {
 		spans := make([]Span, len(m.Current))

@@ -13,7 +13,7 @@ var ErrNoRange = errors.New("the first copy is not complete, so nothing can be r
 // FormatTime returns a time in UTC, to the millisecond, in a form that "restore --at" accepts.
 func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// String returns the ends of the range, or its only moment.
+// String returns the range as "FROM to UNTIL", or as a single time if the two are equal.
 func (r Range) String() string {
 	if r.From.Equal(r.Until) {
 		return FormatTime(r.From)

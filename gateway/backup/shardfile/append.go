@@ -14,20 +14,23 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Appender appends to the files in one directory. It is not safe for concurrent use.
 type Appender struct {
-	dir      string
-	encoder  *zstd.Encoder
-	unsynced map[string]*os.File // kept open until Sync, which could otherwise miss a failed write-back
+	dir     string
+	encoder *zstd.Encoder
+	// unsynced has the files that were written since the last Sync. They stay open, because syncing a reopened file
+	// could miss an earlier write error.
+	unsynced map[string]*os.File
 }
 
 // NewAppender returns an appender for a directory.
 func NewAppender(dir string) Appender {
-	// The options are valid. One encoder serves all shards, because every frame stands alone.
+	// NewWriter fails only for invalid options. One encoder serves all shards, because each frame is compressed
+	// independently.
 	encoder, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 
 	return Appender{dir, encoder, map[string]*os.File{}}
 }
 
-// Append writes whole lines as one frame, and returns the file with its new length and checksum.
+// Append writes complete lines as one Zstandard frame, and returns the file with its new length and checksum.
 func Append(a Appender, f manifest.File, text []byte) (manifest.File, error) {
 	if len(text) == 0 {
 		return f, nil
@@ -35,7 +38,8 @@ func Append(a Appender, f manifest.File, text []byte) (manifest.File, error) {
 
 	name := f.Name()
 	if a.unsynced[name] == nil {
-		// A file that has vanished must not be created again, with a hole in place of its lines.
+		// Create the file only for its first frame. If it has been deleted since, creating it again would leave zeros
+		// in place of its earlier lines.
 		flags := os.O_WRONLY
 		if f.Bytes == 0 {
 			flags |= os.O_CREATE

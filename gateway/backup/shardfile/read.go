@@ -16,7 +16,7 @@ import (
 	"tandem/gateway/backup/manifest"
 )
 
-// maxWindow limits the memory that a frame may demand. No frame that Append writes needs more.
+// maxWindow limits the memory for decompressing a frame. It suffices for every frame that Append writes.
 const maxWindow = 8 << 20
 
 // Check compares a file's length and checksum with the manifest's.
@@ -67,7 +67,7 @@ func Lines(dir string, f manifest.File, n int64) iter.Seq2[api.FeedLine, error] 
 
 		committed := bufio.NewReader(io.LimitReader(file, f.Bytes))
 		decoder, _ := zstd.NewReader(committed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
-		defer decoder.Close() // the options are valid
+		defer decoder.Close() // not nil, because NewReader fails only for invalid options
 
 		in := bufio.NewReaderSize(decoder, api.MaxFeedLineBytes)
 		for i := range n {

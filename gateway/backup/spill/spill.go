@@ -1,5 +1,6 @@
 // Package spill distributes keyed values over temporary files, and reads each file back in the order of writing. The
-// files have no names, so the personal data in them disappears with the process, however that exits.
+// files are unlinked as soon as they are created, so the personal data in them disappears even if the process is
+// killed.
 package spill
 
 import (
@@ -41,7 +42,8 @@ func Create(n int) ([]File, error) {
 	return files, nil
 }
 
-// Write appends a record. The key must have no space, and neither it nor the value a line break.
+// Write appends a record. The key must not contain a space or a line break, and the value must not contain a line
+// break.
 func Write(f File, key string, value []byte) error {
 	record := append(append(f.out.AvailableBuffer(), key...), ' ')
 	_, err := f.out.Write(append(append(record, value...), '\n'))
@@ -75,11 +77,11 @@ func Close(files []File) {
 	}
 }
 
-// explain names the setting that an error of a temporary file depends on.
+// explain adds a hint about TMPDIR to an error from a temporary file. It returns nil for nil.
 func explain(err error) error {
 	if err == nil {
 		return nil
 	}
 
-	return fmt.Errorf("a large shard needs temporary files (TMPDIR): %w", err)
+	return fmt.Errorf("cannot use the temporary files that a large shard needs (check TMPDIR): %w", err)
 }

@@ -1,7 +1,7 @@
-// Package writer sorts the lines of the change feed into the files of a backup, and commits them.
+// Package writer distributes the lines of the change feed to the shard files of a backup, and commits them.
 //
-// A line counts only once the checkpoint after it has arrived, so the files and the token always agree, and no line is
-// stored twice.
+// A line is added only once the checkpoint after it has arrived. The files therefore always match the resume token, and
+// no line is stored twice after a reconnect.
 package writer
 
 import (
@@ -13,7 +13,8 @@ import (
 	"tandem/gateway/backup/shardfile"
 )
 
-// A shard's lines are compressed once they fill a frame, or their share of the buffers of all shards.
+// A shard's buffered lines are compressed and written once they reach maxFrameBytes. With many shards that happens
+// earlier, so that all buffers together stay near maxBufferedBytes.
 const (
 	maxFrameBytes    = 256 << 10
 	maxBufferedBytes = 16 << 20
@@ -21,13 +22,14 @@ const (
 
 // State is a backup that is being written. After an error it must only be closed.
 type State struct {
-	// Manifest is as of the last checkpoint. Its lengths and checksums lack the buffered lines until the next commit.
+	// Manifest describes the backup as of the last checkpoint. Its byte lengths and checksums do not include the lines
+	// in buffers until those are written, at the latest by Commit.
 	Manifest manifest.Manifest
 
 	dir      string
 	appender shardfile.Appender
-	buffers  [][]byte // by shard
-	wasReset bool     // since the last commit
+	buffers  [][]byte // by shard: lines up to the last checkpoint that are not written yet
+	wasReset bool     // a shard has been reset since the last commit
 
 	pending     []pendingLine // the lines since the last checkpoint
 	pendingText []byte
@@ -43,10 +45,10 @@ func Open(dir string, m manifest.Manifest) State {
 	return State{Manifest: m, dir: dir, appender: shardfile.NewAppender(dir), buffers: make([][]byte, len(m.Current))}
 }
 
-// Add holds a line about a shard until the next checkpoint. text is the line as the feed sent it.
+// Add holds a shard's line in memory until the next checkpoint. text is the line as the feed sent it.
 func Add(w *State, line api.FeedLine, text []byte) error {
 	if line.Shard < 0 || line.Shard >= len(w.buffers) {
-		return fmt.Errorf("the feed has a line of shard %d, but only %d shards", line.Shard, len(w.buffers))
+		return fmt.Errorf("the feed has a line for shard %d, but the backup has only %d shards", line.Shard, len(w.buffers))
 	}
 
 	w.pending = append(w.pending, pendingLine{line.Shard, len(text), line.Op == api.OpReset})
@@ -60,7 +62,8 @@ func Discard(w *State) {
 	w.pending, w.pendingText = w.pending[:0], w.pendingText[:0]
 }
 
-// Checkpoint accepts the lines before a checkpoint. It returns the shards that they reset.
+// Checkpoint adds the lines that preceded a checkpoint to the backup. It returns the shards that were reset by one of
+// those lines.
 func Checkpoint(w *State, checkpoint api.FeedLine) (reset []int, err error) {
 	frameBytes := min(maxFrameBytes, maxBufferedBytes/len(w.buffers))
 	text := w.pendingText
@@ -118,10 +121,10 @@ func Commit(w *State) error {
 
 	w.wasReset = false
 
-	return directory.Trim(w.dir) // a reset may have abandoned an incomplete copy
+	return directory.Trim(w.dir) // delete the file of any incomplete copy that a reset has dropped
 }
 
-// Close gives up what is not committed, and frees its space on a disk that may be full.
+// Close closes the files and removes their uncommitted data, which frees space in case the disk is full.
 func Close(w *State) {
 	shardfile.Close(w.appender)
 	_ = directory.Trim(w.dir) // if this fails, the next run trims

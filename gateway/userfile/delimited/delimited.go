@@ -159,14 +159,15 @@ func unquote(data []byte) (text string, rest []byte, closed bool) {
 	}
 }
 
-// startsWithNickname reports whether the quotes in a value, such as "Bob" Lind, are a pair that belongs to the text.
+// startsWithNickname reports whether a value has the form of `"Bob" Lind`, where the quotes are part of the text and
+// not CSV quoting.
 func startsWithNickname(text string) bool {
 	parts := strings.Split(text, `"`)
 	return len(parts) == 3 && parts[1] != "" && strings.HasPrefix(parts[2], " ")
 }
 
-// AppendRow appends a row. It quotes values that contain any common separator, because a spreadsheet may split at all
-// of them, and values with spaces around them, which would look like padding.
+// AppendRow appends a row. It quotes a value that contains any common separator, because a spreadsheet may split at all
+// of them. It also quotes a value with spaces around it, which would otherwise look like padding.
 func AppendRow(out []byte, values []string, separator byte) []byte {
 	for i, value := range values {
 		if i > 0 {

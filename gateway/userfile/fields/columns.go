@@ -45,7 +45,8 @@ func ParseMapping(pairs []string) (Mapping, error) {
 	return mapping, nil
 }
 
-// rejoin restores titles such as "Last, First", which the command line splits at the comma like a list of pairs.
+// rejoin repairs --map values whose column title contains a comma, such as "name=Last, First". Kong splits such a value
+// at the comma, as if it were a list of pairs.
 func rejoin(pieces []string) (pairs []string) {
 	for i, piece := range pieces {
 		if i > 0 && !strings.Contains(piece, "=") {

@@ -18,8 +18,8 @@ const (
 const (
 	maxNumberLength = 64
 
-	maxFloatDigits = 15 // the most decimal digits that a float64 is sure to keep
-	maxShownDigits = 11 // the most digits that a spreadsheet writes in full; longer numbers become 1.23457E+11
+	maxFloatDigits = 15 // a float64 keeps at least this many decimal digits exactly
+	maxShownDigits = 11 // a spreadsheet writes longer numbers in a rounded form, such as 1.23457E+11
 )
 
 // notations match a number's sign, whole part, fraction and exponent, for each decimal mark.
@@ -53,16 +53,16 @@ func ParseInteger(text, decimal string) (int64, error) {
 		other := value
 		value, rounded = evaluate(parts[1], parts[2], parts[3], parts[4])
 		if other != nil && other.Cmp(value) != 0 {
-			return 0, fmt.Errorf("%q has either a thousands separator or a decimal mark; "+
+			return 0, fmt.Errorf("%q is ambiguous: it has either a thousands separator or a decimal mark; "+
 				"name the decimal mark with --decimal point or --decimal comma", text)
 		}
 	}
 
 	switch {
 	case rounded:
-		return 0, fmt.Errorf("%q has probably been rounded; write all its digits, in a column of text", text)
+		return 0, fmt.Errorf("%q has probably been rounded; format the column as text, and enter all digits", text)
 	case value == nil || !value.IsInt() || !value.Num().IsInt64():
-		return 0, fmt.Errorf("expected an integer of 64 bits, found %.40q", text)
+		return 0, fmt.Errorf("expected a 64-bit integer, found %.40q", text)
 	}
 
 	return value.Num().Int64(), nil

@@ -22,7 +22,7 @@ type User struct {
 	ID      string
 	NeedsID bool                 // the id is missing, null or empty
 	Ignored []string             // names of the object's members that are not fields of a user
-	Padded  [fields.Group]string // by field: the name and the email, if they have spaces around them
+	Padded  [fields.Group]string // by field: the name or the email if it has spaces around it; otherwise ""
 	Invalid error
 
 	keepInput bool // Encode returns the input unchanged: it is not an object, or two members match one field
@@ -122,7 +122,7 @@ func readMembers(s *Scratch, text []byte) error {
 		return err
 	}
 	if _, err := decoder.ReadToken(); err != io.EOF {
-		return cmp.Or(err, errors.New("found several values on the line; --format json reads them"))
+		return cmp.Or(err, errors.New("found several values on the line; use --format json to read such a file"))
 	}
 
 	return nil

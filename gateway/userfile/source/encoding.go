@@ -30,7 +30,7 @@ const (
 var (
 	errNotUTF8 = errors.New("expected UTF-8, found another encoding; name it with --encoding, such as " +
 		"windows-1252, windows-1251, macintosh or shift_jis")
-	errMixed = errors.New("the line looks like UTF-8, but the file like Windows-1252; " +
+	errMixed = errors.New("the line looks like UTF-8, but the rest of the file looks like Windows-1252; " +
 		"choose one with --encoding")
 	errUnconvertible = errors.New("the line is not valid in the file's encoding; check --encoding")
 )
@@ -110,8 +110,8 @@ func guessCharset(sample []byte) Charset {
 	return Undecided
 }
 
-// Decode returns a record as UTF-8. The first record that is not ASCII decides an Undecided charset, and a record that
-// contradicts the charset is an error.
+// Decode returns a record as UTF-8. If the charset is Undecided, the first record that is not ASCII sets it. A record
+// that is not valid in the charset is an error.
 func Decode(charset *Charset, record []byte) ([]byte, error) {
 	switch {
 	case isASCII(record):

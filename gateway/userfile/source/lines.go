@@ -6,8 +6,9 @@ import (
 	"io"
 )
 
-// hasCREndings reports whether the first line ends with a lone carriage return, as on the classic Mac OS. If not, only
-// line feeds end lines. Earlier releases numbered lines that way, and ids derived from line numbers must not change.
+// hasCREndings reports whether the first line ends with a lone carriage return, as on the classic Mac OS. In any other
+// file, only line feeds end lines. Earlier releases counted lines that way, and ids derived from line numbers must not
+// change.
 func hasCREndings(sample []byte) bool {
 	end := bytes.IndexAny(sample, "\r\n")
 	if end < 0 {
@@ -66,7 +67,7 @@ func ReadLine(text Text) ([]byte, error) {
 
 		want = len(data) + 1
 		if err == bufio.ErrBufferFull {
-			n := len(data) - 1 // the last byte may be half a line ending
+			n := len(data) - 1 // keep the last byte, which may be the CR of a CRLF
 			start = append(start, data[:n]...)
 			_, _ = text.Reader.Discard(n)
 			want = 1

@@ -16,7 +16,7 @@ import (
 // Limits, in bytes.
 const (
 	MaxRecord  = 1 << 20  // a longer record is rejected
-	MaxGap     = 64 << 20 // reading ends if this much text passes without a record
+	MaxGap     = 64 << 20 // reading fails after this much text without a complete record
 	SampleSize = 64 << 10 // the format and encoding are detected from this much of the file's start
 )
 
@@ -127,8 +127,8 @@ func gunzip(in io.Reader) (io.Reader, error) {
 	}), nil
 }
 
-// limitGap returns a reader that adds the bytes it reads to *gap, and fails once *gap exceeds MaxGap. After an error,
-// every read returns that error again, because bufio reports an error only once.
+// limitGap returns a reader that adds the number of bytes it reads to *gap, and fails once *gap exceeds MaxGap. After
+// an error, every read returns that error again, because bufio reports an error only once.
 func limitGap(in io.Reader, gap *int) io.Reader {
 	var err error
 

@@ -13,9 +13,10 @@ import (
 
 // Limits of a workbook. A part is one file in the workbook's zip archive.
 const (
-	maxZipped        = 256 << 20
-	maxUnzipped      = 1 << 30
-	maxInMemory      = 32 << 20 // bytes of all parts except large sheets and shared strings, which stay on disk
+	maxZipped   = 256 << 20
+	maxUnzipped = 1 << 30
+	// maxInMemory limits the total bytes of the parts that excelize keeps in memory: all but large sheets and strings.
+	maxInMemory      = 32 << 20
 	maxSheetInMemory = 1 << 20
 	maxRow           = 4 << 20 // bytes of XML in one row or one shared string
 	maxDepth         = 100     // levels of nested XML elements
@@ -27,7 +28,7 @@ const (
 type tally struct {
 	elements   int
 	strings    int
-	usedString int // one more than the highest index that a cell refers to
+	usedString int // one more than the highest shared string index that a cell refers to
 }
 
 // checkArchive verifies that excelize can read a workbook completely and in bounded memory. Without this check,
@@ -54,7 +55,7 @@ func checkArchive(name string) error {
 
 	switch {
 	case !isWorkbook:
-		return errors.New("the file is a zip archive but no .xlsx workbook; unpack it, or save it as .xlsx or CSV")
+		return errors.New("the file is a zip archive but not an .xlsx workbook; unpack it, or save it as .xlsx or CSV")
 	case unzipped > maxUnzipped:
 		return fmt.Errorf("the workbook unpacks to more than %d bytes; save it as CSV", maxUnzipped)
 	case inMemory > maxInMemory:
@@ -105,13 +106,14 @@ func checkPart(part *zip.File, streamed bool, seen *tally) error {
 		switch {
 		case limited.N == 0:
 			return fmt.Errorf("a row is larger than %d bytes", maxRow)
-		// A file that holds no cells, such as an image, need not be XML. excelize checks those that it needs.
+		// A file that holds no cells, such as an image, need not be XML. If excelize needs such a file, it reports the
+		// error itself.
 		case err == io.EOF || err != nil && !isSheet:
 			return nil
 		case err != nil:
 			return err
 		case rows > MaxRows:
-			return fmt.Errorf("a sheet has at most %d rows", MaxRows)
+			return fmt.Errorf("a sheet can have at most %d rows", MaxRows)
 		case depth > maxDepth || seen.elements > maxElements || seen.strings > maxStrings:
 			return errors.New("too many or too deeply nested elements; save the workbook as CSV")
 		}

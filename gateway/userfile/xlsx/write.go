@@ -82,14 +82,14 @@ func Create(out io.Writer) (w Writer, err error) {
 // WriteRow writes a row of up to 26 cells. Rows are numbered from 1.
 func WriteRow(w Writer, number int, values []string) error {
 	if number > MaxRows {
-		return fmt.Errorf("a sheet has at most %d rows", MaxRows)
+		return fmt.Errorf("a sheet can have at most %d rows", MaxRows)
 	}
 
 	var row bytes.Buffer
 	fmt.Fprintf(&row, `<row r="%d">`, number)
 	for i, value := range values {
 		if len(value) > maxCellLength && len(utf16.Encode([]rune(value))) > maxCellLength {
-			return fmt.Errorf("a cell has at most %d characters", maxCellLength)
+			return fmt.Errorf("a cell can have at most %d characters", maxCellLength)
 		}
 
 		escaped := needsEscape.ReplaceAllStringFunc(value, func(match string) string {
