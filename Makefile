@@ -4,7 +4,7 @@ SHELL := bash
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-print-directory
 
-# A copy of go.mod with the binding for the installed RocksDB. "make deps" writes it.
+# A copy of go.mod that requires the Go binding matching the installed RocksDB. "make deps" writes it.
 MODFILE := $(CURDIR)/bin/build.mod
 # Extra flags for every go command, such as -trimpath.
 BUILDFLAGS :=
@@ -72,7 +72,7 @@ deps: ## install the build dependencies that are missing: g++ and librocksdb-dev
 	$(SUDO) env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing >/dev/null
 	@node/store/binding.sh modfile "$(MODFILE)"
 
-# Debian starts the service of a package that it installs, so the new ones are stopped and disabled.
+# Debian starts a package's service when it installs the package, so this stops and disables each service that it adds.
 test-deps: deps ## install tshark, Prometheus, Chromium, nginx, HAProxy and kcat; a few tests are skipped without them
 	@missing=; for p in tshark prometheus chromium nginx haproxy kcat; do \
 	  PATH=$$PATH:/usr/sbin command -v $$p >/dev/null || missing="$$missing $$p"; done; \
@@ -108,7 +108,7 @@ run: build ## build, then run three nodes and a gateway locally; DATA=directory,
 bench: build ## run a minute of CRUD load with a node kill and restart, and check it; RATE=operations per second, ARGS=extra flags
 	@bin/bench run --cluster --rate $(RATE) --duration 60s --fault 'kill db-1 at 15s; start db-1 at 35s' --out $(RESULTS)/bench $(ARGS)
 
-# bench/peers is a module of its own, to which the modfile does not apply.
+# bench/peers is a Go module of its own, so it must be built without MODFILE.
 PEERS_GO := GOFLAGS='-buildvcs=false $(BUILDFLAGS)' go -C bench/peers
 
 compare: build ## compare throughput and failover with etcd and NATS, in about six minutes; ARGS=extra flags
@@ -117,7 +117,7 @@ compare: build ## compare throughput and failover with etcd and NATS, in about s
 	@$(PEERS_GO) build -o ../../bin/peers/etcd go.etcd.io/etcd/server/v3
 	@exec bin/peers/peers --out $(RESULTS)/compare $(ARGS)
 
-overload: build ## measure and check goodput at 256 to 8,000 connections, and an open loop at twice the peak; ARGS=extra flags
+overload: build ## measure and check successful requests per second at 256 to 8,000 connections, and at a fixed rate of twice the peak; ARGS=extra flags
 	@bin/bench overload --out $(RESULTS)/overload $(ARGS)
 
 chaos: build ## kill, pause and partition nodes under load 200 times each, then 10 times with a noisy disk; CHAOS=short for twice each plus some disk faults, KINDS=disk for disk faults, TLS=1 for TLS between processes, EACH=count
@@ -127,7 +127,8 @@ chaos: build ## kill, pause and partition nodes under load 200 times each, then 
 resize: build ## add, drain and replace nodes under load, and check it; TLS=1 for TLS between processes, ARGS=extra flags
 	@$(if $(TLS),bin/node certs init --if-missing --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench resize --out $(RESULTS)/resize $(ARGS)
 
-# Keeps the sources next to the binaries, because the list of released interfaces is generated from both.
+# Keeps the sources next to the binaries, because the list of a release's interfaces (bench/testdata/released) is
+# generated from both.
 build-release: ## build a released commit into bin/release-COMMIT, on Debian 12; RELEASE=commit
 	@commit=$$(git rev-parse --verify --quiet --short '$(RELEASE)^{commit}') || { \
 	  echo "$(RELEASE) is not in this repository's history; a shallow clone needs: git fetch --unshallow"; exit 1; }; \
@@ -151,7 +152,7 @@ storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=
 e2e: deps ## run all end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
 	@go test -count=1 -timeout 20m $(TESTFLAGS) ./bench/e2e
 
-# These packages import neither the peers' servers nor their clients, so they compile quickly.
+# These packages import neither the servers nor the clients of etcd and NATS, so they compile quickly.
 peers-test: ## run the unit tests of the comparison with etcd and NATS; TESTFLAGS=go test flags
 	@$(PEERS_GO) test $(TESTFLAGS) ./measure ./report ./system ./tandem
 
@@ -163,15 +164,16 @@ nethttp-test: deps ## run the gateway's tests with net/http serving every reques
 console-test: test-deps ## test the gateway's console and an HTML report in headless Chromium; SHOTS=directory for screenshots
 	@go test -count=1 -tags console ./bench/e2e -run 'TestConsole$$|InBrowser$$' $(if $(SHOTS),-console.shots $(abspath $(SHOTS)))
 
-# Every dependency is compiled again for the race detector. Vetting that copy too would only repeat "make lint".
+# -vet=off saves time: "make lint" already runs go vet, and the race build would repeat it for every dependency.
 race: deps ## run the tests under the race detector; RACE=packages
 	@go test $(RACEFLAGS) -vet=off -timeout 20m $(RACE)
 
-# Only compiles, so that CI can do it while other tests wait.
+# Compiles the packages for "make race" without running them, so that CI can do that while other tests run.
 race-build: deps
 	@GOGC=400 go list $(RACEFLAGS) -export -test -deps $(RACE) >/dev/null
 
-# staticcheck also runs go without modules, which rejects -modfile. An overlay gives it the same files.
+# staticcheck runs some go commands with modules turned off, and those reject -modfile. So it gets MODFILE through
+# -overlay instead.
 lint: deps ## run gofmt, go vet, staticcheck and the project's own rules (bench/lint)
 	@odd=$$(gofmt -l $(SOURCES)); if [ -n "$$odd" ]; then echo "not formatted (gofmt -w): $$odd"; exit 1; fi
 	@go vet ./...
@@ -185,7 +187,7 @@ lint: deps ## run gofmt, go vet, staticcheck and the project's own rules (bench/
 
 # A package's fuzz targets share one binary, which runs in the package's directory, as under "go test".
 # Only Tandem's packages are instrumented for coverage: "go test -fuzz" would compile every dependency again.
-# An interrupt ends each run, because Go's fuzzer sometimes reports the expiry of -fuzztime as a failure.
+# Each run is ended with SIGINT instead of -fuzztime, whose expiry Go's fuzzer sometimes reports as a failure.
 fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or 5m
 	@dirs=$$(grep -rl --include='*_test.go' '^func Fuzz' $(SOURCES) | xargs -r dirname | sort -u) || true; \
 	[ -n "$$dirs" ] || { echo "no fuzz targets found"; exit 1; }; \
@@ -208,7 +210,7 @@ fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or
 	  done; \
 	done
 
-# These need no RocksDB, and so no modfile.
+# These targets do not link RocksDB, so they run without MODFILE.
 sim planted sbom: GOFLAGS := -buildvcs=false
 
 # A failing seed is printed with the command that replays it step by step.
@@ -218,7 +220,7 @@ sim: ## run the simulator; SEEDS=count, FROM=first seed, SINGLE=1 for one fault 
 planted: ## plant bugs in copies of the protocol and check that the simulator finds each; PLANTED=short for the quick ones, ARGS=extra flags
 	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) $(ARGS) | grep -E 'caught|FAIL|^ok|fails without'
 
-base-images: ## without a registry, create the images that the others start from; BASE=command that takes a Debian release's name
+base-images: ## create the Go and Debian base images locally, for a machine without a registry; BASE=command that creates them, given a Debian release's name
 	@$(if $(BASE),docker image inspect golang:1.26-trixie debian:trixie-slim >/dev/null 2>&1 || $(SUDO) env -u GOFLAGS $(BASE) trixie,:)
 
 # A --build-arg without a value comes from the environment, or else from the Dockerfile's default.
@@ -228,11 +230,12 @@ images: base-images ## build the container images tandem-gateway, tandem-db and 
 	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE -f Dockerfile.gateway --target load -t tandem-load .
 	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE --build-arg DEBIAN_IMAGE -f Dockerfile.db -t tandem-db .
 
-# The stage that compiles the images' binaries. Tests in it reuse its compiled packages.
+# Tags the Dockerfile's build stage as tandem-build. Tests that run in that image reuse its compiled packages.
 build-image: base-images
 	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE -f Dockerfile.db --target build -t tandem-build .
 
-# On Debian 12, "make build-release" stands in for the Dockerfile's build stages, which would compile everything again.
+# On a Debian 12 host, the image gets the binary from "make build-release". That skips the Dockerfile's build stages,
+# which would compile everything again.
 release-image: dir := bin/release-$(RELEASE)
 release-image: ## build a released commit's node image as tandem-db-released; RELEASE=commit, BASE=as for base-images
 	@$(if $(BASE),docker image inspect debian:bookworm-slim >/dev/null 2>&1 || $(SUDO) env -u GOFLAGS $(BASE) bookworm)
@@ -258,7 +261,7 @@ sbom: images ## write a CycloneDX SBOM (Go modules and Debian packages) of each 
 compose-test: build images release-image ## run the cluster in containers and test it from outside, also on volumes that a release wrote
 	@COMMIT=$(COMMIT) COMPOSE="$(COMPOSE)" .ci/compose
 
-images-storage-test: deps build-image ## run the storage tests with the images' RocksDB, and pass a store to it and back
+images-storage-test: deps build-image ## run the storage tests with the images' RocksDB, and check that it and this machine's RocksDB can open each other's data
 	@.ci/storage
 
 install-test: images build-image ## install the last commit into a prefix and as a package, in containers, and use each

@@ -1,10 +1,10 @@
 # TLS between the containers of docker-compose.yaml, and HTTPS for clients:
 #   docker-compose -f docker-compose.yaml -f docker-compose.tls.yaml up --build
 #
-# The certs service creates a CA and all certificates on first use. Each process sees only the one it uses.
+# The certs service creates a CA and all certificates on first use. Each container mounts only the ones it uses.
 # To renew them without a restart:
 #   docker-compose -f docker-compose.yaml -f docker-compose.tls.yaml run --rm certs certs renew --dir /certs
-# If the CA was created without a certificate for db-3, run this in the same way before adding that node:
+# If the CA was created without a certificate for db-3, run the certs service with these arguments before adding it:
 #   certs issue node db-3 --dir /certs --owner 10001:10001
 
 x-secured: &secured
@@ -12,7 +12,8 @@ x-secured: &secured
     certs:
       condition: service_completed_successfully
 
-# An aggregator may read every user, so it has the gateway's certificate. The same CA has signed the one for HTTPS.
+# An aggregator may read every user, so it uses the gateway's certificate. The same CA signed the gateway's HTTPS
+# certificate, so TANDEM_CA names that CA.
 x-aggregator: &aggregator
   <<: *secured
   environment:
@@ -24,7 +25,7 @@ x-aggregator: &aggregator
 
 services:
   certs:
-    image: tandem-certs # the nodes' image, under a tag of its own because it is needed before db-0 builds theirs
+    image: tandem-certs # the same as tandem-db, but with its own tag, because it is needed before db-0 builds that
     build:
       context: .
       dockerfile: Dockerfile.db

@@ -3,7 +3,7 @@
 # Settings, from the environment or a .env file:
 #   TANDEM_HTTP_PORT            8080    host port of the gateway
 #   TANDEM_CLUSTER              tandem  cluster name; a node rejects another cluster's data
-#   TANDEM_SHARDS               24      fixed at the first start
+#   TANDEM_SHARDS               24      number of shards; fixed at the first start
 #   TANDEM_INDEXES              email   indexes that a new cluster starts with; empty for none
 #   TANDEM_PROMETHEUS_PORT      9090    host port in the observability profile
 #   TANDEM_GRAFANA_PORT         3000    host port in the observability profile
@@ -169,7 +169,7 @@ services:
   db-0:
     <<: *node
     container_name: ${TANDEM_PREFIX:-}db-0
-    # For all nodes: parallel builds of one tag fail with the containerd image store.
+    # Only db-0 builds the image for all nodes, because parallel builds of one tag fail with the containerd image store.
     build:
       context: .
       dockerfile: Dockerfile.db
@@ -187,7 +187,7 @@ services:
     <<: *node
     container_name: ${TANDEM_PREFIX:-}db-1
     depends_on:
-      - db-0 # only for its image
+      - db-0 # only because db-0 builds the image
     environment:
       <<: *node-settings
       TANDEM_NAME: db-1
@@ -199,7 +199,7 @@ services:
     <<: *node
     container_name: ${TANDEM_PREFIX:-}db-2
     depends_on:
-      - db-0 # only for its image
+      - db-0 # only because db-0 builds the image
     environment:
       <<: *node-settings
       TANDEM_NAME: db-2
@@ -217,7 +217,7 @@ services:
       - grow
     container_name: ${TANDEM_PREFIX:-}db-3
     depends_on:
-      - db-0 # only for its image
+      - db-0 # only because db-0 builds the image
     environment:
       <<: *node-settings
       TANDEM_NAME: db-3

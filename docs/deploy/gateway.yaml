@@ -1,7 +1,7 @@
 # An example of /etc/tandem/gateway.yaml. The keys are the flags in "tandem-gateway --help".
 
-# The founders: the same list, in the same order, on every node and gateway. Once "tandem nodes" has changed the nodes,
-# any three or more will do.
+# The nodes that the cluster was created with: the same list, in the same order, on every node and gateway. After
+# "tandem nodes" has changed the cluster, any three or more of its nodes will do.
 nodes: db-0=10.0.0.1:7400,db-1=10.0.0.2:7400,db-2=10.0.0.3:7400
 
 # Set tokens and HTTPS before serving other machines on 0.0.0.0:8080.

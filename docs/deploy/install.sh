@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # usage: install.sh install|uninstall PREFIX [DESTDIR]
-# The files of "make install" and "make deb". It runs in the repository's root, and never touches configuration or data.
+# Installs or removes the files of "make install" and "make deb". It runs in the repository's root, and never touches
+# configuration or data.
 set -euo pipefail
 
 action=$1 prefix=${2/#\~\//$HOME/} destdir=${3:-}

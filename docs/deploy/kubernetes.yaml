@@ -3,12 +3,12 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: tandem
-data: # shared by nodes and gateways; TANDEM_NODES lists the founders, and the rest is fixed at the first start
+data: # shared by nodes and gateways; TANDEM_NODES lists the initial nodes; the rest is fixed at the first start
   TANDEM_CLUSTER: tandem
   TANDEM_SHARDS: "24"
   TANDEM_NODES: db-0=db-0.db:7400,db-1=db-1.db:7400,db-2=db-2.db:7400
 ---
-# Gives each node a DNS name. Nodes must find each other before they are ready.
+# Gives each node a DNS name, even while it is not ready, because nodes must find each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -33,7 +33,7 @@ metadata:
 spec:
   serviceName: db
   replicas: 3
-  podManagementPolicy: Parallel # bootstrap needs all nodes
+  podManagementPolicy: Parallel # the first start needs all nodes to run at the same time
   selector:
     matchLabels:
       app: tandem-db
@@ -83,12 +83,12 @@ spec:
               containerPort: 7400
             - name: metrics
               containerPort: 7500
-          readinessProbe: # rollouts and the disruption budget wait for it, so it fails until the node is repaired
+          readinessProbe: # fails until the node has caught up, so that rollouts and evictions wait for that
             exec:
               command: [node, --caught-up]
             periodSeconds: 5
             timeoutSeconds: 3
-          livenessProbe: # only the port: a node must not be killed for being unready
+          livenessProbe: # checks only the port: a node must not be killed for being unready
             tcpSocket:
               port: frames
             periodSeconds: 10

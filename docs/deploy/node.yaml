@@ -3,8 +3,8 @@
 # This node's name in "nodes".
 name: db-0
 
-# The founders: the same list, in the same order, on every node and gateway. Once "tandem nodes" has changed the nodes,
-# it only supplies addresses. A node that is added later sets "join" instead.
+# The nodes that the cluster is created with: the same list, in the same order, on every node and gateway. After
+# "tandem nodes" has changed the cluster, this list only supplies addresses. A node added later sets "join" instead.
 nodes: db-0=10.0.0.1:7400,db-1=10.0.0.2:7400,db-2=10.0.0.3:7400
 
 listen: 0.0.0.0:7400

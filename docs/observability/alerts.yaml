@@ -1,5 +1,6 @@
 # Alerts for a Tandem cluster. Each has a summary and a recommended action.
-# A process that is down exports no series, and every gateway exports its own copy of the series about nodes.
+# The expressions allow for two facts: a process that is down exports no series, and every gateway exports its own copy
+# of the series about nodes.
 groups:
   - name: tandem
     rules:
@@ -31,7 +32,7 @@ groups:
         annotations:
           summary: "no gateway reaches any node"
           action: "Start the nodes if they are down; otherwise check the network, and /readyz of a gateway."
-      # The second part covers shards that no node reports any more.
+      # The part after "or" covers shards that no node reports any more.
       - alert: TandemShardNotServed
         expr: >
           (max by (shard) (tandem_shard_leader * tandem_shard_serving)
@@ -54,13 +55,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the latest writes of {{ $value }} shards are on one disk only"
-          action: "tandem status says why they have no witness. Bring their backups back, and do not stop their leaders."
+          action: "Run tandem status to see why they have no witness. Bring their backups back, and do not stop their leaders."
       - alert: TandemWitnessAlmostFull
         expr: tandem_witness_bytes > 0.8 * tandem_witness_max_bytes
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has used over 80% of --witness-mb"
-          action: "Start the missing node, or reduce the write load. At the limit, shards continue on one disk."
+          action: "Start the missing node, or reduce the write load. At the limit, new writes are stored on one disk only."
       - alert: TandemNodeLacks
         expr: max by (node, check) (tandem_node_lacks) == 1
         for: 2m
@@ -92,7 +93,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the disk of {{ $labels.instance }} is slow or full more than 10% of the time"
-          action: "Check for other users of the disk; replace it if it is failing."
+          action: "Check what else uses the disk; replace it if it is failing."
       - alert: TandemDiskAlmostFull
         expr: tandem_disk_free_bytes < 0.1 * tandem_disk_size_bytes
         for: 5m
@@ -113,7 +114,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "adding, draining or replacing a node has made no progress for 5 minutes"
-          action: "tandem nodes list gives the reason. Remove it, or undo the operation with tandem nodes cancel."
+          action: "Run tandem nodes list for the cause. Fix that, or undo the operation with tandem nodes cancel."
       - alert: TandemLeadersUnsteady
         expr: >
           max(sum by (instance) (increase(tandem_view_changes_total{job="tandem-gateway",reason=~"takeover|went_alone"}[15m])))
@@ -140,14 +141,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the replicas of shard {{ $labels.shard }} have not been compared for days"
-          action: "Check that both are in sync, and the nodes' logs for read errors; raise --scrub-mb for large shards."
+          action: "Check that the backup is in sync, and look for read errors in the nodes' logs. For large shards, raise --scrub-mb."
       - alert: TandemAnswersUnread
         expr: tandem_answers_bytes > 0.8 * tandem_answers_most_bytes
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "the response buffers of {{ $labels.instance }} are over 80% full"
-          action: "Find the slow client with the CONNS command, or raise the node's response buffer limit."
+          action: "Find the slow client with the node's CONNS command, or raise the node's --buffered-mb."
       - alert: TandemRefused
         expr: max by (node, reason) (tandem_links_refused) > 0
         for: 1m

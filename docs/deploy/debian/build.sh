@@ -18,8 +18,8 @@ maintainer=${DEBEMAIL:+${DEBFULLNAME:-$DEBEMAIL} <$DEBEMAIL>}
 : "${maintainer:=$(last '%an <%ae>')}"
 : "${maintainer:=$(id -un) <$(id -un)@localhost>}"
 
-# A development version such as v0.1.0-dev sorts before its release, and by the time of its commit. The suffix names the
-# system, so that the package of a newer one is an upgrade.
+# A development version such as v0.1.0-dev becomes 0.1.0~devCOMMIT_TIME, which sorts before the release and by commit
+# time. A suffix such as +debian13 names the OS release, so that the package for a newer OS release is an upgrade.
 version=$(bin/tandem version | sed -n '1s/.*\bv\([0-9][-0-9a-z.]*\).*/\1/p')
 [ -n "$version" ] || { echo 'bin/tandem does not report its version' >&2; exit 1; }
 version=${version/%-dev/-dev$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S)}
