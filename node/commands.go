@@ -15,8 +15,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// subcommands are what the program can do instead of serving. They have a parser of their own: kong would pass the
-// server's flags, such as --data and its environment variable, on to every command.
+// subcommands are what the program can do instead of serving. They have a parser of their own, because with a shared
+// one, kong would apply the server's flags and environment variables, such as those for --data, to every subcommand.
 type subcommands struct {
 	AcceptLoss acceptloss.Command `cmd:"" help:"Accept the loss of corrupt data that has no other copy."`
 	Certs      certtool.Command   `cmd:"" help:"Create, renew and list the certificates of a cluster."`

@@ -31,7 +31,8 @@ func TestIndexCommands(t *testing.T) {
 		{"INDEX DROP email", `{"revision":4,"changed":true}`},
 	} {
 		var got string
-		eventually(t, "the node knows a Raft leader", func() bool { // a busy machine can cause an election
+		// A busy machine can cause a Raft election, during which no leader is known.
+		eventually(t, "the node knows a Raft leader", func() bool {
 			got = line(t, first, step[0])
 			return !strings.Contains(got, "not in contact with a majority")
 		})

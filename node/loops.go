@@ -49,7 +49,8 @@ func startLoops(loaded startup.Loaded) {
 
 	verdicts, err := store.ReadVerdicts(wiring.Config.Data)
 	if err != nil {
-		wiring.Log.Warn("cannot read the scrubber's verdicts; all shards will be compared again", "error", err)
+		wiring.Log.Warn("cannot read the saved results of comparing replicas; all shards will be compared again",
+			"error", err)
 	}
 	shares := assignReplicas(wiring, loaded.Replicas, verdicts)
 
@@ -102,8 +103,9 @@ func newSessions(wiring *bus.Wiring, stored []startup.Replica) lease.Sessions {
 	return sessions
 }
 
-// assignReplicas adds the replica loops to wiring, and returns the replicas of each loop. Every shard has a replica,
-// because any may move here. Those that the node holds now are assigned round-robin first, to spread the load.
+// assignReplicas adds the replica loops to wiring, and returns the replicas of each loop. It creates a replica for
+// every shard, because any shard may later move to this node. The shards that the node holds now are assigned first,
+// round-robin, so that the actual load is spread evenly.
 func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[int]store.Verdict) [][]replicas.Replica {
 	wiring.ByShard = slices.Clone(wiring.ByShard) // connections that were accepted early still read the old slice
 

@@ -33,7 +33,7 @@ func main() {
 	}
 
 	output := proc.Start(proc.Program())
-	reloads := proc.Reloads() // called early, because SIGHUP kills the process until this call
+	reloads := proc.Reloads() // called early, because SIGHUP kills the process until it has a handler
 
 	var settings config.Config
 	exit := func(code int) { proc.Exit(output, code) }
@@ -95,8 +95,8 @@ func main() {
 	proc.Exit(output, 0)
 }
 
-// exitCode returns the exit code for an error of start-up. Settings that contradict those saved in the data directory
-// get the exit code of invalid settings.
+// exitCode returns the exit code for a start-up error. Settings that contradict those saved in the data directory get
+// the same exit code as invalid settings.
 func exitCode(settings config.Config, err error) int {
 	if errors.Is(err, store.ErrOtherSettings) {
 		return proc.ExitCode(settings.FileSettings, proc.ErrSettings)

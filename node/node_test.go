@@ -313,7 +313,8 @@ func TestCorruptUserIsServedByTheNeighbour(t *testing.T) {
 	s, bucket := shard.ShardOf(nodetest.Layout, "13AE742")
 	c := connect(t, lead)
 	c.ask(write("13AE742", wire.Create, 1))
-	store.CloseScan(bus.OpenScan(&lead.Replicas, s, bus.ScanUsers).Scan) // afterwards, no replica has the user in memory
+	// Opening a scan waits until RocksDB has the write; afterwards the user is no longer in memory.
+	store.CloseScan(bus.OpenScan(&lead.Replicas, s, bus.ScanUsers).Scan)
 	key, value := shard.AppendKey(nil, bucket, "13AE742"), "no msgpack"
 	// A put to a column family, in RocksDB's batch format.
 	put := []byte{5, byte(store.FamilyID(lead.DB, s)), byte(len(key))}

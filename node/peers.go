@@ -10,8 +10,8 @@ import (
 	"tandem/shard"
 )
 
-// startLinks starts the loops for each node in the roster that has none yet. The loops of a node number run until the
-// process exits, and are idle while its slot is empty.
+// startLinks starts the connection and catch-up loops for each node of the cluster that has none yet. The loops belong
+// to a node number and run until the process exits. They are idle while no node has that number.
 func startLinks(wiring *bus.Wiring) {
 	for peer, slot := range wiring.Roster.Load().Slots {
 		if peer == wiring.Self || slot.Status == shard.SlotEmpty || wiring.Links[peer].Load() != nil {
@@ -24,9 +24,10 @@ func startLinks(wiring *bus.Wiring) {
 	}
 }
 
-// runRoster connects to the nodes that are added, and keeps the store's identity up to date. After the first change of
-// the nodes it records this node's number, so that the order of --nodes no longer matters. After the first index it
-// records the format that keeps earlier releases away from the WAL.
+// runRoster connects to nodes as they are added to the cluster, and keeps the store's identity up to date. When the
+// cluster's nodes first change, it saves this node's number, so that the order of --nodes no longer matters. When the
+// first index is created, it saves a newer format number, so that earlier releases refuse to open the store and its
+// WAL.
 func runRoster(wiring *bus.Wiring) {
 	identity := wiring.Identity
 

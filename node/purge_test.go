@@ -122,8 +122,8 @@ func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 	}
 }
 
-// Sealing the WAL must remove the spare. It is a pruned segment that still contains its batches, and a segment that
-// reuses it keeps them past its own end.
+// SealWAL must delete the spare, a pruned segment's file that is kept for reuse. That file still contains its old
+// batches, and those beyond the end of the new segment would never be overwritten.
 func TestSealRemovesTheSpareSegment(t *testing.T) {
 	w := startCluster(t)[0]
 	marker := rand.Text()
@@ -139,7 +139,7 @@ func TestSealRemovesTheSpareSegment(t *testing.T) {
 		}
 	}
 
-	// The first seal lets the pruning loop finish the spare that it creates at start-up.
+	// The first call only waits until the pruning loop has created its initial spare file.
 	if _, err := bus.SealWAL(&w.Storage); err != nil {
 		t.Fatal(err)
 	}

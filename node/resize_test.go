@@ -33,7 +33,8 @@ func query[T any](t *testing.T, wiring *bus.Wiring, text string) T {
 	return response
 }
 
-// awaitChangeable waits until all nodes have announced their protocol versions, which the first change needs.
+// awaitChangeable waits until all nodes have announced their protocol versions. Until then, the cluster refuses to
+// change its nodes.
 func awaitChangeable(t *testing.T, wiring *bus.Wiring) {
 	t.Helper()
 	eventually(t, "the nodes can be changed", func() bool {
@@ -124,7 +125,8 @@ func TestAddOfANodeThatNeverStartsCanBeCancelled(t *testing.T) {
 	})
 }
 
-// startJoiner runs a node with --join in this process. Like main, it starts over once the node has its number.
+// startJoiner runs a node with --join in this process. Like main, it repeats start-up once the node has learned its
+// number.
 func startJoiner(t *testing.T, c config.Config, l net.Listener) *bus.Wiring {
 	members, self, err := config.Check(c)
 	if err != nil {
@@ -150,7 +152,8 @@ func startJoiner(t *testing.T, c config.Config, l net.Listener) *bus.Wiring {
 	return wiring
 }
 
-// The new node gets the users. The old one serves nothing, says why, and keeps its counters.
+// After a node is replaced, the new node has its users. The old node rejects requests with the reason, and still
+// reports its request counts.
 func TestReplacedNodeHandsEverythingOver(t *testing.T) {
 	configs, listeners := configsOf(t)
 	for i := range configs {

@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// After start-up, only package replicas uses a shard's column family. Other readers get a scan that its loop opened.
-// The exception is a sealed suffix, whose reader checks that the scan shows that very suffix.
+// After start-up, only package replicas opens scans of a shard's column family. Other packages get their scans from the
+// replica's loop. The exception is package witness, which opens its own scan of a suffix that no longer changes, and
+// checks that the scan shows exactly that suffix.
 func TestOnlyReplicaLoopsUseColumnFamilies(t *testing.T) {
 	allowed := map[string][]string{
 		"store.OpenScan": {"startup/replicas.go", "replicas/effects.go", "replicas/scan.go", "acceptloss/witness.go",

@@ -71,7 +71,8 @@ func startConfigured(t testing.TB, configs []config.Config, listeners []net.List
 	for _, wiring := range wirings {
 		for ready := false; !ready; time.Sleep(time.Millisecond) {
 			ready = true
-			// During bootstrap, leaders pass through a view without a backup, then return to their initial placement.
+			// Wait for the views to settle. During bootstrap, each shard briefly has a view without an in-sync backup,
+			// before its initial leader takes over again.
 			for _, h := range status.Replicas(&wiring.Node, &wiring.Replicas) {
 				ready = ready && h.Error == "" && h.InSync && (h.Role == "leader") == (shard.InitialView(nodetest.Layout,
 					h.Shard).Leader == wiring.Self)

@@ -22,18 +22,20 @@ type Command struct {
 	DryRun bool   `name:"dry-run" help:"Print what would be done and how much data is readable, and change nothing."`
 }
 
-const help = "Accepts the loss of data that has no other copy. There are two cases. If a shard that this node led " +
-	"without a backup is corrupt (see STATUS or the log), the shard keeps what is still readable, and that is sent " +
-	"to the other node. If this node's new store may not join because the lost store led shards without a backup, " +
-	"those shards continue from their other replicas, without the last writes. " +
-	"A shard with an in-sync replica or a witness repairs itself, and is skipped " +
-	"unless --shards names it. Stop the node, and try --dry-run first. For directories restored from copies, use " +
-	"node recover."
+const help = "Accepts the loss of data that has no other copy. Stop the node, and try --dry-run first. " +
+	"There are two cases.\n\n" +
+	"A shard is corrupt (see STATUS or the log), and this node led it without a backup. The shard then keeps the " +
+	"data that is still readable, which is sent to its other node. A corrupt shard with an in-sync replica or a " +
+	"witness repairs itself, so it is skipped unless --shards names it.\n\n" +
+	"This node lost its data directory while it led shards without a backup, so the cluster refuses its new, empty " +
+	"store. The store is then allowed to join, and those shards continue from their other replicas, without their " +
+	"last writes.\n\n" +
+	"For data directories that were restored from copies, use \"node recover\" instead."
 
 // recoverHint tells the operator when to use "node recover" instead of "node accept-loss".
 const recoverHint = "If the data directories were restored from copies, or half of them or more are lost, this " +
-	"command does not help: run `node recover --dry-run` on the directories of all nodes. It also uses stores that " +
-	"were set aside."
+	"command does not help: run `node recover --dry-run` on the directories of all nodes. That command also finds " +
+	"the old stores in set-aside-* subdirectories."
 
 // dataDir is an open data directory.
 type dataDir struct {
@@ -99,9 +101,9 @@ func (c Command) Run(out io.Writer) error {
 		reportSkipped(out, others, roles.ledAlone != nil)
 	}
 
-	// A table file that cannot be opened may span a shard's whole key range. Reads would then miss the users in the
-	// shard's intact files, or return users that a snapshot has replaced. Such a shard is therefore read from a copy of
-	// the store that omits the file.
+	// A table file that cannot be opened may span a shard's whole key range. Reading the shard would then miss the
+	// users in its intact files, or return users that a snapshot has replaced. Such a shard is therefore read from a
+	// copy of the store that omits the file.
 	var salvaged store.DB
 	if slices.ContainsFunc(shards, func(s int) bool { return unreadable[s] != "" }) {
 		salvageDir, err := os.MkdirTemp(c.Data, "salvage-")
@@ -163,7 +165,7 @@ func openSalvaged(from, to string) (store.DB, error) {
 }
 
 // replayWAL verifies and replays the WAL, as the node does at start-up. It fails if the WAL is corrupt and the node has
-// not been started since, because only start-up marks the affected shards.
+// not been started since, because only start-up records which shards the corruption affects.
 func replayWAL(d dataDir) error {
 	recovery, _, err := store.RecoverLog(d.db, d.path, struct{}{}, nil)
 	if err != nil {
@@ -186,8 +188,8 @@ func replayWAL(d dataDir) error {
 	return store.Replay(d.db, recovery)
 }
 
-// checkMarksFile returns an error if the store should have a file of corruption marks, but that file is not among
-// names, the entries of the data directory.
+// checkMarksFile returns an error if the file that lists the corrupt shards is missing although RocksDB records that it
+// exists. names lists the files in the data directory.
 func checkMarksFile(db store.DB, names []string) error {
 	hadMarks, err := store.GetLocal(db, store.MarksKey)
 	if err == nil && hadMarks != nil && !slices.Contains(names, store.MarksName) {
@@ -199,14 +201,14 @@ func checkMarksFile(db store.DB, names []string) error {
 
 // shardRoles holds a node's last known roles, by shard. The slices are nil if the views are missing or unreadable.
 type shardRoles struct {
-	ledAlone []bool // it led the shard without a backup and without a witness
-	foreign  []bool // it was neither the leader nor the backup, so any copy is a learner's or awaits being dropped
+	ledAlone []bool // the node led the shard with neither an in-sync backup nor a witness
+	foreign  []bool // the node was neither leader nor backup, so any copy here is incomplete or about to be dropped
 
-	witness      []int // the shards of which it was the witness
-	ledWitnessed []int // the shards that it led with a witness
+	witness      []int // the shards of which the node was the witness
+	ledWitnessed []int // the shards that the node led with a witness
 }
 
-// readViews reports whether the store has joined the cluster, and its node's roles.
+// readViews reports whether the store has joined the cluster, and returns the node's roles in the last saved views.
 func readViews(d dataDir, out io.Writer) (joined bool, roles shardRoles, err error) {
 	if !store.HasRaft(d.db) {
 		return false, roles, nil
@@ -245,7 +247,8 @@ func readViews(d dataDir, out io.Writer) (joined bool, roles shardRoles, err err
 	return true, rolesIn(state.Views, node, ledAlone), nil
 }
 
-// rolesIn returns a node's roles in its last views. noBackup says by shard whether it led without a backup.
+// rolesIn returns a node's roles in the views last. noBackup[s] is true if the node led shard s without an in-sync
+// backup.
 func rolesIn(last []shard.View, node int, noBackup []bool) shardRoles {
 	roles := shardRoles{ledAlone: noBackup}
 
@@ -264,9 +267,9 @@ func rolesIn(last []shard.View, node int, noBackup []bool) shardRoles {
 	return roles
 }
 
-// chooseShards returns the shards whose loss to accept. These are the named shards, which must be corrupt, or by
-// default the corrupt shards that this node led without a backup. Other corrupt shards are skipped, because their
-// readable part must not replace an intact replica on the other node.
+// chooseShards returns the shards whose loss to accept: those named in --shards, which must be corrupt, or by default
+// the corrupt shards that this node led without a backup. Other corrupt shards are skipped, because their readable data
+// must not replace an intact replica on the other node.
 func chooseShards(d dataDir, named []int, roles shardRoles) (chosen, skipped []int, err error) {
 	var corrupt []int
 	for s, mark := range d.marks {
@@ -286,7 +289,7 @@ func chooseShards(d dataDir, named []int, roles shardRoles) (chosen, skipped []i
 		}
 		if s < len(roles.foreign) && roles.foreign[s] && !d.marks[s].Accepting {
 			return nil, nil, fmt.Errorf("%w: --shards: this node is neither the leader nor the backup of shard %d, so its "+
-				"copy would never be served; start the node, and the copy is dropped", proc.ErrSettings, s)
+				"copy would never be served; start the node, which then drops the copy", proc.ErrSettings, s)
 		}
 	}
 	if len(named) > 0 {
@@ -320,8 +323,8 @@ func reportSkipped(out io.Writer, shards []int, viewsKnown bool) {
 func acceptStore(d dataDir, dryRun bool, out io.Writer) error {
 	id := d.identity
 	if dryRun {
-		fmt.Fprintf(out, "dry run: store %s of %s has not joined the cluster. It would be allowed to replace its "+
-			"predecessor; shards that had no backup would lose their last writes\n", id.Store, id.Node)
+		fmt.Fprintf(out, "dry run: store %s of %s has not joined the cluster. It would be allowed to replace the "+
+			"node's previous store; shards that had no backup would lose their last writes\n", id.Store, id.Node)
 		fmt.Fprintln(out, recoverHint)
 		return nil
 	}
@@ -334,8 +337,8 @@ func acceptStore(d dataDir, dryRun bool, out io.Writer) error {
 		return err
 	}
 
-	fmt.Fprintf(out, "store %s of %s takes the place of its predecessor when it starts, even for shards that had no "+
-		"backup\n", id.Store, id.Node)
+	fmt.Fprintf(out, "store %s of %s takes the place of the node's previous store at the next start; shards that "+
+		"had no backup lose their last writes\n", id.Store, id.Node)
 	fmt.Fprintln(out, recoverHint)
 	return nil
 }

@@ -12,8 +12,9 @@ import (
 	"tandem/shard/views"
 )
 
-// A node that joined later has no ring, so its number comes from its slot and its roles from the cluster state. It
-// leads shard 0 alone, is the backup of shard 1, and has a leftover copy of shard 2. All three are corrupt.
+// A node that was added to a running cluster has no --nodes list in its store. The command must take its number from
+// the store's identity, and its roles from the cluster state. This node leads shard 0 without a backup, is the backup
+// of shard 1, and has a leftover copy of shard 2. All three shards are corrupt.
 func TestAcceptLossOnANodeThatJoinedLater(t *testing.T) {
 	must := func(errs ...error) {
 		t.Helper()

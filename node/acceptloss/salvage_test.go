@@ -54,7 +54,7 @@ func TestUnreadableFileDoesNotHideOtherFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text[len(text)-53-20] ^= 4 // in the block before the footer, which locates the index
+	text[len(text)-53-20] ^= 4 // corrupt the block just before the file's footer; that block locates the file's index
 	if err = os.WriteFile(newest, text, 0o600); err != nil {
 		t.Fatal(err)
 	}

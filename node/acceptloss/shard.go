@@ -67,7 +67,7 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 		fmt.Fprintf(table, "%d\t%d\tepoch %d, LSN %d\t%d of 256\t%s\n", s, len(left.Users), left.Epoch, left.Last,
 			left.Unread, reason)
 		if left.Beyond > 0 {
-			fmt.Fprintf(&warnings, "shard %d has %d more users than its bucket counts say: some deleted users have "+
+			fmt.Fprintf(&warnings, "shard %d has %d more users than its stored counts record: some deleted users have "+
 				"reappeared\n", s, left.Beyond)
 		}
 	}
@@ -83,10 +83,11 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 	return nil
 }
 
-// readLeftover returns the readable part of shard s in source. If an earlier run was interrupted while replacing the
-// replica, it returns what that run saved at path instead. Such a run is recognized by the shard's corruption mark or,
-// if the marks were lost, by a replica without an epoch history. In any other case, a file at path is left over from an
-// earlier corruption.
+// readLeftover returns the data of shard s that is still readable in source.
+//
+// If an earlier run was interrupted while replacing the replica, it returns the data that this run saved at path
+// instead. The shard's corruption mark records such an interruption. If the marks were lost, a replica without an epoch
+// history is the sign of one. In any other case, a file at path is from an earlier corruption, and is ignored.
 func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftover, error) {
 	text, err := os.ReadFile(path)
 	saved := !errors.Is(err, fs.ErrNotExist)
@@ -117,15 +118,16 @@ func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftove
 	return left, nil
 }
 
-// saveLeftover durably writes left to path and records that in the shard's mark. If the command is then interrupted,
-// the node does not serve the shard, and the next run continues from the file.
+// saveLeftover durably writes the readable data, left, to path, and notes in the shard's corruption mark that the
+// replica is being replaced. If the command is then interrupted, the node does not serve the shard, and the next run
+// continues from the file.
 func saveLeftover(d dataDir, s int, left store.Leftover, path string, out io.Writer) error {
 	mark := d.marks[s]
 	if mark.Accepting {
 		return nil
 	}
 
-	if !left.Kept { // any file at path is from an earlier corruption, and must not be overwritten
+	if !left.Kept { // left did not come from path, so a file there is from an earlier corruption; keep it
 		aside := path + "." + time.Now().UTC().Format("20060102T150405.000Z")
 		if err := os.Rename(path, aside); err == nil {
 			fmt.Fprintln(out, "a file from an earlier corruption was renamed to", aside)

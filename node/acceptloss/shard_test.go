@@ -13,8 +13,8 @@ import (
 	"tandem/shard"
 )
 
-// If an earlier run had begun to replace the replica, the users that it saved to a file are used, whether the marks
-// still record the replacement or were lost. The file is never deleted without being read.
+// If an earlier run had begun to replace the replica, the next run uses the users that were saved to a file, even if
+// the corruption marks, which record that replacement, were lost. The file is never deleted without being read.
 func TestInterruptedRunResumesFromSavedFile(t *testing.T) {
 	saved := store.Leftover{Users: []shard.Record{{ID: "a", Name: "Ada", Email: "a@x", Epoch: 3, LSN: 9}}, Epoch: 3,
 		Last: 9}
@@ -26,8 +26,8 @@ func TestInterruptedRunResumesFromSavedFile(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		text      string // the saved file's content, or "" for no file
-		accepting bool   // the mark records that the replica is being replaced
-		begun     bool   // the replica has a history
+		accepting bool   // the corruption mark records that the replica is being replaced
+		begun     bool   // the replica has an epoch history
 		users     int    // how many users are recovered, or -1 for an error
 		aside     bool   // the old file is kept next to the new one
 	}{
@@ -97,9 +97,9 @@ func TestEmptyDirectoryIsRejected(t *testing.T) {
 	}
 }
 
-// If both replicas of a shard end at the same position, they count as equal and are never compared again. But the
-// readable parts of two corrupt replicas differ even if they had the same last write, so they must get different
-// positions.
+// Two replicas that end at the same log position count as equal, so neither is repaired from the other. But two corrupt
+// replicas have different readable data even if their last write was the same. Accepting the loss on both nodes must
+// therefore give them different positions.
 func TestBothNodesAcceptALossAtDifferentPositions(t *testing.T) {
 	ends := map[uint64]bool{}
 	for _, name := range []string{"db-2", "db-0"} {

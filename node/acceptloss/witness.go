@@ -10,15 +10,17 @@ import (
 	"tandem/wire/proc"
 )
 
-// suffixError rejects a shard of which this node has a suffix. Accepting its loss would leave an empty suffix, from
-// which the backup would conclude that it lacks no writes.
+// suffixError returns the error for a shard of which this node is the witness. Accepting the loss would empty the
+// stored suffix (the writes that the backup lacks), and the backup would wrongly conclude that it lacks no writes.
 func suffixError(s int) error {
 	return fmt.Errorf("%w: --shards: this node is a witness of shard %d and has no replica of it; start the node, and the "+
-		"leader continues without the lost suffix. If the leader is lost too, run accept-loss on its new store",
+		"leader continues without the witness's copy of its writes. If the leader is lost too, run accept-loss on the "+
+		"leader's new data directory",
 		proc.ErrSettings, s)
 }
 
-// checkNoSuffix returns an error if the views are unknown, and one of the shards has a suffix.
+// checkNoSuffix returns an error if this node is the witness of one of the shards. It covers the case in which the
+// views are unknown, so that only a stored suffix shows that role.
 func checkNoSuffix(d dataDir, shards []int, unreadable map[int]string, roles shardRoles) error {
 	for _, s := range shards {
 		if roles.foreign != nil || unreadable[s] != "" {
@@ -36,7 +38,8 @@ func checkNoSuffix(d dataDir, shards []int, unreadable map[int]string, roles sha
 	return nil
 }
 
-// withoutWitnessed returns the shards that reportWitnessed does not cover.
+// withoutWitnessed returns shards without those that this node led with a witness, or was the witness of.
+// reportWitnessed reports those.
 func withoutWitnessed(shards []int, roles shardRoles) []int {
 	return slices.DeleteFunc(slices.Clone(shards), func(s int) bool {
 		return slices.Contains(roles.witness, s) || slices.Contains(roles.ledWitnessed, s)
@@ -49,7 +52,7 @@ func reportWitnessed(out io.Writer, chosen, skipped []int, roles shardRoles) {
 		switch {
 		case slices.Contains(roles.witness, s):
 			fmt.Fprintf(out, "skipped shard %d: this node is only its witness. Start the node, and the leader continues "+
-				"without the lost suffix\n", s)
+				"without the witness's copy of its writes\n", s)
 		case slices.Contains(roles.ledWitnessed, s):
 			fmt.Fprintf(out, "skipped shard %d: its backup and its witness together have every acknowledged write. Start "+
 				"all nodes, and the backup takes over. If it cannot, name the shard in --shards\n", s)
@@ -58,8 +61,9 @@ func reportWitnessed(out io.Writer, chosen, skipped []int, roles shardRoles) {
 
 	for _, s := range chosen {
 		if slices.Contains(roles.ledWitnessed, s) {
-			fmt.Fprintf(out, "shard %d has a witness, whose suffix is not used: the writes in it that are unreadable here "+
-				"are lost. `node recover --dry-run` on all directories counts them, and shows whether they can be kept\n", s)
+			fmt.Fprintf(out, "shard %d has a witness, but this command does not use the witness's copy of the recent "+
+				"writes: those that are unreadable here are lost. `node recover --dry-run` on all data directories counts "+
+				"them, and shows whether they can be kept\n", s)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestWitnessedShardsAreNotAcceptedByDefault(t *testing.T) {
 
 	chosen, skipped, err = chooseShards(d, []int{1}, roles)
 	reportWitnessed(&out, chosen, skipped, roles)
-	if err != nil || !strings.Contains(out.String(), "shard 1 has a witness, whose suffix is not used") {
+	if err != nil || !strings.Contains(out.String(), "shard 1 has a witness, but this command does not use") {
 		t.Errorf("naming the led shard: got error %v and the report\n%s\nwant a warning", err, &out)
 	}
 
@@ -43,7 +43,8 @@ func TestWitnessedShardsAreNotAcceptedByDefault(t *testing.T) {
 	}
 }
 
-// Without views, only the keys show that the node is a witness.
+// The store has no saved views, so only the remaining keys of the suffix show that the node is a witness. The command
+// must still refuse the shard.
 func TestLostSuffixDoesNotBecomeEmpty(t *testing.T) {
 	for _, lostKey := range []string{store.SuffixKey, nodetest.SuffixKey(12)} {
 		dir := t.TempDir()

@@ -25,16 +25,18 @@ type command struct {
 	usage, help string
 	args        int  // number of arguments, or anyArgs
 	long        bool // the response may be large, so it occupies a slot of Wiring.LongResponses until it is written
-	// health marks a command that exposes no user data. Gateways may run it, and it works before the node has started.
+	// health is set for a read-only command that exposes no user data. Gateways may run such commands. Except for NODES
+	// and INDEX, they also work before the node has started.
 	health bool
-	// tool is set if the command changes something. With TLS only gateways may run it, and people use this tool.
+	// tool is set if the command changes something. With TLS only gateways may run such a command, so tool names the
+	// command line that an operator should use instead.
 	tool string
 	run  func(wiring *bus.Wiring, args []string) any
 }
 
 // commands are the text commands by name, except HELP. A name may have two words. The map is never modified.
 var commands = map[string]command{
-	"PING":  {usage: "PING", help: "PONG once this node is serving", health: true, run: handlePing},
+	"PING":  {usage: "PING", help: "responds PONG once this node is serving", health: true, run: handlePing},
 	"READY": {usage: "READY", help: "readiness, and any failing checks", health: true, run: handleReady},
 	"STATUS": {usage: "STATUS", help: "this node's store, readiness, Raft state, connections and request counts",
 		health: true, run: handleStatus},
@@ -54,11 +56,13 @@ var commands = map[string]command{
 		args: 1, long: true, run: handleDigest},
 	"VERIFY": {usage: "VERIFY shard", help: "compares a local replica's indexes with its users, and rebuilds a wrong one",
 		args: 1, long: true, run: handleVerify},
-	"PURGE": {usage: "PURGE id", help: "removes deleted users from this node's files; repeat the id to see progress",
-		args: 1, tool: "gateway purge", run: handlePurge},
+	"PURGE": {usage: "PURGE id", help: "erases deleted users from this node's files; choose any id, " +
+		"and repeat it to see progress",
+		args: 1, tool: "tandem purge", run: handlePurge},
 	"NODES": {usage: "NODES", help: "the cluster's nodes, and any operation that adds, drains or replaces one",
 		long: true, health: true, run: handleNodes},
-	"MOVES": {usage: "MOVES", help: "the replicas that this node is copying to another: phase, progress, why stalled",
+	"MOVES": {usage: "MOVES", help: "the replicas that this node is copying to other nodes, " +
+		"with their progress and the reason for any stall",
 		health: true, run: handleMoves},
 	"CHANGE": {usage: changeUsage, help: "changes the cluster's nodes; \"tandem nodes\" makes further checks first",
 		args: anyArgs, tool: "tandem nodes", run: handleChange},
@@ -86,8 +90,8 @@ func (e ErrorResponse) Line() string {
 	return string(text)
 }
 
-// Serve responds to the commands on a text connection, with one JSON line each, until the client stops sending.
-// isGateway limits the client to health commands and those that change something.
+// Serve responds to the commands on a text connection, with one JSON line each, until the client stops sending. If
+// isGateway is set, the client has a gateway's certificate, and may run only the commands that have health or tool set.
 func Serve(wiring *bus.Wiring, raw net.Conn, in *bufio.Reader, isGateway bool) {
 	wiring.ConnEvents <- bus.ConnEvent{Raw: raw,
 		Info: bus.ConnInfo{Remote: raw.RemoteAddr().String(), Protocol: "lines"}}
@@ -163,7 +167,8 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
 				"NODES, MOVES, CHANGE, INDEX, VERIFY, HELP"}, false
 	case c.tool != "" && wiring.Certs.On() && !isGateway:
-		return ErrorResponse{"only a certificate of the role gateway allows " + name, "the command " + c.tool}, false
+		return ErrorResponse{"only a certificate of the role gateway allows " + name,
+			"the command \"" + c.tool + "\" instead"}, false
 	case isGateway && !c.health && c.tool == "":
 		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
 			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, INDEX or PURGE, or a certificate of the role debug"}, false
@@ -187,8 +192,8 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 	case wiring.LongResponses <- struct{}{}:
 		return c.run(wiring, args), true
 	case <-timeout.C:
-		return ErrorResponse{fmt.Sprintf("%d long responses are already in progress", cap(wiring.LongResponses)),
-			"a later retry"}, false
+		return ErrorResponse{fmt.Sprintf("%d commands with large responses are already running",
+			cap(wiring.LongResponses)), "the same command again later"}, false
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 const changeUsage = "CHANGE [DRYRUN] ADD name host:port | DRAIN name | REPLACE old name host:port | " +
 	"ADDRESS name host:port | CANCEL"
 
-// proposeEvery is the time between two proposals of a change, and between two looks at the cluster state.
+// proposeEvery is how often a pending change is proposed again, and how often the cluster state is checked for it.
 const proposeEvery = 20 * time.Millisecond
 
 // change is a parsed CHANGE command. Intent.Kind is shard.NoOperation for CANCEL and ADDRESS.
@@ -26,8 +26,8 @@ type change struct {
 	dryRun, cancel bool
 }
 
-// handleChange plans a change of the cluster's nodes, and proposes it until the cluster state shows it. If another
-// change gets there first, it plans again.
+// handleChange plans a change of the cluster's nodes, and proposes it until the cluster state shows it. If a concurrent
+// change is committed first, handleChange plans again from the new state.
 func handleChange(wiring *bus.Wiring, args []string) any {
 	c, err := parseChange(args)
 	if err != nil {
@@ -68,7 +68,7 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 		}
 		if err != nil && proposed != nil && proposed.Revision == state.Topology.Revision {
 			err = nil
-			continue // the earlier proposal can still take effect
+			continue // the topology is unchanged since the last proposal, which can therefore still take effect
 		}
 		if err != nil {
 			return resize.Result{Code: resize.Refused, Error: strings.TrimPrefix(err.Error(), shard.ErrRefused.Error()+": ")}
@@ -129,13 +129,13 @@ func parseChange(args []string) (change, error) {
 	return c, proc.CheckMember(proc.Member{Name: c.Name, Address: c.Address})
 }
 
-// checkReleases returns an error if some node, or a gateway that is connected to this one, could not follow a change of
-// the nodes.
+// checkReleases returns an error if a node, or a gateway that is connected to this node, runs a release that is too old
+// to handle a change of the cluster's nodes.
 func checkReleases(wiring *bus.Wiring, state *views.State) error {
 	for node, version := range state.Speaks {
 		if state.Version < shard.ResizesSince && version < shard.ResizesSince {
-			return fmt.Errorf("%s last ran a release that cannot change nodes, or has not started yet; upgrade and start "+
-				"every node first", bus.NodeName(&wiring.Node, node))
+			return fmt.Errorf("%s last ran a release that does not support adding or removing nodes, or has not started "+
+				"yet; upgrade and start every node first", bus.NodeName(&wiring.Node, node))
 		}
 	}
 
@@ -143,8 +143,8 @@ func checkReleases(wiring *bus.Wiring, state *views.State) error {
 	wiring.ConnStats <- reply
 	conns := (<-reply).Open
 	if i := slices.IndexFunc(conns, func(c bus.ConnInfo) bool { return c.OldGateway }); i >= 0 {
-		return fmt.Errorf("the %s, connected from %s, runs a release that cannot follow a change of the nodes; upgrade "+
-			"or stop it first", conns[i].Caller, conns[i].Remote)
+		return fmt.Errorf("the %s, connected from %s, runs a release that does not support adding or removing "+
+			"nodes; upgrade or stop it first", conns[i].Caller, conns[i].Remote)
 	}
 
 	return nil

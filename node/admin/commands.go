@@ -193,7 +193,8 @@ func handleGet(wiring *bus.Wiring, args []string) any {
 
 	scanned := bus.OpenScan(&wiring.Replicas, s, bus.ScanUsers)
 	defer store.CloseScan(scanned.Scan)
-	if scanned.View.Epoch > 0 && !shard.HasRole(scanned.View, wiring.Self) { // the copy may be dropped or incomplete
+	if scanned.View.Epoch > 0 && !shard.HasRole(scanned.View, wiring.Self) {
+		// This node has lost its role, so its copy may be dropped or incomplete.
 		return ErrorResponse{movedAway, askHolders(&wiring.Node, s)}
 	}
 
@@ -357,7 +358,7 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 	}
 
 	if err == nil && meta.Last == 0 && store.Total(found) > 0 && !scanned.Leads && !scanned.View.InSync {
-		return ErrorResponse{fmt.Sprintf("shard %d is being rebuilt on this node", s), "a later retry"}
+		return ErrorResponse{fmt.Sprintf("shard %d is being rebuilt on this node", s), "the same command again later"}
 	}
 	if err == nil {
 		err = shard.CheckScan((*[256]uint64)(&meta.Counts), (*[256]uint64)(&found), 0, len(found))
@@ -426,7 +427,7 @@ func hasReplica(wiring *bus.Wiring, s int) bool {
 	return slices.Contains(holders[:], wiring.Self)
 }
 
-// movedAway is the error of a command whose replica has moved to another node while it ran.
+// movedAway is the error for a command whose replica moved to another node while the command ran.
 const movedAway = "the replica has moved to another node"
 
 // askHolders tells a client where to repeat a command about shard s.

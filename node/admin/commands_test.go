@@ -44,7 +44,8 @@ func TestGetFromCorruptReplicaReportsCorruption(t *testing.T) {
 	}
 }
 
-// A node that does not hold a shard must not report a user as missing, even while its cluster state says that it does.
+// A node that no longer has a role in a shard must not report a user as missing, even if its published cluster state is
+// outdated and still gives it a role.
 func TestGetWithoutARoleReportsNoMissingUser(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	id := nodetest.IDs(0, 1)[0]
@@ -59,7 +60,8 @@ func TestGetWithoutARoleReportsNoMissingUser(t *testing.T) {
 		t.Errorf("after a cutover: got %s, want %q", got, movedAway)
 	}
 
-	// A node that has taken over a founder's number knows the roster before it knows the views.
+	// A new node that reuses the number of an original node learns the list of nodes before it learns the views. It
+	// must not assume that it holds the original node's shards.
 	bus.AdoptRoster(&wiring.Node, shard.Roster{Revision: 5})
 	if got := fmt.Sprint(handleGet(wiring, []string{id})); !strings.Contains(got, "holds no replica of shard 0") {
 		t.Errorf("before the first cluster state: got %s, want no replica", got)

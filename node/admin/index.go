@@ -14,9 +14,9 @@ import (
 	"tandem/wire/resize"
 )
 
-// noIndexesYet is why a cluster that runs an earlier protocol version refuses to create an index.
-const noIndexesYet = "indexes need protocol 4, which becomes active ten minutes after the last node was upgraded, or " +
-	"started; the cluster still runs protocol 3"
+// noIndexesYet is the error for creating an index while the cluster's protocol version is too old for indexes.
+const noIndexesYet = "indexes need protocol 4, but the cluster still runs protocol 3; protocol 4 becomes active ten " +
+	"minutes after the last node was upgraded or started"
 
 func handleIndexList(wiring *bus.Wiring, _ []string) any {
 	report := bus.InspectViews(&wiring.Peers)
@@ -47,7 +47,8 @@ func handleIndexList(wiring *bus.Wiring, _ []string) any {
 	return list
 }
 
-// handleIndexSample measures the first users of one replica after another, until the sample is large enough.
+// handleIndexSample measures the sizes of a sample of users. It takes the first users of each local replica in turn,
+// until the sample is large enough.
 func handleIndexSample(wiring *bus.Wiring, _ []string) any {
 	var sample store.Sample
 	for _, info := range bus.InspectReplicas(&wiring.Replicas) {
@@ -72,8 +73,9 @@ func handleIndexSample(wiring *bus.Wiring, _ []string) any {
 	return response
 }
 
-// indexChanger returns the handler that enables or disables an index. It proposes that until a later cluster state
-// shows it, even if the index already seems to be as requested, because this node's state may be behind.
+// indexChanger returns the handler that enables or disables an index. The handler proposes the change until a newer
+// cluster state shows it. It does so even if the index already seems to be in the requested state, because this node's
+// copy of the cluster state may be outdated.
 func indexChanger(enable bool) func(*bus.Wiring, []string) any {
 	return func(wiring *bus.Wiring, args []string) any {
 		i, err := shard.ParseIndex(args[0])
@@ -86,7 +88,9 @@ func indexChanger(enable bool) func(*bus.Wiring, []string) any {
 		case !first.Learnt || first.Lead == 0 || bus.Drained(&wiring.Node):
 			return indexes.Result{Code: resize.Unavailable,
 				Error: wiring.Config.Name + " is not in contact with a majority of the nodes"}
-		case !enable && first.State.IndexRevision == 0: // an entry would convert the data directories for nothing
+		case !enable && first.State.IndexRevision == 0:
+			// No index has ever existed, so there is nothing to drop. Proposing the drop would needlessly convert the
+			// data directories to the format for indexes.
 			return indexes.Result{}
 		case first.State.Version < shard.IndexesSince:
 			return indexes.Result{Code: resize.Refused, Error: noIndexesYet}

@@ -16,7 +16,9 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 	if !report.Learnt {
 		return ErrorResponse{notLearnt, "the same command on another node"}
 	}
-	if bus.Drained(&wiring.Node) { // its state ends at its removal, when the operation was still running
+	if bus.Drained(&wiring.Node) {
+		// A drained node stopped receiving the cluster state when it was removed, so it would report the drain as still
+		// running.
 		return ErrorResponse{wiring.Config.Name + " has been drained and has left the cluster",
 			"the same command on another node"}
 	}
@@ -39,7 +41,8 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 	return nodes
 }
 
-// withTopology fills in the topology of a cluster whose nodes have never changed, from this node's settings.
+// withTopology returns state with a topology. A cluster whose nodes have never changed stores none, so it is then
+// derived from this node's settings.
 func withTopology(node *bus.Node, state views.State) views.State {
 	if state.Topology.Revision == 0 {
 		state.Topology = shard.FoundingTopology(node.Layout, node.Founders)
@@ -48,7 +51,8 @@ func withTopology(node *bus.Node, state views.State) views.State {
 	return state
 }
 
-// connectedNodes reports, by node number, whether a node is this one or is connected to it.
+// connectedNodes returns, by node number, whether each node is reachable: true for this node and for every node that it
+// has a data connection to.
 func connectedNodes(wiring *bus.Wiring) []bool {
 	up := make([]bool, shard.MaxNodes)
 	for node := range up {
@@ -58,7 +62,8 @@ func connectedNodes(wiring *bus.Wiring) []bool {
 	return up
 }
 
-// describeNodes describes the nodes and the operation of a cluster state. moves is the result of shard.Moves.
+// describeNodes builds the response to NODES from a cluster state: the nodes, and any running operation that adds,
+// drains or replaces one. moves is the result of shard.Moves.
 func describeNodes(state *views.State, moves []shard.Move) *resize.Nodes {
 	t := &state.Topology
 	nodes := &resize.Nodes{Revision: t.Revision, Index: state.Index}

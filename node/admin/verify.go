@@ -12,7 +12,7 @@ import (
 	"tandem/shard/index"
 )
 
-// The size of each read of VERIFY, which bounds its memory.
+// Limits on each read that VERIFY makes. They bound its memory use.
 const (
 	verifyBatch = 1024 // users or index records
 	verifyBytes = 1 << 20
@@ -22,12 +22,13 @@ const (
 type verifyResponse struct {
 	Shard    int      `json:"shard"`
 	Correct  []string `json:"correct"`
-	Building []string `json:"building"` // enabled, but not ready: correct so far, or awaiting its rebuild
+	Building []string `json:"building"` // enabled, but still being built or waiting to be rebuilt
 	Wrong    []string `json:"wrong"`
-	Faults   uint64   `json:"faults"` // indexes that were found wrong before this check, since the node started
+	Faults   uint64   `json:"faults"` // how often an index was found wrong since the node started, excluding this check
 }
 
-// handleVerify compares the indexes of a local replica with its users. Like a scrub, it has a wrong index rebuilt.
+// handleVerify compares the indexes of a local replica with its users. If an index is wrong, it triggers a rebuild, as
+// the background scrub does.
 func handleVerify(wiring *bus.Wiring, args []string) any {
 	s, err := strconv.Atoi(args[0])
 	if err != nil || !hasReplica(wiring, s) {

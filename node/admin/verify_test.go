@@ -12,7 +12,8 @@ import (
 	"tandem/shard/views"
 )
 
-// A replica rejects an index before RocksDB has that change. The test plays the replica's loop, to hold that moment.
+// After a replica has rejected a wrong index, RocksDB shows the index as complete for a while. VERIFY must not report
+// it as wrong again. The test takes the place of the replica's loop, so that RocksDB stays in that state.
 func TestVerifyReportsAWrongIndexOnce(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	wiring.State.Store(&views.State{Indexes: shard.IndexBit(shard.EmailIndex)})

@@ -59,7 +59,7 @@ func streamEvents(hub *watch.Hub, raw net.Conn, sub watch.Subscriber) error {
 	case hub.Slots <- struct{}{}:
 	default:
 		return encoder.Encode(ErrorResponse{fmt.Sprintf("%d connections are already watching", watch.MaxSubscribers),
-			"a later retry"})
+			"the same command again later"})
 	}
 	defer func() { <-hub.Slots }()
 

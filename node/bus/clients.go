@@ -48,9 +48,9 @@ type Conn struct {
 	Codec wire.Codec // for the negotiated protocol version
 	Peer  int        // number of the node that dialled, or -1 for a gateway
 	Store uint64     // Raft member id of the dialling node's store; 0 for a gateway
-	// Unconfirmed holds the identity of the dialling process. The identity is passed to the view service when the peer
-	// sends its first Raft message or lease ping, which the peer does only after it has verified that its store is not
-	// a stale copy (one restored to an earlier state).
+	// Unconfirmed holds the identity of the dialling process until the peer sends its first Raft message or lease ping.
+	// The identity is then passed to the view service. Such a message shows that the peer has verified that its store
+	// is not a stale copy (one restored to an earlier state).
 	Unconfirmed chan PeerProcess
 	Out         chan Responses
 	Slots       chan struct{} // semaphore: requests in flight
@@ -64,7 +64,7 @@ type Responses struct {
 	Message *wire.Message
 	Frames  []byte
 	Count   int
-	Sent    chan<- struct{} // optional, used for list pages: closed once the item is written to the socket
+	Sent    chan<- struct{} // optional: closed once the item is written to the socket; used mainly for list pages
 }
 
 // Deliver queues responses without blocking. If the queue is full, it closes the connection.
@@ -95,7 +95,7 @@ type ConnInfo struct {
 	Protocol string `json:"speaks"`
 	Caller   string `json:"caller,omitempty"`
 
-	OldGateway bool `json:"-"` // the caller is a gateway that cannot follow a change of the nodes
+	OldGateway bool `json:"-"` // the caller is a gateway too old to handle a change of the cluster's nodes
 }
 
 // ConnEvent reports that a connection was opened, identified or closed.
@@ -103,7 +103,7 @@ type ConnEvent struct {
 	Raw        net.Conn
 	Info       ConnInfo
 	Closed     bool
-	SlowReason string // if set, the connection is being closed for not reading its responses; gives the details
+	SlowReason string // if set, the connection is being closed because the client is not reading; has the details
 }
 
 // ConnStats lists the open connections, and counts those closed for not reading their responses.

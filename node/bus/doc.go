@@ -39,8 +39,8 @@
 //	lease loop       ReplicaLoop.Leases             replicas
 //	replicas         LeaseLoop.Notices              lease loop
 //
-// Views travel one way: from the view service to the lease loop to the replicas. The lease loop therefore knows what it
-// has promised before a replica acts on a view.
+// Views travel one way: from the view service to the lease loop to the replicas. The lease loop can therefore take the
+// leases that it has granted into account before a replica acts on a view.
 //
 // Storage:
 //

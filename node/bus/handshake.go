@@ -8,7 +8,8 @@ import (
 )
 
 // Origin identifies the cluster that this node's store belongs to. Founders has the member ids of the stores that
-// created the cluster, by node. Founders and Incarnation are empty until Known is closed, and never change afterwards.
+// created the cluster, by node. Incarnation is a UUID that distinguishes clusters of the same name. Both are empty
+// until Known is closed, and never change afterwards.
 type Origin struct {
 	Founders    []uint64
 	Incarnation [16]byte

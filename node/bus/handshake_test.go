@@ -9,7 +9,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// TestHandshakeGainsOrigin checks that learning the cluster closes Origin.Known and changes later handshakes.
+// Once a node learns which cluster it belongs to, Origin.Known is closed and its handshakes name that cluster.
 func TestHandshakeGainsOrigin(t *testing.T) {
 	members := []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}
 	wiring := NewWiring(Node{Config: config.Config{Name: "db-0"}, Layout: shard.Layout{Nodes: 3, Shards: 24},

@@ -10,15 +10,16 @@ import (
 
 const leaseQueue = 512
 
-// LeaseLoop holds the channels of the loop that runs all lease sessions.
+// LeaseLoop holds the channels of the loop that runs all lease sessions. A session exchanges leases with one neighbour.
 type LeaseLoop struct {
 	In           chan LeaseEvent      // pings and pongs (dropped when full), and reports of broken connections
-	Notices      chan []lease.Event   // the replicas' reports about their shards
+	Notices      chan []lease.Event   // reports from replicas, for example that a backup has caught up
 	Disk         chan shard.DiskState // one slot, newest wins: state of disk writes
 	Reads        chan shard.DiskState // one slot, newest wins: state of file reads
 	Commands     chan lease.EventKind // shutdown steps: lease.LeaveAsked, then lease.GoodbyeAsked
-	PeersLeaving chan chan<- []bool   // queries, by node, which neighbours are shutting down
-	Probed       chan struct{}        // disk probes have completed, in the order of their requests
+	PeersLeaving chan chan<- []bool   // queries which neighbours are shutting down; the reply is indexed by node
+	// Probed gets one value for each completed disk probe (see Storage.Probes), in the order of the requests.
+	Probed chan struct{}
 
 	// Slack is the extra time, by node, that is added to timeouts under load. The loop publishes it for the links.
 	Slack *atomic.Pointer[[shard.MaxNodes]time.Duration]

@@ -12,7 +12,8 @@ import (
 
 // Peers holds the channels of the loops that deal with other nodes. Slices are indexed by node number.
 type Peers struct {
-	Links      []atomic.Pointer[Link] // nil for this node, and until a node number is first used; then constant
+	// Links is nil for this node and for unused node numbers. Once set, a link is never replaced.
+	Links      []atomic.Pointer[Link]
 	Leases     *LeaseLoop
 	Views      *ViewService
 	Book       peer.Book
@@ -23,8 +24,8 @@ type Peers struct {
 const (
 	linkQueue   = 1 << 13
 	urgentQueue = 256
-	// CatchUpQueueSize has room for a request and a progress report from every replica, for both an old data connection
-	// and its replacement.
+	// CatchUpQueueSize is the capacity of Link.CatchUps. It has room for a request and a progress report from every
+	// replica, on both an old data connection and its replacement.
 	CatchUpQueueSize = 4 * shard.MaxShards
 )
 
@@ -41,7 +42,7 @@ type Link struct {
 	Opened      chan struct{}      // one slot: the data connection was established
 	Connected   chan struct{}      // one slot, full while the data connection is up
 	CatchUps    chan CatchUp       // requests to the catch-up loop
-	QueueDelay  chan int64         // one slot: longest recent delay of a ping behind data, in ns
+	QueueDelay  chan int64         // one slot: the longest time that a recent ping was queued behind data, in ns
 	Relays      chan Relay         // requests for shards that the peer leads
 	RelayEvents chan RelayEvent    // responses and connection changes, for the relay
 }
@@ -88,13 +89,13 @@ type Outbound struct {
 type CatchUp struct {
 	Shard    int
 	Effect   replica.Effect
-	Version  uint64   // protocol version of the stream
+	Version  uint64   // protocol version of the connection to the backup
 	Ages     []uint64 // when the request ids of the shard's recent writes expire; see replica.AgesOf
 	MaxBytes int      // size limit of the next chunk, unless a single user is larger; see shard.NextPiece
 }
 
-// Relay is a client's request that is forwarded to the peer on the given stream, because the peer leads the request's
-// shard.
+// Relay is a client's request that is forwarded to a peer, because the peer leads the request's shard. Stream is the
+// number of the data connection to use.
 type Relay struct {
 	Stream  uint64
 	Request *replica.Event
@@ -125,7 +126,7 @@ type Rejection struct {
 	Peer        string // role and name of the other side
 	Mismatch    shard.Misfit
 	Text        string
-	ByPeer      bool // the other side rejected this node
+	ByPeer      bool // the peer rejected this node, rather than the reverse
 	At          time.Time
 	LoggedAt    time.Time
 	SinceLogged int // rejections of this peer since LoggedAt
@@ -133,8 +134,9 @@ type Rejection struct {
 
 // Rejections lists the peers whose handshakes are currently being rejected, in either direction.
 type Rejections struct {
-	Reasons  map[string]string // why the handshake was rejected, by peer
-	Replaced string            // a peer's message that another store has replaced this node's store; "" if none
+	Reasons map[string]string // why the handshake was rejected, by peer
+	// Replaced is set if a peer reports that another store has replaced this node's store. It has the peer's message.
+	Replaced string
 }
 
 // RecordRejection reports a rejection without blocking. The report is dropped if the queue is full, which is harmless

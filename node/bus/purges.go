@@ -10,7 +10,7 @@ import (
 type Purges struct {
 	Requests chan PurgeRequest
 	Status   *atomic.Pointer[PurgeStatus] // published by the purge loop, so STATUS never waits for the disk
-	Retire   chan chan<- error            // tells the pruning loop to reuse no segment until the WAL is sealed
+	Retire   chan chan<- error            // tells the pruning loop to reuse no existing WAL segment's file; see SealWAL
 	Seal     chan chan<- uint64           // tells the WAL loop to close its current segment; see SealWAL
 }
 
@@ -35,7 +35,7 @@ type PurgeRequest struct {
 type PurgeReport struct {
 	State      string   `json:"state"`
 	Detail     string   `json:"detail,omitempty"`     // the current step, or why it failed
-	NotCovered []string `json:"notCovered,omitempty"` // what purges skip; it may hold deleted users
+	NotCovered []string `json:"notCovered,omitempty"` // data that purges skip, and that may contain deleted users
 }
 
 // PurgeStatus is the purge section of STATUS.

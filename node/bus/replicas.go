@@ -13,7 +13,7 @@ import (
 // Replicas holds the channels of all replica loops.
 type Replicas struct {
 	Loops   []*ReplicaLoop
-	ByShard []*ReplicaLoop // the loop that owns each shard's replica, whether or not that has a role
+	ByShard []*ReplicaLoop // the loop that owns each shard's replica; set even for shards in which the node has no role
 }
 
 const (
@@ -27,12 +27,12 @@ const (
 type ReplicaLoop struct {
 	// Leases carries views and leases from the lease sessions. The loop gives it priority over In and Requests.
 	Leases chan []*replica.Event
-	// In carries events from peers and local loops. It is always drained eventually, because the replica loop blocks
-	// only on the disk.
+	// In carries events from peers and local loops. A sender never blocks on it for good, because the replica loop
+	// waits for nothing but the disk.
 	In chan []*replica.Event
 	// Requests carries client requests. Its buffer is small, so that clients take turns when the loop is overloaded.
 	Requests   chan []*replica.Event
-	Stored     chan []StoredPosition // one slot: the latest stored LSN of each replica
+	Stored     chan []StoredPosition // one slot: the log positions stored since the loop last read this channel
 	DiskError  chan string           // one slot: why the disk rejects writes, or "" once it recovers
 	Inspect    chan chan<- []ReplicaInfo
 	Scans      chan ScanRequest
@@ -100,19 +100,20 @@ type ScanRequest struct {
 	Opened    chan<- ShardScan
 	Confirmed chan shard.Reply
 	Email     string // for ScanEmail
-	MinLSN    uint64 // LSN that RocksDB must have before the scan opens; 0 for the last stored LSN
+	MinLSN    uint64 // LSN that RocksDB must have before the scan opens; 0 means the last LSN in the WAL
 }
 
-// ScanPurpose selects how a scan is opened, and what comes with it.
+// ScanPurpose selects how a scan is opened, and which optional fields of ShardScan are set.
 type ScanPurpose uint8
 
-// The purposes. Those from ScanSnapshot on do not wait for RocksDB, because they get the newer writes in another way.
+// The purposes of a scan. ScanUsers and ScanGroup wait until RocksDB has all writes that are in the WAL. The others do
+// not wait, because their callers get the newer writes in another way.
 const (
 	ScanUsers    ScanPurpose = iota
-	ScanGroup                // reads scattered keys
-	ScanSnapshot             // comes with Window; the backup later gets the newer writes from the WAL
-	ScanBackfill             // comes with Written and CanIndex
-	ScanEmail                // reads scattered keys, and comes with Unapplied, or is empty with NoMatch
+	ScanGroup                // for the group index; reads scattered keys, so readahead is off
+	ScanSnapshot             // sets Window; the backup later gets the newer writes from the WAL
+	ScanBackfill             // for building an index; the caller uses Written and CanIndex
+	ScanEmail                // for the email index; no readahead; sets Unapplied, or NoMatch instead of opening a scan
 )
 
 // ShardScan gives read access to a shard's data as of the moment when the scan was opened.
@@ -122,14 +123,15 @@ type ShardScan struct {
 	UncertainBuckets []byte         // buckets whose entry in Counts may include writes that Scan does not show
 	Leads            bool           // this node was the shard's leader when the scan was opened
 	View             shard.View
-	Window           []replica.Chunk // request-id window; snapshots only
-	Corruption       string          // why the replica is corrupt, or empty
+	// Window has the recent writes, whose request ids identify retries. It is set only for ScanSnapshot.
+	Window     []replica.Chunk
+	Corruption string // why the replica is corrupt, or empty
 
 	Indexes   index.State
-	Unapplied [][]shard.Entry // see replica.Unapplied
+	Unapplied [][]shard.Entry // recent writes that Scan may not show; only for ScanEmail
 	NoMatch   bool            // no user has the requested email, so no iterator was opened
 	Written   uint64          // Scan has at least the writes up to this LSN
-	CanIndex  bool            // see replica.CanIndex
+	CanIndex  bool            // the replica's users may be read to build an index; see replica.CanIndex
 }
 
 // OpenScan opens a scan of a shard. The scan may include uncommitted writes, and the caller must close it.
@@ -140,14 +142,15 @@ func OpenScan(replicas *Replicas, s int, purpose ScanPurpose) ShardScan {
 	return <-opened
 }
 
-// IndexTask is a finished task, for the replica of a shard to apply.
+// IndexTask is a step of building, clearing or rejecting an index. The sender has done any reading that the step needs,
+// and the shard's replica loop applies the result.
 type IndexTask struct {
 	Shard int
 	index.Task
 }
 
-// RejectIndexes logs that some indexes of shard s are wrong, and has them rebuilt. serial is that of the index.State
-// that came with the scan.
+// RejectIndexes logs that some indexes of shard s are wrong, and triggers their rebuild. serial is
+// ShardScan.Indexes.Serial of the scan that showed the fault.
 func RejectIndexes(node *Node, replicas *Replicas, s int, serial uint64, wrong shard.IndexSet, reason string) {
 	for i, name := range shard.IndexNames {
 		if shard.HasIndex(wrong, shard.Index(i)) {
@@ -175,7 +178,8 @@ type StoredPosition struct {
 	InRocksDB       bool // the log up to LSN is in RocksDB too, not only in the WAL
 	AlreadyReported bool // an earlier report said that LSN is in the WAL; this one adds InRocksDB
 
-	Suffix store.SuffixWrite // set instead of LSN if a change of a witness's suffix was stored
+	// Suffix is set instead of LSN if this node is the shard's witness, and has stored a change to its suffix.
+	Suffix store.SuffixWrite
 }
 
 // ReplicaInfo is a loop's report on one of its replicas.
@@ -193,14 +197,16 @@ type ReplicaInfo struct {
 	Replication Replication
 }
 
-// Replication is what a replica has observed of the last change between being in sync, witnessed and alone.
+// Replication describes the last change in how a shard's writes are stored: on an in-sync backup, on a witness, or on
+// the leader alone.
 type Replication struct {
-	Since    time.Time // when this process learned of it
-	WhyAlone string    // why the shard has no witness; "" unless it is alone
+	Since    time.Time // when this process learned of the change
+	WhyAlone string    // why the shard has no witness; set only while the leader stores the writes alone
 }
 
-// InspectReplicas returns a report on every replica that has a role or data, or may turn out to have a role. That
-// includes witnesses, which have no role and never serve.
+// InspectReplicas returns a report on every replica that has a role or data. Until the node has learned the views, it
+// also reports empty replicas, which may turn out to have a role. Shards of which the node is only the witness are
+// included too, although a witness has no role and never serves.
 func InspectReplicas(replicas *Replicas) []ReplicaInfo {
 	list := []ReplicaInfo{}
 	for _, loop := range replicas.Loops {

@@ -6,8 +6,9 @@ import (
 	"tandem/shard"
 )
 
-// AdoptRoster publishes a list of nodes, unless the node already has a later one. Rosters come from the cluster state,
-// and from handshakes, because a node that was down must learn of a new Raft leader before it can follow it.
+// AdoptRoster publishes a roster (the list of the cluster's nodes), unless the node already has the same or a later
+// revision. Rosters come from the cluster state, and also from handshakes: a node that was down may not know the node
+// that now leads Raft, and cannot get the cluster state from it until it does.
 func AdoptRoster(node *Node, roster shard.Roster) {
 	for {
 		old := node.Roster.Load()
@@ -25,8 +26,8 @@ func AdoptRoster(node *Node, roster shard.Roster) {
 	}
 }
 
-// SharesRoster reports whether the roster in a peer's handshake may be adopted. The handshake must have passed
-// shard.Fits, which rejects a peer that is known to belong to another cluster.
+// SharesRoster reports whether the list of nodes in a peer's handshake may be passed to AdoptRoster. The handshake must
+// have passed shard.Fits, which rejects a peer that is known to belong to another cluster.
 func SharesRoster(theirs *shard.Greeting) bool {
 	return theirs.Role == shard.RoleNode && theirs.Incarnation != [16]byte{}
 }
@@ -40,13 +41,14 @@ func Drained(node *Node) bool {
 	return node.Self < len(state.Members) && state.Members[node.Self] == 0 && slices.Contains(state.Replaced, node.Member)
 }
 
-// KnowsHolders reports whether Holders can be used. It cannot while the node has heard of a change of the nodes, but
-// has no cluster state that shows one.
+// KnowsHolders reports whether Holders can be used. That is not the case while the node knows from a handshake that the
+// cluster's nodes have changed, but has not yet received a cluster state with that change.
 func KnowsHolders(node *Node) bool {
 	return node.Roster.Load().Revision == 0 || node.State.Load().Topology.Revision > 0
 }
 
-// Holders returns the two nodes that hold shard s, in the order of their numbers in a new cluster or else leader first.
+// Holders returns the two nodes that hold shard s. If the cluster's nodes have never changed, the shard's initial
+// leader comes first. Otherwise its current leader does.
 func Holders(node *Node, s int) [2]int {
 	state := node.State.Load()
 	if state.Topology.Revision == 0 {

@@ -12,7 +12,7 @@ import (
 // Storage holds the store and the channels of the loops that write to it.
 type Storage struct {
 	DB    store.DB
-	Marks map[int]shard.Mark // records of the replicas known to be corrupt at start-up, by shard
+	Marks map[int]shard.Mark // by shard: the records of the replicas that were known to be corrupt at start-up
 	// Lenient means that the store was opened although some of its files are unreadable. It must be reopened normally
 	// once those files are gone.
 	Lenient bool
@@ -20,29 +20,29 @@ type Storage struct {
 	// Corruption carries reports to the loop that records corrupt replicas in a file. It has room for a report from
 	// every shard, so a replica never waits for that file.
 	Corruption chan CorruptionReport
-	Disk       chan []store.Part // writes for the WAL
+	Disk       chan []store.Part // writes for the WAL; a part is one shard's share of a WAL batch
 	Fetches    chan []Fetch      // users to read from files
 
 	RocksDB       chan RocksDBWork      // WAL batches to apply to RocksDB
 	Priority      chan int              // shards whose queued writes RocksDB should apply first
 	Written       chan []StoredPosition // one slot: each shard's last position written to RocksDB
-	Flushed       chan Flush            // one slot
+	Flushed       chan Flush            // one slot: RocksDB has finished a flush
 	RocksDBFailed chan error            // one slot: a RocksDB write error; the process then stops writing
 
-	Synced         chan store.SyncNote // one slot, newest wins: the last synced batch
+	Synced         chan store.SyncNote // one slot, newest wins: identifies the last synced WAL batch
 	ClosedSegments chan Segment        // WAL segments that are complete
 
 	DiskHealth chan DiskReport
-	// Probes asks the WAL loop to test the disk by syncing an empty batch, and then to signal on the channel that was
-	// sent. It has room for a request from every lease loop.
+	// Probes asks the WAL loop to test the disk's speed by syncing an empty batch, and then to signal on the channel
+	// that was sent. It has room for a request from every lease session.
 	Probes     chan chan<- struct{}
-	PeerFaster chan struct{}         // one slot: a neighbour's disk is faster than this node's
+	PeerFaster chan struct{}         // one slot: signals that a neighbour's disk is faster than this node's
 	DiskStats  chan chan<- DiskStats // queries the write statistics
 
 	IndexUpdates chan IndexUpdate
 	IndexLookups chan IndexLookup
 	Purges       Purges
-	WALHolds     chan WALHold // parts of the WAL that repairs need
+	WALHolds     chan WALHold // tells the pruning loop which WAL segments running repairs still need
 }
 
 // Flush reports that RocksDB has flushed its memtables to files.
@@ -56,7 +56,8 @@ const (
 	RocksDBQueueSize  = 16                     // max WAL batches queued for RocksDB
 )
 
-// Fetch is a request whose user must be read from a file. DB is the replica loop's current store.
+// Fetch is a client request whose user is not in memory and must be read from a file. DB is the store handle that the
+// replica currently uses.
 type Fetch struct {
 	Event    *replica.Event
 	DB       store.DB
@@ -70,10 +71,11 @@ type RocksDBWork struct {
 	Sequence uint64       // sequence number of the batch in the WAL
 	Done     chan<- error // optional: receives the result once Batch and all queued writes are applied
 	Flush    bool
-	Pause    *RocksDBPause // if set, no other field is
+	Pause    *RocksDBPause // if set, all other fields are unset
 }
 
-// RocksDBPause asks the RocksDB loop to apply one shard's queued writes, and then to only queue further work.
+// RocksDBPause asks the RocksDB loop to apply one shard's queued writes, and then to pause. While paused, the loop
+// queues new work but writes nothing.
 type RocksDBPause struct {
 	Shard  int
 	Paused chan<- error    // receives the result of applying the shard's writes; needs a buffer of one
@@ -103,7 +105,7 @@ type CorruptionReport struct {
 	Shard   int
 	Mark    shard.Mark
 	Dropped bool
-	Done    chan<- MarksSaved // optional: receives the result once the marks are saved
+	Done    chan<- MarksSaved // optional: receives the result once the file of corrupt replicas is saved
 }
 
 // MarksSaved is the result of a CorruptionReport.
@@ -152,8 +154,8 @@ type IndexLookup struct {
 	Reply chan<- uint64
 }
 
-// DiskLoop identifies a loop whose file I/O blocks requests. The loops for pruning, sync notes and corruption marks are
-// not included: they delay a request only through the WAL loop.
+// DiskLoop identifies a loop whose file I/O can block requests. The smaller loops of package disk, such as the one that
+// prunes the WAL, are not included: they can delay a request only by delaying the WAL loop.
 type DiskLoop int
 
 const (
@@ -162,22 +164,23 @@ const (
 	NumDiskLoops
 )
 
-// DiskReport is what a disk loop tells the disk health loop: that it starts a turn (one iteration of work), that it is
-// idle (the zero Turn), or why the disk rejects writes.
+// DiskReport is a message from a disk loop to the disk health loop. It reports one of three things: the loop is
+// starting a turn (one iteration of work), the loop is idle (Turn is zero), or the disk has begun or ceased to reject
+// writes.
 type DiskReport struct {
 	Loop        DiskLoop
 	Turn        shard.DiskTurn
 	Took        int64 // duration in ns of the previous turn's write, or 0 if it wrote nothing
 	Entries     int   // number of user writes in the previous turn's write
 	Bytes       int64 // size in the WAL of the previous turn's write
-	FullChanged bool  // if set, Full (why writes are rejected) is the only valid field
+	FullChanged bool  // if set, only Full is valid: why the disk rejects writes, or "" if it accepts them again
 	Full        string
 }
 
 // DiskStats holds the statistics of disk writes since start-up.
 type DiskStats struct {
-	// Seconds has the duration of each synced WAL write, including the memtable update. Entries has the number of user
-	// writes in each.
+	// Seconds has the duration of each synced WAL write, including the hand-off to the RocksDB loop. Entries has the
+	// number of user writes in each.
 	Seconds, Entries histogram.Histogram
 	Bytes            int64
 	State            shard.DiskState

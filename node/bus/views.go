@@ -7,8 +7,8 @@ import (
 
 const raftQueue = 1 << 10 // max Raft messages queued in each direction
 
-// ViewService holds the channels of the view service. Senders never block, except on Connections and Inspect: when a
-// queue is full, Raft messages, proposals and joins are dropped, and their senders repeat them later.
+// ViewService holds the channels of the view service. Senders on In, Proposals and Entries never block: if the queue is
+// full, they drop the message and repeat it later. Senders on Connections and Inspect block, as do some on Joins.
 type ViewService struct {
 	In chan []byte // Raft messages from other nodes
 	// Proposals carries proposed view changes. The lease loop repeats them every 20 ms, and after a Raft election,
@@ -58,18 +58,20 @@ func NewViewService(initial views.Service) *ViewService {
 	return service
 }
 
-// PeerProcess describes a peer's process that has contacted this node. Member identifies the peer's store, and Start
-// the run of the process; Start is zero if only the store is being reported. Participates means that the peer has
-// verified that its store is not a stale copy: the store remembers the last run that this node knows of.
+// PeerProcess describes a peer's process that has contacted this node. Member identifies the peer's store. Start
+// identifies this run of the peer's process, and is zero if only the store is being reported. Participates means that
+// the peer has verified that its store is not a stale copy (one restored to an earlier state).
 type PeerProcess struct {
 	Member       uint64
 	Start        views.Start
 	Participates bool
 }
 
-// PeerConnection reports that a control connection is up or down. Known is the last start (process run) of this node's
-// store that the peer knows of. The view service closes Checked once it has verified that the store remembers that
-// start. If the store is a stale copy, Checked stays open.
+// PeerConnection reports that a control connection is up or down.
+//
+// Known is the last run of this node's process that the peer knows of. If this node's store has a record of that run,
+// the view service closes Checked. Otherwise the store is a stale copy (one restored to an earlier state), and Checked
+// stays open.
 type PeerConnection struct {
 	Node    int
 	Known   views.Start
@@ -80,7 +82,7 @@ type PeerConnection struct {
 // ViewsReport is the status of the view service.
 type ViewsReport struct {
 	State     views.State
-	Learnt    bool   // State includes every decision from before this process started
+	Learnt    bool   // State has caught up with everything that Raft committed before this process started
 	Member    uint64 // Raft member id of this node's store
 	Lead      uint64 // member id of the Raft leader, 0 while none is known
 	Term      uint64

@@ -33,19 +33,19 @@ type Node struct {
 	Config       config.Config
 	Layout       shard.Layout
 	Members      []proc.Member // the nodes in the settings; use Roster to look up a node number
-	Founders     []shard.Slot  // the nodes as they are until an operator first changes them
+	Founders     []shard.Slot  // the cluster's original nodes, before any were added or drained
 	Self         int           // the number of this node
 	Identity     store.Identity
 	Member       uint64          // Raft member id of this node's store
 	Start        views.Start     // identifies this run of the process
 	FormerStarts []uint64        // random ids of the earlier process runs on this store, newest first
 	Handshake    shard.Greeting  // the constant part of the handshake; the function Handshake adds the rest
-	Started      bool            // the loops are running; until then only handshakes are served
+	Started      bool            // the loops are running; until then only handshakes and status queries are served
 	Serving      chan struct{}   // closed when the loops are running
 	Stopping     chan struct{}   // closed when this node begins to stop
 	Restart      chan string     // why this process must re-execute itself
-	Fatal        chan Fatal      // one slot: why this process must exit, or set its store aside
-	Witnesses    bool            // --alone-after lets this node name witnesses
+	Fatal        chan Fatal      // one slot: why this process must exit, or replace its store with an empty one
+	Witnesses    bool            // this node may use a witness for the shards that it leads; false with --alone-after=0
 	Retention    shard.Retention // --event-retention and --event-retention-mb
 	Log          *slog.Logger
 	Output       proc.Output // where the log goes
@@ -61,13 +61,15 @@ type Node struct {
 	IndexesChanged chan struct{} // one slot: State has a new revision of the indexes
 
 	// Values that change while the node runs. Each is immutable, and is replaced as a whole.
-	Current       *atomic.Pointer[Wiring]        // the wiring for new connections
-	Origin        *atomic.Pointer[Origin]        // this store's cluster; see RecordOrigin
-	Roster        *atomic.Pointer[shard.Roster]  // the cluster's nodes; see AdoptRoster
-	State         *atomic.Pointer[views.State]   // the cluster state, which may be outdated; not for decisions
-	FailingChecks *atomic.Pointer[string]        // the readiness checks that failed at the last poll, or ""
-	EventLogs     *atomic.Pointer[[]EventLog]    // the replicas' event logs as of their last trim
-	SlowRequest   *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
+	Current *atomic.Pointer[Wiring]       // the wiring for new connections
+	Origin  *atomic.Pointer[Origin]       // this store's cluster; see RecordOrigin
+	Roster  *atomic.Pointer[shard.Roster] // the cluster's nodes; see AdoptRoster
+	// State is the cluster state. It may be outdated, so the protocol's safety must not depend on it.
+	State         *atomic.Pointer[views.State]
+	FailingChecks *atomic.Pointer[string] // the readiness checks that failed at the last poll, or ""
+	// EventLogs has the size and age of each replica's event log, as of its last trim.
+	EventLogs   *atomic.Pointer[[]EventLog]
+	SlowRequest *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
 }
 
 // EventLog describes the event log of a replica.
@@ -78,7 +80,7 @@ type EventLog struct {
 }
 
 // Fatal describes why this process must stop: its binary is incompatible with the cluster, or its store is a stale copy
-// that must be replaced.
+// (one restored to an earlier state) and must be replaced.
 type Fatal struct {
 	Incompatible, StaleCopy error
 }

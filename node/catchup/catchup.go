@@ -25,7 +25,7 @@ type session struct {
 	snapshots []snapshot             // by shard
 	reader    chan walreader.Request // nil while the WAL reader is closed
 
-	stream        uint64 // the stream on which the last chunk was sent
+	stream        uint64 // number of the data connection on which the last chunk was sent
 	lastSentAt    int64  // when the last chunk was sent, in ns on the node's clock
 	lastBytes     int
 	maxChunkBytes int // size limit of the next chunk
@@ -130,7 +130,8 @@ func handleRequest(node *bus.Node, storage *bus.Storage, c session, request bus.
 	s := request.Shard
 	fx := &request.Effect
 
-	if fx.Kind != replica.FeedNext { // every other kind of request replaces the shard's previous request
+	// FeedNext continues a snapshot; any other kind replaces the shard's previous request.
+	if fx.Kind != replica.FeedNext {
 		if scan := c.snapshots[s].scan; scan != nil {
 			store.CloseScan(*scan)
 		}
@@ -184,13 +185,15 @@ func adjustChunkSize(c session, link *bus.Link, stream uint64) session {
 	return c
 }
 
-// renewHold tells the pruning loop which part of the WAL the catch-ups need.
+// renewHold tells the pruning loop which WAL segments to keep for the running catch-ups. Such a hold expires after
+// shard.HoldFor, so it must be renewed.
 func renewHold(storage *bus.Storage, c session, peer int, now int64) {
 	hold := shard.LogHold{After: math.MaxUint64, Since: math.MaxInt64, Until: now + shard.HoldFor}
 
 	for s, request := range c.requests {
 		switch {
-		case c.snapshots[s].scan != nil: // the scan may lack the writes just before openedAt, so keep those too
+		case c.snapshots[s].scan != nil:
+			// The scan may lack the writes just before openedAt, so the WAL must keep those too.
 			hold.Since = min(hold.Since, c.snapshots[s].openedAt-shard.KeepLogFor)
 		case request.Effect.Kind == replica.Feed:
 			reply := make(chan uint64, 1)

@@ -16,7 +16,7 @@ const (
 	maxChunkUsers    = 1000
 	maxChunkEvents   = 1000
 	maxHistoryEpochs = 4000 // max epochs in a snapshot's history; older epochs are left out
-	maxWindowEntries = 256  // max entries of the request-id window in one frame
+	maxWindowEntries = 256  // max recent writes (the request-id window) in one frame
 )
 
 // snapshot is the progress of sending a whole shard to its backup.
@@ -33,9 +33,11 @@ type snapshot struct {
 	ends      []*wire.Message // closing frames still to be sent; nil until all users and events are sent
 }
 
-// openSnapshot asks the replica's loop to open a scan. It is called only when the first chunk is due. If the scan were
-// opened when the snapshot is requested, the WAL could drop the writes that follow the scan while the snapshot waits
-// for its turn (rule R17). The result has no scan if the epoch has changed or the replica is corrupt.
+// openSnapshot asks the replica's loop to open a scan. The result has no scan if the epoch has changed or the replica
+// is corrupt.
+//
+// It is called only when the first chunk is due, not when the snapshot is requested. The backup needs all writes that
+// follow the scan, and the WAL could drop them while the snapshot waits behind those of other shards (rule R17).
 func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
 	opened := make(chan bus.ShardScan, 1)
 	loops.ByShard[request.Shard].Scans <- bus.ScanRequest{Shard: request.Shard, Purpose: bus.ScanSnapshot, Opened: opened}
@@ -66,9 +68,9 @@ func reportSnapshotError(node *bus.Node, loops *bus.Replicas, request bus.CatchU
 	time.AfterFunc(bus.DiskRetryInterval, func() { inbox <- failed })
 }
 
-// sendSnapshotChunk sends a chunk of users or else of events, and returns its size in bytes. When neither is left, each
-// further call sends one of the closing frames: the users' digest, the request ids and the epoch history. The last call
-// reports the snapshot's LSN to the replica.
+// sendSnapshotChunk sends the next chunk of a snapshot, and returns its size in bytes. Users are sent first, then the
+// event log, and then one closing frame per call. The closing frames carry the users' checksum, the recent request ids
+// and the epoch history. The last call reports the snapshot's LSN to the replica.
 func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, request bus.CatchUp, snap snapshot,
 	users []shard.Record, events []shard.Entry) (snapshot, int) {
 	last := snap.cursor.Last
@@ -89,7 +91,8 @@ func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, requ
 		}
 		snap.digest = shard.AddDigests(snap.digest, shard.DigestOf(users))
 
-		if request.Effect.To > 0 { // the snapshot is for a learner, whose progress MOVES reports
+		if request.Effect.To > 0 {
+			// The replica is being moved to a new node, and the command MOVES reports its progress.
 			progress := outcome(request, replica.FeedProgress, 0)
 			progress[0].Digest = snap.digest
 			loops.ByShard[request.Shard].In <- progress

@@ -10,8 +10,8 @@ import (
 	"tandem/wire"
 )
 
-// The end of a snapshot carries the whole request-id window, split into frames within the size limit. Only the last
-// frame has the log position.
+// The end of a snapshot carries the request ids of all recent writes, split into frames within the size limit. Only the
+// last frame has the log position.
 func TestEndFramesFit(t *testing.T) {
 	window := make([]shard.Entry, 3000)
 	for i := range window {

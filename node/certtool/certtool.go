@@ -38,7 +38,8 @@ type issueFlags struct {
 	Owner string `help:"Owner of the issued key and certificate files; changing the owner requires root." placeholder:"UID:GID"`
 }
 
-// Directory names for the CA and for the REST API's certificate. No process or person may have these names.
+// Directory names for the CA and for the REST API's certificate. They are reserved, because every other certificate's
+// directory is named after its process or person.
 const (
 	caDirName   = "authority"
 	restDirName = "rest"

@@ -111,8 +111,8 @@ func TestFormerFlagNamesStillWork(t *testing.T) {
 	}
 }
 
-// Two processes that are one renewal step apart trust each other. After the last step, a certificate from the old CA is
-// no longer trusted.
+// Replacing the CA takes several steps. Two processes that are one step apart trust each other. After the last step, a
+// certificate from the old CA is no longer trusted.
 func TestRenewingInSteps(t *testing.T) {
 	_, dir := madeCerts(t)
 	read := func(name, file string) []byte {

@@ -28,21 +28,21 @@ type Config struct {
 	Cluster           string           `help:"Name of the cluster; saved in the data directory and checked on every connection." default:"tandem"`
 	Shards            int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
 	Indexes           string           `help:"Indexes that a new cluster starts with: email, group or both, comma-separated; the same on every node. An existing cluster ignores this; use \"tandem index\" there." placeholder:"email,group" sep:","`
-	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB; 0 means a sixteenth of the memory, from 128 to 512. The caches of recently used users take up to a quarter of this setting in addition, or 32 MiB with 0." default:"0"`
+	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB; 0 means a sixteenth of the available memory, but at least 128 and at most 512 MiB. Separate caches of recently used users take up to a quarter of this value on top, or 32 MiB if it is 0." default:"0"`
 	TableKB           uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
-	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max WAL to retain for a peer that is down, in MiB. The last few seconds are always retained." default:"1024"`
+	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max size of the WAL that is retained so that a node that is down can catch up, in MiB. The last few seconds are always retained." default:"1024"`
 	PurgeWithin       time.Duration    `name:"purge-within" help:"How long a deleted user's name and email may stay in this node's files; 0 for no limit." default:"24h"`
-	EventRetention    string           `name:"event-retention" help:"How long to keep every write for the change feed, such as 24h, or \"forever\". Deleted users stay in these events, whatever --purge-within says. With 0 the feed reaches back 10 s, and a start deletes the stored events." default:"0" placeholder:"DURATION"`
+	EventRetention    string           `name:"event-retention" help:"How long to keep every write for the change feed, such as 24h, or \"forever\". Deleted users stay in these events, regardless of --purge-within. With 0, the feed reaches back only 10 s, and the node deletes any stored events when it starts." default:"0" placeholder:"DURATION"`
 	EventRetentionMB  uint64           `name:"event-retention-mb" help:"Max size of the events that this node keeps, in MiB; beyond it, the oldest are deleted early. 0 for no limit." default:"0"`
 	RepairMB          uint64           `name:"repair-mb" help:"Rate limit for repairing one node, in MiB per second. Client requests have priority over repairs. A repair exceeds the limit if new writes would otherwise outpace it." default:"16"`
 	ScrubEvery        time.Duration    `name:"scrub-every" help:"How often the two replicas of each shard are read and compared; with 0 only their user counts are compared." default:"24h"`
-	ScrubMB           uint64           `name:"scrub-mb" help:"Max rate at which the scrubber reads a shard, in MiB per second." default:"8"`
+	ScrubMB           uint64           `name:"scrub-mb" help:"Max rate at which a shard is read to compare its replicas (see --scrub-every), in MiB per second." default:"8"`
 	Lease             time.Duration    `help:"How long a lease is valid after it was requested. Must be shorter than --grace by more than the clock drift." default:"100ms"`
-	Grace             time.Duration    `help:"How long a node honours a lease that it granted, by not acting without the other replica; at most 10s." default:"120ms"`
+	Grace             time.Duration    `help:"How long a node waits, after granting a lease to a shard's other replica, before it may serve the shard without that replica; at most 10s." default:"120ms"`
 	PeerTimeout       time.Duration    `aliases:"silent" help:"How long a leader waits for its backup to respond. If a backup takes this long to store a write and the leader's disk is faster, the leader soon continues without it." default:"80ms"`
-	SlowDisk          time.Duration    `name:"slow-disk" help:"Latency above which the disk counts as slow. After a slow write the node suspends its leases, if a neighbour's disk is faster; after a slow read it hands its shards over." default:"70ms"`
-	AloneAfter        string           `name:"alone-after" help:"How long a leader without its backup waits for a witness, a third node that stores the writes meanwhile, before it continues on one disk. \"never\" waits without limit; 0 uses no witness." default:"1s"`
-	WitnessMB         uint64           `name:"witness-mb" help:"Max size of the writes that this node stores as a witness, in MiB. Beyond it, the shard with the most continues on one disk." default:"1024"`
+	SlowDisk          time.Duration    `name:"slow-disk" help:"Latency above which the disk counts as slow. After a slow write, the node suspends its leases so that its neighbours take over, provided that a neighbour's disk is faster. After a slow read, it hands over the shards that it leads." default:"70ms"`
+	AloneAfter        string           `name:"alone-after" help:"How long a leader that has lost its backup waits for a witness before it stores writes on its own disk only. A witness is a third node that stores the writes until the backup is back. \"never\" waits without limit; 0 uses no witness." default:"1s"`
+	WitnessMB         uint64           `name:"witness-mb" help:"Max size of the writes that this node stores as a witness, in MiB. Beyond it, the node stops being the witness of the shard that takes the most space, whose leader then stores writes on its own disk only." default:"1024"`
 	HandoverTimeout   time.Duration    `aliases:"leave-for" help:"How long a stopping node may take to hand over the shards that it leads." default:"20s"`
 	Loops             int              `help:"Number of event loops for the replicas; 0 means one for every two CPUs." default:"0"`
 	MaxConnections    int              `name:"max-connections" help:"Max open connections; further ones wait to be accepted." default:"16384"`
@@ -71,7 +71,7 @@ const (
 	// maxMB limits the size settings: 1 TiB.
 	maxMB = 1 << 20
 
-	// maxRetentionMB is higher, because events may fill any disk.
+	// maxRetentionMB limits --event-retention-mb. It exceeds maxMB, because the event log may fill a disk of any size.
 	maxRetentionMB = 1 << 30
 )
 
@@ -148,7 +148,7 @@ func Check(c Config) ([]proc.Member, int, error) {
 	return members, self, nil
 }
 
-// withJoiner returns the nodes in --join, followed by the joining node without an address.
+// withJoiner returns the nodes in --join, followed by this node, which gets no address.
 func withJoiner(seeds []proc.Member, name string) ([]proc.Member, error) {
 	seeds = slices.DeleteFunc(seeds, func(m proc.Member) bool { return m.Name == name })
 	if len(seeds) == 0 || len(seeds) >= shard.MaxNodes {
@@ -159,7 +159,8 @@ func withJoiner(seeds []proc.Member, name string) ([]proc.Member, error) {
 	return append(seeds, proc.Member{Name: name}), nil
 }
 
-// LayoutOf returns the layout that the settings describe. A node that joins assumes the smallest cluster.
+// LayoutOf returns the numbers of nodes and shards that the settings describe. A node with --join does not know the
+// number of nodes yet, so it assumes the minimum.
 func LayoutOf(c Config, members []proc.Member) shard.Layout {
 	if c.Join != "" {
 		return shard.Layout{Nodes: shard.MinNodes, Shards: c.Shards}
@@ -168,7 +169,7 @@ func LayoutOf(c Config, members []proc.Member) shard.Layout {
 	return shard.Layout{Nodes: len(members), Shards: c.Shards}
 }
 
-// MaxReplicas returns how many replicas a node can come to hold: its share in the smallest cluster.
+// MaxReplicas returns the most replicas that a node can ever hold, which is its share in a cluster of the minimum size.
 func MaxReplicas(c *Config) int { return (2*c.Shards + shard.MinNodes - 1) / shard.MinNodes }
 
 // LoopCount returns how many loops share the node's replicas. The default is half of GOMAXPROCS, which respects a
@@ -177,8 +178,8 @@ func LoopCount(c *Config) int {
 	return cmp.Or(c.Loops, max(1, runtime.GOMAXPROCS(0)/2))
 }
 
-// minPurgeWithin is the shortest --purge-within that a node can meet. The schedule allows an eighth of that time for
-// the purge itself, which takes more than 20 s.
+// minPurgeWithin is the shortest --purge-within that a node can meet. A purge takes more than 20 s, and may be started
+// when only an eighth of --purge-within remains.
 const minPurgeWithin = 5 * time.Minute
 
 // checkPurgeWithin rejects a --purge-within that is too short for a node to meet.
@@ -190,7 +191,7 @@ func checkPurgeWithin(limit time.Duration) error {
 	return nil
 }
 
-// minAloneAfter is the shortest --alone-after. With less, one lost ping would end a witness's naming.
+// minAloneAfter is the shortest --alone-after. With less, a single lost ping would make a leader give up its witness.
 const minAloneAfter = 200 * time.Millisecond
 
 // parseAloneAfter returns the value of --alone-after in ns.
@@ -199,7 +200,8 @@ func parseAloneAfter(text string) (int64, error) {
 		return math.MaxInt64, nil
 	}
 
-	d, err := time.ParseDuration(cmp.Or(text, "1s")) // an empty variable must not turn witnesses off
+	// An empty environment variable means the default, not "no witnesses".
+	d, err := time.ParseDuration(cmp.Or(text, "1s"))
 	if err != nil || d != 0 && d < minAloneAfter {
 		return 0, fmt.Errorf("%w: --alone-after: expected 0, never, or a duration of at least %v, found %q",
 			proc.ErrSettings, minAloneAfter, text)
@@ -237,7 +239,7 @@ func StoreOptions(c Config) store.Options {
 	return store.Options{Data: c.Data, Shards: c.Shards, CacheMB: cacheMB, TableKB: c.TableKB}
 }
 
-// The range of the block cache's default size. With the maximum, three nodes cache ten million users.
+// Bounds on the block cache's default size. With the maximum, a cluster of three nodes can cache ten million users.
 const (
 	minDefaultCacheMB = 128
 	maxDefaultCacheMB = 512
@@ -248,8 +250,9 @@ func BlockCacheMB(setting uint64, memory int64) uint64 {
 	return cmp.Or(setting, min(max(uint64(memory>>20)/16, minDefaultCacheMB), maxDefaultCacheMB))
 }
 
-// RowCacheSize returns the number of rows that each of the node's replicas may cache. Together they use at most a
-// quarter of --cache-mb. They do not grow with its default, because the garbage collector must visit every row.
+// RowCacheSize returns how many users each of the node's replicas may keep in its row cache. Together the row caches
+// use at most a quarter of --cache-mb. If that flag is 0, they get a fixed size instead of growing with the machine's
+// memory, because the garbage collector must visit every cached user.
 func RowCacheSize(c *Config, shards int) int {
 	return min(int(cmp.Or(c.CacheMB, minDefaultCacheMB)<<20/4)/shards/replica.RowBytes, 1<<20)
 }
@@ -267,7 +270,9 @@ func LeaseTiming(c Config) lease.Timing {
 	t.Lease = int64(c.Lease)
 	t.Grace = int64(c.Grace)
 	t.Silent = int64(c.PeerTimeout)
-	if aloneAfter > 0 { // a witness is found silent only after --peer-timeout, and then needs time for a new epoch
+	// Allow at least twice --peer-timeout: detecting an unresponsive witness takes one timeout, and the view change
+	// that follows needs time too.
+	if aloneAfter > 0 {
 		t.AloneAfter = max(aloneAfter, 2*t.Silent)
 	}
 	return t

@@ -16,7 +16,7 @@ const flushMarker = -1
 
 // backlog holds the writes that are in the WAL but not yet in RocksDB, grouped by shard.
 type backlog struct {
-	shards          map[int]shardBacklog // Raft's parts are under shard.RaftShard
+	shards          map[int]shardBacklog // by shard; Raft's writes are under shard.RaftShard
 	bytes           int
 	due             []int // queue of shards to write to RocksDB
 	priority        []int // queue of shards to write early, because a scan is waiting for their writes
@@ -30,10 +30,11 @@ type shardBacklog struct {
 	sequence uint64 // sequence number of the WAL batch that contains the last of the parts
 }
 
-// addParts adds the parts of a batch to the backlog.
+// addParts adds a WAL batch to the backlog. Each part of the batch holds the writes of one shard, or of Raft.
 func addParts(b backlog, work bus.RocksDBWork) backlog {
 	for _, part := range work.Parts {
-		if part.Wiped && len(part.Bytes) == 0 { // a completed drop
+		if part.Wiped && len(part.Bytes) == 0 {
+			// The part stands for a replica that was already dropped, so there is nothing to write.
 			continue
 		}
 
@@ -68,7 +69,8 @@ func allDue(b backlog) []int {
 	return b.due
 }
 
-// dueInTurn returns the queue b.due, extended by the shards with a backlog whose turn it is.
+// dueInTurn returns the queue b.due, extended by the shards that have a backlog and are scheduled for the given turn of
+// the rotation; see backlogTurns.
 func dueInTurn(b backlog, turn int) []int {
 	for s := range b.shards {
 		if s%backlogTurns == turn && !slices.Contains(b.due, s) {
@@ -80,8 +82,8 @@ func dueInTurn(b backlog, turn int) []int {
 }
 
 // takeNext removes the next shard to write from the backlog, alternating between the priority queue and the due queue.
-// The priority queue gets its turn only if inputEmpty is true: otherwise the writes that a scan waits for may still be
-// in the RocksDB loop's input channel.
+// inputEmpty tells whether the RocksDB loop's input channel is empty. If it is not, the due queue goes first, because
+// the writes that a scan waits for may still be in that channel.
 func takeNext(b backlog, inputEmpty bool) (rest backlog, s int, taken shardBacklog) {
 	b.lastWasPriority = len(b.due) == 0 || inputEmpty && len(b.priority) > 0 && !b.lastWasPriority
 	if b.lastWasPriority {

@@ -8,7 +8,7 @@ import (
 	"tandem/node/store"
 )
 
-// One round of turns writes every backlog, Raft's too, and no turn takes more than its share.
+// One full rotation writes every backlog, including Raft's, and the shards are spread evenly over its turns.
 func TestShardsTakeTurns(t *testing.T) {
 	parts := []store.Part{{Raft: true, Bytes: []byte{1}}}
 	for s := range 2 * backlogTurns {

@@ -8,7 +8,8 @@ import (
 	"tandem/node/store"
 )
 
-// RunCorruptionMarks owns the marks of corrupt replicas and saves every change, so that they survive a restart.
+// RunCorruptionMarks owns the corruption marks, which record the replicas that are known to be corrupt. It saves every
+// change to a file, so that the marks survive a restart.
 func RunCorruptionMarks(node *bus.Node, storage *bus.Storage) {
 	marks := maps.Clone(storage.Marks)
 
@@ -24,7 +25,7 @@ func RunCorruptionMarks(node *bus.Node, storage *bus.Storage) {
 		if report.Dropped && wasMarked || !report.Dropped && isNew {
 			err := store.SaveMarks(storage.DB, node.Config.Data, marks)
 			for err != nil {
-				node.Log.Error("saving the corruption marks failed; retrying", "shard", report.Shard, "error", err)
+				node.Log.Error("cannot save the list of corrupt shards; retrying", "shard", report.Shard, "error", err)
 				time.Sleep(bus.DiskRetryInterval)
 				err = store.SaveMarks(storage.DB, node.Config.Data, marks)
 			}
@@ -36,8 +37,8 @@ func RunCorruptionMarks(node *bus.Node, storage *bus.Storage) {
 	}
 }
 
-// clearMark removes the corruption mark of a dropped replica, if it has one. When the last mark is removed, compactions
-// are enabled again.
+// clearMark removes the corruption mark of a dropped replica, if it has one. Compactions are disabled while any replica
+// is marked as corrupt, so removing the last mark enables them again.
 func clearMark(node *bus.Node, storage *bus.Storage, s int) error {
 	done := make(chan bus.MarksSaved, 1)
 	storage.Corruption <- bus.CorruptionReport{Shard: s, Dropped: true, Done: done}

@@ -8,21 +8,23 @@ import (
 	"tandem/node/store"
 )
 
-// releasePatience is how long a dropped replica's files may wait for a garbage collection before one is forced.
-const releasePatience = time.Second
+// forceGCAfter is how long to wait before forcing a garbage collection after a replica is dropped. The replica's
+// files are deleted only once Go has collected the handle of its old column family.
+const forceGCAfter = time.Second
 
-// drop is the WAL loop's state while a shard gets a new column family. That takes tens of milliseconds, so dropReplica
-// does it on another goroutine, and the loop defers only the parts that depend on it.
+// drop is the WAL loop's state while a shard's column family is replaced with an empty one. That takes tens of
+// milliseconds, so dropReplica does it on another goroutine. Meanwhile the loop defers only those parts (per-shard
+// writes) that depend on the replacement.
 type drop struct {
 	deferred []store.Part // in order of arrival; the first is the one that needs the new column family
 	done     chan error   // receives the result of dropReplica; nil until that has been started
 }
 
-// deferParts moves the parts that must wait for a drop from group to d, and returns the others. Those are addressed to
-// their shards' current column families.
+// deferParts moves the parts that must wait for a new column family from group to d. It returns the other parts, each
+// addressed to its shard's current column family. A shard's parts stay in order.
 //
-// A part with AtOnce waits for any shard's drop, because RocksDB accepts no writes meanwhile. A shard's parts stay in
-// order.
+// A part with AtOnce must reach RocksDB before it counts as stored. It is deferred during any shard's drop, because
+// RocksDB accepts no writes until the drop is over.
 func deferParts(db store.DB, d drop, group []store.Part) (drop, []store.Part) {
 	ready := group[:0]
 
@@ -44,8 +46,8 @@ func deferParts(db store.DB, d drop, group []store.Part) (drop, []store.Part) {
 	return d, ready
 }
 
-// resumeParts returns the deferred parts of a completed drop. The part that asked for the drop has nothing left to
-// write to RocksDB, and only remains to be reported in order.
+// resumeParts returns the deferred parts after a drop has completed. If the first part requested the drop, that request
+// is cleared. The part stays in the list, so that the drop is reported to the replica in order with its other writes.
 func resumeParts(d drop) []store.Part {
 	if first := &d.deferred[0]; first.Renewed {
 		first.Renewed = false
@@ -58,7 +60,8 @@ func resumeParts(d drop) []store.Part {
 // dropReplica gives shard s an empty column family, removes its corruption mark, and sends the result to done. It then
 // waits until the old column family is released. It runs as a goroutine.
 func dropReplica(node *bus.Node, storage *bus.Storage, s int, done chan<- error) {
-	// Pause the RocksDB loop. It would otherwise block in its next write, and the WAL loop soon after it.
+	// Pause the RocksDB loop, so that it keeps queueing work. Otherwise it would block in its next write until the
+	// column family is replaced, and the WAL loop would soon block on its full queue.
 	paused := make(chan error, 1)
 	resume := make(chan struct{})
 	storage.RocksDB <- bus.RocksDBWork{Pause: &bus.RocksDBPause{Shard: s, Paused: paused, Resume: resume}}
@@ -76,6 +79,6 @@ func dropReplica(node *bus.Node, storage *bus.Storage, s int, done chan<- error)
 	done <- err
 
 	if err == nil {
-		store.AwaitRelease(released, releasePatience)
+		store.AwaitRelease(released, forceGCAfter)
 	}
 }

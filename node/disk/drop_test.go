@@ -72,7 +72,8 @@ func hasWrite(t *testing.T, db store.DB, s int, lsn uint64) bool {
 	return value != nil
 }
 
-// The test holds up the drop by not saving the corruption marks.
+// A drop must not block the writes of other shards. The test stalls the drop by not running RunCorruptionMarks, which
+// the drop waits for.
 func TestOtherShardsAreWrittenDuringADrop(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 2, 3)
 	stored := startDisk(t, w)
@@ -100,7 +101,8 @@ func TestOtherShardsAreWrittenDuringADrop(t *testing.T) {
 	}
 }
 
-// These parts are serialized for column family 0, in which a wipe would delete the store's identity.
+// A shard without a column family encodes its parts for family 0, where a wipe would delete the store's identity. The
+// WAL loop must create the shard's family and redirect the parts to it.
 func TestFirstPartCreatesTheFamily(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	stored := startDisk(t, w)

@@ -27,9 +27,10 @@ func awaitSpace(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage) {
 	publishDiskError(replicas, storage, "")
 }
 
-// restartAfterFailure runs in place of the WAL loop after a failed write. The WAL must not be written again, because
-// any part of the failed write may be on disk. None of that write was acknowledged. Reads continue. Once the disk
-// accepts writes again, the process restarts in place and replays the WAL. synced is the last batch that was committed.
+// restartAfterFailure runs in place of the WAL loop after a failed write. Nothing more may be appended to the WAL,
+// because an unknown portion of the failed write may be on disk. None of that write was acknowledged, and reads
+// continue. Once the disk accepts writes again, the process re-executes itself and replays the WAL. synced identifies
+// the last batch that was committed.
 func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, db store.DB,
 	synced store.SyncNote, cause error) {
 	node.Log.Error("a write failed; serving only reads until the disk accepts writes again, then restarting",

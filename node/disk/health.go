@@ -88,8 +88,8 @@ func RunHealth(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 	}
 }
 
-// beginTurn tells RunHealth that a loop starts a turn of work, which lasts until the loop's next report. It returns the
-// current time. blocking tells whether a request is already waiting for this turn.
+// beginTurn tells RunHealth that a loop starts a turn (one iteration of work), which lasts until the loop's next
+// report. blocking tells whether a request is already waiting for this work. It returns the current time.
 func beginTurn(storage *bus.Storage, loop bus.DiskLoop, blocking bool) int64 {
 	turn := shard.DiskTurn{Began: proc.Clock()}
 	if blocking {

@@ -25,8 +25,8 @@ func monitoredWiring(t *testing.T) (*bus.Wiring, <-chan shard.DiskState) {
 	return w, w.Leases.Disk
 }
 
-// expectStalledOnlyAfter checks, while a loop hangs in background work, that the disk counts as healthy until a request
-// arrives, and as stalled from then on.
+// expectStalledOnlyAfter is called while a loop hangs in background work. It checks that the disk counts as healthy
+// until request is called, and as stalled from then on.
 func expectStalledOnlyAfter(t *testing.T, states <-chan shard.DiskState, request func()) {
 	t.Helper()
 	select {
@@ -71,13 +71,14 @@ func TestHungDiskSuspendsLeasesOnlyIfANeighbourIsFaster(t *testing.T) {
 	}
 }
 
-// The WAL loop is timed outside writes too: here it hangs in the turn that starts a segment on an idle node.
+// A hang of the WAL loop is detected outside writes too. Here the loop hangs while it starts a new segment on an idle
+// node.
 func TestHangInIdleRotationIsDetected(t *testing.T) {
 	w, states := monitoredWiring(t)
 	part := store.RaftPart(store.RaftFamilyID(w.DB), nil, nil)
 	l := nodetest.Store(t, w, nodetest.BeginWAL(t, w), part)
 
-	w.ClosedSegments = make(chan bus.Segment) // nobody receives, so the turn never ends
+	w.ClosedSegments = make(chan bus.Segment) // nobody receives, so the WAL loop blocks
 	w.Flushed <- bus.Flush{Sequence: 1}
 	go RunWAL(&w.Node, &w.Replicas, &w.Storage, l)
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
@@ -96,7 +97,7 @@ func TestHangInRocksDBLoopIsDetected(t *testing.T) {
 	w, states := monitoredWiring(t)
 	w.RocksDB = make(chan bus.RocksDBWork)
 	go RunRocksDB(&w.Storage)
-	w.RocksDB <- bus.RocksDBWork{Done: make(chan error)} // nobody receives, so the turn never ends
+	w.RocksDB <- bus.RocksDBWork{Done: make(chan error)} // nobody receives, so the RocksDB loop blocks
 
 	expectStalledOnlyAfter(t, states, func() { bus.PrioritizeShard(&w.Storage, 0) })
 }

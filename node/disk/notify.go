@@ -9,8 +9,8 @@ import (
 
 // storedPositions returns the log position that each shard has reached with a committed group of writes.
 //
-// A chunk of a snapshot has no LSN, but still gets a position, because its sender waits for the acknowledgement
-// (shard.RepairWindow).
+// A chunk of a snapshot has no LSN, but still gets a position, because the leader sends the next chunk only after this
+// one is reported as stored (see shard.RepairWindow).
 func storedPositions(group []store.Part) []bus.StoredPosition {
 	inRocksDB := needsRocksDB(group)
 
@@ -66,12 +66,13 @@ func notifyWaiters(group []store.Part) {
 	for i := range group {
 		select {
 		case group[i].Done <- struct{}{}:
-		default: // Done is nil: only Raft's parts and probes have a waiter
+		default: // Done is nil: only Raft's writes and disk probes have a waiter
 		}
 	}
 }
 
-// publishSynced passes the last synced batch to RunSyncNotes, replacing any note that is still waiting in the channel.
+// publishSynced tells RunSyncNotes which batch was synced last, replacing any value that is still waiting in the
+// channel.
 func publishSynced(storage *bus.Storage, note store.SyncNote) {
 	select {
 	case <-storage.Synced:

@@ -12,17 +12,18 @@ import (
 
 const (
 	pruneInterval = time.Second
-	keepSpareFor  = int64(10 * time.Second) // how long a spare file is kept after the last new segment, in ns
+	// keepSpareFor is how long a pruned file is kept for reuse after the last segment was started, in ns.
+	keepSpareFor = int64(10 * time.Second)
 )
 
 // RunPruning removes the WAL segments that are no longer needed (shard.PruneLog), oldest first. While new segments are
-// started often, it keeps the file of one pruned segment as the spare, for reuse as the next segment. The parameter
-// segments lists the segments found at start-up.
+// started often, it keeps the file of one pruned segment, called the spare, for reuse as the next segment. The
+// parameter segments lists the segments found at start-up.
 //
-// A reused file keeps old batches until they are overwritten. A purge, which erases deleted data from disk, therefore
-// drops the spare and retires all closed segments: their files are never reused. Segments that are closed afterwards
-// are retired too, up to the last segment that the purge removes (see the type seal). The files of later segments have
-// never held a batch from before the purge.
+// A reused file keeps its old batches until they are overwritten, but a purge must erase deleted users from disk. A
+// purge therefore deletes the spare, and retires the segments: their files are never reused. That applies to every
+// segment up to the last one that the purge removes (see the type seal). The files of later segments have never held a
+// batch from before the purge.
 func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, states <-chan views.State) {
 	var (
 		inSync       bool   // all of this node's shards are in sync
@@ -34,7 +35,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 	ticker := time.NewTicker(pruneInterval)
 
 	for {
-		var purge chan<- error // set if a purge is waiting for the spare to be replaced
+		var purge chan<- error // set if a purge is waiting for the spare file to be replaced with a zeroed one
 		var dropErr error
 
 		select {
@@ -65,7 +66,8 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 			closed.Retired = retiring
 			retiring = retiring && !closed.Sealed
 
-			if closed.Bytes > 0 { // a size of 0 means a segment of an earlier process, which is already listed
+			// A size of 0 means that an earlier process wrote the segment, so it is already in the list.
+			if closed.Bytes > 0 {
 				segments = append(segments, closed)
 			}
 			segments = Prune(node, segments, flushed, inSync, true, holds...)
@@ -90,11 +92,12 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 }
 
 // Prune removes the segments that are no longer needed and returns the others, including any that it failed to remove.
-// Each of holds protects the segments that a peer needs to catch up, unless a purge has retired them.
+// Each element of holds protects the segments that one peer needs in order to catch up. Segments that a purge must
+// delete (Retired) are not protected.
 func Prune(node *bus.Node, segments []bus.Segment, flushed uint64, inSync, keepSpare bool,
 	holds ...shard.LogHold) []bus.Segment {
 	list := make([]shard.LogSegment, len(segments))
-	retired := 0 // number of segments that a purge has retired; they are always the oldest
+	retired := 0 // number of segments that a purge must delete; they are always the oldest
 	for i, s := range segments {
 		list[i] = shard.LogSegment{Last: s.Last, Bytes: s.Bytes, Closed: s.ClosedAt}
 		if s.Retired {

@@ -11,17 +11,20 @@ const (
 	maxBacklogBytes   = 8 << 20               // at this backlog size, new work waits until the backlog is written
 	flushPollInterval = 20 * time.Millisecond // time between checks for the end of a flush, which are costly
 
-	// The shards take turns to have their backlog written, because writing all at once would take the CPU from requests
-	// for tens of ms. A longer round saves inserts, since a batch has each bucket's and group's count only once. But
-	// scans then wait for larger batches, and lookups search a larger overlay.
+	// Shards are written to RocksDB in rotation: every turnInterval, those of the next of backlogTurns groups. Writing
+	// all shards at once would take the CPU from requests for tens of milliseconds.
+	//
+	// A longer rotation would save RocksDB inserts, because a merged batch updates the count of each bucket and user
+	// group only once. But scans would wait for larger batches, and lookups would search more unwritten entries in
+	// memory.
 	backlogTurns = 24
 	turnInterval = 80 * time.Millisecond
 )
 
-// RunRocksDB writes committed parts to RocksDB. It lags behind the WAL, and writes one shard at a time, so that a scan,
-// which needs its shard's writes in RocksDB, seldom waits for other shards' writes. Meanwhile the replicas keep the
-// unwritten entries in memory (replica.Overlay). RunRocksDB reports its progress to the replicas through the WAL loop,
-// so that its reports stay in order with the WAL loop's own.
+// RunRocksDB applies the writes that are in the WAL to RocksDB, with some delay. Meanwhile the replicas keep the
+// unwritten entries in memory (replica.Overlay). It writes one shard at a time, so that a scan, which needs its shard's
+// writes in RocksDB, seldom waits for other shards' writes. It reports its progress to the replicas through the WAL
+// loop, so that its reports stay in order with the WAL loop's own.
 //
 // After an error, RunRocksDB writes nothing more. RunHealth times everything that this loop does, except waiting for
 // work.
@@ -84,7 +87,7 @@ func RunRocksDB(storage *bus.Storage) {
 			flushing = work.Sequence
 		}
 
-		if drain && resume != nil { // this work cannot be queued
+		if drain && resume != nil { // the backlog must be written now, so wait for the pause to end
 			<-resume
 			resume = nil
 		}
@@ -136,8 +139,8 @@ func RunRocksDB(storage *bus.Storage) {
 	}
 }
 
-// shouldWrite reports whether to write another shard of the backlog now. Unless drain is set, it returns false while
-// new work is waiting to be received.
+// shouldWrite reports whether to write another shard of the backlog now. Receiving new work normally comes first. If
+// drain is set, the shards in b.due are written even while new work is waiting.
 func shouldWrite(storage *bus.Storage, b backlog, drain bool) bool {
 	if drain && len(b.due) > 0 {
 		return true

@@ -29,7 +29,7 @@ func queuedBatches(t *testing.T) *bus.Storage {
 	return s
 }
 
-// A priority shard is written first, including the parts that were still in the loop's queue.
+// A shard that a scan waits for is written first, including its writes that were still in the loop's input channel.
 func TestPriorityCoversQueuedBatches(t *testing.T) {
 	s := queuedBatches(t)
 	bus.PrioritizeShard(s, 2)
@@ -42,7 +42,8 @@ func TestPriorityCoversQueuedBatches(t *testing.T) {
 	}
 }
 
-// The WAL is pruned up to the batch reported as flushed, so every shard must be written, with its position, by then.
+// The WAL is pruned up to the batch that is reported as flushed. By then, every shard's writes and log position must
+// therefore be in RocksDB.
 func TestFlushCoversTheWholeBacklog(t *testing.T) {
 	s := queuedBatches(t)
 	s.RocksDB <- bus.RocksDBWork{Sequence: 10, Flush: true}

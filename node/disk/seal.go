@@ -5,9 +5,9 @@ import (
 	"tandem/node/store"
 )
 
-// seal tracks the WAL loop's part of a purge, which is to make all existing segments prunable. A segment can be pruned
-// once it is closed and a later segment's header records that RocksDB has flushed all of it. The loop therefore takes
-// three steps: it closes the current segment, has RocksDB flush, and starts yet another segment to record that flush.
+// seal is the WAL loop's state while it makes all existing segments prunable for a purge. A segment can be pruned once
+// it is closed and a later segment's header records that RocksDB has flushed all of it. The loop therefore takes three
+// steps: it closes the current segment, has RocksDB flush, and starts yet another segment to record that flush.
 type seal struct {
 	reply    chan<- uint64 // receives the value of segment when the seal is complete; nil if no purge is waiting
 	segment  uint64        // number of the last segment that the purge removes

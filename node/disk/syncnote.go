@@ -13,7 +13,7 @@ const syncNoteInterval = time.Second
 // store.VerifyWAL can detect a WAL that has lost its end. A failed write is ignored, because the next note replaces it.
 func RunSyncNotes(node *bus.Node, storage *bus.Storage) {
 	ticker := time.NewTicker(syncNoteInterval)
-	slot := int64(0) // alternates, so that a torn write leaves the previous note intact
+	slot := int64(0) // the file has two slots, used alternately so that a torn write leaves the previous note intact
 
 	for range ticker.C {
 		select {

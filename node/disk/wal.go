@@ -24,20 +24,20 @@ type flushState struct {
 	lastWrite int64 // time of the last append, in ns on the node's clock
 }
 
-// RunWAL performs all writes of the shards and the view service, to the log that start-up has prepared. It appends all
-// waiting parts as one synced batch (a group), and passes them on to RunRocksDB. While the disk is full, the group
-// waits instead of failing, because the shard's other replica already relies on the group's entries being stored. After
-// a failed write, the loop ends and the process restarts.
+// RunWAL appends the writes of all shards and of the view service to the WAL that start-up has opened. It writes all
+// waiting parts (one shard's records each) as one synced batch, called a group, and passes them on to RunRocksDB. While
+// the disk is full, the group waits instead of failing, because the shard's other replica already relies on the group's
+// entries being stored. After a failed write, the loop ends and the process restarts.
 //
 // RunHealth times everything that this loop does, except waiting in awaitWork.
 func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log store.Log) {
 	var (
 		work           walWork
-		batch          []byte // buffer for the encoded batch, reused across turns
+		batch          []byte // buffer for the encoded batch, reused across iterations
 		flush          flushState
 		sealing        seal
 		dropping       drop
-		report         bus.DiskReport // statistics of the previous turn's write, for RunHealth
+		report         bus.DiskReport // statistics of the previous iteration's write, for RunHealth
 		spaceCheckedAt int64
 	)
 	db := storage.DB
@@ -45,7 +45,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 	ticker := time.NewTicker(flushCheckInterval)
 
 	for {
-		// Start a drop only now that the shard's earlier parts have been passed on to the RocksDB loop.
+		// If a shard is waiting for a new column family, start creating it. Doing so here ensures that the shard's
+		// earlier writes have already been passed to the RocksDB loop.
 		if len(dropping.deferred) > 0 && dropping.done == nil {
 			awaitSpace(node, replicas, storage)
 			dropping.done = make(chan error, 1)
@@ -155,27 +156,28 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 	}
 }
 
-// walWork is the one event that a turn of the WAL loop handles.
+// walWork is the event that one iteration of the WAL loop handles.
 type walWork struct {
-	began      int64                // when the turn began, in ns on the node's clock
+	began      int64                // when the iteration began, in ns on the node's clock
 	group      []store.Part         // the parts to commit as one batch
 	flushed    bool                 // RocksDB has finished a flush
-	flush      bus.Flush            // set with flushed
+	flush      bus.Flush            // the result of that flush; valid if flushed is set
 	written    []bus.StoredPosition // each shard's last position written to RocksDB
-	dropped    bool                 // dropReplica has finished, with the result rocksDBErr
+	dropped    bool                 // dropReplica has finished; rocksDBErr has its result
 	rocksDBErr error
 	tick       bool
 	seal       chan<- uint64 // set if a purge asks for the current segment to be closed (see the type seal)
 }
 
-// awaitWork reports the end of the previous turn to RunHealth, waits for work, and reports the start of the next turn.
-// A group of writes is collected in buffer. RunHealth does not time this function, so it must not touch a file.
+// awaitWork reports the end of the WAL loop's previous iteration to RunHealth, waits for work, and reports the start of
+// the next iteration. If the work is a group of writes, it is collected in buffer. RunHealth does not time this
+// function, so it must not touch a file.
 func awaitWork(storage *bus.Storage, ticks <-chan time.Time, dropped <-chan error, previous bus.DiskReport,
 	buffer []store.Part) walWork {
 	storage.DiskHealth <- previous
 
 	work := walWork{group: buffer}
-	blocking := false // whether requests are waiting for the work of this turn
+	blocking := false // whether requests are waiting for this work
 	select {
 	case parts := <-storage.Disk:
 		// Yield so that more parts can queue up, and so that connections to peers can send before the disk write
@@ -185,8 +187,9 @@ func awaitWork(storage *bus.Storage, ticks <-chan time.Time, dropped <-chan erro
 		blocking = true
 	case done := <-storage.Probes:
 		work.group = collectGroup(buffer, []store.Part{store.ProbePart(done)}, storage.Disk)
-		// A probe is an empty write with which a neighbour tests this disk's speed. It must not count as a waiting
-		// request, or two nodes with slow disks would keep probing each other forever.
+		// A probe is an empty write that times this disk, when a neighbour reports that its own disk is stalled. The
+		// probe must not count as a waiting request. Otherwise a slow probe would make this node report a stall too,
+		// and two nodes with slow disks would trigger each other's probes forever.
 		blocking = len(work.group) > 1
 	case work.flush = <-storage.Flushed:
 		work.flushed = true
@@ -250,8 +253,8 @@ func needsRocksDB(group []store.Part) bool {
 	return false
 }
 
-// sendToRocksDB passes a committed group to the RocksDB loop. It waits until RocksDB has the group only if some part
-// has AtOnce set.
+// sendToRocksDB passes a committed group to the RocksDB loop. It normally returns immediately, but waits until RocksDB
+// has the group if some part requires that (AtOnce).
 func sendToRocksDB(storage *bus.Storage, group []store.Part, batch []byte, sequence uint64) error {
 	if needsRocksDB(group) {
 		return bus.AwaitRocksDB(storage, bus.RocksDBWork{Batch: batch})

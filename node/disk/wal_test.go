@@ -10,7 +10,8 @@ import (
 	"tandem/node/store"
 )
 
-// A group with a wipe is in RocksDB when its positions are reported. No position is reported for the Raft part.
+// A group of writes that wipes a shard is in RocksDB by the time its positions are reported. Raft's writes get no
+// position.
 func TestStoredPositions(t *testing.T) {
 	storage := &bus.Storage{RocksDB: make(chan bus.RocksDBWork, 1)}
 	group := []store.Part{{Shard: 1, Last: 5}, store.WipePart(2, 1), {Raft: true, Last: 9}}
@@ -37,7 +38,8 @@ func TestFailedIdleRotationClosesNoSegment(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	wiring.Config.Data = filepath.Join(dir, "missing") // the disk never recovers, which would restart this process
+	// The disk must never seem to recover, because that would re-execute the test process.
+	wiring.Config.Data = filepath.Join(dir, "missing")
 	wiring.ClosedSegments = make(chan bus.Segment, 1)
 	wiring.Flushed <- bus.Flush{Sequence: state.Sequence}
 	RunWAL(&wiring.Node, &wiring.Replicas, &wiring.Storage, log)

@@ -5,8 +5,9 @@ import (
 	"tandem/wire"
 )
 
-// FillWitness fills m with the witness frame of a SendToWitness effect that follows the first sent entries. It takes up
-// to wire.PageBytes of entries, but at least one if there is any, and sets m.More if some remain.
+// FillWitness fills m with the next frame of a SendToWitness effect. sent is the number of the effect's entries that
+// earlier frames have carried. The frame takes up to wire.PageBytes of the remaining entries, but at least one if any
+// remain. m.More is set if further frames must follow.
 func FillWitness(m *wire.Message, s int, fx *replica.Effect, sent int) {
 	*m = wire.Message{Kind: wire.Witness, Shard: uint64(s), Epoch: fx.Epoch, LSN: fx.LSN + uint64(sent),
 		Applied: fx.Applied, Entries: m.Entries[:0]}

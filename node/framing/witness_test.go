@@ -10,8 +10,9 @@ import (
 	"tandem/wire"
 )
 
-// A leader sends at most twice MaxPending entries in one effect. Each frame must continue the one before, and only the
-// last may let the witness store its marker.
+// A large effect is split into frames that each continue the previous one. All but the last must have More set, so that
+// the witness does not record too early that it has the leader's whole log. The test uses the largest effect that a
+// leader sends: twice MaxPending entries.
 func TestWitnessFramesAreValidAndContinuous(t *testing.T) {
 	for _, c := range []struct{ entries, text, frames int }{
 		{0, 0, 1}, {2 * replica.MaxPending, 0, 1}, {2 * replica.MaxPending, 8 << 10, 9},

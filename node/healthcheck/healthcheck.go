@@ -89,7 +89,7 @@ func query(c config.Config, line string) (string, error) {
 }
 
 // checkCaughtUp returns the exit code of "node --caught-up" for a node that is ready. A node is ready as soon as it
-// serves one shard. It is caught up only when it could take over all of its shards; only then is it safe to stop a
+// serves one shard. It is caught up only when it could take over all of its shards, and only then is it safe to stop a
 // neighbour.
 func checkCaughtUp(c config.Config, name string, out io.Writer) int {
 	replicas := []status.Replica{}

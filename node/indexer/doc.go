@@ -1,3 +1,3 @@
-// Package indexer builds and removes the secondary indexes of a node's replicas in the background. It reads users at a
-// limited pace, and leaves every decision to package index and every write to the replica's loop.
+// Package indexer builds and removes the secondary indexes of a node's replicas in the background. It only reads users,
+// at a limited pace. Package index decides what to do next, and the replica's loop does all writing.
 package indexer

@@ -14,14 +14,15 @@ const (
 	busyInterval = 10 * time.Millisecond  // time between two rounds over the replicas while some have work
 	retryAfter   = time.Second            // pause after a failed read
 
-	taskUsers = 1000 // a task reads whole buckets until it has this many users
+	taskUsers = 1000 // one task indexes whole buckets, until it has covered this many users
 
-	// pauseRatio is the length of a pause relative to the read before it. Storing and compacting the records takes about
-	// five times the CPU of that read.
+	// pauseRatio is how many times longer the pause after a task is than the task's read. It is this high because the
+	// read is the smaller cost: storing and compacting the index records takes about five times as much CPU.
 	pauseRatio = 19
 )
 
-// Run gives each replica one task in turn, until its indexes are the enabled ones.
+// Run builds or clears indexes until every replica has exactly those that the cluster has enabled. The work is split
+// into small tasks, and each replica gets one task per round.
 func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 	for {
 		interval := idleInterval
@@ -59,14 +60,15 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 				handles.ByShard[s].IndexTasks <- bus.IndexTask{Shard: s, Task: task}
 				time.Sleep(min(pauseRatio*time.Since(began), time.Second))
 			}
-			bus.PrioritizeShard(storage, s) // the next task waits until RocksDB has this one
+			// The replica's next task cannot start until RocksDB has the result of this one.
+			bus.PrioritizeShard(storage, s)
 		}
 
 		time.Sleep(interval)
 	}
 }
 
-// endOf returns the bucket before which a Fill task should stop.
+// endOf returns the bucket before which a task that builds an index (index.Fill) should stop.
 func endOf(task *index.Task, counts *store.Buckets) int16 {
 	end := task.First
 	for users := uint64(0); users < taskUsers && end < task.End; end++ {

@@ -13,13 +13,14 @@ import (
 	"tandem/wire/proc"
 )
 
-// RunBroadcast sends the views and the topology to each gateway when it subscribes, and after every change. It also
-// publishes the changes as watch events, and counts the time that shards spend without an in-sync backup.
+// RunBroadcast sends the views and the topology (the nodes and the placement of shards) to each gateway when it
+// subscribes, and after every change. It also publishes the changes as WATCH events, and counts the time that shards
+// spend without an in-sync backup.
 func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.State) {
 	var (
 		current    []shard.View
 		frame      *wire.Message // the frame with the current views; nil until they are known
-		cluster    *wire.Message // the frame with the current topology; nil until the nodes have changed
+		cluster    *wire.Message // the frame with the current topology; nil if the cluster's nodes have never changed
 		oneReplica shard.OneReplica
 	)
 	subscribers := map[*bus.Conn]bool{}
@@ -64,8 +65,8 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 	}
 }
 
-// sendViews sends a gateway those of the two frames that are not nil. It disconnects a gateway that cannot read the
-// topology; the next handshake tells it why.
+// sendViews sends a gateway the topology frame, cluster, and the frame with the views. Either may be nil. A gateway
+// whose protocol version has no topology frame is disconnected instead, and learns why from its next handshake.
 func sendViews(conn *bus.Conn, cluster, views *wire.Message) {
 	if cluster != nil && conn.Codec.Version() < wire.Resizes {
 		conn.Raw.Close()

@@ -11,7 +11,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// leaseInput is an event for one lease session, or for all of them.
+// leaseInput is an event for one lease session, or for all of them. A session exchanges leases with one neighbour.
 type leaseInput struct {
 	peer  int // the session's peer, allSessions or shardsSession
 	event lease.Event
@@ -21,20 +21,21 @@ type leaseInput struct {
 // Values of leaseInput.peer.
 const (
 	allSessions   = -1
-	shardsSession = -2 // the session that holds the event's shard
+	shardsSession = -2 // the session with the peer that shares the event's shard
 )
 
-// RunLeases owns the lease sessions: the promises that this node exchanges with its neighbours, and the views that it
-// proposes. Replicas learn of views and leases only through this loop, so a replica never acts on a view before this
-// node's outstanding promises are taken into account (rules R3, R5, R36).
+// RunLeases owns the lease sessions, one for each neighbour. A session requests and grants leases, and proposes new
+// views. Replicas learn of views and leases only through this loop, so a replica never acts on a view before the leases
+// that this node has granted are taken into account (rules R3, R5, R36).
 func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, sessions lease.Sessions) {
 	loop := peers.Leases
 
 	var (
-		inputs       []leaseInput
-		effects      []lease.Effect
-		members      []uint64              // of the latest cluster state
-		probing      []int                 // the peers whose sessions await a probe, oldest request first
+		inputs  []leaseInput
+		effects []lease.Effect
+		members []uint64 // Raft member ids by node, from the latest cluster state
+		// probing lists the peers whose sessions wait for the result of a disk probe, oldest request first.
+		probing      []int
 		nextTicks    [shard.MaxNodes]int64 // by peer: when its session needs a tick, in ns on the node's clock
 		timerAt      int64                 // when the timer will fire
 		backlogSince int64                 // time at which events began to queue at a replica loop; 0 if none are queued

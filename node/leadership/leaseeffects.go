@@ -11,7 +11,8 @@ import (
 	"tandem/wire"
 )
 
-// plainEvents gives the replica event for each effect that needs no further fields. It is never modified.
+// plainEvents maps lease effects to replica events, for the effects that replicaEvent converts completely. It is never
+// modified.
 var plainEvents = map[lease.EffectKind]replica.EventKind{
 	lease.TellLease:        replica.LeaseCame,
 	lease.TellWitnessLease: replica.WitnessLeased,

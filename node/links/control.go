@@ -32,7 +32,7 @@ func runControl(node *bus.Node, peers *bus.Peers, other int) {
 			backOff(e, 0)
 			continue
 		}
-		if !isCurrent(e) { // the handshake has shown that the peer has another number now
+		if !isCurrent(e) { // the handshake has shown that this node number now belongs to another node
 			e.conn.Raw.Close()
 			continue
 		}
@@ -47,10 +47,12 @@ func runControl(node *bus.Node, peers *bus.Peers, other int) {
 	}
 }
 
-// beginControl reports a new control connection to the view service. known is the last start (process run) of this
-// node's store that the peer knows of. beginControl blocks until the view service has verified that the store remembers
-// that start, because a node whose store is a stale copy must send nothing (rule R23). Raft messages that were queued
-// before the check are dropped.
+// beginControl reports a new control connection to the view service, and drops the Raft messages that were queued
+// earlier.
+//
+// known is the last run of this node's process that the peer knows of. beginControl blocks until the view service has
+// verified that this node's store has a record of that run. If it has none, the store was restored to an earlier state,
+// and the node must send nothing (rule R23).
 func beginControl(peers *bus.Peers, other int, known views.Start) {
 	for queue := peers.Links[other].Load().Raft; len(queue) > 0; {
 		<-queue

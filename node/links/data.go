@@ -26,7 +26,7 @@ func runData(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, other int
 			backOff(e, 0)
 			continue
 		}
-		if !isCurrent(e) { // the handshake has shown that the peer has another number now
+		if !isCurrent(e) { // the handshake has shown that this node number now belongs to another node
 			e.conn.Raw.Close()
 			continue
 		}
@@ -45,8 +45,8 @@ func beginStream(e *endpoint) {
 	e.node.Log.Info("connected to a node", "peer", e.route.Name, "stream", e.stream)
 	trackConn(e)
 
-	// The peer is reachable again. If the control connection is down too, as it is after the peer has opened its store,
-	// let the control loop redial without waiting for its backoff (rule R19).
+	// The peer is reachable again, so let the control loop redial without waiting for its backoff (rule R19). The
+	// control connection is often down too: for example, a peer closes all connections once it has opened its store.
 	link := e.link
 	select {
 	case link.Opened <- struct{}{}:
@@ -86,7 +86,8 @@ func setConnected(link *bus.Link, up bool) {
 	}
 }
 
-// notify sends a copy of an event to every replica, since any may come to share its shard with the peer.
+// notify sends a copy of an event to every replica. That includes the replicas that share no shard with the peer now,
+// because a later view may pair them with it.
 func notify(replicas *bus.Replicas, e replica.Event) {
 	for _, loop := range replicas.Loops {
 		var events []*replica.Event

@@ -16,7 +16,7 @@ import (
 )
 
 // errPeer means that a peer is incompatible (protocol version, cluster or layout) or misbehaves.
-var errPeer = errors.New("wrong peer")
+var errPeer = errors.New("cannot use the peer")
 
 // errNotYet means that a peer cannot serve yet. It is dialled again.
 var errNotYet = errors.New("peer not ready")
@@ -33,7 +33,7 @@ const (
 const (
 	stableAfter  = time.Second            // a connection that breaks sooner does not reset the backoff
 	logInterval  = 10 * time.Second       // minimum time between log lines about the same failure
-	slotInterval = 200 * time.Millisecond // time between looks at an empty slot
+	slotInterval = 200 * time.Millisecond // time between checks whether an unused node number has been given to a node
 	// deadlineInterval is the minimum time between updates of a socket's deadline. An update costs more than handling a
 	// frame.
 	deadlineInterval = 20 * time.Millisecond
@@ -41,8 +41,8 @@ const (
 )
 
 // IdleTimeout returns how long a connection between nodes may be idle before it is redialled. Redialling is faster than
-// waiting for TCP to retransmit, which would miss a request's deadline (rule R19). A reader splits this timeout into
-// two waits; see awaitFrame.
+// waiting for TCP to retransmit, which would miss a request's deadline (rule R19). awaitFrame splits this timeout into
+// two waits.
 func IdleTimeout(c config.Config) time.Duration { return c.PeerTimeout * 5 / 4 }
 
 // endpoint is this node's end of the data or control connection to a peer. It lasts across reconnections.
@@ -73,8 +73,8 @@ func Start(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, other int) 
 	go runControl(node, peers, other)
 }
 
-// awaitRoute returns where to dial the peer. It waits while no node has the peer's number, and for ever once this node
-// has been drained.
+// awaitRoute returns the name and address at which to dial the peer. It blocks while the peer's node number is unused.
+// If this node has been drained, it blocks forever.
 func awaitRoute(e *endpoint) peer.Route {
 	for {
 		slot := shard.SlotAt(e.node.Roster.Load().Slots, e.other)

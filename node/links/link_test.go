@@ -39,8 +39,7 @@ func (c lateConn) Read(b []byte) (int, error) {
 	return copy(b, c.data), nil
 }
 
-// TestPauseDoesNotTimeOutConnection checks that a connection with a frame waiting survives one expired deadline, but
-// not two.
+// A connection with a frame waiting survives one expired read deadline, as after a pause of the process, but not two.
 func TestPauseDoesNotTimeOutConnection(t *testing.T) {
 	frame := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Pong, Clock: 7})
 	for late, alive := range []bool{true, true, false} {
@@ -79,7 +78,7 @@ func TestLossWhileStoppingIsNotAWarning(t *testing.T) {
 	}
 }
 
-// TestPongsReportQueueDelay checks that the catch-up loop gets the longest round trip minus the shortest.
+// The catch-up loop is told the queueing delay: the longest round trip of a ping minus the shortest.
 func TestPongsReportQueueDelay(t *testing.T) {
 	var pongs []byte
 	for _, ago := range []time.Duration{time.Minute, time.Hour, time.Minute} {
@@ -115,8 +114,8 @@ func TestDataConnectionEndsControlBackoff(t *testing.T) {
 	}
 }
 
-// A node that was down may dial a peer whose number has been given to another node since. The peer's handshake shows
-// that, and the connection must then not be used for that number.
+// While this node was down, a peer's node number may have been given to another node. If the old peer's handshake shows
+// that, the connection to it must not be used for that number.
 func TestPeerWithAnotherNumberIsNotConnected(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -133,7 +132,7 @@ func TestPeerWithAnotherNumberIsNotConnected(t *testing.T) {
 	go runData(&wiring.Node, &wiring.Replicas, &wiring.Peers, 1)
 	go runControl(&wiring.Node, &wiring.Peers, 1)
 
-	var conns [2]net.Conn // both loops must have dialled before either learns the roster
+	var conns [2]net.Conn // both loops must have dialled before either learns the new list of nodes
 	for i := range conns {
 		if conns[i], err = listener.Accept(); err != nil {
 			t.Fatal(err)

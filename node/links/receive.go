@@ -35,7 +35,8 @@ func readData(e endpoint, failed chan<- error) {
 	var armed time.Time
 	m := &wire.Message{}        // reused for every frame
 	var events []*replica.Event // collected for the replicas, and sent when no further frame is buffered
-	minTrip := int64(0)         // shortest recent round trip of a ping, in ns; taken as free of queueing
+	// minTrip is the shortest recent round trip of a ping, in ns. Any time beyond it counts as queueing delay.
+	minTrip := int64(0)
 	for {
 		if len(events) > 0 && (len(events) == bus.MaxEventBatch || !framing.FrameBuffered(c.In)) {
 			events = bus.SendEvents(e.replicas, events)
@@ -122,10 +123,12 @@ func reportQueueDelay(link *bus.Link, queued int64) {
 	}
 }
 
-// awaitFrame waits for the first byte of a frame. armed is the time at which the read deadline was last set, and its
-// new value is returned. The deadline can expire merely because this process or the whole machine was paused: data may
-// be waiting, or a peer that was paused too may need a moment. So after a timeout, awaitFrame waits once more for a
-// short time, which grows with the load (rule R30).
+// awaitFrame waits for the first byte of a frame. armed is the time at which the read deadline was last set; awaitFrame
+// returns its new value.
+//
+// After a timeout, it waits once more for a short time, which grows with the load (rule R30). The deadline can expire
+// merely because this process or the whole machine was paused. Data may then already be waiting, or a peer that was
+// paused too may need a moment to send some.
 func awaitFrame(e *endpoint, armed time.Time) (time.Time, error) {
 	raw, in := e.conn.Raw, e.conn.In
 	timeout := e.node.Config.PeerTimeout

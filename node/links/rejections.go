@@ -81,9 +81,9 @@ func currentRejections(known map[string]bus.Rejection) bus.Rejections {
 	return list
 }
 
-// RecordDial reports the outcome of a dial to RunRejections and the address book, adopts the peer's roster, and
-// returns the dial's error. The error wraps errPeer if the nodes are incompatible. Network errors are not rejections
-// and are returned unchanged.
+// RecordDial reports the outcome of a dial to RunRejections and to the address book, and adopts the peer's list of
+// nodes if that is newer. It returns the dial's error, which wraps errPeer if the nodes are incompatible. A network
+// error is not a rejection, and is returned unchanged.
 func RecordDial(node *bus.Node, peers *bus.Peers, member peer.Route, conn peer.Conn) error {
 	err := conn.Err
 	if err != nil {

@@ -56,7 +56,8 @@ func TestRejectionsAreReportedAndBounded(t *testing.T) {
 	if got := query(); len(got) != 1 || !strings.HasPrefix(got["node db-1"], "lease: ") {
 		t.Errorf("got rejections %v, want only db-1, for its lease", got)
 	}
-	for _, byPeer := range []bool{false, true} { // rejecting a peer's store does not mean ours was replaced
+	// Only a rejection by the peer means that this node's store was replaced.
+	for _, byPeer := range []bool{false, true} {
 		wiring.Rejected <- bus.Rejection{Peer: "node db-2", Mismatch: shard.OtherStore, Text: "replaced", ByPeer: byPeer}
 		if query(); (known.Replaced == "replaced") != byPeer {
 			t.Errorf("rejected by the peer: %v; got Replaced %q, want it set only for a rejection by the peer", byPeer, known.Replaced)
@@ -70,8 +71,8 @@ func TestRejectionsAreReportedAndBounded(t *testing.T) {
 	}
 }
 
-// TestRecordDial checks that a mismatch on either side is both errPeer and a rejection, that any other bad response
-// is only errPeer, and that a network error is neither.
+// A mismatch that either side detects returns errPeer and is recorded as a rejection. Any other bad response returns
+// errPeer without being recorded. A network error does neither.
 func TestRecordDial(t *testing.T) {
 	members := []proc.Member{{Name: "db-0", Address: "a:1"}, {Name: "db-1"}, {Name: "db-2"}}
 	wiring := bus.NewWiring(bus.Node{Config: config.Config{Name: "db-1"}, Layout: nodetest.Layout,
@@ -87,12 +88,12 @@ func TestRecordDial(t *testing.T) {
 		{nil, "", true, bus.Rejection{Peer: "to node db-0"}},
 		{broken, "connection refused", false, bus.Rejection{}},
 		{peer.MisfitError{In: shard.OtherRing, Text: "another order", Refused: true},
-			"wrong peer: db-0 rejected this node: another order", true,
+			"cannot use the peer: db-0 rejected this node: another order", true,
 			bus.Rejection{Peer: "to node db-0", Mismatch: shard.OtherRing, Text: "db-0 rejected this node: another order",
 				ByPeer: true}},
-		{peer.MisfitError{In: shard.OtherRing, Text: "another order"}, "wrong peer at a:1: another order", true,
+		{peer.MisfitError{In: shard.OtherRing, Text: "another order"}, "cannot use the peer at a:1: another order", true,
 			bus.Rejection{Peer: "to node db-0", Mismatch: shard.OtherRing, Text: "another order"}},
-		{peer.MisfitError{Text: "too many", Refused: true}, "wrong peer: db-0 rejected this node: too many", false,
+		{peer.MisfitError{Text: "too many", Refused: true}, "cannot use the peer: db-0 rejected this node: too many", false,
 			bus.Rejection{}},
 	} {
 		err := RecordDial(&wiring.Node, &wiring.Peers, peer.Route{Name: "db-0", Address: "a:1"}, peer.Conn{Err: c.dialErr})

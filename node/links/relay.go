@@ -32,7 +32,7 @@ func runRelay(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int
 			}
 
 		case e := <-link.RelayEvents:
-			cutoff := int64(0) // relayed writes with an earlier deadline are given up; 0 gives up none
+			cutoff := int64(0) // relayed writes with a deadline before this time are abandoned; 0 abandons none
 			switch {
 			case e.Kind == bus.StreamUp:
 				stream = e.Stream
@@ -111,9 +111,9 @@ func relayed(e *replica.Event, id uint64, offset int64) *wire.Message {
 	return m
 }
 
-// takeExpired removes and returns the writes whose deadline is before cutoff; a hung leader would otherwise hold them
-// forever. A cutoff of 0 takes nothing, and math.MaxInt64 takes all requests. The leader may have executed these
-// writes, or may still do so.
+// takeExpired removes and returns the waiting writes whose deadline is before cutoff, so that they do not wait forever
+// for a hung leader. The leader may have executed these writes, or may still do so. A cutoff of 0 takes nothing, and
+// math.MaxInt64 takes all requests, including reads.
 func takeExpired(waiting map[uint64]bus.Relay, cutoff int64) (expired []bus.Relay) {
 	if cutoff == 0 {
 		return nil
@@ -130,7 +130,7 @@ func takeExpired(waiting map[uint64]bus.Relay, cutoff int64) (expired []bus.Rela
 }
 
 // takeBack removes and returns the requests for a shard that this node now leads. Executing them here is safe: a write
-// that the former leader has already sequenced is recognized by its request id and not repeated (rules R10, R18).
+// that the former leader has already put in the log is recognized by its request id and not repeated (rules R10, R18).
 func takeBack(waiting map[uint64]bus.Relay, s int) (events []*replica.Event) {
 	for id, r := range waiting {
 		if r.Request.Shard == s {

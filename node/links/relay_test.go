@@ -36,8 +36,8 @@ func nextResponse(t *testing.T, conn *bus.Conn) *wire.Message {
 	}
 }
 
-// TestRelayForwardsRequest checks that the leader gets a link-local id and a deadline on its own clock, and
-// that the client gets the response under its original id.
+// The relayed request gets an id that is unique on the link, and a deadline converted to the leader's clock. The client
+// gets the response under its original id.
 func TestRelayForwardsRequest(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1].Load()
@@ -115,8 +115,8 @@ func TestRelayIsBounded(t *testing.T) {
 	}
 }
 
-// TestRelayExpiresWrites checks that an overdue write is abandoned at the next clock sample, and that a late sample
-// does not revive a closed stream.
+// An overdue write is abandoned when the next pong reports the peer's clock. A late report from a closed connection
+// does not make that connection count as open again.
 func TestRelayExpiresWrites(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1].Load()

@@ -17,8 +17,9 @@ import (
 // ErrTooMany means that more than shard.MaxEmailMatches users of a shard have the requested email.
 var ErrTooMany = errors.New("too many users have this email")
 
-// StartEmail is Start for a filter with an email. It lays the writes that RocksDB may lack over the scan (rule R56),
-// and reads every user that the index names, because different emails can have the same hash.
+// StartEmail is like Start, for a filter with an email. It combines the scan with the recent writes that RocksDB may
+// not have yet (rule R56). The index stores only a hash of the email, so StartEmail reads every user that it finds
+// there and compares the email itself.
 func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users uint64, cursor Cursor, err error) {
 	cursor = Cursor{filter: framing.Filter(m), recent: map[string]shard.Record{}}
 	hash := shard.EmailHash(cursor.filter.Email)
@@ -60,7 +61,7 @@ func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 			return 0, Cursor{}, err
 		case shard.EmailHash(user.Email) != hash:
 			id, _ := shard.KeyID(key)
-			return 0, Cursor{}, fmt.Errorf("%w: it has an outdated record of the user %s", store.ErrIndex, id)
+			return 0, Cursor{}, fmt.Errorf("%w: its record of the user %s is outdated", store.ErrIndex, id)
 		case shard.Matches(&cursor.filter, user.Email, user.Group):
 			keys = append(keys, key)
 		}
@@ -89,7 +90,7 @@ func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 	return users, cursor, nil
 }
 
-// StartGroup is Start for a filter with only a group. An offset is reached by stepping over index records.
+// StartGroup is like Start, for a filter with only a group. It reaches an offset by skipping index records one by one.
 func StartGroup(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users uint64, cursor Cursor, err error) {
 	cursor = Cursor{filter: framing.Filter(m)}
 	byOffset := len(m.After) == 0
@@ -99,7 +100,8 @@ func StartGroup(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 		return users, Cursor{}, err
 	}
 
-	// A zero byte makes the start follow the key of the count, or the record of the user m.After.
+	// The walk starts just after a key, which is done by appending a zero byte. That key is the index record of the
+	// user m.After, or else the bare prefix, which stores the group's count.
 	prefix := store.AppendGroupPrefix(nil, cursor.filter.Group)
 	start := slices.Clone(prefix)
 	skip := m.Offset
@@ -130,7 +132,7 @@ func StartGroup(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 	return users, cursor, nil
 }
 
-// ReadFiltered is Read for a cursor from StartEmail or StartGroup.
+// ReadFiltered is like Read, for a cursor from StartEmail or StartGroup.
 func ReadFiltered(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, error) {
 	var records []wire.Record
 
@@ -148,7 +150,7 @@ func ReadFiltered(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, 
 			}
 		}
 		if !found || !shard.Matches(&cursor.filter, user.Email, user.Group) {
-			return nil, Cursor{}, fmt.Errorf("%w: it has an outdated record of the user %s", store.ErrIndex, id)
+			return nil, Cursor{}, fmt.Errorf("%w: its record of the user %s is outdated", store.ErrIndex, id)
 		}
 		user.ID = id
 

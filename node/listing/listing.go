@@ -24,10 +24,10 @@ type Cursor struct {
 	firstBucket   int
 	counts, found *[256]uint64 // users in each bucket: expected, and read so far
 
-	// For a filtered list, instead of the fields above.
+	// A filtered list uses Remaining and these fields only.
 	filter shard.Filter
-	keys   [][]byte                // of the users still to return, and possibly of further ones
-	recent map[string]shard.Record // by id: those of them that RocksDB may not have yet
+	keys   [][]byte                // keys of the users still to return; may have more than Remaining elements
+	recent map[string]shard.Record // by id: the matching users that RocksDB may not have yet
 }
 
 // Start returns the number of users in the shard, and a cursor for the list that m requests. The list is ordered by
@@ -85,7 +85,8 @@ func Read(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, 
 		bucket := key[1]
 
 		switch {
-		case cursor.Remaining == 0 || bytes.Compare(key, cursor.after) <= 0: // out of range: only count the user
+		case cursor.Remaining == 0 || bytes.Compare(key, cursor.after) <= 0:
+			// The user is outside the requested range, and is only counted.
 		case cursor.skip > 0:
 			cursor.skip--
 		default:
@@ -117,8 +118,8 @@ func Read(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, 
 }
 
 // IsCorrupt reports whether an error from a scan means that the replica is corrupt. Wrong bucket counts on an
-// out-of-sync backup are not corruption, because the backup may be receiving a snapshot, whose users arrive before
-// their counts.
+// out-of-sync backup are not corruption. That backup may be receiving a snapshot, and a snapshot's users arrive before
+// its counts.
 func IsCorrupt(scanned *bus.ShardScan, err error) bool {
 	if errors.Is(err, shard.ErrScan) {
 		return scanned.Leads || scanned.View.InSync

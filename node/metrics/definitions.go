@@ -85,7 +85,7 @@ var nodeMetrics = [...]metric{
 		byShard(func(r *status.Replica) float64 { return float64(r.Users) })},
 	{"tandem_shard_lag_writes", "Writes that the backup has not stored, as known to the leader.", gauge,
 		[]string{"shard"}, byLedShard(func(r *status.Replica) float64 { return float64(r.Lag) })},
-	{"tandem_shard_pending_writes", "Writes that the leader has sequenced but not yet applied.", gauge,
+	{"tandem_shard_pending_writes", "Writes that the leader has accepted but not yet committed.", gauge,
 		[]string{"shard"}, byLedShard(func(r *status.Replica) float64 {
 			return float64(r.State.Leading.Next - min(r.State.Leading.Next, r.LSN))
 		})},
@@ -106,14 +106,14 @@ var nodeMetrics = [...]metric{
 			}
 			return ready
 		})},
-	{"tandem_index_progress_ratio", "Mean fraction of a local replica's users that the index has.", gauge,
+	{"tandem_index_progress_ratio", "Fraction of users indexed so far, averaged over local replicas.", gauge,
 		[]string{"index"}, byIndex(func(i shard.Index, s *scrape) (sum float64) {
 			for _, r := range s.replicas {
 				sum += r.Indexes[i].Progress
 			}
 			return sum / float64(max(1, len(s.replicas)))
 		})},
-	{"tandem_index_faults_total", "Indexes of the local replica that differed from its users, and were rebuilt.",
+	{"tandem_index_faults_total", "Times that an index of the local replica was found wrong and rebuilt.",
 		counter, []string{"shard"}, byShard(func(r *status.Replica) float64 { return float64(r.IndexFaults) })},
 	{"tandem_leases_lost_total", "Shard leases that expired before they were renewed.", counter, nil,
 		func(s *scrape) []sample { return []sample{{value: float64(s.viewCounts.LeasesLost)}} }},
@@ -138,7 +138,7 @@ var nodeMetrics = [...]metric{
 		whenServing(func(s *scrape) float64 {
 			return float64(len(s.wiring.Buffered)*bus.BufferUnit + len(s.wiring.Pages)*bus.MaxPageBytes)
 		})},
-	{"tandem_answers_most_bytes", "Memory limit for unread responses.", gauge, nil,
+	{"tandem_answers_most_bytes", "Memory limit for responses that clients have not read.", gauge, nil,
 		whenServing(func(s *scrape) float64 {
 			return float64(cap(s.wiring.Buffered)*bus.BufferUnit + cap(s.wiring.Pages)*bus.MaxPageBytes)
 		})},
@@ -272,8 +272,8 @@ func queueLengths(s *scrape) []sample {
 }
 
 // withUnreachableShards extends a metric with a sample of 0 for each shard whose two nodes are both unreachable from
-// this one. Without it the series would be absent, because nodes that are down export nothing, and an alert that tests
-// for 0 would not fire.
+// this one. Nodes that are down export nothing, so the shard's series would otherwise be absent, and an alert that
+// tests for 0 would not fire.
 func withUnreachableShards(read func(s *scrape) []sample) func(s *scrape) []sample {
 	return func(s *scrape) []sample {
 		all := read(s)

@@ -75,8 +75,8 @@ func newCollector(current *atomic.Pointer[bus.Wiring]) nodeCollector {
 	return c
 }
 
-// Describe sends nothing, so that the registry does not check the collector's output. The set of metrics varies with
-// the node's state.
+// Describe sends no descriptions, which makes this an unchecked collector for the Prometheus registry. That is needed
+// because the set of metrics varies with the node's state.
 func (c nodeCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect queries the loops and emits all metrics.

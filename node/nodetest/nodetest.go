@@ -144,7 +144,7 @@ func BeginWAL(t *testing.T, wiring *bus.Wiring) store.Log {
 	return l
 }
 
-// Store commits parts to the WAL, as the WAL loop does.
+// Store commits parts (each one shard's encoded writes) to the WAL, as the WAL loop does.
 func Store(t *testing.T, wiring *bus.Wiring, l store.Log, parts ...store.Part) store.Log {
 	t.Helper()
 
@@ -156,8 +156,8 @@ func Store(t *testing.T, wiring *bus.Wiring, l store.Log, parts ...store.Part) s
 	return l
 }
 
-// SuffixPart returns a part that gives shard s, which has no suffix yet, one that consists of the entries. The entries
-// and the write before them must be of one epoch.
+// SuffixPart returns a WAL part that stores the entries as a witness's suffix of shard s. The shard must not have a
+// suffix yet. The entries and the write before them must all be of one epoch.
 func SuffixPart(db store.DB, s int, entries ...shard.Entry) (store.Part, shard.Suffix) {
 	first := entries[0]
 	suffix := shard.Suffix{Named: first.Epoch, Marker: first.Epoch, Base: first.LSN - 1, End: entries[len(entries)-1].LSN,
@@ -176,16 +176,16 @@ func Log(s int, first, last, epoch uint64) (entries []shard.Entry) {
 	return entries
 }
 
-// SuffixKey returns the key of a suffix's entry.
+// SuffixKey returns the RocksDB key under which a witness stores the entry with the given LSN.
 func SuffixKey(lsn uint64) string {
 	return string(binary.BigEndian.AppendUint64([]byte(store.SuffixKey), lsn))
 }
 
-// Overwrite sets a key of shard s behind the WAL's back, or deletes it if value is empty.
+// Overwrite sets a key of shard s directly in RocksDB, bypassing the WAL. An empty value deletes the key.
 func Overwrite(t *testing.T, db store.DB, s int, key, value string) {
 	t.Helper()
 
-	// A Raft part takes any key and any column family.
+	// Use store.RaftPart, because it can encode a write to any key in any column family.
 	entry := views.SavedEntry{Key: key, Value: []byte(value), Delete: value == ""}
 	part := store.RaftPart(store.FamilyID(db, s), []views.SavedEntry{entry}, nil)
 	if err := store.WriteBatch(db, store.JoinParts(nil, []store.Part{part})); err != nil {
@@ -202,7 +202,7 @@ func AwaitRocksDB(t *testing.T, storage *bus.Storage) {
 	}
 }
 
-// FilesContaining returns the files below a directory that contain the marker uncompressed.
+// FilesContaining returns the files below dir that contain the text marker. It does not find text in compressed blocks.
 func FilesContaining(dir, marker string) (paths []string) {
 	_ = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || entry.Name() == "LOCK" { // reading LOCK would release RocksDB's lock on it

@@ -9,9 +9,9 @@ import (
 	"tandem/shard"
 )
 
-const discardHelp = "Discards this node's replica of shards that the scrubber has found to differ from the other " +
-	"replica. Run it on one of the two nodes only, after stopping that node. At the next start the replica is " +
-	"dropped and rebuilt, as soon as the other node leads the shard. Users that only this replica has are lost."
+const discardHelp = "Discards this node's replica of a shard whose two replicas were found to differ (see " +
+	"--scrub-every). Run it on one of the two nodes only, after stopping that node. After the next start the replica " +
+	"is dropped and rebuilt, as soon as the other node leads the shard. Users that only this replica has are lost."
 
 // Discard holds the flags of "node discard".
 type Discard struct {
@@ -29,9 +29,8 @@ func (c Discard) Run() error {
 	return discard(c, os.Stdout)
 }
 
-// discard marks disputed replicas (those found to differ from the shard's other replica) as corrupt, so that the other
-// replica wins. It deletes nothing itself: the running node later drops the marked replica, once the other replica
-// leads the shard.
+// discard marks this node's replicas of the given shards as corrupt, so that they are rebuilt from the other replica.
+// It deletes nothing itself: the running node drops a marked replica later, once the other replica leads the shard.
 func discard(flags Discard, out io.Writer) error {
 	names, err := store.ListDir(flags.Data)
 	if err != nil {
@@ -100,8 +99,8 @@ func checkDiscard(flags Discard, s int, verdict store.Verdict, mark shard.Mark) 
 	case verdict.Dispute == "":
 		return fmt.Errorf("this node has no record that the replicas of shard %d differ (--force discards anyway)", s)
 	case verdict.Alone:
-		return fmt.Errorf("this node leads shard %d alone, so no node could serve the shard after a discard. "+
-			"To keep the other replica, "+
+		return fmt.Errorf("this node leads shard %d alone (its backup is out of sync), so no node could serve the "+
+			"shard after a discard. To keep the other replica, "+
 			`see "Keep a replica that is out of sync" in docs/operations.md`, s)
 	}
 

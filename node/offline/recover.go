@@ -13,12 +13,12 @@ import (
 // Recover holds the arguments of "node recover".
 type Recover struct {
 	Dirs      []string `arg:"" name:"dir" help:"The data directory of each node, in any order. Leave out a node that has no copy."`
-	DryRun    bool     `name:"dry-run" help:"Print which replica wins for each shard, and change nothing."`
+	DryRun    bool     `name:"dry-run" help:"Print which replica would be kept for each shard, and change nothing."`
 	AllowLoss bool     `name:"allow-loss" help:"Continue even if a shard has no complete copy, or its newest writes are only in a corrupt one."`
 }
 
 const recoverHelp = "Builds a consistent cluster from restored data directories, even if their copies were " +
-	"taken at different times. For each shard the verified replica with the later position wins. Stop all nodes, " +
+	"taken at different times. For each shard, the intact replica with the latest writes is kept. Stop all nodes, " +
 	"preview with --dry-run, run it, and start all nodes. It can be interrupted and repeated."
 
 // Help returns the text that --help shows below the summary.
@@ -64,8 +64,8 @@ func recoverCluster(flags Recover, out io.Writer) error {
 			"directories, or accept the loss with --allow-loss", shard.ErrRestore, shards)
 	}
 	if shards := restore.Regressed(plan); len(shards) > 0 && !flags.AllowLoss {
-		return fmt.Errorf("%w: the newest writes of the shards %v are only in corrupt copies, or on nodes that are "+
-			"not in the cluster, or in a witness's suffix that cannot be used; use other copies, or accept the loss with "+
+		return fmt.Errorf("%w: the newest writes of the shards %v are only in corrupt copies, on nodes that are "+
+			"not in the cluster, or in a witness's copy that cannot be used; use other copies, or accept the loss with "+
 			"--allow-loss", shard.ErrRestore, shards)
 	}
 

@@ -14,23 +14,25 @@ import (
 
 const (
 	syncTimeout    = 30 * time.Second // max wait for replicas to be in sync
-	learnerTimeout = 15 * time.Minute // max wait for moves to this node
-	learnerPause   = 3 * time.Second  // time without a learner after which no further move is expected
+	learnerTimeout = 15 * time.Minute // max wait for replicas that are moving to this node (learners)
+	learnerPause   = 3 * time.Second  // if no replica has been moving here for this long, no further move is expected
 )
 
 // localCopy identifies the data that a node has of one shard.
 type localCopy struct {
-	held   bool   // see holdsData
+	held   bool   // the replica may have data on disk; see holdsData
 	family uint32 // id of the column family, or 0
 	stamp  int64  // when the last snapshot arrived, in ns on the node's clock; 0 if none did, or if it is unreadable
 }
 
-// holdsData reports whether a replica may have data on disk: it has a role or a suffix, or has not been dropped yet.
+// holdsData reports whether a replica may have data on disk: it has a role, stores writes as a witness, or has not been
+// dropped yet.
 func holdsData(r *replica.State) bool { return r.Copy == replica.CopyInUse || r.Log.Wiping > 0 }
 
 // localCopies describes the node's copy of each shard.
 func localCopies(handles *bus.Replicas, db store.DB) map[int]localCopy {
-	// The loops do not report an empty column family. Its id shows whether a copy or a suffix has come and gone.
+	// Start with all column families, because the replica loops do not report empty ones. A family gets a new id when
+	// it is dropped, so a changed id reveals data that arrived and was dropped again.
 	copies := map[int]localCopy{}
 	for _, s := range store.Shards(db) {
 		copies[s] = localCopy{family: store.FamilyID(db, s)}
@@ -54,8 +56,9 @@ func heldShards(copies map[int]localCopy) []int {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(copies)), func(s int) bool { return !copies[s].held })
 }
 
-// compareCopies reports whether a new copy has arrived between two results of localCopies, and whether an existing one
-// has received a snapshot. A copy that arrived and was dropped again counts too, because the WAL still has its data.
+// compareCopies compares two results of localCopies. arrived reports that the node has received data of a further
+// shard, even if it has dropped that data again, because the WAL still has it. rebuilt reports that an existing replica
+// has received a snapshot.
 func compareCopies(before, after map[int]localCopy) (arrived, rebuilt bool) {
 	for s, now := range after {
 		switch was := before[s]; {
@@ -70,8 +73,9 @@ func compareCopies(before, after map[int]localCopy) (arrived, rebuilt bool) {
 	return arrived, rebuilt
 }
 
-// awaitLearners waits until replicas have stopped moving to this node. A learner lags behind its leader, so it is known
-// to have all deletes only once it has become the backup. After a timeout, awaitCurrent reports the learner.
+// awaitLearners waits until replicas have stopped moving to this node. A replica that is being moved (a learner) lags
+// behind its leader, so it is certain to have all deletes only once it has become the backup. If the wait times out,
+// awaitCurrent later reports the replica.
 func awaitLearners(handles *bus.Replicas) {
 	var seen time.Time
 
@@ -85,8 +89,8 @@ func awaitLearners(handles *bus.Replicas) {
 	}
 }
 
-// awaitCurrent waits until each replica has been seen serving, which shows that it has all previously acknowledged
-// writes, or without data. It skips corrupt replicas, which purgeShard reports.
+// awaitCurrent waits until each replica has been seen either serving or without data. A replica that serves has all
+// previously acknowledged writes, including the deletes. Corrupt replicas are skipped, because purgeShard reports them.
 func awaitCurrent(handles *bus.Replicas) error {
 	current := map[int]bool{}
 
@@ -109,7 +113,7 @@ func awaitCurrent(handles *bus.Replicas) error {
 			case shard.IsWitness(r.View, r.Self):
 				reason = "this node stores recent writes as a witness until the shard's backup is in sync"
 			case r.Known && !replica.HasRole(r):
-				reason = "this node keeps its former replica until the shard has two others in sync"
+				reason = "this node keeps its former replica until the shard has two in-sync replicas elsewhere"
 			default:
 				reason = why
 			}

@@ -10,8 +10,8 @@ import (
 	"tandem/shard"
 )
 
-// trimsPerFlush limits the range deletions in a memtable. They all overlap, so the cost of indexing them grows with the
-// square of their number.
+// trimsPerFlush is how many trims of an event log cause a memtable flush. Each trim is a range deletion. These ranges
+// all overlap, so RocksDB's cost of indexing them in the memtable grows with the square of their number.
 const trimsPerFlush = 64
 
 // eventLog is what RunReclaim remembers about a replica's event log.
@@ -73,14 +73,14 @@ func capEvents(log *eventLog, info bus.ReplicaInfo, maxBytes uint64) error {
 
 	log.trims++
 	log.first += uint64(excess)
-	log.bytes = maxBytes // until the next measurement
+	log.bytes = maxBytes // an estimate, until the size is next measured
 
 	return store.TrimEvents(info.DB, s, log.first-1)
 }
 
-// firstRetained returns the LSN before which a replica's events are trimmed.
+// firstRetained returns the LSN of the oldest event that a replica keeps. All earlier events are trimmed.
 func firstRetained(retention shard.Retention, log *eventLog) uint64 {
-	if retention.For == 0 { // start-up has discarded them
+	if retention.For == 0 { // retention is off, so start-up has discarded all events
 		return math.MaxUint64
 	}
 

@@ -43,7 +43,8 @@ func storeEvents(t *testing.T) (*bus.Wiring, bus.ReplicaInfo) {
 	return w, info
 }
 
-// A small trim causes no compaction. The size limit trims more, and a compaction then frees the space.
+// Trimming a few expired events causes no compaction. The size limit trims many more, and a compaction then frees their
+// space.
 func TestEventsAreTrimmedByAgeAndSize(t *testing.T) {
 	w, info := storeEvents(t)
 	r := &reclaimState{}
@@ -52,7 +53,7 @@ func TestEventsAreTrimmedByAgeAndSize(t *testing.T) {
 	settle := func() (files uint64) {
 		front, err := store.FindExpired(w.DB, 0, shard.ExpiredBefore(w.Retention, time.Now().UnixMilli()))
 		err = errors.Join(err, expireEvents(&w.Node, &r.events, info, front), store.FlushShard(w.DB, 0))
-		for range 2 { // the first check waits for further deletes
+		for range 2 { // the first call does not compact, in case more deletes follow
 			_, reclaimErr := reclaim(&w.Node, r, info)
 			err = errors.Join(err, reclaimErr)
 		}

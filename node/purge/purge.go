@@ -14,10 +14,11 @@ import (
 
 const (
 	pollInterval   = 100 * time.Millisecond
-	maxCompactions = 3                              // max attempts to compact one shard
-	maxPasses      = 3                              // max passes of one purge; an arriving replica causes another
-	pruneTimeout   = shard.KeepLogFor + time.Minute // max wait for the old segments of the WAL to be removed
-	scanTimeout    = 15 * time.Minute               // max wait for scans to release replaced files
+	maxCompactions = 3 // max attempts to compact one shard
+	// maxPasses limits the passes of one purge. A purge repeats if a replica moves to this node during a pass.
+	maxPasses    = 3
+	pruneTimeout = shard.KeepLogFor + time.Minute // max wait for the old segments of the WAL to be removed
+	scanTimeout  = 15 * time.Minute               // max wait for scans to release replaced files
 )
 
 // purgeProgress is what a running purge reports: its next step, or its end.
@@ -55,15 +56,15 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 			failed[s] = purgeShard(handles, s)
 		}
 
-		progress <- purgeProgress{step: "waiting for the request ids in the WAL to expire"}
+		progress <- purgeProgress{step: "waiting for the old WAL segments to expire and be removed"}
 		errs = append(errs, awaitPruned(node.Config.Data, lastSegment))
 
 		progress <- purgeProgress{step: "waiting for scans to release replaced files"}
 		errs = append(errs, awaitReleased(storage.DB))
 
 		// Check that every replica still has all acknowledged writes, and that none arrived or was rebuilt during the
-		// pass. That can bring deleted users back into the files, because a snapshot includes recent writes (its
-		// request-id window).
+		// pass. Either can bring deleted users back into the files, because a snapshot includes the recent writes that
+		// are kept to recognize retries (the request-id window).
 		if behind == nil {
 			behind = awaitCurrent(handles)
 		}
@@ -78,11 +79,13 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		case arrived:
 			behind = errors.New("replicas kept arriving during the purge; repeat it when the nodes have stopped changing")
 		case rebuilt:
-			behind = errors.New("a replica was rebuilt from its peer during the purge")
+			behind = errors.New("a replica was rebuilt from its peer during the purge, which can bring deleted users " +
+				"back; repeat the purge")
 		}
 
 		for _, s := range shards {
-			if failed[s] != nil && after[s].held { // a replica that was dropped meanwhile has left no files
+			// Ignore the failure if the replica was dropped meanwhile, because its files are gone.
+			if failed[s] != nil && after[s].held {
 				errs = append(errs, fmt.Errorf("shard %d: %w", s, failed[s]))
 			}
 		}

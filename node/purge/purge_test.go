@@ -64,8 +64,8 @@ func storeDeletedUser(t *testing.T, db store.DB, s int, name string) {
 	}
 }
 
-// Shard 1 is a learner when the purge begins. Shard 2 arrives during the purge, and shard 0 leaves. Shard 3 never has a
-// column family.
+// Shard 1 is being moved to this node when the purge begins. Shard 2 arrives during the purge, and shard 0 leaves.
+// Shard 3 never has a column family.
 func TestPurgeCoversReplicasThatMove(t *testing.T) {
 	const name = "Qx7vK2mZp9Lw4Rt8"
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1, 2)

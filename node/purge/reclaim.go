@@ -20,8 +20,10 @@ const (
 // reclaimState is what RunReclaim remembers about one replica.
 type reclaimState struct {
 	decision shard.Reclaiming
-	stamp    int64  // when the last snapshot arrived (store.SnapshotTime); set once its request ids are erased
-	refilled bool   // the data that a snapshot replaced, or a cleared index, is still in files and needs a compaction
+	stamp    int64 // arrival time of the last snapshot whose request ids have been erased (store.SnapshotTime)
+	// refilled means that a compaction is needed, because the files still hold a cleared index, or data that a snapshot
+	// has replaced.
+	refilled bool
 	clears   uint64 // index.State.Clears at the last check
 	events   eventLog
 	retryAt  int64 // earliest time of the next attempt after a failure, in ns on the node's clock
@@ -29,9 +31,9 @@ type reclaimState struct {
 
 // RunReclaim is the loop that compacts replicas whose deleted users cost too much space or scan time
 // (shard.NextReclaim). It reads the tombstone counts from RocksDB, so deletes from before a restart still count. It
-// compacts one replica at a time and then pauses, so that requests and RocksDB's own compactions get their turn.
+// compacts one replica at a time and then pauses, to leave disk capacity for requests and RocksDB's own compactions.
 //
-// It also trims the event logs, whose space depends on the same compactions.
+// It also trims the event logs, because the same compactions free the space of trimmed events.
 func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	replicas := make([]reclaimState, node.Layout.Shards)
 	started := proc.Clock()
@@ -74,7 +76,8 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 				continue
 			}
 
-			// Until the data that a snapshot replaced is compacted away, its events would count towards the limit.
+			// After a snapshot, enforce the event log's size limit only once a compaction has removed the replaced
+			// data. Until then, the replaced events would count towards the limit.
 			settled, err := settleRefill(r, info, started)
 			if err == nil && settled && !r.refilled {
 				err = capEvents(&r.events, info, share)
@@ -95,7 +98,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	}
 }
 
-// countReclaimed returns how many of the replicas have data of their own.
+// countReclaimed returns how many of the replicas RunReclaim manages; see isReclaimed.
 func countReclaimed(infos []bus.ReplicaInfo) int {
 	n := 0
 	for i := range infos {
@@ -107,15 +110,17 @@ func countReclaimed(infos []bus.ReplicaInfo) int {
 	return n
 }
 
-// isReclaimed reports whether RunReclaim looks after a replica's space. It leaves a witness's column family alone: all
-// of a suffix would count as dead bytes, because it has no users, and its files are deleted after the naming ends.
+// isReclaimed reports whether RunReclaim manages a replica's space. It skips the shards that this node stores only as a
+// witness. Such a column family has no users, so all its data would look like garbage. Its files are deleted anyway
+// soon after the node ceases to be the witness.
 func isReclaimed(r *replica.State) bool {
 	return holdsData(r) && !shard.IsWitness(r.View, r.Self) && !replica.HasUnusedSuffix(r)
 }
 
-// settleRefill cleans up after a replica was rebuilt from a snapshot: it erases the snapshot's request-id window once
-// the window has expired. Until then it returns false to delay compaction, so that a single compaction drops both the
-// window and the data that the snapshot replaced. It fails with store.ErrStore.
+// settleRefill cleans up after a replica was rebuilt from a snapshot. A snapshot includes recent writes, kept to
+// recognize retries (the request-id window), and settleRefill erases them once they have expired. Until then it returns
+// false to delay compaction, so that a single compaction drops both those writes and the data that the snapshot
+// replaced. It fails with store.ErrStore.
 func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled bool, err error) {
 	stamp, err := store.SnapshotTime(info.DB, info.State.Shard)
 	if err != nil || stamp == 0 || stamp == r.stamp {
@@ -132,8 +137,8 @@ func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled
 		return false, err
 	}
 
-	// A snapshot that arrived after start-up needs a compaction in any case: its range deletion may still be in a
-	// memtable, where the tombstone counts do not include it.
+	// Always compact after a snapshot that arrived since start-up. The range deletion that removed the old data may
+	// still be in a memtable, where the tombstone counts do not include it.
 	r.refilled = r.refilled || erased || started < stamp && stamp <= now
 	r.stamp = stamp
 
@@ -146,7 +151,8 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	db := info.DB
 	s := info.State.Shard
 
-	// The range deletion of an index may still be in a memtable, where the tombstone counts do not include it.
+	// Always compact after an index was cleared. Its range deletion may still be in a memtable, where the tombstone
+	// counts do not include it.
 	r.refilled = r.refilled || r.clears != info.Indexes.Clears
 	r.clears = info.Indexes.Clears
 
@@ -193,7 +199,8 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 		return 0, err
 	}
 
-	// Deleted users are no reason to rewrite an event log, which may be far larger than the users.
+	// If the event log's files are mostly live data, compact only the users. The log may be far larger than the users,
+	// and rewriting it would free little.
 	whole := buckets == shard.AllBuckets()
 	began := time.Now()
 	if whole && !garbage.Refilled && 2*space.Live > space.Files {

@@ -13,7 +13,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// A former witness that has a leftover copy keeps its column family, and deletes only the range of the suffix.
+// A former witness that also has a leftover replica of the shard keeps its column family, and deletes only the key
+// range of the suffix. A purge must still remove the suffix from the files.
 func TestPurgeRemovesAClearedSuffix(t *testing.T) {
 	const name = "Qx7vK2mZp9Lw4Rt8"
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
@@ -38,7 +39,8 @@ func TestPurgeRemovesAClearedSuffix(t *testing.T) {
 	}
 }
 
-// A suffix that comes and goes during a pass is in WAL segments that the pass does not remove.
+// If the node is a witness only briefly during a pass of a purge, the writes that it stored are in WAL segments that
+// this pass does not remove. The purge must make another pass.
 func TestPurgeRepeatsAfterAShortNaming(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1)
 	var states atomic.Pointer[[]replica.State]

@@ -8,8 +8,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// recordReplication records when and why a view changes how the shard's writes are stored. It must be called before the
-// ViewLearnt event is passed to replica.Step.
+// recordReplication records when a new view changes how the shard's writes are stored (in sync, witnessed or alone)
+// and, if alone, why. It must be called before the ViewLearnt event is passed to replica.Step.
 func recordReplication(node *bus.Node, r *Replica, e *replica.Event) {
 	state := &r.state
 	if state.Known && e.View.Epoch <= state.View.Epoch {
@@ -40,8 +40,8 @@ func recordReplication(node *bus.Node, r *Replica, e *replica.Event) {
 	r.replication.WhyAlone = shard.WhyAlone(before)
 }
 
-// singleCopyWrites returns how many writes the replica has committed without a second node in its current view. It
-// subtracts LSNs, so that the write path counts nothing.
+// singleCopyWrites returns how many writes the replica has committed in its current view with neither a backup nor a
+// witness. It computes the number from LSNs, so that the write path needs no counter.
 func singleCopyWrites(r *Replica) uint64 {
 	state := &r.state
 	if !state.Known || state.View.Leader != state.Self || !shard.Alone(state.View) {
@@ -49,7 +49,8 @@ func singleCopyWrites(r *Replica) uint64 {
 	}
 
 	last := state.Log.Submitted
-	if state.Repair.AckRequired { // later writes wait for the backup (rule R7)
+	if state.Repair.AckRequired {
+		// The backup is about to be in sync again, and must acknowledge every write after the LSN Barrier (rule R7).
 		last = min(last, state.Repair.Barrier)
 	}
 

@@ -16,9 +16,11 @@ func TestSingleCopyWritesAreCounted(t *testing.T) {
 	r := &replicas[0]
 
 	for i, c := range []struct {
-		name    string
-		view    shard.View
-		barrier uint64 // how many of the view's 10 writes precede a readmission barrier; 0 if there is none
+		name string
+		view shard.View
+		// barrier is how many of the view's 10 writes are committed before the backup must acknowledge writes again. It
+		// is 0 if the backup does not return.
+		barrier uint64
 		want    uint64
 	}{
 		{"alone since the start", shard.View{Backup: 1}, 0, 10},
@@ -42,7 +44,7 @@ func TestSingleCopyWritesAreCounted(t *testing.T) {
 	}
 }
 
-// The reason for being alone survives a renewal of the view, as does the time.
+// If a new view still has the leader alone, the recorded reason and start time do not change.
 func TestReasonForBeingAloneIsKept(t *testing.T) {
 	node := &nodetest.Unopened(0).Node
 	r := &Replica{state: replica.State{Known: true, Witness: &replica.WitnessStream{Error: "disk full"},

@@ -17,6 +17,6 @@
 // therefore read from the scan. That takes microseconds per bucket. Reading all 256 counts would take 1 to 3 ms, many
 // times as long as reading 100 users.
 //
-// Package purge gets the column family in a bus.ReplicaInfo. It serves nothing from it, and writes only to erase an
-// expired request-id window. Package witness opens its own scan of a sealed suffix.
+// Package purge gets the column family in a bus.ReplicaInfo. It serves nothing from it, and writes only to erase
+// expired request ids and events. Package witness opens its own scan of a suffix that no longer changes.
 package replicas

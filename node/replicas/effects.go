@@ -23,7 +23,7 @@ func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 	s := r.state.Shard
 	peer := receiverOf(r, fx)
 
-	// A replica sends only on streams that it was told of, so the link exists for all effects that have a stream.
+	// A replica sends only on connections that it was told are up, so link is not nil for any effect that uses one.
 	var link *bus.Link
 	if peer != shard.NoNode {
 		link = peers.Links[peer].Load()
@@ -94,7 +94,8 @@ func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 	return true
 }
 
-// receiverOf returns the node that an effect is for if it is for a stream: the learner, or else the other replica.
+// receiverOf returns the node to which an effect's message is sent: the node that the effect names, such as a witness
+// or the target of a move, or else the node of the other replica.
 func receiverOf(r *Replica, fx *replica.Effect) int {
 	if fx.To > 0 {
 		return fx.To - 1
@@ -116,8 +117,8 @@ func fetchDeadline(request *replica.Event) int64 {
 }
 
 // queueFrames encodes the message of effect fx, which event e caused, into the outbox. The type of fx.Caller decides
-// where it goes: a *bus.Caller is a client, a *bus.Conn is the connection from the leader, and nil is this node's
-// stream to the peer. If fx.Caller is a channel, the reply is sent on it immediately instead.
+// where it goes: a *bus.Caller is a client, a *bus.Conn is the connection from the leader, and nil is this node's data
+// connection to the peer. If fx.Caller is a channel, the reply is sent on it immediately instead.
 func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) {
 	m := box.scratch
 	*m = wire.Message{Shard: uint64(r.state.Shard), Epoch: fx.Epoch, LSN: fx.LSN, Entries: m.Entries[:0]}
@@ -191,7 +192,8 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 
 	peer := receiverOf(r, fx)
 	codec := r.codec.As(uint64(r.versions[peer]))
-	if fx.Kind == replica.SendScrub && codec.Version() < wire.Verifies { // the peer has just been downgraded
+	if fx.Kind == replica.SendScrub && codec.Version() < wire.Verifies {
+		// The peer has just been downgraded to a release that cannot compare replicas.
 		return
 	}
 

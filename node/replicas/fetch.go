@@ -21,9 +21,10 @@ type readDone struct {
 	took int64 // duration of the read, in ns
 }
 
-// RunFetches reads users from disk, a few at a time, and queues the other requests (rule R26). A request that is
-// unlikely to start by its deadline is rejected immediately as busy. If a read takes too long, RunFetches notifies the
-// lease loop, so that a neighbour with a working disk can take over.
+// RunFetches reads the users that are not in memory from disk, so that the replica loops never block on a file (rule
+// R26). It runs up to maxConcurrentReads reads and queues the rest. A request that is unlikely to start by its deadline
+// is rejected immediately as busy. If a read takes too long, RunFetches notifies the lease loop, so that a neighbour
+// with a working disk can take over.
 func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers) {
 	var queue []bus.Fetch
 	startedAt := make([]int64, maxConcurrentReads) // start time of the read in each slot; 0 if the slot is free

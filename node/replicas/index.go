@@ -7,7 +7,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// taskHandler applies the result of an index task to a replica that CanIndex, and appends the part that stores it.
+// taskHandler applies the result of an index task to a replica, and appends the WAL part that stores the change to
+// parts. The caller must have checked replica.CanIndex.
 type taskHandler func(parts []store.Part, l shard.Layout, r *Replica, t *index.Task) []store.Part
 
 // taskHandlers has the handler of each kind of index task.
@@ -18,8 +19,8 @@ var taskHandlers = map[index.Action]taskHandler{
 	index.Reject:  finishChange,
 }
 
-// finishFill adds the records of further buckets. It drops the task if the writes since its scan are no longer known;
-// the indexer then starts another.
+// finishFill adds the index records for the buckets that the task has read, adjusted for the writes since its scan. If
+// those writes are no longer in memory, it discards the task, and the indexer starts another.
 func finishFill(parts []store.Part, l shard.Layout, r *Replica, t *index.Task) []store.Part {
 	since, ok := replica.SubmittedAfter(&r.state, t.Seen)
 	if !ok {
@@ -39,7 +40,8 @@ func finishFill(parts []store.Part, l shard.Layout, r *Replica, t *index.Task) [
 	return append(parts, store.WithProgress(part, family, r.indexes.Progress))
 }
 
-// finishChange clears, publishes or rejects whole indexes.
+// finishChange applies a task that affects whole indexes: it clears them, makes them ready for queries, or rejects them
+// as wrong.
 func finishChange(parts []store.Part, l shard.Layout, r *Replica, t *index.Task) []store.Part {
 	before := r.indexes.Progress
 	r.indexes, _ = index.Finish(r.indexes, t, l, nil, nil)
@@ -56,8 +58,8 @@ func finishChange(parts []store.Part, l shard.Layout, r *Replica, t *index.Task)
 	return append(parts, store.WithProgress(part, family, r.indexes.Progress))
 }
 
-// emptyPart returns a part without entries. It repeats the last LSN, because the disk reports each part's LSN as stored
-// and scans wait for those reports.
+// emptyPart returns a WAL part without entries, to which index changes can be added. The part repeats the shard's last
+// LSN, because the disk loops report each part's LSN as the stored position, and scans wait for those reports.
 func emptyPart(r *Replica) store.Part {
 	return store.Part{Shard: r.state.Shard, Last: r.state.Log.Submitted}
 }

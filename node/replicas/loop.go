@@ -31,7 +31,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 	var (
 		events       []*replica.Event
 		storedBuffer []replica.Event // reused memory for the events that appendStoredEvents creates
-		scanBuffer   replica.Event   // likewise for openScan: a lookup needs an event for every shard
+		scanBuffer   replica.Event   // reused by openScan, because a search by email opens a scan of every shard
 		effects      []replica.Effect
 		timerSet     bool
 	)
@@ -117,8 +117,8 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 				}
 			}
 
-			// The events just handled may have unblocked scans. Refill events with those that opening the scans
-			// produces.
+			// The events just handled may have unblocked waiting scans. Opening those scans can produce new events,
+			// which the next iteration handles.
 			clear(events)
 			events = events[:0]
 			for i := range replicas {

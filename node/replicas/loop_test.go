@@ -27,7 +27,7 @@ func TestCorruptReplicaIsNotRead(t *testing.T) {
 	}
 }
 
-// A write is marked unless it is its replica's last event in the batch.
+// A write gets More set if another event for the same replica follows it in the batch.
 func TestMarkBatchedWrites(t *testing.T) {
 	byShard := []*Replica{{}, {}}
 	event := func(kind replica.EventKind, s int) *replica.Event {

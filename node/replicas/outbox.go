@@ -19,7 +19,7 @@ const (
 type outbox struct {
 	parts     []store.Part
 	fetches   []bus.Fetch
-	outbound  [][]bus.Outbound // by node, up to the highest that was sent anything
+	outbound  [][]bus.Outbound // by node number; grown on demand
 	notices   []lease.Event
 	responses []connResponses
 	scratch   *wire.Message // reused for each frame

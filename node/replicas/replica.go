@@ -25,7 +25,7 @@ type Replica struct {
 	lastLSNs store.Buckets // LSN of the last write to each bucket
 	users    uint64        // the sum of counts
 	epoch    uint64        // epoch of the last entry
-	suffix   shard.Suffix  // what it stores as a witness
+	suffix   shard.Suffix  // describes the writes that the node stores as the shard's witness
 
 	indexes index.State
 	enabled shard.IndexSet // the cluster's indexes, as of the current event
@@ -41,7 +41,7 @@ type Replica struct {
 	timings    *writeTimings
 
 	replication bus.Replication
-	viewLSN     uint64 // the end of the log when the current view was learned
+	viewLSN     uint64 // the last LSN of the log when the current view was learned
 
 	// Reused buffers.
 	encoder *store.Encoder
@@ -135,7 +135,8 @@ func countEvent(node *bus.Node, r *Replica, e *replica.Event, now int64) {
 
 	switch e.Kind {
 	case replica.LeaseCame, replica.ViewLearnt:
-		// A backup's lease is meant to expire before its cutover (rule R33).
+		// When a moved replica replaces this backup, the leader lets the backup's lease expire on purpose (rule R33).
+		// That does not count as a lost lease.
 		replaced := e.Kind == replica.ViewLearnt && !shard.HasRole(e.View, state.Self)
 		if state.View.InSync && state.LeaseUntil > 0 && now > state.LeaseUntil && !replaced {
 			r.viewCounts.LeasesLost++
@@ -162,9 +163,9 @@ func countEvent(node *bus.Node, r *Replica, e *replica.Event, now int64) {
 // instead if the user must be read from disk. It skips requests that are back from such a read, and corrupt replicas,
 // which serve nothing.
 //
-// It returns the time to record for the event, which must not be earlier than the lookup (rule R1). After a lookup in
-// RocksDB, it reads the clock again. After a hit in the row cache or the overlay, it returns the argument now, because
-// only this loop changes them.
+// It returns the time to record for the event. The lease is checked against that time, so it must not be earlier than
+// the lookup (rule R1). After a lookup in RocksDB, lookUp therefore reads the clock again. After a hit in the row cache
+// or the overlay, the argument now is good enough, because only this loop changes those two.
 func lookUp(node *bus.Node, r *Replica, e *replica.Event, now int64) int64 {
 	needsUser := e.Kind == replica.WriteAsked || e.Kind == replica.GetAsked
 	if !needsUser || e.Began > 0 || !r.state.Known || r.state.View.Leader != node.Self || r.state.Damage.Reason != "" {
@@ -192,7 +193,7 @@ func lookUp(node *bus.Node, r *Replica, e *replica.Event, now int64) int64 {
 		current, err := store.DecodeValue(value)
 		e.Current = current
 		e.Current.ID = id
-		e.Unread = err != nil // fetchUser will report the error
+		e.Unread = err != nil // on a decoding error, let fetchUser read the user again and report it
 	}
 
 	return now

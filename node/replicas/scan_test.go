@@ -17,7 +17,8 @@ import (
 	"tandem/wire"
 )
 
-// A queued snapshot has no scan yet, and the one that is being sent keeps the WAL from being pruned.
+// A snapshot's scan is opened only when its sending begins, not while it is queued. The snapshot that is being sent
+// keeps the WAL from being pruned.
 func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 3)
 	db := wiring.DB
@@ -101,7 +102,7 @@ func TestPageIsConsistent(t *testing.T) {
 			apply(submitted) // after the scan was opened
 		}
 		want := initial
-		if stored { // the scan has the writes, although they are not reported yet
+		if stored { // the scan shows the writes, although the replica has not been told yet that they are stored
 			want = all[4:35]
 		}
 		for offset := 0; offset <= len(want)+1; offset += 7 {
@@ -126,7 +127,8 @@ func TestPageIsConsistent(t *testing.T) {
 	}
 }
 
-// Only a shard that may have an email opens iterators for it, whether the user is in RocksDB or still in the overlay.
+// A search by email opens iterators only on a shard that may have that email, either in RocksDB or among the recent
+// writes in memory.
 func TestALookupIsProbedFirst(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2)
 	r := &Replica{state: replica.State{Shard: 2}, db: wiring.DB, indexes: index.Load(index.Progress{index.Complete})}

@@ -88,8 +88,8 @@ func serializeDrop(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Ef
 	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Renewed: true, AtOnce: true})
 }
 
-// serializeSnapshotUsers appends the part for a chunk of a snapshot's users or events. A node that keeps no events
-// still needs a part for them, because the sender waits until each chunk is reported as stored.
+// serializeSnapshotUsers appends the part for a chunk of a snapshot's users or events. A node that keeps no event log
+// still appends an empty part for a chunk of events, because the sender waits until each chunk is reported as stored.
 func serializeSnapshotUsers(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
 	r.lastLSNs = allBuckets(shard.Unsettled)
 	r.users += uint64(len(fx.Records))
@@ -104,7 +104,8 @@ func serializeSnapshotUsers(parts []store.Part, l shard.Layout, r *Replica, fx *
 	return append(parts, store.WithIndexChanges(part, target.Family, changes))
 }
 
-// serializeSnapshotWindow appends the part for a chunk of a snapshot's request-id window.
+// serializeSnapshotWindow appends the part for a chunk of a snapshot's recent writes, which are kept to recognize
+// retries (the request-id window).
 func serializeSnapshotWindow(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect,
 	now int64) []store.Part {
 	s := r.state.Shard
@@ -122,7 +123,7 @@ func serializeSnapshotEnd(parts []store.Part, _ shard.Layout, r *Replica, fx *re
 	return append(parts, store.SnapshotEndPart(s, store.FamilyID(r.db, s), fx, r.counts, now))
 }
 
-// serializeSuffix appends the part that changes a witness's suffix.
+// serializeSuffix appends the part that changes the writes that this node stores as the shard's witness.
 func serializeSuffix(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
 	s := r.state.Shard
 	before := r.suffix
@@ -149,9 +150,9 @@ func resetContents(r *Replica) {
 	r.suffix = shard.Suffix{}
 }
 
-// requestIDStamp returns the timestamp to store with the request ids up to an LSN. After a restart, the node computes
-// their age from it. For ids received in a catch-up, the timestamp is earlier than their arrival, because they had
-// already aged on the leader (rule R18).
+// requestIDStamp returns the timestamp to store with the request ids of the writes up to lsn. After a restart, the node
+// uses it to compute when those ids expire. For ids received in a catch-up, the timestamp is earlier than their
+// arrival, because part of their lifetime had already passed on the leader (rule R18).
 func requestIDStamp(r *Replica, lsn uint64, now int64) int64 {
 	return replica.ExpiresAt(&r.state.Log.Ages, lsn, now) - shard.RememberFor
 }

@@ -38,7 +38,7 @@ func recordTimings(node *bus.Node, r *Replica, e *replica.Event, now int64) {
 			return
 		}
 
-		slot := (state.Leading.Next + 1) % replica.MaxPending // the write gets this LSN if it is sequenced
+		slot := (state.Leading.Next + 1) % replica.MaxPending // if the write is accepted, it gets the next LSN
 		t.sequencedAt[slot] = now
 		t.readTime[slot] = 0
 		if e.Began > 0 {

@@ -15,8 +15,8 @@ import (
 	"tandem/shard/views"
 )
 
-// Resume finishes any move of a store that a node or an earlier recovery left incomplete, so that each store's files
-// are in one directory again.
+// Resume finishes moving a store's files into or out of a set-aside subdirectory of dir, if a node or an earlier
+// recovery was interrupted while doing so. Afterwards, each store's files are in one directory again.
 func Resume(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, store.UnfinishedAside)); err == nil {
 		if _, err := store.SetAside(dir, time.Now()); err != nil {
@@ -33,8 +33,8 @@ func Resume(dir string) error {
 }
 
 // Apply carries out a plan. No node can start on any of the directories until the last one is changed, so old and new
-// Raft states never run together. Apply changes users only by continuing a replica's log from a suffix, so if it is
-// interrupted, the whole recovery can be repeated.
+// Raft states never run together. If Apply is interrupted, the whole recovery can be repeated, because its only change
+// to users is to append a witness's writes to a replica's log.
 func Apply(p Plan, now time.Time) error {
 	entries := savedState(p)
 	indexed := slices.ContainsFunc(p.Known, func(s views.State) bool { return s.IndexRevision > 0 })
@@ -49,7 +49,7 @@ func Apply(p Plan, now time.Time) error {
 		}
 	}
 
-	// This comes before any store is moved, while the plan's paths hold.
+	// Append the witnesses' writes first, because moving the stores below invalidates the paths in the plan.
 	for s, c := range p.Completions {
 		if err := complete(p.Stores[p.Winners[s].Node], s, c); err != nil {
 			return fmt.Errorf("appending the suffix of shard %d from %s: %w", s, c.From.Name, err)
@@ -88,8 +88,9 @@ func savedState(p Plan) []views.SavedEntry {
 	return views.RecoveredEntries(p.Layout, recovery)
 }
 
-// rewrite gives the current store of a directory a new Raft state, and marks the replicas that failed verification so
-// that they are rebuilt. Like a node that starts, it records a new start of the store and begins a new WAL.
+// rewrite gives the current store of a directory a new Raft state, and marks the replicas that failed verification as
+// corrupt, so that they are rebuilt. Like a starting node, it also increments the store's start number and begins a new
+// WAL.
 func rewrite(f Found, entries []views.SavedEntry, resized, indexed bool) error {
 	db, err := openDatabase(f.Dir)
 	if err != nil {
@@ -110,8 +111,8 @@ func rewrite(f Found, entries []views.SavedEntry, resized, indexed bool) error {
 		return err
 	}
 
-	// A directory that was copied before the first change of the nodes, or before the first index, is about to get a
-	// Raft state that has them.
+	// The new Raft state may include a change of the nodes, or an index, that this directory's copy predates. Update
+	// the store's identity as a running node would have done.
 	switch {
 	case resized:
 		_, err = store.AssignSlot(db, o.identity, o.node)
@@ -122,8 +123,8 @@ func rewrite(f Found, entries []views.SavedEntry, resized, indexed bool) error {
 		return err
 	}
 
-	// The marks must be on disk before BeginLog makes the old WAL obsolete: that WAL may be the only evidence of the
-	// corruption.
+	// Save the corruption marks before BeginLog makes the old WAL obsolete, because that WAL may be the only evidence
+	// of the corruption.
 	for s, r := range f.Replicas {
 		if _, marked := o.marks[s]; r.Defect != "" && !marked {
 			o.marks[s] = shard.Mark{Store: o.member, Copy: store.FamilyID(db, s), Reason: r.Defect}

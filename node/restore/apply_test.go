@@ -56,7 +56,8 @@ func fillStore(t *testing.T, db store.DB, dir string, saved []views.SavedEntry, 
 	store.Close(db)
 }
 
-// db-4 replaces db-1. The directory of db-0 was copied before that began, and that of db-4 after shard 0 had moved.
+// In this cluster, db-4 is replacing db-1. The directory of db-0 was copied before the replacement began, and that of
+// db-4 after shard 0 had moved.
 func TestRecoverDirectoriesOfBothFormats(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir()}
 	old, _, oldMember := newStore(t, dirs[0], 0, "db-0,db-1,db-2,db-3")

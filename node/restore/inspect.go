@@ -14,7 +14,7 @@ import (
 	"tandem/wire"
 )
 
-// The most users, and the most bytes, that one call of store.ReadUsers reads.
+// Limits on the users and bytes that one call of store.ReadUsers reads.
 const (
 	scanUsers = 4096
 	scanBytes = 4 << 20
@@ -74,8 +74,8 @@ func Inspect(dir string) ([]Found, error) {
 		return nil, err
 	}
 	if swap != (store.Swap{}) || slices.Contains(aside, filepath.Join(dir, store.UnfinishedAside)) {
-		return nil, fmt.Errorf("%w: the move of a store in %s was interrupted; only a run without --dry-run can "+
-			"finish it", shard.ErrRestore, dir)
+		return nil, fmt.Errorf("%w: moving a store into or out of a set-aside subdirectory of %s was interrupted; "+
+			"run this command without --dry-run to finish the move", shard.ErrRestore, dir)
 	}
 
 	var all []Found
@@ -172,7 +172,9 @@ func inspectStore(path string) (Found, error) {
 		named := s < len(found.State.Views) && shard.IsWitness(found.State.Views[s], o.node)
 		if suffix.Named > 0 || named && suffix.Defect != "" {
 			found.Suffixes[s] = suffix
-			hasRole = hasRole && len(found.State.Views) > 0 // the column family was only for the suffix
+			// Without views, roleOf infers a role from the column family, but this family exists only for the witness's
+			// suffix.
+			hasRole = hasRole && len(found.State.Views) > 0
 		}
 
 		if hasRole || r.At.LSN > 0 { // a dropped replica leaves an empty column family, which is not a copy
@@ -183,8 +185,9 @@ func inspectStore(path string) (Found, error) {
 	return found, nil
 }
 
-// roleOf reports whether a store is a replica of shard s in its last cluster state, and whether that is the leader or
-// an in-sync backup. A store without a cluster state may be a replica of any shard that it has a column family for.
+// roleOf reports whether a store is a replica of shard s in its last cluster state, and whether it is then the leader
+// or an in-sync backup. A store without a cluster state counts as a replica of every shard that it has a column family
+// for.
 func roleOf(o openStore, state *views.State, s int) (hasRole, inSync bool) {
 	if len(state.Views) == 0 {
 		return store.HasShard(o.db, s), false
@@ -195,8 +198,8 @@ func roleOf(o openStore, state *views.State, s int) (hasRole, inSync bool) {
 	return shard.HasRole(v, o.node), v.Leader == o.node || v.Backup == o.node && v.InSync
 }
 
-// readState returns the last cluster state of a store and its Raft term, or zero values if it has none or a corrupt
-// one.
+// readState returns the last cluster state of a store and its Raft term. It returns zero values if the Raft state is
+// missing or corrupt.
 func readState(o openStore) (views.State, uint64, error) {
 	if !store.HasRaft(o.db) {
 		return views.State{}, 0, nil

@@ -18,10 +18,11 @@ var errNoIdentity = errors.New("the store has no identity")
 type openStore struct {
 	db       store.DB
 	identity store.Identity
-	layout   shard.Layout // Nodes is the number of founders, and meaningless once the identity has a slot
-	node     int          // shard.NoNode if the node was never given a number
-	member   uint64
-	held     []int // the shards that have a column family
+	// layout.Nodes is the cluster's original size, and is meaningless once the cluster's nodes have changed.
+	layout shard.Layout
+	node   int // shard.NoNode if the node was never given a number
+	member uint64
+	held   []int // the shards that have a column family
 
 	recovery wal.Recovery
 	badFiles map[int]string     // by shard: why one of its files cannot be opened; do not read these shards

@@ -13,16 +13,16 @@ import (
 
 // Plan describes a recovery that has not been applied yet.
 type Plan struct {
-	Layout   shard.Layout   // Nodes is the number of slots, including empty ones
-	Topology shard.Topology // the last known topology; zero if the nodes have never changed
+	Layout   shard.Layout   // Nodes counts node numbers, including unused ones
+	Topology shard.Topology // the last known nodes and placement of shards; zero if the nodes have never changed
 	Stores   []Found        // by node: the chosen store; Dir is empty if the node has none
 	Unused   []Found        // the stores that were not chosen; they stay on disk
-	Pairs    [][2]int       // by shard: its nodes before the recovery, in order of preference
+	Pairs    [][2]int       // by shard: its two nodes before the recovery, the preferred leader first
 	Winners  []shard.Winner // by shard
 	Known    []views.State  // the last cluster state of each store that has one
 	Epoch    uint64
 
-	Completions map[int]Completion // by shard: the suffix that is appended to the winner
+	Completions map[int]Completion // by shard: the witness's writes to append to the winning replica
 }
 
 // MakePlan decides how to recover a cluster from the stores of its directories, at time now in Unix ms. It returns
@@ -54,7 +54,7 @@ func MakePlan(all []Found, now int64) (Plan, error) {
 	var usable []Found
 	var candidates []shard.ColdStore
 	for _, f := range own {
-		f.Unusable = whyNoNode(p, f)
+		f.Unusable = whyUnassignable(p, f)
 		if f.Unusable != "" {
 			f.Outside = true
 			p.Unused = append(p.Unused, f)
@@ -172,8 +172,8 @@ func partitionStores(all []Found, reference Found, known []views.State) (usable,
 	return usable, unusable, nil
 }
 
-// mismatch explains why a store does not belong to the reference's cluster. It returns "" if it finds no difference.
-// If the nodes have changed, their number says nothing about the cluster.
+// mismatch explains why a store does not belong to the same cluster as reference. It returns "" if it finds no
+// difference. If resized is set, nodes have been added or drained, so the numbers of nodes are not compared.
 func mismatch(f, reference Found, resized bool) string {
 	otherNodes := !resized && f.Node != shard.NoNode && f.Layout.Nodes != reference.Layout.Nodes
 	bothKnow := len(f.State.Members) > 0 && len(reference.State.Members) > 0
@@ -239,9 +239,9 @@ func Incomplete(p Plan) []int {
 	return shards
 }
 
-// Regressed returns the shards whose winning replica is complete, but is missing writes that another copy is known to
-// have. That copy is corrupt, or its node is not part of the recovered cluster, or it is a suffix that cannot be
-// appended, so those writes are lost.
+// Regressed returns the shards that lose writes although their winning replica is complete. Another copy has later
+// writes but cannot be used: it is corrupt, its node is not part of the recovered cluster, or it is a witness's suffix
+// that cannot be appended.
 func Regressed(p Plan) []int {
 	var shards []int
 	for s, winner := range p.Winners {
@@ -255,8 +255,8 @@ func Regressed(p Plan) []int {
 	return shards
 }
 
-// laterCopy returns the store with the latest copy of shard s, if that is later than the winner's. It looks at the
-// chosen stores, and at those whose nodes are not part of the recovered cluster.
+// laterCopy returns the store with the latest copy of shard s, if that copy is later than the winner's. It considers
+// the chosen stores, and the stores of nodes that are not part of the recovered cluster.
 func laterCopy(p Plan, s int) (later Found, ok bool) {
 	var latest shard.Position
 	if winner := p.Winners[s].Node; winner != shard.NoNode {

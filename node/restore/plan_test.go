@@ -30,8 +30,8 @@ func foundingTopology() shard.Topology {
 	return shard.FoundingTopology(founders, slots)
 }
 
-// timeline returns the cluster states before, during and after an operation. Each move has a state with its learner,
-// and one after its cutover.
+// timeline returns the cluster states before, during and after an operation. Each move of a replica yields two states:
+// one while the new replica is being filled, and one after it has replaced the old.
 func timeline(in shard.Intent) []views.State {
 	state := views.State{Version: wire.Most}
 	for node := range founders.Nodes {
@@ -78,8 +78,8 @@ func timeline(in shard.Intent) []views.State {
 	return states
 }
 
-// copyOf returns a node's store as of a cluster state. Every shard gets ten writes per state, and a learner has only
-// the first.
+// copyOf returns a node's store as of a cluster state. Every shard has ten writes for each state so far, except that a
+// replica that is still being filled (a learner) has only the first write.
 func copyOf(state views.State, node int) Found {
 	f := Found{Dir: nameOf(node), Layout: founders, Member: memberOf(node), State: state,
 		Identity: store.Identity{Format: store.Format, Node: nameOf(node), Ring: "db-0,db-1,db-2,db-3"}}
@@ -167,7 +167,8 @@ func TestCopiesFromAnyMomentsOfAnOperation(t *testing.T) {
 			var all []Found
 			for node := range final.Members {
 				first := 0
-				if node >= founders.Nodes || node == 0 { // so that some store has a topology
+				// Skip the initial state for these nodes, so that at least one store knows of the operation.
+				if node >= founders.Nodes || node == 0 {
 					first = 1
 				}
 				all = append(all, copyOf(states[first+random.IntN(len(states)-first)], node))
@@ -188,7 +189,8 @@ func TestCopiesFromAnyMomentsOfAnOperation(t *testing.T) {
 				t.Fatalf("got topology %+v, want a higher revision and no learner", state.Topology)
 			}
 
-			// The latest complete copy leads, or else the operator is asked.
+			// Either the latest complete copy leads the shard, or the plan reports a loss that the operator must
+			// accept.
 			for s, v := range state.Views {
 				var latest uint64
 				for _, f := range all {
@@ -246,7 +248,8 @@ func TestDrainedNode(t *testing.T) {
 	}
 }
 
-// No store knows the address of the drained node, so it cannot come back.
+// The drained node cannot be put back into the cluster, because no store knows its address. The writes that only it has
+// must be reported as lost.
 func TestWritesOnlyOnADrainedNodeAreReported(t *testing.T) {
 	states := timeline(shard.Intent{Kind: shard.DrainNode, Leaving: "db-1"})
 	all := []Found{copyOf(states[0], 0), copyOf(states[0], 1), copyOf(states[0], 2), copyOf(states[len(states)-1], 3)}

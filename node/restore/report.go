@@ -67,7 +67,8 @@ func Report(out io.Writer, p Plan) error {
 		notes = append(notes, note)
 	}
 	if len(p.Known) == 0 {
-		notes = append(notes, "no store has a readable Raft state: the cluster gets a new incarnation, and new ETags")
+		notes = append(notes, "no store has a readable Raft state: the cluster gets a new incarnation (its unique id), "+
+			"so all ETags change")
 	}
 
 	fmt.Fprintln(table)
@@ -80,7 +81,8 @@ func Report(out io.Writer, p Plan) error {
 	return table.Flush()
 }
 
-// operationNote says which operation runs once the recovered cluster has started. It returns "" if none does.
+// operationNote returns the report's line about the operation (adding, draining or replacing a node) that will run once
+// the recovered cluster has started. It returns "" if none will.
 func operationNote(p Plan) string {
 	if p.Topology.Revision == 0 {
 		return ""
@@ -97,7 +99,7 @@ func operationNote(p Plan) string {
 		return ""
 	}
 
-	note := fmt.Sprintf("the operation %q runs after the start; replicas left to move: %d",
+	note := fmt.Sprintf("the operation %q runs once the cluster has started; replicas left to move: %d",
 		shard.OperationNames[t.Operation.Kind], len(shard.Moves(&t, views)))
 	if leaving := shard.SlotWith(t.Slots, shard.SlotLeaving); leaving != shard.NoNode && p.Stores[leaving].Dir != "" {
 		note += fmt.Sprintf("; start %s too, and stop it once it has left", t.Slots[leaving].Name)
@@ -106,8 +108,9 @@ func operationNote(p Plan) string {
 	return note
 }
 
-// nodeNames returns the node names by number. If the nodes have never changed, they come from the stores' identities.
-// Each records all names, except that of a store that was migrated and has not started since.
+// nodeNames returns the node names by number. If the nodes have never changed, the names come from the stores'
+// identities. An identity normally lists all names, but that of a migrated store does not until the store is next
+// started.
 func nodeNames(p Plan) []string {
 	var names []string
 	for _, slot := range p.Topology.Slots {
@@ -164,12 +167,14 @@ func shardNotes(p Plan, s, leader, other int) []string {
 		at := later.Replicas[s].At
 		note = fmt.Sprintf("loses the writes up to position %d-%d, which only %s has", at.Epoch, at.LSN, later.Name)
 	case hasLater && source == shard.FromNothing && later.Replicas[s].Learner:
-		note = fmt.Sprintf("has only the partial copy of a learner, in %s; with --allow-loss it starts empty", later.Name)
+		note = fmt.Sprintf("has only a partial copy from an unfinished move, in %s; with --allow-loss it "+
+			"starts empty", later.Name)
 	case p.Winners[s].Node < 0 && p.Stores[leader].Dir != "":
 		note = "has no copy; with --allow-loss it starts empty"
-	case p.Winners[s].Node < 0: // no store has the shard; a new store needs accept-loss to lead it (rule R13)
-		note = "has no copy; with --allow-loss it starts empty once you run `node accept-loss` on the new store " +
-			"of the first of its two nodes"
+	case p.Winners[s].Node < 0:
+		// No store has the shard, and a new, empty store may lead it only after accept-loss (rule R13).
+		note = "has no copy; with --allow-loss it starts empty once you run `node accept-loss` on the new data " +
+			"directory of the first of its two nodes"
 	case source == shard.FromNothing:
 		note = "has no copy; with --allow-loss it starts empty"
 	case source == shard.FromCorrupt:
@@ -179,7 +184,8 @@ func shardNotes(p Plan, s, leader, other int) []string {
 		at := later.Replicas[s].At
 		note = fmt.Sprintf("loses the writes up to position %d-%d, which only the corrupt copy has", at.Epoch, at.LSN)
 	case !completed && !won.InSync && !won.Learner && (!held || lost.Defect != "" || lost.At.LSN == 0) && won.At.LSN > 0:
-		note = "has only a copy that was not in sync, so it may be missing writes from before that copy was taken"
+		note = "has only a copy that was not in sync, so it may lack writes that were acknowledged before that " +
+			"copy was taken"
 	case held && lost.Defect == "" && lost.At == won.At && lost.Users != won.Users:
 		note = "has copies with different users at the same position; check the replicas after the start"
 	default:

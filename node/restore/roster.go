@@ -19,8 +19,8 @@ func byRevision(a, b views.State) int {
 	return cmp.Or(cmp.Compare(a.Topology.Revision, b.Topology.Revision), cmp.Compare(a.Index, b.Index))
 }
 
-// placeShards sets a plan's topology, number of nodes and pairs, from the last known cluster state. stores are those of
-// the plan's cluster.
+// placeShards sets a plan's topology, its number of nodes and each shard's pair of nodes, from the last known cluster
+// state. stores must all belong to the plan's cluster.
 func placeShards(p Plan, stores []Found) (Plan, error) {
 	var last views.State
 	if len(p.Known) > 0 {
@@ -43,13 +43,15 @@ func placeShards(p Plan, stores []Found) (Plan, error) {
 	return p, nil
 }
 
-// whyNoNode explains why a store of the cluster cannot be the store of one of its nodes. It returns "" if it can.
-func whyNoNode(p Plan, f Found) string {
+// whyUnassignable explains why a store, although it belongs to the cluster, cannot be used for any of its nodes.
+// It returns "" if the store can be used.
+func whyUnassignable(p Plan, f Found) string {
 	slot := shard.SlotAt(p.Topology.Slots, f.Node)
 	_, assigned := store.SlotOf(f.Identity)
 
 	switch resized := p.Topology.Revision > 0; {
-	case f.Node == shard.NoNode, resized && !assigned && !hasHistory(f): // its ring may be provisional
+	case f.Node == shard.NoNode, resized && !assigned && !hasHistory(f):
+		// A store that has neither been assigned a number nor been used has only guessed its number from --nodes.
 		return "it has not joined the cluster"
 	case resized && (slot.Status == shard.SlotEmpty || slot.Name != f.Identity.Node), f.Node >= p.Layout.Nodes:
 		return fmt.Sprintf("the last known cluster state does not list %s as node %d", f.Identity.Node, f.Node)
@@ -58,9 +60,9 @@ func whyNoNode(p Plan, f Found) string {
 	return ""
 }
 
-// reinstate returns the plan's topology, with a drained node put back as a leaving one if its directory was copied
-// before the drain and has the latest complete copy of a shard. That needs the node's slot and name to be unused, its
-// address to be known, and no other operation to be running.
+// reinstate returns the plan's topology, possibly with one drained node put back, so that it is drained again. It does
+// that if the node's directory was copied before the drain and has the latest complete copy of a shard. The node's
+// number and name must be unused, its address must be known, and no other operation may be running.
 func reinstate(p Plan, stores []Found) shard.Topology {
 	t := p.Topology
 	if t.Operation.Kind != shard.NoOperation {

@@ -13,19 +13,20 @@ import (
 
 // Suffix is the part of a shard's log that a store has as a witness.
 type Suffix struct {
-	shard.Suffix                // zero if the description is unreadable
+	shard.Suffix                // zero if the suffix's metadata is unreadable
 	At           shard.Position // the position of its end
 	Defect       string         // why it failed verification; "" if it passed
 }
 
-// Completion is a suffix that continues the log of a shard's winner, and the store that has it.
+// Completion is a witness's suffix that continues the log of a shard's winning replica, and the store that has the
+// suffix.
 type Completion struct {
 	From   Found
 	Suffix Suffix
 }
 
-// verifySuffix reads all entries of the suffix of shard s, if there is one. On error it still returns the description,
-// if that was readable.
+// verifySuffix reads all entries that the store has as the witness of shard s, if any. On error it still returns the
+// suffix's metadata, if that was readable.
 func verifySuffix(o openStore, s int) (Suffix, error) {
 	if o.badFiles[s] != "" {
 		return Suffix{}, nil
@@ -53,8 +54,8 @@ func ownStores(p Plan) []Found {
 	return slices.DeleteFunc(slices.Concat(p.Stores, p.Unused), isUnusable)
 }
 
-// planCompletions finds, for each complete winner, the latest intact suffix that continues its log. This is what a
-// backup does before it takes over (rule R47).
+// planCompletions finds, for each complete winning replica, the latest intact witness's suffix that continues its log.
+// In a running cluster, a backup likewise appends the witness's suffix before it takes over (rule R47).
 func planCompletions(p Plan) map[int]Completion {
 	completions := map[int]Completion{}
 
@@ -76,8 +77,9 @@ func planCompletions(p Plan) map[int]Completion {
 	return completions
 }
 
-// laterSuffix returns the store with the latest suffix of shard s, if that has writes after the recovered shard's log.
-// A suffix without entries has no write to lose: it only shows that the copies were taken at different times.
+// laterSuffix returns the store with the latest witness's suffix of shard s, if that suffix has writes beyond the end
+// of the recovered shard's log. An empty suffix is ignored even if its position is later: it has no write to lose, and
+// only shows that the copies were taken at different times.
 func laterSuffix(p Plan, s int) (later Found, ok bool) {
 	var latest shard.Position
 	if winner := p.Winners[s].Node; winner != shard.NoNode {
@@ -98,7 +100,8 @@ func laterSuffix(p Plan, s int) (later Found, ok bool) {
 	return later, ok
 }
 
-// suffixNotes says which suffixes of shard s are corrupt, which is used, and which has writes that are lost.
+// suffixNotes returns the report's lines about the witnesses' suffixes of shard s: which are corrupt, which one is
+// used, and which one has writes that are lost.
 func suffixNotes(p Plan, s int) []string {
 	var notes []string
 	for _, f := range ownStores(p) {
@@ -113,7 +116,7 @@ func suffixNotes(p Plan, s int) []string {
 	}
 	if c, completed := p.Completions[s]; completed {
 		notes = append(notes, fmt.Sprintf("shard %d gains %d writes, up to position %d-%d, from the witness's suffix in %s; "+
-			"the numbers of users do not include them", s, c.Suffix.End-won.LSN, c.Suffix.At.Epoch, c.Suffix.End,
+			"the user counts in this report do not include them", s, c.Suffix.End-won.LSN, c.Suffix.At.Epoch, c.Suffix.End,
 			c.From.Name))
 		won = c.Suffix.At
 	}
@@ -126,14 +129,15 @@ func suffixNotes(p Plan, s int) []string {
 		}
 
 		notes = append(notes, fmt.Sprintf("shard %d loses the writes up to position %d-%d; the witness's suffix in %s has "+
-			"%d of them, but is corrupt or continues no complete copy", s, suffix.At.Epoch, suffix.End, f.Name,
-			suffix.End-from))
+			"%d of them, but is corrupt or does not continue the log of a complete copy", s, suffix.At.Epoch,
+			suffix.End, f.Name, suffix.End-from))
 	}
 
 	return notes
 }
 
-// complete appends a suffix to the winner's replica of shard s. It reads the suffix through a copy made of hard links.
+// complete appends a witness's suffix to the winning replica of shard s. It reads the witness's store through a copy
+// made of hard links, so that the original stays unchanged.
 func complete(winner Found, s int, c Completion) error {
 	linked, err := store.LinkedCopy(c.From.Name)
 	if linked != "" {
@@ -163,8 +167,9 @@ func complete(winner Found, s int, c Completion) error {
 	return appendSuffix(opened[0].db, opened[1], s, &c.Suffix.Suffix)
 }
 
-// appendSuffix applies the entries of a suffix in from that follow the log of shard s in to. It bypasses the WAL, which
-// has been replayed. Each batch is atomic, so after an interruption the replica has a prefix of the log.
+// appendSuffix reads a witness's suffix of shard s from the store from, and applies the entries that the store to is
+// missing. It writes directly to RocksDB, which is safe because the WAL has already been replayed. Each batch is
+// atomic, so after an interruption the replica has a prefix of the log.
 func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) error {
 	scan := store.OpenScan(to.db, s)
 	cursor, err := store.NewCursor(scan)
@@ -192,7 +197,7 @@ func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) erro
 			return err
 		}
 
-		// A part has entries of one epoch. The next round reads the others again.
+		// A part may contain entries of only one epoch. The next iteration reads the remaining entries again.
 		if i := slices.IndexFunc(entries, func(e shard.Entry) bool { return e.Epoch != entries[0].Epoch }); i > 0 {
 			entries = entries[:i]
 		}

@@ -13,9 +13,9 @@ import (
 	"tandem/shard/views"
 )
 
-// witnessedCopies returns the directories of shard 0's backup, which has the LSNs 1 to 5 of epoch 1, and of its witness.
-// The suffix follows the position base. Its entries are of base's epoch up to LSN 7, and of epoch 3 up to LSN 10, which
-// deletes the first user.
+// witnessedCopies returns the data directories of shard 0's backup and of its witness. The backup has the LSNs 1 to 5
+// of epoch 1. The witness's suffix starts after the position base. Its entries have base's epoch up to LSN 7, and epoch
+// 3 up to LSN 10. The last entry deletes the first user.
 func witnessedCopies(t *testing.T, base shard.Position, missingLSN uint64) []string {
 	const ring = "db-0,db-1,db-2,db-3"
 	dirs := []string{t.TempDir(), t.TempDir()}
@@ -100,7 +100,8 @@ func TestRecoverReportsASuffixThatItCannotUse(t *testing.T) {
 	}
 }
 
-// A node that was named while no writes arrived keeps an empty suffix for some seconds after its naming has ended.
+// A node that was a witness while no writes arrived keeps an empty suffix for some seconds afterwards. That must not be
+// reported as lost writes.
 func TestRecoverIgnoresASuffixWithoutEntries(t *testing.T) {
 	p, _ := planFor(t, witnessedCopies(t, shard.Position{Epoch: 1, LSN: 6}, 0))
 	suffix := p.Stores[2].Suffixes[0]

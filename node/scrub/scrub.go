@@ -19,7 +19,8 @@ const (
 	batchUsers   = 256      // max users read between two pauses
 	batchKeys    = 1024     // max index records read between two pauses
 	batchBytes   = 64 << 10 // max bytes read between two pauses
-	pauseRatio   = 9        // a pause lasts this many times as long as the read before it, to yield to load
+	// pauseRatio is how many times longer a pause is than the read before it. Pauses leave capacity for requests.
+	pauseRatio = 9
 )
 
 // attempt records when, and in which epoch, this process last began to compare the contents of a shard's replicas.
@@ -77,7 +78,7 @@ func Run(node *bus.Node, handles *bus.Replicas, saved map[int]store.Verdict) {
 			continue
 		}
 		if err := store.WriteVerdicts(node.Config.Data, verdicts); err != nil {
-			node.Log.Warn("cannot save the scrubber's verdicts; retrying", "error", err)
+			node.Log.Warn("cannot save the results of comparing replicas; retrying", "error", err)
 			continue
 		}
 		saved = verdicts
@@ -90,15 +91,15 @@ func logVerdicts(node *bus.Node, before, after map[int]store.Verdict) {
 		switch {
 		case v.Dispute != "" && before[s].Dispute == "":
 			node.Log.Error("the replicas of a shard differ; both are kept until you discard one "+
-				"(node discard)", "shard", s, "difference", v.Dispute)
+				"with \"node discard\"", "shard", s, "difference", v.Dispute)
 		case v.Dispute == "" && before[s].Dispute != "":
 			node.Log.Info("the replicas of a shard are equal again", "shard", s)
 		}
 	}
 }
 
-// DigestShard hashes all users in a scan of shard s, reading no faster than the configured rate. It sends the resulting
-// digest to the shard's local replica. It also compares the scan's indexes with its users; state is theirs when the
+// DigestShard hashes all users in a scan of shard s, reading no faster than --scrub-mb, and sends the digest to the
+// shard's local replica. It also compares the scan's indexes with its users. state is the state of the indexes when the
 // scan was opened.
 func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, state index.State, fx replica.Effect) {
 	defer store.CloseScan(scan)
@@ -156,7 +157,7 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 	handles.ByShard[s].In <- []*replica.Event{report}
 }
 
-// inRound reports whether the comparison that requested the scan fx of shard s is still in progress.
+// inRound reports whether the comparison of shard s that requested a scan, with the effect fx, is still in progress.
 func inRound(all []bus.ReplicaInfo, s int, fx *replica.Effect) bool {
 	for i := range all {
 		if r := &all[i].State; r.Shard == s {

@@ -11,7 +11,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// A scan can show an index as complete although the replica has rejected it already.
+// A scan can show an index as complete although the replica has already rejected it as wrong. The scrub must not reject
+// it again.
 func TestScrubRejectsAWrongIndexOnce(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	wiring.Config.ScrubMB = 1

@@ -13,17 +13,17 @@ import (
 	"tandem/wire"
 )
 
-// changesTimeout is how long a read of changes waits for the replicas to confirm their writes (rule R51). It is short
-// because one stalled shard holds up the others in the frame.
+// changesTimeout is how long a change feed request waits for the replicas to confirm that their writes are committed
+// (rule R51). It is short because one request covers several shards, and a stalled shard delays them all.
 const changesTimeout = 40 * time.Millisecond
 
-// changesBytes limits a response, as measured by shard.ChangeSize. A frame has at most 4,096 entries, so a limit of
-// wire.PageBytes would be too high for the smallest ones.
+// changesBytes limits the size of a response, as measured by shard.ChangeSize. It is below wire.PageBytes, because that
+// many bytes of small entries would exceed a frame's limit of 4,096 entries.
 const changesBytes = 256 << 10
 
-// serveChanges responds with the committed writes that follow each cursor. They come from the replica's request-id
-// window or, if they are older, from its event log. Like a page of a list, the response holds a page slot until it is
-// sent.
+// serveChanges responds to a change feed request with the committed writes that follow each cursor. Recent writes come
+// from the replica's memory (its request-id window), and older ones from its event log. Like a page of a list, the
+// response counts against the page limits (reservePage) until it is sent.
 func serveChanges(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
 	if rejection := reservePage(clients, conn, m.ID); rejection != nil {
 		bus.Deliver(conn, bus.Responses{Message: rejection})
@@ -85,7 +85,8 @@ func serveChanges(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, 
 	}
 }
 
-// queryReplicas returns a reply for each cursor. Each shard gets an equal share of the frame.
+// queryReplicas asks each cursor's replica for its changes, and returns the replies in the order of the cursors. Each
+// shard gets an equal share of changesBytes.
 func queryReplicas(replicas *bus.Replicas, cursors []wire.Cursor) []shard.Reply {
 	pending := make([]chan shard.Reply, len(cursors))
 	events := make([]*replica.Event, len(cursors))
@@ -119,7 +120,7 @@ func queryReplicas(replicas *bus.Replicas, cursors []wire.Cursor) []shard.Reply 
 	return replies
 }
 
-// appendRun adds a shard's changes to a response, for as long as that has room. It returns the bytes of room left.
+// appendRun adds as many of a shard's changes to a response as fit in room bytes, and returns the room that is left.
 func appendRun(response *wire.Message, s uint64, c *shard.Changes, room int) int {
 	run := wire.Run{Shard: s, State: c.State, From: wire.LogPosition(c.From), Horizon: wire.LogPosition(c.Horizon)}
 	for i := 0; i < len(c.Entries) && room > 0; i++ {

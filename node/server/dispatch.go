@@ -10,8 +10,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// admitFrame reports whether a frame should be dispatched. A request first waits for one of the connection's slots. If
-// rejection is not nil, admitFrame sends it and returns false.
+// admitFrame reports whether a frame should be dispatched. For a request, it first waits until the connection is below
+// its limit of requests in flight. If rejection is not nil, admitFrame sends it and returns false.
 func admitFrame(conn *bus.Conn, m, rejection *wire.Message) bool {
 	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.Count || m.Kind == wire.List ||
 		m.Kind == wire.Changes || m.Kind == wire.CountBy || m.Kind == wire.ListBy {
@@ -136,7 +136,8 @@ func forwardControl(node *bus.Node, peers *bus.Peers, conn *bus.Conn, m *wire.Me
 	}
 
 	switch {
-	case m.Kind == wire.Ping && node.Started: // tell the view service the peer's store, which may be new
+	case m.Kind == wire.Ping && node.Started:
+		// Report the peer's store to the view service, because it may be a new store that must join Raft.
 		select {
 		case peers.Views.Joins <- bus.PeerProcess{Member: conn.Store}:
 		default:

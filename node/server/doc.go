@@ -2,8 +2,8 @@
 // text connections to package admin.
 //
 // A connection has a reader, which passes requests to the replica loops, and a sender, which writes all waiting
-// responses in one system call. A list runs in a goroutine of its own, and reads each page once the previous one is
-// sent. A registry loop tracks the open connections.
+// responses in one system call. A list runs in a goroutine of its own, and reads each page while the previous one is
+// being sent. A registry loop tracks the open connections.
 //
 // # Limits
 //
@@ -22,5 +22,5 @@
 //	row caches           32 MiB, or a quarter of --cache-mb if that is set
 //	relayed requests     512 per peer
 //
-// STATUS shows the current usage. None of these limits ever blocks a replica loop or a lease loop.
+// STATUS shows the current usage. None of these limits ever blocks a replica loop or the lease loop.
 package server

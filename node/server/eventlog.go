@@ -6,8 +6,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// eventLogStart returns the LSN after which to read the event log, and false if the replica's own response, which
-// comes from its request-id window, is final.
+// eventLogStart decides whether a change feed request must read the event log, and returns the LSN after which to read.
+// needed is false if reply, which the replica has built from its recent writes in memory, can be sent as it is.
 func eventLogStart(node *bus.Node, origin shard.Origin, reply shard.Reply) (after uint64, needed bool) {
 	if node.Retention.For == 0 || reply.Refusal != 0 {
 		return 0, false
@@ -15,14 +15,16 @@ func eventLogStart(node *bus.Node, origin shard.Origin, reply shard.Reply) (afte
 
 	c := reply.Changes
 	if origin == shard.FromOldest && c.From.LSN > 0 && len(c.History) > 0 {
-		return c.History[0].LSN - 1, true // older events could not be checked against the history
+		// Start where the epoch history begins, because older events cannot be verified against it.
+		return c.History[0].LSN - 1, true
 	}
 
 	return c.From.LSN, c.State == shard.ChangesExpired
 }
 
-// openEventLog opens a scan of shard s that has the write after an LSN, if the replica has it. The caller closes the
-// scan. usable is false if the replica may have been wiped since it responded, so that a missing event proves no gap.
+// openEventLog opens a scan of shard s, once RocksDB has the write that follows the LSN after, if the replica has that
+// write. The caller must close the scan. usable is false if the replica may have been wiped since it responded. A
+// missing event then does not prove that the change feed has a gap.
 func openEventLog(node *bus.Node, replicas *bus.Replicas, s int, after uint64) (scanned bus.ShardScan, usable bool) {
 	opened := make(chan bus.ShardScan, 1)
 	replicas.ByShard[s].Scans <- bus.ScanRequest{Shard: s, MinLSN: after + 1, Opened: opened}
@@ -33,9 +35,10 @@ func openEventLog(node *bus.Node, replicas *bus.Replicas, s int, after uint64) (
 	return scanned, complete && scanned.Corruption == ""
 }
 
-// withStoredEvents returns a replica's response, continued with events from its event log. It takes only those that
-// follow the position directly and lie on the replica's history (rule R52). If there are none, the response stays as it
-// is: a gap, or the oldest writes of the request-id window.
+// withStoredEvents returns the replica's response c, with its entries replaced by events from the event log. It takes
+// events only while they continue the requested position without a hole, are committed, and match the replica's epoch
+// history (rule R52). If no event qualifies, c is returned unchanged: it then reports a gap, or has the oldest writes
+// that are still in memory.
 func withStoredEvents(c shard.Changes, origin shard.Origin, events []shard.Entry) *shard.Changes {
 	from := c.From
 	if origin == shard.FromOldest && len(events) > 0 && events[0].LSN <= from.LSN {

@@ -13,7 +13,8 @@ import (
 	"tandem/wire"
 )
 
-// maxMatchBytes is the size up to which the users with an email are returned with their count.
+// maxMatchBytes limits the users that are included in the response to a count by email. If the matching users are
+// larger in total, the response has only their count.
 const maxMatchBytes = 4 << 10
 
 // requestedScan is a scan that a replica loop has been asked for.
@@ -38,7 +39,7 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 		scans[i] = requestScan(replicas, int(s), purpose, &filter)
 	}
 
-	// After a failure, the remaining scans must still be closed.
+	// The loop continues after a failure, because the remaining scans must still be closed.
 	var failure *wire.Message
 	room := maxMatchBytes // negative once some user has been left out of the response
 	for i := range scans {
@@ -105,8 +106,8 @@ func requestScan(replicas *bus.Replicas, s int, purpose bus.ScanPurpose, filter 
 	return r
 }
 
-// confirmIndexed waits until the replica of shard s confirms a scan, and checks that the scan has the filter's whole
-// index. It returns an error frame, or nil.
+// confirmIndexed waits until the replica of shard s confirms that a scan may be served, and checks that the index that
+// the filter needs is ready in that scan. It returns an error frame, or nil.
 func confirmIndexed(node *bus.Node, id uint64, s int, scanned *bus.ShardScan, filter *shard.Filter,
 	confirmed <-chan shard.Reply) *wire.Message {
 	if rejection := awaitConfirmation(id, confirmed); rejection != nil {
@@ -114,7 +115,8 @@ func confirmIndexed(node *bus.Node, id uint64, s int, scanned *bus.ShardScan, fi
 		return rejection
 	}
 
-	// Only a node that serves may say that the index is missing. One that has just started may not know of it yet.
+	// Check the index only after the confirmation, which shows that this node serves the shard. A node that has just
+	// started may not know of the index yet, and would wrongly report it as missing.
 	i := shard.IndexFor(filter)
 	if !shard.HasIndex(node.State.Load().Indexes, i) {
 		text := fmt.Sprintf("the cluster has no %s index", shard.IndexNames[i])

@@ -11,7 +11,8 @@ import (
 	"tandem/wire"
 )
 
-// A gateway does not try the other replica after NoIndex, so a node that is behind must give another reason.
+// A gateway does not try the other replica after the error NoIndex. A node whose cluster state may be outdated must
+// therefore respond with another error.
 func TestOnlyAServingReplicaJudgesTheIndex(t *testing.T) {
 	email := shard.IndexBit(shard.EmailIndex)
 

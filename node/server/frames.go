@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	drainTimeout     = 5 * time.Second  // time allowed for a half-closed client to read its responses
-	maxHelloBytes    = 24 << 10         // max size of a connection's first frame, which may list 64 nodes
+	drainTimeout = 5 * time.Second // time allowed for a half-closed client to read its responses
+	// maxHelloBytes limits a connection's first frame, the handshake, which lists the cluster's nodes.
+	maxHelloBytes    = 24 << 10
 	maxRequestBytes  = 64 << 10         // max size of a frame from a gateway
 	maxRequestBatch  = 32               // max requests passed on at once, so that other connections get a turn
 	deadlineInterval = time.Second      // minimum time between updates of the read deadline

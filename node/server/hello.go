@@ -57,8 +57,8 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 
 	known := wire.StoreStart{}
 	other := conn.Peer
-	// Tell a dialling node the last known start (process run) of its store, so that it can detect a stale copy. Look
-	// that start up before recording the new one (rule R23).
+	// Tell a dialling node the last run of its process that this node knows of. If its store has no record of that run,
+	// it was restored to an earlier state (rule R23). Look that run up before recording the current one.
 	if node.Started && other >= 0 {
 		status := bus.InspectViews(peers)
 		if other < len(status.Known) && status.State.Members[other] == conn.Store {

@@ -138,11 +138,12 @@ func reservePage(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message 
 	}
 }
 
-// reserveScan takes a slot for reading from a scan. It returns an error frame if no slot becomes free in time, which
-// happens when disk reads hang, or if the replica has already rejected the scan.
+// reserveScan takes a slot of clients.Scans, which limits concurrent reads from scans. It returns an error frame if no
+// slot becomes free in time, which happens when disk reads hang. It also returns one if confirmed already holds the
+// replica's refusal to serve the scan.
 func reserveScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *wire.Message {
 	select {
-	case clients.Scans <- struct{}{}: // needs no timer
+	case clients.Scans <- struct{}{}: // fast path, which avoids creating a timer
 	default:
 		select {
 		case clients.Scans <- struct{}{}:
@@ -180,10 +181,12 @@ func awaitSent(id uint64, sent, closed <-chan struct{}) *wire.Message {
 	}
 }
 
-// awaitConfirmation waits until the replica confirms a scan, or returns an error frame.
+// awaitConfirmation waits until the replica confirms that a scan may be served. It returns an error frame if the
+// replica refuses or does not respond in time.
 func awaitConfirmation(id uint64, confirmed <-chan shard.Reply) *wire.Message {
 	var timeout <-chan time.Time
-	if len(confirmed) == 0 { // a lookup awaits every shard, and most have already responded
+	// Avoid a timer if possible: a search waits for every shard, and most have already responded.
+	if len(confirmed) == 0 {
 		timeout = time.After(replicaTimeout)
 	}
 

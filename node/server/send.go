@@ -30,8 +30,9 @@ func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greetin
 		other = shard.SlotOf(node.Roster.Load().Slots, hello.Name)
 	}
 
-	// A new store guesses its node number from its settings until it has seen the roster. With a wrong number it could
-	// be taken for the replacement of another node's store.
+	// Ignore the peer's member id if it contains the wrong node number. A new store guesses its number from its
+	// settings until it has seen the list of nodes. With a wrong guess, it could be mistaken for the replacement of
+	// another node's store.
 	member := hello.Store
 	if shard.NodeOf(member) != other {
 		member = 0
@@ -55,8 +56,8 @@ func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greetin
 
 // sendResponses owns the sending side of a connection, and writes all queued responses in one system call. If the
 // kernel does not take them all, a goroutine writes the rest. Meanwhile this loop counts the unsent bytes, and closes
-// the connection if they exceed the limit. A request's slot is freed only once its response is sent. After finished is
-// closed, the loop sends what is left and returns.
+// the connection if they exceed the limit. A request counts as in flight (conn.Slots) until its response is sent. After
+// finished is closed, the loop sends what is left and returns.
 func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finished <-chan struct{}) {
 	defer close(conn.Done)
 
@@ -73,7 +74,8 @@ func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finishe
 	for err == nil && (!last || len(waiting)+len(writing.frames) > 0) {
 		select {
 		case r := <-conn.Out:
-			if r.Message == nil { // single messages, such as pongs, are not delayed
+			// Frames from a replica loop are worth batching. Single messages, such as pongs, are sent without delay.
+			if r.Message == nil {
 				runtime.Gosched() // lets other responses join this system call
 			}
 			waiting, added = queueResponses(codec, waiting, conn.Out, r)

@@ -69,7 +69,7 @@ func TestSharedBufferLimit(t *testing.T) {
 	}
 }
 
-// A store that has guessed another node's number must not be taken for a new store of either node.
+// A new store that has guessed another node's number must not be treated as the new store of either node.
 func TestStoreWithTheWrongNodeNumberIsIgnored(t *testing.T) {
 	node := &nodetest.Unopened(0).Node
 	for number, accepted := range []bool{false, true, false, false} {

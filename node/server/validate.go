@@ -38,7 +38,7 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 		textErr = shard.CheckText(m.Record.Name, m.Record.Email)
 	}
 	if idErr != nil && shard.IsLegacyID(m.Record.ID) && (m.Kind == wire.Get || m.Op != wire.Create) {
-		idErr = nil // an id that only earlier releases allowed stays valid, except in a create
+		idErr = nil // ids that only earlier releases accepted can still be read, updated and deleted
 	}
 
 	code := wire.BadRequest
@@ -54,8 +54,9 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 		text = fmt.Sprintf("frame kind %d is not a request", m.Kind)
 	case idErr != nil:
 		text = idErr.Error()
-	case isStream && peer < 0: // which node may send it depends on the view, so the replica checks that
-		text = fmt.Sprintf("the sender holds no replica of shard %d", m.Shard)
+	case isStream && peer < 0:
+		// Only a node may send replication frames. Which node depends on the view, so the replica checks that.
+		text = fmt.Sprintf("the sender holds no replica of shard %d, so it may not send replication frames", m.Shard)
 	case (isRaft || isLease) && (peer < 0 || peer == node.Self):
 		text = fmt.Sprintf("frame kind %d is only valid between nodes", m.Kind)
 	case m.Kind == wire.SnapEnd && (m.LSN > 0) != (len(m.History) > 0):

@@ -43,10 +43,10 @@ func bootstrap(wiring *bus.Wiring, log store.Log) ([]views.SavedEntry, store.Log
 	return entries, log, err
 }
 
-// awaitBootstrap waits until the latest handshakes of the other nodes show either that the cluster can be founded now,
-// or that it already exists (rules R13 and R14). If this store is a founder (one of the cluster's initial members), it
-// saves and returns the initial entries of the Raft log. Otherwise it returns no entries, and the store joins later.
-// founder says whether the store may be a founder at all.
+// awaitBootstrap waits until the other nodes' latest handshakes show either that the cluster can be founded now, or
+// that it already exists (rules R13 and R14). If this store becomes one of the cluster's initial members, it saves and
+// returns the initial entries of the Raft log. Otherwise it returns no entries, and the store joins later. If founder
+// is false, the store may only join.
 func awaitBootstrap(wiring *bus.Wiring, log store.Log, founder bool, handshakes <-chan peerHandshake) (
 	[]views.SavedEntry, store.Log, error) {
 	layout := wiring.Layout
@@ -55,7 +55,8 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, founder bool, handshakes 
 	defer ticker.Stop()
 
 	for {
-		decision := views.Bootstrap{Reason: "no node in --join has this node's name yet; run: tandem nodes add"}
+		decision := views.Bootstrap{Reason: "the nodes in --join do not list this node as a member yet; " +
+			"run: tandem nodes add"}
 		if founder {
 			decision = views.DecideBootstrap(layout, wiring.Member, greetings)
 		}
@@ -86,7 +87,7 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, founder bool, handshakes 
 			}
 		case <-wiring.RosterChanged:
 		case <-ticker.C:
-			wiring.Log.Info("waiting for the other nodes, to found or join the cluster", "reason", decision.Reason)
+			wiring.Log.Info("waiting for the other nodes before creating or joining the cluster", "reason", decision.Reason)
 		}
 	}
 }

@@ -156,7 +156,8 @@ func TestViewServicesAgree(t *testing.T) {
 	}
 }
 
-// Handshakes are served between Open and Load, while two nodes that have lost their data may be polling this one.
+// A node serves handshakes between Open and Load, and they must already name its cluster. Otherwise two nodes that have
+// lost their data could found a new cluster with it.
 func TestAStoreNamesItsClusterBeforeItIsLoaded(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 6}
 	newMember := func(node int) uint64 {

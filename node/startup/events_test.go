@@ -8,7 +8,8 @@ import (
 	"tandem/shard"
 )
 
-// A start keeps an event log only if it will continue without a hole.
+// Start-up keeps an event log only if retention is on and the log includes the latest write. Otherwise the log would
+// get a hole.
 func TestStartDiscardsEventsThatWouldNotBeContinued(t *testing.T) {
 	for _, c := range []struct {
 		name       string

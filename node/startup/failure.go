@@ -56,9 +56,10 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 	return fmt.Errorf("%w; cannot start a new store: %w", cause, proc.StartAnew(node.Output))
 }
 
-// RetryAfterFailure handles cause, an error from Open or Load. It restarts the process if cause is a disk error,
-// corruption that can be traced to particular shards, or a new node number. Otherwise it returns cause. A node with a
-// failing disk thus keeps retrying, and is not ready, until the disk works or a signal arrives.
+// RetryAfterFailure handles cause, an error from Open or Load. It restarts the process in three cases: after a disk
+// error, after corruption that can be traced to particular shards, and after the node has learned a new number.
+// Otherwise it returns cause. A node with a failing disk thus keeps retrying, and is not ready, until the disk works or
+// a signal arrives.
 func RetryAfterFailure(wiring *bus.Wiring, cause error, stop <-chan os.Signal) error {
 	if errors.Is(cause, errNewSlot) {
 		wiring.Log.Info("restarting", "reason", cause)
@@ -82,9 +83,9 @@ func RetryAfterFailure(wiring *bus.Wiring, cause error, stop <-chan os.Signal) e
 	}
 }
 
-// restartWithMarks marks as corrupt each shard that has a table file named in the error cause. It then restarts the
-// process, which runs without compactions while marks exist. It returns without restarting if cause names no such file
-// or the marks cannot be saved.
+// restartWithMarks marks as corrupt each shard that has a table file named in the error cause, and restarts the
+// process. The new process disables compactions while any shard is marked. restartWithMarks returns without restarting
+// if cause names no such file or the marks cannot be saved.
 func restartWithMarks(wiring *bus.Wiring, cause error) {
 	corrupt := store.Suspects(wiring.DB, wiring.Member, cause)
 	marks, err := store.ReadMarks(wiring.Config.Data)

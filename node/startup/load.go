@@ -20,8 +20,8 @@ type Loaded struct {
 }
 
 // Load waits until the cluster is bootstrapped, and loads the views and the replicas. The node must already accept
-// connections, because the other nodes need its handshake. Those connections read the parameter early concurrently, so
-// Load leaves it unchanged and returns a modified copy.
+// connections, because the other nodes need its handshake. Those connections concurrently read the wiring that early
+// points to, so Load leaves it unchanged and returns a modified copy.
 func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	raft := recovered.raft
 	log := recovered.log
@@ -35,13 +35,15 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 
 	wiring := *early
 	timing := views.DefaultTiming
-	timing.RaiseNew = config.LeaseTiming(wiring.Config).AloneAfter > 0 // witnesses need the new version
+	// Witnesses need the newest protocol version, so a new cluster that uses them activates it without the usual wait.
+	timing.RaiseNew = config.LeaseTiming(wiring.Config).AloneAfter > 0
 	service, err := views.Load(processOf(&wiring.Node), wiring.Layout, timing, raft, proc.Clock())
 	if err != nil {
 		return Loaded{}, err
 	}
 
-	// Only a cluster that this release has founded has a tagged incarnation.
+	// --indexes applies only if this process has just founded the cluster. An untagged incarnation (cluster id) means
+	// that one of the founding nodes runs an earlier release, which has no indexes.
 	if founds := len(recovered.raft) == 0 && len(raft) > 0; founds && shard.IsTagged(service.State.Incarnation) {
 		service.FirstIndexes, _ = shard.ParseIndexes(wiring.Config.Indexes) // config.Check has rejected an invalid value
 	}

@@ -17,8 +17,8 @@ import (
 	"tandem/shard"
 )
 
-// If the store records that a marks file exists but the file is missing, everything in the store is marked corrupt.
-// Once nothing is marked, the store no longer records a marks file.
+// If RocksDB records that the file of corruption marks exists, but the file is missing, everything in the store is
+// marked as corrupt. Once no mark is left, RocksDB no longer records that file.
 func TestMissingMarksFileMarksEverything(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2, 5)
 	wiring.Member = 1 << 16
@@ -54,9 +54,9 @@ func TestMissingMarksFileMarksEverything(t *testing.T) {
 	}
 }
 
-// accept-loss checks the WAL, including its end, as start-up does. It rejects corruption that no start-up has seen yet,
-// and reports why. Once a start-up has seen the corruption it is not reported again, even if that start-up wrote
-// nothing, as happens when a node finds none of its peers.
+// accept-loss checks the WAL, including its end, as start-up does. If it finds corruption that no start-up has seen
+// yet, it fails and reports why. After a start-up has seen the corruption, accept-loss no longer reports it. That holds
+// even if the start-up wrote nothing, as happens when a node finds none of its peers.
 func TestAcceptLossRejectsUnseenWALCorruption(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	_, err := store.Claim(wiring.DB, store.Identity{Format: store.Format, Node: "db-0", Ring: "db-0,db-1,db-2",
@@ -79,7 +79,7 @@ func TestAcceptLossRejectsUnseenWALCorruption(t *testing.T) {
 			!strings.Contains(err.Error(), "segment 3 is missing") {
 			t.Fatalf("got error %v and output %s, want an error that segment 3 is missing", err, out)
 		}
-		from := dataDir // the previous run's database is still open
+		from := dataDir // each run copies the previous run's directory, because that run's database is still open
 		if dataDir = t.TempDir(); os.CopyFS(dataDir, os.DirFS(from)) != nil {
 			t.Fatal("cannot copy the directory")
 		}

@@ -57,8 +57,8 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 	}
 	shards := store.Shards(wiring.DB)
 
-	// Find the shards whose writes the WAL has lost, and save their corruption marks before the WAL is replayed and
-	// becomes obsolete.
+	// Find the shards whose writes the WAL has lost, and mark them as corrupt on disk. This must happen before the WAL
+	// is replayed and becomes obsolete, because it is the only evidence of the loss.
 	found, err := readWAL(wiring, shards)
 	if err = orStopped(err, stop); err != nil {
 		return Recovered{}, err
@@ -108,8 +108,8 @@ func loadCerts(node *bus.Node) (err error) {
 	}
 
 	if !node.Certs.On() && !c.Insecure && !proc.OnLoopback(c.Listen) {
-		node.InsecureReason = "it listens at " + c.Listen + " without TLS: anyone who can connect reads and writes " +
-			"all users. Set --certs, or --insecure if the network is trusted"
+		node.InsecureReason = "it listens at " + c.Listen + " without TLS: anyone who can connect can read and " +
+			"write all users. Set --certs, or --insecure if the network is trusted"
 		node.Log.Warn("this node accepts unauthenticated clients", "reason", node.InsecureReason)
 	}
 	return nil

@@ -12,17 +12,18 @@ import (
 	"tandem/wire/proc"
 )
 
-// errNewSlot means that the store does not have the node number that this process assumed.
+// errNewSlot means that the node's number in the cluster differs from the one that this process assumed, so the process
+// must restart.
 var errNewSlot = errors.New("the node has learned its number in the cluster")
 
-// takePlace replaces what the settings suggest about this node's place in the cluster with what its store records. Once
-// the cluster's nodes have changed, --nodes only lists addresses.
-func takePlace(node *bus.Node) error {
+// adoptStoredNumber sets this node's number and the cluster's original nodes from the store's identity, overriding the
+// settings. It does so only if the cluster's nodes have changed, because --nodes then only supplies addresses.
+func adoptStoredNumber(node *bus.Node) error {
 	slot, resized := store.SlotOf(node.Identity)
 	founders := node.Identity.Ring
 	if !resized && founders != "" && node.Config.Join != "" {
-		return fmt.Errorf("%w: it was created with --nodes (%s), and has not learned of any change of the nodes; "+
-			"start it without --join", store.ErrOtherSettings, founders)
+		return fmt.Errorf("%w: it was created with --nodes (%s), and has no record that nodes were added or drained; "+
+			"start the node without --join", store.ErrOtherSettings, founders)
 	}
 	if !resized {
 		return nil
@@ -33,7 +34,8 @@ func takePlace(node *bus.Node) error {
 		return nil
 	}
 
-	// The saved cluster state may begin before the first change, so it needs the founders' layout.
+	// The saved Raft log may begin before the first change of the nodes, so loading it needs the cluster's original
+	// nodes.
 	var members []proc.Member
 	for name := range strings.SplitSeq(founders, ",") {
 		members = append(members, proc.Member{Name: name})
@@ -65,7 +67,7 @@ func claimSlot(wiring *bus.Wiring) error {
 
 	slot := shard.SlotOf(roster.Slots, wiring.Config.Name)
 	if slot == shard.NoNode {
-		return errNewSlot // the node was removed again just now, so it must start over and wait
+		return errNewSlot // the node has just been removed again, so it must restart and wait to be added
 	}
 	if saved, ok := store.SlotOf(wiring.Identity); ok && saved == slot {
 		return nil

@@ -36,7 +36,7 @@ func TestTakePlace(t *testing.T) {
 		node := &nodetest.Unopened(1).Node
 		node.Identity, node.Config.Join = c.identity, c.join
 
-		err := takePlace(node)
+		err := adoptStoredNumber(node)
 		names := shard.NamesOf(node.Roster.Load().Slots)
 		if err != nil || node.Self != c.self || !slices.Equal(names, c.names) || mayFound(node) != c.mayFound {
 			t.Errorf("%s: got number %d among %v, may found: %t, error %v", c.what, node.Self, names, mayFound(node), err)
@@ -49,7 +49,8 @@ func TestTakePlace(t *testing.T) {
 
 	node := &nodetest.Unopened(1).Node
 	node.Identity, node.Config.Join = store.Identity{Ring: "db-0,db-1,db-2"}, join
-	if err := takePlace(node); !errors.Is(err, store.ErrOtherSettings) || !strings.Contains(err.Error(), "without --join") {
+	if err := adoptStoredNumber(node); !errors.Is(err, store.ErrOtherSettings) ||
+		!strings.Contains(err.Error(), "without --join") {
 		t.Errorf("a founder with --join before any change: got %v, want advice to drop the flag", err)
 	}
 }
@@ -64,7 +65,7 @@ func TestClaimSlot(t *testing.T) {
 
 	for revision, c := range []struct {
 		what        string
-		slot, saved int // in the roster, and in the store afterwards
+		slot, saved int // the node's number in the cluster's list of nodes, and in the store afterwards
 		want        error
 	}{
 		{"before any change", 1, shard.NoNode, nil},

@@ -15,8 +15,8 @@ import (
 // loadRaft returns Raft's saved state. A node must not vote with corrupt state, so loadRaft discards a corrupt state
 // and returns no entries. The store then keeps its users and rejoins the cluster.
 //
-// It also publishes the store's cluster, which the node's very first handshake must name. Otherwise empty nodes could
-// take this store for an empty one, and found another cluster with it (rule R14).
+// It also publishes which cluster the store belongs to, because the node's very first handshake must say so. Otherwise
+// nodes with empty stores could assume that this store is empty too, and found another cluster with it (rule R14).
 func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
 	var cluster views.State
 	saved, err := store.ReadRaftState(wiring.DB)

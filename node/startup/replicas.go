@@ -18,17 +18,19 @@ type Replica struct {
 	Last        uint64 // LSN of the last stored write
 	History     []shard.Position
 	Counts      store.Buckets
-	Window      []shard.Entry // the request-id window, oldest first
+	Window      []shard.Entry // the recent writes, by whose request ids retries are recognized; oldest first
 	Suffix      shard.Suffix  // what the node has stored as the shard's witness
 	Indexes     index.Progress
 	Corruption  string // why the replica's data cannot be trusted; "" if it is intact
-	StaleEvents bool   // it has an event log that must be discarded
-	Wiped       bool   // it held an interrupted snapshot or holds a suffix, so its files may take space
+	StaleEvents bool   // the replica has an event log that must be discarded
+	// Wiped means that the replica has no log, but its files may still take space: they have an interrupted snapshot,
+	// or the suffix of a witness.
+	Wiped bool
 }
 
 // LoadReplicas reads the metadata of the given shards, and returns it indexed by shard. It wipes a replica that has
-// data but no log position, which is what an interrupted snapshot leaves. It also discards event logs that
-// the node would not continue without a hole.
+// data but no log position, which is what an interrupted snapshot leaves. It also discards an event log if retention is
+// off now, or was off for the latest writes, because that log would get a hole.
 func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, store.Log, error) {
 	replicas := make([]Replica, wiring.Layout.Shards)
 	now := proc.Clock()
@@ -39,7 +41,9 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 			return nil, log, err
 		}
 
-		if r.Suffix.Named > 0 && r.Last == 0 { // any other data is dropped with the suffix
+		if r.Suffix.Named > 0 && r.Last == 0 {
+			// The node is only the shard's witness, and a wipe would delete the suffix. Any leftover data is dropped
+			// later, together with the suffix.
 			replicas[s] = Replica{Suffix: r.Suffix, Indexes: r.Indexes, Wiped: true}
 			continue
 		}
@@ -97,7 +101,8 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 			r.History = append(r.History,
 				shard.Position{Epoch: binary.BigEndian.Uint64(key[2:]), LSN: binary.BigEndian.Uint64(value)})
 
-		case name == store.MetaWindow: // a request-id window that came with a snapshot; it may have expired
+		case name == store.MetaWindow:
+			// Recent writes and their request ids, received with a snapshot; they may have expired.
 			entries, stamp, err := store.ReadWindow(value)
 			if err != nil {
 				malformed = append(malformed, err)
@@ -130,8 +135,8 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 	return r, hasData, errors.Join(err, errors.Join(malformed...))
 }
 
-// restoreWindows adds the WAL's recent entries to the request-id windows, because a gateway may still retry those
-// requests (rule R18). It skips entries that a replica's data does not contain.
+// restoreWindows adds the WAL's recent entries to each replica's Window, so that a gateway's retry of such a write is
+// recognized and not applied twice (rule R18). It skips entries that a replica's data does not contain.
 func restoreWindows(replicas []Replica, recent [][]shard.Entry) {
 	for s := range replicas {
 		r := &replicas[s]

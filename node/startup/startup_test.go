@@ -62,7 +62,7 @@ func TestStartupRetriesOnlyDiskErrors(t *testing.T) {
 	}
 }
 
-// signalOnWrite is a log output that sends a signal.
+// signalOnWrite is a log output that sends a signal whenever a line is logged.
 type signalOnWrite chan os.Signal
 
 func (s signalOnWrite) Write(p []byte) (int, error) {
@@ -73,7 +73,8 @@ func (s signalOnWrite) Write(p []byte) (int, error) {
 // After a signal, Open finishes the current step and begins no other. The exit code is 0.
 func TestSignalInterruptsOpen(t *testing.T) {
 	stop := make(chan os.Signal, 1)
-	c := config.Config{Data: filepath.Join(t.TempDir(), "data"), Listen: ":7400"} // the first step warns about it
+	// Listening without TLS makes Open's first step log a warning, which sends the signal.
+	c := config.Config{Data: filepath.Join(t.TempDir(), "data"), Listen: ":7400"}
 	log := slog.New(slog.NewTextHandler(signalOnWrite(stop), nil))
 	wiring := &bus.Wiring{Node: bus.Node{Config: c, Layout: nodetest.Layout, Log: log}}
 

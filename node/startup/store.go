@@ -16,7 +16,8 @@ import (
 	"tandem/shard"
 )
 
-// readDataDir creates the data directory if necessary, and returns its file names and its corruption marks.
+// readDataDir creates the data directory if necessary. It returns the directory's file names, and its corruption marks,
+// which record the shards that are known to be corrupt.
 func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]shard.Mark, err error) {
 	if err = os.MkdirAll(dir, 0o755); err != nil {
 		if target, linkErr := os.Readlink(dir); linkErr == nil { // for a bad symbolic link, err says only "file exists"
@@ -38,7 +39,7 @@ func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]sh
 	}
 
 	if store.RepairCurrent(dir, names) {
-		log.Warn("CURRENT was damaged or missing; rewrote it to point to the only manifest")
+		log.Warn("RocksDB's file CURRENT was damaged or missing; rewrote it to point to the only manifest")
 	}
 
 	// Check the format now, so that a store of another format is rejected instead of being set aside as corrupt.
@@ -68,8 +69,8 @@ type openMode struct {
 	compactions bool // automatic compactions are on; false if corruption is known or suspected
 }
 
-// openStore opens wiring.DB, trying the modes of shard.NextOpen in turn. It returns store.ErrUnreadable if every mode
-// fails because of corruption.
+// openStore opens wiring.DB, trying the modes of shard.NextOpen in turn. marked tells whether any shard is marked as
+// corrupt, which disables compactions. It returns store.ErrUnreadable if every mode fails because of corruption.
 func openStore(wiring *bus.Wiring, create, marked bool) (openMode, error) {
 	var err error
 	for failed := 0; ; failed++ {
@@ -83,7 +84,8 @@ func openStore(wiring *bus.Wiring, create, marked bool) (openMode, error) {
 		if !store.IsCorruption(err) {
 			return mode, err
 		}
-		wiring.Log.Error("the store cannot be opened as it is", "try", failed+1, "error", err)
+		wiring.Log.Error("the store cannot be opened as it is, because RocksDB found corruption",
+			"try", failed+1, "error", err)
 	}
 }
 
@@ -103,11 +105,12 @@ func claimStore(wiring *bus.Wiring) error {
 	if err != nil {
 		return err
 	}
-	if err = takePlace(&wiring.Node); err != nil {
+	if err = adoptStoredNumber(&wiring.Node); err != nil {
 		return err
 	}
 
-	// In a cluster whose nodes have changed, a replica gets its column family when it gets a role.
+	// Create column families for the shards' initial placement only if the cluster's nodes have never changed.
+	// Otherwise a replica gets its column family when it gets a role.
 	var shards []int
 	if mayFound(&wiring.Node) {
 		shards = bus.ShardsOf(wiring.Layout, wiring.Self)
@@ -121,7 +124,8 @@ func claimStore(wiring *bus.Wiring) error {
 	return err
 }
 
-// recordStart waits for the previous process's leases to expire, and then gives this process its start number.
+// recordStart waits for the previous process's leases to expire. It then increments and saves the store's start number,
+// which identifies this run of the process.
 func recordStart(wiring *bus.Wiring) error {
 	err := awaitPreviousGrace(&wiring.Node, wiring.DB)
 	if err != nil {
@@ -168,7 +172,7 @@ func reconcileMarks(wiring *bus.Wiring, names []string, marks map[int]shard.Mark
 		return err
 	}
 
-	// Setting the option takes a while for each column family, so do it only on a change.
+	// Switching compactions on or off takes a while for each column family, so do it only if the setting changes.
 	if compactions := len(wiring.Marks) == 0; compactions != mode.compactions {
 		return store.SetCompactions(wiring.DB, compactions)
 	}

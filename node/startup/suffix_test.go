@@ -76,7 +76,7 @@ func TestSuffixSurvivesRestarts(t *testing.T) {
 				appendToWAL(t, wiring.DB, log, part)
 			}
 
-			for range 2 { // the first start must not wipe it
+			for range 2 { // twice, to check that the first start does not wipe the suffix
 				var r Replica
 				wiring, r = restart(t, wiring)
 				if !reflect.DeepEqual(r.Suffix, want) || r.Last != last || r.Corruption != "" {
@@ -97,13 +97,14 @@ func TestSuffixSurvivesRestarts(t *testing.T) {
 	}
 }
 
-// A backup that is told of an empty suffix takes over without the writes in it.
+// A damaged suffix must be reported as corrupt, never as empty. A backup that is told that the suffix is empty would
+// take over without the writes in it.
 func TestDamagedSuffixIsCorruptAndNeverEmpty(t *testing.T) {
 	for _, c := range []struct{ key, value, want string }{
 		{store.SuffixKey, "", "no description"},
 		{store.SuffixKey, "\xc1", "decoding its description"},
-		{store.SuffixKey, "\xc0", "the naming 0"},
-		{store.SuffixKey, "\x97\x04\x04\x1a\x19\x90\x00\x00", "the LSNs 26 to 25"},
+		{store.SuffixKey, "\xc0", "witness since epoch 0"},
+		{store.SuffixKey, "\x97\x04\x04\x1a\x19\x90\x00\x00", "LSNs 26 to 25"},
 		{store.SuffixKey, "\x97\x04\x04\x14\x14\x90\x00\x00", "entries after its end"},
 		{nodetest.SuffixKey(21), "", "LSN 21"},
 		{nodetest.SuffixKey(25), "", "LSN 25"},
@@ -117,7 +118,7 @@ func TestDamagedSuffixIsCorruptAndNeverEmpty(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		for range 2 { // the first start must not wipe the evidence
+		for range 2 { // twice, to check that the first start does not wipe the damaged suffix
 			var r Replica
 			wiring, r = restart(t, wiring)
 			if !strings.Contains(r.Corruption, c.want) {

@@ -30,8 +30,8 @@ func QueryDisk(storage *bus.Storage) Disk {
 	return Disk{DiskStateNames[(<-reply).State], free, size}
 }
 
-// DiskHang returns why the node is not ready if a disk write hangs, and "" otherwise. The disk's state does not always
-// show a hang, because a disk counts as slow only if a neighbour's disk is faster.
+// DiskHang returns why the node is not ready if a disk write hangs, and "" otherwise. This check is needed because the
+// view service is told of a slow disk only if a neighbour's disk is faster.
 func DiskHang(storage *bus.Storage) string {
 	reply := make(chan bus.DiskStats, 1)
 	storage.DiskStats <- reply

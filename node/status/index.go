@@ -16,7 +16,8 @@ type ReplicaIndex struct {
 func describeIndexes(entry *Replica, info *bus.ReplicaInfo, enabled shard.IndexSet) {
 	entry.IndexFaults = info.Indexes.Faults
 
-	// While a replica is rebuilt, its indexes count as complete, but have only the users that have arrived.
+	// Report no progress while a replica is corrupt or being rebuilt. During a rebuild its indexes count as complete,
+	// although they have only the users that have arrived so far.
 	r := &info.State
 	hasUsers := r.Damage.Reason == "" && !r.Backing.Filling && r.Log.Wiping == 0
 

@@ -28,13 +28,15 @@ type Replica struct {
 	Scrubbed    time.Time `json:"scrubbed,omitzero"` // when the two replicas were last compared
 	Differs     string    `json:"differs,omitempty"` // how the two replicas differ; "" if they do not
 
-	// These fields are empty on a learner, and until the node has learned the views.
+	// These fields are empty while the replica is being moved to this node, and until the node has learned the views.
 	Replication string    `json:"replication,omitempty"` // in_sync, witnessed or alone
 	Copies      int       `json:"copies,omitempty"`      // usable copies of the latest writes
 	Witness     string    `json:"witness,omitempty"`
-	Since       time.Time `json:"since,omitzero"`       // when this process learned that the shard is witnessed or alone
-	WhyAlone    string    `json:"whyAlone,omitempty"`   // on a leader
-	NoTakeover  string    `json:"noTakeover,omitempty"` // on a backup: why the witness's writes do not complete its log
+	Since       time.Time `json:"since,omitzero"` // when this process learned that the shard is witnessed or alone
+	// WhyAlone is why a leader has neither an in-sync backup nor a witness.
+	WhyAlone string `json:"whyAlone,omitempty"`
+	// NoTakeover is why a backup could not take over, even with the witness's writes.
+	NoTakeover string `json:"noTakeover,omitempty"`
 
 	Building map[string]float64 `json:"building,omitempty"` // the progress of each enabled index that is not ready
 
@@ -118,8 +120,8 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 }
 
 // backupLag returns how many writes a leader's backup has not stored, as far as the leader knows. Until the leader has
-// compared its log with the backup's, backupLag counts the writes since the backup's last report, or since this node
-// became the leader.
+// compared its log with the backup's, the result is an estimate: the writes since the backup's last report
+// (lastReported), or since this node became the leader, whichever is later.
 func backupLag(r *replica.State, lastReported uint64) uint64 {
 	stored := r.Stream.PeerStored
 	if !r.Stream.Agreed && !r.Repair.Compared {

@@ -36,7 +36,7 @@ func TestLagOfDisconnectedBackup(t *testing.T) {
 		t.Errorf("got lag %d, want 10, the writes since the backup's last report", got)
 	}
 
-	r.Stream = replica.Stream{Agreed: true, PeerStored: 400} // it has since lost writes
+	r.Stream = replica.Stream{Agreed: true, PeerStored: 400} // the backup has lost writes since its earlier report
 	if got := backupLag(&r, 990); got != 600 {
 		t.Errorf("got lag %d, want 600, the lag that the backup reports", got)
 	}

@@ -38,7 +38,7 @@ func TestWitnessIsNotAReplica(t *testing.T) {
 	named := shard.View{Epoch: 2, Leader: 1, Backup: 2, Witness: shard.Witness{Named: 2}}
 	w := reporting(t,
 		replica.State{Shard: 4, Known: true, View: named, Keeping: keeping},
-		replica.State{Shard: 1, Keeping: keeping}, // restarted
+		replica.State{Shard: 1, Keeping: keeping}, // just restarted, so it has no view yet
 		replica.State{Shard: 5, Known: true, View: shard.View{Leader: 1, Backup: 2}, Keeping: &replica.Keeping{}})
 
 	if list := Replicas(&w.Node, &w.Replicas); len(list) != 0 {
@@ -52,10 +52,11 @@ func TestWitnessIsNotAReplica(t *testing.T) {
 	}
 }
 
-// A backup that the witness's writes cannot complete leaves one usable copy, and fails the check "copies".
+// If a backup's log has a gap or a conflict that the witness's writes cannot fix, the shard has only one usable copy,
+// and the readiness check "copies" fails.
 func TestStrandedBackupIsReported(t *testing.T) {
 	for fit, want := range map[shard.SuffixFit]string{0: "", shard.LogShorter: "", shard.LogComplete: "",
-		shard.LogLacks: "[3] from db-1: it lacks writes", shard.LogDiverged: "[3] from db-1: it has a write"} {
+		shard.LogLacks: "[3] from db-1: it is missing older writes", shard.LogDiverged: "[3] from db-1: it has a write"} {
 		w := reporting(t, replica.State{Shard: 3, Known: true, Peer: "db-1",
 			View:    shard.View{Epoch: 2, Leader: 1, Witness: shard.Witness{Node: 2, Named: 2}},
 			Backing: replica.Backing{Fetch: replica.Fetching{Fit: fit}}})

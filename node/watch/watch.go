@@ -21,7 +21,8 @@ type Hub struct {
 	Missed    chan int // holds one count: the events dropped this second because Published was full
 	Joins     chan Subscriber
 	Slots     chan struct{} // a semaphore for MaxSubscribers: holds one element per subscriber
-	Writes    chan struct{} // one element per subscriber to write events; while empty, none are built
+	// Writes holds one element for each subscriber that watches writes. While it is empty, no write events are built.
+	Writes chan struct{}
 }
 
 // NewHub returns a hub without subscribers. Start Run to serve it.

@@ -10,13 +10,16 @@ import (
 	"tandem/wire/proc"
 )
 
-// dropInterval is the time between two deletions of unused suffixes. Each stalls RocksDB for tens of milliseconds.
+// dropInterval is the time between two deletions of unused suffixes. Each deletion stalls RocksDB for tens of
+// milliseconds.
 const dropInterval = 250 * time.Millisecond
 
-// RunCleanup deletes the suffixes whose naming has ended, one at a time.
+// RunCleanup deletes the stored suffixes of the shards of which this node is no longer the witness, one at a time.
 func RunCleanup(node *bus.Node, loops *bus.Replicas) {
 	var known []shard.View
-	var watchUntil int64 // only a new view ends a naming, so an idle node need not inspect its replicas
+	// The replicas are inspected only until this time. Only a new view can make a suffix unused, so a node whose views
+	// are stable need not inspect them.
+	var watchUntil int64
 
 	for range time.Tick(dropInterval) {
 		now := proc.Clock()

@@ -12,7 +12,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// Shard 0's suffix is in use, and shard 1's naming has only just ended. Those of shards 2 and 3 are both due.
+// Shard 0's suffix is in use, and shard 1's has only just become unused. Those of shards 2 and 3 are both due for
+// deletion.
 func TestOneUnusedSuffixIsDroppedAtATime(t *testing.T) {
 	w := nodetest.Unopened(2)
 	w.State.Store(&views.State{Views: []shard.View{{Epoch: 5, Backup: 1, InSync: true}}})

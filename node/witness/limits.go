@@ -11,8 +11,9 @@ import (
 // limitInterval is the time between two checks of the limits.
 const limitInterval = 250 * time.Millisecond
 
-// RunLimits ends the suffixes that exceed --witness-mb. It also ends those that have reached half of --purge-within,
-// because they hold the names and emails of users who may have been deleted since.
+// RunLimits makes the witness give up suffixes, the largest first, when together they exceed --witness-mb. It also
+// gives up any suffix whose age reaches half of --purge-within, because a suffix holds the names and emails of users
+// who may have been deleted since.
 func RunLimits(node *bus.Node, loops *bus.Replicas) {
 	for now := range time.Tick(limitInterval) {
 		named := false
@@ -38,8 +39,9 @@ func RunLimits(node *bus.Node, loops *bus.Replicas) {
 		}
 
 		for _, i := range shard.SuffixesToEnd(suffixes, int64(node.Config.WitnessMB<<20), oldest) {
-			node.Log.Warn("giving up a suffix that exceeds --witness-mb or half of --purge-within; its shard continues "+
-				"on one disk", "shard", events[i].Shard, "bytes", suffixes[i].Bytes)
+			node.Log.Warn("no longer the witness of a shard: its stored writes exceed --witness-mb, or are older than "+
+				"half of --purge-within; the shard continues on one disk",
+				"shard", events[i].Shard, "bytes", suffixes[i].Bytes)
 			bus.SendEvents(loops, events[i:i+1])
 		}
 	}

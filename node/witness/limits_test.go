@@ -12,7 +12,8 @@ import (
 	"tandem/shard/views"
 )
 
-// Shard 0 has the longest suffix of too many bytes, and shard 2 one that is too old. Shard 3's is ending already.
+// Together the suffixes exceed --witness-mb, and shard 0's is the largest. Shard 2's is too old. Shard 3's has already
+// been given up.
 func TestLongAndOldSuffixesAreEnded(t *testing.T) {
 	w := nodetest.Unopened(2)
 	w.Config.WitnessMB = 1

@@ -17,8 +17,8 @@ const (
 	maxFetchBytes   = wire.MaxFrame / 2
 )
 
-// SendSuffix carries out a SendSuffix effect of shard s. It runs as a goroutine. If it sends nothing, the backup asks
-// again.
+// SendSuffix sends a frame of the writes that this node stores as the witness of shard s, to the backup that requested
+// them in order to take over. It runs as a goroutine. If it sends nothing, the backup asks again.
 func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int, fx replica.Effect) {
 	sealed := fx.Suffix
 	m := &wire.Message{Kind: wire.Suffix, Shard: uint64(s), Epoch: fx.Epoch, Named: sealed.Named, Marker: sealed.Marker,
@@ -43,7 +43,8 @@ func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int
 		store.CloseScan(scan)
 
 		if err == nil && !same {
-			// A later view may have changed or ended the suffix meanwhile. Within the sealed epoch nothing can.
+			// The disk has a different suffix than expected. That is harmless if a later view has changed or ended the
+			// suffix meanwhile. If the epoch is still the same, nothing may have changed it, so it is corrupt.
 			if !inEpoch(loops, s, fx.Epoch) {
 				return
 			}
@@ -63,7 +64,7 @@ func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int
 	bus.Deliver(fx.Caller.(*bus.Conn), bus.Responses{Message: m})
 }
 
-// inEpoch reports whether the local replica of shard s still has the view of an epoch.
+// inEpoch reports whether the local replica of shard s is still in the given epoch.
 func inEpoch(loops *bus.Replicas, s int, epoch uint64) bool {
 	return slices.ContainsFunc(bus.InspectReplicas(loops), func(info bus.ReplicaInfo) bool {
 		return info.State.Shard == s && info.State.View.Epoch == epoch

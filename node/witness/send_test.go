@@ -13,7 +13,7 @@ import (
 	"tandem/wire"
 )
 
-// sealedIn is the epoch of the tests' fetches.
+// sealedIn is the epoch in which the tests fetch the suffix.
 const sealedIn = 9
 
 // newWitness returns a node that stores the entries as the suffix of shard 0, and whose view has the given epoch.
@@ -42,7 +42,8 @@ func newWitness(t *testing.T, epoch uint64, entries []shard.Entry) (*bus.Wiring,
 	return w, suffix
 }
 
-// fetch returns the response to a fetch as the backup decodes it, or nil, and why the suffix was reported as lost.
+// fetch requests the entries of a suffix that follow the LSN after. It returns the response as the backup decodes it,
+// or nil if there is none. If the suffix was reported as lost, lost is the reason.
 func fetch(t *testing.T, w *bus.Wiring, sealed shard.Suffix, after uint64) (m *wire.Message, lost string) {
 	t.Helper()
 	conn := &bus.Conn{Out: make(chan bus.Responses, 1)}
@@ -64,7 +65,7 @@ func fetch(t *testing.T, w *bus.Wiring, sealed shard.Suffix, after uint64) (m *w
 	return m, lost
 }
 
-// The largest users reach a frame's limit of bytes, and the smallest its limit of entries.
+// With the largest users, a frame reaches its limit on bytes. With the smallest, it reaches its limit on entries.
 func TestSuffixIsFetchedInValidFrames(t *testing.T) {
 	for text, count := range map[int]uint64{0: 9000, 8 << 10: 200, shard.MaxText: 100} {
 		want := nodetest.Log(0, 11, 10+count, 4)
@@ -113,7 +114,7 @@ func TestDamagedSuffixIsReportedAndNotSent(t *testing.T) {
 	}
 }
 
-// A suffix that is gone was lost, unless a later view has ended it.
+// A suffix that is missing from the disk is reported as lost, unless a later view explains why it is gone.
 func TestVanishedSuffixIsLostWithinItsEpoch(t *testing.T) {
 	for _, epoch := range []uint64{sealedIn, sealedIn + 1} {
 		w, suffix := newWitness(t, epoch, nodetest.Log(0, 11, 11, 4))
