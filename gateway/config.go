@@ -24,17 +24,17 @@ import (
 // config holds the server's settings, from flags, TANDEM_* environment variables and the --config file.
 type config struct {
 	Listen            string           `help:"Address to serve REST on." default:"127.0.0.1:8080"`
-	Nodes             string           `help:"All nodes in ring order, as comma-separated name=host:port. Must match the nodes' setting. Once nodes have been added or drained, any three or more, in any order." placeholder:"db-0=host:port,…" sep:","`
+	Nodes             string           `help:"All nodes in ring order, as comma-separated name=host:port. Must match the nodes' setting. After a node has been added or drained, it is enough to list any three nodes, in any order." placeholder:"db-0=host:port,…" sep:","`
 	Cluster           string           `help:"Cluster name." default:"tandem"`
 	Shards            int              `help:"Number of shards. Must match the nodes' setting." default:"24"`
-	Incarnation       string           `help:"Serve only the cluster with this UUID, as shown by a node's STATUS. The default is the cluster that most nodes belong to." placeholder:"UUID"`
+	Incarnation       string           `help:"Serve only the cluster with this UUID, as shown by a node's STATUS. By default, the gateway serves the cluster that most of its nodes belong to." placeholder:"UUID"`
 	Aggregators       []string         `help:"Comma-separated addresses of the aggregators, in the order of their partitions. A GET by id then goes to the user's aggregator and may be stale, unless it has Cache-Control: no-cache. The default is none." placeholder:"HOST:PORT"`
 	Links             int              `help:"Number of connections to each node." default:"2"`
 	Deadline          time.Duration    `help:"Time limit for responding to a request; at most 9s." default:"240ms"`
 	AttemptTimeout    time.Duration    `name:"attempt-timeout" aliases:"try" help:"How long to wait for a node's response before retrying at the shard's other replica." default:"50ms"`
 	NodeTimeout       time.Duration    `name:"node-timeout" aliases:"silence" help:"How long a node may send nothing while a response is due before the gateway reconnects." default:"80ms"`
 	MaxConnections    int              `name:"max-connections" help:"Maximum number of open client connections; further ones wait to be accepted." default:"16384"`
-	MaxRequests       int              `name:"max-requests" help:"Maximum number of user requests in flight; others wait while their deadline allows. 0 means 1000 per available CPU." default:"0"`
+	MaxRequests       int              `name:"max-requests" help:"Maximum number of requests to read or write users that run at once. Further ones wait, and get 503 if they cannot meet their deadline. 0 means 1000 per available CPU." default:"0"`
 	Lists             int              `help:"Maximum number of lists read from the nodes concurrently. Each takes memory for up to 1,000 users." default:"32"`
 	BufferedMB        int              `name:"buffered-mb" aliases:"unread-mb" help:"Memory for list responses that clients have not read yet, in MiB. A quarter is reserved for lists of at most 256 KiB." default:"64"`
 	SlowKB            int              `name:"slow-kb" help:"Disconnect a client that reads a list at less than this many KiB per second, after the first second." default:"1024"`
@@ -44,7 +44,7 @@ type config struct {
 	ClientBurst       int              `name:"client-burst" help:"Burst size for --client-rate; 0 for one second's worth of requests." default:"0"`
 	TrustedProxies    []string         `name:"trusted-proxies" help:"Comma-separated networks or addresses of proxies whose X-Forwarded-For names the client, for the audit log and client limits. The default is none." placeholder:"CIDR"`
 	SlowRequest       time.Duration    `name:"slow-request" help:"Log requests that take longer than this, with a breakdown of their time." default:"200ms"`
-	Drain             time.Duration    `help:"How long to keep serving after SIGTERM while /readyz fails, so that load balancers can move away." default:"5s"`
+	Drain             time.Duration    `help:"How long to keep serving after SIGTERM while /readyz fails, so that load balancers can move traffic to other gateways." default:"5s"`
 	Health            bool             `help:"Query /readyz of the gateway at --listen, and exit with 0 if it is ready or 1 if not." env:"-"`
 	Version           kong.VersionFlag `help:"Print the version and exit." env:"-"`
 
@@ -55,7 +55,7 @@ type config struct {
 	JWTAudience string            `name:"jwt-audience" help:"Required JWT audience (aud)." placeholder:"TEXT"`
 	JWTIssuer   string            `name:"jwt-issuer" help:"Required JWT issuer (iss)." placeholder:"TEXT"`
 	JWTRoles    string            `name:"jwt-roles" help:"JWT claim that contains the role: read, write or admin." default:"roles"`
-	JWTRoleMap  map[string]string `name:"jwt-role-map" help:"Comma-separated values of the --jwt-roles claim and the roles they grant, such as read:users=read. If set, other values grant none." placeholder:"VALUE=ROLE" mapsep:","`
+	JWTRoleMap  map[string]string `name:"jwt-role-map" help:"Maps values of the --jwt-roles claim to roles, as comma-separated pairs such as read:users=read. If set, unlisted values grant no role." placeholder:"VALUE=ROLE" mapsep:","`
 	AuditLog    string            `name:"audit-log" help:"File that receives a JSON line for each write and each rejected request. Reopened on SIGHUP." placeholder:"FILE"`
 	OpenMetrics bool              `name:"open-metrics" help:"Serve /metrics without a token."`
 	OpenConsole bool              `name:"open-console" help:"Serve the console and /status without a token. User data still requires one."`
@@ -68,13 +68,13 @@ type config struct {
 // Limits of the settings.
 const (
 	maxLists      = 1 << 16
-	minBufferedMB = 24 // the 3/4 of --buffered-mb for long lists must fit a page of the largest users
+	minBufferedMB = 24 // long lists get 3/4 of --buffered-mb, which must fit a page of the largest users
 	maxBufferedMB = 1 << 20
 	maxSlowKB     = 1 << 20
 	maxRate       = 1_000_000
 
 	minTime     = time.Millisecond
-	maxDeadline = time.Duration(shard.RememberFor / 10 * 9) // nodes must remember a request id while it is retried
+	maxDeadline = time.Duration(shard.RememberFor / 10 * 9) // retries must end before the nodes forget the request id
 )
 
 // check validates the settings and returns the ring and the shard layout. Errors wrap proc.ErrSettings.
@@ -155,13 +155,13 @@ func parserOptions(out, log io.Writer, exit func(int)) []kong.Option {
 		kong.Help(cli.PrintHelp)}
 }
 
-// routerConfigOf returns the router's share of the settings.
+// routerConfigOf returns the settings that the router needs.
 func routerConfigOf(c config, traced bool) router.Config {
 	return router.Config{Cluster: c.Cluster, Incarnation: c.Incarnation, Listen: c.Listen, Links: c.Links,
 		Silence: c.NodeTimeout, Deadline: c.Deadline, Try: c.AttemptTimeout, SlowRequest: c.SlowRequest, Traced: traced}
 }
 
-// restConfigOf returns the REST service's share of the settings.
+// restConfigOf returns the settings that the REST service needs.
 func restConfigOf(c config) rest.Config {
 	return rest.Config{Deadline: c.Deadline, SlowRequest: c.SlowRequest, SlowKB: c.SlowKB, Lists: c.Lists,
 		UnreadMB: c.BufferedMB, ClientConnections: c.ClientConnections, ClientRate: c.ClientRate,

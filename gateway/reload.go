@@ -17,8 +17,9 @@ import (
 var reloadable = []string{"deadline", "attempt-timeout", "slow-request", "slow-kb", "cors-origins", "log-format",
 	"log-level"}
 
-// handlers is the chain withCORS → api → routes. A reload replaces withCORS and routes, but keeps api with its rate
-// limits and tokens. The front calls api directly, because the front leaves requests with an Origin header to net/http.
+// handlers is the chain of HTTP handlers withCORS → api → routes. A reload replaces withCORS and routes, but keeps api,
+// which has the state of the rate limits and tokens. The front skips withCORS and calls api, because it hands every
+// request with an Origin header to net/http.
 type handlers struct {
 	withCORS *atomic.Pointer[http.Handler]
 	api      http.Handler

@@ -9,16 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Peer is the state that admission control keeps for a client's connection. Times are ns on the boot-time clock.
+// Peer is the state that admission control keeps for a client's connection. Its times are in ns on the boot-time clock
+// (proc.Clock).
 type Peer struct {
 	socket      syscall.RawConn
 	RespondedAt int64 // when the connection's last response was written; 0 before the first
-	RejectedAt  int64 // like RespondedAt if that response was a rejection; otherwise 0
+	RejectedAt  int64 // when the last request was rejected for overload; 0 if it was not rejected
 }
 
-// peerAddr is the local address of a client's connection. It also carries the connection's Peer, because the address is
-// the only value that survives wrapping the connection (for connection limits and TLS) and that net/http exposes to
-// handlers.
+// peerAddr is the local address of a client's connection, with the connection's Peer attached. A handler has no other
+// way to reach the Peer: net/http does not expose the connection, which is also wrapped for connection limits and TLS,
+// but it does expose the local address.
 type peerAddr struct {
 	net.Addr
 	state *Peer
@@ -84,6 +85,6 @@ func ArrivalTime(peer *Peer, wait IntakeWait, now int64) int64 {
 		}
 	})
 
-	// A pipelined request counts as arriving only once the previous response has been written.
+	// Waiting behind an earlier request on the same connection (pipelining) does not count against the deadline.
 	return max(now-int64(waited), peer.RespondedAt)
 }

@@ -20,10 +20,10 @@ const (
 	maxQueuedBytes = 32 << 20 // the limit on the total size of the queued admit.Large writes
 )
 
-// minLaneNodes is the least number of nodes that get queues (lanes) of their own, so that the cluster can grow while
-// the gateway runs. Nodes with higher numbers share the queues of the first ones. Queues for all shard.MaxNodes would
-// slow down an overloaded gateway, which scans them whenever a request finishes.
-const minLaneNodes = shard.MaxGrownNodes + 1 // a replacement joins before the old node leaves
+// minLaneNodes is the minimum number of nodes for which the gate has separate queues (lanes). It leaves room for the
+// cluster to grow while the gateway runs. A node with a higher number shares the queues of another node. Queues for all
+// shard.MaxNodes would slow down an overloaded gateway, which scans them whenever a request finishes.
+const minLaneNodes = shard.MaxGrownNodes + 1 // one extra, because a replacement joins before the old node leaves
 
 // classNames and rejectionNames are the values of the "class" and "reason" labels of the admission metrics.
 var (
@@ -35,7 +35,7 @@ var (
 
 // Config holds the settings from which a Gate's limits are derived.
 type Config struct {
-	Nodes          int // at start-up
+	Nodes          int // the number of nodes at start-up
 	MaxRequests    int // 0 selects a default based on the number of CPUs
 	MaxConnections int
 	Deadline       time.Duration
@@ -71,7 +71,7 @@ func Snapshot(g *Gate) admit.Gate {
 	return gate
 }
 
-// Pass records the gate's verdict on a unit of work.
+// Pass records whether the gate started or rejected a request, or a group of a batch's lines.
 type Pass struct {
 	Ticket  admit.Ticket
 	Verdict admit.Verdict

@@ -7,9 +7,9 @@ import (
 	"tandem/wire/proc"
 )
 
-// Hold blocks a request that got the verdict admit.Hold until its rejection may be sent. It reports whether the gateway
-// then has spare capacity for the connection's next request. A graceful shutdown does not itself cut the delay short;
-// held requests are released as the load falls.
+// Hold delays the rejection of a request that got the verdict admit.Hold, to slow down a client that retries without
+// waiting. It reports whether, after the delay, the gateway has spare capacity for the connection's next request. A
+// graceful shutdown does not itself cut the delay short; held requests are released as the load falls.
 func Hold(g *Gate) (hasRoom bool) {
 	released := make(chan bool, 1)
 	gate, first := admit.EnqueueHeld(<-g.State, released, proc.Clock())

@@ -14,8 +14,9 @@ import (
 const (
 	intakeRound = 64 // tokens per round: how many new requests may proceed before other ready goroutines get to run
 
-	// IntakeThreshold is the number of goroutines (about one per connection) from which new requests must wait for a
-	// token from the Intake. With fewer goroutines, the run queue is too short to delay the connections to nodes.
+	// IntakeThreshold is the minimum number of goroutines (about one per connection) at which new requests must wait
+	// for a token from the Intake. With fewer, the run queue is too short to delay the goroutines that talk to the
+	// nodes.
 	IntakeThreshold = 512
 
 	// noticeable is the shortest delay that must count against a request's deadline. Shorter delays fit in the margin
@@ -23,16 +24,18 @@ const (
 	noticeable = 8 * time.Millisecond
 )
 
-// Intake gives new requests the lowest priority, since Go has no goroutine priorities. Otherwise thousands of new
-// requests would fill the run queue, ahead of connections to nodes, admitted requests and health checks.
+// Intake is a queue that makes new requests wait for other work, because Go has no goroutine priorities. Without it,
+// thousands of new requests would fill the run queue, ahead of connections to nodes, admitted requests and health
+// checks.
 //
 // A new request needs a token, and tokens are issued in rounds. The request that takes the first token of a round
-// writes to a pipe, and the next round is issued when the runtime reports that pipe readable. The runtime polls when
-// nothing else can run, or else every 10 ms, and reports descriptors in the order in which they became ready.
+// writes to a pipe, and the next round is issued when the runtime reports that pipe readable. That lets other work go
+// first: the runtime polls descriptors only when nothing else can run, or else every 10 ms, and reports them in the
+// order in which they became ready.
 type Intake struct {
 	tokens chan intakeToken
 	signal *os.File
-	from   int // the number of goroutines from which requests need a token
+	from   int // requests need a token while there are at least this many goroutines
 }
 
 type intakeToken struct {
@@ -40,12 +43,12 @@ type intakeToken struct {
 	lagged int64 // when the runtime was last slow to poll Intake's pipe, in ns on the boot-time clock
 }
 
-// StartIntake returns an Intake and starts the loop that issues its tokens. Requests need a token only while the
-// process has at least as many goroutines as the argument says.
+// StartIntake returns an Intake and starts the loop that issues its tokens. Requests need a token only while the number
+// of goroutines is at least the argument from.
 func StartIntake(from int) (*Intake, error) {
 	signals, signal, err := os.Pipe()
 	if err != nil {
-		return nil, fmt.Errorf("create a pipe for admission: %w", err)
+		return nil, fmt.Errorf("start admission control: create a pipe: %w", err)
 	}
 
 	in := &Intake{tokens: make(chan intakeToken, 2*intakeRound), signal: signal, from: from}
@@ -75,7 +78,9 @@ func issueTokens(tokens chan<- intakeToken, signals *os.File) {
 // IntakeWait describes how long a request waited for a token from the Intake.
 type IntakeWait struct {
 	Duration int64 // ns
-	complete bool  // Duration is the request's whole wait, since the runtime polled sockets promptly meanwhile
+	// complete means that Duration is the request's whole wait. The runtime polled sockets promptly during that time,
+	// so the request cannot have waited long in its socket before it reached the Intake.
+	complete bool
 }
 
 // AwaitIntake waits for a token. It returns immediately if in is nil or there are few goroutines.

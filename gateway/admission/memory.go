@@ -14,8 +14,9 @@ const (
 	memoryCheckInterval = time.Second / 2
 )
 
-// AdjustMemoryLimit is the loop that raises the runtime's memory limit while there are very many connections. If their
-// memory reached the limit, the garbage collector would run continuously and take half of the CPU.
+// AdjustMemoryLimit is the loop that raises the runtime's memory limit above base while there are very many
+// connections. If the memory that they use reached the limit, the garbage collector would run continuously and take
+// half of the CPU.
 func AdjustMemoryLimit(gcPercent int, base int64) {
 	allowed := 0
 	for range time.Tick(memoryCheckInterval) {

@@ -1,10 +1,10 @@
 package api
 
-// ReadFromHeader says where a gateway with aggregators read a user: ReadFromShard, or an aggregator's name followed by
-// MayBeStale.
+// ReadFromHeader is the response header that names the source of a user, at a gateway with aggregators. Its value is
+// ReadFromShard, or an aggregator's name followed by MayBeStale.
 const ReadFromHeader = "Tandem-Read-From"
 
-// Parts of ReadFromHeader.
+// Parts of the value of ReadFromHeader.
 const (
 	ReadFromShard = "shard"
 	MayBeStale    = "; may-be-stale"
@@ -12,32 +12,32 @@ const (
 
 // The headers of an aggregator's responses, besides IncarnationHeader.
 const (
-	PartitionHeader    = "Tandem-Partition"    // INDEX/COUNT
+	PartitionHeader    = "Tandem-Partition"    // the aggregator's --partition, as INDEX/COUNT
 	DisconnectedHeader = "Tandem-Disconnected" // "true" while the aggregator does not receive the feed
 )
 
 // AggregatorReadiness is an aggregator's response to GET /readyz.
 type AggregatorReadiness struct {
 	Ready     bool          `json:"ready"`
-	Checks    []CheckResult `json:"checks,omitempty"` // the failing ones
+	Checks    []CheckResult `json:"checks,omitempty"` // only the checks that fail
 	Partition string        `json:"partition"`
 	Users     int           `json:"users"`
-	CaughtUp  bool          `json:"caught_up"` // according to the last checkpoint
+	CaughtUp  bool          `json:"caught_up"` // whether the change feed's last checkpoint was caught up
 }
 
-// The values of AggregatorOverview.State. Only in AggregatorUp do reads go to the aggregator.
+// The values of AggregatorOverview.State. Reads go to an aggregator only while its state is AggregatorUp.
 const (
 	AggregatorUp          = "up"
-	AggregatorStarting    = "starting" // it or the gateway does not know its cluster yet
+	AggregatorStarting    = "starting" // the aggregator or the gateway does not know its cluster yet
 	AggregatorUnreachable = "unreachable"
-	AggregatorMismatched  = "mismatched" // it has another partition or cluster, or is no aggregator
+	AggregatorMismatched  = "mismatched" // the server has the wrong partition or cluster, or is not an aggregator
 )
 
-// AggregatorOverview is what a gateway knows of an entry in its --aggregators.
+// AggregatorOverview is the state of one entry of --aggregators, as the gateway sees it.
 type AggregatorOverview struct {
 	Name      string `json:"name"`
 	Address   string `json:"address"`
-	Partition string `json:"partition"` // the one that the gateway expects
+	Partition string `json:"partition"` // the partition that the gateway expects at this address
 	State     string `json:"state"`
 	Reason    string `json:"reason,omitempty"`
 }

@@ -80,8 +80,8 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 		present |= bit
 
 		if bit == HasID && detail == "" {
-			// Updates and deletes (the requests that require an id) also accept a legacy id. New users may no longer
-			// have such an id, but users migrated from an older release may.
+			// Updates and deletes (the requests that require an id) also accept a legacy id: ".", ".." or "changes".
+			// Such a user can no longer be created, but may have been migrated from an older release.
 			mayExist := required&HasID != 0 && shard.IsLegacyID(user.ID)
 			if err := shard.CheckID(user.ID); err != nil && !mayExist {
 				detail = err.Error()
@@ -148,7 +148,7 @@ func setField(user *wire.Record, bit uint8, value jsontext.Value) string {
 	}
 
 	text := []byte(value[1 : len(value)-1])
-	if bytes.IndexByte(text, '\\') >= 0 { // unquote, which copies, only if the string has escapes
+	if bytes.IndexByte(text, '\\') >= 0 { // unquoting makes a copy, so skip it if the string has no escapes
 		unquoted, err := jsontext.AppendUnquote(nil, value)
 		if err != nil {
 			return err.Error()

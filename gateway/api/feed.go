@@ -25,12 +25,12 @@ const (
 
 // The kinds of line in the change feed.
 const (
-	OpCopy       = "copy"       // a user that existed when the shard's copy began
+	OpCopy       = "copy"       // a user from the full copy of a shard, which precedes the shard's writes
 	OpCreate     = "create"     // a committed write
 	OpUpdate     = "update"     // a committed write, with the whole user after it
 	OpDelete     = "delete"     // a committed write, with only the user's id
-	OpReset      = "reset"      // forget this shard's users; a new copy follows
-	OpCheckpoint = "checkpoint" // a token from which to resume after all earlier lines
+	OpReset      = "reset"      // the consumer must discard this shard's users; a new copy follows
+	OpCheckpoint = "checkpoint" // carries a token that resumes the feed after this line
 	OpError      = "error"      // the last line of a feed that cannot continue
 )
 
@@ -49,12 +49,13 @@ type FeedLine struct {
 	LSN   uint64 `json:"lsn"`
 	User  User   `json:"user"`
 
-	// Time is the leader's clock for a write, and may go backwards. For a checkpoint, it is the gateway's clock when
-	// the round began: if CaughtUp is set, every write that was acknowledged before then has been delivered.
+	// For a write, Time is from the leader's clock, and may go backwards. For a checkpoint, it is the gateway's clock
+	// when it began its latest round of queries to the nodes. If CaughtUp is set, every write that was acknowledged
+	// before that time has been delivered.
 	Time time.Time `json:"time"`
 
 	Token       string `json:"token"`
-	Complete    bool   `json:"complete"`    // no copy is in progress
+	Complete    bool   `json:"complete"`    // no shard is still being copied
 	CaughtUp    bool   `json:"caught_up"`   // Complete, and every shard has responded and has no more events
 	Copying     []int  `json:"copying"`     // the shards whose copy is not complete
 	Unavailable []int  `json:"unavailable"` // the shards that were skipped, because no replica responded
@@ -62,7 +63,8 @@ type FeedLine struct {
 	Problem FeedProblem `json:"problem"`
 }
 
-// FeedProblem is why a feed ended. Status is 410 for a gap, and 503 if resuming may succeed.
+// FeedProblem is why a feed ended. Status is 410 if the next writes are no longer available (a gap), and 503 if
+// resuming may succeed.
 type FeedProblem struct {
 	Status int    `json:"status"`
 	Detail string `json:"detail"`
@@ -86,7 +88,8 @@ func DecodeFeedLine(text []byte) (FeedLine, error) {
 	return line, nil
 }
 
-// AppendFeedUser appends a line about a user: a copy, which has no time, or a write at the time wall, in ms since 1970.
+// AppendFeedUser appends a copy, create, update or delete line. wall is the time of the write, in ms since 1970; a copy
+// line has no time.
 func AppendFeedUser(b []byte, op string, shard int, r *wire.Record, wall int64) []byte {
 	b = append(append(b, `{"op":"`...), op...)
 	b = strconv.AppendInt(append(b, `","shard":`...), int64(shard), 10)
@@ -112,7 +115,7 @@ func AppendFeedReset(b []byte, shard int) []byte {
 	return fmt.Appendf(b, `{"op":"reset","shard":%d}`+"\n", shard)
 }
 
-// AppendFeedCheckpoint appends a checkpoint line with the checkpoint's fields of line.
+// AppendFeedCheckpoint appends a checkpoint line. It uses only those fields of line that belong to a checkpoint.
 func AppendFeedCheckpoint(b []byte, line FeedLine) []byte {
 	b, _ = jsontext.AppendQuote(append(b, `{"op":"checkpoint","token":`...), line.Token)
 	b = strconv.AppendBool(append(b, `,"complete":`...), line.Complete)

@@ -43,7 +43,7 @@ func TestFeedLinesRoundTrip(t *testing.T) {
 	}
 }
 
-// The fast path accepts only what the JSON decoder accepts, with the same result.
+// scanUserLine accepts only what the JSON decoder accepts, with the same result.
 func FuzzScanUserLine(f *testing.F) {
 	for _, op := range []string{OpCopy, OpCreate, OpDelete} {
 		f.Add(AppendFeedUser(nil, op, 3, &feedUser, 1790000000123))

@@ -12,8 +12,8 @@ type lineScanner struct {
 	failed bool
 }
 
-// scanUserLine decodes a line exactly as AppendFeedUser writes it, unless its text has escapes. It reports false for
-// any other line. Nearly all lines have this form, and it is twice as fast as the JSON decoder.
+// scanUserLine is a fast path for a line that is formatted exactly as by AppendFeedUser and has no escapes. It reports
+// false for any other line. Nearly all lines have that form, and scanning is twice as fast as the JSON decoder.
 func scanUserLine(text []byte) (line FeedLine, ok bool) {
 	s := &lineScanner{rest: text}
 
@@ -51,7 +51,7 @@ func scanUserLine(text []byte) (line FeedLine, ok bool) {
 	return line, !s.failed && min(shard, epoch, lsn) >= 0 && string(s.rest) == "}}\n"
 }
 
-// scanText reads a prefix that ends with a quote, and the rest of that string.
+// scanText consumes prefix, which must end with the opening quote of a string, and returns the contents of that string.
 func scanText(s *lineScanner, prefix string) []byte {
 	rest, hasPrefix := bytes.CutPrefix(s.rest, []byte(prefix))
 	text, rest, closed := bytes.Cut(rest, []byte(`"`))
@@ -66,7 +66,7 @@ func scanText(s *lineScanner, prefix string) []byte {
 	return text
 }
 
-// scanNumber reads a prefix, and an integer in its shortest form.
+// scanNumber consumes prefix, and returns the integer that follows it. A plus sign or leading zeros are not accepted.
 func scanNumber(s *lineScanner, prefix string) int64 {
 	rest, hasPrefix := bytes.CutPrefix(s.rest, []byte(prefix))
 	end := 0

@@ -15,7 +15,7 @@ import (
 const MaxFilterEmailBytes = 1024
 
 // ParseFilter parses the parameters email and group, and returns an entry for each invalid one. No entry quotes the
-// email.
+// email, which is personal data.
 func ParseFilter(values url.Values) (f shard.Filter, bad []FieldError) {
 	if values.Has("email") {
 		f.Fields |= shard.HasEmail
@@ -23,7 +23,7 @@ func ParseFilter(values url.Values) (f shard.Filter, bad []FieldError) {
 
 		switch {
 		case f.Email == "":
-			bad = append(bad, FieldError{"email", "expected an address; an empty email is not indexed"})
+			bad = append(bad, FieldError{"email", "expected an address; users with an empty email cannot be searched for"})
 		case len(f.Email) > MaxFilterEmailBytes:
 			detail := fmt.Sprintf("expected at most %d bytes, found %d", MaxFilterEmailBytes, len(f.Email))
 			bad = append(bad, FieldError{"email", detail})
@@ -44,7 +44,7 @@ func ParseFilter(values url.Values) (f shard.Filter, bad []FieldError) {
 	return f, bad
 }
 
-// EncodeQuery is like url.Values.Encode, but spells a space as %20, because a gateway reads + as a plus.
+// EncodeQuery is like url.Values.Encode, but encodes a space as %20, because a gateway reads + as a literal plus sign.
 func EncodeQuery(values url.Values) string { return strings.ReplaceAll(values.Encode(), "+", "%20") }
 
 // filterParameters returns the parameters that select a filter, each followed by an ampersand.

@@ -3,8 +3,8 @@ package api
 import "github.com/google/uuid"
 
 const (
-	// MaxBodyBytes limits the body of a single write. JSON may spell each byte of a name, email or id as six bytes
-	// (\u0000). Even the largest valid user, spelled that way, leaves about a quarter of the limit for field names, the
+	// MaxBodyBytes limits the body of a single write. JSON may escape each byte of a name, email or id as six bytes
+	// (\u0000). Even the largest valid user, escaped that way, leaves about a quarter of the limit for field names, the
 	// group and white space.
 	MaxBodyBytes = 128 << 10
 

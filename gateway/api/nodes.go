@@ -7,7 +7,7 @@ type ClusterNodes struct {
 	TLS       bool           `json:"tls"`      // the nodes require certificates
 	Revision  uint64         `json:"revision"` // increases with every change; 0 if the nodes have never changed
 	Nodes     []ClusterNode  `json:"nodes"`
-	Ring      []string       `json:"ring"` // as it will be after the operation
+	Ring      []string       `json:"ring"` // node names in ring order, as they will be after Operation
 	Operation *NodeOperation `json:"operation,omitempty"`
 }
 
@@ -26,25 +26,25 @@ type ClusterNode struct {
 	FreeBytes *uint64 `json:"freeBytes,omitempty"`
 }
 
-// NodeOperation is a change of the nodes that has not finished. Its bytes and seconds are estimates.
+// NodeOperation is an unfinished change of the cluster's nodes, such as adding one. Its sizes and times are estimates.
 type NodeOperation struct {
 	Kind      string `json:"kind"`                // add, drain, replace or rebalance
-	Cancelled bool   `json:"cancelled,omitempty"` // it is being undone, so Joining and Leaving are swapped
+	Cancelled bool   `json:"cancelled,omitempty"` // the operation is being undone, so Joining and Leaving are swapped
 	Joining   string `json:"joining,omitempty"`
 	Leaving   string `json:"leaving,omitempty"`
 
 	MovesDone   int     `json:"movesDone"`
 	MovesLeft   int     `json:"movesLeft"`
-	Repairs     int     `json:"repairs"` // replicas that are in place but not in sync yet
+	Repairs     int     `json:"repairs"` // replicas that have moved but are not in sync yet
 	BytesDone   uint64  `json:"bytesDone"`
 	BytesLeft   uint64  `json:"bytesLeft"`
 	SecondsLeft float64 `json:"secondsLeft"`
 
-	Moves   []ReplicaMove `json:"moves"`             // those that remain, in order
+	Moves   []ReplicaMove `json:"moves"`             // the remaining moves, in order
 	Waiting string        `json:"waiting,omitempty"` // what the next step waits for; short waits are normal
 	Stalled string        `json:"stalled,omitempty"` // why the operation makes no progress
 
-	ReplicasLeft float64 `json:"-"` // MovesLeft and Repairs, less the parts that have been copied
+	ReplicasLeft float64 `json:"-"` // MovesLeft plus Repairs, minus the fraction of each that is already copied
 }
 
 // ReplicaMove is the transfer of one replica.
@@ -82,14 +82,15 @@ type NodeChangeResult struct {
 	After   ClusterNodes `json:"after"` // the cluster right after the change
 }
 
-// NodePlan is what a change costs.
+// NodePlan is the estimated cost of a change of the cluster's nodes.
 type NodePlan struct {
-	Replicas      int         `json:"replicas"`
-	Bytes         uint64      `json:"bytes"`
-	Seconds       float64     `json:"seconds"`
-	Space         []NodeSpace `json:"space"`
-	EndsDowngrade bool        `json:"endsDowngrade"` // afterwards no node can run an earlier release
-	Notes         []string    `json:"notes"`
+	Replicas int         `json:"replicas"`
+	Bytes    uint64      `json:"bytes"`
+	Seconds  float64     `json:"seconds"`
+	Space    []NodeSpace `json:"space"`
+	// after the change, no node can be downgraded to an earlier release
+	EndsDowngrade bool     `json:"endsDowngrade"`
+	Notes         []string `json:"notes"`
 }
 
 // NodeSpace is the disk space that a change takes on one node.
@@ -97,6 +98,6 @@ type NodeSpace struct {
 	Node        string  `json:"node"`
 	Replicas    int     `json:"replicas"`
 	Bytes       uint64  `json:"bytes"`
-	NeededBytes uint64  `json:"neededBytes"`         // Bytes plus a reserve
+	NeededBytes uint64  `json:"neededBytes"`         // Bytes plus a safety margin
 	FreeBytes   *uint64 `json:"freeBytes,omitempty"` // nil if the node is not reachable
 }

@@ -38,7 +38,7 @@ type Overview struct {
 	Health     string          `json:"health"` // well, degraded or down
 	Build      string          `json:"build"`  // the gateway's build version
 	Findings   []Finding       `json:"wrong"`
-	Exposures  []string        `json:"open"` // warnings of what unauthenticated clients can do; Health ignores them
+	Exposures  []string        `json:"open"` // warnings about what unauthenticated clients can do; no effect on Health
 	Nodes      []NodeOverview  `json:"nodes"`
 	Shards     []ShardOverview `json:"shards"`
 	Changes    []ViewChanges   `json:"changes"` // newest first
@@ -46,13 +46,15 @@ type Overview struct {
 
 	OneReplica *OneReplicaOverview `json:"oneReplica,omitempty"` // nil if no node reports this measurement
 
-	// BuildingIndexes has the progress, from 0 to 1, of each index that some replica is building. Health ignores it.
+	// BuildingIndexes has the progress, from 0 to 1, of each index that some replica is building. It has no effect on
+	// Health.
 	BuildingIndexes map[string]float64 `json:"buildingIndexes,omitempty"`
 
 	Ring          []string       `json:"ring"`                    // the nodes in ring order after NodeOperation
 	NodeOperation *NodeOperation `json:"nodeOperation,omitempty"` // nil unless the nodes are being changed
 
-	Aggregators []AggregatorOverview `json:"aggregators,omitempty"` // Health ignores them: the shards serve their reads
+	// Aggregators has no effect on Health, because the shards serve the reads of an aggregator that is down.
+	Aggregators []AggregatorOverview `json:"aggregators,omitempty"`
 }
 
 // NodeOverview combines a node's own report with what the gateway observes.
@@ -97,7 +99,7 @@ type ShardOverview struct {
 	Shard   int    `json:"shard"`
 	Leader  string `json:"leader"`
 	Backup  string `json:"backup"`
-	Learner string `json:"learner,omitempty"` // the node whose replica is being filled to replace the backup
+	Learner string `json:"learner,omitempty"` // the node that is receiving a replica in order to replace the backup
 	InSync  bool   `json:"inSync"`
 	Epoch   uint64 `json:"epoch"`
 	LSN     uint64 `json:"lsn"`
@@ -106,18 +108,19 @@ type ShardOverview struct {
 	Served  bool   `json:"served"`
 	Reason  string `json:"reason,omitempty"` // why the shard is not served, or why its backup stores no writes
 
-	// Replication says where the shard's writes are stored: in_sync, witnessed or alone. It is unknown if the backup is
-	// out of sync and no node has reported on that view.
+	// Replication says where the shard's writes are stored: in_sync (on both replicas), witnessed (on the leader and a
+	// witness) or alone (on the leader only). The value is "unknown" if the backup is out of sync and no node has
+	// reported whether there is a witness.
 	Replication string    `json:"replication"`
 	Witness     string    `json:"witness,omitempty"`    // the node that stores the writes that the backup lacks
-	Since       time.Time `json:"since,omitzero"`       // since when the shard is known to be witnessed or alone
+	Since       time.Time `json:"since,omitzero"`       // the earliest known time in the state witnessed or alone
 	WhyAlone    string    `json:"whyAlone,omitempty"`   // why the shard has no witness, if its leader reports that
 	NoTakeover  string    `json:"noTakeover,omitempty"` // why the backup cannot take over despite the witness
 
 	// UsersUnknown means that the leader did not report the shard, so Users is 0 regardless of its contents.
 	UsersUnknown bool `json:"usersUnknown,omitempty"`
 
-	// Moving means that the shard has been unavailable so briefly that its leadership may just be changing hands.
+	// Moving means that the shard has been unavailable only briefly, so the cause may be just a change of leader.
 	Moving bool `json:"moving,omitempty"`
 
 	Scrubbed time.Time `json:"scrubbed,omitzero"` // when the shard's two replicas were last compared

@@ -54,8 +54,8 @@ func ParseListQuery(values url.Values) (q ListQuery, bad []FieldError) {
 			q.After = string(decoded[1:])
 		}
 
-		// Re-encoding the id must reproduce the cursor. That comparison checks the version byte, and catches the line
-		// breaks and trailing bits that the base64 decoder ignores.
+		// Re-encoding the id must reproduce the cursor. That comparison checks the version byte. It also rejects line
+		// breaks and nonzero trailing bits, which the base64 decoder ignores.
 		validID := shard.CheckID(q.After) == nil || shard.IsLegacyID(q.After)
 		if !validID || EncodeCursor(q.After) != cursor {
 			bad = append(bad, FieldError{"after", "expected a cursor from a Link header, or an empty value to start"})
@@ -70,8 +70,8 @@ func EncodeCursor(id string) string {
 	return base64.RawURLEncoding.EncodeToString(append([]byte{cursorVersion}, id...))
 }
 
-// LinkHeader returns the Link header (RFC 8288) for a page of count users, out of total, whose last user is lastID.
-// When paging by cursor, more says that non-empty shards remain, so that even a short page gets a "next" link.
+// LinkHeader returns the Link header (RFC 8288) for a page that has count of the total users and ends with the user
+// lastID. When paging by cursor, more says that non-empty shards remain, so that even a short page gets a "next" link.
 //
 // Each link consists of only a query string, so it resolves to whatever path the client requested (RFC 3986, section
 // 5.2.2).
@@ -99,7 +99,7 @@ func LinkHeader(q ListQuery, total, count uint64, lastID string, more bool) stri
 	links := link(0, "first")
 	if q.Offset > 0 {
 		previous := q.Offset - min(q.Offset, q.Limit)
-		links += ", " + link(min(previous, lastOffset), "prev") // past the end, "prev" is the last page
+		links += ", " + link(min(previous, lastOffset), "prev") // for an offset past the end, "prev" is the last page
 	}
 	if count > 0 && q.Offset+count < total {
 		links += ", " + link(q.Offset+count, "next")

@@ -32,7 +32,7 @@ const suffixBytes = len("-0123abcd")
 // EntityTag names a version of a user in one cluster.
 type EntityTag struct {
 	Position shard.Position
-	Suffix   string // the cluster's shard.TagSuffix
+	Suffix   string // identifies the cluster; see shard.TagSuffix
 }
 
 // TagList is the value of If-Match or If-None-Match. It may name versions of several clusters.
@@ -50,8 +50,9 @@ func AppendTag(b []byte, tag EntityTag) []byte {
 	return append(append(b, tag.Suffix...), '"')
 }
 
-// ParseTags parses the value of If-Match, or of If-None-Match if allowWeak is set. It omits the tags that cannot match:
-// those that no gateway issues, and weak ones in If-Match (RFC 9110, section 8.8.3.2). Its error wraps ErrInvalidTag.
+// ParseTags parses the value of If-Match, or of If-None-Match if allowWeak is set. It omits the tags that can never
+// match: tags in a format that no gateway uses, and weak tags in If-Match (RFC 9110, section 8.8.3.2). Its error wraps
+// ErrInvalidTag.
 func ParseTags(text string, allowWeak bool) (TagList, error) {
 	if strings.Trim(text, " \t") == "*" {
 		return TagList{Kind: shard.AnyVersion}, nil

@@ -56,7 +56,7 @@ func TestPartialLineIsTerminated(t *testing.T) {
 	}
 }
 
-// Rejected requests neither fill the log nor displace writes.
+// Entries about rejected requests neither fill the log nor displace entries about writes.
 func TestRejectionsAreRateLimited(t *testing.T) {
 	a := newLog()
 	for range 10 * rejectedBurst {

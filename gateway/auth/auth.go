@@ -63,7 +63,8 @@ func Open(c Config, hasKeys chan struct{}, log *slog.Logger) (Lookup, error) {
 		}
 		logSkipped(log, set.skipped, nil)
 
-		// An unreachable key server may come back soon. Until then only the token file applies.
+		// Start even if the key server is unreachable, because it may come back soon. Until it does, only the tokens in
+		// the token file are accepted.
 		keys := newKeySource(set)
 		go watchKeys(c.JWTKeys, err, keys, hasKeys, log)
 		verifyJWT = newJWTLookup(c, keys, log)
@@ -79,8 +80,8 @@ func Open(c Config, hasKeys chan struct{}, log *slog.Logger) (Lookup, error) {
 	}, nil
 }
 
-// ParseHeader returns the token in an Authorization header. With Basic authentication the token is the password, and
-// a browser may have added it to a cross-origin request on its own.
+// ParseHeader returns the token in an Authorization header. With Basic authentication, the token is the password.
+// isBasic reports that case, because a browser adds such credentials automatically, even to a cross-origin request.
 func ParseHeader(header string) (sent string, found, isBasic bool) {
 	scheme, sent, _ := strings.Cut(header, " ")
 	sent = strings.TrimSpace(sent)
@@ -110,7 +111,7 @@ func Decide(t Token, lookupErr error, needed int) Decision {
 		return Decision{}
 	}
 
-	has := "no role (see the gateway's --jwt-roles and --jwt-role-map)" // only a JWT can have none
+	has := "no role (see the gateway's --jwt-roles and --jwt-role-map)" // only a JWT can lack a role
 	if t.role >= 0 {
 		has = "the role " + Roles[t.role]
 	}

@@ -39,8 +39,8 @@ type keySet struct {
 	skipped []string // one description for each unusable key, with the reason
 }
 
-// jwk holds the members of a JWK that verification needs. Certificates and their thumbprints are left out: the set
-// itself is what is trusted, and Auth0 and WSO2 publish thumbprints that a strict parser rejects.
+// jwk holds the members of a JWK that verification needs. Certificates and their thumbprints are left out. They are not
+// needed, since every key in the set is trusted, and Auth0 and WSO2 publish thumbprints that a strict parser rejects.
 type jwk struct{ Kty, Kid, Use, Alg, Crv, N, E, X, Y string }
 
 // readKeys reads a JWK Set from a file or URL.
@@ -70,7 +70,8 @@ func readKeys(source string) ([]byte, error) {
 // checkRedirect limits redirects and rejects those from https to http, where an attacker could substitute keys.
 func checkRedirect(next *http.Request, before []*http.Request) error {
 	if len(before) > 3 || before[0].URL.Scheme == "https" && next.URL.Scheme != "https" {
-		return fmt.Errorf("rejected a redirect to %s", next.URL.Redacted())
+		return fmt.Errorf("not following the redirect to %s: too many redirects, or one from https to http",
+			next.URL.Redacted())
 	}
 	return nil
 }
@@ -122,11 +123,11 @@ func parseKey(raw json.RawMessage) (key, error) {
 	case err != nil:
 		return k, errors.New("expected an object whose key parameters are strings")
 	case j.Use == "enc":
-		return k, errors.New("it is for encryption")
+		return k, errors.New("the key is for encryption, not for signatures")
 	case j.Kty == "oct":
-		return k, errors.New("it is a shared secret")
+		return k, errors.New("the key is a shared secret; only public keys are accepted")
 	case j.Alg != "" && !slices.Contains(jwtMethods, j.Alg):
-		return k, fmt.Errorf("its algorithm %.40q is not accepted for signatures", j.Alg)
+		return k, fmt.Errorf("the key's algorithm %.40q is not accepted for signatures", j.Alg)
 	}
 
 	toURL := strings.NewReplacer("+", "-", "/", "_").Replace // some providers use standard base64, not base64url
@@ -142,7 +143,7 @@ func parseKey(raw json.RawMessage) (key, error) {
 	case *rsa.PublicKey, *ecdsa.PublicKey, ed25519.PublicKey:
 		return k, nil
 	}
-	return k, errors.New("it is for key agreement")
+	return k, errors.New("the key is for key agreement, not for signatures")
 }
 
 func isURL(source string) bool {

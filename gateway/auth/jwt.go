@@ -17,14 +17,14 @@ const (
 	jwtLogBurst     = 10               // how many rejected JWTs are logged in a burst; then one per second
 )
 
-// jwtMethods are the accepted algorithms. All are asymmetric, so a verification key cannot sign.
+// jwtMethods are the accepted algorithms. All are asymmetric, so the published keys cannot be used to forge a JWT.
 var jwtMethods = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
 
 var (
 	errNoKey = errors.New("the JWK Set has no key")
 
 	// errCritical rejects every extension that a JWT marks as critical, since we implement none (RFC 7515, 4.1.11).
-	errCritical = errors.New("the header crit names an extension")
+	errCritical = errors.New("the JWT's crit header requires an unsupported extension")
 )
 
 // jwtReasons describe JWT errors for the log and the client. The first match applies.
@@ -66,7 +66,8 @@ func newJWTLookup(c Config, keys keySource, log *slog.Logger) Lookup {
 				return Token{role: role, Name: name, Caller: callerOf(claims), Waited: waited}, nil
 			}
 
-			// A JWT that has expired, or is meant for another service, is not worth fetching the keys again.
+			// A new key could not make a JWT valid that has expired or is meant for another service, so do not fetch
+			// the keys again for such a JWT.
 			mayBeNew := seen.began.Before(arrived) && needsOtherKey(parsed, err) && validator.Validate(claims) == nil
 			if mayBeNew && awaitFetch(keys, seen, arrived.Add(maxKeyWait)) {
 				continue
@@ -104,8 +105,8 @@ func (s keySet) keysFor(token *jwt.Token) (any, error) {
 	return matching, nil
 }
 
-// needsOtherKey reports whether a key that is not in the set could verify a rejected JWT. A wrong signature counts,
-// because some providers put no key id in their JWTs, or reuse the id when they replace a key.
+// needsOtherKey reports whether a JWT may have been rejected only because its key is not in the set yet. That includes
+// a wrong signature, because some providers put no key id in their JWTs, or reuse the id when they replace a key.
 func needsOtherKey(token *jwt.Token, err error) bool {
 	return errors.Is(err, errNoKey) ||
 		errors.Is(err, jwt.ErrTokenSignatureInvalid) && slices.Contains(jwtMethods, token.Method.Alg())

@@ -83,7 +83,8 @@ func TestSkippedKeysAreLoggedOnce(t *testing.T) {
 	var log bytes.Buffer
 	find := openKeys(t, keyFile(t, strings.Replace(set, "[", unusable, 1)), slog.New(slog.NewTextHandler(&log, nil)))
 
-	if _, err := find(issue(t, private, "k2", jwt.SigningMethodES256, nil)); err == nil { // reads the file again
+	// an unknown key triggers a reload
+	if _, err := find(issue(t, private, "k2", jwt.SigningMethodES256, nil)); err == nil {
 		t.Error("a JWT with an unknown key id was accepted")
 	}
 	for _, id := range []string{"future", "sealing", "broken"} {
@@ -93,7 +94,8 @@ func TestSkippedKeysAreLoggedOnce(t *testing.T) {
 	}
 }
 
-// A new key works at once, even among JWTs whose keys do not exist, and those cannot make fetches more frequent.
+// A JWT with a newly published key is accepted on its first request, even amid JWTs with nonexistent keys. Those JWTs
+// cannot make the gateway fetch the keys more often.
 func TestNewKeyWorksAtOnce(t *testing.T) {
 	t.Parallel()
 	_, oldSet := signer(t, "old")

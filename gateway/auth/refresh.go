@@ -27,7 +27,7 @@ type fetched struct {
 	replaced chan struct{} // closed when the next load has ended, even in failure
 }
 
-// keySource connects the requests that verify JWTs with watchKeys.
+// keySource is shared between watchKeys, which loads the keys, and the requests that verify JWTs with them.
 type keySource struct {
 	current *atomic.Pointer[fetched]
 	wanted  chan struct{} // signaled when a JWT waits for a fetch
@@ -40,7 +40,8 @@ func newKeySource(set keySet) keySource {
 	return keys
 }
 
-// awaitFetch asks for a fetch and waits until seen has been replaced. It returns false if the deadline comes first.
+// awaitFetch asks watchKeys to reload the keys, and waits until the keys in seen have been replaced. It returns false
+// if the deadline comes first.
 func awaitFetch(keys keySource, seen *fetched, deadline time.Time) bool {
 	select {
 	case keys.wanted <- struct{}{}:
@@ -56,8 +57,8 @@ func awaitFetch(keys keySource, seen *fetched, deadline time.Time) bool {
 }
 
 // watchKeys is the loop that reloads the JWT keys, periodically and when a JWT waits for its key. A failure keeps the
-// previous keys. The loop closes hasKeys at the first success, and retries more often until then, because the gateway
-// is not ready without keys. err is the result of the initial load.
+// previous keys. err is the result of the initial load. If that failed, the loop retries more often, because the
+// gateway is not ready without keys, and closes hasKeys at the first success.
 func watchKeys(source string, err error, keys keySource, hasKeys chan struct{}, log *slog.Logger) {
 	loaded := err == nil
 	lastError := ""
@@ -109,7 +110,7 @@ func watchKeys(source string, err error, keys keySource, hasKeys chan struct{}, 
 func logSkipped(log *slog.Logger, skipped, before []string) {
 	for _, reason := range skipped {
 		if !slices.Contains(before, reason) {
-			log.Warn("a key of the JWK Set is not used", "reason", reason)
+			log.Warn("ignoring an unusable key in --jwt-jwks", "reason", reason)
 		}
 	}
 }

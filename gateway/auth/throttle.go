@@ -12,7 +12,7 @@ const (
 	MaxDelay = time.Second
 
 	forgetAfter = time.Minute // an address is forgotten after this long without a failure
-	maxSites    = 1 << 14     // how many addresses are tracked separately; further ones share one entry
+	maxSites    = 1 << 14     // how many client addresses are tracked separately; further ones share one entry
 )
 
 // Failure is a failed authentication from an address. Wait receives the delay for its response.

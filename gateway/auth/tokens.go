@@ -75,7 +75,7 @@ func parseTokens(text string) (tokens, error) {
 		if hash == sha256.Sum256(nil) { // this hash would admit anyone who sends an empty token
 			return nil, invalid("this is the SHA-256 of an empty string; generating the token probably failed")
 		}
-		if _, duplicate := all[hash]; duplicate { // deleting one line would not revoke the token
+		if _, duplicate := all[hash]; duplicate { // with two lines, deleting one would not revoke the token
 			return nil, invalid("duplicate token")
 		}
 

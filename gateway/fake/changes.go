@@ -8,14 +8,15 @@ import (
 	"tandem/wire"
 )
 
-// logWrite records a write for the change feed. All shards draw their LSNs from Last, so those of one shard have holes.
+// logWrite records a write for the change feed. All shards share the LSN counter Last, so the LSNs of one shard are not
+// consecutive.
 func (s *Store) logWrite(result uint8, user wire.Record) {
 	at, _ := shard.ShardOf(s.Layout, user.ID)
 	s.Logs[at] = append(s.Logs[at], wire.Entry{Result: result, ID: user.ID, Name: user.Name, Email: user.Email,
 		Group: user.Group, Epoch: user.Epoch, LSN: user.LSN, Wall: time.Now().UnixMilli()})
 }
 
-// Expire forgets all writes so far, so that a feed that has not read them finds a gap.
+// Expire discards the logged writes, as if their retention had expired. A feed that has not read them finds a gap.
 func (s *Store) Expire() {
 	s.Mutex.Lock()
 	defer s.Mutex.Unlock()
@@ -25,7 +26,7 @@ func (s *Store) Expire() {
 	clear(s.Logs)
 }
 
-// trim makes Last the end of every shard's log, and forgets all writes.
+// trim discards the logged writes, and makes every shard's log continue after the LSN Last.
 func (s *Store) trim() {
 	for at := range s.Layout.Shards {
 		s.Trimmed[at] = s.Last

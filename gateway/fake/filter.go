@@ -7,7 +7,7 @@ import (
 	"tandem/wire"
 )
 
-// AddIndexes gives the cluster indexes that are ready at once.
+// AddIndexes gives the cluster indexes that are ready immediately, without a backfill.
 func (s *Store) AddIndexes(indexes ...shard.Index) {
 	s.Mutex.Lock()
 	defer s.Mutex.Unlock()

@@ -17,7 +17,7 @@ import (
 type Store struct {
 	Mutex   sync.Mutex
 	Layout  shard.Layout
-	Views   []shard.View // by shard: the views that the nodes obey, whichever views they announce
+	Views   []shard.View // by shard: the views that the nodes act on, even if they announce others
 	Slots   []shard.Slot // the nodes that Views refers to; if nil, node i is db-i
 	Users   map[string]wire.Record
 	done    map[wire.RequestID]*wire.Message // the response to each write so far, so that a retry gets the same one
@@ -26,7 +26,7 @@ type Store struct {
 	Pause   time.Duration                    // the delay before each frame of a list response
 	Order   map[int][]wire.Record            // cache for Ordered, by shard; set it to nil after changing Users
 	Logs    map[int][]wire.Entry             // by shard: the writes that the change feed can read
-	Trimmed map[int]uint64                   // by shard: the LSN up to which Logs lacks the writes
+	Trimmed map[int]uint64                   // by shard: the writes up to this LSN have been discarded from Logs
 	Indexes shard.IndexSet
 }
 
@@ -86,7 +86,7 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 		return s.changes(name, m)
 	}
 
-	// A repeated request id gets its first outcome again.
+	// A retry of a write, recognized by its request id, gets the original response.
 	if before := s.done[m.Request]; before != nil {
 		again := *before
 		if again.Result <= wire.Deleted && again.Result != wire.Created+m.Op-wire.Create {
@@ -221,7 +221,7 @@ func (s *Store) page(m *wire.Message) *wire.Message {
 	users := uint64(len(all))
 	start := int(m.Offset)
 	if len(m.After) > 0 {
-		after := s.listKey(string(m.After)) // that user may have been deleted
+		after := s.listKey(string(m.After)) // the cursor's user need not exist any more
 		start = sort.Search(len(all), func(i int) bool { return s.listKey(all[i].ID) > after })
 	}
 	all = all[min(start, len(all)):]
@@ -239,7 +239,7 @@ func (s *Store) Fill(n int) {
 		s.Users[id] = wire.Record{ID: id, Name: "n", Email: "e", Group: int64(i), Epoch: 1, LSN: uint64(i + 1)}
 	}
 
-	// The change feed finds these users only in its copy.
+	// These users are not logged as writes, so a change feed sees them only in its initial copy.
 	s.Last = max(s.Last, uint64(n))
 	s.trim()
 }

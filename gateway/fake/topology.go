@@ -20,7 +20,7 @@ func StartNode(t testing.TB, store *Store, name string, status shard.SlotStatus)
 	return n, shard.Slot{Name: name, Address: n.Listener.Addr().String(), Status: status}
 }
 
-// Replacing returns a function for SetViews that gives all replicas of the node from to the node to.
+// Replacing returns a function for SetViews that moves all replicas of one node (from) to another (to).
 func Replacing(from, to int) func(s int, v shard.View) shard.View {
 	return func(_ int, v shard.View) shard.View {
 		switch from {
@@ -33,7 +33,7 @@ func Replacing(from, to int) func(s int, v shard.View) shard.View {
 	}
 }
 
-// SetSlots changes the store's nodes. It returns a topology without learners in which each shard is where it belongs.
+// SetSlots changes the store's nodes. It returns a topology in which no replica is moving or needs to move.
 func (s *Store) SetSlots(revision uint64, slots []shard.Slot) shard.Topology {
 	s.Mutex.Lock()
 	defer s.Mutex.Unlock()
@@ -73,7 +73,7 @@ func (n *Node) Send(m *wire.Message) {
 	}
 }
 
-// LastHello returns the last hello that a node has received, or nil.
+// LastHello returns the last handshake request (wire.Hello) that a node has received, or nil.
 func (n *Node) LastHello() *wire.Message {
 	n.Mutex.Lock()
 	defer n.Mutex.Unlock()

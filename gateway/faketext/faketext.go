@@ -18,10 +18,11 @@ import (
 // Shards is the number of shards of a fake cluster.
 const Shards = 6
 
-// HangUp is a response that closes the connection instead.
+// HangUp, as a response in a Script, makes the node close the connection instead of responding.
 const HangUp = "hang up"
 
-// Script holds the responses of a node by command: "STATUS", "NODES", "CHANGE", "CHANGE DRYRUN", "INDEX DROP email" and so on.
+// Script holds the responses of a node by command: "STATUS", "NODES", "CHANGE", "CHANGE DRYRUN", "INDEX DROP email" and
+// so on.
 type Script map[string]any
 
 // Node is the text port of a node.
@@ -55,7 +56,8 @@ func Start(t testing.TB, name string) Node {
 	return n
 }
 
-// StartCluster starts three nodes at rest, whose replicas have 8 MiB each, and returns their cluster state.
+// StartCluster starts three nodes with no change in progress and 8 MiB in each replica. It also returns their cluster
+// state.
 func StartCluster(t testing.TB) (nodes []Node, state resize.Nodes) {
 	state.Index = 1
 	for _, name := range []string{"db-0", "db-1", "db-2"} {
@@ -79,7 +81,7 @@ func StartCluster(t testing.TB) (nodes []Node, state resize.Nodes) {
 	return nodes, state
 }
 
-// Adding returns the cluster state right after a node was added to one from StartCluster.
+// Adding returns the cluster state right after the node m was added. state must come from StartCluster.
 func Adding(state resize.Nodes, m proc.Member) resize.Nodes {
 	joining := resize.Node{Name: m.Name, Address: m.Address, Status: shard.SlotStatusNames[shard.SlotJoining], Target: 3}
 	moves := []resize.Move{{Shard: 0, From: "db-0", To: m.Name}, {Shard: 1, From: "db-1", To: m.Name},
@@ -96,7 +98,7 @@ func Accepting(after resize.Nodes) Script {
 		"CHANGE": resize.Result{After: &after, Upgrades: true, Applied: true}}
 }
 
-// Set changes some responses of the given nodes.
+// Set adds the responses in changes to the script of each node, replacing any for the same commands.
 func Set(changes Script, nodes ...Node) {
 	for _, n := range nodes {
 		script := maps.Clone(*n.Script.Load())

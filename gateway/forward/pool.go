@@ -27,19 +27,19 @@ type Pool []Aggregator
 
 // Aggregator is a gateway's connection to one aggregator.
 type Aggregator struct {
-	ReadFrom string // the value of api.ReadFromHeader for its responses
+	ReadFrom string // the value of api.ReadFromHeader for the reads that this aggregator serves
 
-	// Counters of the reads that it served, and of those that went to the shard instead.
+	// Counters of the reads that this aggregator served, and of the reads that went to the shard instead.
 	Served, Bypassed prometheus.Counter
 
 	name, address string
 	partition     string
 	cluster       func() [16]byte // the incarnation that the gateway serves; zero if it has not chosen one
 	transport     *http.Transport
-	slots         chan struct{} // a semaphore for reads
+	slots         chan struct{} // a semaphore that enforces maxReads
 
-	problem  *atomic.Pointer[error] // why reads do not go to it, or nil; written only by watch
-	failures chan error             // of reads, for watch
+	problem  *atomic.Pointer[error] // why the aggregator cannot be used, or nil; written only by watch
+	failures chan error             // passes the errors of failed reads to watch
 }
 
 // CheckAddresses validates the setting --aggregators.
@@ -62,7 +62,8 @@ func CheckAddresses(addresses []string) error {
 	return nil
 }
 
-// Start begins to watch the aggregators at the given addresses, until the process exits. Without any it returns nil.
+// Start begins to probe the aggregators at the given addresses, until the process exits. It returns nil if there are no
+// addresses.
 func Start(addresses []string, cluster func() [16]byte, source certs.Source, registry prometheus.Registerer,
 	log *slog.Logger) Pool {
 	if len(addresses) == 0 {

@@ -14,7 +14,7 @@ import (
 )
 
 // errStarting means that the gateway or the aggregator does not know its cluster yet.
-var errStarting = errors.New("the cluster is not known yet")
+var errStarting = errors.New("the gateway or the aggregator has not connected to the cluster yet")
 
 // mismatchError means that a server responds, but is not the aggregator that belongs at its place in --aggregators.
 type mismatchError struct{ error }
@@ -25,7 +25,8 @@ type Reply struct {
 	ETag   string
 	Body   []byte
 
-	// Disconnected is set if the aggregator has lost the feed, so that its users are getting ever staler.
+	// Disconnected is set if the aggregator is not receiving the change feed, so its data falls further and further
+	// behind.
 	Disconnected bool
 }
 
@@ -54,7 +55,7 @@ func Read(a *Aggregator, id string, timeout time.Duration) <-chan Reply {
 		if err != nil {
 			select {
 			case a.failures <- err:
-			default: // watch has one to handle already
+			default: // another failure is already waiting for watch
 			}
 		}
 	}()
@@ -62,8 +63,8 @@ func Read(a *Aggregator, id string, timeout time.Duration) <-chan Reply {
 	return replies
 }
 
-// get sends a request. It accepts only a response from the expected partition of this cluster, because a 404 from any
-// other server would deny that the user exists.
+// get sends a GET request to an aggregator. It accepts only a response from the expected partition of this cluster,
+// because a 404 from any other server would wrongly report the user as missing.
 func get(a *Aggregator, path string, timeout time.Duration) (Reply, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -78,7 +79,8 @@ func get(a *Aggregator, path string, timeout time.Duration) (Reply, error) {
 		return Reply{}, fmt.Errorf("no response within %v", timeout)
 	}
 	if errors.Is(err, io.EOF) {
-		return Reply{}, fmt.Errorf("%w; if it is running, check that both or neither have --certs", err)
+		return Reply{}, fmt.Errorf("%w; if the aggregator is running, check that it and this gateway both use "+
+			"--certs, or that neither does", err)
 	}
 	if err != nil {
 		return Reply{}, err
@@ -95,14 +97,15 @@ func get(a *Aggregator, path string, timeout time.Duration) (Reply, error) {
 
 	switch {
 	case partition == "":
-		err = fmt.Errorf("it is not an aggregator: it returned %s without the header %s", response.Status,
+		err = fmt.Errorf("the server is not an aggregator: it returned %s without the header %s", response.Status,
 			api.PartitionHeader)
 	case partition != a.partition:
-		err = fmt.Errorf("it has --partition %s, but its place in --aggregators is %s", partition, a.partition)
+		err = fmt.Errorf("the aggregator has --partition %s, but its position in --aggregators requires %s",
+			partition, a.partition)
 	case theirs == "" || ours == uuid.Nil:
 		return Reply{}, errStarting
 	case theirs != ours.String():
-		err = fmt.Errorf("it has users of the cluster %s, but this gateway serves %s", theirs, ours)
+		err = fmt.Errorf("the aggregator follows the cluster %s, but this gateway serves %s", theirs, ours)
 	}
 	if err != nil {
 		return Reply{}, mismatchError{err}

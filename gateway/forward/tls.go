@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	// dialTimeout limits a TCP connection with its name lookup, and then the TLS handshake.
+	// dialTimeout limits the name lookup and TCP connect together. It applies again to the TLS handshake.
 	dialTimeout = 2 * time.Second
 
 	idleTimeout = time.Minute
-	acceptPause = 100 * time.Millisecond // after a failure, such as too many open files
+	acceptPause = 100 * time.Millisecond // the pause after Accept fails, as with too many open files
 )
 
-// NewTransport returns the transport for requests to aggregators. Their URLs begin with http://, even though the
-// connections use mutual TLS if source is on. It ignores proxies in the environment.
+// NewTransport returns the transport for requests to aggregators. If source has certificates, its dialer adds mutual
+// TLS itself, so URLs must begin with http:// either way. The transport ignores proxy settings in the environment.
 func NewTransport(source certs.Source) *http.Transport {
 	return &http.Transport{DialContext: dialer(source), MaxIdleConnsPerHost: maxReads, MaxConnsPerHost: maxReads + 1,
 		IdleConnTimeout: idleTimeout, DisableCompression: true}
@@ -49,8 +49,8 @@ func dialer(source certs.Source) func(ctx context.Context, network, address stri
 	}
 }
 
-// finishHandshake takes the result of certs.Meet, and closes a connection that it rejects. Both ends need a gateway's
-// certificate, because both may read every user.
+// finishHandshake checks peer and err, the results of the TLS handshake (certs.Meet), and closes the connection if they
+// are not acceptable. Aggregators need a gateway's certificate too, because they can also read every user.
 func finishHandshake(conn certs.Conn, source certs.Source, peer shard.Identity, err error) error {
 	if reason := shard.Unentitled(peer, source.Now().Who.Cluster, shard.RoleGateway, ""); err == nil && reason != "" {
 		err = errors.New(reason)
@@ -63,7 +63,7 @@ func finishHandshake(conn certs.Conn, source certs.Source, peer shard.Identity, 
 	return conn.SetDeadline(time.Time{})
 }
 
-// gatewayListener yields only the connections of gateways.
+// gatewayListener accepts only connections whose client presents a gateway's certificate.
 type gatewayListener struct {
 	net.Listener
 	accepted chan net.Conn
@@ -87,7 +87,8 @@ func AcceptGateways(inner net.Listener, source certs.Source, log *slog.Logger) n
 	return l
 }
 
-// runAccept gives each handshake a goroutine, so that a silent client delays no other.
+// runAccept is the loop that accepts connections. Each TLS handshake runs in its own goroutine, so that a stalled
+// client delays no other.
 func runAccept(l gatewayListener, source certs.Source, log *slog.Logger) {
 	defer close(l.closed)
 	logLimit := rate.NewLimiter(1, 10)

@@ -15,12 +15,13 @@ const (
 	upInterval   = time.Second
 	downInterval = 100 * time.Millisecond
 
-	// logInterval is the least time between two warnings about an aggregator that stays down. A new
-	// mismatch is logged regardless, because it does not pass by itself.
+	// logInterval is the minimum time between two warnings about an aggregator that stays down. A new mismatchError is
+	// logged immediately, because only an operator can fix it.
 	logInterval = 10 * time.Second
 )
 
-// watch decides whether reads go to an aggregator. A failed read or probe stops them, until a probe succeeds.
+// watch is the loop that probes an aggregator and decides whether reads go to it. After a failed read or probe, no
+// reads go there until a probe succeeds.
 func watch(a Aggregator, up prometheus.Gauge, log *slog.Logger) {
 	log = log.With("aggregator", a.name, "address", a.address)
 	var logged time.Time
@@ -52,7 +53,7 @@ func watch(a Aggregator, up prometheus.Gauge, log *slog.Logger) {
 
 		time.Sleep(downInterval)
 		select {
-		case <-a.failures: // of a read that began earlier
+		case <-a.failures: // discard the failure of a read that began before the aggregator was marked down
 		default:
 		}
 	}

@@ -28,7 +28,7 @@ func (l logLines) Write(line []byte) (int, error) {
 
 func TestEachStateOfAnAggregatorIsReported(t *testing.T) {
 	cluster := uuid.New()
-	partitions := make(chan string) // of the response to each probe; "" breaks the connection
+	partitions := make(chan string) // the partition that each probe reports; "" breaks the connection
 	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		partition := <-partitions
 		if partition == "" {
@@ -46,10 +46,10 @@ func TestEachStateOfAnAggregatorIsReported(t *testing.T) {
 
 	for _, step := range []struct{ partition, logs, state string }{
 		{"", "cannot use an aggregator", api.AggregatorUnreachable},
-		{"1/2", "it has --partition 1/2", api.AggregatorMismatched},
+		{"1/2", "the aggregator has --partition 1/2", api.AggregatorMismatched},
 		{"0/1", "reading from an aggregator", api.AggregatorUp},
 	} {
-		end := time.After(logInterval / 2) // a warning that waits for the interval is too late
+		end := time.After(logInterval / 2) // fail if a warning is postponed by logInterval
 		for line := ""; !strings.Contains(line, step.logs); {
 			select {
 			case partitions <- step.partition:

@@ -14,8 +14,8 @@ const (
 
 // EmptyBacklog prepares a listener for being closed, by dropping new SYNs and waiting until its backlog is empty.
 // Closing a listener resets the connections in its backlog, whose clients may already have sent a request and cannot
-// know whether it ran. A client whose SYN was dropped resends it after a second and is refused, so it can safely retry
-// elsewhere. If the kernel cannot filter SYNs, EmptyBacklog does nothing.
+// know whether it ran. In contrast, a client whose SYN was dropped resends it after a second and gets "connection
+// refused", so it can safely retry elsewhere. If the kernel cannot filter SYNs, EmptyBacklog does nothing.
 //
 // Multipath TCP sockets do not support socket filters, so the program must be built with the GODEBUG setting
 // multipathtcp=0.

@@ -132,8 +132,10 @@ func discardPipelined(conn net.Conn, in *bufio.Reader) {
 }
 
 // yieldIfQuick lets other goroutines run if the last request was served quickly. By the time this goroutine runs again,
-// the client's next request has usually arrived, which saves a read that would find nothing. Slow requests indicate
-// overload, when yielding would keep the run queue full and the runtime would rarely poll for the nodes' responses.
+// the client's next request has usually arrived, which saves a read that would find nothing.
+//
+// It does not yield after a slow request, which indicates overload. Yielding would then keep the run queue full, and
+// the runtime would rarely poll the sockets for the nodes' responses.
 func yieldIfQuick(state *ConnState) {
 	if state.Quick {
 		state.Quick = false

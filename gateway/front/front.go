@@ -88,7 +88,8 @@ func acceptClients(f front, listener net.Listener, closed chan<- struct{}) {
 	defer close(closed)
 
 	for n := 1; ; n++ {
-		if n%acceptsPerYield == 0 { // otherwise thousands of new goroutines would delay the connections to nodes
+		// Yield now and then, or thousands of new goroutines would delay the ones that talk to the nodes.
+		if n%acceptsPerYield == 0 {
 			runtime.Gosched()
 		}
 
@@ -103,7 +104,7 @@ func acceptClients(f front, listener net.Listener, closed chan<- struct{}) {
 		}
 
 		select {
-		case f.handedOff <- accepted{nil, err}: // net/http pauses after an Accept error, which paces this loop
+		case f.handedOff <- accepted{nil, err}: // net/http backs off after an Accept error, so this loop cannot spin
 		case <-f.stopping:
 		}
 	}

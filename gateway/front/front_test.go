@@ -61,7 +61,7 @@ func serveHandler(t testing.TB, handler http.Handler, plain bool) string {
 
 var changing = regexp.MustCompile(`(Date|X-Request-Id): [^\r]*`)
 
-// exchange sends texts one after another and returns the lines of the responses, sorted.
+// exchange sends texts one after another on a connection, and returns the lines of the responses, sorted.
 func exchange(t testing.TB, address string, texts ...string) []string {
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
@@ -84,7 +84,8 @@ func exchange(t testing.TB, address string, texts ...string) []string {
 	return lines
 }
 
-// requestsOfAllKinds are plain, nearly plain, unusual, malformed and pipelined requests.
+// requestsOfAllKinds are requests that qualify for the fast path or nearly do, and unusual, malformed and pipelined
+// ones.
 var requestsOfAllKinds = []string{
 	"GET /api/user/a HTTP/1.1\r\nHost: x\r\n\r\n",
 	"GET /api/user/a HTTP/1.1\r\nHost: x\r\n\r\nGET /api/user/b HTTP/1.1\r\nhost: y\r\nX-Request-Id: q\r\n\r\n",
@@ -176,7 +177,7 @@ func TestFrontMatchesNetHTTP(t *testing.T) {
 	}
 }
 
-// The response is the same wherever a request is split.
+// The response is the same no matter where a request is split into two writes.
 func TestSplitRequests(t *testing.T) {
 	front, library := serveEcho(t, true), serveEcho(t, false)
 	text := "PUT /api/user HTTP/1.1\r\nHost: x\r\nContent-Length: 40\r\n\r\n" + strings.Repeat("b", 40) +

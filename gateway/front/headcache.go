@@ -23,7 +23,7 @@ const (
 type headCache struct {
 	noBody, withBody cachedHead
 	body             cachedBody
-	raw              []byte // a copy of the head being parsed, as net/http recases header names in place
+	raw              []byte // a copy of the head being parsed, as net/http changes the case of header names in place
 }
 
 // cachedHead is a parsed request and the bytes of its head after the path, split around the Content-Length value.

@@ -18,9 +18,9 @@ import (
 	"tandem/gateway/metrics"
 )
 
-// builtinHeaders are the headers of the error responses that net/http sends without calling a handler, except for its
-// 417 response to an unknown Expect header. They identify such a response, because no handler writes exactly these
-// headers, and net/http sends them in the same write as the status line.
+// builtinHeaders are the headers of the error responses that net/http sends without calling a handler. They identify
+// such a response: no handler writes exactly these headers, and net/http sends them in the same write as the status
+// line. Only net/http's 417 response to an unknown Expect header has other headers.
 const builtinHeaders = "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
 
 // parseBuiltinResponse reports whether b is one of net/http's own error responses, and returns its status and a

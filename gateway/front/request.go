@@ -45,13 +45,15 @@ func readPlain(conn net.Conn, in *bufio.Reader, heads *headCache) (request *http
 		return r, nil
 	}
 
-	// All headers have been read already, so ReadRequest does not refill the buffer, which would invalidate buffered.
+	// The whole head is already buffered, so ReadRequest does not refill the buffer. A refill would overwrite the bytes
+	// that the slice buffered points to.
 	heads.raw = append(heads.raw[:0], head...)
 	r, err := http.ReadRequest(in)
 	if err != nil || !isPlain(r) {
 		return nil, bytes.Clone(buffered)
 	}
-	if len(buffered)-in.Buffered() == len(head) { // unequal if a blank line with a bare LF ended the headers early
+	// Cache the head only if the parser consumed all of it. An empty line with a bare LF ends the headers earlier.
+	if len(buffered)-in.Buffered() == len(head) {
 		cacheHead(heads, r)
 	}
 
@@ -75,12 +77,13 @@ func peekBriefly(conn net.Conn, in *bufio.Reader, n int) ([]byte, error) {
 	return peeked, err
 }
 
-// specialHeaders are the headers that send a request to net/http. Expect and Upgrade affect the connection, and Origin
-// needs CORS handling, which the fast path lacks.
+// specialHeaders are the headers that make the front hand a request to net/http. Expect and Upgrade affect the
+// connection, and Origin needs CORS handling, which the fast path lacks.
 var specialHeaders = [...]string{"Expect", "Upgrade", "Origin"}
 
-// isPlain reports whether the front may serve a parsed request. It excludes anything that net/http's server might
-// still reject, anything that affects the connection, a body that does not fit the method, and the streamed feed.
+// isPlain reports whether the front may serve a parsed request. It excludes requests that net/http's server might still
+// reject or that affect the connection. It also excludes a missing or unexpected body, and the change feed, whose
+// response is streamed.
 func isPlain(r *http.Request) bool {
 	needsBody := r.Method != http.MethodGet && r.Method != http.MethodDelete
 	plain := r.ProtoMajor == 1 && r.ProtoMinor == 1 && !r.Close && r.Host != "" && !hasUnusualChar(r.Host) &&
@@ -98,7 +101,7 @@ func isPlain(r *http.Request) bool {
 }
 
 // hasUnusualChar reports whether a host or header name has a character that such names rarely contain. The function
-// must stay small enough to inline, or it would count towards the limit on call depth.
+// must stay small enough to inline, or it would count towards the linter's limit on call depth.
 func hasUnusualChar(name string) bool {
 	for i := range len(name) {
 		c := name[i]

@@ -40,7 +40,8 @@ func WriteResponse(w http.ResponseWriter, status int, names, values []string, bo
 	b = append(b, "\r\n\r\n"...)
 
 	if headOnly {
-		client.dates.unix = 0 // the caller will change the write deadline, so make the next response renew it
+		// The caller will change the write deadline. Clearing the cached date makes the next response set it again.
+		client.dates.unix = 0
 	} else {
 		b = append(b, body...)
 	}
@@ -77,7 +78,8 @@ type ConnState struct {
 	Quick     bool // set by the handler if the last request was served quickly; see yieldIfQuick
 }
 
-// dateCache holds a connection's last Date header. The write deadline is renewed whenever the date changes.
+// dateCache holds a connection's last Date header. WriteResponse renews the write deadline only when the date changes,
+// that is, at most once a second.
 type dateCache struct {
 	unix int64
 	date []byte

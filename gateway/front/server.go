@@ -21,9 +21,9 @@ func NewHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
 // maxLingerBytes limits how much of an unread body is discarded. It is the largest body allowed.
 const maxLingerBytes = api.MaxBatchBytes
 
-// Linger drains the unread body of a request with "Connection: close". Otherwise net/http would close the connection
-// immediately, body data that arrived later would cause a TCP reset, and the client could lose the response (RFC 9112,
-// section 9.6). On persistent connections net/http drains the body itself.
+// Linger is middleware that drains the unread body of a request with "Connection: close". Otherwise net/http would
+// close the connection immediately, body data that arrived later would cause a TCP reset, and the client could lose the
+// response (RFC 9112, section 9.6). On persistent connections net/http drains the body itself.
 func Linger(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handler.ServeHTTP(w, r)

@@ -95,7 +95,7 @@ func Shutdown(s Server) bool {
 	}
 
 	// net/http's Shutdown drops a request whose headers it has not read yet. So wait until all HTTP/1 connections have
-	// ended, and call it only to end the HTTP/2 connections.
+	// ended, and only then call Shutdown, to end the HTTP/2 connections.
 	for open := make(chan int, 1); ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		s.server.SetKeepAlivesEnabled(false) // also closes the connections that have become idle
 		s.openQueries <- open

@@ -84,7 +84,8 @@ func Check(j Judge, e Exchange) error {
 
 		e.Sent = lines[i]
 		e.Body = response
-		if result.Status >= http.StatusBadRequest { // a rejected line may be invalid, so substitute a valid one
+		// a rejected line need not match the schema, so check a valid one instead
+		if result.Status >= http.StatusBadRequest {
 			e.Sent = `{"op":"delete","user":{"id":"a"}}`
 		}
 		errs = append(errs, checkSchemas(j, e, normalizeRequest(e)))

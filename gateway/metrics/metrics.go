@@ -75,8 +75,8 @@ func New() Metrics {
 		Unauthorized: counters("tandem_unauthorized_total",
 			"Unauthorized requests, by status: 401 without a valid token, 403 with the wrong role.", "status"),
 		Limited: counters("tandem_limited_total",
-			"Rejected requests and connections, by limit: --client-rate (requests), --client-connections "+
-				"(connections), overload (active), or overload by writes of large users (large).", "limit"),
+			"Rejected requests and connections, by limit: requests (--client-rate), connections "+
+				"(--client-connections), active (overload), or large (too many writes larger than 1 KiB).", "limit"),
 		Panics: counter("tandem_panics_total",
 			"Panics in request handlers. Each is a bug in the gateway."),
 
@@ -100,9 +100,9 @@ func New() Metrics {
 		ViewChanges: counters("tandem_view_changes_total",
 			"Changes of shard views, by reason.", "reason"),
 		LinksUp: gauges("tandem_links_up",
-			"Established connections, by node.", "node"),
+			"Open connections from this gateway to a node, by node.", "node"),
 		LinksRejected: gauges("tandem_links_refused",
-			"Connections rejected in the handshake, by node and mismatch.", "node", "reason"),
+			"Connections to a node whose last handshake was rejected, by node and reason.", "node", "reason"),
 		FailingChecks: gauges("tandem_node_lacks",
 			"1 if a node's health check fails, by node and check. /readyz?verbose gives the reason.", "node", "check"),
 		UnderReplicated: gauges("tandem_shards_under_replicated",
@@ -129,12 +129,12 @@ func New() Metrics {
 	}, []string{"operation"})
 	m.NodesTouched = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "tandem_nodes_touched",
-		Help:    "Nodes involved in a request, by operation.",
+		Help:    "Number of nodes that took part in a request, by operation.",
 		Buckets: []float64{0, 1, 2, 3, 4, 5, 8, 16},
 	}, []string{"operation"})
 	m.Attempts = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "tandem_tries",
-		Help:    "Attempts per get or write.",
+		Help:    "Number of attempts that were sent to nodes for one get or write.",
 		Buckets: []float64{1, 2, 3, 5, 10, 20, 50},
 	})
 	registry.MustRegister(m.Durations, m.NodesTouched, m.Attempts)

@@ -25,8 +25,8 @@ const smallUser = `{"name":"a","email":"a","group":1}`
 
 var largeBody = `{"name":"` + strings.Repeat("a", 15<<10) + `","email":"a","group":1}`
 
-// occupy starts work of a class until its lanes at the given nodes, or at all nodes, are full. Calling free finishes
-// that work.
+// occupy starts work of a class until the gate has no room for more at the given nodes, or at all nodes. Calling free
+// finishes that work.
 func (r *rig) occupy(class admit.Class, nodes ...int) (free func()) {
 	if nodes == nil {
 		nodes = []int{0, 1, 2}
@@ -207,7 +207,8 @@ func TestDisconnectedClientLeavesTheQueue(t *testing.T) {
 		`tandem_admission_rejected_total{class="large",reason="expired"} 1`)
 }
 
-// A retry right after a rejection is held until the gateway has room, also during a drain.
+// The rejection of a retry that immediately follows another rejection is delayed until the gateway has spare capacity,
+// even during a graceful shutdown.
 func TestAnImmediateRetryIsHeld(t *testing.T) {
 	for _, stops := range []bool{false, true} {
 		const deadline = time.Second
@@ -267,7 +268,7 @@ func TestTimeInTheSocketCounts(t *testing.T) {
 
 // Once the retry budget is exhausted, a slow write is not retried, but a write whose connection breaks still is.
 func TestTheRetryBudgetSparesFailover(t *testing.T) {
-	r := newSilenceRig(t, ample, time.Millisecond, ample)
+	r := newRigWithNodeTimeout(t, ample, time.Millisecond, ample)
 	for admission.AllowRetry(r.service.Gate) {
 	}
 

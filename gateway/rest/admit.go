@@ -12,8 +12,8 @@ import (
 // noShard stands in for the shard number of a request that spans shards: a count, a list or a batch.
 const noShard = -1
 
-// ticketFor returns the admission ticket of a request whose deadline has begun. bytes is the size of the user that it
-// writes, if any.
+// ticketFor describes a request for admission.Enter. c.start must be set. bytes is the size of the user that the
+// request writes, if any.
 func ticketFor(service *Service, c *call, class admit.Class, shard, bytes int) admit.Ticket {
 	ticket := admit.Ticket{Class: class, Cost: 1, Deadline: c.start + int64(service.Config.Deadline)}
 	ticket.Impatient = c.peer != nil && admit.IsImpatient(c.peer.RejectedAt, c.start)
@@ -41,11 +41,13 @@ func admitted(h handler) handler {
 		defer admission.Leave(service.Gate, &c.pass)
 		resp := h(service, c)
 
-		// Remember a rejection, to detect a client that retries on this connection without waiting.
+		// Remember a rejection (any verdict above Wait), to detect a client that retries on this connection without
+		// waiting.
 		remember := c.pass.Verdict > admit.Wait
 		if c.pass.Verdict == admit.Hold {
 			hasRoom := admission.Hold(service.Gate)
-			admission.AwaitIntake(service.Intake) // thousands of rejections at once must not delay admitted requests
+			// Yield to admitted requests again, because thousands of delayed rejections can be released at once.
+			admission.AwaitIntake(service.Intake)
 			remember = !hasRoom && !admit.IsPardoned(c.requestID[1])
 		}
 
@@ -63,7 +65,7 @@ func admitted(h handler) handler {
 // The responses to rejected requests are encoded once, to keep rejection cheap. They must not be modified.
 var (
 	overloaded   = newRejection("overloaded: more requests are queued than can be served within the deadline (--max-requests)")
-	tooLate      = newRejection("overloaded: the request was queued for too much of its deadline")
+	tooLate      = newRejection("overloaded: the request was queued too long to finish within the deadline")
 	tooManyLarge = newRejection("overloaded: too many writes of large users")
 )
 

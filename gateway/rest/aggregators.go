@@ -11,9 +11,9 @@ import (
 	"tandem/wire/proc"
 )
 
-// preferAggregator wraps the handler that reads a user from its shard. If the gateway has aggregators, the user's
-// aggregator gets one attempt's time to respond first. A response that comes later, or from an aggregator that has lost
-// the feed, is used only if the shard fails too.
+// preferAggregator wraps the handler that reads a user from its shard. If the gateway has aggregators, it first asks
+// the user's aggregator and waits up to --attempt-timeout. A later response, or one from an aggregator that is not
+// receiving the change feed, is used only if the read from the shard fails.
 func preferAggregator(fromShard handler) handler {
 	return func(service *Service, c *call) response {
 		if service.Aggregators == nil || shard.CheckID(c.pathID) != nil {
@@ -56,8 +56,8 @@ func preferAggregator(fromShard handler) handler {
 	}
 }
 
-// wantsCurrent reports whether a request forbids a stale response (RFC 9111, sections 5.2.1 and 5.4). An aggregator
-// cannot promise any particular age, so every max-age does.
+// wantsCurrent reports whether a request forbids a stale response (RFC 9111, sections 5.2.1 and 5.4). Any max-age
+// counts as forbidding one, because an aggregator cannot guarantee how old its data is.
 func wantsCurrent(header http.Header) bool {
 	for _, name := range [...]string{"Cache-Control", "Pragma"} {
 		for directive := range strings.SplitSeq(strings.Join(header[name], ","), ",") {
@@ -71,12 +71,13 @@ func wantsCurrent(header http.Header) bool {
 	return false
 }
 
-// awaitReply waits for a reply until a time on the boot-time clock. It returns the channel if that is still pending.
+// awaitReply waits for an aggregator's reply until a time on the boot-time clock. If no reply has arrived by then, it
+// returns the channel pending, so that the caller can wait again; otherwise the returned channel is nil.
 func awaitReply(pending <-chan forward.Reply, until int64) (forward.Reply, <-chan forward.Reply) {
 	if pending == nil {
 		return forward.Reply{}, nil
 	}
-	if len(pending) > 0 { // the time may be up as well
+	if len(pending) > 0 { // prefer a reply that has arrived, even if the time is up too
 		return <-pending, nil
 	}
 

@@ -23,10 +23,11 @@ const (
 	fromAggregator = "aggregator-0" + api.MayBeStale
 )
 
-// mockReply is how a mock aggregator responds to reads. Its probes always succeed, so each read reaches it eventually.
+// mockReply is how a mock aggregator responds to reads. The mock's health probes always succeed, so the gateway always
+// resumes sending it reads after a failure.
 type mockReply struct {
 	status int
-	header http.Header // replaces the right headers
+	header http.Header // overrides the headers of a correct response
 	delay  time.Duration
 	asked  chan struct{}
 }
@@ -79,7 +80,8 @@ func (r *aggregatorRig) set(reply mockReply) chan struct{} {
 	return reply.asked
 }
 
-// awaitAggregator repeats a read until the aggregator serves it, which a busy machine can delay.
+// awaitAggregator repeats a read until the aggregator serves it. On a busy machine, the first reads may go to the
+// shard.
 func (r *aggregatorRig) awaitAggregator(status int, headers ...string) string {
 	r.T.Helper()
 	for end := time.Now().Add(fake.Patience); time.Now().Before(end); time.Sleep(time.Millisecond) {

@@ -33,7 +33,7 @@ var (
 		Detail: "missing token; expected the header Authorization: Bearer TOKEN"}
 
 	crossOriginWrite = auth.Decision{Status: http.StatusForbidden,
-		Detail: "cross-origin write with credentials stored in the browser; use a bearer token"}
+		Detail: "a page of another origin may not write with the browser's stored credentials; use a bearer token"}
 )
 
 // requiredRole returns the lowest role that may make a request. Health checks, OPTIONS and the API documentation need
@@ -81,7 +81,7 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 			decision = auth.Decide(token, err, role)
 		}
 
-		// A browser sends Basic credentials by itself, even for a request from another site's page.
+		// A browser sends stored Basic credentials automatically, even with a request that another site's page makes.
 		if decision.Status == 0 && isBasic && isCrossOriginWrite(origins, r) {
 			decision = crossOriginWrite
 		}
@@ -123,8 +123,8 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 }
 
 // restartDeadline makes a request's deadline begin now instead of at its arrival. Otherwise a request that has waited
-// for the JWT keys would be rejected as too close to its deadline. It sets RespondedAt, so that the request is timed
-// like one pipelined behind a response that was just sent.
+// for the JWT keys would be rejected as too close to its deadline. Setting RespondedAt has that effect, because
+// admission.ArrivalTime never returns an earlier time.
 func restartDeadline(w http.ResponseWriter, r *http.Request) {
 	peer := admission.PeerOfRequest(r)
 	if writer, ok := w.(front.Writer); ok {

@@ -68,7 +68,8 @@ func TestJWTs(t *testing.T) {
 	}
 }
 
-// TestNotReadyWithoutKeys covers a gateway that would reject every JWT with 401.
+// TestNotReadyWithoutKeys checks that a gateway is not ready until it has the JWT keys, since it would reject every
+// JWT.
 func TestNotReadyWithoutKeys(t *testing.T) {
 	_, set := signer(t, "k1")
 	available := atomic.Bool{}
@@ -114,8 +115,8 @@ func guarded(t *testing.T, w *Service, c auth.Config, handler http.Handler) http
 	return Authorize(w, find, handler)
 }
 
-// leastRoles is the minimum role for each route, as documented in SECURITY.md. "" means that no token is required.
-var leastRoles = map[string]string{
+// minRoles is the minimum role for each route, as documented in SECURITY.md. "" means that no token is required.
+var minRoles = map[string]string{
 	"GET /livez": "", "GET /readyz": "", "GET /healthz": "", "GET /docs": "", "GET /docs/{file}": "",
 	"GET /openapi.yaml": "", "GET /openapi.json": "", "OPTIONS /api/user": "",
 	"GET /metrics": "read", "GET /status": "read", "GET /api/user": "read", "GET /api/user/count": "read", "GET /api/user/changes": "read",
@@ -135,7 +136,7 @@ var opened = map[string]Config{"GET /metrics": {OpenMetrics: true}, "GET /status
 
 // TestSettingsOpenOnlyDocumentedRoutes compares the routes that settings make public with SECURITY.md.
 func TestSettingsOpenOnlyDocumentedRoutes(t *testing.T) {
-	for route, least := range leastRoles {
+	for route, least := range minRoles {
 		method, path, _ := strings.Cut(route, " ")
 		for _, c := range []Config{{OpenMetrics: true}, {OpenConsole: true}} {
 			want := slices.Index(auth.Roles, least)
@@ -163,7 +164,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 	for path, methods := range readDescription(t).Paths {
 		for method, operation := range methods {
 			route := strings.ToUpper(method) + " " + path
-			least, there := leastRoles[route]
+			least, there := minRoles[route]
 			_, has401 := operation.Responses["401"]
 			_, has403 := operation.Responses["403"]
 			if !there || has401 != (least != "") || has403 != (least == "write" || least == "admin") {
@@ -172,7 +173,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 		}
 	}
 	asked := 0
-	for route, least := range leastRoles {
+	for route, least := range minRoles {
 		method, path, _ := strings.Cut(route, " ")
 		for token, has := range map[string]int{"": -1, "wrong": -1, "old": -1, "r": 0, "w": 1, "a": 2} {
 			for _, scheme := range []string{"Bearer", "Basic"} {
@@ -251,7 +252,7 @@ func TestCommandsSendAToken(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		args  []string
-		token string // in the environment
+		token string // the token that the command finds in its environment
 		want  int
 		says  string
 	}{

@@ -45,12 +45,14 @@ func writeBatch(service *Service, c *call) response {
 	case service.batches <- struct{}{}:
 		defer func() { <-service.batches }()
 	default:
-		resp := problem(http.StatusServiceUnavailable, fmt.Sprintf("%d other batches are in flight", cap(service.batches)))
+		detail := fmt.Sprintf("too many batches: %d others are in flight; no line was applied", cap(service.batches))
+		resp := problem(http.StatusServiceUnavailable, detail)
 		resp.closeConn = true
 		return resp
 	}
 
-	// Batches have their own limit, so they do not use the shared semaphore for large bodies.
+	// Give readBody a private semaphore: maxBatches already limits batches, so they need not compete for the shared one
+	// that limits large bodies.
 	body, invalid := readBody(bodyLimits{api.NDJSON, api.MaxBatchBytes, make(chan struct{}, 1)}, c.req)
 	if invalid != nil {
 		return *invalid
@@ -129,7 +131,8 @@ func splitLines(body []byte, capacity int) ([]batchLine, *response) {
 	lines := make([]batchLine, 0, capacity)
 	count := 0
 	for text := range bytes.Lines(body) {
-		text = bytes.TrimPrefix(text, []byte(byteOrderMark)) // concatenated files can have one on any line
+		// a batch of concatenated files can have a mark on any line
+		text = bytes.TrimPrefix(text, []byte(byteOrderMark))
 		text = bytes.TrimSpace(text)
 		if len(text) == 0 {
 			continue

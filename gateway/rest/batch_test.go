@@ -21,8 +21,8 @@ import (
 	"tandem/wire"
 )
 
-// answered is one line of a batch response.
-type answered struct {
+// lineResult is one line of a batch response.
+type lineResult struct {
 	Status  int
 	ID      string
 	Etag    string
@@ -34,15 +34,15 @@ type answered struct {
 }
 
 // batch sends lines as a batch and returns their results.
-func (r *rig) batch(lines ...string) []answered {
+func (r *rig) batch(lines ...string) []lineResult {
 	r.T.Helper()
 	got := r.Must(200, "POST", "/api/user/batch", strings.Join(lines, "\n"))
 	if got.Header.Get("Content-Type") != api.NDJSON {
 		r.T.Errorf("%v", got.Header)
 	}
-	all, in := []answered{}, json.NewDecoder(strings.NewReader(got.Body))
+	all, in := []lineResult{}, json.NewDecoder(strings.NewReader(got.Body))
 	for in.More() {
-		a := answered{}
+		a := lineResult{}
 		if err := in.Decode(&a); err != nil {
 			r.T.Fatal(err)
 		}
@@ -281,8 +281,8 @@ func TestLongLinesCostMore(t *testing.T) {
 	}
 }
 
-// TestWaveCostIsLimited checks that long lines cannot fill the gate, which would make the short lines of other batches
-// wait for all of them.
+// TestWaveCostIsLimited checks that the long lines of one batch cannot take all of the admission gate's capacity. The
+// short lines of other batches would then have to wait for all of them.
 func TestWaveCostIsLimited(t *testing.T) {
 	for name, c := range map[string]struct{ lines, bytes, want int }{
 		"none": {0, 0, 0}, "few": {3, 100, 3}, "many": {1000, 100, maxWaveCost}, "long": {240, 7 * bytesPerCost, maxWaveCost / 8},

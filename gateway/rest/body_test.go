@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestBodiesMayBeginWithAByteOrderMark sends each body small, for the front, and padded, for net/http.
+// TestBodiesMayBeginWithAByteOrderMark sends each body twice: as it is, for the fast path, and padded to a size that
+// net/http serves.
 func TestBodiesMayBeginWithAByteOrderMark(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	for _, end := range []string{"\r\n", strings.Repeat(" ", 5000) + "\r\n"} {

@@ -74,16 +74,16 @@ func applyReservation(budget bufferBudget, r reservation) bufferBudget {
 	return budget
 }
 
-// reserve waits for buffer space until deadline, on the boot-time clock. It returns the message that releases the
-// space, or an error response.
+// reserve waits for buffer space until deadline, on the boot-time clock. It returns the reservation to send to
+// service.reservations when the space is no longer needed, or an error response.
 func reserve(service *Service, bytes int, deadline int64) (*reservation, *response) {
 	if limit := longBudgetBytes(service.Config); bytes > limit {
-		detail := fmt.Sprintf("use a smaller limit: these users take %d bytes, max %d", bytes, limit)
+		detail := fmt.Sprintf("use a smaller limit: this page has %d bytes, and the maximum is %d", bytes, limit)
 		return nil, newProblem(http.StatusBadRequest, "page too large", api.FieldError{Field: "limit", Detail: detail})
 	}
 
-	if proc.Clock() >= deadline { // not the buffers' fault
-		detail := fmt.Sprintf("%v: no time is left for %d bytes of users; retry, or use a smaller limit",
+	if proc.Clock() >= deadline { // the time ran out before this call, so do not report full buffers
+		detail := fmt.Sprintf("%v: no time is left to send %d bytes of users; retry, or use a smaller limit",
 			router.ErrDeadline, bytes)
 		return nil, newProblem(http.StatusServiceUnavailable, detail)
 	}
@@ -114,7 +114,8 @@ func writePaced(w http.ResponseWriter, body []byte, minKBPerSecond int) error {
 	for sent := 0; sent < len(body); {
 		if len(body) > writeChunkBytes {
 			allowed := writeGracePeriod + time.Duration(sent)*time.Second/time.Duration(minKBPerSecond<<10)
-			_ = controller.SetWriteDeadline(start.Add(min(allowed, front.WriteTimeout))) // test recorders have no deadline
+			// fails only for a test's recorder
+			_ = controller.SetWriteDeadline(start.Add(min(allowed, front.WriteTimeout)))
 		}
 
 		n, err := w.Write(body[sent:min(sent+writeChunkBytes, len(body))])

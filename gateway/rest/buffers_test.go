@@ -30,7 +30,7 @@ func TestAPageOfMoreThanWasCounted(t *testing.T) {
 			}
 			a := r.store.Respond(n.Name, m)
 			for i := range a.Counts {
-				a.Counts[i].Users -= 3 // inserted between the count and the read
+				a.Counts[i].Users -= 3 // as if three users were inserted after the count
 			}
 			return fake.Reject, a
 		})

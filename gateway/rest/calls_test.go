@@ -33,7 +33,7 @@ func writesSeen(r *rig) []*wire.Message {
 
 // once returns a hook that applies a verdict to the first write only.
 func once(v fake.Verdict, applied func(m *wire.Message)) fake.Hook {
-	var done atomic.Bool // called for both connections
+	var done atomic.Bool // atomic, because each connection calls the hook from its own goroutine
 	return func(m *wire.Message) (fake.Verdict, *wire.Message) {
 		if m.Kind != wire.Write || done.Swap(true) {
 			return fake.Respond, nil
@@ -243,8 +243,8 @@ func TestMetrics(t *testing.T) {
 func TestUncertaintyNote(t *testing.T) {
 	for attempts, want := range map[int]string{
 		0: "db-1 is silent",
-		1: "db-1 is silent; the write may have been applied or may still be",
-		3: "db-1 is silent; after 3 attempts, the write may have been applied or may still be",
+		1: "db-1 is silent; the write may have been applied or may still be applied later",
+		3: "db-1 is silent; after 3 attempts, the write may have been applied or may still be applied later",
 	} {
 		var op router.Operation
 		op.Outcome = router.Outcome{UncertainAttempts: attempts, Err: errors.New("db-1 is silent")}
@@ -260,7 +260,7 @@ func TestUncertaintyNote(t *testing.T) {
 
 // TestUnresponsiveNodeIsRedialled checks that its connections are closed, and reopened once it recovers.
 func TestUnresponsiveNodeIsRedialled(t *testing.T) {
-	r := newSilenceRig(t, ample, 50*time.Millisecond, 80*time.Millisecond)
+	r := newRigWithNodeTimeout(t, ample, 50*time.Millisecond, 80*time.Millisecond)
 	r.nodes[1].SetDeaf(true)
 	r.await(1, false)
 	r.nodes[1].SetDeaf(false)

@@ -16,7 +16,7 @@ const ipv6ClientBits = 64
 // clientTable is the state of the per-client limits, by clientKey.
 type clientTable struct {
 	connections map[netip.Addr]clientConnections  // has no entry for a client without connections
-	rates       *simplelru.LRU[netip.Addr, int64] // when each client's next request is due; see pace
+	rates       *simplelru.LRU[netip.Addr, int64] // each client's state for the rate limit: the argument due of pace
 }
 
 // clientConnections are the open connections of one client. Behind a trusted proxy, each request in flight counts as a
@@ -26,7 +26,8 @@ type clientConnections struct {
 	excess  []netip.AddrPort // remote addresses of the connections beyond that limit, oldest first
 }
 
-// newClientTable returns a one-slot channel that holds an empty table, or nil if no per-client limit is configured.
+// newClientTable returns an empty table in a one-slot channel that acts as its lock, or nil if no per-client limit is
+// configured.
 func newClientTable(config Config) chan clientTable {
 	if config.ClientConnections == 0 && config.ClientRate == 0 {
 		return nil

@@ -15,8 +15,8 @@ import (
 	"tandem/shard"
 )
 
-// refusedAs polls until all connections to a node are rejected for the given mismatch.
-func (r *rig) refusedAs(node int, want shard.Misfit) api.NodeHealth {
+// awaitMismatch polls until all connections to a node are rejected for the given mismatch.
+func (r *rig) awaitMismatch(node int, want shard.Misfit) api.NodeHealth {
 	r.T.Helper()
 	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
 		fit, s := true, api.NodeHealth{}
@@ -35,8 +35,8 @@ func (r *rig) refusedAs(node int, want shard.Misfit) api.NodeHealth {
 	}
 }
 
-// TestANodeOfAnotherClusterGetsNoRequest uses a node with identical settings and the newest views. Health and metrics
-// must report it, and it must be used again once it rejoins the cluster.
+// TestANodeOfAnotherClusterGetsNoRequest uses a node of another cluster that has identical settings and newer views.
+// The health checks and metrics must report the node, and it must be used again once it rejoins the cluster.
 func TestANodeOfAnotherClusterGetsNoRequest(t *testing.T) {
 	r := newRig(t, 240*time.Millisecond, 50*time.Millisecond)
 	foreign := fake.WireViews(router.CurrentViews(r.service.Router.Views).Views)
@@ -45,11 +45,12 @@ func TestANodeOfAnotherClusterGetsNoRequest(t *testing.T) {
 	}
 	r.nodes[1].SendViews(nil)
 	before := router.CurrentViews(r.service.Router.Views).Views
-	r.nodes[1].SetIncarnation([16]byte{9}) // first, or a link that happens to reconnect would rightly accept the views
+	// Change the cluster before the views. Otherwise a link that happened to reconnect in between would accept them.
+	r.nodes[1].SetIncarnation([16]byte{9})
 	r.nodes[1].Mutex.Lock()
-	r.nodes[1].Views = foreign // after each handshake
+	r.nodes[1].Views = foreign // the node sends these after each handshake
 	r.nodes[1].Mutex.Unlock()
-	state := r.refusedAs(1, shard.OtherIncarnation)
+	state := r.awaitMismatch(1, shard.OtherIncarnation)
 	if !strings.Contains(state.Reason, "incarnation") {
 		t.Errorf("%+v", state)
 	}
@@ -94,7 +95,7 @@ func TestRecreatedClusterIsFollowed(t *testing.T) {
 	r.awaitViews()
 	r.nodes[0].SendViews(nil)
 	r.nodes[0].SetIncarnation([16]byte{2})
-	r.refusedAs(0, shard.OtherIncarnation)
+	r.awaitMismatch(0, shard.OtherIncarnation)
 	if router.CurrentViews(r.service.Router.Views).Cluster != [16]byte{1} {
 		t.Fatal("one node of three was followed")
 	}
@@ -106,7 +107,7 @@ func TestRecreatedClusterIsFollowed(t *testing.T) {
 	if set.Cluster != [16]byte{2} || set.Views[0].Epoch != 1 {
 		t.Errorf("the cluster is %v, with the views %v", set.Cluster[0], set.Views)
 	}
-	r.refusedAs(2, shard.OtherIncarnation)
+	r.awaitMismatch(2, shard.OtherIncarnation)
 }
 
 // TestNoClusterIsGuessed has two nodes of different clusters respond while the third is down. Only --incarnation can
@@ -116,19 +117,20 @@ func TestNoClusterIsGuessed(t *testing.T) {
 	r.nodes[0].Stop()
 	r.nodes[1].SetIncarnation([16]byte{2})
 	config := r.service.Router.Config
-	torn := r.another(config, r.service.Router.Members)
-	torn.refusedAs(1, shard.OtherIncarnation) // wait for both, or the first one would determine the cluster
-	state := torn.refusedAs(2, shard.OtherIncarnation)
+	undecided := r.another(config, r.service.Router.Members)
+	// Wait for both nodes. If only one had responded, the gateway would choose that node's cluster.
+	undecided.awaitMismatch(1, shard.OtherIncarnation)
+	state := undecided.awaitMismatch(2, shard.OtherIncarnation)
 	if !strings.Contains(state.Reason, uuid.UUID([16]byte{2}).String()) || !strings.Contains(state.Reason, "db-2") {
 		t.Errorf("%+v", state)
 	}
-	if router.CurrentViews(torn.service.Router.Views).Cluster != [16]byte{} {
+	if router.CurrentViews(undecided.service.Router.Views).Cluster != [16]byte{} {
 		t.Error("a cluster was guessed")
 	}
 	config.Incarnation = uuid.UUID([16]byte{2}).String()
 	pinned := r.another(config, r.service.Router.Members)
 	pinned.await(1, true)
-	pinned.refusedAs(2, shard.OtherIncarnation)
+	pinned.awaitMismatch(2, shard.OtherIncarnation)
 }
 
 // TestBootstrappingClusterGetsNoRequest checks that the gateway stays connected to nodes without a cluster, and uses

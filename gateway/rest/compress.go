@@ -18,9 +18,9 @@ const (
 
 // isWorthCompressing reports whether a response should be compressed for a client that accepts gzip.
 //
-// A proxy that compresses a response weakens its ETag, which If-Match then rejects. nginx ignores no-transform, but
-// leaves a compressed response alone. By default nginx forwards requests as HTTP/1.0, so a 200 with an ETag to an
-// HTTP/1.0 request is worth compressing however small it is.
+// Besides large responses, that includes every 200 with an ETag to an HTTP/1.0 request, as nginx sends by default. If
+// nginx compressed the response itself, it would weaken the ETag, which If-Match then rejects. nginx ignores
+// no-transform, but leaves an already compressed response alone.
 func isWorthCompressing(r *http.Request, resp *response) bool {
 	mayBeWeakened := resp.etag != "" && resp.status == http.StatusOK && r.ProtoMajor == 1 && r.ProtoMinor == 0
 	return resp.vary == "" && (len(resp.body) > minGzipBytes || len(resp.body) > 0 && mayBeWeakened)
@@ -33,7 +33,7 @@ func compress(r *http.Request, resp *response) {
 		return
 	}
 
-	// The stateless level needs no large tables for each writer.
+	// Stateless compression avoids allocating large hash tables for each response.
 	compressed := bytes.NewBuffer(make([]byte, 0, len(resp.body)/2))
 	writer, err := gzip.NewWriterLevel(compressed, gzip.StatelessCompression)
 	if err != nil {

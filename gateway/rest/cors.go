@@ -22,6 +22,6 @@ func AllowOrigins(origins []string, next http.Handler) http.Handler {
 		ExposedHeaders: []string{"Content-Location", "ETag", "Link", "Location", "Preference-Applied", "Retry-After",
 			"Tandem-Incarnation", "Tandem-Nodes-Touched", "Tandem-Read-From", "Tandem-Shards", "X-Request-Id", "X-Total-Count"},
 		MaxAge:             int(time.Hour / time.Second),
-		OptionsPassthrough: true, // serveOptions handles preflight requests too
+		OptionsPassthrough: true, // pass preflight requests on to serveOptions
 	}).Handler(next)
 }

@@ -42,7 +42,7 @@ func TestCountsAfterUnannouncedFailover(t *testing.T) {
 	for _, how := range []string{"deaf", "silent", "gone"} {
 		for dead := range 3 {
 			t.Run(fmt.Sprintf("db-%d %s", dead, how), func(t *testing.T) {
-				r := newSilenceRig(t, 3*time.Second, 20*time.Millisecond, 80*time.Millisecond)
+				r := newRigWithNodeTimeout(t, 3*time.Second, 20*time.Millisecond, 80*time.Millisecond)
 				r.store.Fill(100)
 				r.store.SetViews(fake.Without(dead))
 				switch how {
@@ -68,7 +68,7 @@ func TestCountsAfterUnannouncedFailover(t *testing.T) {
 // TestACountWaitsForTheFailover has the neighbours reject counts until they have taken over. The gateway must retry
 // with the new views.
 func TestACountWaitsForTheFailover(t *testing.T) {
-	r := newSilenceRig(t, ample, 20*time.Millisecond, 80*time.Millisecond)
+	r := newRigWithNodeTimeout(t, ample, 20*time.Millisecond, 80*time.Millisecond)
 	r.store.Fill(100)
 	r.nodes[1].SetDeaf(true)
 	refusals := make(chan struct{}, 1000)
@@ -119,9 +119,9 @@ func ledByBoth(l shard.Layout, s int, v shard.View) shard.View {
 	return v
 }
 
-// TestCountsOfANodeThatItsPeersCannotReach isolates a node from its peers. They lead the shared shards without it, and
-// reject counts for the shards that it still leads. Every shard has a replica that responds, but no two nodes cover
-// all, and a rejection does not name the shard.
+// TestCountsOfANodeThatItsPeersCannotReach isolates a node from the other nodes, but not from the gateway. Each shard
+// then has a replica that can count it, but no two nodes together can count all shards. A node's rejection does not
+// name the shard, so the gateway must find out which node can count which.
 func TestCountsOfANodeThatItsPeersCannotReach(t *testing.T) {
 	for lone := range 3 {
 		r := newRig(t, ample, ample/4)

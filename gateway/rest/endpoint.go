@@ -18,7 +18,8 @@ import (
 // quickRequest is the duration below which a request counts as quick, a sign that the gateway is not overloaded.
 const quickRequest = 10 * time.Millisecond
 
-// handlerStatuses must list every status that a handler can return. Their counters are created in advance.
+// handlerStatuses must list every status that a handler can return, because newEndpoint creates the request counters
+// for these statuses in advance.
 var handlerStatuses = [...]int{200, 201, 204, 304, 400, 404, 405, 408, 409, 412, 413, 415, 422, 500, 503}
 
 // newEndpoint wraps a handler in the steps that all routes share: it validates the query, evaluates the preconditions

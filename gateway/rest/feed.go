@@ -19,8 +19,8 @@ import (
 const (
 	maxFeeds = 64 // the most feeds that a gateway serves at a time
 
-	// maxFeedReads limits how many feeds wait for the nodes at a time. Each takes a page slot on its connections, and
-	// lists need the rest.
+	// maxFeedReads limits how many feeds wait for the nodes at a time. A node serves only a limited number of pages at
+	// once on a connection. A feed's read counts as a page, and must leave room for lists.
 	maxFeedReads = 12
 )
 
@@ -28,8 +28,9 @@ const (
 var endingStatuses = map[feed.Ending]int{feed.Gap: http.StatusGone, feed.Unavailable: http.StatusServiceUnavailable,
 	feed.Outdated: http.StatusNotImplemented}
 
-// feedHandler returns the handler of GET /api/user/changes. It runs feed.Step, which makes every decision. The next
-// request to the nodes waits until the client has taken the last lines, so a slow client slows only its own feed.
+// feedHandler returns the handler of GET /api/user/changes. It performs the I/O for feed.Step, which makes every
+// decision. The handler queries the nodes again only after the client has accepted the previous lines, so a slow client
+// slows only its own feed.
 //
 // A feed is exempt from the request deadline and from admission control: it is one long request, and under overload it
 // must keep up with the writes that were admitted.
@@ -44,7 +45,7 @@ func feedHandler(service *Service) http.HandlerFunc {
 			return
 		}
 		if set.Cluster == [16]byte{} {
-			failFeed(&out, http.StatusServiceUnavailable, "the gateway has not reached the cluster yet", nil)
+			failFeed(&out, http.StatusServiceUnavailable, "the gateway has not connected to the cluster yet", nil)
 			return
 		}
 
@@ -55,13 +56,14 @@ func feedHandler(service *Service) http.HandlerFunc {
 		case service.feeds <- struct{}{}:
 			defer func() { <-service.feeds }()
 		default:
-			failFeed(&out, http.StatusServiceUnavailable, fmt.Sprintf("this gateway already serves %d feeds", maxFeeds), nil)
+			detail := fmt.Sprintf("too many change feeds: this gateway already serves its maximum of %d", maxFeeds)
+			failFeed(&out, http.StatusServiceUnavailable, detail, nil)
 			return
 		}
 		service.Metrics.Feeds.Inc()
 		defer service.Metrics.Feeds.Dec()
 
-		// Clear the read deadline, at which the server would cancel the request.
+		// Clear the read deadline. If it expired during the feed, net/http would cancel the request.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 		done := make(chan struct{})
 		go interruptFeed(w, r.Context(), service.Draining, done)
@@ -69,7 +71,7 @@ func feedHandler(service *Service) http.HandlerFunc {
 
 		options.Turn = rand.IntN(len(set.Views))
 		state := feed.Open(token, options)
-		var queried uint64 // the nodes of the first round, as a bit mask
+		var queried uint64 // a bit mask of the nodes queried before the response headers are sent
 
 		for e := (feed.Event{}); ; {
 			set = service.Router.Views.Load()
@@ -113,7 +115,7 @@ func feedHandler(service *Service) http.HandlerFunc {
 				endFeed(&out, "client")
 				return
 			case <-service.Draining:
-				failFeed(&out, http.StatusServiceUnavailable, "this gateway is shutting down; resume at another one", nil)
+				failFeed(&out, http.StatusServiceUnavailable, "this gateway is shutting down; resume at another gateway", nil)
 				return
 			default:
 			}

@@ -233,7 +233,7 @@ func TestFeedNeedsUpgradedNodes(t *testing.T) {
 	t.Error("the feed never returned 501")
 }
 
-// The fast path cannot stream, so it must pass the feed on, even if it has the request's headers cached.
+// The fast path cannot stream, so it must hand a feed request to net/http, even if it has the request's headers cached.
 func TestFeedAfterAPlainRequest(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	for _, path := range []string{api.FeedPath, api.FeedPath + "/", "/api/user/%63hanges"} {
@@ -263,13 +263,13 @@ func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
 	r.store.Fill(1500)
 	r.store.Mutex.Lock()
 	for id, user := range maps.Clone(r.store.Users) {
-		user.Name = strings.Repeat("\x00", 8<<10) // 70 MB as JSON, which no socket buffers
+		user.Name = strings.Repeat("\x00", 8<<10) // 70 MB of JSON in total, more than the socket buffers hold
 		r.store.Users[id] = user
 	}
 	r.store.MaxPage = 10
 	r.store.Mutex.Unlock()
 
-	r.followFeed("")(hasOp(api.OpCopy)) // and never again
+	r.followFeed("")(hasOp(api.OpCopy)) // this client reads one line and then stalls
 	next := r.followFeed("since=now")
 	for range maxFeeds - 2 {
 		r.followFeed("since=now&partition=0/24")

@@ -15,8 +15,8 @@ import (
 // feedParameters are the query parameters of the feed.
 var feedParameters = []string{"since", "follow", "partition", "on_gap"}
 
-// parseFeedQuery returns where a feed begins and its options, or its invalid parameters. A token of another cluster is
-// valid here; feed.Step reports it as a gap.
+// parseFeedQuery returns a feed's starting position and options, or its invalid parameters. A resume token of another
+// cluster is accepted here; feed.Step then ends the feed as if the next writes were no longer available.
 func parseFeedQuery(query url.Values, set *router.ViewSet) (token feed.Token, o feed.Options, bad []api.FieldError) {
 	o = feed.Options{PageUsers: feed.MaxPageUsers, Follow: query.Get("follow") == "true",
 		CopyOnGap: query.Get("on_gap") == "copy"}
@@ -33,7 +33,7 @@ func parseFeedQuery(query url.Values, set *router.ViewSet) (token feed.Token, o 
 		partition, valid = parsePartition(query.Get("partition"), shards)
 	}
 	if !valid {
-		detail := fmt.Sprintf("expected I/N such as 0/3, with I below N, and N at most the %d shards", shards)
+		detail := fmt.Sprintf("expected I/N such as 0/3, with I below N, and N at most the number of shards, %d", shards)
 		return token, o, append(bad, api.FieldError{Field: "partition", Detail: detail})
 	}
 
@@ -43,13 +43,14 @@ func parseFeedQuery(query url.Values, set *router.ViewSet) (token feed.Token, o 
 		o.Origin = shard.FromNow
 	case since == "oldest":
 		o.Origin = shard.FromOldest
-	case query.Has("since"): // an empty value is more likely a lost token than a wish for a copy
+	// reject an empty value: the client has probably lost its token, and does not want a full copy
+	case query.Has("since"):
 		var err error
 		token, err = feed.DecodeToken(since)
 		if err != nil {
 			bad = append(bad, api.FieldError{Field: "since", Detail: err.Error()})
 		} else if query.Has("partition") && token.Partition != partition {
-			detail := fmt.Sprintf("the token is for partition %d/%d", token.Partition.Index, token.Partition.Of)
+			detail := fmt.Sprintf("the token in since is for partition %d/%d", token.Partition.Index, token.Partition.Of)
 			bad = append(bad, api.FieldError{Field: "partition", Detail: detail})
 		}
 	}
@@ -57,7 +58,8 @@ func parseFeedQuery(query url.Values, set *router.ViewSet) (token feed.Token, o 
 	return token, o, bad
 }
 
-// parsePartition parses a partition such as 1/3, and reports whether it is valid and has a shard.
+// parsePartition parses a partition such as 1/3. It reports false if the text is malformed, or if there are more
+// partitions than shards.
 func parsePartition(text string, shards int) (feed.Partition, bool) {
 	first, second, _ := strings.Cut(text, "/")
 	index, indexErr := strconv.ParseUint(first, 10, 16)

@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	// feedWriteTimeout is how long a client may take to accept writeChunkBytes. A stuck client must not keep one of the
-	// maxFeeds for ever, and it loses nothing, since it can resume.
+	// feedWriteTimeout is how long a client may take to accept writeChunkBytes. Without it, a stuck client would count
+	// towards maxFeeds forever. A disconnected client loses nothing, since it can resume.
 	feedWriteTimeout = time.Minute
 
-	// feedStopTimeout replaces feedWriteTimeout once the feed has to end.
+	// feedStopTimeout is how long a write may still block after the request is cancelled or a shutdown begins.
 	feedStopTimeout = 500 * time.Millisecond
 )
 
 // writeOps maps the result of a write to its line's op.
 var writeOps = [256]string{shard.Created: api.OpCreate, shard.Updated: api.OpUpdate, shard.Deleted: api.OpDelete}
 
-// feedWriter is the response of a feed. Its status is sent with the first line, so that a feed that cannot begin gets
-// an error status.
+// feedWriter writes the response of a feed. It delays the HTTP status until the first line, so that a feed that cannot
+// begin gets an error status.
 type feedWriter struct {
 	w       http.ResponseWriter
 	service *Service
@@ -77,7 +77,7 @@ func writeFeedLines(out *feedWriter, runs []feed.Lines) error {
 	return flushFeed(out)
 }
 
-// flushFeed sends the buffered lines, after the headers if they are the first.
+// flushFeed sends the buffered lines. The first call also sends the response headers.
 func flushFeed(out *feedWriter) error {
 	if !out.started {
 		out.started = true
@@ -88,7 +88,7 @@ func flushFeed(out *feedWriter) error {
 	}
 
 	controller := http.NewResponseController(out.w)
-	_ = controller.SetWriteDeadline(time.Now().Add(feedWriteTimeout)) // test recorders have no deadline
+	_ = controller.SetWriteDeadline(time.Now().Add(feedWriteTimeout)) // fails only for a test's recorder
 
 	_, err := out.w.Write(out.buffer)
 	out.buffer = out.buffer[:0]
@@ -128,13 +128,13 @@ func failFeed(out *feedWriter, status int, detail string, fields []api.FieldErro
 	_, _ = out.w.Write(body)
 }
 
-// endFeed counts a feed that ends without a problem line.
+// endFeed counts, in the metrics, a feed that ends without an error.
 func endFeed(out *feedWriter, reason string) {
 	out.service.Metrics.FeedEnds.WithLabelValues(reason).Inc()
 }
 
-// interruptFeed ends the writes to a slow client once the request is cancelled or the gateway shuts down. It returns on
-// receiving from done, which the handler must send on, because w may not be used after the handler has returned.
+// interruptFeed aborts blocked writes to a slow client once the request is cancelled or the gateway shuts down. It runs
+// until it receives from done. The handler must send on done before it returns, because w may not be used afterwards.
 func interruptFeed(w http.ResponseWriter, request context.Context, draining, done <-chan struct{}) {
 	select {
 	case <-done:
@@ -143,7 +143,7 @@ func interruptFeed(w http.ResponseWriter, request context.Context, draining, don
 	case <-draining:
 	}
 
-	// Each write of the handler sets a new deadline, so one attempt is not enough.
+	// Expire the write deadline repeatedly, because flushFeed sets a new one for each write.
 	for {
 		select {
 		case <-done:

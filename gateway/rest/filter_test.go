@@ -67,7 +67,8 @@ func TestFiltersAsPeopleTypeThem(t *testing.T) {
 	}
 }
 
-// TestLinksKeepTheFilter walks an email that has every character with a meaning in a query or a Link header.
+// TestLinksKeepTheFilter follows the Link headers of a search for an email that contains every character with a special
+// meaning in a query or a Link header.
 func TestLinksKeepTheFilter(t *testing.T) {
 	const email = "a+b c&d=e#f%g;h>, <\"é\r\n@example.org"
 	r := newIndexedRig(t)
@@ -119,7 +120,7 @@ func TestInvalidFilters(t *testing.T) {
 		}
 	}
 
-	// Nothing may ignore a filter.
+	// Routes that cannot filter must reject a filter instead of ignoring it.
 	for _, path := range []string{"/api/user?id=a&", "/api/user/a?", "/api/user/changes?"} {
 		got := apitest.CheckProblem(t, r.Must(400, "GET", path+"email=a&group=1", ""))
 		if !slices.Equal(got, []string{"email", "group"}) {
@@ -218,7 +219,8 @@ func TestTooCommonAnEmail(t *testing.T) {
 	}
 }
 
-// TestALookupDoesNotWaitForLists fills the lists' slots, their admission lane and the response buffers.
+// TestALookupDoesNotWaitForLists checks that a search by email is served while lists have exhausted --lists, their
+// admission queue and the response buffers.
 func TestALookupDoesNotWaitForLists(t *testing.T) {
 	r := newIndexedRig(t)
 	r.store.Fill(100)
@@ -239,7 +241,7 @@ func TestALookupDoesNotWaitForLists(t *testing.T) {
 		t.Errorf("%d pages were requested, want only that of the shard with a match", n)
 	}
 
-	// Many matches take as much memory as any page.
+	// A search with many matches takes as much memory as any page, so it must wait for a list slot.
 	service.reservations = r.service.reservations
 	taken := make(chan struct{}, 1)
 	go func() {

@@ -36,7 +36,7 @@ func TestMergePatch(t *testing.T) {
 		{200, "13AE742", `{"group":8}`, nil, nil},
 		{412, "13AE742", `{"group":8}`, []string{}, append([]string{"If-Match", `"1-1"`}, kind...)},
 		{404, "nobody", `{"group":8}`, []string{}, kind},
-		{422, "13AE742", `{"name":null}`, []string{"name"}, kind}, // would remove the field
+		{422, "13AE742", `{"name":null}`, []string{"name"}, kind}, // null would remove the field
 		{422, "13AE742", `{"id":"other"}`, []string{"id"}, kind},
 		{422, "13AE742", `{"id":7}`, []string{"id"}, kind},
 		{422, "13AE742", `{"id":"a b","group":"x"}`, []string{"id", "group"}, kind},

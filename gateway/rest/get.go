@@ -88,7 +88,7 @@ func checkIDQuery(c *call, ids []string) []api.FieldError {
 	}
 
 	if len(ids) > api.MaxIDs {
-		detail := fmt.Sprintf("expected at most %d users, found %d", api.MaxIDs, len(ids))
+		detail := fmt.Sprintf("expected at most %d ids, found %d", api.MaxIDs, len(ids))
 		bad = append(bad, api.FieldError{Field: "id", Detail: detail})
 	}
 	for _, id := range ids {

@@ -35,8 +35,8 @@ func serveHealth(service *Service, c *call) response {
 	}
 
 	readiness := api.Readiness{Nodes: map[string]api.NodeHealth{}}
-	var names []string          // of the nodes in state
-	var all shard.GatewayStatus // by node number
+	var names []string          // the names of the nodes in state, in the same order
+	var all shard.GatewayStatus // the state of every node, indexed by node number
 	for i, node := range router.NodeStates(service.Router, views) {
 		all.Up = append(all.Up, node.Up)
 		all.Lacks = append(all.Lacks, node.FailingChecks)
@@ -47,7 +47,8 @@ func serveHealth(service *Service, c *call) response {
 		name := views.Nodes[i].Name
 		readiness.Nodes[name] = node
 
-		// A node without replicas neither makes the gateway useful nor is missed, but a rejected handshake needs fixing.
+		// A joining or leaving node without replicas does not affect readiness, whether it is up or down. It is checked
+		// only if its handshake was rejected, which an operator must fix.
 		if router.IsStandby(views, i) && node.Mismatch == "" {
 			continue
 		}
@@ -97,7 +98,7 @@ func serveHealth(service *Service, c *call) response {
 func processChecks(service *Service) (checks []shard.Check) {
 	if service.HasKeys != nil {
 		keys := shard.Check{Name: "keys"}
-		if !isClosed(service.HasKeys) { // omit the URL, because anyone may read this response
+		if !isClosed(service.HasKeys) { // the reason omits the URL, because anyone may read this response
 			keys.Reason = "JWT keys not loaded from --jwt-jwks yet; see the gateway's log"
 		}
 		checks = append(checks, keys)

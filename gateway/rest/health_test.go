@@ -23,15 +23,16 @@ func (r *rig) readyz() (all api.Readiness, text string) {
 	return all, text
 }
 
-// TestHandshakeFailureIsReportedOnce checks that, whichever side rejects, the reason names the node once, with no error
-// class and no address.
+// TestHandshakeFailureIsReportedOnce checks that, whichever side rejects the handshake, the reported reason names the
+// node only once and has no other prefix or address.
 func TestHandshakeFailureIsReportedOnce(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.nodes[1].SetIncarnation([16]byte{9})
-	r.refusedAs(1, shard.OtherIncarnation)
+	r.awaitMismatch(1, shard.OtherIncarnation)
 	foreign := "the node belongs to another cluster of the same name: incarnation " +
 		uuid.UUID([16]byte{9}).String() + ", expected " + uuid.UUID([16]byte{1}).String()
-	reasons := map[string]bool{"the node rejects this gateway: another incarnation": true, foreign: true} // alternating
+	// The two sides take turns at rejecting the handshake, so either reason may be the latest.
+	reasons := map[string]bool{"the node rejects this gateway: another incarnation": true, foreign: true}
 	all, text := r.readyz()
 	peers := ""
 	for _, c := range all.Checks {
@@ -137,7 +138,7 @@ func TestReadyWhileSomeShardsAreServed(t *testing.T) {
 	}
 }
 
-// The last node of three is reachable, but has no lease for the shards that it leads.
+// Two of three nodes are down. The third is reachable, but has no lease for the shards that it leads.
 func TestALeaderWithoutALeaseCountsAsNone(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	for _, node := range []int{1, 2} {
@@ -149,8 +150,9 @@ func TestALeaderWithoutALeaseCountsAsNone(t *testing.T) {
 	r.nodes[0].Mutex.Unlock()
 
 	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
+		// Make the link ping, because the pong carries the node's new state.
 		select {
-		case r.service.Router.Views.Load().Nodes[0].Links[0].Nudge <- struct{}{}: // the next pong carries the node's new state
+		case r.service.Router.Views.Load().Nodes[0].Links[0].Nudge <- struct{}{}:
 		default:
 		}
 

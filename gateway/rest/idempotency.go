@@ -51,7 +51,8 @@ func newUserID(key string) string {
 	return uuid.NewHash(sha256.New(), api.IDNamespace, []byte(key), 8).String()
 }
 
-// idempotentRequestID returns the request id of a write with an idempotency key. Keys are scoped to a user.
+// idempotentRequestID returns the request id of a write with an idempotency key. The same key gives different request
+// ids for different users.
 func idempotentRequestID(userID, key string) (id wire.RequestID) {
 	sum := sha256.Sum256([]byte(userID + "\x00" + key)) // unambiguous, because no user id contains a NUL
 	copy(id[:], sum[:])

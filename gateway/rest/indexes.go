@@ -61,8 +61,8 @@ func createIndex(service *Service, c *call) response {
 		return jsonResponse(api.IndexChange{Revision: latest.Revision, Projection: &projection})
 	case projection.NeedsForce && !force:
 		return problem(http.StatusConflict, fmt.Sprintf("with the index %s, the cluster would take %d MiB, which is %.2f "+
-			"times the users' JSON; more than %d times needs force=true, or --force", c.pathID, projection.TotalBytes>>20,
-			projection.Ratio, api.MaxIndexRatio))
+			"times the users' size as JSON; to exceed %d times, pass force=true (--force on the command line)",
+			c.pathID, projection.TotalBytes>>20, projection.Ratio, api.MaxIndexRatio))
 	}
 
 	return indexChangeResponse(indexing.Send(survey, "INDEX CREATE "+c.pathID), &projection)

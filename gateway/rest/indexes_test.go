@@ -11,8 +11,9 @@ import (
 	"tandem/wire/resize"
 )
 
-// setIndexes makes every node report replicas of the given number of users, on which the email index is as in email.
-// A user has 100 bytes of JSON. On each replica it takes 40 bytes, 30 in the email index and 50 in the group index.
+// setIndexes makes every node report replicas that have the given number of users, and an email index in the state of
+// the argument email. A user has 100 bytes of JSON. On each replica it takes 40 bytes, plus 30 in the email index and
+// 50 in the group index.
 func (r nodesRig) setIndexes(users uint64, enabled bool, email indexes.Replica) {
 	for i, n := range r.nodes {
 		list := indexes.List{Revision: 1, Indexes: []indexes.Index{{Name: "email", Enabled: enabled}, {Name: "group"}}}
@@ -70,7 +71,7 @@ func TestAnIndexBeyondTwiceTheDataNeedsForce(t *testing.T) {
 		{1e6, true, "group", 409},
 		{1e6, true, "group?force=false", 409},
 		{1e6, true, "group?force=true", 200},
-		{1e6, false, "group", 200}, // 1.8 times
+		{1e6, false, "group", 200}, // the total would be 1.8 times the JSON
 		{1000, true, "group", 200},
 		{0, true, "group", 200},
 		{0, true, "group?force=yes", 400},

@@ -23,7 +23,7 @@ func TestPace(t *testing.T) {
 	due := int64(0)
 	for i, c := range []struct{ at, wait int64 }{
 		{1000, 0}, {1000, 0}, {1000, 0}, {1000, 100}, {1000, 100}, // a burst of three
-		{1099, 1}, {1100, 0}, {1100, 100}, // then one per 100
+		{1099, 1}, {1100, 0}, {1100, 100}, // then one request per interval of 100
 		{5000, 0}, {5000, 0}, {5000, 0}, {5000, 100}, // a pause restores at most the burst
 	} {
 		next, wait := pace(due, c.at, every, 3)
@@ -64,8 +64,8 @@ func (r *rig) limited(byFront bool, connections, rate, burst int) string {
 	return listener.Addr().String()
 }
 
-// askBy sends a request on an open connection. It returns status 0 if the connection was closed.
-func askBy(t *testing.T, conn net.Conn, path string) apitest.Result {
+// requestOn sends a request on an open connection. It returns status 0 if the connection was closed.
+func requestOn(t *testing.T, conn net.Conn, path string) apitest.Result {
 	t.Helper()
 	_ = conn.SetDeadline(time.Now().Add(fake.Patience))
 	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\n\r\n", path)
@@ -96,15 +96,15 @@ func TestRateLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		got := askBy(t, conn, "/api/user/count")
+		got := requestOn(t, conn, "/api/user/count")
 		for ; got.Status == 200 && answered < 1000; answered++ {
-			got = askBy(t, conn, "/api/user/count")
+			got = requestOn(t, conn, "/api/user/count")
 		}
 		if apitest.CheckProblem(t, got); got.Status != 429 || got.Header.Get("Retry-After") != "1" || answered < 3 {
 			t.Errorf("by the front %t, after %d: %+v", byFront, answered, got)
 		}
 		for range 10 {
-			if got = askBy(t, conn, "/readyz"); got.Status != 200 {
+			if got = requestOn(t, conn, "/readyz"); got.Status != 200 {
 				t.Errorf("by the front %t, health: %+v", byFront, got)
 			}
 		}
@@ -130,24 +130,24 @@ func TestConnectionLimit(t *testing.T) {
 		}
 		for i := range 2 + maxExcessConnections {
 			open = append(open, dial())
-			if got := askBy(t, open[i], "/livez"); got.Status != 200 {
+			if got := requestOn(t, open[i], "/livez"); got.Status != 200 {
 				t.Fatalf("by the front %t, connection %d: %+v", byFront, i, got)
 			}
 		}
-		if got := askBy(t, dial(), "/livez"); got.Status != 0 {
+		if got := requestOn(t, dial(), "/livez"); got.Status != 0 {
 			t.Errorf("by the front %t, one too many: %+v", byFront, got)
 		}
-		if got := askBy(t, open[1], "/api/user/count"); got.Status != 200 {
+		if got := requestOn(t, open[1], "/api/user/count"); got.Status != 200 {
 			t.Errorf("by the front %t, within the limit: %+v", byFront, got)
 		}
-		got := askBy(t, open[2], "/api/user/count")
+		got := requestOn(t, open[2], "/api/user/count")
 		if apitest.CheckProblem(t, got); got.Status != 429 || got.Header.Get("Connection") != "close" || got.Header.Get("Retry-After") != "1" {
 			t.Errorf("by the front %t, beyond the limit: %+v", byFront, got)
 		}
 		for _, conn := range open {
 			conn.Close()
 		}
-		for end := time.Now().Add(fake.Patience); askBy(t, dial(), "/api/user/count").Status != 200; {
+		for end := time.Now().Add(fake.Patience); requestOn(t, dial(), "/api/user/count").Status != 200; {
 			if time.Now().After(end) {
 				t.Fatalf("by the front %t: the connections that are closed still count", byFront)
 			}

@@ -13,17 +13,17 @@ import (
 	"tandem/wire"
 )
 
-// The lines of a shard are sent in groups called waves. Admission is first come, first served, so limiting the cost of
-// a wave lets other batches take turns. A line costs 1, plus 1 for every bytesPerCost bytes, because a long line delays
-// other requests more.
+// A batch's lines for one shard are sent in groups called waves, and each wave passes admission control separately.
+// Admission is first come, first served, so limiting the cost of a wave lets other batches take turns. A line costs 1,
+// plus 1 for every bytesPerCost bytes, because a long line delays other requests more.
 const (
 	maxWaveCost  = 32
 	bytesPerCost = 512
 	maxFreeWaves = 64 // most finished waves kept for reuse
 )
 
-// timePerLine is the time to parse a line and encode its result on a busy gateway. A batch stops waiting for the nodes
-// timePerLine per line before its deadline, so that its response is still on time.
+// timePerLine is the time to parse a line and encode its result on a busy gateway. A batch reserves this much of its
+// deadline for each line, and stops waiting for the nodes that much earlier, so that its response is still on time.
 const timePerLine = 60 * time.Microsecond
 
 // batchLine is one operation of a request that has many: a write of a batch, or a get of getUsers.
@@ -60,11 +60,11 @@ func chainLinesByUser(lines []batchLine) {
 	}
 }
 
-// executeLines executes the valid lines and stores their results. It groups them by shard, because a shard's replicas
-// commit together the writes that arrive together. Shards run concurrently, so an unresponsive shard does not delay the
-// lines of the others.
+// executeLines executes the valid lines and stores their results. It groups them by shard, because writes that reach a
+// shard together are committed together. Shards run concurrently, so an unresponsive shard does not delay the lines of
+// other shards.
 func executeLines(service *Service, c *call, lines []batchLine) {
-	byShard := map[int][]*batchLine{} // random map order makes batches start with different shards
+	byShard := map[int][]*batchLine{} // random iteration order spreads concurrent batches over the shards
 	for i := range lines {
 		if line := &lines[i]; line.valid && !line.chained {
 			byShard[line.shard] = append(byShard[line.shard], line)
@@ -110,7 +110,7 @@ func executeShard(service *Service, r *http.Request, queue []*batchLine, start i
 		admission.Leave(service.Gate, &pass)
 
 		for i, line := range queue[:n] {
-			var buffer []byte // only gets return the user
+			var buffer []byte // stays nil for a write, whose result does not include the user
 			if line.kind.op == 0 {
 				buffer = make([]byte, 0, 256)
 			}

@@ -58,7 +58,8 @@ func listUsers(service *Service, c *call) response {
 
 	deadline := c.start + int64(service.Config.Deadline)
 
-	// The slots limit the memory for pages. A lookup needs one only if its count turns out to be large.
+	// Take one of the --lists slots, which limit the memory for pages. A lookup by email needs one only if it turns out
+	// to have many matches.
 	hasSlot := !router.IsLookup(query.Filter)
 	if hasSlot {
 		if failed := awaitListSlot(service, deadline); failed != nil {
@@ -117,7 +118,9 @@ func listUsers(service *Service, c *call) response {
 		body, lastID := api.EncodePage(users)
 		resp := response{status: http.StatusOK, body: body, nodesTouched: counts.NodesTouched,
 			totalCount: strconv.FormatUint(total, 10), link: api.LinkHeader(query, total, uint64(len(users)), lastID, more)}
-		if !hasSlot && len(body) <= api.SmallBodyBytes { // no larger than a single user, which reserves nothing either
+		// A lookup's response that is no larger than a single user can be needs no buffer reservation, like a GET by
+		// id.
+		if !hasSlot && len(body) <= api.SmallBodyBytes {
 			return resp
 		}
 
@@ -150,7 +153,7 @@ func awaitListSlot(service *Service, deadline int64) *response {
 	case service.lists <- struct{}{}:
 		return nil
 	case <-timeout.C:
-		detail := fmt.Sprintf("%v: %d other lists are in flight", router.ErrDeadline, cap(service.lists))
+		detail := fmt.Sprintf("%v: %d other lists are in flight (--lists)", router.ErrDeadline, cap(service.lists))
 		return newProblem(http.StatusServiceUnavailable, detail)
 	}
 }
@@ -166,7 +169,7 @@ func queryProblem(filter shard.Filter, err error) response {
 
 	case errors.Is(err, router.ErrTooMany):
 		return problem(http.StatusUnprocessableEntity, fmt.Sprintf("too many users have this email: more than %d in one "+
-			"shard; list without email, and select them in the client", shard.MaxEmailMatches))
+			"shard; list without the email parameter, and filter in the client", shard.MaxEmailMatches))
 	}
 
 	return problem(http.StatusServiceUnavailable, err.Error())

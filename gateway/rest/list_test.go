@@ -144,7 +144,7 @@ func TestOneNodeDown(t *testing.T) {
 			t.Run(fmt.Sprintf("db-%d %s", i, how), func(t *testing.T) {
 				deadline := ample
 				if how == "silent" {
-					deadline = 3 * time.Second // each query of the node waits for a third of it
+					deadline = 3 * time.Second // each query to the silent node waits a third of this
 				}
 				r := newRig(t, deadline, 50*time.Millisecond)
 				r.store.Fill(200)
@@ -190,7 +190,7 @@ func TestTransientFailureOfAllNodes(t *testing.T) {
 	r := newRig(t, ample, 50*time.Millisecond)
 	r.store.Fill(20)
 	for _, n := range r.nodes {
-		var asked atomic.Int64 // called for both connections
+		var asked atomic.Int64 // atomic, because each connection calls the hook from its own goroutine
 		n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
 			if asked.Add(1) <= 2 {
 				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "not yet"}

@@ -24,12 +24,13 @@ func metricsHandler(service *Service) http.HandlerFunc {
 			case router.IsStandby(set, i):
 				node.FailingChecks = ""
 			default:
-				service.Metrics.LinksUp.WithLabelValues(name) // 0 even for a joining node that has never been connected
+				// export 0 even for a joining node that has never connected
+				service.Metrics.LinksUp.WithLabelValues(name)
 			}
 			metrics.SetNode(service.Metrics, name, node.Up, node.FailingChecks, shard.UnderReplicated(set.Views, i))
 		}
 
-		// The loop may have restored the series of a node that left in the meantime.
+		// If a node left during the loop above, the loop may have recreated its metrics. Remove them again.
 		current := service.Router.Views.Load().Topology.Slots
 		for _, name := range shard.NamesOf(set.Topology.Slots) {
 			if shard.SlotOf(current, name) == shard.NoNode {

@@ -26,15 +26,15 @@ func serveNodes(service *Service, _ *call) response {
 	return jsonResponse(membership.Describe(survey, survey.Latest))
 }
 
-// changeNodes handles POST /admin/nodes. Every change begins as a dry run, whose plan is checked against the nodes'
-// reports.
+// changeNodes handles POST /admin/nodes. It always sends the change to the cluster as a dry run first, and checks the
+// resulting plan against what the nodes report, such as their free disk space.
 func changeNodes(service *Service, c *call) response {
 	body, rejected := readBody(bodyLimits{jsonType, maxChangeBytes, service.bodies}, c.req)
 	if rejected != nil {
 		return *rejected
 	}
 
-	// Unknown members are rejected, so that a misspelt "dryRun" does not start an operation.
+	// Unknown JSON fields are rejected, so that a misspelt "dryRun" does not start an operation.
 	var change api.NodeChange
 	if err := strictjson.Unmarshal(body, &change, strictjson.RejectUnknownMembers(true)); err != nil {
 		return problem(http.StatusBadRequest, "expected a JSON object with the strings action, node, name and address, "+
@@ -79,7 +79,7 @@ func changeNodes(service *Service, c *call) response {
 	return jsonResponse(api.NodeChangeResult{Applied: result.Applied, Plan: plan, After: after})
 }
 
-// changeProblem returns the response for a CHANGE that failed.
+// changeProblem returns the response for a change of nodes or indexes that failed.
 func changeProblem(result resize.Result) response {
 	status := http.StatusServiceUnavailable
 	switch result.Code {

@@ -67,7 +67,9 @@ func TestTheExamplesRun(t *testing.T) {
 	for _, method := range []string{"post", "get", "put", "patch", "delete"} {
 		for path, methods := range d.Paths {
 			operation, there := methods[method]
-			if !there || strings.HasPrefix(path, "/admin/") { // these nodes have no text port; see the tests of newNodesRig
+			// These fake nodes have no text port, which /admin/ needs. The tests that use newNodesRig cover those
+			// routes.
+			if !there || strings.HasPrefix(path, "/admin/") {
 				continue
 			}
 			asked := strings.NewReplacer("{id}", "13AE742", "{file}", "swagger-ui.css").Replace(path)

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// ownPageHeader marks the requests of the console and the API documentation. A page of another origin can add a header
-// to a request with stored credentials only if a CORS preflight allows credentials, which AllowOrigins never does.
+// ownPageHeader marks the requests of the console and the API documentation. A page of another origin cannot forge it:
+// to add a header to a request with stored credentials, that page needs a CORS preflight that allows credentials, which
+// AllowOrigins never does.
 const ownPageHeader = "Tandem-Page"
 
 // isCrossOriginWrite reports whether a browser sent a write for a page of another origin.

@@ -11,9 +11,9 @@ import (
 	"tandem/wire"
 )
 
-// outcomeResponse returns the response to a finished get or write of the user id. If the operation succeeded, the
-// response's status is the argument success, and its body is the user appended to buffer, unless buffer is nil or the
-// status is 204.
+// outcomeResponse returns the response to a finished get or write of the user with the given id. success is the HTTP
+// status to use if the operation succeeded. The body is then the user, appended to buffer. There is no body if buffer
+// is nil or success is 204.
 func outcomeResponse(id string, op *router.Operation, success int, buffer []byte) (resp response) {
 	outcome := &op.Outcome
 	if outcome.Err != nil {
@@ -33,7 +33,7 @@ func outcomeResponse(id string, op *router.Operation, success int, buffer []byte
 	switch outcome.Message.Result {
 	case wire.Missing:
 		resp = problem(http.StatusNotFound, "user "+id+" not found")
-		if err := shard.CheckID(id); err != nil { // an id in the legacy format is valid only if its user exists
+		if err := shard.CheckID(id); err != nil { // a legacy id such as "changes" is valid only if its user exists
 			resp = *invalidIDProblem(err)
 		}
 
@@ -76,16 +76,16 @@ func outcomeResponse(id string, op *router.Operation, success int, buffer []byte
 	return resp
 }
 
-// uncertaintyNote returns the warning to add to a write's error. attempts is the number of attempts that may have
-// applied the write.
+// uncertaintyNote returns the warning to add to a write's error. attempts is router.Outcome.UncertainAttempts, which is
+// 0 if the write was certainly not applied.
 func uncertaintyNote(attempts int) string {
 	switch attempts {
 	case 0:
 		return ""
 	case 1:
-		return "; the write may have been applied or may still be"
+		return "; the write may have been applied or may still be applied later"
 	}
-	return fmt.Sprintf("; after %d attempts, the write may have been applied or may still be", attempts)
+	return fmt.Sprintf("; after %d attempts, the write may have been applied or may still be applied later", attempts)
 }
 
 // invalidIDProblem returns the response to an id in the path that shard.CheckID rejects.

@@ -12,9 +12,9 @@ import (
 	"tandem/wire"
 )
 
-// TestHopelessRequestsFailFast keeps two nodes down for a long time, so that each replica is either unreachable or
-// reports that it cannot serve. Each is queried only once, although the deadline is far off, and the response gives the
-// reason. A count of several shards is retried with fewer shards.
+// TestHopelessRequestsFailFast checks that a request fails long before its deadline, with a reason, if both replicas
+// have long been unreachable or unable to serve. A get or a write tries each replica only once. A count or a list takes
+// a few more queries, because it retries with smaller groups of shards.
 func TestHopelessRequestsFailFast(t *testing.T) {
 	stuckHere := func(*wire.Message) (fake.Verdict, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Stuck, Text: "no lease from db-9"}

@@ -76,8 +76,9 @@ func applyPreconditions(conditions *api.Preconditions, resp *response) {
 	}
 }
 
-// conditionOn converts a tag list for shard.Weigh, given the user's current tag. A list that contains that tag is
-// equivalent to *, and any other list to an empty one.
+// conditionOn converts a tag list for shard.Weigh, which evaluates preconditions. The list is compared with the user's
+// current tag here: if it contains that tag, the result is equivalent to *, and otherwise to a list that matches
+// nothing.
 func conditionOn(list api.TagList, current api.EntityTag) shard.Condition {
 	if slices.Contains(list.Tags, current) {
 		return shard.Condition{Kind: shard.AnyVersion}
@@ -92,9 +93,9 @@ func unmetDetail(unmet shard.Unmet, conditions *api.Preconditions, current *shar
 	case unmet == shard.UnlessUnmet && current.LSN == 0:
 		return "If-None-Match: the resource exists"
 	case unmet == shard.UnlessUnmet && conditions.IfNoneMatch.Kind == shard.AnyVersion:
-		return "If-None-Match: * requires that the user does not exist; its current version is in ETag"
+		return "If-None-Match: * requires that the user does not exist; its current version is in the ETag header"
 	case unmet == shard.UnlessUnmet:
-		return "If-None-Match matches the user's current version, which is in ETag"
+		return "If-None-Match matches the user's current version, which is in the ETag header"
 	case current.ID == "":
 		return "If-Match: no such user"
 	case current.LSN == 0:
@@ -102,5 +103,5 @@ func unmetDetail(unmet shard.Unmet, conditions *api.Preconditions, current *shar
 	case conditions.IfMatch.OmitsWeak:
 		return "If-Match: a weak tag never matches; remove the W/, which a proxy adds when it compresses a response"
 	}
-	return "If-Match does not match the user's current version, which is in ETag"
+	return "If-Match does not match the user's current version, which is in the ETag header"
 }

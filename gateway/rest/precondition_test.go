@@ -32,7 +32,7 @@ func TestPreconditions(t *testing.T) {
 		{[]string{n, `"0-0"`}, 200, 200, 409, 204, 404, 404, 201, 404, 200},
 		{[]string{m, `TAG`, n, `TAG`}, 304, 412, 412, 412, 412, 412, 412, 412, 412},
 		{[]string{m, `TAG`, n, `"9-9"`}, 200, 200, 409, 204, 412, 412, 412, 412, 412},
-		{[]string{m, `"9-9"`, n, `TAG`}, 412, 412, 412, 412, 412, 412, 412, 412, 412}, // the precedence in RFC 9110, section 13.2.2
+		{[]string{m, `"9-9"`, n, `TAG`}, 412, 412, 412, 412, 412, 412, 412, 412, 412}, // RFC 9110, 13.2.2
 		{[]string{m, `*`, n, `*`}, 304, 412, 412, 412, 412, 412, 412, 412, 304},
 		{[]string{m, `x`}, 400, 400, 400, 400, 400, 400, 400, 400, 400},
 		{[]string{n, `"1-1`}, 400, 400, 400, 400, 400, 400, 400, 400, 400},
@@ -84,7 +84,7 @@ func TestPreconditions(t *testing.T) {
 			for _, method := range []string{"GET", "HEAD"} {
 				r.Must(k.list, method, path, "", headers()...)
 			}
-			r.Must(204, "OPTIONS", path, "", headers()...) // selects no representation
+			r.Must(204, "OPTIONS", path, "", headers()...) // OPTIONS ignores preconditions
 			r.Must(405, "PATCH", path, "", headers()...)
 		}
 		r.Must(404, "GET", "/nowhere", "", headers()...)

@@ -29,7 +29,8 @@ func ParseProxies(texts []string) ([]netip.Prefix, error) {
 			return nil, fmt.Errorf("expected networks like 10.0.0.0/8 or IP addresses, found %q", text)
 		}
 
-		if network.Addr().Is4In6() && network.Bits() >= mappedBits { // peers are compared as IPv4 addresses
+		// Convert an IPv4-mapped network to IPv4, because client addresses are converted before they are compared.
+		if network.Addr().Is4In6() && network.Bits() >= mappedBits {
 			network = netip.PrefixFrom(network.Addr().Unmap(), network.Bits()-mappedBits)
 		}
 		proxies = append(proxies, network)
@@ -57,9 +58,9 @@ func TrustProxies(proxies []netip.Prefix, next http.Handler) http.Handler {
 	})
 }
 
-// forwardedClient returns the client that the lines of X-Forwarded-For name, or the zero value if no trusted proxy
-// names one. Each proxy appends its peer's address, but a client can forge the earlier entries. So the entries are read
-// from the right, and only as long as they were written by a trusted proxy.
+// forwardedClient returns the client's address from the X-Forwarded-For header lines, or the zero value if no trusted
+// proxy supplied one. Each proxy appends its peer's address, but a client can forge the earlier entries. So the entries
+// are read from the right, and only as long as they were written by a trusted proxy.
 func forwardedClient(proxies []netip.Prefix, peer netip.Addr, lines []string) (client netip.Addr) {
 	writer := peer
 	for rest := strings.Join(lines, ","); rest != "" && isTrusted(proxies, writer); {

@@ -121,7 +121,7 @@ func receive(t *testing.T, conn net.Conn) (*http.Response, string) {
 	return answer, string(body)
 }
 
-// The front reuses a request whose headers repeat, so no client may be carried over to the next request.
+// The front reuses its http.Request if the headers repeat. One client's address must not leak into the next request.
 func TestClientsShareAProxysConnection(t *testing.T) {
 	for _, byFront := range []bool{true, false} {
 		conn := proxied(t, byFront, Config{}, func(w http.ResponseWriter, r *http.Request) {
@@ -148,7 +148,7 @@ func TestRateLimitBehindAProxy(t *testing.T) {
 		})()
 
 		detail := ""
-		for i := 0; i < 100 && detail == ""; i++ { // what the client itself puts first does not help it
+		for i := 0; i < 100 && detail == ""; i++ { // forging the first address does not evade the limit
 			sendForwarded(conn, fmt.Sprintf("198.51.100.%d, 203.0.113.7", i))
 			_, detail = receive(t, conn)
 		}
@@ -169,7 +169,7 @@ func TestConnectionLimitBehindAProxy(t *testing.T) {
 		})
 
 		var conns []net.Conn
-		for i := range 2 + maxExcessConnections { // more than the proxy could open as a client
+		for i := range 2 + maxExcessConnections { // more connections than an ordinary client may open
 			conns = append(conns, dial())
 			sendForwarded(conns[i], fmt.Sprint("203.0.113.", i))
 			<-entered
@@ -217,7 +217,7 @@ func TestOriginBehindAProxy(t *testing.T) {
 	}
 }
 
-// ownPageHeader proves nothing once a preflight allows credentials.
+// If a CORS preflight allowed credentials, a page of another origin could forge ownPageHeader.
 func TestPreflightsAllowNoCredentials(t *testing.T) {
 	request, answer := httptest.NewRequest("OPTIONS", "/api/user", nil), httptest.NewRecorder()
 	request.Header.Set("Origin", "http://other.example")

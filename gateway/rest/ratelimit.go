@@ -76,9 +76,10 @@ func LimitRequests(service *Service, next http.Handler) http.Handler {
 	})
 }
 
-// pace implements the generic cell rate algorithm (ITU-T I.371), a token bucket whose state is a single number: due,
-// the time by which a client's past requests would have arrived at one per interval. A request that would move due more
-// than burst intervals past now gets a positive wait, and leaves due unchanged. All times are in ns.
+// pace applies the rate limit to one request, with the generic cell rate algorithm (ITU-T I.371). That is a token
+// bucket whose only state is due: the time at which the bucket will be full again. Each allowed request moves due one
+// interval later. A request that would move due more than burst intervals past now is rejected: it gets a positive
+// wait, and leaves due unchanged. All times are in ns.
 func pace(due, now, interval int64, burst int) (nextDue, wait int64) {
 	nextDue = max(due, now) + interval
 	wait = nextDue - now - interval*int64(burst)

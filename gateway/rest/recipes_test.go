@@ -13,9 +13,10 @@ import (
 	"testing"
 )
 
-// hinder puts the gateway behind a proxy that drops the first response to each request. For updates, it lets another
-// client win the first attempt, and drops the second response. It weakens ETags, as if it compressed the responses.
-func (r *rig) hinder(t *testing.T) string {
+// behindFlakyProxy puts the gateway behind a proxy that forces clients to retry. The proxy drops the first response to
+// each request. For an update, it instead lets another client change the user first, and drops the second response. It
+// also weakens ETags, as if it compressed the responses.
+func (r *rig) behindFlakyProxy(t *testing.T) string {
 	lock, seen := sync.Mutex{}, map[string]int{}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		what := q.Method + q.URL.RequestURI()
@@ -89,7 +90,8 @@ func TestTheRecipesRun(t *testing.T) {
 			}
 			run := exec.Command(command[0], command[1:]...)
 			run.Dir = dir
-			run.Env = append(os.Environ(), "TANDEM_GATEWAY="+r.hinder(t), "GOFLAGS=") // make's flags apply to this module only
+			// Clear GOFLAGS, because the flags that make sets apply only to this module.
+			run.Env = append(os.Environ(), "TANDEM_GATEWAY="+r.behindFlakyProxy(t), "GOFLAGS=")
 			out, err := run.CombinedOutput()
 			if err != nil || !strings.Contains(string(out), "Ada King") {
 				t.Fatalf("%v\n%s", err, out)

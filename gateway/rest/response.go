@@ -16,8 +16,8 @@ const (
 	mergePatchType = "application/merge-patch+json" // RFC 7396
 )
 
-// retryAfter is the Retry-After header of every 429 and 503, in seconds. A rate limit admits at least one request per
-// second, and the gateway cannot tell whether an outage will last longer than that.
+// retryAfter is the Retry-After header of every 429 and 503, in seconds. One second is enough for a rate limit, which
+// admits at least one request per second. For an outage, the gateway has no better estimate.
 const retryAfter = "1"
 
 // response is a response that has not been written yet.
@@ -105,7 +105,7 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 		basic = basicChallenge // sent as its own header: some browsers miss Basic if it follows Bearer in one header
 	}
 
-	if resp.etag != "" { // a proxy that compresses the body would weaken the tag
+	if resp.etag != "" { // no-transform stops a proxy from compressing the body, which would weaken the ETag
 		cache = "no-cache, no-transform"
 	}
 

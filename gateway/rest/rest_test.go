@@ -107,7 +107,7 @@ func TestInvalidBodies(t *testing.T) {
 	r.Must(400, "POST", "/api/user/", "")
 	for _, method := range []string{"GET", "DELETE"} {
 		for _, id := range []string{"a%20b", "a%2Cb", strings.Repeat("x", 129), "%C3%A9", "%2e", ".%2E", "changes"} {
-			if method == "GET" && id == "changes" { // the feed
+			if method == "GET" && id == "changes" { // that path is the change feed
 				continue
 			}
 			if got := apitest.CheckProblem(t, r.Must(422, method, "/api/user/"+id, "")); !slices.Equal(got, []string{"id"}) {

@@ -36,11 +36,11 @@ type rig struct {
 // on a slow machine.
 func newRig(t testing.TB, deadline, try time.Duration) *rig {
 	t.Helper()
-	return newSilenceRig(t, deadline, try, ample)
+	return newRigWithNodeTimeout(t, deadline, try, ample)
 }
 
-// newSilenceRig is like newRig, but the gateway closes unresponsive connections.
-func newSilenceRig(t testing.TB, deadline, try, silence time.Duration) *rig {
+// newRigWithNodeTimeout is like newRig, but the gateway closes unresponsive connections.
+func newRigWithNodeTimeout(t testing.TB, deadline, try, silence time.Duration) *rig {
 	t.Helper()
 	r := &rig{Client: apitest.Client{T: t}}
 	var members []proc.Member

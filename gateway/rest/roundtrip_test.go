@@ -13,8 +13,8 @@ import (
 	"tandem/shard"
 )
 
-// spelt returns the longest JSON encoding of a text, with every UTF-16 code unit escaped.
-func spelt(text string) string {
+// escapeAll returns the longest JSON encoding of a text, with every UTF-16 code unit escaped.
+func escapeAll(text string) string {
 	out := strings.Builder{}
 	for _, c := range text {
 		if c >= 0x10000 {
@@ -47,7 +47,7 @@ func TestLargestUsersRoundTrip(t *testing.T) {
 		id := strings.Repeat("~", shard.MaxID-3) + fmt.Sprintf("%03d", number)
 		body := fmt.Sprintf(` { "\u006e\u0061\u006d\u0065" : %s , "\u0065\u006d\u0061\u0069\u006c" : %s ,`+
 			` "\u0067\u0072\u006f\u0075\u0070" : -9223372036854775808 , "\u0069\u0064" : %s } `,
-			spelt(texts[0]), spelt(texts[1]), spelt(id))
+			escapeAll(texts[0]), escapeAll(texts[1]), escapeAll(id))
 		made := r.Must(201, "POST", "/api/user/", body)
 		got := r.Must(200, "GET", "/api/user/"+id, "")
 		if got.Body != made.Body {

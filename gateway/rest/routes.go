@@ -35,7 +35,8 @@ const (
 const countMethods = "GET, HEAD, OPTIONS"
 
 // routes lists everything that the gateway serves. Each GET route also serves HEAD, and paths under usersPath accept a
-// trailing slash. countPath and api.FeedPath must come before userPath.
+// trailing slash. countPath and api.FeedPath must come before userPath, because Routes builds their handlers into that
+// of userPath.
 var routes = []route{
 	{http.MethodPost, usersPath, "create", writeUser, nil},
 	{http.MethodPut, usersPath, "update", writeUser, nil},
@@ -145,7 +146,8 @@ func rejectAmbiguousPaths(mux *httprouter.Router) http.Handler {
 	})
 }
 
-// reservedOrUser routes countPath, api.FeedPath and userPath, which httprouter cannot register side by side.
+// reservedOrUser dispatches among countPath, api.FeedPath and userPath. httprouter cannot register a fixed path segment
+// next to the parameter :id.
 func reservedOrUser(count, changes, user httprouter.Handle) httprouter.Handle {
 	return func(w http.ResponseWriter, r *http.Request, params httprouter.Params) {
 		switch params.ByName("id") {

@@ -22,16 +22,16 @@ import (
 	"tandem/wire"
 )
 
-// serveAsMain starts the gateway's real server and listener, and returns the address. readIn is the timeout for reading
-// a request.
-func (r *rig) serveAsMain(readIn time.Duration) string {
+// serveAsMain starts the gateway's real server and listener, and returns the address. readTimeout limits the time to
+// read a request.
+func (r *rig) serveAsMain(readTimeout time.Duration) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		r.T.Fatal(err)
 	}
 	handler, stopping := Routes(r.service), make(chan struct{})
 	server := front.NewHTTPServer(handler, slog.New(slog.DiscardHandler))
-	server.ReadTimeout, server.ReadHeaderTimeout = readIn, readIn
+	server.ReadTimeout, server.ReadHeaderTimeout = readTimeout, readTimeout
 	go server.Serve(front.WithProblemResponses(frontUnlessByLibrary(r.T, handler, listener, stopping), r.service.Metrics))
 	r.T.Cleanup(func() { close(stopping); server.Close() })
 	return listener.Addr().String()

@@ -70,14 +70,14 @@ type Service struct {
 	feedReads chan struct{}
 
 	reservations chan<- reservation // to runBudgets
-	waves        chan *router.Wave  // a free list, shared by all batches
-	clients      chan clientTable   // one slot, taken to use the table; nil without per-client limits
+	waves        chan *router.Wave  // finished waves for reuse, shared by all batches
+	clients      chan clientTable   // a one-slot channel that locks the table; nil without per-client limits
 
 	failureLog *rate.Limiter
 	slowLog    *rate.Limiter
 }
 
-// Start completes a service with its limits, and starts the goroutine that budgets response buffers.
+// Start fills in the unexported fields of a service, such as its semaphores, and starts runBudgets.
 func Start(s Service) *Service {
 	s.lists = make(chan struct{}, s.Config.Lists)
 	s.bodies = make(chan struct{}, maxLargeBodies)

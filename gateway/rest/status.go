@@ -27,7 +27,7 @@ func serveStatus(service *Service, c *call) response {
 	case <-time.After(overviewTimeout):
 	}
 
-	return problem(http.StatusServiceUnavailable, "query the nodes for their status: timeout")
+	return problem(http.StatusServiceUnavailable, "timed out waiting for the nodes to report their status")
 }
 
 // eventsHandler returns the handler of GET /status/events, which streams each new overview as a server-sent event.

@@ -188,7 +188,7 @@ func TestStopFinishesRequestsThatHaveBegun(t *testing.T) {
 
 	g.signals <- syscall.SIGTERM
 	awaitSignal(t, g.serving.Stopping, "the port to close")
-	time.Sleep(5 * front.PartialTimeout) // the front gives up waiting for the rest
+	time.Sleep(5 * front.PartialTimeout) // long enough for the front to hand the connection to net/http
 
 	for conn, rest := range rests {
 		if all := converse(t, conn, rest); len(all) != 1 || all[0].Status != 201 {

@@ -30,8 +30,8 @@ func (r *rig) moveTo(incarnation [16]byte) {
 	}
 }
 
-// TestTagsOfAnotherClusterMatchNothing relies on the fake nodes keeping their users, so that epoch and LSN are the same
-// in each cluster.
+// TestTagsOfAnotherClusterMatchNothing moves the fake nodes from cluster to cluster. They keep their users, so a user's
+// ETags differ only in the cluster's suffix.
 func TestTagsOfAnotherClusterMatchNothing(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	first := r.Must(201, "POST", "/api/user", `{"id":"a","name":"n","email":"e","group":1}`).Header.Get("ETag")

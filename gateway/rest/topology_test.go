@@ -47,7 +47,7 @@ func (r *resizingRig) until(what string, done func() bool) {
 	}
 }
 
-// start starts a node that gets the given number with the next announcement.
+// start starts a fake node with the given number. The gateway learns of it at the next call of announce.
 func (r *resizingRig) start(node int, name string, status shard.SlotStatus) {
 	if node == len(r.slots) {
 		r.slots = append(r.slots, shard.Slot{})
@@ -56,7 +56,8 @@ func (r *resizingRig) start(node int, name string, status shard.SlotStatus) {
 	r.nodes[node], r.slots[node] = fake.StartNode(r.T, r.store, name, status)
 }
 
-// announce makes the nodes report the next revision, with the given learners by shard, and waits for the gateway.
+// announce makes the nodes report the next revision of the topology, and waits until the gateway has it. learners maps
+// each moving shard to the node that receives its replica.
 func (r *resizingRig) announce(learners map[int]int) {
 	r.T.Helper()
 	r.revision++
@@ -85,7 +86,8 @@ func (r *resizingRig) replace() {
 	r.await(3, true)
 }
 
-// checkServes creates a user in the shards of each founder, and checks that the count and the list include them.
+// checkServes creates a user in a shard of each of the three original nodes, and checks that the count and the list
+// include those users.
 func (r *resizingRig) checkServes(prefix string) {
 	r.T.Helper()
 	for node := range 3 {
@@ -228,7 +230,7 @@ func TestSlotIsReusedUnderAnotherName(t *testing.T) {
 	t.Cleanup(former.Stop)
 	former.SetHook(nil)
 
-	// The gateway never sees the slot empty.
+	// db-9 takes the slot of db-1 in one step, so the gateway never sees the slot empty.
 	r.start(1, "db-9", shard.SlotActive)
 	r.announce(nil)
 	r.await(1, true)
@@ -256,7 +258,7 @@ func TestGatewayNumbersNodesByTheRoster(t *testing.T) {
 	founders := r.service.Router.Members
 	r.start(3, "db-3", shard.SlotActive)
 	r.start(4, "db-4", shard.SlotActive)
-	r.store.SetViews(func(s int, v shard.View) shard.View { // the other shards keep their first epoch
+	r.store.SetViews(func(s int, v shard.View) shard.View { // move the even shards; the odd ones keep epoch 1
 		if s%2 == 0 {
 			v.Leader, v.Backup = 3, 4
 		}
@@ -306,11 +308,11 @@ func TestAnotherClusterResetsTheTopology(t *testing.T) {
 	r := newResizingRig(t)
 	r.replace()
 
-	// One node of three is outvoted, and its roster is ignored.
+	// One node moves to another cluster. The other two outvote it, so the gateway ignores its list of nodes.
 	foreign := r.store.SetSlots(99, r.slots)
 	r.nodes[3].SetIncarnation([16]byte{2})
 	r.nodes[3].SendTopology(foreign)
-	r.refusedAs(3, shard.OtherIncarnation)
+	r.awaitMismatch(3, shard.OtherIncarnation)
 	r.until("the gateway has the vote of db-3", func() bool {
 		return strings.Contains(r.service.Router.Views.Load().Reported, "db-3 02")
 	})
@@ -352,7 +354,7 @@ func TestInvalidClusterFramesAreIgnored(t *testing.T) {
 		spoil(frame)
 		r.nodes[0].Send(frame)
 
-		// The views that follow show that the gateway has handled the frame.
+		// Frames are handled in order, so once the gateway has these views, it has handled the invalid frame too.
 		r.store.SetViews(fake.Swapped)
 		r.nodes[0].SendViews(r.store.Current())
 		r.awaitViews()
@@ -385,8 +387,8 @@ func TestWriteFollowsItsShardToAnotherPair(t *testing.T) {
 	}
 }
 
-// cutOverAt returns a hook that moves the backups of node 1 to node 3 when the first frame of a kind arrives. The
-// gateway is not told.
+// cutOverAt returns a hook that moves the backups of node 1 to node 3 when the first frame of a kind arrives. The nodes
+// do not notify the gateway of the move.
 func (r *resizingRig) cutOverAt(kind wire.Kind) fake.Hook {
 	once := sync.OnceFunc(func() {
 		r.store.SetViews(func(_ int, v shard.View) shard.View {
@@ -411,7 +413,8 @@ func TestCountsAndListsSurviveACutover(t *testing.T) {
 		r.start(3, "db-3", shard.SlotJoining)
 		r.announce(nil)
 
-		// With db-2 down, db-0 and db-1 are both needed. If the leader of a shard rejects it once, its backup is asked.
+		// With db-2 down, a count needs both db-0 and db-1. Make db-0 reject the count of shard 0 twice, so that the
+		// gateway asks that shard's backup.
 		r.nodes[2].Stop()
 		r.await(2, false)
 		rejections := 0

@@ -16,8 +16,8 @@ import (
 	"tandem/wire"
 )
 
-// seen is a span that the collector received.
-type seen struct {
+// collectedSpan is a span that the collector received.
+type collectedSpan struct {
 	service, trace, id, parent string
 	from, till                 uint64
 }
@@ -25,14 +25,14 @@ type seen struct {
 // TestTracesReachACollector checks that a request continues its client's trace with one span per hop, each nested in
 // the previous one.
 func TestTracesReachACollector(t *testing.T) {
-	got := make(chan map[string]seen, 100)
+	got := make(chan map[string]collectedSpan, 100)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		sent := &collector.ExportTraceServiceRequest{}
 		if err != nil || r.URL.Path != "/v1/traces" || proto.Unmarshal(body, sent) != nil {
 			t.Errorf("%s: %d bytes, %v", r.URL.Path, len(body), err)
 		}
-		spans := map[string]seen{}
+		spans := map[string]collectedSpan{}
 		for _, from := range sent.ResourceSpans {
 			about := map[string]string{}
 			for _, a := range from.Resource.Attributes {
@@ -44,7 +44,7 @@ func TestTracesReachACollector(t *testing.T) {
 			}
 			for _, scope := range from.ScopeSpans {
 				for _, s := range scope.Spans {
-					spans[s.Name] = seen{service, string(s.TraceId), string(s.SpanId), string(s.ParentSpanId),
+					spans[s.Name] = collectedSpan{service, string(s.TraceId), string(s.SpanId), string(s.ParentSpanId),
 						s.StartTimeUnixNano, s.EndTimeUnixNano}
 				}
 			}
@@ -76,7 +76,7 @@ func TestTracesReachACollector(t *testing.T) {
 		t.Fatal(err)
 	}
 	spans := <-got
-	above := seen{id: "\xb7\xad\x6b\x71\x69\x20\x33\x31", till: 1 << 63}
+	above := collectedSpan{id: "\xb7\xad\x6b\x71\x69\x20\x33\x31", till: 1 << 63}
 	for _, want := range []struct{ name, service string }{{"GET get", "tandem-gateway"}, {"ask db-1", "tandem-gateway"},
 		{"answer", "db-1"}, {"disk", "db-1"}} {
 		s := spans[want.name]

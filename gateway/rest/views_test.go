@@ -110,7 +110,7 @@ func TestBothReplicasDown(t *testing.T) {
 			if how == "deaf" {
 				silence = 80 * time.Millisecond
 			}
-			r := newSilenceRig(t, 500*time.Millisecond, 50*time.Millisecond, silence)
+			r := newRigWithNodeTimeout(t, 500*time.Millisecond, 50*time.Millisecond, silence)
 			id := r.idLedBy(1, "v")
 			leader, backup := r.replicas(id)
 			for _, n := range []*fake.Node{leader, backup} {
@@ -193,7 +193,8 @@ func TestStaleAndForeignViewsAreIgnored(t *testing.T) {
 	for _, views := range [][]wire.View{initial, foreign, few, nil} {
 		r.nodes[1].SendViews(views)
 	}
-	r.store.SetViews(fake.Without(0)) // once this arrives, all earlier frames on the connection have been processed
+	// Once these views arrive, the gateway has processed all earlier frames on the connection.
+	r.store.SetViews(fake.Without(0))
 	r.nodes[1].SendViews(r.store.Current())
 	r.awaitViews()
 	// Only the views of the 16 shards with a replica on node 0 have changed.

@@ -17,8 +17,8 @@ const MaxAttemptsPerNode = 2
 const maxPendingAttempts = 3 * MaxAttemptsPerNode
 
 const (
-	attemptMargin = 2 * time.Millisecond  // a node must start an attempt at least this long before its timeout
-	shortTimeout  = 15 * time.Millisecond // replaces Config.Try if an earlier attempt at the node is still pending
+	attemptMargin = 2 * time.Millisecond  // a node may start an attempt only until this long before it times out
+	shortTimeout  = 15 * time.Millisecond // the attempt timeout if an earlier attempt at the node is still pending
 	stalledAfter  = 25 * time.Millisecond // a timer that fires this late shows that the gateway itself has stalled
 )
 
@@ -117,8 +117,10 @@ func classifyReply(got reply, node string) (failure, error) {
 }
 
 // recordFailure records the result of classifyReply for an attempt at the given node. A kind of none means that a retry
-// would not help, and fails the operation. recordFailure returns kind if the operation is still waiting for an attempt
-// at that node, and none otherwise.
+// would not help, and fails the operation.
+//
+// The result is the failure for planRetry to act on: kind if the operation is still waiting for an attempt at that
+// node, and none if the operation has already moved on.
 func recordFailure(op *Operation, kind failure, cause error, node int) failure {
 	op.uncertain = op.uncertain || !notExecuted[kind]
 
@@ -150,8 +152,8 @@ func isMoreInformative(kind, earlier failure) bool {
 }
 
 // isTimedOut reports whether the current attempt has run out of time. The request's deadline may pass before the
-// attempt's own timeout, even at a healthy node. That case counts as a timeout only if the operation has no better
-// error to report.
+// attempt's own timeout, even at a healthy node. So a passed deadline counts as the node's timeout only if the
+// operation has no better error to report.
 func isTimedOut(op *Operation, now, deadline int64) bool {
 	noBetterError := op.reported == none || op.reported == notLeader
 	return op.retry.waiting && (now >= op.retry.due || now >= deadline && noBetterError)
@@ -174,8 +176,8 @@ func recordTimeout(op *Operation, node string, now, deadline int64) failure {
 	return none
 }
 
-// uncertainAttempts returns 0 unless the operation is a write that a pending or failed attempt may have executed. For
-// such a write, it returns the total number of attempts sent.
+// uncertainAttempts returns the total number of attempts sent if the operation is a write that a pending or failed
+// attempt may have executed. Otherwise it returns 0.
 func uncertainAttempts(op *Operation) int {
 	if op.Message.Kind == wire.Write && (op.uncertain || op.pending > 0) {
 		return op.sent

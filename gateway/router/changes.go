@@ -11,8 +11,8 @@ import (
 	"tandem/wire"
 )
 
-// A feed has no deadline, and the heartbeat detects a dead node much sooner than these timeouts. They only end the wait
-// for a node whose disk hangs.
+// Timeouts for the requests of a change feed, which has no deadline of its own. They matter only for a node whose disk
+// hangs, because the link's heartbeat detects a dead node much sooner.
 const (
 	changesTimeout  = 500 * time.Millisecond
 	feedPageTimeout = time.Second
@@ -21,7 +21,7 @@ const (
 // changesSince is the first protocol version with the frames Changes and Events.
 const changesSince = 4
 
-// errOutdated is the class of errors for a request that the node's protocol version does not have.
+// errOutdated is the class of errors for a request that the node's protocol version does not support.
 var errOutdated = errors.New("outdated node")
 
 // outdatedError reports that a node has no change feed.
@@ -34,7 +34,7 @@ func outdatedError(node string) error {
 // does not affect the replies of the others.
 func ReadChanges(router *Router, queries []feed.Query) []feed.Reply {
 	var frames []NodeFrame
-	var indexes [][]int // by frame: the query of each cursor
+	var indexes [][]int // indexes[i][j] is the index in queries of cursor j in frame i
 	for k, q := range queries {
 		i := slices.IndexFunc(frames, func(f NodeFrame) bool { return f.node == q.Node })
 		if i < 0 {
@@ -59,7 +59,8 @@ func ReadChanges(router *Router, queries []feed.Query) []feed.Reply {
 	return replies
 }
 
-// splitEvents returns the reply to each cursor of a frame.
+// splitEvents splits a node's response to a Changes frame into one reply for each cursor (shard) in that frame. If the
+// request failed or the response does not match the cursors, every reply reports the failure.
 func splitEvents(node string, cursors []wire.Cursor, got reply) []feed.Reply {
 	var runs []wire.Run
 	var entries []shard.Entry
@@ -98,7 +99,7 @@ func splitEvents(node string, cursors []wire.Cursor, got reply) []feed.Reply {
 	return slices.Repeat([]feed.Reply{failure}, len(cursors))
 }
 
-// ReadFeedPage reads one page of a feed's copy.
+// ReadFeedPage reads one page of users for a change feed that is copying a shard.
 func ReadFeedPage(router *Router, q *feed.PageQuery) feed.Page {
 	nodes := router.Views.Load().Nodes
 	list := &wire.Message{Kind: wire.List, Shard: uint64(q.Shard), After: []byte(q.After), Limit: uint64(q.Limit)}
@@ -121,8 +122,8 @@ func ReadFeedPage(router *Router, q *feed.PageQuery) feed.Page {
 	return feed.Page{Users: users}
 }
 
-// queryEach sends all frames concurrently, and returns the response to each or its error. Unlike queryNodes, it waits
-// for the others when one fails.
+// queryEach sends all frames concurrently, and returns each frame's response or error. Unlike queryNodes, it keeps
+// waiting for the remaining frames when one fails.
 func queryEach(nodes []Node, frames []NodeFrame, timeout time.Duration) []reply {
 	results := make([]reply, len(frames))
 	arrivals := make(chan reply, len(frames))

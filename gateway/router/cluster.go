@@ -12,14 +12,15 @@ import (
 	"tandem/wire/peer"
 )
 
-// majorityTimeout is how long after start-up the gateway waits for a majority of the nodes to report one incarnation.
+// majorityTimeout is how long after start-up the gateway waits for a majority of the nodes to report the same
+// incarnation (cluster UUID).
 const majorityTimeout = time.Second
 
 // noCluster is the zero incarnation (cluster UUID). A node has it until it joins a cluster, and a gateway until it
 // chooses one.
 var noCluster [16]byte
 
-// clusterReport carries the incarnation and the roster from a node's handshake to mergeReports.
+// clusterReport carries the incarnation and the roster (list of nodes) from a node's handshake to mergeReports.
 type clusterReport struct {
 	node        string
 	incarnation [16]byte
@@ -27,9 +28,9 @@ type clusterReport struct {
 	done        chan<- struct{} // signaled once mergeReports has updated the ViewSet with this report
 }
 
-// chooseCluster returns a copy of the current set with the cluster to serve, and with the latest roster that a node of
-// that cluster has sent. reports holds each node's last handshake, by name. late says whether majorityTimeout has
-// passed.
+// chooseCluster decides which cluster to serve. It returns a copy of the current ViewSet with that cluster, and with
+// the latest roster that one of the cluster's nodes has sent. reports holds each node's last handshake, by name. late
+// says whether majorityTimeout has passed.
 func chooseCluster(router *Router, reports map[string]clusterReport, late bool) ViewSet {
 	set := *router.Views.Load()
 	set.Late = late
@@ -47,7 +48,7 @@ func chooseCluster(router *Router, reports map[string]clusterReport, late bool) 
 		chosen = uuid.MustParse(router.Config.Incarnation) // validated at start-up
 	}
 
-	if chosen != set.Cluster { // the old cluster's views and nodes say nothing about the new one
+	if chosen != set.Cluster { // start over, because the old cluster's views and nodes do not apply to the new one
 		set = ViewSet{Cluster: chosen, Late: late, Views: initialViews(router.Layout)}
 		set.Topology = shard.FoundingTopology(router.Layout, peer.FoundingRoster(router.Members).Slots)
 	}

@@ -16,7 +16,8 @@ const (
 	// SYN sooner than TCP, which waits a second before resending.
 	dialTimeout = 100 * time.Millisecond
 
-	// The pause between dials doubles from the minimum to the maximum (rule R19).
+	// The pause between dials doubles from the minimum to the maximum. Both are short, so that a node that comes back
+	// is used again within a request's deadline (rule R19).
 	minRedialPause = 5 * time.Millisecond
 	maxRedialPause = 50 * time.Millisecond
 
@@ -28,24 +29,25 @@ const (
 	// not chosen one.
 	undecidedTimeout = time.Second
 
-	// retiredLinger is how long a retired link keeps failing requests. Only a caller that loaded the view set before
-	// the link was retired can send one, and an attempt that gets no reply simply times out.
+	// retiredLinger is how long a link keeps replying to requests with an error after it was retired (see
+	// Link.retired). Only a caller with an outdated ViewSet can still send it a request. If one does so even later,
+	// that attempt simply times out.
 	retiredLinger = 5 * time.Second
 )
 
-// errRetired ends the connection of a retired link.
-var errRetired = errors.New("the node has left the cluster, or has another number")
+// errRetired ends a link's connection when the node has left the cluster or has been given another number.
+var errRetired = errors.New("the node has left the cluster, or its position in the list of nodes has changed")
 
 // downtime is the state of a link between connections.
 type downtime struct {
 	since time.Time     // when the last connection ended
 	pause time.Duration // how long to wait before the next dial
-	route peer.Route    // the route of the last dial
+	route peer.Route    // the address used for the last dial
 	err   error         // the error with which requests fail until the link is connected again
 }
 
-// runLink maintains one connection to a node until the link is retired. While disconnected, the link fails its requests
-// immediately.
+// runLink maintains one connection to a node until the link is retired, that is, until the node leaves the cluster or
+// gets another number. While disconnected, the link fails its requests immediately.
 func runLink(router *Router, link *Link) {
 	down := downtime{since: time.Now(), pause: minRedialPause}
 	var mismatch shard.Misfit // why the last handshake was rejected, if it was
@@ -58,13 +60,15 @@ func runLink(router *Router, link *Link) {
 		}
 
 		slot := slots[shard.SlotOf(slots, link.name)]
-		if !omitIncarnation { // otherwise the dial is meant for the address that has just rejected this gateway
+		if !omitIncarnation { // a dial without the incarnation (see below) must go to the same address as the last one
 			down.route = peer.RouteTo(router.Book, slot)
 		}
 		if down.err == nil {
 			down.err = disconnectedError(down.route, errors.New("still connecting"), false)
 		}
-		if slot.Status != shard.SlotJoining { // a node that has not started yet must not set off an alert
+		// Export the gauge even while it is 0. Skip a joining node, which may not have started yet and must not set off
+		// an alert.
+		if slot.Status != shard.SlotJoining {
 			router.metrics.LinksUp.WithLabelValues(link.name)
 		}
 
@@ -106,8 +110,8 @@ func runLink(router *Router, link *Link) {
 // connect dials a node on down.route, reports its incarnation and roster to mergeReports, and returns a session if the
 // node belongs to the cluster that the gateway serves. Until it returns, requests fail with down.err.
 func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (session, error) {
-	// The roster is omitted together with the incarnation. It says nothing about another cluster, and would keep that
-	// cluster's node from checking --nodes.
+	// Omit the roster (list of nodes) whenever the incarnation is omitted. The roster does not apply to another
+	// cluster, and a node that receives one does not compare the gateway's --nodes with its own nodes.
 	greeting := func() shard.Greeting {
 		g := router.greeting
 		set := router.Views.Load()
@@ -154,7 +158,8 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 	rejectUntil(link, down.err, merged, nil)
 
 	s.views = router.Views.Load()
-	if isRetired(link) { // the roster may have shown that --nodes is outdated or in another order
+	// The node's roster may have retired this link, by showing that --nodes is outdated or in another order.
+	if isRetired(link) {
 		s.conn.Close()
 		return session{}, errRetired
 	}
@@ -190,8 +195,8 @@ func discardFrames(s session, done chan<- struct{}) {
 	}
 }
 
-// recordMismatch updates the gauge of links whose handshake was rejected. previous is the reason for which the link's
-// previous dial was rejected, or "". The result is the same for the dial that returned dialErr.
+// recordMismatch updates the gauge of links whose handshake was rejected. previous is the reason why the link's
+// previous dial was rejected, or "". recordMismatch returns the reason for the latest dial, whose error is dialErr.
 func recordMismatch(router *Router, node string, previous shard.Misfit, dialErr error) shard.Misfit {
 	var mismatch peer.MisfitError
 	errors.As(dialErr, &mismatch)

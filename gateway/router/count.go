@@ -22,7 +22,7 @@ type ShardCounts struct {
 	counts []uint64 // by shard: the number of users
 	nodes  []int    // by shard: the node that reported the count
 
-	users map[uint64][]wire.Record // by shard: all the counted users, if they came with the count
+	users map[uint64][]wire.Record // by shard: the matching users, if the node sent them with the count
 }
 
 // CountAll counts the users that a filter selects by querying a cover: a set of nodes that together can serve every
@@ -30,7 +30,7 @@ type ShardCounts struct {
 // excluded and tries another cover, unless the error IsFinal.
 func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int, deadline int64) (ShardCounts, error) {
 	cause := ErrNotAttempted
-	var backfill error // the progress that a replica last reported
+	var backfill error // the latest error from a replica that is still building the index; it gives the progress
 	previous := router.Views.Load().Views
 
 	for round := 0; proc.Clock() < deadline; round++ {
@@ -63,8 +63,9 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 			continue
 		}
 
-		// The backup of a moving shard loses its lease shortly before the cutover (rule R33), so prefer the leader. If
-		// another node is down, that can take too many nodes; the backup is then asked first after all.
+		// The backup of a shard that is moving to another node stops serving shortly before the move completes (rule
+		// R33), so prefer that shard's leader. If another node is down, though, avoiding such backups can involve more
+		// than a majority of the nodes. In that case keep the original cover.
 		if avoided := withMovingBackups(set, excluded); avoided != nil {
 			preferred, err := shard.Cover(router.Layout, views, excluded.unresponsive, avoided, turn)
 			majority := len(shard.NamesOf(set.Topology.Slots))/2 + 1
@@ -101,8 +102,9 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 	return ShardCounts{}, FailureError(proc.Clock() >= deadline, cause)
 }
 
-// withMovingBackups returns a copy of excluded.rejected that also excludes the backup of each shard that has a learner,
-// unless the shard's leader has failed. It returns nil if there is no such backup.
+// withMovingBackups returns a copy of excluded.rejected that also excludes the backup of each shard that is moving to
+// another node (its learner). A backup is not excluded if the shard's leader has failed. The result is nil if no backup
+// needs to be excluded.
 func withMovingBackups(set *ViewSet, excluded Exclusions) (avoided map[[2]int]bool) {
 	for s, learner := range set.Topology.Learners {
 		v := set.Views[s]
@@ -118,7 +120,7 @@ func withMovingBackups(set *ViewSet, excluded Exclusions) (avoided map[[2]int]bo
 	return avoided
 }
 
-// countNodes returns the number of distinct nodes in a cover.
+// countNodes returns the number of distinct nodes in cover, which has a node for each shard.
 func countNodes(cover []int) int {
 	var used uint64
 	for _, node := range cover {

@@ -8,20 +8,23 @@
 // # Choosing the cluster
 //
 // Two clusters can have the same name and settings, and an address can move from one to the other. So each node reports
-// its cluster's incarnation in the handshake, and the gateway serves the incarnation of the majority. If there is no
-// majority after a second, the gateway serves the most common incarnation, unless there is a tie. The choice stands
-// until a majority reports another incarnation; the gateway then discards the old cluster's views and nodes.
-// --incarnation fixes the choice instead.
+// its cluster's incarnation (a UUID) in the handshake, and the gateway serves the incarnation of the majority. If there
+// is no majority after a second, the gateway serves the most common incarnation, unless there is a tie. The choice
+// stands until a majority reports another incarnation; the gateway then discards the old cluster's views and nodes.
+// With --incarnation, the gateway serves only that cluster.
 //
 // A node whose incarnation is not the chosen one gets no requests and its views are ignored. The gateway keeps
 // redialing it, and both sides report the mismatch.
 //
 // # Following the nodes
 //
-// The gateway numbers the nodes in the order of --nodes until a node of the served cluster sends a roster, in a welcome
-// or a cluster frame. From then on the highest revision wins, the roster's nodes are the ones that vote, and --nodes
-// only supplies addresses. Each occupied slot has its own links. They are retired when the slot is emptied or gets
-// another name, so a request for a node number never reaches a node that has another number.
+// Views refer to nodes by number. At first, the gateway numbers the nodes in the order of --nodes. A node of the served
+// cluster can then send a roster, the cluster's own numbered list of nodes, in its handshake or in a wire.Cluster
+// frame. From then on the gateway uses the roster with the highest revision, also to decide what a majority is, and
+// --nodes only supplies addresses.
+//
+// Each node number (slot) that is in use has its own links. They are stopped (retired) when the node leaves or another
+// node takes its number, so a request for a node number never reaches the wrong node.
 //
 // A shard can move to another pair of nodes while a request waits. Attempts are therefore counted by node, and each
 // retry goes to a replica of the current view.

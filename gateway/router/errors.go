@@ -35,7 +35,7 @@ var (
 // UnreachableText describes a node that has had no connection for longer than unreachableAfter.
 var UnreachableText = fmt.Sprintf("has been unreachable for more than %v", unreachableAfter)
 
-// notMemberText describes a node whose slot is empty, or has passed to another node.
+// notMemberText describes a node whose number (slot) is now unused or belongs to another node.
 const notMemberText = "is not one of the cluster's nodes"
 
 // classified is an error that also matches its classes in errors.Is. The classes are left out of the error's text,

@@ -94,7 +94,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// serveOnce is one iteration of runLink, over a pipe and for a cluster that is already chosen.
+// serveOnce does what one iteration of runLink does, but over a pipe and for a cluster that is already chosen.
 func (r *virtualRig) serveOnce(node int, link *Link, down downtime) downtime {
 	var s session
 	dialed := make(chan error, 1)
@@ -153,8 +153,8 @@ func dialPipe(n *fake.Node) (session, error) {
 	return s, nil
 }
 
-// mergeVirtual replaces mergeReports until over is closed. The channel of reports is never closed, because readLink may
-// outlive serveLink and still be about to send.
+// mergeVirtual stands in for mergeReports until the channel over is closed. The channel of reports is never closed,
+// because readLink may outlive serveLink and still be about to send.
 func (r *virtualRig) mergeVirtual(over <-chan struct{}) {
 	for {
 		var report viewReport

@@ -8,7 +8,8 @@ import (
 	"tandem/wire"
 )
 
-// The classes of errors that end a filtered count or list at once, because every replica would respond alike.
+// The classes of errors that end a filtered count or list immediately, because every replica would return the same
+// error.
 var (
 	// ErrNoIndex means that the cluster lacks the index that a filter needs.
 	ErrNoIndex = errors.New("no index")
@@ -20,8 +21,8 @@ var (
 // errBackfilling is the class of errors from a replica that is still building a filter's index.
 var errBackfilling = errors.New("backfilling")
 
-// rejectionClasses has the classes of the errors with which a node can reject a count or a list. A backfill is
-// persistent, since it takes far longer than a request may.
+// rejectionClasses maps the error codes with which a node can reject a count or a list to their error classes. Building
+// an index (a backfill) counts as a persistent failure, since it takes far longer than a request's deadline.
 var rejectionClasses = map[wire.Code][]error{
 	wire.Stuck:       {errPersistent},
 	wire.NoIndex:     {ErrNoIndex},
@@ -29,19 +30,21 @@ var rejectionClasses = map[wire.Code][]error{
 	wire.TooMany:     {ErrTooMany},
 }
 
-// maxLookupUsers is the most matches that a lookup may have to be as cheap as reading a few users by id.
+// maxLookupUsers is the number of matches up to which a lookup by email is about as cheap as a few reads by id.
 const maxLookupUsers = 8
 
-// IsLookup reports whether a filter has an email, and so usually selects at most one user.
+// IsLookup reports whether a filter is a lookup by email, which usually selects at most one user.
 func IsLookup(f shard.Filter) bool { return f.Fields&shard.HasEmail != 0 }
 
 // IsSmallLookup reports whether the counts are those of a lookup with few matches.
 func IsSmallLookup(c ShardCounts) bool { return IsLookup(c.filter) && c.Total <= maxLookupUsers }
 
-// IsFinal reports whether no other replica would serve a count or a list that failed with err.
+// IsFinal reports whether err, from a count or a list, is an error that every replica would return, so that a retry is
+// pointless.
 func IsFinal(err error) bool { return errors.Is(err, ErrNoIndex) || errors.Is(err, ErrTooMany) }
 
-// newQuery returns a message of the kind plain, or of the kind filtered if there is a filter.
+// newQuery returns the message for a count or a list. Its kind is the argument plain if f is empty, and the argument
+// filtered otherwise.
 func newQuery(plain, filtered wire.Kind, f shard.Filter) *wire.Message {
 	if f.Fields == 0 {
 		return &wire.Message{Kind: plain}
@@ -49,8 +52,8 @@ func newQuery(plain, filtered wire.Kind, f shard.Filter) *wire.Message {
 	return &wire.Message{Kind: filtered, Fields: f.Fields, Record: wire.Record{Email: f.Email, Group: f.Group}}
 }
 
-// withoutIndexesError reports that a node's protocol version has no indexes. No index can exist while such a node is a
-// member.
+// withoutIndexesError reports that a node's protocol version has no indexes. The error matches ErrNoIndex, because no
+// index can be created while such a node is in the cluster.
 func withoutIndexesError(node string) error {
 	return classified{fmt.Errorf("%s runs a release without indexes, so the nodes must be upgraded first", node),
 		[]error{ErrNoIndex}}

@@ -1,15 +1,18 @@
 package router
 
 // A link measures how long its node has been silent by counting the heartbeat ticks that it has processed. Unlike
-// elapsed time, that count does not grow while the gateway is paused. With the default settings, the link closes a
-// silent connection 80 to 100 ms after a response was due. Waiting for TCP's first retransmission, at 200 ms, would use
-// up the request's deadline (rule R19).
+// elapsed time, that count does not grow while the gateway is paused.
+//
+// With the default settings, the link closes a silent connection 80 to 100 ms after a response was due, and dials
+// again. Waiting for TCP to retransmit a lost packet, after 200 ms, would use up the request's deadline (rule R19).
 const (
-	silenceTicks = 4 // ticks per Config.Silence: quietTicks + pongTicks, less 1 as the first tick may be partial
+	// silenceTicks is the number of ticks in Config.Silence (--node-timeout). It is quietTicks + pongTicks - 1, because
+	// the first tick can come almost immediately.
+	silenceTicks = 4
 
 	pingTicks  = 10 // ticks between pings, even when idle; the pongs report the node's clock
-	quietTicks = 2  // ticks without a frame after which the link pings, if a request is pending
-	pongTicks  = 3  // ticks without a frame after a ping, after which the link closes the connection
+	quietTicks = 2  // while a request is pending, the link pings after this many ticks without a frame
+	pongTicks  = 3  // the link closes the connection if no frame arrives for this many ticks after a ping
 
 	maxSkippedTicks = 3 // the most consecutive ticks that are ignored for having been processed late
 )

@@ -19,7 +19,7 @@ type ViewChange struct {
 	Shard  int
 	Change shard.ViewChange
 
-	// The nodes of the new view. They are kept by name, because a number can pass to another node.
+	// The nodes of the new view. They are kept by name, because a node's number can be reassigned to another node.
 	Leader, Backup string
 }
 

@@ -89,8 +89,8 @@ func nudge(links []*Link) {
 	}
 }
 
-// NodeStates returns the state of the connections to each node of a set, for every possible node number. A node is up
-// if any of its links is.
+// NodeStates returns the state of the connections to each node in set, indexed by node number, including unused
+// numbers. A node is up if any of its links is.
 func NodeStates(router *Router, set *ViewSet) []api.NodeHealth {
 	nodes := make([]api.NodeHealth, len(set.Nodes))
 	for i, node := range set.Nodes {
@@ -99,7 +99,7 @@ func NodeStates(router *Router, set *ViewSet) []api.NodeHealth {
 		}
 
 		for _, link := range node.Links {
-			state := api.NodeHealth{Reason: "its connection is busy"}
+			state := api.NodeHealth{Reason: "state unknown: the gateway's connection to this node is too busy to report it"}
 			response := make(chan api.NodeHealth, 1)
 			select {
 			case link.State <- response:

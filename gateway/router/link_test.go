@@ -251,7 +251,7 @@ func TestNudgeSendsPing(t *testing.T) {
 func TestNudgeEndsRedialPause(t *testing.T) {
 	link, over := testLink(), make(chan struct{})
 	link.Nudge <- struct{}{}
-	rejectUntil(link, errNotSent, over, link.Nudge) // hangs on failure
+	rejectUntil(link, errNotSent, over, link.Nudge) // if the nudge is ignored, this call hangs
 }
 
 // loneRouter returns a router that knows only db-0, at address, and has a single link to it. The caller starts runLink.
@@ -312,7 +312,7 @@ func TestNewLinkIsNotUnreachable(t *testing.T) {
 	}
 }
 
-// A list response ends once it exceeds the requested limit, even if the node announces more.
+// A list response ends once it exceeds the requested limit, even if the node announces more frames.
 func TestEndlessListResponseIsCutOff(t *testing.T) {
 	ask := &wire.Message{Kind: wire.List, Shard: 3, Limit: 4}
 	r := request{message: ask}

@@ -86,7 +86,8 @@ func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, d
 	return users, total, -1, nil
 }
 
-// pagesFromCounts returns the responses to as many frames as the users that came with the counts can provide.
+// pagesFromCounts builds the responses to a page's frames from the users that the nodes sent along with their counts,
+// which saves a second request. It stops at the first frame that those users cannot satisfy.
 func pagesFromCounts(frames []NodeFrame, c ShardCounts) (pages []*wire.Message) {
 	for _, f := range frames {
 		m := f.message

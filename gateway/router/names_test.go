@@ -16,10 +16,10 @@ import (
 	"tandem/wire/peer"
 )
 
-// A link waits for a lookup that takes longer than a dial, reuses the last address while DNS is down, and follows a node
-// to its new address.
+// A link waits for a DNS lookup that takes longer than a dial, reuses the last address while DNS is down, and follows a
+// node to its new address.
 func TestLinkResolvesNodeName(t *testing.T) {
-	answers := make(chan []netip.Addr) // nil makes the lookup fail
+	answers := make(chan []netip.Addr) // the result of each DNS lookup; nil makes it fail
 	lookup := func(ctx context.Context, _ string) ([]netip.Addr, error) {
 		select {
 		case found := <-answers:
@@ -39,7 +39,7 @@ func TestLinkResolvesNodeName(t *testing.T) {
 	router.Book = peer.OpenBook(router.Members, lookup)
 	go runLink(router, link)
 	end := time.Now().Add(fake.Patience)
-	for again := 0; again < 3; { // several dials during one lookup
+	for again := 0; again < 3; { // make the link dial three times while the lookup is still pending
 		if time.Now().After(end) {
 			t.Fatal("the state does not mention the pending lookup")
 		}

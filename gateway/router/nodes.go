@@ -15,10 +15,10 @@ import (
 // errInvalidRoster marks a list of nodes that no cluster can have.
 var errInvalidRoster = errors.New("invalid list of nodes")
 
-// Node holds the connections to the node that has a certain number.
+// Node holds the name of a node and the connections to it. ViewSet.Nodes has one for each node number (slot).
 type Node struct {
-	Name  string  // for an empty slot, a placeholder that gives the number
-	Links []*Link // nil for an empty slot
+	Name  string  // for an unused number, a placeholder such as "node 3"
+	Links []*Link // nil for an unused number
 }
 
 // IsStandby reports whether a node is joining or leaving, and is neither the leader nor the backup of any shard. No
@@ -30,8 +30,8 @@ func IsStandby(set *ViewSet, node int) bool {
 	return !hasRole && (status == shard.SlotJoining || status == shard.SlotLeaving)
 }
 
-// checkRoster returns an error unless a roster that a node has sent is empty, or lists enough nodes with distinct
-// names.
+// checkRoster validates the roster (list of nodes) that a node has sent. A valid roster is either empty, or has at
+// least shard.MinNodes nodes with distinct names.
 func checkRoster(roster shard.Roster) error {
 	if roster.Revision == 0 {
 		return nil
@@ -56,17 +56,18 @@ func checkRoster(roster shard.Roster) error {
 	return nil
 }
 
-// isNewTopology reports whether a cluster frame from the served cluster says more than the set does. A frame adds the
-// placement of the shards to a roster of the same revision.
+// isNewTopology reports whether a wire.Cluster frame is from the served cluster and has a newer topology than set. The
+// same revision counts as newer if set has only its roster, from a handshake, because the frame adds the placement of
+// the shards.
 func isNewTopology(set *ViewSet, incarnation [16]byte, frame *wire.Message) bool {
 	known := set.Topology.Revision
 	return incarnation == set.Cluster && incarnation != noCluster &&
 		(frame.Revision > known || frame.Revision == known && set.rosterOnly)
 }
 
-// publishNodes publishes a set whose topology may have changed, after filling in its Nodes. It retires the links of
-// each slot that has lost its node, and starts links for each slot that has a new one. running counts, by node name,
-// the links that have been started and have not ended.
+// publishNodes fills in set.Nodes from the set's topology, which may have changed, and publishes the set. It stops
+// (retires) the links of each node number that has lost its node, and starts links for each number that has a new one.
+// running counts, by node name, the links that have been started and have not ended.
 func publishNodes(router *Router, set ViewSet, running map[string]int) {
 	old := router.Views.Load()
 	tick := max(router.Config.Silence/silenceTicks, time.Millisecond)
@@ -97,7 +98,7 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 		retired = append(retired, before.Links...)
 	}
 
-	// A connected link looks at its retired channel when the set changes, so close that channel first.
+	// A connected link checks its retired channel when old.Changed is closed, so close the retired channels first.
 	for _, link := range retired {
 		close(link.retired)
 	}
@@ -111,8 +112,8 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 	}
 }
 
-// countEndedLink records that a retired link has stopped, and removes its node's metrics if it was the last one. The
-// node may have new links already, under another number.
+// countEndedLink records that a retired link has stopped. It removes the node's metrics only when no link to the node
+// remains, because the node may already have new links under another number.
 func countEndedLink(router *Router, running map[string]int, name string) {
 	running[name]--
 	if running[name] == 0 {

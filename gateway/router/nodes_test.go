@@ -70,7 +70,8 @@ func TestRetryFollowsTheCurrentPair(t *testing.T) {
 	}
 }
 
-// The rejection by a shard's new leader does not count while the attempt at a former replica may still run (rule R20).
+// After a shard has moved, its new leader's rejection of a write is not final while an earlier attempt at a former
+// replica may still execute the write (rule R20).
 func TestRejectionAfterAMoveAwaitsTheEarlierAttempt(t *testing.T) {
 	set := resizedSet()
 	former, current := testLink(), testLink()

@@ -40,15 +40,15 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 		{at(minute+2*ms, 1, outageLost, "ping timed out", minute), false}, // the other connection
 		{at(minute+7*ms, 1, outageLost, "connection refused", 0), false},
 		{at(2*minute, 1, outageLost, "no response", 0), false},
-		{at(3*minute, 1, outageLost, "the connection broke", 900*ms), false}, // it closes right after the handshake
-		{at(4*minute, 1, outageLost, "the connection broke", minute), true},  // it was back, and is lost again
+		{at(3*minute, 1, outageLost, "the connection broke", 900*ms), false}, // closed soon after the handshake
+		{at(4*minute, 1, outageLost, "the connection broke", minute), true},  // db-1 recovered, and is lost again
 
 		{at(4*minute+ms, 2, outageLost, "the connection broke", minute), true}, // another node
-		{at(4*minute+2*ms, 2, ring, "another order", 0), false},                // returns with other settings; logged later
+		{at(4*minute+2*ms, 2, ring, "another order", 0), false},                // misconfigured; too soon to log
 		{at(4*minute+1002*ms, 2, ring, "another order", 0), true},
 		{at(4*minute+9*time.Second, 2, ring, "another order", 0), false},
-		{at(4*minute+12*time.Second, 2, ring, "another order", 0), true},            // repeated, because it needs an operator
-		{at(4*minute+14*time.Second, 2, outageLost, "connection refused", 0), true}, // it is stopped
+		{at(4*minute+12*time.Second, 2, ring, "another order", 0), true},            // repeated until fixed
+		{at(4*minute+14*time.Second, 2, outageLost, "connection refused", 0), true}, // db-2 is stopped
 		{at(4*minute+40*time.Second, 2, outageUndecided, "no cluster yet", 0), true},
 		{at(5*minute, 2, outageUndecided, "no cluster yet", 0), false},
 	}

@@ -28,7 +28,7 @@ type outgoing struct {
 // valid until the next call.
 func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message {
 	out.lastID++
-	r.written = max(now, r.attempt.sent) // the caller may have read the clock before the request was queued
+	r.written = max(now, r.attempt.sent) // now may have been read before this request was queued
 	out.pending[out.lastID] = *r
 
 	m := out.scratch

@@ -21,8 +21,9 @@ import (
 // them immediately.
 func TestRequestsAreHeldWhileTheGatewayIsBusy(t *testing.T) {
 	for _, c := range []struct {
-		active         int
-		responds, want time.Duration // when the first request gets its response, and the second is sent
+		active int
+		// responds is when the first request gets its response; want is when the second is sent
+		responds, want time.Duration
 	}{{holdMinInFlight - 1, 2 * maxHold, 0}, {holdMinInFlight, maxHold / 2, maxHold / 2}, {holdMinInFlight, 2 * maxHold, maxHold}} {
 		synctest.Test(t, func(t *testing.T) {
 			ours, theirs := net.Pipe()
@@ -42,7 +43,7 @@ func TestRequestsAreHeldWhileTheGatewayIsBusy(t *testing.T) {
 	}
 }
 
-// A client connection reuses its wave, but must not receive the response to an attempt of its previous request.
+// A client connection reuses its Wave for the next request, which must not receive a late response to the previous one.
 func TestLateResponseDoesNotReachNextRequest(t *testing.T) {
 	link := testLink()
 	var last *Wave

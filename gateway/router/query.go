@@ -13,8 +13,10 @@ import (
 type NodeFrame struct {
 	node    int
 	message *wire.Message
-	roles   [2]int // the leader and backup that all the frame's shards share; set only for nodes in Exclusions.split
-	small   bool   // part of a lookup whose response is small
+	// roles is the leader and backup that all the frame's shards have in common. It is set only for a node in
+	// Exclusions.split.
+	roles [2]int
+	small bool // the frame belongs to a lookup by email, and its response is small
 }
 
 // queryNodes sends all frames concurrently and returns their responses in order. On an error, failed is the index of
@@ -35,7 +37,8 @@ func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
 			continue
 		}
 
-		// Counts and pages keep to the last link, where they delay no single request. A lookup must not wait for them.
+		// Counts and pages use the last link, so that they do not delay gets and writes, whose first attempts use the
+		// first link. A small lookup uses the first link too, so that it does not wait behind pages.
 		link := links[len(links)-1]
 		if f.small {
 			link = links[0]

@@ -57,7 +57,8 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 				// Replace the node's clock reading by its offset from the gateway's clock. Network delay can only make
 				// the offset too small, so a deadline converted to the node's clock errs on the early side (rule R18).
 				m.Clock -= proc.Clock()
-			case wire.Views, wire.Cluster: // both use one channel, so that views never overtake their topology
+			// one channel for both, so that views never overtake the topology they refer to
+			case wire.Views, wire.Cluster:
 				report := viewReport{node: link.name, incarnation: s.incarnation, views: m.Views}
 				if m.Kind == wire.Cluster {
 					report.topology = m
@@ -92,7 +93,7 @@ func readError(err error) error {
 	return fmt.Errorf("connection lost: %v", err)
 }
 
-// wakeReader makes the wakeableReader of a connection check the socket now.
+// wakeReader makes a connection's wakeableReader check the socket now, by letting its read deadline expire.
 func wakeReader(conn net.Conn) { _ = conn.SetReadDeadline(time.Unix(1, 0)) }
 
 // wakeableReader reads a connection through its buffer, and retries whenever wakeReader interrupts it.

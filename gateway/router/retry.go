@@ -63,10 +63,10 @@ var notExecuted = map[failure]bool{
 var persistent = map[failure]bool{stuck: true, unreachable: true}
 
 const (
-	pauseStep        = 5 * time.Millisecond  // the pause before a retry grows by this per retryState.fastFailures
-	maxPause         = 15 * time.Millisecond // the limit on pauseStep times retryState.fastFailures
+	pauseStep        = 5 * time.Millisecond  // each failure in retryState.fastFailures lengthens the pause by this
+	maxPause         = 15 * time.Millisecond // the limit to which pauseStep can lengthen the pause
 	unavailablePause = 10 * time.Millisecond // the minimum pause after a node responds that it cannot serve a shard
-	readyPause       = 2 * time.Millisecond  // replaces unavailablePause at a new leader, and grows by this each time
+	readyPause       = 2 * time.Millisecond  // the step by which the pause grows while a new leader is not ready yet
 	busyBackoff      = 30 * time.Millisecond // added to the pause if the node is busy and the retry budget is used up
 )
 
@@ -81,7 +81,7 @@ type retryState struct {
 
 	last         failure // why the previous attempt failed
 	fastFailures int     // the number of attempts that failed with unsent, broken or notLeader
-	notReady     int     // how often the leader of view, which has no backup in sync, was unavailable
+	notReady     int     // how often the leader responded "unavailable" in this view, with its backup out of sync
 	persistent   int     // the number of consecutive persistent failures; 2 means that both replicas had one
 }
 
@@ -91,8 +91,9 @@ type retryState struct {
 // After a failure, attempts usually alternate between the two replicas, because the gateway cannot tell whether only
 // its connection to the leader failed, or the leader is dead and the backup is about to take over.
 func planRetry(retry retryState, view shard.View, failed failure, now int64) retryState {
-	// Epochs do not order the views if the operation began with a guess (see mergeViews), or in another cluster. A node
-	// without a replica of the shard is a sign of that.
+	// A view normally counts as newer if its epoch is higher. Epochs cannot be compared, though, if the operation began
+	// with a guessed view (see mergeViews) or in another cluster. So also accept a different view if it has the same
+	// epoch, or if the node that was tried has no replica of the shard.
 	replaced := view != retry.view && (view.Epoch == retry.view.Epoch || failed == notHere)
 	newer := view.Epoch > retry.view.Epoch || replaced
 	moved := newer && view.Leader != retry.node
@@ -120,8 +121,9 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 		retry.persistent = 0
 	}
 
-	// Only the leader can serve, and after a takeover it is about to: it just waits for its witness. Trying the failed
-	// replica in between would use up what the takeover has left of the deadline.
+	// With the backup out of sync, only the leader can serve. If the leader is unavailable, it has probably just taken
+	// over and is waiting for its witness, so retry it soon. Trying the failed replica in between would waste the
+	// little time that remains of the deadline.
 	if failed == unavailable && !moved && !retry.view.InSync && retry.node == retry.view.Leader {
 		retry.notReady++
 		retry.waiting = false

@@ -52,7 +52,8 @@ func serveLink(router *Router, link *Link, s session) error {
 
 		select {
 		case r := <-unlessHeld(link.requests, &out):
-			// Encode all queued requests, so that one socket write carries them all.
+			// Let other goroutines queue their requests first, and then encode all queued requests, so that one socket
+			// write carries them all.
 			proc.LetOthersGo(link.requests)
 			holdIfBusy(&out, admission.Snapshot(router.gate).InFlight)
 			now := proc.Clock()
@@ -84,7 +85,7 @@ func serveLink(router *Router, link *Link, s session) error {
 		case response := <-link.State:
 			response <- api.NodeHealth{Up: true, FailingChecks: s.failingChecks}
 
-		case <-s.views.Changed: // the end of the loop checks whether the node is still wanted
+		case <-s.views.Changed: // the checks after this select handle a new ViewSet
 
 		case <-link.Nudge:
 			ping = beat.awaiting == 0
@@ -114,8 +115,8 @@ func serveLink(router *Router, link *Link, s session) error {
 			wakeDue = time.After(wakeInterval)
 		}
 
-		// Before every socket write, check that the gateway still serves this node's cluster, and that the node
-		// still has its number.
+		// Before every socket write, check that the gateway still serves this node's cluster, and that the node has
+		// neither left nor been given another number.
 		s.views = router.Views.Load()
 		if err == nil && s.views.Cluster != s.incarnation {
 			err = errors.New("the gateway switched to another cluster")

@@ -15,8 +15,8 @@ type Timing struct {
 	Attempts  int
 	Responded bool
 	Node      string  // the node that responded, if any
-	Peer      string  // the node with the other replica of the shard; "" if Node has lost its own since
-	LastError error   // why earlier attempts failed; ErrNotAttempted if none did
+	Peer      string  // the node with the shard's other replica; "" if the shard has since moved off Node
+	LastError error   // why earlier attempts failed; ErrNotAttempted if no attempt failed
 	Phases    []Phase // in order
 }
 

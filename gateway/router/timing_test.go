@@ -17,7 +17,7 @@ func TestResponseToEarlierAttemptDropsLaterPhases(t *testing.T) {
 	}}
 
 	got := finishTiming(&Router{metrics: metrics.New()}, &ViewSet{Nodes: make([]Node, 1)}, op).Phases
-	got[len(got)-1].Duration = 0 // the remainder
+	got[len(got)-1].Duration = 0 // ignore the last phase, which takes whatever time remains
 	want := []Phase{{"silence", 50}, {PhaseGateway, 10}, {"queue", 0}, {"read", 0}, {"backup", 0}, {"disk", 1000},
 		{phaseLink, 0}}
 	if !reflect.DeepEqual(got, want) {

@@ -20,15 +20,16 @@ var errInvalidViews = errors.New("invalid views")
 // ViewSet is an immutable snapshot of what the gateway knows about the cluster that it serves.
 type ViewSet struct {
 	Views   []shard.View // by shard
-	Heard   bool         // a node has reported views; until then, Views are those of a new cluster
+	Heard   bool         // whether a node has reported views; until then, Views are those of a new cluster
 	History []ViewChange // the view changes since the first report, oldest first
 
-	// Topology is always filled in. It follows from --nodes until a node reports a higher revision.
+	// Topology lists the nodes and the placement of the shards. It is derived from --nodes until a node reports a
+	// higher revision, so it is never empty.
 	Topology   shard.Topology
-	rosterOnly bool // a handshake has replaced Topology.Roster, and the rest of that revision has not arrived yet
+	rosterOnly bool // Topology.Roster came from a handshake, and the rest of that revision has not arrived
 
-	// Nodes has an element for every possible node number. Views can name an empty slot for a moment, because a node
-	// sends its topology before its views.
+	// Nodes has an element for every possible node number. For a moment, Views can still name a number that is no
+	// longer in use, because a node sends its topology before its views.
 	Nodes []Node
 
 	Cluster  [16]byte // the incarnation (UUID) of the served cluster; zero until one is chosen
@@ -38,12 +39,12 @@ type ViewSet struct {
 	Changed chan struct{} // closed when a set with different Views, Topology, Cluster or Reported has been published
 }
 
-// viewReport passes a node's views, or its cluster frame, from its link to mergeReports.
+// viewReport passes the views or the topology that a node has sent from its link to mergeReports.
 type viewReport struct {
 	node        string
 	incarnation [16]byte
 	views       []wire.View
-	topology    *wire.Message // a cluster frame; nil in a report of views
+	topology    *wire.Message // a wire.Cluster frame; nil in a report of views
 }
 
 // NewViews returns a value for Router.Views that starts with the given set.
@@ -78,8 +79,8 @@ func initialViews(l shard.Layout) []shard.View {
 	return views
 }
 
-// mergeReports merges the incarnations, topologies and views that nodes report into the view set, forever. It takes
-// over running from the first call of publishNodes.
+// mergeReports is the loop that merges the incarnations, topologies and views that nodes report into the ViewSet. It
+// takes ownership of the map running, which Start has passed to the first call of publishNodes.
 func mergeReports(router *Router, running map[string]int) {
 	handshakes := map[string]clusterReport{}
 	majorityTimer := time.NewTimer(majorityTimeout)
@@ -143,7 +144,8 @@ func mergeReports(router *Router, running map[string]int) {
 			logDue = nil
 		}
 
-		// A node that has left has no vote, and neither has a later node of the same name until it responds.
+		// Forget the handshakes of nodes that have left. They must not count in chooseCluster, not even for a later
+		// node of the same name.
 		topology := &router.Views.Load().Topology
 		maps.DeleteFunc(handshakes, func(name string, _ clusterReport) bool {
 			return shard.SlotOf(topology.Slots, name) == shard.NoNode
@@ -152,9 +154,11 @@ func mergeReports(router *Router, running map[string]int) {
 	}
 }
 
-// updateViews publishes those views of a report that are newer than the known ones, and makes the links to their
-// leaders and backups ping or dial immediately (rule R19). It returns the entries that it added to the history. Reports
-// from other clusters are ignored.
+// updateViews publishes the reported views that are newer than the known ones, and returns the entries that it added to
+// the history. Reports from other clusters are ignored.
+//
+// It also makes the links to the leaders and backups of the new views ping or dial immediately, so that retries find a
+// working connection (rule R19).
 func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 	old := router.Views.Load()
 	if report.incarnation != old.Cluster || report.incarnation == noCluster {
@@ -206,8 +210,9 @@ func mergeViews(l shard.Layout, set *ViewSet, reported []wire.View) (views []sha
 		return old, nil, fmt.Errorf("%w: expected %d shards, found %d", errInvalidViews, l.Shards, len(reported))
 	}
 
-	// Once the nodes have changed, --nodes need not list the founders. The views derived from it are then mere guesses,
-	// which the first report replaces even if the epochs are equal.
+	// Once nodes have been added or removed, --nodes need not list the cluster's original nodes. The initial views,
+	// which are derived from --nodes, are then only guesses, so the first report replaces them even if the epochs are
+	// equal.
 	resized := set.Topology.Revision > 0
 	guessed := resized && !set.Heard
 	slots := set.Topology.Slots
@@ -222,7 +227,7 @@ func mergeViews(l shard.Layout, set *ViewSet, reported []wire.View) (views []sha
 				errInvalidViews, s, first, second, v.Leader, v.Backup)
 		}
 		if v.Epoch <= old[s].Epoch && !guessed {
-			continue // an old view may name a node that has left since
+			continue // skip before validating, because an old view may name a node that has since left
 		}
 
 		leader, backup := shard.SlotAt(slots, int(v.Leader)), shard.SlotAt(slots, int(v.Backup))

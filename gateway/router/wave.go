@@ -29,7 +29,7 @@ type Operation struct {
 
 // nodeTally counts an operation's attempts at one node.
 type nodeTally struct {
-	sent    uint8 // only chooses the next link, so it may wrap around
+	sent    uint8 // used only to rotate among the node's links, so it may wrap around
 	pending uint8
 }
 
@@ -37,7 +37,7 @@ type nodeTally struct {
 type progress struct {
 	sent    int                       // number of attempts
 	pending int                       // number of attempts without a reply
-	byNode  [shard.MaxNodes]nodeTally // the shard may move to any node while the operation runs
+	byNode  [shard.MaxNodes]nodeTally // covers all nodes, because the shard may move while the operation runs
 
 	retry     retryState
 	open      []attempt // attempts that a node may have started, or may still start
@@ -60,8 +60,8 @@ type Outcome struct {
 	Timing *Timing // nil unless the operation was slow, failed or is traced
 }
 
-// NextWave returns a wave of n operations for the caller to fill in. It reuses the wave last, which may be nil, if last
-// is large enough and nothing else refers to it.
+// NextWave returns a wave of n operations for the caller to fill in. last is the caller's previous wave, or nil. It is
+// reused if it is large enough and nothing else refers to it.
 func NextWave(last *Wave, n int) *Wave {
 	if last != nil && !last.shared && n <= cap(last.Operations) {
 		last.Operations = last.Operations[:n]
@@ -75,8 +75,8 @@ func NextWave(last *Wave, n int) *Wave {
 	}
 }
 
-// Do runs the operations of a wave and returns them with their outcomes. The deadline is Config.Deadline after the time
-// began; if the deadline has already passed, nothing is sent.
+// Do runs the operations of a wave and returns them with their outcomes. The deadline is began + Config.Deadline; if it
+// has already passed, nothing is sent.
 //
 // Each operation goes to the leader of its shard first. After a broken connection, a timeout or a temporary rejection,
 // it is sent again with the same request id, to the replica that planRetry chooses. A late response to an earlier

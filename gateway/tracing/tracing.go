@@ -42,7 +42,7 @@ func Open(build string, log *slog.Logger) (*Tracer, error) {
 	newTracer := func(service, instance string) trace.Tracer {
 		identity := resource.NewSchemaless(attribute.String("service.name", service),
 			attribute.String("service.version", build), attribute.String("service.instance.id", instance))
-		if service == "tandem-gateway" { // OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES do not describe the nodes
+		if service == "tandem-gateway" { // the OTEL_* variables that name a service apply only to the gateway
 			identity, _ = resource.Merge(identity, resource.Environment())
 		}
 		return sdk.NewTracerProvider(sdk.WithSpanProcessor(batches), sdk.WithResource(identity)).Tracer("tandem")
@@ -127,8 +127,8 @@ func Run(t *Tracer) {
 }
 
 // traceAttempt creates the spans of the attempt that got a response. phases holds the phases that the node reported,
-// followed by the network time. Half of the network time is placed before the node's phases. A request that a backup
-// relayed to its leader is attributed to the backup.
+// followed by the network time. Half of the network time is placed before the node's phases. If a backup relayed the
+// request to its leader, the spans are attributed to the backup.
 func traceAttempt(ctx context.Context, t *Tracer, nodes map[string]trace.Tracer, timing *router.Timing,
 	phases []router.Phase, sent time.Time) {
 	node := timing.Node
