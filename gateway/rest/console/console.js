@@ -3,7 +3,7 @@
 
 const $ = id => document.getElementById(id);
 
-// urlOf resolves a path. fetch would use the page's own URL, and reject it if it contains credentials.
+// urlOf resolves a path against the page's URL without its credentials, because fetch rejects a URL that contains any.
 const urlOf = path => new URL(path, location.origin + location.pathname).href;
 
 // make creates an HTML element.
@@ -48,7 +48,9 @@ const millis = seconds => seconds === 0 ? '–' : seconds < 0.01 ? `${(seconds *
   : `${Math.round(seconds * 1000)} ms`;
 const unavailable = s => !s.served && !s.moving; // ignore the brief gap while leadership moves
 const witnessed = s => Boolean(s.witness) && !s.noTakeover;
-const hueOf = i => 150 + (0.43 + i * 0.618) % 1 * 180; // distinct from its neighbours, and never an alarm colour
+
+// hueOf returns the hue of node i. It differs from those of the node's neighbours, and from the colours of alarms.
+const hueOf = i => 150 + (0.43 + i * 0.618) % 1 * 180;
 
 // ---- cluster status ----------------------------------------------------------------------------------------------
 
@@ -92,8 +94,8 @@ const at = (angle, r = radius) => [r * Math.sin(angle), -r * Math.cos(angle)];
 const innerRadius = 68;
 const holds = (s, ...names) => names.includes(s.leader) && names.includes(s.backup);
 
-// ringOrder returns the names of all nodes in the order in which they are drawn. A leaving node is no longer in the ring.
-// It goes where the most of its shards are between neighbours, and stays there while they move away.
+// ringOrder returns the names of all nodes in the order in which they are drawn. A leaving node is missing from o.ring,
+// so it is drawn between the two nodes with which it shares the most shards. It stays there while its shards move away.
 let drawnOrder = [];
 const ringOrder = o => {
   const names = o.nodes.map(n => n.name), order = (o.ring ?? names).filter(name => names.includes(name));
@@ -254,20 +256,21 @@ const showLost = text => {
 // ---- the status stream -------------------------------------------------------------------------------------------
 
 // A browser opens at most six HTTP/1 connections to a host, so all tabs share one stream. The tab that connected last
-// owns it, and passes its news on. Any tab connects when it comes into view, or when news is overdue.
+// owns the stream, and broadcasts each event ("news") to the other tabs. A tab takes over the stream when it becomes
+// visible, or when no news has arrived for too long.
 
 const tabs = new BroadcastChannel(urlOf('status/events'));
 const retryMillis = 1000, silenceMillis = 10000;
 const notResponding = 'The gateway is not responding; reconnecting';
-let stream = null, overdue = 0; // this tab's stream, if it has one; the timer that connects
+let stream = null, overdue = 0; // this tab's stream, if it owns one; the timer that reconnects if no news arrives
 
-// receive handles news of the stream: an overview, or that it was lost, rejected or left by its owner. News without any
-// of these means that a tab is connecting.
+// receive handles news from the tab that owns the stream. The news is a new overview, or says that the connection was
+// lost, the token was rejected, or the owner has left. News with none of these means that a tab is connecting.
 const receive = ({overview, lost, rejected, left}) => {
   clearTimeout(overdue);
   if (rejected) return showLost('The gateway rejected the token; reload the page');
 
-  // The random part lets one tab go first, whose news then stops the others.
+  // The random delay makes one tab reconnect first. Its news then resets the timers of the other tabs.
   overdue = setTimeout(() => {
     if (!left) showLost(notResponding);
     connect();
@@ -283,7 +286,8 @@ const disconnect = () => {
   stream = null;
 };
 
-// overviews yields the events of a response. EventSource would not tell a proxy's 502 from a rejected token.
+// overviews yields the server-sent events of a response. The console does not use EventSource, which cannot distinguish
+// a proxy's 502 from a rejected token.
 async function* overviews(response) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   for (let rest = '', chunk; !(chunk = await reader.read()).done;) {
@@ -337,7 +341,7 @@ connect();
 
 const pageSize = 10;
 let offset = 0, total = 0, pageFailed = false;
-let search = {}; // the result of searchFor that the pages show; empty for all users
+let search = {}; // the current search, as returned by searchFor; empty when all users are shown
 let lastTurn = 0; // counts the requests to show users, so that a slow response does not replace a later one
 
 // parse reads JSON, but keeps groups as text, because a JavaScript number loses digits beyond 2^53. The pattern cannot
@@ -351,8 +355,8 @@ const stringify = user => JSON.stringify(user).replace(/"group":"(-?\d+)"/, '"gr
 const failure = problem => Object.assign(
   new Error([problem.detail, ...(problem.errors ?? []).map(e => `${e.field}: ${e.detail}`)].join('; ')), {status: problem.status});
 
-// request calls the REST API, and throws on an error response. Tandem-Page shows the gateway that the request is not from
-// another site, whatever Host a proxy sends.
+// request calls the REST API, and throws on an error response. The Tandem-Page header proves to the gateway that the
+// request is not from another site, even if a proxy has replaced the Host header.
 const request = async (method, path, body, headers = {}) => {
   const response = await fetch(urlOf('api/user/' + path), {method, body, cache: 'no-store',
     headers: {'Tandem-Page': 'console', ...body && {'Content-Type': 'application/json'}, ...headers}})
@@ -392,8 +396,9 @@ const showUsers = users => $('list').replaceChildren(...users.map(u => make('tr'
   make('td', {class: 'number'}, make('button', {type: 'button', 'aria-label': `Change ${u.id}`, onclick: () => change(u.id)}, 'Change'),
     make('button', {type: 'button', 'aria-label': `Delete ${u.id}`, onclick: () => remove(u)}, 'Delete')))));
 
-// searchFor interprets the text in the search box. A number can be a group and an id. An email that looks like either
-// needs the prefix "email:". The filter is not built by URLSearchParams, whose + for a space the gateway reads as a plus.
+// searchFor interprets the text in the search box. A number is searched for both as a group and as an id. An email
+// that looks like a number or an id needs the prefix "email:". The filter is built without URLSearchParams, which would
+// encode a space as +, and the gateway reads + as a literal plus sign.
 const searchFor = text => {
   const byEmail = email => ({filter: `email=${encodeURIComponent(email)}&`, scope: ` with the email ${email}`});
   if (text.startsWith('email:')) return byEmail(text.slice('email:'.length));
@@ -408,7 +413,8 @@ const searchFor = text => {
 // explain shows a message, with the commands that it quotes in backticks as code.
 const explain = text => $('said').replaceChildren(...text.split('`').map((part, i) => i % 2 ? make('code', {}, part) : part));
 
-// showPage shows a page of the search's users. Above the first page of a group goes the user with that number as its id.
+// showPage shows the page of search results that starts at the offset `to`. In a search for a number, the first page
+// also shows the user with that id, above the users of that group.
 const showPage = async to => {
   const turn = ++lastTurn, {id, filter = '', scope = ''} = search;
   if (pageFailed || id) showMessage('');
@@ -442,7 +448,7 @@ const showPage = async to => {
   $('after').disabled = offset + pageSize >= total;
 };
 
-// showOnly replaces the page of users.
+// showOnly shows the given users and a message instead of a page of results.
 const showOnly = (users, message) => {
   lastTurn++;
   showUsers(users);
@@ -500,7 +506,7 @@ const change = async id => {
   $('edit').showModal();
 };
 
-// save sends the edited fields. After a conflict, it loads the others again and throws.
+// save sends the edited fields. If the user has changed meanwhile, it reloads the unedited fields and throws.
 const save = async () => {
   const edited = editedFields(), id = inputs.id.value.trim();
   if (edited.length === 0) return showOnly([editing.user], `${id} is unchanged`);
@@ -559,8 +565,8 @@ showPage(0);
 
 // ---- live writes -------------------------------------------------------------------------------------------------
 
-// The feed is read only while its list is open and in view, because it takes one of the browser's six connections, and
-// one of the gateway's feeds.
+// The console reads the change feed only while the list of live writes is open and the tab is visible. A feed takes one
+// of the browser's six connections to the gateway, and counts towards the gateway's limit on feeds.
 
 const shownWrites = 20, redrawMillis = 250;
 let feed = null, writes = []; // the AbortController of the open feed; its latest lines about writes, as text, newest last
@@ -577,7 +583,7 @@ const showWrites = () => {
     make('td', {class: 'number'}, user.group ?? ''))));
 };
 
-// readFeed shows the writes after position.since, which it advances. It throws when the feed ends.
+// readFeed shows the writes after the token position.since, and updates that token. It throws when the feed ends.
 const readFeed = async (position, signal) => {
   const silent = new AbortController();
   let watchdog = setTimeout(() => silent.abort(), silenceMillis);
@@ -593,7 +599,7 @@ const readFeed = async (position, signal) => {
     rest = lines.pop();
     for (const line of lines) {
       if (/^{"op":"(create|update|delete)"/.test(line)) {
-        held.push(line); // until its checkpoint, because a new connection would repeat it
+        held.push(line); // show it only after the next checkpoint, or a reconnect would show it twice
         continue;
       }
       const {op, token, unavailable, problem} = JSON.parse(line);

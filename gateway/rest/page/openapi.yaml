@@ -105,7 +105,7 @@ paths:
         `rel="next"`.
 
         `email` and `group` select users through an index, in the same order. If the cluster lacks the index, the
-        response is 400 and names the command that creates it. While the index is being built, it is 503.
+        response is 400 and names the command that creates it. While the index is being built, the response is 503.
       parameters:
         - {$ref: "#/components/parameters/Email"}
         - {$ref: "#/components/parameters/Group"}
@@ -183,19 +183,19 @@ paths:
       operationId: readChanges
       summary: Read the change feed
       description: |
-        Streams a copy of all users, and then every committed write, as one line of JSON each. Writes are in order
-        within a shard, and so for each user. To resume, at any gateway, pass the token of the last `checkpoint` line as
-        `since`. The response is exempt from the 250 ms limit. Use `curl -N` with `follow=true`; this page cannot
-        display an endless response.
+        Streams a copy of all users, and then every committed write, as one line of JSON each. The writes of each shard,
+        and therefore of each user, are in order. To resume, at any gateway, pass the token of the last `checkpoint`
+        line as `since`. The response is exempt from the 250 ms limit. With `follow=true`, use `curl -N`, because this
+        page cannot display an endless response.
       parameters:
         - name: since
           in: query
-          description: "A checkpoint's token, `now`, or `oldest` for every write that the nodes still have. Without it, the feed begins with a copy of all users."
+          description: "Where to start: a checkpoint's token, `now` for new writes only, or `oldest` for every write that the nodes still have. Without `since`, the feed begins with a copy of all users."
           schema: {type: string, minLength: 1}
         - {name: follow, in: query, description: Keep the response open after catching up., schema: {type: boolean, default: false}}
         - name: partition
           in: query
-          description: "`I/N` selects the shards whose number modulo N is I. A token remembers its partition."
+          description: "`I/N` selects the shards whose number modulo N is I. A token includes its partition, so this parameter can be omitted when resuming."
           schema: {type: string, pattern: "^[0-9]+/[0-9]+$"}
         - name: on_gap
           in: query
@@ -267,8 +267,8 @@ paths:
       operationId: getUser
       summary: Read a user
       description: >-
-        Linearizable, unless the gateway runs with `--aggregators`. The user, or its absence, may then be stale, as the
-        response's `Tandem-Read-From` says.
+        Linearizable, unless the gateway runs with `--aggregators`. Then the response, even a 404, may be stale;
+        its `Tandem-Read-From` header says whether it came from an aggregator.
       parameters:
         - name: Cache-Control
           in: header
@@ -408,11 +408,13 @@ paths:
       operationId: status
       summary: Get the cluster status that the console displays
       description: >-
-        A shard's `replication` is `in_sync`, `witnessed` (with `witness` and `since`), `alone` (with `since` and
-        `whyAlone`, as far as they are known), or `unknown` if its backup is out of sync and no node has reported more.
+        A shard's `replication` is `in_sync`, `witnessed` (a third node, `witness`, stores the writes that the backup
+        lacks), `alone` (only the leader stores them; `whyAlone` gives the reason, if known), or `unknown` (the backup
+        is out of sync, and no node has reported whether there is a witness). `since` says when the shard became
+        `witnessed` or `alone`, if known.
         `noTakeover` says why a backup cannot take over although the shard has a witness.
         A node's `eventRetention` is `0` if it keeps no events, and absent if the node has not reported it.
-        `aggregators` lists those of the gateway, whose `state` is `up`, `starting`, `unreachable` or `mismatched`.
+        `aggregators` lists the gateway's aggregators; the `state` of each is `up`, `starting`, `unreachable` or `mismatched`.
       responses:
         "200": {description: "Faults, nodes, shards, view changes and request rates.", content: {application/json: {schema: {type: object}}}}
         "304": {$ref: "#/components/responses/Same"}
@@ -487,7 +489,7 @@ paths:
     post:
       tags: [operators]
       operationId: changeNodes
-      summary: Add, drain or replace a node, cancel that, or change a node's address
+      summary: Add, drain or replace a node, cancel such an operation, or change a node's address
       description: |
         Responds once the operation has begun; replicas then move while the cluster serves. One operation runs at a
         time. Requires the `admin` role.
@@ -549,7 +551,7 @@ paths:
         Responds once the index is enabled; the replicas then build it while the cluster serves. The request is safe to
         repeat. Requires the `admin` role.
       parameters:
-        - {name: dryRun, in: query, description: Only project the space., schema: {type: boolean}, example: true}
+        - {name: dryRun, in: query, description: "Estimate the disk space, but do not create the index.", schema: {type: boolean}, example: true}
         - {name: force, in: query, description: Create the index even if the projection has `needsForce`., schema: {type: boolean}}
       responses:
         "200":
@@ -559,7 +561,7 @@ paths:
         "401": {$ref: "#/components/responses/Unknown"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "409":
-          description: The index needs `force`, or protocol 4 is not active yet. Nothing has changed.
+          description: The index is so large that it needs `force`, or the cluster does not use protocol 4 yet, which becomes active ten minutes after the last node is upgraded. Nothing has changed.
           content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
         "429": {$ref: "#/components/responses/TooMany"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -683,8 +685,8 @@ components:
     browser: {type: http, scheme: basic, description: "The token as the password, with any user name."}
   schemas:
     ID:
-      description: "Case-sensitive. `count` is reserved. Only users migrated from data format 2 can have the ids
-        `changes`, `.` and `..`. Such users cannot be created; read them with `?id=`."
+      description: "Case-sensitive. `count` is reserved. New users cannot have the ids `changes`, `.` and `..`, but users
+        migrated from data format 2 can. Read those with `?id=`."
       type: string
       pattern: ^[A-Za-z0-9._~-]{1,128}$
       not: {enum: [count]}
@@ -730,12 +732,12 @@ components:
         problem: {$ref: "#/components/schemas/Problem"}
       additionalProperties: false
     FeedLine:
-      description: A line of the change feed. Ignore unknown fields and values of `op`.
+      description: A line of the change feed. Clients should ignore unknown fields, and lines with an unknown `op`.
       type: object
       required: [op]
       properties:
         op:
-          description: "`copy` is a user that existed when its shard's copy began. After `reset`, forget the shard's users; a new copy follows."
+          description: "`copy` is a user from the full copy of a shard, which precedes the shard's writes. After `reset`, discard the shard's users; a new copy follows."
           enum: [copy, create, update, delete, reset, checkpoint, error]
         shard: {type: integer, minimum: 0}
         epoch: {type: integer, minimum: 0}
@@ -743,7 +745,7 @@ components:
         time: {type: string, format: date-time, description: "For a write, the leader's clock. For a checkpoint, the gateway's clock when it last asked the nodes."}
         user: {$ref: "#/components/schemas/Fields", description: "The whole user after the write; only the id for a delete."}
         token: {type: string, description: Resumes the feed after this checkpoint.}
-        complete: {type: boolean, description: No copy is in progress.}
+        complete: {type: boolean, description: No shard is still being copied.}
         caught_up: {type: boolean, description: "Every write that was acknowledged before `time` has been delivered."}
         copying: {type: array, items: {type: integer}, description: The shards whose copy is not complete.}
         unavailable: {type: array, items: {type: integer}, description: The shards that cannot be read now.}
@@ -805,15 +807,15 @@ components:
             required: [name, state, done, readyReplicas, readyShards, bytes]
             properties:
               name: {type: string}
-              state: {enum: ["off", building, partial, ready, dropping], description: "`partial` is ready on every replica that has reported, but some have not."}
+              state: {enum: ["off", building, partial, ready, dropping], description: "`partial` means that the index is ready on every replica that has reported, but some replicas have not reported."}
               done: {type: number, minimum: 0, maximum: 1}
-              readyReplicas: {type: integer, description: Each shard has two replicas.}
+              readyReplicas: {type: integer, description: Replicas on which the index is ready. Each shard has two.}
               readyShards: {type: integer, description: Shards with at least one ready replica.}
-              bytes: {type: integer, description: "In the table files of both replicas, so without recent writes."}
+              bytes: {type: integer, description: "The index's size on disk, summed over all replicas. Recent writes are not counted yet."}
             additionalProperties: false
         unreachable:
           type: array
-          description: The nodes whose replicas are left out.
+          description: The nodes that did not report. Their replicas are not counted.
           items:
             type: object
             required: [node, reason]
@@ -825,25 +827,25 @@ components:
       required: [applied, changed, revision]
       properties:
         applied: {type: boolean, description: False for a dry run.}
-        changed: {type: boolean, description: False if the index already was as requested.}
-        revision: {type: integer, description: A list with at least this revision shows the change.}
+        changed: {type: boolean, description: "False if the index was already enabled, or already dropped."}
+        revision: {type: integer, description: "`GET /admin/indexes` shows the change from this revision on."}
         projection:
           type: object
           description: The disk space with the index, on both replicas and after compaction. Absent for a drop.
           required: [users, jsonBytes, indexBytes, totalBytes, ratio, needsForce]
           properties:
             users: {type: integer}
-            jsonBytes: {type: integer, description: The users as JSON.}
+            jsonBytes: {type: integer, description: The size of all users as JSON.}
             indexBytes: {type: integer}
-            totalBytes: {type: integer, description: "The users, this index and any other that is enabled."}
+            totalBytes: {type: integer, description: "The size of the users, this index and all other enabled indexes."}
             ratio: {type: number, description: "`totalBytes` / `jsonBytes`; 0 without users."}
-            needsForce: {type: boolean, description: "The index is new, `ratio` exceeds 2, and `totalBytes` exceeds 64 MiB."}
+            needsForce: {type: boolean, description: "True if the index is new, `ratio` exceeds 2, and `totalBytes` exceeds 64 MiB."}
           additionalProperties: false
       additionalProperties: false
     NodeChange:
       description: |
         `add` takes `name` and `address`; `drain` takes `node`; `replace` takes all three; `set-address` takes `node` and
-        `address`; `cancel` takes none. `replace` with `name` equal to `node` is `set-address`.
+        `address`; `cancel` takes none. `replace` with `name` equal to `node` acts as `set-address`.
       type: object
       required: [action]
       properties:
@@ -873,7 +875,7 @@ components:
               neededBytes: {type: integer, description: "`bytes` plus 20 %."}
               freeBytes: {type: integer, description: Absent if the node is not reachable.}
             additionalProperties: false
-        endsDowngrade: {type: boolean, description: Afterwards no process can run a release that cannot change nodes.}
+        endsDowngrade: {type: boolean, description: "After this change, no node or gateway can be downgraded to a release from before online resizing."}
         notes: {type: array, items: {type: string}, description: "Warnings, such as what could not be checked."}
       additionalProperties: false
     ClusterNodes:
@@ -902,21 +904,21 @@ components:
               bytes: {type: integer, description: The size of its replicas.}
               freeBytes: {type: integer}
             additionalProperties: false
-        ring: {type: array, items: {$ref: "#/components/schemas/NodeName"}, description: As it will be after the operation.}
+        ring: {type: array, items: {$ref: "#/components/schemas/NodeName"}, description: "The nodes in ring order, as they will be after the operation."}
         operation: {$ref: "#/components/schemas/NodeOperation"}
       additionalProperties: false
     NodeOperation:
-      description: A change of the nodes that has not finished. Bytes and seconds are estimates.
+      description: An unfinished change of the cluster's nodes. Its sizes and times are estimates.
       type: object
       required: [kind, movesDone, movesLeft, repairs, bytesDone, bytesLeft, secondsLeft, moves]
       properties:
         kind: {enum: [add, drain, replace, rebalance]}
-        cancelled: {type: boolean, description: "It is being undone, so `joining` and `leaving` are swapped."}
+        cancelled: {type: boolean, description: "The operation is being undone, so `joining` and `leaving` are swapped."}
         joining: {$ref: "#/components/schemas/NodeName"}
         leaving: {$ref: "#/components/schemas/NodeName"}
         movesDone: {type: integer}
         movesLeft: {type: integer}
-        repairs: {type: integer, description: Replicas that are in place but not in sync yet.}
+        repairs: {type: integer, description: Replicas that have moved but are not in sync yet.}
         bytesDone: {type: integer}
         bytesLeft: {type: integer}
         secondsLeft: {type: number}
@@ -938,14 +940,14 @@ components:
         stalled: {type: string, description: Why the operation makes no progress.}
       additionalProperties: false
   headers:
-    ETag: {description: The user's version. It is opaque and is never reused by another version or a newer cluster., schema: {type: string}}
+    ETag: {description: The user's version. It is opaque. Neither a later version nor a cluster that is created later reuses it., schema: {type: string}}
     PreferenceApplied: {description: The preference that was applied., schema: {type: string}}
   parameters:
     Email:
       name: email
       in: query
       description: |
-        Only the users with this email, ignoring ASCII case; at most 1,024 bytes. A `+` is a plus, so write a space as
+        Only the users with this email, ignoring ASCII case; at most 1,024 bytes. A `+` is a literal plus sign, so write a space as
         `%20`. Needs `tandem index create email`.
       schema: {type: string, minLength: 1, maxLength: 1024}
     Group:

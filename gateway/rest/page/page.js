@@ -9,7 +9,8 @@ SwaggerUIBundle({
   tryItOutEnabled: true,
   validatorUrl: null,
   withCredentials: false,
-  requestInterceptor: request => { // shows the gateway that a write is not from another site, whatever Host a proxy sends
+  // Tandem-Page proves to the gateway that a write is not from another site, even if a proxy has replaced Host.
+  requestInterceptor: request => {
     request.headers['Tandem-Page'] = 'docs';
     return request;
   },
