@@ -40,7 +40,8 @@ func Apply(plan Plan) error {
 		return fmt.Errorf("%w: %s was written to while it was being verified", store.ErrDataDir, plan.dir)
 	}
 
-	// The corruption marks must be on disk before a node can see format 5.
+	// Write the file that lists the corrupt shards before the commit. Otherwise a node could find format 5 without it,
+	// and serve those shards.
 	if err := writeMarks(plan.dir, plan.Shards); err != nil {
 		return err
 	}

@@ -76,7 +76,8 @@ func convertIdentity(old oldIdentity, position int, o Options) (store.Identity, 
 	node := cmp.Or(o.Node, old.Node)
 	cluster := cmp.Or(o.Cluster, old.Cluster)
 	if err := cmp.Or(proc.CheckName("--name", node), proc.CheckName("--cluster", cluster)); err != nil {
-		return store.Identity{}, fmt.Errorf("%w: pass a new name with that flag, and start the cluster with it", err)
+		return store.Identity{}, fmt.Errorf("%w: pass a valid name with that flag, and use that name to start the "+
+			"cluster", err)
 	}
 
 	names := make([]string, old.Nodes)

@@ -13,8 +13,8 @@ import (
 	"tandem/shard"
 )
 
-// readMarks returns the shards that are marked as corrupt, each with the reason. The file has format 2, or format 5
-// if an interrupted migration already replaced it.
+// readMarks returns the shards that are marked as corrupt, each with the reason. It accepts the file of marks in format
+// 2 and in format 5, because an interrupted migration may already have converted it.
 func readMarks(dir string) (map[int]string, error) {
 	path := filepath.Join(dir, store.MarksName)
 	text, err := os.ReadFile(path)

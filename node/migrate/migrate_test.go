@@ -92,7 +92,7 @@ func TestACorruptWALIsRejected(t *testing.T) {
 	dir := savedNode(t, "db-0")
 	flipBit(t, walFile(t, dir), 1000)
 
-	wantRejected(t, Options{Dir: dir, MarkCorrupt: true}, "start this one with an empty directory")
+	wantRejected(t, Options{Dir: dir, MarkCorrupt: true}, "start this node with an empty directory")
 }
 
 func TestCountsAreVerified(t *testing.T) {
@@ -153,7 +153,7 @@ func TestKnownCorruptionIsCarriedOver(t *testing.T) {
 	dir := savedNode(t, "db-0")
 	must(t, os.WriteFile(filepath.Join(dir, store.MarksName), []byte(`{"3":{"why":"bad block","drop":false}}`), 0o644))
 
-	// The first run is interrupted between the marks and the commit.
+	// The first run is interrupted after it wrote the corruption marks, and before the commit.
 	plan, err := Prepare(Options{Dir: dir})
 	must(t, err)
 	must(t, writeMarks(dir, plan.Shards))

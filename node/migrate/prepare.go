@@ -25,8 +25,8 @@ type Options struct {
 
 // Plan is a verified migration that has not been written yet.
 type Plan struct {
-	Done     bool // the directory already has a supported format; only Format is set too
-	Format   int  // that format
+	Done     bool // the directory needs no migration; Format is then the only other field set
+	Format   int  // if Done: the format that the directory already has
 	Identity store.Identity
 	Shards   []Shard
 
@@ -109,8 +109,8 @@ func Prepare(o Options) (Plan, error) {
 		plan.changes = append(plan.changes, convertMeta(s)...)
 	}
 	if len(failures) > 0 && !o.MarkCorrupt {
-		return Plan{}, fmt.Errorf("%w in %s, nothing was changed: %s; with --mark-corrupt the other shards are "+
-			"migrated, and the node rebuilds these from their other replica", ErrCorrupt, o.Dir,
+		return Plan{}, fmt.Errorf("%w in %s, nothing was changed: %s; pass --mark-corrupt to migrate anyway: "+
+			"the node then rebuilds the corrupt shards from their other replicas", ErrCorrupt, o.Dir,
 			strings.Join(failures, "; "))
 	}
 
@@ -120,8 +120,8 @@ func Prepare(o Options) (Plan, error) {
 		}
 
 		// The store never became a Raft member. Give it a new id, so that it joins the cluster and receives the views
-		// from the other nodes. Under its old id they might list it as a founding member. It would then compute the
-		// initial views itself, and this release computes different ones than format 2 did.
+		// from the other nodes. Under its old id, those nodes might list it as a founding member. The store would then
+		// compute the initial views itself, and this release computes different ones than format 2 did.
 		plan.Identity.Store = uuid.NewString()
 	}
 
@@ -167,6 +167,6 @@ func withRemedy(err error) error {
 		return err
 	}
 
-	return fmt.Errorf("%w; nothing was changed. Restore this directory from a copy, or move it away, migrate the "+
-		"other nodes and start this one with an empty directory: it is then rebuilt from its neighbours", err)
+	return fmt.Errorf("%w; nothing was changed. Restore this directory from a copy. Or move it away, migrate the "+
+		"other nodes, and start this node with an empty directory, which it then rebuilds from its neighbours", err)
 }

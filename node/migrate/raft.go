@@ -128,13 +128,13 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 	replaced := rest[:replacedCount]
 	for _, id := range slices.Concat(members, replaced) {
 		if node := shard.NodeOf(id); node < 0 || node >= layout.Nodes {
-			return nil, fmt.Errorf("member %x belongs to none of the %d nodes", id, layout.Nodes)
+			return nil, fmt.Errorf("member id %x belongs to none of the %d nodes", id, layout.Nodes)
 		}
 	}
 
-	// Derive the cluster's incarnation from the founding members and their first views, which are the same in every
-	// node's snapshot, however old. With any other incarnation, ETags would lose their form "epoch-lsn", and those that
-	// clients hold would stop matching.
+	// Derive the cluster's incarnation (its UUID) from the founding members and their first views, because those are
+	// the same in every node's snapshot, however old. With any other incarnation, ETags would lose their form
+	// "epoch-lsn", and the ETags that clients hold would stop matching.
 	founders := views.Founders(views.State{Members: members, Replaced: replaced})
 	incarnation := shard.Incarnation(founders, firstViews(layout))
 
@@ -153,8 +153,8 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.Marshal(snapshot)
 }
 
-// firstViews returns the views that a cluster of format 2 began with. The two nodes of each pair took turns in leading
-// that pair's shards.
+// firstViews returns the views that a cluster of format 2 began with. Among the shards that two nodes shared, the
+// leader alternated between the two.
 func firstViews(layout shard.Layout) []shard.View {
 	first := make([]shard.View, layout.Shards)
 	for s := range first {

@@ -42,7 +42,7 @@ func loadSnapshot(t *testing.T, index uint64, members, replaced, viewNumbers []u
 	return service.State
 }
 
-// Nodes take snapshots at different times, and a node that is behind may have missed a replaced store.
+// Nodes take Raft snapshots at different times, so only some of the snapshots may show that a store was replaced.
 func TestSnapshotsOfAnyAgeGiveTheSameIncarnation(t *testing.T) {
 	first := loadSnapshot(t, 1, []uint64{0xa0001, 0xb0002, 0xc0003}, nil, []uint64{1, 0, 1, 1, 1, 1, 2, 1, 1, 2, 0, 1})
 	later := loadSnapshot(t, 700, []uint64{0xa0001, 0xe0002, 0xc0003}, []uint64{0xb0002, 0xd0002},

@@ -46,8 +46,8 @@ func verifyShard(db database, number int) (Shard, error) {
 		return s, err
 	}
 
-	// Read the bucket counts with point lookups. They serve to check the iterator's results, so they must not come from
-	// the iterator.
+	// Read the bucket counts with point lookups. The iterator's results are checked against these counts, so the counts
+	// must not come from the iterator.
 	keys := []string{oldPositionKey}
 	for _, prefix := range []string{oldBucketKey, bucketKey} {
 		for bucket := range len(s.counts) {

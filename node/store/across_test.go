@@ -30,8 +30,9 @@ type acrossState struct {
 	Live [acrossShards]map[string]uint64 // the LSN of each user
 }
 
-// A store is read and continued by whichever RocksDB is linked. .ci/storage passes one directory back and forth between
-// builds. Each shard stops at another point after a refill, so that the pieces of its wipe lie on different levels.
+// A store written with one version of RocksDB can be read and written with the others. The script .ci/storage runs this
+// test on one directory with each build in turn. Each shard gets a different number of flushes after its wipe, so that
+// the pieces of the wipe's range deletion end up on different levels.
 func TestAcrossVersions(t *testing.T) {
 	t.Parallel()
 	dir := cmp.Or(*acrossDir, t.TempDir())
@@ -116,7 +117,7 @@ func checkAcross(t *testing.T, db DB, state *acrossState) {
 		scan := OpenScan(db, s)
 		err := WalkScan(scan, []byte{shard.UserPrefix}, func(key, value []byte) bool {
 			id, _ := shard.KeyID(key)
-			r, _ := DecodeValue(value) // one that fails has no LSN
+			r, _ := DecodeValue(value) // a value that cannot be decoded gives LSN 0, which fails the comparison
 			found[id] = r.LSN
 			return true
 		})

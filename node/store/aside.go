@@ -77,7 +77,7 @@ func moveInto(to, from string, names []string) error {
 	for _, name := range names {
 		if name != "CURRENT" && slices.Contains(moved, name) {
 			return fmt.Errorf("cannot set the store aside: %s exists in both %s and %s: "+
-				"move the latter directory elsewhere", name, from, to)
+				"move %s elsewhere", name, from, to, to)
 		}
 	}
 

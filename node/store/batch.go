@@ -18,11 +18,12 @@ const (
 	tagLogData      = 0x03 // a record that RocksDB ignores; it is not included in the record count
 	tagFamilyDelete = 0x04
 	tagFamilyPut    = 0x05
-	tagFamilyMerge  = 0x06 // adds its value to a count
+	tagFamilyMerge  = 0x06 // a merge operand, which RocksDB adds to the count stored under the key
 	tagFamilyRange  = 0x0e // deletes the keys in [start, end)
 )
 
-// countSize is the size of a count, and of what a merge adds to it: a little-endian number that wraps around.
+// countSize is the size in bytes of a group's user count, and of the merge operands that are added to it. Both are
+// little-endian. The sum wraps around, so an operand can be negative.
 const countSize = 8
 
 // A Part that holds log entries begins with a header, stored as a LogData record. The sizes below are in bytes. Numbers
@@ -32,7 +33,8 @@ const (
 	partHeaderSize    = 1 + 4 + 8 + 8 + 8 + 4 // version, shard, epoch, first LSN, timestamp, entry count
 	partEntrySize     = 16 + 1 + 8            // per entry: request id, result, wall time in Unix ms
 
-	// A part that has an entry with a shard.Before needs this version, which releases without indexes cannot read.
+	// indexedHeaderVersion is the header version of a part in which an entry has a shard.Before, the user's indexed
+	// fields before the write. Releases without indexes cannot read it.
 	indexedHeaderVersion = 4
 	beforeSize           = 1 + 4 + 8 // added per entry: whether Before is known, its email hash and its group
 )
@@ -47,9 +49,9 @@ const (
 	MetaBucket = "mc"
 	// MetaEpoch is a key prefix, followed by an epoch. The value is the LSN of the epoch's first write.
 	MetaEpoch = "mh"
-	// MetaWindow is the key prefix of the request-id window that was received with a snapshot. The window is stored in
-	// chunks. The last chunk's key is the prefix alone. Every other chunk's key is the prefix followed by the chunk's
-	// first LSN.
+	// MetaWindow is the key prefix of the request-id window that was received with a snapshot: the recent writes by
+	// which the replica recognizes a retry. The window is stored in chunks. The last chunk's key is the prefix alone.
+	// Every other chunk's key is the prefix followed by the chunk's first LSN.
 	MetaWindow = "mw"
 	// MetaApplied stores the sequence number of the last WAL batch applied to the shard.
 	MetaApplied = "ma"
@@ -71,7 +73,7 @@ func Total(counts Buckets) uint64 {
 	return sum
 }
 
-// Copy describes the local replica of a shard to the functions that serialize its parts.
+// Copy is the node's replica of a shard, with the state that is needed to serialize its writes into a Part.
 type Copy struct {
 	Layout shard.Layout
 	Shard  int
@@ -91,7 +93,7 @@ type Part struct {
 	Renewed bool            // the shard first needs a new column family, from RecreateFamily
 	AtOnce  bool            // the part counts as stored only once it is in RocksDB as well as the WAL
 	Raft    bool            // the part belongs to Raft's saved state, not to a shard
-	Suffix  SuffixWrite     // set if the part changes a witness's suffix
+	Suffix  SuffixWrite     // set if the part changes the log suffix stored as a witness
 	Done    chan<- struct{} // notified when a Raft part is stored; needs a buffer of one; nil for a shard's part
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrBatch reports a WAL record that is malformed or was written by another version.
-var ErrBatch = errors.New("unknown WAL record")
+var ErrBatch = errors.New("malformed or unsupported WAL record")
 
 // Logged is a shard's part of a batch, decoded from the WAL.
 type Logged struct {

@@ -2,13 +2,14 @@
 # usage: binding.sh modfile NAME.mod   writes NAME.mod and NAME.sum, for "go build -modfile=NAME.mod"
 #        binding.sh check VERSION      fails unless there is a binding for that version of RocksDB
 #
-# A release of grocksdb, the Go binding, compiles against one version of RocksDB. go.mod names the one for Debian 12.
-# The modfile is a copy of go.mod with the binding for the RocksDB that the C++ compiler finds.
+# Each release of grocksdb, the Go binding, compiles against only one version of RocksDB. go.mod names the release for
+# Debian 12. The modfile is a copy of go.mod that names the release for the RocksDB that the C++ compiler finds.
 set -euo pipefail
 
 module=github.com/linxGnu/grocksdb
 
-# binding VERSION: prints the binding's version and its two checksums, or nothing for the binding in go.mod.
+# binding VERSION: prints the grocksdb release for that version of RocksDB and its two go.sum checksums. It prints
+# nothing if go.mod already names that release. For an unsupported version, it prints advice and fails.
 binding() {
   case $1 in
     7.8.*) ;;
@@ -22,14 +23,14 @@ binding() {
   esac
 }
 
-# installed: prints the version in RocksDB's headers, or nothing without them.
+# installed: prints the version in RocksDB's headers, or nothing if they are not installed.
 installed() {
-  # The flags are split into words, as cgo does.
+  # The variables are unquoted so that they are split into words, as cgo splits them.
   { ${CXX:-g++} ${CGO_CPPFLAGS:-} ${CGO_CFLAGS:-} -x c++ -E -dM -include rocksdb/version.h /dev/null 2>/dev/null || true; } |
     awk '{v[$2] = $3} END {if (NR && v["ROCKSDB_MAJOR"]) print v["ROCKSDB_MAJOR"] "." v["ROCKSDB_MINOR"] "." v["ROCKSDB_PATCH"]}'
 }
 
-# modfile NAME: replaces both files by renaming, because another make may be reading them.
+# modfile NAME: writes NAME.mod and NAME.sum. It replaces them by renaming, because another make may be reading them.
 modfile() {
   local name=$1 new=$1.$$ row version sum mod_sum
   row=$(binding "$(installed)") || { echo "$row" >&2; exit 1; }

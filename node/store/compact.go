@@ -47,7 +47,9 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 	}
 
 	g.Deletes = active + immutable + sums[0]
-	g.Refilled = sums[1] > 0 // wipes and the clearing of a suffix delete ranges; see also shard.WithoutEvents
+	// Any range deletion counts as a replacement of the shard's data by a snapshot. Trimming the event log deletes
+	// ranges too, which shard.WithoutEvents corrects for.
+	g.Refilled = sums[1] > 0
 	g.Bytes = sums[2] + sums[3]
 
 	return g, nil
@@ -55,7 +57,10 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 
 // SampleShard measures the size of the users in the first buckets of shard s. It also reads the start of each remaining
 // bucket, to find long runs of dead entries (tombstones and obsolete values). It gives up on a bucket after
-// shard.HollowGap dead entries in a row. A user's record in each of the indexes counts as one more user.
+// shard.HollowGap dead entries in a row.
+//
+// indexes is the number of the shard's secondary indexes. Each adds one record per user, which the sample counts as
+// another user.
 func SampleShard(db DB, s, indexes int) (shard.Sample, error) {
 	f := db.families[s].Load()
 	if f == nil {

@@ -159,7 +159,8 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 	}
 }
 
-// Small users whose ids sort first must not make a shard of large ones look like garbage.
+// If a sample had only the small users whose ids sort first, it would underestimate the live data, and a shard of
+// mostly large users would seem to be full of garbage.
 func TestASampleIsNotMisledByTheFirstIDs(t *testing.T) {
 	db, _ := layeredShard(t)
 	for n := range 256 * 8 {
@@ -193,7 +194,8 @@ func TestReplacedFilesStayUntilTheScanIsClosed(t *testing.T) {
 	}
 }
 
-// RocksDB's scans can lose the error of a level's second file. Its compactions must not.
+// A RocksDB scan can miss a read error in a level's second file (see rocksbugs.go). A compaction must notice the error
+// and keep the file.
 func TestCompactionKeepsACorruptFile(t *testing.T) {
 	db, _ := layeredShard(t)
 	deleteUsers(t, db, 0, garbageUsers, 7)
@@ -231,7 +233,7 @@ func TestWipedDataAndAStoredWindowAreCompactedAway(t *testing.T) {
 	for _, c := range []struct {
 		stamp int64
 		want  bool
-	}{{50, false}, {77, true}, {77, false}} { // the first stamp is that of an earlier snapshot
+	}{{50, false}, {77, true}, {77, false}} { // 50 is the timestamp of an earlier snapshot, so it erases nothing
 		if erased, err := EraseWindow(db, 0, c.stamp); erased != c.want || err != nil {
 			t.Fatalf("case %+v: got erased %v, error %v", c, erased, err)
 		}

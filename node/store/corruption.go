@@ -9,8 +9,8 @@ import (
 	"tandem/shard"
 )
 
-// IsCorruption reports whether an error means corruption: a checksum mismatch, a missing file, users that disagree
-// with their bucket counts, an incomplete suffix, or a malformed event log.
+// IsCorruption reports whether an error means corruption: a checksum mismatch, a missing file, users that disagree with
+// their bucket counts, a witness's incomplete log suffix, or a malformed event log.
 func IsCorruption(err error) bool {
 	if err == nil {
 		return false

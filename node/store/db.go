@@ -27,7 +27,7 @@ type DB struct {
 	read       *grocksdb.ReadOptions
 	cachedRead *grocksdb.ReadOptions // reads from memory only
 	rawRead    *grocksdb.ReadOptions // ignores range deletions, so that no read error is lost (see UnreadableShards)
-	probeRead  *grocksdb.ReadOptions // like rawRead, but for one email of the index, with the filters and from memory
+	probeRead  *grocksdb.ReadOptions // for MayHaveEmail: like rawRead, but from memory and for one key prefix
 	write      *grocksdb.WriteOptions
 	readahead  uint64 // bytes that a scan reads at a time
 }

@@ -14,9 +14,12 @@
 //	"mh" + epoch             LSN of the epoch's first write
 //	"mw"                     request ids received with a snapshot
 //	"ma"                     sequence number of the last WAL batch applied to this column family
+//	"mi"                     how far each secondary index is built
 //	'o' + LSN                with event retention: the entries that end at that LSN, as a msgpack array
-//	"s"                      on a witness: the description of its suffix (shard.Suffix), as a msgpack array
+//	"s"                      on a witness: describes its log suffix (shard.Suffix), as a msgpack array
 //	's' + LSN                on a witness: an entry of the suffix, as a msgpack array
+//	'w' + email hash + …     the email index: one key per user, without a value
+//	'y' + group + …          the group index: likewise, and a user count under the group alone
 //
 // The column family "raft" has the view service's log, hard state and snapshot, and the key "applied", its equivalent
 // of "ma". The default column family has the local keys, which are not replicated: "facts" (Identity), "start" (recent
@@ -27,9 +30,9 @@
 // A batch is one append to the WAL, in RocksDB's write batch format, with the next sequence number. RocksDB's own WAL
 // is disabled. Many WAL batches are usually merged into one write to RocksDB.
 //
-// A batch begins with a shard.BatchHead, followed by its parts. A part with a shard's entries consists of a LogData
-// header, the puts and deletes of the users, the updated metadata, and any records of the event log. A part with users
-// or events from a snapshot has no header.
+// A batch begins with a shard.BatchHead, followed by its parts: the records that one shard, or Raft, contributes (see
+// Part). A part with a shard's entries consists of a LogData header, the puts and deletes of the users, the updated
+// metadata, and any records of the event log and the indexes. A part with users or events from a snapshot has no header.
 //
 // Headers and data directories of other versions are rejected. Opening a directory never converts it.
 package store

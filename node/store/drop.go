@@ -10,9 +10,10 @@ import (
 	"time"
 )
 
-// droppedKey is the local key that stores the highest id of a dropped column family, in 4 bytes. It is written only if
-// no other column family has a higher id. Without it, a crash between dropping that column family and creating its
-// successor would leave a WAL that seems newer than the database (see RecoverLog).
+// droppedKey is the local key that stores the highest id of a dropped column family, in 4 bytes. RecoverLog treats an
+// id in the WAL above the database's highest as a sign that the database is outdated. Without this key, a crash between
+// dropping the column family with the highest id and creating its successor would give that sign. The key is written
+// only when that column family is dropped.
 const droppedKey = "dropped"
 
 // RecreateFamily gives shard s an empty column family, in all copies of db. If the shard had one, its files are
@@ -39,8 +40,9 @@ func RecreateFamily(db DB, s int) (released <-chan struct{}, err error) {
 			return nil, fmt.Errorf("%w: dropping column family %s: %w", ErrStore, name, err)
 		}
 
-		// Remove the files now. RocksDB would keep them until the last scan is closed, and users that are deleted later
-		// would remain in them. A file that cannot be removed now is removed then, or at the next start.
+		// Remove the files now. RocksDB would keep them until the last scan is closed, and they could then still
+		// contain users that clients have deleted meanwhile. If a removal fails, RocksDB removes the file after the
+		// last scan, or at the next start.
 		for _, f := range files {
 			if f.ColumnFamilyName == name {
 				_ = os.Remove(filepath.Join(db.dir, f.Name))
@@ -68,11 +70,11 @@ func RecreateFamily(db DB, s int) (released <-chan struct{}, err error) {
 	return destroyed, nil
 }
 
-// AwaitRelease waits until the column family that RecreateFamily replaced is released, which frees its disk space.
-// It must precede Close.
+// AwaitRelease waits until the column family that RecreateFamily replaced is released, which frees its disk space. It
+// must be called before Close.
 //
-// The release needs a garbage collection, which an idle process runs only every two minutes. So AwaitRelease forces one
-// after the given time, and then at growing intervals.
+// A finalizer does the release, so it needs a garbage collection, which an idle process runs only every two minutes.
+// AwaitRelease therefore forces a collection after waiting for patience, and then at growing intervals.
 func AwaitRelease(released <-chan struct{}, patience time.Duration) {
 	for {
 		select {
@@ -98,11 +100,12 @@ func highestDropped(db DB) (uint32, error) {
 	return binary.BigEndian.Uint32(value), nil
 }
 
-// Retarget returns a shard's part with its records addressed to the given column family. A part that was serialized
-// while its shard was being dropped names the old column family, or none (id 0, which is that of the local keys).
+// Retarget rewrites the column family id in each record of a shard's part to family. That is needed for a part that was
+// serialized while RecreateFamily was replacing the shard's column family. Such a part has the old id, or 0 if the
+// shard had no column family, and 0 would write to the local keys.
 func Retarget(p Part, family uint32) Part {
 	var moved []byte
-	copied := 0 // the bytes of p.Bytes before this offset are in moved
+	copied := 0 // p.Bytes[:copied] has already been copied to moved
 
 	for rest := p.Bytes; len(rest) > 0; {
 		tag := rest[0]
@@ -121,7 +124,7 @@ func Retarget(p Part, family uint32) Part {
 			rest = rest[n:]
 		}
 
-		size, n := binary.Uvarint(rest) // of the key, or of the part's header
+		size, n := binary.Uvarint(rest) // length of the key, or of the part's header
 		rest = rest[n+int(size):]
 		if tag == tagFamilyPut || tag == tagFamilyRange {
 			size, n = binary.Uvarint(rest)

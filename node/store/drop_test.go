@@ -32,7 +32,7 @@ func unlinkedTables(t *testing.T, db DB) (count int) {
 
 func TestDropFreesTheFilesAfterTheLastScan(t *testing.T) {
 	db, _ := layeredShard(t)
-	early := db // like the copies that a node makes at start-up
+	early := db // a copy from before the drop, like those that a node makes at start-up
 	scan := OpenScan(db, 0)
 	before := ShardBytes(db, 0)
 	if files := TablesOf(db, 0).Bytes; before < files || before > files+1<<20 {
@@ -148,7 +148,7 @@ func TestCrashInTheMiddleOfADropIsNotCorruption(t *testing.T) {
 	mustDo(t, err)
 
 	_, err = RecreateFamily(db, 0)
-	mustDo(t, err, db.rocks.DropColumnFamily(firstHandle(db))) // as if it had never been created
+	mustDo(t, err, db.rocks.DropColumnFamily(firstHandle(db))) // as if the successor had never been created
 
 	dir := copyOf(t, db.dir)
 	crashed, err := openForTest(Options{Data: dir, Shards: testLayout.Shards, CacheMB: 8})
@@ -165,7 +165,8 @@ func TestCrashInTheMiddleOfADropIsNotCorruption(t *testing.T) {
 	}
 }
 
-// Later batches count the parts of a shard that was added after start-up, so a lost batch can be attributed.
+// Each batch head counts the parts written so far for each shard, from which recovery learns which shards a lost batch
+// affected. That must include a shard that was added after start-up.
 func TestBatchesCountAnAddedShard(t *testing.T) {
 	db, l := storeWithSegments(t, 1, 0, func(string, int) {})
 	l, _ = EncodeBatch(db, l, []Part{{Shard: 7, Wiped: true}}, nil)

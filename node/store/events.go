@@ -11,16 +11,18 @@ import (
 	"tandem/shard"
 )
 
-// A replica's event log is a series of records in its column family. Each has consecutive entries of one epoch, without
-// their request ids. The log is always a suffix of the replica's writes: it grows with each write, is trimmed from the
-// front, and is discarded at start-up if writes were stored without it.
+// A replica's event log is a series of records in its column family. Each record has consecutive entries of one epoch,
+// without their request ids. The log always has the replica's newest writes, without gaps: it grows with each write,
+// and its oldest records are trimmed. If writes were stored while it was disabled, it is discarded at start-up.
 
-// eventPrefix, followed by the LSN of a record's last entry, is the record's key. It must sort after the metadata and
-// before the users, where releases without an event log never read. The byte before it must start no key, because trims
-// begin there (see WipePart).
+// eventPrefix is the first byte of a record's key. The LSN of the record's last entry follows.
+//
+// The prefix must sort between the metadata and the users, because releases without an event log never read that range.
+// No key may start with eventPrefix-1: the log's range deletions start there, to avoid a RocksDB bug (see WipePart).
 const eventPrefix = 'o'
 
-// maxEventRecordBytes ends a record, because a read decodes whole records, however few entries it needs.
+// maxEventRecordBytes is the size at which a new record is started. Records must be small, because a read decodes a
+// whole record even if it needs only one entry.
 const maxEventRecordBytes = 8 << 10
 
 // ErrEvents reports a record of the event log that cannot be decoded.
@@ -46,7 +48,7 @@ const (
 // eventKey returns the key of the record that ends at an LSN.
 func eventKey(lsn uint64) []byte { return binary.BigEndian.AppendUint64([]byte{eventPrefix}, lsn) }
 
-// WithEvents returns a part that also adds entries to the event log. c.Values must be set.
+// WithEvents extends p with the records that add entries to the event log. c.Values must be set.
 func WithEvents(p Part, c Copy, entries []shard.Entry) Part {
 	out := &c.Values.out
 	enc := msgpack.GetEncoder()
@@ -95,12 +97,13 @@ func recordLength(entries []shard.Entry) int {
 func decodeEvents(key, value []byte) ([]shard.Entry, error) {
 	var record eventRecord
 	if err := msgpack.Unmarshal(value, &record); err != nil {
-		return nil, fmt.Errorf("%w: decoding the record %x: %w", ErrEvents, key, err)
+		return nil, fmt.Errorf("%w: decoding the record with key %x: %w", ErrEvents, key, err)
 	}
 
 	count := uint64(len(record.Events))
 	if len(key) != 1+8 || count == 0 || count > binary.BigEndian.Uint64(key[1:]) {
-		return nil, fmt.Errorf("%w: the record %x has %d events", ErrEvents, key, count)
+		return nil, fmt.Errorf("%w: the record with key %x has %d events, which is invalid for that key",
+			ErrEvents, key, count)
 	}
 
 	first := binary.BigEndian.Uint64(key[1:]) - count + 1
@@ -113,9 +116,9 @@ func decodeEvents(key, value []byte) ([]shard.Entry, error) {
 	return entries, nil
 }
 
-// ReadEvents returns the oldest events with after < LSN <= last: at most maxEntries, and none after the one that
-// reaches maxBytes (see shard.ChangeSize). The caller must check that they are the ones that it needs: the first may be
-// later than after+1.
+// ReadEvents returns the oldest events with after < LSN <= last. It stops after maxEntries, or once their total
+// shard.ChangeSize reaches maxBytes. The caller must check the first event's LSN: it is above after+1 if the log does
+// not reach back that far.
 func ReadEvents(scan Scan, after, last uint64, maxEntries, maxBytes int) ([]shard.Entry, error) {
 	var entries []shard.Entry
 	size := 0
@@ -146,8 +149,8 @@ func ReadEvents(scan Scan, after, last uint64, maxEntries, maxBytes int) ([]shar
 	return entries, w.Err
 }
 
-// CheckEventLog reports whether a replica has any events, and whether they include its last write, which has the LSN
-// last.
+// CheckEventLog reports whether a replica's event log has any events (exists), and whether it has the replica's last
+// write, whose LSN is last (current).
 func CheckEventLog(scan Scan, last uint64) (exists, current bool, err error) {
 	w := NewWalk(scan, []byte{eventPrefix})
 	if !Advance(&w) || w.Key[0] != eventPrefix {

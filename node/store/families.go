@@ -13,7 +13,8 @@ const (
 )
 
 // family is a shard's column family. When it has been replaced and is no longer reachable, a finalizer destroys its
-// handle (see RecreateFamily). So a function loads it once, and keeps it alive during each call into RocksDB.
+// handle (see RecreateFamily). A function that uses the handle must therefore load the pointer only once, and keep it
+// alive (runtime.KeepAlive) until its calls into RocksDB have returned.
 type family struct {
 	handle *grocksdb.ColumnFamilyHandle
 	id     uint32
@@ -23,7 +24,8 @@ func familyName(s int) string { return fmt.Sprintf("%s%02d", shardFamilyPrefix, 
 
 // parseFamilyName is the inverse of familyName.
 func parseFamilyName(name string) (s int, isShard bool) {
-	n, _ := fmt.Sscanf(name, shardFamilyPrefix+"%d", &s) // a width, as in %02d, would limit the digits that are read
+	// Scan with %d, although familyName writes %02d: in Sscanf, that width would stop after two digits.
+	n, _ := fmt.Sscanf(name, shardFamilyPrefix+"%d", &s)
 	return s, n == 1
 }
 
@@ -81,8 +83,9 @@ func HasRaft(db DB) bool { return db.raft != nil }
 
 // AddFamilies creates the column families of Raft and of the given shards, unless they exist, and returns the new DB.
 //
-// The time grows with the square of their number, because RocksDB rewrites and verifies the options of all column
-// families after each. RocksDB 7.8 does so in Open too, and its C API cannot create several at once.
+// Its running time is quadratic in the number of column families, because RocksDB rewrites and verifies the options of
+// all of them after creating each one. There is no faster way in RocksDB 7.8: creating them in Open costs the same, and
+// the C API cannot create several in one call.
 func AddFamilies(db DB, shards []int) (DB, error) {
 	if db.raft == nil {
 		raft, err := createFamily(db, raftFamily)

@@ -14,15 +14,16 @@ import (
 const Format = 5
 
 // ExtendedFormat is the format of a directory whose cluster has changed its nodes (see AssignSlot) or enabled an index
-// (see Extend). The identity may then have a slot, and Raft's state and the WAL may be unreadable to earlier releases.
+// (see Extend). In this format Identity.Slot may be set, and Raft's state and the WAL may be unreadable to earlier
+// releases.
 const ExtendedFormat = 6
 
 // MigratableFormat is the earlier released format, which "node migrate" converts to Format.
 const MigratableFormat = 2
 
-// CheckFormat returns the format of a data directory. Unless that is Format or ExtendedFormat, it also returns
-// ErrDataDir. It changes no file, and must be called before any write to the directory: merely opening a RocksDB
-// database for writing replaces its manifest and its log.
+// CheckFormat returns the format of a data directory. For any format other than Format and ExtendedFormat, it also
+// returns ErrDataDir. It changes no file, and must be called before any write to the directory: merely opening a
+// RocksDB database for writing replaces its manifest and its log.
 //
 // It returns 0 and no error if the directory has no database yet, or is so corrupt that its format cannot be read. The
 // caller must handle both cases.

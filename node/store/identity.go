@@ -28,16 +28,19 @@ type Identity struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"`
-	Ring    string `json:"ring"` // the founders' names in order, joined by ","; unreliable if the node joined later
-	Shards  int    `json:"shards"`
-	Store   string `json:"store"` // the store id, a random UUID
+	// Ring has the names of the cluster's original nodes in order, joined by ",". It is unreliable if this node joined
+	// later.
+	Ring   string `json:"ring"`
+	Shards int    `json:"shards"`
+	Store  string `json:"store"` // the store id, a random UUID
 	// Generation counts how often the store has rejoined Raft because its Raft state could no longer be trusted.
 	Generation uint8 `json:"generation"`
 	// Before is the value that Generation had before it was set to shard.Displaces. That special value marks a store
 	// that an operator has allowed to replace a lost store. When such a store rejoins Raft, its generation becomes
 	// Before+1.
 	Before uint8 `json:"before,omitempty"`
-	// Slot is the node's number. It is set once the nodes have changed; until then, the number is the position in Ring.
+	// Slot is the node's number. It is nil until an operator changes the cluster's nodes; until then, the number is the
+	// node's position in Ring.
 	Slot *int `json:"slot,omitempty"`
 }
 
@@ -60,7 +63,7 @@ func Claim(db DB, want Identity) (Identity, error) {
 		return have, err
 	}
 
-	// Exclude from the comparison what does not come from the configuration.
+	// Copy the fields that do not come from the settings, so that the comparison below ignores them.
 	want.Format = have.Format
 	want.Store = have.Store
 	want.Generation = have.Generation
@@ -124,8 +127,8 @@ func decodeIdentity(dir string, value []byte) (Identity, error) {
 
 	slot, hasSlot := SlotOf(identity)
 	if hasSlot && identity.Format != ExtendedFormat || slot < 0 || slot >= shard.MaxNodes {
-		return identity, fmt.Errorf("%w: its identity may have a slot from 0 to %d in format %d, and none in format %d: %s",
-			ErrDataDir, shard.MaxNodes-1, ExtendedFormat, Format, value)
+		return identity, fmt.Errorf("%w: its identity is invalid: it may have a slot (node number) from 0 to %d in "+
+			"format %d, and none in format %d; found %s", ErrDataDir, shard.MaxNodes-1, ExtendedFormat, Format, value)
 	}
 
 	return identity, nil
@@ -178,8 +181,8 @@ func SlotOf(identity Identity) (slot int, ok bool) {
 	return *identity.Slot, true
 }
 
-// NodeNumber returns the number of the node that a directory belongs to: its slot, or else its position among the
-// founders. It returns shard.NoNode for a node that was started with --join and has not been given a slot.
+// NodeNumber returns the number of the node that a directory belongs to: its Slot, or else its position in Ring. It
+// returns shard.NoNode for a node that was started with --join and has not been given a slot.
 func NodeNumber(identity Identity) int {
 	if slot, ok := SlotOf(identity); ok {
 		return slot

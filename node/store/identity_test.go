@@ -228,7 +228,8 @@ func TestResizedDirectoryKeepsItsSlotAndIgnoresTheRing(t *testing.T) {
 	}
 }
 
-// An index converts a directory to the later format, but the node's number still comes from the ring.
+// Enabling an index converts a directory to ExtendedFormat without a slot, so the node's number still comes from the
+// ring.
 func TestExtendedDirectoryStillComparesItsRing(t *testing.T) {
 	db, err := openForTest(Options{Data: t.TempDir(), Shards: 24, CacheMB: 8})
 	mustDo(t, err)

@@ -10,22 +10,24 @@ import (
 )
 
 // An index record is a key without a value: a prefix for the email or group, then the user's key without its first
-// byte. The records of one email or group are therefore in list order.
+// byte. The records of one email or group are therefore in the order in which users are listed.
 //
-// They sort after the users, so that CompactUsers covers them. The byte before each prefix must start no key, because
-// the deletion of an index begins there (see WipePart).
+// Index records sort after the users, so that CompactUsers compacts them too. No key may start with the byte value just
+// below one of these prefixes: the range deletion of an index starts there, to avoid a RocksDB bug (see WipePart).
 const (
 	emailPrefix = 'w' // followed by shard.EmailHash, big-endian
-	groupPrefix = 'y' // followed by the group as a varint; by itself, that is the key of the group's count
+	groupPrefix = 'y' // followed by the group as a varint; with no user after it, the key of the group's count
 )
 
 // emailPrefixSize is the length of the prefix that the records of one email share.
 const emailPrefixSize = 1 + 4
 
-// MetaIndexes stores a shard's index.Progress, as varints. It is absent if the shard never had an index.
+// MetaIndexes is the key of a shard's index.Progress, which says how far each index is built. The value consists of
+// varints. The key is absent if the shard never had an index.
 const MetaIndexes = "mi"
 
-// ErrIndex reports an index that disagrees with its shard's users. The users are intact, so it can be rebuilt.
+// ErrIndex reports an index that disagrees with its shard's users. The users are intact, so the index can be rebuilt
+// from them.
 var ErrIndex = errors.New("corrupt index")
 
 // AppendEmailPrefix appends the prefix of the records of an email.
@@ -43,7 +45,7 @@ func UserKeyOf(record, prefix []byte) []byte {
 	return append([]byte{shard.UserPrefix}, record[len(prefix):]...)
 }
 
-// WithIndexChanges returns a part that also stores the changes.
+// WithIndexChanges extends p with the records that add and remove index entries, and that update the groups' counts.
 func WithIndexChanges(p Part, family uint32, changes []index.Change) Part {
 	var keyBuf, userBuf [maxKeySize]byte
 
@@ -78,7 +80,7 @@ func WithIndexChanges(p Part, family uint32, changes []index.Change) Part {
 	return p
 }
 
-// WithProgress returns a part that also stores the progress of the shard's indexes.
+// WithProgress extends p with a record that stores how far the shard's indexes are built.
 func WithProgress(p Part, family uint32, progress index.Progress) Part {
 	var value []byte
 	for _, buckets := range progress {
@@ -93,7 +95,7 @@ func WithProgress(p Part, family uint32, progress index.Progress) Part {
 	return p
 }
 
-// WithoutIndexes returns a part that also deletes all records of some indexes.
+// WithoutIndexes extends p with range deletions that remove all records of the given indexes.
 func WithoutIndexes(p Part, family uint32, indexes shard.IndexSet) Part {
 	for i, prefix := range [shard.NumIndexes]byte{emailPrefix, groupPrefix} {
 		if shard.HasIndex(indexes, shard.Index(i)) {
@@ -107,8 +109,8 @@ func WithoutIndexes(p Part, family uint32, indexes shard.IndexSet) Part {
 	return p
 }
 
-// DecodeProgress decodes the value of MetaIndexes, which is nil if the key is absent. An index whose progress is
-// malformed is stale.
+// DecodeProgress decodes the value of MetaIndexes, which is nil if the key is absent. If the value is malformed, all
+// indexes are reported as index.Stale.
 func DecodeProgress(value []byte) (p index.Progress) {
 	for i := 0; i < len(p) && len(value) > 0; i++ {
 		buckets, n := binary.Varint(value)
@@ -122,14 +124,14 @@ func DecodeProgress(value []byte) (p index.Progress) {
 	return p
 }
 
-// GroupCount returns the number of users that the group index has for a group. The scan must not be a raw one.
+// GroupCount returns the number of users that the group index has for a group. The scan must not be from OpenRawScan.
 func GroupCount(scan Scan, group int64) (uint64, error) {
 	if scan.all == nil {
 		return 0, nil
 	}
 
-	// Only the second iterator leaves out the operands that a range deletion has deleted. Only the first is certain to
-	// report a read error.
+	// The count is a sum of merge operands, and only scan.live leaves out those that a range deletion has deleted. So
+	// the value comes from scan.live. scan.all seeks too, because only it is certain to report a read error (see Scan).
 	key := AppendGroupPrefix(nil, group)
 	scan.all.Seek(key)
 	scan.live.Seek(key)
@@ -143,14 +145,14 @@ func GroupCount(scan Scan, group int64) (uint64, error) {
 
 	value := scan.live.Value().Data()
 	if len(value) != countSize || int64(binary.LittleEndian.Uint64(value)) < 0 {
-		return 0, fmt.Errorf("%w: the count of group %d is %x", ErrIndex, group, value)
+		return 0, fmt.Errorf("%w: the user count of group %d has the invalid value 0x%x", ErrIndex, group, value)
 	}
 
 	return binary.LittleEndian.Uint64(value), nil
 }
 
-// ReadRows returns the users of the buckets from first up to end, for a backfill. It returns shard.ErrScan unless they
-// agree with the scan's bucket counts.
+// ReadRows returns the users of the buckets in [first, end), for building an index. It returns shard.ErrScan if the
+// number of users in a bucket differs from counts, the scan's stored bucket counts.
 func ReadRows(scan Scan, counts *Buckets, first, end int) ([]index.Row, error) {
 	var rows []index.Row
 	var found Buckets

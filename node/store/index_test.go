@@ -133,7 +133,7 @@ func TestACheckFindsEachKindOfWrongRecord(t *testing.T) {
 	}
 }
 
-// Lookups are fast only if RocksDB really puts the prefixes into its filters, and consults them.
+// Email lookups are fast only if RocksDB really puts the email prefixes into its Bloom filters, and consults them.
 func TestAProbeForAnAbsentEmailReadsNoBlock(t *testing.T) {
 	db := openIndexed(t)
 	for file := range 3 {
@@ -155,7 +155,7 @@ func TestAProbeForAnAbsentEmailReadsNoBlock(t *testing.T) {
 		return found
 	}
 
-	// The cache is empty, so a probe that needs a block returns true.
+	// The block cache is empty, so MayHaveEmail returns true whenever the Bloom filters do not rule the email out.
 	if found := countFound(3000); found > 150 {
 		t.Errorf("%d of 3000 absent emails needed a block, want about 1%% per file", found)
 	}

@@ -18,8 +18,9 @@ type IndexCheck struct {
 
 	next []byte // key at which the read continues
 
-	// balance adds the hash of each expected key, and subtracts that of each key found. The key of a group's count
-	// weighs as much as the count.
+	// balance is, for each index, the sum of the hashes of the expected keys minus the sum for the keys found. It ends
+	// at 0 if the index is correct. The key of a group's count is added once per expected user, and subtracted as many
+	// times as the stored count says.
 	balance [shard.NumIndexes]uint64
 }
 
@@ -62,7 +63,7 @@ func ReadIndexes(scan Scan, c *IndexCheck, maxKeys int) (size int, err error) {
 		switch hash := xxhash.Sum64(w.Key); {
 		case w.Key[0] == emailPrefix:
 			c.balance[shard.EmailIndex] -= hash
-		case len(w.Value) == countSize: // see GroupCount for the choice of the iterator
+		case len(w.Value) == countSize: // a group's count, whose value must come from scan.live (see GroupCount)
 			var count [countSize]byte
 			copy(count[:], scan.live.Value().Data())
 			c.balance[shard.GroupIndex] -= hash * binary.LittleEndian.Uint64(count[:])

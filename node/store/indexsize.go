@@ -31,7 +31,7 @@ func IndexBytes(db DB, s int, i shard.Index) uint64 {
 	return sizes[0]
 }
 
-// The limits of a Sample.
+// A Sample is full at this many users, or when their JSON reaches this many bytes.
 const (
 	sampleUsers = 4000
 	sampleBytes = 2 << 20
@@ -40,7 +40,8 @@ const (
 // SampleRecord is a key and its value.
 type SampleRecord struct{ Key, Value []byte }
 
-// Sample has some users, and the records that each index would have for them.
+// Sample has some users, and the records that each index would have for them. It is used to estimate the size of an
+// index before it is built.
 type Sample struct {
 	Users   []SampleRecord
 	Indexes [shard.NumIndexes][]SampleRecord
@@ -50,7 +51,8 @@ type Sample struct {
 // SampleIsFull reports whether a sample needs no more users.
 func SampleIsFull(s *Sample) bool { return len(s.Users) >= sampleUsers || s.JSON >= sampleBytes }
 
-// AddToSample adds the first users of a scan. They are as good as random ones, because keys begin with a hash.
+// AddToSample adds the first users of a scan to s, until s is full. The first users are a random sample, because keys
+// are ordered by a hash of the id.
 func AddToSample(s *Sample, scan Scan) error {
 	w := NewWalk(scan, []byte{shard.UserPrefix})
 	for !SampleIsFull(s) && Advance(&w) {
@@ -78,16 +80,19 @@ func AddToSample(s *Sample, scan Scan) error {
 	return w.Err
 }
 
-// FilterEntries is, for each index, how many entries a record adds to a Bloom filter: its key, and for an email its
-// prefix too. It never changes.
+// FilterEntries is, for each index, how many entries a record adds to a Bloom filter: one for its key, and in the email
+// index another for its prefix. It must not be modified.
 var FilterEntries = [shard.NumIndexes]int{2, 1}
 
 // TableBytes sorts records, and estimates their size in a fully compacted table file. It lays them out in blocks as
-// RocksDB does, and compresses those with Deflate, which comes close to the Zstandard of the last level.
+// RocksDB does. It compresses the blocks with Deflate, which gives about the same size as the Zstandard that RocksDB
+// uses for its last level.
 func TableBytes(records []SampleRecord, filterEntries int) uint64 {
 	const (
-		restartInterval = 16                                 // RocksDB stores every sixteenth key in full
-		trailer         = "\x01\x00\x00\x00\x00\x00\x00\x00" // a put whose sequence number compaction has zeroed
+		restartInterval = 16 // RocksDB stores every sixteenth key in full
+		// trailer is what RocksDB appends to a key: the type "put", and the sequence number, which is 0 after a full
+		// compaction.
+		trailer = "\x01\x00\x00\x00\x00\x00\x00\x00"
 	)
 	slices.SortFunc(records, func(a, b SampleRecord) int { return bytes.Compare(a.Key, b.Key) })
 

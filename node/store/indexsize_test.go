@@ -48,7 +48,7 @@ func TestSampleProjectsTheTableFiles(t *testing.T) {
 			mustDo(t, db.rocks.PutCF(options, family, append(AppendGroupPrefix(nil, user.Group), key[1:]...), nil))
 		}
 
-		// The first call only moves the flushed file to the last level.
+		// Compact twice, because the first compaction only moves the flushed file to the last level.
 		compact := grocksdb.NewCompactRangeOptions()
 		defer compact.Destroy()
 		compact.SetBottommostLevelCompaction(grocksdb.KForce)

@@ -9,8 +9,9 @@ import (
 // Local keys describe the store itself and are not replicated. They are in the default column family and bypass the
 // WAL, so every change is flushed immediately.
 
-// GraceKey is the local key that stores the grace period of the last process that ran on the store. The next process
-// must wait out leases granted under that period. The value is in ns and takes 8 bytes.
+// GraceKey is the local key that stores the --grace setting of the last process that ran on the store. The leases that
+// it granted may last that long, and the next process must wait for them to expire. The value is in ns and takes 8
+// bytes.
 const GraceKey = "grace"
 
 // GetLocal returns the value of a local key, or nil if it is not set.
@@ -66,7 +67,7 @@ func deleteLocal(db DB, key string) error {
 // a compaction would find the corruption later, and RocksDB would then reject all writes. The same would happen after
 // every restart.
 func CheckLocal(db DB) error {
-	it := db.rocks.NewIterator(db.rawRead) // local keys have no range deletions
+	it := db.rocks.NewIterator(db.rawRead) // ignoring range deletions is safe: local keys have none
 	defer it.Close()
 
 	for it.SeekToFirst(); it.Valid(); it.Next() {

@@ -18,7 +18,7 @@ type Log struct {
 	note    wal.Note // the database's record of this WAL, as last stored
 	flushed uint64   // sequence number up to which db has flushed all batches; may exceed note.Flushed
 
-	// The current segment.
+	// The fields below describe the current segment.
 	file          file
 	open          bool   // file is valid; otherwise the next batch needs a new segment
 	direct        bool   // file was opened with directFlags; otherwise each write must be followed by a sync

@@ -19,8 +19,8 @@ const MarksName = "damaged.json"
 const MarksKey = "marks"
 
 // ReadMarks returns the corruption marks by shard, with the mark of Raft's saved state under the key shard.RaftShard.
-// If the file itself is corrupt, any shard might have been listed in it, so all are marked. Only a disk error is
-// returned as an error.
+// If the file itself is corrupt, any shard might have been listed in it, so all are marked. ReadMarks fails only on a
+// disk error.
 func ReadMarks(dir string) (map[int]shard.Mark, error) {
 	marks := map[int]shard.Mark{}
 
@@ -59,8 +59,8 @@ func MarkAll(problem string) map[int]shard.Mark {
 	return marks
 }
 
-// AddMark sets the mark of shard s and returns marks. It keeps an existing mark that an unfinished "node accept-loss"
-// left. That mark tells the next run of the command that the shard's readable data was saved to a file.
+// AddMark sets the corruption mark of shard s and returns marks. It does not replace a mark that an unfinished "node
+// accept-loss" left, because that mark tells the command's next run that the shard's readable data was saved to a file.
 func AddMark(marks map[int]shard.Mark, s int, m shard.Mark) map[int]shard.Mark {
 	if !marks[s].Accepting {
 		marks[s] = m

@@ -21,8 +21,9 @@ func recordKey(r *mergeRecord) []byte { return r.data[r.keyStart:r.keyEnd] }
 // sortedOrder returns the positions of the records, with those of each column family in key order. Records with the
 // same key are adjacent, and keep their order.
 //
-// Sorting integers is several times as fast as comparing records. So it first sorts numbers that consist of the start
-// of a key and the position, and compares only the records whose keys start alike.
+// Sorting integers is several times as fast as comparing records. So sortedOrder packs the low byte of each record's
+// column family, the first bytes of its key and its position into one integer, and sorts those. It compares whole keys
+// only among records whose integers differ in nothing but the position.
 func sortedOrder(records []mergeRecord) []uint64 {
 	positionMask := uint64(1)<<bits.Len(uint(len(records))) - 1
 
@@ -53,10 +54,11 @@ func sortedOrder(records []mergeRecord) []uint64 {
 	return order
 }
 
-// MergeParts returns one batch with the same effect as applying parts in order. It keeps only the last record of each
-// key, or the sum of its merges unless that is 0, and sorts the keys, which makes memtable inserts fast. A key that is
-// merged must have no other records. It returns ErrBatch if a part is malformed or contains a range
-// deletion.
+// MergeParts returns one batch with the same effect as applying parts in order. It keeps only the last put or delete of
+// each key, and sorts the keys, which makes memtable inserts fast.
+//
+// The merge operands of a key are replaced by their sum, or dropped if the sum is 0. A key with merge operands must
+// have no puts or deletes. MergeParts returns ErrBatch if a part is malformed or contains a range deletion.
 func MergeParts(parts []Part) ([]byte, error) {
 	size := batchPrefixSize
 	var total uint32
@@ -109,7 +111,7 @@ func MergeParts(parts []Part) ([]byte, error) {
 
 	merged := make([]byte, batchPrefixSize, size)
 	var count uint32
-	var sum uint64 // of the merges of the current key
+	var sum uint64 // sum of the current key's merge operands so far
 	for i, position := range order {
 		r := &records[position]
 		overwritten := false

@@ -84,7 +84,8 @@ func TestMergedBatches(t *testing.T) {
 	}
 }
 
-// The numbers that are sorted first hold only the start of a key, and the low byte of its column family.
+// sortedOrder first sorts by only the start of each key and the low byte of its column family id. Records that are
+// equal in both must still end up in order.
 func TestSortingKeysThatStartAlike(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	records := make([]mergeRecord, 3000)
@@ -97,7 +98,7 @@ func TestSortingKeysThatStartAlike(t *testing.T) {
 	}
 
 	order := sortedOrder(records)
-	last := map[uint32]int{} // by family, the index in order
+	last := map[uint32]int{} // by column family: the index in order of its previous record
 	for i, position := range order {
 		r := &records[position]
 		if before, seen := last[r.family]; seen {

@@ -31,8 +31,8 @@ const (
 	// memtableFilterRatio is the fraction of a memtable used for its Bloom filter.
 	memtableFilterRatio = 0.02
 	// hintPrefixSize is a key prefix length in bytes. For each distinct prefix, a memtable remembers the position of
-	// the last insert (an insert hint). One byte is enough to give users and metadata separate hints. A range deletion
-	// must not start with the prefix of any key (see WipePart).
+	// the last insert (an insert hint). One byte is enough to give users and metadata separate hints. Because of a
+	// RocksDB bug, a range deletion must not start with the same prefix as any key (see WipePart).
 	hintPrefixSize = 1
 )
 
@@ -130,7 +130,7 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetMemtableWholeKeyFiltering(true)
 
 	o.SetPrefixExtractor(emailPrefixExtractor())
-	o.SetUint64AddMergeOperator() // for the counts of groups
+	o.SetUint64AddMergeOperator() // sums the changes to each group's user count in the group index
 
 	// Log as little as possible: RocksDB's info log is in the data directory, and RocksDB fails an assertion if a full
 	// disk truncates a line.

@@ -53,7 +53,7 @@ type change struct {
 
 // history is what the tracer knows of a directory tree.
 type history struct {
-	pins    string // directory with a hard link to every file seen, so that a lost unlink can be modelled
+	pins    string // directory with a hard link to every file seen, so that a deleted file can be brought back
 	top     uint64
 	dirs    map[uint64]bool
 	open    []*os.File // every directory seen, so that its inode is not reused
@@ -69,7 +69,7 @@ func inodeOf(info fs.FileInfo) uint64 {
 	return info.Sys().(*syscall.Stat_t).Ino
 }
 
-// listTree adds the entries below a directory to found, and pins their inodes.
+// listTree adds the entries below a directory to found, and keeps their inodes from being freed (see history).
 func listTree(t *testing.T, h *history, path string, dir uint64, modelled func(string) bool, found tree) {
 	t.Helper()
 	list, err := os.ReadDir(path)
@@ -291,7 +291,7 @@ func losePower(t *testing.T, script, root string, modelled func(name string) boo
 		}
 
 		printed := call.number == unix.SYS_WRITE && call.args[0] == 1
-		// Headers, batches and footers; the large writes only fill a new file with zeros.
+		// Check after each write of a WAL header, batch or footer. Larger writes only fill a new file with zeros.
 		wrote := call.number == unix.SYS_PWRITE64 && call.args[2] < 1<<20
 		if changed || printed || wrote {
 			states += checkOutcomes(t, h, filepath.Join(scratch, "state"), lastLine(t, out.Name()), check)

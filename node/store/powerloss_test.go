@@ -30,7 +30,7 @@ const (
 	imageBytes   = 192 << 20
 )
 
-// writerEntry returns the write for a sequence number, which it stores in the name of one of the users.
+// writerEntry returns the write for a batch's sequence number. It updates one user, and puts the number into its name.
 func writerEntry(sequence uint64, lsn uint64) shard.Entry {
 	return shard.Entry{Request: [16]byte{1}, Result: shard.Updated, ID: fmt.Sprint("u", sequence*7919%writerUsers),
 		Name: fmt.Sprint(sequence, " ", strings.Repeat("n", int(sequence*31%9000))), Email: "e", Epoch: 1, LSN: lsn}
@@ -100,7 +100,7 @@ func runWriter(dir string) error {
 
 // readResult is what the reader process found in a data directory.
 type readResult struct {
-	Users map[string]uint64 // by id: the sequence that the user was set to
+	Users map[string]uint64 // by id: the sequence number stored in the user's name
 	Last  uint64
 	Torn  bool
 	Error string
@@ -244,7 +244,7 @@ func TestPowerLoss(t *testing.T) {
 	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	acknowledged, begun, ended := make(chan uint64, 1), make(chan struct{}), make(chan struct{})
 	acknowledged <- 0
-	go func() { // keeps the newest sequence number
+	go func() { // keeps the writer's last printed sequence number in acknowledged
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			n, _ := strconv.ParseUint(lines.Text(), 10, 64)
 			if last := <-acknowledged; last == 0 {
@@ -265,7 +265,7 @@ func TestPowerLoss(t *testing.T) {
 		time.Sleep(time.Duration(rng.IntN(60)) * time.Millisecond)
 		_ = cmd.Process.Signal(syscall.SIGSTOP)
 		awaitStop(t, cmd.Process.Pid)
-		last := <-acknowledged // a lower bound: some of its output may still be unread
+		last := <-acknowledged // a lower bound: some of the writer's output may still be unread
 		acknowledged <- last
 		// Each copy is a new file. A mount outlives umount in any mount namespace created meanwhile, and mounting the
 		// same file again would then show that old file system.

@@ -22,18 +22,21 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// An email lookup asks every shard, and nearly all of them have no such user. A seek would read a block of each level
-// to find that out. So the Bloom filters also hold the prefixes of the email index, and a probe consults those. Every
-// other iterator must ask for total order, or RocksDB may skip keys beyond the prefix that it has sought.
+// An email lookup queries every shard, and nearly all of them have no such user. A seek would read a block of each
+// level to find that out. To avoid those reads, the Bloom filters also hold the prefixes of the email index, and
+// MayHaveEmail consults them. As a consequence, every other iterator must call SetTotalOrderSeek. Otherwise RocksDB may
+// skip keys whose prefix differs from that of the key passed to Seek.
 
-// emailPrefixExtractor returns a prefix extractor that adds nothing to the filters for other keys. The options that get
-// it own it, and must not be destroyed: grocksdb would free it a second time.
+// emailPrefixExtractor returns the prefix extractor that adds the email index's prefixes to the Bloom filters. Other
+// keys have no prefix. The Options on which it is set take ownership of it. Never destroy those Options, because
+// grocksdb would free the extractor twice.
 func emailPrefixExtractor() grocksdb.SliceTransform {
 	return grocksdb.NewNativeSliceTransform(unsafe.Pointer(C.email_prefixes()))
 }
 
 // MayHaveEmail reports whether the email index of shard s may have a record with the given hash. It never waits for the
-// disk, and returns true if it would have to. Like a raw scan, it also sees records that a range deletion has deleted.
+// disk, and returns true if it would have to. It ignores range deletions, so it may also return true for a record of a
+// wiped or dropped index.
 func MayHaveEmail(db DB, s int, hash uint32) bool {
 	f := db.families[s].Load()
 	if f == nil {

@@ -11,7 +11,7 @@ import (
 // PurgeKey is the local key of the PurgeRecord. Earlier releases ignore it.
 const PurgeKey = "purge"
 
-// PurgeRecord is the state of purging that survives restarts.
+// PurgeRecord is the state of purging that survives restarts. A purge removes deleted users from the node's files.
 type PurgeRecord struct {
 	// Since is when the last complete purge started: no file contains data that was deleted before then. If there has
 	// been no purge yet, it is when the record was created.

@@ -46,7 +46,7 @@ func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts m
 			}
 			lsns[s]++
 			entry := loggedEntry(s, lsns[s], 1)
-			// some are longer than a block
+			// Make some batches longer than a block.
 			entry.Name = strings.Repeat("n", 1+rng.IntN(2000)*rng.IntN(20)*(rng.IntN(5)/4))
 			group = append(group, EntriesPart(Copy{testLayout, s, FamilyID(db, s), counts[s], nil},
 				[]shard.Entry{entry}, lsns[s] == 1, 1))
@@ -123,9 +123,9 @@ func TestTornAppendIsNotCorruption(t *testing.T) {
 	}
 }
 
-// Wherever a bit flips, the verdict lists every shard that lost a part, and Raft if it lost one. It lists other shards
-// only if no later batch has their counts. After a reboot, the last batch may be lost without a report, since it may
-// never have been stored.
+// Wherever a bit flips, the verdict lists every shard that lost a part, and Raft if it lost one. It lists an unaffected
+// shard only if no later batch head has that shard's count of parts. After a reboot, a lost last batch need not be
+// reported as corruption, since it may never have been stored.
 func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
 	_, file, parts, ends := loggedBatches(t, 60)
 	last := uint64(len(parts))

@@ -71,7 +71,7 @@ func PendingSwap(dir string) (Swap, error) {
 
 	var swap Swap
 	if err := Unseal(text, &swap); err != nil {
-		return Swap{}, fmt.Errorf("%w: %s is corrupt (%w): restore the directory from its copy", ErrDataDir, path, err)
+		return Swap{}, fmt.Errorf("%w: %s is corrupt (%w): restore the directory from a copy", ErrDataDir, path, err)
 	}
 
 	return swap, nil
@@ -98,7 +98,9 @@ func FinishSwap(dir string, swap Swap) error {
 		if err := moveStore(dir, filepath.Join(dir, swap.Out)); err != nil {
 			return err
 		}
-		_ = os.Remove(filepath.Join(dir, swap.Out)) // removes the directory only if it is empty: there was no store
+		// If there was no current store, the directory is empty. Remove fails on any other directory, which is
+		// intended.
+		_ = os.Remove(filepath.Join(dir, swap.Out))
 		if err := BeginRecovery(dir, Swap{In: swap.In}); err != nil {
 			return err
 		}

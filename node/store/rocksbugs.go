@@ -21,8 +21,8 @@ package store
 // No user is empty, so CachedUser reports the key as unknown, and GetUser then finds the value or the error.
 //
 // A range deletion corrupts a memtable (#12558, 9.2). Insert hints are shared between the skip list of keys and that
-// of range deletions, by the key's prefix. The range deletions of wipes, suffixes and event logs therefore start with a
-// byte that no key starts with (hintPrefixSize).
+// of range deletions, by the key's prefix. Every range deletion here therefore starts with a byte that no key starts
+// with (see hintPrefixSize).
 //
 // A repair misorders files (related to #10922, 7.10). RepairDb puts every file on level 0, which 7.8.3 orders by
 // sequence numbers. The sequence number ranges of compacted files overlap, so the repair fails its consistency check,
@@ -61,7 +61,8 @@ package store
 // changes while the database is open, and iterators only move forward. The bugs of readahead need async_io or
 // auto_readahead_size; scans use a fixed size.
 //
-// The fixes of merges concern reading raw operands, max_successive_merges, blob files and wide columns. None is used.
+// The fixes to merge operators concern reading raw operands, max_successive_merges, blob files and wide columns. None
+// of these is used.
 //
 // The remaining fixes of wrong results concern other features that are not used: batched reads and scans, transactions,
 // timestamps, secondary caches, backups and checkpoints, and compaction styles and priorities other than the default.
@@ -77,6 +78,6 @@ package store
 // versions opens with the others, because databaseOptions fixes the table format, and OPTIONS files are never read;
 // TestAcrossVersions checks that.
 //
-// A compaction of 9.10 that ends a file exactly where a piece of a range deletion starts records a key type that
-// earlier versions reject (fixed in 10.9). Such a file can exist only until the compaction that follows a rebuild from
-// a snapshot.
+// There is one exception (fixed in 10.9). If a compaction in 9.10 ends a file exactly where a piece of a range deletion
+// starts, it records a key type that earlier versions reject. Such a file can exist only until the compaction that
+// follows a rebuild from a snapshot.

@@ -106,7 +106,7 @@ func leveledStore(t *testing.T) leveled {
 	write(l.ids[:100], WipePart(0, FamilyID(db, 0)))
 	write(l.ids[100:200])
 	write(l.ids[200:300])
-	write(l.ids[50:150]) // the fourth file makes a compaction of level 0 due
+	write(l.ids[50:150]) // a fourth file on level 0 triggers its compaction
 	compactLevel0(t, db)
 	write(l.ids[:10])
 
@@ -116,7 +116,7 @@ func leveledStore(t *testing.T) leveled {
 	return l
 }
 
-// compactLevel0 waits until RocksDB has compacted level 0 of shard 0, which must be due.
+// compactLevel0 waits until RocksDB has compacted level 0 of shard 0, which must have enough files to trigger that.
 func compactLevel0(t *testing.T, db DB) {
 	t.Helper()
 	err := SetCompactions(db, true)
@@ -254,7 +254,7 @@ func TestAScanCrossesFilesWithAWipe(t *testing.T) {
 	found := map[string]uint64{}
 	err := WalkScan(scan, []byte{shard.UserPrefix}, func(key, value []byte) bool {
 		id, _ := shard.KeyID(key)
-		r, _ := DecodeValue(value) // one that fails has no LSN
+		r, _ := DecodeValue(value) // a value that cannot be decoded gives LSN 0, which fails the comparison
 		found[id] = r.LSN
 		return true
 	})
@@ -289,7 +289,7 @@ func TestOtherIteratorsReportAnUnreadableFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db := newDB(c, o, rocks, names[1:], families[1:]) // it would destroy the default family's handle
+	db := newDB(c, o, rocks, names[1:], families[1:]) // skip the default family, whose handle newDB would destroy
 
 	rng := rand.New(rand.NewPCG(3, 4))
 	for at, family := range families {

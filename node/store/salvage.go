@@ -59,7 +59,7 @@ func Salvage(from, to string) error {
 		manifest = appendDeletion(manifest, families[table.ColumnFamilyName], table.Level, number)
 	}
 
-	return WriteFileAtomic(path, manifest) // replaces the hard link, leaving the original manifest unchanged
+	return WriteFileAtomic(path, manifest) // a new file replaces the hard link, so the original is unchanged
 }
 
 // listTables returns the table files of a store and the ids of its column families by name, without changing the store.

@@ -21,13 +21,15 @@ type Scan struct {
 	live    *grocksdb.Iterator // applies range deletions; nil in a scan from OpenRawScan
 	options [2]*grocksdb.ReadOptions
 
-	// family keeps the handle from being destroyed before CloseScan. An iterator of RocksDB 9 uses it in each seek.
+	// family keeps the column family's handle from being destroyed before CloseScan, because an iterator of RocksDB 9
+	// uses the handle in each seek.
 	family *family
 }
 
 const scanReadahead = 256 << 10
 
-// WithoutReadahead returns a handle whose scans suit scattered keys.
+// WithoutReadahead returns a copy of db whose scans do not read ahead. That suits scans that jump between scattered
+// keys, such as index lookups.
 func WithoutReadahead(db DB) DB {
 	db.readahead = 0
 

@@ -62,7 +62,8 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 		return l, fmt.Errorf("%w: starting WAL segment %d: %w", ErrStore, l.segment, err)
 	}
 
-	// Get a file that is already written out and synced, so that appends change neither its size nor its extents.
+	// Get a file that already has its full size and is synced. Appends then change no file system metadata, which would
+	// slow their syncs.
 	logDir := filepath.Join(l.db.dir, logDirName)
 	temp := filepath.Join(logDir, newSegmentName)
 	size := int64(l.blocks) * wal.BlockSize

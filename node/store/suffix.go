@@ -13,24 +13,30 @@ import (
 	"tandem/shard/replica"
 )
 
-// SuffixKey is the key of a witness's shard.Suffix. Followed by an LSN, it is the key of an entry of that suffix.
+// SuffixKey is the key of a shard.Suffix, which describes the log suffix that this node stores as a shard's witness.
+// SuffixKey followed by an LSN is the key of an entry of that suffix.
 const SuffixKey = "s"
 
-// maxKeyDeletes is the length of the longest suffix that is cleared without a range deletion.
+// maxKeyDeletes is the most entries that are deleted one by one when a suffix is cleared. A longer suffix is cleared
+// with a range deletion.
 const maxKeyDeletes = 1024
 
-// ErrSuffix reports a stored suffix that is incomplete or malformed.
+// ErrSuffix reports a witness's stored log suffix that is incomplete or malformed.
 var ErrSuffix = errors.New("corrupt suffix")
 
-// SuffixWrite identifies a change of a suffix, for the report that it is stored. Number is never 0.
+// SuffixWrite identifies a write to a witness's log suffix, so that the replica can be told which write has been
+// stored. Number is the write's serial number, and is never 0. End and Marker are those of the shard.Suffix after the
+// write.
 type SuffixWrite struct{ Number, End, Marker uint64 }
 
-// SuffixPart serializes a PersistSuffix effect of shard s. before is the suffix that it changes.
+// SuffixPart serializes a PersistSuffix effect, which changes the log suffix that this node stores as the witness of
+// shard s. before describes the suffix before the change.
 func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) Part {
 	after := fx.Suffix
 	p := Part{Shard: s, Suffix: SuffixWrite{Number: fx.Applied, End: after.End, Marker: after.Marker}}
 
-	// A range deletion makes the WAL loop wait for RocksDB, so a short suffix is deleted key by key.
+	// If after.Named is 0, the suffix is to be cleared. Delete a short one key by key, because a range deletion makes
+	// the WAL loop wait for RocksDB.
 	if after.Named == 0 && before.End-before.Base <= maxKeyDeletes {
 		remove := binary.AppendUvarint([]byte{tagFamilyDelete}, uint64(family))
 		p.Bytes = appendBytes(bytes.Clone(remove), []byte(SuffixKey))
@@ -40,7 +46,7 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 		p.Records = 1 + uint32(before.End-before.Base)
 		return p
 	}
-	if after.Named == 0 { // see WipePart for the start of the range
+	if after.Named == 0 { // the range starts below SuffixKey to avoid a RocksDB bug (see WipePart)
 		b := binary.AppendUvarint([]byte{tagFamilyRange}, uint64(family))
 		p.Bytes = appendBytes(appendBytes(b, []byte{SuffixKey[0] - 1}), []byte{SuffixKey[0] + 1})
 		p.Records = 1
@@ -61,7 +67,7 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 	p.Records++
 
 	for i := range fx.Entries {
-		if fx.Entries[i].LSN <= after.Base { // trimmed on arrival
+		if fx.Entries[i].LSN <= after.Base { // both replicas already have this entry, so it is not stored
 			continue
 		}
 
@@ -95,8 +101,9 @@ func appendSuffixKey(b []byte, lsn uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, 9, SuffixKey[0]), lsn)
 }
 
-// ReadSuffix returns the description of the suffix in a scan, or the zero value if there is none. Entries without a
-// description are corruption (IsCorruption), as is a description that is malformed or ends before the last entry.
+// ReadSuffix returns the description of the witness's log suffix in a scan, or the zero value if there is none. It
+// returns ErrSuffix if there are entries but no description, if the description is malformed, or if there are entries
+// after the end that it states.
 func ReadSuffix(scan Scan) (shard.Suffix, error) {
 	w := NewWalk(scan, []byte(SuffixKey))
 	if !Advance(&w) || w.Key[0] != SuffixKey[0] {
@@ -111,8 +118,8 @@ func ReadSuffix(scan Scan) (shard.Suffix, error) {
 		return shard.Suffix{}, fmt.Errorf("%w: decoding its description: %w", ErrSuffix, err)
 	}
 	if suffix.Named == 0 || suffix.Base > suffix.End {
-		return shard.Suffix{}, fmt.Errorf("%w: its description has the naming %d and the LSNs %d to %d", ErrSuffix,
-			suffix.Named, suffix.Base, suffix.End)
+		return shard.Suffix{}, fmt.Errorf("%w: its description is invalid: witness since epoch %d, LSNs %d to %d",
+			ErrSuffix, suffix.Named, suffix.Base, suffix.End)
 	}
 
 	w = NewWalk(scan, appendSuffixKey(nil, suffix.End+1)[1:])
@@ -123,9 +130,9 @@ func ReadSuffix(scan Scan) (shard.Suffix, error) {
 	return suffix, w.Err
 }
 
-// ReadSuffixEntries returns the entries of the suffix in a scan that follow an LSN: at most maxEntries, and none after
-// the one that reaches maxBytes. It returns none if the suffix does not continue a log that ends at that LSN. A missing
-// or malformed entry is corruption (IsCorruption).
+// ReadSuffixEntries returns the suffix's entries with an LSN above after. It stops after maxEntries, or once their size
+// reaches maxBytes. It returns none if the suffix starts later than after+1, because the result would have a gap. It
+// returns ErrSuffix if an entry is missing or malformed.
 func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries, maxBytes int) ([]shard.Entry, error) {
 	if after < suffix.Base {
 		return nil, nil
@@ -138,7 +145,7 @@ func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries
 	w := NewWalk(scan, appendSuffixKey(nil, after+1)[1:])
 	for lsn := after + 1; lsn <= suffix.End && len(entries) < maxEntries && maxBytes > 0; lsn++ {
 		found := Advance(&w)
-		if w.Err != nil { // possibly an I/O error, which says nothing about the entry
+		if w.Err != nil { // possibly an I/O error, so do not report the entry as corrupt
 			return nil, w.Err
 		}
 
@@ -160,8 +167,8 @@ func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries
 	return entries, nil
 }
 
-// LoadSuffix is ReadSuffix for start-up. It checks only the first and the last entry, because reading up to
-// --witness-mb would delay the start. The others are checked when a backup fetches them.
+// LoadSuffix is ReadSuffix for start-up, and also checks the suffix's first and last entry. Checking all entries would
+// delay the start, because a suffix can be as large as --witness-mb. The others are checked when a backup fetches them.
 func LoadSuffix(scan Scan) (shard.Suffix, error) {
 	suffix, err := ReadSuffix(scan)
 	if err != nil || suffix.End == suffix.Base {

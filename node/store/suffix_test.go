@@ -25,8 +25,9 @@ func TestSuffixFormat(t *testing.T) {
 	}
 }
 
-// Random appends, cuts, trims and clears leave exactly the entries of a model, whether they are in memtables or files,
-// and do not touch the leftover copy in the same column family.
+// After random appends, truncations at either end and clears, the stored suffix has exactly the entries of an in-memory
+// model, whether they are in memtables or files. Users that a former replica left in the same column family are
+// untouched.
 func TestSuffixAgreesWithModel(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
@@ -77,7 +78,7 @@ func TestSuffixAgreesWithModel(t *testing.T) {
 
 		parts := []Part{SuffixPart(0, family, &before, &fx)}
 		batch := JoinParts(nil, parts)
-		if !parts[0].AtOnce { // as the RocksDB loop does
+		if !parts[0].AtOnce { // like the node, merge the parts unless they have AtOnce set
 			batch, err = MergeParts(parts)
 			must(err)
 		}

@@ -28,7 +28,7 @@ const (
 type SyncNote struct {
 	Head     shard.BatchHead // the batch's start number and batch number; Counts is empty
 	Sequence uint64
-	Boot     uint64 // the BootID; 0 if a failed write may have left garbage after the batch
+	Boot     uint64 // BootID when the note was written; 0 if a failed write may have left garbage after the batch
 }
 
 // LastSynced returns the sync note for the last batch of l. Do not use the note if the last append to l failed.

@@ -13,15 +13,16 @@ import (
 
 // EventFront describes the oldest part of an event log.
 type EventFront struct {
-	Expired uint64 // the last LSN of the expired records at the front; 0 if there are none
-	First   uint64 // the first LSN after them; 0 if no event follows
+	Expired uint64 // the last LSN of the expired records at the start of the log; 0 if there are none
+	First   uint64 // LSN of the first event after the expired records; 0 if there is none
 	Time    int64  // the time of that event, in ms since 1970
 }
 
-// FindExpired reads the event log of shard s up to the first record with an event at or after a time, in ms since 1970.
-// It does not bisect, because times can go backwards, and an event that has not expired must stay.
+// FindExpired finds the expired records at the start of the event log of shard s. A record is expired if all its events
+// are older than before, which is in ms since 1970. It reads the records in order and stops at the first that is not
+// expired. A binary search could delete unexpired events, because the clock can go backwards.
 //
-// It needs no Scan: if the iterator silently skips records, that only postpones their trim.
+// It uses a plain iterator, which may silently skip records (see Scan). That only postpones their deletion.
 func FindExpired(db DB, s int, before int64) (EventFront, error) {
 	f := db.families[s].Load()
 	if f == nil {
@@ -77,8 +78,8 @@ func TrimEvents(db DB, s int, last uint64) error {
 	return nil
 }
 
-// EventSpaceOf estimates how much of the table files of shard s is events, given the LSN of the oldest one that is
-// retained. It reads only the files' indexes, and is exact to about a block per file.
+// EventSpaceOf estimates how many bytes of the table files of shard s are events. first is the LSN of the oldest
+// retained event. It reads only the files' indexes, and is exact to about a block per file.
 func EventSpaceOf(db DB, s int, first uint64) (shard.EventSpace, error) {
 	f := db.families[s].Load()
 	if f == nil {
@@ -98,7 +99,7 @@ func EventSpaceOf(db DB, s int, first uint64) (shard.EventSpace, error) {
 	return shard.EventSpace{Files: files, Trimmed: sizes[0], Live: sizes[1]}, nil
 }
 
-// CompactUsers is Compact for all buckets, but leaves the files alone that have only events.
+// CompactUsers is like Compact for all buckets, but also compacts the indexes, and skips files that have only events.
 func CompactUsers(db DB, s int) {
 	f := db.families[s].Load()
 	if f == nil {

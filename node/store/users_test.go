@@ -51,7 +51,7 @@ func TestAScanNeverReturnsOlderVersions(t *testing.T) {
 	family := firstHandle(l.db)
 	l.db.rocks.CompactRangeCF(family, grocksdb.Range{})
 
-	for round := range uint64(4) { // the fourth file makes a compaction of level 0 due
+	for round := range uint64(4) { // a fourth file on level 0 triggers its compaction
 		var err error
 		for id := range l.live {
 			value, bad := GetUser(l.db, 0, userKey(id))

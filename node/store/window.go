@@ -9,9 +9,10 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// A replica that receives a snapshot stores the sender's request-id window in the shard's metadata, in case the node
-// restarts within the next few seconds. The window's entries contain names and emails, and deleting a user does not
-// remove those copies. EraseWindow therefore erases the entries once they have expired.
+// A replica that receives a snapshot also receives the sender's request-id window: the recent writes by which it
+// recognizes a retry. It stores the window in the shard's metadata, in case the node restarts within the next few
+// seconds. The window's entries contain names and emails, and deleting a user does not remove those copies. EraseWindow
+// therefore erases the entries once they have expired.
 
 // SnapshotTime returns when shard s last finished receiving a snapshot, in ns on the node's clock. It returns 0 if the
 // shard never received a snapshot, or is receiving one now.

@@ -5,7 +5,8 @@ package store
 // #include <unistd.h>
 // #include <rocksdb/c.h>
 //
-// // Receives batches and responds to each with its error, both as pointers, until the socket's peer is closed.
+// // Receives a pointer to a batch, writes that batch, and sends back a pointer to the error text, or NULL. Repeats
+// // until the other end of the socket is closed.
 // static void serve_writes(rocksdb_t *db, rocksdb_writeoptions_t *options, int socket) {
 //     for (;;) {
 //         rocksdb_writebatch_t *batch;
@@ -31,10 +32,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Writer applies batches on a thread that stays in C, while its caller waits in Go's network poller.
+// Writer applies batches to RocksDB on a dedicated thread that never returns from C. The caller passes each batch over
+// a socket, and waits for the result in Go's network poller.
 //
-// A goroutine that calls into C keeps its share of GOMAXPROCS until the runtime notices, which takes several ms (see
-// proc.CoarseTimers). With GOMAXPROCS=1, a direct call would therefore stop the whole node for each batch.
+// A goroutine that calls into C occupies one of the GOMAXPROCS scheduler slots until the runtime notices and takes the
+// slot back, which takes several ms (see proc.CoarseTimers). With GOMAXPROCS=1, calling RocksDB directly would
+// therefore stop the whole node for each batch.
 type Writer struct{ socket *os.File }
 
 // StartWriter starts a writer, which runs for the life of the process.
@@ -64,7 +67,7 @@ func nativeHandle(object any) unsafe.Pointer {
 // WriteWith is WriteBatch on the writer's thread. One goroutine may call it at a time.
 func WriteWith(w Writer, data []byte) error {
 	batch := C.rocksdb_writebatch_create_from((*C.char)(unsafe.Pointer(&data[0])), C.size_t(len(data)))
-	native := unsafe.Pointer(batch) // the writer's thread destroys it
+	native := unsafe.Pointer(batch) // the writer's thread frees the batch
 
 	var failure unsafe.Pointer
 	_, err := w.socket.Write(pointerBytes(&native))

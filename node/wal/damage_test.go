@@ -40,8 +40,8 @@ func TestEveryTruncationIsDetected(t *testing.T) {
 	}
 }
 
-// Any missing segment is detected: the newest through the previous footer or the database's note, the oldest if the
-// database has not flushed its batches, and those in between through the gap.
+// Any missing segment is detected. The newest is recorded in its predecessor's footer or in the database's note. The
+// oldest is missed if the database has not flushed its batches. Any other leaves a gap.
 func TestMissingSegmentsAreDetected(t *testing.T) {
 	log, _ := testLogOf(rand.New(rand.NewPCG(8, 8)), 200, nothingFlushed)
 	for from := range log {
@@ -103,7 +103,7 @@ func TestRollbackOfDatabaseOrLogIsDetected(t *testing.T) {
 	for n := range log[1:] {
 		before := log[:n+1]
 		wantDamage(t, recoverBy(now, before), "the log was rolled back to segment %d", n+1)
-		// At that time the segment had no footer yet.
+		// Repeat without the last segment's footer, which did not exist yet at the time rolled back to.
 		open := slices.Clone(before)
 		open[n].bytes = slices.Clone(log[n].bytes)
 		for _, end := range ends {

@@ -10,7 +10,7 @@ import (
 type Note struct {
 	LogID   uint64 // 0 if the database never had a log
 	Flushed uint64 // sequence number up to which the database has durably flushed all batches
-	Void    uint64 // number of the last obsolete segment; recovery ignores defects in segments up to it
+	Void    uint64 // number of the last obsolete segment; recovery ignores defects in it and all before it
 	Begun   uint64 // number of a segment known to exist; each later one is recorded by its predecessor's footer
 }
 
@@ -84,7 +84,7 @@ type Recovery struct {
 	Damage string
 
 	next      uint64 // sequence number that the next unflushed batch should have
-	confirmed int    // length of Pieces up to and including the last intact batch
+	confirmed int    // number of Pieces up to and including the last intact batch
 	closed    bool   // the last segment has a footer
 }
 

@@ -47,8 +47,9 @@ func sequenceBefore(points []IndexPoint, lsn uint64) uint64 {
 }
 
 // AddPoints adds a batch to the index. It must be called for every batch with entries, because it relies on a shard's
-// last point being that shard's newest entry. When the next entry arrives, that point is moved forward to just before
-// the new batch. A shard that is wiped, or whose LSN decreases, loses its points.
+// last point having the LSN of that shard's newest entry. When the next entry arrives, that point's sequence number is
+// raised to just before the new batch, so that a search skips the batches in between. A shard that is wiped, or whose
+// LSN decreases, loses its points.
 func AddPoints(points [][]IndexPoint, update bus.IndexUpdate) [][]IndexPoint {
 	for _, position := range update.Positions {
 		if position.Suffix.Number > 0 {

@@ -17,9 +17,10 @@ import (
 var errNotInWAL = errors.New("not in the WAL")
 
 const (
-	maxReadaheadBytes = 2 << 20                       // limit of a shard's buffer; one batch may exceed it
+	maxReadaheadBytes = 2 << 20                       // limit of a shard's readahead; one batch may exceed it
 	readaheadFor      = int64(500 * time.Millisecond) // ns for which a shard is read ahead after its last request
-	maxRewindBatches  = uint64(1 << 11)               // max extra batches to read so as to include another shard
+	// maxRewindBatches is how many batches earlier a pass over the WAL may start so that it also serves another shard.
+	maxRewindBatches = uint64(1 << 11)
 )
 
 // Request asks for a shard's entries from LSN First up to at most Last, in order.
@@ -28,8 +29,10 @@ type Request struct {
 	History     []shard.Position // the shard's epoch history; an entry whose epoch contradicts it is ignored
 	First, Last uint64
 	MaxEntries  int
-	MaxBytes    int             // the response ends with the entry that reaches this size; 0 for no limit
-	Reply       chan<- Response // if nil, nothing is read: this only announces a later request from First
+	MaxBytes    int // the response ends with the entry that reaches this size; 0 for no limit
+	// If Reply is nil, nothing is read. The request then only announces a later one from First, so that the shard's
+	// entries can be read ahead.
+	Reply chan<- Response
 }
 
 // Response is the result of a Request. It has either at least one entry, or an error.
