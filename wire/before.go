@@ -11,7 +11,8 @@ import (
 var (
 	beforeElements = append(uintElements("entry", "emailhash"), Shape{Name: "group", Type: Signed})
 
-	// befores must follow entries in a layout. It is a field of its own, so that entries is the same in all versions.
+	// befores carries the Before of each entry that has one. It must follow entries in a layout, because it refers to
+	// entries by index. It is a separate field so that entries is encoded in the same way in all versions.
 	befores = addedIn(Indexes, newField(repeated("befores", beforeElements), encodeBefores, decodeBefores))
 )
 

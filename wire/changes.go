@@ -30,8 +30,8 @@ type Cursor struct {
 	After  LogPosition
 }
 
-// Run is the response to a Cursor. It describes the next Count of the frame's entries, which follow From. Horizon is
-// the end of the shard's committed log.
+// Run is the response to one Cursor: consecutive writes of a shard that follow the position From. They are the next
+// Count elements of the frame's Entries. Horizon is the end of the shard's committed log.
 type Run struct {
 	Shard         uint64
 	State         uint8

@@ -88,8 +88,8 @@ func Check(body []byte) error {
 			return fmt.Errorf("%w: byte %d: expected %d bytes, %d are left", ErrFrame, begin, skip, len(body)-pos)
 		}
 
-		// In the bin, str and array formats with a length field, skip is so far only the size of that field. Read the
-		// field to get the real count or skip.
+		// For the bin, str and array formats with a length field, skip is at this point only the size of that field.
+		// Read the field to get the number of elements (count) or of payload bytes (skip).
 		if (c >= bin8 && c <= bin32) || (c >= str8 && c <= array32) {
 			var padded [8]byte
 			copy(padded[8-skip:], body[pos:pos+skip])

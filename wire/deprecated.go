@@ -1,6 +1,6 @@
 package wire
 
-// Names from the first release that have since been replaced.
+// This file keeps the names from the first release that have since been replaced.
 
 // Deprecated: use Most, or the Version of a connection's Codec.
 const Version = Most

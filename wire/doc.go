@@ -71,10 +71,9 @@
 //
 // The response to a list is one or more pages with its request id; all but the last have the "more" field set.
 // Together they hold at most "limit" records, in order. The records and the "users" field all reflect the shard at a
-// single point in time.
-// Frames for other requests may arrive between two pages. A replica sends no page until it knows that it may serve the
-// whole list, so each page is valid on arrival. An error after some pages means that the rest is unavailable and the
-// list must be requested again.
+// single point in time. Frames for other requests may arrive between two pages. A replica sends no page until it knows
+// that it may serve the whole list, so each page is valid on arrival. An error after some pages means that the rest is
+// unavailable and the list must be requested again.
 //
 // # Frame table
 //
@@ -145,27 +144,31 @@
 //	snapbegin    starts a snapshot of the shard as of lsn
 //	snapdata     a chunk of the snapshot's records
 //	storedpiece  the latest chunk is stored and synced; the leader waits for this before it sends more
-//	snapend      the snapshot is complete; with lsn 0 and entries, more of the request-id window follows
+//	snapend      completes the snapshot. entries is the request-id window: the recent writes by which a replica
+//	             recognizes a retry. The window may be split: a frame with lsn 0 and entries is not the last snapend
 //	leaseping    requests leases and reports the sender's health
 //	leasepong    repeats the ping's "at" field, grants leases, and says if the sender's own pings are unanswered
 //	raft         a Raft message
 //	views        the views of all shards; sent after welcome and whenever one changes
-//	ages         precedes the entries of a repair, and gives the expiry times of their request ids
+//	ages         precedes the entries that repair a backup, and gives the expiry times of their request ids
 //	snapsum      follows a snapshot's last records, and gives their count and checksum
 //	scrub        compares the replicas at lsn. Phase 1 carries the sender's user count and, as text, any known
 //	             difference. Phase 2 carries the same and makes both replicas scan. Phase 3 carries the result of the
 //	             scan. Phase 4 means that the sender cannot take part
 //	cluster      the cluster's nodes, and where each shard belongs; precedes views. Sent only once an operator has
 //	             changed the nodes
-//	witness      replaces what the witness's suffix has after lsn with the entries. lastepoch is the epoch of lsn, or 0
-//	             within a stream. The witness may trim up to applied. Unless more is true, the entries reach the end of
-//	             the leader's log. The stream begins with ask and position, and is acked with stored, like a backup's
+//	witness      log entries for a witness, which stores the end of the log (its suffix) while the backup is out of
+//	             sync. They replace whatever the suffix has after lsn. lastepoch is the epoch of lsn, or 0 if the frame
+//	             continues the previous one. The witness may delete its entries up to applied. If more is false, the
+//	             entries reach the end of the leader's log. As with a backup, the stream begins with ask and position,
+//	             and is acknowledged with stored
 //	fetch        requests the suffix after lsn, which is where the backup's log ends
-//	suffix       response to fetch, once the witness has sealed the epoch. The suffix has the entries after base up to
-//	             lsn; entries holds the next ones that the backup lacks
+//	suffix       response to fetch, once the witness has stopped accepting that epoch's writes. The suffix reaches from
+//	             base+1 to lsn; entries holds the next ones that the backup lacks
 //	changes      requests the committed writes of shards, for the change feed
-//	events       response to changes: a run for each cursor, and the entries of all runs in order, about 256 KiB at most.
-//	             Earlier runs are filled first. text says why the first unavailable shard is unavailable
+//	events       response to changes. For each cursor, runs describes the consecutive writes that follow it. entries has
+//	             the writes of all runs in order, about 256 KiB at most; earlier cursors are served first. text says why
+//	             the first unavailable shard is unavailable
 //	snapevents   a chunk of the leader's event log, oldest first and without request ids; sent after the last snapdata,
 //	             and acknowledged like it
 //	countby      like count, for the users that have the email (ignoring ASCII case), the group, or both, as fields
@@ -179,8 +182,9 @@
 //
 //	shard epoch lsn applied touched offset limit
 //	                        unsigned integers
-//	named marker base       unsigned integers: the epoch in which the witness was named (0 if it has stored nothing), the
-//	                        last epoch whose leader's whole log it has stored, and the LSN that its suffix follows
+//	named marker base       unsigned integers that describe a witness's suffix. named is the epoch in which the node
+//	                        became the witness (0 if it has stored nothing). marker is the last epoch in which it had
+//	                        stored up to the end of the leader's log. base is the LSN just before the suffix
 //	stream                  unsigned integer: the dialer's number for this connection; later connections have higher ones
 //	users                   unsigned integer: the number of users in the whole shard
 //	lastepoch               unsigned integer: the epoch of the last write in the log, 0 if the log is empty
@@ -198,7 +202,7 @@
 //	id text email           strings
 //	group                   signed 64-bit integer
 //	request                 16 bytes that identify a write across all its attempts
-//	after                   bytes: the list starts after this position; nil or empty to use offset instead
+//	after                   bytes: the list starts after the user with this id; nil or empty to use offset instead
 //	more                    boolean: another page of the same list, or another witness frame, follows
 //	data                    bytes; nil is the same as empty
 //	greeting                [least most cluster role name build incarnation ring shards lease grace store start
@@ -221,21 +225,22 @@
 //	counts                  [shard users shard users …], at most 4096 pairs
 //	history                 [epoch lsn epoch lsn …], at most 4096 pairs: the first LSN of each epoch in the log
 //	claims                  [shard epoch shard epoch …], at most 4096 pairs
-//	lastentries             [shard epoch lastepoch lsn …], at most 1024 groups: for each shard that the sender led in
-//	                        epoch before it restarted, its last log entry, which has lsn and was written in lastepoch
+//	lastentries             [shard epoch lastepoch lsn …], at most 1024 groups: for each shard that the sender led
+//	                        before it restarted, the epoch in which it led, and the epoch and LSN of its last log entry
 //	views                   [epoch leader backup insync …] by shard, at most 1024 groups; insync is a boolean
 //	revision                unsigned integer: increases with each change of slots, ring, targets or learners
 //	slots                   [name address status …] by node number, at most 64 groups; status is 0 for an unused
 //	                        number, 1 for a joining node, 2 for an active one, and 3 for one that is leaving
 //	ring                    in a cluster frame: [node node …], the node numbers in ring order
 //	targets                 [first second …] by shard: the nodes that should hold it, the preferred leader first
-//	learners                [shard node …]: the replicas that are being filled to replace a backup
+//	learners                [shard node …]: the nodes that are receiving a copy of a shard, to replace its backup
 //	records                 [record record …], at most 1000
 //	entries                 [request result record wall …], at most 4096 groups; wall is the Unix time in milliseconds
-//	                        at which the leader sequenced the write
-//	befores                 since version 4: [entry emailhash group …], what an updated or deleted user was before the
-//	                        entry with that index; [] while the cluster has no index. emailhash is the low half of the
-//	                        xxhash64 of the email in ASCII lower case, but 1 instead of 0, and 0 for an empty email
+//	                        at which the leader gave the write its LSN
+//	befores                 since version 4: [entry emailhash group …], a user's email and group before an update or
+//	                        delete; [] while the cluster has no index. entry is the write's position in entries, from
+//	                        0. emailhash is the low 32 bits of the xxhash64 of the email in ASCII lower case. The value
+//	                        0 is reserved for an empty email, so a hash of 0 is sent as 1
 //
 // Integers may use any msgpack integer format; Tandem writes the shortest. Nothing else is converted. A nil, float,
 // negative number or string in a field of another type is rejected with an error that names the field. A frame with
@@ -255,7 +260,8 @@
 //	start nonce        unsigned integers: the start number of the store, and a random number that identifies the
 //	                   process; 0 from a gateway
 //	revision slots     since version 4: the latest list of nodes that the sender knows; 0 and [] until an operator
-//	                   changes the nodes. If either side has one, ring is not compared, and version 3 is rejected
+//	                   changes the nodes. If either side has such a list, ring is not compared, and a peer that
+//	                   supports only version 3 is rejected
 //
 // If two greetings are incompatible, the handshake fails with an error frame. Each reason has its own code (versions,
 // cluster, incarnation, ring, shards, lease times, name), and the text gives the values of both sides.

@@ -19,7 +19,8 @@ func nest(n int) string { return strings.Repeat("\x91", n) + "\x90" }
 // written is the body of a write frame up to its preconditions.
 var written = "\x9b\x06\x01\x00\x00\xc4\x10" + strings.Repeat("\x01", 16) + "\x02\x00\x96\xa1a\xa0\xa0\x00\x00\x00"
 
-// greetingBytes returns a hello body whose greeting has the array header head, followed by more.
+// greetingBytes returns a hello body. Its greeting consists of the array header head, the 14 elements of version 3, and
+// the bytes in more.
 func greetingBytes(head, more string) string {
 	return "\x93\x01\x01" + head + "\x03\x03\xa0\xa0\xa0\xa0\xc4\x00\x00\x18\x00\x00\x00\x00\x00" + more
 }
@@ -216,7 +217,7 @@ func TestHostileListsOfNodes(t *testing.T) {
 		"slots too soon": {greetingBytes("\xdc\x00\x10", "\x01\x90"), "field greeting: expected 14 elements, found 16"},
 	}
 
-	// Both kinds have a revision, followed by slots.
+	// The cluster frame and the greeting both have a revision followed by slots, so test each case in both.
 	for fields, want := range map[string]string{
 		"\xff\x90":                   "revision: expected an unsigned integer, found 0xff",
 		"\x01\xc0":                   "slots: expected an array, found 0xc0",

@@ -25,7 +25,7 @@ const (
 	StreamError             // backup to leader: the stream cannot continue; Code and Text give the reason
 	SnapBegin               // leader to backup: starts a snapshot of the shard as of LSN
 	SnapData                // leader to backup: a chunk of the snapshot's records
-	SnapEnd                 // leader to backup: ends the snapshot with its epoch history and request-id window
+	SnapEnd                 // leader to backup: ends the snapshot; has its epoch history and recent request ids
 	LeasePing               // requests leases
 	LeasePong               // grants leases
 	Raft                    // a Raft message between nodes
@@ -35,15 +35,15 @@ const (
 	SnapSum                 // leader to backup: the count and checksum of the snapshot's users
 	Scrub                   // between the replicas of a shard: one phase of comparing their data
 	Cluster                 // node to gateway: the cluster's nodes, and where each shard belongs
-	Witness                 // leader to witness: log entries that follow LSN, to be stored in its suffix
-	Fetch                   // backup to witness: requests the suffix after LSN
-	Suffix                  // response to Fetch: the suffix's extent, and its next entries
+	Witness                 // leader to witness: log entries after LSN, for the log suffix that it stores
+	Fetch                   // backup to witness: requests the stored log entries after LSN
+	Suffix                  // response to Fetch: the LSN range that the witness has, and the next entries
 	Changes                 // requests the committed writes of shards after given positions
 	Events                  // response to Changes
-	SnapEvents              // a chunk of the retained events that a snapshot carries
+	SnapEvents              // leader to backup: a chunk of the event log, as part of a snapshot
 	CountBy                 // like Count, for the users that a filter selects
 	ListBy                  // like List, for the users that a filter selects
-	Matches                 // response to CountBy: the counts, and the users themselves if an email has few
+	Matches                 // response to CountBy: the counts, and also the users if few have the email
 	kindEnd
 )
 
@@ -65,14 +65,14 @@ const (
 	NotLeader                        // this node does not lead the shard
 	NotHere                          // this node has no replica of the shard
 	Unavailable                      // the shard cannot be served now; Text gives the reason
-	Overdue                          // the deadline passed before the request was sequenced
+	Overdue                          // the deadline passed before the leader gave the write an LSN
 	Busy                             // too many requests are waiting
 	Disk                             // this node cannot write to its disk
 	Stuck                            // the shard has been unavailable so long that retrying at this node is pointless
 	AnswerLost                       // the leader's response to a relayed request was lost; a write may take effect
 	WrongCertificate                 // handshake: a certificate is missing, invalid, or for another role or name
 	NoIndex                          // the filter needs an index that the cluster does not have
-	Backfilling                      // this replica has not finished building the filter's index; the other may have
+	Backfilling                      // this replica is still building the index; the other replica may have it
 	TooMany                          // too many users of one shard have the filter's email
 )
 
@@ -99,10 +99,11 @@ const (
 	IsLeaving                // the sender is shutting down and handing over the shards that it leads
 	IsUnanswered             // the receiver does not respond to the sender's lease pings
 
-	// The remaining bits let two nodes compare their disks. Earlier releases neither set nor read them.
-	IsComparing // the sender supports the comparison: it probes its own disk whenever the receiver's stalls
+	// With the remaining bits, two nodes find out whether only one of them has a slow disk. Earlier releases neither
+	// set nor read them.
+	IsComparing // the sender times test writes to its own disk whenever the receiver's disk stalls
 	IsStalled   // the sender's disk is stalled or slow
-	IsFaster    // the sender's test writes are fast while the receiver is slow to store writes
+	IsFaster    // the sender's test writes are fast, so only the receiver's disk is slow
 )
 
 // Result is the outcome of a get or a write.
@@ -162,11 +163,12 @@ type Entry struct {
 	ID, Name, Email string
 	Group           int64
 	Epoch, LSN      uint64
-	Wall            int64 // when the leader sequenced the write, in Unix milliseconds
+	Wall            int64 // when the leader gave the write its LSN, in Unix milliseconds
 	Before          Before
 }
 
-// Before describes a user before an update or a delete, for the indexes. Version 3 does not transmit it.
+// Before has a user's indexed fields as they were before an update or a delete, so that a replica can remove the old
+// index records. Protocol version 3 does not transmit it.
 type Before = struct {
 	Known     bool
 	EmailHash uint32
@@ -190,8 +192,8 @@ type View struct {
 	InSync                bool
 }
 
-// Slot names the node that has a node number. Status is 0 if there is none, 1 for a node that is joining, 2 for an
-// active node, and 3 for one that is leaving.
+// Slot describes the node to which a node number is assigned. Status is 0 if the number is unused, 1 for a node that is
+// joining, 2 for an active node, and 3 for one that is leaving.
 type Slot struct {
 	Name, Address string
 	Status        uint8
@@ -200,7 +202,7 @@ type Slot struct {
 // Pair gives the two nodes that should hold a shard, by node number. First is the preferred leader.
 type Pair struct{ First, Second uint64 }
 
-// Learner names the node whose replica of a shard is being filled to replace the backup.
+// Learner names a node that is receiving a copy of a shard, in order to replace the shard's backup.
 type Learner struct{ Shard, Node uint64 }
 
 // Greeting describes the sender of a hello or a welcome. If its version range does not overlap ours, only Least and
@@ -247,8 +249,8 @@ type Message struct {
 	Start     int64  // the sender's start number; see StoreStart
 	Lease     int64  // how long the pinging node relies on a granted lease, in ns
 
-	// At is when the lease ping was sent, in ns on the pinging node's boot-time clock. A gateway also uses the field,
-	// without transmitting it: in a response, it stores when the request was sent.
+	// At is when the lease ping was sent, in ns on the pinging node's boot-time clock. A gateway also sets At in each
+	// response that it receives, to the time when it sent the request. That value is not transmitted.
 	At int64
 
 	Users       uint64 // number of users in the shard, at the same point in time as the page
@@ -283,9 +285,9 @@ type Message struct {
 	Targets  []Pair   // by shard
 	Learners []Learner
 
-	// A witness's suffix, which has the entries after Base up to LSN.
-	Named  uint64 // the epoch in which the witness was named; 0 if it has stored nothing
-	Marker uint64 // the last epoch whose leader's whole log it has stored
+	// The log suffix that a witness stores: the entries after Base, up to and including LSN.
+	Named  uint64 // the epoch in which the node became the witness; 0 if it has stored nothing
+	Marker uint64 // the last epoch in which the witness had stored up to the end of the leader's log
 	Base   uint64
 
 	Cursors []Cursor // in Changes

@@ -61,7 +61,7 @@ func shapeMismatch(s Shape, v any) string {
 	fits := false
 	switch s.Type {
 	case Unsigned, Signed:
-		fits = strings.Contains(fmt.Sprintf("%T", v), "int") // of any size
+		fits = strings.Contains(fmt.Sprintf("%T", v), "int") // a signed or unsigned integer of any size
 	case String:
 		_, fits = v.(string)
 	case Bytes:

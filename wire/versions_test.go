@@ -133,7 +133,7 @@ func TestNewerCodecSpeaksOlderVersion(t *testing.T) {
 	}
 }
 
-// TestVersion3SkipsTheListOfNodes checks that a released process can read the handshake of this one.
+// TestVersion3SkipsTheListOfNodes checks that a release with only protocol version 3 can read this release's handshake.
 func TestVersion3SkipsTheListOfNodes(t *testing.T) {
 	for _, kind := range []Kind{Hello, Welcome} {
 		sent, got := samples()[kind], &Message{}
@@ -166,7 +166,7 @@ func TestUnsupportedVersionRangeIsDecoded(t *testing.T) {
 	}
 }
 
-// TestNegotiationDoesNotAllocate also checks that encoding with buffers does not allocate.
+// TestNegotiationDoesNotAllocate checks that neither agreeing on a version nor encoding with buffers allocates.
 func TestNegotiationDoesNotAllocate(t *testing.T) {
 	m, buffer := samples()[Get], make([]byte, 0, 4096)
 	buffered := NewCodec().WithBuffers()

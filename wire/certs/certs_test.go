@@ -255,7 +255,8 @@ func TestReload(t *testing.T) {
 	}
 }
 
-// TestHalfWrittenFilesAreIgnored matters because a partial CA bundle or revocation list would do harm.
+// TestHalfWrittenFilesAreIgnored checks that changed files are loaded only once two polls read the same bytes. A
+// partial CA bundle would reject valid peers, and a partial revocation list would accept revoked ones.
 func TestHalfWrittenFilesAreIgnored(t *testing.T) {
 	now := time.Now()
 	ca, next := authority(t, now), authority(t, now)

@@ -53,7 +53,7 @@ func Issue(ca Pair, want Wanted, now time.Time) (Pair, error) {
 	}
 	caKey, keyErr := parseKey(ca.Key)
 	if err := errors.Join(certErr, keyErr); err != nil {
-		return Pair{}, fmt.Errorf("%w: load CA: %w", ErrFiles, err)
+		return Pair{}, fmt.Errorf("%w: loading the CA: %w", ErrFiles, err)
 	}
 
 	caCert := cas[0]

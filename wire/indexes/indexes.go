@@ -22,26 +22,26 @@ type List struct {
 type Index struct {
 	Name     string    `json:"name"`
 	Enabled  bool      `json:"enabled"`
-	Replicas []Replica `json:"replicas"` // the node's leaders and backups, by shard
+	Replicas []Replica `json:"replicas"` // one for each replica on the node, in shard order
 }
 
-// Replica describes one index of one replica.
+// Replica describes the state of an index in one replica of a shard.
 type Replica struct {
 	Shard    int     `json:"shard"`
 	Leads    bool    `json:"leads"`
-	Progress float64 `json:"progress"` // the fraction of the users that the index has
+	Progress float64 `json:"progress"` // the fraction of the replica's users that is indexed so far
 	Ready    bool    `json:"ready"`    // the index serves queries
-	Users    uint64  `json:"users"`    // in the replica
-	Bytes    uint64  `json:"bytes"`    // of the index in table files, so without recent writes
+	Users    uint64  `json:"users"`    // number of users in the replica
+	Bytes    uint64  `json:"bytes"`    // size of the index in table files, which excludes recent writes
 }
 
-// Sample is the response to INDEX SAMPLE: the sizes in bytes of some of the node's users. Those on disk are estimates
-// for one replica, after compaction.
+// Sample is the response to INDEX SAMPLE. It gives the size in bytes of a sample of the node's users, from which the
+// size of an index can be projected. The sizes on disk are estimates for one replica, after compaction.
 type Sample struct {
 	Users   uint64            `json:"users"`
 	JSON    uint64            `json:"json"`
-	Stored  uint64            `json:"stored"`  // on disk, without indexes
-	Indexes map[string]uint64 `json:"indexes"` // on disk, by name
+	Stored  uint64            `json:"stored"`  // size of the users on disk, without indexes
+	Indexes map[string]uint64 `json:"indexes"` // size of each index on disk, by name
 }
 
 // Result is the response to INDEX CREATE and INDEX DROP.

@@ -8,8 +8,8 @@ import (
 )
 
 // Book chooses the address at which to dial a node. A node can have two: the one in this process's settings, and the
-// one in the cluster's roster. They are tried in turn, and the one that last worked is kept. So the settings still work
-// if all addresses change, and the roster still works if the settings are outdated.
+// one in the cluster's own list of nodes (the roster). They are tried in turn, and the one that last worked is kept. A
+// node thus stays reachable as long as either address is correct.
 type Book struct {
 	lookups chan addressLookup
 	failed  chan Route
@@ -35,7 +35,7 @@ func OpenBook(configured []proc.Member, lookup proc.Lookup) Book {
 	return book
 }
 
-// RouteTo returns the route to try next for the node in a slot.
+// RouteTo returns the route to try next for a node, given its entry in the roster.
 func RouteTo(book Book, slot shard.Slot) Route {
 	reply := make(chan Route, 1)
 	book.lookups <- addressLookup{slot, reply}

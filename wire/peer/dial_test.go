@@ -86,7 +86,8 @@ func TestWelcome(t *testing.T) {
 	}
 }
 
-// TestHandshakeExchangesRosters also checks that a dialer with an outdated list of nodes accepts one that was added.
+// TestHandshakeExchangesRosters checks that each side receives the other's list of nodes, and that a dialer with an
+// outdated list accepts a node that was added since.
 func TestHandshakeExchangesRosters(t *testing.T) {
 	mine, theirs := greetingOf("db-2"), greetingOf("db-4")
 	mine.Roster = FoundingRoster([]proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}})

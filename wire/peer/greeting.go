@@ -26,8 +26,8 @@ func FirstGreeting(role, cluster, name string, members []proc.Member, shards int
 	}
 }
 
-// Say converts a greeting to its wire form. It omits four fields: Founders and Roster are fields of the message,
-// Names is sent only as the hash Ring, and Replaced is never sent.
+// Say converts a greeting to its wire form. It omits four fields. Founders and Roster are sent as fields of the message
+// instead, Names is sent only as its hash (Ring), and Replaced is never sent.
 func Say(g shard.Greeting) wire.Greeting {
 	return wire.Greeting{
 		Least:       g.Least,
@@ -46,7 +46,7 @@ func Say(g shard.Greeting) wire.Greeting {
 	}
 }
 
-// Introduce returns the hello or welcome frame with a greeting.
+// Introduce returns a hello or welcome frame that carries the greeting g.
 func Introduce(kind wire.Kind, id uint64, g shard.Greeting) *wire.Message {
 	return &wire.Message{Kind: kind, ID: id, Greeting: Say(g), Founders: g.Founders, Revision: g.Roster.Revision,
 		Slots: wireSlots(g.Roster.Slots)}

@@ -10,10 +10,10 @@ import (
 	"tandem/wire/proc"
 )
 
-// ErrTopology means that a cluster frame does not fit the cluster's shards, or names a node that has no slot.
+// ErrTopology means that a cluster frame does not match the number of shards, or refers to an unused node number.
 var ErrTopology = errors.New("invalid cluster frame")
 
-// FoundingRoster returns the roster of a cluster whose nodes are those of the --nodes setting.
+// FoundingRoster returns the list of nodes (the roster) of a cluster that still has the nodes of the --nodes setting.
 func FoundingRoster(members []proc.Member) shard.Roster {
 	slots := make([]shard.Slot, len(members))
 	for i, m := range members {
@@ -23,7 +23,7 @@ func FoundingRoster(members []proc.Member) shard.Roster {
 	return shard.Roster{Slots: slots}
 }
 
-// ClusterFrame returns the frame that describes a topology to a gateway. It omits the operation.
+// ClusterFrame returns the frame that describes a topology to a gateway. It omits t.Operation.
 func ClusterFrame(t *shard.Topology) *wire.Message {
 	m := &wire.Message{Kind: wire.Cluster, Revision: t.Revision, Slots: wireSlots(t.Slots)}
 	for _, node := range t.Ring {
@@ -59,7 +59,8 @@ func TopologyOf(m *wire.Message, shards int) (shard.Topology, error) {
 	}
 	for _, l := range m.Learners {
 		if l.Shard >= uint64(shards) {
-			return t, fmt.Errorf("%w: a learner is for shard %d of %d", ErrTopology, l.Shard, shards)
+			return t, fmt.Errorf("%w: a learner is for shard %d, but there are only %d shards",
+				ErrTopology, l.Shard, shards)
 		}
 		named = append(named, l.Node)
 		t.Learners[l.Shard] = int(l.Node)

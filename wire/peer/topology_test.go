@@ -65,7 +65,7 @@ func TestInvalidTopologyIsRejected(t *testing.T) {
 		{"node 5 has no slot", func(m *wire.Message) { m.Targets[2].First = 5 }},
 		{"node 64 has no slot", func(m *wire.Message) { m.Targets[0].Second = 64 }},
 		{"node 0 has no slot", func(m *wire.Message) { m.Slots = nil }},
-		{"a learner is for shard 3 of 3", func(m *wire.Message) { m.Learners[0].Shard = 3 }},
+		{"a learner is for shard 3, but there are only 3 shards", func(m *wire.Message) { m.Learners[0].Shard = 3 }},
 		{"a learner is for shard 18446744073709551615", func(m *wire.Message) { m.Learners[0].Shard = math.MaxUint64 }},
 		// As an int, this number is shard.NoNode.
 		{"node 18446744073709551615 has no slot", func(m *wire.Message) { m.Learners[0].Node = math.MaxUint64 }},

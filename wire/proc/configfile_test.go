@@ -90,7 +90,8 @@ func TestInvalidConfigFiles(t *testing.T) {
 	}
 }
 
-// TestRenewResetsSettingsThatNeedRestart checks that such a change is reported again on the next reload.
+// TestRenewResetsSettingsThatNeedRestart checks that a changed setting which needs a restart keeps its old value, and
+// is reported again on the next reload.
 func TestRenewResetsSettingsThatNeedRestart(t *testing.T) {
 	_, now, _, _ := read(t)
 	for range 2 {

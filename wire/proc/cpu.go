@@ -6,9 +6,9 @@ import (
 	"runtime"
 )
 
-// CPUSettings are the settings about the CPUs that a node or a gateway shares with others.
+// CPUSettings describe how many of the cluster's processes share this machine's CPUs.
 type CPUSettings struct {
-	Colocated uint16 `help:"Number of nodes and gateways on this machine. If they outnumber its CPUs, each runs its Go code on one thread, unless GOMAXPROCS is set. 0 means the nodes with a loopback address in --nodes, plus a gateway." default:"0"`
+	Colocated uint16 `help:"Number of nodes and gateways on this machine. If they outnumber its CPUs, each runs its Go code on one thread, unless GOMAXPROCS is set. With 0, the number is that of the loopback addresses in --nodes, plus one for a gateway." default:"0"`
 }
 
 // ShareCPUs sets GOMAXPROCS to 1 if the cluster's processes on this machine outnumber its CPUs. Further threads would
@@ -25,7 +25,7 @@ func colocated(s CPUSettings, nodes []Member) int {
 		return int(s.Colocated)
 	}
 
-	processes := 1 // a gateway, or this node if it is the only process
+	processes := 1 // a gateway, or this process itself if no node has a loopback address
 	for _, node := range nodes {
 		host, _, _ := net.SplitHostPort(node.Address)
 		if host == "localhost" || net.ParseIP(host).IsLoopback() {

@@ -64,7 +64,7 @@ func StartAnew(o Output) error {
 	signal.Ignore(syscall.SIGHUP)
 
 	if err := syscall.Exec("/proc/self/exe", os.Args, os.Environ()); err != nil {
-		return fmt.Errorf("restart process: %w", err)
+		return fmt.Errorf("restarting the process: %w", err)
 	}
 	return nil
 }

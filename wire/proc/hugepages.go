@@ -10,14 +10,16 @@ import (
 const (
 	hugeHeapBytes = 64 << 20
 
-	// hugeHeapMinLimit is the available memory from which huge pages are used. The kernel may keep all of
-	// hugeHeapBytes resident, even if the heap is smaller.
+	// hugeHeapMinLimit is the least available memory with which huge pages are used. It is well above hugeHeapBytes,
+	// because the kernel may keep all of those bytes resident even if the heap is smaller.
 	hugeHeapMinLimit = 8 * hugeHeapBytes
 )
 
-// TuneMalloc makes the C library request huge pages too, which speeds up RocksDB's block cache. That works only for its
-// first arena, so all threads share that one. Call TuneMalloc before TuneRuntime, whose re-execution applies it. The
-// environment variable GLIBC_TUNABLES takes precedence.
+// TuneMalloc makes the C library's malloc use huge pages, which speeds up RocksDB's block cache. glibc does that only
+// in its first arena, so TuneMalloc also limits it to one arena for all threads. It does nothing if GLIBC_TUNABLES is
+// already set.
+//
+// Call it before TuneRuntime: the settings take effect only when TuneRuntime re-executes the program.
 func TuneMalloc() {
 	if _, isSet := os.LookupEnv("GLIBC_TUNABLES"); !isSet && AvailableMemory() >= hugeHeapMinLimit {
 		_ = os.Setenv("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1") // fails only for invalid text
@@ -27,8 +29,9 @@ func TuneMalloc() {
 // UseHugePages asks the kernel to back the start of the heap with transparent huge pages. Where the kernel provides
 // them only on request, that saves 7% of the CPU time of a write. Call it once, after TuneRuntime.
 //
-// The runtime has no setting for this. But advice stays with the addresses after they are freed, and the runtime
-// prefers the lowest free addresses. The block is never touched, so the call itself takes no memory.
+// The Go runtime has no setting for this, so UseHugePages allocates a block, calls madvise(2) on it and frees it. The
+// advice stays with those addresses, and the runtime reuses them because it prefers the lowest free ones. The block is
+// never touched, so the call itself takes no memory.
 func UseHugePages() {
 	if AvailableMemory() < hugeHeapMinLimit {
 		return

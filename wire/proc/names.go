@@ -20,7 +20,7 @@ type Lookup func(ctx context.Context, name string) ([]netip.Addr, error)
 type Names struct {
 	host, port string
 	lookup     Lookup
-	requests   chan chan<- choice // requests from Next; nil if host is a whole address that needs no lookup
+	requests   chan chan<- choice // requests from Next; nil if no lookup is needed, and host then includes the port
 	dials      chan dialResult
 }
 

@@ -18,7 +18,7 @@ const testTimeout = time.Minute
 func TestLiteralAddressNeedsNoLookup(t *testing.T) {
 	for _, address := range []string{"127.0.0.1:7400", "[::1]:7400", "[fe80::1%lo]:7400", ":7400", "nonsense"} {
 		names := NewNames(address, nil)
-		RunNames(names) // returns
+		RunNames(names) // returns immediately, because there is no name to resolve
 		got, err := names.Next(0)
 		if names.Tell(got, nil); got != address || err != nil {
 			t.Errorf("%s: %s, %v", address, got, err)

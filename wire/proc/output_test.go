@@ -40,7 +40,8 @@ func TestStalledReaderDoesNotBlock(t *testing.T) {
 	}
 }
 
-// TestClosedReaderDoesNotBlock also checks that every line is counted as dropped.
+// TestClosedReaderDoesNotBlock checks that logging continues after the reader has gone, and that every line is counted
+// as dropped.
 func TestClosedReaderDoesNotBlock(t *testing.T) {
 	reader, writer := io.Pipe()
 	reader.Close()

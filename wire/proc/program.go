@@ -20,7 +20,7 @@ func Program() string { return filepath.Base(os.Args[0]) }
 func OwnDir() (string, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return "", fmt.Errorf("find the directory of this program: %w", err)
+		return "", fmt.Errorf("finding the directory of this program: %w", err)
 	}
 
 	return filepath.Dir(self), nil

@@ -39,7 +39,7 @@ func TestQueueLineLimit(t *testing.T) {
 	}
 }
 
-// TestQueueByteLimit also checks that writing a line frees its bytes.
+// TestQueueByteLimit checks the queue's limit in bytes, and that writing a line frees its bytes.
 func TestQueueByteLimit(t *testing.T) {
 	q := enqueue(queue{}, make([]byte, maxQueueBytes-1))
 	if q = enqueue(q, []byte("ab")); len(q.Lines) != 1 || q.Dropped != 1 {

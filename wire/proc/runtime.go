@@ -25,12 +25,14 @@ func TuneRuntime(gcPercent int, maxHeap, offHeap int64) {
 
 const (
 	ballastBytes    = 24 << 20
-	ballastMinLimit = 256 << 20 // the ballast counts against the heap limit, so a tight one must not have it
+	ballastMinLimit = 256 << 20 // no ballast below this heap limit, of which it would take too much
 )
 
-// Ballast returns a block that makes the garbage collector run less often while the heap is small, if memory allows.
-// With one CPU, each collection delays all requests by about 10 ms. The block is never touched, so only the additional
-// garbage takes memory. Call Ballast between TuneRuntime and UseHugePages, and keep the block alive.
+// Ballast returns an unused block of memory, or nil if memory is tight. The block enlarges the live heap, so the
+// garbage collector runs less often while the real heap is small. That matters with one CPU, where each collection
+// delays all requests by about 10 ms. The block is never touched, so its only cost is that more garbage accumulates.
+//
+// Call Ballast between TuneRuntime and UseHugePages, and keep the block alive.
 func Ballast() []byte {
 	if min(AvailableMemory()/2, debug.SetMemoryLimit(-1)) < ballastMinLimit {
 		return nil

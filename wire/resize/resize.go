@@ -22,7 +22,7 @@ type Nodes struct {
 	Revision  uint64     `json:"revision"` // increases with every change; 0 if the nodes have never changed
 	Index     uint64     `json:"index"`    // Raft index of the state described; a higher one is more recent
 	Nodes     []Node     `json:"nodes"`
-	Ring      []string   `json:"ring"` // as it will be after the operation
+	Ring      []string   `json:"ring"` // node names in ring order, as after the running operation
 	Operation *Operation `json:"operation,omitempty"`
 }
 
@@ -34,17 +34,19 @@ type Node struct {
 	Member  bool   `json:"member"` // false until a joining node's store has a vote in Raft
 	Leads   int    `json:"leads"`
 	Backs   int    `json:"backs"`
-	Target  int    `json:"target"` // how many replicas it will hold after the operation
+	Target  int    `json:"target"` // how many replicas the node will hold after the operation
 }
 
-// Operation describes an operation that is running or planned.
+// Operation describes a change of the cluster's nodes that is running or planned.
 type Operation struct {
 	Kind      string `json:"kind"`                // add, drain, replace or rebalance
 	Cancelled bool   `json:"cancelled,omitempty"` // it is being undone, so Joining and Leaving are swapped
 	Joining   string `json:"joining,omitempty"`
 	Leaving   string `json:"leaving,omitempty"`
 	Replicas  int    `json:"replicas"` // how many replicas the operation moves in all
-	Moves     []Move `json:"moves"`    // those that remain, in order; a replica under repair is no longer among them
+	// Moves has the remaining moves, in order. A move is left out as soon as the shard's view has the new node, even if
+	// that node's replica is still being repaired.
+	Moves []Move `json:"moves"`
 
 	// Waiting says what keeps the next step from being taken, if that is known from the cluster state. Short waits are
 	// normal.
@@ -56,21 +58,22 @@ type Move struct {
 	Shard  int    `json:"shard"`
 	From   string `json:"from"`
 	To     string `json:"to"`
-	Active bool   `json:"active,omitempty"` // the learner is being filled
+	Active bool   `json:"active,omitempty"` // the shard is being copied to the node To
 }
 
-// Progress is a move of a shard that the responding node leads.
+// Progress describes a running move of a shard that the responding node leads. The learner is the new replica, on the
+// node To.
 type Progress struct {
 	Move
 	Phase     string  `json:"phase"`             // connecting, snapshot, log or cutover
-	Users     uint64  `json:"users"`             // in the shard
-	SentUsers uint64  `json:"sentUsers"`         // in the phase snapshot: how many the learner has stored
+	Users     uint64  `json:"users"`             // number of users in the shard
+	SentUsers uint64  `json:"sentUsers"`         // in the snapshot phase: users that the learner has stored
 	Lag       uint64  `json:"lag"`               // writes that the learner has not stored
-	Seconds   float64 `json:"seconds"`           // since the learner was named
+	Seconds   float64 `json:"seconds"`           // time since the move began
 	Stalled   string  `json:"stalled,omitempty"` // why the move makes no progress
 }
 
-// Result is the response to CHANGE. If Error is set, Code is the only other field.
+// Result is the response to CHANGE. If Error is set, Code is the only other field that is set.
 type Result struct {
 	Error string `json:"error,omitempty"`
 	Code  string `json:"code,omitempty"`
