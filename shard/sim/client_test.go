@@ -25,8 +25,8 @@ const (
 type simOp struct {
 	abandoned   bool // no further attempts are made
 	rejected    bool // a rejection arrived but was not accepted as final
-	drained     bool // the drain for a cutover has rejected it
-	unindexed   bool // a node has refused it for lack of an index
+	drained     bool // a leader rejected it while draining for a cutover
+	unindexed   bool // a node refused it because the index was missing or incomplete
 	client      int
 	kind        opKind
 	shard       int
@@ -392,7 +392,7 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 			if w.plan.resizes {
 				w.checkServers(op.shard)
 			}
-		case reply.Reason == unindexed && op.attempts > 1: // both replicas have had their turn
+		case reply.Reason == unindexed && op.attempts > 1: // both replicas have been tried
 			op.unindexed, op.abandoned = true, true
 		case !t.done && reply.Refusal == shard.NotLeader:
 			w.retry(t, ms)

@@ -9,10 +9,10 @@ import (
 	"tandem/shard/views"
 )
 
-// This file checks the rules of a move while it happens. A broken rule loses data only if further faults coincide, which
-// few runs would show.
+// This file checks the rules for moving a replica directly, at every step of the move. Checking only the clients'
+// responses would miss most bugs, because a broken rule loses data only if further faults coincide.
 
-// simMove records one naming of a learner.
+// simMove records one attempt to move a replica: a learner that was named in one epoch.
 type simMove struct {
 	shard    int
 	view     shard.View // the view in which the learner was named
@@ -54,7 +54,7 @@ func (w *simWorld) serves(n *simNode, s int) bool {
 	return n.up && replica.HasRole(n.replicas[s]) && replica.NotServing(n.replicas[s], w.clock(n)) == ""
 }
 
-// intact reports whether a node's disk certainly has everything that the node has stored as a member.
+// intact reports whether a node's disk certainly still has everything that the node stored since it became a member.
 func (w *simWorld) intact(n *simNode) bool {
 	return n.stores == n.storesAtStart && !n.rolledBack && !n.logDamaged && !w.beyondTolerance
 }
@@ -81,7 +81,7 @@ func (w *simWorld) checkCutover(m *simMove) {
 	assigned, stored := leader.replicas[m.shard].Leading.Next, learner.disk.shards[m.shard].last
 
 	switch {
-	case w.newest().Views[m.shard] != m.view: // the proposal is void
+	case w.newest().Views[m.shard] != m.view: // the view has changed, so the proposal cannot succeed
 	case w.serves(w.nodes[m.view.Backup], m.shard):
 		w.fail("R33: the cutover of shard %d was proposed while its backup had a lease", m.shard)
 	case w.serves(leader, m.shard):
@@ -117,7 +117,7 @@ func (w *simWorld) checkReplicaStep(n *simNode, before, r *replica.State, out []
 }
 
 // checkDrop checks that a replica without a role drops its copy only if two other replicas were in sync, and no leader
-// counts on it as a learner (rule R38).
+// is filling it as a learner (rule R38).
 func (w *simWorld) checkDrop(n *simNode, r *replica.State) {
 	m := w.moveIn(r.Shard, r.View.Epoch)
 

@@ -16,8 +16,8 @@ type simDisk struct {
 	layout      shard.Layout
 	shards      []*simShard
 	start       uint64            // number of the last start
-	nonces      []uint64          // of recent starts, newest first
-	entries     map[string][]byte // random numbers that identify the recent starts, newest first
+	nonces      []uint64          // random numbers that identify the recent starts, newest first
+	entries     map[string][]byte // the view service's saved entries, by key
 	writeAhead  simLog
 	marks       map[int]shard.Mark // corruption marks, by shard
 	queue       []simPart
@@ -47,8 +47,8 @@ type simShard struct {
 	corrupt bool          // reads fail their checksum
 	copied  uint32        // how many times this replica was dropped together with its files
 	suffix  shard.Suffix
-	kept    []shard.Entry // the entries of suffix; immutable
-	family  bool          // it has a column family; tracked only in runs with operations
+	kept    []shard.Entry // the entries of the witness's suffix; immutable
+	family  bool          // the shard has a column family; tracked only in runs that change their nodes
 	events  []shard.Entry // the event log; append-only
 	trimmed uint64        // the events up to this LSN count as deleted
 	indexes simIndexes
@@ -72,8 +72,8 @@ type simPart struct {
 	effect  replica.Effect
 	entries []views.SavedEntry
 	probed  func()        // set for a probe (a timed, empty write); called when it is synced
-	events  []shard.Entry // what it adds to the event log
-	index   *indexWrite   // nil in runs without indexes
+	events  []shard.Entry // the entries that this part adds to the event log
+	index   *indexWrite   // what this part changes in the indexes; nil in runs without them
 }
 
 func newSimDisk(l shard.Layout, slow int64) simDisk {

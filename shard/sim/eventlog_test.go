@@ -19,7 +19,7 @@ type retention uint8
 
 const (
 	noEvents     retention = iota
-	allEvents              // "forever"
+	allEvents              // events are kept forever
 	recentEvents           // each replica trims its log at random
 )
 
@@ -34,15 +34,16 @@ func planEventLog(seed uint64, p plan) plan {
 	if rng.IntN(4) == 0 {
 		p.retention = recentEvents
 	}
-	if !p.single && p.script == "" && rng.IntN(2) == 0 { // most repairs then need a snapshot
+	if !p.single && p.script == "" && rng.IntN(2) == 0 { // a short WAL makes most repairs use a snapshot
 		p.shortLog = true
 	}
 
 	return p
 }
 
-// leaveConsumersBehind runs a load before that of the plan. The consumers leave halfway through it, and stay away until
-// the writes that they lack have left the request-id windows. They return during the faults, or after them.
+// leaveConsumersBehind makes the consumers fall behind, so that they must read from the event logs. It runs an extra
+// load before the plan's own, and disconnects the consumers halfway through. They stay away until the writes that they
+// missed have left the request-id windows, and return during or after the faults.
 func (w *simWorld) leaveConsumersBehind() {
 	if w.plan.retention == noEvents {
 		return
@@ -101,8 +102,8 @@ func eventsAfter(events []shard.Entry, lsn uint64) []shard.Entry {
 	return nil
 }
 
-// throughEventLog returns a caller that passes a replica's response on. Like a real node, it first consults the event
-// log if the request-id window does not reach back far enough.
+// throughEventLog wraps the caller of a read of changes. If the replica's request-id window does not reach back far
+// enough, the wrapper reads the older writes from the event log before it responds, as a real node does.
 func (w *simWorld) throughEventLog(n *simNode, s int, q *shard.ChangesQuery, caller *simCallback) *simCallback {
 	return &simCallback{func(reply shard.Reply) {
 		c := reply.Changes
@@ -123,7 +124,8 @@ func (w *simWorld) throughEventLog(n *simNode, s int, q *shard.ChangesQuery, cal
 	}}
 }
 
-// readEventLog continues a replica's response with the events in RocksDB that follow an LSN (rule R52).
+// readEventLog completes the response c with the events in RocksDB that follow the LSN after. They must continue the
+// consumer's position without a gap (rule R52).
 func (w *simWorld) readEventLog(n *simNode, s int, q *shard.ChangesQuery, c shard.Changes, after uint64) shard.Reply {
 	w.detectCorruption(n, s)
 	r, d := n.replicas[s], n.disk.shards[s]

@@ -9,35 +9,36 @@ import (
 	"tandem/shard/feed"
 )
 
-// simConsumer folds the change feed into a copy of the users, and records what it was told for verifyFeeds.
+// simConsumer applies the change feed to its own copy of the users, and records what it received for verifyFeeds.
 type simConsumer struct {
 	number    int
 	partition feed.Partition
 	origin    shard.Origin // where its first connection begins
 	copyOnGap bool
-	breaks    int   // percentage of runs of lines before which its connection breaks
+	breaks    int   // chance, in percent, that its connection breaks before each feed.Lines
 	slow      int64 // maximum time that it takes to read the lines of one step
-	maxBytes  int   // a shard's share of a response
+	maxBytes  int   // max bytes that it requests for each shard
 	awayUntil int64 // it does not connect before this time, unless the run is ending
 
-	token    string    // of the last checkpoint; "" before the first
+	token    string    // the token of the last checkpoint; "" before the first
 	saved    []simFold // by shard: the state at that checkpoint
-	current  []simFold // the same, with the lines since
+	current  []simFold // by shard: saved, plus the lines received since
 	forgery  string    // how the token of this connection was made invalid; "" if it is genuine
 	claims   [][]simClaim
 	done     bool
 	finalLSN []uint64 // by shard: the position at the last checkpoint
 
-	// kept has every line applied, including those after which the connection broke. It must converge all the same.
+	// kept is a second copy of the users, by shard, which is never rolled back to a checkpoint after a broken
+	// connection. It must still end up equal to the shards.
 	kept []map[string]shard.Record
 }
 
-// simFold is what a consumer has of one shard.
+// simFold is a consumer's copy of one shard, built from the feed's lines.
 type simFold struct {
 	users   map[string]shard.Record
 	copied  map[string]bool // the users that the current copy has delivered
-	lsn     uint64          // the position
-	placed  bool            // the shard has a position
+	lsn     uint64          // the consumer's position in the shard's log
+	placed  bool            // a checkpoint has given the shard a position
 	partial bool            // the feed began without a copy, so users has only those written since
 }
 
@@ -49,7 +50,7 @@ type simClaim struct {
 	write *shard.Entry            // the entry at lsn
 	row   *shard.Record           // a user as of lsn
 	users map[string]shard.Record // all users as of lsn
-	fault string                  // something that cannot happen within the faults that the protocol tolerates
+	fault string                  // describes a violation of the feed's guarantees
 }
 
 func newConsumer(w *simWorld, number int) *simConsumer {
@@ -80,8 +81,9 @@ func cloneFolds(copies []simFold) []simFold {
 	return copies
 }
 
-// resume rolls the consumer back to its last checkpoint, and returns where its next connection begins. Now and then it
-// presents a token of another cluster, or of a history that an operator has abandoned, which must be refused.
+// resume rolls the consumer back to its last checkpoint, and returns where its next connection begins. Occasionally it
+// forges the token, with another cluster's id or with epochs that are not in the log. The feed must refuse such a
+// token.
 func (c *simConsumer) resume(w *simWorld) (feed.Token, shard.Origin) {
 	c.current, c.forgery = cloneFolds(c.saved), ""
 	if c.token == "" {
@@ -116,7 +118,8 @@ func (c *simConsumer) fault(w *simWorld, s int, format string, args ...any) {
 	c.claim(w, s, simClaim{fault: fmt.Sprintf(format, args...)})
 }
 
-// noteGap records a gap that no replica should report, even if the other replica then spares the consumer.
+// noteGap records a violation if a replica reports a gap that cannot exist. It checks each reply, because the consumer
+// never sees the gap if the other replica serves the query.
 func (c *simConsumer) noteGap(w *simWorld, q feed.Query, got *shard.Changes) {
 	skips := got.State == shard.ChangesExpired || q.Origin == shard.FromOldest && got.From.LSN > 0
 
@@ -128,7 +131,8 @@ func (c *simConsumer) noteGap(w *simWorld, q feed.Query, got *shard.Changes) {
 	}
 }
 
-// expectExpiry counts a gap. Unless writes have had the time to expire, no fault may cost a consumer its position.
+// expectExpiry counts a gap that the consumer has seen. It records a violation if no write can have expired yet,
+// because a fault alone must never cause a gap.
 func (c *simConsumer) expectExpiry(w *simWorld, counter string) {
 	w.counters[counter]++
 	if w.now < shard.RememberFor/2 || w.plan.retention == allEvents {
@@ -153,7 +157,8 @@ func (c *simConsumer) ended(w *simWorld, fx feed.Effects) {
 func (c *simConsumer) receive(w *simWorld, lines feed.Lines, floors map[int64][]uint64) {
 	s := lines.Shard
 	if c.forgery != "" {
-		// Until a replica responds, the feed can only repeat the token.
+		// With a forged token, the only valid line is a checkpoint that lists every shard as unavailable: no replica
+		// has responded, so none could reject the token.
 		if lines.Checkpoint == nil || len(lines.Checkpoint.Unavailable) < len(lines.Checkpoint.Token.Progress) {
 			c.fault(w, c.partition.Index, "a token of %s was accepted", c.forgery)
 		}
@@ -196,7 +201,8 @@ func (c *simConsumer) receive(w *simWorld, lines feed.Lines, floors map[int64][]
 	}
 }
 
-// save stores a checkpoint's token together with the state. acked has what was acknowledged before its round began.
+// save checks a checkpoint, and stores its token together with the consumer's state. acked has each shard's highest LSN
+// that was acknowledged before the checkpoint's round began.
 func (c *simConsumer) save(w *simWorld, checkpoint *feed.Checkpoint, acked []uint64) {
 	if len(checkpoint.Unavailable) > 0 {
 		w.counters["feed: checkpoint with an unavailable shard"]++

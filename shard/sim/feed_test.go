@@ -26,11 +26,11 @@ type simConnection struct {
 	floors   map[int64][]uint64 // by the time at which a round began: each shard's highest acknowledged LSN
 }
 
-// simCallback is the caller of a feed's request to a replica.
+// simCallback is a shard.Caller that passes the replica's reply to a function.
 type simCallback struct{ receive func(shard.Reply) }
 
-// startConsumers starts the consumers of a run, at random times during the load, unless they have started
-// before it.
+// startConsumers starts the consumers of a run at random times during the load. It does nothing if leaveConsumersBehind
+// has already started them.
 func (w *simWorld) startConsumers() {
 	if w.seed&feedSeeds == 0 || len(w.consumers) > 0 {
 		return

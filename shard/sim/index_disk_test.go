@@ -12,7 +12,7 @@ import (
 type simIndexes struct {
 	progress index.Progress
 	records  map[indexRecord]bool
-	counts   map[int64]int // by group, without zeros; only ever added to, so a repeated change shows
+	counts   map[int64]int // by group, without zeros; changed by deltas, so a repeated change shows
 }
 
 // indexRecord is the key of an index record. value is an email's hash or a group.
@@ -22,9 +22,9 @@ type indexRecord struct {
 	id    string
 }
 
-// indexWrite is what a part does to the indexes, in the order of its fields.
+// indexWrite is the change that a simPart makes to the indexes. The fields are applied in order.
 type indexWrite struct {
-	task     bool // the part has nothing else; its effect has only the LSN that the disk reports
+	task     bool // the part stores only an index task's result; its effect has just the LSN to report
 	cleared  shard.IndexSet
 	changes  []index.Change
 	progress *index.Progress // nil if it is unchanged
@@ -81,7 +81,7 @@ func (x *simIndexes) take(write *indexWrite) {
 }
 
 // wipeAtStart deletes what an interrupted snapshot has left in a shard without a log. Like a real node, it keeps the
-// progress of the indexes if the shard has nothing else, or has a suffix.
+// progress of the indexes if the shard had no data, or if it stores a witness's suffix.
 func (s *simShard) wipeAtStart() {
 	progress := s.indexes.progress
 	hasData := len(s.records)+len(s.filled)+len(s.events) > 0
@@ -92,8 +92,9 @@ func (s *simShard) wipeAtStart() {
 	}
 }
 
-// indexProblem returns "" if the indexes that are not stale have exactly the users of the buckets that are done, and
-// otherwise describes the difference. It does not use package index, so that it does not share its bugs.
+// indexProblem describes how the indexes differ from the users, or returns "" if they agree. It compares only the
+// buckets that are already indexed, and skips stale indexes. It does not use the logic of package index, so that it
+// does not share its bugs.
 func (w *simWorld) indexProblem(x simIndexes, users map[string]shard.Record) string {
 	want := simIndexes{x.progress, map[indexRecord]bool{}, map[int64]int{}}
 	for id, u := range users {

@@ -10,7 +10,7 @@ import (
 	"tandem/shard/replica"
 )
 
-// unindexed is the reason of a refusal because the node knows of no such index, or the replica has not built it yet.
+// unindexed is the reason with which a node refuses a query if the index is not enabled there, or not built yet.
 const unindexed = "the index does not exist or is being built"
 
 // simEmails has few emails, so that users share them. Some differ only in case, and the last two have the same hash.
@@ -50,11 +50,11 @@ type simScan struct {
 	indexes   simIndexes
 	ready     shard.IndexSet
 	unapplied [][]shard.Entry // shared with the replica, as on a real node
-	noMatch   bool            // the probe has ruled the email out
+	noMatch   bool            // neither the index nor the unapplied entries have the email
 }
 
-// query serves a filtered count or list as a real node does. A query by email probes first, and scans only if the shard
-// may have the email.
+// query serves a filtered count or list as a real node does. A query by email first checks cheaply whether the shard
+// may have the email, and reads the users only if so.
 func (w *simWorld) query(n *simNode, t *simAttempt) {
 	op, i := t.op, shard.IndexFor(&t.op.filter)
 	if !shard.HasIndex(n.enabled, i) {
@@ -80,8 +80,9 @@ func (w *simWorld) query(n *simNode, t *simAttempt) {
 	})
 }
 
-// scanIndex opens a scan for a query and, in the same turn of the loop, asks the replica to confirm it. Only a query by
-// group waits for RocksDB (rule R56). It calls read if the scan may be served, and otherwise refuses the attempt.
+// scanIndex opens a scan for a query and, in the same loop iteration, asks the replica whether it may be served. If so
+// it calls read, and otherwise it refuses the attempt. Only a query by group first waits for RocksDB to catch up (rule
+// R56).
 func (w *simWorld) scanIndex(n *simNode, t *simAttempt, read func(*simScan)) {
 	s, i := t.op.shard, shard.IndexFor(&t.op.filter)
 	from := uint64(0)

@@ -37,7 +37,7 @@ func planIndexes(seed uint64, p plan) plan {
 		buckets: []int{64, 160, 512}[rng.IntN(3)],
 	}
 	p.keys = 2 + rng.IntN(7)
-	p.diverges, p.oldPeers = false, false // those runs add users behind the replica's back
+	p.diverges, p.oldPeers = false, false // such runs plant users directly on disk, bypassing the indexes
 
 	return p
 }
@@ -51,7 +51,8 @@ func (w *simWorld) changeIndexes() {
 		return
 	}
 
-	// Entries lack their old values only while the leader knows of no index at all, so drop all indexes often.
+	// Drop all indexes often. Only then does a leader write entries without the users' previous values, which makes an
+	// index stale on a node that already knows of a new one.
 	lasts := w.delay(w.plan.index.every)
 	if w.enabled != 0 && w.chance(40) {
 		w.enabled, lasts = 0, 1+lasts/4
@@ -89,7 +90,7 @@ func (w *simWorld) rejectIndexes() {
 // so some are outdated when they arrive.
 func (w *simWorld) runIndexer(n *simNode) {
 	w.on(n, w.delay(20*ms), func() { w.runIndexer(n) })
-	if w.hangs(n) { // the loop opens the scans
+	if w.hangs(n) { // on a real node, the replica loop opens the indexer's scans
 		return
 	}
 
@@ -111,7 +112,7 @@ func (w *simWorld) runIndexer(n *simNode) {
 			}
 			w.sendIndexTask(n, s, task)
 		}
-		if w.chance(50) { // RocksDB does not always give the shard priority in time
+		if w.chance(50) { // write to RocksDB early only sometimes, as a busy node would
 			w.writeTables(n, s)
 		}
 	}
@@ -128,14 +129,14 @@ func (w *simWorld) readRows(t *simTables, first, end int16) (rows []index.Row) {
 	return rows
 }
 
-// sendIndexTask hands a task to the replica's loop, which has handled other events by then.
+// sendIndexTask hands a task's result to the replica's loop after a delay, during which the loop handles other events.
 func (w *simWorld) sendIndexTask(n *simNode, s int, task index.Task) {
 	w.on(n, w.delay(w.plan.index.read), func() {
 		w.inLoop(n, func() { w.finishIndexTask(n, s, &task) })
 	})
 }
 
-// inLoop calls run as a turn of a node's replica loop: at once, unless that loop hangs.
+// inLoop calls run on a node's replica loop: immediately, or once the loop no longer hangs.
 func (w *simWorld) inLoop(n *simNode, run func()) {
 	if w.hangs(n) {
 		w.on(n, ms, func() { w.inLoop(n, run) })

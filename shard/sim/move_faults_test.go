@@ -9,25 +9,26 @@ import (
 	"tandem/shard/views"
 )
 
-// This file has the situations during a move that random faults hardly ever produce.
+// This file injects faults during the move of a replica, in situations that random faults hardly ever produce.
 
 const (
 	unheardBackup fault = "a leaving node is cut off from Raft's leader, then dropped as a backup"
 	leftoverCopy  fault = "a learner has a copy with a write that its leader never stored"
 )
 
-// aimedFaults are the faults of runs that inject only one kind, mostly at the steps of a move.
+// aimedFaults are the faults for runs that inject only one kind of fault, mostly timed to hit a step of a move.
 var aimedFaults = []fault{shortCrash, killAll, wipe, isolate, cutPair, breakLink, fullDisk, corruptData, corruptWAL,
 	unheardBackup, unheardBackup, leftoverCopy}
 
-// goneAfter is views.Timing.Gone in runs with operations.
+// goneAfter is views.Timing.Gone in runs that change their nodes.
 const goneAfter = 300 * ms
 
-// dropUnheardBackup makes the planner replace a leaving backup that still has a lease (rules R36, R37). The backup
-// cannot learn of that, because it is cut off from Raft's leader.
-func (w *simWorld) dropUnheardBackup(witness *simNode) {
+// dropUnheardBackup makes the planner replace a leaving backup that still has a lease (rules R36, R37). The backup does
+// not learn of its replacement, because it is cut off from the Raft leader. observer is any node that knows that
+// leader.
+func (w *simWorld) dropUnheardBackup(observer *simNode) {
 	node := shard.SlotWith(w.newest().Topology.Slots, shard.SlotLeaving)
-	lead := shard.NodeOf(witness.service.Lead)
+	lead := shard.NodeOf(observer.service.Lead)
 	if node < 0 || lead < 0 || node == lead {
 		return
 	}
@@ -49,8 +50,8 @@ func (w *simWorld) dropUnheardBackup(witness *simNode) {
 	})
 }
 
-// leaveCopy restarts a node that was just named the learner of shard s, with a log that is no prefix of the leader's. A
-// former backup has such a log if it was down from its replacement until it was named.
+// leaveCopy restarts a node that was just named the learner of shard s, with a log that is not a prefix of the
+// leader's. In a real cluster, a former backup can have such a log if it was down ever since it was replaced.
 func (w *simWorld) leaveCopy(n *simNode, s int, epoch uint64) {
 	if !slices.Contains(w.plan.faults, leftoverCopy) || w.loadEnded || !w.chance(50) {
 		return
@@ -88,8 +89,8 @@ func (w *simWorld) repeatCutovers(n *simNode, s int, epoch uint64) {
 	}
 }
 
-// holdsNotice reports whether a notice is kept from the lease session until the node's next drain. That happens to all
-// the notices of one drain in eight, so that the drain is cancelled.
+// holdsNotice reports whether a LearnerDrained notice is delayed until the node's next drain, and saves it if so. It
+// delays all notices of one drain in eight. That drain is then cancelled, and the next one gets an outdated notice.
 func (w *simWorld) holdsNotice(n *simNode, e *lease.Event) bool {
 	if e.Notice != shard.LearnerDrained || w.plan.lateStates == 0 || e.At%8 != 0 {
 		return false

@@ -77,7 +77,7 @@ func (w *simWorld) join(s *simStream) {
 	}
 }
 
-// streamEvent delivers a stream event to every replica that is shared with peer, or may come to be.
+// streamEvent delivers a stream event to every replica that the node shares with peer, or may share after a move.
 func (w *simWorld) streamEvent(n *simNode, peer int, kind replica.EventKind, number uint64) {
 	for s := range n.replicas {
 		if n.replicas[s] != nil && (w.plan.resizes || w.peerOf(n, s) == peer) {

@@ -53,15 +53,15 @@ type simNode struct {
 	maxVersion      uint64           // the highest protocol version that its binary supports
 	held            [2]int64         // start and end of a hang of its replica loop
 	queued          []*replica.Event // events waiting for that loop
-	name            string           // the name in its slot
-	spare           bool             // the machine is not in use, so it never starts
-	dead            bool             // it is spare because it was lost, and has not been removed yet
+	name            string           // its name in the topology
+	spare           bool             // the machine is not part of the cluster, so its process does not start
+	dead            bool             // it was lost for good (spare is set too), and is still to be removed
 	storesAtStart   int              // the value of stores when its process started as a member
 	logDamaged      bool             // its WAL was corrupted at some time
-	heldNotice      *lease.Event     // see holdsNotice
+	heldNotice      *lease.Event     // a notice that is being delayed; see holdsNotice
 	indexes         []index.State    // by shard
 	enabled         shard.IndexSet   // the indexes that it knows of
-	learnsAt        int64            // when it learns of the latest change to them
+	learnsAt        int64            // when it learns of the latest change to the enabled indexes
 }
 
 func newSimNode(w *simWorld, number int) *simNode {
@@ -76,7 +76,7 @@ func newSimNode(w *simWorld, number int) *simNode {
 	n.disk = newSimDisk(w.plan.layout, w.plan.slow[number])
 	w.newStore(n)
 	if n.spare = number >= w.plan.layout.Nodes; n.spare {
-		n.stores++ // like a replacement store, it must ask to join
+		n.stores++ // count its store as a replacement, so that it must ask to join
 		n.replicas = make([]*replica.State, w.plan.layout.Shards)
 		return n
 	}
@@ -150,7 +150,7 @@ func (w *simWorld) boot(number int) {
 		corrupt := shard.MarkHolds(n.disk.marks[s], n.member, n.disk.copyOf(s))
 		if d.last == 0 && !corrupt {
 			d.wipeAtStart()
-			n.disk.writeAhead.shards[s].wipeAtStart() // the base state for later starts must match
+			n.disk.writeAhead.shards[s].wipeAtStart() // keep the state that the next start recovers from in step
 		}
 		n.tables[s], n.indexes[s] = tablesOf(d), index.Load(d.indexes.progress)
 		r := replica.New(replica.Config{Shard: s, Self: number, Name: fmt.Sprint("db-", number),
@@ -172,7 +172,7 @@ func (w *simWorld) boot(number int) {
 			r = replica.New(replica.Config{Shard: s, Self: number, Peer: fmt.Sprint("db-", peer)}, w.clock(n))
 			w.on(n, 1, func() { w.step(n, &replica.Event{Kind: replica.DataDamaged, Shard: s, Reason: n.disk.marks[s].Reason}) })
 		}
-		if w.plan.resizes { // also for a corrupt replica, which may lead a move once it is rebuilt
+		if w.plan.resizes { // set last, because the state of a corrupt replica was just replaced
 			r.Leading.StallFor = 500 * ms
 		}
 	}

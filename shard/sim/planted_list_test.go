@@ -124,7 +124,7 @@ var plantedBugs = []planted{
 		{"../lease/ping.go", "s.Proposed.Epoch == 0 && !s.Restarted &&", "s.Proposed.Epoch == 0 &&"}}},
 	{rule: "R9", name: "a restarted leader waits for its backup forever", seed: 112589990684262538, edits: []edit{
 		{"../lease/tick.go", "now-s.Since > p.Timing.FreshFor", "false"}}},
-	{rule: "R10", name: "a new leader serves before its disk has every write", unreached: "a disk that takes as long as a grace is unhealthy by then (R12), and a leadership is handed over only when everything is stored", edits: []edit{
+	{rule: "R10", name: "a new leader serves before its disk has every write", unreached: "a write that takes a whole grace period has suspended the node by then (R12), and a handover waits until everything is stored", edits: []edit{
 		{"../replica/view.go", "r.Leading.Takeover = r.Log.Submitted", "r.Leading.Takeover = 0"}}},
 	{rule: "R10", name: "a new leader forgets the request ids that it received as backup", seed: 4, edits: []edit{
 		{"../replica/backup.go", "return r, fresh, out", "return r, nil, out"}}},
@@ -360,9 +360,9 @@ var plantedBugs = []planted{
 		{"../lease/assign.go", "s.Inherited = max(s.Inherited, s.Answered)", "s.Answered = 0"}}},
 	{rule: "R36", name: "the readmission barrier is set before all promises end", resize: true, seed: 92323792361095290, slow: true, edits: []edit{
 		{"../replica/repair.go", " && now >= r.FreeFrom", ""}}},
-	{rule: "R36", name: "a new peer is taken for a restart", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
+	{rule: "R36", name: "a leader whose shard gets a new backup counts itself as restarted", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
 		{"../lease/assign.go", "\t\ts.Asked = 0\n", "\t\ts.Asked = 0\n\t\ts.Known = false\n"}}},
-	{rule: "R37", name: "a leaving backup that is gone is awaited", resize: true, seed: resizeSeeds + 12, slow: true, edits: []edit{
+	{rule: "R37", name: "the planner keeps waiting for a leaving backup that is gone", resize: true, seed: resizeSeeds + 12, slow: true, edits: []edit{
 		{"../views/planner.go", "presence[v.Backup] == Gone\n", "presence[v.Backup] > Gone\n"}}},
 	{rule: "R37", name: "a slot is emptied while its node has a role", resize: true, seed: resizeSeeds + 4, slow: true, edits: []edit{
 		{"../views/planner.go", "if len(moves) > 0 {", "if len(moves) > 1 || leaving < 0 {"},
@@ -378,7 +378,7 @@ var plantedBugs = []planted{
 	{rule: "R42", name: "a leader that is alone names a witness", witness: true, seed: witnessSeeds + 70, slow: true, edits: []edit{
 		{"../lease/witness.go", "if !s.View.InSync || !p.Witnesses", "if shard.Witnessed(s.View) || !p.Witnesses"},
 		{"../views/witness.go", "old.InSync && w.Named == v.Epoch", "w.Named == v.Epoch"}}},
-	{rule: "R42", name: "the suffix of an earlier naming is kept", witness: true, seed: witnessSeeds + 24, slow: true, edits: []edit{
+	{rule: "R42", name: "a suffix is kept after its witness was released", witness: true, seed: witnessSeeds + 24, slow: true, edits: []edit{
 		{"../replica/suffix.go", "if keeps(r) && k.Named == r.View.Witness.Named {", "if k.Suffix.Named > 0 {"},
 		{"../replica/role.go", "r.View.Backup == r.Self || keeps(&r):", "r.View.Backup == r.Self || r.Keeping != nil:"}}},
 	{rule: "R42", name: "the suffix is dropped in each epoch", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
@@ -392,7 +392,7 @@ var plantedBugs = []planted{
 		{"../replica/view.go", "\tr.FreeFrom = e.FreeFrom\n", "\tif r.FreeFrom = 0; !shard.Witnessed(v) {\n\t\tr.FreeFrom = e.FreeFrom\n\t}\n"}}},
 	{rule: "R44", name: "a new leader starts the suffix at its own end", witness: true, seed: witnessSeeds + 14, slow: true, edits: []edit{
 		{"../replica/witnessed.go", "max(r.Log.Shared, r.Leading.Takeover-", "max(r.Log.Submitted, r.Leading.Takeover-"}}},
-	{rule: "R44", name: "a fetched write counts as shared after its naming has ended", witness: true, unreached: "only one run in thousands hits it; TestFetchedWriteGoesToTheNextWitness covers it", edits: []edit{
+	{rule: "R44", name: "a fetched write counts as being on two disks after its witness was released", witness: true, unreached: "only one run in thousands hits it; TestFetchedWriteGoesToTheNextWitness covers it", edits: []edit{
 		{"../replica/view.go", "r.Log.Shared = 0", "_ = r.Log.Shared"}}},
 	{rule: "R44", name: "the suffix is trimmed past the backup's log", witness: true, seed: witnessSeeds + 20, slow: true, edits: []edit{
 		{"../replica/witnessed.go", "min(r.Stream.PeerStored, r.Log.Applied)", "r.Log.Applied"}}},
@@ -412,7 +412,7 @@ var plantedBugs = []planted{
 		{"../replica/suffix.go", " || k.Closed || ", " || "}}},
 	{rule: "R46", name: "a restarted witness grants leases", witness: true, seed: witnessSeeds + 8, slow: true, edits: []edit{
 		{"../lease/view.go", "s.Resealing = inherited && shard.IsWitness(v, p.Self)", "s.Resealing = false"}}},
-	{rule: "R46", name: "a leader that meets a seal does not renew the view", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
+	{rule: "R46", name: "a leader whose witness has sealed proposes no new epoch", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
 		{"../lease/witness.go", "case e.Notice == shard.WitnessSilent &&", "case false &&"}}},
 	{rule: "R47", name: "a takeover is proposed before the suffix is stored", witness: true, seed: witnessSeeds + 8, edits: []edit{
 		{"../replica/fetch.go", " || r.Log.Applied != r.Log.Submitted", " || r.Log.Applied != r.Log.Submitted && f.Fit != shard.LogComplete"}}},
@@ -432,9 +432,9 @@ var plantedBugs = []planted{
 		{"../replica/view.go", "isLeader && v.InSync && (shard.Witnessed(r.View) || r.Leading.Uncompared)", "false"}}},
 	{rule: "R48", name: "the readmission waits for the pending writes", witness: true, seed: 30399297484750872, slow: true, edits: []edit{
 		{"../replica/repair.go", "repair.Barrier = r.Log.Submitted", "repair.Barrier = r.Leading.Next"}}},
-	{rule: "R49", name: "the naming outlives the backup's store", witness: true, seed: witnessSeeds + 10, slow: true, edits: []edit{
+	{rule: "R49", name: "a view keeps its witness when the backup's store is replaced", witness: true, seed: witnessSeeds + 10, slow: true, edits: []edit{
 		{"../views/membership.go", "\t\t\tstate.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup}\n", "\t\t\tif v.Backup != node {\n\t\t\t\tv.Witness = shard.Witness{}\n\t\t\t}\n\t\t\tstate.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup, Witness: v.Witness}\n"}}},
-	{rule: "R49", name: "the naming outlives the witness's store", witness: true, seed: witnessSeeds + 32, slow: true, edits: []edit{
+	{rule: "R49", name: "a view keeps its witness when the witness's store is replaced", witness: true, seed: witnessSeeds + 32, slow: true, edits: []edit{
 		{"../views/membership.go", "v.Backup == node || shard.IsWitness(v, node) {", "v.Backup == node {"}}},
 	{rule: "R49", name: "a snapshot wipes the backup while the witness is named", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
 		{"../replica/repair.go", "> 1 || r.Witness != nil {", "> 1 {"},
@@ -487,8 +487,8 @@ var plantedBugs = []planted{
 		{"../replica/disk.go", "if repeated && !r.Backing.Filling {", "if repeated && e.Now < 0 {"}}},
 	{rule: "R56", name: "a lookup ignores the unapplied entries", index: true, seed: indexSeeds, slow: true, edits: []edit{
 		{"../replica/index.go", "slices.Concat(r.Log.Overlay.Stored, r.Log.Overlay.Storing)", "slices.Concat(r.Log.Overlay.Stored[:0])"}}},
-	{rule: "R56", name: "a probe ignores the unapplied entries", index: true, seed: indexSeeds, slow: true, edits: []edit{
+	{rule: "R56", name: "the quick check for an email ignores the unapplied entries", index: true, seed: indexSeeds, slow: true, edits: []edit{
 		{"../replica/index.go", "len(other) == len(email) &&", "len(other) < 0 &&"}}},
-	{rule: "R56", name: "a lookup passes an uncommitted write that removes its email", index: true, seed: indexSeeds + 142, slow: true, edits: []edit{
+	{rule: "R56", name: "a lookup does not wait for an uncommitted write that removes its email", index: true, seed: indexSeeds + 142, slow: true, edits: []edit{
 		{"../replica/index.go", "last <= committed || mayRemove ||", "last <= committed || mayRemove && false ||"}}},
 }

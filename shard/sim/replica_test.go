@@ -11,7 +11,7 @@ import (
 
 // sendToReplica delivers an event from a lease session to a replica. Events from one session arrive in order.
 func (w *simWorld) sendToReplica(n *simNode, peer int, e *replica.Event) {
-	if w.plan.resizes { // a shard can change sessions
+	if w.plan.resizes { // a shard can move to another session, so all sessions share one queue
 		peer = 0
 	}
 	p := &n.disk.toReplicaAt[peer]

@@ -14,7 +14,7 @@ import (
 // resizeSeeds is the first seed of the runs in which an operator adds, drains and replaces nodes.
 const resizeSeeds = 1 << 51
 
-// maxSimNodes is the max number of nodes in such a run, including joining and leaving ones.
+// maxSimNodes is the max number of nodes in a run that changes its nodes, including joining and leaving ones.
 const maxSimNodes = 6
 
 const lostNode fault = "a node is lost for good, and replaced or drained"
@@ -26,7 +26,7 @@ const (
 	copyDropped  trigger = "a copy is dropped"
 )
 
-// planResize turns the plan of a seed from resizeSeeds on into one with operations.
+// planResize changes the plan of a seed of at least resizeSeeds, so that an operator adds, drains and replaces nodes.
 func planResize(seed uint64, p plan) plan {
 	p.slots = p.layout.Nodes
 	if seed < resizeSeeds {
@@ -50,7 +50,7 @@ func planResize(seed uint64, p plan) plan {
 		return p
 	}
 
-	// Moves wait for repairs, so few would be made among frequent faults.
+	// Space the faults out. A move waits until no shard needs repair, so frequent faults would leave few moves to test.
 	p.every = max(p.every, (100+rng.Int64N(700))*ms)
 	if rng.IntN(3) == 0 {
 		p.faults = append(p.faults, lostNode)
@@ -95,8 +95,8 @@ func (w *simWorld) pairOf(s int) (first, second int) {
 	return v.Leader, v.Backup
 }
 
-// operate acts as the operator: it begins and cancels operations, and starts and retires their nodes. After the load
-// it only completes what it has begun.
+// operate acts as the operator: it begins and cancels operations, starts joining nodes, and retires those that have
+// left. Once the load has ended, it only finishes the running operation and removes a dead node.
 func (w *simWorld) operate() {
 	w.after(10*ms+w.delay(60*ms), w.operate)
 	state := w.newest()
@@ -140,7 +140,7 @@ func (w *simWorld) operate() {
 	}
 }
 
-// drawIntent draws an operation that is possible. It removes the dead node if there is one.
+// drawIntent draws an operation that is possible. If a node is dead, the operation drains or replaces it.
 func (w *simWorld) drawIntent(t *shard.Topology, dead int) shard.Intent {
 	kinds := []shard.OperationKind{}
 	if len(t.Ring) > shard.MinNodes {
@@ -199,8 +199,8 @@ func (w *simWorld) lose(n *simNode) {
 	n.spare, n.dead = true, true
 }
 
-// tolerates reports whether a fault may be injected into a node of a cluster that changes. While a node is lost, any
-// other fault of a disk could destroy the last copy.
+// tolerates reports whether a fault may be injected into node n in a run that changes its nodes. While a node is lost,
+// no storage fault is allowed, because it could destroy a shard's last copy.
 func (w *simWorld) tolerates(f fault, n *simNode) bool {
 	storage := []fault{wipe, corruptData, corruptWAL, staleCopy, staleCopyKillAll, staleCopyVote}
 	anyDead := slices.ContainsFunc(w.nodes, func(m *simNode) bool { return m.dead })
@@ -230,8 +230,8 @@ func (w *simWorld) learnTopology(n *simNode, b views.State) {
 	})
 }
 
-// checkPlacement checks that at most one learner exists, and that a count needs at most N/2+1 nodes. The bound does not
-// hold while a lost node's replicas are replaced out of order (rule R37), or an operation is undone.
+// checkPlacement checks that at most one learner exists, and that a count needs at most N/2+1 nodes. The second check
+// is skipped while some backup is out of sync, because the bound need not hold then (rule R37).
 func (w *simWorld) checkPlacement(b *views.State) {
 	t := &b.Topology
 	if t.Revision == 0 {

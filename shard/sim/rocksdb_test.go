@@ -18,7 +18,7 @@ type simTables struct {
 }
 
 // tablesOf returns RocksDB's contents when it has caught up with the log. That is the case after a start, and after any
-// write other than log entries and backfills, since those go to RocksDB immediately.
+// write that goes to RocksDB immediately. Only log entries and index backfills are delayed.
 func tablesOf(s *simShard) simTables {
 	return simTables{records: maps.Clone(s.records), last: s.last, events: slices.Clip(s.events), indexes: s.indexes.clone()}
 }

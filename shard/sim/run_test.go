@@ -167,7 +167,7 @@ func TestSimFeeds(t *testing.T) {
 // TestSimEventLogs runs consumers that are too far behind for the request-id window.
 func TestSimEventLogs(t *testing.T) {
 	began := time.Now()
-	report := runSeeds(feedSeeds+eventLogSeeds+19, 2, 1, 0, 1) // the second has many snapshots
+	report := runSeeds(feedSeeds+eventLogSeeds+19, 2, 1, 0, 1) // the second of these two seeds has many snapshots
 	report.log(t, time.Since(began), false)
 
 	for _, what := range []string{"event log: event read", "event log: a chunk is sent with a snapshot"} {

@@ -8,14 +8,14 @@ import (
 	"tandem/shard/replica"
 )
 
-// This file checks what a witness guarantees, against the simulated disks and after every step. A broken rule loses
-// data only if further faults coincide, which few runs would show.
+// This file checks the guarantees of witnesses directly, against the simulated disks and after every step. Checking
+// only the clients' responses would miss most bugs, because a broken rule loses data only if further faults coincide.
 
 // simLedger is what the checks have recorded about one shard in a run with witnesses.
 type simLedger struct {
 	view     shard.View      // the latest view; the nodes that knew it may have restarted since
 	served   shard.Position  // the last write that a leader has acknowledged, or had applied while it could serve
-	reigns   []*simReign     // one for each epoch whose leader has learnt of it
+	reigns   []*simReign     // the log with which each epoch's leader began
 	proposed []shard.View    // every view that was proposed
 	givenOut map[uint64]bool // by epoch: the witness has given out its suffix
 }
@@ -38,8 +38,8 @@ func (s *simShard) inSuffix(at shard.Position) bool {
 	return slices.ContainsFunc(s.kept, func(e shard.Entry) bool { return e.LSN == at.LSN && e.Epoch == at.Epoch })
 }
 
-// omitted returns a write of a log that the leader of a later epoch began without. If served is set, only leaders that
-// have served count, so the write is abandoned.
+// omitted looks for a write in the given log that the leader of a later epoch did not have when it began to lead. If
+// served is set, only leaders that went on to serve count, which means that the write was abandoned.
 func (l *simLedger) omitted(history []shard.Position, end uint64, served bool) (at shard.Position, found bool) {
 	for _, h := range slices.Backward(history) {
 		at = shard.Position{Epoch: h.Epoch, LSN: end}
@@ -53,14 +53,15 @@ func (l *simLedger) omitted(history []shard.Position, end uint64, served bool) (
 	return at, false
 }
 
-// trustsDisks reports whether no disk has silently lost what it had stored. Once one has, only the responses are
-// checked.
+// trustsDisks reports whether every disk still has what it stored, or is known to have lost it. After a silent loss,
+// the checks in this file are skipped, and only the clients' responses are checked.
 func (w *simWorld) trustsDisks() bool {
 	w.forgetful = w.forgetful || slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.rolledBack || n.logDamaged })
 	return !w.forgetful && !w.beyondTolerance
 }
 
-// copyOn returns a node's data of shard s, or nil if the cluster is yet to learn that it is lost or corrupt.
+// copyOn returns a node's data of shard s, or nil if that data is lost or corrupt, even if the cluster does not know
+// yet.
 func (w *simWorld) copyOn(node, s int) *simShard {
 	n := w.nodes[node]
 	if n.dead || memberOf(w.newest(), node) != n.member || n.disk.shards[s].corrupt {
@@ -84,7 +85,8 @@ func (w *simWorld) checkWitnessStep(n *simNode, before, r *replica.State, out []
 
 	if replica.HasUnusedSuffix(r) && r.View.Epoch != before.View.Epoch {
 		drop := &replica.Event{Kind: replica.SuffixDropDue, Shard: r.Shard}
-		w.on(n, int64(r.View.Epoch%4)*200*ms, func() { w.step(n, drop) }) // sometimes not before the next naming
+		// Vary the delay, so that the node sometimes becomes the witness again before the suffix is dropped.
+		w.on(n, int64(r.View.Epoch%4)*200*ms, func() { w.step(n, drop) })
 	}
 
 	if fit := r.Backing.Fetch.Fit; fit != before.Backing.Fetch.Fit && fit >= shard.LogLacks {
@@ -162,7 +164,8 @@ func (w *simWorld) checkWitnessEffect(n *simNode, fx *lease.Effect) {
 	}
 }
 
-// checkServer checks a replica that may serve: no other leader does, and it continues the log that was served so far.
+// checkServer checks a replica that may serve: no other leader may serve at the same time, and its log must contain
+// every write that was served so far.
 func (w *simWorld) checkServer(n *simNode, r *replica.State) {
 	s, v, l := r.Shard, r.View, &w.ledgers[r.Shard]
 	for _, m := range w.nodes {
@@ -204,8 +207,8 @@ func (w *simWorld) checkCopies(s int) {
 	}
 }
 
-// checkDisksIn checks that whoever may come to lead in or after a view has every served write and no abandoned one. For
-// the backup of a view with a witness, that must hold for its log plus the suffix.
+// checkDisksIn checks that every replica that could lead in or after a view has every served write, and no abandoned
+// one. For the backup of a view with a witness, that must hold for its log plus the witness's suffix.
 func (w *simWorld) checkDisksIn(s int, v shard.View) {
 	l := &w.ledgers[s]
 	complete := []int{v.Leader, v.Backup}
@@ -230,7 +233,7 @@ func (w *simWorld) checkDisksIn(s int, v shard.View) {
 	}
 }
 
-// checkSuffixIn checks the witness's disk k in a view.
+// checkSuffixIn checks the suffix on the witness's disk k against both replicas of a view.
 func (w *simWorld) checkSuffixIn(s int, v shard.View, k *simShard) {
 	l := &w.ledgers[s]
 	if k.suffix.Named != v.Witness.Named {
@@ -253,8 +256,9 @@ func (w *simWorld) checkSuffixIn(s int, v shard.View, k *simShard) {
 	}
 }
 
-// checkRefusal checks a backup that finds that it cannot complete its log from the suffix. The one accepted reason is a
-// write that a later leader began without. If the leader's copy is lost as well, the shard needs an operator.
+// checkRefusal checks a backup that reports that it cannot complete its log from the witness's suffix. That is correct
+// only if the backup has a write that a later leader did not have. If the leader's copy is lost as well, the shard
+// needs an operator, so the run is marked as beyond tolerance.
 func (w *simWorld) checkRefusal(n *simNode, r *replica.State) {
 	_, diverged := w.ledgers[r.Shard].omitted(r.Log.History, r.Log.Submitted, false)
 

@@ -7,10 +7,10 @@ import (
 	"tandem/shard/replica"
 )
 
-// This file has the sequences of faults around a witness that random faults hardly ever produce. A run with a script
-// has no other faults, so it can also require progress.
+// This file has scripted sequences of faults involving a witness, which random faults hardly ever produce. A run with a
+// script has no other faults, so it can also require that the cluster makes progress in time.
 
-// script names such a sequence.
+// script names a scripted sequence of faults.
 type script string
 
 const (
@@ -33,14 +33,14 @@ func planScript(p plan, name script) plan {
 	p.lossy, p.late, p.lateStates, p.lateFrames, p.shortLog = 0, 2*ms, 0, 0, false
 	p.slow = slices.Repeat([]int64{2 * ms}, maxSimNodes)
 	p.aloneAfter, p.length, p.reads = untilHealed, 2500*ms, min(p.reads, 0.6)
-	if name == witnessLost { // Raft replaces a store without the backup's vote
+	if name == witnessLost { // with the backup down too, Raft needs 5 nodes to replace the witness's store
 		p.layout.Nodes = 5
 	}
 	p.layout.Shards = p.layout.Nodes
 	return p
 }
 
-// when runs then as soon as a condition holds, unless the load ends first.
+// when calls the function then as soon as the function holds returns true, unless the load ends first.
 func (w *simWorld) when(holds func() bool, then func()) {
 	switch {
 	case w.loadEnded:
@@ -148,14 +148,14 @@ func (w *simWorld) continueScript(v shard.View, p, q, k *simNode) {
 	case witnessAhead:
 		w.when(func() bool { return k.disk.shards[0].suffix.End > p.replicas[0].Log.Submitted }, func() {
 			w.kill(p, w.delay(20*ms))
-			if w.chance(30) { // the leader reaches the witness, which must cut the write off
+			if w.chance(30) { // let the restarted leader reach the witness, which must then delete the write
 				return
 			}
 			w.when(func() bool { return view().Epoch > v.Epoch && k.replicas[0].View == view() }, func() {
 				part(p, k)
 				w.bootNow(q)
 
-				// The backup finds its leader silent just when that proposes to readmit it.
+				// Make the backup start a fetch from the witness just as its leader proposes to readmit it.
 				w.when(func() bool { return p.replicas[0].Repair.AskedAt > 0 }, func() {
 					w.step(q, &replica.Event{Kind: replica.FetchDue, Epoch: q.replicas[0].View.Epoch})
 				})

@@ -28,8 +28,8 @@ const (
 	suffixFetched trigger = "a backup has fetched the suffix"
 )
 
-// planWitness turns the plan of a seed from witnessSeeds on into one with witnesses. One in four also has operations,
-// and one in eight follows a script.
+// planWitness changes the plan of a seed of at least witnessSeeds, so that leaders name witnesses. One such run in four
+// also changes its nodes, and one in eight follows a script.
 func planWitness(seed uint64, p plan) plan {
 	if seed < witnessSeeds {
 		return p
@@ -72,7 +72,8 @@ func planWitness(seed uint64, p plan) plan {
 	return p
 }
 
-// injectWitnessFault takes node n away until a shard that it backs has a witness, and then injects the second fault.
+// injectWitnessFault pauses or kills node n, waits until a shard whose backup is on n has a witness, and then injects
+// the second fault that f describes.
 func (w *simWorld) injectWitnessFault(f fault, n *simNode, lasts int64) {
 	if !w.healthy() || !w.allMembers() {
 		return

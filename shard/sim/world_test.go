@@ -84,10 +84,10 @@ type plan struct {
 	slots           int       // number of machines, which exceeds layout.Nodes if nodes can be added
 	resizes         bool      // an operator adds, drains and replaces nodes
 	aloneAfter      int64     // lease.Timing.AloneAfter
-	steady          bool      // the operator does nothing, although resizes is set
+	steady          bool      // the nodes never change, although resizes is set
 	script          script    // the sequence of faults to play instead of random ones; "" for none
 	cancels         int       // roughly the percentage of operations that are cancelled
-	lateStates      int64     // maximum delay of a state on its way to a lease loop, or of a proposal from it
+	lateStates      int64     // max delay of a cluster state on its way to the lease sessions, or of their proposals
 	retention       retention // what the replicas keep in their event logs
 	index           indexPlan
 }
@@ -130,7 +130,7 @@ type simWorld struct {
 	stalled          int64          // end of the last cluster-wide stall; requests may miss their budget until then
 	repeats          bool           // clients reuse the request ids of their earlier writes
 	moving           int            // the shard whose learner was named last
-	moves            []*simMove     // every naming of a learner so far
+	moves            []*simMove     // one for each learner that was named so far
 	ledgers          []simLedger    // by shard, in runs with witnesses
 	forgetful        bool           // some disk has silently lost writes
 	slowest          int64          // highest latency, in ns, of the requests that completed after injectedAt
