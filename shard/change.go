@@ -9,7 +9,7 @@ const (
 	WentAlone                    // the leader dropped its backup, which was unresponsive, slow or corrupt
 	SyncedBack                   // the backup caught up and is in sync again
 	HandedOver                   // the leader handed the shard over, to shut down or to spread a failed node's load
-	HandedBack                   // the shard was handed back to the first node of its target pair
+	HandedBack                   // the shard was handed back to its usual leader, the first node of its target pair
 	Renewed                      // only the epoch changed, which invalidates messages of the previous epoch
 	Moved                        // another node took the place of the backup
 )
@@ -25,16 +25,18 @@ var ViewChangeNames = [...]string{
 	Moved:      "moved",
 }
 
-// ChangeNames holds the names of the changes that ChangeOf returns. Its length is part of a released interface.
+// ChangeNames holds the names of the changes that ChangeOf returns. It omits Moved, because its length is part of a
+// released interface.
 var ChangeNames = [6]string(ViewChangeNames[:Moved])
 
-// ChangeOf is ChangeToward for shard s of a cluster whose nodes have never changed.
+// ChangeOf classifies the change between two views of shard s, like ChangeToward, in a cluster whose nodes have never
+// changed.
 func ChangeOf(l Layout, s int, before, after View) ViewChange {
 	return ChangeToward(s%l.Nodes, before, after)
 }
 
-// ChangeToward classifies the change between two views of a shard whose target pair begins with the node first. If the
-// two views are not consecutive, the result is the net effect of all changes between them.
+// ChangeToward classifies the change between two views of a shard. first is the shard's usual leader: the first node of
+// its target pair. If the two views are not consecutive, the result is the net effect of all changes between them.
 func ChangeToward(first int, before, after View) ViewChange {
 	moved := before.Leader != after.Leader
 

@@ -14,7 +14,7 @@ const (
 type ChangesQuery struct {
 	Origin   Origin
 	After    Position // with FromPosition: the last write that the consumer has; zero before the first write
-	MaxBytes int      // the read ends with the write that reaches this size (see ChangeSize)
+	MaxBytes int      // size limit: the write that reaches it is the last one returned (see ChangeSize)
 }
 
 // ChangesState is the outcome of a ChangesQuery.
@@ -32,16 +32,18 @@ const (
 type Changes struct {
 	State ChangesState
 
-	// From is the position that Entries follow. Unless the origin is FromPosition, the replica has chosen it.
+	// From is the position just before the first of Entries. With the origin FromPosition it is the query's After; with
+	// the other origins the replica chooses it.
 	From Position
 
-	// Horizon is the end of the log when the query arrived. It is committed, and no write that was acknowledged before
-	// then lies beyond it (rule R51).
+	// Horizon is where the replica's log ended when the query arrived. All writes up to it are committed, and they
+	// include every write that was acknowledged before the query arrived (rule R51).
 	Horizon Position
 
 	Entries []Entry // consecutive, and none beyond Horizon
 
-	// History is the log's history, with which the node checks older writes that it reads from disk. It is not sent.
+	// History lists the first position of each epoch in the log. The node uses it to validate older writes that it
+	// reads from disk. It is not sent to the gateway.
 	History []Position
 }
 

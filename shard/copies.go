@@ -1,13 +1,13 @@
 package shard
 
-// How a shard stores its writes, as status reports name it.
+// The values with which status reports describe where a shard's new writes are stored.
 const (
 	ReplicationInSync    = "in_sync"   // on the leader and the backup
 	ReplicationWitnessed = "witnessed" // on the leader and a witness
 	ReplicationAlone     = "alone"     // on the leader only
 )
 
-// ReplicationOf returns how the writes of a view are stored.
+// ReplicationOf returns the Replication constant that describes where writes are stored in the view v.
 func ReplicationOf(v View) string {
 	switch {
 	case v.InSync:
@@ -20,15 +20,15 @@ func ReplicationOf(v View) string {
 }
 
 // BeforeAlone is what a replica knew just before it learned of a view with neither a backup in sync nor a witness. A
-// view does not record why it was proposed, so the reason is inferred from this.
+// view does not record why it was proposed, so WhyAlone infers the reason from these fields.
 type BeforeAlone struct {
 	Enabled bool   // --alone-after is not 0 on this node
 	Version uint64 // the cluster's active protocol version
 	Known   bool   // the replica had learned an earlier view
 
 	Witness       string // the name of the earlier view's witness; "" if it had none
-	WitnessError  string // why that witness could not continue its suffix
-	WitnessLate   bool   // it owed an ack or a lease
+	WitnessError  string // why that witness could not store further writes; "" if it reported no error
+	WitnessLate   bool   // that witness was overdue with an ack or a lease
 	NeedsSnapshot bool   // the backup could not catch up from the WAL
 }
 
@@ -38,17 +38,17 @@ func WhyAlone(b BeforeAlone) string {
 	case b.WitnessError != "":
 		return "the witness " + b.Witness + " gave up: " + b.WitnessError
 	case b.Witness != "" && b.NeedsSnapshot:
-		return "the backup needs a snapshot, which a witness cannot cover"
+		return "the backup needs a snapshot; until it has one, the writes on a witness could not restore the shard"
 	case b.Witness != "" && b.WitnessLate:
 		return "the witness " + b.Witness + " stopped responding"
 	case b.Witness != "":
 		return "a replica or the witness " + b.Witness + " lost its data"
 	case !b.Enabled:
-		return "witnesses are off (--alone-after 0)"
+		return "witnesses are disabled (--alone-after 0)"
 	case b.Version < WitnessesSince:
 		return "witnesses need protocol 4, which becomes active ten minutes after the last node is upgraded"
 	case !b.Known:
-		return "it had no witness when the leader started"
+		return "the shard already had no witness when the leader started"
 	}
 
 	return "no third node responded within --alone-after, or the other replica had lost data"
@@ -59,7 +59,7 @@ func WhyAlone(b BeforeAlone) string {
 func WhyNoTakeover(fit SuffixFit) string {
 	switch fit {
 	case LogLacks:
-		return "it lacks writes that are older than those on the witness"
+		return "it is missing older writes, which the witness does not store"
 	case LogDiverged:
 		return "it has a write that the leader abandoned, and cannot undo it"
 	}

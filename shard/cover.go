@@ -44,7 +44,8 @@ func Cover(_ Layout, views []View, down []bool, rejected map[[2]int]bool, turn i
 		}
 	}
 
-	// Avoiding a node requires all its neighbours, so it is possible only if none of them is impaired too.
+	// An impaired node can be left out only if all its neighbours serve its shards instead. So require those
+	// neighbours, provided that none of them is impaired too.
 	var order []int // the nodes in use
 	for node := range bits.Len64(used) {
 		if used>>node&1 == 1 {
@@ -55,13 +56,15 @@ func Cover(_ Layout, views []View, down []bool, rejected map[[2]int]bool, turn i
 		}
 	}
 
-	// Search depth first. The pairs form a ring with few chords, so the search branches only a few times.
+	// Search depth first for the smallest set of nodes that includes a node of every pair. The pairs form a ring with
+	// few extra edges, so the search branches only a few times.
 	best := used
 	for partial := []uint64{required}; len(partial) > 0; {
 		chosen := partial[len(partial)-1]
 		partial = partial[:len(partial)-1]
 
-		// Among the nodes with uncovered pairs, find the first, and the last that has only one such pair.
+		// A pair is uncovered while neither of its nodes is chosen. Find the first node that is in an uncovered pair,
+		// and the last node that is in exactly one (a leaf).
 		first, leaf := NoNode, NoNode
 		for i := range order {
 			node := order[(turn+i)%len(order)]
@@ -78,7 +81,7 @@ func Cover(_ Layout, views []View, down []bool, rejected map[[2]int]bool, turn i
 		case bits.OnesCount64(chosen) >= bits.OnesCount64(best):
 		case first == NoNode:
 			best = chosen
-		case leaf != NoNode: // the leaf's neighbour covers that pair too, and possibly others
+		case leaf != NoNode: // choose the leaf's neighbour: it covers the leaf's only pair, and possibly others
 			partial = append(partial, chosen|neighbours[leaf])
 		default:
 			partial = append(partial, chosen|neighbours[first], chosen|1<<first)

@@ -3,11 +3,14 @@
 // means. Like its subpackages, it has no clock, disk, network or goroutine. Time is an argument, and the caller acts on
 // the result.
 //
-// The subpackages hold the state machines of the replication protocol:
+// The subpackages hold the state machines:
 //
 //   - replica: one replica of a shard
 //   - lease: the leases between two neighbours, and when to propose a new view
 //   - views: the Raft-based agreement on the views, and the planner that moves replicas
+//   - feed: one consumer's change feed
+//   - index: a replica's secondary indexes
+//   - admit: a gateway's admission control
 //   - sim: a simulator that runs whole clusters of them in virtual time
 //
 // Each Step function takes a state and returns the next one. The two states share slices and maps, so the old state

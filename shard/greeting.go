@@ -40,7 +40,8 @@ const (
 	RoleNode    = "node"
 )
 
-// StoreReplaced begins every message about a store that is no longer a member. Released programs match on it.
+// StoreReplaced begins every message about a store that is no longer a member. It must not change, because earlier
+// releases search for this text.
 const StoreReplaced = "another store has taken the place"
 
 // Misfit names the mismatch between the two greetings of a handshake. It is empty if they are compatible.
@@ -73,7 +74,8 @@ func Covers(grace, lease int64) bool {
 // commas, which a name cannot contain.
 func RingHash(names []string) uint64 { return xxhash.Sum64String(strings.Join(names, ",")) }
 
-// JoiningRing is the Greeting.Ring of a node that was started with --join, and so does not know the founders.
+// JoiningRing is the Greeting.Ring of a node that was started with --join, and so does not know the founding nodes'
+// names.
 const JoiningRing = 1
 
 // Fits checks whether this process may work with a peer, given its own greeting (mine) and the peer's (theirs).
@@ -83,14 +85,16 @@ const JoiningRing = 1
 // Incarnations are compared only if both sides know theirs. Between two nodes, each one's grace period must outlast the
 // other's lease (rule R25).
 func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
-	const graceTooShort = "%s has a --grace of %g ms, which must cover the --lease of %g ms of %s plus 10%% for clock drift"
+	const graceTooShort = "%s has a --grace of %g ms, but needs at least the --lease of %g ms of %s plus 10%% " +
+		"for clock drift"
 	const notAdded = "%s is not one of the cluster's nodes (%s): it was drained, or \"tandem nodes add\" has not added it yet"
 
 	ms := func(ns int64) float64 { return float64(ns) / 1e6 }
 	bothNodes := mine.Role == RoleNode && theirs.Role == RoleNode
 	bothFounded := mine.Incarnation != [16]byte{} && theirs.Incarnation != [16]byte{}
 
-	// The later roster counts, because a process that was down may not know the nodes that were added meanwhile.
+	// Use the newer of the two rosters, because a process that was down may not know the nodes that were added
+	// meanwhile.
 	roster := mine.Roster
 	if theirs.Roster.Revision > roster.Revision {
 		roster = theirs.Roster

@@ -58,8 +58,8 @@ type StrandedBackup struct {
 	Reason string // the result of WhyNoTakeover
 }
 
-// describeStranded describes the backups that cannot take over. It avoids the phrase AskOperator, on which released
-// gateways would advise accepting the loss on this node instead of the leader.
+// describeStranded describes the backups that cannot take over. The text must not contain AskOperator: gateways of
+// earlier releases react to that phrase by advising accept-loss on this node, but it must be run on the leader.
 func describeStranded(backups []StrandedBackup) (reasons []string) {
 	shards := map[StrandedBackup][]int{}
 	for _, b := range backups {
@@ -76,11 +76,12 @@ func describeStranded(backups []StrandedBackup) (reasons []string) {
 	return reasons
 }
 
-// describeUnrepairable describes the corrupt replicas that cannot be rebuilt automatically. A corrupt out-of-sync
-// backup is not among them, because its leader rebuilds it. A peer with an intact replica starts to lead alone long
-// before StuckFor has passed. So if the view still shows the backup in sync after that time, the peer's replica is
-// presumably corrupt too. The backup of a corrupt leader with a witness takes over, however long its fetch takes, or
-// reports that it cannot.
+// describeUnrepairable describes the corrupt replicas that cannot be rebuilt automatically. It omits a corrupt
+// out-of-sync backup, which its leader rebuilds. It also omits a corrupt leader that has a witness and a reachable
+// backup: that backup either takes over or reports that it cannot.
+//
+// A peer with an intact replica starts to lead alone long before StuckFor has passed. So if the view still shows the
+// backup in sync after that time, the peer's replica is presumably corrupt too.
 func describeUnrepairable(copies []DamagedCopy) (reasons []string) {
 	var onlyCopy []int
 	peerDown := map[string][]int{}
@@ -214,7 +215,8 @@ func GatewayChecks(p GatewayStatus, names []string, leaderless int) []Check {
 	}
 }
 
-// AwaitsOperator reports whether a node has corrupt replicas or stranded backups that need an operator's decision.
+// AwaitsOperator reports whether a node needs an operator's decision, because it has corrupt replicas that cannot be
+// rebuilt or backups that cannot take over.
 func AwaitsOperator(checks []Check) bool {
 	return slices.ContainsFunc(checks, func(c Check) bool { return c.Name == "copies" && c.Reason != "" })
 }

@@ -47,10 +47,11 @@ func IndexBit(i Index) IndexSet { return 1 << i }
 // HasIndex reports whether a set has the index i.
 func HasIndex(set IndexSet, i Index) bool { return set>>i&1 == 1 }
 
-// Before is what the indexes knew of a user before an update or a delete. With it, a replica finds the records to
-// remove without a read (rule R54). It is an alias, so that an Entry converts to the entry type of package wire.
+// Before holds a user's indexed values from before an update or a delete. A replica uses them to find the index records
+// to remove, without reading the user (rule R54). It is an alias, so that an Entry converts to the entry type of
+// package wire.
 type Before = struct {
-	Known     bool // false in a create, and if the leader knew of no index
+	Known     bool // the other fields are set; false for a create, or if the leader had no index enabled
 	EmailHash uint32
 	Group     int64
 }
@@ -73,8 +74,8 @@ func EmailHash(email string) uint32 {
 	return max(uint32(xxhash.Sum64(lower)), 1)
 }
 
-// MaxEmailMatches is the max number of users with one email that a query finds in a shard. Each must be read, even for
-// a count, because the index has only hashes.
+// MaxEmailMatches is the max number of users with one email that a query finds in a shard. The limit exists because the
+// index stores only hashes, so every match must be read and compared, even for a count.
 const MaxEmailMatches = 1000
 
 // Filter selects the users that have an email, a group, or both. The zero value selects all users.
@@ -84,7 +85,8 @@ type Filter struct {
 	Group  int64
 }
 
-// IndexFor returns the index that serves a filter. An email selects fewer users than a group.
+// IndexFor returns the index that serves a filter. If the filter has both fields, that is the email index, because an
+// email selects fewer users than a group.
 func IndexFor(f *Filter) Index {
 	if f.Fields&HasEmail != 0 {
 		return EmailIndex

@@ -15,7 +15,8 @@ func ParseIndexes(list string) (set IndexSet, err error) {
 	for name := range strings.SplitSeq(list, ",") {
 		i := slices.Index(IndexNames[:], strings.TrimSpace(name))
 		if i < 0 {
-			return 0, fmt.Errorf("%w %q: expected some of %s", ErrIndexName, name, strings.Join(IndexNames[:], ","))
+			return 0, fmt.Errorf("%w %q: expected one or more of %s", ErrIndexName, name,
+				strings.Join(IndexNames[:], ","))
 		}
 		set |= IndexBit(Index(i))
 	}

@@ -45,7 +45,7 @@ func CheckID(id string) error {
 	case "count":
 		return fmt.Errorf(`%w: "count" is reserved for the path of the user count`, ErrID)
 	case "changes":
-		return fmt.Errorf(`%w: "changes" is reserved for another route`, ErrID)
+		return fmt.Errorf(`%w: "changes" is reserved for the path of the change feed`, ErrID)
 	case ".", "..":
 		return fmt.Errorf("%w: %q cannot be a segment of a URL path", ErrID, id)
 	}
@@ -56,7 +56,7 @@ func CheckID(id string) error {
 		digit := c >= '0' && c <= '9'
 		if c == '@' {
 			return fmt.Errorf("%w: expected only letters, digits and . _ ~ -, found '@' at offset %d; to find a user by "+
-				"email, list users with the filter email", ErrID, i)
+				"email, list users with the query parameter email", ErrID, i)
 		}
 		if !letter && !digit && c != '.' && c != '_' && c != '~' && c != '-' {
 			return fmt.Errorf("%w: expected only letters, digits and . _ ~ -, found %q at offset %d", ErrID, c, i)

@@ -5,10 +5,12 @@ import "slices"
 // Move transfers one replica of a shard from one node to another.
 type Move struct{ Shard, From, To int }
 
-// NextMove returns the move that brings shard s closer to its target pair. ok is false if the view has that pair.
+// NextMove returns the move that brings shard s closer to its target pair. ok is false if the view already has that
+// pair. The result does not depend on which node leads.
 //
-// If both replicas must move, a joining node gets the first, and a leaving node gives up the second. The pair in
-// between then includes that node, which keeps covers small. The result does not depend on which node leads.
+// If both replicas must move, the first move goes to a joining node, and the last move comes from a leaving node. The
+// shard's temporary pair then includes that node, which keeps down the number of nodes that a count or list must query
+// (see Cover).
 func NextMove(t *Topology, v View, s int) (m Move, ok bool) {
 	if t.Targets == nil {
 		return Move{}, false
@@ -30,8 +32,8 @@ func NextMove(t *Topology, v View, s int) (m Move, ok bool) {
 	return m, m.From != NoNode
 }
 
-// Moves lists the moves that remain, in the order in which they are made. Shards that need only one come first, unless
-// a learner is already being filled.
+// Moves lists the moves that remain, in the order in which they are made: first the shard whose learner is already
+// being filled, then the shards that need one move, then those that need two.
 func Moves(t *Topology, views []View) []Move {
 	var begun, single, double []Move
 
@@ -60,8 +62,9 @@ func Moves(t *Topology, views []View) []Move {
 	return slices.Concat(begun, single, double)
 }
 
-// PreferredLeaders is PreferredLeader for all shards of a cluster with any topology. A shard that has to move prefers
-// the node that keeps its replica, because only a backup can be replaced.
+// PreferredLeaders returns the node that should lead each shard. It follows the rule of PreferredLeader, but also works
+// after the nodes have changed. A shard that has to move prefers the node that keeps its replica, because only a backup
+// can be replaced.
 func PreferredLeaders(l Layout, t *Topology, views []View) []int {
 	var standsIn [MaxNodes]bool // by node: it leads a shard alone, in place of that shard's preferred leader
 	for s, v := range views {

@@ -23,7 +23,7 @@ const (
 	LearnerFailed                    // the learner cannot store the shard, or has long made no progress
 	WitnessLate                      // the witness's ack is overdue (rule R50)
 	WitnessSilent                    // the witness grants no lease
-	WitnessFailed                    // the witness cannot continue its suffix (rule R49)
+	WitnessFailed                    // the witness cannot store further writes (rule R49)
 	SnapshotNeeded                   // the backup of a view with a witness cannot catch up from the WAL (rule R49)
-	SuffixJoined                     // this backup has stored the sealed witness's suffix, so it may take over (rule R47)
+	SuffixJoined                     // this backup has stored the witness's writes, so it may take over (rule R47)
 )

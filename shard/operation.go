@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// CheckDeparture returns an ErrRefused if the node that an operation would remove is down and leads a shard without a
-// backup. No other node has that shard's latest writes. up is indexed by node.
+// CheckDeparture returns an ErrRefused if the named node, which an operation would remove, is down and leads a shard
+// without a backup in sync. No other replica has that shard's latest writes. up is indexed by node.
 func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
 	node := SlotOf(t.Slots, name)
 	s := slices.IndexFunc(views, func(v View) bool { return v.Leader == node && !v.InSync })
@@ -16,7 +16,8 @@ func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
 	}
 
 	if v := views[s]; Witnessed(v) {
-		return fmt.Errorf("%w: %s is down and leads shard %d; run %s and the witness %s until the backup has taken over",
+		return fmt.Errorf("%w: %s is down and leads shard %d; make sure that the backup %s and the witness %s are "+
+			"running, and try again once the backup has taken over",
 			ErrRefused, name, s, SlotAt(t.Slots, v.Backup).Name, SlotAt(t.Slots, v.Witness.Node).Name)
 	}
 
@@ -38,7 +39,8 @@ func Cancel(t Topology, views []View, members []uint64, up []bool) (Topology, er
 	case t.Operation.Cancelled:
 		return t, fmt.Errorf("%w: the operation is already being undone", ErrRefused)
 	case leaving != NoNode && members[leaving] == 0:
-		return t, fmt.Errorf("%w: %s has already been removed", ErrRefused, t.Slots[leaving].Name)
+		return t, fmt.Errorf("%w: %s has already been removed, so the operation can no longer be cancelled",
+			ErrRefused, t.Slots[leaving].Name)
 	case leaving != NoNode && !up[leaving]:
 		return t, fmt.Errorf("%w: %s is down, so its replicas cannot move back; start it first", ErrRefused,
 			t.Slots[leaving].Name)
@@ -98,7 +100,7 @@ func SetAddress(t Topology, name, address string) (Topology, error) {
 	return t, nil
 }
 
-// Reflects reports whether a topology shows the effect of a planned one. The planned operation may have finished since.
+// Reflects reports whether the slots of t show that the operation in planned has begun, or has already finished.
 func Reflects(t, planned *Topology) bool {
 	for node, want := range planned.Slots {
 		got := SlotAt(t.Slots, node)

@@ -62,7 +62,7 @@ type View struct {
 	Epoch          uint64
 	Leader, Backup int
 	InSync         bool
-	Witness        Witness // only while the backup is out of sync
+	Witness        Witness // the third node that stores new writes, if any; set only while the backup is out of sync
 }
 
 // InitialEpoch is the epoch of the views of a new cluster.
@@ -71,7 +71,7 @@ const InitialEpoch = 1
 // InitialView returns the first view of a shard, in which the first node of its pair leads. Each node thus replicates
 // to only one neighbour, which lets it batch more writes together.
 func InitialView(l Layout, s int) View {
-	first := s % l.Nodes // as in Pair
+	first := s % l.Nodes // the first node of Pair(l, s)
 
 	return View{Epoch: InitialEpoch, Leader: first, Backup: (first + 1) % l.Nodes, InSync: true}
 }

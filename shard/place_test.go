@@ -109,8 +109,8 @@ func TestCoverIsSmallAndComplete(t *testing.T) {
 	}
 }
 
-// A cover exists whenever every shard has a replica that can serve. It never uses a replica that is out of sync or has
-// rejected the shard. A node that rejects one shard is avoided altogether if possible.
+// Cover finds nodes for a count whenever every shard has a replica that can serve. It never uses a replica that is out
+// of sync or has rejected the shard. A node that rejects one shard is avoided altogether if possible.
 func TestCoverAvoidsReplicasThatReject(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	uncovered := 0
@@ -222,9 +222,9 @@ func TestKeysRoundTrip(t *testing.T) {
 func TestInvalidIDsAndLayouts(t *testing.T) {
 	for id, want := range map[string]string{
 		"": "1 to 128 characters, found 0", strings.Repeat("a", 129): "found 129", "count": "path of the user count",
-		"changes": "reserved for another route",
+		"changes": "reserved for the path of the change feed",
 		".":       "cannot be a segment of a URL path", "..": "cannot be a segment of a URL path",
-		"a/b": `'/' at offset 1`, "é": "at offset 0", "a b": `' ' at offset 1`, "a@b": "the filter email",
+		"a/b": `'/' at offset 1`, "é": "at offset 0", "a b": `' ' at offset 1`, "a@b": "the query parameter email",
 	} {
 		if err := CheckID(id); !errors.Is(err, ErrID) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: got %v, want an error with %q", id, err, want)

@@ -15,7 +15,7 @@ const MaxGrownNodes = 16
 // ErrRefused means that a change of the cluster's nodes is not possible.
 var ErrRefused = errors.New("refused")
 
-// Formats of the reasons that several changes share.
+// Format strings of the refusals that more than one function returns.
 const (
 	noSuchNode   = "the cluster has no node %s; its nodes are %s"
 	addressTaken = "%s is the address of %s"
@@ -28,7 +28,8 @@ type Intent struct {
 	Name, Address string // AddNode, ReplaceNode: the new node
 }
 
-// CheckIntent returns an ErrRefused if an operation cannot begin. t must have its slices filled in.
+// CheckIntent returns an ErrRefused if an operation cannot begin. The slices of t must be filled in, even if the nodes
+// have never changed.
 func CheckIntent(t *Topology, in Intent) error {
 	nodes := len(t.Ring)
 	adds := in.Kind != DrainNode
@@ -43,7 +44,8 @@ func CheckIntent(t *Topology, in Intent) error {
 	case in.Kind != AddNode && SlotOf(t.Slots, in.Leaving) == NoNode:
 		reason = fmt.Sprintf(noSuchNode, in.Leaving, strings.Join(NamesOf(t.Slots), ", "))
 	case adds && SlotOf(t.Slots, in.Name) != NoNode:
-		reason = fmt.Sprintf("the cluster already has a node %s; to move it, set its address", in.Name)
+		reason = fmt.Sprintf(`the cluster already has a node %s; to change its address, use "tandem nodes set-address"`,
+			in.Name)
 	case adds && sameAddress >= 0:
 		reason = fmt.Sprintf(addressTaken, in.Address, t.Slots[sameAddress].Name)
 	case in.Kind == DrainNode && nodes <= MinNodes:
@@ -51,8 +53,8 @@ func CheckIntent(t *Topology, in Intent) error {
 	case in.Kind == AddNode && nodes >= MaxGrownNodes:
 		reason = fmt.Sprintf("only a cluster with fewer than %d nodes can grow, and this one has %d", MaxGrownNodes, nodes)
 	case in.Kind == AddNode && len(t.Targets) < 2*(nodes+1):
-		reason = fmt.Sprintf("growing to %d nodes needs at least %d shards, and this cluster has %d; to get more, restore "+
-			"a backup into a new cluster", nodes+1, 2*(nodes+1), len(t.Targets))
+		reason = fmt.Sprintf("growing to %d nodes needs at least %d shards, and this cluster has %d; to get more "+
+			"shards, restore a backup into a new cluster", nodes+1, 2*(nodes+1), len(t.Targets))
 	case adds && nodes >= MaxNodes:
 		reason = fmt.Sprintf("all %d node numbers are in use", MaxNodes)
 	default:
@@ -64,9 +66,9 @@ func CheckIntent(t *Topology, in Intent) error {
 
 // Plan returns the topology with which an operation begins. The intent must have passed CheckIntent.
 //
-// Pairs are the edges of the ring. Adding a node splits an edge, draining one joins two edges, and replacing one
-// substitutes the new node. Plan tries every edge, and every rotation of the even spread of shards over the edges. It
-// keeps the result that copies the fewest replicas.
+// Each shard is stored on two neighbouring nodes, that is, on an edge of the ring. Adding a node splits an edge,
+// draining one joins two edges, and replacing one substitutes the new node. Plan tries every place for a new node, and
+// every rotation of an even spread of the shards over the edges. It keeps the result that copies the fewest replicas.
 func Plan(t Topology, in Intent) Topology {
 	t.Operation = Operation{Kind: in.Kind, FormerRing: t.Ring, FormerTargets: t.Targets}
 	t.Slots = slices.Clone(t.Slots)

@@ -47,8 +47,8 @@ func coverSize(t *testing.T, views []View, down []bool, rejected map[[2]int]bool
 	return bits.OnesCount64(used)
 }
 
-// carryOut plans an operation and makes its moves one by one, as the planner does. It checks the cost, the cover in
-// every state on the way, and the resulting placement.
+// carryOut plans an operation and makes its moves one by one, as the planner does. It checks the number of moves, how
+// many nodes Cover uses after each move, and the resulting placement.
 func carryOut(t *testing.T, before Topology, in Intent) Topology {
 	t.Helper()
 	shards := len(before.Targets)
@@ -87,7 +87,8 @@ func carryOut(t *testing.T, before Topology, in Intent) Topology {
 		}
 	}
 
-	// At least the share of one node in the larger cluster must move; a replacement moves exactly the node's replicas.
+	// Adding or draining a node must move at least as many replicas as one node holds in the larger cluster. A
+	// replacement moves exactly the replaced node's replicas.
 	least := 2 * float64(shards) / float64(max(len(before.Ring), len(planned.Ring)))
 	if in.Kind != AddNode {
 		least = float64(replicasOn(before.Targets, SlotOf(before.Slots, in.Leaving)))
@@ -97,7 +98,8 @@ func carryOut(t *testing.T, before Topology, in Intent) Topology {
 	case in.Kind == ReplaceNode:
 		limit = least
 	case in.Kind == DrainNode && before.Revision == 0 && len(before.Ring) >= 10 && shards%len(before.Ring) != 0:
-		limit = 1.75 * least // the founders' extra shards are on consecutive edges, and the drain spreads them too
+		// In a new cluster, the edges with one shard more are consecutive. The drain also moves shards to even that out.
+		limit = 1.75 * least
 	}
 	if len(moves) != planned.Operation.Replicas || float64(len(moves)) > limit {
 		t.Errorf("%s: got %d moves and announced %d, want the same, and at most %.1f", what, len(moves),
@@ -251,7 +253,7 @@ func TestCheckDeparture(t *testing.T) {
 	checkRefusal(t, CheckDeparture(&top, views, []bool{true, false, true}, "db-1"), "only complete replica of shard 1")
 
 	views[1].Witness = Witness{Node: 0, Named: 2}
-	checkRefusal(t, CheckDeparture(&top, views, []bool{true, false, true}, "db-1"), "run db-2 and the witness db-0")
+	checkRefusal(t, CheckDeparture(&top, views, []bool{true, false, true}, "db-1"), "the backup db-2 and the witness db-0 are running")
 }
 
 func TestCancelMovesReplicasBack(t *testing.T) {

@@ -3,18 +3,20 @@ package shard
 import "fmt"
 
 const (
-	// spareSpacePercent is the free space that a node needs beyond the replicas that it receives.
+	// spareSpacePercent is how much free space a node needs on top of the replicas that it receives, as a percentage of
+	// their size.
 	spareSpacePercent = 20
 
 	// copyBytesPerSecond is the expected speed of a move. A repair sends at most --repair-mb, 16 MiB/s by default, and
-	// rests as long as it works.
+	// pauses after each chunk for as long as the chunk took.
 	copyBytesPerSecond = 8 << 20
 
-	// moveOverheadSeconds is the time that a move takes apart from copying: naming the learner, and the cutover.
+	// moveOverheadSeconds is the time that a move takes apart from copying: the Raft decision that starts it, and the
+	// switch to the new replica at its end.
 	moveOverheadSeconds = 0.3
 )
 
-// Transfer is a planned move, with what is known about its shard.
+// Transfer is a planned move of one replica, with the size and state of its shard.
 type Transfer struct {
 	Shard   int
 	To      string
@@ -26,19 +28,19 @@ type Transfer struct {
 // Receiver is a node to which replicas may move.
 type Receiver struct {
 	Name     string
-	Free     uint64 // bytes
+	Free     uint64 // free disk space, in bytes
 	Measured bool   // false if the node has not reported its free space
 }
 
-// Intake is what an operation copies to one node.
+// Intake totals the replicas that an operation copies to one node.
 type Intake struct {
 	Receiver
 	Replicas int
 	Bytes    uint64
-	Needs    uint64 // Bytes plus a reserve
+	Needs    uint64 // free space required: Bytes plus spareSpacePercent
 }
 
-// Preflight is the assessment of an operation that has not begun.
+// Preflight is the result of checking a change of the cluster's nodes before it begins.
 type Preflight struct {
 	Bytes      uint64
 	Intakes    []Intake // the nodes that receive replicas
@@ -46,9 +48,9 @@ type Preflight struct {
 	Notes      []string // what could not be checked
 }
 
-// AssessTransfers checks that each receiver has room, and that no disputed shard moves: a move would drop one of the
-// two differing replicas, which may be the correct one. Space that the operation frees is not counted, because it may
-// be freed last.
+// AssessTransfers checks that each receiver has enough free space, and that no shard moves whose replicas are known to
+// differ. Such a move would drop one of the two replicas, which may be the correct one. Space that the operation frees
+// is not counted, because it may become free only at the end.
 func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 	var p Preflight
 
@@ -58,7 +60,7 @@ func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 		p.Bytes += t.Bytes
 		if t.Differs != "" && !seen[t.Shard] {
 			p.Objections = append(p.Objections, fmt.Sprintf("shard %d would move, but its replicas differ (%s); "+
-				"resolve that first", t.Shard, t.Differs))
+				"first remove the wrong one with node discard", t.Shard, t.Differs))
 		}
 		if !t.Sized && !seen[t.Shard] {
 			unsized = append(unsized, t.Shard)
@@ -66,7 +68,8 @@ func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 		seen[t.Shard] = true
 	}
 	if unsized != nil {
-		p.Notes = append(p.Notes, fmt.Sprintf("no node reports the size of shards %v, so they are not counted", unsized))
+		p.Notes = append(p.Notes, fmt.Sprintf("no node reports the size of shards %v, so the estimates of space "+
+			"and time leave them out", unsized))
 	}
 
 	for _, r := range receivers {
@@ -95,7 +98,8 @@ func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 	return p
 }
 
-// Occupant is what a node says about itself. Zero values mean that it does not know yet.
+// Occupant is the identity that the process at some address reports. A field is zero if the process does not know its
+// value yet.
 type Occupant struct {
 	Name, Cluster string
 	Incarnation   string
@@ -120,7 +124,8 @@ func WrongOccupant(found, expected Occupant) string {
 	return ""
 }
 
-// MoveSeconds estimates how long some moves take. bytesPerSecond is the observed speed, or 0 if there is none.
+// MoveSeconds estimates how long the given number of moves take to copy bytes in total. bytesPerSecond is the speed
+// observed so far, or 0 if none has been measured.
 func MoveSeconds(moves int, bytes uint64, bytesPerSecond float64) float64 {
 	if bytesPerSecond <= 0 {
 		bytesPerSecond = copyBytesPerSecond
@@ -132,12 +137,12 @@ func MoveSeconds(moves int, bytes uint64, bytesPerSecond float64) float64 {
 // Headway records when an operation last made progress.
 type Headway struct {
 	Operation string  // identifies the operation
-	Left      float64 // the fewest replicas, including fractions, that have remained so far
-	At        int64   // ns
+	Left      float64 // lowest number of replicas left to move so far; a partly copied one counts as a fraction
+	At        int64   // when Left was reached, in ns
 }
 
-// NoteHeadway returns the record after an observation. Only a new minimum counts, so a move that keeps starting over
-// makes no progress.
+// NoteHeadway returns h updated with a new observation. Only a new minimum of Left counts as progress, so a move that
+// keeps starting over is seen as stalled.
 func NoteHeadway(h, observed Headway) Headway {
 	if observed.Operation != h.Operation || observed.Left < h.Left {
 		return observed

@@ -70,7 +70,7 @@ type Entry struct {
 	Epoch, LSN      uint64
 	Wall            int64 // the leader's wall clock when it sequenced the write, in ms since 1970; informational only
 
-	// Before is left out of the msgpack encoding, which released versions have stored.
+	// Before is left out of the msgpack encoding, so that the format stays the one that earlier releases have stored.
 	Before Before `msgpack:"-"`
 }
 
@@ -94,7 +94,7 @@ type Reply struct {
 	Touched int    // how many nodes took part in serving the request
 	Users   uint64 // for a count: the number of users in the shard
 
-	Changes *Changes // for a read of changes
+	Changes *Changes // for a read of the change feed
 }
 
 // Caller is the node's opaque handle for the receiver of a response. The state machines only compare and return it.

@@ -223,7 +223,7 @@ func NextOpen(failed int) (lenient, ok bool) { return failed > 0, failed < 2 }
 const (
 	KeepLogFor    = 2 * RememberFor        // min ns to keep a closed segment, because start-up reads its request ids
 	FlushBytes    = 32 << 20               // unflushed bytes of the WAL that trigger a flush of a small store
-	MaxFlushBytes = 128 << 20              // the same for a large store; it bounds the replay after a crash
+	MaxFlushBytes = 128 << 20              // the threshold for a large store; it bounds the replay after a crash
 	FlushIdle     = 5 * 1000 * 1000 * 1000 // ns without a write that trigger a flush
 )
 
@@ -231,7 +231,7 @@ const (
 // stored is the size of those files, and idle is the time in ns since the last write.
 //
 // Every fourth flush of a shard starts a compaction that rewrites its first level, which for all but the largest shards
-// is the whole shard. Flushes therefore grow with the store, so that the cost of compactions per write does not.
+// is the whole shard. So a larger store flushes less often, which keeps the compaction cost per write from growing.
 func NeedsFlush(bytes, stored, idle int64) bool {
 	return bytes >= min(max(FlushBytes, stored/3), MaxFlushBytes) || bytes > 0 && idle >= FlushIdle
 }

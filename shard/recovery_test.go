@@ -72,8 +72,8 @@ func TestBatchesOfEarlierStartsAreIgnored(t *testing.T) {
 	}
 }
 
-// If there are more shards than one batch has counts for, a lost batch makes only those shards suspect that no later
-// batch counts.
+// A batch's header has room for the counts of only some shards. After a lost batch, a shard is suspect only if no later
+// header has its count.
 func TestManyShardsAreCountedInTurn(t *testing.T) {
 	held, totals, pieces := []int{}, make([]uint64, RaftShard+1), []LogPiece{}
 	for s := range 5 * CountedShards {

@@ -25,7 +25,7 @@ type ColdReplica struct {
 	InSync bool   // in the last view that the store knew, this copy was the leader or the in-sync backup
 	Defect string // why the copy failed verification; "" if it passed
 
-	Learner bool // in that view, this copy was a learner, which may have only the shard's earliest writes
+	Learner bool // in the store's last view, this copy was a learner, so it may be incomplete
 }
 
 // ShardSource says where the data of a recovered shard comes from.
@@ -136,10 +136,12 @@ func PickWinner(l Layout, s int, stores []ColdStore) Winner {
 	return pickAmong([]int{first, second}, s, stores)
 }
 
-// PickMovedWinner is PickWinner for a cluster whose nodes have changed. The directories may have been copied at
-// different moments of a move, so it considers every store. Ties go to pair, the result of LastPair.
+// PickMovedWinner is like PickWinner, for a cluster whose nodes have changed. It considers every store, because the
+// directories may have been copied at different moments of a move. Ties go to the nodes in pair, the result of
+// LastPair.
 //
-// A learner's copy wins only if it is later than a complete copy, which shows that it is complete too.
+// A learner's copy may be incomplete. It wins only if its position is later than that of a complete copy, which shows
+// that it is complete too.
 func PickMovedWinner(pair [2]int, s int, stores []ColdStore) Winner {
 	nodes := pair[:]
 	for node := range stores {
@@ -195,8 +197,8 @@ func pickAmong(nodes []int, s int, stores []ColdStore) Winner {
 	return best
 }
 
-// LastPair returns the nodes of v, the last known view of shard s. First comes the preferred leader or, if the shard
-// has to move, the node that keeps its replica.
+// LastPair returns the two nodes of v, the last known view of shard s. The first is the shard's preferred leader or, if
+// the shard has to move, the node that keeps its replica.
 func LastPair(t *Topology, v View, s int) [2]int {
 	first := t.Targets[s][0]
 	if m, ok := NextMove(t, v, s); ok {
@@ -217,10 +219,10 @@ func RecoveredPair(pair [2]int, winner Winner) [2]int {
 }
 
 // RecoveredTopology returns the topology of a recovered cluster, given the last known one and the recovered views. If
-// those views are not in their target pairs, or a node has to leave, an operation is running afterwards.
+// some shard is not on its target pair, or a node has to leave, the result has a running operation that fixes that.
 //
-// The revision becomes the epoch of the recovery, for the reason given at RecoveryEpoch: a gateway may know a roster
-// that is later than all copies, and must still adopt this one.
+// The topology's revision is set to the epoch of the recovery, which exceeds any earlier revision (see RecoveryEpoch).
+// A gateway may know a roster that is newer than the one in the restored copies, and must still adopt this one.
 func RecoveredTopology(t Topology, views []View, epoch uint64) Topology {
 	t.Revision = epoch
 	t.Learners = slices.Repeat([]int{NoNode}, len(views))

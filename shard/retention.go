@@ -41,15 +41,17 @@ func EventShare(r Retention, replicas int) uint64 {
 	return r.MaxBytes / uint64(max(replicas, 1))
 }
 
-// EventSpace divides up the bytes of a replica's table files. The rest of Files is users and metadata.
+// EventSpace says how many of the bytes in a replica's RocksDB files (Files) belong to its event log. The rest are
+// users and metadata.
 type EventSpace struct {
 	Files   uint64
 	Live    uint64 // events that are retained
 	Trimmed uint64 // events that are trimmed, and wait for a compaction
 }
 
-// WithoutEvents corrects the garbage of a replica that has an event log. Retained events are not dead bytes. And each
-// trim deletes a range, as a snapshot does, but is worth a compaction only once much has been trimmed.
+// WithoutEvents adjusts the garbage estimate of a replica that has an event log. It removes the events' share from
+// g.Bytes, so that they are not mistaken for deleted users. It also recomputes g.Refilled, which any range deletion
+// sets, including a trim of the log: a compaction is worthwhile only once a quarter of the files is trimmed events.
 func WithoutEvents(g Garbage, e EventSpace) Garbage {
 	others := e.Files - min(e.Files, e.Live+e.Trimmed)
 	g.Bytes = uint64(float64(g.Bytes) * float64(others) / float64(max(e.Files, 1)))
@@ -58,8 +60,8 @@ func WithoutEvents(g Garbage, e EventSpace) Garbage {
 	return g
 }
 
-// RoomWithEvents is CompactionRoom for a replica that may have an event log. Retained events are rewritten in full,
-// however many users are deleted.
+// RoomWithEvents returns the free bytes that a compaction needs, like CompactionRoom, for a replica that may have an
+// event log. Retained events are rewritten in full, however many users are deleted.
 func RoomWithEvents(g Garbage, e EventSpace) uint64 {
 	return e.Live + CompactionRoom(g, e.Files-min(e.Files, e.Live+e.Trimmed))
 }

@@ -17,7 +17,7 @@ const (
 var SlotStatusNames = [...]string{SlotEmpty: "empty", SlotJoining: "joining", SlotActive: "active",
 	SlotLeaving: "leaving"}
 
-// Slot says which node has a node number.
+// Slot describes the node that currently has a given node number. Numbers are reused after a node has left.
 type Slot struct {
 	Name, Address string
 	Status        SlotStatus
@@ -25,8 +25,8 @@ type Slot struct {
 
 // Roster lists the nodes of a cluster. It is immutable.
 type Roster struct {
-	// Revision increases with every change of the Topology. It is 0 until an operator first changes the nodes; up to
-	// then each process takes them from its own settings.
+	// Revision increases with every change of the Topology. It is 0 until an operator first changes the nodes. While it
+	// is 0, each process takes the list of nodes from its own settings.
 	Revision uint64
 
 	Slots []Slot // by node number; never shrinks
@@ -56,15 +56,15 @@ var OperationNames = [...]string{NoOperation: "", AddNode: "add", DrainNode: "dr
 type Operation struct {
 	Kind      OperationKind
 	Cancelled bool // the operation is being undone, so the joining and the leaving node have swapped statuses
-	Replicas  int  // how many replicas had to move when the operation began, or was cancelled
+	Replicas  int  // how many replicas had to move when the operation began or, if cancelled, at that time
 
 	// The Ring and Targets from before the operation, which a cancellation restores.
 	FormerRing    []int
 	FormerTargets [][2]int
 }
 
-// Topology says which nodes a cluster has, and where each shard belongs. It is immutable. In the zero Topology the
-// nodes are the founders, and Pair places the shards.
+// Topology says which nodes a cluster has, and where each shard belongs. It is immutable. The zero Topology means that
+// the cluster still has its founding nodes, and that the function Pair gives each shard's nodes.
 type Topology struct {
 	Roster
 

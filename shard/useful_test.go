@@ -6,7 +6,7 @@ func TestGatewayUseful(t *testing.T) {
 	const servesNone = "views: no Raft leader; shards: it serves none of its 16 shards"
 
 	for name, c := range map[string]struct {
-		up         bool // db-1; db-0 is down
+		up         bool // whether db-1 is up; db-0 is always down
 		lacks      string
 		unknown    string
 		leaderless int

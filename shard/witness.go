@@ -8,11 +8,11 @@ import (
 // WitnessesSince is the first protocol version in which a view can have a witness.
 const WitnessesSince = 4
 
-// Witness names the third node that stores a shard's log suffix while the backup is out of sync. Either replica plus
-// that suffix holds every acknowledged write. The zero value means that the view has no witness.
+// Witness names the third node that stores a shard's new writes, the log suffix, while the backup is out of sync.
+// Either replica plus that suffix holds every acknowledged write. The zero value means that the view has no witness.
 type Witness struct {
 	Node  int
-	Named uint64 // the epoch in which the node became the witness; it stays the same through takeovers and renewals
+	Named uint64 // the epoch in which the node became the witness; identifies this assignment in later views
 }
 
 // Witnessed reports whether a view has a witness.
@@ -28,23 +28,23 @@ func Alone(v View) bool { return !v.InSync && v.Witness.Named == 0 }
 // with them, in the same synced batch. The zero value means that the node stores no suffix.
 type Suffix struct {
 	Named  uint64 // the Witness.Named that the suffix belongs to
-	Marker uint64 // the last epoch whose leader's whole log the witness has stored; 0 if none (rule R45)
+	Marker uint64 // the latest epoch in which the witness had caught up with its leader; 0 if none (rule R45)
 
-	// Base is an LSN that both replicas have stored (rule R44).
+	// The suffix holds the entries after Base, up to End. Both replicas have stored the log up to Base (rule R44).
 	Base, End uint64
 
 	// History gives the epoch of each LSN from Base to End, like the history of a log. It is immutable.
 	History []Position
 
 	Bytes int64 // approximate size of the entries
-	Wall  int64 // when the first entry was sequenced, in Unix milliseconds; 0 before that
+	Wall  int64 // when the first entry was sequenced, in Unix milliseconds; 0 if there has been none
 }
 
 // SuffixOverhead is the approximate size in bytes of an entry in a suffix, without its id, name and email.
 const SuffixOverhead = 56
 
-// SuffixesToEnd returns the indexes of the suffixes that a witness must give up, so that the rest take at most maxBytes
-// and have no entry from before the Unix millisecond oldest. The longest go first (rule R50).
+// SuffixesToEnd returns the indexes of the suffixes that a witness must give up. Those are the suffixes that began
+// before oldest, in Unix milliseconds, and as many of the largest as needed for the rest to fit in maxBytes (rule R50).
 func SuffixesToEnd(suffixes []Suffix, maxBytes, oldest int64) (ending []int) {
 	order := make([]int, len(suffixes))
 	for i := range order {
@@ -63,7 +63,8 @@ func SuffixesToEnd(suffixes []Suffix, maxBytes, oldest int64) (ending []int) {
 	return ending
 }
 
-// EpochAt returns the epoch that a history gives for an LSN, or 0 if the LSN precedes the history.
+// EpochAt returns the epoch of the write at an LSN, or 0 if the LSN precedes the history. history lists the first
+// position of each epoch in a log.
 func EpochAt(history []Position, lsn uint64) (epoch uint64) {
 	for _, h := range history {
 		if h.LSN <= lsn {
@@ -81,16 +82,17 @@ type SuffixFit uint8
 const (
 	LogComplete SuffixFit = iota + 1 // the log has every acknowledged write, and no abandoned one
 	LogShorter                       // the log is a prefix of the witness's, and needs the entries after its end
-	LogLacks                         // the log ends before the base
-	LogDiverged                      // the log has a write that was abandoned
+	LogLacks                         // the log ends before Suffix.Base, so the writes in between are missing
+	LogDiverged                      // the log has a write that a later leader has abandoned
 )
 
-// FitSuffix compares a backup's log, which has the given history and ends at LSN end, with a sealed witness's suffix.
+// FitSuffix reports whether a backup's log can be completed from a witness's suffix. The log has the given history, and
+// ends at LSN end. The witness must have stopped accepting writes.
 func FitSuffix(s *Suffix, history []Position, end uint64) SuffixFit {
 	common := min(end, s.End)
 
 	switch {
-	case s.Named == 0: // nothing was served since the backup was last in sync (rule R42)
+	case s.Named == 0: // the witness stored nothing, so no write was served without the backup (rule R42)
 		return LogComplete
 	case end < s.Base:
 		return LogLacks
@@ -98,13 +100,14 @@ func FitSuffix(s *Suffix, history []Position, end uint64) SuffixFit {
 		return LogDiverged
 	case end < s.End:
 		return LogShorter
-	case end > s.End && EpochAt(history, end) < s.Marker: // a later leader has served without these writes
+	case end > s.End && EpochAt(history, end) < s.Marker: // a later leader abandoned the extra writes
 		return LogDiverged
 	}
 
 	return LogComplete
 }
 
-// UnusedSuffixFor is how long, in ns, a former witness waits before it deletes a suffix. By then the readmissions of
-// the other shards are normally over, and a backup that flaps has had this node named again.
+// UnusedSuffixFor is how long, in ns, a former witness waits before it deletes a suffix. The deletion stalls the node's
+// writes. After this delay the other shards' backups are normally back in sync, and a backup that keeps failing has
+// already made this node the witness again.
 const UnusedSuffixFor = 5000 * 1000 * 1000

@@ -235,7 +235,7 @@ func laneOf(g *Gate, t Ticket) *lane { return &g.lanes[int(t.Class)*g.Limits.Nod
 // average latency, so that the average can recover.
 func reserve(class Class, latency, deadline int64) int64 {
 	floor := deadline / 4
-	if class == Lines { // the lines' batch already had to start with the minimum time remaining
+	if class == Lines { // the batch request that contains these lines was already held to the minimum reserve
 		floor = 0
 	}
 

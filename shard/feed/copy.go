@@ -2,10 +2,12 @@ package feed
 
 import "tandem/shard"
 
-// resetShards starts over each shard for which a finished round found a gap, and returns the reset lines.
+// resetShards restarts the copy of each shard for which the finished round found a gap. It returns the reset lines,
+// which tell the consumer to forget those shards' users.
 //
-// A checkpoint announces each reset before it is delivered. A consumer that acts on the line and loses the next
-// checkpoint therefore gets the reset and the copy again, even if the missing writes have reappeared by then.
+// Each reset line is preceded by a checkpoint whose token has the shard in the phase Resetting. A consumer that acts on
+// the reset and then loses the connection therefore gets the reset and the copy again, even if the missing writes are
+// available by then.
 func resetShards(f *State, now int64) (lines []Lines) {
 	announce := f.checkpointAt == 0
 	for i := range f.tracks {
@@ -23,19 +25,20 @@ func resetShards(f *State, now int64) (lines []Lines) {
 			continue
 		}
 
-		if announce || f.unconfirmed == CheckpointLines {
+		if announce || f.sinceCheckpoint == CheckpointLines {
 			lines = append(lines, checkpoint(f, now, false))
 			announce = false
 		}
 		lines = append(lines, Lines{Shard: p.Shard, Reset: true})
 		p.Phase = Waiting
-		f.unconfirmed++
+		f.sinceCheckpoint++
 	}
 
 	return lines
 }
 
-// advanceCopy completes the copies that a finished round has settled, and begins the next one if none can proceed.
+// advanceCopy runs after a round. It marks a Settling shard as Live once its position has reached the target. If no
+// shard's copy is making progress, it also starts to copy the next Waiting shard.
 func advanceCopy(f *State) {
 	scans, next := 0, -1
 	for i := range f.tracks {
@@ -48,7 +51,8 @@ func advanceCopy(f *State) {
 		case p.Phase == Waiting && found && next < 0:
 			next = i
 		case p.Phase == Settling && found:
-			// The round began after the last page, so no page showed a write beyond its horizon (rule R53).
+			// This round began after the last page was read. So the round's horizon (the end of the shard's log) is at
+			// or past every write that a page reflected, and the copy is complete at that LSN (rule R53).
 			if !t.hasTarget {
 				t.target, t.hasTarget = t.reply.Horizon.LSN, true
 			}
@@ -59,8 +63,9 @@ func advanceCopy(f *State) {
 		}
 	}
 
-	// The checkpoint that follows has the position before any row is delivered. Otherwise a consumer could keep a row
-	// whose deletion precedes the position that it gets after reconnecting.
+	// Start the next copy at the current end of the shard's log. Setting changed forces a checkpoint with that position
+	// before any user is delivered. Without it, a consumer could receive a user, reconnect, start from a later
+	// position, and so miss that user's deletion.
 	if next >= 0 && scans < maxScans && !hasHealthyScan(f) {
 		f.token.Progress[next].Phase = Scanning
 		f.token.Progress[next].Position = f.tracks[next].reply.Horizon
@@ -97,8 +102,8 @@ func nextPage(f *State) (q *PageQuery) {
 	return q
 }
 
-// onPage returns the lines of the page in flight, and advances the copy. After a failure at the first replica, it
-// leaves a request to the other one in flight.
+// onPage handles the response to the page request in flight: it returns the page's lines and advances the copy. If the
+// first replica has failed the request, onPage sets f.page to repeat it at the other replica.
 func onPage(f *State, e *Event) (lines []Lines) {
 	q := *f.page
 	f.page = nil
@@ -121,20 +126,20 @@ func onPage(f *State, e *Event) (lines []Lines) {
 	kept := make([]shard.Record, 0, len(e.Page.Users))
 	for _, user := range e.Page.Users {
 		size += len(user.ID) + len(user.Name) + len(user.Email)
-		if user.LSN <= p.Position.LSN { // rule R53
+		if user.LSN <= p.Position.LSN { // skip newer users: their writes follow in the feed (rule R53)
 			kept = append(kept, user)
 		}
 	}
 
 	for len(kept) > 0 {
-		if f.unconfirmed == CheckpointLines {
+		if f.sinceCheckpoint == CheckpointLines {
 			lines = append(lines, checkpoint(f, e.Now, false))
 		}
 
-		n := min(len(kept), CheckpointLines-f.unconfirmed)
+		n := min(len(kept), CheckpointLines-f.sinceCheckpoint)
 		lines = append(lines, Lines{Shard: p.Shard, Copies: kept[:n]})
 		p.After = kept[n-1].ID
-		f.unconfirmed += n
+		f.sinceCheckpoint += n
 		kept = kept[n:]
 	}
 

@@ -1,18 +1,21 @@
 // Package feed is the state machine of one connection to the change feed. A gateway runs it, and so does the simulator.
 //
-// Nodes keep nothing for a consumer. All that a feed needs to resume is in its [Token]: a position for each shard, and
-// the progress of the copy. [Open] starts from a token, and [Step] then says which lines to deliver and what to ask
-// next.
+// Nodes keep nothing for a consumer. All that a feed needs to resume is in its [Token]: a log position for each shard,
+// and the progress of the copy. [Open] starts from a token, and [Step] then returns the lines to deliver and the next
+// requests to send.
 //
 // # Rounds
 //
-// A round asks a cover of the nodes for the writes after each position. A shard that its replica cannot serve, or for
-// which it reports a gap, is then requested from the other replica. If that fails too, the round skips the shard, and
-// checkpoints name it as unavailable.
+// In a round, the feed asks for the writes after each shard's position, from as few nodes as possible. Each reply also
+// gives the shard's horizon: the current end of its log. If a replica cannot serve a shard, or reports that the writes
+// are missing (a gap), the round asks the other replica. If that fails too, the round skips the shard, and checkpoints
+// list it as unavailable.
 //
 // # The copy
 //
-// One shard at a time takes its horizon as its position, and then lists its users page by page. Rounds continue in
-// between, so no position expires while the copy runs. A row beyond the position is dropped, since its write will
-// follow, and the copy is complete once the position reaches a horizon that was read after the last page (rule R53).
+// A consumer without a position first gets a copy of the existing users, one shard at a time. The feed takes the
+// shard's horizon as its position, and then lists its users page by page. Rounds continue between pages, so that no
+// position expires while the copy runs. A user that was written after the position is left out of the copy, since that
+// write will follow. The copy is complete once the position reaches a horizon that was read after the last page
+// (rule R53).
 package feed

@@ -36,7 +36,7 @@ func TestInvalidTokens(t *testing.T) {
 		texts = append(texts, valid[:i], valid[:i]+string(valid[i]^1)+valid[i+1:])
 	}
 
-	// These have a correct checksum.
+	// Tokens with a correct checksum but invalid content.
 	for _, change := range []func(*Token){
 		func(t *Token) { t.Shards = shard.MaxShards + 1 },
 		func(t *Token) { t.Partition = Partition{} },
@@ -133,7 +133,7 @@ func TestAGapNeedsBothReplicas(t *testing.T) {
 	const found, expired, down = shard.ChangesFound, shard.ChangesExpired, shard.ChangesUnavailable
 
 	for _, c := range []struct {
-		states [2]shard.ChangesState // of shard 0 at its two nodes
+		states [2]shard.ChangesState // what the two replicas of shard 0 respond
 		want   Ending
 		waits  bool
 	}{

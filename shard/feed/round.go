@@ -6,7 +6,8 @@ import (
 	"tandem/shard"
 )
 
-// beginRound returns the queries of a new round: one for each shard, to a cover of the nodes.
+// beginRound returns the queries of a new round, one for each shard. They go to as few nodes as possible (see
+// shard.Cover).
 func beginRound(f *State, e *Event) []Query {
 	f.rounds++
 	f.began, f.beganWall = e.Now, e.Wall
@@ -24,7 +25,8 @@ func beginRound(f *State, e *Event) []Query {
 	// Cover cannot fail: no node is down, and a replica is avoided only if the other one can serve.
 	nodes, _ := shard.Cover(shard.Layout{}, views, make([]bool, shard.MaxNodes), avoided, f.options.Turn)
 
-	// A node fills its response in the order of the queries. Rotate them, so that no shard starves when frames are full.
+	// A node fills its response frame in the order of the queries, and stops when the frame is full. Rotate the order
+	// with each round, so that the same shards are not always left out.
 	queries := make([]Query, len(nodes))
 	for k := range queries {
 		i := (k + f.rounds) % len(nodes)
@@ -45,7 +47,7 @@ func onReplies(f *State, e *Event) (again []Query) {
 		t := &f.tracks[indexOf(f, q.Shard)]
 		reply := e.Replies[k]
 		if reply.State == shard.ChangesFound && !isContinuation(&q, &reply.Changes) {
-			reply = Reply{Reason: "a node sent writes that do not follow the position"}
+			reply = Reply{Reason: "a node sent writes that do not continue from the requested position"}
 			reply.State = shard.ChangesUnavailable
 		}
 
@@ -62,7 +64,8 @@ func onReplies(f *State, e *Event) (again []Query) {
 				t.avoid, t.avoidUntil = t.asked, e.Now+avoidFor
 			}
 
-			// A backup holds a page back until its leader reports its progress, which can take as long as many pages.
+			// Read the copy's pages from the leader, unless a replica has recently failed. A backup delays each page
+			// until its leader confirms that the data is committed, which can take many times as long as the read.
 			if e.Now >= t.avoidUntil {
 				t.node = e.Views[q.Shard].Leader
 			}
@@ -85,7 +88,8 @@ func onReplies(f *State, e *Event) (again []Query) {
 	return again
 }
 
-// isContinuation reports whether a response continues from the position in its query, in order and up to its horizon.
+// isContinuation reports whether a response is a valid continuation of its query: it starts at the requested position,
+// and its LSNs increase and do not exceed c.Horizon.
 func isContinuation(q *Query, c *shard.Changes) bool {
 	last := c.From.LSN
 	for i := range c.Entries {
@@ -98,8 +102,8 @@ func isContinuation(q *Query, c *shard.Changes) bool {
 	return last <= c.Horizon.LSN && (q.Origin != shard.FromPosition || c.From == q.After)
 }
 
-// markUnavailable decides which shards a finished round skips. For every other shard, the reply is then either writes
-// or a gap.
+// markUnavailable sets track.unavailable for the shards that the finished round could not read. Every other shard's
+// reply is either a successful read or a confirmed gap.
 func markUnavailable(f *State, now int64) {
 	for i := range f.tracks {
 		t := &f.tracks[i]
@@ -107,7 +111,9 @@ func markUnavailable(f *State, now int64) {
 			t.failingSince = now
 		}
 
-		// Only the opening round asks for the oldest write. If that has just expired, the next round finds another.
+		// A gap is confirmed if both replicas report it, or if one does and the other stays unavailable for gapGrace. A
+		// feed that has no positions yet cannot have a gap: if the oldest write that it asked for has just expired, the
+		// next round asks for the new oldest one.
 		isGap := t.gaps == 2 || t.gaps == 1 && now-t.failingSince >= gapGrace
 		isGap = isGap && f.options.Origin == shard.FromPosition
 
@@ -117,8 +123,9 @@ func markUnavailable(f *State, now int64) {
 	}
 }
 
-// takeOrigins gives a feed that begins now, or at the oldest writes, its positions. It reports whether the feed has
-// begun. That needs every shard at once: one that joined later would miss writes without a gap to show for it.
+// takeOrigins sets the starting positions of a feed whose origin is FromNow or FromOldest, from the round's replies. It
+// reports whether the feed has its positions. All shards must have replied in the same round: a shard that got its
+// position later would skip the writes in between, and no gap would be reported.
 func takeOrigins(f *State) bool {
 	if f.options.Origin == shard.FromPosition {
 		return true
@@ -148,14 +155,14 @@ func deliverWrites(f *State, now int64) (lines []Lines) {
 		}
 
 		for len(writes) > 0 {
-			if f.unconfirmed == CheckpointLines || f.checkpointAt == 0 {
+			if f.sinceCheckpoint == CheckpointLines || f.checkpointAt == 0 {
 				lines = append(lines, checkpoint(f, now, false))
 			}
 
-			n := min(len(writes), CheckpointLines-f.unconfirmed)
+			n := min(len(writes), CheckpointLines-f.sinceCheckpoint)
 			lines = append(lines, Lines{Shard: p.Shard, Writes: writes[:n]})
 			p.Position = shard.Position{Epoch: writes[n-1].Epoch, LSN: writes[n-1].LSN}
-			f.unconfirmed += n
+			f.sinceCheckpoint += n
 			writes = writes[n:]
 		}
 	}
@@ -163,8 +170,8 @@ func deliverWrites(f *State, now int64) (lines []Lines) {
 	return lines
 }
 
-// updateCaughtUp records whether a finished round has delivered everything. It reports whether a replica has more
-// writes ready.
+// updateCaughtUp records whether the consumer has everything after the finished round. It reports whether some shard's
+// position is still behind the end of its log, so that more writes can be read immediately.
 func updateCaughtUp(f *State) (behind bool) {
 	caughtUp := true
 	for i, p := range f.token.Progress {
@@ -178,9 +185,9 @@ func updateCaughtUp(f *State) (behind bool) {
 	f.changed = f.changed || caughtUp != f.caughtUp
 	f.caughtUp = caughtUp
 
-	f.drains++
+	f.roundsBehind++
 	if !behind {
-		f.drains = 0
+		f.roundsBehind = 0
 	}
 
 	return behind

@@ -6,106 +6,110 @@ import (
 	"tandem/shard"
 )
 
-// Durations, in ns.
+// Durations, in ns. A round is one query for new writes to every shard of the feed.
 const (
 	ms = int64(1e6)
 
-	busyPause = 5 * ms   // after a round that delivered writes and reached every horizon, so that rounds carry batches
-	minPause  = 10 * ms  // after the first empty round
-	maxPause  = 100 * ms // the limit to which the pause doubles
+	busyPause = 5 * ms   // pause after a round that delivered all new writes, so that more can accumulate
+	minPause  = 10 * ms  // pause after the first round that found no writes
+	maxPause  = 100 * ms // the pause doubles with each further empty round, up to this
 
-	roundEvery      = 20 * ms   // how long a copy reads pages before the next round
-	checkpointEvery = 500 * ms  // the longest time without a checkpoint, apart from the round in progress
-	avoidFor        = 1000 * ms // how long rounds avoid a replica after only the other one could serve
+	roundEvery      = 20 * ms   // how long the copy may read pages before the next round is due
+	checkpointEvery = 500 * ms  // a round ends with a checkpoint if the last one is this old
+	avoidFor        = 1000 * ms // how long rounds avoid a replica that failed a query which the other one served
 
-	// gapGrace is how long a gap at one replica is not reported while the other, which may have kept more, cannot serve.
+	// gapGrace is how long a feed waits before it reports a gap that one replica has found while the other is
+	// unavailable. The other replica may still have the missing writes.
 	gapGrace = 2000 * ms
 
-	// giveUpAfter is how long a shard may be unavailable to a feed that must end, or that needs it to begin.
+	// giveUpAfter is how long a shard may be unavailable before the feed ends with Unavailable. It applies only to a
+	// feed without Options.Follow, and to one that still needs its starting positions.
 	giveUpAfter = 3000 * ms
 )
 
 const (
-	// CheckpointLines is the most lines between two checkpoints.
+	// CheckpointLines is the max number of lines between two checkpoints.
 	CheckpointLines = 100
 
-	// MaxPageUsers is the most users that a node returns for one request.
+	// MaxPageUsers is the max number of users that a node returns for one page request.
 	MaxPageUsers = 1000
 
-	// A page is sized to about pageBytes, so that a slow consumer of large users holds little memory. The first has
-	// firstPageUsers, since nothing is known about their size yet.
+	// Pages of the copy are sized to about pageBytes, so that a slow consumer ties up little memory even if users are
+	// large. The first page has only firstPageUsers users, since their size is not known yet.
 	pageBytes      = 256 << 10
 	firstPageUsers = 16
 
-	// maxScans limits the shards that are Scanning, and with it the size of a token. There are several only if shards
-	// become unavailable during their copies.
+	// maxScans is the max number of shards in the phase Scanning. Each stores a user id in the token, so this limits
+	// the token's size. More than one shard is Scanning only if shards become unavailable while they are copied.
 	maxScans = 4
 
-	// maxDrains is how many rounds in a row may postpone the copy because positions are behind their horizons.
-	maxDrains = 8
+	// While the consumer is behind on writes, the copy reads pages only once in maxRoundsBehind rounds.
+	maxRoundsBehind = 8
 )
 
 // Options are the settings of one connection.
 type Options struct {
-	// Origin is where the feed begins. Unless it is FromPosition, the token's progress is ignored and nothing is copied.
+	// Origin is where the feed begins. With FromPosition it resumes from the token. With any other origin the token's
+	// progress is ignored, and existing users are not copied.
 	Origin shard.Origin
 
 	Follow    bool // continue after catching up
 	CopyOnGap bool // copy a shard again after a gap, instead of ending
-	PageUsers int  // the most users in a page, up to MaxPageUsers
-	Turn      int  // any number; it selects the cover, so varying it spreads feeds over the nodes
+	PageUsers int  // max number of users in a page of the copy; at most MaxPageUsers
+	Turn      int  // any number; it decides which nodes are queried, so varying it spreads the feeds' load
 }
 
 // State is the state of one connection. Step reuses its memory, so only the latest State is valid.
 type State struct {
 	options Options
 	token   Token
-	tracks  []track // parallel to token.Progress
+	tracks  []track // one for each shard, in the order of token.Progress
 
-	queries []Query    // in flight
-	page    *PageQuery // in flight
+	queries []Query    // the round's queries that await replies; nil if none
+	page    *PageQuery // the page request that awaits its response; nil if none
 
-	rounds    int   // how many have begun
-	began     int64 // when the last one began
-	beganWall int64 // the same on the wall clock, in ms since 1970
-	retrying  bool  // the round has turned to the other replicas
-	drains    int   // consecutive rounds that ended behind a horizon
-	pause     int64 // the last pause between rounds
+	rounds       int   // number of rounds begun so far
+	began        int64 // when the latest round began, in ns
+	beganWall    int64 // when the latest round began on the wall clock, in ms since 1970
+	retrying     bool  // the round's first replies have arrived, so any queries in flight are retries
+	roundsBehind int   // consecutive rounds after which some shard still had more writes to read
+	pause        int64 // length of the latest pause between rounds, in ns
 
-	pageUsers int // the size of the next page
+	pageUsers int // how many users to request in the next page
 
-	unconfirmed  int   // lines since the last checkpoint
-	changed      bool  // the next checkpoint differs from the last in more than its positions and time
-	caughtUp     bool  // as of the last round
-	checkpointAt int64 // when the last checkpoint was delivered
+	sinceCheckpoint int   // lines since the last checkpoint
+	changed         bool  // the next checkpoint differs from the last in more than its positions and time
+	caughtUp        bool  // the latest round left nothing to deliver (see Checkpoint.CaughtUp)
+	checkpointAt    int64 // when the last checkpoint was delivered; 0 before the first
 }
 
-// track is what a connection knows about a shard beyond its Progress.
+// track is a connection's working state for one shard. Unlike the shard's Progress, it is not saved in the token.
 type track struct {
 	reply Reply // the outcome of the latest round
-	node  int   // the replica to ask for pages
-	asked int   // the replica that the round asked first
-	gaps  int   // how many replicas reported a gap in that round
+	node  int   // the node from which to request the copy's pages
+	asked int   // the node that the latest round queried first
+	gaps  int   // how many replicas reported a gap in the latest round
 
-	avoid      int // the replica to avoid until avoidUntil
+	avoid      int // the node that rounds avoid until avoidUntil, because it failed a query
 	avoidUntil int64
 
 	target    uint64 // while Settling: the LSN at which the copy is complete
 	hasTarget bool
 
-	unavailable  bool  // the latest round skipped the shard
+	unavailable  bool  // the latest round could not read the shard from either replica
 	pageFailures int   // consecutive failed requests for a page
-	failingSince int64 // when either of these began
+	failingSince int64 // when the shard's rounds or page requests began to fail (see isFailing)
 	reason       string
 }
 
-// Event is the input of Step. Each Step reports the outcome of the previous Effects: Replies, a Page, or neither after
-// a pause and at the start.
+// Event is the input of Step. It carries the outcome of the previous Effects: Replies after queries, or Page after a
+// page request. Neither is set in the first event or after a pause.
 type Event struct {
 	Now  int64 // ns on a monotonic clock
 	Wall int64 // ms since 1970
 
-	// The cluster that the gateway serves, read after the responses arrived.
+	// The id and the views of the cluster that the gateway serves. The caller must read them after the responses have
+	// arrived, so that responses from another cluster are detected.
 	Incarnation [16]byte
 	Views       []shard.View
 
@@ -140,13 +144,14 @@ type Page struct {
 	Reason string // why the request failed; "" if it succeeded
 }
 
-// Effects is the output of Step. The gateway delivers Lines, and then acts on the one other field that is set.
+// Effects is the output of Step. The gateway first delivers Lines. Then it acts on whichever of Queries, Page, Pause
+// and End is set.
 type Effects struct {
 	Lines []Lines
 
-	Queries []Query // the queries for one node share a frame, in this order
+	Queries []Query // queries for the same node are sent in one frame, in this order
 	Page    *PageQuery
-	Pause   int64 // ns
+	Pause   int64 // how long to wait before the next Step, in ns
 	End     Ending
 	Reason  string // explains End
 }
@@ -160,12 +165,12 @@ type Lines struct {
 	Checkpoint *Checkpoint
 }
 
-// Checkpoint is the point after all earlier lines.
+// Checkpoint is a line from which a consumer can resume. Its token accounts for all earlier lines.
 type Checkpoint struct {
 	Token       Token
 	Wall        int64 // when the latest round began, in ms since 1970
 	CaughtUp    bool  // no copy is in progress, and every write acknowledged before Wall has been delivered
-	Copying     []int // the shards that are not Live
+	Copying     []int // the shards whose copy is not complete yet
 	Unavailable []int
 }
 
@@ -174,10 +179,10 @@ type Ending uint8
 
 // The endings.
 const (
-	CaughtUp    Ending = iota + 1 // the feed does not follow, and has delivered everything
+	CaughtUp    Ending = iota + 1 // everything has been delivered, and Options.Follow is not set
 	Gap                           // writes are missing, or the token is from another cluster
 	Unavailable                   // a shard cannot be read now
-	Outdated                      // neither replica of a shard has a change feed
+	Outdated                      // both replicas of a shard run a release that has no change feed
 )
 
 // Open returns the state of a new connection that resumes from a token.
@@ -191,10 +196,10 @@ func Open(t Token, o Options) State {
 // indexOf returns the index of a shard in the token's Progress.
 func indexOf(f *State, s int) int { return s / f.token.Partition.Of }
 
-// isFailing reports whether a shard's writes or its users cannot be read.
+// isFailing reports whether the latest round could not read a shard, or both replicas have failed a page request.
 func isFailing(t *track) bool { return t.unavailable || t.pageFailures > 1 }
 
-// otherReplica returns the replica of a view that is not on the given node. That is the leader if neither is.
+// otherReplica returns the view's backup if node is the leader, and the leader otherwise.
 func otherReplica(v shard.View, node int) int {
 	if node == v.Leader {
 		return v.Backup
@@ -215,7 +220,7 @@ func checkpoint(f *State, now int64, caughtUp bool) Lines {
 		}
 	}
 
-	f.unconfirmed = 0
+	f.sinceCheckpoint = 0
 	f.changed = false
 	f.checkpointAt = now
 

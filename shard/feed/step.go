@@ -8,10 +8,11 @@ import (
 
 // Step advances a feed by the outcome of its previous Effects. It must not be called after an Ending.
 func Step(f State, e *Event) (State, Effects) {
-	// Positions mean nothing in another cluster, although they may well exist there (rule R52).
+	// A token is valid only in the cluster that issued it. Another cluster may have the same epochs and LSNs, but they
+	// identify different writes (rule R52).
 	if e.Incarnation != f.token.Incarnation || len(e.Views) != f.token.Shards {
-		return f, Effects{End: Gap, Reason: "the feed's position is in another cluster (incarnation); start again " +
-			"without a token"}
+		return f, Effects{End: Gap, Reason: "the token is from another cluster, or from before this cluster was " +
+			"recreated; start again without a token"}
 	}
 
 	var fx Effects
@@ -43,7 +44,7 @@ func Step(f State, e *Event) (State, Effects) {
 		advanceCopy(&f)
 
 		behind := updateCaughtUp(&f)
-		if f.unconfirmed > 0 || f.changed || e.Now-f.checkpointAt >= checkpointEvery {
+		if f.sinceCheckpoint > 0 || f.changed || e.Now-f.checkpointAt >= checkpointEvery {
 			fx.Lines = append(fx.Lines, checkpoint(&f, e.Now, f.caughtUp))
 		}
 		fx.End, fx.Reason = endingAfter(&f, e.Now)
@@ -51,8 +52,9 @@ func Step(f State, e *Event) (State, Effects) {
 			return f, fx
 		}
 
-		// Positions come first, because they expire and pages do not.
-		if f.drains%maxDrains == 0 {
+		// While the consumer is behind on writes, mostly run rounds instead of reading pages: unread writes expire,
+		// whereas the copy can wait.
+		if f.roundsBehind%maxRoundsBehind == 0 {
 			f.page = nextPage(&f)
 		}
 		if f.page == nil && !behind {
@@ -83,7 +85,8 @@ func nextPause(last int64, delivered bool) int64 {
 	return min(max(2*last, minPause), maxPause)
 }
 
-// endingBefore returns the ending, if any, that takes the place of a round's lines.
+// endingBefore reports whether and why the feed must end before the finished round's lines are delivered. It returns 0
+// if the feed continues.
 func endingBefore(f *State, now int64) (Ending, string) {
 	for i, p := range f.token.Progress {
 		t := &f.tracks[i]
@@ -93,7 +96,7 @@ func endingBefore(f *State, now int64) (Ending, string) {
 
 		case t.unavailable:
 			if f.options.Origin != shard.FromPosition && now-t.failingSince >= giveUpAfter {
-				return Unavailable, fmt.Sprintf("shard %d is unavailable, so the feed has no position to begin at: %s",
+				return Unavailable, fmt.Sprintf("shard %d is unavailable, so the feed cannot start: %s",
 					p.Shard, t.reason)
 			}
 
@@ -110,7 +113,8 @@ func endingBefore(f *State, now int64) (Ending, string) {
 	return 0, ""
 }
 
-// endingAfter returns the ending, if any, that follows a round's lines.
+// endingAfter reports whether and why the feed ends after the finished round's lines are delivered. It returns 0 if the
+// feed continues.
 func endingAfter(f *State, now int64) (Ending, string) {
 	if f.options.Follow {
 		return 0, ""

@@ -10,15 +10,15 @@ import (
 	"tandem/shard"
 )
 
-// Phase is how far the feed of one shard has come.
+// Phase is the stage that a feed has reached for one shard: copying its existing users, or delivering only new writes.
 type Phase uint8
 
 // The phases. A shard passes through them in order, and returns to Resetting after a gap.
 const (
 	Resetting Phase = iota // the consumer must be told to forget the shard's users
-	Waiting                // the copy has not begun, and there is no position
+	Waiting                // the copy has not begun, and the shard has no position yet
 	Scanning               // the users up to Progress.After have been copied
-	Settling               // all pages have been read, but the position may precede writes that they showed
+	Settling               // all pages are read, but the position may still be before writes that the pages reflected
 	Live                   // the consumer has the shard's state at the position
 )
 
@@ -26,7 +26,7 @@ const (
 type Progress struct {
 	Shard    int
 	Phase    Phase
-	Position shard.Position // from Scanning on: the last write delivered
+	Position shard.Position // the last write delivered; valid in Scanning and later phases
 	After    string         // while Scanning: the last id that the copy has passed; "" before the first page
 }
 
@@ -36,19 +36,20 @@ type Partition struct{ Index, Of int }
 // Token is the point from which a feed resumes.
 type Token struct {
 	Incarnation [16]byte
-	Shards      int // in the cluster
+	Shards      int // number of shards in the whole cluster
 	Partition   Partition
-	Progress    []Progress // of each shard of the partition, in order
+	Progress    []Progress // one for each shard of the partition, in shard order
 }
 
 // ErrToken means that a text is not a token.
-var ErrToken = errors.New("expected now, oldest, or the token of a checkpoint")
+var ErrToken = errors.New(`expected "now", "oldest", or the token of a checkpoint`)
 
 const (
 	tokenFormat = 1
 	phaseBits   = 3 // a shard's phase shares a varint with its epoch
 
-	// maxTokenBytes limits the text of a token. It exceeds that of the most shards, all with the largest positions.
+	// maxTokenBytes is the max length of a token's text. Even a token with shard.MaxShards shards and the largest
+	// possible positions is shorter.
 	maxTokenBytes = 32 << 10
 )
 
@@ -62,8 +63,8 @@ func NewToken(incarnation [16]byte, shards int, p Partition) Token {
 	return t
 }
 
-// EncodeToken returns a token as text that needs no escaping in a URL. A checksum reveals a text that was cut or
-// mistyped. It is no signature: a token grants nothing that its holder could not request anyway.
+// EncodeToken returns a token as text that needs no escaping in a URL. The text includes a checksum to detect
+// truncation and typos. It is not signed, because a token grants nothing that its holder could not request anyway.
 func EncodeToken(t Token) string {
 	b := append(make([]byte, 0, 64+8*len(t.Progress)), tokenFormat)
 	b = append(b, t.Incarnation[:]...)

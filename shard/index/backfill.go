@@ -12,27 +12,29 @@ type Action uint8
 // The actions.
 const (
 	Idle    Action = iota
-	Clear          // delete all records of the indexes
-	Fill           // add the users of the buckets from First up to End
+	Clear          // delete all records of the task's indexes
+	Fill           // index the users in the buckets from First up to, but excluding, End
 	Publish        // let the indexes serve queries
-	Reject         // the indexes were found to be wrong
+	Reject         // mark the indexes as Stale, because they were found to differ from the users
 )
 
 // Task is the next step in building or removing a replica's indexes.
 type Task struct {
 	Action  Action
 	Indexes shard.IndexSet
-	Serial  uint64 // of the state that the task is for
+	Serial  uint64 // State.Serial when the task was created; Finish ignores the task if that has changed
 
-	// For Fill. The reader may lower End. It then sets Rows from a scan that has all writes up to the LSN Seen, and
-	// possibly later ones.
+	// For Fill: the range of buckets, and their users. The goroutine that runs the task may lower End to scan fewer
+	// buckets. It sets Rows from a scan that includes all writes up to the LSN Seen, and possibly later ones.
 	First, End int16
 	Rows       []Row
 	Seen       uint64
 }
 
-// NextTask returns what brings a replica's indexes closer to the enabled set. A task may start only once RocksDB has
-// s.Progress. That is what Publish relies on, and it keeps a backfill from outrunning the disk.
+// NextTask returns the next task that builds an enabled index, or removes a disabled or stale one.
+//
+// The caller must not start the task until the batch that stored s.Progress has reached RocksDB. Otherwise Publish
+// could expose an incomplete index to queries, and a backfill could produce records faster than the disk takes them.
 func NextTask(s State, enabled shard.IndexSet) Task {
 	remove := Task{Action: Clear, Serial: s.Serial}
 	publish := Task{Action: Publish, Serial: s.Serial}
@@ -47,7 +49,7 @@ func NextTask(s State, enabled shard.IndexSet) Task {
 		case enabled&bit == 0, s.Ready&bit != 0:
 		case buckets == Complete:
 			publish.Indexes |= bit
-		case buckets < fill.First: // catch up with the other index, so that both then share the reads
+		case buckets < fill.First: // fill the index that is behind first, so that both can then share one scan
 			fill = Task{Action: Fill, Indexes: bit, Serial: s.Serial, First: buckets, End: fill.First}
 		case buckets == fill.First:
 			fill.Indexes |= bit
@@ -65,9 +67,11 @@ func NextTask(s State, enabled shard.IndexSet) Task {
 	return Task{}
 }
 
-// Finish applies a task, unless the state has changed since the task began. For Fill it appends the records to store
-// with the new progress, and since must be the entries after t.Seen that were submitted to the disk. They override the
-// rows: the scan may predate them, and Maintain has skipped them (rule R55).
+// Finish applies the result of a task, unless the state has changed since the task began. For Fill, it appends to out
+// the index records that must be stored together with the new progress.
+//
+// since must hold the entries after t.Seen that were submitted to the disk. They override t.Rows, because the scan may
+// have missed them and Maintain has skipped them (rule R55).
 func Finish(s State, t *Task, l shard.Layout, since []shard.Entry, out []Change) (State, []Change) {
 	if t.Serial != s.Serial {
 		return s, out

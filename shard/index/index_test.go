@@ -14,7 +14,7 @@ var layout = shard.Layout{Nodes: 3, Shards: 1}
 
 const both = shard.IndexSet(1<<shard.NumIndexes - 1)
 
-// model is a replica whose index records are counted, so that a repeated change shows.
+// model is a replica that counts how often each index record was added, so that a change applied twice is detected.
 type model struct {
 	state   State
 	users   map[string]shard.Record

@@ -2,7 +2,7 @@ package index
 
 import "tandem/shard"
 
-// Row is what the indexes need to know of a user.
+// Row holds the fields of a user that index records are made from.
 type Row struct {
 	ID        string
 	Bucket    byte
@@ -17,8 +17,9 @@ type Change struct {
 	Row    Row
 }
 
-// Maintain appends the changes that log entries cause in the buckets that are already indexed (rules R54, R55). An
-// entry that does not say what the user was before makes those indexes stale.
+// Maintain appends to out the index changes that log entries cause in the buckets that are already indexed. An update
+// or delete without the user's previous values (Entry.Before) makes an index Stale, because the record to remove is
+// unknown (rules R54, R55).
 func Maintain(s State, l shard.Layout, entries []shard.Entry, out []Change) (State, []Change) {
 	for n := range entries {
 		e := &entries[n]
@@ -53,7 +54,8 @@ func Maintain(s State, l shard.Layout, entries []shard.Entry, out []Change) (Sta
 	return s, out
 }
 
-// Derive appends the records that users have in indexes with the given progress.
+// Derive appends to out the index records of the given users. For each index, it skips the users in buckets that the
+// progress p has not reached.
 func Derive(p Progress, l shard.Layout, users []shard.Record, out []Change) []Change {
 	for n := range users {
 		u := &users[n]

@@ -2,7 +2,8 @@ package index
 
 import "tandem/shard"
 
-// Progress has, for each index, the number of buckets whose users it has, or Stale. It is stored with the index.
+// Progress holds, for each index, how many of the shard's buckets have been indexed so far, or Stale. Buckets are
+// indexed in order. Progress is stored with the index.
 type Progress [shard.NumIndexes]int16
 
 // Special elements of Progress.
@@ -15,7 +16,7 @@ const (
 type State struct {
 	Progress Progress
 	Ready    shard.IndexSet // the indexes that are complete in RocksDB too, and so can serve queries
-	Serial   uint64         // grows with each change of Progress, which outdates the running task
+	Serial   uint64         // incremented whenever Progress changes, which invalidates a task that is running
 
 	// Counts since start-up.
 	Clears uint64 // indexes that were cleared
@@ -34,8 +35,8 @@ func Load(stored Progress) State {
 	return s
 }
 
-// Emptied returns the state after a replica's data is deleted. The indexes in kept are then complete, so a snapshot
-// that follows fills them as its users arrive.
+// Emptied returns the state after a replica's data is deleted. The indexes in kept count as complete, since there are
+// no users to index. If a snapshot follows, its users are therefore indexed as they arrive.
 func Emptied(s State, kept shard.IndexSet) State {
 	s = State{Ready: kept, Serial: s.Serial + 1, Clears: s.Clears, Faults: s.Faults}
 	for i := range shard.NumIndexes {
@@ -58,8 +59,9 @@ func Invalidate(s State, i shard.Index) State {
 	return s
 }
 
-// Rejected returns the indexes that were found to be wrong and are not cleared yet. RocksDB learns of that later than
-// the State, so a scan can still show them as complete. Checking them would report the same fault again.
+// Rejected returns the indexes that were found to be wrong and are not cleared yet. Callers skip them when they verify
+// indexes: RocksDB lags behind the State and may still show them as complete, so the same fault would be reported
+// again.
 func Rejected(s State) (rejected shard.IndexSet) {
 	for i := range shard.NumIndexes {
 		if s.Progress[i] == Stale {

@@ -7,12 +7,12 @@ import (
 	"tandem/shard"
 )
 
-// Sessions holds all lease sessions of a node, by peer; nil where there is none. One goroutine owns them all, so that a
-// shard's promises and restart flags go with it from one session to another (rule R36).
+// Sessions holds all lease sessions of a node, indexed by peer; nil where there is none. One goroutine owns them all,
+// so that a shard's state, including its promises, can move to another session when its other replica moves (rule R36).
 //
 // The element for the node itself is not a real session: it sends nothing and needs no ticks. It holds the shards in
-// which the node is neither leader, backup nor witness, and passes their views on. It must get all events that are not
-// specific to a peer, because new sessions copy the node's health from it.
+// which the node is neither leader, backup nor witness, and passes their views on to the replicas. It must get all
+// events that are not specific to a peer, because new sessions copy the node's health from it.
 type Sessions []*Session
 
 // NewSessions returns the sessions of a process that started at now, before Assign has given them any shards. c.Peer is
@@ -27,12 +27,14 @@ func NewSessions(c Config, now int64) Sessions {
 	return sessions
 }
 
-// Assign moves each shard to the session with its other replica, in place. It opens and closes sessions as needed. A
-// leader and its learner have a session without the shard, because a node that has answered no ping is promised nothing
-// (rule R3), and the cutover must not wait for that.
+// Assign moves each shard to the session with the node that has its other replica, in place. It opens and closes
+// sessions as needed.
 //
-// Before any other event, each session must then get the same views in a ViewsLearnt event. Only at start-up may views
-// be a guess instead, so that the pings that announce the restart need not wait for Raft (rule R9).
+// A leader and its learner also get a session, before they share the shard. A node grants no lease to a peer that has
+// not answered its pings (rule R3), so they must already be exchanging pings at the cutover.
+//
+// After Assign, each session must get the same views in a ViewsLearnt event before any other event. The exception is
+// start-up, when views may be a guess, so that the pings that announce the restart need not wait for Raft (rule R9).
 func Assign(sessions Sessions, self int, views []shard.View, t *shard.Topology, now int64) {
 	own := sessions[self]
 
@@ -110,7 +112,8 @@ func Holder(sessions Sessions, s int) int {
 	})
 }
 
-// Describe adds to an event for the session with peer what the node's other sessions know.
+// Describe prepares an event for the session with peer. It fills in the fields that come from the node's other
+// sessions: Elsewhere, Fit, Thirds and Witnessed.
 func Describe(sessions Sessions, peer int, e *Event) {
 	e.Elsewhere = 0
 	e.Fit = 0

@@ -13,7 +13,7 @@ const (
 	Restart     Cause = "this node has restarted"
 
 	NoWitness     Cause = "the peer is out of sync, and the witness does not respond or cannot store more"
-	NeedsSnapshot Cause = "the peer needs a snapshot, which a witness's suffix does not survive"
+	NeedsSnapshot Cause = "the peer must be rebuilt from a snapshot, which makes the witness's writes useless"
 )
 
 // refineCause replaces NoLease with a more specific cause, if one is known.

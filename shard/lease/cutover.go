@@ -6,9 +6,9 @@ import "tandem/shard"
 // leader promises the backup nothing more. A grace period later it drains the shard, and proposes the cutover when the
 // learner has stored the whole log. Times are 0 for none.
 type Cutover struct {
-	Named     bool // the view has a learner; set on every node
+	Named     bool // the view has a learner; unlike the progress below, also set on nodes that do not lead
 	Learner   int
-	Inherited bool  // this node was the learner before its process started (rule R24)
+	Inherited bool  // this node restarted while it was the learner, so its log is unverified (rule R24)
 	ReadyAt   int64 // when the replica last reported that the learner is nearly caught up
 	Draining  bool  // Share.Drain is for the cutover, not for a handover
 	RetryAt   int64 // after a drain that took too long: when to try again
@@ -17,8 +17,9 @@ type Cutover struct {
 // readyFor is how long a LearnerReady notice stays valid, in ns. The replica repeats it every 20 to 30 ms.
 const readyFor = 60 * 1000 * 1000
 
-// withholds reports whether a leader lets its backup's lease expire for a cutover (rule R33). A restarted leader
-// does too, because its previous process may have proposed the cutover.
+// withholds reports whether a leader has stopped granting leases to its backup, so that the backup's lease ends before
+// a cutover (rule R33). A restarted leader also withholds them while the view has a learner, because its previous
+// process may have proposed the cutover.
 func withholds(s *Share, now int64) bool {
 	c := &s.Cutover
 	return c.Draining || c.Named && s.Restarted || c.ReadyAt > 0 && now-c.ReadyAt <= readyFor
@@ -37,24 +38,28 @@ func onLearnerNotice(p *Session, s *Share, e *Event) {
 		}
 
 	case shard.LearnerDrained:
-		// The notice of an earlier, cancelled drain must not count: the shard has accepted writes since.
+		// e.At is the deadline of the drain that the notice refers to. Ignore a notice from an earlier, cancelled
+		// drain, because the shard has accepted writes since.
 		if s.Cutover.Draining && e.At == s.Drain+p.Timing.DrainFor {
 			s.Proposed = nextView(s, p.Self, s.Cutover.Learner, true)
 			s.AskedAt = 0
 		}
 
 	case shard.LearnerFailed:
-		// A new epoch removes the learner. The planner then names it again, and a corrupt one drops its copy.
+		// Propose a new epoch with the same roles, which removes the learner. The planner then names a learner again,
+		// and a corrupt learner first drops its copy.
 		s.Proposed = nextView(s, p.Self, p.Peer, true)
 		s.AskedAt = 0
 	}
 }
 
-// shouldCutOver reports whether a leader should drain a shard for a cutover: its last promise to the backup has ended
-// (rule R33). The backup must still grant leases, or else a takeover may be imminent.
+// shouldCutOver reports whether a leader should drain a shard for a cutover, which it may do once its last promise to
+// the backup has ended (rule R33). It does not drain if the backup has stopped granting leases, because that backup may
+// be about to take over.
 func shouldCutOver(p *Session, s *Share, now int64) bool {
 	return withholds(s, now) && now >= promiseEnd(p, s) && now-s.Heard <= p.Timing.Silent/2+p.Slack
 }
 
-// promiseEnd returns when this node's last promise for a shard ends, to whichever node it was made (rule R36).
+// promiseEnd returns when this node's last promise for a shard ends, including promises to a node that held the shard's
+// other replica earlier (rule R36).
 func promiseEnd(p *Session, s *Share) int64 { return max(s.Answered, s.Inherited) + p.Timing.Grace }

@@ -35,7 +35,8 @@ const (
 	Probed                            // the test write that a Probe effect requested is synced
 )
 
-// Event is an input to Step. Times are in ns.
+// Event is an input to Step. Times are in ns. A prefix in a field's comment names the kinds of event that set the
+// field.
 type Event struct {
 	Kind        EventKind
 	Now         int64
@@ -48,7 +49,7 @@ type Event struct {
 	Views       []shard.View // indexed by shard
 	Shard       int
 	Epoch       uint64
-	Notice      shard.Notice   // At is the Drain of the replica's effect
+	Notice      shard.Notice   // NoticeGiven; the event's At is then the Drain field of the replica's effect
 	Lacked      shard.Position // NoticeGiven with BackupLacks: the write that the backup is missing
 	Unhealthy   bool           // PingReceived: the peer is suspended (slow disk or hung replica loop)
 	Leaving     bool           // PingReceived: the peer is about to stop
@@ -63,9 +64,9 @@ type Event struct {
 	Compares bool // the peer's release times its own disk whenever this node's disk stalls
 	Faster   bool // the peer has timed its own disk and found it faster than this node's
 
-	Topology shard.Topology // ViewsLearnt
-	Fit      uint64         // every kind: bit n is set if another neighbour n responds and is healthy; see Describe
-	Thirds   uint64         // every kind: like Fit, for the neighbours that could be a witness
+	Topology shard.Topology // ViewsLearnt: the cluster's nodes, target pairs and learners
+	Fit      uint64         // every kind: bit mask of the other neighbours that respond and are healthy
+	Thirds   uint64         // every kind: like Fit but less strict, for the neighbours that could serve as a witness
 	Version  uint64         // ViewsLearnt: the cluster's protocol version
 
 	Witnessed []Claim // every kind: the leases that this node needs from the peer as a witness; see Describe

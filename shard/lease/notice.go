@@ -61,8 +61,8 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 			// so the backup would take over as soon as it was readmitted.
 			delays := p.Unhealthy && e.Now-p.TurnedAt <= 2*p.Timing.FreshFor
 
-			// A suspended backup is about to be dropped. Its readmission would start that timeout afresh, for writes that
-			// have already waited for it.
+			// Do not readmit a suspended backup, which would soon be dropped again. The new view would restart the
+			// timeout for dropping it, and further delay the writes that are already waiting.
 			suspended := p.PeerUnhealthy && !p.Unhealthy
 
 			if s.AckRequired && s.Proposed.Epoch == 0 && !delays && !suspended {

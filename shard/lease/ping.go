@@ -130,8 +130,9 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 				continue
 			}
 
-			// A restarted leader claims nothing, so this one's restart preceded the view. In a view with a witness, no
-			// takeover would end the mistake.
+			// A restarted leader requests no leases, so this request shows that the leader's restart happened before
+			// this view began. Clear the flag if the view has a witness, where it would otherwise block leases
+			// indefinitely. In an in-sync view it stays set, and the takeover that follows clears it.
 			s.LeaderRestarted = s.LeaderRestarted && s.View.InSync
 			s.Asked = e.Now
 			if grants {

@@ -7,12 +7,12 @@ import "tandem/shard"
 //
 // Times are in ns on this node's monotonic clock unless stated otherwise.
 type Session struct {
-	Nodes      int // the number of founders, as in shard.Layout
+	Nodes      int // the number of nodes with which the cluster was founded, as in shard.Layout
 	Self, Peer int
 	Timing     Timing
 	Shares     []Share
 
-	// This process.
+	// The state of this process.
 
 	// Start identifies this process in its pings. It is twice Config.Number. The final ping before the process exits
 	// carries Start+1, which the peer treats like a restart.
@@ -63,8 +63,8 @@ type Session struct {
 
 	// Witnesses.
 	Witnesses   bool    // a witness may be named: the cluster's version and Timing.AloneAfter allow it
-	Thirds      uint64  // see Event.Thirds
-	Witnessed   []Claim // the shards that this node leads with the peer as their witness
+	Thirds      uint64  // bit mask of the other neighbours that could serve as a witness
+	Witnessed   []Claim // the leases to request for the shards that this node leads with the peer as witness
 	WitnessedAt int64   // when a claim was last added to Witnessed
 }
 
@@ -106,16 +106,18 @@ type Share struct {
 	// overdue. LateSince is 0 if there has been no such notice in this view (rule R29).
 	LateSince, LateAt int64
 
-	// WaitsSince and WaitedAt are the first and the latest time of a wait for a node that could be the witness.
+	// WaitsSince is when this node began to wait for a third node that it could name as the witness. WaitedAt is when
+	// it last found none (rule R50).
 	WaitsSince, WaitedAt int64
 
-	Sealed    bool // set only on a witness: it promises nothing more in this view (rule R46)
-	Resealing bool // set only on a witness: it has restarted in this view, so it promises nothing either
+	Sealed    bool // witness only: it has stopped granting leases and storing writes in this view (rule R46)
+	Resealing bool // witness only: it restarted in this view and may have sealed before, so grants no leases
 
-	// Set only on an in-sync backup. LeaderRestarted is also set on the backup and the witness of a view that has one.
+	// Set only on an in-sync backup. In a view with a witness, LeaderRestarted is also set on the backup and the
+	// witness.
 	LeaderRestarted bool  // the leader's process has restarted or exited during this view (rule R9)
 	Unverified      bool  // this process started as backup, and the leader has not checked its log (rule R24)
-	SilentSince     int64 // when the timeout for the leader starts, unless this node has granted it a lease since
+	SilentSince     int64 // the leader's timeout runs from this time, or from Answered if that is later
 	LeaderLastKnown bool  // while Unverified was set, the leader's ping named a write that this backup must have
 	Behind          bool  // this backup's log ends before the write that the leader's ping named
 }

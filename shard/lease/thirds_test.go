@@ -6,8 +6,8 @@ import (
 	"tandem/shard"
 )
 
-// Node 3 shares shards with node 0 only. It and node 1 open a session with each other, so that it can name a witness
-// when node 0 fails (rule R50).
+// Node 3 shares shards only with node 0. So nodes 3 and 1 open an extra session, which lets node 3 name node 1 as a
+// witness when node 0 fails (rule R50).
 func TestNodeWithOneNeighbourGetsAThird(t *testing.T) {
 	views := []shard.View{{Leader: 0, Backup: 1}, {Leader: 1, Backup: 2}, {Leader: 2, Backup: 0}, {Leader: 3, Backup: 0}}
 	topology := shard.Topology{Ring: []int{0, 1, 2, 3}}

@@ -26,15 +26,16 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 			(s.DamagedIn == s.View.Epoch || shard.Witnessed(s.View)):
 			// This node is a corrupt, out-of-sync backup, and is going to delete its data. The leader may already have
 			// proposed to readmit it. Propose a new epoch with the same roles, so that the leader's proposal can no
-			// longer be accepted. That also ends the naming of a witness (rule R49).
+			// longer be accepted. The new view also has no witness, whose writes are useless without this replica (rule
+			// R49).
 			s.Proposed = nextView(s, p.Peer, p.Self, false)
 			s.AskedAt = 0
 		case !s.Known || s.Damaged || s.Proposed.Epoch > 0 && !s.Proposed.InSync:
 			// This node cannot lead the shard, or has already proposed a view without a backup.
 		case leads && s.Restarted:
 			// A restarted leader may serve only in a new epoch. Before it proposes one, it gives an in-sync backup time
-			// to take over (rules R8, R9).
-			// With a witness it does so only for a backup that responds (rule R47).
+			// to take over (rules R8, R9). In a view with a witness the backup can take over too, so it gets the same
+			// time as long as it keeps pinging (rule R47).
 			due = shard.Alone(s.View) || !s.View.InSync && now-max(s.Since, p.Pinged) > p.Timing.Silent ||
 				now-s.Since > p.Timing.FreshFor
 			cause = Restart
@@ -157,7 +158,8 @@ func shouldHandOver(p *Session, s *Share, now int64) bool {
 	unreadable := max(p.Unreadable, s.Unreadable)
 	onlyPeerReads := unreadable > 0 && s.Asked > unreadable+p.Timing.PingEvery
 
-	// A suspended backup would have to be replaced at once, and the takeover's timeout would start afresh.
+	// Do not hand a shard to a suspended backup. This node would have to take it back immediately, and requests would
+	// wait for a full takeover timeout.
 	serves := !p.PeerUnhealthy && now-s.Asked < p.Timing.Silent
 	settled := now-max(s.Steady, s.PeerPreferred) > p.Timing.SteadyFor
 	preferred := unreadable == 0 && s.PeerPreferred > 0 && settled && serves

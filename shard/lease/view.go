@@ -44,9 +44,10 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)
 		s.Unverified = v.Backup == p.Self && v.InSync && (!s.Known || s.Unverified || s.Cutover.Inherited)
 
-		// A cutover or the removal of a learner may be granted only after the leader has failed, and after an election.
-		// That time counts towards the takeover. A former learner has granted no leases, so it goes by the leader's
-		// pings, unless the leader is suspended.
+		// The leader's timeout normally starts with the new view. But a view that ends a move (a cutover, or the
+		// removal of the learner) may be decided well after the leader has failed, for example after a Raft election.
+		// So for such a view, keep counting from the previous one. A former learner has no lease grants to count from,
+		// so it counts from the leader's last ping, unless the leader is suspended.
 		s.SilentSince = e.Now
 		if s.Cutover.Named && v.Leader == s.View.Leader {
 			s.SilentSince = s.Since
@@ -73,11 +74,12 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		s.Behind = false
 		s.Sealed = false
 
-		// Seals are not stored, so a restarted witness assumes that it had sealed. Its start counts as a promise, and
-		// watchLeader tells the replica once that has ended (rule R46).
+		// A witness does not record on disk that it has sealed an epoch, so after a restart it must assume that it did.
+		// Its start counts as a promise. Once that promise has ended, watchLeader tells the replica to seal (rule R46).
 		s.Resealing = inherited && shard.IsWitness(v, p.Self)
 
-		// A learner must not see a view in which it has no role, or it would drop a copy that its leader counts on.
+		// The learner has no role in v, and would drop the copy that its leader is filling if it saw v. It gets an
+		// adapted view from nameLearner instead.
 		if learner != p.Self {
 			out = append(out, Effect{
 				Kind:      TellView,
@@ -93,9 +95,9 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 	return p, out
 }
 
-// nameLearner records the learner of a shard's current view, if it has one, and tells the leader's replica and the
-// learner's. The learner sees itself as an out-of-sync backup, but this session grants and proposes nothing for it
-// (rule R31).
+// nameLearner records the learner of a shard's current view, if it has one. If this node is the leader or the learner,
+// it also notifies the local replica. The learner's replica gets a view that shows it as an out-of-sync backup, but its
+// session grants no leases and proposes no views for the shard (rule R31).
 func nameLearner(p *Session, s *Share, learner int, out []Effect) []Effect {
 	if learner == shard.NoNode {
 		return out

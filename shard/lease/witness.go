@@ -7,14 +7,14 @@ import (
 	"tandem/shard"
 )
 
-// withoutPeer returns the view in which this node leads a shard without its other replica. From a view in sync it names
-// a third node as the witness (rule R42), and from a view with a witness it keeps that. ok is false while the node
-// should wait for a third node instead (rule R50).
+// withoutPeer returns the next view, in which this node leads a shard without its other replica. If the current view is
+// in sync, the new one names a third node as the witness (rule R42). If the current view has a witness, the new one
+// keeps it. ok is false while no third node is available and this node should still wait for one (rule R50).
 func withoutPeer(p *Session, s *Share, now int64) (v shard.View, ok bool) {
 	v = shard.View{Epoch: s.View.Epoch + 1, Leader: p.Self, Backup: p.Peer, Witness: s.View.Witness}
 
-	// A backup that lacks writes could not be completed from a suffix. One that responds, and still leaves the shard to
-	// a restarted leader, may be such a backup (rule R24).
+	// Name no witness if the backup is missing writes, because the witness's suffix could not complete its log. A
+	// backup that responds but has not taken over from a restarted leader may be missing writes too (rule R24).
 	lacking := s.Lacked.LSN > 0 || s.Restarted && p.PeerThere
 	if !s.View.InSync || !p.Witnesses || lacking {
 		return v, true
@@ -39,18 +39,19 @@ func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
 		return out
 	}
 
-	// This node may be the cause of the delay, if it has a slow disk or is isolated.
+	// If this node has a slow disk or is isolated, it may itself be the reason why the witness seems late.
 	excused := p.Unheard || p.Disk != shard.DiskHealthy
 	next := shard.View{Epoch: s.View.Epoch + 1, Leader: p.Self, Backup: p.Peer}
 	cause := NoWitness
 
 	switch {
-	case e.Notice == shard.SnapshotNeeded: // a suffix without its prefix restores nothing (rule R49)
+	case e.Notice == shard.SnapshotNeeded: // the snapshot wipes the log that the witness's suffix continues (rule R49)
 		cause = NeedsSnapshot
 	case e.Notice == shard.WitnessFailed && (!p.PeerThere || e.Now-s.Since > p.Timing.Silent || s.Heard < s.Since):
 	case e.Notice != shard.WitnessFailed && !excused && e.Now-e.At >= p.Timing.AloneAfter:
 	case e.Notice == shard.WitnessSilent && p.Thirds>>s.View.Witness.Node&1 == 1 && s.Proposed.Epoch == 0:
-		// A witness that responds but grants no lease has sealed this epoch (rule R46).
+		// A witness that responds but grants no lease has sealed this epoch: it accepts no more writes in it. Propose a
+		// new epoch with the same witness (rule R46).
 		s.Proposed = next
 		s.Proposed.Witness = s.View.Witness
 		s.AskedAt = 0
@@ -65,8 +66,9 @@ func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
 	return append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: cause})
 }
 
-// watchLeader runs the timeout of a witness, or of the backup in a view with a witness. The witness seals its suffix
-// once its promise has ended (rule R46), and the backup then fetches it (rule R47).
+// watchLeader acts when the leader of a view with a witness has timed out or restarted. It runs on the witness and on
+// the backup. The witness seals its suffix, which means that it accepts no more writes (rule R46). The backup fetches
+// that suffix in order to take over (rule R47).
 func watchLeader(p *Session, s *Share, now int64, out []Effect) []Effect {
 	expiry := max(s.Answered, s.Since) + max(p.Timing.Grace, p.Timing.Silent+p.Slack)
 	silent := s.LeaderRestarted || now > max(expiry, p.ResumedAt+p.Timing.Silent/4)
@@ -83,15 +85,17 @@ func watchLeader(p *Session, s *Share, now int64, out []Effect) []Effect {
 	return out
 }
 
-// needsWitnessLease reports whether a leader requests a lease from the witness of a shard. p is the session with the
-// backup. A leader that is suspended or isolated stands back if the backup could take over (rule R47).
+// needsWitnessLease reports whether a leader should request a lease from the witness of a shard. p is the session with
+// the backup. A suspended or isolated leader requests none while the backup is healthy, so that the backup can take
+// over (rule R47).
 func needsWitnessLease(p *Session, s *Share) bool {
 	standsBack := (p.Unhealthy || p.Unheard) && p.PeerThere && !p.PeerUnhealthy
 
 	return s.Known && s.View.Leader == p.Self && !s.Restarted && !s.Damaged && s.Proposed.Epoch == 0 && !standsBack
 }
 
-// adoptWitnessed records the leases that this node needs from the peer as a witness. A new one is requested at once.
+// adoptWitnessed records which leases this node needs from the peer in the peer's role as a witness. If one of them is
+// new, the next ping becomes due immediately.
 func adoptWitnessed(p Session, e *Event) Session {
 	p.Thirds = e.Thirds
 	if slices.ContainsFunc(e.Witnessed, func(c Claim) bool { return !slices.Contains(p.Witnessed, c) }) {
@@ -103,8 +107,9 @@ func adoptWitnessed(p Session, e *Event) Session {
 	return p
 }
 
-// needThirds marks the sessions that give a node with a single neighbour a second one, which it could name as a
-// witness. Such nodes exist only during an operation. Both ends of a session come to the same result.
+// needThirds marks extra sessions in needed, so that a node with only one neighbour pings a second node, which it can
+// name as a witness. A node has only one neighbour only while replicas are being moved. All nodes compute the same
+// pairs, so both ends open the session.
 func needThirds(needed *[shard.MaxNodes]bool, self int, views []shard.View, t *shard.Topology) {
 	var neighbours [shard.MaxNodes]uint64
 	for s, v := range views {

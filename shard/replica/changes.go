@@ -6,8 +6,9 @@ import (
 	"tandem/shard"
 )
 
-// onChanges reads the writes after a position from the request-id window. Like a count, the response is held back until
-// everything that it may include is committed (rule R51). reason is the result of NotServing.
+// onChanges serves a read of the change feed: it takes the writes after a position from the request-id window. As for a
+// count, the response is held back until everything that it may include is committed (rule R51). reason is the result
+// of NotServing.
 func onChanges(r *State, e *Event, reason string, out []Effect) ([]Waiting, []Effect) {
 	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
 		return r.Waiting, append(out, *diverted)
@@ -25,7 +26,8 @@ func onChanges(r *State, e *Event, reason string, out []Effect) ([]Waiting, []Ef
 		c.From = c.Horizon
 	}
 
-	// Rule R52.
+	// The consumer's position must be in this log, with the same epoch. After an operator has accepted a data loss, the
+	// same LSN can belong to a different write (rule R52).
 	if c.From.LSN > horizon || c.From != positionAt(history, c.From.LSN) {
 		c.State = shard.ChangesDiverged
 	} else {
@@ -45,9 +47,9 @@ func positionAt(history []shard.Position, lsn uint64) shard.Position {
 	return shard.Position{Epoch: shard.EpochAt(history, lsn), LSN: lsn}
 }
 
-// entriesAfter returns the consecutive entries of a window with from < LSN <= to, up to the first that reaches
-// maxBytes. It returns none if the window lacks the first. A window can have holes: a backup that catches up skips the
-// writes whose request ids have expired.
+// entriesAfter returns the consecutive entries of a request-id window with from < LSN <= to. It stops after the entry
+// that reaches maxBytes, or at a missing LSN, so it returns nothing if from+1 is missing. LSNs can be missing because a
+// backup that catches up does not add writes whose request ids have expired.
 func entriesAfter(chunks []Chunk, from, to uint64, maxBytes int) (entries []shard.Entry) {
 	first := sort.Search(len(chunks), func(i int) bool { return chunks[i].Writes[len(chunks[i].Writes)-1].LSN > from })
 

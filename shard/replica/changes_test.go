@@ -6,8 +6,8 @@ import (
 	"tandem/shard"
 )
 
-// withLog returns a leader without a backup. Its log has the LSNs 1 to 200, of epoch 1 up to 150 and then of epoch 2.
-// Its window has those from 101 on, except for 181.
+// withLog returns a leader without a backup. Its log has LSNs 1 to 150 in epoch 1, and 151 to 200 in epoch 2. Its
+// request-id window has the writes from LSN 101 on, except for 181.
 func withLog() State {
 	var window []shard.Entry
 	for lsn := uint64(101); lsn <= 200; lsn++ {

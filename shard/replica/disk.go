@@ -21,8 +21,8 @@ func onDiskStored(r State, e *Event, out []Effect) (State, []Effect) {
 		return r, out
 	}
 
-	// An index task stores no write. If the leader has begun a snapshot, it would take an ack of the old log for the
-	// ack of the snapshot, and readmit a backup that has no data (rule R55).
+	// The batch of an index task adds no write to the log, so send no ack. If the leader has just begun a snapshot, it
+	// would mistake the ack for that of the snapshot, and readmit a backup that has no data (rule R55).
 	if repeated && !r.Backing.Filling {
 		return r, out
 	}
@@ -62,7 +62,8 @@ func onCorruption(r State, e *Event, out []Effect) (State, []Effect) {
 		out = append(out, Effect{Kind: Notify, Notice: shard.CopyDamaged, Epoch: r.View.Epoch})
 	}
 
-	// A learner grants no lease that it could withhold, so it must tell its leader not to propose the cutover.
+	// A corrupt backup makes itself known by granting no more leases. A learner grants none anyway, so it must report
+	// the error, or its leader might propose the cutover.
 	if r.Learning && r.Backing.Upstream != nil {
 		out = append(out, Effect{Kind: SendStreamError, Caller: r.Backing.Upstream, Epoch: r.View.Epoch,
 			Reply: shard.Reply{Refusal: shard.DiskError, Reason: "its replica is corrupt: " + e.Reason}})
@@ -70,7 +71,7 @@ func onCorruption(r State, e *Event, out []Effect) (State, []Effect) {
 
 	r.Copy = CopyInUse
 	r.Damage.Reason = e.Reason
-	if !keeps(&r) { // a witness first reports the loss of its suffix
+	if !keeps(&r) { // a witness keeps the stream, on which serveSuffix reports the loss
 		r.Backing.Upstream = nil
 	}
 

@@ -6,8 +6,8 @@ import (
 	"tandem/shard"
 )
 
-// The disk reports an index task with the LSN that is already stored. A leader that has just begun a snapshot would
-// take an ack of that LSN for the ack of the snapshot (rule R55).
+// The disk reports the batch of an index task with an LSN that was already stored. The backup must not ack it again: a
+// leader that has just begun a snapshot would mistake that for the ack of the snapshot (rule R55).
 func TestIndexTaskIsNotAcked(t *testing.T) {
 	r, effects := drive(replicaAt(1, shard.View{Epoch: 2, Backup: 1}, 0),
 		Event{Kind: PositionAsked, Epoch: 2, Stream: 1, Caller: "leader"})

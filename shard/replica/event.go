@@ -73,28 +73,28 @@ const (
 
 	ShardScanned // a ScanShard effect has finished: Phase is ScrubResult, with Digest, or ScrubFailed
 
-	// Moves.
+	// Events for moving a replica to another node.
 
-	LearnerNamed // leader: the node Sender, called Name, is the learner of Epoch
+	LearnerNamed // leader: the node identified by Sender and Name is the learner in Epoch
 	FeedProgress // leader: the node has sent Digest.Users users of a snapshot so far
 
-	// Witnesses.
+	// Events of views with a witness. The prefix "witness:" marks those that the witness receives.
 
 	WitnessLeased // leader: the witness granted a lease for Epoch, which expires at the time Until
 
-	// WitnessAsked gives a witness the leader's entries: see SendToWitness. Partial means that the marker must wait for
-	// more of them.
+	// WitnessAsked delivers the leader's entries to a witness; see SendToWitness. Partial means that more entries of
+	// the same send follow, so the witness must not yet record that it has the leader's whole log (Suffix.Marker).
 	WitnessAsked
 
-	SuffixStored // witness: the PersistSuffix numbered Applied is synced; its Suffix has End LSN and Marker Epoch
-	SealAsked    // witness: its promises for Epoch have ended, and the lease session makes no more
-	SuffixFull   // witness: the node's suffixes take too much space, and this one must end; Epoch is the view's
+	SuffixStored // witness: write number Applied is synced; the suffix ends at LSN, and its Marker is Epoch
+	SealAsked    // witness: its promises to the leader of Epoch have ended, so it must seal the suffix
+	SuffixFull   // witness: the suffix of Epoch is too large or too old, and must be given up
 	FetchAsked   // witness: the backup, whose log ends at LSN, asks for the suffix of Epoch
-	FetchDue     // backup: the leader of Epoch is silent
+	FetchDue     // backup: the leader of Epoch has timed out or restarted, so fetch the witness's suffix
 	SuffixCame   // backup: the witness's response, with the fields of SendSuffix and possibly Entries
 
-	WitnessExpected // this node may be named as the witness from now on
-	SuffixDropDue   // former witness: it is time to delete the suffix, whose naming has ended
+	WitnessExpected // witnesses are now possible in the cluster, so prepare to store a suffix
+	SuffixDropDue   // former witness: it is time to delete the suffix that is no longer needed
 
 	// The change feed.
 
@@ -154,14 +154,15 @@ type Event struct {
 	Digest    shard.Digest
 	Ages      []uint64
 
-	// Sender is one plus the number of the node that an event of a stream concerns. 0 means the view's other replica.
+	// Sender identifies the node at the other end of the stream that the event concerns, as its number plus one. 0
+	// means the view's other replica.
 	Sender int
 
 	Name     string // ViewLearnt: name of the other replica's node; "" if it is unchanged
 	Learning bool   // ViewLearnt: this node is the learner
-	Cutover  bool   // DrainAsked: the drain is for a cutover, and Until identifies it
+	Cutover  bool   // DrainAsked: the drain is for a cutover; its deadline Until also serves as its id
 
-	WitnessName string // ViewLearnt
+	WitnessName string // ViewLearnt: name of the witness's node, if the view has one
 	Partial     bool
 	Suffix      *shard.Suffix
 
@@ -229,13 +230,14 @@ const (
 	// Overlaid). The node then reports ShardScanned with Epoch and LSN.
 	ScanShard
 
-	// SendToWitness sends the witness Entries, which follow LSN and end at Until. If LastEpoch is set, it is the epoch
-	// of LSN. The witness may trim its suffix up to Applied. If the node splits Entries, all parts but the last are
-	// Partial.
+	// SendToWitness sends the witness Entries, which follow LSN and end at Until. LastEpoch, if set, is the epoch of
+	// the write at LSN. The witness may delete its entries up to Applied. If the node splits Entries over several
+	// frames, it marks all but the last as Partial.
 	SendToWitness
 
-	// PersistSuffix changes the stored suffix in one synced batch. It deletes the entries after LSN, stores Entries and
-	// the description Suffix, and deletes the entries up to Suffix.Base. The node then reports SuffixStored.
+	// PersistSuffix changes the witness's stored suffix in one synced batch. It deletes the entries after LSN, stores
+	// Entries and the metadata in Suffix, and deletes the entries up to Suffix.Base. Applied numbers this write. The
+	// node then reports SuffixStored.
 	PersistSuffix
 
 	SendFetch // ask the witness, on Stream, for the suffix of Epoch after LSN
@@ -264,8 +266,8 @@ type Effect struct {
 	Reply     shard.Reply
 	Asked     *Event
 	Digest    shard.Digest
-	To        int   // one plus the number of the node that Stream leads to; 0 means the view's other replica
-	Drain     int64 // Notify: for LearnerDrained, the Until of the DrainAsked event; else Leading.WitnessLateFrom
+	To        int   // the node that Stream leads to, as its number plus one; 0 means the view's other replica
+	Drain     int64 // Notify: the drain's id with LearnerDrained; Leading.WitnessLateFrom with a witness notice
 	Until     uint64
 	Suffix    *shard.Suffix
 	Ages      []uint64

@@ -7,7 +7,7 @@ import "tandem/shard"
 type Fetching struct {
 	AskedAt int64           // when the witness was last asked; 0 if it must be asked now
 	Wanted  bool            // the lease session has just asked for a fetch, or the last response left more to fetch
-	Fit     shard.SuffixFit // the result of the last comparison; 0 before the first
+	Fit     shard.SuffixFit // how this log compared with the suffix in the last response; 0 before any
 }
 
 // receiveSuffix handles the witness's response to a fetch. It submits the entries that continue this backup's log, and
@@ -43,8 +43,9 @@ func receiveSuffix(r *State, e *Event, out []Effect) ([]shard.Entry, []Effect) {
 	return e.Entries, append(out, Effect{Kind: Persist, Entries: e.Entries})
 }
 
-// advanceFetch asks the witness for the next part of its suffix, or reports that this backup may take over. Both wait
-// until the disk has stored everything, so every leader has all acknowledged writes.
+// advanceFetch asks the witness for the next chunk of its suffix or, once this backup's log is complete, reports that
+// it may take over. It does neither until the disk has stored everything, so that a new leader always has all
+// acknowledged writes on disk.
 func advanceFetch(r *State, e *Event, out []Effect) (Fetching, []Effect) {
 	f := r.Backing.Fetch
 	asked := e.Kind == FetchDue && e.Epoch == r.View.Epoch

@@ -7,8 +7,8 @@ import (
 	"tandem/shard"
 )
 
-// CanIndex reports whether a replica's users may be read for a backfill. A replica that is being rebuilt cannot be
-// read, until RocksDB has the end of its snapshot.
+// CanIndex reports whether a replica's users may be scanned to build an index. A replica that is being rebuilt from a
+// snapshot may not be scanned until the whole snapshot has reached RocksDB.
 func CanIndex(r *State) bool {
 	settled := r.Log.Overlay.Written > 0 || r.Log.Submitted == 0
 
@@ -26,13 +26,14 @@ func SubmittedAfter(r *State, lsn uint64) (entries []shard.Entry, ok bool) {
 	return entries, entries != nil
 }
 
-// Unapplied returns the submitted entries that RocksDB may not have yet, in order. A scan that is opened now, with
-// these entries laid over it, shows the shard as of Log.Submitted (rule R56). Another goroutine may read the result.
+// Unapplied returns the submitted entries that RocksDB may not have yet, in order. Applying them to the result of a
+// scan that is opened now gives the shard's state at Log.Submitted (rule R56). Another goroutine may read the result.
 func Unapplied(r *State) [][]shard.Entry {
 	return slices.Concat(r.Log.Overlay.Stored, r.Log.Overlay.Storing)
 }
 
-// MayHaveUnapplied reports whether some entry of Unapplied may have an email.
+// MayHaveUnapplied reports whether some entry of Unapplied may have the given email. It can report a false match,
+// because it also ignores the case of non-ASCII letters.
 func MayHaveUnapplied(r *State, email string) bool {
 	for _, batches := range [...][][]shard.Entry{r.Log.Overlay.Stored, r.Log.Overlay.Storing} {
 		for _, entries := range batches {
@@ -47,9 +48,10 @@ func MayHaveUnapplied(r *State, email string) bool {
 	return false
 }
 
-// lastVisible returns the LSN of the last write that a count or a page may reveal. For a lookup of an email's hash, it
-// leaves out the newest writes while they concern other emails. Otherwise nearly every lookup on a busy cluster would
-// wait for some backup to hear from its leader (rule R56).
+// lastVisible returns the LSN of the last write that a count or a page may reveal. The response must wait until that
+// write is committed. For a lookup by email (emailHash is not 0), the newest writes are ignored if they concern only
+// other emails. Otherwise nearly every lookup on a busy cluster would have to wait at some backup for its leader's next
+// progress report (rule R56).
 func lastVisible(r *State, emailHash uint32) uint64 {
 	last := r.Log.Submitted
 	if emailHash == 0 {

@@ -19,7 +19,8 @@ func TestALookupWaitsOnlyForWritesOfItsEmail(t *testing.T) {
 		},
 	}}}
 
-	// RocksDB's LSN 4 is not known to be committed, and may have removed any email.
+	// LSN 4 is already in RocksDB but not known to be committed. It may have removed any email, so every lookup waits
+	// at least for it.
 	for email, want := range map[string]uint64{"": 9, "NEW": 8, "old": 8, "deleted": 6, "created": 5, "other": 4} {
 		if got := lastVisible(r, shard.EmailHash(email)); got != want {
 			t.Errorf("%q: got LSN %d, want %d", email, got, want)

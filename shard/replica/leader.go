@@ -66,7 +66,8 @@ func submit(r *State, now int64, out []Effect) (Log, []Effect) {
 		// The backup stores first (invariant I1).
 		until = min(acked, r.Leading.Next)
 	case r.Witness != nil:
-		// The witness stores first (rule R43). Nothing is applied while the backup is being readmitted (rule R48).
+		// The witness stores first, in the backup's place (rule R43). While the backup is being readmitted, the leader
+		// stores no new writes until the view changes (rule R48).
 		if r.Witness.Level && !r.Repair.AckRequired && !r.Repair.CatchUp.Holds && now >= r.FreeFrom {
 			until = min(r.Witness.Stored, r.Leading.Next)
 		}

@@ -8,8 +8,8 @@ type Learner struct {
 	Node       int
 	Name       string
 	Since      int64 // when the learner was named
-	ProgressAt int64 // when it last stored something, connected, or had nothing to store
-	Drain      int64 // identifies the drain for a cutover in progress; 0 if there is none
+	ProgressAt int64 // when the learner last responded, or last had nothing to wait for
+	Drain      int64 // the id (deadline) of the drain for a cutover in progress; 0 if there is none
 	NoticeAt   int64 // when the lease session was last told that the learner is ready, or has failed
 	Feeding    bool  // repair data is in flight, so other shards' repairs must wait
 	Error      string
@@ -17,21 +17,22 @@ type Learner struct {
 	LearnerStream
 }
 
-// LearnerStream is the part of Learner that holds for one connection.
+// LearnerStream is the part of Learner that is reset whenever the connection to the learner opens or breaks.
 type LearnerStream struct {
 	AskedAt  int64 // when the leader last asked where the learner's log ends
 	Compared bool  // the leader knows where the learner's log ends
 	Busy     bool  // the node is sending repair data
-	Snapshot bool  // that data is a snapshot
+	Snapshot bool  // the repair data being sent is a snapshot
 	Owed     bool  // the learner has not acked the snapshot yet, so it may still have its old data
-	Near     bool  // the learner lacked only a few writes when it last had stored all that was sent
+	Near     bool  // at its last complete ack, the learner was only a few writes behind (see nearLearner)
 	TailDue  bool  // the writes that the learner lacks must be sent from memory now
 
-	NearSince   int64  // when Near was last set
-	Fed, Stored uint64 // last LSN that was sent, and that the learner has acked
+	NearSince   int64  // when Near became true
+	Fed, Stored uint64 // last LSN sent to the learner, and last LSN that it has acked
 	Users       uint64 // how many users of the snapshot were sent
 
-	// The catch-up is urgent once a round of chunks has ended with more lag than it began with (rule R17).
+	// Chunks counts the chunks sent from the WAL. Every roundChunks chunks, the learner's lag in writes is saved in
+	// RoundLag. If the lag has grown since the last time, the catch-up becomes Urgent and gets priority (rule R17).
 	Chunks   int
 	RoundLag uint64
 	Urgent   bool
@@ -41,8 +42,8 @@ const (
 	// StallFor is the default of Leading.StallFor, in ns.
 	StallFor = 30 * second
 
-	// nearLearner is the lag at which a cutover is prepared, as a multiple of Leading.NearEnd. A learner of a busy
-	// shard always lacks the writes of one round trip, which can be MaxPending.
+	// A cutover is prepared once the learner is at most nearLearner * Leading.NearEnd writes behind. The limit cannot
+	// be much lower: on a busy shard, the learner always lacks the writes of one round trip, up to MaxPending.
 	nearLearner = 4
 
 	delayedAfter = 3 * second // ns after which status output explains a move that does not advance
@@ -57,8 +58,8 @@ func onLearnerNamed(r *State, e *Event) *Learner {
 	return &Learner{Node: e.Sender - 1, Name: e.Name, Since: e.Now, ProgressAt: e.Now}
 }
 
-// onLearnerEvent handles an event of the stream to a node that is not the shard's other replica. Only those of the
-// learner's current stream count (rule R15).
+// onLearnerEvent handles an event from the stream to a node that is not the shard's other replica. It ignores the event
+// unless it belongs to the learner's current stream (rule R15).
 func onLearnerEvent(r *State, e *Event, out []Effect) []Effect {
 	l := r.Learner
 	if l == nil || l.Node != e.Sender-1 {
@@ -82,7 +83,8 @@ func onLearnerEvent(r *State, e *Event, out []Effect) []Effect {
 		l.Stored = e.LSN
 		needsSnapshot = e.LSN > r.Log.Applied || e.LSN > 0 && epochOf(r, e.LSN) != e.LastEpoch
 
-		// The WAL has the writes of all shards, so for an empty learner a snapshot is less to read.
+		// Fill an empty learner from a snapshot too, unless the log is very short. That reads less than the WAL, which
+		// holds the writes of all shards.
 		needsSnapshot = needsSnapshot || e.LSN == 0 && r.Log.Applied > r.Leading.NearEnd
 
 	case PeerStored:
@@ -118,17 +120,18 @@ func onLearnerEvent(r *State, e *Event, out []Effect) []Effect {
 	return out
 }
 
-// LearnerBlocked returns why a leader does not fill its learner, or "" if it does.
+// LearnerBlocked returns why a leader cannot send data to its learner, or "" if it can. The text follows the name of
+// the shard in status output.
 func LearnerBlocked(r *State) string {
 	switch {
 	case r.Restarted:
 		return "its leader has restarted"
 	case r.Damage.Reason != "":
 		return "its leader's replica is corrupt"
-	case r.Scrub.Dispute != "": // the cutover would discard one of the two (rule R28)
-		return "its two replicas differ; discard one of them first"
+	case r.Scrub.Dispute != "": // the cutover would discard a replica that may be the correct one (rule R28)
+		return "its two replicas differ; first remove the wrong one with node discard"
 	case r.Learner.Error != "":
-		return r.Learner.Name + " cannot store it: " + r.Learner.Error
+		return r.Learner.Name + " cannot store the new replica: " + r.Learner.Error
 	case linkTo(r, r.Learner.Node).Stream == 0:
 		return r.Learner.Name + " cannot be reached from " + r.Name
 	}
@@ -136,13 +139,14 @@ func LearnerBlocked(r *State) string {
 	return ""
 }
 
-// LearnerDelay returns why a move that is not blocked has not advanced for some seconds, or "" if it has.
+// LearnerDelay returns why a move has not advanced for a few seconds although it is not blocked, or "" if it is
+// advancing.
 func LearnerDelay(r *State, now int64) string {
 	l := r.Learner
 
 	switch {
 	case now-l.ProgressAt > delayedAfter:
-		return l.Name + " has stopped storing it; check its disk"
+		return l.Name + " has stopped storing the new replica; check that node's disk"
 	case l.Near && now-l.NearSince > delayedAfter:
 		return "the cutover waits for " + l.Name + " and " + r.Peer + " to respond and store writes promptly"
 	case l.Urgent && !l.Near && r.Log.Applied-l.Stored > l.RoundLag:
@@ -188,8 +192,9 @@ func feedLearner(r *State, now int64, out []Effect) []Effect {
 	return append(out, feedFromWAL(r, to))
 }
 
-// sendLearnerTail sends the last writes that a learner lacks from the request-id window, which spares a search of the
-// WAL. Large writes take their turn as repair data instead, unless requests are waiting for the cutover.
+// sendLearnerTail sends a learner the last writes that it lacks. It takes them from the request-id window in memory,
+// which avoids a search of the WAL. If they exceed Leading.MaxInFlight, they are queued as ordinary repair data
+// instead, except during the drain for a cutover, when requests are waiting.
 func sendLearnerTail(r *State, out []Effect) []Effect {
 	l := r.Learner
 	l.TailDue = false
@@ -212,7 +217,7 @@ func sendLearnerTail(r *State, out []Effect) []Effect {
 	return append(out, fx)
 }
 
-// feedFromWAL completes an effect for the learner's stream, so that it requests the next chunk from the WAL.
+// feedFromWAL turns fx, which is already addressed to the learner, into a Feed effect for the next chunk from the WAL.
 func feedFromWAL(r *State, fx Effect) Effect {
 	r.Learner.Busy = true
 
@@ -229,8 +234,9 @@ func feedFromWAL(r *State, fx Effect) Effect {
 // hasStoredAll reports whether a learner has acked everything that it was sent.
 func hasStoredAll(l *Learner) bool { return l.Compared && !l.Busy && !l.Owed && l.Stored == l.Fed }
 
-// watchLearner tells the lease session when a cutover may be prepared or proposed (rule R32), and when the learner must
-// be named afresh. It also passes the repair turn on (rule R17).
+// watchLearner tells the lease session when a cutover may be prepared or proposed (rule R32), or that the learner has
+// failed and the move must start over. When no repair data is in flight to the learner, it also lets other shards send
+// theirs (rule R17).
 func watchLearner(r *State, now int64, out []Effect) []Effect {
 	l := r.Learner
 	blocked := LearnerBlocked(r) != ""
@@ -250,7 +256,8 @@ func watchLearner(r *State, now int64, out []Effect) []Effect {
 	case now-l.NoticeAt < CaughtUpEvery:
 		return out
 	case l.Error != "" && now-l.Since > r.Leading.StallFor/10, now-l.ProgressAt > r.Leading.StallFor:
-		// Each new attempt pauses the shard briefly, so even a known error waits for a part of StallFor.
+		// Restarting a move pauses the shard briefly. So even after an explicit error, wait until the learner has been
+		// named for a tenth of StallFor.
 		notice.Notice = shard.LearnerFailed
 	case l.Near && !blocked && now-l.ProgressAt < r.Leading.StoredFor:
 		notice.Notice = shard.LearnerReady

@@ -35,7 +35,7 @@ func onGet(r *State, e *Event, reason string, out []Effect) ([]Waiting, []Effect
 }
 
 // onCountOrPage holds back the response to a count or a list page until every write that it may include is applied
-// (rule R2). reason is the result of NotServing, and last that of lastVisible.
+// (rule R2). reason is the result of NotServing, and last is the LSN of the newest such write (see lastVisible).
 func onCountOrPage(r *State, e *Event, reason string, last uint64, out []Effect) ([]Waiting, []Effect) {
 	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
 		return r.Waiting, append(out, *diverted)

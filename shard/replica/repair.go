@@ -43,7 +43,8 @@ func compareLogs(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Stream.PeerStored = e.LSN
 
 	case r.Scrub.Dispute != "" || r.Witness != nil:
-		// A snapshot must not overwrite a disputed replica (rule R28), nor one that a suffix continues (rule R49).
+		// A snapshot must not overwrite a disputed replica (rule R28). Nor may it wipe a backup while the view has a
+		// witness, whose suffix is useless without the backup's log (rule R49).
 		r.Repair.Compared = true
 		r.Repair.Blocked = true
 
@@ -92,7 +93,8 @@ func onRepairSent(r State, e *Event, out []Effect) (State, []Effect) {
 	}
 
 	if e.Kind == FeedFailed {
-		// A snapshot must not overwrite a disputed replica, unless that replica is empty (rule R28).
+		// A snapshot must not overwrite a disputed replica, unless that replica is empty (rule R28). Nor may it wipe a
+		// backup while the view has a witness (rule R49).
 		if r.Scrub.Dispute != "" && r.Repair.First > 1 || r.Witness != nil {
 			r.Repair.Busy = false
 			r.Repair.Blocked = true
@@ -168,7 +170,7 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 
 		repair.AckRequired = true
 		repair.Barrier = r.Leading.Next
-		if r.Witness != nil { // the pending writes go to the backup only, so they do not wait for the witness (rule R48)
+		if r.Witness != nil { // send the pending writes to the backup too, since the witness may be down (rule R48)
 			repair.Barrier = r.Log.Submitted
 		}
 		out = append(out, Effect{Kind: Notify, Notice: shard.AckRequired, Epoch: r.View.Epoch})

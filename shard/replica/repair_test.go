@@ -98,7 +98,7 @@ func TestStreamRestartsOnlyAfterGap(t *testing.T) {
 	}
 }
 
-// A repair releases its turn however it ends.
+// However a repair ends, it lets the repairs of other shards proceed.
 func TestRepairsGiveTheirPlaceBack(t *testing.T) {
 	fed := func() State {
 		r := leaderAlone(0)

@@ -27,7 +27,8 @@ func linkTo(r *State, node int) Link {
 	return r.Links[node]
 }
 
-// recordLink records a StreamUp or StreamDown event that names its node. Any node can become the other replica.
+// recordLink updates links with a StreamUp or StreamDown event that has a Sender. Connections to all nodes are tracked,
+// because a move can make any node the other replica.
 func recordLink(links []Link, e *Event) []Link {
 	if missing := e.Sender - len(links); missing > 0 {
 		links = append(links, make([]Link, missing)...)
@@ -53,8 +54,8 @@ func notHere(r *State) bool {
 	return r.Copy == CopyMissing
 }
 
-// leaveView ends what a replica was sending to nodes that are not its peer in the next view, and switches its stream to
-// that peer.
+// leaveView prepares for the view in e. It ends any repair to a node that is not this replica's peer in that view, and
+// switches Stream to the connection to the new peer.
 func leaveView(r State, e *Event, out []Effect) (State, []Effect) {
 	if r.Learner != nil && r.Learner.Feeding {
 		out = append(out, Effect{Kind: FeedOver, To: r.Learner.Node + 1})
@@ -78,7 +79,7 @@ func leaveView(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Peer = e.Name
 	}
 
-	// The backoff was earned by the previous backup.
+	// The backoff applied to the previous backup, so the new one starts without it.
 	r.Leading.Drops = 0
 	r.Leading.Backoff = 0
 	r.Leading.BackoffUntil = 0
@@ -86,9 +87,9 @@ func leaveView(r State, e *Event, out []Effect) (State, []Effect) {
 	return r, out
 }
 
-// adjustCopy creates the column family of a replica that has a role or a suffix, and drops the copy of one that has
-// none. A copy is dropped only while the view shows two other replicas in sync (rule R38), and never while it is
-// disputed (rule R28).
+// adjustCopy creates the shard's column family if this node is a replica or the witness in the view, and otherwise
+// deletes the node's copy. A copy is deleted only while the view shows two other replicas in sync (rule R38), and never
+// while it is disputed (rule R28).
 func adjustCopy(r State, out []Effect) (State, []Effect) {
 	switch {
 	case r.View.Leader == r.Self || r.View.Backup == r.Self || keeps(&r):
@@ -110,7 +111,7 @@ func adjustCopy(r State, out []Effect) (State, []Effect) {
 	return r, out
 }
 
-// dropCopy gives the shard an empty column family.
+// dropCopy deletes whatever this node has stored of the shard, by replacing its column family with an empty one.
 func dropCopy(r *State, out []Effect) []Effect {
 	r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping + 1}
 	r.Backing.Compared = false

@@ -21,8 +21,8 @@ type State struct {
 	Links    []Link   // by node: the data connections; nil unless stream events have a Sender
 	Learner  *Learner // on a leader, the replica that will replace the backup; nil if there is none
 
-	Witness *WitnessStream // on a leader whose view has a witness; otherwise nil
-	Keeping *Keeping       // on a node that is the witness, or has been since it started; otherwise nil
+	Witness *WitnessStream // the leader's stream to the witness; nil on other nodes, or without a witness
+	Keeping *Keeping       // the witness's state; nil unless this process is or was the shard's witness
 
 	Known           bool  // a view has been learned since start-up (rule R8); invariant: it stays true
 	Restarted       bool  // this node leads View but restarted in it, so may not serve (rules R8, R9)
@@ -87,7 +87,8 @@ type Log struct {
 	// is being readmitted, the same holds for the entries after the barrier (rule R7).
 	Submitted uint64
 
-	// Shared is the highest LSN that is known to be on the other replica too, or on the view's witness (rule R44).
+	// Shared is the highest LSN that is known to be stored on a second node: the other replica or the view's witness. A
+	// new suffix on a witness begins there (rule R44).
 	Shared uint64
 
 	DiskError string // why this node's disk fails writes; "" while it is healthy
@@ -158,7 +159,7 @@ type Leading struct {
 	LateFrom        int64         // when the wait for an ack began, moved later by process pauses; 0 if none is due
 	LookedAt        int64         // time of the previous step; a long gap reveals that this process was paused
 	Alarm           bool          // a Ticked event was requested with SetAlarm and has not arrived yet
-	Uncompared      bool          // the backup was readmitted from a witness, and its log not compared yet (rule R48)
+	Uncompared      bool          // the last view had a witness, and the backup's log is not rechecked yet (rule R48)
 	WitnessLateFrom int64         // when the witness began to owe an ack or a lease; 0 while it owes none
 	SyncedAt        int64         // when the latest view with an in-sync backup was learned
 
@@ -263,7 +264,7 @@ type Config struct {
 	Name      string           // name of this node
 	Scrub     Scrub            // Scrub.Dispute and Scrub.Compared as the previous process saved them
 	Copy      Copy
-	Suffix    shard.Suffix // what the node has stored as a witness
+	Suffix    shard.Suffix // the log suffix that this node has stored as the shard's witness, if any
 }
 
 // New returns the state of a replica at start-up. The replica knows no view yet. The request ids in c.Window have no

@@ -24,7 +24,8 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Links = recordLink(r.Links, e)
 	}
 
-	// Only the events of the stream to the other replica are for the handlers of the second switch.
+	// The first switch handles the events of the streams to a learner or a witness. The second handles all other
+	// events.
 	var added []shard.Entry // the entries that this event adds to the log
 	if e.Sender > 0 && kind != LearnerNamed && (!r.Known || e.Sender-1 != shard.PeerIn(r.View, r.Self)) {
 		kind = 0

@@ -23,7 +23,7 @@ func TestStreamOfALaterEpochWaits(t *testing.T) {
 }
 
 // An interrupted snapshot is wiped before the position is reported on the next stream, even if that stream arrived
-// before its view. Otherwise all its entries would be ignored forever.
+// before its view. Otherwise the backup would ignore that stream's entries forever.
 func TestABrokenOffSnapshotIsDropped(t *testing.T) {
 	next := shard.View{Epoch: 3, Leader: 0, Backup: 1}
 	for name, begins := range map[string][]Event{

@@ -8,30 +8,32 @@ import (
 	"tandem/shard"
 )
 
-// Keeping is the state of a node that stores a shard's log suffix as its witness. It applies and serves nothing.
+// Keeping is the state of a shard's witness. The witness stores the end of the log, the suffix, which the out-of-sync
+// backup lacks. It does not apply those writes, and serves no requests.
 type Keeping struct {
-	Named  uint64       // the naming that the following fields belong to
-	Suffix shard.Suffix // including what was submitted to the disk but is not stored yet
+	Named  uint64       // the View.Witness.Named of the assignment that this state belongs to
+	Suffix shard.Suffix // the suffix, including changes that the disk has not synced yet
 
-	Submitted, Stored uint64 // number of writes to the suffix that were submitted, and that are stored
+	Submitted, Stored uint64 // how many PersistSuffix effects were issued, and how many are synced
 
-	// Sealed means that the witness stores nothing more in this epoch, and has promised nothing that still holds
-	// (rule R46).
+	// Sealed means that the witness accepts no more writes in this epoch, and that all its promises to the leader have
+	// ended. Only then may it give the suffix to the backup (rule R46).
 	Sealed bool
 
-	// Closed means that the witness has restarted in this epoch. It may have sealed before, so it stores nothing more.
-	// But a promise may still hold, so it is not Sealed yet.
+	// Closed means that the witness has restarted in this epoch. Its previous process may have sealed the suffix, so it
+	// accepts no more writes. It is not Sealed yet, because a promise of that process may still be in force.
 	Closed bool
 
-	// EndedAt is when the naming was found to have ended, or 0. The unused suffix then waits for SuffixDropDue.
+	// EndedAt is when this node learned that it is no longer the witness, or 0. The unused suffix stays on disk until
+	// the event SuffixDropDue.
 	EndedAt int64
 
-	Full    bool         // the suffix has grown too large, so the leader must continue without it
-	Fetcher shard.Caller // the backup's request that awaits the seal; nil if there is none
-	From    uint64       // where that backup's log ends
+	Full    bool         // the suffix is too large or too old, so the leader must continue without it
+	Fetcher shard.Caller // the backup's fetch request, which waits until Sealed; nil if there is none
+	From    uint64       // the LSN at which the requesting backup's log ends
 
-	// Arrivals has the end of the suffix about once a second, oldest first, for the last shard.RememberFor. It gives
-	// the ages of the request ids.
+	// Arrivals records where the suffix ended, about once a second for the last shard.RememberFor, oldest first. From
+	// it, the witness tells the backup how old the entries' request ids are.
 	Arrivals []Arrival
 }
 
@@ -41,14 +43,15 @@ type Arrival struct {
 	At  int64
 }
 
-// keeps reports whether this node is the witness of its view.
+// keeps reports whether this node is the witness in the current view.
 func keeps(r *State) bool { return r.View.Witness.Named > 0 && r.View.Witness.Node == r.Self }
 
-// HasUnusedSuffix reports whether a replica waits for SuffixDropDue.
+// HasUnusedSuffix reports whether this node is a former witness whose suffix will be deleted on SuffixDropDue.
 func HasUnusedSuffix(r *State) bool { return r.Keeping != nil && r.Keeping.EndedAt > 0 }
 
-// adjustSuffix follows a new view. A suffix survives epochs and restarts, and is deleted once the view shows that its
-// naming has ended (rule R42). first means that this is the first view that the process has learned.
+// adjustSuffix updates the witness's state after a view change. A suffix survives new epochs and restarts. It is
+// deleted once a view shows that the assignment it was stored for (Witness.Named) has ended (rule R42). first means
+// that this is the first view that the process has learned.
 func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 	if r.Keeping == nil && keeps(r) {
 		r.Keeping = &Keeping{}
@@ -65,8 +68,9 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 		return out
 	}
 
-	// Replacing a column family stalls the node's other writes, and the namings of many shards end together, while their
-	// leaders wait for this node's vote. So the node chooses the time.
+	// Postpone the deletion until the node sends SuffixDropDue. Replacing a column family stalls the node's other
+	// writes. And many shards stop needing their witness at the same time, just when their leaders need this node's
+	// Raft vote.
 	stored := k.Suffix.Named > 0
 	nothingElse := r.Log.Submitted == 0 && r.Damage.Reason == ""
 	if stored && nothingElse && !keeps(r) && !HasRole(r) {
@@ -87,8 +91,8 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 	return append(out, Effect{Kind: PersistSuffix, Suffix: &shard.Suffix{}, Applied: k.Submitted})
 }
 
-// prepareSuffix gives a shard without a column family an empty one. Creating it only once this node is named would take
-// too much of the latency budget.
+// prepareSuffix creates an empty column family for a shard that has none, in case this node becomes its witness.
+// Creating it only then would delay the waiting requests for too long.
 func prepareSuffix(r *State, out []Effect) []Effect {
 	if r.Copy != CopyMissing {
 		return out
@@ -134,8 +138,9 @@ func onSuffixEvent(r *State, e *Event, out []Effect) []Effect {
 	return out
 }
 
-// extendSuffix stores what the leader sent: it cuts the suffix off after e.LSN, and appends the entries. If they reach
-// the end of the leader's log, it stores the marker with them (rule R45).
+// extendSuffix stores the entries that the leader sent to its witness: it truncates the suffix after e.LSN, and appends
+// them. Unless more entries follow (e.Partial), it also sets Suffix.Marker, which records that the witness has the
+// whole log of this epoch's leader (rule R45).
 func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 	k := r.Keeping
 	if !keeps(r) || !fromLeader(r, e) || k.Sealed || k.Closed || r.Damage.Reason != "" {
@@ -143,14 +148,14 @@ func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	s := k.Suffix
-	if s.End == 0 && e.LSN > 0 { // the leader has chosen the base
+	if s.End == 0 && e.LSN > 0 { // a new suffix begins after the LSN that the leader has chosen
 		s = shard.Suffix{Base: e.LSN, End: e.LSN, History: []shard.Position{{Epoch: e.LastEpoch, LSN: e.LSN}}}
 	}
 	s.Named = r.View.Witness.Named
 
 	if e.LSN < s.Base || e.LSN > s.End || e.LastEpoch > 0 && e.LastEpoch != shard.EpochAt(s.History, e.LSN) {
-		reason := fmt.Sprintf("its suffix from LSN %d to %d does not contain LSN %d of epoch %d", s.Base, s.End, e.LSN,
-			e.LastEpoch)
+		reason := fmt.Sprintf("the writes that it stores as a witness, LSN %d to %d, do not include LSN %d of epoch %d",
+			s.Base, s.End, e.LSN, e.LastEpoch)
 		r.Backing.Upstream = nil
 		return append(out, Effect{Kind: SendStreamError, Caller: e.Caller, Epoch: r.View.Epoch,
 			Reply: shard.Reply{Refusal: shard.DiskError, Reason: reason}})
@@ -169,7 +174,7 @@ func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 	}
 	s.End = e.LSN + uint64(len(e.Entries))
 
-	// Each trimmed entry is a deletion, so a long way is covered in several writes.
+	// Trim the entries that both replicas now have. Each costs a deletion, so limit how many are trimmed in one write.
 	if base := min(e.Applied, s.End, s.Base+2*trimEvery); base > s.Base {
 		s.Bytes -= s.Bytes / int64(s.End-s.Base) * int64(base-s.Base)
 		s.Base = base
@@ -187,8 +192,9 @@ func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 	return append(out, Effect{Kind: PersistSuffix, Suffix: &s, LSN: e.LSN, Entries: e.Entries, Applied: k.Submitted})
 }
 
-// serveSuffix responds to the leader's question where the suffix ends, and to the backup's request for it. Both wait
-// until the disk has all that it was handed. A lost suffix is reported as lost, never as empty.
+// serveSuffix responds to the leader's question of where the suffix ends, and to the backup's request for the suffix.
+// Both responses wait until the disk has synced all changes. A suffix that is corrupt or given up is reported to the
+// leader as an error, never as empty.
 func serveSuffix(r *State, now int64, out []Effect) []Effect {
 	k := r.Keeping
 	b := &r.Backing
@@ -196,13 +202,13 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 	failure := r.Log.DiskError
 	switch {
 	case r.Damage.Reason != "":
-		failure = "its suffix is corrupt: " + r.Damage.Reason
+		failure = "the writes that it stores as a witness are corrupt: " + r.Damage.Reason
 	case k.Full:
-		failure = "its suffix exceeds --witness-mb or half of --purge-within"
+		failure = "the writes that it stores as a witness exceed --witness-mb, or are older than half of --purge-within"
 	}
 
 	idle := k.Stored == k.Submitted && r.Log.Wiping == 0
-	fresh := k.Suffix.Named == 0 // the disk is at most clearing an earlier suffix, which a takeover need not wait for
+	fresh := k.Suffix.Named == 0 // nothing is stored yet; no need to wait for the deletion of an earlier suffix
 	if b.Asked != nil && (idle || fresh || failure != "") {
 		b.Upstream = b.Asked
 		b.UpstreamEpoch = r.View.Epoch
@@ -221,7 +227,8 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 		return out
 	}
 
-	// The last MaxPending entries may be uncommitted, so their request ids have not begun to age (rule R18).
+	// Report how old the request ids are (see Ages). The last MaxPending entries may be uncommitted, so their ids are
+	// never reported as expiring (rule R18).
 	ages := make([]uint64, shard.RememberFor/second+1)
 	for i := range ages {
 		for _, a := range k.Arrivals {

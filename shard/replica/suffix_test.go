@@ -37,7 +37,8 @@ func lastEffect(t *testing.T, effects []Effect, kind EffectKind) Effect {
 	return Effect{}
 }
 
-// A witness trims a long way in several writes. The base never moves back, nor past the end.
+// A witness spreads a large trim over several writes. The start of the suffix (its base) never moves back, nor past the
+// suffix's end.
 func TestWitnessTrimsInSteps(t *testing.T) {
 	const end = 3 * trimEvery
 	r, _ := drive(askedWitness(), toWitness(0, end, 0, 1))
@@ -55,7 +56,8 @@ func TestWitnessTrimsInSteps(t *testing.T) {
 	}
 }
 
-// An idle leader lets its witness trim what both replicas have stored, once that is worth a write (rule R44).
+// An idle leader tells its witness to trim the entries that both replicas have stored, once there are enough of them to
+// justify a disk write (rule R44).
 func TestIdleLeaderTrimsWhatBothReplicasHave(t *testing.T) {
 	const applied = 3 * trimEvery
 
@@ -113,8 +115,9 @@ func TestLogsAreComparedAfterAWitness(t *testing.T) {
 	}
 }
 
-// A write that a backup has fetched is on two disks only while that witness is named. If the backup is readmitted and
-// then takes over, the new suffix must include the write, because the old leader may lack it (rule R44).
+// A write that a backup has fetched from a witness is on two disks only until that witness is released. If the backup
+// is readmitted and then takes over, the next witness must get the write, because the old leader may lack it (rule
+// R44).
 func TestFetchedWriteGoesToTheNextWitness(t *testing.T) {
 	suffix := shard.Suffix{Named: 2, Marker: 2, Base: 7, End: 8,
 		History: []shard.Position{{Epoch: 1, LSN: 1}, {Epoch: 2, LSN: 8}}}
@@ -133,7 +136,8 @@ func TestFetchedWriteGoesToTheNextWitness(t *testing.T) {
 	}
 }
 
-// A restarted witness may have given out its suffix, so it stores nothing until the next epoch (rule R46).
+// A restarted witness may already have given its suffix to the backup, so it stores nothing until the next epoch (rule
+// R46).
 func TestRestartedWitnessStoresNothing(t *testing.T) {
 	r := New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, Marker: 2}}, 0)
 	for v, want := witnessed, 0; want <= 1; v.Epoch, want = v.Epoch+1, want+1 {
@@ -149,7 +153,8 @@ func TestRestartedWitnessStoresNothing(t *testing.T) {
 	}
 }
 
-// Replacing a column family stalls the node, so neither the end of a naming nor the next naming may do that.
+// Replacing a column family stalls the node, so it must not happen when the node stops being the witness, nor when it
+// becomes the witness again.
 func TestUnusedSuffixIsDroppedLater(t *testing.T) {
 	readmitted := Event{Kind: ViewLearnt, View: shard.View{Epoch: 3, Backup: 1, InSync: true}, Now: 2}
 	namedAgain := Event{Kind: ViewLearnt, View: shard.View{Epoch: 4, Backup: 1, Witness: shard.Witness{Node: 2, Named: 4}}}

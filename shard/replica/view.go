@@ -2,7 +2,8 @@ package replica
 
 import "tandem/shard"
 
-// isNewView reports whether the view in an event is later than the replica's. A learner is named without a new epoch.
+// isNewView reports whether the view in an event is later than the replica's. The view that makes this node the learner
+// also counts as new, although it has the same epoch.
 func isNewView(r *State, e *Event) bool {
 	return !r.Known || e.View.Epoch > r.View.Epoch || e.View.Epoch == r.View.Epoch && e.Learning && !HasRole(r)
 }
@@ -33,14 +34,16 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Backing.Asked = nil
 	}
 
-	// The backup may have fetched an abandoned write from the witness since it caught up (rule R48).
+	// After a view with a witness, compare the logs again before serving. Since it caught up, the backup may have
+	// fetched a write from the witness that the leader has abandoned (rule R48).
 	r.Leading.Uncompared = isLeader && v.InSync && (shard.Witnessed(r.View) || r.Leading.Uncompared)
 	if v.Witness != r.View.Witness || !isLeader {
 		r.Leading.WitnessLateFrom = 0
 	}
 	r.Backing.Fetch = Fetching{}
 
-	// What a backup has fetched is no longer on two disks once that witness's naming ends (rule R44).
+	// Once the witness is released, the writes that this backup fetched from it may be on no other disk. So they no
+	// longer count as Shared (rule R44).
 	if !isLeader && shard.Witnessed(r.View) && v.Witness != r.View.Witness {
 		r.Log.Shared = 0
 	}
@@ -61,7 +64,7 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 	rejection := shard.Reply{Refusal: shard.Unavailable, Reason: "the view has changed"}
 	switch {
 	case !HasRole(&r):
-		rejection.Reason = "the shard has moved"
+		rejection.Reason = "the shard has moved to another node"
 	case !isLeader:
 		rejection = shard.Reply{Refusal: shard.NotLeader, Reason: r.Peer + " leads the shard"}
 	}
@@ -87,7 +90,7 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 	}
 
 	// If the leader asked where this log ends before this replica knew the leader's epoch, respond now. A replica
-	// without a role keeps the question, because it may yet be named the learner of this epoch.
+	// without a role keeps the request waiting, because it may still become the learner in this epoch.
 	if r.Backing.LaterEpoch == v.Epoch && (v.Backup == r.Self || keeps(&r)) {
 		r.Backing.Asked = r.Backing.Later
 	}

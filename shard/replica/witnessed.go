@@ -9,20 +9,23 @@ type WitnessStream struct {
 	LeaseUntil int64 // when the witness's lease expires
 	NoticeAt   int64 // when the lease session was last told that the witness is late
 
-	// Level means that the witness has stored the leader's whole log and the marker of this epoch (rule R45).
+	// Level means that the witness has caught up: it has stored the leader's log, and recorded this epoch in
+	// Suffix.Marker. The leader serves only after that (rule R45).
 	Level bool
 
-	// Error is why the witness cannot continue the suffix; "" if it can.
+	// Error is why the witness cannot store further writes; "" if it can.
 	Error string
 
-	// The following fields hold for one connection.
+	// The following fields are reset whenever the connection opens or breaks. AskedAt is when the leader last asked
+	// where the suffix ends.
 	AskedAt      int64
 	Open         bool   // the witness has reported where its suffix ends, so writes are sent to it
-	Sent, Stored uint64 // last LSN that was sent, and that the witness has acked
-	TrimSent     uint64 // the last base that was sent
+	Sent, Stored uint64 // last LSN sent to the witness, and last LSN that it has acked
+	TrimSent     uint64 // the highest LSN up to which the witness was told to trim its suffix
 }
 
-// witnessOf returns the stream of a leader that has just learned a view, or nil if the view has no witness.
+// witnessOf returns a new WitnessStream for the view that was just learned. It returns nil unless this node leads and
+// the view has a witness.
 func witnessOf(r *State, e *Event) *WitnessStream {
 	if !shard.Witnessed(r.View) || r.View.Leader != r.Self {
 		return nil
@@ -50,7 +53,7 @@ func onWitnessEvent(r *State, e *Event, out []Effect) []Effect {
 		if !w.Level || e.LSN > w.Stored {
 			r.Leading.WitnessLateFrom = 0
 		}
-		w.Level = true // a witness acks only once it has stored the marker
+		w.Level = true // the first ack shows that the witness has stored all that openWitness sent
 		w.Stored = max(w.Stored, e.LSN)
 
 	case e.Kind == PeerPosition && !w.Open:
@@ -60,12 +63,14 @@ func onWitnessEvent(r *State, e *Event, out []Effect) []Effect {
 	return out
 }
 
-// openWitness brings the witness level with the leader's log, once it has reported where its suffix ends (rule R45).
-// The witness cuts off what the leader lacks, and stores what it lacks itself, pending writes included.
+// openWitness handles the witness's report of where its suffix ends, and sends what makes the suffix match the leader's
+// log, pending writes included. The witness then deletes the entries that the leader does not have, and stores those
+// that it was missing (rule R45).
 func openWitness(r *State, e *Event, out []Effect) []Effect {
 	w := r.Witness
 
-	// The request-id window has the pending writes, and normally those that the backup may lack.
+	// Find how far back the request-id window has consecutive writes, which is all that can be sent. It has the pending
+	// writes, and normally also the earlier ones that the backup may lack.
 	oldest := r.Leading.Next
 	for done := range newestFirst(r.Log.Window.Chunks) {
 		if done.LSN != oldest || r.Leading.Next-oldest == 2*MaxPending {
@@ -74,14 +79,15 @@ func openWitness(r *State, e *Event, out []Effect) []Effect {
 		oldest--
 	}
 
-	// A new suffix begins at a position that both replicas have stored (rule R44). If the window does not go back that
-	// far, the base is too high, which can only prevent a takeover.
+	// A new suffix should begin at an LSN that both replicas have stored (rule R44). If the window does not go back
+	// that far, the suffix begins later. That is safe: at worst the backup's log does not reach the suffix, and the
+	// backup cannot take over.
 	from := max(r.Log.Shared, r.Leading.Takeover-min(r.Leading.Takeover, MaxPending), oldest)
 	if e.LSN > 0 {
 		from = min(e.LSN, r.Leading.Next)
 	}
 	if from < oldest {
-		w.Error = "its suffix lacks writes that are no longer in memory"
+		w.Error = "it is missing writes that the leader no longer has in memory"
 		return out
 	}
 
@@ -96,7 +102,7 @@ func openWitness(r *State, e *Event, out []Effect) []Effect {
 		LastEpoch: epoch, Until: r.Leading.Next})
 }
 
-// fillWitnessFrame adds the entries to the effect of openWitness, if that is the last of the effects.
+// fillWitnessFrame fills in Entries of the SendToWitness effect that openWitness has just appended to out, if any.
 func fillWitnessFrame(r *State, out []Effect) {
 	if n := len(out); n > 0 && out[n-1].Kind == SendToWitness {
 		out[n-1].Entries = recentEntries(r.Log.Window.Chunks, out[n-1].LSN, out[n-1].Until)
@@ -154,11 +160,12 @@ func feedWitness(r *State, now int64, out []Effect) []Effect {
 	return append(out, fx)
 }
 
-// trimEvery is how many writes the backup must catch up before an idle leader tells the witness to trim them.
+// trimEvery is how many more writes the backup must have stored before an idle leader tells the witness to trim its
+// suffix.
 const trimEvery = 4096
 
-// watchWitness tells the lease session when the view must change because of the witness or the backup (rules R49,
-// R50). It returns the new value of Leading.
+// watchWitness notifies the lease session if the witness has failed, is late or grants no lease, or if the backup needs
+// a snapshot. Each of these calls for a new view (rules R49, R50). It returns the new value of Leading.
 func watchWitness(r *State, now int64, out []Effect) (Leading, []Effect) {
 	leading := r.Leading
 	w := r.Witness
@@ -187,7 +194,7 @@ func watchWitness(r *State, now int64, out []Effect) (Leading, []Effect) {
 		return leading, out
 	}
 
-	leading.BackoffUntil = 0 // a backup that flaps is better than none
+	leading.BackoffUntil = 0 // the witness is unusable, so readmit even a flapping backup without delay
 	if now-w.NoticeAt >= TellEvery/2 {
 		w.NoticeAt = now
 		out = append(out, notice)

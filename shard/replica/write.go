@@ -48,7 +48,7 @@ func onWrite(r State, e *Event, reason string, out []Effect) (State, []shard.Ent
 	}
 
 	var before shard.Before
-	if e.Indexed && result != shard.Created { // rule R54
+	if e.Indexed && result != shard.Created { // index updates need the user's previous values (rule R54)
 		before = shard.Before{Known: true, EmailHash: shard.EmailHash(current.Email), Group: current.Group}
 	}
 

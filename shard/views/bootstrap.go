@@ -31,7 +31,7 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 	var missing []int
 
 	for node, g := range greetings {
-		if g.Roster.Revision > 0 { // all founders had started before the nodes could change
+		if g.Roster.Revision > 0 { // the nodes have changed, so the cluster was bootstrapped long ago
 			return Bootstrap{Join: true}
 		}
 
@@ -76,7 +76,7 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 
 // Founders returns the member ids, by node, with which a cluster was bootstrapped. A founding node that missed the
 // bootstrap needs these ids to compute the same initial state. For an empty state the result is empty. Once the nodes
-// have changed, the result only shows that the cluster exists.
+// have changed, the ids may no longer be the founders', and a non-empty result only shows that the cluster exists.
 func Founders(state State) []uint64 {
 	members := slices.Clone(state.Members)
 	for _, id := range slices.Backward(state.Replaced) { // newest first, so each node's first store is assigned last

@@ -39,10 +39,11 @@ const (
 	// EntryTopology replaces the cluster's topology; see TopologyEntry.
 	EntryTopology
 
-	// EntryLearner begins a move: shard, expected epoch, and the node that gets a replica.
+	// EntryLearner begins a move. Its numbers are the shard, the expected epoch, and the node that gets a replica.
 	EntryLearner
 
-	// EntryWitness is like EntryViews, with witnessFields numbers for each proposal.
+	// EntryWitness is like EntryViews, for views that may have a witness. Each proposal is encoded as witnessFields
+	// numbers.
 	EntryWitness
 
 	// EntryIndex enables or disables an index; see IndexEntry.

@@ -20,8 +20,8 @@ func IndexEntry(revision uint64, i shard.Index, enable bool) []byte {
 	return packNumbers([]uint64{entryFormat, EntryIndex, revision, uint64(i), enabled})
 }
 
-// applyIndex applies an IndexEntry. It raises the revision even if the index is already as requested, because that
-// voids an opposite entry that is still on its way.
+// applyIndex applies an IndexEntry. It raises the revision even if the index is already in the requested state, so that
+// a delayed entry with the opposite request has no effect.
 func applyIndex(state State, numbers []uint64) (State, error) {
 	if len(numbers) != 3 || numbers[1] >= uint64(shard.NumIndexes) || numbers[2] > 1 {
 		return state, fmt.Errorf("%w: the Raft entry that changes an index is %v, expected a revision, an index below %d, and 0 or 1",
@@ -38,8 +38,9 @@ func applyIndex(state State, numbers []uint64) (State, error) {
 	return state, nil
 }
 
-// enableFirstIndexes makes the Raft leader propose Service.FirstIndexes, one at a time. It stops for good once an index
-// has been dropped, because the revision then exceeds the number of indexes.
+// enableFirstIndexes makes the Raft leader propose the indexes in Service.FirstIndexes, one at a time. It must not
+// bring back an index that an operator has dropped. So it acts only while the revision equals the number of enabled
+// indexes, which is never true again after a drop.
 func enableFirstIndexes(c Service, now int64) Service {
 	state := &c.State
 	missing := c.FirstIndexes &^ state.Indexes
@@ -51,7 +52,8 @@ func enableFirstIndexes(c Service, now int64) Service {
 
 	c.nextIndexProposal = now + plannerEvery
 	next := uint64(bits.TrailingZeros8(uint8(missing)))
-	_ = c.Raft.Propose(packNumbers(entryNumbers(EntryIndex, state.IndexRevision, next, 1))) // repeated if it is lost
+	// If the proposal is lost, a later call repeats it.
+	_ = c.Raft.Propose(packNumbers(entryNumbers(EntryIndex, state.IndexRevision, next, 1)))
 
 	return c
 }

@@ -149,7 +149,8 @@ func LedAlone(saved []SavedEntry, l shard.Layout, node int, rules map[uint64]Ent
 		return alone, nil
 	}
 
-	// Only Raft can tell which membership changes are valid, and they change the views too.
+	// Replay the log through a real service. Membership changes also change the views, and validating them needs Raft's
+	// configuration.
 	c := Service{Self: shard.PlaceholderMember(node, 0), Mine: Process{Rules: rules}, Log: raft.NewMemoryStorage(),
 		Conf: snapshot.GetMetadata().GetConfState(), snapshotIndex: snapshot.GetMetadata().GetIndex()}
 	c.State, err = readState(snapshot.GetData(), l)

@@ -29,13 +29,14 @@ func lastLedAlone(views []shard.View, node int) int {
 	return last
 }
 
-// acceptsStore reports whether a new store may become the member of a node: as its first, or in place of another.
+// acceptsStore reports whether a new store may become the member of a node: either as the first store of a joining
+// node, or in place of the node's current store.
 func acceptsStore(state *State, node int) bool {
 	return node >= 0 && node < len(state.Members) &&
 		(state.Members[node] != 0 || state.Topology.Slots[node].Status == shard.SlotJoining)
 }
 
-// responds reports whether a node has a member from which the Raft leader has heard recently.
+// responds reports whether the Raft leader has recently heard from a node's current store.
 func responds(c *Service, node int, now int64) bool {
 	return c.State.Members[node] != 0 && (node == c.Node || now-c.lastContact[node] < c.Timing.Absent)
 }
@@ -62,7 +63,7 @@ func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 		if shard.Witnessed(c.State.Views[s]) {
 			verb = "must wait"
 			rejection = fmt.Sprintf("the node's previous store led shard %d, which its backup must first take over with "+
-				"the witness's writes (rule R49); if the backup reports that it cannot, then on that node, %s", s,
+				"the witness's writes; if the backup reports that it cannot, then on that node, %s", s,
 				shard.AskOperator)
 		}
 	}
@@ -80,7 +81,7 @@ func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 		return c, out
 	}
 
-	// A node has at most one learner, so an earlier one is removed first.
+	// Each node may have only one Raft learner, so an earlier one is removed first.
 	change := &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: proto.Uint64(e.Member)}
 	action := "joins as a Raft learner, which has no vote until it has caught up"
 	for _, id := range c.Conf.Learners {
@@ -219,8 +220,8 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 	return change
 }
 
-// changeMember applies a valid membership change of one step, and returns a log message. Only the first store of a
-// joining node and the removal of a drained one change the state.
+// changeMember applies a valid membership change that adds or removes a single store, and returns a log message. The
+// state changes only if a joining node gets its first store, or a drained node's store is removed.
 func changeMember(state State, step *raftpb.ConfChangeSingle) (State, string) {
 	id := step.GetNodeId()
 	node := shard.NodeOf(id)
@@ -234,7 +235,7 @@ func changeMember(state State, step *raftpb.ConfChangeSingle) (State, string) {
 	state.Starts[node] = Start{}
 	state.Speaks = slices.Clone(state.Speaks)
 	state.Speaks[node] = 0
-	state.Topology.Revision++ // voids a cancellation that was planned before this change
+	state.Topology.Revision++ // invalidates a cancellation that was planned before this change
 	name := state.Topology.Slots[node].Name
 
 	if joins {
@@ -270,10 +271,11 @@ func replaceMember(state State, member uint64) (State, string) {
 		if v.Leader == node && (v.InSync || !sameStore) {
 			v.Leader, v.Backup = v.Backup, v.Leader
 		}
-		if v.Leader == node || v.Backup == node || shard.IsWitness(v, node) { // this ends any naming (rule R49)
+		if v.Leader == node || v.Backup == node || shard.IsWitness(v, node) { // the new view has no witness (rule R49)
 			state.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup}
 		}
-		if shard.LearnerOf(&state.Topology, s) == node { // what the learner has stored is gone (rule R34)
+		// If the node was the shard's learner, what it had copied is lost. A new epoch removes the learner (rule R34).
+		if shard.LearnerOf(&state.Topology, s) == node {
 			state.Views[s].Epoch++
 		}
 	}

@@ -66,7 +66,7 @@ func decodeMessage(c Service, data []byte) *raftpb.Message {
 		valid = validSnapshot(m.GetSnapshot().GetMetadata(), m.GetTerm())
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		valid = len(c.Conf.Voters) > 0 // a new store must not vote: it has no log to judge the candidate by
-	case raftpb.MsgTimeoutNow: // a drained leader hands Raft's leadership over
+	case raftpb.MsgTimeoutNow: // a Raft leader that is leaving the cluster transfers its leadership
 		valid = known && c.State.Version >= shard.ResizesSince
 	case raftpb.MsgProp:
 		valid = known && len(m.GetEntries()) > 0

@@ -18,26 +18,29 @@ type Presence uint8
 // The values of Presence.
 const (
 	Present Presence = iota
-	Late             // it may have failed just now, so a takeover may be under way
-	Gone             // it has been silent for Timing.Gone
+	Late             // silent for Timing.Forget; it may have just failed, and a takeover may be running
+	Gone             // silent for Timing.Gone
 )
 
-// PlannerStep is the next step of the running operation. At most one field is set.
+// PlannerStep is the next step of the running operation (adding, draining or replacing a node). At most one field is
+// set, and none while a learner is being filled.
 type PlannerStep struct {
 	Entry   []uint64 // the numbers of a Raft log entry to propose
 	Remove  uint64   // member id of the drained store to remove from Raft
-	Waiting string   // why no step can be taken now; "" while a learner is being filled
+	Waiting string   // why no step can be taken now
 }
 
 // NextStep decides the next step of the running operation. moves is the result of shard.Moves, and presence is indexed
-// by node. Every step is a compare-and-set, so a new Raft leader simply continues.
+// by node. The planner keeps no state of its own and every step is a compare-and-set, so a new Raft leader can simply
+// continue the operation.
 func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep {
 	t := &state.Topology
 	name := func(node int) string { return t.Slots[node].Name }
 	receives := func(node int) bool { return state.Members[node] != 0 && presence[node] == Present }
 
-	// A leaving backup that is gone is replaced without a learner, because its shard has only one replica (rule R37).
-	// One that still responds catches up sooner than a new replica can be filled.
+	// If an out-of-sync backup is on a leaving node that is Gone, its shard has only one replica. Replace that backup
+	// first, and without a learner (rule R37). A backup that still responds is kept, because it catches up sooner than
+	// a new replica can be filled.
 	for i, m := range moves {
 		v := state.Views[m.Shard]
 		first := i == 0 || moves[i-1].Shard != m.Shard
@@ -47,8 +50,9 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 		}
 	}
 
-	// A new epoch removes the learner of a cancelled move. It would also void a takeover that is under way, and delay
-	// it by a grace period, so both replicas must be present.
+	// If some shard has a learner, wait for its move to finish. If that move was cancelled, remove the learner by
+	// proposing a new epoch. Do so only while both replicas respond: the new epoch would invalidate a takeover in
+	// progress, and delay it by a grace period.
 	for s, learner := range t.Learners {
 		v := state.Views[s]
 		switch {
@@ -66,11 +70,11 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 
 	if joining := shard.SlotWith(t.Slots, shard.SlotJoining); joining != shard.NoNode && state.Members[joining] == 0 {
 		return PlannerStep{Waiting: fmt.Sprintf("%s has not joined yet; it must run at %s with --join and an empty "+
-			"directory",
-			name(joining), t.Slots[joining].Address)}
+			"data directory", name(joining), t.Slots[joining].Address)}
 	}
 
-	// Finishing does not wait for repairs: if a node has died for good, only the next operation can replace it.
+	// Finish even if some shard is out of sync. If that is because a node has died for good, only the next operation
+	// can replace the node, and it cannot begin before this one ends.
 	leaving := shard.SlotWith(t.Slots, shard.SlotLeaving)
 	if len(moves) == 0 && (leaving == shard.NoNode || state.Members[leaving] == 0) {
 		finished := shard.Finish(*t)
@@ -85,7 +89,8 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 				name(v.Leader), s)}
 		}
 		if presence[v.Backup] == Gone {
-			return PlannerStep{Waiting: fmt.Sprintf("%s does not respond, so shard %d is on one replica", name(v.Backup), s)}
+			return PlannerStep{Waiting: fmt.Sprintf("%s does not respond, so shard %d has only one replica in sync",
+				name(v.Backup), s)}
 		}
 		return PlannerStep{Waiting: fmt.Sprintf("shard %d is being repaired on %s", s, name(v.Backup))}
 	}
@@ -106,14 +111,14 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 	return PlannerStep{Remove: state.Members[leaving]}
 }
 
-// plans reports whether this node must take the next step of an operation now.
+// plans reports whether this node, as the Raft leader, must take the next step of an operation now.
 func plans(c *Service, now int64) bool {
 	return c.State.Topology.Operation.Kind != shard.NoOperation && !c.Unhealthy && now >= c.nextPlannerStep &&
 		c.Raft.BasicStatus().RaftState == raft.StateLeader
 }
 
 // presenceOf returns each node's presence, as the Raft leader sees it. A node with an unhealthy disk sends no Raft
-// messages, so it is not present either.
+// messages, so it counts as silent too.
 func presenceOf(c *Service, now int64) []Presence {
 	presence := make([]Presence, len(c.State.Members))
 	for node := range presence {
@@ -139,7 +144,7 @@ func takeStep(c Service, step PlannerStep, now int64) Service {
 		return c
 	}
 
-	// Find the voters that have the whole log and respond.
+	// Find the other voters that respond and have all committed entries.
 	commit := c.Raft.BasicStatus().GetCommit()
 	var current []uint64
 	c.Raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
@@ -149,7 +154,9 @@ func takeStep(c Service, step PlannerStep, now int64) Service {
 	})
 	current = slices.DeleteFunc(current, func(id uint64) bool { return id == c.Self })
 
-	// A drained node that still responds must first get the entry that lets it drop its last copy (rule R38).
+	// A Raft leader that must remove itself first transfers its leadership. Another drained node that still responds is
+	// removed only once it has the whole Raft log, because it needs the last cutover in order to drop its copy (rule
+	// R38).
 	responds := now-c.lastContact[shard.NodeOf(step.Remove)] < c.Timing.Absent
 	switch {
 	case step.Remove == c.Self && len(current) > 0:

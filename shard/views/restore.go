@@ -33,8 +33,9 @@ func LastState(c Service) (State, uint64, error) {
 	return c.State, c.hardState.GetTerm(), nil
 }
 
-// SavedLayout returns the layout with which to load the saved state of a stopped store. A store whose node joined later
-// has no other record of the number of founders. If the saved state is empty or corrupt, Nodes is 0.
+// SavedLayout returns the layout with which to load the saved state of a stopped store. It reads the number of nodes
+// from that state, because a node that joined later has it nowhere else. If the saved state is empty or corrupt, Nodes
+// is 0.
 func SavedLayout(saved []SavedEntry, shards int) shard.Layout {
 	l := shard.Layout{Shards: shards}
 

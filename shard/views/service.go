@@ -20,11 +20,12 @@ type Timing struct {
 	// it. Until then any node may be downgraded.
 	RaiseAfter int64
 
-	// RaiseNew skips that wait in a new cluster, in which no member has restarted, so none has run an earlier release.
+	// RaiseNew skips the wait of RaiseAfter as long as no member has restarted. Such a cluster is new, so there is no
+	// earlier release to downgrade to.
 	RaiseNew bool
 
-	// Gone is the time without contact with a leaving node after which its out-of-sync replicas are replaced instead of
-	// awaited (rule R37).
+	// Gone is how long a leaving node may be silent before the planner stops waiting for its out-of-sync replicas, and
+	// replaces them (rule R37).
 	Gone int64
 }
 
@@ -88,8 +89,9 @@ type Service struct {
 	// Invariant: once it is set, it stays set and State does not change.
 	Over bool
 
-	// FirstIndexes are the indexes that a new cluster starts with. The node sets them after Load, and only in the process
-	// that has founded the cluster. Their protocol version is then activated without a wait.
+	// FirstIndexes are the indexes that a new cluster starts with. The node sets the field after Load, and only in the
+	// process that bootstrapped the cluster. If it is not empty, the protocol version that indexes need is activated
+	// without the wait of Timing.RaiseAfter.
 	FirstIndexes shard.IndexSet
 
 	// Heard holds, for each node, the latest process that was seen taking part in the cluster; see StartHeard.

@@ -24,10 +24,9 @@ type State struct {
 
 	// Views holds the view of each shard.
 	//
-	// Invariant: a view's leader and backup are two nodes that have members. A view changes only to a later epoch. From
-	// one epoch to the next, a backup that is out of sync becomes leader only with the same witness, or if the
-	// leader's store is replaced
-	// (rules R6, R13).
+	// Invariant: a view's leader and backup are two nodes that have members. A view changes only to a later epoch. An
+	// out-of-sync backup becomes leader in the next epoch only if the view keeps its witness, or if the leader's store
+	// is replaced (rules R6, R13).
 	Views []shard.View
 
 	// Members holds the member id of each node's store, or 0 for an empty slot or a node that has not joined.
@@ -51,9 +50,9 @@ type State struct {
 	// its backup is in sync, and loses it only in a new epoch (rule R34).
 	Topology shard.Topology
 
-	// Indexes are those that every replica builds and maintains.
+	// Indexes is the set of enabled secondary indexes, which every replica builds and maintains.
 	//
-	// Invariant: IndexRevision grows whenever they change. It is 0 until the first index is enabled.
+	// Invariant: IndexRevision grows whenever the set changes. It is 0 until the first index is enabled.
 	Indexes       shard.IndexSet
 	IndexRevision uint64
 }
@@ -64,18 +63,19 @@ var ErrState = errors.New("invalid cluster state record")
 // The versions of the encoding of a State.
 const (
 	stateFormat   = 2
-	resizedFormat = 3 // the same, followed by the topology; used once that is not zero
-	witnessFormat = 4 // the same, with each shard's witness before any topology; used while some view has one
-	indexedFormat = 5 // any of these, followed by indexFields numbers; used once an index was enabled
+	resizedFormat = 3 // stateFormat followed by the topology; used once the nodes have changed
+	witnessFormat = 4 // adds each shard's witness, before any topology; used while some view has one
+	indexedFormat = 5 // any of the above plus indexFields numbers; used once an index was enabled
 )
 
-// indexFields is how many numbers end a state of indexedFormat: the format of what precedes them, the set of indexes,
-// and its revision.
+// indexFields is how many numbers indexedFormat appends to a state: the format of the preceding data, State.Indexes,
+// and State.IndexRevision.
 const indexFields = 3
 
 // Decide returns the views after some proposals, without modifying the views passed in. Each proposal succeeds or fails
-// by itself (rule R6). To succeed, a proposal must be based on the shard's current epoch and keep the same two nodes,
-// and it must not make an out-of-sync backup the leader, unless the view keeps its witness (rule R47).
+// by itself (rule R6). To succeed, a proposal must be based on the shard's current epoch and keep the same two nodes.
+// It may make an out-of-sync backup the leader only if the view keeps its witness, from which the backup has fetched
+// the missing writes (rule R47).
 func Decide(views []shard.View, proposals []shard.Proposal) []shard.View {
 	views = slices.Clone(views)
 
@@ -141,8 +141,8 @@ func proposalNumbers(proposals []shard.Proposal) []uint64 {
 // proposalsOf is the inverse of proposalNumbers. It returns ErrState for malformed input.
 func proposalsOf(numbers []uint64) ([]shard.Proposal, error) {
 	if len(numbers)%proposalFields != 0 {
-		return nil, fmt.Errorf("%w: views entry has %d numbers, expected %d for each proposal", ErrState, len(numbers),
-			proposalFields)
+		return nil, fmt.Errorf("%w: the Raft entry that changes views has %d numbers, expected %d for each proposal",
+			ErrState, len(numbers), proposalFields)
 	}
 
 	proposals := make([]shard.Proposal, len(numbers)/proposalFields)

@@ -55,7 +55,8 @@ func TestHeartbeatRateIsIndependentOfTicks(t *testing.T) {
 	}
 }
 
-// A leader's first heartbeat after its disk was slow is valid, although it could receive nothing meanwhile.
+// A leader receives nothing while its disk is slow. That must not make its first heartbeat afterwards report a lost
+// quorum.
 func TestLeaderSendsHeartbeatsWhenItsDiskRecovers(t *testing.T) {
 	n := newServiceNet(t, 3, 33)
 	leader := n.nodes[n.mustLead()]

@@ -13,7 +13,7 @@ func TopologyEntry(t *shard.Topology) []byte {
 	return packNumbers(appendTopology(entryNumbers(EntryTopology), t))
 }
 
-// applyTopology applies a TopologyEntry. The entry is void if it would empty a slot that is still in use.
+// applyTopology applies a TopologyEntry. The entry has no effect if it would empty a slot that still has a member.
 func applyTopology(state State, numbers []uint64) (State, error) {
 	t, err := readTopology(numbers, len(state.Views))
 	if err != nil {
@@ -40,8 +40,9 @@ func applyTopology(state State, numbers []uint64) (State, error) {
 	return state, nil
 }
 
-// applyLearner begins the next move of a shard, if the shard's epoch is unchanged. With a backup in sync, it names the
-// learner. Otherwise the new node replaces a leaving backup at once, and is then repaired like any backup (rule R37).
+// applyLearner begins the next move of a shard, if the shard's epoch is unchanged. If the backup is in sync, the
+// receiving node becomes the shard's learner. If the backup is out of sync and leaving, the receiving node replaces it
+// immediately, and is then repaired like any backup (rule R37).
 func applyLearner(state State, numbers []uint64) (State, error) {
 	if len(numbers) != 3 || numbers[0] >= uint64(len(state.Views)) {
 		return state, fmt.Errorf("%w: the Raft entry that names a learner is %v, expected a shard, an epoch and a node",
@@ -57,7 +58,7 @@ func applyLearner(state State, numbers []uint64) (State, error) {
 	}
 
 	switch {
-	case v.InSync && move.From == v.Backup && slices.Max(t.Learners) == shard.NoNode: // rule R39
+	case v.InSync && move.From == v.Backup && slices.Max(t.Learners) == shard.NoNode: // one move at a time (rule R39)
 		t.Revision++
 		t.Learners = slices.Clone(t.Learners)
 		t.Learners[s] = move.To
@@ -70,7 +71,7 @@ func applyLearner(state State, numbers []uint64) (State, error) {
 	return state, nil
 }
 
-// decideCutovers grants the proposals that make a shard's learner its backup, by modifying state.Views.
+// decideCutovers applies the proposals that make a shard's learner its backup. It modifies state.Views in place.
 func decideCutovers(state *State, proposals []shard.Proposal) {
 	for _, p := range proposals {
 		if p.Shard < 0 || p.Shard >= len(state.Topology.Learners) {
@@ -86,8 +87,9 @@ func decideCutovers(state *State, proposals []shard.Proposal) {
 	}
 }
 
-// clearLearners returns the topology without the learner of each shard whose epoch has changed. A learner is thus named
-// at most once in an epoch, so a proposal of a cutover cannot outlive the replica that it was made for (rule R34).
+// clearLearners returns the topology without the learner of each shard whose epoch has changed. An epoch thus has at
+// most one learner. So a delayed cutover proposal, which is valid for one epoch, cannot promote a later learner whose
+// copy is incomplete (rule R34).
 func clearLearners(t shard.Topology, before, after []shard.View) shard.Topology {
 	for s, learner := range t.Learners {
 		if learner != shard.NoNode && before[s].Epoch != after[s].Epoch {
@@ -100,8 +102,9 @@ func clearLearners(t shard.Topology, before, after []shard.View) shard.Topology 
 	return t
 }
 
-// appendTopology appends the encoding of a topology: the numbers of topologyHeader, the slots, both rings, and five
-// numbers for each shard. A string is its length followed by one number per byte.
+// appendTopology appends the encoding of a topology: topologyHeader numbers, the slots, the ring and the former ring,
+// and shardFields numbers for each shard. A slot is its status, the lengths of its name and address, and then one
+// number for each of their bytes.
 func appendTopology(numbers []uint64, t *shard.Topology) []uint64 {
 	op := &t.Operation
 	cancelled := uint64(0)
@@ -169,7 +172,7 @@ func readTopology(numbers []uint64, shards int) (shard.Topology, error) {
 		rest = rest[slotHeader+len(text):]
 	}
 
-	// All remaining numbers are node numbers, except that a learner is stored plus one.
+	// All remaining numbers are node numbers. A learner is stored as its number plus one, so that 0 means none.
 	rings := int(numbers[5] + numbers[6])
 	if len(rest) != rings+shardFields*shards {
 		return t, malformed

@@ -17,8 +17,8 @@ import (
 
 var threeByThree = shard.Layout{Nodes: 3, Shards: 3}
 
-// resizedState returns a state in which node 3 is replacing node 0. Shard 2 has a learner, shard 0 must first be handed
-// over, and slot 4 is empty.
+// resizedState returns a state in which node 3 is replacing node 0. Shard 2 has a learner, shard 0 must change its
+// leader before it can move, and slot 4 is empty.
 func resizedState() State {
 	return State{
 		Index: 40, Version: shard.ResizesSince, Incarnation: [16]byte{1, 2, 3},
@@ -96,7 +96,8 @@ func TestMalformedTopologiesAreRejected(t *testing.T) {
 	}
 }
 
-// Each case applies one entry to resizedState, after before has changed it. want makes the expected changes.
+// Each case starts from resizedState, modifies it with the function before, and applies one entry. The function want
+// makes the changes that the entry is expected to make.
 func TestEntriesOfAMove(t *testing.T) {
 	unchanged := func(*State) {}
 	noLearner := func(s *State) { s.Topology.Learners[2] = shard.NoNode }
@@ -233,7 +234,8 @@ func TestNextStep(t *testing.T) {
 	}
 }
 
-// A proposed cutover must not make an empty store the backup (rule R34).
+// Replacing a learner's store starts a new epoch. Otherwise a cutover that was already proposed could make the new,
+// empty store the backup (rule R34).
 func TestReplacedLearnerGetsANewEpoch(t *testing.T) {
 	state, _ := replaceMember(resizedState(), memberID(3, 9))
 
@@ -244,8 +246,8 @@ func TestReplacedLearnerGetsANewEpoch(t *testing.T) {
 	}
 }
 
-// The replacement of node 1's store leaves node 0 alone with shard 0, and node 2 with shard 1. Later proposals are based
-// on the epochs that it created.
+// Replacing node 1's store changes the views: node 0 then leads shard 0 alone, and node 2 shard 1. LedAlone must apply
+// that change, because later proposals in the log are based on its epochs.
 func TestLedAloneFollowsMembershipChanges(t *testing.T) {
 	members := []uint64{memberID(0, 1), memberID(1, 2), memberID(2, 3)}
 	joiner := memberID(1, 9)

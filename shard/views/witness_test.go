@@ -117,7 +117,7 @@ func TestOnlyNewClustersRaiseAtOnce(t *testing.T) {
 		n.most = []uint64{c.oldest, InitialVersion + 1, InitialVersion + 1}
 		for i, at := range n.nodes {
 			n.kill(i)
-			if i > 0 || !c.restarted { // nothing has run yet, so the next start can count as the first
+			if i > 0 || !c.restarted { // forget the setup's start, so that the next one counts as the first
 				at.nonces = nil
 			}
 			n.start(i)
