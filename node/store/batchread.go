@@ -128,7 +128,7 @@ func filterBatch(b []byte, keep func(family uint32) bool) ([]byte, error) {
 
 		var err error
 		_, rest, err = cutBytes(rest) // the key
-		if err == nil && (tag == tagFamilyPut || tag == tagFamilyMerge || tag == tagFamilyRange) {
+		if err == nil && hasValue(tag) {
 			_, rest, err = cutBytes(rest) // the value, or the end of the range
 		}
 		if err != nil {
@@ -152,6 +152,12 @@ func filterBatch(b []byte, keep func(family uint32) bool) ([]byte, error) {
 // hasFamily reports whether a record's tag is followed by a column family id.
 func hasFamily(tag byte) bool {
 	return tag == tagFamilyPut || tag == tagFamilyDelete || tag == tagFamilyMerge || tag == tagFamilyRange
+}
+
+// hasValue reports whether the key of a column family's record is followed by a second field: a value, a merge operand
+// or the end of a range.
+func hasValue(tag byte) bool {
+	return tag == tagFamilyPut || tag == tagFamilyMerge || tag == tagFamilyRange
 }
 
 // cutBytes splits a length-prefixed value off the front of b.

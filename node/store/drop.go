@@ -126,7 +126,7 @@ func Retarget(p Part, family uint32) Part {
 
 		size, n := binary.Uvarint(rest) // length of the key, or of the part's header
 		rest = rest[n+int(size):]
-		if tag == tagFamilyPut || tag == tagFamilyRange {
+		if hasValue(tag) {
 			size, n = binary.Uvarint(rest)
 			rest = rest[n+int(size):]
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 )
 
@@ -179,6 +180,11 @@ func TestBatchesCountAnAddedShard(t *testing.T) {
 }
 
 func TestRetargetEqualsSerializingAgain(t *testing.T) {
+	var changes []index.Change
+	for _, i := range []shard.Index{shard.EmailIndex, shard.GroupIndex} {
+		changes = append(changes, index.Change{Index: i}, index.Change{Index: i, Remove: true})
+	}
+
 	parts := func(family uint32) []Part {
 		return []Part{
 			EntriesPart(Copy{testLayout, 0, family, &Buckets{}, nil}, someEntries(), true, 1),
@@ -186,6 +192,9 @@ func TestRetargetEqualsSerializingAgain(t *testing.T) {
 			RecordsPart(Copy{testLayout, 0, family, &Buckets{}, nil}, []shard.Record{{ID: "a"}, {ID: "b"}}),
 			WindowPart(0, family, someEntries(), 1),
 			SnapshotEndPart(0, family, &replica.Effect{LSN: 3}, Buckets{}, 1),
+			WithIndexChanges(Part{}, family, changes),
+			WithProgress(Part{}, family, index.Progress{1, 2}),
+			WithoutIndexes(Part{}, family, shard.IndexSet(1<<shard.EmailIndex|1<<shard.GroupIndex)),
 			{Wiped: true},
 		}
 	}

@@ -87,7 +87,7 @@ func MergeParts(parts []Part) ([]byte, error) {
 
 			key, afterKey, err := cutBytes(rest)
 			rest = afterKey
-			if err == nil && (tag == tagFamilyPut || tag == tagFamilyMerge) {
+			if err == nil && hasValue(tag) {
 				_, rest, err = cutBytes(rest) // the value
 			}
 			if err != nil {
