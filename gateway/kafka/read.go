@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The special timestamps with which a ListOffsets request asks for the end or the start of a partition.
+// The special timestamps with which a Kafka request for offsets selects the end or the start of a partition.
 const (
 	latest   = -1
 	earliest = -2

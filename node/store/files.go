@@ -59,7 +59,7 @@ func WriteFileAtomic(path string, text []byte) error {
 	return os.Rename(temp, path)
 }
 
-// SyncDir makes the entries of a directory durable.
+// SyncDir makes the entries of a directory durable. Until then, a power loss can undo any rename, creation or removal.
 func SyncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {

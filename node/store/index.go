@@ -14,6 +14,7 @@ import (
 //
 // Index records sort after the users, so that CompactUsers compacts them too. No key may start with the byte value just
 // below one of these prefixes: the range deletion of an index starts there, to avoid a RocksDB bug (see WipePart).
+// The prefix 't' is reserved for unique emails. The key of a group's count remains when the count reaches 0.
 const (
 	emailPrefix = 'w' // followed by shard.EmailHash, big-endian
 	groupPrefix = 'y' // followed by the group as a varint; with no user after it, the key of the group's count

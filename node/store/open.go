@@ -124,6 +124,9 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetMaxBackgroundJobs(2)
 	o.SetBytesPerSync(1 << 20) // otherwise syncing a large new file delays the WAL's syncs
 
+	// Level 0 keeps RocksDB's default of compacting after four flushes. A higher trigger speeds up updates of a large
+	// store, but old versions would pile up for longer, and disk space must stay below twice the data.
+
 	// Creating a user begins with a lookup of its id, which usually does not exist. A Bloom filter lets that lookup
 	// skip the memtable.
 	o.SetMemTablePrefixBloomSizeRatio(memtableFilterRatio)

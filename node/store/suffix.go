@@ -14,7 +14,8 @@ import (
 )
 
 // SuffixKey is the key of a shard.Suffix, which describes the log suffix that this node stores as a shard's witness.
-// SuffixKey followed by an LSN is the key of an entry of that suffix.
+// SuffixKey followed by an LSN is the key of an entry of that suffix. The values are MessagePack arrays. If an
+// entry has a known shard.Before, beforeSize bytes for it follow the array.
 const SuffixKey = "s"
 
 // maxKeyDeletes is the most entries that are deleted one by one when a suffix is cleared. A longer suffix is cleared
