@@ -47,7 +47,7 @@ func TestAdviceForALostLeaderWithoutBackup(t *testing.T) {
 	c.awaitAdvice("start the nodes that are dead", "with an empty directory if its data is lost")
 	c.relaunch(0)
 	c.relaunch(1)
-	c.awaitAdvice("only its former store had all writes", "stop db-0, run `node accept-loss")
+	c.awaitAdvice("only its former data directory had all writes", "stop db-0, run `node accept-loss")
 
 	c.stop(0)
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0]}, 0, "takes the place")
@@ -107,7 +107,7 @@ func TestAdviceWhenEveryRaftStateIsCorrupt(t *testing.T) {
 		c.markCorrupt(i)
 	}
 	c.launchNodes()
-	c.awaitAdvice("its log says more")
+	c.awaitAdvice("if this persists, check its log")
 	c.awaitLog(t, "db-0", "stop all nodes and run node recover")
 
 	c.killNodes()

@@ -191,7 +191,7 @@ func TestOutOfSyncReplicaCanBeKept(t *testing.T) {
 
 	c.stop(1)
 	createMany(t, c, 300, 20)
-	c.awaitAdvice("db-0 leads it without a backup", "Keep a replica that is out of sync")
+	c.awaitAdvice("db-0 leads the shard without a backup", "Keep a replica that is out of sync")
 	awaitText(t, "the verdict of db-0", func() (string, error) {
 		verdicts, err := store.ReadVerdicts(short)
 		return fmt.Sprint(verdicts[0].Alone), err

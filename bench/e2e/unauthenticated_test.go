@@ -90,8 +90,8 @@ func visit(address string, v exposedProcess) (net.Conn, error) {
 	return conn, err
 }
 
-// TestMemoryOfStrangers measures the memory used by an unauthenticated connection. SECURITY.md has the figures.
-func TestMemoryOfStrangers(t *testing.T) {
+// TestMemoryOfUnauthenticatedConnections measures what each one costs. docs/performance.md has the figures.
+func TestMemoryOfUnauthenticatedConnections(t *testing.T) {
 	for _, v := range []exposedProcess{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},
 		{"gateway", true, "", false}, {"gateway", true, halfHandshake, false}, {"gateway", true, halfRequest, true},
 		{"node", false, "", false}, {"node", false, halfGreeting, false},
