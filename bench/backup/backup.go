@@ -44,7 +44,7 @@ func (flags Command) Run(notice shutdown.Notice) error {
 	c.Dir = cmp.Or(c.Dir, filepath.Join(os.TempDir(), "tandem-backup"))
 	set := cluster.OwnSettings{Nodes: c.Nodes, Shards: c.Shards, Bin: c.Bin, Dir: filepath.Join(c.Dir, "source"),
 		Direct: true, Early: notice.Early, Running: notice.Clusters}
-	// in the source cluster's directory, so that OpenOwn deletes an earlier run's backup
+	// Keep the backup in the source cluster's directory, so that OpenOwn deletes an earlier run's backup.
 	files := filepath.Join(set.Dir, "backup")
 
 	// The source cluster stops before the second one starts, so that they do not compete for CPU time.

@@ -44,8 +44,8 @@ func (flags Command) Run(notice shutdown.Notice) error {
 	kinds, kindsErr := fault.ExpandKinds(c.Kinds)
 	sizeErr := limits.CheckClusterSize("--nodes", c.Nodes, load.DefaultLayout.Shards)
 
-	// A sole-copy fault needs a leader that stores writes on its own disk only, so turn witnesses off. Do not do so
-	// with --bin, which may name an earlier release that lacks --alone-after.
+	// Faults that hit a shard's only replica need a leader that stores writes on its own disk only, so turn witnesses
+	// off. Leave them on if --bin is set, because it may name an earlier release that lacks --alone-after.
 	if c.Bin == "" && slices.ContainsFunc(kinds, fault.IsSoleCopy) {
 		c.AloneAfter = cmp.Or(c.AloneAfter, "0")
 	}

@@ -27,8 +27,8 @@ type resizeCost struct {
 	During report.Window `json:"during"`
 }
 
-// addResizes adds a round's changes of the nodes to a report. Each is compared with the quiet period before it, which
-// begins where the previous change ended.
+// addResizes adds a round's operations (adding, draining or replacing a node) to a report. Each is compared with the
+// quiet period before it, which begins where the previous operation ended.
 func addResizes(r chaosReport, o load.Outcome) chaosReport {
 	quietSince := o.From
 
@@ -43,8 +43,8 @@ func addResizes(r chaosReport, o load.Outcome) chaosReport {
 	return r
 }
 
-// resizeVerdict returns the verdict of a chaos run, and additionally checks the performance targets of "bench resize"
-// and the number of kills.
+// resizeVerdict is like chaosVerdict, but also checks the performance targets of "bench resize" and the number of
+// kills.
 func resizeVerdict(r chaosReport, c ResizeCommand, planned int) verdict.Verdict {
 	v := chaosVerdict(r, c.Strict, planned)
 	if v.Code != verdict.ExitPass {
@@ -62,8 +62,8 @@ func resizeVerdict(r chaosReport, c ResizeCommand, planned int) verdict.Verdict 
 			missed = append(missed, fmt.Sprintf("%s raised the p99 latency by a factor of more than %v",
 				cost.Text, maxP99Ratio))
 		}
-		// A request may touch at most N/2+1 nodes. Replacements are exempt: with one node dead, a count may need one
-		// more.
+		// A request may touch at most N/2+1 nodes. Replacements are exempt: with one node dead, counting the users may
+		// need one more node.
 		if timed && cost.Kind != membership.Replace && cost.During.Touched > cost.Nodes/2+1 {
 			missed = append(missed, fmt.Sprintf("a request touched %d nodes during %s, more than N/2+1",
 				cost.During.Touched, cost.Text))

@@ -76,7 +76,7 @@ type Flipped struct {
 	At       int64  // offset of the byte
 	Was      byte   // the byte's original value
 	Is       byte   // the byte's value after the flip
-	Must     bool   // a node that starts and reads all its users must detect the corruption
+	Must     bool   // the node must detect the corruption if it starts and reads all its users
 	Sequence uint64 // for a bit in the WAL, the sequence number of the batch that contains it
 }
 

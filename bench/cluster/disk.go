@@ -164,8 +164,8 @@ func startWithRetries(at Site, s Step) Note {
 	return Note{Text: fmt.Sprintf("%s%d times: %s", EndedMark, len(exits), exits[0]), Err: err}
 }
 
-// checkForExits reports a process that exited unexpectedly in Note.Text rather than Note.Err, so that the trial
-// continues.
+// checkForExits checks whether a process has exited unexpectedly. It reports an exit in Note.Text rather than Note.Err,
+// so that the trial continues.
 func checkForExits(at Site, s Step) Note {
 	if err := at.Do(s); err != nil {
 		return Note{Text: EndedMark + "during the trial: " + LastLine(err)}

@@ -30,7 +30,7 @@ func AwaitIndexes(p Plan) error {
 	for deadline := time.Now().Add(StartLimit); time.Now().Before(deadline); {
 		var ready [shard.NumIndexes]int
 		for _, addr := range p.Addrs {
-			// on failure, none of its replicas count as ready
+			// If the query fails, none of this node's replicas count as ready.
 			list, _ := textport.QueryJSON[indexes.List](addr, "INDEX LIST")
 			for i, index := range list.Indexes {
 				ready[i] += len(slices.DeleteFunc(index.Replicas, func(r indexes.Replica) bool { return !r.Ready }))

@@ -11,11 +11,12 @@ import (
 
 // link is an in-process TCP proxy for the connections that one process of the cluster opens to another.
 type link struct {
-	from, to  string // process names
-	listener  net.Listener
-	target    string
-	control   chan gateChange // receives changes to the gates; closed to stop the link
-	shortages chan<- error    // receives errors about exhausted local resources (ErrOwn), unless it is full
+	from, to string // process names
+	listener net.Listener
+	target   string
+	control  chan gateChange // receives changes to the gates; closed to stop the link
+	// receives errors about exhausted local resources (ErrOwn); if it is full, they are dropped
+	shortages chan<- error
 }
 
 // gates determines in which directions a proxy (a link) lets bytes through. Bytes at a closed gate are delayed until it
@@ -41,8 +42,8 @@ func setGates(l link, g gates) {
 	<-done
 }
 
-// addProxies creates a proxy (a link) from each process to each other node. It returns the links, and a plan in which
-// the processes connect through them.
+// addProxies creates a proxy (a link) from each process to every node other than itself. It returns the links, and a
+// plan in which the processes connect through them.
 func addProxies(p Plan, shortages chan<- error) (Plan, []link, error) {
 	var links []link
 	for _, from := range processNames(p) {
@@ -68,7 +69,7 @@ func addProxies(p Plan, shortages chan<- error) (Plan, []link, error) {
 // tunnel is one connection through a proxy.
 type tunnel struct {
 	client            net.Conn
-	forward, backward chan bool // per direction, the latest unread state of the gate; true for open
+	forward, backward chan bool // each passes the latest state of one direction's gate to pump; true for open
 }
 
 // runLink is the goroutine of one proxy. It accepts connections and applies changes of the gates to them, until

@@ -16,8 +16,8 @@ import (
 )
 
 // nodesFile, in a cluster's directory, stores the latest response to the text command NODES. It exists once an operator
-// has changed the nodes. The next start reads it to learn which nodes to launch. It cannot ask the nodes, because they
-// respond to NODES only while a majority is running.
+// has added, drained or replaced a node. The next start reads it to learn which nodes to launch. That start cannot send
+// NODES instead, because the command works only while a majority of the nodes is running.
 const nodesFile = "nodes.json"
 
 // recordInterval is the time between two updates of nodesFile.
@@ -42,7 +42,7 @@ func SaveNodes(p Plan) error {
 	saved := savedNodes(p)
 
 	addrs := slices.Clone(p.Addrs)
-	// also ask the saved nodes, because all of the plan's nodes may have been replaced
+	// Also ask the saved nodes, because all of the plan's nodes may have been replaced.
 	for _, node := range saved.Nodes {
 		if isLoopback(node.Address) {
 			addrs = append(addrs, node.Address)

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// driver is a running instance of the test program shim/try.c, with the shim loaded.
+// driver is a running instance of the test program shim/try.c, with the fault injection library (the shim) loaded.
 type driver struct {
 	dir, control string
 	in           io.Writer
@@ -101,7 +101,7 @@ func startDriver(t *testing.T) driver {
 	return p
 }
 
-// A rule fails the operations and files that it matches, and nothing else.
+// A rule makes the calls that it matches fail, by operation and by file, and affects nothing else.
 func TestShimFails(t *testing.T) {
 	p := startDriver(t)
 	names := []string{"000004.wal", "000007.sst", "MANIFEST-000005", "CURRENT", "OPTIONS-000006", "LOCK"}

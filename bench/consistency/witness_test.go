@@ -16,7 +16,7 @@ func crowded(seed uint64, operations int) []porcupine.Operation {
 	random, now := rand.New(rand.NewPCG(seed, 1)), workload.User{ID: "a", Name: "n0", Email: "e0", Group: 1}
 	history := []porcupine.Operation{op(workload.OpCreate, 0, 1, now, 201, now, `"1-0"`)}
 	for i := 1; i <= operations; i++ {
-		// when the operation takes effect; its call and its return are each up to 30 operations away
+		// The operation takes effect at this time. Its call and its return are each up to 30 operations away.
 		at := int64(100 + 10*i)
 		from, to := at-random.Int64N(300), at+1+random.Int64N(300)
 		tag := fmt.Sprintf(`"1-%d"`, len(history))

@@ -12,7 +12,7 @@ import (
 
 // These tests cause a fault, wait for advice from "gateway status", follow it, and check that the cluster recovers.
 
-// usersOf returns the users whose shard has one of the given nodes as the first of its replica pair.
+// usersOf returns the users whose shard has one of the nodes in firsts as its first node (see shard.Pair).
 func (c *testCluster) usersOf(users []workload.User, firsts ...int) []workload.User {
 	l := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}
 

@@ -286,7 +286,7 @@ func checkHungAndDead(c *aggregated) {
 
 	listed := regexp.MustCompile(`(?m)^aggregator-1 .* 1/3 +unreachable: .+\naggregator-2 .* up$`)
 	c.poll("the status names the dead aggregator", func() bool {
-		// ignore the exit code: on a busy machine the cluster may be degraded
+		// Ignore the exit code: on a busy machine the cluster may be degraded.
 		out, _ := c.tandemCommand("status").Output()
 		return listed.Match(out)
 	})

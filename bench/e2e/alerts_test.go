@@ -144,7 +144,8 @@ func scrapeCluster(c *testCluster, firstNode int) seriesValues {
 // promtoolCase converts a case to a promtool test. The input includes the cluster's series that the alert's expression
 // refers to.
 func promtoolCase(t *testing.T, c alertCase, expression string, cluster seriesValues) map[string]any {
-	all := seriesValues{} // the scraped series last 20 minutes, so a longer case gets only the series that it sets
+	// The scraped series last only 20 minutes, so a longer case gets just the series in c.changed and c.added.
+	all := seriesValues{}
 	for series, values := range cluster {
 		if name, _, _ := strings.Cut(series, "{"); strings.Contains(expression, name) && c.minute <= 20 {
 			all[series] = values
@@ -238,7 +239,7 @@ func TestAlerts(t *testing.T) {
 	c.kill(1)
 	outage := awaitSeries(c, 2, `^tandem_shard_serving.*shard="(0|5|10|15|20)".* 0`, 3*5)
 	lost := alertCase{alert: "TandemShardNotServed", story: "two neighbours were killed", minute: 2, firing: 5}
-	// keep only those five shards; the others may still be changing leader
+	// Keep only the five shards that the killed nodes share; the others may still be changing leader.
 	maps.DeleteFunc(outage, func(series, _ string) bool {
 		return !regexp.MustCompile(`shard="(0|5|10|15|20)"`).MatchString(series)
 	})

@@ -146,8 +146,8 @@ func TestBackupThroughKillsRestoresOntoAnotherLayout(t *testing.T) {
 	plan.Shards = 11
 	target := startPlan(t, plan)
 
-	// The restores go through a proxy, which kills the process sent to doomed at the 3rd and the 12th batch. The first
-	// kill hits the first restore, and the second hits a node during the second restore.
+	// The restores go through a proxy. At the 3rd and the 12th batch, the proxy kills the process that it receives from
+	// the channel doomed. The first kill hits the first restore, and the second hits a node during the second restore.
 	var batches atomic.Int64
 	doomed := make(chan *os.Process, 1)
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: plan.HTTP})

@@ -183,7 +183,8 @@ func lostTime(end <-chan struct{}, lost chan<- time.Duration) {
 // which the page must show within a second, then restarts it and watches the repair until it completes.
 func TestConsole(t *testing.T) {
 	plan := planTest(t, 3)
-	plan.Wraps = slices.Repeat([][]string{{"env", "TANDEM_REPAIR_MB=1"}}, 4) // slow enough to be seen
+	// slow repairs down, so that the page has time to show them
+	plan.Wraps = slices.Repeat([][]string{{"env", "TANDEM_REPAIR_MB=1"}}, 4)
 	c := startPlan(t, plan)
 	b := openBrowser(t, "http://"+plan.HTTP+"/")
 	b.says("health", "Healthy")
@@ -199,7 +200,8 @@ func TestConsole(t *testing.T) {
 	if body := c.must(200, "GET", "/api/user/13AE742", "").body; !strings.Contains(body, `"group":9007199254740993`) {
 		t.Errorf("the group was changed to something else: %s", body)
 	}
-	for i := range 24 { // before the load starts: concurrent deletes can make a page shorter than requested
+	// Test paging before the load starts, because concurrent deletes can make a page shorter than requested.
+	for i := range 24 {
 		c.must(201, "POST", "/api/user/", fmt.Sprintf(`{"id":"page-%d","name":"n","email":"e","group":1}`, i))
 	}
 	b.run(chromedp.Click("#all"))

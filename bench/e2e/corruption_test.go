@@ -298,7 +298,7 @@ func TestCorruptWALOfALeaderWithoutBackup(t *testing.T) {
 	}
 	at := bytes.Index(text, []byte("name 550"))
 	if at < 0 {
-		for i := 540; i < 600 && at < 0; i++ { // another node leads user 550's shard, so look for a nearby user
+		for i := 540; i < 600 && at < 0; i++ { // user 550 is not in this WAL, so look for a nearby user
 			at = bytes.Index(text, []byte(fmt.Sprint("name ", i)))
 		}
 	}

@@ -39,7 +39,7 @@ func TestStartupWaitsForAFailingDisk(t *testing.T) {
 		}
 		c.relaunch(0)
 		end := time.Now().Add(patience)
-		began := state.Loads // counts the node's starts, because each start loads the shim
+		began := state.Loads // counts the node's starts, because each start loads the fault injection library
 		for ; state.Loads < began+3; time.Sleep(10 * time.Millisecond) {
 			if state, err = cluster.ReadShim(control); err != nil {
 				t.Fatal(err)
@@ -101,7 +101,7 @@ func TestFullDiskDoesNotCorruptTheWAL(t *testing.T) {
 	note := awaitChange(t, filepath.Join(dir, "synced-to"), nil)
 	create(20)
 	note = awaitChange(t, filepath.Join(dir, "synced-to"), note)
-	create(20)                    // the next update of the file synced-to covers these writes
+	create(20)                    // the next update of the file synced-to will count these writes as synced
 	err := os.Mkdir(probe, 0o755) // makes the node's disk probe fail to create its file
 	if err == nil {
 		err = cluster.SetRule(control, cluster.Rule{Ops: cluster.OpsWrite, Files: cluster.FilesLog,
@@ -140,8 +140,8 @@ func startWithShims(t *testing.T) (c *testCluster, control string) {
 	return startPlan(t, plan), cluster.ControlFile(plan, plan.Names[0])
 }
 
-// RocksDB's own calls go through the shim. In a node that starts and writes, every kind of operation matches its rule,
-// and the shim tracks what has been synced.
+// RocksDB's own calls go through the fault injection library (the shim). In a node that starts and writes, every kind
+// of operation matches its rule, and the shim tracks what has been synced.
 func TestShimInterceptsRocksDB(t *testing.T) {
 	t.Parallel()
 	c, control := startWithShims(t)

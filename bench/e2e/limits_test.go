@@ -35,8 +35,8 @@ func TestOwnFileLimitIsNotBlamedOnTheTarget(t *testing.T) {
 	}
 }
 
-// bench ignores a proxy set in the environment. The target is 0.0.0.0 because that reaches this machine but, unlike a
-// loopback address, is not exempt from proxying anyway.
+// bench ignores a proxy set in the environment. The target is 0.0.0.0, which reaches this machine. A loopback address
+// would prove nothing, because Go never sends requests for one through a proxy.
 func TestProxyInEnvironmentIsIgnored(t *testing.T) {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusBadGateway)

@@ -12,7 +12,8 @@ import (
 	"tandem/bench/workload"
 )
 
-// A run loads users into a gateway in batches. They read back with the versions that the batch responses reported.
+// The load phase of a run creates its users in batches. The users read back with the versions that the batch responses
+// reported.
 func TestLoadPhaseUsesBatches(t *testing.T) {
 	t.Parallel()
 	c := startPatient(t, 3)

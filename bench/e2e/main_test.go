@@ -46,7 +46,8 @@ func TestMain(m *testing.M) {
 		trickleAll(address)
 		return
 	}
-	// ignored, as under nohup; catch it instead, so that child processes do not inherit that
+	// If SIGHUP is ignored, as under nohup, catch it instead. Child processes would otherwise inherit the setting and
+	// ignore the signal too.
 	if signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}

@@ -35,7 +35,7 @@ func unzstd(t *testing.T, content []byte) []byte {
 	magic, plain := []byte{0x28, 0xb5, 0x2f, 0xfd}, bytes.Buffer{}
 	for at := bytes.Index(content, magic); at >= 0; at = bytes.Index(content, magic) {
 		if decoder.Reset(bytes.NewReader(content[at:])) == nil {
-			_, _ = io.Copy(&plain, decoder) // fails at the bytes after the frame, which is expected
+			_, _ = io.Copy(&plain, decoder) // always fails at the bytes that follow the frame
 		}
 		content = content[at+1:]
 	}
@@ -54,7 +54,7 @@ func whereIs(t *testing.T, dir, marker string) (kinds []string) {
 	}
 
 	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
-		content, _ := os.ReadFile(path) // a directory, or a file that was removed since
+		content, _ := os.ReadFile(path) // fails for a directory, or for a file that has just been removed
 		if has(content) {
 			kinds = append(kinds, filepath.Ext(path))
 		} else if has(unzstd(t, content)) {

@@ -9,8 +9,9 @@ import (
 	"tandem/bench/cluster"
 )
 
-// TestRecoverDuringAReplacement kills all nodes while db-3 replaces db-1, and recovers them. It then recovers from
-// copies taken before, during and after the operation, without that of db-3. The gateway keeps running throughout.
+// TestRecoverDuringAReplacement kills all nodes while db-3 replaces db-1, and recovers them. It then recovers a second
+// time without db-3's data, from directories that date from before (db-0), during (db-1) and after (db-2) the
+// replacement. The gateway keeps running throughout.
 func TestRecoverDuringAReplacement(t *testing.T) {
 	t.Parallel()
 	plan := planTest(t, 3)

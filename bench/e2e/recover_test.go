@@ -381,7 +381,8 @@ func TestNewClusterRepeatsNoETag(t *testing.T) {
 	tag := c.eventually(200, "GET", path, "", "If-None-Match", old).header.Get("ETag")
 	c.eventually(412, "DELETE", path, "", "If-Match", old)
 
-	// ETags must stay valid when a founding node's store is replaced: their cluster suffix must not change.
+	// Replacing the store of one of the cluster's original nodes must not change the cluster suffix of ETags, so that
+	// existing ETags stay valid.
 	c.settle()
 	c.kill(0)
 	c.wipe(0)

@@ -30,7 +30,7 @@ func TestEventsSurviveSnapshots(t *testing.T) {
 	c := startPlan(t, plan)
 
 	const users = 300
-	// large enough for several chunks per snapshot and several pages per feed
+	// The users are large enough for several chunks per snapshot and several pages per feed.
 	c.createNamed("u", strings.Repeat("n", 4000), users)
 	c.must(201, "POST", "/api/user/", `{"id":"gone","name":"first","email":"e","group":1}`)
 	c.must(200, "PUT", "/api/user/", `{"id":"gone","name":"second","email":"e","group":2}`)

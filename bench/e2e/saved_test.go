@@ -309,8 +309,8 @@ func TestSavedFormat2Migrates(t *testing.T) {
 	c.must(422, "POST", "/api/user/", `{"id":"changes","name":"n","email":"e","group":1}`)
 }
 
-// The stale node and one other form a majority. The shards that the third node led without a backup must stay
-// unavailable until it returns.
+// Only two nodes start, and one of them has stale replicas. The two form a majority, but the shards that the third node
+// led without a backup must stay unavailable until that node returns.
 func TestStaleMigratedReplicaNeverServes(t *testing.T) {
 	t.Parallel()
 	plan, users := unpackSaved(t, 2)
@@ -354,7 +354,7 @@ func TestStaleMigratedReplicaNeverServes(t *testing.T) {
 	startPlan(t, plan).hasSavedUsers(t, users)
 }
 
-// Each run fails at a later file operation, until one succeeds.
+// Each run of the migration gets a disk error at a later file operation than the run before, until one run succeeds.
 func TestMigrationSurvivesAFailingDisk(t *testing.T) {
 	t.Parallel()
 	plan, users := unpackSaved(t, 2)
@@ -413,7 +413,8 @@ func TestCorruptShardIsRebuiltAfterMigration(t *testing.T) {
 	startPlan(t, plan).hasSavedUsers(t, users)
 }
 
-// Copies of format 2 are migrated first. The recovery then sees directories that no node has started on yet.
+// Copies in data format 2 must be migrated before they are recovered. The recovery then gets directories on which no
+// node has started since the migration.
 func TestMigratedCopiesCanBeRecovered(t *testing.T) {
 	t.Parallel()
 	plan, users := unpackSaved(t, 2)

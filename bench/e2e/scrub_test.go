@@ -100,7 +100,7 @@ func shorten(t *testing.T, dir string, n int) {
 // edit returns.
 func editShard(t *testing.T, dir string, n int, edit func(store.DB, store.Cursor, []shard.Record) store.Part) {
 	t.Helper()
-	// edit a copy, because this process never releases RocksDB's lock
+	// Edit a copy, because this process never releases RocksDB's lock on a directory that it has opened.
 	out, err := exec.Command("cp", "-a", dir, dir+".open").CombinedOutput()
 	if err != nil {
 		t.Fatal(err, string(out))
@@ -128,7 +128,8 @@ func editShard(t *testing.T, dir string, n int, edit func(store.DB, store.Cursor
 	}
 }
 
-// A replica with missing users is reported, even after a restart. The command that status suggests restores all users.
+// A replica with missing users is reported, even after a restart. The command that "gateway status" suggests restores
+// all users.
 func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 	t.Parallel()
 	c := startScrubbing(t)

@@ -63,8 +63,8 @@ func TestStaleCopyOfADataDirectoryIsSetAside(t *testing.T) {
 	}
 }
 
-// A copy taken from a running node has the latest start number, so that does not reveal it as stale. The other nodes
-// detect it by what is missing from its Raft log or from a shard.
+// A node numbers its starts, but a copy taken while it runs has the latest number, so the number does not reveal the
+// copy as stale. The other nodes detect the copy by what is missing from its Raft log or from a shard.
 func TestStaleCopyOfARunningNodeIsDetected(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)

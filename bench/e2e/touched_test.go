@@ -21,9 +21,9 @@ func (c *testCluster) served() []map[string]uint64 {
 	return all
 }
 
-// TestNodesTouched checks the purpose of the placement: a request needs only a few nodes, whatever N is. The response
-// header reports the number, and the nodes' own counters must confirm it. This applies only to requests without
-// retries, which happen when a node responds too slowly on a busy machine.
+// TestNodesTouched checks that a request needs only a few nodes, whatever the cluster's size; shards are placed to
+// achieve that. A response header reports the number, and the nodes' own counters must confirm it. Requests that the
+// gateway retried, as happens on a busy machine, are not checked.
 func TestNodesTouched(t *testing.T) {
 	for _, nodes := range []int{3, 5, 9} {
 		t.Run(fmt.Sprintf("N=%d", nodes), func(t *testing.T) {

@@ -34,7 +34,8 @@ func stableText(t *testing.T, frame string) string {
 	return changing.ReplaceAllString(runWire(t, frame+"\n", "dec"), `"$1":…`)
 }
 
-// A node adds timings only to slow responses, so TestTranscripts sees them only on a busy machine.
+// A node adds timings only to slow responses, so TestTranscripts sees them only on a busy machine. This test checks
+// that stableText ignores them.
 func TestTranscriptsAllowSlowResponses(t *testing.T) {
 	t.Parallel()
 	const (

@@ -27,7 +27,7 @@ const (
 	halfHandshake          = "\x16\x03\x01\x02\x00\x01"
 )
 
-// halfGreeting is the start of a 4 KiB frame, the maximum size of a handshake.
+// halfGreeting is an incomplete handshake: the start of a 4 KiB frame, which is the largest that a handshake may be.
 var halfGreeting = string([]byte{wire.Uint32Byte, 0, 0, 0x10, 0}) + strings.Repeat("x", 4000)
 
 // exposedProcess describes a process that runs without its peers, and the data (says) that an unauthenticated client
@@ -90,7 +90,8 @@ func visit(address string, v exposedProcess) (net.Conn, error) {
 	return conn, err
 }
 
-// TestMemoryOfUnauthenticatedConnections measures what each one costs. docs/performance.md has the figures.
+// TestMemoryOfUnauthenticatedConnections measures the memory that each such connection uses. docs/performance.md has
+// the figures.
 func TestMemoryOfUnauthenticatedConnections(t *testing.T) {
 	for _, v := range []exposedProcess{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},
 		{"gateway", true, "", false}, {"gateway", true, halfHandshake, false}, {"gateway", true, halfRequest, true},
@@ -189,8 +190,8 @@ func trickleAll(address string) {
 // at the same time.
 const trickleIn = 10 * time.Second
 
-// trickle is a client that sends first immediately, then one byte per second, and reconnects when its connection is
-// closed. It never reads.
+// trickle is a slow client. It sends the string first at once and then one byte per second, and reconnects when its
+// connection is closed. It never reads.
 func trickle(address, first string) {
 	for {
 		conn, err := net.Dial("tcp", address)

@@ -45,7 +45,8 @@ func (c *testCluster) awaitWitnessBytes(i int, limit float64) {
 func TestWitnessKeepsASecondCopy(t *testing.T) {
 	t.Parallel()
 
-	plan := planPatient(t, 3) // db-0 is wiped, so a busy machine must not leave its backups out of sync
+	// The test wipes db-0, which is safe only if its backups are in sync. Long timeouts keep them so on a busy machine.
+	plan := planPatient(t, 3)
 	plan.Flags = []string{"--alone-after", "never", "--witness-mb", "1"}
 	for i, base := 0, freePorts(t, plan.Nodes); i < plan.Nodes; i++ {
 		plan.Metrics = append(plan.Metrics, fmt.Sprint("127.0.0.1:", base+i))

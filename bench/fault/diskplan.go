@@ -155,7 +155,7 @@ func cleanupStages(names []string) []stage {
 // oldCopyStages copies a node's data directory, lets the node run for a while, and then replaces the directory with the
 // now stale copy. Half of the trials kill all nodes before the restore.
 func oldCopyStages(t Trial, names []string) []stage {
-	rejoined := inSync(single(0, cluster.FaultLook, t.Node)) // the copy goes stale from here on
+	rejoined := inSync(single(0, cluster.FaultLook, t.Node)) // the copy becomes stale once the node has rejoined
 	restore := stage{Steps: []cluster.Step{{Kind: cluster.FaultPutBack, Node: t.Node, Spare: true}}}
 
 	stop := single(time.Second+t.Lasts, stopKinds[choose(t, 1, 2)], t.Node)

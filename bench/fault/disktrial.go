@@ -41,8 +41,8 @@ func runDiskTrial(r trialRun) error {
 		interrupted bool
 	)
 
-	// A trial that corrupts a shard's only current replica continues after a failed step, to test what the other,
-	// outdated replica serves while it is alone.
+	// A trial that corrupts a shard's only current replica continues after a failed step, to test what the shard serves
+	// while only its other, outdated replica is available.
 	for i := 0; i < len(stages) && (stepErr == nil || IsSoleCopy(t.Kind)); i++ {
 		ready, err := awaitStage(stages[i], r.site, quit)
 		if err != nil {

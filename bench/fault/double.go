@@ -179,7 +179,7 @@ func witnessedViews(plan cluster.Plan, down string) (views []cluster.View, err e
 // reviveNodes starts the stopped nodes in the trial's random order, up to 150 ms apart, and waits until they are ready.
 func reviveNodes(r trialRun) error {
 	t := r.trial
-	// check for crashed nodes first, because the restarts below would hide them
+	// Check for crashed nodes first, because the restarts below would hide them.
 	if err := r.site.Do(cluster.Step{Kind: cluster.FaultLook}); err != nil {
 		return err
 	}

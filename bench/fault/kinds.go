@@ -98,7 +98,7 @@ func durationRange(kind string) (shortest, longest time.Duration) {
 		return 10 * time.Second, 12 * time.Second
 	case KindNoisyStall:
 		return 2 * time.Second, 3 * time.Second
-	// how long the backup is unavailable before the second fault
+	// For these kinds, the duration is how long the backup is unavailable before the second fault.
 	case trialDoubleStall, trialDoubleWipe, trialDoubleWitness:
 		return 100 * time.Millisecond, 400 * time.Millisecond
 	case trialIdleHang: // long enough for the gateway to reconnect and write

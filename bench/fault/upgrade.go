@@ -97,8 +97,8 @@ func PlanUpgrade(rounds [][]UpgradeStep, from, to string, seed uint64, soak time
 		}
 	}
 
-	// Adding a node activates the new protocol version immediately, whereas the soak tests that the cluster activates
-	// it unprompted. So if the last trial adds a node, put the soak before the preceding trial.
+	// The soak tests that the cluster activates the new protocol version on its own, but adding a node activates that
+	// version immediately. So if the last trial adds a node, put the soak before the preceding trial.
 	last := len(trials) - 1
 	if trials[last].Kind == membership.Add {
 		last--

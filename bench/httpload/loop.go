@@ -39,7 +39,8 @@ type loop struct {
 	waited   time.Duration // total time blocked in epoll_wait
 
 	// drained is the last time at which epoll had no more events. A response that is read later must have arrived after
-	// drained, so the server took at least from the send time until drained.
+	// that time. So drained minus the send time is a lower bound on the server's latency, whatever the generator's
+	// delay.
 	drained time.Duration
 
 	events []unix.EpollEvent

@@ -116,8 +116,8 @@ func measurementText(m measurement) string {
 		load.RoundDuration(percentile(m.lags, 0.99)))
 }
 
-// judgeQueries returns the verdict of a measurement. The verdict is inconclusive if the load generator's delay in
-// sending the queries by itself exceeds the target.
+// judgeQueries returns the verdict of a measurement. The verdict is inconclusive if the load generator sent the queries
+// so late that this delay alone exceeds the latency target.
 func judgeQueries(kind queryKind, m measurement) verdict.Verdict {
 	code, reason := verdict.ExitBudget, ""
 

@@ -29,7 +29,7 @@ type exchangeKey struct {
 	a, b     uint64    // identifying numbers, such as a request id, or a shard and an LSN; see exchangeOf
 }
 
-// byRequestID is the exchangeKey.kind of all exchanges that are matched by request id.
+// byRequestID is the exchangeKey.kind of every request and response that are matched by their request id.
 const byRequestID = wire.Get
 
 // exchangeOf returns the key that matches a request with its response. For a frame that is neither, both booleans are

@@ -45,7 +45,7 @@ type function struct {
 // call is an edge of the call graph.
 type call struct {
 	pos    token.Pos
-	via    []*function // the functions through which the caller passed the callee as an argument before it was called
+	via    []*function // if the callee was passed as an argument, the functions that passed it on until it was called
 	callee *function
 	inline bool // the compiler can inline this call: it is neither a goroutine nor a call through an interface
 }

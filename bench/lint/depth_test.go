@@ -31,7 +31,8 @@ func isStartUp(f *function) bool {
 	return f.object.Name() == "main" || takesArguments
 }
 
-// isStep reports whether a function is the entry point of a state machine, which always starts a new count.
+// isStep reports whether a function is the entry point of a state machine. The count of call depth always restarts at
+// such a function.
 func isStep(f *function) bool {
 	return f.object != nil && f.object.Name() == "Step" && allRows()[f.pkg].pure
 }

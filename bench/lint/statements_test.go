@@ -175,7 +175,7 @@ func checkNesting(p sourcePackage) []finding {
 			if depth > maxNestedCalls {
 				found = append(found, p.finding(call.Pos(), "nesting", "%d nested calls, max %d", depth, maxNestedCalls))
 			}
-			// skip the inner calls after a finding, so that an expression is reported once
+			// Skip the inner calls after a finding, so that an expression is reported once.
 			return depth <= maxNestedCalls
 		})
 	}

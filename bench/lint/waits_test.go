@@ -7,8 +7,9 @@ import (
 )
 
 // awaitedGoroutines returns the go statements that are really calls: the goroutine gets a channel, and the next thing
-// that its parent does is receive from that channel. Inert statements in between (see isInert) are ignored. A go
-// statement is not included if the parent also selects on something else, or has just started other goroutines.
+// that its parent does is receive from that channel. Statements in between that neither call, send nor receive are
+// ignored. A go statement is not included if the parent also selects on something else, or has just started other
+// goroutines.
 func awaitedGoroutines(info *types.Info, body ast.Node) map[*ast.GoStmt]bool {
 	found := map[*ast.GoStmt]bool{}
 	ast.Inspect(body, func(n ast.Node) bool {

@@ -40,7 +40,8 @@ func TestFramesAsJSON(t *testing.T) {
 	}
 }
 
-// TestListOfNodes encodes and shows frames that list nodes. A greeting must have that list only if its version does.
+// TestListOfNodes encodes and shows frames that list nodes. A greeting must have that list only in the protocol
+// versions that define it.
 func TestListOfNodes(t *testing.T) {
 	const slots = `"revision":2,"slots":[{"name":"db-3","address":"h:1","status":"joining"}]`
 
@@ -118,7 +119,7 @@ func FuzzFrames(f *testing.F) {
 			return
 		}
 		if _, known := codec.Agree(m.Greeting); !known && (m.Kind == wire.Hello || m.Kind == wire.Welcome) {
-			return // of a greeting with an unsupported version, only the version range is decoded
+			return // only the version range is decoded from a greeting with an unsupported version
 		}
 		frame, err := Make(codec, line, true)
 		if err != nil && !errors.Is(err, wire.ErrFrame) {

@@ -118,7 +118,7 @@ func fitGreeting(frame wire.Shape, greeting map[string]any) wire.Shape {
 // appendChecksum appends the checksum element to a frame body. If override is not nil, it is used instead of the
 // computed checksum.
 func appendChecksum(body []byte, override any) ([]byte, error) {
-	body[0]++ // add 1 to the array's length, which is in the first byte as every kind has under 15 fields
+	body[0]++ // add 1 to the array's length, which is in the first byte because every kind has under 15 fields
 	crc := crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))
 
 	if override != nil {
