@@ -68,7 +68,7 @@ type config struct {
 // Limits of the settings.
 const (
 	maxLists      = 1 << 16
-	minBufferedMB = 24 // long lists get 3/4 of --buffered-mb, which must fit a page of the largest users
+	minBufferedMB = 24 // 3/4 of --buffered-mb is for long lists, and must fit a page of the largest users
 	maxBufferedMB = 1 << 20
 	maxSlowKB     = 1 << 20
 	maxRate       = 1_000_000

@@ -18,8 +18,8 @@ var reloadable = []string{"deadline", "attempt-timeout", "slow-request", "slow-k
 	"log-level"}
 
 // handlers is the chain of HTTP handlers withCORS → api → routes. A reload replaces withCORS and routes, but keeps api,
-// which has the state of the rate limits and tokens. The front skips withCORS and calls api, because it hands every
-// request with an Origin header to net/http.
+// which has the state of the rate limits and tokens. The fast path (package front) calls api directly. It needs no
+// CORS, because it hands every request with an Origin header to net/http.
 type handlers struct {
 	withCORS *atomic.Pointer[http.Handler]
 	api      http.Handler

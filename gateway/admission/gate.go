@@ -20,9 +20,10 @@ const (
 	maxQueuedBytes = 32 << 20 // the limit on the total size of the queued admit.Large writes
 )
 
-// minLaneNodes is the minimum number of nodes for which the gate has separate queues (lanes). It leaves room for the
-// cluster to grow while the gateway runs. A node with a higher number shares the queues of another node. Queues for all
-// shard.MaxNodes would slow down an overloaded gateway, which scans them whenever a request finishes.
+// minLaneNodes is the minimum number of nodes that get their own queues (lanes) in the gate. It is large enough for the
+// cluster to grow while the gateway runs; a node whose number is beyond it shares the queues of another node. It is
+// less than shard.MaxNodes because the gate scans all queues whenever a request finishes, so unused queues would slow
+// down an overloaded gateway.
 const minLaneNodes = shard.MaxGrownNodes + 1 // one extra, because a replacement joins before the old node leaves
 
 // classNames and rejectionNames are the values of the "class" and "reason" labels of the admission metrics.

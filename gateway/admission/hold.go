@@ -8,8 +8,9 @@ import (
 )
 
 // Hold delays the rejection of a request that got the verdict admit.Hold, to slow down a client that retries without
-// waiting. It reports whether, after the delay, the gateway has spare capacity for the connection's next request. A
-// graceful shutdown does not itself cut the delay short; held requests are released as the load falls.
+// waiting. It reports whether, after the delay, the gateway has spare capacity for the connection's next request.
+//
+// A graceful shutdown does not interrupt Hold. The delayed requests are released anyway, because the load falls.
 func Hold(g *Gate) (hasRoom bool) {
 	released := make(chan bool, 1)
 	gate, first := admit.EnqueueHeld(<-g.State, released, proc.Clock())
@@ -22,7 +23,7 @@ func Hold(g *Gate) (hasRoom bool) {
 	return <-released
 }
 
-// releaseHeld periodically unblocks the calls of Hold that are due. It returns when no held request remains.
+// releaseHeld periodically unblocks the calls of Hold whose delay is over. It returns when no call is blocked any more.
 func releaseHeld(g *Gate) {
 	tick := time.NewTicker(admit.ReleaseEvery)
 	defer tick.Stop()

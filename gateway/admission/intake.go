@@ -19,8 +19,8 @@ const (
 	// nodes.
 	IntakeThreshold = 512
 
-	// noticeable is the shortest delay that must count against a request's deadline. Shorter delays fit in the margin
-	// between the default deadline and the 250 ms that clients are promised.
+	// noticeable is the shortest delay that must count against a request's deadline. Shorter delays can be ignored:
+	// they fit between the default deadline (240 ms) and the 250 ms within which clients are promised a response.
 	noticeable = 8 * time.Millisecond
 )
 
@@ -78,8 +78,8 @@ func issueTokens(tokens chan<- intakeToken, signals *os.File) {
 // IntakeWait describes how long a request waited for a token from the Intake.
 type IntakeWait struct {
 	Duration int64 // ns
-	// complete means that Duration is the request's whole wait. The runtime polled sockets promptly during that time,
-	// so the request cannot have waited long in its socket before it reached the Intake.
+	// complete means that the request waited nowhere else, so Duration is its whole wait. It is set if the runtime
+	// polled sockets promptly during the wait, because the request then cannot have sat in its socket for long.
 	complete bool
 }
 

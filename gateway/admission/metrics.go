@@ -9,9 +9,9 @@ import (
 
 // gateMetrics count the gate's decisions.
 type gateMetrics struct {
-	queueTimes [admit.Classes]prometheus.Observer // seconds
+	queueTimes [admit.Classes]prometheus.Observer // time spent queued, in seconds, by class
 	rejected   *prometheus.CounterVec             // by class and reason
-	// the same rejections by limit; shared with the per-client limits
+	// limited counts the same rejections, by the limit that was reached. The per-client limits also add to it.
 	limited         *prometheus.CounterVec
 	retriesDeferred prometheus.Counter
 }

@@ -22,7 +22,7 @@ type AggregatorReadiness struct {
 	Checks    []CheckResult `json:"checks,omitempty"` // only the checks that fail
 	Partition string        `json:"partition"`
 	Users     int           `json:"users"`
-	CaughtUp  bool          `json:"caught_up"` // whether the change feed's last checkpoint was caught up
+	CaughtUp  bool          `json:"caught_up"` // the CaughtUp flag of the change feed's last checkpoint
 }
 
 // The values of AggregatorOverview.State. Reads go to an aggregator only while its state is AggregatorUp.

@@ -56,7 +56,7 @@ type FeedLine struct {
 
 	Token       string `json:"token"`
 	Complete    bool   `json:"complete"`    // no shard is still being copied
-	CaughtUp    bool   `json:"caught_up"`   // Complete, and every shard has responded and has no more events
+	CaughtUp    bool   `json:"caught_up"`   // Complete is set, and every shard has reported that it has no more events
 	Copying     []int  `json:"copying"`     // the shards whose copy is not complete
 	Unavailable []int  `json:"unavailable"` // the shards that were skipped, because no replica responded
 

@@ -28,8 +28,9 @@ type ClusterNode struct {
 
 // NodeOperation is an unfinished change of the cluster's nodes, such as adding one. Its sizes and times are estimates.
 type NodeOperation struct {
-	Kind      string `json:"kind"`                // add, drain, replace or rebalance
-	Cancelled bool   `json:"cancelled,omitempty"` // the operation is being undone, so Joining and Leaving are swapped
+	Kind string `json:"kind"` // add, drain, replace or rebalance
+	// Cancelled means that the operation is being undone, so the nodes in Joining and Leaving have traded places.
+	Cancelled bool   `json:"cancelled,omitempty"`
 	Joining   string `json:"joining,omitempty"`
 	Leaving   string `json:"leaving,omitempty"`
 
@@ -88,7 +89,7 @@ type NodePlan struct {
 	Bytes    uint64      `json:"bytes"`
 	Seconds  float64     `json:"seconds"`
 	Space    []NodeSpace `json:"space"`
-	// after the change, no node can be downgraded to an earlier release
+	// EndsDowngrade means that after the change, no node can be downgraded to an earlier release.
 	EndsDowngrade bool     `json:"endsDowngrade"`
 	Notes         []string `json:"notes"`
 }

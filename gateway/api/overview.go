@@ -53,7 +53,7 @@ type Overview struct {
 	Ring          []string       `json:"ring"`                    // the nodes in ring order after NodeOperation
 	NodeOperation *NodeOperation `json:"nodeOperation,omitempty"` // nil unless the nodes are being changed
 
-	// Aggregators has no effect on Health, because the shards serve the reads of an aggregator that is down.
+	// Aggregators has no effect on Health, because while an aggregator is down, the shards serve its reads.
 	Aggregators []AggregatorOverview `json:"aggregators,omitempty"`
 }
 
@@ -113,7 +113,7 @@ type ShardOverview struct {
 	// reported whether there is a witness.
 	Replication string    `json:"replication"`
 	Witness     string    `json:"witness,omitempty"`    // the node that stores the writes that the backup lacks
-	Since       time.Time `json:"since,omitzero"`       // the earliest known time in the state witnessed or alone
+	Since       time.Time `json:"since,omitzero"`       // since when the shard is known to be witnessed or alone
 	WhyAlone    string    `json:"whyAlone,omitempty"`   // why the shard has no witness, if its leader reports that
 	NoTakeover  string    `json:"noTakeover,omitempty"` // why the backup cannot take over despite the witness
 

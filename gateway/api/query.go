@@ -70,8 +70,9 @@ func EncodeCursor(id string) string {
 	return base64.RawURLEncoding.EncodeToString(append([]byte{cursorVersion}, id...))
 }
 
-// LinkHeader returns the Link header (RFC 8288) for a page that has count of the total users and ends with the user
-// lastID. When paging by cursor, more says that non-empty shards remain, so that even a short page gets a "next" link.
+// LinkHeader returns the Link header (RFC 8288) for a page. The page has count users and ends with the user lastID; the
+// whole list has total users. When paging by cursor, more says that non-empty shards follow the page, in which case
+// even a short page gets a "next" link.
 //
 // Each link consists of only a query string, so it resolves to whatever path the client requested (RFC 3986, section
 // 5.2.2).

@@ -134,9 +134,9 @@ func run(a *Log, file *os.File, reopen <-chan os.Signal, log *slog.Logger) {
 	}
 }
 
-// afterWrite accounts for a write of pending that may have been incomplete; written is the number of bytes stored. It
-// returns the buffer for the next write and the number of lines lost. If the file now ends inside a line, that buffer
-// starts with a newline, so that the next entry starts on a line of its own.
+// afterWrite handles a possibly incomplete write of the buffer pending. Only pending[:written] has reached the file.
+// afterWrite returns the buffer for the next write and the number of lines lost. If the file now ends inside a line,
+// that buffer starts with a newline, so that the next entry starts on a line of its own.
 func afterWrite(pending []byte, written int) (next []byte, lost int) {
 	lost = bytes.Count(pending[written:], []byte("\n"))
 	if written == 0 && lost > 0 && pending[0] == '\n' { // the leading newline ends a line already counted as lost

@@ -66,8 +66,8 @@ func newJWTLookup(c Config, keys keySource, log *slog.Logger) Lookup {
 				return Token{role: role, Name: name, Caller: callerOf(claims), Waited: waited}, nil
 			}
 
-			// A new key could not make a JWT valid that has expired or is meant for another service, so do not fetch
-			// the keys again for such a JWT.
+			// Do not fetch the keys again for a JWT that has expired or is meant for another service, because no new
+			// key could make it valid.
 			mayBeNew := seen.began.Before(arrived) && needsOtherKey(parsed, err) && validator.Validate(claims) == nil
 			if mayBeNew && awaitFetch(keys, seen, arrived.Add(maxKeyWait)) {
 				continue

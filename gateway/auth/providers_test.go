@@ -83,7 +83,7 @@ func TestSkippedKeysAreLoggedOnce(t *testing.T) {
 	var log bytes.Buffer
 	find := openKeys(t, keyFile(t, strings.Replace(set, "[", unusable, 1)), slog.New(slog.NewTextHandler(&log, nil)))
 
-	// an unknown key triggers a reload
+	// The unknown key k2 triggers a reload.
 	if _, err := find(issue(t, private, "k2", jwt.SigningMethodES256, nil)); err == nil {
 		t.Error("a JWT with an unknown key id was accepted")
 	}

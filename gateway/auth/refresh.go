@@ -56,9 +56,11 @@ func awaitFetch(keys keySource, seen *fetched, deadline time.Time) bool {
 	}
 }
 
-// watchKeys is the loop that reloads the JWT keys, periodically and when a JWT waits for its key. A failure keeps the
-// previous keys. err is the result of the initial load. If that failed, the loop retries more often, because the
-// gateway is not ready without keys, and closes hasKeys at the first success.
+// watchKeys is the loop that reloads the JWT keys, periodically and when a JWT waits for its key. If a reload fails,
+// the previous keys stay in effect.
+//
+// err is the result of the initial load. If that load failed, the gateway is not ready, so the loop retries more often
+// until a load succeeds, and then closes hasKeys.
 func watchKeys(source string, err error, keys keySource, hasKeys chan struct{}, log *slog.Logger) {
 	loaded := err == nil
 	lastError := ""

@@ -44,7 +44,7 @@ type Node struct {
 	Incarnation   [16]byte
 	FailingChecks string        // the node's failing health checks, sent in each pong
 	Views         []wire.View   // sent after each handshake, unless nil
-	Cluster       *wire.Message // if not nil, this topology frame is sent before Views, and handshakes carry its roster
+	Cluster       *wire.Message // if not nil, a topology frame to send before Views; handshakes carry its list of nodes
 	Gone          bool          // the node has stopped or left, so the test must not pass more pipes to Serve
 	MaxVersion    uint64        // if not 0, the highest protocol version that later handshakes offer
 	Open          []net.Conn

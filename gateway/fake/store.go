@@ -17,7 +17,7 @@ import (
 type Store struct {
 	Mutex   sync.Mutex
 	Layout  shard.Layout
-	Views   []shard.View // by shard: the views that the nodes act on, even if they announce others
+	Views   []shard.View // by shard: the views that the nodes act on, whatever views they send to the gateway
 	Slots   []shard.Slot // the nodes that Views refers to; if nil, node i is db-i
 	Users   map[string]wire.Record
 	done    map[wire.RequestID]*wire.Message // the response to each write so far, so that a retry gets the same one

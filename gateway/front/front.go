@@ -136,7 +136,8 @@ func trackClients(f front, closed <-chan struct{}, done chan<- struct{}) {
 	close(done)
 }
 
-// limitWait shortens a connection's wait for its next request at shutdown. A request in transit is still served.
+// limitWait shortens a connection's wait for its next request at shutdown. It leaves enough time for a request that is
+// already on its way.
 func limitWait(conn net.Conn, state clientState) {
 	switch state {
 	case clientNew:

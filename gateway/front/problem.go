@@ -18,9 +18,10 @@ import (
 	"tandem/gateway/metrics"
 )
 
-// builtinHeaders are the headers of the error responses that net/http sends without calling a handler. They identify
-// such a response: no handler writes exactly these headers, and net/http sends them in the same write as the status
-// line. Only net/http's 417 response to an unknown Expect header has other headers.
+// builtinHeaders are the headers of the error responses that net/http sends without calling a handler. Such a response
+// can be recognized by them, because no handler writes exactly these headers, and net/http sends them in the same write
+// as the status line. The one exception is net/http's 417 response to an unknown Expect header, which is recognized by
+// its status.
 const builtinHeaders = "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
 
 // parseBuiltinResponse reports whether b is one of net/http's own error responses, and returns its status and a
@@ -82,7 +83,7 @@ func (c problemConn) Write(b []byte) (int, error) {
 		return 0, err
 	}
 
-	return len(b), nil // net/http expects the length of its own response
+	return len(b), nil // report the length of the original response, as net/http expects
 }
 
 // problemListener makes every connection a problemConn.

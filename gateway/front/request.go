@@ -45,14 +45,15 @@ func readPlain(conn net.Conn, in *bufio.Reader, heads *headCache) (request *http
 		return r, nil
 	}
 
-	// The whole head is already buffered, so ReadRequest does not refill the buffer. A refill would overwrite the bytes
-	// that the slice buffered points to.
+	// The variable buffered points into the reader's buffer. ReadRequest does not overwrite those bytes: the whole head
+	// has been read already, so the buffer is not refilled.
 	heads.raw = append(heads.raw[:0], head...)
 	r, err := http.ReadRequest(in)
 	if err != nil || !isPlain(r) {
 		return nil, bytes.Clone(buffered)
 	}
-	// Cache the head only if the parser consumed all of it. An empty line with a bare LF ends the headers earlier.
+	// Cache the head only if the parser consumed all of it. The parser stops earlier if the head contains an empty line
+	// that ends in LF without CR.
 	if len(buffered)-in.Buffered() == len(head) {
 		cacheHead(heads, r)
 	}

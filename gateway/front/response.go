@@ -40,7 +40,8 @@ func WriteResponse(w http.ResponseWriter, status int, names, values []string, bo
 	b = append(b, "\r\n\r\n"...)
 
 	if headOnly {
-		// The caller will change the write deadline. Clearing the cached date makes the next response set it again.
+		// The caller will change the write deadline. Clear the cached date, so that the next response sets the deadline
+		// again (see dateCache).
 		client.dates.unix = 0
 	} else {
 		b = append(b, body...)

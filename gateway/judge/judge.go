@@ -84,7 +84,7 @@ func Check(j Judge, e Exchange) error {
 
 		e.Sent = lines[i]
 		e.Body = response
-		// a rejected line need not match the schema, so check a valid one instead
+		// A rejected line need not match the schema, so check the response against a valid stand-in request.
 		if result.Status >= http.StatusBadRequest {
 			e.Sent = `{"op":"delete","user":{"id":"a"}}`
 		}
@@ -128,7 +128,7 @@ func trimSlash(u *url.URL) string {
 func methodsAt(j Judge, u *url.URL) map[string][]string {
 	methods := map[string][]string{}
 	dir, name := path.Split(trimSlash(u))
-	if name != "" && dir+name != "/api/user/count" { // "batch" is a valid user id, but "count" is not
+	if name != "" && dir+name != "/api/user/count" { // "count" cannot be a user id, unlike "batch"
 		maps.Copy(methods, j.statuses[dir+"*"])
 	}
 	maps.Copy(methods, j.statuses[dir+name])

@@ -25,8 +25,8 @@ const smallUser = `{"name":"a","email":"a","group":1}`
 
 var largeBody = `{"name":"` + strings.Repeat("a", 15<<10) + `","email":"a","group":1}`
 
-// occupy starts work of a class until the gate has no room for more at the given nodes, or at all nodes. Calling free
-// finishes that work.
+// occupy starts work of a class until the gate has no room for more at the given nodes, or at all nodes if none are
+// given. Calling free finishes that work.
 func (r *rig) occupy(class admit.Class, nodes ...int) (free func()) {
 	if nodes == nil {
 		nodes = []int{0, 1, 2}

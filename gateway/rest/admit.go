@@ -46,7 +46,8 @@ func admitted(h handler) handler {
 		remember := c.pass.Verdict > admit.Wait
 		if c.pass.Verdict == admit.Hold {
 			hasRoom := admission.Hold(service.Gate)
-			// Yield to admitted requests again, because thousands of delayed rejections can be released at once.
+			// Pass through the Intake again, so that admitted requests run first: thousands of delayed rejections can
+			// be released at once.
 			admission.AwaitIntake(service.Intake)
 			remember = !hasRoom && !admit.IsPardoned(c.requestID[1])
 		}

@@ -51,8 +51,8 @@ func writeBatch(service *Service, c *call) response {
 		return resp
 	}
 
-	// Give readBody a private semaphore: maxBatches already limits batches, so they need not compete for the shared one
-	// that limits large bodies.
+	// Give readBody its own semaphore instead of the shared one that limits large bodies, because maxBatches already
+	// limits how many batches are read at a time.
 	body, invalid := readBody(bodyLimits{api.NDJSON, api.MaxBatchBytes, make(chan struct{}, 1)}, c.req)
 	if invalid != nil {
 		return *invalid
@@ -131,7 +131,7 @@ func splitLines(body []byte, capacity int) ([]batchLine, *response) {
 	lines := make([]batchLine, 0, capacity)
 	count := 0
 	for text := range bytes.Lines(body) {
-		// a batch of concatenated files can have a mark on any line
+		// A batch made of concatenated files can have a byte order mark on any line.
 		text = bytes.TrimPrefix(text, []byte(byteOrderMark))
 		text = bytes.TrimSpace(text)
 		if len(text) == 0 {

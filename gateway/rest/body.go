@@ -40,7 +40,7 @@ func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 		size += n
 	}
 
-	// If there may be more, read one byte past the small size to find out whether the body is large.
+	// If there may be more, read one byte past api.SmallBodyBytes to find out whether the body is large.
 	body := bytes.NewBuffer(head[:size])
 	if err == nil && r.ContentLength != int64(size) {
 		_, err = body.ReadFrom(io.LimitReader(r.Body, int64(api.SmallBodyBytes+1-size)))
@@ -77,7 +77,7 @@ func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 		return nil, newProblem(http.StatusBadRequest, "expected a body in UTF-8, found the byte order mark of UTF-16")
 	}
 	if bytes.HasPrefix(text, []byte(byteOrderMark)) {
-		copy(text, "   ") // overwrite the mark instead of cutting it, so byte offsets in errors stay correct
+		copy(text, "   ") // replace the byte order mark with spaces, so that byte offsets in errors stay correct
 	}
 
 	return text, nil

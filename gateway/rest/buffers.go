@@ -114,7 +114,7 @@ func writePaced(w http.ResponseWriter, body []byte, minKBPerSecond int) error {
 	for sent := 0; sent < len(body); {
 		if len(body) > writeChunkBytes {
 			allowed := writeGracePeriod + time.Duration(sent)*time.Second/time.Duration(minKBPerSecond<<10)
-			// fails only for a test's recorder
+			// SetWriteDeadline fails only for the response recorder of a test.
 			_ = controller.SetWriteDeadline(start.Add(min(allowed, front.WriteTimeout)))
 		}
 

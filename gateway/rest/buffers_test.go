@@ -18,8 +18,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// TestAPageOfMoreThanWasCounted inserts users after the count. They must not displace others, and the total must match
-// the page.
+// TestAPageOfMoreThanWasCounted simulates users that are inserted between the count and the read of a page. The page
+// must not skip any user, and the total must include the new ones.
 func TestAPageOfMoreThanWasCounted(t *testing.T) {
 	r := newRig(t, ample, ample/4)
 	r.store.Fill(300)

@@ -76,7 +76,8 @@ func TestIdempotencyKeysBelongToTheCaller(t *testing.T) {
 	}
 }
 
-// A retry must keep its ids when it reaches a gateway of another release.
+// The user id and request id derived from an idempotency key must not change between releases, because a retry may
+// reach a gateway of another release.
 func TestIDsWithoutAuthenticationAreAsReleased(t *testing.T) {
 	request := httptest.NewRequest("POST", "/api/user", nil)
 	request.Header.Set("Idempotency-Key", "k")

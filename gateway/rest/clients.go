@@ -16,7 +16,7 @@ const ipv6ClientBits = 64
 // clientTable is the state of the per-client limits, by clientKey.
 type clientTable struct {
 	connections map[netip.Addr]clientConnections  // has no entry for a client without connections
-	rates       *simplelru.LRU[netip.Addr, int64] // each client's state for the rate limit: the argument due of pace
+	rates       *simplelru.LRU[netip.Addr, int64] // when each client's token bucket will be full again; see pace
 }
 
 // clientConnections are the open connections of one client. Behind a trusted proxy, each request in flight counts as a

@@ -19,8 +19,8 @@ import (
 const (
 	maxFeeds = 64 // the most feeds that a gateway serves at a time
 
-	// maxFeedReads limits how many feeds wait for the nodes at a time. A node serves only a limited number of pages at
-	// once on a connection. A feed's read counts as a page, and must leave room for lists.
+	// maxFeedReads limits how many feeds wait for the nodes at a time. A node serves only a limited number of list
+	// pages at once on a connection, and counts a feed's read as such a page, so feeds could otherwise crowd out lists.
 	maxFeedReads = 12
 )
 

@@ -43,7 +43,8 @@ func parseFeedQuery(query url.Values, set *router.ViewSet) (token feed.Token, o 
 		o.Origin = shard.FromNow
 	case since == "oldest":
 		o.Origin = shard.FromOldest
-	// reject an empty value: the client has probably lost its token, and does not want a full copy
+	// An empty since is rejected as an invalid token. The client has probably lost its token, and does not want the
+	// full copy that omitting since would start.
 	case query.Has("since"):
 		var err error
 		token, err = feed.DecodeToken(since)

@@ -47,8 +47,8 @@ func serveHealth(service *Service, c *call) response {
 		name := views.Nodes[i].Name
 		readiness.Nodes[name] = node
 
-		// A joining or leaving node without replicas does not affect readiness, whether it is up or down. It is checked
-		// only if its handshake was rejected, which an operator must fix.
+		// A joining or leaving node without replicas is left out of the checks, whether it is up or down. The exception
+		// is a node whose handshake was rejected, because an operator must fix that.
 		if router.IsStandby(views, i) && node.Mismatch == "" {
 			continue
 		}

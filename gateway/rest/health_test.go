@@ -115,7 +115,8 @@ func TestHealthChecksAreListed(t *testing.T) {
 	}
 }
 
-// All gateways see the same failed nodes, so a partial outage must not take them all out of the load balancer.
+// A partial outage must not fail readiness: all gateways see the same failed nodes, so the load balancer would remove
+// them all.
 func TestReadyWhileSomeShardsAreServed(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 

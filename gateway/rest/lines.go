@@ -64,7 +64,8 @@ func chainLinesByUser(lines []batchLine) {
 // shard together are committed together. Shards run concurrently, so an unresponsive shard does not delay the lines of
 // other shards.
 func executeLines(service *Service, c *call, lines []batchLine) {
-	byShard := map[int][]*batchLine{} // random iteration order spreads concurrent batches over the shards
+	// Map iteration order is random, so concurrent batches start with different shards.
+	byShard := map[int][]*batchLine{}
 	for i := range lines {
 		if line := &lines[i]; line.valid && !line.chained {
 			byShard[line.shard] = append(byShard[line.shard], line)

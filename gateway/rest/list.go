@@ -118,8 +118,7 @@ func listUsers(service *Service, c *call) response {
 		body, lastID := api.EncodePage(users)
 		resp := response{status: http.StatusOK, body: body, nodesTouched: counts.NodesTouched,
 			totalCount: strconv.FormatUint(total, 10), link: api.LinkHeader(query, total, uint64(len(users)), lastID, more)}
-		// A lookup's response that is no larger than a single user can be needs no buffer reservation, like a GET by
-		// id.
+		// Like a GET by id, a lookup by email needs no buffer reservation if its response is small.
 		if !hasSlot && len(body) <= api.SmallBodyBytes {
 			return resp
 		}

@@ -24,7 +24,7 @@ func metricsHandler(service *Service) http.HandlerFunc {
 			case router.IsStandby(set, i):
 				node.FailingChecks = ""
 			default:
-				// export 0 even for a joining node that has never connected
+				// Export the gauge as 0 even for a joining node that has never connected.
 				service.Metrics.LinksUp.WithLabelValues(name)
 			}
 			metrics.SetNode(service.Metrics, name, node.Up, node.FailingChecks, shard.UnderReplicated(set.Views, i))

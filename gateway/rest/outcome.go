@@ -33,7 +33,8 @@ func outcomeResponse(id string, op *router.Operation, success int, buffer []byte
 	switch outcome.Message.Result {
 	case wire.Missing:
 		resp = problem(http.StatusNotFound, "user "+id+" not found")
-		if err := shard.CheckID(id); err != nil { // a legacy id such as "changes" is valid only if its user exists
+		// A legacy id such as "changes" is valid only if its user exists, so report it as invalid.
+		if err := shard.CheckID(id); err != nil {
 			resp = *invalidIDProblem(err)
 		}
 

@@ -76,9 +76,9 @@ func applyPreconditions(conditions *api.Preconditions, resp *response) {
 	}
 }
 
-// conditionOn converts a tag list for shard.Weigh, which evaluates preconditions. The list is compared with the user's
-// current tag here: if it contains that tag, the result is equivalent to *, and otherwise to a list that matches
-// nothing.
+// conditionOn converts a tag list for shard.Weigh, which evaluates preconditions. conditionOn itself compares the list
+// with the user's current tag. If the list contains that tag, the result is equivalent to *. Otherwise the result has
+// the list's kind but no tags.
 func conditionOn(list api.TagList, current api.EntityTag) shard.Condition {
 	if slices.Contains(list.Tags, current) {
 		return shard.Condition{Kind: shard.AnyVersion}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The id becomes part of a command line that is sent to the nodes.
+// The id becomes part of a text command that is sent to the nodes, so it must not be able to inject another command.
 func TestTheIDOfAPurgeCannotCarryAnotherCommand(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 

@@ -40,8 +40,9 @@ func logOf(t *testing.T, r *rig, slow time.Duration, requests ...*http.Request) 
 	return lines
 }
 
-// TestASlowRequestIsLoggedOnce checks for the client's id, the nodes' id, and the breakdown of the time, including
-// failed attempts and the time that the node reports for its backup.
+// TestASlowRequestIsLoggedOnce checks that the log line has the client's request id, the request id that the nodes use,
+// and the breakdown of the time. The breakdown includes failed attempts and the time that the node reports for its
+// backup.
 func TestASlowRequestIsLoggedOnce(t *testing.T) {
 	r := newRig(t, ample, ample)
 	id := r.idLedBy(1, "s")

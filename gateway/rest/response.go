@@ -45,7 +45,7 @@ type response struct {
 	version      api.EntityTag // version of the user in the body; zero for other resources
 	nodesTouched int
 	timing       *router.Timing // nil unless the request was slow, failed or is traced
-	reservation  *reservation   // buffer space to release once the body is written; nil for small responses
+	reservation  *reservation   // buffer space to release once the body is written; nil if none is reserved
 
 	gzipped   bool
 	minimal   bool // the body was omitted because the client sent Prefer: return=minimal

@@ -84,7 +84,7 @@ func TestTheLimitIsOnTheUser(t *testing.T) {
 	refused("POST", `{"id":"a","name":"`+most+`","email":"e","group":1}`, "name", "email")
 	refused("PUT", `{"id":"a","name":"`+most+`x"}`, "name")
 	r.Must(201, "POST", "/api/user/", `{"id":"a","name":"`+most[2:]+`","email":"é","group":1}`)
-	refused("PUT", `{"id":"a","email":"éx"}`, "name", "email") // the user, not the update, would be too large
+	refused("PUT", `{"id":"a","email":"éx"}`, "name", "email") // the update is small, but the updated user is too large
 	r.Must(200, "PUT", "/api/user/", `{"id":"a","email":"ex"}`)
 	refused("PUT", `{"id":"a","name":"`+most[1:]+`"}`, "name", "email")
 	r.Must(412, "PUT", "/api/user/", `{"id":"a","name":"`+most[1:]+`"}`, "If-Match", `"9-9"`)

@@ -35,8 +35,8 @@ const (
 const countMethods = "GET, HEAD, OPTIONS"
 
 // routes lists everything that the gateway serves. Each GET route also serves HEAD, and paths under usersPath accept a
-// trailing slash. countPath and api.FeedPath must come before userPath, because Routes builds their handlers into that
-// of userPath.
+// trailing slash. countPath and api.FeedPath must come before userPath, because Routes passes their handlers to
+// reservedOrUser when it registers userPath.
 var routes = []route{
 	{http.MethodPost, usersPath, "create", writeUser, nil},
 	{http.MethodPut, usersPath, "update", writeUser, nil},

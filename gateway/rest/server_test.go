@@ -74,7 +74,7 @@ func converse(t *testing.T, conn net.Conn, text string, methods ...string) []api
 		}
 		header := answer.Header
 		if answer.Close {
-			header.Set("Connection", "close") // net/http removes this header
+			header.Set("Connection", "close") // net/http's parser removed this header, so put it back
 		}
 		all = append(all, apitest.Result{Status: answer.StatusCode, Header: header, Body: string(body)})
 		if len(all) == len(methods) {

@@ -76,7 +76,8 @@ func TestViewsAreSentAfterHandshake(t *testing.T) {
 		r.await(node, true)
 	}
 	body := r.Must(200, "GET", "/metrics", "").Body
-	// Each node has a replica of 16 of the 24 shards. Those of node 2 are now led by another node without a backup.
+	// Each node has a replica of 16 of the 24 shards. The 16 that had one on node 2 now have no backup in sync, and
+	// nodes 0 and 1 lead 8 of them each.
 	for node, want := range []int{8, 8, 0} {
 		line := fmt.Sprintf("tandem_shards_under_replicated{node=\"db-%d\"} %d\n", node, want)
 		if !strings.Contains(body, line) {
@@ -177,8 +178,8 @@ func TestEarlierAttemptsOutcomeCounts(t *testing.T) {
 	r.Must(201, "POST", "/api/user/", put(id))
 }
 
-// TestStaleAndForeignViewsAreIgnored covers views that arrive because nodes learn of changes at different times, or
-// belong to another cluster.
+// TestStaleAndForeignViewsAreIgnored covers outdated views, which arrive because nodes learn of changes at different
+// times, and views that do not fit this cluster's nodes or number of shards.
 func TestStaleAndForeignViewsAreIgnored(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	initial := r.store.Current()

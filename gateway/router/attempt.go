@@ -17,7 +17,8 @@ const MaxAttemptsPerNode = 2
 const maxPendingAttempts = 3 * MaxAttemptsPerNode
 
 const (
-	attemptMargin = 2 * time.Millisecond  // a node may start an attempt only until this long before it times out
+	// attemptMargin is subtracted from an attempt's timeout to get the time by which a node must start the attempt.
+	attemptMargin = 2 * time.Millisecond
 	shortTimeout  = 15 * time.Millisecond // the attempt timeout if an earlier attempt at the node is still pending
 	stalledAfter  = 25 * time.Millisecond // a timer that fires this late shows that the gateway itself has stalled
 )
@@ -79,7 +80,8 @@ func sendAttempt(router *Router, set *ViewSet, w *Wave, i int, a attempt) {
 // was rejected (say, with "not found") is not finished while another attempt may still execute it (rule R20).
 //
 // acceptReply also returns the attempts that remain open, meaning that a node may have started them or may still start
-// them. The attempt that this reply belongs to remains open if its connection broke or a node lost its response.
+// them. A reply normally closes its own attempt, but not if it reports that the connection broke or that a node lost
+// the response, because the attempt's result is then unknown.
 func acceptReply(open []attempt, got reply, write bool) (stillOpen []attempt, accepted bool) {
 	isOutcome := got.err == nil && got.message != nil && got.message.Kind == wire.Outcome
 	accepted = isOutcome
@@ -152,8 +154,8 @@ func isMoreInformative(kind, earlier failure) bool {
 }
 
 // isTimedOut reports whether the current attempt has run out of time. The request's deadline may pass before the
-// attempt's own timeout, even at a healthy node. So a passed deadline counts as the node's timeout only if the
-// operation has no better error to report.
+// attempt's own timeout, which is no sign that the node is at fault. So the deadline counts as a timeout of the attempt
+// only if the operation has no better error to report.
 func isTimedOut(op *Operation, now, deadline int64) bool {
 	noBetterError := op.reported == none || op.reported == notLeader
 	return op.retry.waiting && (now >= op.retry.due || now >= deadline && noBetterError)

@@ -37,7 +37,8 @@ func chooseCluster(router *Router, reports map[string]clusterReport, late bool) 
 
 	var votes [][16]byte
 	for _, slot := range set.Topology.Slots {
-		// A joining node that has not started must not make a majority harder to reach.
+		// Leave out a joining node that has not reported a cluster yet, so that it does not raise the number of votes
+		// needed for a majority.
 		vote := reports[slot.Name].incarnation
 		if slot.Status != shard.SlotEmpty && (slot.Status != shard.SlotJoining || vote != noCluster) {
 			votes = append(votes, vote)

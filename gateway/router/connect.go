@@ -75,9 +75,9 @@ func runLink(router *Router, link *Link) {
 		s, err := connect(router, link, down, omitIncarnation)
 		mismatch = recordMismatch(router, link.name, mismatch, err)
 
-		// A node of another cluster rejects the handshake without revealing its incarnation (cluster UUID), which the
-		// gateway needs in order to choose a cluster. To get past that check, the gateway omits its own incarnation
-		// from every second handshake with such a node.
+		// The gateway needs each node's incarnation (cluster UUID) to choose a cluster. But a node of another cluster
+		// rejects a handshake that names a different incarnation, without revealing its own. So the gateway omits its
+		// incarnation from every second handshake with such a node.
 		omitIncarnation = mismatch == shard.OtherIncarnation && !omitIncarnation
 
 		if err != nil && !omitIncarnation && !errors.Is(err, errClusterUnknown) && !errors.Is(err, errRetired) {
@@ -110,8 +110,8 @@ func runLink(router *Router, link *Link) {
 // connect dials a node on down.route, reports its incarnation and roster to mergeReports, and returns a session if the
 // node belongs to the cluster that the gateway serves. Until it returns, requests fail with down.err.
 func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (session, error) {
-	// Omit the roster (list of nodes) whenever the incarnation is omitted. The roster does not apply to another
-	// cluster, and a node that receives one does not compare the gateway's --nodes with its own nodes.
+	// Omit the roster (list of nodes) whenever the incarnation is omitted, because the roster does not apply to another
+	// cluster. Sending it would also make the node skip its check of the gateway's --nodes.
 	greeting := func() shard.Greeting {
 		g := router.greeting
 		set := router.Views.Load()

@@ -48,8 +48,9 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 				cause = err
 			}
 
-			// Every replica of some shard has been excluded. Retry the replicas that rejected the count, because the
-			// views may change. If none rejected it, retry the unresponsive nodes.
+			// Every replica of some shard has been excluded, so lift some exclusions. Retry the replicas that rejected
+			// the count, because a view change may let them serve it. If none rejected it, retry the unresponsive
+			// nodes.
 			if len(excluded.rejected) == 0 {
 				clear(excluded.unresponsive)
 			}
@@ -64,8 +65,8 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 		}
 
 		// The backup of a shard that is moving to another node stops serving shortly before the move completes (rule
-		// R33), so prefer that shard's leader. If another node is down, though, avoiding such backups can involve more
-		// than a majority of the nodes. In that case keep the original cover.
+		// R33), so prefer that shard's leader. If another node is down, though, a cover without such backups may need
+		// more than a majority of the nodes. In that case keep the original cover.
 		if avoided := withMovingBackups(set, excluded); avoided != nil {
 			preferred, err := shard.Cover(router.Layout, views, excluded.unresponsive, avoided, turn)
 			majority := len(shard.NamesOf(set.Topology.Slots))/2 + 1
@@ -102,9 +103,9 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 	return ShardCounts{}, FailureError(proc.Clock() >= deadline, cause)
 }
 
-// withMovingBackups returns a copy of excluded.rejected that also excludes the backup of each shard that is moving to
-// another node (its learner). A backup is not excluded if the shard's leader has failed. The result is nil if no backup
-// needs to be excluded.
+// withMovingBackups returns a copy of excluded.rejected that also excludes the backup of each moving shard, that is, of
+// each shard that has a learner. A backup is not excluded if the shard's leader has failed. The result is nil if no
+// backup needs to be excluded.
 func withMovingBackups(set *ViewSet, excluded Exclusions) (avoided map[[2]int]bool) {
 	for s, learner := range set.Topology.Learners {
 		v := set.Views[s]

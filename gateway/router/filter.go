@@ -43,8 +43,8 @@ func IsSmallLookup(c ShardCounts) bool { return IsLookup(c.filter) && c.Total <=
 // pointless.
 func IsFinal(err error) bool { return errors.Is(err, ErrNoIndex) || errors.Is(err, ErrTooMany) }
 
-// newQuery returns the message for a count or a list. Its kind is the argument plain if f is empty, and the argument
-// filtered otherwise.
+// newQuery returns the message for a count or a list. The message has the kind plain if the filter f is empty, and the
+// kind filtered otherwise.
 func newQuery(plain, filtered wire.Kind, f shard.Filter) *wire.Message {
 	if f.Fields == 0 {
 		return &wire.Message{Kind: plain}

@@ -6,8 +6,9 @@ package router
 // With the default settings, the link closes a silent connection 80 to 100 ms after a response was due, and dials
 // again. Waiting for TCP to retransmit a lost packet, after 200 ms, would use up the request's deadline (rule R19).
 const (
-	// silenceTicks is the number of ticks in Config.Silence (--node-timeout). It is quietTicks + pongTicks - 1, because
-	// the first tick can come almost immediately.
+	// silenceTicks is the number of ticks in Config.Silence (--node-timeout). A silent connection is closed after
+	// quietTicks + pongTicks ticks. silenceTicks is one less, because the first of those ticks can come almost
+	// immediately after the request.
 	silenceTicks = 4
 
 	pingTicks  = 10 // ticks between pings, even when idle; the pongs report the node's clock

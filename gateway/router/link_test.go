@@ -97,7 +97,7 @@ func readOne(t *testing.T, in *bufio.Reader) *wire.Message {
 	}
 }
 
-// The cause reaches the log even if the node's last logged outage was an ordinary one.
+// An undecodable frame is logged with its cause, even if the node's last logged outage was just a lost connection.
 func TestUndecodableFrameIsReported(t *testing.T) {
 	for sent, want := range map[string]string{
 		"HTTP/1.1 400":             "expected 0xce",

@@ -32,8 +32,8 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 	remaining := q.Limit
 	for i, segment := range segments {
 		// Request a full page from each shard: a shard may have grown since it was counted, and requesting only the
-		// counted number would then skip some of its users. The exception is the last shard of a page by offset, which
-		// is asked only for as many users as the page still has room for.
+		// counted number would then skip some of its users. The exception is the last shard when paging by offset: that
+		// shard is asked only for as many users as the page still has room for.
 		m := newQuery(wire.List, wire.ListBy, c.filter)
 		m.Shard = uint64(segment.Shard)
 		m.Offset, m.Limit = segment.Offset, q.Limit

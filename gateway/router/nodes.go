@@ -98,7 +98,8 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 		retired = append(retired, before.Links...)
 	}
 
-	// A connected link checks its retired channel when old.Changed is closed, so close the retired channels first.
+	// Close the retired channels before old.Changed, because closing old.Changed is what makes a connected link check
+	// whether it is retired.
 	for _, link := range retired {
 		close(link.retired)
 	}

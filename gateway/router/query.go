@@ -13,8 +13,8 @@ import (
 type NodeFrame struct {
 	node    int
 	message *wire.Message
-	// roles is the leader and backup that all the frame's shards have in common. It is set only for a node in
-	// Exclusions.split.
+	// roles is the leader and backup that all the frame's shards have in common. It is set only for a node that gets a
+	// separate frame for each such pair (see Exclusions.split).
 	roles [2]int
 	small bool // the frame belongs to a lookup by email, and its response is small
 }

@@ -57,7 +57,7 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 				// Replace the node's clock reading by its offset from the gateway's clock. Network delay can only make
 				// the offset too small, so a deadline converted to the node's clock errs on the early side (rule R18).
 				m.Clock -= proc.Clock()
-			// one channel for both, so that views never overtake the topology they refer to
+			// Views and topology share one channel, so that views never overtake the topology that they refer to.
 			case wire.Views, wire.Cluster:
 				report := viewReport{node: link.name, incarnation: s.incarnation, views: m.Views}
 				if m.Kind == wire.Cluster {

@@ -122,8 +122,8 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 	}
 
 	// With the backup out of sync, only the leader can serve. If the leader is unavailable, it has probably just taken
-	// over and is waiting for its witness, so retry it soon. Trying the failed replica in between would waste the
-	// little time that remains of the deadline.
+	// over and is waiting for its witness, so retry the leader soon. Trying the backup in between would waste the
+	// little time that remains until the deadline.
 	if failed == unavailable && !moved && !retry.view.InSync && retry.node == retry.view.Leader {
 		retry.notReady++
 		retry.waiting = false

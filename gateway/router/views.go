@@ -80,7 +80,7 @@ func initialViews(l shard.Layout) []shard.View {
 }
 
 // mergeReports is the loop that merges the incarnations, topologies and views that nodes report into the ViewSet. It
-// takes ownership of the map running, which Start has passed to the first call of publishNodes.
+// takes ownership of running, the number of running links by node name (see publishNodes).
 func mergeReports(router *Router, running map[string]int) {
 	handshakes := map[string]clusterReport{}
 	majorityTimer := time.NewTimer(majorityTimeout)

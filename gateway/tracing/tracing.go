@@ -127,8 +127,8 @@ func Run(t *Tracer) {
 }
 
 // traceAttempt creates the spans of the attempt that got a response. phases holds the phases that the node reported,
-// followed by the network time. Half of the network time is placed before the node's phases. If a backup relayed the
-// request to its leader, the spans are attributed to the backup.
+// followed by the network time. Half of the network time is placed before the node's phases, and half after them. If a
+// backup relayed the request to its leader, the leader's spans are attributed to the backup.
 func traceAttempt(ctx context.Context, t *Tracer, nodes map[string]trace.Tracer, timing *router.Timing,
 	phases []router.Phase, sent time.Time) {
 	node := timing.Node
