@@ -38,6 +38,6 @@ func newMetrics() metrics {
 		users:   gauge("tandem_aggregator_users", "Users in memory."),
 		copying: gauge("tandem_aggregator_shards_copying", "Shards whose copy is not complete."),
 		caughtUp: gauge("tandem_aggregator_caught_up_timestamp_seconds",
-			"When the aggregator last had every event of its partition; 0 if it never has."),
+			"Unix time at which the aggregator last had every event of its partition; 0 if it never has."),
 	}
 }

@@ -34,8 +34,8 @@ func allRoutes(l loop) *http.ServeMux {
 }
 
 // ask queries the loop, and sets the response headers from which a gateway learns this aggregator's partition, its
-// cluster, and whether it is disconnected from the feed. It aborts the request if that is canceled before the loop
-// replies.
+// cluster, and whether it is disconnected from the feed. If the request is canceled before the loop replies, ask aborts
+// the handler.
 func ask(l loop, w http.ResponseWriter, r *http.Request, id string) answer {
 	q := query{id, make(chan answer, 1)}
 
@@ -72,7 +72,8 @@ func userHandler(l loop) http.HandlerFunc {
 
 		switch a.result {
 		case fold.Found:
-			// The error can be ignored, because a gateway discards a response whose incarnation is not its cluster's.
+			// A malformed incarnation (cluster id) needs no handling here: a gateway discards any response whose
+			// incarnation differs from its own cluster's.
 			incarnation, _ := uuid.Parse(a.position.Incarnation)
 			version := shard.Position{Epoch: a.user.Epoch, LSN: a.user.LSN}
 			tag := api.EntityTag{Position: version, Suffix: shard.TagSuffix(incarnation)}

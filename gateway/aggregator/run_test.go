@@ -146,8 +146,8 @@ func TestLinesAfterTheLastCheckpointAreDropped(t *testing.T) {
 	r := newRig(t)
 	const copying = `{"op":"checkpoint","token":"t1","copying":[0]}` + "\n"
 
-	// The first connection copies b after its last checkpoint. b is then deleted, so the second connection neither
-	// copies b nor reports its deletion.
+	// The first connection sends user b after its last checkpoint. The second connection acts as if b had been deleted
+	// in between: it neither sends b nor reports the deletion.
 	defer r.start(connection{"", clusterA, line("copy", "a", 1) + copying + line("copy", "b", 2), false})()
 	r.await("a", "503")
 

@@ -19,8 +19,8 @@ type User struct {
 // Part has the users of one part of a shard (see PartID), as they were at the time that a plan restores.
 type Part struct {
 	ID PartID
-	// Users are in order of first appearance in the backup. That is mostly the order of the nodes' keys, in which the
-	// nodes store them fastest.
+	// Users are in order of first appearance in the backup. That is mostly the key order of the nodes' stores, and the
+	// nodes insert users fastest in that order.
 	Users  []User
 	Digest Digest
 }
@@ -70,8 +70,10 @@ func Fold(ctx context.Context, plan Plan, shard int) iter.Seq2[Part, error] {
 }
 
 // replay passes each write of a shard to visit, up to the plan's time. text is the user's JSON, which is empty for a
-// delete and valid only during the call. replay stops at the first event after that time, so the result is a prefix of
-// the shard's log even if a clock went back.
+// delete and valid only during the call.
+//
+// replay stops at the first event after that time, even if a clock went back and later events have earlier times. The
+// result is therefore always a prefix of the shard's log.
 func replay(ctx context.Context, plan Plan, shard int, visit func(id string, text []byte) error) error {
 	span := plan.Range.Spans[shard]
 	var text []byte

@@ -51,7 +51,8 @@ func Prepare(dir string, at time.Time, partBytes int64) (Plan, error) {
 	}
 
 	// While a backup is running, its latest state keeps changing, but a resumed restore must get the same state again.
-	// So fix a time: one millisecond before the end, because events of the final millisecond may still be missing.
+	// So replace "latest" with a fixed time. Use one millisecond before the end of the range, because events of the
+	// final millisecond may still be missing.
 	if at.IsZero() && running {
 		at = chosen.Until.Add(-time.Millisecond)
 		if at.Before(chosen.From) {

@@ -124,7 +124,8 @@ func outcome(r run, feedErr error, stopped bool) error {
 		return nil
 	case stopped:
 		return fmt.Errorf("%w: interrupted before it had caught up", ErrIncomplete)
-	// With OnGap "copy", missing events only cause a new copy. So ErrGap means that the token is another cluster's.
+	// ErrGap here means that the resume token is from another cluster. Missing events cannot be the cause: with OnGap
+	// "copy", the gateway copies their shard again instead of failing.
 	case errors.Is(feedErr, client.ErrGap):
 		return fmt.Errorf("%s belongs to another cluster (%s); use a new directory: %w", r.Dir, r.Manifest.Incarnation,
 			feedErr)
@@ -165,7 +166,8 @@ func connect(r *run, item client.FeedItem) error {
 	return writer.Commit(&r.writer)
 }
 
-// disconnect handles a failed connection. It commits what it has immediately, because the cluster may never come back.
+// disconnect handles a failed connection. It immediately commits everything up to the last checkpoint, because the
+// cluster may never come back.
 func disconnect(r *run, cause string) error {
 	writer.Discard(&r.writer)
 	r.copied, r.changes = 0, 0

@@ -94,8 +94,8 @@ func checkLines(dir string, f manifest.File, shards int) error {
 	return nil
 }
 
-// wasDropped reports whether the current manifest no longer lists a file. A running backup deletes the file of an
-// incomplete copy after another gap, which is not corruption.
+// wasDropped reports whether the current manifest no longer lists a file. Such a file may be missing without
+// corruption: if a gap in the feed interrupts the copy of a shard, a running backup deletes the incomplete copy.
 func wasDropped(dir string, f manifest.File) bool {
 	latest, err := manifest.Read(dir)
 

@@ -33,7 +33,7 @@ func (flags aggregatorFlags) Run(s streams) error {
 	proc.TuneRuntime(aggregatorGCPercent, math.MaxInt64, 0)
 	output := proc.Start(proc.Program())
 	proc.SetLog(output, flags.Log)
-	proc.Reloads() // catch and ignore SIGHUP, which would end the process; certificates are reloaded without it
+	proc.Reloads() // ignore SIGHUP, which would end the process; reloading certificates needs no signal
 
 	ctx, cancel := cancelOnSignal()
 	defer cancel()

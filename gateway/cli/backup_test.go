@@ -52,8 +52,8 @@ func TestEarlierStateSurvivesAGap(t *testing.T) {
 	f := newMockFeed(t)
 	f.backUp(f.users("copy", 0, 0, 100, "old") + caughtUp(1))
 
-	// All users were deleted, and the cluster retained no events, so the shards are reset. A second reset then replaces
-	// the first new copy before it is complete.
+	// Simulate a cluster that has deleted all users and retained no events, so that the feed resets the shards. A
+	// second reset then interrupts the new copy, and starts another.
 	said := f.backUp(resetAll()+f.users("copy", 0, 200, 220, "abandoned")+stillCopying(50), "",
 		resetAll()+f.users("copy", 0, 200, 202, "new")+caughtUp(60))
 	if !strings.Contains(said, "copied again after a gap: shards [0 1 2 3]") {

@@ -53,8 +53,8 @@ func (flags exportFlags) Run(std streams) error {
 		return exitError{ExitIncomplete, err}
 	}
 
-	// The checksum in a printed checkpoint is XORed with a checksum of the filter, so that an export cannot be resumed
-	// with a different filter. Without a filter, filterSum is 0.
+	// An export must not be resumed with a different filter. So the checksum in a printed checkpoint is XORed with
+	// filterSum, and matches the file again only if the filter is the same. Without a filter, filterSum is 0.
 	filter := filterQuery(flags.filterFlags)
 	filterSum := crc32.ChecksumIEEE([]byte(filter.Encode()))
 	if at.cursor != "" {
@@ -104,7 +104,8 @@ func (flags exportFlags) Run(std streams) error {
 	switch {
 	case at.cursor == "" && isPart:
 		_ = os.Remove(file.Name()) // there is nothing to resume
-	// After a failed write, only a .part file can be resumed, because resuming truncates its partial last line.
+	// A failed write may leave a partial last line. Resuming can truncate that line only in a .part file, so any other
+	// output gets no checkpoint after such a failure.
 	case at.cursor != "" && (isPart || !errors.Is(err, errOutput)):
 		fmt.Fprintf(std.log, "resume with --after '"+checkpointFormat+"'\n", at.users, at.bytes, at.crc^filterSum, at.cursor)
 	}

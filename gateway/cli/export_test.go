@@ -44,7 +44,7 @@ func TestExportReplacesFileOnlyWhenComplete(t *testing.T) {
 	if resumeWith(part[:100]) != ExitIncomplete || resumeWith(bytes.ToUpper(part)) != ExitIncomplete {
 		t.Fatalf("it goes on with another part: %s", &log)
 	}
-	code = resumeWith(bytes.Repeat(part, 3)) // as if a resumed export had been killed
+	code = resumeWith(bytes.Repeat(part, 3)) // extra bytes after the checkpoint, as a killed export would leave
 	if text, _ := os.ReadFile(file); code != 0 || bytes.Count(text, []byte("\n")) != 1+1500 {
 		t.Errorf("%d %s, the file has %d lines", code, &log, bytes.Count(text, []byte("\n")))
 	}

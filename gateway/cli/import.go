@@ -65,8 +65,8 @@ func (flags importFlags) Run(std streams) error {
 		return exitError{ExitIncomplete, err}
 	}
 
-	// The temporary directory is removed here, and not by the goroutine that reads the input and uses it. An
-	// interrupted import exits without waiting for that goroutine.
+	// Remove the temporary directory here, although only the goroutine that reads the input uses it. An interrupted
+	// import exits without waiting for that goroutine, so cleanup there might never run.
 	tempDir := filepath.Join(os.TempDir(), "tandem-import-"+rand.Text())
 	defer os.RemoveAll(tempDir)
 

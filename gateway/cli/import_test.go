@@ -157,7 +157,8 @@ func TestImportDetectsConflictAfterLostResponse(t *testing.T) {
 		code           int
 	}{
 		{"fail", "1 created, 0 changed, 0 skipped, 1 rejected", exitRejected},
-		{"skip", "0 created, 0 changed, 2 skipped, 0 rejected", 0}, // who created them does not matter here
+		// with skip, a user that the lost attempt created counts as skipped too
+		{"skip", "0 created, 0 changed, 2 skipped, 0 rejected", 0},
 	} {
 		requests.Store(0)
 		code, output, rejected := r.runImport(text, "--gateway", proxy, "--on-conflict", k.policy)

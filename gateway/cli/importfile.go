@@ -19,8 +19,8 @@ const maxInvalidStart = 1000
 // fileUser is one user read from the input.
 type fileUser struct {
 	userfile.Record
-	// offset is about how many input bytes have been read, for the time estimate. It is 0 until reading goes beyond
-	// what userfile.Open consumed, which for a workbook is the whole file.
+	// offset is roughly how many input bytes have been read, for estimating the remaining time. It stays 0 until more
+	// has been read than userfile.Open consumed. For a workbook it is always 0, because Open consumes the whole file.
 	offset int64
 }
 
@@ -47,8 +47,10 @@ func readInput(ctx context.Context, in io.Reader, flags importFlags, tempDir str
 
 	var next userfile.Reader
 	var decoder api.UserDecoder
-	var opened int64            // bytes that userfile.Open consumed; for a workbook, the whole file
-	anyValid := flags.First > 1 // whether a valid user has been seen; when resuming, maxInvalidStart does not apply
+	var opened int64 // bytes that userfile.Open consumed; for a workbook, the whole file
+	// anyValid is whether a valid user has been seen. It starts as true in a resumed import, so that maxInvalidStart
+	// does not apply there.
+	anyValid := flags.First > 1
 	invalid := 0
 
 	return func() (user fileUser, err error) {

@@ -170,8 +170,8 @@ func countBatch(p importProgress, batch importBatch, flags importFlags) (importP
 func saveRejected(path string, lines []rejectedLine) error {
 	var text []byte
 	for _, line := range lines {
-		// To keep the file valid NDJSON, store the user as a string if it is malformed JSON, or if one more level of
-		// nesting would exceed the JSON depth limit.
+		// To keep the file valid NDJSON, store the user as a string if it is malformed JSON, or if it is nested so
+		// deeply that embedding it in the line would exceed the JSON depth limit.
 		if !line.User.IsValid() || !jsontext.Value("["+string(line.User)+"]").IsValid() {
 			line.User, _ = jsontext.AppendQuote(nil, line.User)
 		}

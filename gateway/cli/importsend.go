@@ -25,7 +25,8 @@ var errNoProgress = errors.New("requests keep timing out")
 // the 8 KiB that proxies allow.
 const maxLookup = 50
 
-// quickRequest is the time within which a request must succeed for the next one to send or fetch twice as much.
+// quickRequest is the threshold for growing requests: after one succeeds within this time, the next may send or fetch
+// twice as much.
 const quickRequest = requestTimeout / 5
 
 // requestSize is how many bytes of users a request may carry. It adapts to the speed of the network and to the size
@@ -215,9 +216,9 @@ func planRetry(line *importLine, onConflict string) {
 	line.status = 0
 }
 
-// resolveConflicts rechecks lines that got HTTP 409, because an earlier attempt may itself have created their users. A
-// line counts as created if the stored user equals it, and stays rejected if not. If the user cannot be read, the line
-// is sent again.
+// resolveConflicts rechecks lines that got HTTP 409, because the existing user may be one that an earlier attempt at
+// the same line created. A line counts as created if the stored user equals it, and stays rejected if not. If the user
+// cannot be read, the line is sent again.
 func resolveConflicts(gateway client.Client, lines []*importLine) {
 	for chunk := range slices.Chunk(lines, maxLookup) {
 		wanted := make([]api.User, len(chunk))

@@ -78,7 +78,8 @@ type indexCreateFlags struct {
 	NoWait bool   `help:"Exit once the index is enabled, without waiting for the replicas." xor:"mode" env:"-"`
 }
 
-// Run runs "tandem index create". As JSON it prints the response to the change, and then the last state that it saw.
+// Run runs "tandem index create". With JSON output it prints the gateway's response to the change and, after waiting,
+// the last state of the indexes that it saw.
 func (flags indexCreateFlags) Run(std streams, index *indexCommands) error {
 	gateway, err := client.New(index.Flags, changeTimeout)
 	if err != nil {

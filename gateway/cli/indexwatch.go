@@ -16,7 +16,7 @@ import (
 // patience has the poll interval and the timeouts of "tandem index create".
 type patience struct {
 	poll    time.Duration // pause between two requests
-	absent  time.Duration // max time without progress if only the replicas on unreachable nodes are missing
+	absent  time.Duration // max time without progress once the index is ready on every reachable node
 	stalled time.Duration // max time without progress in any other case
 }
 

@@ -23,14 +23,14 @@ const rejectionsShown = 100
 type restoreResult struct {
 	digests  digests // what the cluster should have: the users that were read, except the rejected ones
 	users    int64   // number of users read from the backup
-	share    float64 // the fraction of the backup's parts that has been read, weighted by their share of all ids
+	share    float64 // estimated fraction of all users that has been read, from the number of parts read
 	done     int64   // number of users that were created, rejected, or present already
 	created  int64
 	rejected int64
 }
 
-// foldedPart describes a part of a shard that readShards has read. readShards sends it before the part's batches, and
-// sends nil when it ends.
+// foldedPart describes a part of a shard (see backup.PartID) that readShards has read. readShards sends it before the
+// part's batches, and sends a nil *foldedPart before it returns.
 type foldedPart struct {
 	id      backup.PartID
 	digest  backup.Digest
@@ -57,8 +57,8 @@ func createUsers(parent context.Context, gateway client.Client, plan backup.Plan
 	for range restoreReaders {
 		go readShards(ctx, plan, present, shards, parts, batches)
 	}
-	// Skip existing users, because an earlier attempt may have created them. The final comparison with the backup shows
-	// whether they are the right ones.
+	// Skip existing users, because an earlier attempt may have created them. If an existing user differs from the
+	// backup, the final comparison with the backup reports a difference.
 	for range importSenders {
 		go sendBatches(ctx, gateway, importFlags{OnConflict: "skip"}, batches, events)
 	}
@@ -156,8 +156,8 @@ func countPart(r restoreResult, plan backup.Plan, part foldedPart) restoreResult
 	return r
 }
 
-// countRestored adds a finished batch to the result, and prints its rejected users. A user can be rejected because an
-// older release stored it under rules that a gateway no longer accepts.
+// countRestored adds a finished batch to the result, and prints its rejected users. A gateway may reject a user from a
+// backup if an older release stored that user under looser validation rules.
 func countRestored(r restoreResult, plan backup.Plan, lines []importLine, display progress.Display) restoreResult {
 	for _, line := range lines {
 		switch line.status {

@@ -41,7 +41,8 @@ var ErrTooLarge = errors.New("request too large")
 // ErrBusy marks a 429 or 503 response: the client should retry later, and need not make the request smaller.
 var ErrBusy = errors.New("busy")
 
-// errDenied marks a 401 or 403 response in the errors of responseError, from which StatusOf cannot get the status.
+// errDenied marks an error that responseError returns for a 401 or 403 response. IsDenied needs this mark, because
+// StatusOf returns 0 for such errors.
 var errDenied = errors.New("denied")
 
 // IsDenied reports whether a request failed because its token is missing, invalid or has too low a role.

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// retryWindow is how long after a request's first attempt a retry may still start. It is well within the 10 s for
-	// which the nodes remember an Idempotency-Key.
+	// retryWindow is how long after a request's first attempt a retry may still start. The nodes remember an
+	// Idempotency-Key for 10 s, so a retry within this window cannot apply a write twice.
 	retryWindow = 4 * time.Second
 
 	retryPause = 250 * time.Millisecond // wait before a retry, unless Retry-After asks for longer

@@ -42,8 +42,9 @@ func ResumeFeed(ctx context.Context, gateways []Client, q FeedQuery,
 					return yield(item, nil)
 				}
 
-				// Progress restarts the patience. Without Follow, a new token does not count as progress while a shard
-				// is unavailable, because the feed cannot finish without that shard.
+				// After progress, reset the pause and the time that counts toward patience. Without Follow, a new token
+				// does not count as progress while a shard is unavailable, because the feed cannot finish without that
+				// shard.
 				if item.CaughtUp || item.Token != q.Since && (q.Follow || len(item.Unavailable) == 0) {
 					failingSince, pause = time.Time{}, minResumePause
 				}

@@ -23,15 +23,15 @@ const (
 	dialTimeout  = time.Second
 	queryTimeout = 2 * time.Second
 
-	// sendWindow is how long after the start of the survey Send may still try another node. It is short enough for the
-	// last attempt to end before the gateway's timeout for writing its HTTP response.
+	// sendWindow limits how long Send keeps trying further nodes, counted from the start of the survey. It is short
+	// enough for the last attempt to end before the gateway's timeout for writing its HTTP response.
 	sendWindow = 8 * time.Second
 )
 
 // errNotSent means that a node has certainly not received a command.
 var errNotSent = errors.New("cannot connect")
 
-// Survey is what the nodes reported at one time.
+// Survey is the result of querying all nodes once about their indexes.
 type Survey struct {
 	Reports []Report // one for each node that responded, those with the latest revision first
 	Silent  []api.NodeFailure
@@ -100,8 +100,9 @@ func query(cluster membership.Cluster, slot shard.Slot, sample bool, result chan
 	result <- r
 }
 
-// exchange sends commands to a node, and decodes the response to each into responses. A rejection without a Code is
-// returned as an error; one with a Code is left in the response for the caller.
+// exchange sends commands to a node, and decodes the response to each into responses. If the node rejects a command
+// without giving an indexes.Result.Code, exchange returns the rejection as an error. A rejection with a Code stays in
+// the response, for the caller to handle.
 func exchange(cluster membership.Cluster, slot shard.Slot, timeout time.Duration, commands []string,
 	responses ...any) error {
 	conn := peer.Reach(peer.RouteTo(cluster.Router.Book, slot).Names, dialTimeout, slot.Name, cluster.Certs)

@@ -26,7 +26,7 @@ const topicPoll = 100 * time.Millisecond
 // Topic describes a topic to create. Its replication factor is the broker's default.
 type Topic struct {
 	Name       string
-	Partitions int32 // or BrokerDefault
+	Partitions int32 // number of partitions, or BrokerDefault
 	Compacted  bool
 }
 

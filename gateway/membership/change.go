@@ -15,15 +15,15 @@ import (
 	"tandem/wire/resize"
 )
 
-// sendWindow is how long after the start of the survey Send may still try another node. It is short enough for the last
-// attempt to end before the gateway's timeout for writing its HTTP response.
+// sendWindow limits how long Send keeps trying further nodes, counted from the start of the survey. It is short enough
+// for the last attempt to end before the gateway's timeout for writing its HTTP response.
 const sendWindow = 9 * time.Second
 
 // uncertainAdvice ends the error of a change whose outcome is unknown.
 const uncertainAdvice = "; the change may still take effect, so list the nodes before repeating it"
 
-// Send sends the CHANGE command to one node after another, skipping the nodes that are unavailable. The result has
-// After on success, and Code on failure.
+// Send sends the CHANGE command to one node after another, until one is available to handle it. The result's After is
+// set on success, and its Code on failure.
 func Send(survey Survey, request Request, dryRun bool) resize.Result {
 	line := "CHANGE " + request.Arguments + "\n"
 	if dryRun {

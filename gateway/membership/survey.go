@@ -40,14 +40,14 @@ type Cluster struct {
 	Certs  certs.Source
 }
 
-// Survey is what the nodes reported at one time.
+// Survey is the result of querying all nodes once about themselves and the cluster's membership.
 type Survey struct {
 	Latest *resize.Nodes // the response to NODES with the most recent cluster state; nil if there is none
 
 	cluster  Cluster
 	start    time.Time
 	reports  []report
-	newcomer report // the report from the address in the request, if the request has an address
+	newcomer report // the report from the new address that the request names, if it names one
 }
 
 // report holds a node's responses. If the node rejected a command, the field for its response is empty.
@@ -63,7 +63,7 @@ type report struct {
 	repairs  []repairStatus
 }
 
-// nodeStatus is part of the response to STATUS.
+// nodeStatus has the fields that this package needs from the response to STATUS.
 type nodeStatus struct {
 	Node, Cluster, Incarnation string
 	Shards                     int
@@ -71,7 +71,7 @@ type nodeStatus struct {
 	Removed                    bool
 }
 
-// replicaStatus is part of an element of the response to SHARDS.
+// replicaStatus has the fields that this package needs from each element of the response to SHARDS.
 type replicaStatus struct {
 	Shard               int
 	Role, Peer, Differs string
@@ -79,13 +79,13 @@ type replicaStatus struct {
 	Bytes               uint64
 }
 
-// repairStatus is part of an element of the response to REPAIR.
+// repairStatus has the fields that this package needs from each element of the response to REPAIR.
 type repairStatus struct {
 	Shard      int
 	Done, ToGo uint64
 }
 
-// TakeSurvey queries all nodes concurrently, and also the address in a request, if it has one.
+// TakeSurvey queries all nodes concurrently. If the request names a new address, it also queries that address.
 func TakeSurvey(cluster Cluster, request Request) Survey {
 	survey := Survey{cluster: cluster, start: time.Now()}
 
@@ -117,8 +117,8 @@ func TakeSurvey(cluster Cluster, request Request) Survey {
 	return survey
 }
 
-// queryMember sends the report of a node of the cluster to result. If a different node responds at that address, the
-// report has only an error, so that a foreign cluster state is never taken for the latest.
+// queryMember queries a node of the cluster, and sends its report to result. If a different node responds at that
+// address, the report has only an error, so that another cluster's state never becomes Survey.Latest.
 func queryMember(cluster Cluster, slot shard.Slot, result chan<- report) {
 	r := query(cluster, peer.RouteTo(cluster.Router.Book, slot))
 	if r.err == nil {
@@ -130,8 +130,8 @@ func queryMember(cluster Cluster, slot shard.Slot, result chan<- report) {
 	result <- r
 }
 
-// queryAddress sends the report of whatever listens on an address to result. It resolves the address itself, because
-// the router's address book would keep resolving a mistyped name forever.
+// queryAddress queries whatever listens on an address, and sends the report to result. It resolves the host name
+// itself, because the router's address book refreshes its names forever, and would keep looking up a mistyped one.
 func queryAddress(cluster Cluster, name, address string, result chan<- report) {
 	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 	defer cancel()

@@ -68,7 +68,8 @@ func WhileRunning(cluster api.ClusterNodes, watches bool) string {
 }
 
 // Outcome describes the end of an operation, and the operator's next step. reached is false if the operation was
-// cancelled. Outcome infers that from the cluster's nodes, because a cancellation can begin and end between two polls.
+// cancelled. Outcome infers a cancellation from which nodes the cluster now has, because o.Cancelled is not set if the
+// cancellation began and ended between two polls.
 func Outcome(o *api.NodeOperation, cluster api.ClusterNodes) (text string, reached bool) {
 	_, joined := find(cluster, o.Joining)
 	_, stayed := find(cluster, o.Leaving)

@@ -19,8 +19,8 @@ const (
 	barWidth     = 30
 )
 
-// Update is the progress of one phase of a command, such as copying. An Update with a different Phase ends the previous
-// phase, and so does the zero value.
+// Update is the progress of one phase of a command, such as copying. A phase ends when the display gets an Update with
+// a different Phase, or the zero Update.
 type Update struct {
 	Phase, Unit string
 	Done, Total int64 // Total may be an estimate, or 0 if it is unknown

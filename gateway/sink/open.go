@@ -22,7 +22,7 @@ const maxBufferedBytes = 32 << 20
 type Config struct {
 	Kafka      kafka.Flags
 	Topic      string
-	Partitions int32  // for a new topic; or kafka.BrokerDefault
+	Partitions int32  // number of partitions if the topic must be created, or kafka.BrokerDefault
 	Since      string // where the feed starts if no position is saved
 	OnGap      string
 

@@ -74,9 +74,9 @@ func Run(ctx context.Context, s Sink, gateways []client.Client) error {
 			}
 
 		case api.OpCopy:
-			// Save the position before publishing a shard's first copied user. That token records the point from which
-			// the shard's events follow the copy. If a crash lost it, the copy would restart from a later point, and a
-			// user who was published and then deleted in between would stay in the topic.
+			// Save the position before publishing a shard's first copied user. The saved token records the point in the
+			// shard's log after which events are sent. Without it, a sink that restarts after a crash would copy from a
+			// later point. It would miss the deletions in between, so deleted users would stay in the topic.
 			if !copying[item.Shard] {
 				copying[item.Shard] = true
 				at, kafkaErr = save(kafkaCtx, s, at)
@@ -84,8 +84,8 @@ func Run(ctx context.Context, s Sink, gateways []client.Client) error {
 			pending = appendRecords(pending, s, item)
 
 		case api.OpReset:
-			// Save the position before publishing a reset. The token before a reset already records that the shard must
-			// be copied again, so the new copy follows even after a crash.
+			// Save the position before publishing a reset. The last checkpoint's token already records that the shard
+			// must be copied again, so even after a crash a new copy follows the reset.
 			delete(copying, item.Shard)
 			at, kafkaErr = save(kafkaCtx, s, at)
 			pending = appendRecords(pending, s, item)
@@ -185,7 +185,8 @@ func flush(ctx context.Context, s Sink) error {
 	case err := <-s.failed:
 		return err
 	default:
-		// If ctx has ended, a record may have been dropped before it was buffered, and Flush does not wait for those.
+		// If ctx has ended, the producer may have dropped a record before buffering it. Flush does not wait for such a
+		// record, so its success does not prove that everything was stored.
 		return ctx.Err()
 	}
 }

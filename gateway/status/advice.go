@@ -100,7 +100,7 @@ func checkAction(o *api.Overview, node string, c api.CheckResult, majorityLost, 
 		return replacedAdvice
 	case nonMember && ledWithoutBackup:
 		return "only its former data directory had all writes of some shards. If you still have that directory, " +
-			"start the node with it. If it was restored from a copy and set aside, " + recoverAdvice +
+			"start the node with it. If you restored it from a copy and the node has set it aside, " + recoverAdvice +
 			". To give up those writes, " + acceptLoss
 	case nonMember && ledWithWitness:
 		return "wait: it joins once its backups have taken over its shards; the backups and their witnesses must be running"
@@ -155,7 +155,7 @@ func nodeAction(n api.NodeOverview, down bool) string {
 
 // unservedAction returns the advice for shards that no node serves.
 func unservedAction(nodes []api.NodeOverview, majorityLost bool) string {
-	const noRecovery = "; failover takes less than a second, so this will not resolve itself"
+	const noRecovery = "; a failover would have finished by now, so this will not resolve itself"
 
 	switch {
 	case majorityLost:

@@ -19,7 +19,7 @@ const (
 // The states of a node.
 const (
 	stateLive    = "live"
-	stateSuspect = "suspect" // the node is not ready, or only one of the gateway's link and the status query works
+	stateSuspect = "suspect" // the node is not ready, or either the gateway's link to it or the status query fails
 	stateDead    = "dead"    // the gateway's link to the node is down, and the status query fails too
 
 	// stateStandby is the state of a joining or leaving node that has no replicas. A joining node gets one of the other
@@ -121,9 +121,12 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 	return nodes
 }
 
-// markStandby sets the state of a node without replicas to stateStandby, unless it is joining and has a real problem.
-// It drops the failing checks that are normal for such a node, which may be stopped, may not be a Raft member, and
-// serves nothing. For a leaving node it drops all checks, because that node is not needed again.
+// markStandby sets the state of a node without replicas to stateStandby. A joining node keeps its state if it has a
+// real problem.
+//
+// A node without replicas may be stopped, need not be a Raft member, and serves nothing, so markStandby drops the
+// failures of the checks data, views and shards. For a leaving node it drops all failures, because that node is not
+// needed again.
 func markStandby(n *api.NodeOverview, link api.NodeHealth) {
 	leaving := n.Membership == shard.SlotStatusNames[shard.SlotLeaving]
 	n.FailingChecks = slices.DeleteFunc(n.FailingChecks, func(c api.CheckResult) bool {
@@ -243,7 +246,8 @@ func addRepairProgress(n *api.NodeOverview, shards []api.ShardOverview, reports 
 }
 
 // markMoving sets Moving on the shards that have been unserved so briefly that they may just be changing leaders. It
-// returns since when each unserved shard has been unserved. previous is its result for the previous overview.
+// returns, by shard, the time at which each unserved shard was first seen unserved. previous is the map that it
+// returned for the previous overview.
 func markMoving(o *api.Overview, previous map[int]time.Time) map[int]time.Time {
 	unservedSince := map[int]time.Time{}
 	for i := range o.Shards {

@@ -17,8 +17,8 @@ import (
 const replicationUnknown = "unknown"
 
 // addReplication records where a shard's writes are stored: on both replicas, on the leader and a witness, or on the
-// leader alone. The gateway's views do not name witnesses, so it takes the witness from the nodes' reports. It ignores
-// a report on an earlier view, whose witness may be gone.
+// leader alone. The gateway's views do not name witnesses, so the witness comes from the nodes' reports. Reports on an
+// earlier view are ignored, because that view's witness may be gone.
 func addReplication(s *api.ShardOverview, v shard.View, nodes []router.Node, reports []nodeReport) {
 	if v.InSync {
 		s.Replication = shard.ReplicationInSync
@@ -62,8 +62,8 @@ type witnessGroup struct {
 	numbers           string // the numbers of all the shards, separated by spaces
 }
 
-// groupWitnessed groups the shards that have a witness. It takes the served shards if served is true, and otherwise the
-// unserved ones, except those that may just be changing leaders.
+// groupWitnessed groups the shards that have a witness. If served is true, it includes only served shards. Otherwise it
+// includes only unserved shards, and omits those that may just be changing leaders.
 func groupWitnessed(shards []api.ShardOverview, served bool) (groups []witnessGroup) {
 	for _, s := range shards {
 		if s.Witness == "" || s.Served != served || s.Moving {

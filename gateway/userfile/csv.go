@@ -177,8 +177,8 @@ func noteSyntax(r reading, dialect delimited.Dialect, line int, raw []byte) {
 func checkWidth(r reading, h header, line, width, previous int) error {
 	switch {
 	case width <= len(h.titles):
-	// No check is needed if the group is the last field: a shift would put text in its column, and rowRecord rejects
-	// that.
+	// No check is needed if the group is the last field. Shifted values would put text in the group column, and
+	// rowRecord rejects such a row.
 	case h.columns[fields.Group] == slices.Max(h.columns[:]):
 	case previous == len(h.titles):
 		return fmt.Errorf("expected %d values, found %d: wrong number of fields", len(h.titles), width)

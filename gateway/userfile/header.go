@@ -26,14 +26,13 @@ type header struct {
 	columns fields.Columns
 	named   int // the number of columns, without trailing ones that have no title
 
-	// mayBeExport is set if the titles are exactly those that "tandem export" writes. The import then leaves values
-	// unchanged that it would otherwise trim or reject, such as unquoted trailing spaces, which earlier releases
-	// exported.
+	// mayBeExport is set if the titles are exactly those that "tandem export" writes. The import then keeps unquoted
+	// trailing spaces, which earlier releases exported, and does not reject a row that looks like a row of totals.
 	mayBeExport bool
 }
 
-// findHeader returns the first candidate that has all required columns, and its index. If there is none, it returns -1
-// and an error. If two of that candidate's columns match one field, it returns the index and an error.
+// findHeader returns the first candidate that has all required columns, and its index. If two of its columns match the
+// same field, findHeader also returns an error. If no candidate has all columns, it returns -1 and an error.
 func findHeader(candidates []candidate, mapping fields.Mapping) (header, int, error) {
 	var closest candidate
 	var missing []string

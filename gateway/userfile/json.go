@@ -17,8 +17,8 @@ import (
 // that one bad user does not stop the reading of a whole document.
 var lenient = []jsontext.Options{jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)}
 
-// inspectJSON reports whether a file needs to be read as a document instead of line by line. If the users are wrapped,
-// as in {"users": […]}, list is the name of their array.
+// inspectJSON reports whether a file must be parsed as one stream of JSON (see readDocument), because it does not have
+// one user per line. If the users are wrapped, as in {"users": […]}, list is the name of their array.
 func inspectJSON(sample []byte, mapping fields.Mapping) (isDocument bool, list string) {
 	decoder := jsontext.NewDecoder(bytes.NewReader(sample), lenient...)
 	first, err := decoder.ReadToken()
@@ -113,7 +113,7 @@ func readLines(r reading, text source.Text) Reader {
 // wraps an array of that name. A syntax error ends the reading, because nothing marks the start of the next user.
 func readDocument(r reading, text source.Text, list string) Reader {
 	var scratch object.Scratch
-	var unread bytes.Buffer // the input after offset that the decoder has read, kept for counting lines
+	var unread bytes.Buffer // a copy of the input that the decoder has read beyond offset, for counting lines
 	decoder := jsontext.NewDecoder(io.TeeReader(text.Reader, &unread), lenient...)
 	var offset int64
 	line, previous := 1, 0

@@ -252,7 +252,7 @@ func TestLineNumbers(t *testing.T) {
 	}
 }
 
-// The expected ids are those that the released commit ad09b6c derives for the same lines.
+// The expected ids are those that an earlier release (commit ad09b6c) derives for the same lines.
 func TestDerivedIDsStayTheSame(t *testing.T) {
 	for text, want := range map[string]string{
 		"\uFEFFgroup,name,email\r\n\r\n+07,\" é\r\n\"\"\", e \r\n":    "9f6edfdc-827e-88a1-bc5f-da958ac9cc2b",

@@ -44,8 +44,7 @@ func typedWorkbook(t *testing.T, sheets ...string) string {
 	return out.String()
 }
 
-// edited returns a copy of a workbook in which one file of its zip archive (part) has its first occurrence of old
-// replaced.
+// edited returns a copy of a workbook with the first occurrence of old replaced in part, a file of its zip archive.
 func edited(t *testing.T, book, part, old, replacement string) string {
 	t.Helper()
 	in, err := zip.NewReader(strings.NewReader(book), int64(len(book)))

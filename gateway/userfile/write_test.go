@@ -62,7 +62,7 @@ func export(t testing.TB, form Form, users []api.User) (file []byte) {
 	return file
 }
 
-// The Raw form also covers the CSV files of earlier releases, which exported the same text.
+// Testing the Raw form also covers the CSV files of earlier releases, because those wrote the same text as Raw does.
 func TestEveryFormIsReadBackExactly(t *testing.T) {
 	for _, name := range []string{"a", "a.csv", "a.TSV", "a.xlsx", "a.ndjson.gz", "a.csv.gz", "a.xlsx.gz"} {
 		for seed, size := range []int{0, 0, 1, 1, 2, 2, 3, 3, 600, 600} {

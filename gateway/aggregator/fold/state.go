@@ -30,7 +30,7 @@ type Position struct {
 	Shards      int       `json:"shards"`
 	Partition   Partition `json:"-"`
 	Token       string    `json:"token"`             // resume token of the feed; "" if all users must be copied again
-	Copying     []int     `json:"copying,omitempty"` // the shards whose copy is not complete yet
+	Copying     []int     `json:"copying,omitempty"` // the shards whose users are still being copied from the cluster
 }
 
 // State is an aggregator's state. Step modifies its maps in place, so only the State that Step returns may be used.

@@ -7,7 +7,7 @@ type Kind int
 
 // The kinds of Event.
 const (
-	Copy     Kind = iota // a user as it was during the copy of its shard
+	Copy     Kind = iota // an existing user, sent while the feed copies all users of its shard
 	Write                // a create or an update
 	Delete               // a deletion; Event.User has its LSN, and no JSON
 	Reset                // forget the users of Key.Shard
@@ -25,8 +25,10 @@ type Event struct {
 type Input interface{ isInput() }
 
 // Batch has the events between two checkpoints of the feed, and the position after them. Step applies both together, so
-// that the users in memory always match a resume token. Otherwise a user could be copied just before the connection
-// breaks, be deleted before the next one, and stay in memory forever: the resumed feed would not report that deletion.
+// that the users in memory always match a resume token.
+//
+// Otherwise a deleted user could stay in memory forever. The feed copies the user after the last checkpoint, the
+// connection breaks, and the user is deleted. The resumed feed then neither copies that user nor reports the deletion.
 type Batch struct {
 	Events   []Event
 	Position Position
@@ -138,8 +140,8 @@ func reset(s State, e Event) State {
 	return s
 }
 
-// advance sets the state's position to that of a checkpoint. If that completes a copy, a snapshot becomes due
-// immediately, so that a restarted aggregator can serve without copying again.
+// advance sets the state's position to that of a checkpoint. If that checkpoint ends the copying of the users, a
+// snapshot becomes due immediately, so that a restarted aggregator can serve without copying again.
 func advance(s State, to Position) State {
 	wasCopying := s.Position.Token == "" || len(s.Position.Copying) > 0
 	if wasCopying && to.Token != "" && len(to.Copying) == 0 {

@@ -63,8 +63,9 @@ func Run(ctx context.Context, f Feed, at fold.Position) error {
 			f.Cluster = at.Incarnation
 		}
 
-		// The gateway rejected the token. Missing events cannot be the cause, because with OnGap "copy" they only reset
-		// their shard. So the token is unreadable or from another cluster, and we must start over.
+		// If the gateway rejects the resume token, the token is unreadable or from another cluster, so start over
+		// without it. Missing events cannot be the cause: with OnGap "copy", the gateway copies their shard again
+		// instead of failing.
 		if at.Token != "" && (errors.Is(err, client.ErrGap) || client.StatusOf(err) == http.StatusBadRequest) {
 			f.Log.Warn("the gateway cannot resume from this aggregator's position; copying all users again", "error", err)
 			at.Token = ""

@@ -243,7 +243,8 @@ func TestTopic(t *testing.T) {
 		t.Errorf("after compaction: got %s of the cluster %q", got, a.Owner)
 	}
 
-	// After the number of partitions has changed, the old positions no longer describe the topic's users.
+	// Once an aggregator with a different partition count has saved a snapshot, the old positions must no longer be
+	// used.
 	only := fold.Partition{Index: 0, Count: 1}
 	c := open(only)
 	save(t, c, changes(only, "v1", "a=3"))

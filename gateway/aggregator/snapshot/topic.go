@@ -16,16 +16,17 @@ import (
 	"tandem/gateway/kafka"
 )
 
-// positionPrefix starts the key of an aggregator's position record, which is positionPrefix + "INDEX/COUNT". The key of
-// a user's record is the user's id, which cannot contain a slash. All aggregators write to Kafka partition 0, because a
-// snapshot relies on the order of its records.
+// positionPrefix starts the key of the record that stores an aggregator's position in the feed. The whole key is
+// positionPrefix + "INDEX/COUNT". It cannot collide with a user's key, which is the user's id and has no slash. All
+// aggregators write to Kafka partition 0, because a snapshot relies on the order of its records.
 //
-// A snapshot consists of a position without a token, the changed users, and then the new position. If it is cut short,
+// A snapshot writes a position without a token, then the changed users, and then the new position. If it is cut short,
 // the next start finds no token and copies all users again. That is rare, since Kafka stores a batch of up to 1 MB
 // atomically.
 //
-// The position without a token still names the cluster, so that the topic is never used for another cluster. There, an
-// id could belong to another aggregator, and one aggregator's tombstone could erase the other's record.
+// The position without a token still names the cluster, so that the topic is never reused for another cluster. Another
+// cluster may assign a user to a different aggregator. Two aggregators would then write the same key, and a tombstone
+// from one could erase the other's record.
 const positionPrefix = "position/"
 
 const (
@@ -66,8 +67,8 @@ func OpenTopic(ctx context.Context, flags kafka.Flags, topic string, partition f
 		return Store{}, err
 	}
 
-	// Positions that were saved with another number of partitions become invalid once this aggregator changes users in
-	// the topic. Its first snapshot therefore deletes them.
+	// A position that was saved with a different COUNT in --partition no longer matches the topic's users once this
+	// aggregator writes to the topic. This aggregator's first snapshot therefore deletes such positions.
 	var outdated []fold.Partition
 	for other, position := range positions {
 		store.Owner = position.Incarnation

@@ -75,11 +75,11 @@ func decode(text []byte) (m Manifest, err error) {
 
 	shards := len(m.Current)
 	if shards == 0 || shards > shard.MaxShards || m.Open && len(m.Ranges) == 0 {
-		return m, errors.New("inconsistent shards or ranges")
+		return m, errors.New("its lists of shards and restorable periods are inconsistent")
 	}
 	for _, r := range m.Ranges {
 		if len(r.Spans) != shards {
-			return m, fmt.Errorf("a range has %d shards, expected %d", len(r.Spans), shards)
+			return m, fmt.Errorf("a restorable period has %d shards, expected %d", len(r.Spans), shards)
 		}
 	}
 

@@ -13,7 +13,7 @@ type Manifest struct {
 	Token       string `json:"token"` // resume token of the feed, after the last line in the Current files
 
 	Current []File `json:"current"` // by shard: the file to which new lines are appended
-	Earlier []File `json:"earlier"` // files that ended at a gap in the feed, and are kept because a range needs them
+	Earlier []File `json:"earlier"` // files that ended at a gap in the feed, kept because one of the Ranges needs them
 
 	Ranges []Range `json:"ranges"` // the periods that can be restored, oldest first
 	Open   bool    `json:"open"`   // the last range can still grow: the feed has had no gap since it began
@@ -38,8 +38,8 @@ type Range struct {
 	Spans []Span    `json:"shards"`
 }
 
-// Span locates a range in one shard's file. Replaying the file up to line First gives the state at the start of the
-// range, and replaying it up to line Last gives the state at the end.
+// Span is the lines of one shard's file that belong to a Range. Replaying the file up to line First gives the shard's
+// state at the start of the range, and replaying it up to line Last gives the state at the end.
 type Span struct {
 	Copy  int   `json:"copy"`
 	First int64 `json:"first"`
@@ -81,8 +81,9 @@ func FileOf(m Manifest, shard, number int) File {
 	return File{}
 }
 
-// Reset records a gap in a shard's feed: it ends the last range, and starts a new file for the shard. The old file is
-// dropped if no range uses it. Reset modifies the slices of m, so only the result may be used afterwards.
+// Reset records a gap in a shard's feed: it ends the last restorable range, and starts a new file for the shard. The
+// old file is removed from the manifest if no range uses it. Reset modifies the slices of m, so only the result may be
+// used afterwards.
 func Reset(m Manifest, shard int) Manifest {
 	old := m.Current[shard]
 	if n := len(m.Ranges); n > 0 && m.Ranges[n-1].Spans[shard].Copy == old.Copy {

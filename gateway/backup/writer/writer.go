@@ -20,7 +20,7 @@ const (
 	maxBufferedBytes = 16 << 20
 )
 
-// State is a backup that is being written. After an error it must only be closed.
+// State is a backup that is being written. After an error, the only valid call is Close.
 type State struct {
 	// Manifest describes the backup as of the last checkpoint. Its byte lengths and checksums do not include the lines
 	// in buffers until those are written, at the latest by Commit.
@@ -121,7 +121,7 @@ func Commit(w *State) error {
 
 	w.wasReset = false
 
-	return directory.Trim(w.dir) // delete the file of any incomplete copy that a reset has dropped
+	return directory.Trim(w.dir) // delete the files of copies that a reset interrupted
 }
 
 // Close closes the files and removes their uncommitted data, which frees space in case the disk is full.

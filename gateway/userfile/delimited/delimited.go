@@ -21,7 +21,8 @@ type Cell struct {
 	Quoted bool
 }
 
-// Row is a row and its text in the file, which includes the line ending and is valid until the next read.
+// Row has a row's cells, and in Raw its text in the file. Raw includes the line ending, and is valid until the next
+// read.
 type Row struct {
 	Cells     []Cell
 	Raw       []byte
@@ -40,7 +41,7 @@ type Dialect struct {
 
 var (
 	errShort   = errors.New("the row continues")
-	errQuote   = errors.New(`a quote is not closed at the end of its value; write a quote inside quotes as ""`)
+	errQuote   = errors.New(`a quoted value does not end with a closing quote; write a quote inside such a value as ""`)
 	errTooLong = fmt.Errorf("expected at most %d bytes in a row", source.MaxRecord)
 )
 

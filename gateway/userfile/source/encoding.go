@@ -18,8 +18,8 @@ import (
 // Charset is what is known about the encoding of the records that a Text's reader returns.
 type Charset int
 
-// The charsets. Unless a byte order mark or --encoding decides, a file stays Undecided until its first non-ASCII
-// record, which may come gigabytes later.
+// The charsets. Without a byte order mark or --encoding, a file stays Undecided until its first non-ASCII record, which
+// may come gigabytes into the file.
 const (
 	Undecided Charset = iota
 	UTF8
@@ -35,7 +35,7 @@ var (
 	errUnconvertible = errors.New("the line is not valid in the file's encoding; check --encoding")
 )
 
-// notWestern matches what other encodings look like when read as Windows-1252: whole words of accented letters,
+// notWestern matches signs that text in another encoding was wrongly decoded as Windows-1252: runs of accented letters,
 // unassigned bytes, and capitals or symbols inside a word.
 var notWestern = regexp.MustCompile(
 	`[^\x00-\x7f]{4}|[\x{80}-\x{9f}\x{fffd}]|\p{Ll}[ŠŒŽŸ]|\pL[‚ƒ„†‡ˆ‰¡-©¬¯±-³¶¸¹¼-¿÷]\pL`)

@@ -38,7 +38,8 @@ var unsupported = map[string]string{
 	"%PDF-":            "a PDF document; export the data as CSV or JSON",
 }
 
-// Text is an open file. Unless Charset says otherwise, Reader returns UTF-8.
+// Text is an open file. Reader returns UTF-8 if Charset is Converted, and otherwise text in the file's own encoding,
+// which Decode converts.
 type Text struct {
 	Reader    *bufio.Reader
 	Sample    []byte // the start of the text

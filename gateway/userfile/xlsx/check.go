@@ -15,7 +15,8 @@ import (
 const (
 	maxZipped   = 256 << 20
 	maxUnzipped = 1 << 30
-	// maxInMemory limits the total bytes of the parts that excelize keeps in memory: all but large sheets and strings.
+	// maxInMemory limits the total bytes of the parts that excelize keeps in memory. Those are all parts except large
+	// sheets and a large table of shared strings.
 	maxInMemory      = 32 << 20
 	maxSheetInMemory = 1 << 20
 	maxRow           = 4 << 20 // bytes of XML in one row or one shared string
