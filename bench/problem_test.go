@@ -30,7 +30,7 @@ func TestErrorsIncludeTheProblemDetail(t *testing.T) {
 			t.Errorf("%s: got error %v, want it to contain the status and the detail", what, err)
 		}
 	}
-	// Failed samples are grouped by status, so they omit the detail.
+	// A sample's Err omits the detail, because failures are grouped by that text.
 	if s := target.Send(c, workload.Operation{Kind: workload.OpCount}, "", 0); s.Err != "status 503 Service Unavailable" {
 		t.Errorf("got Err %q, want only the status line", s.Err)
 	}

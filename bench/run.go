@@ -98,8 +98,8 @@ func newJob(c runCommand, plan runPlan, early <-chan struct{}) load.Job {
 	job.ConnectionLimit = plan.connectionLimit
 	job.Workload.Fresh = plan.target.Unsupported.Conflict
 
-	// A run that creates no users reuses those of earlier runs. Offset the numbers in the values that it writes at
-	// random, so that they differ from the values of earlier runs.
+	// A run that creates no users reuses those of earlier runs. Each written value contains an operation's number, so
+	// add a random offset to those numbers to make the values differ from those of earlier runs.
 	if !job.Load {
 		job.Workload.Numbers = rand.Uint64() >> 28
 	}

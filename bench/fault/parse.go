@@ -172,7 +172,7 @@ func cutOption(words []string, keyword string) (value string, rest []string) {
 func randomSteps(words []string, random *rand.Rand, names []string, length time.Duration) ([]cluster.Step, error) {
 	text := strings.Join(words, " ")
 	if len(words) != 3 || words[1] != "at" && words[1] != "every" || len(names) == 0 {
-		return nil, fmt.Errorf("%w: %q: expected 'random at' or 'random every' and a time, and known node names",
+		return nil, fmt.Errorf("%w: %q: expected 'random at' or 'random every' and a time, and a node to choose from",
 			cluster.ErrFault, text)
 	}
 

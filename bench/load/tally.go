@@ -27,9 +27,9 @@ const (
 	maxWrong = 1000
 )
 
-// DefaultLayout is the numbers of nodes and shards of a cluster with default settings. Whatever the target's real
-// layout, outages are tracked separately for the users of each shard of DefaultLayout. Such a group of users is called
-// a cell.
+// DefaultLayout has the numbers of nodes and shards of a cluster with default settings. Outages are tracked separately
+// for groups of users called cells. A cell is the users that would share a shard under DefaultLayout, whatever the
+// target's real layout is.
 var DefaultLayout = shard.Layout{Nodes: 3, Shards: 24}
 
 // cellOf returns the cell (see DefaultLayout) of an operation's user. Counts and lists have no user, and share cell -1.

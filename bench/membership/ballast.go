@@ -16,9 +16,9 @@ import (
 )
 
 // A shard moves as a snapshot, followed by a log phase that sends the writes made meanwhile. The log phase occurs only
-// if there were several hundred such writes, more than a steady load makes. To provoke it, each shard gets extra users
-// (the ballast), which are all updated during the snapshot. They are not part of the workload, and updating them does
-// not change the count of users.
+// if there were several hundred such writes, more than a steady load makes. To provoke that phase, each shard gets
+// extra users (the ballast), which are all updated during the snapshot. These users are not part of the workload, and
+// updating them does not change the count of users.
 const (
 	ballastPerShard = 600
 	ballastNameSize = 1000

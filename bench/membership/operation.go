@@ -76,8 +76,8 @@ func Run(o Operation) (load.ResizeResult, error) {
 		return result, err
 	}
 
-	// The minimum to move is the share of the replicas that one node has while the joining or leaving node is a member.
-	// Each shard has two replicas.
+	// At least one node's share of the replicas must move. That share is all replicas (two per shard) divided by the
+	// number of nodes, including the one that joins or leaves.
 	result.Minimum = float64(2*len(before)) / float64(len(listed.Nodes))
 	oldData := filepath.Join(o.Site.Plan.Dir, change.Node)
 	switch o.Kind {
@@ -154,7 +154,8 @@ func supervise(o Operation, change cluster.Change, former []resize.Node) (killed
 			available, move := observe(staying[0])
 			target, victim := choose(available, o.Kills, killed)
 			if target == "" && move.Phase == "snapshot" && needsLogPhase(o.Kills, killed) {
-				// provokes a log phase; if that fails, a later move gets another attempt
+				// Write enough during the snapshot that the move needs a log phase. If the writes fail, try again in a
+				// later move.
 				_, _ = writeBallast(o.Site.Plan, "update", o.Ballast[move.Shard])
 			}
 			if target == "" {

@@ -37,8 +37,8 @@ func TestOutagesBelongToOneFault(t *testing.T) {
 	}
 }
 
-// If a cell (a group of users) failed before a fault and gets no further request until long after it, its outage does
-// not count against that fault.
+// If requests for a group of users (a cell) failed before a fault, and the group gets no further request until long
+// after the fault, that outage does not count against the fault.
 func TestOutagesBeginWithTheirOwnFault(t *testing.T) {
 	tl, at := load.NewTally(250*time.Millisecond, time.Second),
 		func(s int) time.Duration { return time.Duration(s) * time.Second }

@@ -15,9 +15,10 @@ import (
 )
 
 // Publish writes a report to dir as JSON, HTML and a percentile curve, and then prints text. The files come first,
-// because stdout may be closed. failed is an earlier error of the caller's, or nil. The result is the first of these
-// that applies: the verdict if it is ExitWrong; failed and any error from writing the files; the verdict if the run did
-// not pass; nil.
+// because stdout may be closed. failed is an earlier error of the caller's, or nil.
+//
+// If failed is set or a file cannot be written, Publish returns those errors, except that a verdict of ExitWrong takes
+// precedence. Otherwise it returns the verdict if the run did not pass, and nil if it did.
 func Publish(r Report, dir, text string, failed error) error {
 	pagePath := filepath.Join(dir, "report.html")
 	page, err := renderPage(r, chartsOf(r))

@@ -32,7 +32,7 @@ type Report struct {
 	Counts     int                    `json:"countsChecked"`
 	ReadBack   string                 `json:"readBack,omitempty"`
 	Digests    string                 `json:"digests,omitempty"` // the comparison of the replicas, as text
-	// checks that were skipped, as for features that the target lacks
+	// Skipped lists the checks that were not made, for example because the target lacks a feature.
 	Skipped []string `json:"notJudged,omitempty"`
 	// Touched[kind][n] is the number of requests of that operation kind that involved n nodes.
 	Touched map[string][]uint64 `json:"nodesTouched,omitempty"`

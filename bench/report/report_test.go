@@ -14,7 +14,8 @@ func TestFaultsOnTheTimelineShowTheirOutage(t *testing.T) {
 	at := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 	o := load.Outcome{Tally: load.NewTally(at(250), at(100)), From: at(1000), Events: []load.Event{{At: at(1100), Kind: "kill",
 		Text: "kill db-1"}}}
-	// One response every 10 ms. Those of cell 1 fail from 1.1 s to 1.7 s, and there are none from 1.2 s to 1.4 s.
+	// One response every 10 ms. Those for the users of cell 1 are failures from 1.1 s to 1.7 s, and there are no
+	// responses from 1.2 s to 1.4 s.
 	for i := range 200 {
 		s := target.Sample{Phase: workload.PhaseRun, Op: workload.Operation{Kind: workload.OpGet}, Intended: at(1000 + 10*i), Sent: at(1000 + 10*i),
 			Done: at(1001 + 10*i), Status: 200, Cell: i % 2}

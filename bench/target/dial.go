@@ -73,7 +73,8 @@ func newDialer(host, port string, timeout time.Duration, lookup lookupFunc, quit
 func cacheAddresses(lookup lookupFunc, host string, cache chan<- lookupResult, quit <-chan struct{}) {
 	var (
 		current lookupResult
-		offer   chan<- lookupResult // cache, or nil until the first lookup has finished
+		// the channel cache, or nil (which disables sending) until the first lookup has finished
+		offer   chan<- lookupResult
 		refresh <-chan time.Time
 	)
 

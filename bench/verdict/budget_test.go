@@ -17,7 +17,7 @@ func TestLateRequestsAreAttributed(t *testing.T) {
 		{From: at(5000), To: at(9000)}},
 		Seconds: map[string]float64{workload.PhaseRun: 1.5}}
 	for _, s := range []target.Sample{
-		// late, but a stall accounts for 100 ms
+		// over budget, but a generator stall accounts for 100 ms
 		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(0), Sent: at(1), Done: at(251)},
 		// sent late
 		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(500), Sent: at(800), Done: at(900)},

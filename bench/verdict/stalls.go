@@ -18,8 +18,8 @@ func explainedByGenerator(stalls []load.Stall, s target.Sample, budget time.Dura
 		return false
 	}
 
-	// Measure from when the request was sent, because an earlier delay is the generator's fault. The exception is a
-	// request that waited for a connection, since the target's slow responses kept the connections busy.
+	// Measure from when the request was sent, because an earlier delay is the generator's fault. But if the request
+	// waited for a connection, measure from its scheduled start: the target's slow responses kept the connections busy.
 	start := s.Sent
 	if s.Queued {
 		start = s.Intended

@@ -9,7 +9,7 @@ const theta = 0.99
 // generating billion-record synthetic databases" (SIGMOD 1994).
 type Zipf struct {
 	n, zeta, alpha, eta float64
-	zeta2               float64 // the sum of the first two terms of the series whose total is zeta
+	zeta2               float64 // the sum of 1/k^theta for k = 1 and 2; zeta is the same sum for k = 1 to n
 }
 
 // newZipf precomputes the distribution over n ranks, in time proportional to n.

@@ -75,8 +75,9 @@ func start(ctx context.Context, binary string, at system.Site) (system.Cluster, 
 		return nil, processes, err
 	}
 
-	// Keep old values (History), which makes an update cheaper because it need not remove the previous value. A bucket
-	// serves reads as direct gets, from any replica; reading through the leader's JSON API was a quarter slower.
+	// Keep old values (History), which makes an update cheaper because it need not remove the previous value. Reads are
+	// left as NATS's direct gets, which any replica may serve; reading through the leader's JSON API was a quarter
+	// slower.
 	settings := jetstream.KeyValueConfig{Bucket: bucket, Replicas: system.Nodes, Storage: jetstream.FileStorage,
 		History: jetstream.KeyValueMaxHistory}
 	err = system.Await(ctx, processes, func(ctx context.Context) error {

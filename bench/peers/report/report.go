@@ -53,7 +53,7 @@ type Throughput struct {
 
 	Rate  Spread `json:"perSecond"`
 	Ratio Spread `json:"tandemRatio,omitzero"` // Tandem's rate divided by this system's, computed for each round
-	// the median over the rounds, as are all following figures except Max
+	// P50, P99, ServerCPU and ClientCPU are medians over the rounds.
 	P50       float64 `json:"p50Ms"`
 	P99       float64 `json:"p99Ms"`
 	Max       float64 `json:"maxMs"`

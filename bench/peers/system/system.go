@@ -30,7 +30,7 @@ type System struct {
 	// error. All connections to the cluster close when the context ends.
 	Start        func(ctx context.Context, binary string, at Site) (Cluster, []Process, error)
 	StaleReads   bool // reads are not linearizable
-	FailoverOnly bool // skip the throughput rounds: it differs from another system only in election timing
+	FailoverOnly bool // skip the throughput rounds, because only election timing sets it apart from another system
 }
 
 // Site is the directory and the ports that a cluster may use.
@@ -47,7 +47,7 @@ type Cluster interface {
 	// Servers returns the ids of the processes that serve requests.
 	Servers() []int
 
-	// Leader returns the pid of the leader for the only stored user, that is, of the process that orders its writes.
+	// Leader returns the pid of the process that orders the writes to the user. The cluster must have only one user.
 	Leader(ctx context.Context) (int, error)
 
 	// Callers returns n clients for measuring throughput, each for use by one goroutine. To save a timer per request, a

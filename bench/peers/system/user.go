@@ -15,7 +15,8 @@ func Key(n int) string {
 	return string(strconv.AppendInt(b, int64(firstKey+n), 10))
 }
 
-// AppendValue appends a version of a user as JSON, exactly as Tandem returns it. The version is the user's group.
+// AppendValue appends a version of a user as JSON, exactly as Tandem returns it. The version number is encoded in the
+// field group.
 func AppendValue(b []byte, key string, version int) []byte {
 	b = append(b, `{"id":"`...)
 	b = append(b, key...)

@@ -54,8 +54,8 @@ func appendWrite(b []byte, method string, value []byte) []byte {
 
 // exchange sends a request and returns the body of its response, whose first line must start with status.
 func (c caller) exchange(request []byte, status string) ([]byte, error) {
-	// Yield first, so that the other callers read the responses that have arrived before anyone sends again, as in wrk.
-	// Requests then reach the gateway in larger batches.
+	// Yield first, so that the other callers read the responses that have arrived before any caller sends again, as in
+	// wrk. Requests then reach the gateway in larger batches.
 	runtime.Gosched()
 
 	if _, err := c.conn.Write(request); err != nil {
@@ -78,7 +78,7 @@ func (c caller) exchange(request []byte, status string) ([]byte, error) {
 			return nil, err
 		}
 		if digits, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
-			// an invalid length goes unnoticed until the next response fails to parse
+			// The error is ignored: after an invalid length, the next response fails to parse.
 			length, _ = strconv.Atoi(string(bytes.TrimSpace(digits)))
 		}
 	}

@@ -27,7 +27,7 @@ func New(bin string) system.System {
 
 type cluster struct {
 	at   system.Site
-	pids []int // of the nodes, then of the gateway
+	pids []int // the pids of the nodes, then that of the gateway
 }
 
 // replica is an element of a node's response to SHARDS.
