@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// gcPercent is the node's GOGC. The live heap holds all writes of the last 10 s, so it is large. A higher GOGC
-	// would cost more in page faults on new memory than it would save in garbage collection.
+	// gcPercent is the node's GOGC. The live heap is already large, because it holds all writes of the last 10 s. With
+	// a higher GOGC, the page faults on new memory would cost more than the garbage collections that it saves.
 	gcPercent = 100
 
 	// heapBase is the part of the heap limit, in bytes, for everything except response buffers and per-shard state.

@@ -85,9 +85,10 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 
 // readLeftover returns the data of shard s that is still readable in source.
 //
-// If an earlier run was interrupted while replacing the replica, it returns the data that this run saved at path
-// instead. The shard's corruption mark records such an interruption. If the marks were lost, a replica without an epoch
-// history is the sign of one. In any other case, a file at path is from an earlier corruption, and is ignored.
+// If an earlier run was interrupted while replacing the replica, readLeftover instead returns the data that the earlier
+// run saved at path. The shard's corruption mark records such an interruption. If the marks were lost, the interruption
+// shows as a replica without an epoch history. Without either sign, a file at path is from an earlier corruption, and
+// is ignored.
 func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftover, error) {
 	text, err := os.ReadFile(path)
 	saved := !errors.Is(err, fs.ErrNotExist)

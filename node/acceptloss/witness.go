@@ -19,8 +19,8 @@ func suffixError(s int) error {
 		proc.ErrSettings, s)
 }
 
-// checkNoSuffix returns an error if this node is the witness of one of the shards. It covers the case in which the
-// views are unknown, so that only a stored suffix shows that role.
+// checkNoSuffix returns an error if this node is the witness of one of the shards. It is needed when the views are
+// unknown: the writes that the node has stored as a witness (the suffix) are then the only sign of that role.
 func checkNoSuffix(d dataDir, shards []int, unreadable map[int]string, roles shardRoles) error {
 	for _, s := range shards {
 		if roles.foreign != nil || unreadable[s] != "" {
@@ -38,8 +38,8 @@ func checkNoSuffix(d dataDir, shards []int, unreadable map[int]string, roles sha
 	return nil
 }
 
-// withoutWitnessed returns shards without those that this node led with a witness, or was the witness of.
-// reportWitnessed reports those.
+// withoutWitnessed filters out the shards that this node led with a witness, or was the witness of. reportWitnessed
+// reports them separately.
 func withoutWitnessed(shards []int, roles shardRoles) []int {
 	return slices.DeleteFunc(slices.Clone(shards), func(s int) bool {
 		return slices.Contains(roles.witness, s) || slices.Contains(roles.ledWitnessed, s)

@@ -43,8 +43,8 @@ func TestWitnessedShardsAreNotAcceptedByDefault(t *testing.T) {
 	}
 }
 
-// The store has no saved views, so only the remaining keys of the suffix show that the node is a witness. The command
-// must still refuse the shard.
+// The store has no saved views, so the only sign that the node is a witness is what remains of its corrupt suffix (the
+// writes that it stored as a witness). The command must still refuse the shard.
 func TestLostSuffixDoesNotBecomeEmpty(t *testing.T) {
 	for _, lostKey := range []string{store.SuffixKey, nodetest.SuffixKey(12)} {
 		dir := t.TempDir()

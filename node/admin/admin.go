@@ -25,8 +25,8 @@ type command struct {
 	usage, help string
 	args        int  // number of arguments, or anyArgs
 	long        bool // the response may be large, so it occupies a slot of Wiring.LongResponses until it is written
-	// health is set for a read-only command that exposes no user data. Gateways may run such commands. Except for NODES
-	// and INDEX, they also work before the node has started.
+	// health is set for a read-only command that exposes no user data. Gateways may run such commands. These commands,
+	// except NODES and INDEX, also work before the node has started.
 	health bool
 	// tool is set if the command changes something. With TLS only gateways may run such a command, so tool names the
 	// command line that an operator should use instead.

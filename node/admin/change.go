@@ -68,7 +68,8 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 		}
 		if err != nil && proposed != nil && proposed.Revision == state.Topology.Revision {
 			err = nil
-			continue // the topology is unchanged since the last proposal, which can therefore still take effect
+			// The topology is unchanged since the last proposal, so that proposal may still take effect. Keep waiting.
+			continue
 		}
 		if err != nil {
 			return resize.Result{Code: resize.Refused, Error: strings.TrimPrefix(err.Error(), shard.ErrRefused.Error()+": ")}

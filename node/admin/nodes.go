@@ -17,8 +17,8 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 		return ErrorResponse{notLearnt, "the same command on another node"}
 	}
 	if bus.Drained(&wiring.Node) {
-		// A drained node stopped receiving the cluster state when it was removed, so it would report the drain as still
-		// running.
+		// A drained node stops receiving the cluster state when it is removed. Its last state would wrongly show the
+		// drain as still running.
 		return ErrorResponse{wiring.Config.Name + " has been drained and has left the cluster",
 			"the same command on another node"}
 	}
@@ -41,8 +41,8 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 	return nodes
 }
 
-// withTopology returns state with a topology. A cluster whose nodes have never changed stores none, so it is then
-// derived from this node's settings.
+// withTopology returns state with its topology filled in. A cluster whose nodes have never changed stores no topology,
+// so in that case it is derived from this node's settings.
 func withTopology(node *bus.Node, state views.State) views.State {
 	if state.Topology.Revision == 0 {
 		state.Topology = shard.FoundingTopology(node.Layout, node.Founders)

@@ -12,8 +12,8 @@ import (
 	"tandem/shard/views"
 )
 
-// After a replica has rejected a wrong index, RocksDB shows the index as complete for a while. VERIFY must not report
-// it as wrong again. The test takes the place of the replica's loop, so that RocksDB stays in that state.
+// After a replica has rejected a wrong index, RocksDB still shows the index as complete for a while. VERIFY must not
+// report it as wrong a second time. The test plays the replica's loop, so that the rejection never reaches RocksDB.
 func TestVerifyReportsAWrongIndexOnce(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	wiring.State.Store(&views.State{Indexes: shard.IndexBit(shard.EmailIndex)})

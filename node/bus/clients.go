@@ -48,9 +48,9 @@ type Conn struct {
 	Codec wire.Codec // for the negotiated protocol version
 	Peer  int        // number of the node that dialled, or -1 for a gateway
 	Store uint64     // Raft member id of the dialling node's store; 0 for a gateway
-	// Unconfirmed holds the identity of the dialling process until the peer sends its first Raft message or lease ping.
-	// The identity is then passed to the view service. Such a message shows that the peer has verified that its store
-	// is not a stale copy (one restored to an earlier state).
+	// Unconfirmed holds back the identity of the dialling process from the view service, until the peer sends its first
+	// Raft message or lease ping. A peer sends those only after verifying that its store is not a stale copy (one
+	// restored to an earlier state).
 	Unconfirmed chan PeerProcess
 	Out         chan Responses
 	Slots       chan struct{} // semaphore: requests in flight

@@ -31,8 +31,8 @@ func TestHandshakeGainsOrigin(t *testing.T) {
 	if before.Incarnation != [16]byte{} || after.Incarnation != state.Incarnation || len(after.Founders) != 3 {
 		t.Errorf("got incarnation %v before and %v after; want zero before and the cluster's after", before.Incarnation, after.Incarnation)
 	}
-	// A handshake without an origin is compatible with one that has it. Only the name check fails, because both
-	// handshakes come from this node.
+	// A handshake without an origin is compatible with one that has an origin. The only mismatch is the name, because
+	// both handshakes come from this node.
 	if in, text := shard.Fits(before, after, ""); in != shard.OtherName {
 		t.Errorf("got mismatch %q (%s), want %q", in, text, shard.OtherName)
 	}

@@ -135,7 +135,7 @@ type Rejection struct {
 // Rejections lists the peers whose handshakes are currently being rejected, in either direction.
 type Rejections struct {
 	Reasons map[string]string // why the handshake was rejected, by peer
-	// Replaced is set if a peer reports that another store has replaced this node's store. It has the peer's message.
+	// Replaced holds the peer's message if a peer has reported that another store has replaced this node's store.
 	Replaced string
 }
 

@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// Purges holds the channels of the loops that take part in a purge. Each reply channel that is sent on them must have a
-// buffer of one.
+// Purges holds the channels of the loops that take part in a purge, which erases deleted users from the node's files.
+// Each reply channel that is sent on them must have a buffer of one.
 type Purges struct {
 	Requests chan PurgeRequest
 	Status   *atomic.Pointer[PurgeStatus] // published by the purge loop, so STATUS never waits for the disk
-	Retire   chan chan<- error            // tells the pruning loop to reuse no existing WAL segment's file; see SealWAL
-	Seal     chan chan<- uint64           // tells the WAL loop to close its current segment; see SealWAL
+	// Retire tells the pruning loop not to reuse the file of any existing WAL segment; see SealWAL.
+	Retire chan chan<- error
+	Seal   chan chan<- uint64 // tells the WAL loop to close its current segment; see SealWAL
 }
 
 // NewPurges creates the channels for purges.

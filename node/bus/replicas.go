@@ -27,8 +27,8 @@ const (
 type ReplicaLoop struct {
 	// Leases carries views and leases from the lease sessions. The loop gives it priority over In and Requests.
 	Leases chan []*replica.Event
-	// In carries events from peers and local loops. A sender never blocks on it for good, because the replica loop
-	// waits for nothing but the disk.
+	// In carries events from peers and local loops. A blocking send cannot deadlock, because the replica loop waits for
+	// nothing but the disk.
 	In chan []*replica.Event
 	// Requests carries client requests. Its buffer is small, so that clients take turns when the loop is overloaded.
 	Requests   chan []*replica.Event
@@ -100,7 +100,8 @@ type ScanRequest struct {
 	Opened    chan<- ShardScan
 	Confirmed chan shard.Reply
 	Email     string // for ScanEmail
-	MinLSN    uint64 // LSN that RocksDB must have before the scan opens; 0 means the last LSN in the WAL
+	// MinLSN is the LSN that RocksDB must have before the scan opens. If it is 0, Purpose decides whether to wait.
+	MinLSN uint64
 }
 
 // ScanPurpose selects how a scan is opened, and which optional fields of ShardScan are set.
@@ -176,7 +177,7 @@ type StoredPosition struct {
 	LSN             uint64
 	Wiped           bool
 	InRocksDB       bool // the log up to LSN is in RocksDB too, not only in the WAL
-	AlreadyReported bool // an earlier report said that LSN is in the WAL; this one adds InRocksDB
+	AlreadyReported bool // LSN was already reported as stored in the WAL; only InRocksDB is new
 
 	// Suffix is set instead of LSN if this node is the shard's witness, and has stored a change to its suffix.
 	Suffix store.SuffixWrite
@@ -205,8 +206,8 @@ type Replication struct {
 }
 
 // InspectReplicas returns a report on every replica that has a role or data. Until the node has learned the views, it
-// also reports empty replicas, which may turn out to have a role. Shards of which the node is only the witness are
-// included too, although a witness has no role and never serves.
+// also reports empty replicas, which may turn out to have a role. The shards of which the node is only the witness are
+// included too.
 func InspectReplicas(replicas *Replicas) []ReplicaInfo {
 	list := []ReplicaInfo{}
 	for _, loop := range replicas.Loops {

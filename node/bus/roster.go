@@ -7,8 +7,9 @@ import (
 )
 
 // AdoptRoster publishes a roster (the list of the cluster's nodes), unless the node already has the same or a later
-// revision. Rosters come from the cluster state, and also from handshakes: a node that was down may not know the node
-// that now leads Raft, and cannot get the cluster state from it until it does.
+// revision. Rosters come from the cluster state, and also from handshakes. Handshakes are needed because the Raft
+// leader may have been added while this node was down: this node must learn of that leader before it can get the
+// cluster state from it.
 func AdoptRoster(node *Node, roster shard.Roster) {
 	for {
 		old := node.Roster.Load()
@@ -41,8 +42,8 @@ func Drained(node *Node) bool {
 	return node.Self < len(state.Members) && state.Members[node.Self] == 0 && slices.Contains(state.Replaced, node.Member)
 }
 
-// KnowsHolders reports whether Holders can be used. That is not the case while the node knows from a handshake that the
-// cluster's nodes have changed, but has not yet received a cluster state with that change.
+// KnowsHolders reports whether Holders can be used. It cannot if a handshake has shown that the cluster's nodes have
+// changed, and the cluster state with that change has not arrived yet.
 func KnowsHolders(node *Node) bool {
 	return node.Roster.Load().Revision == 0 || node.State.Load().Topology.Revision > 0
 }

@@ -11,8 +11,9 @@ import (
 
 // Storage holds the store and the channels of the loops that write to it.
 type Storage struct {
-	DB    store.DB
-	Marks map[int]shard.Mark // by shard: the records of the replicas that were known to be corrupt at start-up
+	DB store.DB
+	// Marks has the corruption marks by shard. They record the replicas that were known to be corrupt at start-up.
+	Marks map[int]shard.Mark
 	// Lenient means that the store was opened although some of its files are unreadable. It must be reopened normally
 	// once those files are gone.
 	Lenient bool

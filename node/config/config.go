@@ -64,8 +64,8 @@ type Config struct {
 }
 
 const (
-	// maxGrace limits --grace, because a takeover waits for the whole grace period. A node that restarts with a shorter
-	// --grace also waits for the old period.
+	// maxGrace limits --grace, because two waits last that long: a takeover, and the start of a node whose previous
+	// process ran with a longer --grace.
 	maxGrace = 10 * time.Second
 
 	// maxMB limits the size settings: 1 TiB.
@@ -178,8 +178,8 @@ func LoopCount(c *Config) int {
 	return cmp.Or(c.Loops, max(1, runtime.GOMAXPROCS(0)/2))
 }
 
-// minPurgeWithin is the shortest --purge-within that a node can meet. A purge takes more than 20 s, and may be started
-// when only an eighth of --purge-within remains.
+// minPurgeWithin is the shortest --purge-within that a node can meet. A purge may start when only an eighth of
+// --purge-within remains, and that eighth must exceed the more than 20 s that a purge takes.
 const minPurgeWithin = 5 * time.Minute
 
 // checkPurgeWithin rejects a --purge-within that is too short for a node to meet.
@@ -251,8 +251,8 @@ func BlockCacheMB(setting uint64, memory int64) uint64 {
 }
 
 // RowCacheSize returns how many users each of the node's replicas may keep in its row cache. Together the row caches
-// use at most a quarter of --cache-mb. If that flag is 0, they get a fixed size instead of growing with the machine's
-// memory, because the garbage collector must visit every cached user.
+// use at most a quarter of --cache-mb. If that flag is 0, they get a fixed size. Unlike the block cache, they do not
+// grow with the machine's memory, because the garbage collector must visit every cached user.
 func RowCacheSize(c *Config, shards int) int {
 	return min(int(cmp.Or(c.CacheMB, minDefaultCacheMB)<<20/4)/shards/replica.RowBytes, 1<<20)
 }
@@ -270,8 +270,8 @@ func LeaseTiming(c Config) lease.Timing {
 	t.Lease = int64(c.Lease)
 	t.Grace = int64(c.Grace)
 	t.Silent = int64(c.PeerTimeout)
-	// Allow at least twice --peer-timeout: detecting an unresponsive witness takes one timeout, and the view change
-	// that follows needs time too.
+	// Wait for a witness for at least twice --peer-timeout: detecting an unresponsive witness takes one timeout, and
+	// the view change that follows needs time too.
 	if aloneAfter > 0 {
 		t.AloneAfter = max(aloneAfter, 2*t.Silent)
 	}

@@ -34,7 +34,7 @@ type shardBacklog struct {
 func addParts(b backlog, work bus.RocksDBWork) backlog {
 	for _, part := range work.Parts {
 		if part.Wiped && len(part.Bytes) == 0 {
-			// The part stands for a replica that was already dropped, so there is nothing to write.
+			// The part only reports a drop that dropReplica has already done, so there is nothing to write.
 			continue
 		}
 
@@ -69,8 +69,8 @@ func allDue(b backlog) []int {
 	return b.due
 }
 
-// dueInTurn returns the queue b.due, extended by the shards that have a backlog and are scheduled for the given turn of
-// the rotation; see backlogTurns.
+// dueInTurn returns the queue b.due, extended by the shards that have a backlog and whose turn it is. Shards are
+// written to RocksDB in rotation; see backlogTurns.
 func dueInTurn(b backlog, turn int) []int {
 	for s := range b.shards {
 		if s%backlogTurns == turn && !slices.Contains(b.due, s) {

@@ -46,8 +46,9 @@ func deferParts(db store.DB, d drop, group []store.Part) (drop, []store.Part) {
 	return d, ready
 }
 
-// resumeParts returns the deferred parts after a drop has completed. If the first part requested the drop, that request
-// is cleared. The part stays in the list, so that the drop is reported to the replica in order with its other writes.
+// resumeParts returns the deferred parts once the new column family exists. If the first part asked for the old family
+// to be dropped, resumeParts clears that request. The part itself stays in the list, so that the drop is reported to
+// the replica in order with the replica's other writes.
 func resumeParts(d drop) []store.Part {
 	if first := &d.deferred[0]; first.Renewed {
 		first.Renewed = false

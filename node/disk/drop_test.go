@@ -101,8 +101,8 @@ func TestOtherShardsAreWrittenDuringADrop(t *testing.T) {
 	}
 }
 
-// A shard without a column family encodes its parts for family 0, where a wipe would delete the store's identity. The
-// WAL loop must create the shard's family and redirect the parts to it.
+// The parts of a shard that has no column family yet are addressed to family 0. That family holds the store's identity,
+// which a wipe of the shard would delete. The WAL loop must create the shard's family and redirect the parts to it.
 func TestFirstPartCreatesTheFamily(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	stored := startDisk(t, w)

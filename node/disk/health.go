@@ -10,9 +10,9 @@ import (
 	"tandem/wire/proc"
 )
 
-// RunHealth measures how long requests wait for the WAL and RocksDB loops. While the disk is full, or is slow while a
-// neighbour's is faster, the node neither requests nor grants leases, and stays out of Raft. Its pings report the
-// disk's state (rules R12, R29).
+// RunHealth measures how long requests wait for the WAL and RocksDB loops. It suspends the node while the disk is full,
+// or while the disk is slow and a neighbour's is faster. A suspended node neither requests nor grants leases, and stays
+// out of Raft, so that its neighbours take over. The node's pings report the disk's state (rules R12, R29).
 func RunHealth(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 	var (
 		turns        [bus.NumDiskLoops]shard.DiskTurn

@@ -12,7 +12,8 @@ import (
 
 const (
 	pruneInterval = time.Second
-	// keepSpareFor is how long a pruned file is kept for reuse after the last segment was started, in ns.
+	// keepSpareFor is how long the file of a pruned segment is kept for reuse, in ns, counted from the start of the
+	// newest segment.
 	keepSpareFor = int64(10 * time.Second)
 )
 
@@ -21,9 +22,9 @@ const (
 // parameter segments lists the segments found at start-up.
 //
 // A reused file keeps its old batches until they are overwritten, but a purge must erase deleted users from disk. A
-// purge therefore deletes the spare, and retires the segments: their files are never reused. That applies to every
-// segment up to the last one that the purge removes (see the type seal). The files of later segments have never held a
-// batch from before the purge.
+// purge therefore deletes the spare, and marks every segment up to the last one that it removes (see the type seal) as
+// retired. The file of a retired segment is never reused, so no later segment's file contains a batch from before the
+// purge.
 func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, states <-chan views.State) {
 	var (
 		inSync       bool   // all of this node's shards are in sync

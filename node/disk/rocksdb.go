@@ -9,10 +9,10 @@ import (
 
 const (
 	maxBacklogBytes   = 8 << 20               // at this backlog size, new work waits until the backlog is written
-	flushPollInterval = 20 * time.Millisecond // time between checks for the end of a flush, which are costly
+	flushPollInterval = 20 * time.Millisecond // time between checks for the end of a flush; a check is costly
 
-	// Shards are written to RocksDB in rotation: every turnInterval, those of the next of backlogTurns groups. Writing
-	// all shards at once would take the CPU from requests for tens of milliseconds.
+	// The shards are divided into backlogTurns groups, and every turnInterval the next group is written to RocksDB.
+	// Writing all shards at once would take the CPU from requests for tens of milliseconds.
 	//
 	// A longer rotation would save RocksDB inserts, because a merged batch updates the count of each bucket and user
 	// group only once. But scans would wait for larger batches, and lookups would search more unwritten entries in

@@ -24,10 +24,10 @@ type flushState struct {
 	lastWrite int64 // time of the last append, in ns on the node's clock
 }
 
-// RunWAL appends the writes of all shards and of the view service to the WAL that start-up has opened. It writes all
-// waiting parts (one shard's records each) as one synced batch, called a group, and passes them on to RunRocksDB. While
-// the disk is full, the group waits instead of failing, because the shard's other replica already relies on the group's
-// entries being stored. After a failed write, the loop ends and the process restarts.
+// RunWAL appends the writes of all shards and of the view service to the WAL that start-up has opened. It collects all
+// waiting parts (one shard's records each) into a group, writes the group as one synced batch, and passes it on to
+// RunRocksDB. While the disk is full, the group waits instead of failing, because the other replicas of its shards
+// already rely on its entries being stored. After a failed write, the loop ends and the process restarts.
 //
 // RunHealth times everything that this loop does, except waiting in awaitWork.
 func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log store.Log) {

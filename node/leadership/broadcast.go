@@ -65,8 +65,9 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 	}
 }
 
-// sendViews sends a gateway the topology frame, cluster, and the frame with the views. Either may be nil. A gateway
-// whose protocol version has no topology frame is disconnected instead, and learns why from its next handshake.
+// sendViews sends a gateway two frames: cluster, which has the topology, and views. Either may be nil. If the gateway's
+// protocol version is too old for the topology frame, the gateway is disconnected instead, and its next handshake tells
+// it why.
 func sendViews(conn *bus.Conn, cluster, views *wire.Message) {
 	if cluster != nil && conn.Codec.Version() < wire.Resizes {
 		conn.Raw.Close()

@@ -21,7 +21,7 @@ type leaseInput struct {
 // Values of leaseInput.peer.
 const (
 	allSessions   = -1
-	shardsSession = -2 // the session with the peer that shares the event's shard
+	shardsSession = -2 // the session with the node that has the other replica of the event's shard
 )
 
 // RunLeases owns the lease sessions, one for each neighbour. A session requests and grants leases, and proposes new

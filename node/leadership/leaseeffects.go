@@ -11,8 +11,8 @@ import (
 	"tandem/wire"
 )
 
-// plainEvents maps lease effects to replica events, for the effects that replicaEvent converts completely. It is never
-// modified.
+// plainEvents gives the kind of replica event for each lease effect that replicaEvent can convert without further
+// fields. It is never modified.
 var plainEvents = map[lease.EffectKind]replica.EventKind{
 	lease.TellLease:        replica.LeaseCame,
 	lease.TellWitnessLease: replica.WitnessLeased,

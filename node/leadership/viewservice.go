@@ -56,8 +56,8 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 		e.Now = proc.Clock()
 		service, effects = views.Step(service, &e, effects[:0])
 
-		// Unblock the waiting control connection before any disk write starts, because the write may occupy the only
-		// CPU.
+		// The service is still running, so the store is not a stale copy. Tell the waiting control connection before
+		// any disk write starts, because the write may occupy the only CPU.
 		if checked != nil && !service.Over {
 			close(checked)
 		}

@@ -40,9 +40,9 @@ const (
 	pingInterval     = 2 * deadlineInterval // time between keep-alive pings
 )
 
-// IdleTimeout returns how long a connection between nodes may be idle before it is redialled. Redialling is faster than
-// waiting for TCP to retransmit, which would miss a request's deadline (rule R19). awaitFrame splits this timeout into
-// two waits.
+// IdleTimeout returns how long a connection between nodes may receive nothing before it is redialled. Redialling is
+// faster than waiting for TCP to retransmit, which would take longer than a request's deadline (rule R19). awaitFrame
+// spends this time in two waits: --peer-timeout, and then a quarter of it.
 func IdleTimeout(c config.Config) time.Duration { return c.PeerTimeout * 5 / 4 }
 
 // endpoint is this node's end of the data or control connection to a peer. It lasts across reconnections.

@@ -114,8 +114,8 @@ func TestDataConnectionEndsControlBackoff(t *testing.T) {
 	}
 }
 
-// While this node was down, a peer's node number may have been given to another node. If the old peer's handshake shows
-// that, the connection to it must not be used for that number.
+// While this node was down, a peer may have been replaced, and its node number given to another node. If the old peer's
+// handshake shows that, this node must not use the connection to the old peer for that number.
 func TestPeerWithAnotherNumberIsNotConnected(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

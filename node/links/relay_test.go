@@ -115,8 +115,8 @@ func TestRelayIsBounded(t *testing.T) {
 	}
 }
 
-// An overdue write is abandoned when the next pong reports the peer's clock. A late report from a closed connection
-// does not make that connection count as open again.
+// An overdue write is abandoned when the next pong reports the peer's clock. If such a report arrives late, from a
+// connection that has closed, the relay must still treat the connection as closed.
 func TestRelayExpiresWrites(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1].Load()

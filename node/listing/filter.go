@@ -100,8 +100,8 @@ func StartGroup(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 		return users, Cursor{}, err
 	}
 
-	// The walk starts just after a key, which is done by appending a zero byte. That key is the index record of the
-	// user m.After, or else the bare prefix, which stores the group's count.
+	// Find the key after which the walk starts: the index record of the user m.After, or else the bare prefix, which
+	// stores the group's count. Appending a zero byte to it gives the first key to read.
 	prefix := store.AppendGroupPrefix(nil, cursor.filter.Group)
 	start := slices.Clone(prefix)
 	skip := m.Offset

@@ -15,7 +15,7 @@ import (
 const (
 	syncTimeout    = 30 * time.Second // max wait for replicas to be in sync
 	learnerTimeout = 15 * time.Minute // max wait for replicas that are moving to this node (learners)
-	learnerPause   = 3 * time.Second  // if no replica has been moving here for this long, no further move is expected
+	learnerPause   = 3 * time.Second  // once no replica has been moving here for this long, the moves count as finished
 )
 
 // localCopy identifies the data that a node has of one shard.
@@ -31,8 +31,8 @@ func holdsData(r *replica.State) bool { return r.Copy == replica.CopyInUse || r.
 
 // localCopies describes the node's copy of each shard.
 func localCopies(handles *bus.Replicas, db store.DB) map[int]localCopy {
-	// Start with all column families, because the replica loops do not report empty ones. A family gets a new id when
-	// it is dropped, so a changed id reveals data that arrived and was dropped again.
+	// Start with all column families, because the replica loops do not report empty ones. Dropping a replica gives its
+	// family a new id, so a changed id reveals data that arrived and was dropped again.
 	copies := map[int]localCopy{}
 	for _, s := range store.Shards(db) {
 		copies[s] = localCopy{family: store.FamilyID(db, s)}
@@ -56,9 +56,9 @@ func heldShards(copies map[int]localCopy) []int {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(copies)), func(s int) bool { return !copies[s].held })
 }
 
-// compareCopies compares two results of localCopies. arrived reports that the node has received data of a further
-// shard, even if it has dropped that data again, because the WAL still has it. rebuilt reports that an existing replica
-// has received a snapshot.
+// compareCopies compares two results of localCopies. arrived reports that the node has received data of an additional
+// shard. That counts even if the data was dropped again, because the WAL still contains it. rebuilt reports that an
+// existing replica has received a snapshot.
 func compareCopies(before, after map[int]localCopy) (arrived, rebuilt bool) {
 	for s, now := range after {
 		switch was := before[s]; {

@@ -10,8 +10,9 @@ import (
 	"tandem/shard"
 )
 
-// trimsPerFlush is how many trims of an event log cause a memtable flush. Each trim is a range deletion. These ranges
-// all overlap, so RocksDB's cost of indexing them in the memtable grows with the square of their number.
+// trimsPerFlush is the number of trims of an event log after which its memtable is flushed. Each trim is a range
+// deletion. These ranges all overlap, so RocksDB's cost of indexing them in the memtable grows with the square of their
+// number.
 const trimsPerFlush = 64
 
 // eventLog is what RunReclaim remembers about a replica's event log.

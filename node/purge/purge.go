@@ -62,9 +62,9 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		progress <- purgeProgress{step: "waiting for scans to release replaced files"}
 		errs = append(errs, awaitReleased(storage.DB))
 
-		// Check that every replica still has all acknowledged writes, and that none arrived or was rebuilt during the
-		// pass. Either can bring deleted users back into the files, because a snapshot includes the recent writes that
-		// are kept to recognize retries (the request-id window).
+		// Check that every replica still has all acknowledged writes, and that no replica moved here or was rebuilt
+		// during the pass. A move or a rebuild can bring deleted users back into the files, because a snapshot includes
+		// the recent writes that are kept to recognize retries (the request-id window).
 		if behind == nil {
 			behind = awaitCurrent(handles)
 		}

@@ -20,7 +20,8 @@ const (
 // reclaimState is what RunReclaim remembers about one replica.
 type reclaimState struct {
 	decision shard.Reclaiming
-	stamp    int64 // arrival time of the last snapshot whose request ids have been erased (store.SnapshotTime)
+	// stamp is the arrival time (store.SnapshotTime) of the last snapshot that settleRefill has cleaned up after.
+	stamp int64
 	// refilled means that a compaction is needed, because the files still hold a cleared index, or data that a snapshot
 	// has replaced.
 	refilled bool

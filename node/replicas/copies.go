@@ -50,7 +50,8 @@ func singleCopyWrites(r *Replica) uint64 {
 
 	last := state.Log.Submitted
 	if state.Repair.AckRequired {
-		// The backup is about to be in sync again, and must acknowledge every write after the LSN Barrier (rule R7).
+		// The backup is being brought back in sync. It must acknowledge every write after the LSN Repair.Barrier (rule
+		// R7), so those writes have two copies and are not counted.
 		last = min(last, state.Repair.Barrier)
 	}
 

@@ -135,8 +135,8 @@ func countEvent(node *bus.Node, r *Replica, e *replica.Event, now int64) {
 
 	switch e.Kind {
 	case replica.LeaseCame, replica.ViewLearnt:
-		// When a moved replica replaces this backup, the leader lets the backup's lease expire on purpose (rule R33).
-		// That does not count as a lost lease.
+		// At the end of a move, a replica on another node replaces this backup, and the leader lets this backup's lease
+		// expire on purpose (rule R33). That does not count as a lost lease.
 		replaced := e.Kind == replica.ViewLearnt && !shard.HasRole(e.View, state.Self)
 		if state.View.InSync && state.LeaseUntil > 0 && now > state.LeaseUntil && !replaced {
 			r.viewCounts.LeasesLost++
@@ -160,12 +160,13 @@ func countEvent(node *bus.Node, r *Replica, e *replica.Event, now int64) {
 }
 
 // lookUp finds the user that a get or a write on the leader refers to, and stores it in e.Current. It sets e.Unread
-// instead if the user must be read from disk. It skips requests that are back from such a read, and corrupt replicas,
-// which serve nothing.
+// instead if the user must be read from disk. It skips requests that have returned from such a read, and corrupt
+// replicas, which serve nothing.
 //
 // It returns the time to record for the event. The lease is checked against that time, so it must not be earlier than
 // the lookup (rule R1). After a lookup in RocksDB, lookUp therefore reads the clock again. After a hit in the row cache
-// or the overlay, the argument now is good enough, because only this loop changes those two.
+// or the overlay, it returns the argument now: only this loop changes those two, so the lookup would have had the same
+// result at that time.
 func lookUp(node *bus.Node, r *Replica, e *replica.Event, now int64) int64 {
 	needsUser := e.Kind == replica.WriteAsked || e.Kind == replica.GetAsked
 	if !needsUser || e.Began > 0 || !r.state.Known || r.state.View.Leader != node.Self || r.state.Damage.Reason != "" {

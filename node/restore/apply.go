@@ -33,8 +33,8 @@ func Resume(dir string) error {
 }
 
 // Apply carries out a plan. No node can start on any of the directories until the last one is changed, so old and new
-// Raft states never run together. If Apply is interrupted, the whole recovery can be repeated, because its only change
-// to users is to append a witness's writes to a replica's log.
+// Raft states never run together. If Apply is interrupted, the whole recovery can be repeated, because the only change
+// that Apply makes to user data is to append a witness's writes to a replica's log.
 func Apply(p Plan, now time.Time) error {
 	entries := savedState(p)
 	indexed := slices.ContainsFunc(p.Known, func(s views.State) bool { return s.IndexRevision > 0 })
@@ -52,7 +52,7 @@ func Apply(p Plan, now time.Time) error {
 	// Append the witnesses' writes first, because moving the stores below invalidates the paths in the plan.
 	for s, c := range p.Completions {
 		if err := complete(p.Stores[p.Winners[s].Node], s, c); err != nil {
-			return fmt.Errorf("appending the suffix of shard %d from %s: %w", s, c.From.Name, err)
+			return fmt.Errorf("appending a witness's writes to shard %d from %s: %w", s, c.From.Name, err)
 		}
 	}
 
@@ -111,8 +111,8 @@ func rewrite(f Found, entries []views.SavedEntry, resized, indexed bool) error {
 		return err
 	}
 
-	// The new Raft state may include a change of the nodes, or an index, that this directory's copy predates. Update
-	// the store's identity as a running node would have done.
+	// This directory may have been copied before a change of the nodes, or an index, that the new Raft state includes.
+	// Update the store's identity as a running node would have done.
 	switch {
 	case resized:
 		_, err = store.AssignSlot(db, o.identity, o.node)

@@ -172,8 +172,8 @@ func inspectStore(path string) (Found, error) {
 		named := s < len(found.State.Views) && shard.IsWitness(found.State.Views[s], o.node)
 		if suffix.Named > 0 || named && suffix.Defect != "" {
 			found.Suffixes[s] = suffix
-			// Without views, roleOf infers a role from the column family, but this family exists only for the witness's
-			// suffix.
+			// If the store has no views, roleOf has inferred a role from the existence of a column family. That is
+			// wrong here: this family exists only to hold the witness's suffix.
 			hasRole = hasRole && len(found.State.Views) > 0
 		}
 

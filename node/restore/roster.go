@@ -60,9 +60,10 @@ func whyUnassignable(p Plan, f Found) string {
 	return ""
 }
 
-// reinstate returns the plan's topology, possibly with one drained node put back, so that it is drained again. It does
-// that if the node's directory was copied before the drain and has the latest complete copy of a shard. The node's
-// number and name must be unused, its address must be known, and no other operation may be running.
+// reinstate returns the plan's topology, possibly with one drained node put back as leaving. A node is put back if its
+// directory was copied before the drain and has the latest complete copy of a shard. The recovered cluster then drains
+// it again, which moves that copy to the remaining nodes. The node's number and name must be unused, its address must
+// be known, and no other operation may be running.
 func reinstate(p Plan, stores []Found) shard.Topology {
 	t := p.Topology
 	if t.Operation.Kind != shard.NoOperation {

@@ -106,7 +106,7 @@ func suffixNotes(p Plan, s int) []string {
 	var notes []string
 	for _, f := range ownStores(p) {
 		if defect := f.Suffixes[s].Defect; defect != "" {
-			notes = append(notes, fmt.Sprintf("shard %d has a corrupt suffix in %s: %s", s, f.Name, defect))
+			notes = append(notes, fmt.Sprintf("shard %d: the witness's suffix in %s is corrupt: %s", s, f.Name, defect))
 		}
 	}
 

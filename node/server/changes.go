@@ -17,8 +17,8 @@ import (
 // (rule R51). It is short because one request covers several shards, and a stalled shard delays them all.
 const changesTimeout = 40 * time.Millisecond
 
-// changesBytes limits the size of a response, as measured by shard.ChangeSize. It is below wire.PageBytes, because that
-// many bytes of small entries would exceed a frame's limit of 4,096 entries.
+// changesBytes limits the size of a response, as measured by shard.ChangeSize. It is below wire.PageBytes, because a
+// full page of small entries would exceed a frame's limit of 4,096 entries.
 const changesBytes = 256 << 10
 
 // serveChanges responds to a change feed request with the committed writes that follow each cursor. Recent writes come

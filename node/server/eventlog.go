@@ -22,9 +22,11 @@ func eventLogStart(node *bus.Node, origin shard.Origin, reply shard.Reply) (afte
 	return c.From.LSN, c.State == shard.ChangesExpired
 }
 
-// openEventLog opens a scan of shard s, once RocksDB has the write that follows the LSN after, if the replica has that
-// write. The caller must close the scan. usable is false if the replica may have been wiped since it responded. A
-// missing event then does not prove that the change feed has a gap.
+// openEventLog opens a scan of shard s for reading the events that follow the LSN after. If the replica has the write
+// after+1, the scan waits until that write is in RocksDB. The caller must close the scan.
+//
+// usable is false if the replica is corrupt, or is neither the leader nor an in-sync backup and so may have been wiped.
+// A missing event then does not prove that the change feed has a gap.
 func openEventLog(node *bus.Node, replicas *bus.Replicas, s int, after uint64) (scanned bus.ShardScan, usable bool) {
 	opened := make(chan bus.ShardScan, 1)
 	replicas.ByShard[s].Scans <- bus.ScanRequest{Shard: s, MinLSN: after + 1, Opened: opened}

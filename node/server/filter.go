@@ -41,7 +41,7 @@ func countFiltered(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients,
 
 	// The loop continues after a failure, because the remaining scans must still be closed.
 	var failure *wire.Message
-	room := maxMatchBytes // negative once some user has been left out of the response
+	room := maxMatchBytes // bytes left for users; negative once a user has been left out of the response
 	for i := range scans {
 		count := &response.Counts[i]
 		scanned := <-scans[i].opened

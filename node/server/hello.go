@@ -57,8 +57,9 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 
 	known := wire.StoreStart{}
 	other := conn.Peer
-	// Tell a dialling node the last run of its process that this node knows of. If its store has no record of that run,
-	// it was restored to an earlier state (rule R23). Look that run up before recording the current one.
+	// Tell a dialling node which run of its process this node last heard of. If the dialling node's store has no record
+	// of that run, the store was restored to an earlier state (rule R23). The lookup must come before the current run
+	// is recorded.
 	if node.Started && other >= 0 {
 		status := bus.InspectViews(peers)
 		if other < len(status.Known) && status.State.Members[other] == conn.Store {

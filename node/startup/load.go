@@ -42,8 +42,9 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 		return Loaded{}, err
 	}
 
-	// --indexes applies only if this process has just founded the cluster. An untagged incarnation (cluster id) means
-	// that one of the founding nodes runs an earlier release, which has no indexes.
+	// --indexes applies only if this process has just founded the cluster, and no founding node runs an earlier release
+	// without indexes. Such a release shows in the format of the incarnation (the cluster's id), which shard.IsTagged
+	// tests.
 	if founds := len(recovered.raft) == 0 && len(raft) > 0; founds && shard.IsTagged(service.State.Incarnation) {
 		service.FirstIndexes, _ = shard.ParseIndexes(wiring.Config.Indexes) // config.Check has rejected an invalid value
 	}

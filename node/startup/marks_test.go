@@ -55,8 +55,8 @@ func TestMissingMarksFileMarksEverything(t *testing.T) {
 }
 
 // accept-loss checks the WAL, including its end, as start-up does. If it finds corruption that no start-up has seen
-// yet, it fails and reports why. After a start-up has seen the corruption, accept-loss no longer reports it. That holds
-// even if the start-up wrote nothing, as happens when a node finds none of its peers.
+// yet, it fails and reports why. Once a start-up has seen the corruption, accept-loss no longer fails on it, even if
+// that start-up wrote nothing, as happens when a node finds none of its peers.
 func TestAcceptLossRejectsUnseenWALCorruption(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	_, err := store.Claim(wiring.DB, store.Identity{Format: store.Format, Node: "db-0", Ring: "db-0,db-1,db-2",

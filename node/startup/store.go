@@ -136,8 +136,8 @@ func recordStart(wiring *bus.Wiring) error {
 	return err
 }
 
-// asUnusable wraps an error in store.ErrUnreadable if it means corruption. It is for errors on the store's local keys,
-// such as its identity, which cannot be restored from another node.
+// asUnusable wraps an error in store.ErrUnreadable if the error means corruption. It is used for keys that only this
+// store has, such as its identity. Those cannot be restored from another node, so the whole store is unusable.
 func asUnusable(err error) error {
 	if store.IsCorruption(err) {
 		return fmt.Errorf("%w: %w", store.ErrUnreadable, err)

@@ -30,8 +30,9 @@ func QueryDisk(storage *bus.Storage) Disk {
 	return Disk{DiskStateNames[(<-reply).State], free, size}
 }
 
-// DiskHang returns why the node is not ready if a disk write hangs, and "" otherwise. This check is needed because the
-// view service is told of a slow disk only if a neighbour's disk is faster.
+// DiskHang returns a reason for the node to be unready if a disk write hangs, and "" otherwise. Readiness normally
+// takes disk problems from the view service, but that service hears of a slow disk only if a neighbour's disk is
+// faster.
 func DiskHang(storage *bus.Storage) string {
 	reply := make(chan bus.DiskStats, 1)
 	storage.DiskStats <- reply

@@ -120,8 +120,8 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 }
 
 // backupLag returns how many writes a leader's backup has not stored, as far as the leader knows. Until the leader has
-// compared its log with the backup's, the result is an estimate: the writes since the backup's last report
-// (lastReported), or since this node became the leader, whichever is later.
+// compared its log with the backup's, the result is an estimate. It then counts the writes since the backup's last
+// report (the LSN lastReported), or since this node became the leader if that is later.
 func backupLag(r *replica.State, lastReported uint64) uint64 {
 	stored := r.Stream.PeerStored
 	if !r.Stream.Agreed && !r.Repair.Compared {

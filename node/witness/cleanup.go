@@ -17,8 +17,8 @@ const dropInterval = 250 * time.Millisecond
 // RunCleanup deletes the stored suffixes of the shards of which this node is no longer the witness, one at a time.
 func RunCleanup(node *bus.Node, loops *bus.Replicas) {
 	var known []shard.View
-	// The replicas are inspected only until this time. Only a new view can make a suffix unused, so a node whose views
-	// are stable need not inspect them.
+	// watchUntil is the time until which the replicas are inspected for unused suffixes. Only a new view can make a
+	// suffix unused, so the inspections stop some time after the last view change.
 	var watchUntil int64
 
 	for range time.Tick(dropInterval) {

@@ -11,9 +11,9 @@ import (
 // limitInterval is the time between two checks of the limits.
 const limitInterval = 250 * time.Millisecond
 
-// RunLimits makes the witness give up suffixes, the largest first, when together they exceed --witness-mb. It also
-// gives up any suffix whose age reaches half of --purge-within, because a suffix holds the names and emails of users
-// who may have been deleted since.
+// RunLimits makes the witness give up suffixes (the writes that it stores for a shard), the largest first, when
+// together they exceed --witness-mb. It also gives up any suffix whose age reaches half of --purge-within, because a
+// suffix holds the names and emails of users who may have been deleted since.
 func RunLimits(node *bus.Node, loops *bus.Replicas) {
 	for now := range time.Tick(limitInterval) {
 		named := false

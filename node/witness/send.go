@@ -44,7 +44,7 @@ func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int
 
 		if err == nil && !same {
 			// The disk has a different suffix than expected. That is harmless if a later view has changed or ended the
-			// suffix meanwhile. If the epoch is still the same, nothing may have changed it, so it is corrupt.
+			// suffix meanwhile. Within one epoch, however, this suffix cannot change, so a difference means corruption.
 			if !inEpoch(loops, s, fx.Epoch) {
 				return
 			}
