@@ -54,8 +54,8 @@ func WhyAlone(b BeforeAlone) string {
 	return "no third node responded within --alone-after, or the other replica had lost data"
 }
 
-// WhyNoTakeover explains why a backup cannot complete its log from the witness's suffix. It returns "" if the backup
-// can, or has not tried.
+// WhyNoTakeover explains why a backup cannot complete its log from the writes that the witness stores (the suffix). It
+// returns "" if the backup can, or has not tried.
 func WhyNoTakeover(fit SuffixFit) string {
 	switch fit {
 	case LogLacks:

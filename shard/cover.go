@@ -44,8 +44,8 @@ func Cover(_ Layout, views []View, down []bool, rejected map[[2]int]bool, turn i
 		}
 	}
 
-	// An impaired node can be left out only if all its neighbours serve its shards instead. So require those
-	// neighbours, provided that none of them is impaired too.
+	// An impaired node (one that cannot serve all its shards) can be left out only if its neighbours serve those shards
+	// instead. So require its neighbours, provided that none of them is impaired too.
 	var order []int // the nodes in use
 	for node := range bits.Len64(used) {
 		if used>>node&1 == 1 {

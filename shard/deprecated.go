@@ -19,7 +19,8 @@ func BirthView(l Layout, s int) View {
 }
 
 // Abstains reports whether a node suspends its leases with a neighbour because of its disk, by the rule of an earlier
-// release. there means that the neighbour is reachable, and shared that the neighbour's disk was slow too.
+// release. The argument there means that the neighbour is reachable, and shared means that the neighbour's disk was
+// slow too.
 //
 // Deprecated: a node now suspends its leases only while JudgeWrites finds its disk slow.
 func Abstains(disk DiskState, there, shared bool) bool {

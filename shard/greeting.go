@@ -23,7 +23,7 @@ type Greeting struct {
 	Lease, Grace int64    // the sender's lease duration and grace period, in ns; 0 for a gateway
 	Member       uint64   // member id of the sender's store; 0 for a gateway, or if not known yet
 	Start, Nonce uint64   // start number of the sender's store, and the random number that identifies its process
-	Founders     []uint64 // by node: member id of the store that bootstrapped the cluster; empty until then
+	Founders     []uint64 // by node: member id of its store when the cluster was bootstrapped; empty before that
 	Replaced     []uint64 // member ids of replaced stores; not sent, so set only in this process's own greeting
 
 	// Roster is the latest list of nodes that the sender knows. It is empty until an operator first changes the nodes,

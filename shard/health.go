@@ -22,7 +22,7 @@ type NodeStatus struct {
 	Waiting    string            // why the node's loops are not running yet; "" once they are
 	Learnt     bool              // the node is a Raft member, and has learned the views since it started
 	Leader     bool              // the node knows a Raft leader
-	Silent     string            // why the node has suspended its leases, or a report that its disk hangs; else ""
+	Silent     string            // why the node has suspended its leases, or that its disk hangs; "" if neither
 	NotServing []string          // for each of the node's replicas: why it may not serve its shard; "" if it may
 	Joins      bool              // the node's store is not a member of the cluster yet
 	Damaged    []DamagedCopy     // the node's corrupt replicas, except those of shards whose view is unknown

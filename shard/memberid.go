@@ -33,9 +33,9 @@ func PlaceholderMember(node int, epoch uint64) uint64 { return epoch<<storeShift
 // that they lack are lost.
 const Displaces = 255
 
-// NextGeneration returns the generation in which a store rejoins Raft, given its current one. If that is Displaces,
-// counting resumes from the argument before, which is the generation that the store had before it was given Displaces.
-// ok is false if the generations are used up.
+// NextGeneration returns the generation in which a store rejoins Raft, given its current one. If the current one is
+// Displaces, counting resumes from the argument before: the store's last ordinary generation. ok is false if the
+// generations are used up.
 func NextGeneration(generation, before uint8) (next uint8, ok bool) {
 	if generation == Displaces { // an operator's permission to replace a lost store is valid only once
 		generation = before

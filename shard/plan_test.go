@@ -98,7 +98,8 @@ func carryOut(t *testing.T, before Topology, in Intent) Topology {
 	case in.Kind == ReplaceNode:
 		limit = least
 	case in.Kind == DrainNode && before.Revision == 0 && len(before.Ring) >= 10 && shards%len(before.Ring) != 0:
-		// In a new cluster, the edges with one shard more are consecutive. The drain also moves shards to even that out.
+		// In a new cluster, the edges that have an extra shard are adjacent. A drain also moves shards to even that
+		// out, so allow more moves.
 		limit = 1.75 * least
 	}
 	if len(moves) != planned.Operation.Replicas || float64(len(moves)) > limit {

@@ -5,8 +5,8 @@ import "slices"
 // RaftShard is the shard number that the WAL uses for writes to Raft's state. It is higher than that of any real shard.
 const RaftShard = MaxShards
 
-// CountedShards is the max number of extra PartCount values in a WAL batch's header, for shards that the batch does not
-// write to.
+// CountedShards is the max number of shards whose PartCount a WAL batch's header includes although the batch does not
+// write to them.
 const CountedShards = 32
 
 // PartCount counts one shard's parts in the WAL. A batch consists of parts, each of which writes to one shard.
@@ -221,7 +221,7 @@ func NextOpen(failed int) (lenient, ok bool) { return failed > 0, failed < 2 }
 
 // WAL retention, and when RocksDB is flushed.
 const (
-	KeepLogFor    = 2 * RememberFor        // min ns to keep a closed segment, because start-up reads its request ids
+	KeepLogFor    = 2 * RememberFor        // ns to keep a closed segment, since start-up reads its request ids
 	FlushBytes    = 32 << 20               // unflushed bytes of the WAL that trigger a flush of a small store
 	MaxFlushBytes = 128 << 20              // the threshold for a large store; it bounds the replay after a crash
 	FlushIdle     = 5 * 1000 * 1000 * 1000 // ns without a write that trigger a flush

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// logged returns the headers of one start's batches, each with one part of the given shard.
+// logged returns one WAL batch for each of the given shards, as a single process would write them.
 func logged(held []int, shards ...int) []LogPiece {
 	pieces, totals := []LogPiece{}, make([]uint64, RaftShard+1)
 	for i, s := range shards {
@@ -61,7 +61,7 @@ func TestJudgeLog(t *testing.T) {
 	}
 }
 
-// A start flushes the whole WAL before it writes, so the batches of earlier starts do not matter.
+// At start-up, a process flushes the whole WAL before it writes, so the batches of earlier processes do not matter.
 func TestBatchesOfEarlierStartsAreIgnored(t *testing.T) {
 	held := []int{0, 3}
 	first := logged(held, 0, 3, 0)

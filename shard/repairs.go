@@ -46,9 +46,9 @@ type Repairs struct {
 	Under   Repair   // the repair whose chunk is in flight
 }
 
-// AddRepair queues a repair, replacing any earlier one for the same shard. A chunk in flight on a stream older than r's
-// no longer holds up the queue. If r continues the repair that sent the last chunk, r goes to the front of the queue.
-// Snapshots thus finish one at a time, and a broken stream interrupts only one of them.
+// AddRepair queues a repair, replacing any earlier one for the same shard. If r is on a newer stream than the chunk in
+// flight, the queue stops waiting for that chunk. If r continues the repair that sent the last chunk, r goes to the
+// front of the queue. Snapshots thus finish one at a time, and a broken stream interrupts only one of them.
 func AddRepair(all Repairs, r Repair) Repairs {
 	continues := all.Under == r
 	if all.Under.Shard == r.Shard || all.Under.Stream < r.Stream {

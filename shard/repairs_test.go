@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// One chunk is in flight to a neighbour at a time, and its turn is released however the repair ends.
+// Only one chunk is in flight to a neighbour at a time. However a repair ends, the next one gets its turn.
 func TestRepairsTakeTurns(t *testing.T) {
 	log := func(s int, stream uint64) Repair { return Repair{Shard: s, Stream: stream} }
 	whole := func(s int, stream uint64) Repair { return Repair{Shard: s, Stream: stream, Whole: true} }
@@ -28,7 +28,7 @@ func TestRepairsTakeTurns(t *testing.T) {
 	all = EndRepair(all, 2)
 	turn(true, whole(0, 1))
 	all = AddRepair(all, Repair{Shard: 3, Stream: 1, AtOnce: true})
-	turn(false, Repair{Shard: 3, Stream: 1, AtOnce: true}) // writes wait for it
+	turn(false, Repair{Shard: 3, Stream: 1, AtOnce: true}) // new writes wait for it, so it skips the pause
 	turn(true, Repair{})
 	all = AddRepair(all, whole(0, 1)) // its chunk is stored, and it continues before another shard begins
 	turn(true, whole(0, 1))

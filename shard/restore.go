@@ -15,7 +15,7 @@ type ColdStore struct {
 	Name     string // identifies the store in messages to the operator
 	Node     int
 	Joined   bool                // the store was a member of the cluster, not a new one waiting to join
-	Replicas map[int]ColdReplica // by shard, for every shard of which it has a role or any writes
+	Replicas map[int]ColdReplica // by shard; covers each shard in which the store has a role or any writes
 }
 
 // ColdReplica is a store's copy of one shard.
@@ -38,7 +38,7 @@ const (
 	FromNothing                         // the shard begins empty
 )
 
-// Winner is the node that leads a recovered shard; the other replica is brought to its state.
+// Winner is the node that leads a recovered shard. The other replica is then repaired to match it.
 type Winner struct {
 	Node   int // -1 if no store has a copy
 	Source ShardSource
@@ -61,8 +61,8 @@ func ChooseStores(l Layout, stores []ColdStore) ([]int, error) {
 		holders[s] = newestHolders(stores, s)
 	}
 
-	// Score each store by three counts, in order of importance: shards whose newest copy is in this store and on no
-	// other node, all shards whose newest copy is in this store, and writes in its intact copies.
+	// Score each store by three counts, in order of importance: (1) the shards whose newest copy is in this store and
+	// on no other node, (2) all shards whose newest copy is in this store, (3) the writes in its intact copies.
 	scores := make([][3]uint64, len(stores))
 	for i, store := range stores {
 		for _, r := range store.Replicas {

@@ -8,7 +8,7 @@ const (
 	Read  Class = iota // a read of one user
 	Write              // a write of one small user
 	Large              // a write of a large user; its Ticket.Cost is its size in bytes
-	Lines              // lines of an admitted batch; not counted in Gate.InFlight; Ticket.Cost is 1 per short line
+	Lines              // lines of a running batch request; not counted in Gate.InFlight; a short line has Ticket.Cost 1
 	List               // a list or count request
 	Batch
 	Lookup // a list or count of the users with one email
@@ -23,9 +23,9 @@ const LinesPerNode = 192
 // small write is queued, and the normal limit otherwise.
 type share struct{ normal, contended int }
 
-// shares holds each class's limits on the cost in flight per lane. 900 stays below the 1,000 requests that a connection
-// to a node can carry. Large, Lines and Lookup have tight limits, because more of that work at once would delay the
-// node's other work, including its lease renewals.
+// shares holds each class's limits on the cost in flight per lane. The limit of 900 stays below the 1,000 requests that
+// a connection to a node can carry. Large, Lines and Lookup have tight limits, because more of that work at once would
+// delay the node's other work, including its lease renewals.
 var shares = [Classes]share{
 	Read:   {900, 900},
 	Write:  {900, 900},
@@ -235,7 +235,7 @@ func laneOf(g *Gate, t Ticket) *lane { return &g.lanes[int(t.Class)*g.Limits.Nod
 // average latency, so that the average can recover.
 func reserve(class Class, latency, deadline int64) int64 {
 	floor := deadline / 4
-	if class == Lines { // the batch request that contains these lines was already held to the minimum reserve
+	if class == Lines { // the minimum was already applied to the batch request that contains these lines
 		floor = 0
 	}
 

@@ -12,8 +12,8 @@ const (
 	rejectionBurst = 200
 
 	// While at least crowd requests are held (their rejections delayed), every immediate retry is held too. Otherwise
-	// the retries that happen to find no queue would add load faster than Release intends. The rule is suspended while
-	// the fraction of recent Release calls that found spare capacity is at least minRoomShare.
+	// the retries that happen to find no queue would add load faster than Release intends. This applies only while the
+	// gateway is busy: the fraction of recent Release calls that found spare capacity must be below minRoomShare.
 	crowd        = 1000
 	minRoomShare = 0.15
 
@@ -21,7 +21,7 @@ const (
 	// would make all other requests miss their deadlines.
 	// The pace depends on how long the oldest requests have been held. The three times are in ns.
 	minHold      = 1e9   // from this age, which equals Retry-After, each Release call frees minPerCall requests
-	overdueHold  = 3.5e9 // from this age, each call frees at least one in overdueCalls of all held requests
+	overdueHold  = 3.5e9 // from this age, each call frees at least 1/overdueCalls of the held requests
 	maxHold      = 6e9   // from this age, a request is always released
 	minPerCall   = 5
 	overdueCalls = 200

@@ -37,8 +37,9 @@ func resetShards(f *State, now int64) (lines []Lines) {
 	return lines
 }
 
-// advanceCopy runs after a round. It marks a Settling shard as Live once its position has reached the target. If no
-// shard's copy is making progress, it also starts to copy the next Waiting shard.
+// advanceCopy moves the copy of existing users forward after a round. It marks a Settling shard as Live once the
+// shard's position has reached track.target. If no shard's copy is making progress, it also starts to copy the next
+// Waiting shard.
 func advanceCopy(f *State) {
 	scans, next := 0, -1
 	for i := range f.tracks {

@@ -111,9 +111,9 @@ func markUnavailable(f *State, now int64) {
 			t.failingSince = now
 		}
 
-		// A gap is confirmed if both replicas report it, or if one does and the other stays unavailable for gapGrace. A
-		// feed that has no positions yet cannot have a gap: if the oldest write that it asked for has just expired, the
-		// next round asks for the new oldest one.
+		// A gap (missing writes) is confirmed if both replicas report it, or if one does and the other stays
+		// unavailable for gapGrace. A feed that has no positions yet cannot have a gap: if the oldest write that it
+		// asked for has just expired, the next round asks for the new oldest one.
 		isGap := t.gaps == 2 || t.gaps == 1 && now-t.failingSince >= gapGrace
 		isGap = isGap && f.options.Origin == shard.FromPosition
 
@@ -144,7 +144,8 @@ func takeOrigins(f *State) bool {
 }
 
 // deliverWrites returns the writes of a finished round, with checkpoints between them, and advances the positions. A
-// connection's first line is a checkpoint, so that its consumer can resume whatever happens next.
+// connection's first line is a checkpoint, so that the consumer has a token to resume from even if the connection
+// breaks immediately.
 func deliverWrites(f *State, now int64) (lines []Lines) {
 	for i := range f.tracks {
 		p := &f.token.Progress[i]

@@ -18,7 +18,7 @@ const (
 	Resetting Phase = iota // the consumer must be told to forget the shard's users
 	Waiting                // the copy has not begun, and the shard has no position yet
 	Scanning               // the users up to Progress.After have been copied
-	Settling               // all pages are read, but the position may still be before writes that the pages reflected
+	Settling               // all pages are read, but they may show writes that the position has not reached yet
 	Live                   // the consumer has the shard's state at the position
 )
 

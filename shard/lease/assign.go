@@ -27,11 +27,11 @@ func NewSessions(c Config, now int64) Sessions {
 	return sessions
 }
 
-// Assign moves each shard to the session with the node that has its other replica, in place. It opens and closes
-// sessions as needed.
+// Assign moves each shard to the session whose peer has the shard's other replica. It modifies sessions in place, and
+// opens and closes sessions as needed.
 //
 // A leader and its learner also get a session, before they share the shard. A node grants no lease to a peer that has
-// not answered its pings (rule R3), so they must already be exchanging pings at the cutover.
+// not answered its pings (rule R3), so the two must already be exchanging pings when the learner becomes the backup.
 //
 // After Assign, each session must get the same views in a ViewsLearnt event before any other event. The exception is
 // start-up, when views may be a guess, so that the pings that announce the restart need not wait for Raft (rule R9).

@@ -10,7 +10,7 @@ type Comparison struct {
 	ProbeAt   int64 // when the unfinished probe, if any, began
 	ProbedAt  int64 // when the last probe finished
 	FastSince int64 // when the first of the current series of fast probes finished; that probe began after Since
-	Faster    bool  // this node's probes have been fast for the duration margin, so only the peer's disk is slow
+	Faster    bool  // the probes have stayed fast long enough (see margin), so only the peer's disk is slow
 }
 
 // The durations that are used to compare this node's disk with the peer's, in ns.
@@ -30,8 +30,8 @@ const (
 func compareDisks(p *Session, e *Event, out []Effect) (Comparison, []Effect) {
 	c := p.Comparison
 
-	// A backup whose own pings do not arrive may still respond to this node's pings, and then stays in sync. So it
-	// counts as responding, and an overdue ack from it starts a comparison of the disks too.
+	// A backup stays in sync as long as it responds to this node's pings, even if its own pings do not arrive. An
+	// overdue ack from such a backup must therefore start a comparison of the disks too.
 	responds := p.PeerThere || e.Now-p.LastHeard <= p.Timing.Silent/2+p.Slack
 	late := p.PeerThere && p.PeerStalled || responds && p.LateAt > 0 && e.Now-p.LateAt <= lateNoticeFor
 	c.Since = shard.Since(c.Since, late, e.Now)

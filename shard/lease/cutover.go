@@ -3,10 +3,11 @@ package lease
 import "tandem/shard"
 
 // Cutover is a leader's progress towards replacing a shard's backup with its learner. Once the learner is ready, the
-// leader promises the backup nothing more. A grace period later it drains the shard, and proposes the cutover when the
-// learner has stored the whole log. Times are 0 for none.
+// leader grants the backup no more leases. A grace period later it drains the shard: it rejects new requests and lets
+// the pending writes finish. When the learner has stored the whole log, the leader proposes the new view. A time of 0
+// means none.
 type Cutover struct {
-	Named     bool // the view has a learner; unlike the progress below, also set on nodes that do not lead
+	Named     bool // the view has a learner; also set on nodes that do not lead the shard
 	Learner   int
 	Inherited bool  // this node restarted while it was the learner, so its log is unverified (rule R24)
 	ReadyAt   int64 // when the replica last reported that the learner is nearly caught up

@@ -49,7 +49,7 @@ type Event struct {
 	Views       []shard.View // indexed by shard
 	Shard       int
 	Epoch       uint64
-	Notice      shard.Notice   // NoticeGiven; the event's At is then the Drain field of the replica's effect
+	Notice      shard.Notice   // NoticeGiven: the notice; At then holds the replica's Effect.Drain
 	Lacked      shard.Position // NoticeGiven with BackupLacks: the write that the backup is missing
 	Unhealthy   bool           // PingReceived: the peer is suspended (slow disk or hung replica loop)
 	Leaving     bool           // PingReceived: the peer is about to stop
@@ -66,7 +66,7 @@ type Event struct {
 
 	Topology shard.Topology // ViewsLearnt: the cluster's nodes, target pairs and learners
 	Fit      uint64         // every kind: bit mask of the other neighbours that respond and are healthy
-	Thirds   uint64         // every kind: like Fit but less strict, for the neighbours that could serve as a witness
+	Thirds   uint64         // every kind: bit mask of the other neighbours that could serve as a witness
 	Version  uint64         // ViewsLearnt: the cluster's protocol version
 
 	Witnessed []Claim // every kind: the leases that this node needs from the peer as a witness; see Describe

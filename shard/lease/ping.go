@@ -130,9 +130,10 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 				continue
 			}
 
-			// A restarted leader requests no leases, so this request shows that the leader's restart happened before
-			// this view began. Clear the flag if the view has a witness, where it would otherwise block leases
-			// indefinitely. In an in-sync view it stays set, and the takeover that follows clears it.
+			// A leader requests no leases in the view in which it restarted. So this request shows that the restart
+			// happened before this view began. In a view with a witness, clear LeaderRestarted, which would otherwise
+			// block leases indefinitely. In an in-sync view the flag stays set, and the takeover that follows clears
+			// it.
 			s.LeaderRestarted = s.LeaderRestarted && s.View.InSync
 			s.Asked = e.Now
 			if grants {

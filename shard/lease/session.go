@@ -117,7 +117,7 @@ type Share struct {
 	// witness.
 	LeaderRestarted bool  // the leader's process has restarted or exited during this view (rule R9)
 	Unverified      bool  // this process started as backup, and the leader has not checked its log (rule R24)
-	SilentSince     int64 // the leader's timeout runs from this time, or from Answered if that is later
+	SilentSince     int64 // the leader's timeout is counted from the later of this time and Answered
 	LeaderLastKnown bool  // while Unverified was set, the leader's ping named a write that this backup must have
 	Behind          bool  // this backup's log ends before the write that the leader's ping named
 }

@@ -46,7 +46,7 @@ func nextLoad(p *Session, e *Event) Load {
 // timeout does.
 func nextSlack(p *Session, e *Event) int64 {
 	switch {
-	case e.Kind == LinkBroken && !e.TimedOut: // the peer closed the connection, as a process that exits does
+	case e.Kind == LinkBroken && !e.TimedOut: // the peer closed the connection, so it has probably exited
 		return 0
 	case e.Kind == Ticked:
 		return max(0, p.Slack-(e.Now-p.LastTick)/slackDecay)

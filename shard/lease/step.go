@@ -22,8 +22,8 @@ func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 		p = recordLateBackup(p, e)
 	}
 
-	// Ping immediately if this node's disk has stalled or recovered, or if Comparison.Faster has changed. The latency
-	// bound leaves no time to wait for the next regular ping.
+	// Ping immediately if this node's disk has stalled or recovered, or if Comparison.Faster has changed. Waiting for
+	// the next regular ping could push a takeover past the 250 ms latency bound.
 	p.Comparison, out = compareDisks(&p, e, out)
 	stalled := p.Disk != shard.DiskHealthy
 	if stalled != wasStalled || p.Comparison.Faster != wasFaster {

@@ -44,10 +44,11 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)
 		s.Unverified = v.Backup == p.Self && v.InSync && (!s.Known || s.Unverified || s.Cutover.Inherited)
 
-		// The leader's timeout normally starts with the new view. But a view that ends a move (a cutover, or the
-		// removal of the learner) may be decided well after the leader has failed, for example after a Raft election.
-		// So for such a view, keep counting from the previous one. A former learner has no lease grants to count from,
-		// so it counts from the leader's last ping, unless the leader is suspended.
+		// A backup normally counts its leader's timeout from when it learns the new view. But a view that ends a move
+		// (a cutover, or the removal of the learner) may be decided well after the leader has failed, for example after
+		// a Raft election. So for such a view, keep counting from when the previous view was learned. A former learner
+		// has granted no leases to count from, so it counts from the leader's last ping, unless the leader is
+		// suspended.
 		s.SilentSince = e.Now
 		if s.Cutover.Named && v.Leader == s.View.Leader {
 			s.SilentSince = s.Since
@@ -74,8 +75,9 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		s.Behind = false
 		s.Sealed = false
 
-		// A witness does not record on disk that it has sealed an epoch, so after a restart it must assume that it did.
-		// Its start counts as a promise. Once that promise has ended, watchLeader tells the replica to seal (rule R46).
+		// A witness does not record on disk that it has sealed an epoch (stopped accepting its writes), so after a
+		// restart it must assume that it did. The start of the process counts as a promise to the leader. Once that
+		// promise has ended, watchLeader tells the replica to seal again (rule R46).
 		s.Resealing = inherited && shard.IsWitness(v, p.Self)
 
 		// The learner has no role in v, and would drop the copy that its leader is filling if it saw v. It gets an

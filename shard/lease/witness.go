@@ -13,8 +13,9 @@ import (
 func withoutPeer(p *Session, s *Share, now int64) (v shard.View, ok bool) {
 	v = shard.View{Epoch: s.View.Epoch + 1, Leader: p.Self, Backup: p.Peer, Witness: s.View.Witness}
 
-	// Name no witness if the backup is missing writes, because the witness's suffix could not complete its log. A
-	// backup that responds but has not taken over from a restarted leader may be missing writes too (rule R24).
+	// Name no witness if the backup is missing writes, because the later writes on a witness could not complete the
+	// backup's log. A backup that responds but has not taken over from a restarted leader may be missing writes too
+	// (rule R24).
 	lacking := s.Lacked.LSN > 0 || s.Restarted && p.PeerThere
 	if !s.View.InSync || !p.Witnesses || lacking {
 		return v, true
@@ -45,7 +46,7 @@ func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
 	cause := NoWitness
 
 	switch {
-	case e.Notice == shard.SnapshotNeeded: // the snapshot wipes the log that the witness's suffix continues (rule R49)
+	case e.Notice == shard.SnapshotNeeded: // a snapshot wipes the log that the witness's writes extend (rule R49)
 		cause = NeedsSnapshot
 	case e.Notice == shard.WitnessFailed && (!p.PeerThere || e.Now-s.Since > p.Timing.Silent || s.Heard < s.Since):
 	case e.Notice != shard.WitnessFailed && !excused && e.Now-e.At >= p.Timing.AloneAfter:
@@ -107,9 +108,9 @@ func adoptWitnessed(p Session, e *Event) Session {
 	return p
 }
 
-// needThirds marks extra sessions in needed, so that a node with only one neighbour pings a second node, which it can
-// name as a witness. A node has only one neighbour only while replicas are being moved. All nodes compute the same
-// pairs, so both ends open the session.
+// needThirds marks extra sessions in needed, so that a node with a single neighbour pings a second node, which it can
+// name as a witness. That case arises only while replicas are being moved. All nodes compute the same pairs, so both
+// ends open the session.
 func needThirds(needed *[shard.MaxNodes]bool, self int, views []shard.View, t *shard.Topology) {
 	var neighbours [shard.MaxNodes]uint64
 	for s, v := range views {

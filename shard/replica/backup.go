@@ -74,8 +74,8 @@ func receiveEntries(r State, e *Event, out []Effect) (State, []shard.Entry, []Ef
 	}
 
 	// The leader sends entries or its applied LSN only after it has compared its log with this backup's. So this event
-	// shows that the logs match (rule R24). That is not enough for a learner, which may still be missing writes: its
-	// log is compared again after the cutover.
+	// shows that the logs match (rule R24). A learner does not count as compared, because it may still be missing
+	// writes. Its log is compared again once it has become the backup.
 	if !r.Backing.Compared && !r.Learning {
 		r.Backing.Compared = true
 		out = append(out, Effect{Kind: Notify, Notice: shard.LogsCompared, Epoch: r.View.Epoch})

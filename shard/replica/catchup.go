@@ -15,8 +15,8 @@ type CatchUp struct {
 
 const (
 	roundChunks   = 16
-	urgentAfter   = 2 // consecutive lost rounds (see CatchUp) after which a repair gets priority
-	throttleAfter = 5 // consecutive lost rounds after which the shard's new writes are throttled
+	urgentAfter   = 2 // a repair gets priority once it has been too slow for this many rounds in a row
+	throttleAfter = 5 // new writes are throttled once the repair has been too slow for this many rounds in a row
 
 	// ThrottleFor is the interval in ns at which a throttled shard lets its new writes through. At most MaxPending
 	// writes pass each time, few enough for the repair to send in a few chunks.

@@ -8,8 +8,9 @@ import (
 )
 
 // repairUnder runs a repair from the WAL in steps of 1 ms, while clients send up to perMS writes in each. A chunk has
-// 512 writes and takes 4 ms, or 40 ms with the pause and the turns of other shards. It returns whether the barrier was
-// set within 20 s, and the longest time for which a write was held back, in ms.
+// 512 writes and takes 4 ms, or 40 ms including the pause and the other shards' chunks. It returns whether the backup's
+// readmission began within 20 s, whether writes were throttled, and the longest time for which a write was held back,
+// in ms.
 func repairUnder(perMS int) (admitted, throttled bool, held int64) {
 	const ms = second / 1000
 	r, _ := drive(replicaAt(0, shard.View{Epoch: 1, Backup: 1}, 100*second), Event{Kind: StreamUp, Stream: 1})

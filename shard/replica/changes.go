@@ -6,9 +6,9 @@ import (
 	"tandem/shard"
 )
 
-// onChanges serves a read of the change feed: it takes the writes after a position from the request-id window. As for a
-// count, the response is held back until everything that it may include is committed (rule R51). reason is the result
-// of NotServing.
+// onChanges serves a read of the change feed: it takes the writes after a position from the request-id window. The
+// response is held back until everything that it may include is committed, as the response to a count is (rule R51).
+// reason is the result of NotServing.
 func onChanges(r *State, e *Event, reason string, out []Effect) ([]Waiting, []Effect) {
 	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
 		return r.Waiting, append(out, *diverted)

@@ -71,7 +71,7 @@ func onCorruption(r State, e *Event, out []Effect) (State, []Effect) {
 
 	r.Copy = CopyInUse
 	r.Damage.Reason = e.Reason
-	if !keeps(&r) { // a witness keeps the stream, on which serveSuffix reports the loss
+	if !keeps(&r) { // a witness keeps its stream, so that serveSuffix can report the corruption
 		r.Backing.Upstream = nil
 	}
 
@@ -94,9 +94,9 @@ func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
 		return r, out
 	}
 
-	// Keep the data if the two replicas are disputed, because this replica may hold the only copy of some users. Also
-	// keep it if the replicas were never compared and the peer runs a release without scrubs. Such a release could lose
-	// users in a rebuild, so the peer's replica may be incomplete (rule R28).
+	// Keep the data if a scrub has found that the two replicas differ (a dispute), because this replica may hold the
+	// only copy of some users. Also keep it if the replicas were never compared and the peer runs a release without
+	// scrubs. Such a release could lose users in a rebuild, so the peer's replica may be incomplete (rule R28).
 	unverified := r.Scrub.Compared == 0 && r.Damage.Reason != shard.Discarded
 	if unverified && r.Scrub.OldPeer && r.Scrub.Dispute == "" {
 		r.Scrub.Dispute = "the replica on " + r.Name + " is corrupt, and the one on " + r.Peer +

@@ -86,8 +86,8 @@ const (
 	// the same send follow, so the witness must not yet record that it has the leader's whole log (Suffix.Marker).
 	WitnessAsked
 
-	SuffixStored // witness: write number Applied is synced; the suffix ends at LSN, and its Marker is Epoch
-	SealAsked    // witness: its promises to the leader of Epoch have ended, so it must seal the suffix
+	SuffixStored // witness: PersistSuffix number Applied is synced; the suffix ends at LSN, with Marker Epoch
+	SealAsked    // witness: its promises to the leader of Epoch have ended, so accept no more writes
 	SuffixFull   // witness: the suffix of Epoch is too large or too old, and must be given up
 	FetchAsked   // witness: the backup, whose log ends at LSN, asks for the suffix of Epoch
 	FetchDue     // backup: the leader of Epoch has timed out or restarted, so fetch the witness's suffix
@@ -226,8 +226,8 @@ const (
 	// Scrub.Dispute. The message goes through Caller if Caller is set, and otherwise on Stream.
 	SendScrub
 
-	// ScanShard opens a scan immediately, and computes the digest of its users after applying Entries to them (see
-	// Overlaid). The node then reports ShardScanned with Epoch and LSN.
+	// ScanShard opens a scan of RocksDB immediately, and computes the digest of the scanned users after applying
+	// Entries to them (see Overlaid). The node then reports ShardScanned with Epoch and LSN.
 	ScanShard
 
 	// SendToWitness sends the witness Entries, which follow LSN and end at Until. LastEpoch, if set, is the epoch of
@@ -236,8 +236,8 @@ const (
 	SendToWitness
 
 	// PersistSuffix changes the witness's stored suffix in one synced batch. It deletes the entries after LSN, stores
-	// Entries and the metadata in Suffix, and deletes the entries up to Suffix.Base. Applied numbers this write. The
-	// node then reports SuffixStored.
+	// Entries and the metadata in Suffix, and deletes the entries up to Suffix.Base. Applied is not an LSN here, but
+	// the serial number of this effect. The node then reports SuffixStored.
 	PersistSuffix
 
 	SendFetch // ask the witness, on Stream, for the suffix of Epoch after LSN
@@ -267,7 +267,7 @@ type Effect struct {
 	Asked     *Event
 	Digest    shard.Digest
 	To        int   // the node that Stream leads to, as its number plus one; 0 means the view's other replica
-	Drain     int64 // Notify: the drain's id with LearnerDrained; Leading.WitnessLateFrom with a witness notice
+	Drain     int64 // Notify: for LearnerDrained, the drain's id; for a witness notice, Leading.WitnessLateFrom
 	Until     uint64
 	Suffix    *shard.Suffix
 	Ages      []uint64

@@ -3,7 +3,7 @@ package replica
 import "tandem/shard"
 
 // Fetching is a backup's progress in completing its log from the witness's suffix, so that it can take over (rule R47).
-// It lasts for one epoch.
+// This state is discarded when the epoch ends.
 type Fetching struct {
 	AskedAt int64           // when the witness was last asked; 0 if it must be asked now
 	Wanted  bool            // the lease session has just asked for a fetch, or the last response left more to fetch

@@ -3,7 +3,7 @@ package replica
 import "tandem/shard"
 
 // Learner is a leader's progress in filling the replica that will replace its backup. The learner is sent only writes
-// that the leader has applied, and no request waits for it (rule R31). It lasts until the end of the epoch.
+// that the leader has applied, and no request waits for it (rule R31). This state is discarded when the epoch ends.
 type Learner struct {
 	Node       int
 	Name       string
@@ -24,7 +24,7 @@ type LearnerStream struct {
 	Busy     bool  // the node is sending repair data
 	Snapshot bool  // the repair data being sent is a snapshot
 	Owed     bool  // the learner has not acked the snapshot yet, so it may still have its old data
-	Near     bool  // at its last complete ack, the learner was only a few writes behind (see nearLearner)
+	Near     bool  // when it last acked all that was sent, the learner was nearly caught up (see nearLearner)
 	TailDue  bool  // the writes that the learner lacks must be sent from memory now
 
 	NearSince   int64  // when Near became true
@@ -83,8 +83,8 @@ func onLearnerEvent(r *State, e *Event, out []Effect) []Effect {
 		l.Stored = e.LSN
 		needsSnapshot = e.LSN > r.Log.Applied || e.LSN > 0 && epochOf(r, e.LSN) != e.LastEpoch
 
-		// Fill an empty learner from a snapshot too, unless the log is very short. That reads less than the WAL, which
-		// holds the writes of all shards.
+		// Fill an empty learner from a snapshot too, unless the log is very short. A snapshot needs less reading than a
+		// catch-up from the WAL, which holds the writes of all shards.
 		needsSnapshot = needsSnapshot || e.LSN == 0 && r.Log.Applied > r.Leading.NearEnd
 
 	case PeerStored:

@@ -44,7 +44,8 @@ func TestBackupLosesEntriesAfterBarrier(t *testing.T) {
 	}
 }
 
-// A backup that takes over while in sync cannot resend entries of earlier epochs, so it reports a peer that lacks them.
+// If a backup takes over in an in-sync view, it cannot resend entries of earlier epochs. So it reports a peer that
+// lacks them to the lease session.
 func TestTakeoverWhileInSync(t *testing.T) {
 	r := replicaAt(1, inSync, 1000)
 	r, _ = drive(r, Event{Kind: PositionAsked, Caller: "stream", Stream: 1, Epoch: 1},

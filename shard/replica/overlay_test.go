@@ -21,7 +21,7 @@ func TestOverlayServesDurableWrites(t *testing.T) {
 	}{
 		{Event{Kind: DiskStored, LSN: 2}, 1, 2, false},
 		{Event{Kind: DiskStored, LSN: 4}, 3, 0, true},
-		{Event{Kind: TablesWritten, Written: 2}, 3, 0, true}, // RocksDB has older ones of both
+		{Event{Kind: TablesWritten, Written: 2}, 3, 0, true}, // RocksDB has older versions of both users
 		{Event{Kind: TablesWritten, Written: 3}, 0, 0, true},
 		{Event{Kind: TablesWritten, Written: 4}, 0, 0, false},
 	}

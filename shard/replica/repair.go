@@ -43,8 +43,9 @@ func compareLogs(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Stream.PeerStored = e.LSN
 
 	case r.Scrub.Dispute != "" || r.Witness != nil:
-		// A snapshot must not overwrite a disputed replica (rule R28). Nor may it wipe a backup while the view has a
-		// witness, whose suffix is useless without the backup's log (rule R49).
+		// A snapshot must not overwrite a replica that a scrub found to differ, since it may be the correct one (rule
+		// R28). Nor may it wipe a backup while the view has a witness, whose suffix is useless without the backup's log
+		// (rule R49).
 		r.Repair.Compared = true
 		r.Repair.Blocked = true
 
@@ -93,8 +94,8 @@ func onRepairSent(r State, e *Event, out []Effect) (State, []Effect) {
 	}
 
 	if e.Kind == FeedFailed {
-		// A snapshot must not overwrite a disputed replica, unless that replica is empty (rule R28). Nor may it wipe a
-		// backup while the view has a witness (rule R49).
+		// A snapshot must not overwrite a non-empty replica that a scrub found to differ, since it may be the correct
+		// one (rule R28). Nor may it wipe a backup while the view has a witness (rule R49).
 		if r.Scrub.Dispute != "" && r.Repair.First > 1 || r.Witness != nil {
 			r.Repair.Busy = false
 			r.Repair.Blocked = true

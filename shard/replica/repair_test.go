@@ -28,8 +28,9 @@ func fed(from, to uint64) []Event {
 		{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: to}}
 }
 
-// A backup whose log is a prefix of the leader's is caught up from the WAL. Even a short gap waits for its turn,
-// because the entries may be large. A backup whose log is ahead, or ends in another epoch, gets a snapshot.
+// A backup whose log is a prefix of the leader's is caught up from the WAL. Even a repair of a few entries waits for
+// its turn among the shards, because the entries may be large. A backup whose log is ahead, or ends in another epoch,
+// gets a snapshot.
 func TestChoiceOfCatchUpOrSnapshot(t *testing.T) {
 	for name, c := range map[string]struct {
 		at           Event
@@ -255,7 +256,7 @@ func TestBackupThatComesBackWithLess(t *testing.T) {
 	}
 }
 
-// A read from while a replica was out of sync is not served after the replica is back in sync.
+// A page that was read while the replica was out of sync is not served after the replica is back in sync.
 func TestPageThatIsOlderThanThePart(t *testing.T) {
 	r := replicaAt(1, alone, 0)
 	r, _ = drive(r, Event{Kind: PositionAsked, Epoch: 2, Caller: "stream"},

@@ -8,7 +8,7 @@ type Copy uint8
 // The values of Copy.
 const (
 	CopyInUse   Copy = iota // the shard has a column family, which may hold data
-	CopyEmpty               // the column family is empty, and this process has not used it since
+	CopyEmpty               // the shard has a column family, which is empty and unused
 	CopyMissing             // the shard has no column family
 )
 
@@ -79,7 +79,7 @@ func leaveView(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Peer = e.Name
 	}
 
-	// The backoff applied to the previous backup, so the new one starts without it.
+	// The readmission backoff was for the previous backup, so the new backup starts without one.
 	r.Leading.Drops = 0
 	r.Leading.Backoff = 0
 	r.Leading.BackoffUntil = 0
@@ -89,7 +89,7 @@ func leaveView(r State, e *Event, out []Effect) (State, []Effect) {
 
 // adjustCopy creates the shard's column family if this node is a replica or the witness in the view, and otherwise
 // deletes the node's copy. A copy is deleted only while the view shows two other replicas in sync (rule R38), and never
-// while it is disputed (rule R28).
+// while a scrub's finding that the replicas differ is unresolved (rule R28).
 func adjustCopy(r State, out []Effect) (State, []Effect) {
 	switch {
 	case r.View.Leader == r.Self || r.View.Backup == r.Self || keeps(&r):

@@ -47,8 +47,8 @@ func replicaAt(self int, view shard.View, until int64) State {
 	return r
 }
 
-// A restarted backup does not know the leader's applied LSN, and its counts and lists wait for it. So every new stream
-// must report it, even without a write.
+// A restarted backup does not know the leader's applied LSN, and cannot respond to counts and lists without it. So the
+// leader must report that LSN on every new stream, even if no write follows.
 func TestEveryStreamReportsAppliedLSN(t *testing.T) {
 	r := replicaAt(0, inSync, 1000)
 	for stream := uint64(1); stream <= 2; stream++ {
@@ -95,7 +95,7 @@ func TestBackupCountWaitsForLeader(t *testing.T) {
 		t.Fatalf("got effects %+v and waiting requests %+v, want 1 Persist, 1 ack, 1 response and none waiting", effects, r.Waiting)
 	}
 	for _, fx := range effects {
-		// The caller must get a response, or its slot would never be freed.
+		// The caller must get a response, or its request would occupy a slot on the connection forever.
 		if fx.Kind == Answer && (fx.Caller != "late" || fx.Reply.Refusal != shard.Unavailable) {
 			t.Errorf("got %+v, want the late count rejected as Unavailable", fx)
 		}
@@ -257,8 +257,8 @@ func TestWritesAreBatched(t *testing.T) {
 	}
 }
 
-// A request id that is reused just before it expires is kept for the full time again. A backup may receive the second
-// write a moment before the first one expires there.
+// A backup may receive a write that reuses a request id just before that id expires there. It must then keep the id for
+// the full time again.
 func TestReusedRequestID(t *testing.T) {
 	r, stream := replicaAt(1, inSync, 1000), "the leader's"
 	r, _ = drive(r, Event{Kind: PositionAsked, Caller: stream, Stream: 1, Epoch: 1})
@@ -277,7 +277,7 @@ func TestReusedRequestID(t *testing.T) {
 	}
 }
 
-// Large users are sent as fast as the backup stores them, and none is rejected for that.
+// Writes of large users are sent only as fast as the backup stores them. The rest wait, and are not rejected.
 func TestBytesInFlightAreBounded(t *testing.T) {
 	r, _ := drive(replicaAt(0, inSync, 1000), Event{Kind: StreamUp, Stream: 1},
 		Event{Kind: PeerPosition, Stream: 1, Epoch: 1, LSN: 7, LastEpoch: 1})
@@ -292,7 +292,7 @@ func TestBytesInFlightAreBounded(t *testing.T) {
 	}
 }
 
-// A small user waits behind only a few large ones, because further large ones are rejected.
+// The write of a small user waits behind only a few writes of large users, because further large ones are rejected.
 func TestPendingBytesAreBounded(t *testing.T) {
 	r, most := replicaAt(0, inSync, 1000), maxPendingText/shard.MaxText
 	for i, name := range append(slices.Repeat([]string{strings.Repeat("n", shard.MaxText)}, 2*most), "small") {

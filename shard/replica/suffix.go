@@ -11,7 +11,7 @@ import (
 // Keeping is the state of a shard's witness. The witness stores the end of the log, the suffix, which the out-of-sync
 // backup lacks. It does not apply those writes, and serves no requests.
 type Keeping struct {
-	Named  uint64       // the View.Witness.Named of the assignment that this state belongs to
+	Named  uint64       // View.Witness.Named: the epoch in which this node was named as the witness
 	Suffix shard.Suffix // the suffix, including changes that the disk has not synced yet
 
 	Submitted, Stored uint64 // how many PersistSuffix effects were issued, and how many are synced
@@ -68,9 +68,9 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 		return out
 	}
 
-	// Postpone the deletion until the node sends SuffixDropDue. Replacing a column family stalls the node's other
-	// writes. And many shards stop needing their witness at the same time, just when their leaders need this node's
-	// Raft vote.
+	// Postpone the deletion until the node sends SuffixDropDue. Deleting replaces a column family, which stalls the
+	// node's other writes. This is a bad moment for that: many shards stop needing their witness at once, and their
+	// leaders need this node's Raft vote.
 	stored := k.Suffix.Named > 0
 	nothingElse := r.Log.Submitted == 0 && r.Damage.Reason == ""
 	if stored && nothingElse && !keeps(r) && !HasRole(r) {
@@ -92,7 +92,7 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 }
 
 // prepareSuffix creates an empty column family for a shard that has none, in case this node becomes its witness.
-// Creating it only then would delay the waiting requests for too long.
+// Creating it only when the node is named would delay the waiting requests for too long.
 func prepareSuffix(r *State, out []Effect) []Effect {
 	if r.Copy != CopyMissing {
 		return out
@@ -193,8 +193,8 @@ func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 }
 
 // serveSuffix responds to the leader's question of where the suffix ends, and to the backup's request for the suffix.
-// Both responses wait until the disk has synced all changes. A suffix that is corrupt or given up is reported to the
-// leader as an error, never as empty.
+// Both responses wait until the disk has synced all changes. A suffix that is corrupt, too large or too old is reported
+// to the leader as an error, never as empty.
 func serveSuffix(r *State, now int64, out []Effect) []Effect {
 	k := r.Keeping
 	b := &r.Backing

@@ -13,13 +13,14 @@ import (
 // collection cheap, the writes in them contain no pointers.
 //
 // The writes are found through a hash table whose chains run from newer to older writes (Done.Previous). A chain ends
-// at the first write that has expired, so expiry does not touch the table. A Go map would cost a cache miss for that.
+// at the first write that has expired, so expiry does not touch the table. With a Go map, deleting each expired write
+// would cost a cache miss.
 type Window struct {
 	Chunks []Chunk // the writes, in log order; no chunk is empty
 	Bytes  int     // bytes of memory that the chunks take
 	Aging  uint64  // the writes up to this LSN are committed, and so have an expiry time
 
-	Heads []uint64     // by hash of the request id: the serial number of the newest such write; has 2^n slots
+	Heads []uint64     // hash table of 2^n slots: the serial number of the newest write in each chain
 	Seed  maphash.Seed // random, because clients influence request ids; no result depends on it
 }
 
@@ -49,7 +50,7 @@ const MaxWindow = 64 << 20
 const (
 	chunkWrites      = 64                // max writes in a chunk
 	minChunkText     = 6 << 10           // min capacity of Chunk.Text, in bytes
-	chunkLargeWrites = 8                 // a chunk's text holds at least this many times its first write's text
+	chunkLargeWrites = 8                 // Chunk.Text is sized for at least this many writes as large as the first
 	chunkBytes       = chunkWrites * 128 // bytes that a chunk takes without its text, including its share of Heads
 
 	minHeads = 64

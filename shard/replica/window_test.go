@@ -28,7 +28,7 @@ func TestWindowMatchesListModel(t *testing.T) {
 			lsn -= min(lsn, rng.Uint64N(100))
 		}
 		w = forgetAfter(forgetExpired(w, now, 0), lsn)
-		w.Aging = lsn // committed writes are never lost in a real replica, only in this test
+		w.Aging = lsn // this test may abandon committed writes, which a real replica never does
 		list = slices.DeleteFunc(list, func(n shard.Entry) bool { return n.LSN > lsn || n.Wall+shard.RememberFor < now })
 		bytes := 0
 		for _, c := range w.Chunks {

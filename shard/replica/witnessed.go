@@ -63,14 +63,14 @@ func onWitnessEvent(r *State, e *Event, out []Effect) []Effect {
 	return out
 }
 
-// openWitness handles the witness's report of where its suffix ends, and sends what makes the suffix match the leader's
-// log, pending writes included. The witness then deletes the entries that the leader does not have, and stores those
-// that it was missing (rule R45).
+// openWitness handles the witness's report of where its suffix ends. It sends the entries that make the suffix match
+// the leader's log, pending writes included. The witness then deletes the entries that the leader does not have, and
+// stores those that it was missing (rule R45).
 func openWitness(r *State, e *Event, out []Effect) []Effect {
 	w := r.Witness
 
-	// Find how far back the request-id window has consecutive writes, which is all that can be sent. It has the pending
-	// writes, and normally also the earlier ones that the backup may lack.
+	// Only writes in the request-id window can be sent, so find how far back its writes are consecutive. The window has
+	// the pending writes, and normally also the earlier ones that the backup may lack.
 	oldest := r.Leading.Next
 	for done := range newestFirst(r.Log.Window.Chunks) {
 		if done.LSN != oldest || r.Leading.Next-oldest == 2*MaxPending {
