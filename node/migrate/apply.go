@@ -40,8 +40,8 @@ func Apply(plan Plan) error {
 		return fmt.Errorf("%w: %s was written to while it was being verified", store.ErrDataDir, plan.dir)
 	}
 
-	// Write the file that lists the corrupt shards before the commit. Otherwise a node could find format 5 without it,
-	// and serve those shards.
+	// Record the corrupt shards before the commit. In the other order, an interruption would leave a directory of
+	// format 5 with no such record, and a node would serve those shards.
 	if err := writeMarks(plan.dir, plan.Shards); err != nil {
 		return err
 	}

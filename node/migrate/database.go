@@ -90,8 +90,7 @@ func closeDatabase(db database) {
 	db.read.Destroy()
 }
 
-// get returns the value of a key, or nil if there is none. It reports every read error, which an iterator does not (see
-// scan).
+// get returns the value of a key, or nil if there is none. Unlike an iterator (see scan), it never hides a read error.
 func get(db database, family, key string) ([]byte, error) {
 	value, err := db.rocks.GetCF(db.read, db.families[family], []byte(key))
 	if err != nil {

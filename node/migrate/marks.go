@@ -13,8 +13,8 @@ import (
 	"tandem/shard"
 )
 
-// readMarks returns the shards that are marked as corrupt, each with the reason. It accepts the file of marks in format
-// 2 and in format 5, because an interrupted migration may already have converted it.
+// readMarks returns the shards that the file store.MarksName lists as corrupt, each with the reason. It accepts that
+// file in format 2 and in format 5, because an interrupted migration may already have converted it.
 func readMarks(dir string) (map[int]string, error) {
 	path := filepath.Join(dir, store.MarksName)
 	text, err := os.ReadFile(path)
@@ -44,7 +44,7 @@ func readMarks(dir string) (map[int]string, error) {
 	return reasons, nil
 }
 
-// writeMarks records the corrupt shards in format 5. If there are none, it removes the file of corruption marks.
+// writeMarks lists the corrupt shards in the file store.MarksName, in format 5. If there are none, it removes the file.
 func writeMarks(dir string, shards []Shard) error {
 	marks := map[int]shard.Mark{}
 	for _, s := range shards {

@@ -165,7 +165,7 @@ func TestKnownCorruptionIsCarriedOver(t *testing.T) {
 	}
 }
 
-// A directory that was created in format 1 still has its counts and its position under the old keys.
+// A directory that was created in format 1 still has its bucket counts and its log position under that format's keys.
 func TestKeysOfFormat1AreConverted(t *testing.T) {
 	dir := savedNode(t, "db-0")
 	before, err := Prepare(Options{Dir: dir})

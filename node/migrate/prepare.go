@@ -119,9 +119,10 @@ func Prepare(o Options) (Plan, error) {
 			return Plan{}, withRemedy(fmt.Errorf("%w: there are users, but no Raft snapshot", ErrCorrupt))
 		}
 
-		// The store never became a Raft member. Give it a new id, so that it joins the cluster and receives the views
-		// from the other nodes. Under its old id, those nodes might list it as a founding member. The store would then
-		// compute the initial views itself, and this release computes different ones than format 2 did.
+		// There is no Raft snapshot, so the store never became a Raft member. Give it a new id, so that it joins the
+		// cluster and receives the views from the other nodes. Those nodes might list its old id as a founding member.
+		// A founding member computes the initial views itself, and this release would get different views than the
+		// other nodes got in format 2.
 		plan.Identity.Store = uuid.NewString()
 	}
 

@@ -89,7 +89,7 @@ func convertEntry(value []byte) ([]byte, error) {
 		return value, nil
 	}
 
-	// Format 2 treated anything that is not a list of proposals as an empty list.
+	// Format 2 treated any entry that is not a list of proposed views as an empty list, so do the same.
 	var numbers []uint64
 	err := msgpack.Unmarshal(entry.GetData(), &numbers)
 	entry.Data = nil
@@ -132,9 +132,9 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 		}
 	}
 
-	// Derive the cluster's incarnation (its UUID) from the founding members and their first views, because those are
-	// the same in every node's snapshot, however old. With any other incarnation, ETags would lose their form
-	// "epoch-lsn", and the ETags that clients hold would stop matching.
+	// Derive the cluster's incarnation (its UUID) from the founding members and their first views. Those are the same
+	// in every node's snapshot, however old, so all nodes get the same UUID. It must not be a shard.TaggedIncarnation:
+	// that kind changes the form of ETags from "epoch-lsn", so the ETags that clients hold would stop matching.
 	founders := views.Founders(views.State{Members: members, Replaced: replaced})
 	incarnation := shard.Incarnation(founders, firstViews(layout))
 

@@ -48,8 +48,8 @@ func TestSnapshotsOfAnyAgeGiveTheSameIncarnation(t *testing.T) {
 	later := loadSnapshot(t, 700, []uint64{0xa0001, 0xe0002, 0xc0003}, []uint64{0xb0002, 0xd0002},
 		[]uint64{9, 0, 1, 0, 8, 2, 1, 1, 7, 0, 2, 0})
 
-	// Nodes may be migrated by different releases, so this value must never change. It is a version 5 UUID, which keeps
-	// the ETags in their old form.
+	// Nodes may be migrated by different releases, so this value must never change. It must be a version 5 UUID,
+	// because a version 8 UUID (shard.TaggedIncarnation) would change the form of ETags.
 	const want = "b2726753-ebf2-56d7-9022-c190cbbd0b28"
 	for _, state := range []views.State{first, later} {
 		if got := uuid.UUID(state.Incarnation).String(); got != want {

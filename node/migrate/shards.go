@@ -14,10 +14,10 @@ import (
 const (
 	bucketKey = "mc" // + bucket → its number of users and the LSN of its last write, varints
 	epochKey  = "mh" // + epoch, 8 bytes → the LSN of its first write, 8 bytes
-	windowKey = "mw" // the request ids received with a snapshot
+	windowKey = "mw" // the recent request ids, as received with a snapshot
 
-	// oldBucketKey and oldPositionKey are from format 1, and format 2 still read them. If a bucket has both a bucketKey
-	// and an oldBucketKey, the bucketKey wins.
+	// oldBucketKey and oldPositionKey were written in format 1, and can still occur in a directory of format 2. If a
+	// bucket has both a bucketKey and an oldBucketKey, the bucketKey wins.
 	oldBucketKey   = "mb" // + bucket → its number of users, 8 bytes
 	oldPositionKey = "mp" // epoch and LSN of the last write, 8 bytes each
 )

@@ -31,8 +31,8 @@ type acrossState struct {
 }
 
 // A store written with one version of RocksDB can be read and written with the others. The script .ci/storage runs this
-// test on one directory with each build in turn. Each shard gets a different number of flushes after its wipe, so that
-// the pieces of the wipe's range deletion end up on different levels.
+// test on the same directory with each RocksDB version in turn. Each shard is wiped and then flushed a different number
+// of times, so that the pieces of the wipe's range deletion end up on different levels.
 func TestAcrossVersions(t *testing.T) {
 	t.Parallel()
 	dir := cmp.Or(*acrossDir, t.TempDir())

@@ -66,9 +66,9 @@ func SetAside(dir string, now time.Time) (string, error) {
 	return aside, SyncDir(dir)
 }
 
-// moveInto moves the named files from one directory into another. If a name exists in both, nothing is moved, because
-// the files must belong to two different stores. CURRENT may exist in both, because RepairCurrent recreates it at
-// start-up.
+// moveInto moves the named files from one directory into another. If a name exists in both, it fails and moves nothing,
+// because the files must belong to two different stores. The exception is CURRENT: after an interrupted move,
+// RepairCurrent may have recreated it in from.
 func moveInto(to, from string, names []string) error {
 	moved, err := ListDir(to)
 	if err != nil {

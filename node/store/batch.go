@@ -22,8 +22,8 @@ const (
 	tagFamilyRange  = 0x0e // deletes the keys in [start, end)
 )
 
-// countSize is the size in bytes of a group's user count, and of the merge operands that are added to it. Both are
-// little-endian. The sum wraps around, so an operand can be negative.
+// countSize is the size in bytes of a user count in the group index, and of each merge operand that RocksDB adds to
+// such a count. Both are little-endian. The sum wraps around, so an operand can be negative.
 const countSize = 8
 
 // A Part that holds log entries begins with a header, stored as a LogData record. The sizes below are in bytes. Numbers
@@ -90,10 +90,10 @@ type Part struct {
 	Records uint32 // number of RocksDB records in Bytes
 	Bytes   []byte
 	Wiped   bool            // the part deletes all data of the shard
-	Renewed bool            // the shard first needs a new column family, from RecreateFamily
-	AtOnce  bool            // the part counts as stored only once it is in RocksDB as well as the WAL
+	Renewed bool            // RecreateFamily must first give the shard a new column family
+	AtOnce  bool            // report the part as stored only once it is in both the WAL and RocksDB
 	Raft    bool            // the part belongs to Raft's saved state, not to a shard
-	Suffix  SuffixWrite     // set if the part changes the log suffix stored as a witness
+	Suffix  SuffixWrite     // set if the part changes the log suffix that a witness stores
 	Done    chan<- struct{} // notified when a Raft part is stored; needs a buffer of one; nil for a shard's part
 }
 

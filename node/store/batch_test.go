@@ -37,7 +37,8 @@ func TestTruncatedBatchIsRejected(t *testing.T) {
 			rejected++
 		}
 	}
-	// A batch truncated between two records is well-formed. The WAL's checksums detect that.
+	// Not every truncation is rejected: a batch cut between two records is well-formed, and only the WAL's checksums
+	// detect that.
 	if rejected < len(whole)*3/4 {
 		t.Errorf("%d of %d truncated batches were rejected, want at least three quarters", rejected, len(whole))
 	}

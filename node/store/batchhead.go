@@ -8,8 +8,8 @@ import (
 	"tandem/shard"
 )
 
-// batchHeadMagic is the first byte of the LogData record at the start of each batch. It distinguishes that record, the
-// batch head, from a part header. It also serves as the version of the head's format.
+// batchHeadMagic is the first byte of the batch head, the LogData record at the start of each batch. It distinguishes
+// the batch head from a part header, which is a LogData record too. It also serves as the version of the head's format.
 const batchHeadMagic = 0x83
 
 // appendBatchHead appends h as a LogData record that consists of varints: the store's start number, the batch number,

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// virtiofs reports a transfer size of 1 MiB and counts blocks of 4 KiB.
+// Disk space must be computed from the fragment size (Frsize). On virtiofs that is 4 KiB, while Bsize is 1 MiB.
 func TestBlocksAreCountedInFragments(t *testing.T) {
 	free, size := fileSystemBytes(&unix.Statfs_t{Bsize: 1 << 20, Frsize: 4096, Blocks: 1000, Bfree: 30, Bavail: 10})
 	if free != 10*4096 || size != 1000*4096 {

@@ -47,8 +47,8 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 	}
 
 	g.Deletes = active + immutable + sums[0]
-	// Any range deletion counts as a replacement of the shard's data by a snapshot. Trimming the event log deletes
-	// ranges too, which shard.WithoutEvents corrects for.
+	// Assume that any range deletion comes from a snapshot that replaced the shard's data. Trimming the event log
+	// deletes ranges too, so shard.WithoutEvents recomputes this field for a shard that has an event log.
 	g.Refilled = sums[1] > 0
 	g.Bytes = sums[2] + sums[3]
 
@@ -56,11 +56,11 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 }
 
 // SampleShard measures the size of the users in the first buckets of shard s. It also reads the start of each remaining
-// bucket, to find long runs of dead entries (tombstones and obsolete values). It gives up on a bucket after
-// shard.HollowGap dead entries in a row.
+// bucket, to find long runs of dead entries (tombstones and obsolete values). After shard.HollowGap dead entries in a
+// row, it adds the bucket to the sample's Hollow list and skips the rest of it.
 //
-// indexes is the number of the shard's secondary indexes. Each adds one record per user, which the sample counts as
-// another user.
+// indexes is the number of the shard's secondary indexes. Each index has one record per user, and the sample's Users
+// and Bytes include those records.
 func SampleShard(db DB, s, indexes int) (shard.Sample, error) {
 	f := db.families[s].Load()
 	if f == nil {
@@ -123,8 +123,8 @@ func TablesOf(db DB, s int) Tables {
 			continue
 		}
 
-		// The files have no duplicate keys if they are all on one level other than 0: within such a level each key
-		// occurs once, because RocksDB snapshots are not used.
+		// The files have no duplicate keys if they are all on the same level, and that level is not 0. Below level 0, a
+		// level has only one version of each key, because no RocksDB snapshot keeps older ones alive.
 		sameLevel := len(tables.Names) == 0 || f.Level == tables.Deepest
 		tables.Clean = tables.Clean && sameLevel && f.Level > 0 && f.Deletions == 0
 		tables.Names = append(tables.Names, f.Name)
@@ -180,8 +180,8 @@ func Compact(db DB, s int, buckets shard.BucketRange) {
 }
 
 // Rewritten reports whether a compaction of a whole shard dropped all dead entries, given the shard's files before and
-// after the compaction. It returns false if the shard's files reached a deeper RocksDB level meanwhile, because an
-// automatic compaction may then have moved old values to a level that the manual compaction did not cover.
+// after the compaction. None of the earlier files may remain. Nor may the shard have reached a new, deeper level other
+// than level 1: an automatic compaction may have moved old values there, which the manual compaction then missed.
 func Rewritten(before, after Tables) bool {
 	survives := func(name string) bool { return slices.Contains(before.Names, name) }
 

@@ -19,7 +19,7 @@ import (
 // garbageUsers is how many users layeredShard has: 40 in each bucket.
 const garbageUsers = 40 * 256
 
-// garbageKey returns the key of the nth user in list order.
+// garbageKey returns the key of the nth user in key order.
 func garbageKey(n int) []byte {
 	return binary.BigEndian.AppendUint32([]byte{shard.UserPrefix, byte(n / 40), 2}, uint32(n))
 }

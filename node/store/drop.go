@@ -10,10 +10,11 @@ import (
 	"time"
 )
 
-// droppedKey is the local key that stores the highest id of a dropped column family, in 4 bytes. RecoverLog treats an
-// id in the WAL above the database's highest as a sign that the database is outdated. Without this key, a crash between
-// dropping the column family with the highest id and creating its successor would give that sign. The key is written
-// only when that column family is dropped.
+// droppedKey is the local key that stores the highest id of a dropped column family, in 4 bytes. It is written only
+// when the column family with the highest id is dropped.
+//
+// If the WAL refers to an id above the database's highest, RecoverLog concludes that the database is outdated. Without
+// this key, it would wrongly conclude that after a crash between the drop and the creation of the next column family.
 const droppedKey = "dropped"
 
 // RecreateFamily gives shard s an empty column family, in all copies of db. If the shard had one, its files are
@@ -40,9 +41,9 @@ func RecreateFamily(db DB, s int) (released <-chan struct{}, err error) {
 			return nil, fmt.Errorf("%w: dropping column family %s: %w", ErrStore, name, err)
 		}
 
-		// Remove the files now. RocksDB would keep them until the last scan is closed, and they could then still
-		// contain users that clients have deleted meanwhile. If a removal fails, RocksDB removes the file after the
-		// last scan, or at the next start.
+		// Remove the files now. RocksDB would keep them until the last scan is closed, and so would keep users on disk
+		// that clients have deleted meanwhile. If a removal fails, RocksDB removes the file after the last scan, or at
+		// the next start.
 		for _, f := range files {
 			if f.ColumnFamilyName == name {
 				_ = os.Remove(filepath.Join(db.dir, f.Name))
@@ -74,7 +75,7 @@ func RecreateFamily(db DB, s int) (released <-chan struct{}, err error) {
 // must be called before Close.
 //
 // A finalizer does the release, so it needs a garbage collection, which an idle process runs only every two minutes.
-// AwaitRelease therefore forces a collection after waiting for patience, and then at growing intervals.
+// AwaitRelease therefore forces a collection once the duration patience has passed, and again at growing intervals.
 func AwaitRelease(released <-chan struct{}, patience time.Duration) {
 	for {
 		select {
@@ -102,7 +103,7 @@ func highestDropped(db DB) (uint32, error) {
 
 // Retarget rewrites the column family id in each record of a shard's part to family. That is needed for a part that was
 // serialized while RecreateFamily was replacing the shard's column family. Such a part has the old id, or 0 if the
-// shard had no column family, and 0 would write to the local keys.
+// shard had no column family. Id 0 is the default column family, so the records would end up among the local keys.
 func Retarget(p Part, family uint32) Part {
 	var moved []byte
 	copied := 0 // p.Bytes[:copied] has already been copied to moved

@@ -166,8 +166,8 @@ func TestCrashInTheMiddleOfADropIsNotCorruption(t *testing.T) {
 	}
 }
 
-// Each batch head counts the parts written so far for each shard, from which recovery learns which shards a lost batch
-// affected. That must include a shard that was added after start-up.
+// Each batch head has the number of parts written so far for each shard, so that recovery can tell which shards a lost
+// batch affected. Those numbers must include a shard that was added after start-up.
 func TestBatchesCountAnAddedShard(t *testing.T) {
 	db, l := storeWithSegments(t, 1, 0, func(string, int) {})
 	l, _ = EncodeBatch(db, l, []Part{{Shard: 7, Wiped: true}}, nil)

@@ -17,8 +17,9 @@ import (
 
 // eventPrefix is the first byte of a record's key. The LSN of the record's last entry follows.
 //
-// The prefix must sort between the metadata and the users, because releases without an event log never read that range.
-// No key may start with eventPrefix-1: the log's range deletions start there, to avoid a RocksDB bug (see WipePart).
+// The prefix must sort between the metadata and the users. Releases without an event log never read that range, so they
+// ignore these records. No key may start with eventPrefix-1: the log's range deletions start there, to avoid a RocksDB
+// bug (see WipePart).
 const eventPrefix = 'o'
 
 // maxEventRecordBytes is the size at which a new record is started. Records must be small, because a read decodes a

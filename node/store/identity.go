@@ -28,16 +28,16 @@ type Identity struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"`
-	// Ring has the names of the cluster's original nodes in order, joined by ",". It is unreliable if this node joined
-	// later.
+	// Ring has the names of the cluster's original nodes in order, joined by ",". Do not rely on it if this node joined
+	// the cluster later.
 	Ring   string `json:"ring"`
 	Shards int    `json:"shards"`
 	Store  string `json:"store"` // the store id, a random UUID
 	// Generation counts how often the store has rejoined Raft because its Raft state could no longer be trusted.
 	Generation uint8 `json:"generation"`
-	// Before is the value that Generation had before it was set to shard.Displaces. That special value marks a store
-	// that an operator has allowed to replace a lost store. When such a store rejoins Raft, its generation becomes
-	// Before+1.
+	// Before is the value that Generation had before it was set to shard.Displaces. Generation has that reserved value
+	// in a store that an operator has allowed to replace a lost store. When such a store rejoins Raft, its generation
+	// becomes Before+1.
 	Before uint8 `json:"before,omitempty"`
 	// Slot is the node's number. It is nil until an operator changes the cluster's nodes; until then, the number is the
 	// node's position in Ring.
@@ -47,7 +47,8 @@ type Identity struct {
 // Claim checks that the data directory belongs to the node described by want, and returns the stored identity. A new
 // directory gets that identity, with a new store id. It returns ErrOtherSettings if the identities differ.
 //
-// The rings are not compared if the directory has a slot, or if want has no ring because the node is joining.
+// Ring is not compared if the stored identity has a Slot, which means that the cluster's nodes have changed. Nor is it
+// compared if want.Ring is empty because the node is joining.
 func Claim(db DB, want Identity) (Identity, error) {
 	value, err := GetLocal(db, identityKey)
 	if err != nil {

@@ -10,14 +10,15 @@ import (
 )
 
 // An index record is a key without a value: a prefix for the email or group, then the user's key without its first
-// byte. The records of one email or group are therefore in the order in which users are listed.
+// byte. The records of one email or group are therefore in the order in which users are listed. The group index also
+// has a user count for each group, whose key remains when the count reaches 0.
 //
 // Index records sort after the users, so that CompactUsers compacts them too. No key may start with the byte value just
-// below one of these prefixes: the range deletion of an index starts there, to avoid a RocksDB bug (see WipePart).
-// The prefix 't' is reserved for unique emails. The key of a group's count remains when the count reaches 0.
+// below one of these prefixes: the range deletion of an index starts there, to avoid a RocksDB bug (see WipePart). The
+// prefix 't' is reserved for unique emails.
 const (
 	emailPrefix = 'w' // followed by shard.EmailHash, big-endian
-	groupPrefix = 'y' // followed by the group as a varint; with no user after it, the key of the group's count
+	groupPrefix = 'y' // followed by the group as a varint; a key that ends there holds the group's count
 )
 
 // emailPrefixSize is the length of the prefix that the records of one email share.
@@ -131,8 +132,9 @@ func GroupCount(scan Scan, group int64) (uint64, error) {
 		return 0, nil
 	}
 
-	// The count is a sum of merge operands, and only scan.live leaves out those that a range deletion has deleted. So
-	// the value comes from scan.live. scan.all seeks too, because only it is certain to report a read error (see Scan).
+	// Take the count from scan.live: it is a sum of merge operands, and scan.all would also add those that a range
+	// deletion has deleted. Seek with scan.all too, because only that iterator is certain to report a read error (see
+	// Scan).
 	key := AppendGroupPrefix(nil, group)
 	scan.all.Seek(key)
 	scan.live.Seek(key)

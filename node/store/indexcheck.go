@@ -19,8 +19,8 @@ type IndexCheck struct {
 	next []byte // key at which the read continues
 
 	// balance is, for each index, the sum of the hashes of the expected keys minus the sum for the keys found. It ends
-	// at 0 if the index is correct. The key of a group's count is added once per expected user, and subtracted as many
-	// times as the stored count says.
+	// at 0 if the index is correct. To cover the groups' user counts too, the hash of a count's key is added once per
+	// expected user, and subtracted as many times as the stored count says.
 	balance [shard.NumIndexes]uint64
 }
 
@@ -63,7 +63,7 @@ func ReadIndexes(scan Scan, c *IndexCheck, maxKeys int) (size int, err error) {
 		switch hash := xxhash.Sum64(w.Key); {
 		case w.Key[0] == emailPrefix:
 			c.balance[shard.EmailIndex] -= hash
-		case len(w.Value) == countSize: // a group's count, whose value must come from scan.live (see GroupCount)
+		case len(w.Value) == countSize: // a group's count; only scan.live has its correct value (see GroupCount)
 			var count [countSize]byte
 			copy(count[:], scan.live.Value().Data())
 			c.balance[shard.GroupIndex] -= hash * binary.LittleEndian.Uint64(count[:])

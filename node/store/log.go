@@ -16,7 +16,7 @@ import (
 type Log struct {
 	db      DB
 	note    wal.Note // the database's record of this WAL, as last stored
-	flushed uint64   // sequence number up to which db has flushed all batches; may exceed note.Flushed
+	flushed uint64   // db has flushed all batches up to this sequence number; may exceed note.Flushed
 
 	// The fields below describe the current segment.
 	file          file
@@ -172,7 +172,7 @@ func SetFlushed(l Log, sequence uint64) Log {
 type LogState struct {
 	Sequence uint64 // sequence number of the last batch
 	Segment  uint64 // number of the current segment; 0 if the store never had one
-	Flushed  uint64 // sequence number up to which RocksDB has flushed, according to the segment's header
+	Flushed  uint64 // the segment header's record of the last batch that RocksDB had flushed
 	Bytes    int64  // size of the segment
 	Unused   bool   // the segment has no batch yet
 }

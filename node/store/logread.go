@@ -214,8 +214,8 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 			return r, first.Batch, nil
 		}
 
-		// No intact batch starts at r.next. Unless that block is the segment's footer, the reader has reached either
-		// the end of the segment's data or corruption. It is corruption if later batches follow.
+		// No intact batch starts at r.next. If that block is not the segment's footer, it is either the end of the
+		// segment's data or corrupt. It is corrupt if later batches follow.
 		if !first.Closed {
 			path := SegmentPath(r.dir, r.number)
 			rest := r.window // if the segment is still being written, checking the window is enough
@@ -235,9 +235,9 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 				continue
 			}
 
-			// Finding only a part of the next batch is normal while that batch is being appended. In a complete
-			// segment, a partial batch is corruption unless an earlier process crashed while appending it. After such a
-			// crash, the next segment's header records the batch's sequence number as flushed.
+			// Finding only some blocks of the next batch is normal while that batch is being appended. In a complete
+			// segment it has two possible causes: corruption, or an earlier process that crashed during the append.
+			// After such a crash, the next segment's header records the batch's sequence number as flushed.
 			newest := wal.LastSequence(rest, r.logID, r.number)
 			corrupt := newest > r.last+1
 			if complete && newest == r.last+1 {

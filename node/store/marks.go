@@ -9,8 +9,8 @@ import (
 	"tandem/shard"
 )
 
-// MarksName is the file of corruption marks, which records the replicas that are known to be corrupt. The marks are
-// kept outside RocksDB, because RocksDB rejects all writes once a compaction has hit corruption. Compactions stay
+// MarksName is the file that lists the replicas known to be corrupt. Each entry is called a corruption mark. The list
+// is kept outside RocksDB, because RocksDB rejects all writes once a compaction has hit corruption. Compactions stay
 // disabled while the file exists.
 const MarksName = "damaged.json"
 
@@ -59,8 +59,8 @@ func MarkAll(problem string) map[int]shard.Mark {
 	return marks
 }
 
-// AddMark sets the corruption mark of shard s and returns marks. It does not replace a mark that an unfinished "node
-// accept-loss" left, because that mark tells the command's next run that the shard's readable data was saved to a file.
+// AddMark sets the corruption mark of shard s and returns marks. It keeps a mark left by an unfinished run of "node
+// accept-loss", because the next run learns from that mark that the shard's readable data was saved to a file.
 func AddMark(marks map[int]shard.Mark, s int, m shard.Mark) map[int]shard.Mark {
 	if !marks[s].Accepting {
 		marks[s] = m
@@ -69,9 +69,9 @@ func AddMark(marks map[int]shard.Mark, s int, m shard.Mark) map[int]shard.Mark {
 	return marks
 }
 
-// ReconcileMarks returns the marks that apply to the open store, which has the given member id and column family ids
-// (by shard). It drops the marks of other stores and of replicas that no longer exist. It adds a mark for each shard in
-// badFiles, a result of UnreadableShards.
+// ReconcileMarks returns the corruption marks that apply to the open store. member is the store's Raft member id, and
+// ids has its column family ids by shard. ReconcileMarks drops the marks of other stores and of replicas that no longer
+// exist. It adds a mark for each shard in badFiles, a result of UnreadableShards.
 func ReconcileMarks(marks map[int]shard.Mark, badFiles map[int]string, member uint64, ids []uint32) map[int]shard.Mark {
 	settled := map[int]shard.Mark{}
 	for s, m := range marks {

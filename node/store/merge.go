@@ -21,9 +21,9 @@ func recordKey(r *mergeRecord) []byte { return r.data[r.keyStart:r.keyEnd] }
 // sortedOrder returns the positions of the records, with those of each column family in key order. Records with the
 // same key are adjacent, and keep their order.
 //
-// Sorting integers is several times as fast as comparing records. So sortedOrder packs the low byte of each record's
-// column family, the first bytes of its key and its position into one integer, and sorts those. It compares whole keys
-// only among records whose integers differ in nothing but the position.
+// Sorting integers is several times as fast as comparing records. So sortedOrder packs three things into one integer
+// per record, and sorts those integers: the low byte of the column family id, the first bytes of the key, and the
+// record's position. It compares whole keys only among records that are equal in the first two.
 func sortedOrder(records []mergeRecord) []uint64 {
 	positionMask := uint64(1)<<bits.Len(uint(len(records))) - 1
 

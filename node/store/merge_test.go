@@ -98,7 +98,7 @@ func TestSortingKeysThatStartAlike(t *testing.T) {
 	}
 
 	order := sortedOrder(records)
-	last := map[uint32]int{} // by column family: the index in order of its previous record
+	last := map[uint32]int{} // by column family: the loop index of its previous record
 	for i, position := range order {
 		r := &records[position]
 		if before, seen := last[r.family]; seen {

@@ -30,9 +30,9 @@ const (
 
 	// memtableFilterRatio is the fraction of a memtable used for its Bloom filter.
 	memtableFilterRatio = 0.02
-	// hintPrefixSize is a key prefix length in bytes. For each distinct prefix, a memtable remembers the position of
-	// the last insert (an insert hint). One byte is enough to give users and metadata separate hints. Because of a
-	// RocksDB bug, a range deletion must not start with the same prefix as any key (see WipePart).
+	// hintPrefixSize is the length in bytes of the key prefix for insert hints: for each distinct prefix, a memtable
+	// remembers where it last inserted a key. One byte is enough to give users and metadata separate hints. Because of
+	// a RocksDB bug, a range deletion must not start with the same prefix as any key (see WipePart).
 	hintPrefixSize = 1
 )
 
@@ -96,7 +96,7 @@ func databaseOptions(c Options) *grocksdb.Options {
 	table.SetBlockCache(grocksdb.NewLRUCache(c.CacheMB << 20))
 	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(filterBits))
 	table.SetBlockSize(tableBlockSize)
-	table.SetFormatVersion(5) // RocksDB 7.8 cannot read the table format that 9.0 and later default to
+	table.SetFormatVersion(5) // RocksDB 9.0 and later default to a table format that 7.8 cannot read
 
 	o := grocksdb.NewDefaultOptions()
 	if size := c.TableKB << 10; size > 0 {
@@ -111,8 +111,8 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetCompression(grocksdb.LZ4Compression)
 	o.SetBottommostCompression(grocksdb.ZSTDCompression)
 
-	// Dynamic level sizes, the default since RocksDB 8.4, fill the deepest level first. The function Rewritten expects
-	// levels to fill from the top.
+	// Turn off dynamic level sizes, the default since RocksDB 8.4. They fill the deepest level first, but the function
+	// Rewritten expects levels to fill from the top.
 	o.SetLevelCompactionDynamicLevelBytes(false)
 
 	o.SetWriteBufferSize(memtableMB << 20)

@@ -18,10 +18,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file models what a power loss does to file names. A script runs in a child process under ptrace(2), so the model
-// sees the real system calls and the store needs no hooks. After each call, every change of a directory that was not
-// followed by an fsync of that directory may be lost, in any combination. That is all POSIX promises; ext4 keeps more
-// order. File contents are assumed to survive: TestPowerLoss covers their loss.
+// This file models what a power loss does to file names. A script (a Go function in scripts) runs in a child process
+// under ptrace(2), so the model sees the real system calls and the store needs no hooks. After each call, every change
+// of a directory that was not followed by an fsync of that directory may be lost, in any combination. POSIX promises no
+// more than that, although ext4 does keep some of the order. File contents are assumed to survive: TestPowerLoss covers
+// their loss.
 
 // The environment of a traced child: the name of its script, and the directory to run it in.
 const (
@@ -244,9 +245,10 @@ func startTraced(t *testing.T, script, root string, out *os.File) int {
 	return pid
 }
 
-// losePower runs a script in root and, after each system call that can matter, calls check with every state that a
-// power loss can leave. check gets a copy of root with the names that modelled accepts, and the last line that the
-// script printed. It may rename and remove in the copy, but not write to its files, which are hard links.
+// losePower runs a script in root. After each system call that can matter, it calls check with every state that a power
+// loss can leave. check gets the last line that the script printed, and a copy of root that has only the names for
+// which modelled returns true. check may rename and remove files in the copy, but must not write to them, because they
+// are hard links.
 func losePower(t *testing.T, script, root string, modelled func(name string) bool,
 	check func(dir, printed string) error) {
 	t.Helper()

@@ -80,8 +80,9 @@ func walScript(root string) error {
 	return nil
 }
 
-// checkSegments checks that the segments in a data directory are consecutive and each has its own header. Recovery
-// tolerates a recycled header, but a node that is rolled back to an earlier version does not.
+// checkSegments checks that the segments in a data directory are consecutive and each has its own header. This
+// release's recovery tolerates a reused file that has a later segment's header under its old name, but a node that is
+// downgraded to an earlier release does not.
 func checkSegments(dir string) error {
 	numbers, _, err := listSegments(dir)
 	for i, number := range numbers {
@@ -230,8 +231,9 @@ func TestPowerLossKeepsTheFilesBesideTheStore(t *testing.T) {
 	})
 }
 
-// Earlier versions overwrote a pruned segment's header before its rename was synced. The state that a power loss then
-// left is accepted, but only if the database provably has every batch in the file.
+// When they reused a pruned segment's file, earlier releases wrote the new header before the rename was synced. A power
+// loss could then leave the new header under the old name. Recovery accepts such a file, but only if the database
+// provably has every batch in it.
 func TestRecycledHeaderUnderTheOldNameIsNotCorruption(t *testing.T) {
 	_, l := storeWithSegments(t, 4, 2, func(string, int) {})
 	header := func(flushed uint64) []byte {

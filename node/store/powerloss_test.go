@@ -267,8 +267,8 @@ func TestPowerLoss(t *testing.T) {
 		awaitStop(t, cmd.Process.Pid)
 		last := <-acknowledged // a lower bound: some of the writer's output may still be unread
 		acknowledged <- last
-		// Each copy is a new file. A mount outlives umount in any mount namespace created meanwhile, and mounting the
-		// same file again would then show that old file system.
+		// Use a new file for each copy. A mount stays alive after umount in any mount namespace that was created while
+		// it existed, and mounting the same file again would then show that old file system.
 		copied := filepath.Join(dir, fmt.Sprint("copy-", n))
 		run(t, "cp", "--sparse=always", image, copied)
 		_ = cmd.Process.Signal(syscall.SIGCONT)

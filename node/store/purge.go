@@ -14,7 +14,7 @@ const PurgeKey = "purge"
 // PurgeRecord is the state of purging that survives restarts. A purge removes deleted users from the node's files.
 type PurgeRecord struct {
 	// Since is when the last complete purge started: no file contains data that was deleted before then. If there has
-	// been no purge yet, it is when the record was created.
+	// been no purge yet, Since is when the record was created.
 	Since  time.Time
 	Purged bool // at least one purge has completed
 }

@@ -151,8 +151,9 @@ func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Re
 	return wal.End(recovery, tables), acc, err
 }
 
-// LogPieces converts the batches and defects found in the WAL into the input of shard.JudgeLog, which needs only their
-// kinds and the heads of intact batches. A batch without a valid head counts as corrupt.
+// LogPieces converts the batches and defects found in the WAL into the input of shard.JudgeLog. That function needs
+// only the kind of each piece, and the shard.BatchHead of each intact batch. A batch without a valid head counts as
+// corrupt.
 func LogPieces(found []wal.Piece) []shard.LogPiece {
 	pieces := make([]shard.LogPiece, len(found))
 	for i, piece := range found {

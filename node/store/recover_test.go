@@ -123,9 +123,9 @@ func TestTornAppendIsNotCorruption(t *testing.T) {
 	}
 }
 
-// Wherever a bit flips, the verdict lists every shard that lost a part, and Raft if it lost one. It lists an unaffected
-// shard only if no later batch head has that shard's count of parts. After a reboot, a lost last batch need not be
-// reported as corruption, since it may never have been stored.
+// Wherever a bit flips, the verdict lists every shard that lost a part, and Raft if it lost one. It may also list an
+// unaffected shard, but only if no later batch head has the shard's count of parts, which would prove that none was
+// lost. After a reboot, a lost last batch need not be reported as corruption, since it may never have been stored.
 func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
 	_, file, parts, ends := loggedBatches(t, 60)
 	last := uint64(len(parts))

@@ -98,7 +98,7 @@ func FinishSwap(dir string, swap Swap) error {
 		if err := moveStore(dir, filepath.Join(dir, swap.Out)); err != nil {
 			return err
 		}
-		// If there was no current store, the directory is empty. Remove fails on any other directory, which is
+		// If there was no current store, the directory swap.Out is empty, so remove it. Otherwise Remove fails, as
 		// intended.
 		_ = os.Remove(filepath.Join(dir, swap.Out))
 		if err := BeginRecovery(dir, Swap{In: swap.In}); err != nil {

@@ -12,10 +12,10 @@ import (
 //
 // It has two iterators, because with RocksDB before 8.7 neither is correct by itself. An iterator that applies range
 // deletions silently drops a whole level if it cannot read the first block of the level's next file
-// (facebook/rocksdb#11782). Keys are then missing, and older values and deleted keys from lower levels appear, which
-// the bucket counts may not reveal. An iterator that ignores range deletions does not have that bug, but returns keys
-// that the range deletion of a WipePart has deleted. So keys and values come from the iterator that ignores range
-// deletions, and the second iterator only shows whether a key was wiped.
+// (facebook/rocksdb#11782). Keys are then missing, and older values and deleted keys from lower levels appear. A check
+// against the bucket counts may not reveal that. An iterator that ignores range deletions does not have that bug, but
+// returns keys that the range deletion of a WipePart has deleted. So keys and values come from the iterator that
+// ignores range deletions, and the other iterator only shows whether a key was wiped.
 type Scan struct {
 	all     *grocksdb.Iterator // ignores range deletions; nil if the shard has no column family
 	live    *grocksdb.Iterator // applies range deletions; nil in a scan from OpenRawScan

@@ -16,7 +16,7 @@ const ScrubsName = "scrub.json"
 type Verdict struct {
 	Compared int64  `json:"compared"`          // time of the comparison, in Unix ms
 	Dispute  string `json:"dispute,omitempty"` // how the replicas differ; "" if they are equal
-	Alone    bool   `json:"alone,omitempty"`   // the replicas differ, and this one leads without a backup
+	Alone    bool   `json:"alone,omitempty"`   // the replicas differ, and this one leads with its backup out of sync
 }
 
 // ReadVerdicts returns the verdicts by shard. The map is empty, and never nil, if there is no file or it is unreadable.

@@ -135,8 +135,8 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	}
 	l.open = true
 
-	// Record that the segment exists: in the previous segment's footer or, for the first segment since the process
-	// started, in the database.
+	// Record that the new segment exists. The first segment since the process started is recorded in the database, and
+	// each later one by the footer of the previous segment.
 	if previous.open {
 		l.buffer = wal.AppendFooter(l.buffer[:0], l.note.LogID, previous.segment)
 		err = writeAt(previous.file, l.buffer, int64(previous.next)*wal.BlockSize)

@@ -15,9 +15,9 @@ import (
 
 // WipePart serializes the deletion of all data of shard s.
 //
-// The deleted range starts with a byte that no key starts with, to avoid a bug in RocksDB 7.8. A key and a range
-// deletion with the same prefix share an insert hint (see hintPrefixSize) although they are in different skip lists,
-// which corrupts the memtable.
+// The deleted range starts with a byte that no key starts with, to avoid a bug in RocksDB 7.8. A memtable keeps keys
+// and range deletions in separate skip lists, but uses the same insert hint for both if they have the same prefix (see
+// hintPrefixSize). That corrupts the memtable.
 func WipePart(s int, family uint32) Part {
 	b := binary.AppendUvarint([]byte{tagFamilyRange}, uint64(family))
 	b = appendBytes(b, []byte{0})
@@ -71,7 +71,8 @@ func SnapshotEndPart(s int, family uint32, fx *replica.Effect, counts Buckets, n
 	return p
 }
 
-// WindowPart serializes a chunk of a snapshot's request-id window, received at time now. entries must not be empty.
+// WindowPart serializes a chunk of a snapshot's request-id window (see MetaWindow), received at time now. entries must
+// not be empty.
 func WindowPart(s int, family uint32, entries []shard.Entry, now int64) Part {
 	key := binary.BigEndian.AppendUint64([]byte(MetaWindow), entries[0].LSN)
 

@@ -14,8 +14,8 @@ import (
 )
 
 // SuffixKey is the key of a shard.Suffix, which describes the log suffix that this node stores as a shard's witness.
-// SuffixKey followed by an LSN is the key of an entry of that suffix. The values are MessagePack arrays. If an
-// entry has a known shard.Before, beforeSize bytes for it follow the array.
+// Each entry of that suffix has the key SuffixKey followed by its LSN. The values are msgpack arrays. If an entry has a
+// known shard.Before, that follows the array and takes beforeSize bytes.
 const SuffixKey = "s"
 
 // maxKeyDeletes is the most entries that are deleted one by one when a suffix is cleared. A longer suffix is cleared
@@ -25,9 +25,9 @@ const maxKeyDeletes = 1024
 // ErrSuffix reports a witness's stored log suffix that is incomplete or malformed.
 var ErrSuffix = errors.New("corrupt suffix")
 
-// SuffixWrite identifies a write to a witness's log suffix, so that the replica can be told which write has been
-// stored. Number is the write's serial number, and is never 0. End and Marker are those of the shard.Suffix after the
-// write.
+// SuffixWrite identifies a write to a witness's log suffix, so that the replica's state machine can be told which write
+// has been stored. Number is the write's serial number, and is never 0. End and Marker are the values of those fields
+// in the shard.Suffix after the write.
 type SuffixWrite struct{ Number, End, Marker uint64 }
 
 // SuffixPart serializes a PersistSuffix effect, which changes the log suffix that this node stores as the witness of
@@ -36,8 +36,8 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 	after := fx.Suffix
 	p := Part{Shard: s, Suffix: SuffixWrite{Number: fx.Applied, End: after.End, Marker: after.Marker}}
 
-	// If after.Named is 0, the suffix is to be cleared. Delete a short one key by key, because a range deletion makes
-	// the WAL loop wait for RocksDB.
+	// after.Named is 0 if the suffix is to be cleared. Delete a short suffix key by key, because a part with a range
+	// deletion needs AtOnce, which makes the loop that writes the WAL wait for RocksDB.
 	if after.Named == 0 && before.End-before.Base <= maxKeyDeletes {
 		remove := binary.AppendUvarint([]byte{tagFamilyDelete}, uint64(family))
 		p.Bytes = appendBytes(bytes.Clone(remove), []byte(SuffixKey))

@@ -78,7 +78,7 @@ func TestSuffixAgreesWithModel(t *testing.T) {
 
 		parts := []Part{SuffixPart(0, family, &before, &fx)}
 		batch := JoinParts(nil, parts)
-		if !parts[0].AtOnce { // like the node, merge the parts unless they have AtOnce set
+		if !parts[0].AtOnce { // like the node, merge only parts that do not have AtOnce set
 			batch, err = MergeParts(parts)
 			must(err)
 		}

@@ -28,7 +28,9 @@ const (
 type SyncNote struct {
 	Head     shard.BatchHead // the batch's start number and batch number; Counts is empty
 	Sequence uint64
-	Boot     uint64 // BootID when the note was written; 0 if a failed write may have left garbage after the batch
+	// Boot is the BootID when the note was written. It is set to 0 after a failed write, which may have left garbage
+	// after the batch: recovery tolerates such garbage only after a reboot, and 0 counts as one.
+	Boot uint64
 }
 
 // LastSynced returns the sync note for the last batch of l. Do not use the note if the last append to l failed.

@@ -41,7 +41,7 @@ func TestEveryTruncationIsDetected(t *testing.T) {
 }
 
 // Any missing segment is detected. The newest is recorded in its predecessor's footer or in the database's note. The
-// oldest is missed if the database has not flushed its batches. Any other leaves a gap.
+// loss of the oldest is noticed if the database has not flushed its batches. Any other leaves a gap in the numbers.
 func TestMissingSegmentsAreDetected(t *testing.T) {
 	log, _ := testLogOf(rand.New(rand.NewPCG(8, 8)), 200, nothingFlushed)
 	for from := range log {
@@ -56,7 +56,8 @@ func TestMissingSegmentsAreDetected(t *testing.T) {
 	}
 }
 
-// A different segment, of this log or another, is recognized under any segment's name, even one after the newest.
+// A file that is really another segment, of this log or of another log, is detected under any segment's name, even
+// under a name that follows the newest segment.
 func TestMisplacedSegmentsAreDetected(t *testing.T) {
 	log, _ := testLogOf(rand.New(rand.NewPCG(8, 9)), 70, nothingFlushed)
 	foreign := []testSegment{}
@@ -103,7 +104,8 @@ func TestRollbackOfDatabaseOrLogIsDetected(t *testing.T) {
 	for n := range log[1:] {
 		before := log[:n+1]
 		wantDamage(t, recoverBy(now, before), "the log was rolled back to segment %d", n+1)
-		// Repeat without the last segment's footer, which did not exist yet at the time rolled back to.
+		// Repeat without the last segment's footer, as in a copy that was made while that segment was still being
+		// written.
 		open := slices.Clone(before)
 		open[n].bytes = slices.Clone(log[n].bytes)
 		for _, end := range ends {

@@ -57,9 +57,11 @@ func Read(logID, number uint64, data []byte) Segment {
 
 // onlyHeaderRecycled reports whether s is a pruned segment whose file had just begun to be reused: it has the header h
 // of a later segment, but still has its old name and batches. Earlier releases wrote the new header before the file's
-// rename was synced, so a power loss could restore the old name. Nothing is lost in that case. The header shows that
-// the database has flushed all of the old batches. The later segment had no batch yet, or the first old batch would
-// have been overwritten.
+// rename was synced, so a power loss could restore the old name.
+//
+// Such a file is harmless. None of its old batches is needed, because h shows that the database has flushed them all.
+// No batch of the later segment is lost either: the first one would have overwritten the first old batch, which is
+// still intact.
 func onlyHeaderRecycled(s Segment, h Header) bool {
 	hasDefect := slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind != Whole })
 
@@ -134,8 +136,8 @@ func checkFile(r Recovery, s Segment) Recovery {
 }
 
 // addPieces adds the pieces of a segment to the recovery. The segments after Note.Void were all written by one process,
-// so their batches have consecutive sequence numbers. A defect therefore matters only if the number of an unflushed
-// batch is skipped there; other defects are dropped. A missing batch or segment adds a Bad piece.
+// so their batches have consecutive sequence numbers. A defect between two batches is therefore kept only if an
+// unflushed batch is missing between them. A missing batch or segment adds a Bad piece.
 func addPieces(r Recovery, s Segment) Recovery {
 	if n := len(r.Segments); n > 0 && r.Segments[n-1].Number+1 != s.Number {
 		r.Pieces = append(r.Pieces, Piece{Kind: Bad})

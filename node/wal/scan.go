@@ -150,8 +150,9 @@ func joinPayloads(blocks []byte, size int) []byte {
 // the block at which the next batch may start. At a clean end of the log there are no defects.
 //
 // If a batch lacks a block, the defect is Cut if the block was never written, and Bad if the block is unreadable. A
-// block in the unknown state may be garbage beyond the end of the log, so it is Bad only where something must have been
-// written: at the first block examined, within a partly written batch, or before a block of a later batch.
+// block whose blockState is unknown may be mere garbage beyond the end of the log. It therefore counts as Bad only
+// where the log may have written something: at index at itself, within a partly written batch, or before a block of a
+// later batch.
 func defectsAt(b Blocks, at int) (pieces []Piece, next int) {
 	var begun, bad, sawUnknown bool
 	end := at + 1 // end of the range of blocks that must have been written

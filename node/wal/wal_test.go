@@ -19,8 +19,8 @@ type testSegment struct {
 	bytes  []byte
 }
 
-// testLogOf writes batches of mixed sizes, with batch i consisting of the byte i. It recycles segments: each overwrites
-// the third one before it. ends has, for each batch, its segment's index and the block after it.
+// testLogOf writes batches of mixed sizes, with batch i consisting of the byte i. It recycles files as a node does:
+// segment n overwrites the bytes of segment n-3. ends has, for each batch, its segment's index and the block after it.
 func testLogOf(rng *rand.Rand, batches int, flushed func(sequence uint64) uint64) (log []testSegment,
 	ends [][2]int) {
 	var last []byte

@@ -46,10 +46,11 @@ func sequenceBefore(points []IndexPoint, lsn uint64) uint64 {
 	return points[i-1].sequence
 }
 
-// AddPoints adds a batch to the index. It must be called for every batch with entries, because it relies on a shard's
-// last point having the LSN of that shard's newest entry. When the next entry arrives, that point's sequence number is
-// raised to just before the new batch, so that a search skips the batches in between. A shard that is wiped, or whose
-// LSN decreases, loses its points.
+// AddPoints adds a batch to the index. A shard that is wiped, or whose LSN decreases, loses its points.
+//
+// It must be called for every batch with entries, so that a shard's last point always has the LSN of the shard's newest
+// entry. The batches from there to the shard's next entry then have nothing of that shard. So when the next entry
+// arrives, AddPoints moves the last point to just before the new batch, and a search skips those batches.
 func AddPoints(points [][]IndexPoint, update bus.IndexUpdate) [][]IndexPoint {
 	for _, position := range update.Positions {
 		if position.Suffix.Number > 0 {

@@ -17,9 +17,11 @@ import (
 var errNotInWAL = errors.New("not in the WAL")
 
 const (
-	maxReadaheadBytes = 2 << 20                       // limit of a shard's readahead; one batch may exceed it
-	readaheadFor      = int64(500 * time.Millisecond) // ns for which a shard is read ahead after its last request
-	// maxRewindBatches is how many batches earlier a pass over the WAL may start so that it also serves another shard.
+	maxReadaheadBytes = 2 << 20 // limit of a shard's readahead; one batch may exceed it
+	// readaheadFor is how long, in ns, a shard's entries are still read ahead after its last request.
+	readaheadFor = int64(500 * time.Millisecond)
+	// maxRewindBatches limits how many batches earlier a pass (one sequential read of the WAL) may start in order to
+	// serve another shard as well.
 	maxRewindBatches = uint64(1 << 11)
 )
 
@@ -46,7 +48,7 @@ type Response struct {
 type readahead struct {
 	next        uint64 // the LSN at which the shard's next request is expected to start
 	requestedAt int64  // time of the shard's last request, in ns on the node's clock
-	contiguous  bool   // the current pass over the WAL has skipped none of the shard's entries from LSN next on
+	contiguous  bool   // the current pass has missed none of the shard's entries from the LSN in next on
 	bytes       int    // total size of the buffered entries
 	entries     []shard.Entry
 }

@@ -157,7 +157,7 @@ func TestReaderFailsIfTheWALCannotBeOpened(t *testing.T) {
 	wiring := *logWiring(t, 60)
 	behind := bus.IndexUpdate{Sequence: 1000, Positions: []bus.StoredPosition{{Shard: 2, LSN: 800},
 		{Shard: 5, LSN: 800}}}
-	wiring.IndexLookups = make(chan bus.IndexLookup) // this index points to batches that are not in the WAL
+	wiring.IndexLookups = make(chan bus.IndexLookup) // for a new index, which points to batches that are not in the WAL
 	go RunIndex(&wiring.Storage, AddPoints(make([][]IndexPoint, wiring.Layout.Shards), behind))
 	requests := make(chan Request, 4)
 	t.Cleanup(func() { close(requests) })
@@ -172,7 +172,7 @@ func TestReaderFailsIfTheWALCannotBeOpened(t *testing.T) {
 	}
 }
 
-// Wipes are in the WAL with the shards' entries, and local keys are not. Neither is returned as an entry.
+// The reader returns only a shard's entries. It skips wipes, which are in the WAL too, and local keys, which bypass it.
 func TestLocalKeysAndWipesAreSkipped(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 5)
 	part := store.EntriesPart(nodetest.EmptyCopy(wiring.DB, 5), nodetest.Entries(), true, 1)
