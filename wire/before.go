@@ -11,8 +11,9 @@ import (
 var (
 	beforeElements = append(uintElements("entry", "emailhash"), Shape{Name: "group", Type: Signed})
 
-	// befores carries the Before of each entry that has one. It must follow entries in a layout, because it refers to
-	// entries by index. It is a separate field so that entries is encoded in the same way in all versions.
+	// befores carries the Before of each entry that has one. In a frame's layout it must come after the field entries,
+	// because it refers to the entries by index. It is a separate field so that entries is encoded in the same way in
+	// all protocol versions.
 	befores = addedIn(Indexes, newField(repeated("befores", beforeElements), encodeBefores, decodeBefores))
 )
 

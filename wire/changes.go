@@ -10,7 +10,7 @@ import (
 
 // Values of Cursor.Origin.
 const (
-	FromPosition = iota // after Cursor.After
+	FromPosition = iota // after the position Cursor.After
 	FromNow             // at the end of the committed log
 	FromOldest          // at the oldest write that the node still has
 )
@@ -30,8 +30,9 @@ type Cursor struct {
 	After  LogPosition
 }
 
-// Run is the response to one Cursor: consecutive writes of a shard that follow the position From. They are the next
-// Count elements of the frame's Entries. Horizon is the end of the shard's committed log.
+// Run is the response to one Cursor: Count consecutive writes of a shard that follow the position From. The writes
+// themselves are in the frame's Entries, after those of the earlier runs. Horizon is the end of the shard's committed
+// log.
 type Run struct {
 	Shard         uint64
 	State         uint8

@@ -16,7 +16,7 @@ import (
 // nest returns an empty array inside n nested arrays.
 func nest(n int) string { return strings.Repeat("\x91", n) + "\x90" }
 
-// written is the body of a write frame up to its preconditions.
+// written is the start of a write frame's body, up to but not including its preconditions.
 var written = "\x9b\x06\x01\x00\x00\xc4\x10" + strings.Repeat("\x01", 16) + "\x02\x00\x96\xa1a\xa0\xa0\x00\x00\x00"
 
 // greetingBytes returns a hello body. Its greeting consists of the array header head, the 14 elements of version 3, and

@@ -99,9 +99,9 @@ const (
 	IsLeaving                // the sender is shutting down and handing over the shards that it leads
 	IsUnanswered             // the receiver does not respond to the sender's lease pings
 
-	// With the remaining bits, two nodes find out whether only one of them has a slow disk. Earlier releases neither
-	// set nor read them.
-	IsComparing // the sender times test writes to its own disk whenever the receiver's disk stalls
+	// With the remaining bits, two nodes compare their disks, to find out whether only one of them is slow. Earlier
+	// releases neither set nor read these bits.
+	IsComparing // the sender can compare: it times test writes when the receiver's disk stalls
 	IsStalled   // the sender's disk is stalled or slow
 	IsFaster    // the sender's test writes are fast, so only the receiver's disk is slow
 )
@@ -182,8 +182,8 @@ type ShardCount struct{ Shard, Users uint64 }
 type Claim struct{ Shard, Epoch uint64 }
 
 // LastEntry reports the end of a shard's log on a leader that has restarted. LSN and LastEpoch are the position of the
-// log's last entry. Epoch identifies the view that the node led before the restart; the node must not serve in that
-// view again.
+// log's last entry. Epoch identifies the view in which the node was the leader before the restart; the node must not
+// serve in that view again.
 type LastEntry struct{ Shard, Epoch, LastEpoch, LSN uint64 }
 
 // View gives a shard's leader and backup, by node number, and whether the backup is in sync.
@@ -241,8 +241,8 @@ type Message struct {
 	Epoch     uint64
 	Stream    uint64 // in Ask: the dialer's number for this connection
 	LSN       uint64
-	Applied   uint64 // the leader's applied LSN
-	LastEpoch uint64 // epoch of the last write in the backup's log; 0 if the log is empty
+	Applied   uint64 // the LSN up to which the leader has applied its log
+	LastEpoch uint64 // epoch of the write at LSN; 0 if the log is empty, or in a continued Witness frame
 	Touched   uint64 // number of nodes involved in the response
 	Clock     int64  // when the frame was sent, in ns on the sender's boot-time clock
 	Deadline  int64  // when the write expires, in ns on the receiver's boot-time clock
@@ -287,7 +287,7 @@ type Message struct {
 
 	// The log suffix that a witness stores: the entries after Base, up to and including LSN.
 	Named  uint64 // the epoch in which the node became the witness; 0 if it has stored nothing
-	Marker uint64 // the last epoch in which the witness had stored up to the end of the leader's log
+	Marker uint64 // the last epoch in which the witness had caught up with the end of the leader's log
 	Base   uint64
 
 	Cursors []Cursor // in Changes

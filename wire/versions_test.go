@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// testCodec returns a codec for the versions least to most, with a fictional version 4. In that version the greeting
-// ends in an epoch, welcome ends in an lsn, get ends in a limit, pong starts with touched, and leaseping has no state.
+// testCodec returns a codec for the versions least to most, with a fictional version 4. That version appends the field
+// epoch to the greeting, lsn to the welcome frame and limit to the get frame. It also inserts the field touched at the
+// start of pong, and removes the field state from leaseping.
 func testCodec(least, most uint64) Codec {
 	table, fields := slices.Clone(layouts), greetingElements[:greetingLen(greetingElements, 3)]
 	if most > 3 {

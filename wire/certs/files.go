@@ -134,7 +134,8 @@ func parseCredentials(paths Settings, files contents, trust Trust, want shard.Id
 		return Credentials{}, fmt.Errorf("%w: %s: %s", ErrCertificate, paths.TLSCert, reason)
 	}
 
-	// Each reload gets new ticket keys and a new session cache, so no session outlives a replaced certificate.
+	// Each reload gets new session ticket keys and a new session cache, so no TLS session can be resumed after its
+	// certificate was replaced.
 	server := &tls.Config{
 		Certificates:                []tls.Certificate{pair},
 		MinVersion:                  tls.VersionTLS13,

@@ -7,9 +7,9 @@ import (
 	"tandem/wire/proc"
 )
 
-// Book chooses the address at which to dial a node. A node can have two: the one in this process's settings, and the
-// one in the cluster's own list of nodes (the roster). They are tried in turn, and the one that last worked is kept. A
-// node thus stays reachable as long as either address is correct.
+// Book is an address book: it chooses the address at which to dial a node. A node can have two addresses: the one in
+// this process's settings, and the one in the cluster's own list of nodes (the roster). They are tried in turn, and the
+// one that last worked is kept. A node thus stays reachable as long as either address is correct.
 type Book struct {
 	lookups chan addressLookup
 	failed  chan Route

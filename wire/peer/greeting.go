@@ -6,9 +6,9 @@ import (
 	"tandem/wire/proc"
 )
 
-// FirstGreeting returns the part of this process's greeting that follows from its settings. The caller adds
-// Incarnation, Ring and Build, and a node also adds its lease times and its store's member id and start. members must
-// be in ring order.
+// FirstGreeting returns the part of this process's greeting that follows from its settings. members must be in ring
+// order. The caller adds Incarnation, Ring and Build. A node also adds its lease times, its store's member id, and its
+// start (see wire.StoreStart).
 func FirstGreeting(role, cluster, name string, members []proc.Member, shards int) shard.Greeting {
 	names := make([]string, len(members))
 	for i, m := range members {
@@ -26,8 +26,8 @@ func FirstGreeting(role, cluster, name string, members []proc.Member, shards int
 	}
 }
 
-// Say converts a greeting to its wire form. It omits four fields. Founders and Roster are sent as fields of the message
-// instead, Names is sent only as its hash (Ring), and Replaced is never sent.
+// Say converts a greeting to its wire form, which omits four fields. Founders and Roster are sent as fields of the
+// message instead, Names is sent only as its hash (Ring), and Replaced is never sent.
 func Say(g shard.Greeting) wire.Greeting {
 	return wire.Greeting{
 		Least:       g.Least,

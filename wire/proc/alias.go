@@ -11,8 +11,8 @@ import (
 // --peer-timeout.
 //
 // A renamed flag lists its former name in kong's aliases tag. That name then still works on the command line, in the
-// environment and in a configuration file, but --help does not show it. If the environment variables of both names are
-// set, the new name's wins.
+// environment and in a configuration file, but --help does not show it. If environment variables are set for both
+// names, the variable for the new name wins.
 func Envars(prefix string) kong.Option {
 	return kong.OptionFunc(func(k *kong.Kong) error {
 		if err := kong.DefaultEnvars(prefix).Apply(k); err != nil {

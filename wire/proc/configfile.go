@@ -32,7 +32,7 @@ type FileSettings struct {
 func ReadFile() kong.Option { return kong.Configuration(loadConfigFile) }
 
 // isSetting reports whether a flag may appear in a configuration file. That excludes --config itself, and actions such
-// as --help, which it recognizes by their lack of an environment variable.
+// as --help. An action is recognized by having no environment variable.
 func isSetting(flag *kong.Flag) bool { return len(flag.Envs) > 0 && flag.Name != "config" }
 
 // configFile is a parsed configuration file. It implements kong.Resolver.

@@ -16,9 +16,9 @@ const flushTimeout = 200 * time.Millisecond
 // --config file. A supervisor should not restart such a process.
 const ExitUsage = 80
 
-// ExitCode returns the exit code for a failure to start. It is ExitUsage for invalid settings if there is a --config
-// file. Without that file it is 1, as scripts for earlier releases expect. It is also 1 if a system call failed, for
-// example on a port in use, because a restart may then succeed.
+// ExitCode returns the exit code for a failure to start. Invalid settings give ExitUsage if there is a --config file,
+// and 1 without one, as scripts for earlier releases expect. Any other failure gives 1. So does a settings error that
+// comes from a failed system call, such as a port in use, because a restart may then succeed.
 func ExitCode(files FileSettings, err error) int {
 	var refused syscall.Errno
 	if files.Config != "" && errors.Is(err, ErrSettings) && !errors.As(err, &refused) {

@@ -10,7 +10,7 @@ import (
 const (
 	hugeHeapBytes = 64 << 20
 
-	// hugeHeapMinLimit is the least available memory with which huge pages are used. It is well above hugeHeapBytes,
+	// hugeHeapMinLimit is how much memory must be available for huge pages to be used. It is well above hugeHeapBytes,
 	// because the kernel may keep all of those bytes resident even if the heap is smaller.
 	hugeHeapMinLimit = 8 * hugeHeapBytes
 )

@@ -20,8 +20,10 @@ type Lookup func(ctx context.Context, name string) ([]netip.Addr, error)
 type Names struct {
 	host, port string
 	lookup     Lookup
-	requests   chan chan<- choice // requests from Next; nil if no lookup is needed, and host then includes the port
-	dials      chan dialResult
+	// requests carries the calls of Next. It is nil if the address needs no lookup; host then has the whole address,
+	// including the port.
+	requests chan chan<- choice
+	dials    chan dialResult
 }
 
 // choice is the address to dial, or the reason why none is known.

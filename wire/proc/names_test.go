@@ -99,7 +99,7 @@ func TestKnownAddressDoesNotWaitForLookup(t *testing.T) {
 	<-over
 }
 
-// serveNames is a UDP name server for IPv4 addresses. It ignores the first deaf queries.
+// serveNames is a UDP name server for IPv4 addresses. deaf is the number of initial queries that it ignores.
 func serveNames(server net.PacketConn, deaf int) {
 	question := make([]byte, 512)
 	for {

@@ -57,8 +57,8 @@ func TestQueueByteLimit(t *testing.T) {
 	}
 }
 
-// TestFailedWritesAreCounted checks that each line counts once even if its warning fails too, and that a failed write
-// never queues a warning by itself.
+// TestFailedWritesAreCounted checks that a dropped line is counted once, even if the warning about it cannot be written
+// either. It also checks that a failed write never queues a warning by itself.
 func TestFailedWritesAreCounted(t *testing.T) {
 	broken, q := errors.New("broken pipe"), queue{}
 	for range 3 {

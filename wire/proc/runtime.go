@@ -25,7 +25,7 @@ func TuneRuntime(gcPercent int, maxHeap, offHeap int64) {
 
 const (
 	ballastBytes    = 24 << 20
-	ballastMinLimit = 256 << 20 // no ballast below this heap limit, of which it would take too much
+	ballastMinLimit = 256 << 20 // below this heap limit, the ballast would be too large a share of the heap
 )
 
 // Ballast returns an unused block of memory, or nil if memory is tight. The block enlarges the live heap, so the

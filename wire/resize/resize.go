@@ -22,7 +22,7 @@ type Nodes struct {
 	Revision  uint64     `json:"revision"` // increases with every change; 0 if the nodes have never changed
 	Index     uint64     `json:"index"`    // Raft index of the state described; a higher one is more recent
 	Nodes     []Node     `json:"nodes"`
-	Ring      []string   `json:"ring"` // node names in ring order, as after the running operation
+	Ring      []string   `json:"ring"` // node names in ring order, as it will be after the running operation
 	Operation *Operation `json:"operation,omitempty"`
 }
 
@@ -40,7 +40,7 @@ type Node struct {
 // Operation describes a change of the cluster's nodes that is running or planned.
 type Operation struct {
 	Kind      string `json:"kind"`                // add, drain, replace or rebalance
-	Cancelled bool   `json:"cancelled,omitempty"` // it is being undone, so Joining and Leaving are swapped
+	Cancelled bool   `json:"cancelled,omitempty"` // the operation is being undone; Joining and Leaving are swapped
 	Joining   string `json:"joining,omitempty"`
 	Leaving   string `json:"leaving,omitempty"`
 	Replicas  int    `json:"replicas"` // how many replicas the operation moves in all
@@ -61,8 +61,8 @@ type Move struct {
 	Active bool   `json:"active,omitempty"` // the shard is being copied to the node To
 }
 
-// Progress describes a running move of a shard that the responding node leads. The learner is the new replica, on the
-// node To.
+// Progress describes a running move of a shard that the responding node leads. The new replica, on the node To, is
+// called the learner.
 type Progress struct {
 	Move
 	Phase     string  `json:"phase"`             // connecting, snapshot, log or cutover
