@@ -50,8 +50,10 @@ type EventSpace struct {
 }
 
 // WithoutEvents adjusts the garbage estimate of a replica that has an event log. It removes the events' share from
-// g.Bytes, so that they are not mistaken for deleted users. It also recomputes g.Refilled, which any range deletion
-// sets, including a trim of the log: a compaction is worthwhile only once a quarter of the files is trimmed events.
+// g.Bytes, so that they are not mistaken for deleted users.
+//
+// It also recomputes g.Refilled. Any range deletion sets that flag, so every small trim of the event log would cause a
+// compaction. Here the flag is set only once trimmed events make up a quarter of the files.
 func WithoutEvents(g Garbage, e EventSpace) Garbage {
 	others := e.Files - min(e.Files, e.Live+e.Trimmed)
 	g.Bytes = uint64(float64(g.Bytes) * float64(others) / float64(max(e.Files, 1)))

@@ -3,7 +3,7 @@ package shard
 import "testing"
 
 func TestEventsAreNeitherGarbageNorFreeToCompact(t *testing.T) {
-	// Many deletes of users, in a shard that is mostly events, and that has just been trimmed a little.
+	// The shard consists mostly of events. Many of its users were deleted, and a few events were just trimmed.
 	g := Garbage{Users: 100_000, Deletes: 10_000, Bytes: 200 << 20, Refilled: true}
 	space := EventSpace{Files: 100 << 20, Live: 94 << 20, Trimmed: 1 << 20}
 

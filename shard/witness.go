@@ -27,7 +27,7 @@ func Alone(v View) bool { return !v.InSync && v.Witness.Named == 0 }
 // Suffix describes the part of a shard's log that a witness stores: the entries with Base < LSN <= End. It is stored
 // with them, in the same synced batch. The zero value means that the node stores no suffix.
 type Suffix struct {
-	Named  uint64 // the Witness.Named that the suffix belongs to
+	Named  uint64 // Witness.Named of the view for which the suffix was stored
 	Marker uint64 // the latest epoch in which the witness had caught up with its leader; 0 if none (rule R45)
 
 	// The suffix holds the entries after Base, up to End. Both replicas have stored the log up to Base (rule R44).
@@ -43,8 +43,8 @@ type Suffix struct {
 // SuffixOverhead is the approximate size in bytes of an entry in a suffix, without its id, name and email.
 const SuffixOverhead = 56
 
-// SuffixesToEnd returns the indexes of the suffixes that a witness must give up. Those are the suffixes that began
-// before oldest, in Unix milliseconds, and as many of the largest as needed for the rest to fit in maxBytes (rule R50).
+// SuffixesToEnd returns the indexes of the suffixes that a witness must give up. It picks those that began before the
+// time oldest, in Unix milliseconds. It then adds the largest ones until the rest fit in maxBytes (rule R50).
 func SuffixesToEnd(suffixes []Suffix, maxBytes, oldest int64) (ending []int) {
 	order := make([]int, len(suffixes))
 	for i := range order {
@@ -108,6 +108,6 @@ func FitSuffix(s *Suffix, history []Position, end uint64) SuffixFit {
 }
 
 // UnusedSuffixFor is how long, in ns, a former witness waits before it deletes a suffix. The deletion stalls the node's
-// writes. After this delay the other shards' backups are normally back in sync, and a backup that keeps failing has
-// already made this node the witness again.
+// writes, so it waits until the other shards' backups are normally back in sync. And if a backup keeps failing, this
+// node is the witness again by then, so the stall is avoided.
 const UnusedSuffixFor = 5000 * 1000 * 1000

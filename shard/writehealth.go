@@ -2,7 +2,7 @@ package shard
 
 // Intervals of the write latency check, in ns.
 const (
-	comparisonTakes = 50 * 1000 * 1000  // how long before SlowAfter a stall is reported, so neighbours can probe
+	comparisonTakes = 50 * 1000 * 1000  // a stall is reported this long before SlowAfter, to compare disks
 	outrunFor       = 50 * 1000 * 1000  // how long a neighbour's report that its disk is faster stays valid
 	nextWriteWithin = 2 * DiskLookEvery // max gap after a slow write for the next to count as queued behind it
 )

@@ -105,7 +105,7 @@ func (w *simWorld) client(number, count int) {
 	gate := w.gateways[w.rng.IntN(len(w.gateways))]
 	view := gate.views[op.shard]
 	first := view.Leader
-	moving := shard.LearnerOf(&gate.topology, op.shard) != shard.NoNode // the backup is about to lose its lease
+	moving := shard.LearnerOf(&gate.topology, op.shard) != shard.NoNode // if so, the backup is about to lose its lease
 	if op.kind >= opCount && view.InSync && !moving && w.chance(50) {
 		first = view.Backup
 	}
@@ -367,7 +367,7 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 		op.drained = op.drained || strings.Contains(reply.Reason, "backup is being replaced")
 		switch {
 		case op.respondedAt != 0:
-		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // too late: the client has retried since
+		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // ignore it: the client has retried since
 		case op.kind == opWrite && reply.Result >= shard.Missing && (t.done || t.sent < op.overdue):
 			// Do not accept the rejection yet: another attempt of this write may have been applied, or may still be
 			// (rule R20).

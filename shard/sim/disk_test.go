@@ -85,7 +85,7 @@ func newSimDisk(l shard.Layout, slow int64) simDisk {
 	return d
 }
 
-// bootstrap writes the view service's initial entries, as bootstrap does.
+// bootstrap writes the view service's initial entries, as a real node does when it founds a cluster.
 func (d *simDisk) bootstrap(l shard.Layout, members []uint64) {
 	for _, f := range views.InitialEntries(l, members) {
 		d.entries[f.Key] = f.Value
@@ -120,7 +120,7 @@ func (s *simShard) window() []shard.Entry {
 	for i := range s.wal { // includes purged entries: request ids are stored separately
 		n := &s.wal[i]
 		if n.LSN >= want && replica.Follows(s.history, n.LSN, n) && n.LSN <= s.last {
-			// Entries from before a wipe may be followed by earlier ones, with which the replica was rebuilt.
+			// After a wipe, the rebuild may have logged lower LSNs again. Keep only the entries that were logged last.
 			for len(list) > 0 && list[len(list)-1].LSN >= n.LSN {
 				list = list[:len(list)-1]
 			}

@@ -158,8 +158,8 @@ func (w *simWorld) injectOnce() {
 // stallWhileAway stops node n, and stalls all disks once a second until some time after n has restarted. No stall
 // begins during the takeover, since the two together would delay requests for too long.
 //
-// In half of the runs, all disks and then only other's disk also stall before the stop. Requests that began before the
-// stop are allowed to miss their latency budget.
+// In half of the runs there are stalls before the stop too: first of all disks, then only of the disk of the node
+// other. Requests that began before the stop are allowed to miss their latency budget.
 func (w *simWorld) stallWhileAway(n, other *simNode) {
 	stop, down := w.kill, 2000*ms+w.delay(1500*ms)
 	if w.chance(50) {
@@ -341,7 +341,7 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 		w.after(lasts, w.endPartitions)
 	case breakLink:
 		for _, s := range [...]*simStream{n.links[a.number], n.controls[a.number]} {
-			if s != nil && w.chance(70) { // breaks one, both or neither
+			if s != nil && w.chance(70) { // so that one connection breaks, or both, or neither
 				w.disconnect(s)
 			}
 		}

@@ -22,7 +22,8 @@ import (
 var update = flag.Bool("update", false, "rewrite the golden traces instead of comparing against them")
 
 // constantSource is a random source that always returns the same number: every delay is half its maximum, and nothing
-// with a probability of 50% or less happens. The low bits keep rand from rejecting the number and drawing again.
+// with a probability of 50% or less happens. The number's low bits are not zero, or rand would reject it and draw again
+// forever.
 type constantSource struct{}
 
 func (constantSource) Uint64() uint64 { return 0x8000_1357_9bdf_0246 }

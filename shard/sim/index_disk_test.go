@@ -12,7 +12,7 @@ import (
 type simIndexes struct {
 	progress index.Progress
 	records  map[indexRecord]bool
-	counts   map[int64]int // by group, without zeros; changed by deltas, so a repeated change shows
+	counts   map[int64]int // users by group, without zeros; a change that is applied twice makes it wrong
 }
 
 // indexRecord is the key of an index record. value is an email's hash or a group.
@@ -24,7 +24,7 @@ type indexRecord struct {
 
 // indexWrite is the change that a simPart makes to the indexes. The fields are applied in order.
 type indexWrite struct {
-	task     bool // the part stores only an index task's result; its effect has just the LSN to report
+	task     bool // the part stores an index task's result and no write; its effect carries only an LSN
 	cleared  shard.IndexSet
 	changes  []index.Change
 	progress *index.Progress // nil if it is unchanged

@@ -80,9 +80,9 @@ func (w *simWorld) query(n *simNode, t *simAttempt) {
 	})
 }
 
-// scanIndex opens a scan for a query and, in the same loop iteration, asks the replica whether it may be served. If so
-// it calls read, and otherwise it refuses the attempt. Only a query by group first waits for RocksDB to catch up (rule
-// R56).
+// scanIndex opens a scan for a query and, in the same loop iteration, asks the replica whether the scan may be served.
+// If so it calls read, and otherwise it refuses the attempt. A query by group first waits for RocksDB to catch up; a
+// query by email does not (rule R56).
 func (w *simWorld) scanIndex(n *simNode, t *simAttempt, read func(*simScan)) {
 	s, i := t.op.shard, shard.IndexFor(&t.op.filter)
 	from := uint64(0)

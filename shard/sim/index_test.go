@@ -51,8 +51,8 @@ func (w *simWorld) changeIndexes() {
 		return
 	}
 
-	// Drop all indexes often. Only then does a leader write entries without the users' previous values, which makes an
-	// index stale on a node that already knows of a new one.
+	// Drop all indexes often. Only a leader without any index writes entries that lack the users' previous values. Such
+	// an entry makes an index stale on a node that has already learned of a new index.
 	lasts := w.delay(w.plan.index.every)
 	if w.enabled != 0 && w.chance(40) {
 		w.enabled, lasts = 0, 1+lasts/4

@@ -39,9 +39,9 @@ func (w *simWorld) waitsOut(n *simNode) bool {
 	return true
 }
 
-// partitionLongLease tests unequal lease times. It picks a node whose lease time exceeds another node's grace period,
-// and partitions it from all nodes, but not from the gateways. If the other node's grace period is longer than the
-// default, that node is restarted with the default times to shorten it. It repeats until the load ends.
+// partitionLongLease tests unequal lease times. It picks nodes a and n such that a's lease time exceeds n's grace
+// period, and partitions a from all nodes, but not from the gateways. If n's grace period is longer than the default,
+// the default counts instead, and n is restarted with the default times. This repeats until the load ends.
 func (w *simWorld) partitionLongLease() {
 	if w.loadEnded {
 		return

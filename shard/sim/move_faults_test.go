@@ -90,7 +90,8 @@ func (w *simWorld) repeatCutovers(n *simNode, s int, epoch uint64) {
 }
 
 // holdsNotice reports whether a LearnerDrained notice is delayed until the node's next drain, and saves it if so. It
-// delays all notices of one drain in eight. That drain is then cancelled, and the next one gets an outdated notice.
+// picks one drain in eight, and delays all its notices. That drain is then cancelled, and the next drain gets an
+// outdated notice.
 func (w *simWorld) holdsNotice(n *simNode, e *lease.Event) bool {
 	if e.Notice != shard.LearnerDrained || w.plan.lateStates == 0 || e.At%8 != 0 {
 		return false

@@ -150,7 +150,7 @@ func (w *simWorld) boot(number int) {
 		corrupt := shard.MarkHolds(n.disk.marks[s], n.member, n.disk.copyOf(s))
 		if d.last == 0 && !corrupt {
 			d.wipeAtStart()
-			n.disk.writeAhead.shards[s].wipeAtStart() // keep the state that the next start recovers from in step
+			n.disk.writeAhead.shards[s].wipeAtStart() // also in the state that the next start recovers from
 		}
 		n.tables[s], n.indexes[s] = tablesOf(d), index.Load(d.indexes.progress)
 		r := replica.New(replica.Config{Shard: s, Self: number, Name: fmt.Sprint("db-", number),

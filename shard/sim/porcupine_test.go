@@ -88,7 +88,7 @@ func stepModel(state, input, _ any) (bool, any) {
 		return !surely, s
 	case !may:
 		return a.open, s
-	case a.open && able: // the checker can order an operation that never took effect after all others
+	case a.open && able: // assume that it took effect; if it never did, the checker can order it last
 		return true, done
 	case a.open:
 		return true, s

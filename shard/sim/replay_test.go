@@ -37,7 +37,7 @@ func (w *simWorld) checkReplay(n *simNode) {
 				}
 			}
 		}
-		applied := flushed + rng.Uint64N(l.number-flushed+1) // a full memtable is flushed independently
+		applied := flushed + rng.Uint64N(l.number-flushed+1) // RocksDB may have flushed this shard further on its own
 		take(given[s], func(uint64) bool { return true })
 		take(found[s], func(sequence uint64) bool { return sequence <= applied })
 		take(found[s], func(sequence uint64) bool { return sequence > pruned && shard.Replays(applied, sequence) })

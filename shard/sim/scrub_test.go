@@ -25,7 +25,7 @@ func planStorage(seed uint64, p plan) plan {
 		p.outage = shard.RememberFor + 1000*ms
 		p.faults, p.triggers, p.unequal = nil, nil, false
 		p.reads, p.budget, p.lostResponses = 0.1, p.outage+2000*ms, 0
-		p.duplicates = 0 // duplicate attempts could postpone a rejection for this entire budget
+		p.duplicates = 0 // with duplicates, a client could wait its whole long budget for a final rejection
 	}
 
 	if seed%256 == 62 {

@@ -32,8 +32,8 @@ func (w *simWorld) backUp(n *simNode) {
 }
 
 // atFaultLimit reports whether another fault would exceed what the protocol tolerates. That is the case until
-// w.noFaultsUntil, and while a node runs on a stale copy that has not been detected yet and that was made during the
-// node's latest start, so that its start number cannot reveal it.
+// w.noFaultsUntil. It is also the case while a node runs on a stale copy that is still undetected, if the copy was made
+// during the node's latest start: the start number cannot reveal such a copy.
 func (w *simWorld) atFaultLimit() bool {
 	if w.now < w.noFaultsUntil {
 		return true
@@ -91,8 +91,8 @@ func (w *simWorld) rollBack(n *simNode, c *simCopy, down int64) {
 }
 
 // restore rolls node n back to a stale copy of its data directory. With staleCopy only n is affected, and with
-// staleCopyKillAll all other nodes are killed too. With staleCopyVote, the node other is partitioned first and misses
-// what n and the third node commit in Raft; the third node is then killed.
+// staleCopyKillAll all other nodes are killed too. With staleCopyVote, the node in the argument other is partitioned
+// first, and misses what n and the third node commit in Raft. The third node is then killed.
 func (w *simWorld) restore(f fault, n, other *simNode, lasts int64) {
 	var c *simCopy
 	if !w.healthy() && w.chance(60) { // wait for the cluster to recover

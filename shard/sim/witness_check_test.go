@@ -14,7 +14,7 @@ import (
 // simLedger is what the checks have recorded about one shard in a run with witnesses.
 type simLedger struct {
 	view     shard.View      // the latest view; the nodes that knew it may have restarted since
-	served   shard.Position  // the last write that a leader has acknowledged, or had applied while it could serve
+	served   shard.Position  // the last write that a leader has acknowledged, or had applied while serving
 	reigns   []*simReign     // the log with which each epoch's leader began
 	proposed []shard.View    // every view that was proposed
 	givenOut map[uint64]bool // by epoch: the witness has given out its suffix
@@ -39,7 +39,7 @@ func (s *simShard) inSuffix(at shard.Position) bool {
 }
 
 // omitted looks for a write in the given log that the leader of a later epoch did not have when it began to lead. If
-// served is set, only leaders that went on to serve count, which means that the write was abandoned.
+// served is set, it considers only leaders that went on to serve, so a write that it finds was abandoned.
 func (l *simLedger) omitted(history []shard.Position, end uint64, served bool) (at shard.Position, found bool) {
 	for _, h := range slices.Backward(history) {
 		at = shard.Position{Epoch: h.Epoch, LSN: end}

@@ -84,10 +84,10 @@ type plan struct {
 	slots           int       // number of machines, which exceeds layout.Nodes if nodes can be added
 	resizes         bool      // an operator adds, drains and replaces nodes
 	aloneAfter      int64     // lease.Timing.AloneAfter
-	steady          bool      // the nodes never change, although resizes is set
+	steady          bool      // no node is added or removed, even if resizes is set
 	script          script    // the sequence of faults to play instead of random ones; "" for none
 	cancels         int       // roughly the percentage of operations that are cancelled
-	lateStates      int64     // max delay of a cluster state on its way to the lease sessions, or of their proposals
+	lateStates      int64     // max delay of cluster states to the lease sessions, and of the sessions' proposals
 	retention       retention // what the replicas keep in their event logs
 	index           indexPlan
 }
@@ -121,7 +121,7 @@ type simWorld struct {
 	raised           bool                      // the next protocol version is active
 	failure          string
 	dispute          string         // the first scrub dispute that any replica reported
-	silentTruncation bool           // a WAL may be truncated undetectably, so corrupt no other until recovery
+	silentTruncation bool           // a WAL may be undetectably truncated, so no other may be corrupted yet
 	beyondTolerance  bool           // the faults exceeded what the protocol tolerates, so skip the final checks
 	trace            io.Writer      // nil for none
 	only             int            // the shard whose replicas' events are traced; -1 for all

@@ -113,9 +113,9 @@ func tickFollower(c Service, now int64) Service {
 }
 
 // electionTimeoutOf returns how long after losing the leader this node campaigns. The delay grows with the node's rank,
-// which is the number of members between the last leader and it. Two nodes therefore seldom campaign at the same time,
-// and PreVote makes it harmless if they do. The delays of the first four ranks, which normally decide an election, are
-// twice as far apart as the rest. Two candidates within one round of voting could split the vote evenly.
+// which is the number of members between the last leader and this node. Two nodes therefore seldom campaign at the same
+// time and split the vote, and PreVote makes it harmless if they do. The first four ranks normally decide an election,
+// so their delays are twice as far apart as the rest.
 func electionTimeoutOf(c Service) int64 {
 	rank := int64(0)
 	for node, member := range c.State.Members {

@@ -39,8 +39,8 @@ func applyIndex(state State, numbers []uint64) (State, error) {
 }
 
 // enableFirstIndexes makes the Raft leader propose the indexes in Service.FirstIndexes, one at a time. It must not
-// bring back an index that an operator has dropped. So it acts only while the revision equals the number of enabled
-// indexes, which is never true again after a drop.
+// bring back an index that an operator has dropped. So it acts only while IndexRevision, which counts all changes,
+// equals the number of enabled indexes. After a drop that is never true again.
 func enableFirstIndexes(c Service, now int64) Service {
 	state := &c.State
 	missing := c.FirstIndexes &^ state.Indexes

@@ -126,7 +126,7 @@ func checkStateChange(old, state *State) error {
 	return nil
 }
 
-// sameContent reports whether two states are equal, apart from their indexes.
+// sameContent reports whether two states are equal, apart from their Raft index.
 func sameContent(a, b *State) bool {
 	return a.Version == b.Version && a.Incarnation == b.Incarnation && slices.Equal(a.Views, b.Views) &&
 		slices.Equal(a.Members, b.Members) && slices.Equal(a.Starts, b.Starts) && slices.Equal(a.Speaks, b.Speaks) &&

@@ -51,7 +51,7 @@ func TestServiceWipedNodeJoins(t *testing.T) {
 				t.Fatalf("seed %d: store %x did not become a member", seed, n.nodes[i].member)
 			}
 			n.hello(i)
-			switch { // a fault in the middle
+			switch { // inject a fault while the store is joining
 			case seed%5 == 1 && tries == 7+int(seed)%3:
 				n.wipe(i)
 				n.start(i)
@@ -108,8 +108,8 @@ func TestServiceWipedNodeJoins(t *testing.T) {
 	}
 }
 
-// A completed membership change stays completed after a restart of all nodes, even if nothing was stored since. In the
-// middle of the change, the lost store's vote would count.
+// A completed membership change stays completed after a restart of all nodes, even if nothing was stored since. If the
+// nodes resumed in the middle of the change, the lost store would still count as a voter.
 func TestCompletedMembershipChangeSurvivesRestart(t *testing.T) {
 	n := newServiceNet(t, 3, 31)
 	n.mustLead()
@@ -246,7 +246,8 @@ func TestServiceSurvivesMalformedMessages(t *testing.T) {
 		if chance.IntN(4) == 0 {
 			m.Context = []byte("x")
 		}
-		// A member's claim about how much this store has stored is trusted (TestServiceLostItsLog).
+		// Leave out the commit index. A node trusts it, and would rightly stop as a stale copy if it were too high (see
+		// TestServiceLostItsLog).
 		if m.GetType() == raftpb.MsgHeartbeat {
 			m.Commit = nil
 		}

@@ -184,7 +184,7 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 
 	// A leader never sends a commit index above what this store has acked. If the index is above the end of this log,
 	// the store must have lost entries, so it is a stale copy (rule R23). This check also applies if the store does not
-	// know the leader as a member: the store has then lost the entry that added the leader, too.
+	// know the leader as a member, because the lost entries may include the one that added the leader.
 	if stored, _ := c.Log.LastIndex(); m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > stored {
 		c.staleReason = fmt.Sprintf("node %d knows that this store had the Raft log up to index %d, but the store's log ends at index %d",
 			node, m.GetCommit(), stored)

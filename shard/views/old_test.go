@@ -52,8 +52,8 @@ func TestStaleCopyIsDetected(t *testing.T) {
 }
 
 // A stale copy may have been started so often that its start number is the highest. It may also repeat its handshake,
-// on another connection or after a lost response. Each time it is told the start that was known before. Only a process
-// that has checked that start and takes part is recorded.
+// on another connection or after a lost response. So a handshake must not change the start that the peer knows. The
+// peer records a new start only once that process has passed the check for a stale copy and takes part in the cluster.
 func TestAGreetingAloneDoesNotCount(t *testing.T) {
 	n := newServiceNet(t, 3, 23)
 	n.same()
@@ -189,7 +189,8 @@ func TestServiceLostItsLogBeforeTheLeaderJoined(t *testing.T) {
 }
 
 // A member that joined later can lose all its Raft state, for example if its WAL is lost before the first flush. The
-// leader must reveal that, or the store would wait forever to join under an id that is already a member.
+// store must find that out from the Raft leader's messages, or it would wait forever to join under an id that is
+// already a member.
 func TestServiceLostAllOfItsState(t *testing.T) {
 	n := newServiceNet(t, 3, 27)
 	n.same()

@@ -154,9 +154,9 @@ func takeStep(c Service, step PlannerStep, now int64) Service {
 	})
 	current = slices.DeleteFunc(current, func(id uint64) bool { return id == c.Self })
 
-	// A Raft leader that must remove itself first transfers its leadership. Another drained node that still responds is
-	// removed only once it has the whole Raft log, because it needs the last cutover in order to drop its copy (rule
-	// R38).
+	// A Raft leader that must remove itself first transfers its leadership. Any other drained node that still responds
+	// is removed only once it has the whole Raft log. It drops its copy of a shard only after it has learned the view
+	// that replaces it (rule R38).
 	responds := now-c.lastContact[shard.NodeOf(step.Remove)] < c.Timing.Absent
 	switch {
 	case step.Remove == c.Self && len(current) > 0:

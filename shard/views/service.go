@@ -105,7 +105,7 @@ type Service struct {
 	nextCampaign    int64   // earliest time at which this node may campaign (start an election) again
 	campaignedAt    int64   // when this node last campaigned because its election timeout had expired
 	electionTimeout int64   // ns after leaderHeardAt at which this node campaigns
-	awaitingVotes   bool    // this node, as candidate, may not extend its wait for votes again in this election
+	awaitingVotes   bool    // this candidate's wait for votes can no longer be extended in this election
 	inContact       bool    // the result of hasContact at the start of this step
 
 	// Work of the Raft leader.

@@ -50,7 +50,7 @@ func TestServiceLeaderKilled(t *testing.T) {
 			}
 			t.Logf("%d nodes, %d kills: agreed again after %.1f ms on average, %.1f ms at the latest", nodes, kills,
 				float64(sum)/kills/msec, float64(longest)/msec)
-			if longest > 200*msec { // the part of the failover budget that is allowed for this
+			if longest > 200*msec { // the share of the 250 ms failover budget that Raft may take
 				t.Errorf("the slowest commit took %d ms, want at most 200", longest/msec)
 			}
 		})
@@ -284,8 +284,8 @@ func TestLoadRejectsCorruptState(t *testing.T) {
 	}
 }
 
-// Two nodes that campaign within one round of voting may split the remaining votes, which doubles the time without a
-// leader.
+// Election timeouts differ between nodes. Two nodes that campaign within one round of voting may split the remaining
+// votes, which doubles the time without a leader.
 func TestElectionTimeoutsAreStaggered(t *testing.T) {
 	for _, nodes := range []int{3, 5, 9} {
 		c := Service{Layout: shard.Layout{Nodes: nodes, Shards: nodes}, Timing: DefaultTiming, lastLeader: 1}

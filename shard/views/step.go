@@ -131,8 +131,8 @@ func publish(c Service, out []Effect) (Service, []Effect) {
 		_ = c.Raft.Propose(c.startEntry) // fails while there is no leader
 	}
 
-	// Publish to a drained store too, although it is no longer a member. It may apply its last cutover together with
-	// its own removal, and needs that view in order to drop its copy (rule R38).
+	// Publish to a drained store too, although it is no longer a member. It may learn of its own removal together with
+	// the view that moves its last replica away, and needs that view in order to drop its copy (rule R38).
 	drained := c.Node < len(c.State.Members) && c.State.Members[c.Node] == 0
 	if (active || drained) && !c.CatchingUp && c.State.Index > c.published {
 		c.published = c.State.Index

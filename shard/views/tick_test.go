@@ -29,8 +29,8 @@ func TestTickInterval(t *testing.T) {
 	}
 }
 
-// A leader sends heartbeats at the same rate however often it is ticked, because the same ticks measure when it must
-// step down.
+// A leader sends heartbeats at the same rate however often it gets a Ticked event. The rate matters because Raft uses
+// the same clock to decide when a leader without a quorum must step down.
 func TestHeartbeatRateIsIndependentOfTicks(t *testing.T) {
 	for _, beat := range []int64{5 * msec, 10 * msec, 20 * msec} {
 		n := newServiceNet(t, 3, 31)
