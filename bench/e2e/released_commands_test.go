@@ -13,29 +13,27 @@ import (
 
 var (
 	commandHeading = regexp.MustCompile("(?m)^## .*`.*$")
-	listedCommand  = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*(?: [a-z][a-z-]*)?)(?: [-<\[].*)?\n    [A-Z]`)
 	shortFlag      = regexp.MustCompile(`(?m)^ +(-[a-zA-Z]), --`)
 	negatedFlag    = regexp.MustCompile(`(?m)^ +--\[no-\]([a-z-]+)`)
 )
 
 // surveyCommands returns the commands of a build, their flags, and the environment variable of each flag.
 func surveyCommands(t *testing.T, source, bin string) offers {
-	// Take the subcommands of node and gateway from docs/settings.md, because the --help of earlier releases does not
-	// list them. The first release did not have that page.
+	// In ad09b6c, --help does not list the subcommands of node and gateway, but docs/settings.md does. The first
+	// release has neither that page nor such subcommands.
 	page, err := os.ReadFile(filepath.Join(source, "docs", "settings.md"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
 
-	commands := []string{"node", "gateway", "bench"}
+	var commands []string
 	for _, heading := range commandHeading.FindAllString(string(page), -1) {
 		for _, m := range inBackticks.FindAllStringSubmatch(heading, -1) {
 			commands = append(commands, m[1])
 		}
 	}
-	help, _ := commandOf(bin, "bench", "--help").Output() // a failure is reported below
-	for _, m := range listedCommand.FindAllStringSubmatch(string(help), -1) {
-		commands = append(commands, "bench "+m[1])
+	for _, program := range []string{"node", "gateway", "bench"} {
+		commands = append(commands, listedCommands(t, bin, program)...)
 	}
 
 	found := offers{}

@@ -16,8 +16,8 @@ var updateSettings = flag.Bool("update", false, "regenerate the flag tables in d
 // generatedMark separates the written part of docs/settings.md from the generated part.
 const generatedMark = "<!-- Generated from --help. Do not edit; run: go test ./bench/e2e -run TestSettingsPage -update -->\n"
 
-// minSharedFlags is the number of flags that commands must have in common to get a shared table.
-const minSharedFlags = 3
+// servers are the commands that have a flag table on the page. The other commands rely on --help.
+var servers = []string{"gateway", "node", "gateway aggregator"}
 
 var (
 	subcommandLine = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*(?: [a-z][a-z-]*)*)`)
@@ -26,37 +26,39 @@ var (
 	codeInText     = regexp.MustCompile(`(^|[ (])(--[a-z][a-z-]*)`)
 )
 
-// commandDoc is a command's usage line and the table rows of its flags.
-type commandDoc struct {
-	name  string
-	usage string
-	rows  []string
-}
+// listedCommands returns a program in the directory bin, followed by all the subcommands that its --help lists.
+func listedCommands(t *testing.T, bin, program string) []string {
+	names := []string{program}
+	for i := 0; i < len(names); i++ {
+		help, err := commandOf(bin, names[i], "--help").Output()
+		if err != nil {
+			t.Fatalf("%s --help: %v", names[i], err)
+		}
 
-// readCommands returns the commands of all programs that have flags.
-func readCommands(t *testing.T) []commandDoc {
-	var commands []commandDoc
-	for _, program := range []string{"gateway", "node", "bench"} {
-		names := []string{program}
-		for i := 0; i < len(names); i++ {
-			help := helpOf(t, names[i])
-			_, list, _ := strings.Cut(help, "\nCommands:\n")
-			for _, m := range subcommandLine.FindAllStringSubmatch(list, -1) {
-				if name := program + " " + m[1]; !slices.Contains(names, name) {
-					names = append(names, name)
-				}
-			}
-
-			usage, _, _ := strings.Cut(strings.TrimPrefix(help, "Usage: "), "\n")
-			if rows := flagRows(t, help); len(rows) > 0 {
-				commands = append(commands, commandDoc{names[i], usage, rows})
+		_, list, _ := strings.Cut(string(help), "\nCommands:\n")
+		for _, m := range subcommandLine.FindAllStringSubmatch(list, -1) {
+			if name := program + " " + m[1]; !slices.Contains(names, name) {
+				names = append(names, name)
 			}
 		}
+	}
+	return names
+}
+
+// readFlags returns the table rows of the flags of every command, by command.
+func readFlags(t *testing.T) map[string][]string {
+	rows := map[string][]string{}
+	for _, program := range []string{"gateway", "node", "bench"} {
+		names := listedCommands(t, binaries, program)
 		if len(names) == 1 {
 			t.Fatalf("%s --help lists no commands", program)
 		}
+
+		for _, name := range names {
+			rows[name] = flagRows(t, helpOf(t, name))
+		}
 	}
-	return commands
+	return rows
 }
 
 // flagRows returns a table row for each flag in a help text, except --help and --version.
@@ -111,61 +113,23 @@ func cell(value string) string {
 	return "`" + value + "`"
 }
 
-// renderFlags returns a section for each command, followed by one for each group of flags that commands share.
-func renderFlags(commands []commandDoc) string {
+// renderFlags returns a table for each server, followed by one of the flags that all servers have.
+func renderFlags(rows map[string][]string) string {
 	const header = "\n| Flag | Variable | Default | Description |\n| --- | --- | --- | --- |\n"
 
-	var rows []string
-	owners := map[string][]string{} // the commands that have a row
-	for _, c := range commands {
-		for _, row := range c.rows {
-			if owners[row] == nil {
-				rows = append(rows, row)
-			}
-			owners[row] = append(owners[row], c.name)
-		}
-	}
-
-	groups := map[string][]string{} // rows, by the title that lists their commands
-	titles := map[string]string{}   // by row
-	for _, row := range rows {
-		titles[row] = "`" + strings.Join(owners[row], "`, `") + "`"
-		groups[titles[row]] = append(groups[titles[row]], row)
+	shared := slices.Clone(rows[servers[0]])
+	for _, name := range servers {
+		shared = slices.DeleteFunc(shared, func(row string) bool { return !slices.Contains(rows[name], row) })
 	}
 
 	var page strings.Builder
-	var shared []string
-	for _, c := range commands {
-		var own, links []string
-		for _, row := range c.rows {
-			title := titles[row]
-			if len(owners[row]) == 1 || len(groups[title]) < minSharedFlags {
-				own = append(own, row)
-				continue
-			}
-
-			if !slices.Contains(shared, title) {
-				shared = append(shared, title)
-			}
-			link := fmt.Sprintf("[group %d](#group-%[1]d)", slices.Index(shared, title)+1)
-			if !slices.Contains(links, link) {
-				links = append(links, link)
-			}
-		}
-
-		fmt.Fprintf(&page, "\n## `%s`\n\n    %s\n", c.name, c.usage)
-		if len(links) > 0 {
-			fmt.Fprintf(&page, "\nShared flags: %s.\n", strings.Join(links, ", "))
-		}
-		if len(own) > 0 {
-			page.WriteString(header + strings.Join(own, ""))
-		}
+	for _, name := range servers {
+		own := slices.DeleteFunc(slices.Clone(rows[name]), func(row string) bool { return slices.Contains(shared, row) })
+		fmt.Fprintf(&page, "\n## `%s`\n\nIt also has the [shared flags](#shared-flags).\n", name)
+		page.WriteString(header + strings.Join(own, ""))
 	}
 
-	page.WriteString("\n## Shared flags\n")
-	for i, title := range shared {
-		fmt.Fprintf(&page, "\n### Group %d\n\nFor %s.\n%s%s", i+1, title, header, strings.Join(groups[title], ""))
-	}
+	page.WriteString("\n## Shared flags\n" + header + strings.Join(shared, ""))
 	return page.String()
 }
 
@@ -184,7 +148,7 @@ func TestSettingsPage(t *testing.T) {
 		t.Fatalf("%s does not have the line %s", path, generatedMark)
 	}
 
-	want := renderFlags(readCommands(t))
+	want := renderFlags(readFlags(t))
 	if *updateSettings {
 		if err := os.WriteFile(path, []byte(written+generatedMark+want), 0o644); err != nil {
 			t.Fatal(err)
