@@ -31,6 +31,7 @@ FUZZTIME := 10s
 DATA := data
 ARGS :=
 TESTFLAGS :=
+OPENAPI :=
 SEEDS := 2000
 FROM := 0
 SINGLE :=
@@ -141,9 +142,16 @@ build-release: ## build a released commit into bin/release-COMMIT, on Debian 12;
 upgrade: build build-release ## test a rolling upgrade from a release to this build, under load and with kills, then add a node; RELEASE=commit, ARGS=extra flags
 	@bin/bench upgrade --grow --from bin/release-$(RELEASE)/bin --out $(RESULTS)/upgrade $(ARGS)
 
-test: deps ## run the unit tests and an end-to-end smoke test; TESTFLAGS=go test flags
-	@go test -timeout 20m $(TESTFLAGS) $$(go list ./... | grep -Ev '/bench/(lint|e2e)$$')
-	@go test -count=1 -run '^($(SMOKE))$$' $(TESTFLAGS) ./bench/e2e
+# On a new machine, most of the time goes to compiling:
+# - The OpenAPI validator alone takes four minutes of CPU time, so it is included only with OPENAPI=1, as in .ci/run.
+# - GOGC speeds up the compiler. It is removed from the environment of the tests.
+# - go vet is left to "make lint".
+# Many tests wait for timeouts, so more packages run at a time than there are CPUs.
+GOTEST = GOGC=400 go test -exec 'env -u GOGC' -vet=off $(if $(OPENAPI),,-tags noopenapi)
+
+test: deps ## run the unit tests and an end-to-end smoke test; OPENAPI=1 to also validate responses against openapi.yaml, TESTFLAGS=go test flags
+	@$(GOTEST) -p $$(($$(nproc) + 2)) -timeout 20m $(TESTFLAGS) $$(go list ./... | grep -Ev '/bench/(lint|e2e)$$')
+	@$(GOTEST) -count=1 -run '^($(SMOKE))$$' $(TESTFLAGS) ./bench/e2e
 
 storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=go test flags
 	@go test -timeout 20m $(TESTFLAGS) $(STORAGE)
@@ -177,7 +185,7 @@ race-build: deps
 lint: deps ## run gofmt, go vet, staticcheck and the project's own rules (bench/lint)
 	@odd=$$(gofmt -l $(SOURCES)); if [ -n "$$odd" ]; then echo "not formatted (gofmt -w): $$odd"; exit 1; fi
 	@go vet ./...
-	@go vet -tags unjudged ./gateway/judge
+	@go vet -tags noopenapi ./gateway/judge
 	@echo '{"Replace": {"go.mod": "bin/build.mod", "go.sum": "bin/build.sum"}}' >bin/overlay.json
 	@GOFLAGS='-buildvcs=false -overlay=bin/overlay.json $(BUILDFLAGS)' go tool staticcheck ./...
 	@$(PEERS_GO) vet ./...
@@ -194,7 +202,7 @@ fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or
 	tmp=$$(mktemp -d); binary=$$tmp/fuzz log=$$tmp/log fuzzer=; \
 	trap '[ -z "$$fuzzer" ] || kill "$$fuzzer" 2>/dev/null; rm -rf "$$tmp"' EXIT; \
 	for dir in $$dirs; do \
-	  GOGC=400 go test -c -vet=off -tags unjudged -gcflags='tandem/...=-d=libfuzzer -dwarf=false' -ldflags='-s -w' -o "$$binary" "./$$dir"; \
+	  GOGC=400 go test -c -vet=off -tags noopenapi -gcflags='tandem/...=-d=libfuzzer -dwarf=false' -ldflags='-s -w' -o "$$binary" "./$$dir"; \
 	  cache=$$(go env GOCACHE)/fuzz/$$(go list "./$$dir"); \
 	  targets=$$(cd "$$dir" && "$$binary" -test.list '^Fuzz'); \
 	  [ -n "$$targets" ] || { echo "$$dir has no fuzz targets"; exit 1; }; \

@@ -1,4 +1,4 @@
-//go:build !race && !unjudged
+//go:build !race && !noopenapi
 
 package judge
 

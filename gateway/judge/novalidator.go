@@ -1,9 +1,9 @@
-//go:build race || unjudged
+//go:build race || noopenapi
 
 package judge
 
-// Load returns a Judge that accepts everything, because compiling the validator for the race detector or for fuzzing
-// takes minutes. Ordinary builds run the same tests with the validator.
+// Load returns a Judge that accepts everything. The validator takes minutes to compile, so the race detector, fuzzing
+// and a plain "make test" omit it. "make test OPENAPI=1", "make e2e" and CI run the same tests with the validator.
 func Load(string) (Judge, error) {
 	return Judge{}, nil
 }
