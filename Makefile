@@ -148,9 +148,11 @@ upgrade: build build-release ## test a rolling upgrade from a release to this bu
 # - go vet is left to "make lint".
 # Many tests wait for timeouts, so more packages run at a time than there are CPUs.
 GOTEST = GOGC=400 go test -exec 'env -u GOGC' -vet=off $(if $(OPENAPI),,-tags noopenapi)
+# The packages whose tests take longest start first, so that the others compile meanwhile.
+SLOWEST := ./gateway/rest ./node ./node/store
 
 test: deps ## run the unit tests and an end-to-end smoke test; OPENAPI=1 to also validate responses against openapi.yaml, TESTFLAGS=go test flags
-	@$(GOTEST) -p $$(($$(nproc) + 2)) -timeout 20m $(TESTFLAGS) $$(go list ./... | grep -Ev '/bench/(lint|e2e)$$')
+	@$(GOTEST) -p $$(($$(nproc) + 2)) -timeout 20m $(TESTFLAGS) $(SLOWEST) $$(go list ./... | grep -Ev '/bench/(lint|e2e)$$')
 	@$(GOTEST) -count=1 -run '^($(SMOKE))$$' $(TESTFLAGS) ./bench/e2e
 
 storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=go test flags
