@@ -42,7 +42,8 @@ func runRoster(wiring *bus.Wiring) {
 
 		var retry <-chan time.Time
 		if err != nil {
-			wiring.Log.Error("saving the node's number and format failed; retrying", "error", err)
+			wiring.Log.Error("cannot save this node's number in the cluster or its store's format version; retrying",
+				"error", err)
 			retry = time.After(time.Second)
 		}
 

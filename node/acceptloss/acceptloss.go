@@ -182,7 +182,7 @@ func replayWAL(d dataDir) error {
 	}
 	if verdict.End == shard.DamagedEnd {
 		return fmt.Errorf("%w: the WAL is corrupt (%s): start the node once so that it marks the affected shards, "+
-			"then check STATUS", store.ErrDataDir, cmp.Or(recovery.Damage, "writes cannot be read"))
+			"then check STATUS", store.ErrDataDir, cmp.Or(recovery.Damage, "stored writes cannot be read"))
 	}
 
 	return store.Replay(d.db, recovery)

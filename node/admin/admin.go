@@ -193,7 +193,7 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 		return c.run(wiring, args), true
 	case <-timeout.C:
 		return ErrorResponse{fmt.Sprintf("%d commands with large responses are already running",
-			cap(wiring.LongResponses)), "the same command again later"}, false
+			cap(wiring.LongResponses)), "a retry in a moment"}, false
 	}
 }
 

@@ -207,7 +207,8 @@ func handleGet(wiring *bus.Wiring, args []string) any {
 		return ErrorResponse{Error: err.Error()}
 	}
 	if value == nil {
-		return ErrorResponse{Error: fmt.Sprintf("no user has the id %s (shard %d, %s here)", id, s, role)}
+		return ErrorResponse{Error: fmt.Sprintf("no user has the id %s (shard %d, of which this node is the %s)",
+			id, s, role)}
 	}
 
 	r, err := store.DecodeValue(value)
@@ -358,7 +359,7 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 	}
 
 	if err == nil && meta.Last == 0 && store.Total(found) > 0 && !scanned.Leads && !scanned.View.InSync {
-		return ErrorResponse{fmt.Sprintf("shard %d is being rebuilt on this node", s), "the same command again later"}
+		return ErrorResponse{fmt.Sprintf("shard %d is being rebuilt on this node", s), "a retry after the rebuild"}
 	}
 	if err == nil {
 		err = shard.CheckScan((*[256]uint64)(&meta.Counts), (*[256]uint64)(&found), 0, len(found))
@@ -433,11 +434,11 @@ const movedAway = "the replica has moved to another node"
 // askHolders tells a client where to repeat a command about shard s.
 func askHolders(node *bus.Node, s int) string {
 	if !bus.KnowsHolders(node) {
-		return "the same command on another node"
+		return "a retry on another node"
 	}
 
 	holders := bus.Holders(node, s)
-	return fmt.Sprintf("the same command on %s or %s", bus.NodeName(node, holders[0]), bus.NodeName(node, holders[1]))
+	return fmt.Sprintf("a retry on %s or %s", bus.NodeName(node, holders[0]), bus.NodeName(node, holders[1]))
 }
 
 // ringNames returns the names of the nodes in ring order, as it will be after any running operation.

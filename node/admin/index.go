@@ -21,7 +21,7 @@ const noIndexesYet = "indexes need protocol 4, but the cluster still runs protoc
 func handleIndexList(wiring *bus.Wiring, _ []string) any {
 	report := bus.InspectViews(&wiring.Peers)
 	if !report.Learnt {
-		return ErrorResponse{notLearnt, "the same command on another node"}
+		return ErrorResponse{notLearnt, "a retry on another node"}
 	}
 
 	replicas := status.Replicas(&wiring.Node, &wiring.Replicas)
@@ -60,7 +60,7 @@ func handleIndexSample(wiring *bus.Wiring, _ []string) any {
 		err := store.AddToSample(&sample, scanned.Scan)
 		store.CloseScan(scanned.Scan)
 		if err != nil {
-			return ErrorResponse{err.Error(), "the same command on another node"}
+			return ErrorResponse{err.Error(), "a retry on another node"}
 		}
 	}
 

@@ -14,13 +14,13 @@ const notLearnt = "this node has not learned the cluster's state since it starte
 func handleNodes(wiring *bus.Wiring, _ []string) any {
 	report := bus.InspectViews(&wiring.Peers)
 	if !report.Learnt {
-		return ErrorResponse{notLearnt, "the same command on another node"}
+		return ErrorResponse{notLearnt, "a retry on another node"}
 	}
 	if bus.Drained(&wiring.Node) {
 		// A drained node stops receiving the cluster state when it is removed. Its last state would wrongly show the
 		// drain as still running.
 		return ErrorResponse{wiring.Config.Name + " has been drained and has left the cluster",
-			"the same command on another node"}
+			"a retry on another node"}
 	}
 
 	state := withTopology(&wiring.Node, report.State)

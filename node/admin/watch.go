@@ -39,7 +39,7 @@ func handleWatch(wiring *bus.Wiring, args []string) any {
 		}
 		sub.Shard = s
 	default:
-		return ErrorResponse{"unknown arguments", WatchUsage}
+		return ErrorResponse{"unknown arguments for WATCH", WatchUsage}
 	}
 
 	if !hasReplica(wiring, sub.Shard) {
@@ -59,7 +59,7 @@ func streamEvents(hub *watch.Hub, raw net.Conn, sub watch.Subscriber) error {
 	case hub.Slots <- struct{}{}:
 	default:
 		return encoder.Encode(ErrorResponse{fmt.Sprintf("%d connections are already watching", watch.MaxSubscribers),
-			"the same command again later"})
+			"a retry after one of those connections has closed"})
 	}
 	defer func() { <-hub.Slots }()
 

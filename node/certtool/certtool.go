@@ -214,7 +214,7 @@ func listCerts(dir string) ([]issuedCert, error) {
 
 		block, _ := pem.Decode(text)
 		if block == nil {
-			return nil, fmt.Errorf("%w: %s: expected PEM", errCerts, path)
+			return nil, fmt.Errorf("%w: %s: expected PEM, found no certificate in that format", errCerts, path)
 		}
 		leaf, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {

@@ -29,7 +29,7 @@ func Run(c config.Config, out io.Writer) int {
 // reportReadiness prints the failing checks, and returns the exit code: 0 if the node is ready.
 func reportReadiness(response status.Readiness, err error, out io.Writer) int {
 	if err != nil {
-		fmt.Fprintln(out, "node: query readiness:", err)
+		fmt.Fprintln(out, "node: cannot query readiness:", err)
 		return 1
 	}
 
@@ -98,7 +98,7 @@ func checkCaughtUp(c config.Config, name string, out io.Writer) int {
 		err = json.Unmarshal([]byte(text), &replicas)
 	}
 	if err != nil {
-		fmt.Fprintln(out, "node: query shards:", err)
+		fmt.Fprintln(out, "node: cannot query the state of the shards:", err)
 		return 1
 	}
 

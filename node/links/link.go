@@ -22,7 +22,7 @@ var errPeer = errors.New("cannot use the peer")
 var errNotYet = errors.New("peer not ready")
 
 // errRemoved ends a connection after either node has left the cluster.
-var errRemoved = errors.New("the node has left the cluster")
+var errRemoved = errors.New("this node or its peer has left the cluster")
 
 // Bounds of the backoff between two dials.
 const (

@@ -33,7 +33,8 @@ func sendData(e endpoint) error {
 			return err
 		case n := <-link.Break:
 			if n == e.stream {
-				return fmt.Errorf("%w: it is too far behind, or its log has a gap; reconnecting", errPeer)
+				return fmt.Errorf("%w: the peer is too far behind in replication, or its log has a gap; reconnecting",
+					errPeer)
 			}
 		case <-ping.C:
 			if !isCurrent(&e) {

@@ -61,7 +61,7 @@ func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 			return 0, Cursor{}, err
 		case shard.EmailHash(user.Email) != hash:
 			id, _ := shard.KeyID(key)
-			return 0, Cursor{}, fmt.Errorf("%w: its record of the user %s is outdated", store.ErrIndex, id)
+			return 0, Cursor{}, fmt.Errorf("%w: the index record of the user %s is outdated", store.ErrIndex, id)
 		case shard.Matches(&cursor.filter, user.Email, user.Group):
 			keys = append(keys, key)
 		}
@@ -125,8 +125,8 @@ func StartGroup(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 	case walk.Err != nil:
 		return 0, Cursor{}, walk.Err
 	case cursor.Remaining > users, byOffset && cursor.Remaining != min(m.Limit, users-m.Offset):
-		return 0, Cursor{}, fmt.Errorf("%w: the records of group %d disagree with its count of %d", store.ErrIndex,
-			cursor.filter.Group, users)
+		return 0, Cursor{}, fmt.Errorf("%w: the index records of group %d disagree with its stored count of %d users",
+			store.ErrIndex, cursor.filter.Group, users)
 	}
 
 	return users, cursor, nil
@@ -150,7 +150,7 @@ func ReadFiltered(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, 
 			}
 		}
 		if !found || !shard.Matches(&cursor.filter, user.Email, user.Group) {
-			return nil, Cursor{}, fmt.Errorf("%w: its record of the user %s is outdated", store.ErrIndex, id)
+			return nil, Cursor{}, fmt.Errorf("%w: the index record of the user %s is outdated", store.ErrIndex, id)
 		}
 		user.ID = id
 

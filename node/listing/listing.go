@@ -43,7 +43,7 @@ func Start(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users uint6
 
 		n, _, ok := store.ReadBucket(value)
 		if value != nil && !ok {
-			return 0, Cursor{}, fmt.Errorf("%w: the count of bucket %d is malformed", shard.ErrScan, bucket)
+			return 0, Cursor{}, fmt.Errorf("%w: the stored user count of bucket %d is malformed", shard.ErrScan, bucket)
 		}
 		counts[bucket] = n
 	}

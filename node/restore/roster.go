@@ -27,8 +27,9 @@ func placeShards(p Plan, stores []Found) (Plan, error) {
 		last = slices.MaxFunc(p.Known, byRevision)
 		p.Layout.Nodes = len(last.Members)
 	} else if i := slices.IndexFunc(stores, isResized); i >= 0 {
-		return p, fmt.Errorf("%w: the nodes have changed, as %s shows, and no store has a readable Raft state that "+
-			"lists them; add a directory that has one", shard.ErrRestore, stores[i].Name)
+		return p, fmt.Errorf("%w: the nodes have changed (the store in %s records an added or drained node), and no "+
+			"store has a readable Raft state that lists them; add a directory that has one",
+			shard.ErrRestore, stores[i].Name)
 	}
 
 	p.Topology = last.Topology

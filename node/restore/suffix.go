@@ -106,7 +106,8 @@ func suffixNotes(p Plan, s int) []string {
 	var notes []string
 	for _, f := range ownStores(p) {
 		if defect := f.Suffixes[s].Defect; defect != "" {
-			notes = append(notes, fmt.Sprintf("shard %d: the witness's suffix in %s is corrupt: %s", s, f.Name, defect))
+			notes = append(notes, fmt.Sprintf("shard %d: the witness's copy of recent writes in %s is corrupt: %s",
+				s, f.Name, defect))
 		}
 	}
 
@@ -115,9 +116,9 @@ func suffixNotes(p Plan, s int) []string {
 		won = p.Stores[winner].Replicas[s].At
 	}
 	if c, completed := p.Completions[s]; completed {
-		notes = append(notes, fmt.Sprintf("shard %d gains %d writes, up to position %d-%d, from the witness's suffix in %s; "+
-			"the user counts in this report do not include them", s, c.Suffix.End-won.LSN, c.Suffix.At.Epoch, c.Suffix.End,
-			c.From.Name))
+		notes = append(notes, fmt.Sprintf("shard %d gains %d writes, up to position %d-%d, from the witness's copy "+
+			"in %s; the user counts in this report do not include them", s, c.Suffix.End-won.LSN, c.Suffix.At.Epoch,
+			c.Suffix.End, c.From.Name))
 		won = c.Suffix.At
 	}
 
@@ -128,8 +129,8 @@ func suffixNotes(p Plan, s int) []string {
 			from = won.LSN
 		}
 
-		notes = append(notes, fmt.Sprintf("shard %d loses the writes up to position %d-%d; the witness's suffix in %s has "+
-			"%d of them, but is corrupt or does not continue the log of a complete copy", s, suffix.At.Epoch,
+		notes = append(notes, fmt.Sprintf("shard %d loses the writes up to position %d-%d; the witness's copy in %s "+
+			"has %d of them, but is corrupt or does not continue the log of a complete copy", s, suffix.At.Epoch,
 			suffix.End, f.Name, suffix.End-from))
 	}
 
@@ -180,7 +181,7 @@ func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) erro
 		return err
 	}
 	if shard.FitSuffix(suffix, cursor.History, cursor.Last) != shard.LogShorter {
-		return fmt.Errorf("%w: the replica has changed since it was inspected", shard.ErrRestore)
+		return fmt.Errorf("%w: the replica has changed since this command inspected it", shard.ErrRestore)
 	}
 
 	scan = store.OpenScan(from, s)

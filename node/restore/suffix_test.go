@@ -75,7 +75,7 @@ func TestRecoverAppendsAWitnessSuffix(t *testing.T) {
 		p, report = planFor(t, dirs)
 
 		want := shard.ColdReplica{At: shard.Position{Epoch: 3, LSN: 10}, Users: 8, InSync: true}
-		if got := p.Stores[1].Replicas[0]; got != want || strings.Contains(report, "suffix") {
+		if got := p.Stores[1].Replicas[0]; got != want || strings.Contains(report, "witness's copy") {
 			t.Errorf("got %+v, want %+v and no note on the suffix in\n%s", got, want, report)
 		}
 	}

@@ -113,7 +113,8 @@ func queryReplicas(replicas *bus.Replicas, cursors []wire.Cursor) []shard.Reply 
 		select {
 		case replies[i] = <-pending[i]:
 		default:
-			replies[i] = shard.Reply{Refusal: shard.Unavailable, Reason: "timed out waiting for its writes to commit"}
+			replies[i] = shard.Reply{Refusal: shard.Unavailable,
+				Reason: "timed out waiting for the shard's writes to commit"}
 		}
 	}
 

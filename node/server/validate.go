@@ -70,7 +70,7 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 	case !hasShard && len(shards) > node.Layout.Shards:
 		text = fmt.Sprintf("expected at most %d shards, found %d", node.Layout.Shards, len(shards))
 	case hasFilter && (m.Fields == 0 || m.Fields&^(wire.HasEmail|wire.HasGroup) != 0):
-		text = fmt.Sprintf("expected the fields 2 (email), 4 (group) or 6 (both), found %d", m.Fields)
+		text = fmt.Sprintf("expected the filter fields 2 (email), 4 (group) or 6 (both), found %d", m.Fields)
 	case hasFilter && m.Fields&wire.HasEmail != 0 && m.Record.Email == "":
 		text = "an empty email is not indexed"
 	default:

@@ -108,8 +108,8 @@ func loadCerts(node *bus.Node) (err error) {
 	}
 
 	if !node.Certs.On() && !c.Insecure && !proc.OnLoopback(c.Listen) {
-		node.InsecureReason = "it listens at " + c.Listen + " without TLS: anyone who can connect can read and " +
-			"write all users. Set --certs, or --insecure if the network is trusted"
+		node.InsecureReason = "the node listens at " + c.Listen + " without TLS: anyone who can connect can read " +
+			"and write all users. Set --certs, or --insecure if the network is trusted"
 		node.Log.Warn("this node accepts unauthenticated clients", "reason", node.InsecureReason)
 	}
 	return nil

@@ -94,7 +94,8 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 			r.Last = max(r.Last, lsn)
 			if !ok {
 				malformed = append(malformed,
-					fmt.Errorf("%w: the count of bucket %d in shard %d is malformed (%d bytes)", store.ErrStore, key[2], s, len(value)))
+					fmt.Errorf("%w: the stored user count of bucket %d in shard %d is malformed (%d bytes)",
+						store.ErrStore, key[2], s, len(value)))
 			}
 
 		case name == store.MetaEpoch && len(key) == 10 && len(value) == 8:

@@ -48,8 +48,8 @@ func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int
 			if !inEpoch(loops, s, fx.Epoch) {
 				return
 			}
-			err = fmt.Errorf("%w: the disk does not have the LSNs %d to %d that were stored", store.ErrSuffix,
-				sealed.Base, sealed.End)
+			err = fmt.Errorf("%w: the writes that this node stored as a witness (LSNs %d to %d) are not on its disk",
+				store.ErrSuffix, sealed.Base, sealed.End)
 		}
 		if err != nil {
 			bus.ReportReadError(node, loops, s, err, store.IsCorruption(err))
