@@ -121,7 +121,7 @@ func readinessHandler(l loop) http.HandlerFunc {
 
 func failingChecks(s status) (checks []api.CheckResult) {
 	if s.position.Token == "" {
-		checks = append(checks, api.CheckResult{Name: "copy", Reason: "the copy of the users has not begun"})
+		checks = append(checks, api.CheckResult{Name: "copy", Reason: "the aggregator has not begun to copy users"})
 	} else if len(s.position.Copying) > 0 {
 		checks = append(checks, api.CheckResult{Name: "copy", Reason: fmt.Sprint("copying the shards ", s.position.Copying)})
 	}

@@ -100,7 +100,7 @@ func (s keySet) keysFor(token *jwt.Token) (any, error) {
 
 	if len(matching.Keys) == 0 {
 		name, _ := id.(string)
-		return nil, fmt.Errorf("%w with the kid %.100q for %s", errNoKey, name, token.Method.Alg())
+		return nil, fmt.Errorf("%w with the kid %.100q for the algorithm %s", errNoKey, name, token.Method.Alg())
 	}
 	return matching, nil
 }

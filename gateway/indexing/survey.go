@@ -94,7 +94,7 @@ func query(cluster membership.Cluster, slot shard.Slot, sample bool, result chan
 	status.Name = status.Node
 	expected := membership.ExpectedOccupant(cluster, slot.Name)
 	if reason := shard.WrongOccupant(status.Occupant, expected); r.err == nil && reason != "" {
-		r.err = errors.New("another process is at its address: " + reason)
+		r.err = errors.New("another process is at the node's address: " + reason)
 	}
 
 	result <- r
@@ -118,14 +118,14 @@ func exchange(cluster membership.Cluster, slot shard.Slot, timeout time.Duration
 	for i := range commands {
 		var line json.RawMessage
 		if err := lines.Decode(&line); err != nil {
-			return fmt.Errorf("read response: %w", err)
+			return fmt.Errorf("read the node's response: %w", err)
 		}
 
 		var rejection indexes.Result
 		err := cmp.Or(json.Unmarshal(line, &rejection), json.Unmarshal(line, responses[i]))
 		switch {
 		case err != nil:
-			return fmt.Errorf("decode response: %w", err)
+			return fmt.Errorf("decode the node's response: %w", err)
 		case strings.HasPrefix(rejection.Error, "unknown command"):
 			return errors.New("its release has no indexes; upgrade it")
 		case rejection.Error != "" && rejection.Code == "":

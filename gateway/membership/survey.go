@@ -170,11 +170,11 @@ func query(cluster Cluster, route peer.Route) report {
 	case len(line) > 0 && line[0] != '{', err == nil && json.Unmarshal(line, &r.status) != nil:
 		return report{route: route, err: errNotNode}
 	case err != nil:
-		return report{route: route, err: fmt.Errorf("read response: %w", err)}
+		return report{route: route, err: fmt.Errorf("read the node's response: %w", err)}
 	case r.status.Node == "":
 		var rejection struct{ Error string }
 		if json.Unmarshal(line, &rejection) == nil && rejection.Error != "" { // such as a node at its connection limit
-			return report{route: route, err: fmt.Errorf("STATUS rejected: %.200s", rejection.Error)}
+			return report{route: route, err: fmt.Errorf("the node rejected STATUS: %.200s", rejection.Error)}
 		}
 		return report{route: route, err: errNotNode}
 	}
@@ -183,7 +183,7 @@ func query(cluster Cluster, route peer.Route) report {
 	for i, response := range []any{&r.nodes, &r.replicas, &r.moves, &r.repairs} {
 		line, err := lines.ReadBytes('\n')
 		if err != nil {
-			return report{route: route, err: fmt.Errorf("read response: %w", err)}
+			return report{route: route, err: fmt.Errorf("read the node's response: %w", err)}
 		}
 
 		// A node that is starting, or runs an earlier release, rejects some of the commands.
@@ -192,7 +192,7 @@ func query(cluster Cluster, route peer.Route) report {
 			err = json.Unmarshal(line, response)
 		}
 		if err != nil {
-			return report{route: route, err: fmt.Errorf("decode response: %w", err)}
+			return report{route: route, err: fmt.Errorf("decode the node's response: %w", err)}
 		}
 		if i == 0 {
 			r.rejected = rejection.Error
@@ -232,7 +232,7 @@ func Silence(survey Survey) string {
 			reason = r.err.Error()
 		}
 		if strings.HasPrefix(reason, "unknown command") {
-			reason = "its release cannot change nodes; upgrade it"
+			reason = "its release cannot add, drain or replace nodes; upgrade it"
 		}
 		text += "; " + r.route.Name + ": " + reason
 	}

@@ -98,7 +98,7 @@ func New() Metrics {
 		Retries: counters("tandem_retries_total",
 			"Retries, by the reason why the previous attempt failed.", "reason"),
 		ViewChanges: counters("tandem_view_changes_total",
-			"Changes of shard views, by reason.", "reason"),
+			"Changes of shard views (a shard's leader and backup), by reason.", "reason"),
 		LinksUp: gauges("tandem_links_up",
 			"Open connections from this gateway to a node, by node.", "node"),
 		LinksRejected: gauges("tandem_links_refused",

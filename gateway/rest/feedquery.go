@@ -24,7 +24,7 @@ func parseFeedQuery(query url.Values, set *router.ViewSet) (token feed.Token, o 
 		bad = append(bad, api.FieldError{Field: "follow", Detail: "expected true or false"})
 	}
 	if query.Has("on_gap") && !o.CopyOnGap && query.Get("on_gap") != "fail" {
-		bad = append(bad, api.FieldError{Field: "on_gap", Detail: "expected fail or copy"})
+		bad = append(bad, api.FieldError{Field: "on_gap", Detail: `expected "fail" or "copy"`})
 	}
 
 	shards := len(set.Views)
@@ -51,7 +51,8 @@ func parseFeedQuery(query url.Values, set *router.ViewSet) (token feed.Token, o 
 		if err != nil {
 			bad = append(bad, api.FieldError{Field: "since", Detail: err.Error()})
 		} else if query.Has("partition") && token.Partition != partition {
-			detail := fmt.Sprintf("the token in since is for partition %d/%d", token.Partition.Index, token.Partition.Of)
+			detail := fmt.Sprintf("does not match the token in the since parameter, which is for partition %d/%d",
+				token.Partition.Index, token.Partition.Of)
 			bad = append(bad, api.FieldError{Field: "partition", Detail: detail})
 		}
 	}

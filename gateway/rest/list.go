@@ -15,7 +15,7 @@ import (
 	"tandem/wire/proc"
 )
 
-var errShardsEmptied = errors.New("concurrent deletes kept emptying the shards of the page")
+var errShardsEmptied = errors.New("concurrent deletes kept emptying the shards that this page was read from; retry")
 
 // listParameters are the query parameters of GET /api/user.
 var listParameters = []string{"offset", "limit", "after", "id", "email", "group"}

@@ -111,7 +111,7 @@ func ReadFeedPage(router *Router, q *feed.PageQuery) feed.Page {
 
 	page := got.message
 	if page.Kind != wire.Page || page.Shard != list.Shard || len(page.Records) > q.Limit {
-		return feed.Page{Reason: nodes[q.Node].Name + " did not return the requested page"}
+		return feed.Page{Reason: nodes[q.Node].Name + " did not return the requested page of users"}
 	}
 
 	users := make([]shard.Record, len(page.Records))

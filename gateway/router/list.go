@@ -76,7 +76,7 @@ func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, d
 		n := uint64(len(page.Records))
 		if page.Kind != wire.Page || page.Shard != requested.Shard || n > requested.Limit || page.Users < n {
 			node := router.Views.Load().Nodes[frames[i].node].Name
-			return nil, 0, i, fmt.Errorf("%s did not return the requested page", node)
+			return nil, 0, i, fmt.Errorf("%s did not return the requested page of users", node)
 		}
 
 		total += page.Users - c.counts[requested.Shard]

@@ -13,7 +13,7 @@ import (
 )
 
 // errInvalidRoster marks a list of nodes that no cluster can have.
-var errInvalidRoster = errors.New("invalid list of nodes")
+var errInvalidRoster = errors.New("received an invalid list of nodes")
 
 // Node holds the name of a node and the connections to it. ViewSet.Nodes has one for each node number (slot).
 type Node struct {
@@ -43,7 +43,7 @@ func checkRoster(roster shard.Roster) error {
 		case slot.Status == shard.SlotEmpty:
 			continue
 		case slot.Name == "":
-			return fmt.Errorf("%w: node %d has no name", errInvalidRoster, node)
+			return fmt.Errorf("%w: node number %d is in use but has no name", errInvalidRoster, node)
 		case seen[slot.Name]:
 			return fmt.Errorf("%w: two nodes are named %q", errInvalidRoster, slot.Name)
 		}

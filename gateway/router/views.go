@@ -15,7 +15,7 @@ import (
 )
 
 // errInvalidViews marks views that do not fit the cluster's layout.
-var errInvalidViews = errors.New("invalid views")
+var errInvalidViews = errors.New("received invalid views (the leader and backup of each shard)")
 
 // ViewSet is an immutable snapshot of what the gateway knows about the cluster that it serves.
 type ViewSet struct {

@@ -17,7 +17,8 @@ const (
 	lostMajorityAdvice = "half of the nodes or more have a data directory that is not a cluster member, as " +
 		"happens after restoring copies or losing directories. If this persists, " + recoverAdvice
 
-	replacedAdvice = "stop the node with that store, move its data directory away, and start it with an empty one"
+	replacedAdvice = "stop the node whose store (data directory) was replaced, move its data directory away, and " +
+		"start it with an empty one"
 
 	// notListed is the text with which shard.Fits rejects a node that was drained, or that was started with --join and
 	// has not been added yet.
@@ -169,7 +170,7 @@ func unservedAction(nodes []api.NodeOverview, majorityLost bool) string {
 // divergenceAction returns the advice for a shard whose replicas differ. While the cluster runs, the operator may
 // discard a replica only if the other one can serve the shard alone.
 func divergenceAction(s api.ShardOverview) string {
-	discard := fmt.Sprintf("run node discard --data DIR --shards %d on that node only, and start it", s.Shard)
+	discard := fmt.Sprintf("run `node discard --data DIR --shards %d` on that node only, and start it", s.Shard)
 	if s.InSync {
 		return "decide which replica is wrong (usually the one with fewer users), stop its node, " + discard
 	}

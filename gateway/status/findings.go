@@ -77,7 +77,8 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 	for _, n := range o.Nodes {
 		if shards := oneReplica[n.Name]; len(shards) > 0 {
 			what := fmt.Sprintf("%d shards have one copy, on %s: %s", len(shards), n.Name, strings.Join(shards, " "))
-			findings = append(findings, degraded(what, "do not stop "+n.Name+" until they have two copies again"))
+			findings = append(findings,
+				degraded(what, "do not stop "+n.Name+" until these shards have two copies again"))
 		}
 	}
 	findings = append(findings, witnessFindings(groupWitnessed(o.Shards, true))...)

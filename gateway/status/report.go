@@ -105,7 +105,7 @@ func queryNode(monitor *Monitor, slot shard.Slot, result chan<- nodeReport) {
 	decoder := json.NewDecoder(conn.In)
 	for _, response := range []any{&report.Status, &report.Shards, &report.Repairs} {
 		if err := decoder.Decode(response); err != nil {
-			result <- nodeReport{Err: fmt.Errorf("read response: %w", err)}
+			result <- nodeReport{Err: fmt.Errorf("read the node's response: %w", err)}
 			return
 		}
 	}

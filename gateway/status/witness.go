@@ -104,8 +104,9 @@ func unservedWitnessFindings(groups []witnessGroup) (findings []api.Finding) {
 		switch {
 		case g.NoTakeover != "":
 			f.What = fmt.Sprintf("%s cannot take over shards %s from %s: %s", g.Backup, g.numbers, g.Leader, g.NoTakeover)
-			f.Action = fmt.Sprintf("start %s with its data. If that is lost or corrupt, stop %[1]s, run `node accept-loss "+
-				"--data DIR --dry-run` on its directory, run it again without --dry-run, and start it", g.Leader)
+			f.Action = fmt.Sprintf("start %s with its data. If the data is lost or corrupt, stop %[1]s, run "+
+				"`node accept-loss --data DIR --dry-run` on its directory, run it again without --dry-run, and start it",
+				g.Leader)
 		case strings.Contains(g.Reason, "the witness "+g.Witness+" is not ready"): // see replica.NotServing
 			f.What = fmt.Sprintf("%s does not serve shards %s: %s", g.Leader, g.numbers, g.Reason)
 			f.Action = fmt.Sprintf("bring back %s or %s. %s continues on one copy only after --alone-after, and only "+

@@ -131,7 +131,7 @@ func readBlock(in io.Reader) (b block, size int64, err error) {
 
 	length := binary.BigEndian.Uint32(header[:])
 	if length == 0 || length > maxBlockBytes {
-		return b, 0, fmt.Errorf("%w: length %d", errCorrupt, length)
+		return b, 0, fmt.Errorf("%w: its header has the invalid length %d", errCorrupt, length)
 	}
 
 	body := make([]byte, length)
@@ -146,7 +146,7 @@ func readBlock(in io.Reader) (b block, size int64, err error) {
 	}
 
 	if err := msgpack.Unmarshal(body, &b); err != nil || b.Format != format {
-		return b, 0, fmt.Errorf("%w: not in format %d", errCorrupt, format)
+		return b, 0, fmt.Errorf("%w: cannot be decoded as snapshot format version %d", errCorrupt, format)
 	}
 
 	return b, headerBytes + int64(length), nil

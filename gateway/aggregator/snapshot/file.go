@@ -55,8 +55,8 @@ func OpenFile(dir string, partition fold.Partition, log *slog.Logger) (Store, er
 	if position.Partition == partition {
 		store.Position = position
 	} else if end > 0 {
-		log.Warn("the snapshot is of another partition; copying all users again", "file", f.path,
-			"found", position.Partition.String(), "partition", partition.String())
+		log.Warn("the snapshot was saved with a different --partition; copying all users again",
+			"file", f.path, "found", position.Partition.String(), "partition", partition.String())
 	}
 
 	f.end = end
