@@ -123,7 +123,7 @@ func outcome(r run, feedErr error, stopped bool) error {
 	case feedErr == nil, stopped && r.caughtUp && r.Manifest.Open:
 		return nil
 	case stopped:
-		return fmt.Errorf("%w: interrupted before it had caught up", ErrIncomplete)
+		return fmt.Errorf("%w: interrupted before the backup had caught up with the cluster", ErrIncomplete)
 	// ErrGap here means that the resume token is from another cluster. Missing events cannot be the cause: with OnGap
 	// "copy", the gateway copies their shard again instead of failing.
 	case errors.Is(feedErr, client.ErrGap):
@@ -148,8 +148,8 @@ func checkCluster(r run, item client.FeedItem) error {
 		return nil
 	}
 
-	return fmt.Errorf("%s %w (%s with %d shards, not %s with %d); use a new directory", r.Dir, errOtherCluster,
-		m.Incarnation, len(m.Current), item.Incarnation, item.Shards)
+	return fmt.Errorf("%s %w (%s with %d shards; the gateway serves %s with %d); use a new directory", r.Dir,
+		errOtherCluster, m.Incarnation, len(m.Current), item.Incarnation, item.Shards)
 }
 
 // connect handles the start of a connection.

@@ -76,14 +76,14 @@ func checkLines(dir string, f manifest.File, shards int) error {
 		home, _ := shard.ShardOf(shard.Layout{Shards: shards}, line.User.ID)
 		switch {
 		case line.Shard != f.Shard || home != f.Shard:
-			err = errors.New("the user belongs to another shard")
+			err = errors.New("the user on this line does not belong to the file's shard")
 		case line.Op == api.OpCopy:
 			continue
 		case line.Op != api.OpCreate && line.Op != api.OpUpdate && line.Op != api.OpDelete:
-			err = fmt.Errorf("unknown kind of line %q", line.Op)
+			err = fmt.Errorf("the line has the unknown operation %q", line.Op)
 		case line.LSN <= last.LSN || line.Epoch < last.Epoch:
-			err = fmt.Errorf("out of order: epoch %d, LSN %d follows epoch %d, LSN %d", line.Epoch, line.LSN, last.Epoch,
-				last.LSN)
+			err = fmt.Errorf("out of order: the change at epoch %d, LSN %d follows the one at epoch %d, LSN %d",
+				line.Epoch, line.LSN, last.Epoch, last.LSN)
 		}
 		if err != nil {
 			return shardfile.Corrupt(dir, f, fmt.Errorf("line %d: %w", number, err))

@@ -93,7 +93,7 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 	case errors.Is(err, backup.ErrUnreachable):
 		return exitError{ExitUnreachable, err}
 	case errors.Is(err, backup.ErrIncomplete):
-		return exitError{ExitIncomplete, fmt.Errorf("%w; what was committed is kept, and the same command resumes", err)}
+		return exitError{ExitIncomplete, fmt.Errorf("%w; the saved data is kept; repeat the command to resume", err)}
 	case err != nil:
 		return exitError{exitFailed, err}
 	}

@@ -63,7 +63,7 @@ func TestEarlierStateSurvivesAGap(t *testing.T) {
 		t.Errorf("files that no range needs were kept: %q", abandoned)
 	}
 
-	expectRun(t, 1, "the nearest earlier one is --at 2026-01-05T09:00:01.000Z", "restore", f.dir, atSecond(30),
+	expectRun(t, 1, "the nearest earlier time is --at 2026-01-05T09:00:01.000Z", "restore", f.dir, atSecond(30),
 		"--dry-run")
 	expectRestored(t, map[string]int{"old": 100}, f.dir, atSecond(1))
 	expectRestored(t, map[string]int{"new": 2}, f.dir)

@@ -23,8 +23,8 @@ func parseBackupDir(text string) (backupDir, error) {
 	isTypo := min(editDistance(word, "verify"), editDistance(word, "create")) <= maxTypos
 
 	if slices.Contains(commandWords, word) || isTypo && !strings.Contains(word, "/") {
-		return "", fmt.Errorf(`%q looks like a command: expected "backup DIR", "backup verify DIR", which lists the `+
-			`times that can be restored, or "restore DIR"; for a directory of that name, write ./%[1]s`, text)
+		return "", fmt.Errorf(`%q looks like a command: expected "backup DIR", "backup verify DIR" (to list the `+
+			`times that can be restored) or "restore DIR"; for a directory of that name, write ./%[1]s`, text)
 	}
 
 	return backupDir(text), nil

@@ -20,7 +20,7 @@ type changesFlags struct {
 	client.Flags
 	Since       string        `help:"Where to begin: now, oldest, or a token that an earlier run printed. The default is to begin with a copy of all users." placeholder:"TOKEN" env:"-"`
 	Follow      bool          `help:"Keep printing new changes until interrupted." short:"f" env:"-"`
-	Partition   string        `help:"Print only the shards whose number modulo N is I." placeholder:"I/N" env:"-"`
+	Partition   string        `help:"Print only one of N partitions: the shards whose number modulo N is I." placeholder:"I/N" env:"-"`
 	OnGap       string        `name:"on-gap" help:"What to do if a shard no longer has the next change: fail, or print a reset line and copy the shard again." enum:"fail,copy" default:"fail" env:"-"`
 	Checkpoints bool          `help:"Also print the checkpoint lines, which have the resume tokens for --since." env:"-"`
 	RetryFor    time.Duration `name:"retry-for" help:"How long to keep reconnecting without progress before giving up. 0 means forever." default:"1m" env:"-"`

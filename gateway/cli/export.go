@@ -31,7 +31,7 @@ type exportFlags struct {
 const maxPageUsers = 1000
 
 // errOutput marks a failed write, which may have left a partial line.
-var errOutput = errors.New("write the output")
+var errOutput = errors.New("cannot write the output")
 
 // Help returns the details that kong prints for the command.
 func (exportFlags) Help() string {

@@ -52,7 +52,7 @@ func openExport(path string, at checkpoint) (*os.File, error) {
 	if _, err := os.Lstat(path); err == nil {
 		path, err = filepath.EvalSymlinks(path)
 		if err != nil {
-			return nil, fmt.Errorf("resolve symbolic link: %w", err)
+			return nil, fmt.Errorf("cannot resolve the output file's symbolic links: %w", err)
 		}
 	}
 

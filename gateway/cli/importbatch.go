@@ -16,7 +16,7 @@ const (
 )
 
 // errInput marks an input that cannot be read any further.
-var errInput = errors.New("read the input")
+var errInput = errors.New("cannot read the input")
 
 // importLine is a user and the state of its import.
 type importLine struct {

@@ -31,7 +31,7 @@ func watchIndex(gateway client.Client, name string, revision uint64, wait patien
 	display := progress.Start(log)
 	defer progress.Stop(display)
 
-	const resume = "the cluster continues by itself; repeat this command to watch it"
+	const resume = "the cluster keeps building the index; repeat this command to watch it"
 	var all api.ClusterIndexes
 	var index api.IndexStatus
 

@@ -129,8 +129,8 @@ func (flags cancelFlags) Run(std streams, nodes *nodesCommands) error {
 
 // setAddressFlags are the flags of "tandem nodes set-address".
 type setAddressFlags struct {
-	Name    string `arg:"" help:"The node."`
-	Address string `arg:"" name:"host:port" help:"Its new address."`
+	Name    string `arg:"" help:"The node whose address changes."`
+	Address string `arg:"" name:"host:port" help:"New address of the node."`
 	changeFlags
 }
 

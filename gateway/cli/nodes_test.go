@@ -97,7 +97,7 @@ func TestNodesCommands(t *testing.T) {
 				"--listen 127.0.0.1:7403 --data DIR\n"}},
 		"other settings": {add, []any{applied(unusual)}, 0, []string{"--cluster blue --shards 48 --certs DIR"}},
 		"drain": {"drain db-3", []any{applied(draining)}, 0,
-			[]string{`{"action":"drain","node":"db-3"}`, "Only when it has finished can db-3 be stopped"}},
+			[]string{`{"action":"drain","node":"db-3"}`, "Only when the operation has finished can db-3 be stopped"}},
 		"same name": {"replace db-1 db-1=127.0.0.1:7401", []any{applied(clusterOf(1, nil, three...))}, 0,
 			[]string{"set the address of db-1", "empty data directory", "--join db-0=127.0.0.1:7400,db-2="}},
 		"set-address": {"set-address db-1 localhost:1", []any{applied(clusterOf(1, nil, three...))}, 0,

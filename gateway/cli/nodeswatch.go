@@ -37,7 +37,7 @@ func watchOperation(printer nodetext.Printer, gateway client.Client, cluster api
 			return exitError{ExitUnreachable, fmt.Errorf("stopped watching, but the operation continues: %w", err)}
 		case failingSince.IsZero():
 			failingSince = time.Now()
-			fmt.Fprintf(printer.Log, "retrying for up to %s: %q\n", watchPatience, err)
+			fmt.Fprintf(printer.Log, "cannot read the progress; retrying for up to %s: %q\n", watchPatience, err)
 		}
 		// A lower revision means that only nodes with an outdated cluster state responded to the gateway.
 		if err != nil || latest.Revision < cluster.Revision {

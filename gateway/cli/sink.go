@@ -76,8 +76,8 @@ func (flags sinkFlags) Run(std streams) error {
 	case errors.Is(err, kafka.ErrUnreachable):
 		return exitError{ExitUnreachable, err}
 	case errors.Is(err, client.ErrGap):
-		return exitError{exitSinkGap, fmt.Errorf("%w\nIf this is another cluster, such as a restored one, use a new "+
-			"--topic", gapAdvice(err))}
+		return exitError{exitSinkGap, fmt.Errorf("%w\nIf the topic was filled from another cluster, such as the "+
+			"one before a restore, use a new --topic", gapAdvice(err))}
 	}
 
 	return exitError{exitFailed, err}

@@ -158,7 +158,7 @@ func (t gatewayTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // explainTLS marks a failed handshake as permanent, and names the flag that corrects it. Other errors stay as they are.
 func explainTLS(err error) error {
 	if _, unknownCA := errors.AsType[x509.UnknownAuthorityError](err); unknownCA {
-		return classifiedError{fmt.Errorf("%w; give its CA's certificate with --ca", err), ErrPermanent}
+		return classifiedError{fmt.Errorf("%w; give the gateway's CA certificate with --ca", err), ErrPermanent}
 	}
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		return classifiedError{err, ErrPermanent}

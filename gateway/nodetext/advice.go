@@ -61,7 +61,8 @@ func WhileRunning(cluster api.ClusterNodes, watches bool) string {
 
 	text += fmt.Sprintf("Follow the operation with \"%s nodes list --watch\".\n", proc.Program())
 	if o.Leaving != "" {
-		text += fmt.Sprintf("Only when it has finished can %s be stopped and its data directory deleted.\n", o.Leaving)
+		text += fmt.Sprintf("Only when the operation has finished can %s be stopped and its data directory deleted.\n",
+			o.Leaving)
 	}
 
 	return text

@@ -86,7 +86,7 @@ func Plan(change api.NodeChange, result api.NodeChangeResult) string {
 	}
 	if plan.EndsDowngrade {
 		text.WriteString("Note: after this change, no node or gateway can be downgraded to a release that cannot " +
-			"change nodes.\n")
+			"add, drain or replace nodes.\n")
 	}
 
 	return text.String()

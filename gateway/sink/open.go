@@ -43,7 +43,7 @@ type Sink struct {
 // Open connects to Kafka, creates the topics if they are missing, and reads the saved position. The caller calls Close.
 func Open(ctx context.Context, c Config) (Sink, error) {
 	lost := func(topic string, partition int32) {
-		fmt.Fprintf(c.Log, "Kafka may have lost acknowledged records of %s, partition %d\n", topic, partition)
+		fmt.Fprintf(c.Log, "Kafka may have lost acknowledged records of the topic %s, partition %d\n", topic, partition)
 	}
 	client, err := kafka.Connect(ctx, c.Kafka, kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MaxBufferedBytes(maxBufferedBytes), kgo.ProducerOnDataLossDetected(lost))

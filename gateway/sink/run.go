@@ -162,14 +162,14 @@ func save(ctx context.Context, s Sink, at progress) (progress, error) {
 	defer warnIfSlow(s).Stop()
 
 	if err := flush(ctx, s); err != nil {
-		return at, fmt.Errorf("publish to the topic %s: %w", s.Topic, err)
+		return at, fmt.Errorf("cannot publish to the topic %s: %w", s.Topic, err)
 	}
 
 	position := s.Topic + PositionSuffix
 	record := &kgo.Record{Topic: position, Key: []byte(s.Topic), Value: []byte(at.produced)}
 	s.client.Produce(ctx, record, keepFirstError(s.failed))
 	if err := flush(ctx, s); err != nil {
-		return at, fmt.Errorf("save the position in the topic %s: %w", position, err)
+		return at, fmt.Errorf("cannot save the position in the topic %s: %w", position, err)
 	}
 
 	return progress{produced: at.produced, saved: at.produced, savedAt: time.Now()}, nil

@@ -203,6 +203,6 @@ func noteDumpedValues(r reading, line int, values [4]string) {
 	}
 
 	if whole, found := strings.CutSuffix(values[fields.ID], ".0"); found && strings.Trim(whole, "0123456789") == "" {
-		note(r, "line %d: the id %.40q is kept with its .0, as are later ids like it", line, values[fields.ID])
+		note(r, "line %d: the id %.40q is kept with its trailing .0, as are later ids like it", line, values[fields.ID])
 	}
 }

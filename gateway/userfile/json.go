@@ -182,7 +182,7 @@ func nextElement(decoder *jsontext.Decoder, list string) (jsontext.Value, error)
 func objectRecord(r reading, text source.Text, scratch *object.Scratch, line int, raw []byte) Record {
 	source.ResetGap(text)
 	if len(raw) > source.MaxRecord {
-		err := fmt.Errorf("expected at most %d bytes, found %d", source.MaxRecord, len(raw))
+		err := fmt.Errorf("expected at most %d bytes of JSON for one user, found %d", source.MaxRecord, len(raw))
 		return Record{Line: line, Text: bytes.Clone(raw), Malformed: err}
 	}
 

@@ -32,7 +32,7 @@ const (
 // empty rows of a saved sheet never exceed it.
 const maxEmptyLines = 1 << 21
 
-var errEmptyLines = fmt.Errorf("more than %d consecutive empty lines", maxEmptyLines)
+var errEmptyLines = fmt.Errorf("the file has more than %d consecutive empty lines", maxEmptyLines)
 
 // Options control how a file is read. An empty Format, Encoding, Decimal or Sheet is detected from the file.
 type Options struct {

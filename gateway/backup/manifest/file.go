@@ -79,7 +79,7 @@ func decode(text []byte) (m Manifest, err error) {
 	}
 	for _, r := range m.Ranges {
 		if len(r.Spans) != shards {
-			return m, fmt.Errorf("a restorable period has %d shards, expected %d", len(r.Spans), shards)
+			return m, fmt.Errorf("a restorable period lists %d shards, but the backup has %d", len(r.Spans), shards)
 		}
 	}
 

@@ -44,7 +44,7 @@ func RangeAt(m Manifest, at time.Time) (Range, error) {
 		}
 	}
 	if !earlier.IsZero() {
-		text += "\nthe nearest earlier one is --at " + FormatTime(earlier)
+		text += "\nthe nearest earlier time is --at " + FormatTime(earlier)
 	}
 	if at.After(m.Ranges[len(m.Ranges)-1].Until) {
 		text += "\nif the cluster still retains its events, run the backup again to cover later times"

@@ -87,8 +87,8 @@ func Match(titles []string, mapping Mapping) (columns Columns, err error) {
 			columns[field] = found[0]
 		}
 		if len(found) > 1 {
-			err = fmt.Errorf("both %.40q and %.40q could be the %s; rename one, or give its exact spelling with --map %[3]s=COLUMN",
-				titles[found[0]], titles[found[1]], Names[field])
+			err = fmt.Errorf("both %.40q and %.40q could be the %s column; rename one, or choose one by its exact "+
+				"spelling with --map %[3]s=COLUMN", titles[found[0]], titles[found[1]], Names[field])
 		}
 	}
 

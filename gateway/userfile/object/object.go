@@ -122,7 +122,7 @@ func readMembers(s *Scratch, text []byte) error {
 		return err
 	}
 	if _, err := decoder.ReadToken(); err != io.EOF {
-		return cmp.Or(err, errors.New("found several values on the line; use --format json to read such a file"))
+		return cmp.Or(err, errors.New("found several JSON values on the line; use --format json to read such a file"))
 	}
 
 	return nil

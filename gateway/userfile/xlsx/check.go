@@ -38,7 +38,7 @@ type tally struct {
 func checkArchive(name string) error {
 	archive, err := zip.OpenReader(name)
 	if err != nil {
-		return fmt.Errorf("open the workbook: %w", err)
+		return fmt.Errorf("cannot open the workbook: %w", err)
 	}
 	defer archive.Close()
 
@@ -66,7 +66,7 @@ func checkArchive(name string) error {
 	var seen tally
 	for _, part := range archive.File {
 		if err := checkPart(part, isStreamed(part.Name), &seen); err != nil {
-			return fmt.Errorf("check %.60q in the workbook: %w", part.Name, err)
+			return fmt.Errorf("the workbook's internal file %.60q is not accepted: %w", part.Name, err)
 		}
 	}
 	if seen.usedString > seen.strings {
@@ -116,7 +116,7 @@ func checkPart(part *zip.File, streamed bool, seen *tally) error {
 		case rows > MaxRows:
 			return fmt.Errorf("a sheet can have at most %d rows", MaxRows)
 		case depth > maxDepth || seen.elements > maxElements || seen.strings > maxStrings:
-			return errors.New("too many or too deeply nested elements; save the workbook as CSV")
+			return errors.New("too many or too deeply nested XML elements; save the workbook as CSV")
 		}
 
 		switch token := token.(type) {
@@ -139,7 +139,7 @@ func checkPart(part *zip.File, streamed bool, seen *tally) error {
 			if isShared && element == "v" {
 				index, err := strconv.ParseUint(strings.TrimSpace(string(token)), 10, 31)
 				if err != nil {
-					return errors.New("a cell has an invalid string index")
+					return errors.New("a cell is corrupt: its index into the workbook's strings is invalid")
 				}
 				seen.usedString = max(seen.usedString, int(index)+1)
 			}

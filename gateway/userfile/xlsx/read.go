@@ -39,7 +39,7 @@ func Open(in io.Reader, dir string) (Workbook, error) {
 	file, err := excelize.OpenFile(path,
 		excelize.Options{UnzipSizeLimit: maxUnzipped, UnzipXMLSizeLimit: maxSheetInMemory, TmpDir: dir})
 	if err != nil {
-		return Workbook{}, fmt.Errorf("open the workbook: %w", err)
+		return Workbook{}, fmt.Errorf("cannot open the workbook: %w", err)
 	}
 
 	book := Workbook{file: file}
