@@ -38,7 +38,7 @@ type settings struct {
 	Cluster  clusterCommand       `cmd:"" help:"Start a cluster on this machine; Ctrl-C stops it."`
 	Stop     stopCommand          `cmd:"" help:"Stop a cluster that was started with --detach."`
 	Fill     fillCommand          `cmd:"" help:"Create users through REST."`
-	Pages    pagesCommand         `cmd:"" help:"Measure LIST at offset 0 and near the end."`
+	Pages    pagesCommand         `cmd:"" help:"Measure the latency of listing users, at offset 0 and near the end."`
 	Wire     inspect.Commands     `cmd:"" help:"Inspect the traffic between processes, and send requests to nodes."`
 	Version  kong.VersionFlag     `help:"Print the version and exit." env:"-"`
 	Guard    guardCommand         `cmd:"" hidden:"" help:"Stop a cluster when the bench process that runs it has exited."`

@@ -77,7 +77,7 @@ func resizeVerdict(r chaosReport, c ResizeCommand, planned int) verdict.Verdict 
 	missed = slices.DeleteFunc(slices.Clone(membership.Targets), func(t string) bool { return kills[t] >= c.Kills })
 	if len(missed) > 0 {
 		return verdict.Verdict{Code: verdict.ExitUsage, Reasons: missed,
-			Summary: "no check failed, but some phases ended too quickly for the kills of --kills; raise --records"}
+			Summary: "no check failed, but some phases ended too quickly to kill nodes --kills times; raise --records"}
 	}
 
 	return v

@@ -190,7 +190,8 @@ func loseUnsynced(dir, control string, random uint64) Note {
 		err = resetControl(control)
 	}
 
-	return Note{Text: fmt.Sprintf("%d calls affected, truncated: %v", state.Hits, truncated), Hits: state.Hits, Err: err}
+	return Note{Text: fmt.Sprintf("%d system calls affected, files truncated: %v", state.Hits, truncated),
+		Hits: state.Hits, Err: err}
 }
 
 // copySuffix is appended to the path of a data directory to get the path of its copy.

@@ -121,7 +121,7 @@ func clearRule(at Site, s Step) Note {
 	if err == nil {
 		err = SetRule(control, Rule{})
 	}
-	return Note{Text: fmt.Sprintf("%d calls affected", state.Hits), Hits: state.Hits, Err: err}
+	return Note{Text: fmt.Sprintf("%d system calls affected", state.Hits), Hits: state.Hits, Err: err}
 }
 
 // awaitHit waits until the disk fault injected into a node has affected at least one system call.

@@ -92,7 +92,8 @@ func StartGuard(dir string) (release func(), err error) {
 		err = guard.Start()
 	}
 	if err != nil {
-		return func() {}, fmt.Errorf("%w: start guard: %w", ErrProcess, err)
+		return func() {}, fmt.Errorf("%w: start the guard, which stops the cluster if bench is killed: %w",
+			ErrProcess, err)
 	}
 
 	return func() {

@@ -158,6 +158,6 @@ func signalProcess(p Process, kind string, done chan<- error) {
 		done <- nil
 	case <-time.After(StopGrace):
 		_ = p.Cmd.Process.Kill()
-		done <- fmt.Errorf("%w: %s %s: still running after %v", ErrFault, kind, p.Name, StopGrace)
+		done <- fmt.Errorf("%w: %s %s: the process was still running after %v", ErrFault, kind, p.Name, StopGrace)
 	}
 }

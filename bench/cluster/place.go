@@ -135,7 +135,7 @@ func findFilterHandle(metaindex []byte) []byte {
 func tableSection(file []byte, section string) (span, error) {
 	size := int64(len(file))
 	if size < footerBytes || binary.LittleEndian.Uint64(file[size-8:]) != tableMagic {
-		return span{}, fmt.Errorf("%w: not a table file (%d bytes)", ErrFault, size)
+		return span{}, fmt.Errorf("%w: the file to corrupt is not a RocksDB table file (%d bytes)", ErrFault, size)
 	}
 
 	footerStart := size - footerBytes
@@ -143,7 +143,7 @@ func tableSection(file []byte, section string) (span, error) {
 	metaindex, rest, hasMetaindex := readHandle(file[footerStart+1:], limit)
 	index, padding, hasIndex := readHandle(rest, limit)
 	if !hasMetaindex || !hasIndex {
-		return span{}, fmt.Errorf("%w: table file has an invalid footer", ErrFault)
+		return span{}, fmt.Errorf("%w: the RocksDB table file to corrupt already has an invalid footer", ErrFault)
 	}
 	filter, _, hasFilter := readHandle(findFilterHandle(file[metaindex.from:metaindex.to]), limit)
 

@@ -153,7 +153,7 @@ func reportShortage(err error, shortages chan<- error) {
 	}
 
 	select {
-	case shortages <- fmt.Errorf("%w: cluster proxy: %w", ErrOwn, err):
+	case shortages <- fmt.Errorf("%w: bench's proxy between the cluster's processes: %w", ErrOwn, err):
 	default:
 	}
 }

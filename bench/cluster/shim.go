@@ -192,7 +192,7 @@ func CheckShims(p Plan) error {
 			return err
 		}
 		if s.Loads == 0 {
-			return fmt.Errorf("%w: %s did not load the library in LD_PRELOAD", errShim, name)
+			return fmt.Errorf("%w: %s did not load the fault injection library in LD_PRELOAD", errShim, name)
 		}
 	}
 	return nil
@@ -210,7 +210,7 @@ func RuleText(r Rule) string {
 	case ActHang:
 		text += "hanging"
 	case ActShort:
-		text += fmt.Sprintf("short, then %v", r.Error)
+		text += fmt.Sprintf("cut short, then %v", r.Error)
 	default:
 		text += r.Error.Error()
 	}

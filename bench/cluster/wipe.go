@@ -122,7 +122,8 @@ func CheckNotAlone(p Plan, leader, down string) error {
 			return err
 		}
 		if s := slices.IndexFunc(views, func(v View) bool { return v.Leader == leader && v.Alone() }); s >= 0 {
-			return fmt.Errorf("%s reports the view %+v", p.Names[i], views[s])
+			return fmt.Errorf("%s reports that a shard's writes go to its leader's disk alone, in the view %+v",
+				p.Names[i], views[s])
 		}
 	}
 

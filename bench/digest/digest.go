@@ -63,7 +63,7 @@ func ShardLocations(addrs []string) (map[int][]string, error) {
 			err = json.Unmarshal([]byte(line), &replicas)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w: SHARDS of %s: %w", errNodes, addr, err)
+			return nil, fmt.Errorf("%w: send SHARDS to %s: %w", errNodes, addr, err)
 		}
 
 		for _, replica := range replicas {

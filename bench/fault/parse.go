@@ -131,7 +131,7 @@ func parseStep(words []string) (step, undo cluster.Step, err error) {
 	}
 	step.At, err = time.ParseDuration(at)
 	if err != nil || step.At < 0 {
-		return step, undo, fmt.Errorf("expected a time, found %q", at)
+		return step, undo, fmt.Errorf("expected a time such as 10s, found %q", at)
 	}
 
 	length, rest := cutOption(rest, "for")
@@ -172,13 +172,13 @@ func cutOption(words []string, keyword string) (value string, rest []string) {
 func randomSteps(words []string, random *rand.Rand, names []string, length time.Duration) ([]cluster.Step, error) {
 	text := strings.Join(words, " ")
 	if len(words) != 3 || words[1] != "at" && words[1] != "every" || len(names) == 0 {
-		return nil, fmt.Errorf("%w: %q: expected 'random at' or 'random every' and a time, and a node to choose from",
+		return nil, fmt.Errorf("%w: %q: expected 'random at TIME' or 'random every TIME', and a node to choose from",
 			cluster.ErrFault, text)
 	}
 
 	first, err := time.ParseDuration(words[2])
 	if err != nil || first <= 0 {
-		return nil, fmt.Errorf("%w: expected a time, found %q", cluster.ErrFault, words[2])
+		return nil, fmt.Errorf("%w: expected a time such as 10s, found %q", cluster.ErrFault, words[2])
 	}
 	if first > length-minRandomFault {
 		return nil, fmt.Errorf("%w: %q comes after the end of the run at %v, or less than %v before it",

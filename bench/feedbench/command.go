@@ -97,7 +97,7 @@ func (c Command) Run(notice shutdown.Notice) error {
 		missed = append(missed, fmt.Sprintf("the 99th percentile of the delivery time exceeds %v (--delivery)", c.Delivery))
 	}
 	if full.lag > maxLag {
-		missed = append(missed, fmt.Sprintf("at the full rate, the consumer was more than %v behind", maxLag))
+		missed = append(missed, fmt.Sprintf("at the full write rate, the consumer was more than %v behind", maxLag))
 	}
 	if slowed.failed > 0 || percentile(slowed, 1) > c.Budget {
 		missed = append(missed, fmt.Sprintf("a write failed or exceeded %v while a slow consumer read the feed", c.Budget))

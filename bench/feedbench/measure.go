@@ -118,7 +118,7 @@ func measureCopy(s setup) (users int, took time.Duration, err error) {
 	start := time.Now()
 	for item, err := range client.ReadFeed(context.Background(), gateway, client.FeedQuery{}) {
 		if err != nil {
-			return users, 0, fmt.Errorf("the copy failed after %d users: %w", users, err)
+			return users, 0, fmt.Errorf("the feed's initial copy failed after %d users: %w", users, err)
 		}
 		if item.Op == api.OpCopy {
 			users++

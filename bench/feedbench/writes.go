@@ -73,7 +73,7 @@ func sendWrites(s setup, seed uint64) ([]write, error) {
 		due := start.Add(time.Duration(float64(i) / s.rate * float64(time.Second)))
 		select {
 		case <-s.early:
-			return nil, fmt.Errorf("%w: no result", cluster.ErrInterrupted)
+			return nil, fmt.Errorf("%w: the measurement is incomplete", cluster.ErrInterrupted)
 		case <-time.After(time.Until(due)):
 			jobs <- job{workload.MakeUser(seed, uint64(i)), due}
 		}

@@ -36,7 +36,7 @@ func parseResponse(b []byte) (response, error) {
 	code, isHTTP := bytes.CutPrefix(line, []byte("HTTP/1.1 "))
 	status, err := strconv.Atoi(string(code[:min(3, len(code))]))
 	if !isHTTP || err != nil || status < http.StatusOK {
-		return response{}, fmt.Errorf("%w: status line %.40q", errResponse, line)
+		return response{}, fmt.Errorf("%w: unexpected status line %.40q", errResponse, line)
 	}
 
 	r := response{status: status}

@@ -35,7 +35,7 @@ func measureBackfill(c queriesCommand, service target.Service, client target.Cli
 		return verdict.Verdict{}, err
 	}
 	if allReady(list) {
-		fmt.Printf("%-12s not measured: the indexes exist\n", "backfill")
+		fmt.Printf("%-12s not measured: the indexes already exist\n", "backfill")
 		return verdict.Verdict{}, nil
 	}
 	if err = rest(c.Rest, client.Early); err != nil {

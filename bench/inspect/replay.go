@@ -152,7 +152,7 @@ func resend(requests []capturedRequest, sessions map[string]session, speed float
 
 		s, ok := sessions[r.node]
 		if !ok {
-			sent <- sentRequest{err: fmt.Errorf("%w: --nodes does not list %s, to which the capture has requests",
+			sent <- sentRequest{err: fmt.Errorf("%w: --nodes does not list %s, which the capture sends requests to",
 				ErrSettings, r.node)}
 			return
 		}

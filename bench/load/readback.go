@@ -172,6 +172,7 @@ func VerifyList(c target.Client, users map[string]workload.User, wantOthers uint
 	if missing == 0 && different == 0 && others == wantOthers {
 		return ""
 	}
-	return fmt.Sprintf("of %d users read by id, the list omits %d and differs for %d; it has %d others, expected %d",
+	return fmt.Sprintf(
+		"of %d users read by id, the list omits %d and differs for %d; it has %d other users, expected %d",
 		len(users), missing, different, others, wantOthers)
 }

@@ -249,7 +249,8 @@ func checkRecovery(s overloadStep) overloadCheck {
 	c := overloadCheck{Target: fmt.Sprintf("full service within %v after the overload", maxRecovery),
 		Code: verdict.ExitAssert}
 	if s.Recovery == nil {
-		c.Found = fmt.Sprintf("not within %v, at %.0f requests/s", recoveryTail-fullServiceFor, s.TailRate)
+		c.Found = fmt.Sprintf("no recovery within %v under a load of %.0f requests/s",
+			recoveryTail-fullServiceFor, s.TailRate)
 		return c
 	}
 

@@ -100,7 +100,7 @@ func findWrong(o load.Outcome, job load.Job, checked checks) []string {
 
 	if h := checked.histories; h.Illegal > 0 {
 		wrong = append(wrong,
-			fmt.Sprintf("the histories of %d users are not linearizable; the first is %s, drawn in %s",
+			fmt.Sprintf("the histories of %d users are not linearizable; the first, of user %s, is drawn in %s",
 				h.Illegal, h.First, h.Page))
 	}
 	wrong = append(wrong, checked.badCounts...)

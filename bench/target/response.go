@@ -120,7 +120,7 @@ func parseCount(body []byte) (uint64, error) {
 		return 0, err
 	}
 	if parsed.Count == nil {
-		return 0, errors.New("no count field")
+		return 0, errors.New("the body has no count field")
 	}
 
 	return *parsed.Count, nil

@@ -36,7 +36,7 @@ func (v Verdict) Error() string { return v.Summary }
 // Summaries gives the default summary for each exit code. These strings are also values in JSON reports.
 var Summaries = map[int]string{
 	ExitPass:   "PASS",
-	ExitBudget: "FAIL: the budget was missed",
+	ExitBudget: "FAIL: the latency budget was missed",
 	ExitWrong:  "FAIL: wrong answers",
 	ExitLagged: "NOT JUDGED: the generator could not keep its schedule",
 	ExitAssert: "FAIL: an assertion does not hold",

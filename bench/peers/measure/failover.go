@@ -142,7 +142,7 @@ func probe(ctx context.Context, c system.Client, key string, value []byte, write
 	o := outcome{write: write, at: time.Now()}
 	beforeVersion := value[:bytes.LastIndexByte(value, ':')]
 	if len(got) != len(value) || !bytes.HasPrefix(got, beforeVersion) {
-		o.wrong = fmt.Errorf("got %s, want a version of %s", got, value)
+		o.wrong = fmt.Errorf("a read returned %s, expected a version of the user %s", got, value)
 	}
 
 	select {
@@ -161,7 +161,7 @@ func awaitSteady(ctx context.Context, h history, outcomes <-chan outcome, since 
 		case <-ctx.Done():
 			return h, ctx.Err()
 		case <-limit:
-			return h, fmt.Errorf("writes and reads are not steady after %v", steadyLimit)
+			return h, fmt.Errorf("writes and reads still do not succeed steadily after %v", steadyLimit)
 		case o := <-outcomes:
 			switch {
 			case o.wrong != nil:

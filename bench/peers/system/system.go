@@ -96,7 +96,7 @@ func Await(ctx context.Context, processes []Process, check func(context.Context)
 			return exit
 		}
 		if Sleep(ctx, pollInterval) != nil {
-			return fmt.Errorf("not ready: %w", err)
+			return fmt.Errorf("the cluster is not ready: %w", err)
 		}
 	}
 }

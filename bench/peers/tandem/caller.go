@@ -85,7 +85,7 @@ func (c caller) exchange(request []byte, status string) ([]byte, error) {
 
 	body, err := c.in.Peek(length)
 	if err != nil {
-		return nil, fmt.Errorf("read a body of %d bytes: %w", length, err)
+		return nil, fmt.Errorf("read a response body of %d bytes: %w", length, err)
 	}
 	_, _ = c.in.Discard(length) // cannot fail, because Peek has buffered these bytes
 	return bytes.TrimSuffix(body, []byte("\n")), failure

@@ -125,7 +125,7 @@ func (c cluster) Leader(ctx context.Context) (int, error) {
 			}
 		}
 	}
-	return 0, errors.New("the user's shard has no leader with a backup in sync")
+	return 0, errors.New("the test user's shard has no leader with a backup in sync")
 }
 
 func (c cluster) Callers(ctx context.Context, n int) ([]system.Client, error) {
