@@ -123,7 +123,8 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 			ResizesSince, theirs.Name, theirs.Least, theirs.Most)
 
 	case !resized && bothNodes && theirs.Ring == JoiningRing && slices.Contains(names, theirs.Name):
-		return OtherRing, fmt.Sprintf("%s is a founder of a cluster whose nodes (%s) have never changed; start it with --nodes instead of --join",
+		return OtherRing, fmt.Sprintf("%s is one of the cluster's original nodes (%s), which have never changed; "+
+			"start it with --nodes instead of --join",
 			theirs.Name, strings.Join(names, ","))
 
 	case !resized && bothNodes && theirs.Ring == JoiningRing:

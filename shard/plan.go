@@ -56,7 +56,7 @@ func CheckIntent(t *Topology, in Intent) error {
 		reason = fmt.Sprintf("growing to %d nodes needs at least %d shards, and this cluster has %d; to get more "+
 			"shards, restore a backup into a new cluster", nodes+1, 2*(nodes+1), len(t.Targets))
 	case adds && nodes >= MaxNodes:
-		reason = fmt.Sprintf("all %d node numbers are in use", MaxNodes)
+		reason = fmt.Sprintf("all %d node numbers are in use, so no node can join; drain a node first", MaxNodes)
 	default:
 		return nil
 	}

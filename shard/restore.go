@@ -91,9 +91,9 @@ func ChooseStores(l Layout, stores []ColdStore) ([]int, error) {
 	for s, newest := range holders {
 		if len(newest) > 0 && !slices.ContainsFunc(newest, func(i int) bool { return slices.Contains(chosen, i) }) {
 			skipped := stores[newest[0]]
-			return nil, fmt.Errorf("%w: %s has the newest copy of shard %d, and %s, of the same node, has the newest copies of "+
-				"other shards; move the set-aside store that you do not want out of the data directory", ErrRestore,
-				skipped.Name, s, stores[chosen[skipped.Node]].Name)
+			return nil, fmt.Errorf("%w: %s has the newest copy of shard %d, and %s, another store of the same node, "+
+				"has the newest copies of other shards; move the set-aside store that you do not want out of the "+
+				"data directory", ErrRestore, skipped.Name, s, stores[chosen[skipped.Node]].Name)
 		}
 	}
 

@@ -17,8 +17,8 @@ var ErrScan = errors.New("corrupt shard")
 func CheckScan(stored, found *[256]uint64, first, end int) error {
 	for bucket := first; bucket < end; bucket++ {
 		if found[bucket] != stored[bucket] {
-			return fmt.Errorf("%w: a scan found %d users in bucket %d, but its count is %d", ErrScan, found[bucket],
-				bucket, stored[bucket])
+			return fmt.Errorf("%w: a scan found %d users in bucket %d, but the bucket's stored count is %d", ErrScan,
+				found[bucket], bucket, stored[bucket])
 		}
 	}
 

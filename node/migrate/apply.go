@@ -37,7 +37,8 @@ func Apply(plan Plan) error {
 
 	// Prepare opened the database read-only, which takes no lock, so a node may have written to it since.
 	if db.rocks.GetLatestSequenceNumber() != plan.sequence {
-		return fmt.Errorf("%w: %s was written to while it was being verified", store.ErrDataDir, plan.dir)
+		return fmt.Errorf("%w: %s was written to while it was being verified: stop the node that uses it, "+
+			"then migrate again", store.ErrDataDir, plan.dir)
 	}
 
 	// Record the corrupt shards before the commit. In the other order, an interruption would leave a directory of

@@ -38,8 +38,8 @@ func readIdentity(db database) (oldIdentity, error) {
 	}
 
 	if err := json.Unmarshal(value, &old); err != nil || old.Format != store.MigratableFormat {
-		return old, fmt.Errorf("%w: expected an identity of format %d, found %q", ErrCorrupt, store.MigratableFormat,
-			value)
+		return old, fmt.Errorf("%w: expected the data directory's identity record in format %d, found %q", ErrCorrupt,
+			store.MigratableFormat, value)
 	}
 
 	return old, shard.CheckLayout(shard.Layout{Nodes: old.Nodes, Shards: old.Shards})

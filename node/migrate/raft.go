@@ -119,8 +119,8 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 	replacedCount := len(old) - head - layout.Nodes - 4*layout.Shards
 	lengths := []uint64{uint64(layout.Nodes), uint64(layout.Shards), uint64(replacedCount)}
 	if replacedCount < 0 || old[0] != oldStateFormat || !slices.Equal(old[2:head], lengths) {
-		return nil, fmt.Errorf("expected a state of format %d with %d nodes and %d shards", oldStateFormat,
-			layout.Nodes, layout.Shards)
+		return nil, fmt.Errorf("expected a cluster state of format %d with %d nodes and %d shards in the Raft snapshot",
+			oldStateFormat, layout.Nodes, layout.Shards)
 	}
 
 	members := old[head : head+layout.Nodes]
@@ -128,7 +128,8 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 	replaced := rest[:replacedCount]
 	for _, id := range slices.Concat(members, replaced) {
 		if node := shard.NodeOf(id); node < 0 || node >= layout.Nodes {
-			return nil, fmt.Errorf("member id %x belongs to none of the %d nodes", id, layout.Nodes)
+			return nil, fmt.Errorf("the Raft snapshot lists the member id %x, which belongs to none of the %d nodes",
+				id, layout.Nodes)
 		}
 	}
 

@@ -177,15 +177,16 @@ func checkPartHeader(header []byte) (int, error) {
 	case len(header) > 0 && header[0] == batchHeadMagic:
 		return -1, nil
 	case len(header) > 0 && header[0] != partHeaderVersion && header[0] != indexedHeaderVersion:
-		return 0, fmt.Errorf("%w: header has version %d, expected version %d or %d", ErrBatch, header[0],
-			partHeaderVersion, indexedHeaderVersion)
+		return 0, fmt.Errorf("%w: a shard's header in the batch has version %d, expected version %d or %d",
+			ErrBatch, header[0], partHeaderVersion, indexedHeaderVersion)
 	case len(header) < partHeaderSize:
-		return 0, fmt.Errorf("%w: part header is truncated to %d bytes", ErrBatch, len(header))
+		return 0, fmt.Errorf("%w: a shard's header in the batch is truncated to %d bytes", ErrBatch, len(header))
 	}
 
 	count := int(binary.BigEndian.Uint32(header[29:]))
 	if len(header) != partHeaderSize+headerEntrySize(header[0])*count {
-		return 0, fmt.Errorf("%w: part header has %d bytes, the wrong size for its %d entries", ErrBatch, len(header), count)
+		return 0, fmt.Errorf("%w: a shard's header in the batch has %d bytes, the wrong size for its %d entries",
+			ErrBatch, len(header), count)
 	}
 
 	return int(binary.BigEndian.Uint32(header[1:])), nil

@@ -139,7 +139,8 @@ func decodeIdentity(dir string, value []byte) (Identity, error) {
 // identity. Earlier releases cannot open the directory afterwards.
 func AssignSlot(db DB, identity Identity, slot int) (Identity, error) {
 	if slot < 0 || slot >= shard.MaxNodes {
-		return identity, fmt.Errorf("assigning slot %d: expected 0 to %d", slot, shard.MaxNodes-1)
+		return identity, fmt.Errorf("assigning node number %d to the data directory: expected 0 to %d",
+			slot, shard.MaxNodes-1)
 	}
 
 	assigned := identity

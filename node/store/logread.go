@@ -246,7 +246,7 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 				corrupt = err != nil || !ok || header.Flushed < newest
 			}
 			if corrupt {
-				return r, nil, fmt.Errorf("%w: after batch %d, in %s", ErrLogCorrupt, r.last, path)
+				return r, nil, fmt.Errorf("%w: the data after batch %d in %s is unreadable", ErrLogCorrupt, r.last, path)
 			}
 
 			if !complete {

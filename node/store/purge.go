@@ -32,7 +32,8 @@ func EncodePurge(r PurgeRecord) []byte {
 // ReadPurge decodes the value of PurgeKey.
 func ReadPurge(value []byte) (PurgeRecord, error) {
 	if len(value) != 9 {
-		return PurgeRecord{}, fmt.Errorf("%w: the purge record has %d bytes, expected 9", ErrStore, len(value))
+		return PurgeRecord{}, fmt.Errorf("%w: the stored record of the last purge has %d bytes, expected 9",
+			ErrStore, len(value))
 	}
 
 	since := time.UnixMilli(int64(binary.BigEndian.Uint64(value)))

@@ -23,7 +23,7 @@ const SuffixKey = "s"
 const maxKeyDeletes = 1024
 
 // ErrSuffix reports a witness's stored log suffix that is incomplete or malformed.
-var ErrSuffix = errors.New("corrupt suffix")
+var ErrSuffix = errors.New("corrupt witness log")
 
 // SuffixWrite identifies a write to a witness's log suffix, so that the replica's state machine can be told which write
 // has been stored. Number is the write's serial number, and is never 0. End and Marker are the values of those fields
@@ -125,7 +125,7 @@ func ReadSuffix(scan Scan) (shard.Suffix, error) {
 
 	w = NewWalk(scan, appendSuffixKey(nil, suffix.End+1)[1:])
 	if Advance(&w) && w.Key[0] == SuffixKey[0] {
-		return suffix, fmt.Errorf("%w: it has entries after its end, LSN %d", ErrSuffix, suffix.End)
+		return suffix, fmt.Errorf("%w: it has entries after its end, which is recorded as LSN %d", ErrSuffix, suffix.End)
 	}
 
 	return suffix, w.Err

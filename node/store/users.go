@@ -33,7 +33,7 @@ func NewCursor(scan Scan) (Cursor, error) {
 			c.Counts[bucket] = users
 			c.Last = max(c.Last, lsn)
 			if !ok {
-				return c, fmt.Errorf("%w: the count of bucket %d is malformed", shard.ErrScan, bucket)
+				return c, fmt.Errorf("%w: the stored user count of bucket %d is malformed", shard.ErrScan, bucket)
 			}
 		case name == MetaEpoch && len(w.Key) == 10 && len(w.Value) == 8:
 			first := shard.Position{Epoch: binary.BigEndian.Uint64(w.Key[2:]), LSN: binary.BigEndian.Uint64(w.Value)}

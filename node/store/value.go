@@ -11,7 +11,7 @@ import (
 )
 
 // ErrValue reports a stored user that cannot be decoded.
-var ErrValue = errors.New("corrupt value")
+var ErrValue = errors.New("corrupt value of a stored user")
 
 // valueFields is the number of fields of a stored user. A user is stored as a msgpack array of epoch, LSN, name, email
 // and group. The id is in the key.

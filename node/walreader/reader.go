@@ -14,7 +14,7 @@ import (
 )
 
 // errNotInWAL means that the WAL does not have the first requested entry, usually because it was pruned.
-var errNotInWAL = errors.New("not in the WAL")
+var errNotInWAL = errors.New("the requested write is not in the WAL")
 
 const (
 	maxReadaheadBytes = 2 << 20 // limit of a shard's readahead; one batch may exceed it

@@ -99,7 +99,8 @@ func DecodeToken(text string) (Token, error) {
 		return Token{}, fmt.Errorf("%w: the text is incomplete, altered or not a token", ErrToken)
 	}
 	if b[0] != tokenFormat {
-		return Token{}, fmt.Errorf("%w: the token has format %d, and this release reads %d", ErrToken, b[0], tokenFormat)
+		return Token{}, fmt.Errorf("%w: the token has format %d, but this release reads only format %d",
+			ErrToken, b[0], tokenFormat)
 	}
 
 	t.Incarnation = [16]byte(b[1:])

@@ -105,7 +105,8 @@ func receiveEntries(r State, e *Event, out []Effect) (State, []shard.Entry, []Ef
 		failure = shard.Reply{Refusal: shard.DiskError, Reason: r.Log.DiskError}
 	case n < len(fresh):
 		failure.Refusal = shard.Unavailable
-		failure.Reason = fmt.Sprintf("append rejected: expected LSN %d, found %d", r.Log.Submitted+1, fresh[n].LSN)
+		failure.Reason = fmt.Sprintf("append rejected: expected the leader's next write to have LSN %d, found %d",
+			r.Log.Submitted+1, fresh[n].LSN)
 	}
 	fresh = fresh[:n:n]
 

@@ -100,7 +100,7 @@ func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
 	unverified := r.Scrub.Compared == 0 && r.Damage.Reason != shard.Discarded
 	if unverified && r.Scrub.OldPeer && r.Scrub.Dispute == "" {
 		r.Scrub.Dispute = "the replica on " + r.Name + " is corrupt, and the one on " + r.Peer +
-			" cannot be verified because it ran an earlier release"
+			" cannot be verified because that node ran an earlier release"
 	}
 	if r.Scrub.Dispute != "" {
 		return r, out

@@ -148,7 +148,8 @@ func LearnerDelay(r *State, now int64) string {
 	case now-l.ProgressAt > delayedAfter:
 		return l.Name + " has stopped storing the new replica; check that node's disk"
 	case l.Near && now-l.NearSince > delayedAfter:
-		return "the cutover waits for " + l.Name + " and " + r.Peer + " to respond and store writes promptly"
+		return "the cutover to the new replica waits for " + l.Name + " and " + r.Peer +
+			" to respond and store writes promptly"
 	case l.Urgent && !l.Near && r.Log.Applied-l.Stored > l.RoundLag:
 		return "new writes arrive faster than " + l.Name + " stores them"
 	}

@@ -20,7 +20,7 @@ func NotServing(r *State, now int64) string {
 	case notHere(r):
 		return noReplica
 	case !r.Known:
-		return "this node has not learned the shard's view since it started"
+		return "this node has not learned who leads the shard since it started"
 	case r.Stopping:
 		return "this node is stopping"
 	case r.Damage.Reason != "":
@@ -38,7 +38,7 @@ func NotServing(r *State, now int64) string {
 	case !isLeader && !r.Backing.Compared && now < r.LeaseUntil: // a restarted backup may have lost writes (rule R24)
 		return "this node restarted, and the leader " + r.Peer + " has not compared the logs yet"
 	case r.Witness != nil && r.Repair.AckRequired, r.Leading.Uncompared: // rule R48
-		return "the backup " + r.Peer + " is being readmitted"
+		return "the backup " + r.Peer + " is being readmitted as an in-sync replica"
 	case r.Witness != nil && (!r.Witness.Level || now >= r.Witness.LeaseUntil): // rules R43, R45
 		return "the backup " + r.Peer + " is out of sync, and the witness " + r.Witness.Name + " is not ready"
 	case r.View.InSync || r.Repair.AckRequired: // rule R4
@@ -60,7 +60,7 @@ func rejectOrRelay(r *State, e *Event, reason string) *Effect {
 	// A read that began before this replica was known to have every acknowledged write may have missed some of them
 	// (rule R1).
 	if reason == "" && e.Began > 0 && e.Began < r.CompleteSince {
-		reason = "the read began before this replica took its role in the current view"
+		reason = "the read began before this replica took its current role as leader or backup"
 	}
 
 	stuck := r.NotServingSince > 0 && e.Now-r.NotServingSince > shard.StuckFor
@@ -75,7 +75,7 @@ func rejectOrRelay(r *State, e *Event, reason string) *Effect {
 		// Reject the expired write here, so that the caller knows that it was not executed. Once relayed, its outcome
 		// could remain unknown.
 		refusal = shard.Overdue
-		reason = "deadline passed before the write was relayed"
+		reason = "deadline passed before the write was relayed to the leader"
 	case forLeader && r.Stream.Number != 0 && !e.Relayed:
 		return &Effect{Kind: Relay, Stream: r.Stream.Number, Asked: e}
 	case forLeader && r.Stream.Number == 0 && stuck:

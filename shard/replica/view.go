@@ -61,7 +61,7 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 	r.Leading.LateFrom = 0
 	r.Backing.Compared = r.Backing.Compared && !e.Learning || isLeader && !e.Restarted
 
-	rejection := shard.Reply{Refusal: shard.Unavailable, Reason: "the view has changed"}
+	rejection := shard.Reply{Refusal: shard.Unavailable, Reason: "the shard's view (its replicas' roles) has changed"}
 	switch {
 	case !HasRole(&r):
 		rejection.Reason = "the shard has moved to another node"

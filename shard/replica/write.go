@@ -17,7 +17,8 @@ func onWrite(r State, e *Event, reason string, out []Effect) (State, []shard.Ent
 	}
 
 	if e.Now > e.Deadline {
-		reply := shard.Reply{Refusal: shard.Overdue, Reason: "deadline passed before the write was sequenced", Touched: 1}
+		reply := shard.Reply{Refusal: shard.Overdue, Reason: "deadline passed before the leader began the write",
+			Touched: 1}
 		return r, nil, append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
 	}
 

@@ -70,10 +70,10 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 	if c.snapshotIndex > 0 {
 		c.State, err = readState(snapshot.GetData(), l)
 		if err != nil {
-			return c, fmt.Errorf("%w: read snapshot: %w", ErrSaved, err)
+			return c, fmt.Errorf("%w: reading the Raft snapshot: %w", ErrSaved, err)
 		}
 		if err := c.Log.ApplySnapshot(snapshot); err != nil {
-			return c, fmt.Errorf("%w: apply snapshot: %w", ErrSaved, err)
+			return c, fmt.Errorf("%w: applying the Raft snapshot: %w", ErrSaved, err)
 		}
 		c.Conf = snapshot.GetMetadata().GetConfState()
 	}

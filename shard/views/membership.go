@@ -56,7 +56,7 @@ func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 
 	verb, rejection := "may not join", ""
 	if slices.Contains(c.State.Replaced, e.Member) {
-		rejection = shard.StoreReplaced + " of this one; its data directory can no longer be used"
+		rejection = shard.StoreReplaced + " of this store, whose data directory can no longer be used"
 	} else if s := lastLedAlone(c.State.Views, node); s >= 0 && !mayInherit(e.Member, c.State.Members[node]) {
 		rejection = fmt.Sprintf("the node's previous store led shard %d without a backup, so no other store has all "+
 			"its writes; on that node, %s", s, shard.AskOperator)

@@ -207,7 +207,7 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	var numbers []uint64
 	reader := bytes.NewReader(data)
 	if err := msgpack.NewDecoder(reader).Decode(&numbers); err != nil {
-		return State{}, fmt.Errorf("%w: decode %d bytes as an array of numbers: %w", ErrState, len(data), err)
+		return State{}, fmt.Errorf("%w: decoding %d bytes as an array of numbers: %w", ErrState, len(data), err)
 	}
 	if reader.Len() > 0 {
 		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, reader.Len())
@@ -225,7 +225,8 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		numbers = numbers[:end]
 	}
 	if len(numbers) < stateHeader || numbers[0] < stateFormat || numbers[0] > witnessFormat {
-		return State{}, fmt.Errorf("%w: expected a state of format %d", ErrState, stateFormat)
+		return State{}, fmt.Errorf("%w: the record is too short or has an unknown format, expected format %d or later",
+			ErrState, stateFormat)
 	}
 
 	nodes := numbers[5]
@@ -248,8 +249,8 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	}
 
 	if indexes >= 1<<shard.NumIndexes {
-		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: the state has an unknown index",
-			ErrVersion, ErrState)
+		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: the cluster state lists "+
+			"an unknown index on a user field", ErrVersion, ErrState)
 	}
 
 	state := State{Index: numbers[1], Version: numbers[2], Indexes: shard.IndexSet(indexes), IndexRevision: indexRevision}
@@ -286,7 +287,8 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	var err error
 	state.Topology, err = readTopology(numbers[length:], l.Shards)
 	if err == nil && len(state.Topology.Slots) != len(state.Members) {
-		err = fmt.Errorf("%w: the state has %d slots for %d nodes", ErrState, len(state.Topology.Slots), nodes)
+		err = fmt.Errorf("%w: the state's topology lists %d node numbers, but its list of members has %d",
+			ErrState, len(state.Topology.Slots), nodes)
 	}
 
 	return state, err

@@ -145,8 +145,8 @@ const (
 // readTopology is the inverse of appendTopology. It returns ErrState for malformed input.
 func readTopology(numbers []uint64, shards int) (shard.Topology, error) {
 	var t shard.Topology
-	malformed := fmt.Errorf("%w: %d numbers do not describe the nodes of a cluster with %d shards", ErrState,
-		len(numbers), shards)
+	malformed := fmt.Errorf("%w: the encoded topology (%d numbers) is malformed for a cluster with %d shards",
+		ErrState, len(numbers), shards)
 	if len(numbers) < topologyHeader || numbers[1] > uint64(shard.Rebalance) ||
 		slices.Max(numbers[4:topologyHeader]) > shard.MaxNodes {
 		return t, malformed

@@ -58,7 +58,7 @@ func Issue(ca Pair, want Wanted, now time.Time) (Pair, error) {
 
 	caCert := cas[0]
 	if now.After(caCert.NotAfter) {
-		return Pair{}, fmt.Errorf("%w: CA expired at %v", ErrFiles, caCert.NotAfter.UTC())
+		return Pair{}, fmt.Errorf("%w: the CA certificate expired at %v", ErrFiles, caCert.NotAfter.UTC())
 	}
 
 	template, err := leafTemplate(want, now)

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrTopology means that a cluster frame does not match the number of shards, or refers to an unused node number.
-var ErrTopology = errors.New("invalid cluster frame")
+var ErrTopology = errors.New("received an invalid cluster topology")
 
 // FoundingRoster returns the list of nodes (the roster) of a cluster that still has the nodes of the --nodes setting.
 func FoundingRoster(members []proc.Member) shard.Roster {
@@ -46,7 +46,8 @@ func TopologyOf(m *wire.Message, shards int) (shard.Topology, error) {
 		Learners: slices.Repeat([]int{shard.NoNode}, shards),
 	}
 	if len(m.Targets) != shards {
-		return t, fmt.Errorf("%w: expected targets for %d shards, found %d", ErrTopology, shards, len(m.Targets))
+		return t, fmt.Errorf("%w: expected target nodes for %d shards, found them for %d",
+			ErrTopology, shards, len(m.Targets))
 	}
 
 	named := slices.Clone(m.Ring)
@@ -59,7 +60,7 @@ func TopologyOf(m *wire.Message, shards int) (shard.Topology, error) {
 	}
 	for _, l := range m.Learners {
 		if l.Shard >= uint64(shards) {
-			return t, fmt.Errorf("%w: a learner is for shard %d, but there are only %d shards",
+			return t, fmt.Errorf("%w: it lists a learner (new replica) for shard %d, but there are only %d shards",
 				ErrTopology, l.Shard, shards)
 		}
 		named = append(named, l.Node)
@@ -68,7 +69,7 @@ func TopologyOf(m *wire.Message, shards int) (shard.Topology, error) {
 
 	for _, node := range named {
 		if shard.SlotAt(t.Slots, int(node)).Status == shard.SlotEmpty {
-			return t, fmt.Errorf("%w: node %d has no slot", ErrTopology, node)
+			return t, fmt.Errorf("%w: it refers to the unused node number %d", ErrTopology, node)
 		}
 	}
 

@@ -59,16 +59,20 @@ func TestInvalidTopologyIsRejected(t *testing.T) {
 		want  string
 		spoil func(m *wire.Message)
 	}{
-		{"expected targets for 3 shards, found 2", func(m *wire.Message) { m.Targets = m.Targets[:2] }},
-		{"expected targets for 3 shards, found 4", func(m *wire.Message) { m.Targets = append(m.Targets, m.Targets[0]) }},
-		{"node 1 has no slot", func(m *wire.Message) { m.Ring[0] = 1 }},
-		{"node 5 has no slot", func(m *wire.Message) { m.Targets[2].First = 5 }},
-		{"node 64 has no slot", func(m *wire.Message) { m.Targets[0].Second = 64 }},
-		{"node 0 has no slot", func(m *wire.Message) { m.Slots = nil }},
-		{"a learner is for shard 3, but there are only 3 shards", func(m *wire.Message) { m.Learners[0].Shard = 3 }},
-		{"a learner is for shard 18446744073709551615", func(m *wire.Message) { m.Learners[0].Shard = math.MaxUint64 }},
+		{"expected target nodes for 3 shards, found them for 2", func(m *wire.Message) { m.Targets = m.Targets[:2] }},
+		{"expected target nodes for 3 shards, found them for 4",
+			func(m *wire.Message) { m.Targets = append(m.Targets, m.Targets[0]) }},
+		{"refers to the unused node number 1", func(m *wire.Message) { m.Ring[0] = 1 }},
+		{"refers to the unused node number 5", func(m *wire.Message) { m.Targets[2].First = 5 }},
+		{"refers to the unused node number 64", func(m *wire.Message) { m.Targets[0].Second = 64 }},
+		{"refers to the unused node number 0", func(m *wire.Message) { m.Slots = nil }},
+		{"a learner (new replica) for shard 3, but there are only 3 shards",
+			func(m *wire.Message) { m.Learners[0].Shard = 3 }},
+		{"a learner (new replica) for shard 18446744073709551615",
+			func(m *wire.Message) { m.Learners[0].Shard = math.MaxUint64 }},
 		// As an int, this number is shard.NoNode.
-		{"node 18446744073709551615 has no slot", func(m *wire.Message) { m.Learners[0].Node = math.MaxUint64 }},
+		{"refers to the unused node number 18446744073709551615",
+			func(m *wire.Message) { m.Learners[0].Node = math.MaxUint64 }},
 	} {
 		valid := growing()
 		m := ClusterFrame(&valid)

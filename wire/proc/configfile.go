@@ -55,7 +55,7 @@ func loadConfigFile(r io.Reader) (kong.Resolver, error) {
 
 	path := file.Name()
 	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("--config: %s is not a regular file, so it could not be reloaded", path)
+		return nil, fmt.Errorf("--config: %s is not a regular file; only a regular file can be reloaded", path)
 	}
 
 	text, err := textfile.Read(path)
