@@ -16,7 +16,7 @@ import (
 // TimelineHelp is the help text of --fault.
 const TimelineHelp = "Faults to inject at fixed times, such as 'kill db-1 at 10s; start db-1 at 70s'. " +
 	"Also term, pause, resume, 'pause db-0 at 5s for 800ms', " +
-	"'cut db-0 from db-1 at 5s for 2s' (both ways; also peers, gateway), 'cut db-0 to db-1 at 5s' (one way), " +
+	"'cut db-0 from db-1 at 5s for 2s' (both ways; also peers, gateway, all), 'cut db-0 to db-1 at 5s' (one way), " +
 	"'refuse db-0 from gateway at 5s', 'heal at 9s', 'random at 5s', 'random every 10s'."
 
 // minRandomFault is the shortest duration of a random fault. Random faults start at least 2*minRandomFault apart.
