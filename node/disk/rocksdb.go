@@ -149,7 +149,8 @@ func shouldWrite(storage *bus.Storage, b backlog, drain bool) bool {
 	return len(storage.RocksDB)+len(storage.Priority) == 0 && len(b.due)+len(b.priority) > 0
 }
 
-// writeShard writes a shard's merged parts, and reports the last part's LSN as written to RocksDB.
+// writeShard writes merged, the combined records of one shard from several WAL batches, to RocksDB. It then reports the
+// LSN of last, the newest of those writes, as written.
 func writeShard(storage *bus.Storage, writer store.Writer, merged []byte, last store.Part) error {
 	err := store.WriteWith(writer, merged)
 	if err == nil && !last.Raft {

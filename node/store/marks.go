@@ -46,8 +46,8 @@ func ReadMarks(dir string) (map[int]shard.Mark, error) {
 	return marks, nil
 }
 
-// MarkAll returns marks for all shards and Raft's saved state, for use when the file of marks is lost. problem says
-// what happened to the file, such as "cannot be read".
+// MarkAll returns marks for all shards and Raft's saved state, for use when the file of marks is lost. problem
+// completes a sentence about the file, such as "cannot be read".
 func MarkAll(problem string) map[int]shard.Mark {
 	reason := "the list of corrupt shards, " + MarksName + ", " + problem + ", so any shard may be corrupt"
 

@@ -90,7 +90,9 @@ func (w *simWorld) rejectIndexes() {
 // so some are outdated when they arrive.
 func (w *simWorld) runIndexer(n *simNode) {
 	w.on(n, w.delay(20*ms), func() { w.runIndexer(n) })
-	if w.hangs(n) { // on a real node, the replica loop opens the indexer's scans
+
+	// A real indexer gets its scans from the replica loop, so it makes no progress while that loop hangs.
+	if w.hangs(n) {
 		return
 	}
 

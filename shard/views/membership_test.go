@@ -80,7 +80,7 @@ func TestServiceWipedNodeJoins(t *testing.T) {
 		}
 		// The new store votes, so one of the other nodes may fail.
 		n.kill((i + 1) % n.l.Nodes)
-		s := i // this shard's backup is now out of sync
+		s := i // the replaced node is this shard's out-of-sync backup
 		epoch := n.nodes[i].state.Views[s].Epoch + 1
 		n.propose(i, s, flip)
 		if !n.run(1000*msec, n.agreed(s, epoch)) {
