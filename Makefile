@@ -25,13 +25,15 @@ RACE := ./wire/... ./node/... ./gateway/...
 RACEFLAGS := -race -gcflags=all=-dwarf=false
 # The end-to-end tests that "make test" includes.
 SMOKE := TestUsersThroughREST|TestARunOnAClusterOfItsOwn|TestSettingsPage|TestARightServerPasses|TestWrongAnswersAreFound
+# Slow tests in other packages, which run external programs or simulate many power losses.
+SLOW_TESTS := TestPowerLoss|TestTheRecipesRun|TestTheFeedRecipeRuns|TestDissectorKnowsEveryField
 # The packages that call RocksDB, or read its files or errors.
 STORAGE := ./node/store ./node/migrate ./node/acceptloss ./node/startup ./node/disk
 FUZZTIME := 10s
 DATA := data
 ARGS :=
 TESTFLAGS :=
-OPENAPI :=
+FULL :=
 SEEDS := 2000
 FROM := 0
 SINGLE :=
@@ -142,16 +144,17 @@ build-release: ## build a released commit into bin/release-COMMIT, on Debian 12;
 upgrade: build build-release ## test a rolling upgrade from a release to this build, under load and with kills, then add a node; RELEASE=commit, ARGS=extra flags
 	@bin/bench upgrade --grow --from bin/release-$(RELEASE)/bin --out $(RESULTS)/upgrade $(ARGS)
 
-# On a new machine, most of the time goes to compiling:
-# - The OpenAPI validator alone takes four minutes of CPU time, so it is included only with OPENAPI=1, as in .ci/run.
+# "make test" must be quick on a new machine:
+# - It omits the OpenAPI validator, which takes four minutes of CPU time to compile, and SLOW_TESTS. FULL=1 includes
+#   both, and .ci/run sets it.
 # - GOGC speeds up the compiler. It is removed from the environment of the tests.
 # - go vet is left to "make lint".
-# Many tests wait for timeouts, so more packages run at a time than there are CPUs.
-GOTEST = GOGC=400 go test -exec 'env -u GOGC' -vet=off $(if $(OPENAPI),,-tags noopenapi)
+# - Many tests wait for timeouts, so more packages run at a time than there are CPUs.
+GOTEST = GOGC=400 go test -exec 'env -u GOGC' -vet=off $(if $(FULL),,-tags noopenapi -skip '^($(SLOW_TESTS))$$')
 # The packages whose tests take longest start first, so that the others compile meanwhile.
 SLOWEST := ./gateway/rest ./node ./node/store
 
-test: deps ## run the unit tests and an end-to-end smoke test; OPENAPI=1 to also validate responses against openapi.yaml, TESTFLAGS=go test flags
+test: deps ## run the unit tests and an end-to-end smoke test; FULL=1 adds the slow tests and validates responses against openapi.yaml, TESTFLAGS=go test flags
 	@$(GOTEST) -p $$(($$(nproc) + 2)) -timeout 20m $(TESTFLAGS) $(SLOWEST) $$(go list ./... | grep -Ev '/bench/(lint|e2e)$$')
 	@$(GOTEST) -count=1 -run '^($(SMOKE))$$' $(TESTFLAGS) ./bench/e2e
 
