@@ -122,7 +122,8 @@ func kneeVerdict(s kneeSearch) (best report.KneeAttempt, v verdict.Verdict) {
 		v.Code, v.Summary = verdict.ExitUsage, "NOT JUDGED: "+s.err.Error()
 	case lowestFailed.GeneratorLimited:
 		v.Code = verdict.ExitLagged
-		v.Summary = fmt.Sprintf("NOT JUDGED: %s; the knee may be higher: the load generator fell behind at %.0f/s",
+		v.Summary = fmt.Sprintf("NOT JUDGED: %s; the highest rate within the budget may be higher: the load generator "+
+			"fell behind at %.0f/s",
 			v.Summary, lowestFailed.Rate)
 	case best.Rate == 0:
 		v.Code, v.Summary = verdict.ExitBudget, "no rate meets the latency budget"

@@ -122,7 +122,8 @@ func seekNearEnd(client *http.Client, users string, limit int, total uint64, ear
 			return "", err
 		}
 		if got.next == "" {
-			return "", fmt.Errorf("%w: paging by cursor ended before user %d, although the total is higher", errPages, seen)
+			return "", fmt.Errorf("%w: paging by cursor ended before user %d, although the target reports more users than "+
+				"that", errPages, seen)
 		}
 		next = got.next
 	}

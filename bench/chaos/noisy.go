@@ -47,7 +47,7 @@ func noisyText(r chaosReport) string {
 	var b strings.Builder
 	b.WriteString("\n")
 	for _, t := range r.Noisy {
-		measured := "/status could not be read"
+		measured := "the gateway's /status could not be read"
 		if t.Replication != nil {
 			measured = t.Replication.String()
 		}

@@ -56,7 +56,8 @@ var diskStepHandlers = map[string]func(Site, Step) Note{
 func DoDiskStep(at Site, s Step, out chan<- Note) {
 	if s.Spare {
 		if shards := ledWithoutBackup(at.Plan, s.Node); len(shards) > 0 {
-			reason := fmt.Sprintf("skipped: %s has the only intact copy of shards %v", s.Node, shards)
+			reason := fmt.Sprintf("skipped: %s has the only intact copy of shards %v, which this fault would "+
+				"destroy", s.Node, shards)
 			out <- Note{Text: reason, Spared: reason}
 			return
 		}

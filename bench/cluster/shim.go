@@ -168,7 +168,7 @@ type ShimState struct {
 func ReadShim(control string) (ShimState, error) {
 	b, err := os.ReadFile(control)
 	if err == nil && len(b) != controlLength {
-		err = fmt.Errorf("the control file has %d bytes, expected %d", len(b), controlLength)
+		err = fmt.Errorf("the fault injector's control file has %d bytes, expected %d", len(b), controlLength)
 	}
 	if err != nil {
 		return ShimState{}, fmt.Errorf("%w: read %s: %w", errShim, control, err)

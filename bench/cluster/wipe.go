@@ -59,7 +59,8 @@ func checkPruned(addr string) error {
 		}
 	}
 
-	return fmt.Errorf("the WAL still contains the first write of each of the node's %d shards", len(replicas))
+	return fmt.Errorf("a wiped node would be rebuilt from the WAL, not from a snapshot as this trial requires: the "+
+		"WAL still contains the first write of each of the node's %d shards", len(replicas))
 }
 
 // Wipe stops a node and deletes its data directory. On a busy machine the node may have just started leading a shard
@@ -122,7 +123,7 @@ func CheckNotAlone(p Plan, leader, down string) error {
 			return err
 		}
 		if s := slices.IndexFunc(views, func(v View) bool { return v.Leader == leader && v.Alone() }); s >= 0 {
-			return fmt.Errorf("%s reports that a shard's writes go to its leader's disk alone, in the view %+v",
+			return fmt.Errorf("%s reports a shard with neither a backup nor a witness, so its writes are on one disk (view %+v)",
 				p.Names[i], views[s])
 		}
 	}

@@ -86,7 +86,8 @@ func runDiskTrial(r trialRun) error {
 	// If the flipped bit is still on disk, flip it back. Otherwise a later trial on another node could leave both
 	// replicas corrupt.
 	if path := cluster.FlippedFile(dataDir, flip); path != "" && flip.Path != "" {
-		result.Notes = append(result.Notes, "the flipped bit was still on disk at the end")
+		result.Notes = append(result.Notes, "the flipped bit was still on disk at the end, so the corrupt file was not "+
+			"replaced")
 		_ = cluster.PutByte(path, flip.At, flip.Was) // the file may be gone by now
 	}
 

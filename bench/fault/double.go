@@ -36,7 +36,7 @@ const doubleAttempts = 5
 
 // errAlone marks an attempt that was abandoned because a leader was storing writes on its own disk only. That is not a
 // bug: on a busy machine, a witness may not respond within --alone-after, and the leader then continues without it.
-var errAlone = errors.New("a shard has neither an in-sync backup nor a witness")
+var errAlone = errors.New("cannot inject the second fault: a shard has neither an in-sync backup nor a witness")
 
 // IsDouble reports whether a trial kind makes two nodes fail. The latency budget does not apply to such a trial.
 func IsDouble(kind string) bool { return slices.Contains(doubleKinds, kind) }

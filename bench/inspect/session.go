@@ -82,7 +82,7 @@ func discoverGreeting(address string) (shard.Greeting, error) {
 		return shard.Greeting{}, err
 	}
 	if len(status.Ring) == 0 {
-		return shard.Greeting{}, fmt.Errorf("STATUS lists no nodes: %q", line)
+		return shard.Greeting{}, fmt.Errorf("the node's response to STATUS lists no nodes: %q", line)
 	}
 
 	return shard.Greeting{

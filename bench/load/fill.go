@@ -42,7 +42,7 @@ const (
 const (
 	outcomeExists      = "status 409 Conflict"
 	outcomeUnavailable = "status 503" // matched as a prefix
-	outcomeNoBatches   = "batches are not supported"
+	outcomeNoBatches   = "the target does not support batches"
 )
 
 // UserRange is a range of indexes into the sequence of users that a seed generates.

@@ -24,7 +24,7 @@ const (
 )
 
 // ErrStuck means that an operation made no progress for longer than Site.Limit.
-var ErrStuck = errors.New("the operation makes no progress")
+var ErrStuck = errors.New("the operation that changes the nodes makes no progress")
 
 // How often a running operation is polled: aimInterval while a kill is pending, and otherwise pollInterval. aimInterval
 // is short because the cutover phase of a move lasts only about 130 ms.

@@ -210,7 +210,8 @@ func checkGoodput(s, baseline overloadStep) overloadCheck {
 
 	switch {
 	case baseline.Good == 0:
-		c.Code, c.Found = verdict.ExitAssert, "no request succeeded in the baseline step"
+		c.Code, c.Found = verdict.ExitAssert, "no request succeeded in the baseline step (the lowest --connections), "+
+			"so there is nothing to compare with"
 	case share < want && s.Bottleneck != "":
 		c.Code, c.Found = verdict.ExitLagged, c.Found+", but "+s.Bottleneck
 	case share < want:

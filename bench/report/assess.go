@@ -95,7 +95,7 @@ func findWrong(o load.Outcome, job load.Job, checked checks) []string {
 		wrong = append(wrong, fmt.Sprintf("%s %s of %s at %v: %s", s.Phase, s.Op.Kind, s.Op.User.ID, at, s.Wrong))
 	}
 	if n := len(o.Tally.Wrong) - len(wrong); n > 0 {
-		wrong = append(wrong, fmt.Sprintf("%d more incorrect responses", n))
+		wrong = append(wrong, fmt.Sprintf("%d more incorrect responses are not shown", n))
 	}
 
 	if h := checked.histories; h.Illegal > 0 {

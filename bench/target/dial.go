@@ -54,7 +54,7 @@ func newDialer(host, port string, timeout time.Duration, lookup lookupFunc, quit
 			if resolved.Err != nil {
 				return nil, resolved.Err
 			}
-			return nil, &net.DNSError{Err: "no addresses", Name: host, IsNotFound: true}
+			return nil, &net.DNSError{Err: "the host name resolves to no addresses", Name: host, IsNotFound: true}
 		}
 
 		for _, addr := range resolved.Addrs {

@@ -35,8 +35,9 @@ func newMetrics() metrics {
 		failedSnapshots: counter("tandem_aggregator_snapshot_failures_total", "Snapshots that could not be saved."),
 		savedUsers:      counter("tandem_aggregator_saved_users_total", "Changed and deleted users in the saved snapshots."),
 
-		users:   gauge("tandem_aggregator_users", "Users in memory."),
-		copying: gauge("tandem_aggregator_shards_copying", "Shards whose copy is not complete."),
+		users: gauge("tandem_aggregator_users", "Users in memory."),
+		copying: gauge("tandem_aggregator_shards_copying", "Shards that the aggregator has not finished copying from "+
+			"the cluster."),
 		caughtUp: gauge("tandem_aggregator_caught_up_timestamp_seconds",
 			"Unix time at which the aggregator last had every event of its partition; 0 if it never has."),
 	}

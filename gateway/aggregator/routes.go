@@ -83,7 +83,8 @@ func userHandler(l loop) http.HandlerFunc {
 		case fold.Missing:
 			writeProblem(w, http.StatusNotFound, "user "+id+" not found")
 		case fold.Incomplete:
-			writeProblem(w, http.StatusServiceUnavailable, "the user's shard has not been copied completely")
+			writeProblem(w, http.StatusServiceUnavailable, "this aggregator is still copying the user's shard from the "+
+				"cluster; retry later")
 		case fold.Foreign:
 			writeProblem(w, http.StatusMisdirectedRequest, "the user is not in partition "+a.position.Partition.String())
 		}
@@ -123,7 +124,8 @@ func failingChecks(s status) (checks []api.CheckResult) {
 	if s.position.Token == "" {
 		checks = append(checks, api.CheckResult{Name: "copy", Reason: "the aggregator has not begun to copy users"})
 	} else if len(s.position.Copying) > 0 {
-		checks = append(checks, api.CheckResult{Name: "copy", Reason: fmt.Sprint("copying the shards ", s.position.Copying)})
+		checks = append(checks, api.CheckResult{Name: "copy", Reason: fmt.Sprint("copying the shards from the cluster "+
+			"", s.position.Copying)})
 	}
 
 	if s.feedErr != "" {

@@ -19,7 +19,7 @@ import (
 )
 
 // errNoProgress ends an import whose lines keep failing although the gateway responds.
-var errNoProgress = errors.New("requests keep timing out")
+var errNoProgress = errors.New("requests keep timing out at the gateway")
 
 // maxLookup limits how many users one request looks up by id. Even with the longest ids, the request's URL then fits in
 // the 8 KiB that proxies allow.

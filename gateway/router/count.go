@@ -186,7 +186,8 @@ func addCounts(set *ViewSet, result *ShardCounts, frames []NodeFrame, responses 
 			}
 		}
 		if !valid || len(users) > 0 {
-			return i, fmt.Errorf("%s did not count each requested shard exactly once", set.Nodes[frames[i].node].Name)
+			return i, fmt.Errorf("%s sent an invalid response: it did not count each requested shard exactly "+
+				"once", set.Nodes[frames[i].node].Name)
 		}
 	}
 	return -1, nil

@@ -208,7 +208,7 @@ func TestNothingIsMisreadSilently(t *testing.T) {
 		"comment":                {"// staff\n" + first + "\n", 1, "rejected 1"},
 		"deep":                   {`{"name":` + strings.Repeat("[", 20000) + "\n" + first, 1, "rejected 1"},
 		"long row":               {titles + strings.Repeat("a", 2*source.MaxRecord) + "\n" + good, 1, "rejected 2: expected at most"},
-		"endless empty lines":    {first + strings.Repeat("\n", 2+maxEmptyLines) + second, 1, "error: more than"},
+		"endless empty lines":    {first + strings.Repeat("\n", 2+maxEmptyLines) + second, 1, "error: the file has more than"},
 		"old workbook":           {"\xd0\xcf\x11\xe0\xa1\xb1", 0, ".xlsx"},
 	} {
 		if got := readText(t, c.text, Options{}); len(got.users) != c.users || !strings.Contains(got.said, c.said) {

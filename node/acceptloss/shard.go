@@ -78,7 +78,7 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 	if dryRun {
 		fmt.Fprintln(out, "dry run: nothing was changed. The unreadable part of these shards would be lost permanently")
 	} else {
-		fmt.Fprintln(out, "the loss is accepted: the readable part of these shards is now their data")
+		fmt.Fprintln(out, "the loss is accepted: these shards now contain only the users that could be read")
 	}
 	return nil
 }

@@ -127,7 +127,8 @@ func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, requ
 	snap.ends = snap.ends[1:]
 	if len(snap.ends) == 0 {
 		s := request.Shard
-		node.Log.Info("the backup was sent the whole shard", "shard", s, "lsn", last, "users", snap.digest.Users)
+		node.Log.Info("the backup was sent the whole shard as a "+
+			"snapshot", "shard", s, "lsn", last, "users", snap.digest.Users)
 		loops.ByShard[s].In <- outcome(request, replica.FeedDone, last)
 	}
 

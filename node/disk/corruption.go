@@ -55,7 +55,8 @@ func clearMark(node *bus.Node, storage *bus.Storage, s int) error {
 
 	if storage.Lenient {
 		select {
-		case node.Restart <- "the unreadable files are gone; reopening the store with all checks":
+		case node.Restart <- "the unreadable files are gone; reopening the store with RocksDB's integrity checks " +
+			"enabled again":
 		default:
 		}
 	}

@@ -116,7 +116,8 @@ func Prepare(o Options) (Plan, error) {
 
 	if saved[snapshotKey] == nil {
 		if slices.ContainsFunc(plan.Shards, func(s Shard) bool { return s.last > 0 }) {
-			return Plan{}, withRemedy(fmt.Errorf("%w: there are users, but no Raft snapshot", ErrCorrupt))
+			return Plan{}, withRemedy(fmt.Errorf("%w: there are users, but no Raft snapshot, which holds the cluster's "+
+				"state", ErrCorrupt))
 		}
 
 		// There is no Raft snapshot, so the store never became a Raft member. Give it a new id, so that it joins the

@@ -128,7 +128,8 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 	replaced := rest[:replacedCount]
 	for _, id := range slices.Concat(members, replaced) {
 		if node := shard.NodeOf(id); node < 0 || node >= layout.Nodes {
-			return nil, fmt.Errorf("the Raft snapshot lists the member id %x, which belongs to none of the %d nodes",
+			return nil, fmt.Errorf("the saved cluster state is corrupt: the Raft snapshot lists the member id %x, which "+
+				"belongs to none of the %d nodes",
 				id, layout.Nodes)
 		}
 	}

@@ -106,7 +106,8 @@ func verifyShard(db database, number int) (Shard, error) {
 		s.Users += stored
 	}
 	if epochs == 0 {
-		return s, fmt.Errorf("%w: there are writes up to LSN %d, but no history of epochs", errMismatch, s.last)
+		return s, fmt.Errorf("%w: the shard's metadata is incomplete: it has writes up to LSN %d, but no history of "+
+			"the epochs (leadership terms) in which they were made", errMismatch, s.last)
 	}
 
 	return s, nil

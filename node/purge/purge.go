@@ -59,7 +59,8 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		progress <- purgeProgress{step: "waiting for the old WAL segments to expire and be removed"}
 		errs = append(errs, awaitPruned(node.Config.Data, lastSegment))
 
-		progress <- purgeProgress{step: "waiting for scans to release replaced files"}
+		progress <- purgeProgress{step: "waiting for scans (lists, exports or repairs) that still read files with " +
+			"deleted users"}
 		errs = append(errs, awaitReleased(storage.DB))
 
 		// Check that every replica still has all acknowledged writes, and that no replica moved here or was rebuilt

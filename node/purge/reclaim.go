@@ -214,7 +214,8 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 
 	after := store.TablesOf(db, s)
 	if whole && !store.Rewritten(before, after) {
-		return took, fmt.Errorf("%w: the compaction did not rewrite all files", store.ErrStore)
+		return took, fmt.Errorf("%w: the compaction did not rewrite all files of the shard, so some deleted data "+
+			"remains", store.ErrStore)
 	}
 
 	r.refilled = false

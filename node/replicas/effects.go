@@ -64,7 +64,7 @@ func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 		select {
 		case link.Relays <- bus.Relay{Stream: fx.Stream, Request: fx.Asked}:
 		default:
-			busy := shard.Reply{Refusal: shard.Busy, Reason: "too many requests are being relayed to the leader"}
+			busy := shard.Reply{Refusal: shard.Busy, Reason: "too many requests are being relayed to the leader by this backup"}
 			*fx = replica.Effect{Kind: replica.Answer, Caller: fx.Asked.Caller, Reply: busy}
 			return false
 		}

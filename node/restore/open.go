@@ -12,7 +12,7 @@ import (
 )
 
 // errNoIdentity reports a store whose first start ended before it recorded its identity.
-var errNoIdentity = errors.New("the store has no identity")
+var errNoIdentity = errors.New("the store has no identity record, which names its node and cluster")
 
 // openStore is a store under inspection. identify fills in the first group of fields, and replay the second.
 type openStore struct {

@@ -60,7 +60,7 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 	case (isRaft || isLease) && (peer < 0 || peer == node.Self):
 		text = fmt.Sprintf("frame kind %d is only valid between nodes", m.Kind)
 	case m.Kind == wire.SnapEnd && (m.LSN > 0) != (len(m.History) > 0):
-		text = "the last frame of a snapshot must have an epoch history if and only if the snapshot is not empty"
+		text = "malformed last frame of a snapshot: it must list the log's epochs if its LSN is above 0, and none if it is 0"
 	case m.Kind == wire.Write && (m.Op < wire.Create || m.Op > wire.Delete):
 		text = fmt.Sprintf("expected a write operation from 1 to 3, found %d", m.Op)
 	case textErr != nil:

@@ -69,7 +69,7 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, founder bool, handshakes 
 			return nil, log, nil
 
 		case decision.Join:
-			wiring.Log.Info("joining a cluster that was bootstrapped without this node's current store")
+			wiring.Log.Info("joining a cluster that was bootstrapped without this node's current store (data directory)")
 			return nil, log, nil
 
 		case decision.Members != nil:

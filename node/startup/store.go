@@ -50,7 +50,8 @@ func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]sh
 // checkUsable returns store.ErrUnreadable if an earlier process has recorded that the store is unusable.
 func checkUsable(dir string, names []string) error {
 	if slices.Contains(names, store.UnfinishedAside) {
-		return fmt.Errorf("%w: setting the store aside was interrupted", store.ErrUnreadable)
+		return fmt.Errorf("%w: setting the store aside was interrupted: the last run began to move it to a set-aside "+
+			"directory", store.ErrUnreadable)
 	}
 
 	reason, err := os.ReadFile(filepath.Join(dir, store.UnusableName))

@@ -47,13 +47,14 @@ func readBatchHead(batch []byte) (h shard.BatchHead, found bool, err error) {
 	for body := record[1:size]; len(body) > 0; {
 		value, n := binary.Uvarint(body)
 		if n <= 0 {
-			return h, true, fmt.Errorf("%w: batch head ends with %d invalid bytes", ErrBatch, len(body))
+			return h, true, fmt.Errorf("%w: the header of a WAL batch ends with %d invalid bytes", ErrBatch, len(body))
 		}
 		numbers = append(numbers, value)
 		body = body[n:]
 	}
 	if len(numbers) < 3 || numbers[2] > math.MaxInt16 || uint64(len(numbers)) != 3+3*numbers[2] {
-		return h, true, fmt.Errorf("%w: batch head has %d fields, the wrong number for the shards that it declares",
+		return h, true, fmt.Errorf("%w: the header of a WAL batch has %d fields, the wrong number for the shards that "+
+			"it declares",
 			ErrBatch, len(numbers))
 	}
 

@@ -31,7 +31,8 @@ func NextSequence(b []byte) uint64 { return binary.LittleEndian.Uint64(b) + 1 }
 // that looks like a user's.
 func ReadBatch(b []byte, wanted []bool) ([]Logged, error) {
 	if len(b) < batchPrefixSize {
-		return nil, fmt.Errorf("%w: batch has only %d bytes, too few for its prefix", ErrBatch, len(b))
+		return nil, fmt.Errorf("%w: batch has only %d bytes, too few for its sequence number and record "+
+			"count", ErrBatch, len(b))
 	}
 
 	sequence := binary.LittleEndian.Uint64(b)
@@ -108,7 +109,8 @@ func ReadBatch(b []byte, wanted []bool) ([]Logged, error) {
 // It returns ErrBatch if the batch is malformed.
 func filterBatch(b []byte, keep func(family uint32) bool) ([]byte, error) {
 	if len(b) < batchPrefixSize {
-		return nil, fmt.Errorf("%w: batch has only %d bytes, too few for its prefix", ErrBatch, len(b))
+		return nil, fmt.Errorf("%w: batch has only %d bytes, too few for its sequence number and record "+
+			"count", ErrBatch, len(b))
 	}
 
 	kept := make([]byte, batchPrefixSize, len(b))

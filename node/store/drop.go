@@ -95,7 +95,8 @@ func highestDropped(db DB) (uint32, error) {
 		return 0, err
 	}
 	if len(value) != 4 {
-		return 0, fmt.Errorf("%w: its record of dropped replicas has %d bytes, expected 4", ErrDataDir, len(value))
+		return 0, fmt.Errorf("%w: its record of the last dropped column family is corrupt: it has %d bytes, expected "+
+			"4", ErrDataDir, len(value))
 	}
 
 	return binary.BigEndian.Uint32(value), nil

@@ -103,7 +103,7 @@ func decodeEvents(key, value []byte) ([]shard.Entry, error) {
 
 	count := uint64(len(record.Events))
 	if len(key) != 1+8 || count == 0 || count > binary.BigEndian.Uint64(key[1:]) {
-		return nil, fmt.Errorf("%w: the record with key %x has %d events, which is invalid for that key",
+		return nil, fmt.Errorf("%w: the record with key %x has %d events, which is invalid for the LSN in that key",
 			ErrEvents, key, count)
 	}
 

@@ -214,7 +214,8 @@ func RecordStart(db DB, nonce uint64) (start views.Start, former []uint64, err e
 		return start, nil, err
 	}
 	if len(value)%8 != 0 {
-		return start, nil, fmt.Errorf("%w: its record of recent starts has %d bytes, expected a multiple of 8",
+		return start, nil, fmt.Errorf("%w: its record of the node's recent starts is corrupt: it has %d bytes, "+
+			"expected a multiple of 8",
 			ErrDataDir, len(value))
 	}
 

@@ -82,7 +82,7 @@ func MergeParts(parts []Part) ([]byte, error) {
 				rest = rest[max(n, 0):]
 			case tagLogData:
 			default:
-				return nil, fmt.Errorf("%w: cannot merge a record with tag 0x%02x", ErrBatch, tag)
+				return nil, fmt.Errorf("%w: cannot merge a record with tag 0x%02x into a RocksDB write batch", ErrBatch, tag)
 			}
 
 			key, afterKey, err := cutBytes(rest)

@@ -25,7 +25,8 @@ func decodeLogNote(value []byte) (wal.Note, error) {
 		return wal.Note{}, nil
 	}
 	if len(value) != 32 {
-		return wal.Note{}, fmt.Errorf("%w: its record of the WAL has %d bytes, expected 32", ErrDataDir, len(value))
+		return wal.Note{}, fmt.Errorf("%w: its record of the WAL's position is corrupt: it has %d bytes, expected "+
+			"32", ErrDataDir, len(value))
 	}
 
 	return wal.Note{

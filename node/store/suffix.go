@@ -111,7 +111,8 @@ func ReadSuffix(scan Scan) (shard.Suffix, error) {
 		return shard.Suffix{}, w.Err
 	}
 	if string(w.Key) != SuffixKey {
-		return shard.Suffix{}, fmt.Errorf("%w: it has entries but no description", ErrSuffix)
+		return shard.Suffix{}, fmt.Errorf("%w: it has entries but no description (the record of their epoch and LSN "+
+			"range)", ErrSuffix)
 	}
 
 	var suffix shard.Suffix

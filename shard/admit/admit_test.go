@@ -280,8 +280,9 @@ func TestRetriesAreATenthOfFinishedWork(t *testing.T) {
 	}
 }
 
-// releaseAll makes a gate hold n requests, and calls Release under the given load until none is left. It returns the
-// times of the first and the last release, and how many requests were released while the gate had room for them.
+// releaseAll starts with n held requests, whose 503 is being delayed, and calls Release under the given load until all
+// the delays have ended. It returns the times of the first and the last release, and how many delays ended while the
+// gate had room for the client's next attempt.
 func releaseAll(t *testing.T, n int, load loadSample) (first, last int64, withRoom int) {
 	g := newGate(2000)
 	g.Held = n

@@ -47,7 +47,7 @@ func onReplies(f *State, e *Event) (again []Query) {
 		t := &f.tracks[indexOf(f, q.Shard)]
 		reply := e.Replies[k]
 		if reply.State == shard.ChangesFound && !isContinuation(&q, &reply.Changes) {
-			reply = Reply{Reason: "a node sent writes that do not continue from the requested position"}
+			reply = Reply{Reason: "a node sent writes that do not continue from the requested position in the shard's log"}
 			reply.State = shard.ChangesUnavailable
 		}
 

@@ -184,7 +184,8 @@ func checkCapacity(r *State, large bool) (shard.Refusal, string) {
 	case len(r.Leading.Pending) >= MaxPending, large && pendingText(r) >= maxPendingText:
 		return shard.Busy, "too many pending writes in the shard"
 	case isFull(&r.Log.Window, large):
-		return shard.Busy, "the shard's request-id window is full with the writes of the last 10 s"
+		return shard.Busy, "the shard's request-id window is full: it has no memory left to remember the last 10 s of " +
+			"writes for safe retries"
 	}
 
 	return 0, ""

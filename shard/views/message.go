@@ -186,7 +186,8 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 	// the store must have lost entries, so it is a stale copy (rule R23). This check also applies if the store does not
 	// know the leader as a member, because the lost entries may include the one that added the leader.
 	if stored, _ := c.Log.LastIndex(); m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > stored {
-		c.staleReason = fmt.Sprintf("node %d knows that this store had the Raft log up to index %d, but the store's log ends at index %d",
+		c.staleReason = fmt.Sprintf("the data directory has lost Raft entries: node %d knows that this store had the "+
+			"Raft log up to index %d, but the store's log ends at index %d",
 			node, m.GetCommit(), stored)
 		m.Commit = proto.Uint64(stored)
 	}

@@ -61,7 +61,8 @@ func onConnection(c Service, e *Event) Service {
 	}
 
 	if e.Kind == PeerGreeted && isStaleCopy(c.starts, e.Start) {
-		c.staleReason = fmt.Sprintf("node %d knows start %d of this store (process nonce %x), which the store does not remember", e.To, e.Start.Number, e.Start.Nonce)
+		c.staleReason = fmt.Sprintf("the data directory is an old copy: node %d knows start %d of this "+
+			"store (process nonce %x), which the store does not remember", e.To, e.Start.Number, e.Start.Nonce)
 		return c
 	}
 

@@ -170,7 +170,8 @@ func checkIdentity(c Service, readErr error, out []Effect) (Service, []Effect) {
 
 	stale := c.staleReason
 	if stale == "" && isStaleCopy(c.starts, known) {
-		stale = fmt.Sprintf("the cluster state records start %d of this store (process nonce %x), which the store does not remember", known.Number, known.Nonce)
+		stale = fmt.Sprintf("the data directory is an old copy: the cluster state records start %d of this "+
+			"store (process nonce %x), which the store does not remember", known.Number, known.Nonce)
 	}
 
 	stop := Effect{Kind: Halt}

@@ -132,7 +132,7 @@ func watch(s Source, paths Settings, want shard.Identity, loaded contents, log *
 // The reasons for which a poll skips reloading.
 var (
 	errUnchanged = errors.New("files are unchanged")
-	errChanging  = errors.New("files are still being written")
+	errChanging  = errors.New("the certificate files are still being written")
 )
 
 // checkSettled returns nil if files should be loaded: they differ from the files in use (loaded), and equal what the

@@ -82,7 +82,7 @@ func (n Names) Next(timeout time.Duration) (string, error) {
 		}
 		return net.JoinHostPort(c.addr.String(), n.port), nil
 	case <-time.After(timeout):
-		return "", fmt.Errorf("%w: %s is being looked up", ErrName, n.host)
+		return "", fmt.Errorf("%w: %s is being looked up in DNS", ErrName, n.host)
 	}
 }
 

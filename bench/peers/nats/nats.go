@@ -144,7 +144,7 @@ func (c cluster) leader(ctx context.Context) (int, error) {
 	group := s.CachedInfo().Cluster
 	lags := func(p *jetstream.PeerInfo) bool { return !p.Current }
 	if group == nil || len(group.Replicas) != system.Nodes-1 || slices.ContainsFunc(group.Replicas, lags) {
-		return 0, errors.New("the bucket's replicas are not up to date")
+		return 0, errors.New("the NATS key-value bucket's replicas are not up to date")
 	}
 
 	for i := range system.Nodes {
@@ -152,7 +152,7 @@ func (c cluster) leader(ctx context.Context) (int, error) {
 			return i, nil
 		}
 	}
-	return 0, errors.New("the bucket has no leader")
+	return 0, errors.New("the NATS key-value bucket has no leader")
 }
 
 func (c cluster) open(ctx context.Context, server int) (system.Client, error) {

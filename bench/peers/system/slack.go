@@ -37,5 +37,5 @@ func CoarsenTimers() error {
 	if err == nil {
 		err = syscall.Exec(program, os.Args, append(os.Environ(), slackVariable+"=1"))
 	}
-	return fmt.Errorf("raise the timer slack: %w", err)
+	return fmt.Errorf("set the kernel's timer slack (prctl) for the servers: %w", err)
 }

@@ -27,7 +27,7 @@ const (
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-	errTorn    = errors.New("the last snapshot is unfinished")
+	errTorn    = errors.New("the last snapshot is unfinished: the aggregator stopped while writing it")
 	errCorrupt = errors.New("corrupt block")
 )
 

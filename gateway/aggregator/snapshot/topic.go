@@ -34,7 +34,7 @@ const (
 	deliveryTimeout = 10 * time.Second // a snapshot that Kafka has not accepted by then fails, and is retried
 )
 
-var errNoUser = errors.New("its value has no user")
+var errNoUser = errors.New("the record's value contains no user")
 
 // topicUser is the value of a user's record.
 type topicUser struct {

@@ -70,7 +70,7 @@ func checkArchive(name string) error {
 		}
 	}
 	if seen.usedString > seen.strings {
-		return errors.New("the workbook is corrupt: a cell refers to a missing string")
+		return errors.New("the workbook is corrupt: a cell refers to a missing string in its table of texts")
 	}
 
 	return nil
