@@ -96,14 +96,14 @@ func isBytesFormat(c byte) bool { return c == nilByte || c >= bin8 && c <= bin32
 
 func readBytes(d *decoder) ([]byte, error) {
 	if c := peek(d); !isBytesFormat(c) {
-		return nil, fmt.Errorf("expected bytes, found 0x%02x", c)
+		return nil, fmt.Errorf("expected a byte string, found 0x%02x", c)
 	}
 	return d.DecodeBytes()
 }
 
 func readRequestID(d *decoder, id *RequestID) error {
 	if c := peek(d); !isBytesFormat(c) {
-		return fmt.Errorf("expected bytes, found 0x%02x", c)
+		return fmt.Errorf("expected a byte string, found 0x%02x", c)
 	}
 
 	n, err := d.DecodeBytesLen()

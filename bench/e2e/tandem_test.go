@@ -16,7 +16,8 @@ func TestInstalledTandem(t *testing.T) {
 	t.Parallel()
 	plan := planTest(t, 3)
 
-	// Install below the directory binaries, so that hard links work and the watchdog finds the processes.
+	// Install into a subdirectory of the built binaries. Hard links need the same file system, and the cleanup script
+	// (see watchdog) kills only processes whose binary is below that directory.
 	installed, err := os.MkdirTemp(binaries, "installed")
 	if err != nil {
 		t.Fatal(err)
