@@ -32,7 +32,8 @@
 //
 // A batch begins with a shard.BatchHead, followed by its parts: the records that one shard, or Raft, contributes (see
 // Part). A part with a shard's entries consists of a LogData header, the puts and deletes of the users, the updated
-// metadata, and any records of the event log and the indexes. A part with users or events from a snapshot has no header.
+// metadata, and any records of the event log and the indexes. A part with users or events from a snapshot has no
+// header.
 //
 // Headers and data directories of other versions are rejected. Opening a directory never converts it.
 package store
