@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"sync/atomic"
 	"time"
 
 	"tandem/node/histogram"
@@ -44,6 +45,16 @@ type Storage struct {
 	IndexLookups chan IndexLookup
 	Purges       Purges
 	WALHolds     chan WALHold // tells the pruning loop which WAL segments running repairs still need
+	// OptionalWAL has the bytes of WAL that the pruning loop would give up if the disk ran short of room.
+	OptionalWAL *atomic.Pointer[uint64]
+}
+
+// Room returns how many more bytes a witness's suffixes or a staged snapshot may take; see shard.Room. The WAL that is
+// kept for repairs counts as free, because it yields to them. Room asks the file system, so it may block.
+func Room(storage *Storage) int64 {
+	free, total := store.DiskSpace(storage.DB)
+
+	return shard.Room(free+*storage.OptionalWAL.Load(), total)
 }
 
 // Flush reports that RocksDB has flushed its memtables to files.

@@ -147,6 +147,7 @@ func NewWiring(node Node) *Wiring {
 			IndexLookups:   make(chan IndexLookup),
 			Purges:         NewPurges(),
 			WALHolds:       make(chan WALHold, shard.MaxNodes),
+			OptionalWAL:    published(new(uint64)),
 		},
 		Peers: Peers{
 			Links:      make([]atomic.Pointer[Link], shard.MaxNodes),

@@ -1,0 +1,41 @@
+package shard
+
+import "math"
+
+// Bounds of the free space that optional data must leave. It covers the reserve below which writes wait, a flush, an
+// automatic compaction, and the writes that arrive until the optional data is gone.
+const (
+	minHeadroom = 96 << 20
+	maxHeadroom = 1 << 30
+)
+
+// Room returns how many more bytes of optional data fit on a disk with the given free and total bytes. If the result is
+// negative, that much optional data must be given up. Data is optional if a node can serve without it: WAL that is kept
+// for a peer, a spare segment, a witness's suffix, or a snapshot that is being received beside the old copy.
+//
+// Optional data leaves an eighth of the disk free, within the bounds above, but never more than a third. A file system
+// that reports no size sets no limit.
+func Room(free, total uint64) int64 {
+	if total == 0 {
+		return math.MaxInt64 / 2 // leaves callers room to add to it
+	}
+
+	headroom := min(max(total/8, minHeadroom), maxHeadroom, total/3)
+
+	return int64(min(free, math.MaxInt64/2)) - int64(headroom)
+}
+
+// YieldLog returns how many of the oldest WAL segments to delete in order to free the given number of bytes, and their
+// size. It gives up what PruneLog and a LogHold keep for repairs, but never what a restart needs: the writes that are
+// not in RocksDB's files, and the request ids that have not expired (rule R18).
+func YieldLog(segments []LogSegment, flushed uint64, now, bytes int64) (pruned int, freed int64) {
+	for _, s := range segments {
+		if freed >= bytes || s.Last > flushed || now-s.Closed < RememberFor {
+			break
+		}
+		freed += s.Bytes
+		pruned++
+	}
+
+	return pruned, freed
+}

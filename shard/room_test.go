@@ -1,0 +1,47 @@
+package shard
+
+import (
+	"math"
+	"testing"
+)
+
+func TestRoom(t *testing.T) {
+	const mib = 1 << 20
+
+	for name, c := range map[string]struct {
+		free, total uint64
+		want        int64
+	}{
+		"a tiny disk keeps a third":     {100 * mib, 150 * mib, 50 * mib},
+		"a small disk keeps 96 MiB":     {100 * mib, 512 * mib, 4 * mib},
+		"a medium disk keeps an eighth": {500 * mib, 4096 * mib, -12 * mib},
+		"a large disk keeps 1 GiB":      {3 << 30, 1 << 40, 2 << 30},
+		"a full disk":                   {0, 1 << 40, -1 << 30},
+		"an unknown size":               {0, 0, math.MaxInt64 / 2},
+		"an unlimited file system":      {math.MaxUint64, math.MaxUint64, math.MaxInt64/2 - 1<<30},
+	} {
+		if got := Room(c.free, c.total); got != c.want {
+			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestYieldLog(t *testing.T) {
+	segments := []LogSegment{{Last: 1, Bytes: 4}, {Last: 2, Bytes: 4}, {Last: 3, Bytes: 4, Closed: 1}}
+
+	for name, c := range map[string]struct {
+		flushed    uint64
+		now, bytes int64
+		want       int
+	}{
+		"there is room":            {3, KeepLogFor, -1, 0},
+		"no more than is needed":   {3, KeepLogFor, 5, 2},
+		"everything":               {3, RememberFor + 1, 100, 3},
+		"unflushed writes stay":    {1, KeepLogFor, 100, 1},
+		"current request ids stay": {3, RememberFor, 100, 2},
+	} {
+		if n, freed := YieldLog(segments, c.flushed, c.now, c.bytes); n != c.want || freed != int64(4*n) {
+			t.Errorf("%s: got %d segments of %d bytes, want %d", name, n, freed, c.want)
+		}
+	}
+}
