@@ -56,6 +56,17 @@ func startCluster(t testing.TB) []*bus.Wiring {
 	return startConfigured(t, configs, listeners)
 }
 
+func TestNewClusterActivatesNewestProtocol(t *testing.T) {
+	configs, listeners := configsOf(t)
+	for i := range configs {
+		configs[i].AloneAfter = "0" // without witnesses too
+	}
+
+	for _, node := range startConfigured(t, configs, listeners) {
+		eventually(t, "the newest protocol is active", func() bool { return node.State.Load().Version == wire.Most })
+	}
+}
+
 func startConfigured(t testing.TB, configs []config.Config, listeners []net.Listener) []*bus.Wiring {
 	wirings, started := make([]*bus.Wiring, 3), make(chan *bus.Wiring)
 	for i, l := range listeners {

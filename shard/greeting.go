@@ -34,6 +34,9 @@ type Greeting struct {
 // ResizesSince is the first protocol version in which a cluster's nodes can change.
 const ResizesSince = 4
 
+// SafeRepairSince is the first protocol version in which a repair keeps the old copy until its replacement is complete.
+const SafeRepairSince = 5
+
 // The roles in a handshake.
 const (
 	RoleGateway = "gateway"

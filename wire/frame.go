@@ -12,7 +12,7 @@ import (
 // The lowest and highest protocol version that this build supports.
 const (
 	Least = 3
-	Most  = 4
+	Most  = 5
 )
 
 // Verifies is the first protocol version with the kinds Ages, SnapSum and Scrub.
@@ -23,6 +23,9 @@ const Resizes = 4
 
 // Indexes is the first protocol version with the kinds CountBy, ListBy and Matches, and with Entry.Before.
 const Indexes = 4
+
+// SafeRepair is the first protocol version in which a repair keeps the old copy until its replacement is complete.
+const SafeRepair = 5
 
 const (
 	// Uint32Byte is the first byte of every frame: msgpack's format byte for a uint32.

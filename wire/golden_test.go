@@ -17,6 +17,10 @@ import (
 
 var update = flag.Bool("update", false, "write the golden bytes instead of comparing with them")
 
+// lastReleased is the highest protocol version that has been released. -update leaves the golden bytes of such versions
+// alone, so that a change to their frames fails the test.
+const lastReleased = 4
+
 // row matches one line of the frame table in doc.go: kind, name, crc, direction, fields. Columns are two spaces apart.
 var row = regexp.MustCompile(`(?m)^//\t(\d+) {2,}(\w+) {2,}(crc|-) {2,}(\S+(?: \S+)*) {2,}(\S+(?: \S+)*)$`)
 
@@ -123,7 +127,7 @@ func TestGoldenBytes(t *testing.T) {
 			before = hex.Dump(frame)
 			path := filepath.Join("testdata", "golden", fmt.Sprintf("v%d", version), fmt.Sprintf("%02d-%s.hex", i, all[i]))
 			used[path] = true
-			if *update {
+			if *update && version > lastReleased {
 				if err := os.WriteFile(path, []byte(before), 0o644); err != nil {
 					t.Fatal(err)
 				}

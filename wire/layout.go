@@ -55,8 +55,11 @@ var hasChecksum = [kindEnd]bool{Write: true, Outcome: true, Page: true, Append: 
 
 // kindCount returns the number of kinds in a protocol version.
 func kindCount(version uint64) Kind {
-	if version < Verifies {
+	switch {
+	case version < Verifies:
 		return Ages
+	case version < SafeRepair:
+		return Matches + 1
 	}
 	return kindEnd
 }

@@ -2,7 +2,6 @@ package startup
 
 import (
 	"tandem/node/bus"
-	"tandem/node/config"
 	"tandem/node/store"
 	"tandem/node/walreader"
 	"tandem/shard"
@@ -35,8 +34,7 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 
 	wiring := *early
 	timing := views.DefaultTiming
-	// Witnesses need the newest protocol version, so a new cluster that uses them activates it without the usual wait.
-	timing.RaiseNew = config.LeaseTiming(wiring.Config).AloneAfter > 0
+	timing.RaiseNew = true
 	service, err := views.Load(processOf(&wiring.Node), wiring.Layout, timing, raft, proc.Clock())
 	if err != nil {
 		return Loaded{}, err

@@ -33,7 +33,10 @@ func (w *simWorld) load(n *simNode) {
 	}
 	timing := views.DefaultTiming
 	if w.plan.resizes {
-		n.maxVersion, timing.Gone = shard.ResizesSince, goneAfter
+		n.maxVersion, timing.Gone = shard.SafeRepairSince, goneAfter
+		if w.seed%8 == 5 { // a cluster whose upgrade is not finished
+			n.maxVersion = shard.ResizesSince
+		}
 	}
 	timing.RaiseAfter = max(w.plan.raise, ms)
 	for {

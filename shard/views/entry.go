@@ -141,24 +141,27 @@ func CommonVersion(state *State) uint64 {
 	return slices.Min(speaks)
 }
 
-// raiseVersion makes the Raft leader propose the next protocol version once all members have supported it for
-// Timing.RaiseAfter. By then a downgrade is unlikely (rule R22).
+// raiseVersion makes the Raft leader propose the highest protocol version that all members support, once they have
+// supported it for Timing.RaiseAfter. By then a downgrade is unlikely (rule R22).
 func raiseVersion(c Service, now int64) Service {
-	next := c.State.Version + 1
+	common := CommonVersion(&c.State)
 	isLeader := c.Raft.BasicStatus().RaftState == raft.StateLeader
 
 	switch {
-	case c.Unhealthy || !isLeader || CommonVersion(&c.State) < next:
-		c.upgradableSince = 0
-	case c.upgradableSince == 0:
-		c.upgradableSince = max(now, 1)
+	case c.Unhealthy || !isLeader || common <= c.State.Version:
+		c.upgradableTo = 0
+	case c.upgradableTo != common: // the time spent waiting for another version does not count
+		c.upgradableTo = common
+		c.raiseAt = now + c.Timing.RaiseAfter
 		restarted := slices.ContainsFunc(c.State.Starts, func(s Start) bool { return s.Number > 1 })
-		if c.Timing.RaiseNew && !restarted || c.FirstIndexes != 0 && next <= shard.IndexesSince {
-			c.upgradableSince -= c.Timing.RaiseAfter
+		if c.Timing.RaiseNew && !restarted || c.FirstIndexes != 0 && c.State.Version < shard.IndexesSince {
+			c.raiseAt = now
 		}
-	case now-c.upgradableSince >= c.Timing.RaiseAfter:
-		c.upgradableSince = now - c.Timing.RaiseAfter + confChangeEvery // repeat the proposal after confChangeEvery
-		_ = c.Raft.Propose(packNumbers(entryNumbers(EntryVersion, next)))
+	case now >= c.raiseAt:
+		c.raiseAt = now + confChangeEvery // a proposal may get lost
+		for version := c.State.Version + 1; version <= common; version++ {
+			_ = c.Raft.Propose(packNumbers(entryNumbers(EntryVersion, version)))
+		}
 	}
 
 	return c

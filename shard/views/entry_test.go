@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
@@ -244,5 +245,34 @@ func TestVersionsAreRaised(t *testing.T) {
 	if !n.run(1000*msec, func() bool { return n.nodes[2].service.Over }) ||
 		!strings.Contains(n.nodes[2].notes[0], "older than the cluster: the cluster runs version 4, the binary supports 3 to 3") {
 		t.Errorf("got log %q, want the node to stop because its binary is too old", n.nodes[2].notes)
+	}
+}
+
+// An upgrade during the wait for an earlier version gets the whole wait, so that it too can be rolled back.
+func TestEachUpgradeCanBeRolledBack(t *testing.T) {
+	n := newServiceNet(t, 3, 25)
+	n.most, n.raise = slices.Repeat([]uint64{InitialVersion + 2}, 3), 10_000*msec
+	for i := range n.nodes {
+		n.kill(i)
+		n.start(i)
+	}
+	n.run(2000*msec, nil)
+
+	follower := slices.IndexFunc(n.nodes, func(at *serviceNode) bool {
+		return at.service.Raft.BasicStatus().RaftState == raft.StateFollower
+	})
+	for _, most := range []uint64{InitialVersion + 1, InitialVersion + 2} {
+		n.kill(follower)
+		n.most[follower] = most
+		n.start(follower)
+		n.run(9000*msec, nil)
+	}
+	if v := n.nodes[follower].state.Version; v == InitialVersion+2 {
+		t.Fatalf("got version %d before all members had supported it for the whole delay", v)
+	}
+
+	n.run(2000*msec, nil)
+	if v := n.nodes[follower].state.Version; v != InitialVersion+2 {
+		t.Errorf("got version %d, want %d", v, InitialVersion+2)
 	}
 }

@@ -16,7 +16,7 @@ type Timing struct {
 	Absent   int64 // time without contact with a member after which another store may replace it
 	Gap      int64 // a longer gap between two ticks means that this process was paused, so the timers restart
 
-	// RaiseAfter is how long all members must have supported the next protocol version before the cluster switches to
+	// RaiseAfter is how long all members must have supported a later protocol version before the cluster switches to
 	// it. Until then any node may be downgraded.
 	RaiseAfter int64
 
@@ -113,7 +113,8 @@ type Service struct {
 	nextPlannerStep   int64  // earliest time at which the leader may take another step of an operation
 	nextSnapshotRetry int64  // time at which the leader next checks for snapshots that were lost in transit
 	nextIndexProposal int64  // earliest time at which the leader may propose one of FirstIndexes again
-	upgradableSince   int64  // time from which all members have supported the next protocol version; 0 if not all do
+	upgradableTo      uint64 // the protocol version that all members support, if it is above the active one; else 0
+	raiseAt           int64  // when to propose upgradableTo
 	rejectedJoiner    uint64 // member id of the last store that was refused, so that each refusal is logged once
 
 	// Starts and stale copies (rules R8, R23).

@@ -108,13 +108,14 @@ func TestOnlyNewClustersRaiseAtOnce(t *testing.T) {
 		raiseNew, restarted bool
 		oldest, want        uint64
 	}{
-		{"a new cluster", true, false, InitialVersion + 1, InitialVersion + 1},
-		{"without RaiseNew", false, false, InitialVersion + 1, InitialVersion},
-		{"a member has restarted", true, true, InitialVersion + 1, InitialVersion},
-		{"a member runs an earlier release", true, false, InitialVersion, InitialVersion},
+		{"a new cluster", true, false, InitialVersion + 2, InitialVersion + 2},
+		{"without RaiseNew", false, false, InitialVersion + 2, InitialVersion},
+		{"a member has restarted", true, true, InitialVersion + 2, InitialVersion},
+		{"a member is one version behind", true, false, InitialVersion + 1, InitialVersion + 1},
+		{"a member is two versions behind", true, false, InitialVersion, InitialVersion},
 	} {
 		n := newServiceNet(t, 3, 25)
-		n.most = []uint64{c.oldest, InitialVersion + 1, InitialVersion + 1}
+		n.most = []uint64{c.oldest, InitialVersion + 2, InitialVersion + 2}
 		for i, at := range n.nodes {
 			n.kill(i)
 			if i > 0 || !c.restarted { // forget the setup's start, so that the next one counts as the first
