@@ -174,6 +174,7 @@ func TestReplacedNodeHandsEverythingOver(t *testing.T) {
 		t.Fatalf("got %+v, want Created", a)
 	}
 	before, _ := status.Totals(&old.Replicas)
+	gateway := connect(t, old)
 
 	l := listen(t)
 	if got := query[resize.Result](t, first, "CHANGE REPLACE db-2 db-3 "+l.Addr().String()); !got.Applied {
@@ -203,10 +204,23 @@ func TestReplacedNodeHandsEverythingOver(t *testing.T) {
 		}
 	}
 
-	gateway := connect(t, old)
 	a := gateway.ask(&wire.Message{Kind: wire.Get, ID: 2, Shard: 2, Deadline: proc.Clock() + int64(time.Minute),
 		Record: wire.Record{ID: id}})
 	if a.Code != wire.NotHere {
 		t.Errorf("get on the drained node: got %+v, want NotHere", a)
+	}
+
+	// A later node may be named db-2 again, so whoever still dials the old address must be turned away.
+	for _, role := range []string{shard.RoleNode, shard.RoleGateway} {
+		greeting := bus.Handshake(&first.Node)
+		greeting.Role, greeting.Roster = role, shard.Roster{}
+		conn := peer.Dial(proc.NewNames(old.Config.Listen, nil), time.Minute, func() shard.Greeting { return greeting },
+			"db-2", first.Certs)
+		if conn.Err == nil || !strings.Contains(conn.Err.Error(), "has been drained") {
+			t.Errorf("a %s dials the drained node: got the error %v, want a rejection", role, conn.Err)
+		}
+	}
+	if replaced := bus.Handshake(&first.Node).Replaced; !slices.Contains(replaced, old.Member) {
+		t.Errorf("db-0 rejects the stores %x when it dials, want %x among them", replaced, old.Member)
 	}
 }

@@ -25,6 +25,7 @@ type Greeting struct {
 	Start, Nonce uint64   // start number of the sender's store, and the random number that identifies its process
 	Founders     []uint64 // by node: member id of its store when the cluster was bootstrapped; empty before that
 	Replaced     []uint64 // member ids of replaced stores; not sent, so set only in this process's own greeting
+	Drained      bool     // the sender has left the cluster; not sent, so set only in this process's own greeting
 
 	// Roster is the latest list of nodes that the sender knows. It is empty until an operator first changes the nodes,
 	// and from then on replaces Ring and Names.
@@ -120,6 +121,11 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	case bothFounded && mine.Incarnation != theirs.Incarnation:
 		return OtherIncarnation, fmt.Sprintf("%s belongs to cluster %q with incarnation %s, but %s belongs to another cluster of that name, with incarnation %s",
 			mine.Name, mine.Cluster, uuid.UUID(mine.Incarnation), theirs.Name, uuid.UUID(theirs.Incarnation))
+
+	// A later node may have the same name. A peer that still has the old address must fail here, so that it tries the
+	// address in the roster.
+	case mine.Drained:
+		return OtherName, fmt.Sprintf("this process of %s has been drained and has left the cluster; stop it", mine.Name)
 
 	case resized && theirs.Most < ResizesSince:
 		return OtherVersion, fmt.Sprintf("the cluster's nodes have changed, which needs protocol version %d, but %s supports %d to %d; upgrade it",

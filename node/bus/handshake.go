@@ -38,6 +38,8 @@ func Handshake(node *Node) shard.Greeting {
 	g.Founders = origin.Founders
 	g.Member = node.Member
 	g.Start = node.Start.Number
+	g.Replaced = node.State.Load().Replaced
+	g.Drained = Drained(node)
 	if roster := node.Roster.Load(); roster.Revision > 0 {
 		g.Roster = *roster
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"tandem/node/bus"
@@ -85,9 +86,15 @@ func awaitRoute(e *endpoint) peer.Route {
 	}
 }
 
-// isCurrent reports whether both ends of a connection are still nodes of the cluster, with the same numbers.
+// isCurrent reports whether both ends of a connection are still nodes of the cluster, with the same numbers, and no
+// other store has taken the peer's place. A peer that has left without a successor stays current until its slot is
+// emptied, because it has yet to learn of its removal.
 func isCurrent(e *endpoint) bool {
-	return shard.SlotAt(e.node.Roster.Load().Slots, e.other).Name == e.route.Name && !bus.Drained(e.node)
+	state := e.node.State.Load()
+	succeeded := e.other < len(state.Members) && state.Members[e.other] != 0 &&
+		slices.Contains(state.Replaced, e.conn.Theirs.Member)
+
+	return shard.SlotAt(e.node.Roster.Load().Slots, e.other).Name == e.route.Name && !succeeded && !bus.Drained(e.node)
 }
 
 // logUnreachable logs a failed dial, at most once per logInterval.

@@ -16,6 +16,7 @@ import (
 	"tandem/node/config"
 	"tandem/node/nodetest"
 	"tandem/shard"
+	"tandem/shard/views"
 	"tandem/wire"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
@@ -157,5 +158,27 @@ func TestPeerWithAnotherNumberIsNotConnected(t *testing.T) {
 	if bus.NodeName(&wiring.Node, 3) != "db-1" || len(link.RelayEvents) > 0 || len(wiring.Views.Connections) > 0 {
 		t.Errorf("got roster %+v, %d stream events and %d control events; want the peer's roster and no events",
 			wiring.Roster.Load(), len(link.RelayEvents), len(wiring.Views.Connections))
+	}
+}
+
+// A node that was down may connect to a former store of a peer before it learns that the store has a successor.
+func TestConnectionEndsWhenThePeerHasASuccessor(t *testing.T) {
+	former, successor := shard.MemberID(1, [16]byte{1}), shard.MemberID(1, [16]byte{2})
+	wiring := bus.NewWiring(bus.Node{Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}})
+	e := &endpoint{node: &wiring.Node, other: 1, route: peer.Route{Name: "db-1"},
+		conn: peer.Conn{Theirs: shard.Greeting{Member: former}}}
+
+	for name, c := range map[string]struct {
+		state views.State
+		want  bool
+	}{
+		"the store is a member":    {views.State{Members: []uint64{1, former, 3}}, true},
+		"it has just been removed": {views.State{Members: []uint64{1, 0, 3}, Replaced: []uint64{former}}, true},
+		"it has a successor":       {views.State{Members: []uint64{1, successor, 3}, Replaced: []uint64{former}}, false},
+	} {
+		wiring.State.Store(&c.state)
+		if got := isCurrent(e); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
 	}
 }

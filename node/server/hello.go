@@ -28,9 +28,6 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *w
 
 	mine := bus.Handshake(node)
 	theirs := peer.Hear(m)
-	if node.Started && theirs.Role == shard.RoleNode {
-		mine.Replaced = bus.InspectViews(peers).State.Replaced
-	}
 
 	mismatch, text := shard.Fits(mine, theirs, "")
 	bus.RecordRejection(peers, bus.Rejection{Peer: theirs.Role + " " + theirs.Name, Mismatch: mismatch, Text: text})
