@@ -88,6 +88,7 @@ type ViewsReport struct {
 	Term      uint64
 	Unhealthy string        // the disk problem that keeps the node out of Raft, or empty
 	Known     []views.Start // by node: the latest known start (process run) of that node's store
+	Dropped   views.Drops
 }
 
 // InspectViews returns the status of the view service.

@@ -81,7 +81,7 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 				}
 			}
 		}
-		applyViewEffects(node, peers, effects)
+		service.Dropped[views.DropQueueFull] += applyViewEffects(node, peers, effects)
 		clear(effects)
 
 		if e.Kind == views.Ticked {
@@ -98,6 +98,7 @@ func viewsReport(service views.Service, unhealthy string) bus.ViewsReport {
 		Lead:      service.Lead,
 		Term:      service.Term,
 		Unhealthy: unhealthy,
+		Dropped:   service.Dropped,
 	}
 	for _, member := range service.State.Members {
 		report.Known = append(report.Known, views.KnownStart(service, member))
@@ -107,8 +108,8 @@ func viewsReport(service views.Service, unhealthy string) bus.ViewsReport {
 }
 
 // applyViewEffects carries out all effects except views.Save. A Raft message is dropped if its queue is full, and a new
-// cluster state replaces any that a subscriber has not read yet.
-func applyViewEffects(node *bus.Node, peers *bus.Peers, effects []views.Effect) {
+// cluster state replaces any that a subscriber has not read yet. It returns the number of dropped messages.
+func applyViewEffects(node *bus.Node, peers *bus.Peers, effects []views.Effect) (dropped uint64) {
 	for i := range effects {
 		switch fx := &effects[i]; fx.Kind {
 		case views.SendMessage:
@@ -116,6 +117,7 @@ func applyViewEffects(node *bus.Node, peers *bus.Peers, effects []views.Effect) 
 				select {
 				case link.Raft <- fx.Data:
 				default:
+					dropped++
 				}
 			}
 
@@ -145,4 +147,6 @@ func applyViewEffects(node *bus.Node, peers *bus.Peers, effects []views.Effect) 
 			node.Fatal <- bus.Fatal{StaleCopy: fmt.Errorf("%w: %s", store.ErrStaleStore, fx.Text)}
 		}
 	}
+
+	return dropped
 }

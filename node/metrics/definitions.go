@@ -8,6 +8,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/status"
 	"tandem/shard"
+	"tandem/shard/views"
 )
 
 // Short names for the metric types.
@@ -128,6 +129,13 @@ var nodeMetrics = [...]metric{
 		gauge, []string{"queue"}, queueLengths},
 	{"tandem_raft_leader", "1 if the node is the Raft leader.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return oneIf(s.views.Lead == s.views.Member) })},
+	{"tandem_raft_messages_dropped_total", "Raft messages that the node discarded, by reason.", counter,
+		[]string{"reason"}, func(s *scrape) (all []sample) {
+			for drop, name := range views.DropNames {
+				all = append(all, sample{float64(s.views.Dropped[drop]), []string{name}})
+			}
+			return all
+		}},
 	{"tandem_raft_term", "Current Raft term.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.views.Term) })},
 	{"tandem_connections", "Open connections to the node.", gauge, nil,

@@ -34,7 +34,7 @@ func tick(c Service, now int64) Service {
 		return c
 	}
 
-	// Only the Raft leader tracks how long each member has been silent. On other nodes, and after a pause, reset those
+	// Only the Raft leader is in contact with every member. On other nodes, and after a pause, reset the contact
 	// times, so that a new leader counts from its election.
 	isLeader := c.Raft.BasicStatus().RaftState == raft.StateLeader
 	if !isLeader || paused {

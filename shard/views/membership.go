@@ -36,11 +36,6 @@ func acceptsStore(state *State, node int) bool {
 		(state.Members[node] != 0 || state.Topology.Slots[node].Status == shard.SlotJoining)
 }
 
-// responds reports whether the Raft leader has recently heard from a node's current store.
-func responds(c *Service, node int, now int64) bool {
-	return c.State.Members[node] != 0 && (node == c.Node || now-c.lastContact[node] < c.Timing.Absent)
-}
-
 // onJoin handles, on the Raft leader, a store that connects but is not a member. The store becomes a Raft learner, as
 // the first step towards joining, or replacing its node's store (rule R13). That does not happen while the current
 // store still responds, or if replacing it would lose the only complete replica of a shard. The JoinAsked event is

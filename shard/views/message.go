@@ -20,37 +20,38 @@ const maxNumber = 1 << 62
 const (
 	// noQuorumContext marks the messages of a leader that has lost contact with the majority. Followers respond to
 	// them, so that the leader can regain contact. But the followers do not reset their election timers, so they still
-	// elect a new leader in time (rule R6).
+	// elect a new leader in time (rule R6). It also marks the messages to a follower that makes no progress (rule R62).
 	noQuorumContext = "HearsNobody"
 
 	// campaignTransfer makes Raft consider a vote request even though it has recently heard from its leader.
 	campaignTransfer = "CampaignTransfer"
 )
 
-// decodeMessage decodes and validates a message from another view service. It returns nil if the message is malformed,
-// is for another store, comes from a replaced store, or is not one that Raft sends to peers. The checks are needed
-// because Raft trusts its input, and panics on a message that no correct peer could send.
-func decodeMessage(c Service, data []byte) *raftpb.Message {
+// decodeMessage decodes and validates a message from another view service. It returns nil and the reason if the message
+// must be dropped. The checks are needed because Raft trusts its input, and panics on a message that no correct peer
+// could send.
+func decodeMessage(c Service, data []byte) (*raftpb.Message, Drop) {
 	m := &raftpb.Message{}
 	if proto.Unmarshal(data, m) != nil {
-		return nil
+		return nil, DropMalformed
 	}
 
 	from := m.GetFrom()
 	node := shard.NodeOf(from)
-	if m.GetTo() != c.Self || node < 0 || node >= shard.MaxNodes || node == c.Node ||
-		slices.Contains(c.State.Replaced, from) {
-		return nil
-	}
-
 	transfers := m.GetType() == raftpb.MsgVote && string(m.GetContext()) == campaignTransfer
 	switch {
+	case m.GetTo() != c.Self:
+		return nil, DropMisaddressed
+	case slices.Contains(c.State.Replaced, from):
+		return nil, DropReplaced
+	case node < 0, node >= shard.MaxNodes, node == c.Node, !validEntries(m):
+		return nil, DropMalformed
 	case m.GetTerm() >= maxNumber, m.GetIndex() >= maxNumber, m.GetRejectHint() >= maxNumber:
-		return nil
+		return nil, DropMalformed
 	case len(m.GetResponses()) > 0, len(m.GetContext()) > 0 && string(m.GetContext()) != noQuorumContext && !transfers:
-		return nil
+		return nil, DropMalformed
 	case (m.GetTerm() == 0) != (m.GetType() == raftpb.MsgProp): // proposals, and only proposals, have no term
-		return nil
+		return nil, DropMalformed
 	}
 
 	// Responses and proposals must come from a known voter or learner. Messages from a leader or candidate need not,
@@ -58,26 +59,32 @@ func decodeMessage(c Service, data []byte) *raftpb.Message {
 	known := slices.Contains(c.Conf.Voters, from) || slices.Contains(c.Conf.VotersOutgoing, from) ||
 		slices.Contains(c.Conf.Learners, from)
 
-	valid := false
+	valid := true
 	switch m.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat:
-		valid = true
+		known = true
 	case raftpb.MsgSnap:
+		known = true
 		valid = validSnapshot(m.GetSnapshot().GetMetadata(), m.GetTerm())
 	case raftpb.MsgVote, raftpb.MsgPreVote:
-		valid = len(c.Conf.Voters) > 0 // a new store must not vote: it has no log to judge the candidate by
+		known = len(c.Conf.Voters) > 0 // a new store must not vote: it has no log to judge the candidate by
 	case raftpb.MsgTimeoutNow: // a Raft leader that is leaving the cluster transfers its leadership
-		valid = known && c.State.Version >= shard.ResizesSince
+		valid = c.State.Version >= shard.ResizesSince
 	case raftpb.MsgProp:
-		valid = known && len(m.GetEntries()) > 0
+		valid = len(m.GetEntries()) > 0
 	case raftpb.MsgAppResp, raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:
-		valid = known
-	}
-	if !valid || !validEntries(m) {
-		return nil
+	default:
+		valid = false
 	}
 
-	return m
+	switch {
+	case !valid:
+		return nil, DropMalformed
+	case !known:
+		return nil, DropStranger
+	}
+
+	return m, notDropped
 }
 
 // validSnapshot reports whether a snapshot's metadata is plausible. term is the term of the message that carried the
@@ -176,6 +183,7 @@ func allowsMessage(c Service, m *raftpb.Message) bool {
 // stepRaft passes a validated message to Raft, and updates the election timers.
 func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 	if c.Unhealthy {
+		c.Dropped[DropDisk]++
 		return c
 	}
 
@@ -208,16 +216,20 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 	// arrive.
 	campaigning := now-c.campaignedAt < raftTick && before.RaftState != raft.StateFollower
 	if !usable && campaigning && m.GetType() == raftpb.MsgHeartbeat {
+		c.Dropped[DropCampaign]++
 		return c
 	}
 
-	_ = c.Raft.Step(m) // an error means that Raft dropped the message
+	if c.Raft.Step(m) != nil {
+		c.Dropped[DropRefused]++
+	}
 
 	if !usable && now-c.leaderHeardAt >= c.Timing.Forget {
 		_ = c.Raft.ForgetLeader()
 	}
 	if member {
 		c.lastContact[node] = now
+		c.peers[node].silentSince = now
 	}
 
 	// If this node was the leader and has been deposed without voting for the candidate, that candidate may not win.
@@ -235,6 +247,11 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if status.Lead == m.GetFrom() && usable {
 			c.leaderHeardAt = now
+		}
+
+	case raftpb.MsgPreVote:
+		if member {
+			c.peers[node].askedAt = now
 		}
 
 	case raftpb.MsgPreVoteResp:

@@ -122,11 +122,11 @@ func plans(c *Service, now int64) bool {
 func presenceOf(c *Service, now int64) []Presence {
 	presence := make([]Presence, len(c.State.Members))
 	for node := range presence {
-		switch silence := now - c.lastContact[node]; {
+		switch {
 		case node == c.Node:
-		case silence >= c.Timing.Gone:
+		case now-c.peers[node].silentSince >= c.Timing.Gone:
 			presence[node] = Gone
-		case silence >= c.Timing.Forget:
+		case now-c.lastContact[node] >= c.Timing.Forget:
 			presence[node] = Late
 		}
 	}
@@ -157,11 +157,10 @@ func takeStep(c Service, step PlannerStep, now int64) Service {
 	// A Raft leader that must remove itself first transfers its leadership. Any other drained node that still responds
 	// is removed only once it has the whole Raft log. It drops its copy of a shard only after it has learned the view
 	// that replaces it (rule R38).
-	responds := now-c.lastContact[shard.NodeOf(step.Remove)] < c.Timing.Absent
 	switch {
 	case step.Remove == c.Self && len(current) > 0:
 		c.Raft.TransferLeader(current[0])
-	case step.Remove == c.Self || responds && !slices.Contains(current, step.Remove):
+	case step.Remove == c.Self || responds(&c, shard.NodeOf(step.Remove), now) && !slices.Contains(current, step.Remove):
 		return c
 	default:
 		_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{

@@ -27,11 +27,15 @@ type Timing struct {
 	// Gone is how long a leaving node may be silent before the planner stops waiting for its out-of-sync replicas, and
 	// replaces them (rule R37).
 	Gone int64
+
+	// Stalled is how long a connected follower may make no progress before its leader tells it so, and how long it must
+	// then campaign in vain before another follower takes over the leadership (rule R62).
+	Stalled int64
 }
 
 // DefaultTiming suits a network with a latency of a few ms.
 var DefaultTiming = Timing{Forget: 50e6, Campaign: 60e6, Rank: 25e6, Absent: 500e6, Gap: 50e6, RaiseAfter: 600e9,
-	Gone: 2e9}
+	Gone: 2e9, Stalled: 2e9}
 
 const (
 	raftTick       = 10e6 // ns per Raft tick
@@ -97,9 +101,16 @@ type Service struct {
 	// Heard holds, for each node, the latest process that was seen taking part in the cluster; see StartHeard.
 	Heard []Heard
 
+	// Dropped counts the Raft messages that this process has discarded.
+	Dropped Drops
+
+	peers     []peer // by node
+	watchedAt int64  // when watchPeers last ran
+
 	// Elections.
 	lastContact     []int64 // by node: when its last message arrived, or when this node became leader if later
 	lastLeader      int     // node number of the latest known Raft leader; -1 until one is known
+	electedAt       int64   // when this node learned of that leader
 	leaderHeardAt   int64   // time of the last contact with the leader
 	tickedAt        int64   // time of the last tick
 	nextCampaign    int64   // earliest time at which this node may campaign (start an election) again

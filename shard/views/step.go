@@ -26,7 +26,9 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 	var snapshotErr error
 	switch e.Kind {
 	case Ticked:
+		c = watchPeers(c, e.Now)
 		c = tick(c, e.Now)
+		c, out = relieveLeader(c, e.Now, out)
 		c, out = promoteLearner(c, e.Now, out)
 		c = raiseVersion(c, e.Now)
 		c = enableFirstIndexes(c, e.Now)
@@ -37,11 +39,18 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		}
 
 	case MessageReceived:
-		m := decodeMessage(c, e.Data)
+		m, drop := decodeMessage(c, e.Data)
 		if m.GetType() == raftpb.MsgSnap {
 			_, snapshotErr = readState(m.GetSnapshot().GetData(), c.Layout)
 		}
-		if m != nil && snapshotErr == nil && allowsMessage(c, m) {
+		switch {
+		case drop != notDropped:
+			c.Dropped[drop]++
+		case snapshotErr != nil:
+			c.Dropped[DropMalformed]++
+		case !allowsMessage(c, m):
+			c.Dropped[DropVersion]++
+		default:
 			c = stepRaft(c, m, e.Now)
 		}
 
@@ -142,6 +151,7 @@ func publish(c Service, out []Effect) (Service, []Effect) {
 	status := c.Raft.BasicStatus()
 	if status.Lead != 0 && (status.Lead != c.Lead || status.GetTerm() != c.Term) {
 		c.lastLeader = shard.NodeOf(status.Lead)
+		c.electedAt = c.tickedAt
 		out = append(out, Effect{Kind: Elected, Member: status.Lead})
 	}
 	c.Lead = status.Lead

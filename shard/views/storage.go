@@ -66,11 +66,14 @@ func drainReady(c Service, out []Effect) (Service, *raftpb.Message, []Effect) {
 		case m.GetTo() != c.Self && !isGreeted(c.greeted, node):
 			// Drop the message. The receiver has not yet reported the last start of this store that it knows of, so
 			// this store might still turn out to be a stale copy (rule R23).
+			c.Dropped[DropDisconnected]++
 
 		case fromLeader || kind == raftpb.MsgHeartbeatResp || kind == raftpb.MsgProp:
 			// Heartbeats, their responses, appends and proposals make no claim about what this node has stored, so they
 			// are sent without waiting for the disk.
-			if fromLeader && !c.inContact && c.Lead == c.Self {
+			stalled := c.watchedAt-c.peers[node].stalledSince >= c.Timing.Stalled &&
+				isMember(c.State.Members, node, m.GetTo())
+			if fromLeader && !c.inContact && c.Lead == c.Self || fromLeader && stalled {
 				m.Context = []byte(noQuorumContext)
 			}
 			data, _ := proto.Marshal(m) // Raft's own messages always encode
@@ -199,7 +202,11 @@ func onSaved(c Service, out []Effect) (Service, *raftpb.Snapshot, []Effect) {
 			switch {
 			case m.GetTo() == c.Self:
 				_ = c.Raft.Step(m)
-			case !c.Unhealthy && isGreeted(c.greeted, node):
+			case c.Unhealthy:
+				c.Dropped[DropDisk]++
+			case !isGreeted(c.greeted, node):
+				c.Dropped[DropDisconnected]++
+			default:
 				data, _ := proto.Marshal(m) // Raft's own messages always encode
 				out = append(out, Effect{Kind: SendMessage, To: node, Data: data})
 			}

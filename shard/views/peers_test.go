@@ -1,0 +1,147 @@
+package views
+
+import (
+	"testing"
+
+	"tandem/shard"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// newNetOfVersion returns a cluster that has activated a protocol version, and its Raft leader.
+func newNetOfVersion(t *testing.T, nodes int, seed, version uint64) (*serviceNet, int) {
+	n := newServiceNet(t, nodes, seed)
+	n.raise = msec
+	for range nodes {
+		n.most = append(n.most, version)
+	}
+	for i := range nodes {
+		n.kill(i)
+		n.start(i)
+	}
+	if !n.run(5000*msec, func() bool { return n.nodes[0].state.Version == version }) {
+		t.Fatalf("got version %d, want %d", n.nodes[0].state.Version, version)
+	}
+	n.same()
+
+	return n, n.mustLead()
+}
+
+// A follower hears its leader and has a connection to it, but what it sends never arrives.
+func TestUnheardFollowerCatchesUp(t *testing.T) {
+	for seed := range uint64(12) {
+		n, lead := newNetOfVersion(t, 3+2*int(seed%2), seed, shard.ResizesSince)
+		follower := (lead + 1) % len(n.nodes)
+		n.cut = func(from, to int) bool { return from == follower && to == lead }
+		if seed%4 < 2 {
+			n.kill(follower)
+			n.start(follower)
+		}
+
+		n.run(2*DefaultTiming.Stalled+500*msec, nil)
+		n.propose(follower, 0, flip)
+		if !n.run(200*msec, n.agreed(0, 2)) {
+			t.Fatalf("seed %d: the follower's proposal was not decided; node %d leads, and node %d led", seed, n.leader(), lead)
+		}
+
+		term := n.nodes[follower].service.Term
+		n.run(5*DefaultTiming.Stalled, nil)
+		if got := n.nodes[follower].service.Term; got != term {
+			t.Errorf("seed %d: the term rose from %d to %d after the follower had caught up", seed, term, got)
+		}
+	}
+}
+
+// Another leader would not help a node whose disk is unhealthy.
+func TestSuspendedFollowerCausesNoElection(t *testing.T) {
+	n, lead := newNetOfVersion(t, 3, 1, shard.ResizesSince)
+	follower, term := (lead+1)%3, n.nodes[lead].service.Term
+
+	n.add(0, happening{node: follower, event: Event{Kind: DiskChanged, Unhealthy: true}})
+	n.propose(lead, 0, flip)
+	n.run(5*DefaultTiming.Stalled, nil)
+	n.add(0, happening{node: follower, event: Event{Kind: DiskChanged}})
+
+	if !n.run(100*msec, n.agreed(0, 2)) || n.nodes[lead].service.Term != term {
+		t.Errorf("got term %d and the state %+v, want term %d and epoch 2", n.nodes[lead].service.Term,
+			n.nodes[follower].state, term)
+	}
+	if n.nodes[follower].service.Dropped[DropDisk] == 0 {
+		t.Error("the messages that the suspended node dropped were not counted")
+	}
+}
+
+// On an overloaded machine, pauses and elections recur more often than Timing.Gone (rule R37).
+func TestSilenceOutlastsPausesAndElections(t *testing.T) {
+	for name, disturb := range map[string]func(n *serviceNet){
+		"pauses": func(n *serviceNet) {
+			for _, at := range n.nodes {
+				at.paused = n.now + 100*msec
+			}
+		},
+		"elections": func(n *serviceNet) { n.nodes[n.mustLead()].paused = n.now + 200*msec },
+	} {
+		n := newServiceNet(t, 5, 3)
+		dead := (n.mustLead() + 1) % 5
+		n.kill(dead)
+		for i := range n.nodes {
+			n.add(0, happening{node: i, event: Event{Kind: PeerParted, To: dead}})
+		}
+
+		for range 8 {
+			disturb(n)
+			n.run(400*msec, nil)
+		}
+
+		leader := &n.nodes[n.mustLead()].service
+		for node, presence := range presenceOf(leader, n.now) {
+			if (presence == Gone) != (node == dead) || responds(leader, node, n.now) == (node == dead) {
+				t.Errorf("%s: node %d has presence %d, want only node %d gone", name, node, presence, dead)
+			}
+		}
+	}
+}
+
+// A single long pause proves nothing about the other nodes, whose messages may be waiting.
+func TestLongPauseIsNotSilence(t *testing.T) {
+	n := newServiceNet(t, 3, 4)
+	lead := n.mustLead()
+	now := n.now + 10*DefaultTiming.Gone
+	service, _ := Step(n.nodes[lead].service, &Event{Kind: Ticked, Now: now}, nil)
+
+	for node, presence := range presenceOf(&service, now) {
+		if presence != Present || !responds(&service, node, now) {
+			t.Errorf("node %d has presence %d, want it present", node, presence)
+		}
+	}
+}
+
+func TestDropsAreCountedByReason(t *testing.T) {
+	n := newServiceNet(t, 3, 5)
+	lead := n.mustLead()
+	former := n.nodes[(lead+1)%3].member
+	n.replaceStore((lead + 1) % 3)
+	service, other := n.nodes[lead].service, n.nodes[(lead+2)%3].member
+
+	response := func(from, to uint64) []byte {
+		return marshal(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &from, To: &to, Term: &service.Term})
+	}
+	proposal := proposalMessage(other, &Event{Entry: EncodeEntry(EntryTopology)})
+	proposal.To = proto.Uint64(service.Self)
+
+	for drop, data := range map[Drop][]byte{
+		DropMalformed:    {0xff},
+		DropMisaddressed: response(other, former),
+		DropReplaced:     response(former, service.Self),
+		DropStranger:     response(memberID(7, 9), service.Self),
+		DropVersion:      marshal(proposal),
+	} {
+		want := service.Dropped
+		want[drop]++
+		service, _ = Step(service, &Event{Kind: MessageReceived, Data: data, Now: n.now}, nil)
+		if service.Dropped != want {
+			t.Errorf("%s: got the counts %v, want %v", DropNames[drop], service.Dropped, want)
+		}
+	}
+}
