@@ -246,6 +246,11 @@ func handleList(wiring *bus.Wiring, args []string) any {
 	size := 0
 	for _, part := range shard.PlanOffset(counts, offset, limit) {
 		scanned := bus.OpenScan(&wiring.Replicas, part.Shard, bus.ScanUsers)
+		if scanned.Discarded {
+			store.CloseScan(scanned.Scan)
+			return ErrorResponse{movedAway, "a retry"}
+		}
+
 		request := &wire.Message{Shard: uint64(part.Shard), Offset: part.Offset, Limit: limit - uint64(len(users))}
 		_, at, err := listing.Start(wiring.Layout, &scanned, request)
 		var records []wire.Record
@@ -254,7 +259,8 @@ func handleList(wiring *bus.Wiring, args []string) any {
 		}
 		store.CloseScan(scanned.Scan)
 		if err != nil {
-			bus.ReportReadError(&wiring.Node, &wiring.Replicas, part.Shard, err, listing.IsCorrupt(&scanned, err))
+			bus.ReportReadError(&wiring.Node, &wiring.Replicas, part.Shard, scanned.Scan, err,
+				listing.IsCorrupt(&scanned, err))
 			return ErrorResponse{Error: err.Error()}
 		}
 
@@ -365,7 +371,7 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 		err = shard.CheckScan((*[256]uint64)(&meta.Counts), (*[256]uint64)(&found), 0, len(found))
 	}
 	if err != nil {
-		bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, err, listing.IsCorrupt(&scanned, err))
+		bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, scanned.Scan, err, listing.IsCorrupt(&scanned, err))
 		return ErrorResponse{Error: err.Error()}
 	}
 	if scanned.Corruption != "" {

@@ -57,7 +57,7 @@ func handleVerify(wiring *bus.Wiring, args []string) any {
 		_, err = store.ReadIndexes(scanned.Scan, &check, verifyBatch)
 	}
 	if err != nil {
-		bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, err, listing.IsCorrupt(&scanned, err))
+		bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, scanned.Scan, err, listing.IsCorrupt(&scanned, err))
 		return ErrorResponse{Error: err.Error()}
 	}
 

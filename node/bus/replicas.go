@@ -123,6 +123,7 @@ type ShardScan struct {
 	Counts           *store.Buckets // users per bucket; not valid for UncertainBuckets
 	UncertainBuckets []byte         // buckets whose entry in Counts may include writes that Scan does not show
 	Leads            bool           // this node was the shard's leader when the scan was opened
+	Discarded        bool           // the data was left from a former role, or was being deleted, and may be partial
 	View             shard.View
 	// Window has the recent writes, whose request ids identify retries. It is set only for ScanSnapshot.
 	Window     []replica.Chunk
@@ -163,10 +164,11 @@ func RejectIndexes(node *Node, replicas *Replicas, s int, serial uint64, wrong s
 	replicas.ByShard[s].IndexTasks <- IndexTask{Shard: s, Task: task}
 }
 
-// ReportReadError logs a failed read and, if corrupt is set, reports the corruption to the replica.
-func ReportReadError(node *Node, replicas *Replicas, s int, err error, corrupt bool) {
+// ReportReadError logs a failed read from a scan of shard s and, if corrupt is set, reports the corruption to the
+// replica. A scan may outlive its copy of the shard, and its errors then say nothing about the current copy.
+func ReportReadError(node *Node, replicas *Replicas, s int, scan store.Scan, err error, corrupt bool) {
 	node.Log.Error("a shard cannot be read", "shard", s, "error", err)
-	if corrupt {
+	if corrupt && !store.Outlived(scan) {
 		replicas.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: err.Error()}}
 	}
 }
@@ -217,6 +219,21 @@ func InspectReplicas(replicas *Replicas) []ReplicaInfo {
 	}
 
 	return slices.DeleteFunc(list, func(info ReplicaInfo) bool { return info.Absent })
+}
+
+// InspectReplica returns the report on the replica of shard s. ok is false if the node has none. A replica can move
+// away at any time, so a job must not assume that one it has seen is still there.
+func InspectReplica(replicas *Replicas, s int) (info ReplicaInfo, ok bool) {
+	reply := make(chan []ReplicaInfo, 1)
+	replicas.ByShard[s].Inspect <- reply
+
+	for _, info := range <-reply {
+		if !info.Absent && info.State.Shard == s {
+			return info, true
+		}
+	}
+
+	return ReplicaInfo{}, false
 }
 
 // RequestCounts counts the requests that a replica has served since start-up. A count or list request is counted once

@@ -54,7 +54,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 
 			switch {
 			case err != nil:
-				bus.ReportReadError(node, handles, s, err, store.IsCorruption(err))
+				bus.ReportReadError(node, handles, s, scanned.Scan, err, store.IsCorruption(err))
 				time.Sleep(retryAfter)
 			case canStart:
 				handles.ByShard[s].IndexTasks <- bus.IndexTask{Shard: s, Task: task}

@@ -119,10 +119,10 @@ func Read(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, 
 
 // IsCorrupt reports whether an error from a scan means that the replica is corrupt. Wrong bucket counts on an
 // out-of-sync backup are not corruption. That backup may be receiving a snapshot, and a snapshot's users arrive before
-// its counts.
+// its counts. What remains of such a snapshot after a cancelled move is not corrupt either.
 func IsCorrupt(scanned *bus.ShardScan, err error) bool {
 	if errors.Is(err, shard.ErrScan) {
-		return scanned.Leads || scanned.View.InSync
+		return !scanned.Discarded && (scanned.Leads || scanned.View.InSync)
 	}
 
 	return store.IsCorruption(err)

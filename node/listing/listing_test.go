@@ -60,3 +60,13 @@ func TestPageIsCheckedAgainstCounts(t *testing.T) {
 		}
 	}
 }
+
+// After a cancelled move, the view is in sync again while this node still has half a snapshot.
+func TestWrongCountsOfADiscardedCopyAreNotCorruption(t *testing.T) {
+	for _, discarded := range []bool{false, true} {
+		scanned := bus.ShardScan{View: shard.View{InSync: true}, Discarded: discarded}
+		if got := IsCorrupt(&scanned, shard.ErrScan); got == discarded {
+			t.Errorf("discarded %v: got corrupt %v", discarded, got)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"tandem/node/bus"
 	"tandem/node/config"
@@ -215,4 +216,15 @@ func FilesContaining(dir, marker string) (paths []string) {
 	})
 
 	return paths
+}
+
+// Await waits until a condition holds, and fails the test if that takes a minute.
+func Await(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+
+	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting for %s", what)
+		}
+	}
 }

@@ -114,8 +114,10 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 // pauses, so that client requests get their share of the disk. It fails with store.ErrStore or store.ErrFull, or if the
 // replica is corrupt.
 func purgeShard(handles *bus.Replicas, s int) error {
-	all := bus.InspectReplicas(handles)
-	info := all[slices.IndexFunc(all, func(i bus.ReplicaInfo) bool { return i.State.Shard == s })]
+	info, ok := bus.InspectReplica(handles, s)
+	if !ok { // the replica has moved away, and its files go with it
+		return nil
+	}
 	db := info.DB
 
 	if reason := info.State.Damage.Reason; reason != "" {

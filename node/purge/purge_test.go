@@ -27,6 +27,7 @@ var (
 func fakeLoops(t *testing.T, w *bus.Wiring, states *atomic.Pointer[[]replica.State]) {
 	loop := bus.NewReplicaLoop()
 	w.Loops = []*bus.ReplicaLoop{loop}
+	w.ByShard = slices.Repeat(w.Loops, w.Layout.Shards)
 	nodetest.BeginWAL(t, w)
 
 	go func() {
@@ -36,7 +37,11 @@ func fakeLoops(t *testing.T, w *bus.Wiring, states *atomic.Pointer[[]replica.Sta
 				var infos []bus.ReplicaInfo
 				for s, state := range *states.Load() {
 					state.Shard = s
-					infos = append(infos, bus.ReplicaInfo{State: state, DB: w.DB})
+					if state.Copy == replica.CopyInUse {
+						infos = append(infos, bus.ReplicaInfo{State: state, DB: w.DB})
+					} else {
+						infos = append(infos, bus.ReplicaInfo{Absent: true})
+					}
 				}
 				reply <- infos
 			case reply := <-w.Purges.Seal:
@@ -111,6 +116,57 @@ func TestPurgeCoversReplicasThatMove(t *testing.T) {
 	}
 	if shards := store.Shards(w.DB); !slices.Equal(shards, []int{0, 1, 2}) {
 		t.Errorf("got column families for %v, want no new one", shards)
+	}
+}
+
+func TestPurgeSkipsAReplicaThatLeavesBeforeItsTurn(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1)
+	var states atomic.Pointer[[]replica.State]
+	states.Store(&[]replica.State{serving, serving})
+	fakeLoops(t, w, &states)
+
+	progress := make(chan purgeProgress)
+	go purge(&w.Node, &w.Replicas, &w.Storage, time.Now(), progress)
+
+	p := <-progress
+	for ; !p.ended; p = <-progress {
+		if strings.Contains(p.step, "1 of 2") {
+			states.Store(&[]replica.State{serving, dropped})
+		}
+	}
+	if p.err != nil {
+		t.Error(p.err)
+	}
+}
+
+// Shard 0 moves away. Its event log must disappear from STATUS and the metrics.
+func TestReclaimForgetsAReplicaThatLeaves(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1)
+	w.Retention.For = shard.Forever
+	var states atomic.Pointer[[]replica.State]
+	states.Store(&[]replica.State{serving, serving})
+	fakeLoops(t, w, &states)
+
+	go RunReclaim(&w.Node, &w.Replicas)
+	nodetest.Await(t, "two event logs", func() bool { return len(*w.EventLogs.Load()) == 2 })
+
+	states.Store(&[]replica.State{dropped, serving})
+	nodetest.Await(t, "one event log", func() bool { return len(*w.EventLogs.Load()) == 1 })
+}
+
+func TestReclaimForgetsAReplacedFamily(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	infos := []bus.ReplicaInfo{{State: serving, DB: w.DB}}
+	replicas := []reclaimState{{family: store.FamilyID(w.DB, 0), events: eventLog{first: 7}}}
+
+	if forgetReplaced(replicas, infos); replicas[0].events.first != 7 {
+		t.Fatal("forgot a replica that is unchanged")
+	}
+	if _, err := store.RecreateFamily(w.DB, 0); err != nil {
+		t.Fatal(err)
+	}
+	if forgetReplaced(replicas, infos); replicas[0].events.first != 0 {
+		t.Error("the new copy has the start of the old copy's event log")
 	}
 }
 

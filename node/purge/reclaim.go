@@ -13,12 +13,14 @@ import (
 )
 
 const (
-	reclaimInterval = time.Second      // time between two checks of all replicas
-	reclaimRetry    = 30 * time.Second // delay before retrying a replica whose check or compaction failed
+	reclaimInterval = time.Second            // time between two checks of all replicas
+	reclaimRetry    = 30 * time.Second       // delay before retrying a replica whose check or compaction failed
+	maxReportAge    = 100 * time.Millisecond // a replica is inspected again if its report is older than this
 )
 
 // reclaimState is what RunReclaim remembers about one replica.
 type reclaimState struct {
+	family   uint32 // the column family to which the other fields apply
 	decision shard.Reclaiming
 	// stamp is the arrival time (store.SnapshotTime) of the last snapshot that settleRefill has cleaned up after.
 	stamp int64
@@ -46,18 +48,24 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 
 		infos := bus.InspectReplicas(handles)
 		share := shard.EventShare(node.Retention, countReclaimed(infos))
+		forgetReplaced(replicas, infos)
 
 		for _, info := range infos {
 			s := info.State.Shard
 			r := &replicas[s]
-			if !isReclaimed(&info.State) {
-				*r = reclaimState{}
+
+			// While earlier replicas were compacted, this one may have left, been replaced or become corrupt.
+			present := true
+			if proc.Clock()-info.Now > int64(maxReportAge) {
+				info, present = bus.InspectReplica(handles, s)
+			}
+			if !present || !isReclaimed(&info.State) || r.family != store.FamilyID(info.DB, s) {
 				continue
 			}
 
 			// Skip a corrupt replica, because compacting a corrupt file would make RocksDB reject all writes. Also skip
-			// a replica that is being rebuilt, because its data is about to be replaced.
-			if info.State.Damage.Reason != "" || info.State.Backing.Filling {
+			// a replica that is being wiped or rebuilt, because its data is about to be replaced.
+			if info.State.Damage.Reason != "" || info.State.Backing.Filling || info.State.Log.Wiping > 0 {
 				continue
 			}
 
@@ -96,6 +104,22 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 		}
 
 		publishEventLogs(node, replicas)
+	}
+}
+
+// forgetReplaced resets the state of each shard whose replica has left, or has a new column family.
+func forgetReplaced(replicas []reclaimState, infos []bus.ReplicaInfo) {
+	families := make([]uint32, len(replicas))
+	for i := range infos {
+		if r := &infos[i].State; isReclaimed(r) {
+			families[r.Shard] = store.FamilyID(infos[i].DB, r.Shard)
+		}
+	}
+
+	for s, family := range families {
+		if replicas[s].family != family {
+			replicas[s] = reclaimState{family: family}
+		}
 	}
 }
 

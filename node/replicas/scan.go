@@ -23,6 +23,7 @@ func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, buffer 
 
 	opened := bus.ShardScan{
 		Leads:      r.state.Known && r.state.View.Leader == r.state.Self,
+		Discarded:  !replica.HasRole(&r.state) || r.state.Log.Wiping > 0,
 		View:       r.state.View,
 		Corruption: r.state.Damage.Reason,
 		Indexes:    r.indexes,

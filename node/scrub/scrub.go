@@ -149,7 +149,7 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 		Phase: replica.ScrubResult, Digest: digest}
 	if err != nil {
 		report.Phase = replica.ScrubFailed
-		bus.ReportReadError(node, handles, s, err, store.IsCorruption(err))
+		bus.ReportReadError(node, handles, s, scan, err, store.IsCorruption(err))
 	}
 	if wrong := store.WrongIndexes(&indexes) &^ index.Rejected(state); err == nil && wrong != 0 {
 		bus.RejectIndexes(node, handles, s, state.Serial, wrong, "found by a scrub")

@@ -57,7 +57,7 @@ func serveChanges(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, 
 			store.CloseScan(scanned.Scan)
 
 			if err != nil {
-				bus.ReportReadError(node, replicas, int(s), err, store.IsCorruption(err))
+				bus.ReportReadError(node, replicas, int(s), scanned.Scan, err, store.IsCorruption(err))
 				reason = err.Error()
 			}
 

@@ -147,7 +147,7 @@ func reportFailedRead(node *bus.Node, replicas *bus.Replicas, m *wire.Message, s
 		bus.RejectIndexes(node, replicas, s, scanned.Indexes.Serial, wrong, err.Error())
 		failure.Code = wire.Backfilling
 	default:
-		bus.ReportReadError(node, replicas, s, err, corrupt)
+		bus.ReportReadError(node, replicas, s, scanned.Scan, err, corrupt)
 	}
 
 	return failure

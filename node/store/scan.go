@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"runtime"
+	"sync/atomic"
 
 	"github.com/linxGnu/grocksdb"
 )
@@ -23,7 +24,8 @@ type Scan struct {
 
 	// family keeps the column family's handle from being destroyed before CloseScan, because an iterator of RocksDB 9
 	// uses the handle in each seek.
-	family *family
+	family  *family
+	current *atomic.Pointer[family] // the shard's column family now; see Outlived
 }
 
 const scanReadahead = 256 << 10
@@ -62,6 +64,7 @@ func OpenScan(db DB, s int) Scan {
 			live:    db.rocks.NewIteratorCF(live, f.handle),
 			options: [2]*grocksdb.ReadOptions{all, live},
 			family:  f,
+			current: &db.families[s],
 		}
 		if db.rocks.GetLatestSequenceNumber() == sequence {
 			return scan
@@ -80,8 +83,11 @@ func OpenRawScan(db DB, s int) Scan {
 		return Scan{}
 	}
 
-	return Scan{all: db.rocks.NewIteratorCF(db.rawRead, f.handle), family: f}
+	return Scan{all: db.rocks.NewIteratorCF(db.rawRead, f.handle), family: f, current: &db.families[s]}
 }
+
+// Outlived reports whether the column family that a scan reads has been replaced since. The scan may be closed.
+func Outlived(scan Scan) bool { return scan.current != nil && scan.current.Load() != scan.family }
 
 // CloseScan closes a scan.
 func CloseScan(scan Scan) {

@@ -52,7 +52,7 @@ func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int
 				store.ErrSuffix, sealed.Base, sealed.End)
 		}
 		if err != nil {
-			bus.ReportReadError(node, loops, s, err, store.IsCorruption(err))
+			bus.ReportReadError(node, loops, s, scan, err, store.IsCorruption(err))
 			return
 		}
 
