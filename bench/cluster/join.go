@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -63,6 +64,14 @@ func launchJoining(p Plan, s Step) (Process, []string, error) {
 		if err != nil {
 			return Process{}, nil, fmt.Errorf("%w %s: issue a certificate: %w: %s", ErrProcess, s.Node, err, out)
 		}
+	}
+
+	argv = slices.Concat([]string{"env"}, p.Env, argv)
+	if p.Shims {
+		if err := resetControl(ControlFile(p, s.Node)); err != nil {
+			return Process{}, nil, err
+		}
+		argv = append(shimWrap(p, s.Node), argv...)
 	}
 
 	child, err := Launch(p.Dir, s.Node, argv)

@@ -80,6 +80,10 @@ func operate(p Plan, processes []Process, links []link, orders <-chan Order, don
 				commands[i] = Commands(upgraded)[i]
 			}
 
+			if list := slices.IndexFunc(commands[i], isListFlag); s.Seeds != "" {
+				commands[i][list+1] = s.Seeds
+			}
+
 			child, err := relaunch(p.Dir, processes[i], commands[i], s)
 			if err != nil {
 				o.Done <- err
@@ -111,6 +115,9 @@ func operate(p Plan, processes []Process, links []link, orders <-chan Order, don
 	}
 	done <- processes
 }
+
+// isListFlag reports whether an argument is the flag that tells a process the addresses of the nodes.
+func isListFlag(arg string) bool { return arg == "--nodes" || arg == "--join" }
 
 // relaunch restarts a process that has exited. If the process is still running, relaunch does nothing for a FaultRevive
 // step, and fails for any other.

@@ -13,6 +13,7 @@ type OwnSettings struct {
 	Bin, Dir      string
 	Indexes       string          // the indexes that the cluster starts with, comma-separated
 	Flags         []string        // further flags for each node
+	Env           []string        // further NAME=VALUE entries for the environment of every process
 	Disks         bool            // preload the library that injects disk faults into the nodes
 	Direct        bool            // omit the proxies, which saves CPU time but rules out network faults
 	Reuse         bool            // keep the data that an earlier disposable cluster left in Dir
@@ -47,7 +48,7 @@ func OpenOwn(set OwnSettings) Own {
 	}
 
 	own.Plan, err = Settle(Plan{Dir: set.Dir, Bin: set.Bin, HTTP: addrs[set.Nodes], Nodes: set.Nodes, Shards: set.Shards,
-		Port: minPort, Indexes: set.Indexes, Flags: set.Flags, Early: set.Early})
+		Port: minPort, Indexes: set.Indexes, Flags: set.Flags, Env: set.Env, Shims: set.Disks, Early: set.Early})
 	own.Plan.Addrs = addrs[:set.Nodes]
 	if err != nil {
 		return fail(err)

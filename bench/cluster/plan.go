@@ -41,6 +41,8 @@ type Plan struct {
 	Lists []string        // optional: each process's value of --nodes, the addresses at which it dials the nodes
 	Wraps [][]string      // optional: a prefix for each process's command line, such as "env NAME=VALUE"
 	Flags []string        // optional: further flags for each node
+	Env   []string        // optional: further NAME=VALUE entries for the environment of every process
+	Shims bool            // Wraps loads the fault injection library, and nodes that join load it too
 	Early <-chan struct{} // closed to abort the start of the cluster
 }
 
@@ -160,6 +162,9 @@ func Commands(p Plan) [][]string {
 		for i, name := range append(slices.Clone(p.Names), gatewayName) {
 			commands[i] = append(commands[i], "--certs", filepath.Join(dir, name))
 		}
+	}
+	for i := 0; i < len(commands) && len(p.Env) > 0; i++ {
+		commands[i] = slices.Concat([]string{"env"}, p.Env, commands[i])
 	}
 	for i, wrap := range p.Wraps {
 		commands[i] = slices.Concat(wrap, commands[i])

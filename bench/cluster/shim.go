@@ -19,6 +19,12 @@ import (
 //go:embed shim/shim.c
 var shimSource []byte
 
+// shimLibrary is the name of the compiled shim in a cluster's directory.
+const shimLibrary = "shim.so"
+
+// DiskSizeVariable is the environment variable that makes the shim simulate a disk of so many MiB.
+const DiskSizeVariable = "SHIM_DISK_MB"
+
 var errShim = errors.New("cannot inject disk faults")
 
 // The file operations that a Rule can match, as a bit set.
@@ -70,6 +76,7 @@ const (
 	wordHits      = 8
 	wordLoads     = 9
 	wordRate      = 10
+	wordTaken     = 11
 	wordTable     = 16
 	tableEntries  = 8192
 	entryWords    = 3 // words per file: its inode, its synced size, and whether a rule made a sync fail
@@ -85,7 +92,7 @@ func buildShim(dir string) (string, error) {
 	}
 
 	compiler := cmp.Or(os.Getenv("CC"), "cc")
-	library := filepath.Join(dir, "shim.so")
+	library := filepath.Join(dir, shimLibrary)
 	out, err := exec.Command(compiler, "-shared", "-fPIC", "-O2", "-o", library, source, "-ldl").CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%w: a C compiler (cc or $CC) is required: %s: %w: %s", errShim, compiler, err, out)
@@ -104,16 +111,32 @@ func resetControl(path string) error {
 // Shims builds the fault injection library (the shim), and returns for each node a command-line prefix that loads the
 // library. The prefix also shrinks the node's cache, so that reads reach the disk.
 func Shims(p Plan) ([][]string, error) {
-	library, err := buildShim(p.Dir)
+	_, err := buildShim(p.Dir)
 
 	wraps := [][]string{}
 	for _, name := range p.Names {
-		control := ControlFile(p, name)
-		err = errors.Join(err, resetControl(control))
-		wraps = append(wraps, []string{"env", "LD_PRELOAD=" + library, "SHIM_CONTROL=" + control,
-			"SHIM_FOLDER=" + dataDir(p, name), "TANDEM_CACHE_MB=1"})
+		err = errors.Join(err, resetControl(ControlFile(p, name)))
+		wraps = append(wraps, shimWrap(p, name))
 	}
 	return wraps, err
+}
+
+// shimWrap returns the command-line prefix that loads the shim into a node.
+func shimWrap(p Plan, name string) []string {
+	return []string{"env", "LD_PRELOAD=" + filepath.Join(p.Dir, shimLibrary), "SHIM_CONTROL=" + ControlFile(p, name),
+		"SHIM_FOLDER=" + dataDir(p, name), "TANDEM_CACHE_MB=1"}
+}
+
+// TakeSpace sets how many bytes of a node's simulated disk (see DiskSizeVariable) are taken by other programs.
+func TakeSpace(control string, bytes uint64) error {
+	file, err := os.OpenFile(control, os.O_WRONLY, 0)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errShim, err)
+	}
+	defer file.Close()
+
+	_, err = file.WriteAt(binary.NativeEndian.AppendUint64(nil, bytes), wordTaken*wordBytes)
+	return err
 }
 
 // SetRule injects a disk fault by writing rule r to a node's control file. It resets the file's counters of matching

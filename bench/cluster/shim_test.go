@@ -302,3 +302,35 @@ func TestShimNeedsACompiler(t *testing.T) {
 		t.Errorf("got error %v, want it to ask for a C compiler", err)
 	}
 }
+
+// A simulated disk reports its free space, and fails only what would need more.
+func TestShimSimulatesASmallDisk(t *testing.T) {
+	t.Setenv(DiskSizeVariable, "1")
+	p := startDriver(t)
+	expect := func(call, want string) {
+		t.Helper()
+		if got := p.call(t, "%s", call); got != want {
+			t.Fatalf("%s: got %q, want %q", call, got, want)
+		}
+	}
+	take := func(bytes uint64) {
+		t.Helper()
+		if err := TakeSpace(p.control, bytes); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	expect("free "+p.dir, "1048576 -")
+	expect("open "+filepath.Join(p.dir, "000004.wal"), "0 -")
+	expect("write 0 65536", "65536 -")
+	expect("free "+p.dir, "983040 -")
+	expect("fallocate 0 2000000", "-1 ENOSPC")
+
+	take(983040)
+	expect("free "+p.dir, "0 -")
+	expect("write 0 1", "-1 ENOSPC")
+	expect("pwrite 0 65536", "65536 -")
+
+	take(0)
+	expect("write 0 1", "1 -")
+}

@@ -51,7 +51,8 @@ type Step struct {
 	OneWay bool
 	Bin    string // for a start: the directory of the binary to run from now on; "" for no change
 
-	Address, Seeds string // for FaultJoin: the new node's --listen and --join
+	Address string // for FaultJoin: the new node's --listen
+	Seeds   string // for FaultJoin: its --join; for a start: the --nodes or --join from now on, or "" for no change
 
 	File    string // for FaultFlip: the kind of file to corrupt
 	Section string // for FaultFlip: the section to corrupt in a table file

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/linxGnu/grocksdb"
-	"golang.org/x/sys/unix"
 
 	"tandem/shard"
 )
@@ -209,21 +208,4 @@ func StrayTables(db DB) ([]string, error) {
 	}
 
 	return stray, nil
-}
-
-// CheckCompactionSpace returns ErrFull unless the disk has room for need bytes of new files, plus a margin. The margin
-// is the smaller of need and the maximum size of Reserve. It keeps a large compaction from using up the reserved space,
-// which would make writes wait.
-func CheckCompactionSpace(db DB, need uint64) error {
-	var disk unix.Statfs_t
-	if err := unix.Statfs(db.dir, &disk); err != nil {
-		return fmt.Errorf("%w: %s: %w", ErrFull, db.dir, err)
-	}
-
-	need += min(need, Reserve.maxBytes)
-	if free := disk.Bavail * uint64(disk.Frsize); free < need {
-		return fmt.Errorf("%w: a compaction needs %d KiB, but only %d KiB are free", ErrFull, need>>10, free>>10)
-	}
-
-	return nil
 }

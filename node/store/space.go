@@ -1,5 +1,19 @@
 package store
 
+// #define _GNU_SOURCE
+// #include <limits.h>
+// #include <stdio.h>
+// #include <sys/vfs.h>
+//
+// /* Like the WAL's I/O (see file), this goes through the C library, so that a preloaded library can simulate a small
+//  * disk. out points to a unix.Statfs_t. */
+// static int stat_fs(_GoString_ dir, void *out) {
+//   char path[PATH_MAX];
+//   snprintf(path, sizeof path, "%.*s", (int)_GoStringLen(dir), _GoStringPtr(dir));
+//   return statfs64(path, out);
+// }
+import "C"
+
 import (
 	"errors"
 	"fmt"
@@ -7,6 +21,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -56,7 +71,7 @@ func fileSystemBytes(fs *unix.Statfs_t) (free, size uint64) {
 // DiskSpace returns the free and the total bytes of the data directory's file system, or zeros if they are unavailable.
 func DiskSpace(db DB) (free, size uint64) {
 	var fs unix.Statfs_t
-	if err := unix.Statfs(db.dir, &fs); err != nil {
+	if C.stat_fs(db.dir, unsafe.Pointer(&fs)) != 0 {
 		return 0, 0
 	}
 
@@ -66,7 +81,7 @@ func DiskSpace(db DB) (free, size uint64) {
 // CheckSpace returns ErrFull unless the file system of dir has the required free space.
 func CheckSpace(dir string, required freeSpace) error {
 	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil {
+	if status, err := C.stat_fs(dir, unsafe.Pointer(&fs)); status != 0 {
 		return fmt.Errorf("%w: %s: %w", ErrFull, dir, err)
 	}
 
@@ -75,6 +90,23 @@ func CheckSpace(dir string, required freeSpace) error {
 	if free < need {
 		return fmt.Errorf("%w: no space left: %d KiB are free in %s, but %d KiB %s", ErrFull, free>>10, dir, need>>10,
 			required.purpose)
+	}
+
+	return nil
+}
+
+// CheckCompactionSpace returns ErrFull unless the disk has room for need bytes of new files, plus a margin. The margin
+// is the smaller of need and the maximum size of Reserve. It keeps a large compaction from using up the reserved space,
+// which would make writes wait.
+func CheckCompactionSpace(db DB, need uint64) error {
+	var disk unix.Statfs_t
+	if status, err := C.stat_fs(db.dir, unsafe.Pointer(&disk)); status != 0 {
+		return fmt.Errorf("%w: %s: %w", ErrFull, db.dir, err)
+	}
+
+	need += min(need, Reserve.maxBytes)
+	if free := disk.Bavail * uint64(disk.Frsize); free < need {
+		return fmt.Errorf("%w: a compaction needs %d KiB, but only %d KiB are free", ErrFull, need>>10, free>>10)
 	}
 
 	return nil

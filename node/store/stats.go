@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/linxGnu/grocksdb"
-	"golang.org/x/sys/unix"
 )
 
 // Level has the number and total size of the table files on one level of RocksDB.
@@ -53,10 +52,7 @@ func ReadStats(db DB) Figures {
 		f.Levels[table.Level].Bytes += table.Size
 	}
 
-	var fs unix.Statfs_t
-	if err := unix.Statfs(db.dir, &fs); err == nil {
-		f.DiskFree, f.DiskSize = fileSystemBytes(&fs)
-	}
+	f.DiskFree, f.DiskSize = DiskSpace(db)
 
 	entries, _ := os.ReadDir(filepath.Join(db.dir, logDirName))
 	for _, entry := range entries {

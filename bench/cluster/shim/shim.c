@@ -10,11 +10,15 @@
  * size simulates a power loss. Once a rule has failed a file's sync, its synced size never grows again, because the
  * kernel may have dropped the pages that it could not write (fsync(2); Rebello et al., "Can Applications Recover from
  * fsync Failures?", ATC 2020).
+ *
+ * With SHIM_DISK_MB, the directory seems to be on a disk of that size: statfs reports it, and a file cannot grow beyond
+ * the free space. Files that are deleted but still open do not count.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -24,6 +28,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/types.h>
+#include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -32,7 +37,7 @@
 enum { OP_READ = 1, OP_WRITE = 2, OP_SYNC = 4, OP_OPEN = 8, OP_ALLOCATE = 16, OP_RENAME = 32 };
 enum { FILE_LOG = 1, FILE_TABLE = 2, FILE_MANIFEST = 4, FILE_CURRENT = 8, FILE_OPTIONS = 16, FILE_OTHER = 32 };
 enum { ACTION_FAIL = 1, ACTION_SHORT = 2, ACTION_SLOW = 3, ACTION_HANG = 4 };
-enum { TABLE = 8192, MAX_FDS = 65536, POISON = 1 };
+enum { TABLE = 8192, MAX_FDS = 65536, POISON = 1, BLOCK = 4096, MEASURE_EVERY_MS = 50 };
 
 /* How many bytes of a file are synced. poison is set once a rule has failed a sync of the file. */
 struct entry {
@@ -42,12 +47,13 @@ struct entry {
 /* The layout of the control file. Each word has 64 bits, in native byte order.
  * ops is written last when a fault begins, and first when it ends. */
 struct control {
-  uint64_t ops, files, action, error, micros, every, most, calls, hits, loads, rate, spare[5];
+  uint64_t ops, files, action, error, micros, every, most, calls, hits, loads, rate, taken, spare[4];
   struct entry table[TABLE];
 };
 
 static struct control *control;
 static const char *directory;
+static uint64_t capacity; /* the size of the simulated disk in bytes; 0 for the real disk */
 static uint8_t kinds[MAX_FDS];  /* the kind of each descriptor's file; 0 if it is outside the directory */
 static uint8_t broken[MAX_FDS]; /* the descriptor's last write was short, so its next one fails */
 static uint8_t synced[MAX_FDS]; /* the descriptor was opened with O_DSYNC */
@@ -56,6 +62,8 @@ __attribute__((constructor)) static void attach(void) {
   const char *path = getenv("SHIM_CONTROL");
   directory = getenv("SHIM_FOLDER");
   if (!path || !directory) return;
+  const char *megabytes = getenv("SHIM_DISK_MB");
+  capacity = megabytes ? strtoull(megabytes, NULL, 10) << 20 : 0;
   int fd = open(path, O_RDWR | O_CLOEXEC);
   if (fd < 0) return;
   void *map = mmap(NULL, sizeof(struct control), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
@@ -222,6 +230,58 @@ size_t(fread_unlocked)(void *to, size_t size, size_t n, FILE *file) {
   return applyRule(OP_READ, kindAt(fileno(file))) == ACTION_FAIL ? 0 : next(to, size, n, file);
 }
 
+static uint64_t used, measuredAt; /* the bytes in the directory, and when it was last walked, in ms */
+static __thread uint64_t walked;
+
+static int addFile(const char *path, const struct stat *file, int type, struct FTW *at) {
+  if (type == FTW_F) walked += (uint64_t)file->st_blocks * 512;
+  return 0;
+}
+
+/* Returns the free bytes of the simulated disk. Walking the directory also finds deletions, and what Go wrote. */
+static uint64_t freeBytes(void) {
+  struct timespec clock;
+  clock_gettime(CLOCK_MONOTONIC, &clock);
+  uint64_t now = clock.tv_sec * 1000 + clock.tv_nsec / 1000000;
+  if (now >= __atomic_load_n(&measuredAt, __ATOMIC_SEQ_CST) + MEASURE_EVERY_MS) {
+    int before = errno;
+    walked = 0;
+    nftw(directory, addFile, 8, FTW_PHYS);
+    errno = before;
+    __atomic_store_n(&used, walked, __ATOMIC_SEQ_CST);
+    __atomic_store_n(&measuredAt, now, __ATOMIC_SEQ_CST);
+  }
+  uint64_t all = __atomic_load_n(&used, __ATOMIC_SEQ_CST) + __atomic_load_n(&control->taken, __ATOMIC_SEQ_CST);
+  return all < capacity ? capacity - all : 0;
+}
+
+/* Takes the space that a file needs for n bytes at an offset, where -1 means its end. Returns 0 and sets errno if there
+ * is too little. OPTIONS files are exempt, because RocksDB aborts the process if it cannot write one. */
+static int takeSpace(int fd, off_t at, size_t n) {
+  struct stat file;
+  int kind = kindAt(fd);
+  if (!capacity || !kind || kind == FILE_OPTIONS || fstat(fd, &file) != 0) return 1;
+  uint64_t end = ((at < 0 ? file.st_size : at) + n + BLOCK - 1) / BLOCK * BLOCK, has = (uint64_t)file.st_blocks * 512;
+  if (end <= has) return 1;
+  if (end - has > freeBytes()) {
+    errno = ENOSPC;
+    return 0;
+  }
+  __atomic_fetch_add(&used, end - has, __ATOMIC_SEQ_CST);
+  return 1;
+}
+
+int statfs64(const char *path, struct statfs64 *disk) {
+  NEXT(int, "statfs64", const char *, struct statfs64 *);
+  int result = next(path, disk);
+  if (result == 0 && control && capacity && kindOf(path)) {
+    disk->f_frsize = BLOCK;
+    disk->f_blocks = capacity / BLOCK;
+    disk->f_bfree = disk->f_bavail = freeBytes() / BLOCK;
+  }
+  return result;
+}
+
 /* Delays a write of n bytes to match the rule's rate limit. */
 static void throttle(int fd, size_t n) {
   uint64_t rate = control->rate;
@@ -232,7 +292,7 @@ static void throttle(int fd, size_t n) {
 
 /* Returns how many of n bytes to write, or -1 for an error. A short write transfers half, and the next write to the same
  * descriptor fails. */
-static ssize_t writeLength(int fd, size_t n) {
+static ssize_t writeLength(int fd, off_t at, size_t n) {
   int kind = kindAt(fd);
   if (!kind) return (ssize_t)n;
   if (broken[fd]) {
@@ -241,7 +301,7 @@ static ssize_t writeLength(int fd, size_t n) {
     return -1;
   }
   int action = applyRule(OP_WRITE, kind);
-  if (action == ACTION_FAIL) return -1;
+  if (action == ACTION_FAIL || !takeSpace(fd, at, n)) return -1;
   if (action == ACTION_SHORT && n > 1) {
     broken[fd] = 1;
     return (ssize_t)(n / 2);
@@ -251,17 +311,15 @@ static ssize_t writeLength(int fd, size_t n) {
 
 ssize_t write(int fd, const void *from, size_t n) {
   NEXT(ssize_t, "write", int, const void *, size_t);
-  ssize_t some = writeLength(fd, n);
+  ssize_t some = writeLength(fd, -1, n);
   return some < 0 ? -1 : next(fd, from, (size_t)some);
 }
-
-enum { BLOCK = 4096 };
 
 /* An O_DSYNC write also counts as a sync. While that sync is delayed only the first blocks are on disk, so killing the
  * process leaves a torn write. Short writes end at a block boundary, as direct I/O requires. */
 ssize_t pwrite(int fd, const void *from, size_t n, off_t at) {
   NEXT(ssize_t, "pwrite", int, const void *, size_t, off_t);
-  ssize_t some = writeLength(fd, n);
+  ssize_t some = writeLength(fd, at, n);
   if (some < 0) return -1;
   if (fd < 0 || fd >= MAX_FDS || !kinds[fd] || !synced[fd]) return next(fd, from, (size_t)some, at);
   throttle(fd, (size_t)some);
@@ -313,14 +371,16 @@ int sync_file_range(int fd, off64_t at, off64_t n, unsigned int flags) {
 
 int fallocate(int fd, int mode, off_t at, off_t n) {
   NEXT(int, "fallocate", int, int, off_t, off_t);
-  return applyRule(OP_ALLOCATE, kindAt(fd)) ? -1 : next(fd, mode, at, n);
+  if (applyRule(OP_ALLOCATE, kindAt(fd))) return -1;
+  return mode & FALLOC_FL_PUNCH_HOLE || takeSpace(fd, at, n) ? next(fd, mode, at, n) : -1;
 }
 
 int fallocate64(int fd, int mode, off64_t at, off64_t n) { return fallocate(fd, mode, at, n); }
 
 int posix_fallocate(int fd, off_t at, off_t n) {
   NEXT(int, "posix_fallocate", int, off_t, off_t);
-  return applyRule(OP_ALLOCATE, kindAt(fd)) ? (int)control->error : next(fd, at, n);
+  if (applyRule(OP_ALLOCATE, kindAt(fd))) return (int)control->error;
+  return takeSpace(fd, at, n) ? next(fd, at, n) : ENOSPC;
 }
 
 int rename(const char *from, const char *to) {

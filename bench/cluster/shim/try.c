@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 int main(void) {
@@ -20,6 +21,9 @@ int main(void) {
       if (result >= 0) result = opened++;
     } else if (!strcmp(word, "rename") && scanf("%4095s %4095s", path, other) == 2) {
       result = rename(path, other);
+    } else if (!strcmp(word, "free") && scanf("%4095s", path) == 1) {
+      struct statfs64 disk;
+      if (statfs64(path, &disk) == 0) result = (long)(disk.f_bavail * disk.f_frsize);
     } else if (scanf("%d %d", &at, &n) == 2) {
       if (!strcmp(word, "write")) result = write(files[at], bytes, n);
       if (!strcmp(word, "pwrite")) result = pwrite(files[at], bytes, n, 0);
