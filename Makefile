@@ -47,8 +47,9 @@ EACH :=
 BASE :=
 TLS :=
 RESULTS := results
-# The oldest release that supports a rolling upgrade to this build.
-RELEASE := ad09b6c
+# The releases that support a rolling upgrade to this build, oldest first.
+RELEASES := ad09b6c 9d73a358
+RELEASE := $(firstword $(RELEASES))
 PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
@@ -141,8 +142,11 @@ build-release: ## build a released commit into bin/release-COMMIT, on Debian 12;
 	git archive "$$commit" | tar -x -C "$$dir"; \
 	$(MAKE) -C "$$dir" build COMMIT="$$commit"
 
-upgrade: build build-release ## test a rolling upgrade from a release to this build, under load and with kills, then add a node; RELEASE=commit, ARGS=extra flags
-	@bin/bench upgrade --grow --from bin/release-$(RELEASE)/bin --out $(RESULTS)/upgrade $(ARGS)
+upgrade: build ## test a rolling upgrade from each supported release to this build, under load and with kills, then add a node; RELEASE=only this commit, ARGS=extra flags
+	@for release in $(if $(filter file,$(origin RELEASE)),$(RELEASES),$(RELEASE)); do \
+	  $(MAKE) build-release RELEASE=$$release; \
+	  bin/bench upgrade --grow --from bin/release-$$release/bin --out $(RESULTS)/upgrade/$$release $(ARGS); \
+	done
 
 # "make test" must be quick on a new machine:
 # - It omits the OpenAPI validator, which takes four minutes of CPU time to compile, and SLOW_TESTS. FULL=1 includes
