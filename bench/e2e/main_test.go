@@ -194,6 +194,14 @@ func (c *testCluster) judged() *testCluster {
 // adopt wraps a plan's running processes in a testCluster, and stops them when the test ends.
 func adopt(t *testing.T, plan cluster.Plan, processes []cluster.Process, err error) *testCluster {
 	t.Helper()
+	c := adoptUnsettled(t, plan, processes, err)
+	c.settle()
+	return c
+}
+
+// adoptUnsettled is adopt without the wait for the initial leaders, which a resized cluster no longer has.
+func adoptUnsettled(t *testing.T, plan cluster.Plan, processes []cluster.Process, err error) *testCluster {
+	t.Helper()
 	c := &testCluster{t, plan, processes, &http.Client{Timeout: 10 * time.Second,
 		Transport: &http.Transport{MaxIdleConnsPerHost: 64}}, 0, judge.Judge{}}
 	t.Cleanup(func() {
@@ -212,7 +220,6 @@ func adopt(t *testing.T, plan cluster.Plan, processes []cluster.Process, err err
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.settle()
 	return c
 }
 

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -107,7 +108,8 @@ func surveyedUser(id string) string {
 }
 
 // exchanges are the requests of a survey, in order, each with the status that shows that a build supports it. They
-// leave no user behind. Add entries when a release has a new route; the recorded lists depend on the existing ones.
+// leave no user behind, but the index of emails. Add entries when a release has a new route; the recorded lists
+// depend on the existing ones.
 var exchanges = []struct {
 	method, path, header, body string
 	status                     int
@@ -141,6 +143,13 @@ var exchanges = []struct {
 	{"OPTIONS", "/api/user", "", "", 204},
 	{"OPTIONS", "/api/user/a", "", "", 204},
 	{"POST", "/api/user/batch", "Content-Type: application/x-ndjson", `{"op":"create","user":` + surveyedUser("a") + "}\n", 200},
+	{"PUT", "/admin/indexes/email", "", "", 200},
+	{"GET", "/api/user?email=ada@example.org", "", "", 200},
+	{"GET", "/api/user/count?email=ada@example.org", "", "", 200},
+	{"GET", "/api/user/changes", "", "", 200},
+	{"GET", "/api/user/changes?since=oldest", "", "", 200},
+	{"GET", "/api/user/changes?since=now&partition=1/3&on_gap=copy", "", "", 200},
+	{"GET", "/api/user/changes?since=x", "", "", 400},
 	{"DELETE", "/api/user/a", "", "", 204},
 	{"DELETE", "/api/user/b/", "", "", 204},
 	{"DELETE", "/api/user/a", "", "", 404},
@@ -151,6 +160,12 @@ var exchanges = []struct {
 	{"GET", "/status", "", "", 200},
 	{"GET", "/metrics", "", "", 200},
 	{"HEAD", "/metrics", "", "", 200},
+	{"GET", "/admin/nodes", "", "", 200},
+	{"POST", "/admin/nodes", "", `{"action":"drain","node":"db-1","dryRun":true}`, 409},
+	{"GET", "/admin/indexes", "", "", 200},
+	{"PUT", "/admin/indexes/group?dryRun=true", "", "", 200},
+	{"DELETE", "/admin/indexes/group", "", "", 200},
+	{"PUT", "/purge/survey", "", "", 200},
 }
 
 // transportHeaders depend on how a response is sent, and are not part of the interface.
@@ -172,8 +187,11 @@ func addExchanges(found offers, c surveyed) {
 			}
 		}
 
-		var value any
-		if json.Unmarshal(response.body, &value) == nil {
+		for values := json.NewDecoder(bytes.NewReader(response.body)); ; { // the feed has one value per line
+			var value any
+			if values.Decode(&value) != nil {
+				break
+			}
 			addFields(found, prefix+" field ", value)
 		}
 	}
@@ -270,10 +288,15 @@ func addTextPort(found offers, c surveyed) {
 	defer sendSurveyed("DELETE", c.gateway+"/api/user/"+id, "", "")
 
 	for _, line := range []string{"PING", "READY", "STATUS", "VIEW", "SHARDS", "GET " + id, "COUNT", "LIST 0 1", "REPAIR",
-		"WAL 0 1 1", "CONNS", "DIGEST 0"} {
+		"WAL 0 1 1", "CONNS", "DIGEST 0", "VERIFY 0", "PURGE survey", "NODES", "MOVES", "INDEX LIST", "INDEX SAMPLE",
+		"CHANGE DRYRUN ADD db-3 127.0.0.1:9"} {
 		value := ask(line)
 		if fields, _ := value.(map[string]any); fields["error"] == nil {
-			addFields(found, "text "+strings.Fields(line)[0]+" field ", value)
+			command := strings.Fields(line)[0]
+			if command == "INDEX" { // its subcommands have different responses
+				command = line
+			}
+			addFields(found, "text "+command+" field ", value)
 		}
 	}
 	addFields(found, "text (unknown) field ", ask("UNKNOWN"))

@@ -35,6 +35,9 @@ func surveyCommands(t *testing.T, source, bin string) offers {
 	for _, program := range []string{"node", "gateway", "bench"} {
 		commands = append(commands, listedCommands(t, bin, program)...)
 	}
+	if _, err := os.Stat(filepath.Join(bin, "tandem")); err == nil { // the first two releases have no such program
+		commands = append(commands, listedCommands(t, bin, "tandem")...)
+	}
 
 	found := offers{}
 	for _, command := range slices.Compact(slices.Sorted(slices.Values(commands))) {

@@ -111,6 +111,8 @@ func TestRecordRelease(t *testing.T) {
 	// interface.
 	running := startSurveyed(t, bin)
 	time.Sleep(3 * time.Second)
+	surveyCluster(t, running) // creates the index that later surveys query
+	time.Sleep(3 * time.Second)
 	offered := surveyCluster(t, running)
 	for range 3 {
 		time.Sleep(2 * time.Second)

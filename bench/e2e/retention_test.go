@@ -12,8 +12,14 @@ import (
 // history returns the events of the feed from the oldest on, sorted.
 func (c *testCluster) history() []string {
 	c.t.Helper()
+	return c.eventsSince("oldest")
+}
 
-	body := c.eventually(200, "GET", "/api/user/changes?since=oldest", "").body
+// eventsSince returns the events that the feed has for a value of its parameter "since", sorted.
+func (c *testCluster) eventsSince(since string) []string {
+	c.t.Helper()
+
+	body := c.eventually(200, "GET", "/api/user/changes?since="+since, "").body
 	lines := slices.Sorted(strings.Lines(body))
 
 	return slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"op":"checkpoint"`) })

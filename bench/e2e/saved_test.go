@@ -23,8 +23,10 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"tandem/bench/cluster"
+	"tandem/bench/digest"
 	"tandem/bench/workload"
 	"tandem/gateway/judge"
+	"tandem/shard"
 )
 
 // These tests open the data directories that released commits wrote; see testdata/saved/README.md.
@@ -35,11 +37,15 @@ type savedUser struct {
 	ETag string
 }
 
+// savedLayouts has the size of each saved cluster, by data format. It is never modified.
+var savedLayouts = map[int]shard.Layout{2: {Nodes: 3, Shards: 6}, 5: {Nodes: 3, Shards: 6}, 6: {Nodes: 4, Shards: 10}}
+
 // unpackSaved unpacks the saved cluster of a data format, and returns a plan that starts it, and its users by id.
 func unpackSaved(t *testing.T, format int) (cluster.Plan, map[string]savedUser) {
 	t.Helper()
-	plan := planTest(t, 3)
-	plan.Shards = 6
+	layout := savedLayouts[format]
+	plan := planTest(t, layout.Nodes)
+	plan.Shards = layout.Shards
 	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, plan.Nodes+1)
 
 	packed, err := os.ReadFile(fmt.Sprintf("../testdata/saved/format-%d.tar.zst", format))
@@ -134,12 +140,9 @@ func (c *testCluster) hasSavedUsers(t *testing.T, want map[string]savedUser) {
 		t.Errorf("got count %d, want %d", n, len(want))
 	}
 
-	for s := range c.plan.Shards {
-		first, err := digestOf(c, s%c.plan.Nodes, s)
-		second, secondErr := digestOf(c, (s+1)%c.plan.Nodes, s)
-		if err = errors.Join(err, secondErr); err != nil || first != second {
-			t.Errorf("shard %d: got the digests %s and %s (error: %v), want them equal", s, first, second, err)
-		}
+	if d := digest.Compare(c.plan.Addrs, patience); d.Err != nil || len(d.Unequal) > 0 ||
+		d.Users != uint64(len(want)) {
+		t.Errorf("got the digests %+v, want %d users on equal replicas", d, len(want))
 	}
 }
 

@@ -14,11 +14,16 @@ import (
 	"tandem/gateway/backup/manifest"
 )
 
-// TestSavedBackupsRestore checks that the backups in bench/testdata, one for each format version, can still be
+// TestSavedBackupsRestore checks that the backups in bench/testdata, at least one of each format, can still be
 // restored. It compares each restored state with an export that was taken at the same moment.
 func TestSavedBackupsRestore(t *testing.T) {
+	const saved = "../../bench/testdata/saved/"
+	dirs := []string{saved + "backup-format-1-9d73a358"}
 	for format := 1; format <= manifest.Format; format++ {
-		dir := fmt.Sprintf("../../bench/testdata/saved/backup-format-%d", format)
+		dirs = append(dirs, fmt.Sprint(saved, "backup-format-", format))
+	}
+
+	for _, dir := range dirs {
 		expectRun(t, 0, "times that can be restored", "backup", "verify", dir)
 
 		packed, err := os.ReadFile(dir + ".states.zst")
@@ -50,7 +55,7 @@ func TestSavedBackupsRestore(t *testing.T) {
 			var exported, log bytes.Buffer
 			code := runCommand("export", []string{"--gateway", target.URL}, nil, &exported, &log)
 			if got := slices.Sorted(strings.Lines(exported.String())); code != 0 || !slices.Equal(got, want) {
-				t.Errorf("format %d at %s: the %d users differ from the saved %d: %s", format, state.At, len(got), len(want), &log)
+				t.Errorf("%s at %s: the %d users differ from the saved %d: %s", dir, state.At, len(got), len(want), &log)
 			}
 		}
 	}

@@ -1,0 +1,117 @@
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/bench/cluster"
+)
+
+// startFormat6 starts the saved cluster that was resized, and has indexes, events and witnesses' suffixes.
+func startFormat6(t *testing.T, plan cluster.Plan) *testCluster {
+	t.Helper()
+	plan.Flags = []string{"--event-retention", "forever"}
+	processes, err := cluster.Start(plan)
+	c := adoptUnsettled(t, plan, processes, err)
+	if err := cluster.AwaitSync(plan.Addrs, patience); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestSavedFormat6Opens(t *testing.T) {
+	t.Parallel()
+	plan, users := unpackSaved(t, 6)
+	c := startFormat6(t, plan)
+
+	c.hasSavedUsers(t, users)
+	c.hasSavedIndexes(t, users)
+	c.hasSavedEvents(t)
+	c.continuesSavedBackup(t)
+	c.acceptsSavedETag(t, users["u1"])
+}
+
+// db-1 led two shards whose backups were down. Without its directory, their last writes are only in db-3's suffixes.
+func TestSavedSuffixesReplaceALostLeader(t *testing.T) {
+	t.Parallel()
+	for _, recovers := range []bool{false, true} {
+		t.Run(fmt.Sprint("recover=", recovers), func(t *testing.T) {
+			t.Parallel()
+			plan, users := unpackSaved(t, 6)
+			dir := func(name string) string { return filepath.Join(plan.Dir, name) }
+			if err := os.RemoveAll(dir("db-1")); err != nil {
+				t.Fatal(err)
+			}
+			if recovers {
+				nodeCommand(t, recoverArgs([]string{dir("db-0"), dir("db-2"), dir("db-3")}), 0, "shard 1 gains",
+					"shard 4 gains")
+			}
+
+			c := startFormat6(t, plan)
+			c.hasSavedUsers(t, users)
+			c.hasSavedIndexes(t, users)
+			c.hasSavedEvents(t)
+		})
+	}
+}
+
+// hasSavedIndexes checks that each user is found by its email and by its group.
+func (c *testCluster) hasSavedIndexes(t *testing.T, users map[string]savedUser) {
+	t.Helper()
+	want := map[string][]string{}
+	for id, saved := range users {
+		for _, query := range []string{"email=" + url.QueryEscape(saved.User.Email), fmt.Sprint("group=", saved.User.Group)} {
+			want[query] = append(want[query], id)
+		}
+	}
+
+	for query, ids := range want {
+		path := "/api/user?limit=100&" + query
+		c.eventually(200, "GET", path, "") // a rebuilt replica may still be building its indexes
+		got, _ := c.pageOf(path)
+		slices.Sort(got)
+		if slices.Sort(ids); !slices.Equal(got, ids) {
+			t.Errorf("%s: got %v, want %v", query, got, ids)
+		}
+	}
+}
+
+// hasSavedEvents checks that the feed returns what the release returned, from the oldest event and from a token.
+func (c *testCluster) hasSavedEvents(t *testing.T) {
+	t.Helper()
+	var feeds map[string][]string
+	text, err := os.ReadFile(filepath.Join(c.plan.Dir, "feeds.json"))
+	if err = errors.Join(err, json.Unmarshal(text, &feeds)); err != nil || len(feeds) == 0 {
+		t.Fatalf("feeds.json: got %d feeds (error: %v)", len(feeds), err)
+	}
+
+	for since, lines := range feeds {
+		slices.Sort(lines)
+		if got, want := strings.Join(c.eventsSince(since), ""), strings.Join(lines, "\n")+"\n"; got != want {
+			t.Errorf("since %s: got the events\n%swant\n%s", since, got, want)
+		}
+	}
+}
+
+// continuesSavedBackup checks that the release's backup of this cluster is updated without a new copy.
+func (c *testCluster) continuesSavedBackup(t *testing.T) {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("../testdata/saved/backup-format-1-9d73a358")); err != nil {
+		t.Fatal(err)
+	}
+
+	const want = "0 users copied and 34 changes saved"
+	if out, err := c.tandemCommand("backup", "create", dir).CombinedOutput(); err != nil ||
+		!strings.HasPrefix(string(out), want) {
+		t.Errorf("updating the backup: got %s (error: %v), want %q", out, err, want)
+	}
+	c.mustTandem("backup", "verify", dir)
+}
