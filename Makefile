@@ -54,7 +54,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build install uninstall deb run bench compare overload chaos resize build-release upgrade test storage-test e2e peers-test nethttp-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
+.PHONY: help deps test-deps build install uninstall deb run bench compare overload chaos soak resize build-release upgrade test storage-test e2e peers-test nethttp-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -127,6 +127,9 @@ overload: build ## measure and check successful requests per second at 256 to 8,
 chaos: build ## kill, pause and partition nodes under load 200 times each, then 10 times with a noisy disk; CHAOS=short for twice each plus some disk faults, KINDS=disk for disk faults, TLS=1 for TLS between processes, EACH=count
 	@$(if $(TLS),bin/node certs init --if-missing --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),$(if $(filter short,$(CHAOS)),2,200)) $(if $(KINDS),--kinds $(KINDS)) --out $(RESULTS)/chaos $(ARGS)
 	@$(if $(KINDS),,$(if $(TLS),TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),10) --kinds noisy --out $(RESULTS)/chaos-noisy $(ARGS))
+
+soak: build ## use all features at once while nodes fail and change, and check all data; SOAK=duration, ARGS=extra flags
+	@bin/bench soak $(if $(SOAK),--duration $(SOAK)) --out $(RESULTS)/soak $(ARGS)
 
 resize: build ## add, drain and replace nodes under load, and check it; TLS=1 for TLS between processes, ARGS=extra flags
 	@$(if $(TLS),bin/node certs init --if-missing --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench resize --out $(RESULTS)/resize $(ARGS)

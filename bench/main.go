@@ -16,6 +16,7 @@ import (
 	"tandem/bench/inspect"
 	"tandem/bench/overload"
 	"tandem/bench/shutdown"
+	"tandem/bench/soak"
 	"tandem/bench/target"
 	"tandem/bench/verdict"
 	"tandem/wire/proc"
@@ -26,6 +27,7 @@ type settings struct {
 	Run      runCommand           `cmd:"" help:"Load a cluster at a fixed rate, optionally with faults, and check latency and correctness."`
 	Compare  compareCommand       `cmd:"" help:"Load two services alternately and compare their latencies."`
 	Chaos    chaos.Command        `cmd:"" help:"Start a cluster, kill, pause and partition its nodes under load, and check its responses."`
+	Soak     soak.Command         `cmd:"" help:"Start a cluster, use all its features at once while its nodes fail and change, and check all data."`
 	Overload overload.Command     `cmd:"" help:"Measure successful requests per second at several connection counts, then latency and recovery under twice the peak rate."`
 	Upgrade  chaos.UpgradeCommand `cmd:"" help:"Start a cluster, upgrade it under load one process at a time, and check its responses."`
 	Resize   chaos.ResizeCommand  `cmd:"" help:"Start a cluster, add, drain and replace nodes under load, and check its responses."`

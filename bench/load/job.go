@@ -38,6 +38,9 @@ type Job struct {
 	Early  <-chan struct{} // closed to interrupt the run
 	Script Script
 	Show   func(updates <-chan Progress, done chan<- struct{}) // displays progress, then closes done
+
+	// Quiesce, if set, waits after the mix until no write without a response can still take effect.
+	Quiesce func() error
 }
 
 // Script acts on the cluster, for example by injecting faults, while the mix of operations runs. When it has finished,
@@ -114,6 +117,10 @@ func Run(j Job, out chan<- Outcome) {
 	mix, err := runMix(g, j, in.Events)
 	if mix.ran {
 		seconds[workload.PhaseRun] = mix.elapsed.Seconds()
+	}
+
+	if err == nil && j.Quiesce != nil {
+		err = j.Quiesce()
 	}
 
 	var readBack ReadBack

@@ -13,13 +13,13 @@ func TestAStaleListDoesNotEndAnOperation(t *testing.T) {
 	after := resize.Nodes{Nodes: []resize.Node{{Name: "new"}}}
 
 	for _, change := range []cluster.Change{replace, {Action: Add, Name: "new"}, {Action: Drain, Node: "old"}} {
-		if hasFinished(before, change) || !hasFinished(after, change) {
+		if HasFinished(before, change) || !HasFinished(after, change) {
 			t.Errorf("%+v: want it finished only in the later list", change)
 		}
 	}
 
 	after.Operation = &resize.Operation{}
-	if hasFinished(after, replace) {
+	if HasFinished(after, replace) {
 		t.Error("a running operation counts as finished")
 	}
 }

@@ -129,7 +129,7 @@ func supervise(o Operation, change cluster.Change, former []resize.Node) (killed
 	var revision uint64
 	for deadline := time.Now().Add(o.Site.Limit); !shutdown.Requested(o.Quit); {
 		listed, err := cluster.ListNodes(o.Site.Plan)
-		if err == nil && hasFinished(listed, change) {
+		if err == nil && HasFinished(listed, change) {
 			return killed, nil
 		}
 
@@ -172,9 +172,9 @@ func supervise(o Operation, change cluster.Change, former []resize.Node) (killed
 	return killed, cluster.ErrInterrupted
 }
 
-// hasFinished reports whether a list of nodes shows that a change is complete. It checks the nodes as well as the
+// HasFinished reports whether a list of nodes shows that a change is complete. It checks the nodes as well as the
 // absence of a running operation, because the list may come from a node that has not learned of the change yet.
-func hasFinished(listed resize.Nodes, change cluster.Change) bool {
+func HasFinished(listed resize.Nodes, change cluster.Change) bool {
 	added := slices.ContainsFunc(listed.Nodes, func(n resize.Node) bool { return n.Name == change.Name })
 	removed := !slices.ContainsFunc(listed.Nodes, func(n resize.Node) bool { return n.Name == change.Node })
 

@@ -19,8 +19,8 @@ const batchPath = "/api/user/batch"
 
 // batchLine is one line of a batch request.
 type batchLine struct {
-	Op   string        `json:"op"`
-	User workload.User `json:"user"`
+	Op   string `json:"op"`
+	User any    `json:"user"`
 }
 
 // BatchResult is one line of a batch response.
@@ -46,8 +46,11 @@ func PostWrites(client *http.Client, baseURL, op string, users []workload.User) 
 
 	encoder := jsontext.NewEncoder(body)
 	line := batchLine{Op: op}
-	for _, u := range users {
-		line.User = u
+	for i := range users {
+		line.User = &users[i]
+		if op == "delete" {
+			line.User = partialUser{ID: users[i].ID}
+		}
 		if err := json.MarshalEncode(encoder, &line); err != nil {
 			return nil, err
 		}

@@ -109,7 +109,7 @@ type partialUser struct {
 	ID    string `json:"id"`
 	Name  string `json:"name,omitempty"`
 	Email string `json:"email,omitempty"`
-	Group int64  `json:"group,omitempty"`
+	Group int64  `json:"group,omitzero"`
 }
 
 // newRequest builds the HTTP request for an operation. See Send for match and users.

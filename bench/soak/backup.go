@@ -1,0 +1,98 @@
+package soak
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/shard"
+	"tandem/wire/proc"
+)
+
+// The exit codes after which a backup or a restore is to be run again.
+const (
+	exitIncomplete  = 2
+	exitUnreachable = 3
+)
+
+// backUp extends the run's one backup with --follow, and kills that command after the faults. In the end, the backup
+// must catch up, be intact, and restore exactly the cluster's users into a new cluster.
+func backUp(s scene) (check, error) {
+	dir := filepath.Join(s.site.Plan.Dir, "backup")
+	follower, err := launch(s, s.site.Plan, "backup", dir, "--follow", "--interval", "1s")
+	if err != nil {
+		return nil, err
+	}
+
+	select {
+	case <-follower.Gone:
+		return nil, fmt.Errorf("exited unexpectedly: %s", cluster.DescribeEnd(follower))
+	case <-s.busy.Done():
+		_ = follower.Cmd.Process.Kill() // if it has just crashed, its log shows that
+		<-follower.Gone
+	}
+
+	return func(all users) error {
+		fresh := cluster.OpenOwn(cluster.OwnSettings{Nodes: shard.MinNodes, Shards: shard.MinNodes, Bin: s.Bin,
+			Dir: filepath.Join(s.Out, "restored"), Env: settings, Direct: true, Early: s.ctx.Done(),
+			Running: make(chan string, 1)})
+		defer fresh.End()
+		if fresh.Err != nil {
+			return fresh.Err
+		}
+
+		for _, command := range []struct {
+			against cluster.Plan
+			args    []string
+		}{
+			{s.site.Plan, []string{"backup", dir}},
+			{s.site.Plan, []string{"backup", "verify", dir}},
+			{fresh.Plan, []string{"restore", dir, "--resume"}},
+		} {
+			err := await(s, command.args[0], func() error {
+				p, err := launch(s, command.against, command.args...)
+				if err != nil {
+					return errors.Join(errWrong, err)
+				}
+				return awaitExit(s, p)
+			})
+			if err != nil {
+				return err
+			}
+		}
+
+		died := cluster.PerformBy(fresh.Orders)(cluster.Step{Kind: cluster.FaultLook})
+		if err := errors.Join(died, compareList(s, fresh.Plan, all)); err != nil {
+			return fmt.Errorf("the restored cluster in %s: %w", fresh.Plan.Dir, err)
+		}
+		s.did[didRestore]++
+		return nil
+	}, nil
+}
+
+// launch starts a subcommand of the gateway's binary against a cluster. It logs beside the nodes.
+func launch(s scene, against cluster.Plan, args ...string) (cluster.Process, error) {
+	argv := append([]string{proc.Binary(against.Bin, "gateway")}, args...)
+	return cluster.Launch(s.site.Plan.Dir, args[0], append(argv, "--gateway", "http://"+against.HTTP))
+}
+
+// awaitExit waits for a backup or a restore. Its failure is errWrong, unless the exit code asks to run it again.
+func awaitExit(s scene, p cluster.Process) error {
+	select {
+	case <-p.Gone:
+	case <-s.ctx.Done():
+	case <-time.After(s.SyncTimeout):
+	}
+	_ = p.Cmd.Process.Kill() // it has usually exited
+	<-p.Gone
+
+	switch p.Cmd.ProcessState.ExitCode() {
+	case 0:
+		return nil
+	case exitIncomplete, exitUnreachable:
+		return errors.New(cluster.DescribeEnd(p))
+	}
+	return fmt.Errorf("%w: %s", errWrong, cluster.DescribeEnd(p))
+}

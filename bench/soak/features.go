@@ -1,0 +1,156 @@
+package soak
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/api"
+	"tandem/gateway/client"
+	"tandem/shard"
+)
+
+// feature is something that is used during the faults of every round.
+type feature struct {
+	name string
+	// work uses the feature until scene.busy ends. Failed requests are normal, so only a wrong response is an error.
+	// Any user that it changes must have its earlier value again when it returns. The check may be nil.
+	work func(s scene) (check, error)
+	// counts are the keys of scene.did under which work and its check count their successes. None may stay 0.
+	counts []string
+}
+
+// check runs once the cluster has recovered and nothing writes. all are the users that the cluster must have.
+type check func(all users) error
+
+// features work concurrently. Their checks run in this order.
+var features = []feature{
+	{"faults", injectFaults, changes},
+	{"indexes", changeIndexes, []string{didDrop, didCreate}},
+	{"lookups", lookUp, []string{didID, didEmail, didGroup}},
+	{"feed", followFeed, []string{didEvent, didFold}},
+	{"replicas", compareReplicas, []string{didCompare}},
+	{"backup", backUp, []string{didRestore}},
+	{"scrubs", watchScrubs, []string{didScrub}},
+	{"purges", purge, []string{didPurge}},
+	{"logs", readLogs, nil},
+}
+
+const (
+	didDrop    = "indexes dropped"
+	didCreate  = "indexes created"
+	didID      = "lookups by id"
+	didEmail   = "lookups by email"
+	didGroup   = "lookups by group"
+	didEvent   = "writes read from the feed"
+	didFold    = "folded feeds compared"
+	didCompare = "shards whose replicas were compared"
+	didRestore = "backups verified and restored"
+	didScrub   = "shards scrubbed"
+	didPurge   = "nodes purged"
+)
+
+// changeIndexes drops indexes and creates them again. In the end, all must be ready.
+func changeIndexes(s scene) (check, error) {
+	names := []string{"email", "group"}
+	for wait := upTo(s.random, 5*time.Second); pause(s.busy, wait); wait = upTo(s.random, 20*time.Second) {
+		name := names[s.random.IntN(len(names))]
+		if err := await(s, "drop "+name, func() error { return errorOf(client.DropIndex(s.gateway, name)) }); err != nil {
+			return nil, err
+		}
+		s.did[didDrop]++
+
+		pause(s.busy, upTo(s.random, 3*time.Second))
+		create := func() error { return errorOf(client.CreateIndex(s.gateway, name, false, true)) }
+		if err := await(s, "create "+name, create); err != nil {
+			return nil, err
+		}
+		s.did[didCreate]++
+	}
+
+	return func(users) error {
+		return await(s, "build", func() error {
+			list, err := client.Indexes(s.gateway)
+			for _, index := range list.Indexes {
+				if index.State == api.IndexOff { // a drop that got no response can take effect late
+					_, err = client.CreateIndex(s.gateway, index.Name, false, true)
+				}
+				if index.State != api.IndexReady {
+					return errors.Join(fmt.Errorf("%+v", index), err)
+				}
+			}
+			return err
+		})
+	}, nil
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+// watchScrubs fails as soon as a scrub finds a difference, which a later one might not. In the end, every shard must
+// have been scrubbed during the round.
+func watchScrubs(s scene) (check, error) {
+	began := time.Now()
+	for pause(s.busy, time.Second) {
+		_, overview, _ := client.Status(s.gateway) // after an error it has no shards
+		if err := checkScrubs(overview, time.Time{}); err != nil {
+			return nil, err
+		}
+	}
+
+	return func(users) error {
+		err := await(s, "scrub every shard", func() error {
+			_, overview, err := client.Status(s.gateway)
+			return errors.Join(err, checkScrubs(overview, began))
+		})
+		if err == nil {
+			s.did[didScrub] += shards
+		}
+		return err
+	}, nil
+}
+
+// checkScrubs returns an error unless every shard's replicas were found equal since the given time.
+func checkScrubs(o api.Overview, since time.Time) error {
+	if i := slices.IndexFunc(o.Shards, func(s api.ShardOverview) bool { return s.Differs != "" }); i >= 0 {
+		return fmt.Errorf("%w: the replicas of shard %d differ: %s", errWrong, o.Shards[i].Shard, o.Shards[i].Differs)
+	}
+	if i := slices.IndexFunc(o.Shards, func(s api.ShardOverview) bool { return s.Scrubbed.Before(since) }); i >= 0 {
+		return fmt.Errorf("shard %d was last scrubbed at %v", o.Shards[i].Shard, o.Shards[i].Scrubbed)
+	}
+	return nil
+}
+
+// purge asks for one purge in each round. A purge takes over 20 s and starts over with its node, so only every fourth
+// round waits until all nodes have finished it.
+func purge(s scene) (check, error) {
+	id := uuid.NewString()
+	purged := map[string]bool{}
+	poll := func() error {
+		result, err := client.Purge(s.gateway, id)
+		for _, node := range result.Nodes {
+			switch {
+			case purged[node.Name]:
+			case node.State == shard.PurgeDone:
+				purged[node.Name] = true
+				s.did[didPurge]++
+			default:
+				err = errors.Join(err, fmt.Errorf("%+v", node))
+			}
+		}
+		return err
+	}
+
+	for wait := upTo(s.random, 8*time.Second); pause(s.busy, wait); wait = time.Second {
+		_ = poll() // a purge may fail while a node is down or a replica moves; the node tries again
+	}
+
+	return func(users) error {
+		if (s.round+1)%len(changes) != 0 {
+			return nil
+		}
+		return await(s, "purge every node", poll)
+	}, nil
+}

@@ -1,0 +1,122 @@
+package soak
+
+import (
+	"context"
+	"fmt"
+	"maps"
+
+	"tandem/bench/workload"
+	"tandem/gateway/api"
+	"tandem/gateway/client"
+)
+
+// folded is the state of a consumer that applies each line of the feed exactly once.
+type folded struct {
+	shards   [shards]users
+	lsns     [shards]uint64 // of each shard's last write
+	pending  []api.FeedLine // the lines since the last checkpoint
+	token    string
+	complete bool // no shard is being copied
+	writes   int
+}
+
+// followFeed folds the feed, beginning with a copy. In the end it must have the cluster's users.
+func followFeed(s scene) (check, error) {
+	f, err := consume(s.busy, s, folded{}, true)
+	if err != nil {
+		return nil, err
+	}
+
+	return func(all users) error {
+		ctx, cancel := context.WithTimeout(s.ctx, s.SyncTimeout)
+		defer cancel()
+
+		f, err := consume(ctx, s, f, false)
+		if err != nil {
+			return err
+		}
+		s.did[didEvent] += f.writes
+		s.did[didFold]++
+		return compareFolded(f, all)
+	}, nil
+}
+
+// consume folds the feed into f, until it has caught up or, with follow, until ctx ends.
+func consume(ctx context.Context, s scene, f folded, follow bool) (folded, error) {
+	f.pending = nil
+	q := client.FeedQuery{Since: f.token, Follow: follow, OnGap: "copy"}
+
+	for item, err := range client.ResumeFeed(ctx, []client.Client{s.gateway}, q, 0) {
+		if err != nil && follow && ctx.Err() != nil {
+			break
+		}
+		if err == nil {
+			f, err = fold(f, item.FeedLine)
+		}
+		if err != nil {
+			return f, err
+		}
+	}
+	return f, nil
+}
+
+// fold takes one item of the feed. It fails on a write that is out of order or reveals a missing one.
+func fold(f folded, item api.FeedLine) (folded, error) {
+	switch item.Op {
+	case client.OpConnected, client.OpDisconnected:
+		f.pending = nil
+		return f, nil
+	case api.OpCheckpoint:
+	default:
+		f.pending = append(f.pending, item)
+		return f, nil
+	}
+
+	for _, line := range f.pending {
+		if line.Op == api.OpReset || f.shards[line.Shard] == nil {
+			f.shards[line.Shard], f.lsns[line.Shard] = users{}, 0
+		}
+		of := f.shards[line.Shard]
+		_, exists := of[line.User.ID]
+
+		switch {
+		case line.Op == api.OpReset:
+			f.complete = false
+			continue
+		case line.Op == api.OpCopy:
+		case line.LSN <= f.lsns[line.Shard]:
+			return f, fmt.Errorf("%w: %+v follows LSN %d", errWrong, line, f.lsns[line.Shard])
+		case f.complete && exists == (line.Op == api.OpCreate):
+			return f, fmt.Errorf("%w: %+v, but the user exists: %t", errWrong, line, exists)
+		default:
+			f.lsns[line.Shard] = line.LSN
+			f.writes++
+		}
+
+		of[line.User.ID] = workload.User(line.User)
+		if line.Op == api.OpDelete {
+			delete(of, line.User.ID)
+		}
+	}
+
+	f.pending, f.token = nil, item.Token
+	f.complete = item.Complete
+	return f, nil
+}
+
+// compareFolded checks that a consumer has exactly the given users.
+func compareFolded(f folded, all users) error {
+	got := users{}
+	for _, of := range f.shards {
+		maps.Copy(got, of)
+	}
+
+	for _, some := range []users{all, got} {
+		for id := range some {
+			if got[id] != all[id] {
+				return fmt.Errorf("%w: user %s is %+v in the feed, but %+v in the cluster", errWrong, id, got[id], all[id])
+			}
+		}
+	}
+	return nil
+}

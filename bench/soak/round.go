@@ -1,0 +1,169 @@
+package soak
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/load"
+	"tandem/bench/report"
+	"tandem/bench/target"
+	"tandem/bench/verdict"
+	"tandem/bench/workload"
+)
+
+const (
+	didWrite = "writes of the load"
+	didRead  = "gets, lists and counts of the load"
+)
+
+// generations are the cluster's users. The first stays for the whole run; the others are those of the latest rounds.
+type generations []users
+
+const (
+	keptRounds    = 2 // the users of earlier rounds are deleted, which bounds memory and disk space
+	residentUsers = 3000
+)
+
+// turnOver creates the first generation, or deletes one that has expired. It also returns all remaining users.
+func turnOver(s scene, kept generations) (generations, users, error) {
+	var op string
+	var batch users
+
+	switch {
+	case len(kept) == 0:
+		op, batch = "create", users{}
+		for i := range uint64(residentUsers) {
+			u := workload.MakeUser(s.Seed<<32, i)
+			batch[u.ID] = u
+		}
+		kept = generations{batch}
+	case len(kept) > 1+keptRounds:
+		op, batch = "delete", kept[1]
+		kept = slices.Delete(kept, 1, 2)
+	}
+
+	c := target.NewClient(target.Service{URL: "http://" + s.site.Plan.HTTP}, 1, true, requestTimeout, time.Now())
+	defer c.Close()
+	c.HTTP.Timeout = load.FillTimeout
+
+	for part := range slices.Chunk(slices.Collect(maps.Values(batch)), 100) {
+		err := await(s, op+" users", func() error {
+			results, err := target.PostWrites(c.HTTP, c.URL, op, part)
+			for _, r := range results {
+				repeated := r.Status == http.StatusConflict || r.Status == http.StatusNotFound
+				if r.Status/100 != 2 && !repeated {
+					return errors.New(target.StatusLine(r.Status))
+				}
+			}
+			return err
+		})
+		if err != nil {
+			return kept, nil, err
+		}
+	}
+
+	all := users{}
+	for _, generation := range kept {
+		maps.Copy(all, generation)
+	}
+	return kept, all, nil
+}
+
+// playRound runs the load, the features and the faults, checks the result, and adds the round's users to kept.
+func playRound(s scene, kept generations) (generations, error) {
+	flags := load.Flags{Records: s.Records, Size: 300, Seed: s.Seed + uint64(s.round), Connections: 512, KeepAlive: true,
+		UsersSeed: s.Seed<<32 + uint64(s.round) + 1, Timeout: requestTimeout, Budget: requestTimeout,
+		Settle: s.SyncTimeout, CheckTimeout: s.SyncTimeout, Out: s.site.Plan.Dir}
+	service := target.Service{URL: "http://" + s.site.Plan.HTTP}
+	job := load.NewJob(flags, load.NewWorkload(flags, "crud"), service, s.Rate, 0)
+	job.Early = s.ctx.Done()
+	job.Show = load.PlainProgress(io.Discard)
+	job.Quiesce = func() error { return await(s, "return to full health", atRest(s)) }
+
+	scenes := make([]scene, len(features))
+	checks := make([]check, len(features))
+	defer func() {
+		for _, own := range scenes {
+			for name, n := range own.did {
+				s.did[name] += n
+			}
+		}
+	}()
+
+	job.Script = func(_, _ time.Time, _ chan<- load.Event, _ <-chan struct{}, result chan<- error) {
+		s := s
+		s.busy, s.rest = context.WithCancel(s.ctx)
+		ended := make(chan struct{}, len(features))
+		for i, f := range features {
+			scenes[i] = s
+			scenes[i].did = counts{}
+			scenes[i].random = rand.New(rand.NewPCG(s.Seed, uint64(s.round<<16+i)))
+			go func() {
+				check, err := f.work(scenes[i])
+				if err != nil {
+					s.fail(fmt.Errorf("round %d: %s: %w", s.round+1, f.name, err))
+				}
+				checks[i] = check
+				ended <- struct{}{}
+			}()
+		}
+
+		for range features {
+			<-ended
+		}
+		result <- nil
+	}
+
+	done := make(chan load.Outcome, 1)
+	load.Run(job, done)
+	outcome := <-done
+	err := errors.Join(countSamples(outcome.Samples, s.did), outcome.Err, context.Cause(s.ctx))
+	if err != nil {
+		return kept, err
+	}
+
+	switch r := report.Assess(outcome, job, flags, time.Now()); {
+	case r.Verdict.Code == verdict.ExitWrong:
+		return kept, errors.New(strings.Join(r.Verdict.Reasons, "; "))
+	case len(r.Generator.Shortages) > 0:
+		return kept, fmt.Errorf("%w: %s", cluster.ErrOwn, r.Generator.Shortages[0])
+	}
+
+	all := maps.Clone(s.settled)
+	maps.Copy(all, outcome.ReadBack.Users)
+	for i, f := range features {
+		if checks[i] == nil {
+			continue
+		}
+		if err := checks[i](all); err != nil {
+			return kept, fmt.Errorf("%s: %w", f.name, err)
+		}
+	}
+
+	return append(kept, outcome.ReadBack.Users), nil
+}
+
+// countSamples counts the load's successes. It fails on status 500, which a gateway sends only because of a bug.
+func countSamples(samples []target.Sample, did counts) error {
+	for _, s := range samples {
+		switch {
+		case s.Status == http.StatusInternalServerError:
+			return fmt.Errorf("%s of %q: %s%s", s.Op.Kind, s.Op.User.ID, s.Err, s.Detail)
+		case s.Phase != workload.PhaseRun || s.Status/100 != 2:
+		case s.Op.Kind == workload.OpGet || s.Op.Kind == workload.OpList || s.Op.Kind == workload.OpCount:
+			did[didRead]++
+		default:
+			did[didWrite]++
+		}
+	}
+	return nil
+}

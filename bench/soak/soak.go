@@ -1,0 +1,200 @@
+package soak
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/limits"
+	"tandem/bench/shutdown"
+	"tandem/bench/verdict"
+	"tandem/gateway/client"
+	"tandem/shard"
+)
+
+// Command is "bench soak".
+type Command struct {
+	Duration    time.Duration `help:"No round begins after this time. A run has at least four rounds, one for each change of the nodes." default:"2m"`
+	Seed        uint64        `help:"Seed of the users, operations and faults." default:"1"`
+	Rate        float64       `help:"Operations per second of the load." default:"150"`
+	Records     uint64        `help:"Number of users that each round creates first." default:"1000"`
+	Round       time.Duration `help:"How long each round injects faults." default:"15s"`
+	SyncTimeout time.Duration `name:"sync-timeout" help:"How long the cluster may take to recover, and a feature to finish." default:"3m"`
+	Bin         string        `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
+	Out         string        `help:"Directory for the cluster, its logs and its backup." default:"results/soak" type:"path"`
+}
+
+const (
+	shards         = 12 // half the default, so that a change of the nodes fits into a round
+	diskBytes      = 160 << 20
+	requestTimeout = 3 * time.Second
+)
+
+// settings is the environment of the cluster's processes. The timing of leases and takeovers stays at its defaults.
+var settings = []string{
+	"TANDEM_DEADLINE=1s", // latency is not judged, and on a busy machine a long page must still succeed
+	"TANDEM_SCRUB_EVERY=10s",
+	"TANDEM_EVENT_RETENTION=2m",
+	"TANDEM_REPAIR_MB=1", // so that a repair lasts long enough for the next fault to hit it
+	"TANDEM_TABLE_KB=64",
+	cluster.DiskSizeVariable + "=" + strconv.Itoa(diskBytes>>20),
+}
+
+// Run starts a cluster, and plays rounds on it until the time is up or something is wrong.
+func (c Command) Run(notice shutdown.Notice) error {
+	err := cmp.Or(
+		limits.CheckDuration("--duration", c.Duration, 0, limits.MaxRunTime),
+		limits.CheckRange("--rate", c.Rate, 1, limits.MaxRate),
+		limits.CheckRange("--records", float64(c.Records), 1, limits.MaxUsers),
+		limits.CheckDuration("--round", c.Round, 0, limits.MaxWait),
+		limits.CheckDuration("--sync-timeout", c.SyncTimeout, time.Nanosecond, limits.MaxWait))
+	if err != nil {
+		return err
+	}
+	if err = limits.CheckWritableDir("--out", c.Out); err != nil {
+		return err
+	}
+
+	own := cluster.OpenOwn(cluster.OwnSettings{Nodes: shard.MinNodes, Shards: shards, Bin: c.Bin,
+		Dir: filepath.Join(c.Out, "cluster"), Indexes: "email,group", Env: settings, Disks: true, Direct: true,
+		Early: notice.Early, Running: notice.Clusters})
+	defer own.End()
+	if own.Err != nil {
+		return own.Err
+	}
+
+	gateway, err := client.New(client.Flags{Gateway: "http://" + own.Plan.HTTP}, requestTimeout)
+	if err != nil {
+		return err
+	}
+	diary, err := os.Create(filepath.Join(own.Plan.Dir, "faults.txt"))
+	if err != nil {
+		return err
+	}
+	defer diary.Close()
+
+	s := scene{Command: c, gateway: gateway, did: counts{}, logged: map[string]int64{},
+		diary: log.New(diary, "", log.LstdFlags|log.Lmicroseconds),
+		site:  cluster.Site{Plan: own.Plan, Do: cluster.PerformBy(own.Orders), Limit: c.SyncTimeout}}
+	s.ctx, s.fail = context.WithCancelCause(context.Background())
+
+	watched := make(chan struct{})
+	go watchProcesses(s, notice.Early, watched)
+
+	began := time.Now()
+	var kept generations
+	for ; s.ctx.Err() == nil && (s.round < len(changes) || time.Since(began) < c.Duration); s.round++ {
+		kept, s.settled, err = turnOver(s, kept)
+		if err == nil {
+			kept, err = playRound(s, kept)
+		}
+		if err != nil {
+			s.fail(fmt.Errorf("round %d: %w", s.round+1, err))
+		} else if s.ctx.Err() == nil {
+			fmt.Printf("round %d passed after %v\n", s.round+1, time.Since(began).Round(time.Second))
+		}
+	}
+	s.fail(errFinished)
+	<-watched
+
+	v := conclude(context.Cause(s.ctx), s.did)
+	if v.Code == verdict.ExitWrong {
+		saveStatus(s)
+		v.Summary += fmt.Sprintf("\nseed %d; the logs, data, status and faults.txt are in %s", c.Seed, own.Plan.Dir)
+	}
+	fmt.Print(describe(s.did), v.Summary, "\n")
+	if v.Code != verdict.ExitPass {
+		return v
+	}
+	return nil
+}
+
+// errFinished ends a run in which nothing has failed.
+var errFinished = errors.New("finished")
+
+// watchProcesses ends the run when a process exits that no fault has killed, or when early is closed.
+func watchProcesses(s scene, early <-chan struct{}, done chan<- struct{}) {
+	defer close(done)
+
+	for pause(s.ctx, pollInterval) {
+		if err := s.site.Do(cluster.Step{Kind: cluster.FaultLook}); err != nil {
+			s.fail(err)
+		}
+		if shutdown.Requested(early) {
+			s.fail(cluster.ErrInterrupted)
+		}
+	}
+}
+
+// conclude returns the verdict of a run that ended for the given cause.
+func conclude(cause error, did counts) verdict.Verdict {
+	switch {
+	case errors.Is(cause, cluster.ErrInterrupted):
+		return verdict.Verdict{Code: verdict.ExitUsage, Summary: "the run ended early; no check had failed until then"}
+	case errors.Is(cause, cluster.ErrOwn):
+		return verdict.Verdict{Code: verdict.ExitLagged, Summary: "NOT JUDGED: " + cause.Error()}
+	case !errors.Is(cause, errFinished):
+		return verdict.Verdict{Code: verdict.ExitWrong, Summary: "FAIL: " + cause.Error()}
+	}
+
+	never := slices.DeleteFunc(required(), func(name string) bool { return did[name] > 0 })
+	if len(never) > 0 {
+		return verdict.Verdict{Code: verdict.ExitWrong, Summary: "FAIL: never succeeded: " + strings.Join(never, ", ")}
+	}
+	return verdict.Verdict{Summary: "PASS: all data was right, no process crashed, and the cluster always recovered"}
+}
+
+// required returns the counts that must not stay 0.
+func required() []string {
+	names := []string{didWrite, didRead}
+	for _, f := range features {
+		names = append(names, f.counts...)
+	}
+	return names
+}
+
+// describe lists how often each feature succeeded, and how often each fault was injected.
+func describe(did counts) string {
+	var b strings.Builder
+	b.WriteString("\nfeatures\n")
+	for _, name := range required() {
+		fmt.Fprintf(&b, "%9d  %s\n", did[name], name)
+	}
+
+	b.WriteString("faults\n")
+	for _, f := range faults {
+		fmt.Fprintf(&b, "%9d  %s\n", did[f.name], f.name)
+	}
+	fmt.Fprintf(&b, "%9d  %s\n\n", did[didOverlap], didOverlap)
+
+	return b.String()
+}
+
+// saveStatus stores what the running processes report, because stopping them changes it. A process that does not
+// respond leaves an empty file.
+func saveStatus(s scene) {
+	for name, addr := range cluster.Listening(s.site.Plan.Dir) {
+		var text string
+		if addr == s.site.Plan.HTTP {
+			text, _, _ = client.Status(s.gateway)
+		} else {
+			for _, command := range []string{"STATUS", "NODES", "VIEW", "SHARDS", "MOVES"} {
+				line, _ := cluster.AskLine(addr, command)
+				text += line + "\n"
+			}
+		}
+
+		if err := os.WriteFile(filepath.Join(s.site.Plan.Dir, name+".status"), []byte(text), 0o644); err != nil {
+			cluster.Warn("%v\n", err)
+		}
+	}
+}

@@ -1,0 +1,270 @@
+package soak
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/target"
+	"tandem/bench/verdict"
+	"tandem/bench/workload"
+	"tandem/gateway/api"
+	"tandem/gateway/client"
+)
+
+var (
+	ada   = api.User{ID: "a", Name: "Ada", Email: "ada@example.org", Group: 7}
+	grace = api.User{ID: "g", Name: "Grace", Email: "grace@example.org", Group: 7}
+	alan  = api.User{ID: "t", Name: "Alan", Email: "alan@example.org", Group: 8}
+	stale = api.User{ID: "a", Name: "Augusta", Email: "ada@example.org", Group: 7}
+)
+
+func byID(list ...api.User) users {
+	all := users{}
+	for _, u := range list {
+		all[u.ID] = workload.User(u)
+	}
+	return all
+}
+
+// sceneWith returns a scene whose gateway is a handler.
+func sceneWith(t *testing.T, handler http.HandlerFunc) scene {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	gateway, err := client.New(client.Flags{Gateway: server.URL}, time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return scene{Command: Command{SyncTimeout: time.Minute}, ctx: context.Background(), gateway: gateway,
+		site: cluster.Site{Plan: cluster.Plan{HTTP: server.Listener.Addr().String()}}}
+}
+
+func TestWrongLookupsAreFound(t *testing.T) {
+	newcomer := api.User{ID: "n", Group: 7}
+	byGroup := queriesFor(workload.User(ada))[1]
+
+	for name, c := range map[string]struct {
+		found           []api.User
+		complete, wrong bool
+	}{
+		"right":                      {[]api.User{grace, ada}, true, false},
+		"a user of the load":         {[]api.User{ada, grace, newcomer}, false, false},
+		"a user that does not exist": {[]api.User{ada, grace, newcomer}, true, true},
+		"missing":                    {[]api.User{ada}, false, true},
+		"repeated":                   {[]api.User{ada, grace, ada}, false, true},
+		"stale":                      {[]api.User{stale, grace}, false, true},
+		"of another group":           {[]api.User{ada, grace, alan}, false, true},
+	} {
+		if err := checkFound(byGroup, c.found, byID(ada, grace, alan), c.complete); errors.Is(err, errWrong) != c.wrong {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestALostUpdateIsFound(t *testing.T) {
+	moved := ada
+	moved.Group = 9
+
+	for name, c := range map[string]struct {
+		before, after api.User // what the gateway has before and after the update
+		wrong         bool
+	}{
+		"right":        {ada, moved, false},
+		"lost":         {ada, ada, true},
+		"stale before": {stale, moved, true},
+		"vanished":     {ada, api.User{}, true},
+	} {
+		stored := make(chan api.User, 1)
+		stored <- c.before
+		s := sceneWith(t, func(w http.ResponseWriter, r *http.Request) {
+			u := <-stored
+			defer func() { stored <- u }()
+
+			response := u
+			if r.Method == http.MethodPut {
+				u, response = c.after, moved
+			}
+			if response.ID == "" {
+				w.Header().Set("Content-Type", "application/problem+json")
+				w.WriteHeader(http.StatusNotFound)
+				fmt.Fprint(w, `{"title":"Not Found","status":404,"detail":"user a does not exist"}`)
+				return
+			}
+			_ = json.NewEncoder(w).Encode(response)
+		})
+
+		err := rewrite(s, workload.User(ada), workload.User(moved))
+		if errors.Is(err, errWrong) != c.wrong || !c.wrong && err != nil {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestWrongFeedsAreFound(t *testing.T) {
+	line := func(op string, lsn uint64, u api.User) api.FeedLine { return api.FeedLine{Op: op, LSN: lsn, User: u} }
+	checkpoint := api.FeedLine{Op: api.OpCheckpoint, Complete: true}
+	copied := []api.FeedLine{line(api.OpCopy, 2, stale), line(api.OpCopy, 1, alan), checkpoint}
+	update, create := line(api.OpUpdate, 3, ada), line(api.OpCreate, 4, grace)
+	remove := line(api.OpDelete, 5, api.User{ID: alan.ID})
+
+	for name, c := range map[string]struct {
+		lines []api.FeedLine
+		wrong bool
+	}{
+		"right":   {[]api.FeedLine{update, create, remove}, false},
+		"resumed": {[]api.FeedLine{update, {Op: client.OpDisconnected}, update, create, remove}, false},
+		"copied again": {[]api.FeedLine{{Op: api.OpReset}, line(api.OpUpdate, 9, ada), line(api.OpCopy, 4, grace)},
+			false},
+		"without an update":              {[]api.FeedLine{create, remove}, true},
+		"without a create":               {[]api.FeedLine{update, remove}, true},
+		"without a delete":               {[]api.FeedLine{update, create}, true},
+		"without an overwritten create":  {[]api.FeedLine{update, line(api.OpUpdate, 4, grace), remove}, true},
+		"without a delete, then created": {[]api.FeedLine{line(api.OpCreate, 3, ada), create, remove}, true},
+		"repeated":                       {[]api.FeedLine{update, update, create, remove}, true},
+		"out of order":                   {[]api.FeedLine{create, update, remove}, true},
+	} {
+		var f folded
+		var err error
+		for _, item := range slices.Concat(copied, c.lines, []api.FeedLine{checkpoint}) {
+			if err == nil {
+				f, err = fold(f, item)
+			}
+		}
+		if err == nil {
+			err = compareFolded(f, byID(ada, grace))
+		}
+		if errors.Is(err, errWrong) != c.wrong {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+// The same comparison checks the cluster and the restored backup.
+func TestWrongListsAreFound(t *testing.T) {
+	for i, listed := range [][]api.User{{ada, grace}, {ada}, {stale, grace}, {ada, grace, alan}} {
+		s := sceneWith(t, func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(listed) })
+		if err := compareList(s, s.site.Plan, byID(ada, grace)); (err == nil) != (i == 0) {
+			t.Errorf("%v: got %v", listed, err)
+		}
+	}
+}
+
+func TestOnlyAnIncompleteBackupIsRunAgain(t *testing.T) {
+	s := scene{Command: Command{SyncTimeout: time.Minute}, ctx: context.Background()}
+	for code, wrong := range []bool{false, true, false, false, true, true} {
+		p, err := cluster.Launch(t.TempDir(), "backup", []string{"sh", "-c", fmt.Sprint("exit ", code)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err = awaitExit(s, p); errors.Is(err, errWrong) != wrong || (err == nil) != (code == 0) {
+			t.Errorf("exit code %d: got %v", code, err)
+		}
+	}
+}
+
+func TestIllHealthIsFound(t *testing.T) {
+	began := time.Now()
+	for name, spoil := range map[string]func(*api.Overview){
+		"":            func(*api.Overview) {},
+		"degraded":    func(o *api.Overview) { o.Health = api.HealthDegraded },
+		"changing":    func(o *api.Overview) { o.NodeOperation = &api.NodeOperation{} },
+		"one replica": func(o *api.Overview) { o.Shards[0].InSync = false },
+		"a real disk": func(o *api.Overview) { o.Nodes[0].Disk.Size *= 2 },
+		"different":   func(o *api.Overview) { o.Shards[0].Differs = "3 users and 4" },
+		"no scrub":    func(o *api.Overview) { o.Shards[0].Scrubbed = began.Add(-time.Second) },
+	} {
+		o := api.Overview{Health: api.HealthOK, Nodes: []api.NodeOverview{{Disk: api.DiskStatus{Size: diskBytes}}},
+			Shards: []api.ShardOverview{{Served: true, InSync: true, Scrubbed: began}}}
+		spoil(&o)
+		if err := errors.Join(checkHealth(o), checkScrubs(o, began)); (err == nil) != (name == "") {
+			t.Errorf("%q: got %v", name, err)
+		}
+	}
+}
+
+func TestPanicsAreFound(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "gateway.log")
+	read := map[string]int64{}
+	for text, alarms := range map[string]bool{
+		"INFO started\n":                       false,
+		"INFO started\nERROR handler panicked": true,
+		"INFO started\nthe WAL is damaged\n":   true,
+	} {
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if err := readLog(path, read); (err != nil) != alarms {
+			t.Errorf("%q: got %v", text, err)
+		}
+	}
+
+	if countSamples([]target.Sample{{Status: http.StatusInternalServerError}}, counts{}) == nil {
+		t.Error("status 500 was accepted")
+	}
+}
+
+func TestVerdict(t *testing.T) {
+	did := counts{}
+	for _, name := range required() {
+		did[name] = 1
+	}
+	for cause, code := range map[error]int{errFinished: verdict.ExitPass, errWrong: verdict.ExitWrong,
+		cluster.ErrProcess: verdict.ExitWrong, cluster.ErrInterrupted: verdict.ExitUsage} {
+		if v := conclude(cause, did); v.Code != code {
+			t.Errorf("%v: got %+v, want exit code %d", cause, v, code)
+		}
+	}
+
+	did[didPurge] = 0
+	if v := conclude(errFinished, did); v.Code != verdict.ExitWrong || !strings.Contains(v.Summary, didPurge) {
+		t.Errorf("without a purge: got %+v", v)
+	}
+}
+
+func TestEveryFourRoundsMakeEveryChange(t *testing.T) {
+	for seed := range uint64(50) {
+		var made []string
+		for round := range len(changes) {
+			made = append(made, chooseChange(seed, len(changes)+round))
+		}
+
+		missing := slices.ContainsFunc(changes, func(c string) bool { return !slices.Contains(made, c) })
+		if missing || slices.Index(made, didDrain) < slices.Index(made, didAdd) {
+			t.Errorf("seed %d: %q", seed, made)
+		}
+	}
+}
+
+// A fault that is not undone, or that wipes without saying so, would cause a false alarm.
+func TestFaultsAreUndone(t *testing.T) {
+	undone := map[string]bool{cluster.FaultLaunch: true, cluster.FaultResume: true, stepFree: true}
+	for _, f := range faults {
+		last := map[string]string{}
+		wipes := false
+		for _, s := range f.plan([]string{"a", "b", "c", "d"}, rand.New(rand.NewPCG(1, 2))) {
+			last[s.Node] = s.Kind
+			wipes = wipes || s.Kind == stepWipe
+		}
+
+		for node, kind := range last {
+			if !undone[kind] {
+				t.Errorf("%s ends with %s %s", f.name, kind, node)
+			}
+		}
+		if wipes != f.wipes {
+			t.Errorf("%s wipes: %t", f.name, wipes)
+		}
+	}
+}
