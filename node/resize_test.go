@@ -125,6 +125,26 @@ func TestAddOfANodeThatNeverStartsCanBeCancelled(t *testing.T) {
 	})
 }
 
+func TestNodeThatNeverStartsCanBeSuperseded(t *testing.T) {
+	node := startCluster(t)[0]
+	eventually(t, "protocol 5 is active", func() bool { return node.State.Load().Version >= wire.SafeRepair })
+
+	for _, text := range []string{"REPLACE db-1 db-3 ", "REPLACE db-1 db-4 ", "REPLACE db-4 db-5 "} {
+		got := query[resize.Result](t, node, "CHANGE "+text+listen(t).Addr().String())
+		if want := []string{"db-0", strings.Fields(text)[2], "db-2"}; !got.Applied || !slices.Equal(got.After.Ring, want) {
+			t.Fatalf("%s: got %+v, want the ring %v", text, got, want)
+		}
+	}
+
+	if got := query[resize.Result](t, node, "CHANGE CANCEL"); !got.Applied {
+		t.Fatalf("got %+v, want the cancellation applied", got)
+	}
+	eventually(t, "only the founders are left", func() bool {
+		nodes := query[resize.Nodes](t, node, "NODES")
+		return nodes.Operation == nil && len(nodes.Nodes) == 3 && nodes.Ring[1] == "db-1"
+	})
+}
+
 // startJoiner runs a node with --join in this process. Like main, it repeats start-up once the node has learned its
 // number.
 func startJoiner(t *testing.T, c config.Config, l net.Listener) *bus.Wiring {

@@ -29,7 +29,12 @@ func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
 // removed, and one that was leaving stays. members and up are indexed by node. The only error is ErrRefused.
 func Cancel(t Topology, views []View, members []uint64, up []bool) (Topology, error) {
 	joining := SlotWith(t.Slots, SlotJoining)
-	leaving := SlotWith(t.Slots, SlotLeaving)
+	leaving := NoNode // a joining node that was superseded is leaving too, but does not return
+	for _, node := range t.Operation.FormerRing {
+		if t.Slots[node].Status == SlotLeaving {
+			leaving = node
+		}
+	}
 
 	switch {
 	case t.Operation.Kind == NoOperation:
@@ -41,6 +46,10 @@ func Cancel(t Topology, views []View, members []uint64, up []bool) (Topology, er
 	case leaving != NoNode && members[leaving] == 0:
 		return t, fmt.Errorf("%w: %s has already been removed, so the operation can no longer be cancelled",
 			ErrRefused, t.Slots[leaving].Name)
+	case leaving != NoNode && !up[leaving] && joining != NoNode && !up[joining]:
+		return t, fmt.Errorf("%w: %s is down, so its replicas cannot move back; start %s, with an empty data "+
+			`directory if necessary, or name another new node with "tandem nodes replace %[3]s NAME=HOST:PORT"`,
+			ErrRefused, t.Slots[leaving].Name, t.Slots[joining].Name)
 	case leaving != NoNode && !up[leaving]:
 		return t, fmt.Errorf("%w: %s is down, so its replicas cannot move back; start it first", ErrRefused,
 			t.Slots[leaving].Name)

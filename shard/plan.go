@@ -28,8 +28,20 @@ type Intent struct {
 	Name, Address string // AddNode, ReplaceNode: the new node
 }
 
-// CheckIntent returns an ErrRefused if an operation cannot begin. The slices of t must be filled in, even if the nodes
-// have never changed.
+// Redirect returns the intent to carry out. To replace a leaving node once more, while the node that was to replace it
+// is down, means to replace that joining node (rule R65). up is indexed by node.
+func Redirect(t *Topology, in Intent, up []bool) Intent {
+	joining := SlotWith(t.Slots, SlotJoining)
+	named := SlotOf(t.Slots, in.Leaving)
+	if in.Kind == ReplaceNode && SlotAt(t.Slots, named).Status == SlotLeaving && joining != NoNode && !up[joining] {
+		in.Leaving = t.Slots[joining].Name
+	}
+
+	return in
+}
+
+// CheckIntent returns an ErrRefused if an operation cannot begin. While another one runs, only its joining node can be
+// replaced (rule R65). The slices of t must be filled in, even if the nodes have never changed.
 func CheckIntent(t *Topology, in Intent) error {
 	nodes := len(t.Ring)
 	adds := in.Kind != DrainNode
@@ -37,11 +49,14 @@ func CheckIntent(t *Topology, in Intent) error {
 		return s.Status != SlotEmpty && s.Address == in.Address && s.Name != in.Leaving
 	})
 
+	named := SlotOf(t.Slots, in.Leaving)
+	supersedes := in.Kind == ReplaceNode && SlotAt(t.Slots, named).Status == SlotJoining
+
 	reason := ""
 	switch {
-	case t.Operation.Kind != NoOperation:
+	case t.Operation.Kind != NoOperation && !supersedes:
 		reason = fmt.Sprintf("another operation (%s) is running; wait for it or cancel it", OperationNames[t.Operation.Kind])
-	case in.Kind != AddNode && SlotOf(t.Slots, in.Leaving) == NoNode:
+	case in.Kind != AddNode && named == NoNode:
 		reason = fmt.Sprintf(noSuchNode, in.Leaving, strings.Join(NamesOf(t.Slots), ", "))
 	case adds && SlotOf(t.Slots, in.Name) != NoNode:
 		reason = fmt.Sprintf(`the cluster already has a node %s; to change its address, use "tandem nodes set-address"`,
@@ -55,7 +70,7 @@ func CheckIntent(t *Topology, in Intent) error {
 	case in.Kind == AddNode && len(t.Targets) < 2*(nodes+1):
 		reason = fmt.Sprintf("growing to %d nodes needs at least %d shards, and this cluster has %d; to get more "+
 			"shards, restore a backup into a new cluster", nodes+1, 2*(nodes+1), len(t.Targets))
-	case adds && nodes >= MaxNodes:
+	case adds && len(t.Slots) >= MaxNodes && SlotWith(t.Slots, SlotEmpty) == NoNode:
 		reason = fmt.Sprintf("all %d node numbers are in use, so no node can join; drain a node first", MaxNodes)
 	default:
 		return nil
@@ -70,6 +85,7 @@ func CheckIntent(t *Topology, in Intent) error {
 // draining one joins two edges, and replacing one substitutes the new node. Plan tries every place for a new node, and
 // every rotation of an even spread of the shards over the edges. It keeps the result that copies the fewest replicas.
 func Plan(t Topology, in Intent) Topology {
+	running := t.Operation
 	t.Operation = Operation{Kind: in.Kind, FormerRing: t.Ring, FormerTargets: t.Targets}
 	t.Slots = slices.Clone(t.Slots)
 
@@ -104,6 +120,11 @@ func Plan(t Topology, in Intent) Topology {
 				t.Operation.Replicas++
 			}
 		}
+	}
+
+	if running.Kind != NoOperation { // a cancellation undoes the superseded operation too
+		t.Operation.FormerRing, t.Operation.FormerTargets = running.FormerRing, running.FormerTargets
+		t.Operation.Replicas = max(t.Operation.Replicas, running.Replicas)
 	}
 
 	for i, ring := range rings {

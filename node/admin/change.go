@@ -57,10 +57,14 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 			t, err = shard.Cancel(t, state.Views, state.Members, up)
 		case c.Kind == shard.NoOperation:
 			t, err = shard.SetAddress(t, c.Name, c.Address)
+		case c.Kind == shard.ReplaceNode && t.Operation.Kind != shard.NoOperation && state.Version < shard.SafeRepairSince:
+			err = fmt.Errorf("another operation (%s) is running, and its joining node cannot be replaced before protocol "+
+				"version %d is active; wait for it or cancel it", shard.OperationNames[t.Operation.Kind], shard.SafeRepairSince)
 		default:
-			err = cmp.Or(shard.CheckIntent(&t, c.Intent), shard.CheckDeparture(&t, state.Views, up, c.Leaving))
+			in := shard.Redirect(&t, c.Intent, up)
+			err = cmp.Or(shard.CheckIntent(&t, in), shard.CheckDeparture(&t, state.Views, up, in.Leaving))
 			if err == nil {
-				t = shard.Plan(t, c.Intent)
+				t = shard.Plan(t, in)
 			}
 		}
 		if err == nil && t.Revision == 0 {

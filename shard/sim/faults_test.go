@@ -298,6 +298,12 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 		w.kill(n, lasts)
 	case lostNode:
 		w.lose(n)
+	case lostJoiner:
+		w.lose(n)
+		w.loseJoiner()
+	case unheardNode:
+		n.unheardIn = n.service.Term
+		w.kill(n, lasts)
 	case unheardBackup:
 		w.dropUnheardBackup(n)
 	case stallThenDeath, lostLeaderDisk, witnessCrash, witnessedCrash, witnessFull, witnessWiped:

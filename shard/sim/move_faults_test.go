@@ -14,13 +14,15 @@ import (
 const (
 	unheardBackup fault = "a leaving node is cut off from Raft's leader, then dropped as a backup"
 	leftoverCopy  fault = "a learner has a copy with a write that its leader never stored"
+	lostJoiner    fault = "a node is lost for good, and then the node that replaces it"
+	unheardNode   fault = "a node restarts, and its Raft leader never gets its messages"
 )
 
 // aimedFaults are the faults for runs that inject only one kind of fault, mostly timed to hit a step of a move.
 var aimedFaults = []fault{shortCrash, killAll, wipe, isolate, cutPair, breakLink, fullDisk, corruptData, corruptWAL,
-	unheardBackup, unheardBackup, leftoverCopy}
+	unheardBackup, unheardBackup, leftoverCopy, lostJoiner, lostJoiner, unheardNode}
 
-// goneAfter is views.Timing.Gone in runs that change their nodes.
+// goneAfter is views.Timing.Gone and Stalled in runs that change their nodes.
 const goneAfter = 300 * ms
 
 // dropUnheardBackup makes the planner replace a leaving backup that still has a lease (rules R36, R37). The backup does
@@ -48,6 +50,38 @@ func (w *simWorld) dropUnheardBackup(observer *simNode) {
 			}
 		}
 	})
+}
+
+// loseJoiner kills the node that is replacing a lost one, once every running node knows that it votes. The other nodes
+// must then still be a majority (rule R63). It waits until the joining node leads no shard without a backup.
+func (w *simWorld) loseJoiner() {
+	state := w.newest()
+	joining := shard.SlotWith(state.Topology.Slots, shard.SlotJoining)
+	leaverIsDead := func(n *simNode) bool {
+		return n.dead && shard.SlotAt(state.Topology.Slots, n.number).Status == shard.SlotLeaving
+	}
+	unsettled := func(n *simNode) bool {
+		return n.dead && !leaverIsDead(n) || !n.spare && (!n.up || memberOf(state, n.number) != n.member ||
+			n.service.State.Index != state.Index || len(n.service.Conf.VotersOutgoing) > 0)
+	}
+
+	switch {
+	case w.loadEnded || state.Version < shard.SafeRepairSince:
+	case joining < 0 || w.nodes[joining].spare || !slices.ContainsFunc(w.nodes, leaverIsDead) ||
+		slices.ContainsFunc(w.nodes, unsettled) || shard.UnderReplicated(state.Views, joining) > 0:
+		w.after(w.delay(150*ms), w.loseJoiner)
+	default:
+		w.tracef("the joining node %d is lost", joining)
+		w.counters["resize: a joining node is lost while another is dead"]++
+		n := w.nodes[joining]
+		w.kill(n, 0)
+		n.spare, n.dead = true, true
+	}
+}
+
+// isUnheard reports whether the fault unheardNode swallows a Raft message. Only an election ends it (rule R62).
+func isUnheard(from, to *simNode) bool {
+	return to.service.Lead == to.member && to.service.Term == from.unheardIn
 }
 
 // leaveCopy restarts a node that was just named the learner of shard s, with a log that is not a prefix of the

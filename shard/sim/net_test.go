@@ -229,7 +229,7 @@ func (w *simWorld) pong(n *simNode, s *simStream, e lease.Event) {
 // sendRaft sends a Raft message to a peer over the control connection.
 func (w *simWorld) sendRaft(n *simNode, peer int, data []byte) {
 	s := n.controls[peer]
-	if s == nil || s.broken {
+	if s == nil || s.broken || isUnheard(n, s.to) {
 		return
 	}
 	member, start := n.member, n.start

@@ -59,6 +59,7 @@ type simNode struct {
 	storesAtStart   int              // the value of stores when its process started as a member
 	logDamaged      bool             // its WAL was corrupted at some time
 	heldNotice      *lease.Event     // a notice that is being delayed; see holdsNotice
+	unheardIn       uint64           // the Raft term whose leader gets none of its messages; see isUnheard
 	indexes         []index.State    // by shard
 	enabled         shard.IndexSet   // the indexes that it knows of
 	learnsAt        int64            // when it learns of the latest change to the enabled indexes

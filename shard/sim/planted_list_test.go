@@ -491,4 +491,14 @@ var plantedBugs = []planted{
 		{"../replica/index.go", "len(other) == len(email) &&", "len(other) < 0 &&"}}},
 	{rule: "R56", name: "a lookup does not wait for an uncommitted write that removes its email", index: true, seed: indexSeeds + 142, slow: true, edits: []edit{
 		{"../replica/index.go", "last <= committed || mayRemove ||", "last <= committed || mayRemove && false ||"}}},
+	{rule: "R62", name: "a follower that makes no progress is not told so", seed: 2251799813685400, resize: true, slow: true, edits: []edit{
+		{"../views/storage.go", "|| fromLeader && stalled {", "|| fromLeader && stalled && node < 0 {"}}},
+	{rule: "R62", name: "no follower takes over for one that campaigns in vain", seed: 2251799813685444, resize: true, slow: true, edits: []edit{
+		{"../views/message.go", "c.peers[node].askedAt = now", "_ = now"}}},
+	{rule: "R63", name: "the leaving node keeps its vote when the joining one gets its own", seed: 2251799813685254, resize: true, edits: []edit{
+		{"../views/votes.go", "confStep(makeVoter, id), confStep(makeLearner, leaver)}", "confStep(makeVoter, id)}"}}},
+	{rule: "R64", name: "a lost node votes until it has been drained", seed: 2251799813685479, resize: true, single: true, slow: true, edits: []edit{
+		{"../views/votes.go", "&& isGone(c, shard.NodeOf(leaver), now) {", "&& now < 0 {"}}},
+	{rule: "R65", name: "only one of several leaving nodes is removed", seed: 2251799813685262, resize: true, edits: []edit{
+		{"../views/planner.go", "return isLeaving(state, id) }", "return shard.NodeOf(id) == shard.SlotWith(t.Slots, shard.SlotLeaving) && id != 0 }"}}},
 }

@@ -72,10 +72,13 @@ func planResize(seed uint64, p plan) plan {
 }
 
 // newest returns the latest cluster state that any node has applied.
-func (w *simWorld) newest() *views.State {
+func (w *simWorld) newest() *views.State { return &w.newestService().State }
+
+// newestService returns the view service that has applied the most.
+func (w *simWorld) newestService() *views.Service {
 	return &slices.MaxFunc(w.nodes, func(a, b *simNode) int {
 		return cmp.Compare(a.service.State.Index, b.service.State.Index)
-	}).service.State
+	}).service
 }
 
 // memberOf returns the member id of a node in a cluster state, or 0.
@@ -120,20 +123,32 @@ func (w *simWorld) operate() {
 		up[n.number] = n.up
 	}
 
-	dead := slices.IndexFunc(w.nodes, func(n *simNode) bool { return n.dead })
+	// A dead node that is leaving needs nothing more from the operator.
+	dead := slices.IndexFunc(w.nodes, func(n *simNode) bool {
+		return n.dead && t.Slots[n.number].Status != shard.SlotLeaving
+	})
+	changesMind := dead >= 0 || !w.loadEnded && w.chance(w.plan.cancels/6)
+	joining := shard.SlotWith(t.Slots, shard.SlotJoining)
+	canSupersede := joining >= 0 && len(shard.NamesOf(t.Slots)) < maxSimNodes && state.Version >= shard.SafeRepairSince
+
 	switch {
+	case state.Version < w.nodes[0].maxVersion: // so that one version's rules hold for a whole operation
 	case t.Operation.Kind == shard.NoOperation && (!w.loadEnded || dead >= 0):
 		w.propose(shard.Plan(t, w.drawIntent(&t, dead)))
-	case dead >= 0 && t.Slots[dead].Status == shard.SlotLeaving:
-	case dead >= 0 && (t.Slots[dead].Status == shard.SlotActive || t.Operation.Cancelled):
+	case dead >= 0 && (dead != joining || w.chance(20)):
 		w.counters["resize: a lost node gets a new machine during an operation"]++
 		n := w.nodes[dead]
 		w.wipe(n, 0)
 		n.spare, n.dead = false, false
 		w.boot(dead)
-	case dead >= 0 || !w.loadEnded && w.chance(w.plan.cancels/6):
-		undone, err := shard.Cancel(t, state.Views, state.Members, up)
-		if err == nil {
+	case changesMind && canSupersede && w.chance(40):
+		in := shard.Intent{Kind: shard.ReplaceNode, Leaving: t.Slots[joining].Name, Name: fmt.Sprint("new-", t.Revision)}
+		if shard.CheckDeparture(&t, state.Views, up, in.Leaving) == nil {
+			w.counters["resize: a joining node is superseded"]++
+			w.propose(shard.Plan(t, in))
+		}
+	case changesMind:
+		if undone, err := shard.Cancel(t, state.Views, state.Members, up); err == nil {
 			w.counters["resize: a cancellation is requested"]++
 			w.propose(undone)
 		}
@@ -197,6 +212,28 @@ func (w *simWorld) lose(n *simNode) {
 	w.counters["resize: a node is lost"]++
 	w.kill(n, 0)
 	n.spare, n.dead = true, true
+	if w.plan.single && w.newest().Version >= shard.SafeRepairSince {
+		member := n.member
+		w.after(goneAfter, func() { w.checkLostVote(member) })
+	}
+}
+
+// checkLostVote checks that a lost node loses its vote soon after it begins to leave (rule R64).
+func (w *simWorld) checkLostVote(member uint64) {
+	node := shard.NodeOf(member)
+	if memberOf(w.newest(), node) != member {
+		return
+	}
+	if shard.SlotAt(w.newest().Topology.Slots, node).Status != shard.SlotLeaving {
+		w.after(10*ms, func() { w.checkLostVote(member) })
+		return
+	}
+
+	w.after(180*ms, func() {
+		if voters := w.newestService().Conf.Voters; slices.Contains(voters, member) && len(voters) > shard.MinNodes {
+			w.fail("R64: node %d is lost and leaving, but still votes", node)
+		}
+	})
 }
 
 // tolerates reports whether a fault may be injected into node n in a run that changes its nodes. While a node is lost,
@@ -210,6 +247,7 @@ func (w *simWorld) tolerates(f fault, n *simNode) bool {
 // learnTopology passes a cluster state to all lease sessions of a node at once, as the lease loop of a real node does.
 func (w *simWorld) learnTopology(n *simNode, b views.State) {
 	w.checkPlacement(&b)
+	w.checkVoters(&n.service)
 	w.recordMoves(&b)
 	late := ms / 5
 	if w.plan.lateStates > 0 && w.chance(10) {
@@ -228,6 +266,15 @@ func (w *simWorld) learnTopology(n *simNode, b views.State) {
 				Store: memberOf(&b, peer), Version: b.Version})
 		}
 	})
+}
+
+// checkVoters checks that replacing a node never raises the number of voters (rule R63).
+func (w *simWorld) checkVoters(c *views.Service) {
+	t := &c.State.Topology
+	replaces := t.Operation.Kind == shard.ReplaceNode && !t.Operation.Cancelled
+	if replaces && c.State.Version >= shard.SafeRepairSince && len(c.Conf.Voters) > len(t.Ring) {
+		w.fail("R63: got the voters %x during a replacement in a ring of %d nodes", c.Conf.Voters, len(t.Ring))
+	}
 }
 
 // checkPlacement checks that at most one learner exists, and that a count needs at most N/2+1 nodes. The second check

@@ -34,6 +34,7 @@ func (w *simWorld) load(n *simNode) {
 	timing := views.DefaultTiming
 	if w.plan.resizes {
 		n.maxVersion, timing.Gone = shard.SafeRepairSince, goneAfter
+		timing.Stalled = goneAfter
 		if w.seed%8 == 5 { // a cluster whose upgrade is not finished
 			n.maxVersion = shard.ResizesSince
 		}

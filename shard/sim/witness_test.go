@@ -40,7 +40,7 @@ func planWitness(seed uint64, p plan) plan {
 	if p.steady = rng.IntN(4) > 0; p.steady {
 		p.layout.Shards = p.layout.Nodes
 		p.faults = slices.DeleteFunc(p.faults, func(f fault) bool {
-			return f == lostNode || f == unheardBackup || f == leftoverCopy
+			return f == lostNode || f == lostJoiner || f == unheardBackup || f == leftoverCopy
 		})
 		p.triggers = nil
 		if len(p.faults) == 0 {

@@ -1,6 +1,8 @@
 package views
 
 import (
+	"slices"
+
 	"tandem/shard"
 
 	"go.etcd.io/raft/v3"
@@ -113,13 +115,14 @@ func tickFollower(c Service, now int64) Service {
 }
 
 // electionTimeoutOf returns how long after losing the leader this node campaigns. The delay grows with the node's rank,
-// which is the number of members between the last leader and this node. Two nodes therefore seldom campaign at the same
+// which is the number of voters between the last leader and this node. Two nodes therefore seldom campaign at the same
 // time and split the vote, and PreVote makes it harmless if they do. The first four ranks normally decide an election,
 // so their delays are twice as far apart as the rest.
 func electionTimeoutOf(c Service) int64 {
 	rank := int64(0)
 	for node, member := range c.State.Members {
-		if member != 0 && slotsAfter(c.lastLeader, node) < slotsAfter(c.lastLeader, c.Node) {
+		votes := member != 0 && !slices.Contains(c.Conf.GetLearners(), member)
+		if votes && slotsAfter(c.lastLeader, node) < slotsAfter(c.lastLeader, c.Node) {
 			rank++
 		}
 	}
@@ -131,7 +134,7 @@ func electionTimeoutOf(c Service) int64 {
 func slotsAfter(from, node int) int { return (node - from - 1 + shard.MaxNodes) % shard.MaxNodes }
 
 // hasContact reports whether this node has recently heard from enough nodes to learn what Raft commits. A Raft leader
-// must have heard from a majority, counting itself. Any other node must have heard from its leader.
+// must have heard from a majority of voters, counting itself. Any other node must have heard from its leader.
 //
 // A node without contact proposes nothing (rule R6). If it can send but not receive, its proposal to lead shards alone
 // could be committed without it ever learning the result. No node would then serve those shards.
@@ -140,14 +143,14 @@ func hasContact(c Service, now int64) bool {
 		return now-c.leaderHeardAt < c.Timing.Forget
 	}
 
-	reachable := 1
-	for i, member := range c.State.Members {
-		if member != 0 && i != c.Node && now-c.lastContact[i] < c.Timing.Forget {
+	reachable := 0
+	for _, id := range c.Conf.Voters {
+		if id == c.Self || now-c.lastContact[shard.NodeOf(id)] < c.Timing.Forget {
 			reachable++
 		}
 	}
 
-	return 2*reachable > len(c.Conf.Voters) // count voters: after "node recover", a node without a store has no vote
+	return 2*reachable > len(c.Conf.Voters)
 }
 
 // onDiskChanged takes this node out of Raft when its disk becomes unhealthy, and brings it back when the disk recovers.

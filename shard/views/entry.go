@@ -199,16 +199,18 @@ func applyEntry(c Service, entry *raftpb.Entry, out []Effect) (Service, []Effect
 	}
 
 	var note string
-	switch steps := change.GetChanges(); len(steps) {
-	case 1:
-		c.State, note = changeMember(c.State, steps[0])
-	case 2:
+	if steps := change.GetChanges(); replacesStore(steps) {
 		before := c.State.Views
 		c.State, note = replaceMember(c.State, steps[0].GetNodeId())
 		c.State.Topology = clearLearners(c.State.Topology, before, c.State.Views)
-	}
-	if note != "" {
 		out = append(out, Effect{Kind: Note, Text: note})
+	} else {
+		for _, step := range steps {
+			c.State, note = changeMember(c.State, step)
+			if note != "" {
+				out = append(out, Effect{Kind: Note, Text: note})
+			}
+		}
 	}
 
 	c.Conf = c.Raft.ApplyConfChange(change)

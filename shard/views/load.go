@@ -115,6 +115,7 @@ func newRaft(c *Service) (*raft.RawNode, error) {
 		MaxInflightMsgs:           maxInflightMessages,
 		CheckQuorum:               true,
 		PreVote:                   true,
+		StepDownOnRemoval:         true, // a leaving node may be elected while the change that takes its vote is open
 		Logger:                    &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
 }

@@ -8,7 +8,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -71,17 +70,16 @@ func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 		return c, out
 	}
 
-	changing := e.Now < c.nextConfChange || len(c.Conf.VotersOutgoing) > 0
-	if responds(&c, node, e.Now) || changing || slices.Contains(c.Conf.Learners, e.Member) {
+	if responds(&c, node, e.Now) || !mayChangeConf(&c, e.Now) || slices.Contains(c.Conf.Learners, e.Member) {
 		return c, out
 	}
 
-	// Each node may have only one Raft learner, so an earlier one is removed first.
-	change := &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: proto.Uint64(e.Member)}
+	// Each node may have only one Raft learner besides its member, so an earlier one is removed first.
+	change := confStep(makeLearner, e.Member)
 	action := "joins as a Raft learner, which has no vote until it has caught up"
 	for _, id := range c.Conf.Learners {
-		if shard.NodeOf(id) == node {
-			change = &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: proto.Uint64(id)}
+		if shard.NodeOf(id) == node && id != c.State.Members[node] {
+			change = confStep(removeStore, id)
 			action = "is removed as a Raft learner: a newer store of that node wants to join"
 		}
 	}
@@ -99,63 +97,8 @@ func mayInherit(member, previous uint64) bool {
 	return shard.StoreOf(member) == shard.StoreOf(previous) || shard.GenerationOf(member) == shard.Displaces
 }
 
-// promoteLearner looks for a Raft learner that has caught up with the log, and proposes that it become a voter. If its
-// node has a previous store, that is removed in the same, joint membership change. All progress is recorded in the Raft
-// configuration, so a later Raft leader can finish a replacement that an earlier leader began.
-func promoteLearner(c Service, now int64, out []Effect) (Service, []Effect) {
-	status := c.Raft.BasicStatus()
-	if c.Unhealthy || status.RaftState != raft.StateLeader {
-		return c, out
-	}
-	if now < c.nextConfChange || len(c.Conf.VotersOutgoing) > 0 || len(c.Conf.Learners) == 0 {
-		return c, out
-	}
-
-	caughtUp := map[uint64]bool{}
-	c.Raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		caughtUp[id] = p.RecentActive && p.Match >= status.GetCommit()
-	})
-
-	for _, id := range c.Conf.Learners {
-		node := shard.NodeOf(id)
-		previous := c.State.Members[node]
-
-		wanted := acceptsStore(&c.State, node)
-		losesWrites := lastLedAlone(c.State.Views, node) >= 0 && !mayInherit(id, previous)
-		if wanted && (losesWrites || responds(&c, node, now) || !caughtUp[id]) {
-			continue
-		}
-
-		c.nextConfChange = now + confChangeEvery
-		if previous == 0 {
-			step := &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: proto.Uint64(id)}
-			if !wanted { // the operation was cancelled before the store had joined
-				step.Type = raftpb.ConfChangeRemoveNode.Enum()
-			}
-			_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{step}})
-
-			return c, out
-		}
-
-		_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{
-			{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: proto.Uint64(id)},
-			{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: proto.Uint64(previous)},
-		}})
-
-		action := fmt.Sprintf("replace store %x", shard.StoreOf(previous))
-		if shard.StoreOf(id) == shard.StoreOf(previous) {
-			action = "rejoin with its data"
-		}
-
-		return c, append(out, Effect{Kind: Note,
-			Text: fmt.Sprintf("store %x of node %d has caught up and will %s", shard.StoreOf(id), node, action)})
-	}
-
-	return c, out
-}
-
 // validConfChange returns the membership change in a committed entry, or nil if there is none or it does not apply to
-// the current state. Every node reaches the same verdict. Only the changes that onJoin, promoteLearner, the planner and
+// the current state. Every node reaches the same verdict. Only the changes that onJoin, nextVoteChange, the planner and
 // Raft itself propose are valid.
 func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 	if entry.GetType() != raftpb.EntryConfChangeV2 {
@@ -184,29 +127,40 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 		return nil
 	}
 
+	member := c.State.Members[node]
+	last := steps[len(steps)-1].GetNodeId()
+	lastLeaves := slices.Contains(c.State.Members, last) &&
+		shard.SlotAt(c.State.Topology.Slots, shard.NodeOf(last)).Status == shard.SlotLeaving
+	mayLoseVote := lastLeaves && slices.Contains(c.Conf.Voters, last) && c.State.Version >= shard.SafeRepairSince
+	isLearner := slices.Contains(c.Conf.Learners, id)
+	mayVote := isLearner && (member == id || member == 0 && acceptsStore(&c.State, node))
+
 	valid := false
 	switch kind := steps[0].GetType(); {
-	case len(steps) == 1 && kind == raftpb.ConfChangeAddLearnerNode:
+	case len(steps) == 1 && kind == makeLearner && member == id:
+		valid = mayLoseVote && len(c.Conf.Voters) > shard.MinNodes
+
+	case len(steps) == 1 && kind == makeLearner:
 		valid = !slices.Contains(c.Conf.Voters, id) && !slices.Contains(c.State.Replaced, id)
 
-	case len(steps) == 1 && kind == raftpb.ConfChangeAddNode:
-		valid = slices.Contains(c.Conf.Learners, id) && c.State.Members[node] == 0 && acceptsStore(&c.State, node)
+	case len(steps) == 1 && kind == makeVoter:
+		valid = mayVote
 
-	case len(steps) == 1 && kind == raftpb.ConfChangeRemoveNode:
+	case len(steps) == 2 && kind == makeVoter && steps[1].GetType() == makeLearner:
+		valid = mayVote && mayLoseVote
+
+	case len(steps) == 1 && kind == removeStore:
 		// The operation may have been cancelled since the removal of a drained node was proposed.
-		t := &c.State.Topology
 		needsNode := func(v shard.View) bool { return shard.HasRole(v, node) || shard.IsWitness(v, node) }
-		inUse := slices.Contains(t.Learners, node) || slices.ContainsFunc(c.State.Views, needsNode)
-		drained := c.State.Members[node] == id && shard.SlotAt(t.Slots, node).Status == shard.SlotLeaving && !inUse
-		valid = slices.Contains(c.Conf.Learners, id) || drained
+		inUse := slices.Contains(c.State.Topology.Learners, node) || slices.ContainsFunc(c.State.Views, needsNode)
+		valid = isLearner && member != id || lastLeaves && !inUse
 
-	case len(steps) == 2 && kind == raftpb.ConfChangeAddNode && steps[1].GetType() == raftpb.ConfChangeRemoveNode:
-		// Check again, as promoteLearner did with mayInherit, that the replacement is allowed. The views may have
+	case replacesStore(steps) && (kind == makeVoter || kind == makeLearner && slices.Contains(c.Conf.Learners, member)):
+		// Check again, as nextVoteChange did with mayInherit, that the replacement is allowed. The views may have
 		// changed since it was proposed.
-		previous := steps[1].GetNodeId()
-		inherits := shard.StoreOf(id) == shard.StoreOf(previous) || shard.GenerationOf(id) == shard.Displaces
-		valid = slices.Contains(c.Conf.Learners, id) && c.State.Members[node] == previous &&
-			shard.NodeOf(previous) == node && (inherits || lastLedAlone(c.State.Views, node) < 0)
+		inherits := shard.StoreOf(id) == shard.StoreOf(member) || shard.GenerationOf(id) == shard.Displaces
+		valid = isLearner && member != 0 && member != id && member == last &&
+			(inherits || lastLedAlone(c.State.Views, node) < 0)
 	}
 	if !valid {
 		return nil
@@ -215,14 +169,21 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 	return change
 }
 
-// changeMember applies a valid membership change that adds or removes a single store, and returns a log message. The
+// changeMember applies one step of a valid membership change that replaces no store, and returns a log message. The
 // state changes only if a joining node gets its first store, or a drained node's store is removed.
 func changeMember(state State, step *raftpb.ConfChangeSingle) (State, string) {
 	id := step.GetNodeId()
 	node := shard.NodeOf(id)
-	joins := step.GetType() == raftpb.ConfChangeAddNode
-	if !joins && state.Members[node] != id {
+	name := shard.SlotAt(state.Topology.Slots, node).Name
+	joins := step.GetType() == makeVoter
+
+	switch {
+	case !joins && state.Members[node] != id:
 		return state, ""
+	case step.GetType() == makeLearner:
+		return state, name + " is leaving, and no longer votes in Raft"
+	case joins && state.Members[node] == id:
+		return state, name + " stays, and votes in Raft again"
 	}
 
 	state.Members = slices.Clone(state.Members)
@@ -231,7 +192,6 @@ func changeMember(state State, step *raftpb.ConfChangeSingle) (State, string) {
 	state.Speaks = slices.Clone(state.Speaks)
 	state.Speaks[node] = 0
 	state.Topology.Revision++ // invalidates a cancellation that was planned before this change
-	name := state.Topology.Slots[node].Name
 
 	if joins {
 		state.Members[node] = id

@@ -95,8 +95,14 @@ func validSnapshot(meta *raftpb.SnapshotMetadata, term uint64) bool {
 	}
 
 	conf := meta.GetConfState()
-	if len(conf.GetVoters()) == 0 || len(conf.GetLearnersNext()) > 0 {
+	if len(conf.GetVoters()) == 0 {
 		return false
+	}
+
+	for _, id := range conf.GetLearnersNext() { // voters that become learners when a joint configuration ends
+		if !slices.Contains(conf.GetVotersOutgoing(), id) {
+			return false
+		}
 	}
 
 	for _, id := range conf.GetVotersOutgoing() {
@@ -106,7 +112,7 @@ func validSnapshot(meta *raftpb.SnapshotMetadata, term uint64) bool {
 	}
 
 	// Voters and learners must be nonzero and distinct.
-	ids := slices.Concat(conf.GetVoters(), conf.GetLearners())
+	ids := slices.Concat(conf.GetVoters(), conf.GetLearners(), conf.GetLearnersNext())
 	slices.Sort(ids)
 
 	return ids[0] != 0 && len(slices.Compact(ids)) == len(ids)

@@ -45,7 +45,7 @@ func watchPeers(c Service, now int64) Service {
 		if !leads || !c.greeted[node] {
 			p.stalledSince = now
 		}
-		if leads || c.Unhealthy || c.Lead == 0 || !c.greeted[node] || now-p.askedAt > c.Timing.Absent {
+		if leads || c.Unhealthy || c.Lead == 0 || !c.greeted[node] || now-p.askedAt > c.Timing.Stalled/4 {
 			p.askingSince = now
 		}
 	}
@@ -72,6 +72,11 @@ func watchPeers(c Service, now int64) Service {
 // responds reports whether the Raft leader has recently heard from a node's current store.
 func responds(c *Service, node int, now int64) bool {
 	return c.State.Members[node] != 0 && (node == c.Node || now-c.peers[node].silentSince < c.Timing.Absent)
+}
+
+// isGone reports whether a node's current store has been silent for Timing.Gone.
+func isGone(c *Service, node int, now int64) bool {
+	return node != c.Node && now-c.peers[node].silentSince >= c.Timing.Gone
 }
 
 // relieveLeader makes a follower take over from a Raft leader that another member cannot work with (rule R62). That

@@ -8,8 +8,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
-	"google.golang.org/protobuf/proto"
 )
 
 // Presence says how long ago a node was last heard from.
@@ -75,8 +73,8 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 
 	// Finish even if some shard is out of sync. If that is because a node has died for good, only the next operation
 	// can replace the node, and it cannot begin before this one ends.
-	leaving := shard.SlotWith(t.Slots, shard.SlotLeaving)
-	if len(moves) == 0 && (leaving == shard.NoNode || state.Members[leaving] == 0) {
+	leaving := slices.IndexFunc(state.Members, func(id uint64) bool { return isLeaving(state, id) })
+	if len(moves) == 0 && leaving < 0 {
 		finished := shard.Finish(*t)
 		return PlannerStep{Entry: appendTopology(entryNumbers(EntryTopology), &finished)}
 	}
@@ -123,10 +121,9 @@ func presenceOf(c *Service, now int64) []Presence {
 	presence := make([]Presence, len(c.State.Members))
 	for node := range presence {
 		switch {
-		case node == c.Node:
-		case now-c.peers[node].silentSince >= c.Timing.Gone:
+		case isGone(c, node, now):
 			presence[node] = Gone
-		case now-c.lastContact[node] >= c.Timing.Forget:
+		case node != c.Node && now-c.lastContact[node] >= c.Timing.Forget:
 			presence[node] = Late
 		}
 	}
@@ -140,34 +137,22 @@ func takeStep(c Service, step PlannerStep, now int64) Service {
 		c.nextPlannerStep = now + plannerEvery
 		_ = c.Raft.Propose(packNumbers(step.Entry))
 	}
-	if step.Remove == 0 || now < c.nextConfChange {
+	if step.Remove == 0 || !mayChangeConf(&c, now) {
 		return c
 	}
-
-	// Find the other voters that respond and have all committed entries.
-	commit := c.Raft.BasicStatus().GetCommit()
-	var current []uint64
-	c.Raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if !p.IsLearner && p.Match >= commit && now-c.lastContact[shard.NodeOf(id)] < c.Timing.Forget {
-			current = append(current, id)
-		}
-	})
-	current = slices.DeleteFunc(current, func(id uint64) bool { return id == c.Self })
-
-	// A Raft leader that must remove itself first transfers its leadership. Any other drained node that still responds
-	// is removed only once it has the whole Raft log. It drops its copy of a shard only after it has learned the view
-	// that replaces it (rule R38).
-	switch {
-	case step.Remove == c.Self && len(current) > 0:
-		c.Raft.TransferLeader(current[0])
-	case step.Remove == c.Self || responds(&c, shard.NodeOf(step.Remove), now) && !slices.Contains(current, step.Remove):
-		return c
-	default:
-		_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{
-			{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: proto.Uint64(step.Remove)},
-		}})
+	if step.Remove == c.Self {
+		return transferLeadership(c, now)
 	}
-	c.nextConfChange = now + confChangeEvery
+
+	// A drained node that still responds is removed only once it has the whole Raft log. It drops its copy of a shard
+	// only after it has learned the view that replaces it (rule R38).
+	node := shard.NodeOf(step.Remove)
+	current := c.peers[node].matched >= c.Raft.BasicStatus().GetCommit() && now-c.lastContact[node] < c.Timing.Forget
+	if current || !responds(&c, node, now) {
+		c.nextConfChange = now + confChangeEvery
+		_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{
+			Changes: []*raftpb.ConfChangeSingle{confStep(removeStore, step.Remove)}})
+	}
 
 	return c
 }

@@ -29,7 +29,8 @@ type State struct {
 	// is replaced (rules R6, R13).
 	Views []shard.View
 
-	// Members holds the member id of each node's store, or 0 for an empty slot or a node that has not joined.
+	// Members holds the member id of each node's store, or 0 for an empty slot or a node that has not joined. A member
+	// votes in Raft unless it has lost its vote as a leaving node (rules R63, R64).
 	//
 	// Invariant: shard.NodeOf(Members[i]) is i or -1, and no member is also in Replaced. An id that is removed from
 	// Members is added to Replaced.

@@ -29,7 +29,10 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		c = watchPeers(c, e.Now)
 		c = tick(c, e.Now)
 		c, out = relieveLeader(c, e.Now, out)
-		c, out = promoteLearner(c, e.Now, out)
+		if mayChangeConf(&c, e.Now) {
+			steps := nextVoteChange(&c, e.Now)
+			c, out = changeVotes(c, steps, e.Now, out)
+		}
 		c = raiseVersion(c, e.Now)
 		c = enableFirstIndexes(c, e.Now)
 		if plans(&c, e.Now) {

@@ -1,0 +1,142 @@
+package views
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/shard"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+	"google.golang.org/protobuf/proto"
+)
+
+// The steps of a membership change.
+const (
+	makeVoter   = raftpb.ConfChangeAddNode
+	makeLearner = raftpb.ConfChangeAddLearnerNode // also takes a voter's vote away
+	removeStore = raftpb.ConfChangeRemoveNode
+)
+
+func confStep(kind raftpb.ConfChangeType, id uint64) *raftpb.ConfChangeSingle {
+	return &raftpb.ConfChangeSingle{Type: kind.Enum(), NodeId: proto.Uint64(id)}
+}
+
+// mayChangeConf reports whether this node, as the Raft leader, may propose a membership change now.
+func mayChangeConf(c *Service, now int64) bool {
+	return !c.Unhealthy && now >= c.nextConfChange && len(c.Conf.VotersOutgoing) == 0 &&
+		c.Raft.BasicStatus().RaftState == raft.StateLeader
+}
+
+// isLeaving reports whether id is the member of a leaving node.
+func isLeaving(state *State, id uint64) bool {
+	node := shard.NodeOf(id)
+
+	return shard.SlotAt(state.Topology.Slots, node).Status == shard.SlotLeaving && state.Members[node] == id
+}
+
+// nextVoteChange returns the steps of the membership change that the Raft leader should propose, or nil. All progress
+// is recorded in the Raft configuration, so a later Raft leader can finish what an earlier one began.
+func nextVoteChange(c *Service, now int64) []*raftpb.ConfChangeSingle {
+	if len(c.Conf.Learners) == 0 && c.State.Topology.Operation.Kind == shard.NoOperation {
+		return nil
+	}
+
+	commit := c.Raft.BasicStatus().GetCommit()
+	caughtUp := map[uint64]bool{}
+	c.Raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		caughtUp[id] = p.RecentActive && p.Match >= commit
+	})
+
+	leaver := uint64(0) // a voter that may become a non-voting member
+	for _, id := range c.Conf.Voters {
+		if isLeaving(&c.State, id) && c.State.Version >= shard.SafeRepairSince {
+			leaver = id
+		}
+	}
+
+	for _, id := range c.Conf.Learners {
+		node := shard.NodeOf(id)
+		previous := c.State.Members[node]
+		losesWrites := lastLedAlone(c.State.Views, node) >= 0 && !mayInherit(id, previous)
+
+		switch {
+		case !acceptsStore(&c.State, node): // the operation was cancelled before the store had joined
+			return []*raftpb.ConfChangeSingle{confStep(removeStore, id)}
+		case !caughtUp[id] || isLeaving(&c.State, id):
+
+		// The node is joining, or stays after all. It gets the vote of the node whose place it takes (rule R63).
+		case (previous == 0 || previous == id) && leaver != 0:
+			return []*raftpb.ConfChangeSingle{confStep(makeVoter, id), confStep(makeLearner, leaver)}
+		case previous == 0 || previous == id:
+			return []*raftpb.ConfChangeSingle{confStep(makeVoter, id)}
+
+		// A new store replaces its node's previous one (rule R13), and votes unless that had lost its vote.
+		case losesWrites || responds(c, node, now):
+		case slices.Contains(c.Conf.Learners, previous):
+			return []*raftpb.ConfChangeSingle{confStep(makeLearner, id), confStep(removeStore, previous)}
+		default:
+			return []*raftpb.ConfChangeSingle{confStep(makeVoter, id), confStep(removeStore, previous)}
+		}
+	}
+
+	// A leaving node that is gone only raises the majority (rule R64).
+	if leaver != 0 && len(c.Conf.Voters) > shard.MinNodes && isGone(c, shard.NodeOf(leaver), now) {
+		return []*raftpb.ConfChangeSingle{confStep(makeLearner, leaver)}
+	}
+
+	return nil
+}
+
+// changeVotes makes the Raft leader propose a membership change. A leader that would lose its vote transfers its
+// leadership instead, and leaves the change to its successor.
+func changeVotes(c Service, steps []*raftpb.ConfChangeSingle, now int64, out []Effect) (Service, []Effect) {
+	if len(steps) == 0 {
+		return c, out
+	}
+
+	first, last := steps[0].GetNodeId(), steps[len(steps)-1].GetNodeId()
+	if last == c.Self {
+		return transferLeadership(c, now), out
+	}
+
+	c.nextConfChange = now + confChangeEvery
+	_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{Changes: steps})
+	if !replacesStore(steps) {
+		return c, out
+	}
+
+	action := fmt.Sprintf("replace store %x", shard.StoreOf(last))
+	if shard.StoreOf(first) == shard.StoreOf(last) {
+		action = "rejoin with its data"
+	}
+
+	return c, append(out, Effect{Kind: Note, Text: fmt.Sprintf("store %x of node %d has caught up and will %s",
+		shard.StoreOf(first), shard.NodeOf(first), action)})
+}
+
+// replacesStore reports whether a valid membership change gives a node another store.
+func replacesStore(steps []*raftpb.ConfChangeSingle) bool {
+	return len(steps) == 2 && steps[1].GetType() == removeStore
+}
+
+// transferLeadership makes the Raft leader hand over to a voter that responds and has all committed entries, if there
+// is one.
+func transferLeadership(c Service, now int64) Service {
+	commit := c.Raft.BasicStatus().GetCommit()
+	successor := uint64(0)
+	c.Raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		current := p.Match >= commit && now-c.lastContact[shard.NodeOf(id)] < c.Timing.Forget
+		if successor == 0 && current && !p.IsLearner && id != c.Self {
+			successor = id
+		}
+	})
+
+	if successor != 0 {
+		c.nextConfChange = now + confChangeEvery
+		c.Raft.TransferLeader(successor)
+	}
+
+	return c
+}

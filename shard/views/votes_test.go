@@ -1,0 +1,169 @@
+package views
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"tandem/shard"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// changeTopology commits a topology that change derives from the current one, and starts a node that it adds. Nothing
+// fills a replica in these tests, so the operation never finishes.
+func (n *serviceNet) changeTopology(change func(State) shard.Topology) {
+	lead := n.mustLead()
+	state := n.nodes[lead].state
+	if state.Topology.Revision == 0 {
+		state.Topology = shard.FoundingTopology(n.l, nil)
+		for i := range n.l.Nodes {
+			state.Topology.Slots = append(state.Topology.Slots, shard.Slot{Name: fmt.Sprint(i), Status: shard.SlotActive})
+		}
+	}
+	next := change(state)
+	n.add(0, happening{node: lead, event: Event{Kind: ProposalAsked, Entry: TopologyEntry(&next)}})
+
+	if joiner := len(n.nodes); len(next.Slots) > joiner {
+		n.nodes, n.most = append(n.nodes, &serviceNode{}), append(n.most, n.most[0])
+		n.wipe(joiner)
+		n.start(joiner)
+		for range 5 {
+			n.run(100*msec, nil)
+			n.hello(joiner)
+		}
+	}
+	n.run(500*msec, nil)
+}
+
+func (n *serviceNet) beginReplace(leaver int) {
+	n.changeTopology(func(s State) shard.Topology {
+		return shard.Plan(s.Topology, shard.Intent{Kind: shard.ReplaceNode, Leaving: fmt.Sprint(leaver), Name: "new"})
+	})
+}
+
+func (n *serviceNet) cancel() {
+	n.changeTopology(func(s State) shard.Topology {
+		undone, err := shard.Cancel(s.Topology, s.Views, s.Members, slices.Repeat([]bool{true}, len(n.nodes)))
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		return undone
+	})
+}
+
+// wantNonVoters checks that every live node counts exactly these nodes as members without a vote.
+func (n *serviceNet) wantNonVoters(nodes ...int) {
+	n.t.Helper()
+	n.same()
+
+	var voters, learners []uint64
+	for i, at := range n.nodes {
+		if slices.Contains(nodes, i) {
+			learners = append(learners, at.member)
+		} else {
+			voters = append(voters, at.member)
+		}
+	}
+
+	want := &raftpb.ConfState{Voters: voters, Learners: learners, AutoLeave: proto.Bool(false)}
+	for i, at := range n.nodes {
+		if err := at.service.Conf.Equivalent(want); at.alive && err != nil {
+			n.t.Fatalf("node %d: %v", i, err)
+		}
+		if state := n.nodes[n.mustLead()].state; state.Members[i] != at.member {
+			n.t.Fatalf("node %d is not among the members %x", i, state.Members)
+		}
+	}
+}
+
+func TestReplacementOfADeadNodeSurvivesAnotherFailure(t *testing.T) {
+	for _, second := range []int{0, 2, 3} {
+		n, _ := newNetOfVersion(t, 3, uint64(second), shard.SafeRepairSince)
+		n.kill(1)
+		n.run(300*msec, nil)
+		n.beginReplace(1)
+		n.wantNonVoters(1)
+
+		n.kill(second)
+		n.run(300*msec, nil)
+		n.propose(n.mustLead(), 1, flip)
+		if !n.run(500*msec, n.agreed(1, 2)) {
+			t.Errorf("nothing is decided without the nodes 1 and %d", second)
+		}
+	}
+}
+
+// A node of an earlier release would ignore the swap, and so disagree about the voters.
+func TestVotesAreNotSwappedBeforeVersion5(t *testing.T) {
+	n, lead := newNetOfVersion(t, 3, 1, shard.SafeRepairSince-1)
+	leaver := (lead + 1) % 3
+	n.kill(leaver)
+	n.beginReplace(leaver)
+	n.run(2*DefaultTiming.Gone, nil)
+	n.wantNonVoters()
+}
+
+func TestRunningLeaverIsAMemberWithoutAVote(t *testing.T) {
+	for seed := range uint64(4) {
+		n, lead := newNetOfVersion(t, 3, seed, shard.SafeRepairSince)
+		leaver := (lead + int(seed%2)) % 3
+		n.beginReplace(leaver)
+		n.wantNonVoters(leaver)
+
+		n.kill(leaver)
+		n.start(leaver)
+		n.propose(leaver, 1, flip)
+		if !n.run(500*msec, n.agreed(1, 2)) {
+			t.Fatalf("seed %d: the restarted leaver's proposal was not decided", seed)
+		}
+
+		n.propose(leaver, 1, flip) // in sync again, so that any node's store may be replaced
+		n.run(200*msec, nil)
+		n.replaceStore(leaver)
+		n.wantNonVoters(leaver)
+
+		if seed >= 2 {
+			n.kill(3)
+			n.run(300*msec, nil)
+		}
+		n.cancel()
+		if seed >= 2 {
+			n.run(DefaultTiming.Gone, nil)
+		}
+		if conf := n.nodes[leaver].service.Conf; len(conf.Voters) != 3 || slices.Contains(conf.Voters, n.nodes[3].member) {
+			t.Errorf("seed %d: got %v after the cancellation, want the three original nodes as voters", seed, conf)
+		}
+	}
+}
+
+func TestDrainedNodeLosesItsVoteWhenItIsGone(t *testing.T) {
+	n, lead := newNetOfVersion(t, 4, 1, shard.SafeRepairSince)
+	leaver := (lead + 1) % 4
+	n.changeTopology(func(s State) shard.Topology {
+		return shard.Plan(s.Topology, shard.Intent{Kind: shard.DrainNode, Leaving: fmt.Sprint(leaver)})
+	})
+	n.wantNonVoters()
+
+	n.kill(leaver)
+	n.run(DefaultTiming.Gone+200*msec, nil)
+	n.wantNonVoters(leaver)
+
+	n.start(leaver)
+	n.cancel()
+	n.wantNonVoters()
+}
+
+func TestSnapshotDuringASwap(t *testing.T) {
+	for _, c := range []struct {
+		next uint64
+		want bool
+	}{{2, true}, {1, false}, {4, false}, {5, false}, {0, false}} {
+		conf := &raftpb.ConfState{Voters: []uint64{1, 3, 4}, VotersOutgoing: []uint64{1, 2, 3}, LearnersNext: []uint64{c.next}}
+		meta := &raftpb.SnapshotMetadata{Index: proto.Uint64(9), Term: proto.Uint64(2), ConfState: conf}
+		if got := validSnapshot(meta, 2); got != c.want {
+			t.Errorf("%v: got valid %v, want %v", conf, got, c.want)
+		}
+	}
+}
