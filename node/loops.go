@@ -67,7 +67,7 @@ func startLoops(loaded startup.Loaded) {
 	go status.RunRepairProgress(node, handles)
 	go scrub.Run(node, handles, verdicts)
 	go indexer.Run(node, handles, storage)
-	go witness.RunLimits(node, handles)
+	go witness.RunLimits(node, handles, storage)
 	go witness.RunCleanup(node, handles)
 	go purge.RunReclaim(node, handles)
 	go purge.Run(node, handles, storage)

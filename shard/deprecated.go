@@ -31,3 +31,14 @@ func Abstains(disk DiskState, there, shared bool) bool {
 //
 // Deprecated: Use NeedsFlush.
 func FlushDue(bytes, idle int64) bool { return NeedsFlush(bytes, 0, idle) }
+
+// GrantHold returns the hold unchanged, or an empty one if less than a tenth of the disk is free.
+//
+// Deprecated: a hold now yields to Room.
+func GrantHold(hold LogHold, free, size uint64) LogHold {
+	if free < size/10 {
+		return LogHold{}
+	}
+
+	return hold
+}

@@ -39,3 +39,9 @@ func YieldLog(segments []LogSegment, flushed uint64, now, bytes int64) (pruned i
 
 	return pruned, freed
 }
+
+// FlushEarly reports whether RocksDB must be flushed before NeedsFlush says so, while the disk still has space for the
+// new files. unflushed is how much of the WAL is not in RocksDB's files yet. Until it is, it cannot be given up.
+func FlushEarly(unflushed int64, free, total uint64) bool {
+	return total > 0 && unflushed > int64(free/4)
+}

@@ -45,3 +45,12 @@ func TestYieldLog(t *testing.T) {
 		}
 	}
 }
+
+func TestFlushEarly(t *testing.T) {
+	if !FlushEarly(6<<20, 20<<20, 160<<20) {
+		t.Error("a nearly full disk waits until the flush no longer fits")
+	}
+	if FlushEarly(FlushBytes-1, 500<<20, 1<<40) || FlushEarly(1, 0, 0) {
+		t.Error("a disk with enough free space is flushed early")
+	}
+}

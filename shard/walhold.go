@@ -10,17 +10,9 @@ type LogHold struct {
 	Until int64  // when the hold expires
 }
 
-// GrantHold returns the hold unchanged, or an empty one if less than a tenth of the disk is free.
-func GrantHold(hold LogHold, free, size uint64) LogHold {
-	if free < size/10 {
-		return LogHold{}
-	}
-
-	return hold
-}
-
 // Unheld returns how many of the oldest WAL segments are not needed by any repair. Holds override the configured size
 // limit of the WAL, because a repair that lost its part of the WAL would have to restart with a snapshot (rule R17).
+// They do not override YieldLog.
 func Unheld(segments []LogSegment, holds []LogHold, now int64) int {
 	for i, s := range segments {
 		for _, h := range holds {

@@ -43,6 +43,9 @@ type Suffix struct {
 // SuffixOverhead is the approximate size in bytes of an entry in a suffix, without its id, name and email.
 const SuffixOverhead = 56
 
+// SuffixOverLimit says, after a plural subject, why a witness has given up the writes that it stored.
+const SuffixOverLimit = "exceed --witness-mb or the room on its disk, or are older than half of --purge-within"
+
 // SuffixesToEnd returns the indexes of the suffixes that a witness must give up. It picks those that began before the
 // time oldest, in Unix milliseconds. It then adds the largest ones until the rest fit in maxBytes (rule R50).
 func SuffixesToEnd(suffixes []Suffix, maxBytes, oldest int64) (ending []int) {

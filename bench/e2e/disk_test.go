@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"crypto/rand"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -144,4 +146,29 @@ func TestFullDisk(t *testing.T) {
 	}
 	c.settle() // db-1 catches up and leads its shards again
 	c.verify(t, records)
+}
+
+// While db-2 is down, db-1 keeps WAL for it and is a witness. The writes exceed db-1's disk twice over, and may come
+// faster than their request ids expire, so that the disk does fill. Without db-1 there is no majority.
+func TestSmallDiskOutlastsAnAbsentNode(t *testing.T) {
+	t.Parallel()
+	c := startOnSmallDisk(t)
+	users := make([]workload.User, 30)
+	for i := range users {
+		users[i] = workload.User{ID: fmt.Sprintf("u%d", i), Name: "n", Email: "e"}
+	}
+	c.createAll(t, users)
+	c.kill(2)
+
+	noise := make([]byte, 7500)
+	for i := range 6000 {
+		_, _ = rand.Read(noise)
+		u := &users[i%len(users)]
+		u.Name = hex.EncodeToString(noise)
+		c.eventually(200, "PUT", "/api/user/", userJSON(*u))
+	}
+
+	c.start(2)
+	c.settle()
+	c.readAll(t, users)
 }

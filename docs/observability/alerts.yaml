@@ -101,6 +101,14 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} has less than 10% free"
           action: "Free some space. Writes stop while the disk is full."
+      - alert: TandemEventsFillDisk
+        expr: >
+          (sum without (shard) (deriv(tandem_event_log_bytes[6h])) > 0) * 3 * 86400 > tandem_disk_room_bytes
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "at their current rate, retained events fill the disk of {{ $labels.instance }} within three days"
+          action: "Enlarge the disk, or set --event-retention-mb or a shorter --event-retention."
       - alert: TandemRepairStands
         expr: tandem_repair_writes_to_go > 0 and delta(tandem_repair_writes_to_go[5m]) >= 0
         for: 10m

@@ -74,6 +74,14 @@ type NodeOverview struct {
 
 	// EventRetention is the node's --event-retention: NoRetention if it keeps no events, and "" if that is unknown.
 	EventRetention string `json:"eventRetention,omitempty"`
+
+	Events EventSpace `json:"-"` // only the findings use it
+}
+
+// EventSpace is a node's report on the size of its retained events, in bytes.
+type EventSpace struct {
+	Bytes, MaxBytes uint64
+	Room            *int64 // how much they can grow before the disk is short of room; nil if the node does not say
 }
 
 // NoRetention is the NodeOverview.EventRetention of a node that keeps no events.

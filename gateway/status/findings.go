@@ -63,6 +63,7 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 			what := fmt.Sprintf("the disk of %s has %d MiB left", n.Name, n.Disk.Free>>20)
 			findings = append(findings, degraded(what, "free up space: writes stop while the disk is full"))
 		}
+		findings = append(findings, eventFindings(n)...)
 
 		if n.Build != "" && !slices.Contains(builds, n.Build) {
 			builds = append(builds, n.Build)

@@ -88,6 +88,7 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 			Leads:         report.Status.Leads,
 			Backs:         report.Status.Backs,
 			Disk:          report.Status.Disk,
+			Events:        report.Status.Events.EventSpace,
 			FailingChecks: []api.CheckResult{},
 			OneReplica:    report.Status.OneReplica,
 		}

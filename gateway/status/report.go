@@ -32,7 +32,10 @@ type nodeStatus struct {
 	TLS          struct{ Open string } // what unauthenticated clients could do to the node
 	OneReplica   *api.OneReplicaStatus // nil if the node runs a release that does not report it
 	Witness      struct{ Shards []suffixStatus }
-	Events       struct{ Retention string } // absent if the node keeps no events, or is still starting
+	Events       struct { // absent if the node keeps no events, or is still starting
+		Retention string
+		api.EventSpace
+	}
 }
 
 // replicaStatus is an element of the SHARDS response.

@@ -136,7 +136,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 			bytes += log.Bytes
 		}
 		fields["events"] = map[string]any{"retention": wiring.Config.EventRetention, "bytes": bytes,
-			"maxBytes": wiring.Retention.MaxBytes}
+			"maxBytes": wiring.Retention.MaxBytes, "room": bus.Room(&wiring.Storage)}
 	}
 
 	return fields

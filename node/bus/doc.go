@@ -54,6 +54,7 @@
 //	WAL readers      Storage.IndexLookups           WAL index
 //	WAL loop         Storage.Synced                 sync notes
 //	WAL loop         Storage.ClosedSegments         pruning
+//	pruning          Storage.FlushWanted            WAL loop
 //	WAL, replicas    Storage.Corruption             corruption marks
 //	admin            Purges.Requests                purge schedule
 //	purge            Purges.Retire                  pruning

@@ -45,6 +45,9 @@ type Storage struct {
 	IndexLookups chan IndexLookup
 	Purges       Purges
 	WALHolds     chan WALHold // tells the pruning loop which WAL segments running repairs still need
+	// FlushWanted has one slot. It tells the WAL loop that the disk is short of room, and that a flush would allow more
+	// segments to be pruned.
+	FlushWanted chan struct{}
 	// OptionalWAL has the bytes of WAL that the pruning loop would give up if the disk ran short of room.
 	OptionalWAL *atomic.Pointer[uint64]
 }

@@ -147,6 +147,7 @@ func NewWiring(node Node) *Wiring {
 			IndexLookups:   make(chan IndexLookup),
 			Purges:         NewPurges(),
 			WALHolds:       make(chan WALHold, shard.MaxNodes),
+			FlushWanted:    make(chan struct{}, 1),
 			OptionalWAL:    published(new(uint64)),
 		},
 		Peers: Peers{

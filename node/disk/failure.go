@@ -9,22 +9,42 @@ import (
 	"tandem/wire/proc"
 )
 
-// awaitSpace returns once the disk has enough free space. Until then, the replicas reject writes.
-func awaitSpace(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage) {
-	err := store.CheckSpace(node.Config.Data, store.Reserve)
-	if err == nil {
-		return
-	}
+// awaitSpace waits until the disk has enough free space, and returns false. Until then, the replicas reject writes. It
+// returns true instead if the WAL loop must first run a flush, so that segments can be pruned. The loop then calls it
+// again, and passes that result as full.
+func awaitSpace(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, flush flushState, full bool) bool {
+	for {
+		err := store.CheckSpace(node.Config.Data, store.Reserve)
+		if err == nil {
+			break
+		}
 
-	node.Log.Error("writes are waiting for free disk space", "error", err)
-	for err != nil {
+		if !full {
+			full = true
+			node.Log.Error("writes are waiting for free disk space", "error", err)
+		}
 		publishDiskError(replicas, storage, err.Error())
+
+		free, _ := store.DiskSpace(storage.DB)
+		if (flush.freeing || len(storage.FlushWanted) > 0) && flushFits(flush, free) {
+			return true
+		}
 		time.Sleep(bus.DiskRetryInterval)
-		err = store.CheckSpace(node.Config.Data, store.Reserve)
 	}
 
-	node.Log.Info("disk space is available again; resuming writes")
-	publishDiskError(replicas, storage, "")
+	if full {
+		node.Log.Info("disk space is available again; resuming writes")
+		publishDiskError(replicas, storage, "")
+	}
+
+	return false
+}
+
+// flushFits reports whether the disk has space for a flush and the segment that records it. They may use the reserve.
+func flushFits(flush flushState, free uint64) bool {
+	const manifest = 512 << 10
+
+	return free >= uint64(flush.payload)+store.SegmentBytes+manifest
 }
 
 // restartAfterFailure runs in place of the WAL loop after a failed write. Nothing more may be appended to the WAL,

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"math"
 	"time"
 
 	"tandem/node/bus"
@@ -21,6 +22,8 @@ const (
 // started often, it keeps the file of one pruned segment, called the spare, for reuse as the next segment. The
 // parameter segments lists the segments found at start-up.
 //
+// When the disk is short of room (shard.Room), it also gives up the spare and the segments that are kept for repairs.
+//
 // A reused file keeps its old batches until they are overwritten, but a purge must erase deleted users from disk. A
 // purge therefore deletes the spare, and marks every segment up to the last one that it removes (see the type seal) as
 // retired. The file of a retired segment is never reused, so no later segment's file contains a batch from before the
@@ -38,6 +41,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 	for {
 		var purge chan<- error // set if a purge is waiting for the spare file to be replaced with a zeroed one
 		var dropErr error
+		tick := false
 
 		select {
 		case purge = <-storage.Purges.Retire:
@@ -57,8 +61,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 			continue
 
 		case request := <-storage.WALHolds:
-			free, size := store.DiskSpace(storage.DB)
-			holds[request.Peer] = shard.GrantHold(request.Hold, free, size)
+			holds[request.Peer] = request.Hold
 			continue
 
 		case closed := <-storage.ClosedSegments:
@@ -71,15 +74,20 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 			if closed.Bytes > 0 {
 				segments = append(segments, closed)
 			}
-			segments = Prune(node, segments, flushed, inSync, true, holds...)
 
 		case <-ticker.C:
-			keepSpare := proc.Clock()-lastRotation < keepSpareFor
-			segments = Prune(node, segments, flushed, inSync, keepSpare, holds...)
-			continue
+			tick = true
 		}
 
-		if path, missing := store.NeedsSpare(node.Config.Data); missing {
+		room := shard.Room(store.DiskSpace(storage.DB))
+		keepSpare := room >= 0 && (!tick || proc.Clock()-lastRotation < keepSpareFor)
+		segments = Prune(node, segments, Pruning{Flushed: flushed, InSync: inSync, KeepSpare: keepSpare, Holds: holds,
+			Shortfall: store.SegmentBytes - room})
+
+		room = shard.Room(store.DiskSpace(storage.DB))
+		publishOptional(storage, segments, flushed, room)
+
+		if path, missing := store.NeedsSpare(node.Config.Data); missing && !tick && room >= store.SegmentBytes {
 			err := store.KeepSpare(node.Config.Data, store.CreateZeroFile(path, store.SegmentBytes))
 			if err != nil { // the WAL loop then creates the file itself, or reports why it cannot
 				node.Log.Warn("preparing a spare WAL segment failed", "error", err)
@@ -92,31 +100,40 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 	}
 }
 
+// Pruning is what decides which segments are still needed.
+type Pruning struct {
+	Flushed   uint64 // sequence number up to which RocksDB has flushed all batches
+	InSync    bool   // all of this node's shards are in sync
+	KeepSpare bool
+	// Holds protect the segments that each peer needs in order to catch up, except those that a purge must delete.
+	Holds []shard.LogHold
+	// Shortfall is how many bytes must be freed to leave room for the next segment. It overrides Holds.
+	Shortfall int64
+}
+
 // Prune removes the segments that are no longer needed and returns the others, including any that it failed to remove.
-// Each element of holds protects the segments that one peer needs in order to catch up. Segments that a purge must
-// delete (Retired) are not protected.
-func Prune(node *bus.Node, segments []bus.Segment, flushed uint64, inSync, keepSpare bool,
-	holds ...shard.LogHold) []bus.Segment {
-	list := make([]shard.LogSegment, len(segments))
+func Prune(node *bus.Node, segments []bus.Segment, p Pruning) []bus.Segment {
+	list := logSegments(segments)
 	retired := 0 // number of segments that a purge must delete; they are always the oldest
-	for i, s := range segments {
-		list[i] = shard.LogSegment{Last: s.Last, Bytes: s.Bytes, Closed: s.ClosedAt}
+	for _, s := range segments {
 		if s.Retired {
 			retired++
 		}
 	}
 
 	var err error
-	if !keepSpare {
+	if !p.KeepSpare {
 		err = store.DropSpare(node.Config.Data)
 	}
 
-	n := shard.PruneLog(list, flushed, proc.Clock(), inSync, int64(node.Config.WalKeepMB)<<20)
-	n = min(n, shard.Unheld(list, holds, proc.Clock()))
-	n = max(n, shard.PruneLog(list[:retired], flushed, proc.Clock(), inSync, 0))
+	now := proc.Clock()
+	yielded, _ := shard.YieldLog(list, p.Flushed, now, p.Shortfall)
+	n := shard.PruneLog(list, p.Flushed, now, p.InSync, int64(node.Config.WalKeepMB)<<20)
+	n = min(n, shard.Unheld(list, p.Holds, now))
+	n = max(n, yielded, shard.PruneLog(list[:retired], p.Flushed, now, p.InSync, 0))
 
 	for ; n > 0 && err == nil; n-- {
-		reuse := keepSpare && n == 1 && !segments[0].Retired
+		reuse := p.KeepSpare && n == 1 && !segments[0].Retired
 		err = store.PruneSegment(store.SegmentPath(node.Config.Data, segments[0].Number), reuse)
 		if err == nil {
 			segments = segments[1:]
@@ -127,4 +144,28 @@ func Prune(node *bus.Node, segments []bus.Segment, flushed uint64, inSync, keepS
 	}
 
 	return segments
+}
+
+// publishOptional publishes how much of the remaining WAL could be given up, if necessary after a flush. It asks for
+// that flush if the disk is short of room.
+func publishOptional(storage *bus.Storage, segments []bus.Segment, flushed uint64, room int64) {
+	n, bytes := shard.YieldLog(logSegments(segments), math.MaxUint64, proc.Clock(), math.MaxInt64)
+	storage.OptionalWAL.Store(new(uint64(bytes)))
+
+	if room < 0 && n > 0 && segments[n-1].Last > flushed {
+		select {
+		case storage.FlushWanted <- struct{}{}:
+		default: // the last request is still waiting
+		}
+	}
+}
+
+// logSegments describes segments for package shard.
+func logSegments(segments []bus.Segment) []shard.LogSegment {
+	list := make([]shard.LogSegment, len(segments))
+	for i, s := range segments {
+		list[i] = shard.LogSegment{Last: s.Last, Bytes: s.Bytes, Closed: s.ClosedAt}
+	}
+
+	return list
 }

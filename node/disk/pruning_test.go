@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"tandem/node/bus"
 	"tandem/node/config"
@@ -33,13 +34,13 @@ func TestFailedRemovalIsRetried(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if segments = Prune(node, segments, 4, true, false); len(segments) != 3 || segments[0].Number != 2 {
+	if segments = Prune(node, segments, Pruning{Flushed: 4, InSync: true}); len(segments) != 3 || segments[0].Number != 2 {
 		t.Fatalf("left: %+v", segments)
 	}
 	if err = os.RemoveAll(store.SegmentPath(node.Config.Data, 2)); err != nil {
 		t.Fatal(err)
 	}
-	if segments = Prune(node, segments, 4, true, false); len(segments) > 0 {
+	if segments = Prune(node, segments, Pruning{Flushed: 4, InSync: true}); len(segments) > 0 {
 		t.Errorf("left: %+v", segments)
 	}
 }
@@ -49,8 +50,16 @@ func TestPruningRespectsHolds(t *testing.T) {
 	segments := []bus.Segment{{Number: 1, Last: 5, Bytes: 1 << 30, ClosedAt: -shard.KeepLogFor}}
 
 	hold := shard.LogHold{After: 4, Since: math.MaxInt64, Until: math.MaxInt64}
-	if left := Prune(&wiring.Node, segments, 5, false, true, hold); len(left) != 1 {
+	p := Pruning{Flushed: 5, Holds: []shard.LogHold{hold}}
+	if left := Prune(&wiring.Node, segments, p); len(left) != 1 {
 		t.Error("a segment beyond --wal-keep-mb was removed, although a catch-up needs it")
+	}
+
+	nodetest.BeginWAL(t, wiring)
+	wiring.Config.WalKeepMB = 2048
+	p.Shortfall = 1
+	if left := Prune(&wiring.Node, segments, p); len(left) != 0 {
+		t.Error("a segment was kept for a catch-up, although the disk is short of room")
 	}
 }
 
@@ -68,8 +77,34 @@ func TestRetiredSegmentsAreNeitherReusedNorKeptForABackup(t *testing.T) {
 		segments = append(segments, bus.Segment{Number: n, Last: n, Bytes: 1, ClosedAt: -2 * shard.KeepLogFor, Retired: n <= 2})
 	}
 
-	left := Prune(node, segments, 4, false, true)
+	left := Prune(node, segments, Pruning{Flushed: 4, KeepSpare: true})
 	if files := nodetest.FilesContaining(node.Config.Data, "batch"); len(left) != 2 || len(files) != 2 {
 		t.Errorf("left: %+v in %v", left, files)
+	}
+}
+
+// The writes are too few for a flush and too steady for an idle one, so only the shortage of room can cause it.
+func TestAShortageFlushesTheSegmentsThatCouldYield(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	stored := startDisk(t, w)
+	old := []bus.Segment{{Last: 1, Bytes: 7, ClosedAt: -shard.KeepLogFor}}
+
+	publishOptional(&w.Storage, old, 0, 0)
+	if got := *w.OptionalWAL.Load(); got != 7 || len(w.FlushWanted) > 0 {
+		t.Fatalf("with room: got %d optional bytes and %d requests to flush, want 7 and 0", got, len(w.FlushWanted))
+	}
+
+	for lsn := uint64(1); len(w.ClosedSegments) < 2; lsn++ { // the first report is for the start of the WAL
+		w.Disk <- []store.Part{writePart(w.DB, 0, lsn)}
+		awaitReports(t, stored, 1)
+		if lsn == 1 {
+			publishOptional(&w.Storage, old, 0, -1)
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+
+	<-w.ClosedSegments
+	if closed := <-w.ClosedSegments; closed.Flushed == 0 {
+		t.Errorf("the segment was closed without a flush: %+v", closed)
 	}
 }

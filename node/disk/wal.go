@@ -19,8 +19,11 @@ const (
 // flushState tracks how far RocksDB's table files are behind the WAL.
 type flushState struct {
 	bytes     int64 // bytes appended to the WAL since the last flush was requested
+	payload   int64 // those bytes without their padding, which bounds the size of the flush
 	stored    int64 // size of the table files after the last flush
 	inFlight  bool
+	due       bool  // the next check starts a flush, however little was appended
+	freeing   bool  // the pruning loop waits for a flush, and for a new segment whose header records it
 	lastWrite int64 // time of the last append, in ns on the node's clock
 }
 
@@ -39,6 +42,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		dropping       drop
 		report         bus.DiskReport // statistics of the previous iteration's write, for RunHealth
 		spaceCheckedAt int64
+		full           bool         // the replicas have been told that the disk is full
+		held           []store.Part // the group that waits while a flush frees space on a full disk
 	)
 	db := storage.DB
 	boot := store.BootID()
@@ -48,12 +53,11 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		// If a shard is waiting for a new column family, start creating it. Doing so here ensures that the shard's
 		// earlier writes have already been passed to the RocksDB loop.
 		if len(dropping.deferred) > 0 && dropping.done == nil {
-			awaitSpace(node, replicas, storage)
 			dropping.done = make(chan error, 1)
 			go dropReplica(node, storage, dropping.deferred[0].Shard, dropping.done)
 		}
 
-		work = awaitWork(storage, ticker.C, dropping.done, report, work.group[:0])
+		work = awaitWork(storage, ticker.C, dropping.done, report, work.group[:0], full)
 		report = bus.DiskReport{}
 		before := store.StateOf(log)
 
@@ -65,13 +69,21 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			flush.inFlight = false
 			sealing.flushed = work.flush.Sequence >= sealing.sequence
 
-			// If writes have stopped, start a new segment. Its header records the flush, which allows all earlier
-			// segments to be pruned.
-			if work.began-flush.lastWrite >= shard.FlushIdle && !before.Unused && flush.bytes == 0 {
+			// If writes have stopped or space is short, start a new segment. Its header records the flush, which allows
+			// all earlier segments to be pruned.
+			idle := work.began-flush.lastWrite >= shard.FlushIdle && !before.Unused && flush.bytes == 0
+			if idle || flush.freeing && !flush.due {
+				flush.freeing = false
 				log, err = store.NextSegment(log, 1)
 				if err == nil { // the old segment may be pruned only if the new segment's header was written
 					bus.NotifySegmentClosed(storage, before, store.StateOf(log), work.began)
 				}
+			}
+
+		case work.flushWanted:
+			if free, _ := store.DiskSpace(db); !flush.freeing && flushFits(flush, free) {
+				flush.freeing, flush.due = true, true
+				flush = flushIfDue(storage, flush, before.Sequence, work.began)
 			}
 
 		case work.tick:
@@ -92,7 +104,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			log, err = store.NextSegment(log, 1)
 			if err == nil {
 				sealing = beginSeal(storage, before, store.StateOf(log), work.seal, work.began)
-				flush.bytes = max(flush.bytes, shard.MaxFlushBytes) // makes a flush due
+				flush.due = true
 			}
 
 		case work.written != nil:
@@ -109,14 +121,24 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			return
 		}
 
+		work.group = append(work.group, held...)
+		held = nil
+		if len(work.group) > 0 && (full || work.began-spaceCheckedAt > spaceCheckInterval) {
+			spaceCheckedAt = work.began
+			full = awaitSpace(node, replicas, storage, flush, full)
+
+			free, size := store.DiskSpace(db)
+			flush.due = flush.due || !full && shard.FlushEarly(flush.bytes, free, size)
+		}
+		if full {
+			held = slices.Clone(work.group)
+			continue
+		}
+
 		var group []store.Part
 		dropping, group = deferParts(db, dropping, work.group)
 		if len(group) == 0 {
 			continue
-		}
-		if work.began-spaceCheckedAt > spaceCheckInterval {
-			spaceCheckedAt = work.began
-			awaitSpace(node, replicas, storage)
 		}
 
 		// Append the group of parts to the WAL as one synced batch, and pass it on to RocksDB.
@@ -150,6 +172,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		bus.NotifySegmentClosed(storage, before, after, now)
 
 		flush.bytes += report.Bytes
+		flush.payload += int64(len(batch))
 		flush.lastWrite = now
 		flush = flushIfDue(storage, flush, after.Sequence, now)
 		clear(group)
@@ -158,34 +181,40 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 
 // walWork is the event that one iteration of the WAL loop handles.
 type walWork struct {
-	began      int64                // when the iteration began, in ns on the node's clock
-	group      []store.Part         // the parts to commit as one batch
-	flushed    bool                 // RocksDB has finished a flush
-	flush      bus.Flush            // the result of that flush; valid if flushed is set
-	written    []bus.StoredPosition // each shard's last position written to RocksDB
-	dropped    bool                 // dropReplica has finished; rocksDBErr has its result
-	rocksDBErr error
-	tick       bool
-	seal       chan<- uint64 // set if a purge asks for the current segment to be closed (see the type seal)
+	began       int64                // when the iteration began, in ns on the node's clock
+	group       []store.Part         // the parts to commit as one batch
+	flushed     bool                 // RocksDB has finished a flush
+	flush       bus.Flush            // the result of that flush; valid if flushed is set
+	written     []bus.StoredPosition // each shard's last position written to RocksDB
+	dropped     bool                 // dropReplica has finished; rocksDBErr has its result
+	rocksDBErr  error
+	tick        bool
+	flushWanted bool          // see bus.Storage.FlushWanted
+	seal        chan<- uint64 // set if a purge asks for the current segment to be closed (see the type seal)
 }
 
 // awaitWork reports the end of the WAL loop's previous iteration to RunHealth, waits for work, and reports the start of
 // the next iteration. If the work is a group of writes, it is collected in buffer. RunHealth does not time this
-// function, so it must not touch a file.
+// function, so it must not touch a file. While the disk is full, it takes no writes.
 func awaitWork(storage *bus.Storage, ticks <-chan time.Time, dropped <-chan error, previous bus.DiskReport,
-	buffer []store.Part) walWork {
+	buffer []store.Part, full bool) walWork {
 	storage.DiskHealth <- previous
+
+	writes, probes := storage.Disk, storage.Probes
+	if full {
+		writes, probes = nil, nil
+	}
 
 	work := walWork{group: buffer}
 	blocking := false // whether requests are waiting for this work
 	select {
-	case parts := <-storage.Disk:
+	case parts := <-writes:
 		// Yield so that more parts can queue up, and so that connections to peers can send before the disk write
 		// occupies what may be the only CPU.
 		proc.LetOthersGo(storage.Disk)
 		work.group = collectGroup(buffer, parts, storage.Disk)
 		blocking = true
-	case done := <-storage.Probes:
+	case done := <-probes:
 		work.group = collectGroup(buffer, []store.Part{store.ProbePart(done)}, storage.Disk)
 		// A probe is an empty write that times this disk, when a neighbour reports that its own disk is stalled. The
 		// probe must not count as a waiting request. Otherwise a slow probe would make this node report a stall too,
@@ -198,6 +227,8 @@ func awaitWork(storage *bus.Storage, ticks <-chan time.Time, dropped <-chan erro
 	case work.rocksDBErr = <-dropped:
 		work.dropped = true
 	case work.seal = <-storage.Purges.Seal:
+	case <-storage.FlushWanted:
+		work.flushWanted = true
 	case <-ticks:
 		work.tick = true
 	}
@@ -267,9 +298,10 @@ func sendToRocksDB(storage *bus.Storage, group []store.Part, batch []byte, seque
 
 // flushIfDue asks the RocksDB loop to flush all batches up to sequence, if a flush is due and none is in flight.
 func flushIfDue(storage *bus.Storage, flush flushState, sequence uint64, now int64) flushState {
-	if !flush.inFlight && shard.NeedsFlush(flush.bytes, flush.stored, now-flush.lastWrite) {
+	if !flush.inFlight && (flush.due || shard.NeedsFlush(flush.bytes, flush.stored, now-flush.lastWrite)) {
 		flush.inFlight = true
-		flush.bytes = 0
+		flush.due = false
+		flush.bytes, flush.payload = 0, 0
 		storage.RocksDB <- bus.RocksDBWork{Sequence: sequence, Flush: true}
 	}
 

@@ -162,6 +162,8 @@ var nodeMetrics = [...]metric{
 		}},
 	{"tandem_disk_free_bytes", "Free bytes on the data directory's file system.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.store.DiskFree) })},
+	{"tandem_disk_room_bytes", "Bytes by which the data can grow before the node stops being a witness.", gauge, nil,
+		whenServing(func(s *scrape) float64 { return float64(s.room) })},
 	{"tandem_disk_size_bytes", "Size of the data directory's file system.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.store.DiskSize) })},
 	{"tandem_log_bytes", "Size of the retained WAL.", gauge, nil,

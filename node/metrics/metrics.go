@@ -29,6 +29,7 @@ type scrape struct {
 	checks   []shard.Check
 	disk     bus.DiskStats
 	store    store.Figures
+	room     int64
 	conns    bus.ConnStats
 	repairs  []status.Repair
 	witness  status.Witness
@@ -101,6 +102,7 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 		s.disk = <-disk
 		s.conns = <-conns
 		s.store = store.ReadStats(wiring.DB)
+		s.room = bus.Room(&wiring.Storage)
 	}
 	s.checks = shard.NodeChecks(health)
 

@@ -92,7 +92,8 @@ func TestSegmentsFromBeforeARestartArePruned(t *testing.T) {
 		segments[i].ClosedAt = -2 * shard.KeepLogFor
 	}
 	node := &bus.Node{Config: wiring.Config, Log: wiring.Log}
-	if left := disk.Prune(node, segments, (<-wiring.ClosedSegments).Flushed, true, false); len(left) > 0 {
+	pruning := disk.Pruning{Flushed: (<-wiring.ClosedSegments).Flushed, InSync: true}
+	if left := disk.Prune(node, segments, pruning); len(left) > 0 {
 		t.Errorf("got remaining segments %+v, want none", left)
 	}
 }

@@ -25,7 +25,15 @@ func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]sh
 		}
 		return nil, nil, err
 	}
-	if err = errors.Join(store.InUse(dir), store.CheckSpace(dir, store.Opening)); err != nil {
+	if err = store.InUse(dir); err != nil {
+		return nil, nil, err
+	}
+	if freed, err := store.YieldWAL(dir); err != nil {
+		log.Warn("the disk is short of room, but no WAL could be removed", "error", err)
+	} else if freed > 0 {
+		log.Warn("the disk is short of room; removed WAL segments that were kept for repairs", "bytes", freed)
+	}
+	if err = store.CheckSpace(dir, store.Opening); err != nil {
 		return nil, nil, err
 	}
 

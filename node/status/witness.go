@@ -39,7 +39,7 @@ func Witnessing(node *bus.Node, handles *bus.Replicas) Witness {
 		suffix := Suffix{Shard: r.Shard, Epoch: r.View.Epoch, Since: info.Replication.Since.UTC(),
 			Writes: stored.End - stored.Base, Bytes: stored.Bytes, Error: cmp.Or(r.Damage.Reason, r.Log.DiskError)}
 		if suffix.Error == "" && r.Keeping.Full {
-			suffix.Error = "the stored writes exceed --witness-mb, or are older than half of --purge-within"
+			suffix.Error = "the stored writes " + shard.SuffixOverLimit
 		}
 
 		w.Bytes += suffix.Bytes

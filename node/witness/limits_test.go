@@ -37,7 +37,7 @@ func TestLongAndOldSuffixesAreEnded(t *testing.T) {
 		infos = append(infos, bus.ReplicaInfo{State: replica.State{Shard: s, View: view, Keeping: keeping}})
 	}
 
-	go RunLimits(&w.Node, &w.Replicas)
+	go RunLimits(&w.Node, &w.Replicas, &w.Storage)
 	<-loop.Inspect <- infos
 	<-loop.Inspect // the next check begins, and gets no response
 

@@ -204,7 +204,7 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 	case r.Damage.Reason != "":
 		failure = "the writes that it stores as a witness are corrupt: " + r.Damage.Reason
 	case k.Full:
-		failure = "the writes that it stores as a witness exceed --witness-mb, or are older than half of --purge-within"
+		failure = "the writes that it stores as a witness " + shard.SuffixOverLimit
 	}
 
 	idle := k.Stored == k.Submitted && r.Log.Wiping == 0
