@@ -4,6 +4,9 @@ package shard
 // small tombstone, and leaves the user's value in an older file. Tombstone and value are garbage that takes space and
 // slows every scan. The functions here decide when a node starts a compaction of a shard itself. Each rule triggers a
 // compaction only if the garbage is large in proportion to the data that would be rewritten.
+//
+// Overwrites leave garbage too. While they continue, they grow the levels, and RocksDB compacts by itself. What remains
+// when they stop or slow down would stay indefinitely, so only that is reclaimed here (see SettledOverwrites).
 
 const (
 	// ReclaimEvery is how long, in ns, continuing deletes may postpone the decision to compact a shard. It is also the
@@ -39,6 +42,34 @@ type Garbage struct {
 	Deletes  uint64 // tombstones, in memory and in files
 	Bytes    uint64 // uncompressed size of all keys and values in files, live or dead
 	Refilled bool   // a snapshot replaced the data, and the old data may still be in files
+
+	Overwrites uint64 // the result of SettledOverwrites
+}
+
+// Overwriting is what a node remembers about the overwrites in one replica.
+type Overwriting struct {
+	Compacted uint64 // the replica's Superseded count at its last compaction
+	Bytes     uint64 // Garbage.Bytes at the last check
+	ChangedAt int64  // when that size last changed, in ns
+}
+
+// Superseded returns a count that grows with every update or delete in a replica with the given last LSN and number of
+// users. A create leaves it unchanged.
+func Superseded(lsn, users uint64) uint64 { return lsn - min(lsn, users) }
+
+// SettledOverwrites returns an upper bound on the values that were overwritten since a replica's last compaction. It is
+// 0 until the replica's files, whose uncompressed size is bytes, have stayed the same for ReclaimEvery. A heavy load
+// flushes more often than that, and so pays for neither samples nor compactions.
+func SettledOverwrites(o Overwriting, superseded, bytes uint64, now int64) (Overwriting, uint64) {
+	o.Compacted = min(o.Compacted, superseded)
+	if bytes != o.Bytes {
+		o.Bytes, o.ChangedAt = bytes, now
+	}
+	if now-o.ChangedAt < ReclaimEvery {
+		return o, 0
+	}
+
+	return o, superseded - o.Compacted
 }
 
 // BucketRange is the buckets from First to Last, both included.
@@ -56,7 +87,7 @@ type Sample struct {
 // Reclaiming is what a node remembers about one replica between two checks of its garbage. Times are in ns.
 type Reclaiming struct {
 	Deletes   uint64 // number of tombstones at the last check
-	Sampled   uint64 // number of tombstones at the last sample
+	Sampled   uint64 // number of tombstones and overwrites at the last sample
 	SampledAt int64
 	BusySince int64 // time of the first of the consecutive checks that found new tombstones; 0 if the last found none
 }
@@ -76,7 +107,7 @@ const (
 func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, ReclaimAction) {
 	r.BusySince = Since(r.BusySince, g.Deletes > r.Deletes, now)
 	r.Deletes = g.Deletes
-	r.Sampled = min(r.Sampled, g.Deletes)
+	r.Sampled = min(r.Sampled, g.Deletes+g.Overwrites)
 
 	if r.BusySince > 0 && now-r.BusySince < ReclaimEvery {
 		return r, KeepGarbage
@@ -86,25 +117,25 @@ func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, Re
 		return Reclaiming{SampledAt: r.SampledAt}, CompactShard
 	}
 
-	if g.Deletes < r.Sampled+minDeletes || r.SampledAt > 0 && now-r.SampledAt < ReclaimEvery {
+	if g.Deletes+g.Overwrites < r.Sampled+minDeletes || r.SampledAt > 0 && now-r.SampledAt < ReclaimEvery {
 		return r, KeepGarbage
 	}
 
-	r.Sampled = g.Deletes
+	r.Sampled = g.Deletes + g.Overwrites
 	r.SampledAt = now
 
 	return r, SampleShard
 }
 
 // ReclaimSampled decides from a sample whether to compact a shard, and which buckets. It is used when only a small
-// share of the shard's users is deleted. Compaction is then worthwhile only if the deleted users were much larger than
-// the live ones, or were adjacent in key order.
+// share of the shard's users is deleted. Compaction is then worthwhile only if a third of its data is dead all the
+// same, because of overwrites or large deleted users, or if the deleted users were adjacent in key order.
 func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due bool) {
 	live := g.Users * s.Bytes / max(1, s.Users)
 
 	// A sample can miss a few large live users and so overestimate the garbage. Limit the estimate to what the deletes
-	// can account for.
-	dead := min(g.Bytes-min(g.Bytes, live), g.Deletes*MaxText)
+	// and overwrites can account for.
+	dead := min(g.Bytes-min(g.Bytes, live), (g.Deletes+g.Overwrites)*MaxText)
 	if dead >= toleratedBytes && 3*dead >= g.Bytes {
 		return AllBuckets(), true
 	}
@@ -115,6 +146,15 @@ func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due b
 	}
 
 	return BucketRange{}, false
+}
+
+// WithoutSuffix adjusts the garbage estimate of a column family that has a witness's suffix, so that the suffix's
+// entries are not mistaken for dead users.
+func WithoutSuffix(g Garbage, s *Suffix) Garbage {
+	g.Users += s.End - s.Base
+	g.Bytes -= min(g.Bytes, uint64(s.Bytes))
+
+	return g
 }
 
 // deletesFloor returns one shard's share of toleratedDeletes.

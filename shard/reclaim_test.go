@@ -102,6 +102,8 @@ func TestReclaimSampled(t *testing.T) {
 	}{
 		"scattered small users":     {Garbage{Users: 1e6, Deletes: 1e5, Bytes: 112e6}, small, BucketRange{}, false},
 		"a few large users":         {Garbage{Users: 1e5, Deletes: 1000, Bytes: 26e6}, small, AllBuckets(), true},
+		"all users overwritten":     {Garbage{Users: 1e5, Overwrites: 1e5, Bytes: 20e6}, small, AllBuckets(), true},
+		"a tenth overwritten":       {Garbage{Users: 1e5, Overwrites: 1e4, Bytes: 11e6}, small, BucketRange{}, false},
 		"no users left":             {Garbage{Deletes: 100, Bytes: 1e6}, Sample{}, AllBuckets(), true},
 		"little garbage in total":   {Garbage{Users: 10, Deletes: 100, Bytes: 1e5}, small, BucketRange{}, false},
 		"large live users missed":   {Garbage{Users: 1e6, Deletes: 100, Bytes: 1e9}, small, BucketRange{}, false},
@@ -121,5 +123,27 @@ func TestCompactionRoomShrinksWithTheLiveShare(t *testing.T) {
 	}
 	if got := CompactionRoom(Garbage{Users: 1000, Deletes: 1e6}, 1e9); got < 1e6 || got > 3e6 {
 		t.Errorf("a shard of deleted users needs %d bytes, want 1e6 to 3e6", got)
+	}
+}
+
+// For 100 s, a flush changes the files every 10 s. Then the updates only trickle.
+func TestOverwritesAreSampledOnlyOnceTheFilesSettle(t *testing.T) {
+	var o Overwriting
+	var r Reclaiming
+	var sampled []int64
+
+	for second := int64(1); second <= 300; second++ {
+		g := Garbage{Users: 1000, Bytes: uint64(1+min(second, 100)/10) << 20}
+		lsn := g.Users + uint64(500*min(second, 100)+second/30)
+		o, g.Overwrites = SettledOverwrites(o, Superseded(lsn, g.Users), g.Bytes, second*oneSecond)
+
+		var action ReclaimAction
+		if r, action = NextReclaim(r, g, 24, second*oneSecond); action != KeepGarbage {
+			sampled = append(sampled, second)
+		}
+	}
+
+	if len(sampled) != 1 || sampled[0] != 120 {
+		t.Errorf("acted at seconds %v, want only at 120", sampled)
 	}
 }

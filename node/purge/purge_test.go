@@ -62,10 +62,17 @@ func storeDeletedUser(t *testing.T, db store.DB, s int, name string) {
 
 	for i, entry := range []shard.Entry{{Result: shard.Created, Name: name}, {Result: shard.Deleted}} {
 		entry.ID, entry.Epoch, entry.LSN = "a", 1, uint64(i+1)
-		part := store.EntriesPart(c, []shard.Entry{entry}, i == 0, 1)
-		if err := errors.Join(store.WriteBatch(db, store.JoinParts(nil, []store.Part{part})), store.FlushShard(db, s)); err != nil {
-			t.Fatal(err)
-		}
+		writeAndFlush(t, db, store.EntriesPart(c, []shard.Entry{entry}, i == 0, 1))
+	}
+}
+
+// writeAndFlush puts a part into a table file of its own.
+func writeAndFlush(t *testing.T, db store.DB, part store.Part) {
+	t.Helper()
+
+	err := errors.Join(store.WriteBatch(db, store.JoinParts(nil, []store.Part{part})), store.FlushShard(db, part.Shard))
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -20,19 +20,21 @@ const (
 
 // reclaimState is what RunReclaim remembers about one replica.
 type reclaimState struct {
-	family   uint32 // the column family to which the other fields apply
-	decision shard.Reclaiming
+	family      uint32 // the column family to which the other fields apply
+	decision    shard.Reclaiming
+	overwriting shard.Overwriting
 	// stamp is the arrival time (store.SnapshotTime) of the last snapshot that settleRefill has cleaned up after.
 	stamp int64
-	// refilled means that a compaction is needed, because the files still hold a cleared index, or data that a snapshot
-	// has replaced.
+	// refilled means that a compaction is needed, because the files still hold a cleared index or suffix, or data that a
+	// snapshot has replaced.
 	refilled bool
 	clears   uint64 // index.State.Clears at the last check
+	named    uint64 // shard.Suffix.Named at the last check
 	events   eventLog
 	retryAt  int64 // earliest time of the next attempt after a failure, in ns on the node's clock
 }
 
-// RunReclaim is the loop that compacts replicas whose deleted users cost too much space or scan time
+// RunReclaim is the loop that compacts replicas whose deleted or overwritten users cost too much space or scan time
 // (shard.NextReclaim). It reads the tombstone counts from RocksDB, so deletes from before a restart still count. It
 // compacts one replica at a time and then pauses, to leave disk capacity for requests and RocksDB's own compactions.
 //
@@ -47,7 +49,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 		time.Sleep(reclaimInterval)
 
 		infos := bus.InspectReplicas(handles)
-		share := shard.EventShare(node.Retention, countReclaimed(infos))
+		share := shard.EventShare(node.Retention, countEventLogs(infos))
 		forgetReplaced(replicas, infos)
 
 		for _, info := range infos {
@@ -69,7 +71,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 				continue
 			}
 
-			if node.Retention.For > 0 && proc.Clock() >= r.events.dueAt {
+			if node.Retention.For > 0 && hasEventLog(&info.State) && proc.Clock() >= r.events.dueAt {
 				r.events.dueAt = proc.Clock() + shard.TrimInterval(node.Retention)
 
 				cutoff := shard.ExpiredBefore(node.Retention, time.Now().UnixMilli())
@@ -98,7 +100,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 			}
 
 			if err != nil {
-				node.Log.Warn("cannot reclaim the space of deleted users; will retry", "shard", s, "error", err)
+				node.Log.Warn("cannot reclaim the space of deleted or overwritten users; will retry", "shard", s, "error", err)
 				r.retryAt = proc.Clock() + int64(reclaimRetry)
 			}
 		}
@@ -123,11 +125,11 @@ func forgetReplaced(replicas []reclaimState, infos []bus.ReplicaInfo) {
 	}
 }
 
-// countReclaimed returns how many of the replicas RunReclaim manages; see isReclaimed.
-func countReclaimed(infos []bus.ReplicaInfo) int {
+// countEventLogs returns how many of the replicas share the space for events.
+func countEventLogs(infos []bus.ReplicaInfo) int {
 	n := 0
 	for i := range infos {
-		if isReclaimed(&infos[i].State) {
+		if r := &infos[i].State; isReclaimed(r) && hasEventLog(r) {
 			n++
 		}
 	}
@@ -135,12 +137,12 @@ func countReclaimed(infos []bus.ReplicaInfo) int {
 	return n
 }
 
-// isReclaimed reports whether RunReclaim manages a replica's space. It skips the shards that this node stores only as a
-// witness. Such a column family has no users, so all its data would look like garbage. Its files are deleted anyway
-// soon after the node ceases to be the witness.
-func isReclaimed(r *replica.State) bool {
-	return holdsData(r) && !shard.IsWitness(r.View, r.Self) && !replica.HasUnusedSuffix(r)
-}
+// isReclaimed reports whether RunReclaim manages a replica's space. It skips a former witness's suffix, whose files are
+// about to be deleted.
+func isReclaimed(r *replica.State) bool { return holdsData(r) && !replica.HasUnusedSuffix(r) }
+
+// hasEventLog reports whether a column family gets events, if retention is on. A witness stores none.
+func hasEventLog(r *replica.State) bool { return !shard.IsWitness(r.View, r.Self) }
 
 // settleRefill cleans up after a replica was rebuilt from a snapshot. A snapshot includes recent writes, kept to
 // recognize retries (the request-id window), and settleRefill erases them once they have expired. Until then it returns
@@ -176,16 +178,24 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	db := info.DB
 	s := info.State.Shard
 
-	// Always compact after an index was cleared. Its range deletion may still be in a memtable, where the tombstone
-	// counts do not include it.
-	r.refilled = r.refilled || r.clears != info.Indexes.Clears
-	r.clears = info.Indexes.Clears
+	var suffix shard.Suffix
+	if k := info.State.Keeping; k != nil {
+		suffix = k.Suffix
+	}
+
+	// Always compact after an index or a suffix was cleared. Its range deletion may still be in a memtable, where the
+	// tombstone counts do not include it.
+	r.refilled = r.refilled || r.clears != info.Indexes.Clears || r.named != 0 && r.named != suffix.Named
+	r.clears, r.named = info.Indexes.Clears, suffix.Named
 
 	indexes := index.InUse(info.Indexes.Progress)
 	garbage, err := store.GarbageOf(db, s, info.Users*uint64(1+indexes))
 	if err != nil {
 		return 0, err
 	}
+
+	superseded := shard.Superseded(info.State.Log.Applied, info.Users)
+	r.overwriting, garbage.Overwrites = shard.SettledOverwrites(r.overwriting, superseded, garbage.Bytes, proc.Clock())
 
 	first := firstRetained(node.Retention, &r.events)
 	if node.Retention.For > 0 {
@@ -195,6 +205,7 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 		}
 		garbage = shard.WithoutEvents(garbage, space)
 	}
+	garbage = shard.WithoutSuffix(garbage, &suffix)
 	garbage.Refilled = garbage.Refilled || r.refilled
 
 	var action shard.ReclaimAction
@@ -242,6 +253,9 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 			"remains", store.ErrStore)
 	}
 
+	if buckets == shard.AllBuckets() {
+		r.overwriting.Compacted = superseded
+	}
 	r.refilled = false
 	r.events.dueAt = 0 // measure the event log again
 	node.Log.Debug("compacted a shard", "shard", s, "tombstones", garbage.Deletes, "bytesBefore", before.Bytes,

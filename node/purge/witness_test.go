@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
@@ -70,9 +71,29 @@ func TestPurgeRepeatsAfterAShortNaming(t *testing.T) {
 	}
 }
 
-func TestSuffixIsNotReclaimed(t *testing.T) {
-	witness := replica.State{Known: true, View: shard.View{Leader: 1, Backup: 2, Witness: shard.Witness{Named: 2}}}
-	if isReclaimed(&witness) || !isReclaimed(&serving) {
-		t.Errorf("reclaims a witness: %v; a replica: %v", isReclaimed(&witness), isReclaimed(&serving))
+// The node is named the witness again, so it clears the old suffix and keeps the column family.
+func TestOnlyAClearedSuffixIsReclaimed(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	part, suffix := nodetest.SuffixPart(w.DB, 0, nodetest.Log(0, 2, 400, 2)...)
+	suffix.Bytes = 400 << 10
+	writeAndFlush(t, w.DB, part)
+
+	witness := replica.State{Known: true, View: shard.View{Leader: 1, Backup: 2, Witness: shard.Witness{Named: 2}},
+		Keeping: &replica.Keeping{Suffix: suffix}}
+	info := bus.ReplicaInfo{State: witness, DB: w.DB}
+	var r reclaimState
+	if took, err := reclaim(&w.Node, &r, info); !isReclaimed(&witness) || took != 0 || err != nil {
+		t.Fatalf("a suffix in use: managed %v, compacted for %v, error %v", isReclaimed(&witness), took, err)
+	}
+
+	writeAndFlush(t, w.DB, store.SuffixPart(0, store.FamilyID(w.DB, 0), &suffix, &replica.Effect{Suffix: &shard.Suffix{}}))
+	witness.Keeping.Suffix = shard.Suffix{}
+	for range 2 { // the first check waits for further deletes
+		if _, err := reclaim(&w.Node, &r, info); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if tables := store.TablesOf(w.DB, 0); tables.Bytes > 0 {
+		t.Errorf("the cleared suffix still takes %d bytes", tables.Bytes)
 	}
 }
