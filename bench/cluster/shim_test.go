@@ -330,6 +330,8 @@ func TestShimSimulatesASmallDisk(t *testing.T) {
 	expect("free "+p.dir, "0 -")
 	expect("write 0 1", "-1 ENOSPC")
 	expect("pwrite 0 65536", "65536 -")
+	expect("open "+filepath.Join(p.dir, "LOG"), "1 -")
+	expect("write 1 1", "1 -")
 
 	take(0)
 	expect("write 0 1", "1 -")

@@ -36,6 +36,7 @@
 
 enum { OP_READ = 1, OP_WRITE = 2, OP_SYNC = 4, OP_OPEN = 8, OP_ALLOCATE = 16, OP_RENAME = 32 };
 enum { FILE_LOG = 1, FILE_TABLE = 2, FILE_MANIFEST = 4, FILE_CURRENT = 8, FILE_OPTIONS = 16, FILE_OTHER = 32 };
+enum { FILE_INFO_LOG = 64 }; /* RocksDB's LOG, which for a rule is one of FILE_OTHER */
 enum { ACTION_FAIL = 1, ACTION_SHORT = 2, ACTION_SLOW = 3, ACTION_HANG = 4 };
 enum { TABLE = 8192, MAX_FDS = 65536, POISON = 1, BLOCK = 4096, MEASURE_EVERY_MS = 50 };
 
@@ -84,7 +85,7 @@ static int kindOf(const char *path) {
   if (strncmp(name, "MANIFEST-", 9) == 0) return FILE_MANIFEST;
   if (strcmp(name, "CURRENT") == 0) return FILE_CURRENT;
   if (strncmp(name, "OPTIONS-", 8) == 0) return FILE_OPTIONS;
-  return FILE_OTHER;
+  return strcmp(name, "LOG") == 0 ? FILE_OTHER | FILE_INFO_LOG : FILE_OTHER;
 }
 
 static int kindAt(int fd) { return control && fd >= 0 && fd < MAX_FDS ? kinds[fd] : 0; }
@@ -256,11 +257,11 @@ static uint64_t freeBytes(void) {
 }
 
 /* Takes the space that a file needs for n bytes at an offset, where -1 means its end. Returns 0 and sets errno if there
- * is too little. OPTIONS files are exempt, because RocksDB aborts the process if it cannot write one. */
+ * is too little. OPTIONS and LOG are exempt, because RocksDB aborts the process if it cannot write them. */
 static int takeSpace(int fd, off_t at, size_t n) {
   struct stat file;
   int kind = kindAt(fd);
-  if (!capacity || !kind || kind == FILE_OPTIONS || fstat(fd, &file) != 0) return 1;
+  if (!capacity || !kind || kind & (FILE_OPTIONS | FILE_INFO_LOG) || fstat(fd, &file) != 0) return 1;
   uint64_t end = ((at < 0 ? file.st_size : at) + n + BLOCK - 1) / BLOCK * BLOCK, has = (uint64_t)file.st_blocks * 512;
   if (end <= has) return 1;
   if (end - has > freeBytes()) {
