@@ -75,7 +75,7 @@ func Assign(sessions Sessions, self int, views []shard.View, t *shard.Topology, 
 		case needed[peer]:
 			sessions[peer] = &Session{Nodes: own.Nodes, Self: self, Peer: peer, Timing: own.Timing, Start: own.Start,
 				First: own.First, Leaving: own.Leaving, Stopped: own.Stopped, Disk: own.Disk, Unreadable: own.Unreadable,
-				LastHeard: now}
+				LeaderlessAt: own.LeaderlessAt, QuorumSince: own.QuorumSince, LastHeard: now}
 		}
 
 		if !needed[peer] {
@@ -113,11 +113,12 @@ func Holder(sessions Sessions, s int) int {
 }
 
 // Describe prepares an event for the session with peer. It fills in the fields that come from the node's other
-// sessions: Elsewhere, Fit, Thirds and Witnessed.
+// sessions: Elsewhere, Fit, Thirds, Others and Witnessed.
 func Describe(sessions Sessions, peer int, e *Event) {
 	e.Elsewhere = 0
 	e.Fit = 0
 	e.Thirds = 0
+	e.Others = 0
 	e.Witnessed = nil
 
 	for other, p := range sessions {
@@ -125,6 +126,7 @@ func Describe(sessions Sessions, peer int, e *Event) {
 			continue
 		}
 		e.Elsewhere = max(e.Elsewhere, AnsweredAt(p))
+		e.Others |= 1 << other
 
 		responds := p.Pinged > 0 && e.Now-min(p.Pinged, p.LastHeard) <= p.Timing.Silent/2+p.Slack
 		if responds && !p.PeerUnhealthy && !p.PeerStalled && !p.PeerLeaves {

@@ -41,7 +41,7 @@ func onLearnerNotice(p *Session, s *Share, e *Event) {
 	case shard.LearnerDrained:
 		// e.At is the deadline of the drain that the notice refers to. Ignore a notice from an earlier, cancelled
 		// drain, because the shard has accepted writes since.
-		if s.Cutover.Draining && e.At == s.Drain+p.Timing.DrainFor {
+		if s.Cutover.Draining && e.At == s.Drain+drainLimit(p, s) {
 			s.Proposed = nextView(s, p.Self, s.Cutover.Learner, true)
 			s.AskedAt = 0
 		}
@@ -64,3 +64,10 @@ func shouldCutOver(p *Session, s *Share, now int64) bool {
 // promiseEnd returns when this node's last promise for a shard ends, including promises to a node that held the shard's
 // other replica earlier (rule R36).
 func promiseEnd(p *Session, s *Share) int64 { return max(s.Answered, s.Inherited) + p.Timing.Grace }
+
+// drainLimit returns how long a drain for a handover or a cutover may take. On slow disks, pending writes never finish
+// within Timing.DrainFor, so the limit doubles with each drain that exceeds it. It stops at two grace periods, which an
+// operator raises for such disks (rule R32).
+func drainLimit(p *Session, s *Share) int64 {
+	return min(p.Timing.DrainFor<<min(s.Overruns, 16), max(p.Timing.DrainFor, 2*p.Timing.Grace))
+}

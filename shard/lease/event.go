@@ -33,6 +33,7 @@ const (
 	LeaveAsked                        // the node is about to stop and should hand its shards over
 	GoodbyeAsked                      // the node has stopped serving, so send the final ping (the goodbye)
 	Probed                            // the test write that a Probe effect requested is synced
+	RaftLost                          // this node no longer knows a Raft leader
 )
 
 // Event is an input to Step. Times are in ns. A prefix in a field's comment names the kinds of event that set the
@@ -67,6 +68,7 @@ type Event struct {
 	Topology shard.Topology // ViewsLearnt: the cluster's nodes, target pairs and learners
 	Fit      uint64         // every kind: bit mask of the other neighbours that respond and are healthy
 	Thirds   uint64         // every kind: bit mask of the other neighbours that could serve as a witness
+	Others   uint64         // every kind: bit mask of all other neighbours
 	Version  uint64         // ViewsLearnt: the cluster's protocol version
 
 	Witnessed []Claim // every kind: the leases that this node needs from the peer as a witness; see Describe

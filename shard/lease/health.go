@@ -2,8 +2,8 @@ package lease
 
 import "tandem/shard"
 
-// recordEvent records what an event reveals about the peer, the connection, this node's disk and pauses of this
-// process.
+// recordEvent records what an event reveals about the peer, the connection, Raft, this node's disk and pauses of
+// this process.
 func recordEvent(p Session, e *Event) Session {
 	p.Held = e.Held
 
@@ -41,6 +41,15 @@ func recordEvent(p Session, e *Event) Session {
 		// report it.
 		p.PeerLeaves = false
 
+	case RaftLost:
+		p.LeaderlessAt = e.Now
+
+	case RaftElected:
+		if p.LeaderlessAt > 0 && e.Now-p.LeaderlessAt > p.Timing.AloneAfter/2 { // longer than an election takes
+			p.QuorumSince = e.Now
+		}
+		p.LeaderlessAt = 0
+
 	case DiskChanged:
 		p.Disk = e.Disk
 
@@ -68,6 +77,7 @@ func recordEvent(p Session, e *Event) Session {
 // cannot serve requests (rule R26).
 func updateHealth(p Session, now int64) Session {
 	p.PeerThere = now-max(p.Pinged, p.ResumedAt-p.Timing.Silent/2) <= p.Timing.Silent+p.Slack
+	p.PeerSince = shard.Since(p.PeerSince, p.PeerThere, now)
 
 	hangs := p.Held > 0 && now-p.Held > shard.HeldFor+p.Slack
 	p.Unhealthy = hangs || p.Disk == shard.DiskSlow

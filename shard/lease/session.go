@@ -37,12 +37,17 @@ type Session struct {
 	TurnedAt   int64 // when Unhealthy last changed
 	Unheard    bool  // this node assumes that it is isolated, because no neighbour responds (rule R3)
 
+	// Whether Raft can decide proposals, which it cannot without a majority of the nodes (rule R60).
+	LeaderlessAt int64 // when this node lost contact with a Raft leader; 0 while it knows one
+	QuorumSince  int64 // when it found one again after a long time without
+
 	// The peer, according to its pings.
 	Store           uint64 // member id of the peer's store; other stores' messages are ignored (rule R13)
 	PeerStart       int64  // Session.Start of the peer's process; never decreases for one store
 	Pinged          int64  // when the peer's last ping arrived
 	PeerAt          int64  // when the peer sent its newest ping, on the peer's clock
 	PeerThere       bool   // the peer's pings are arriving
+	PeerSince       int64  // when PeerThere became true; 0 while it is false
 	PeerLeaves      bool   // the peer is about to stop
 	PeerUnhealthy   bool   // the peer has suspended itself (see Unhealthy)
 	PeerUnhealthyAt int64  // when the peer last reported that it is suspended
@@ -64,6 +69,7 @@ type Session struct {
 	// Witnesses.
 	Witnesses   bool    // a witness may be named: the cluster's version and Timing.AloneAfter allow it
 	Thirds      uint64  // bit mask of the other neighbours that could serve as a witness
+	Others      uint64  // bit mask of all other neighbours
 	Witnessed   []Claim // the leases to request for the shards that this node leads with the peer as witness
 	WitnessedAt int64   // when a claim was last added to Witnessed
 }
@@ -100,6 +106,7 @@ type Share struct {
 	BackupFailed bool           // the backup lacks writes or cannot store them, so must be dropped (rule R24)
 	Lacked       shard.Position // an acked or applied write that the in-sync backup lacks, if any (rule R24)
 	Drain        int64          // when the drain for a handover or a cutover began; 0 if there is none
+	Overruns     int            // how many drains in this view took too long (rule R32)
 	Cutover      Cutover
 
 	// LateSince and LateAt are the times of the first and the latest of consecutive notices that the backup's ack is

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"slices"
 	"testing"
 
 	"tandem/shard"
@@ -382,5 +383,42 @@ func TestStalePeerStatusIsForgotten(t *testing.T) {
 	said.At, said.Now = 5001*ms, 1003*ms
 	if p, _ = stepAll(p, said); !p.PeerLeaves {
 		t.Error("a repeated report that the peer is leaving was ignored")
+	}
+}
+
+// On slow disks no drain would ever finish within DrainFor.
+func TestADrainGetsLongerAfterEachOverrun(t *testing.T) {
+	p := sessionAt(0, inSync, 1000*ms)
+	p, _ = stepAll(p, Event{Kind: LeaveAsked, Now: 1000 * ms})
+
+	var limits []int64
+	for now := 1000 * ms; len(limits) < 5; now += 5 * ms {
+		var out []Effect
+		p, out = stepAll(p, Event{Kind: PongReceived, Store: 7, At: now, Claims: []Claim{{0, 1}}, Now: now},
+			Event{Kind: Ticked, Now: now})
+		if _, told := countEffects(out, TellDrain); told.Until > 0 {
+			limits = append(limits, (told.Until-now)/ms)
+		}
+	}
+
+	if want := []int64{50, 100, 200, 240, 240}; !slices.Equal(limits, want) {
+		t.Errorf("got drains of at most %v ms, want %v", limits, want)
+	}
+}
+
+// A backup that starts just before the leader would give up on it still gets its time to take over.
+func TestARestartedLeaderWaitsForABackupThatStartsLate(t *testing.T) {
+	p := sessionAt(0, inSync, 1000*ms)
+	p.Shares[0].Restarted = true
+
+	for now := 1000 * ms; now < 3000*ms; now += 5 * ms {
+		if now >= 1900*ms {
+			p, _ = stepAll(p, Event{Kind: PingReceived, Store: 7, Start: 2, At: now, Now: now})
+		}
+		p, _ = stepAll(p, Event{Kind: Ticked, Now: now})
+
+		if proposed := p.Shares[0].Proposed.Epoch > 0; proposed != (now > 2900*ms) {
+			t.Fatalf("at %d ms: got proposed = %v, want a proposal one second after the backup's first ping", now/ms, proposed)
+		}
 	}
 }

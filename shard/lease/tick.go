@@ -35,9 +35,9 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 		case leads && s.Restarted:
 			// A restarted leader may serve only in a new epoch. Before it proposes one, it gives an in-sync backup time
 			// to take over (rules R8, R9). In a view with a witness the backup can take over too, so it gets the same
-			// time as long as it keeps pinging (rule R47).
+			// time as long as it keeps pinging (rule R47). A backup that starts later gets that time from its start.
 			due = shard.Alone(s.View) || !s.View.InSync && now-max(s.Since, p.Pinged) > p.Timing.Silent ||
-				now-s.Since > p.Timing.FreshFor
+				now-max(s.Since, p.PeerSince) > p.Timing.FreshFor
 			cause = Restart
 		case leads && s.BackupFailed && mayDropBackup(&p, s, now):
 			due = true
@@ -76,17 +76,18 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 				drain = true
 				s.Cutover.Draining = true
 			}
-		case s.Drain > 0 && now-s.Drain > p.Timing.DrainFor:
+		case s.Drain > 0 && now-s.Drain > drainLimit(&p, s):
 			// The pending writes took too long. Cancel the handover or the cutover.
 			s.Cutover = Cutover{Named: s.Cutover.Named, Learner: s.Cutover.Learner, RetryAt: now + p.Timing.SteadyFor}
 			s.Drain = 0
+			s.Overruns++
 			s.Steady = now
 			out = append(out, Effect{Kind: TellDrain, Shard: s.Shard, Epoch: s.View.Epoch})
 		}
 
 		if drain {
 			s.Drain = now
-			until := now + p.Timing.DrainFor
+			until := now + drainLimit(&p, s)
 			out = append(out, Effect{Kind: TellDrain, Shard: s.Shard, Epoch: s.View.Epoch, Until: until,
 				Cutover: s.Cutover.Draining})
 		}

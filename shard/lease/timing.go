@@ -10,7 +10,7 @@ type Timing struct {
 	Silent    int64 // how long a leader waits for a pong before it continues without its backup
 	AskEvery  int64 // the interval at which a proposed view change is resent until it is decided
 	FreshFor  int64 // how long a restarted leader waits for its backup to take over
-	DrainFor  int64 // how long a handover waits for pending writes to finish before it is cancelled
+	DrainFor  int64 // how long the first attempt at a handover or a cutover waits for pending writes
 	SteadyFor int64 // how long a shard must be in sync before it is handed to its preferred leader
 
 	// AloneAfter is how long a leader without a backup waits for a witness before it continues on one disk. With 0 it

@@ -68,6 +68,7 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		s.Lacked = shard.Position{}
 		s.BackupFailed = false
 		s.Drain = 0
+		s.Overruns = 0
 		s.Cutover = Cutover{Inherited: inherited && learner == p.Self}
 		s.LateSince = 0
 		s.LeaderRestarted = false

@@ -21,8 +21,15 @@ func withoutPeer(p *Session, s *Share, now int64) (v shard.View, ok bool) {
 		return v, true
 	}
 
-	if p.Thirds != 0 {
-		v.Witness = shard.Witness{Node: bits.TrailingZeros64(p.Thirds), Named: v.Epoch}
+	// The backup of a restarted leader must not wait for a third node. The leader would take the shard first, and the
+	// backup, which stores first, would need a snapshot. So it names a node that does not respond. It then serves once
+	// the former leader is readmitted, as after any failure of a witness (rule R9).
+	thirds := p.Thirds
+	if thirds == 0 && p.PeerThere && (s.LeaderRestarted || s.LeaderLastKnown) {
+		thirds = p.Others
+	}
+	if thirds != 0 {
+		v.Witness = shard.Witness{Node: bits.TrailingZeros64(thirds), Named: v.Epoch}
 		return v, true
 	}
 
@@ -31,25 +38,32 @@ func withoutPeer(p *Session, s *Share, now int64) (v shard.View, ok bool) {
 	}
 	s.WaitedAt = now
 
-	return v, now-s.WaitsSince >= p.Timing.AloneAfter
+	return v, waitedOut(p, s.WaitsSince, now)
 }
 
-// onWitnessNotice handles a leader's notice about its witness, or about a backup that cannot catch up from the WAL.
+// waitedOut reports whether a leader that has lacked a second disk since the given time may continue on one. Time
+// without a Raft majority does not count. A proposal would then be granted only when another node has returned, and
+// that node could be the second disk (rule R60).
+func waitedOut(p *Session, since, now int64) bool {
+	return p.LeaderlessAt == 0 && now-max(since, p.QuorumSince) >= p.Timing.AloneAfter
+}
+
+// onWitnessNotice handles a leader's notice about its witness, or about a backup that needs a snapshot.
 func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
 	if !shard.Witnessed(s.View) || s.Proposed.Epoch > 0 && !shard.Witnessed(s.Proposed) || abstains(p, s) {
 		return out
 	}
 
-	// If this node has a slow disk or is isolated, it may itself be the reason why the witness seems late.
-	excused := p.Unheard || p.Disk != shard.DiskHealthy
+	// If this node has a slow disk, it may itself be the reason why the witness seems late.
+	excused := p.Disk != shard.DiskHealthy
 	next := shard.View{Epoch: s.View.Epoch + 1, Leader: p.Self, Backup: p.Peer}
 	cause := NoWitness
 
 	switch {
-	case e.Notice == shard.SnapshotNeeded: // a snapshot wipes the log that the witness's writes extend (rule R49)
+	case e.Notice == shard.SnapshotNeeded: // the witness's writes do not continue the backup's log (rule R49)
 		cause = NeedsSnapshot
 	case e.Notice == shard.WitnessFailed && (!p.PeerThere || e.Now-s.Since > p.Timing.Silent || s.Heard < s.Since):
-	case e.Notice != shard.WitnessFailed && !excused && e.Now-e.At >= p.Timing.AloneAfter:
+	case e.Notice != shard.WitnessFailed && !excused && waitedOut(p, e.At, e.Now):
 	case e.Notice == shard.WitnessSilent && p.Thirds>>s.View.Witness.Node&1 == 1 && s.Proposed.Epoch == 0:
 		// A witness that responds but grants no lease has sealed this epoch: it accepts no more writes in it. Propose a
 		// new epoch with the same witness (rule R46).
@@ -99,6 +113,7 @@ func needsWitnessLease(p *Session, s *Share) bool {
 // new, the next ping becomes due immediately.
 func adoptWitnessed(p Session, e *Event) Session {
 	p.Thirds = e.Thirds
+	p.Others = e.Others
 	if slices.ContainsFunc(e.Witnessed, func(c Claim) bool { return !slices.Contains(p.Witnessed, c) }) {
 		p.WitnessedAt = e.Now
 		p.LastPing = 0

@@ -209,6 +209,8 @@ const (
 	// Outdated reports that this store is a stale copy of itself, with the evidence in Text. Nothing in the store may
 	// be used, and a new, empty store must replace it.
 	Outdated
+
+	LeaderLost // this node no longer knows a Raft leader; Elected follows when it does again
 )
 
 // Effect is an action that Step asks of the node.

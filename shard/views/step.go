@@ -157,6 +157,9 @@ func publish(c Service, out []Effect) (Service, []Effect) {
 		c.electedAt = c.tickedAt
 		out = append(out, Effect{Kind: Elected, Member: status.Lead})
 	}
+	if status.Lead == 0 && c.Lead != 0 {
+		out = append(out, Effect{Kind: LeaderLost})
+	}
 	c.Lead = status.Lead
 	c.Term = status.GetTerm()
 
