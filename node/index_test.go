@@ -45,7 +45,7 @@ func TestIndexCommands(t *testing.T) {
 		var ready [shard.NumIndexes]int
 		for _, node := range nodes {
 			identity, err := store.ReadIdentity(node.DB)
-			if err != nil || identity.Format != store.ExtendedFormat || identity.Slot != nil {
+			if err != nil || identity.Format < store.ExtendedFormat || identity.Slot != nil {
 				return false
 			}
 

@@ -141,7 +141,7 @@ func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[i
 		}
 
 		state := replica.New(c, proc.Clock())
-		state.Leading.StoredFor = int64(wiring.Config.PeerTimeout)
+		state.Limits.StoredFor = int64(wiring.Config.PeerTimeout)
 
 		loop := i % loops
 		wiring.ByShard[s] = wiring.Loops[loop]

@@ -26,18 +26,32 @@ func startLinks(wiring *bus.Wiring) {
 
 // runRoster connects to nodes as they are added to the cluster, and keeps the store's identity up to date. When the
 // cluster's nodes first change, it saves this node's number, so that the order of --nodes no longer matters. When the
-// first index is created, it saves a newer format number, so that earlier releases refuse to open the store and its
-// WAL.
+// cluster begins to use something that earlier releases cannot read, it saves a newer format number, so that they
+// refuse to open the store and its WAL.
 func runRoster(wiring *bus.Wiring) {
 	identity := wiring.Identity
+	mayStage := false
 
 	for {
-		var err error
+		state := wiring.State.Load()
+		format := store.Format
 		switch {
-		case identity.Slot == nil && wiring.Roster.Load().Revision > 0:
+		case state.Version >= shard.SafeRepairSince:
+			format = store.StagingFormat
+		case state.IndexRevision > 0:
+			format = store.ExtendedFormat
+		}
+
+		var err error
+		if identity.Slot == nil && wiring.Roster.Load().Revision > 0 {
 			identity, err = store.AssignSlot(wiring.DB, identity, wiring.Self)
-		case identity.Format != store.ExtendedFormat && wiring.State.Load().IndexRevision > 0:
-			identity, err = store.Extend(wiring.DB, identity)
+		}
+		if err == nil && identity.Format < format {
+			identity, err = store.Extend(wiring.DB, identity, format)
+		}
+		if !mayStage && identity.Format >= store.StagingFormat {
+			mayStage = true
+			wiring.StagingTurn <- struct{}{}
 		}
 
 		var retry <-chan time.Time
@@ -50,7 +64,7 @@ func runRoster(wiring *bus.Wiring) {
 		select {
 		case <-wiring.RosterChanged:
 			startLinks(wiring)
-		case <-wiring.IndexesChanged:
+		case <-wiring.FeaturesChanged:
 		case <-retry:
 		}
 	}

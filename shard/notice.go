@@ -24,6 +24,6 @@ const (
 	WitnessLate                      // the witness's ack is overdue (rule R50)
 	WitnessSilent                    // the witness grants no lease
 	WitnessFailed                    // the witness cannot store further writes (rule R49)
-	SnapshotNeeded                   // the backup of a view with a witness cannot catch up from the WAL (rule R49)
+	SnapshotNeeded                   // the backup of a view with a witness can only be repaired by a snapshot (rule R49)
 	SuffixJoined                     // this backup has stored the witness's writes, so it may take over (rule R47)
 )

@@ -261,3 +261,14 @@ func RecoveryEpoch(highest uint64, now int64) (uint64, error) {
 
 	return uint64(now), nil
 }
+
+// lsnJump is the minimum by which an accepted loss advances a shard's LSN.
+const lsnJump = 1 << 20
+
+// AcceptedPosition returns where the log of a corrupt replica on the given node ends after "node accept-loss". last is
+// its last known write. After the jump the other replica's log cannot match this one, so that replica gets a snapshot.
+// The jump differs by node: if both nodes of a pair accept the loss, their replicas may hold different users, and must
+// not end up at the same position.
+func AcceptedPosition(last Position, node int) Position {
+	return Position{Epoch: max(last.Epoch, 1), LSN: last.LSN + lsnJump*uint64(max(node, 0)+1)}
+}

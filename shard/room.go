@@ -45,3 +45,6 @@ func YieldLog(segments []LogSegment, flushed uint64, now, bytes int64) (pruned i
 func FlushEarly(unflushed int64, free, total uint64) bool {
 	return total > 0 && unflushed > int64(free/4)
 }
+
+// NoRoomToStage begins the reason that a backup gives for postponing a snapshot until an operator frees disk space.
+const NoRoomToStage = "its disk has no room for a new copy beside the old one"

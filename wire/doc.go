@@ -99,7 +99,7 @@
 //	15    stored       -    backup → leader    shard epoch lsn
 //	16    applied      -    leader → backup    shard epoch lsn
 //	17    streamerror  -    backup → leader    shard epoch code text
-//	18    snapbegin    -    leader → backup    shard epoch lsn
+//	18    snapbegin    -    leader → backup    shard epoch lsn bytes
 //	19    snapdata     crc  leader → backup    shard epoch records
 //	20    snapend      crc  leader → backup    shard epoch lsn history entries befores
 //	21    leaseping    -    node → node        start at lease state claims lastentries
@@ -140,8 +140,9 @@
 //	append       log entries in LSN order, starting at lsn
 //	stored       the backup has stored and synced its log up to lsn
 //	applied      the leader has applied its log up to lsn
-//	streamerror  the stream cannot continue; code and text give the reason
-//	snapbegin    starts a snapshot of the shard as of lsn
+//	streamerror  the stream cannot continue; code and text give the reason. From version 5, the code busy postpones a
+//	             snapshot, and the stream stays open
+//	snapbegin    starts a snapshot of the shard as of lsn. From version 5, bytes is the shard's size on disk
 //	snapdata     a chunk of the snapshot's records
 //	storedpiece  the latest chunk is stored and synced; the leader waits for this before it sends more
 //	snapend      completes the snapshot. entries is the request-id window: the recent writes by which a replica
@@ -164,7 +165,8 @@
 //	             and is acknowledged with stored
 //	fetch        requests the suffix after lsn, which is where the backup's log ends
 //	suffix       response to fetch, once the witness has stopped accepting that epoch's writes. The suffix reaches from
-//	             base+1 to lsn; entries holds the next ones that the backup lacks
+//	             base+1 to lsn; entries holds the next ones that the backup lacks. From version 5, the leader may fetch
+//	             too, to repair its backup. It gets entries at once, and the witness keeps accepting writes
 //	changes      requests the committed writes of shards, for the change feed
 //	events       response to changes. For each cursor, runs describes the consecutive writes that follow it. entries has
 //	             the writes of all runs in order, about 256 KiB at most; earlier cursors are served first. text says why

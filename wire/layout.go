@@ -21,7 +21,7 @@ var layouts = [][]field{
 	Applied:     {shard, epoch, lsn},
 	StreamError: {shard, epoch, code, text},
 
-	SnapBegin: {shard, epoch, lsn},
+	SnapBegin: {shard, epoch, lsn, addedIn(SafeRepair, size)},
 	SnapData:  {shard, epoch, records},
 	SnapEnd:   {shard, epoch, lsn, history, entries, befores},
 	LeasePing: {start, at, lease, state, claims, lastEntries},
@@ -92,6 +92,7 @@ var (
 	offset    = uintField("offset", func(m *Message) *uint64 { return &m.Offset })
 	limit     = uintField("limit", func(m *Message) *uint64 { return &m.Limit })
 	users     = uintField("users", func(m *Message) *uint64 { return &m.Users })
+	size      = uintField("bytes", func(m *Message) *uint64 { return &m.Bytes })
 	revision  = uintField("revision", func(m *Message) *uint64 { return &m.Revision })
 	named     = uintField("named", func(m *Message) *uint64 { return &m.Named })
 	marker    = uintField("marker", func(m *Message) *uint64 { return &m.Marker })

@@ -100,6 +100,9 @@ type RepairStatus struct {
 	Done        float64 `json:"done"`
 	ToGo        uint64  `json:"toGo"` // the number of writes that those backups still lack, as far as is known
 	SecondsLeft float64 `json:"secondsLeft"`
+
+	// NoRoom is set while the node postpones a snapshot for lack of disk space, and says how much it needs.
+	NoRoom string `json:"noRoom,omitempty"`
 }
 
 // ShardOverview combines a shard's view with its leader's report.

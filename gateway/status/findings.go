@@ -64,6 +64,10 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 			findings = append(findings, degraded(what, "free up space: writes stop while the disk is full"))
 		}
 		findings = append(findings, eventFindings(n)...)
+		if n.Repair.NoRoom != "" {
+			findings = append(findings, degraded("the repair of "+n.Name+" is waiting, because "+n.Repair.NoRoom,
+				"free up space on "+n.Name+"; the repair then continues by itself"))
+		}
 
 		if n.Build != "" && !slices.Contains(builds, n.Build) {
 			builds = append(builds, n.Build)

@@ -21,6 +21,8 @@ func TestDiagnose(t *testing.T) {
 	replaced.FailingChecks = []api.CheckResult{{Name: "peers", Reason: "node db-2: store: " + shard.StoreReplaced + " of store 1"}}
 	dead, newer, full := api.NodeOverview{Name: "db-1", State: "dead", Reason: "refused"}, live("db-1"), live("db-1")
 	newer.Build, full.Disk = "v2", api.DiskStatus{Free: 1 << 20, Size: 1 << 30}
+	cramped := live("db-1")
+	cramped.Repair.NoRoom = shard.NoRoomToStage + ": 7 MiB more must be free"
 	served := api.ShardOverview{Shard: 3, Leader: "db-0", Backup: "db-1", InSync: true, Served: true}
 	alone, unserved := served, served
 	alone.InSync, unserved.Served = false, false
@@ -39,6 +41,7 @@ func TestDiagnose(t *testing.T) {
 		{corrupt, served, api.HealthDegraded, []string{"only whole copy", "accept-loss"}},
 		{newer, served, api.HealthDegraded, []string{"v1; v2", "upgrade"}},
 		{full, served, api.HealthDegraded, []string{"1 MiB left"}},
+		{cramped, alone, api.HealthDegraded, []string{"repair of db-1 is waiting", "7 MiB more", "free up space on db-1"}},
 	} {
 		o := api.Overview{Nodes: []api.NodeOverview{live("db-0"), c.node, live("db-2")},
 			Shards: []api.ShardOverview{c.shard}}

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/gateway/api"
@@ -240,6 +241,9 @@ func addRepairProgress(n *api.NodeOverview, shards []api.ShardOverview, reports 
 				repair := report.Repairs[i]
 				done += float64(repair.Done) / float64(repair.Done+repair.ToGo+1)
 				n.Repair.SecondsLeft = max(n.Repair.SecondsLeft, repair.SecondsLeft)
+				if strings.HasPrefix(repair.Waits, shard.NoRoomToStage) {
+					n.Repair.NoRoom = repair.Waits
+				}
 			}
 		}
 	}

@@ -69,6 +69,7 @@ type repairStatus struct {
 	Shard       int
 	Done, ToGo  uint64
 	SecondsLeft float64
+	Waits       string
 }
 
 // queryNodes queries all nodes concurrently. It returns their reports indexed by node number, with an empty report for

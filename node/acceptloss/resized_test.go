@@ -67,7 +67,7 @@ func TestAcceptLossOnANodeThatJoinedLater(t *testing.T) {
 	must(err)
 	scan := store.OpenScan(db, 0)
 	defer store.CloseScan(scan)
-	if cursor, err := store.NewCursor(scan); err != nil || cursor.Last != 1+4*lsnJump || store.Total(cursor.Counts) != 1 {
+	if cursor, err := store.NewCursor(scan); err != nil || cursor.Last != shard.AcceptedPosition(shard.Position{LSN: 1}, 3).LSN || store.Total(cursor.Counts) != 1 {
 		t.Errorf("got LSN %d, error %v; want the user, and the jump of node 3", cursor.Last, err)
 	}
 }

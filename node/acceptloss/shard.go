@@ -17,10 +17,6 @@ import (
 	"tandem/shard/replica"
 )
 
-// lsnJump is the minimum by which an accepted loss advances the shard's LSN. After the jump the other replica's log
-// cannot match this one, so the other replica is rebuilt from a snapshot.
-const lsnJump = 1 << 20
-
 // acceptShards replaces the replica of each shard with its readable part, and prints a table of the results. A dry run
 // changes nothing. The shards listed in unreadable are read from salvaged, a copy of the store without its unreadable
 // files.
@@ -147,7 +143,11 @@ func saveLeftover(d dataDir, s int, left store.Leftover, path string, out io.Wri
 
 // emptyReplica replaces the column family of shard s with an empty one.
 func emptyReplica(db store.DB, s int) error {
-	released, err := store.RecreateFamily(db, s)
+	if _, err := store.ChangeFamily(db, s, store.UnstageCopy); err != nil {
+		return err
+	}
+
+	released, err := store.ChangeFamily(db, s, store.RenewCopy)
 	if err == nil {
 		store.AwaitRelease(released, 0)
 	}
@@ -168,11 +168,8 @@ func writeReplica(d dataDir, s int, left store.Leftover) error {
 		}
 	}
 
-	// Advance the LSN by a different amount on each node. If both nodes of a pair accept the loss of one shard, their
-	// replicas may hold different users, and must not end up at the same position.
-	node := store.NodeNumber(d.identity)
-	last := left.Last + lsnJump*uint64(max(node, 0)+1)
-	end := replica.Effect{LSN: last, History: []shard.Position{{Epoch: max(left.Epoch, 1), LSN: last}}}
+	last := shard.AcceptedPosition(shard.Position{Epoch: left.Epoch, LSN: left.Last}, store.NodeNumber(d.identity))
+	end := replica.Effect{LSN: last.LSN, History: []shard.Position{last}}
 	part := store.SnapshotEndPart(s, family, &end, counts, 0)
 	if err := store.WriteBatch(d.db, store.JoinParts(nil, []store.Part{part})); err != nil {
 		return err

@@ -180,6 +180,8 @@ type StoredPosition struct {
 	Wiped           bool
 	InRocksDB       bool // the log up to LSN is in RocksDB too, not only in the WAL
 	AlreadyReported bool // LSN was already reported as stored in the WAL; only InRocksDB is new
+	Staged          bool // the write went to the shard's staged copy, and LSN is 0
+	Unstaged        bool // the staged copy is deleted
 
 	// Suffix is set instead of LSN if this node is the shard's witness, and has stored a change to its suffix.
 	Suffix store.SuffixWrite

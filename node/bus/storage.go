@@ -41,6 +41,10 @@ type Storage struct {
 	PeerFaster chan struct{}         // one slot: signals that a neighbour's disk is faster than this node's
 	DiskStats  chan chan<- DiskStats // queries the write statistics
 
+	// StagingTurn holds one token, which a replica keeps for as long as it stages a snapshot (rule R57). The token is
+	// put in once the store's format allows staged copies.
+	StagingTurn chan struct{}
+
 	IndexUpdates chan IndexUpdate
 	IndexLookups chan IndexLookup
 	Purges       Purges

@@ -23,7 +23,7 @@ type ViewService struct {
 	Inspect     chan chan<- ViewsReport
 
 	States  [subscribers]chan views.State // new cluster states, by subscribing loop; one slot, newest wins
-	Elected chan struct{}                 // one slot: tells the lease loop that there is a new Raft leader
+	Elected chan bool                     // one slot, newest wins: there is a new Raft leader, or none
 	Saved   chan struct{}                 // one slot: the WAL loop has saved the Raft state
 	Initial views.Service                 // the loop's initial state
 }
@@ -42,7 +42,7 @@ func NewViewService(initial views.Service) *ViewService {
 		In:          make(chan []byte, raftQueue),
 		Proposals:   make(chan []shard.Proposal, 64),
 		Entries:     make(chan []byte, 4),
-		Elected:     make(chan struct{}, 1),
+		Elected:     make(chan bool, 1),
 		Joins:       make(chan PeerProcess, 16),
 		Connections: make(chan PeerConnection),
 		Unhealthy:   make(chan string, 1),

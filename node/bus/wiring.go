@@ -57,8 +57,8 @@ type Node struct {
 
 	OneReplica chan chan<- OneReplicaStatus // queries how long shards have had no in-sync backup
 
-	RosterChanged  chan struct{} // one slot: Roster has been replaced
-	IndexesChanged chan struct{} // one slot: State has a new revision of the indexes
+	RosterChanged   chan struct{} // one slot: Roster has been replaced
+	FeaturesChanged chan struct{} // one slot: State has a new protocol version, or a new revision of the indexes
 
 	// Values that change while the node runs. Each is immutable, and is replaced as a whole.
 	Current *atomic.Pointer[Wiring]       // the wiring for new connections
@@ -109,7 +109,7 @@ func NewWiring(node Node) *Wiring {
 	node.Founders = roster.Slots
 	node.Roster = published(&roster)
 	node.RosterChanged = make(chan struct{}, 1)
-	node.IndexesChanged = make(chan struct{}, 1)
+	node.FeaturesChanged = make(chan struct{}, 1)
 	node.State = published(&views.State{})
 
 	failing := "data: the node has not opened its data yet, or is waiting for the other nodes of a new cluster"
@@ -145,6 +145,7 @@ func NewWiring(node Node) *Wiring {
 			DiskStats:      make(chan chan<- DiskStats),
 			IndexUpdates:   make(chan IndexUpdate, 1<<10),
 			IndexLookups:   make(chan IndexLookup),
+			StagingTurn:    make(chan struct{}, 1),
 			Purges:         NewPurges(),
 			WALHolds:       make(chan WALHold, shard.MaxNodes),
 			FlushWanted:    make(chan struct{}, 1),

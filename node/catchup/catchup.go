@@ -86,7 +86,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 		if next.Whole {
 			snap := c.snapshots[next.Shard]
 			if snap.scan == nil {
-				snap = openSnapshot(loops, request)
+				snap = openSnapshot(loops, storage.DB, request)
 				if snap.scan == nil {
 					continue // the epoch changed or the replica is corrupt; the replica will cancel this catch-up
 				}
@@ -111,7 +111,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 			}
 			c.snapshots[next.Shard] = snap
 		} else {
-			size = sendWALChunk(node, loops, link, c.reader, request)
+			size = sendEntries(node, loops, link, c.reader, request)
 		}
 
 		if started-c.holdRenewedAt > holdRenewInterval {
@@ -145,12 +145,15 @@ func handleRequest(node *bus.Node, storage *bus.Storage, c session, request bus.
 		return c
 
 	case replica.Feed:
+		c.requests[s] = request
+		if len(fx.Entries) > 0 {
+			break
+		}
 		if c.reader == nil {
 			c.reader = make(chan walreader.Request, bus.CatchUpQueueSize)
 			go walreader.Run(node, storage, c.reader)
 		}
 		c.reader <- walreader.Request{Shard: s, First: fx.LSN}
-		c.requests[s] = request
 
 	case replica.FeedSnapshot:
 		c.requests[s] = request
@@ -195,7 +198,7 @@ func renewHold(storage *bus.Storage, c session, peer int, now int64) {
 		case c.snapshots[s].scan != nil:
 			// The scan may lack the writes just before openedAt, so the WAL must keep those too.
 			hold.Since = min(hold.Since, c.snapshots[s].openedAt-shard.KeepLogFor)
-		case request.Effect.Kind == replica.Feed:
+		case request.Effect.Kind == replica.Feed && len(request.Effect.Entries) == 0:
 			reply := make(chan uint64, 1)
 			storage.IndexLookups <- bus.IndexLookup{Shard: s, LSN: request.Effect.LSN, Reply: reply}
 			hold.After = min(hold.After, <-reply)

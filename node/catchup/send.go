@@ -6,6 +6,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/framing"
 	"tandem/node/walreader"
+	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
 	"tandem/wire/proc"
@@ -16,9 +17,9 @@ const (
 	sendTimeout     = 5 * time.Second
 )
 
-// sendWALChunk sends the next entries that a backup is missing, from request.Effect.LSN up to at most
+// sendEntries sends the next entries that a backup is missing, from request.Effect.LSN up to at most
 // request.Effect.Applied, and reports the outcome to the replica. It returns the chunk's size in bytes.
-func sendWALChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, reader chan<- walreader.Request,
+func sendEntries(node *bus.Node, loops *bus.Replicas, link *bus.Link, reader chan<- walreader.Request,
 	request bus.CatchUp) int {
 	s := request.Shard
 	fx := &request.Effect
@@ -26,9 +27,46 @@ func sendWALChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, reader ch
 		request.MaxBytes = 0 // no limit
 	}
 
+	entries, err := nextEntries(reader, request)
+	if err != nil {
+		node.Log.Info("the WAL no longer has the writes that the backup is missing; using the witness, or else a snapshot",
+			"shard", s, "reason", err)
+		loops.ByShard[s].In <- outcome(request, replica.FeedFailed, 0)
+		return 0
+	}
+
+	var frames []*wire.Message
+	if request.Version >= wire.Verifies {
+		frames = append(frames, agesFrame(request))
+	}
+	for rest := entries; len(rest) > 0; {
+		m := &wire.Message{}
+		rest = framing.NextAppend(m, s, fx.Epoch, 0, rest)
+		frames = append(frames, m)
+	}
+
+	size := send(link, fx.Stream, frames)
+	last := fx.LSN + uint64(len(entries)) - 1
+	loops.ByShard[s].In <- outcome(request, replica.FeedDone, last)
+
+	return size
+}
+
+// nextEntries returns the entries of the next chunk. They come from the WAL, unless the request has entries from the
+// witness. A MaxBytes of 0 means no limit.
+func nextEntries(reader chan<- walreader.Request, request bus.CatchUp) ([]shard.Entry, error) {
+	fx := &request.Effect
+	if len(fx.Entries) > 0 {
+		n := 0
+		for size := 0; n < min(len(fx.Entries), maxChunkEntries) && (request.MaxBytes == 0 || size < request.MaxBytes); n++ {
+			size += framing.EntrySize(&fx.Entries[n])
+		}
+		return fx.Entries[:n], nil
+	}
+
 	reply := make(chan walreader.Response, 1)
 	reader <- walreader.Request{
-		Shard:      s,
+		Shard:      request.Shard,
 		History:    fx.History,
 		First:      fx.LSN,
 		Last:       fx.Applied,
@@ -38,28 +76,7 @@ func sendWALChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, reader ch
 	}
 	response := <-reply
 
-	if response.Err != nil {
-		node.Log.Info("the WAL no longer has the writes that the backup is missing; sending a snapshot",
-			"shard", s, "reason", response.Err)
-		loops.ByShard[s].In <- outcome(request, replica.FeedFailed, 0)
-		return 0
-	}
-
-	var frames []*wire.Message
-	if request.Version >= wire.Verifies {
-		frames = append(frames, agesFrame(request))
-	}
-	for rest := response.Entries; len(rest) > 0; {
-		m := &wire.Message{}
-		rest = framing.NextAppend(m, s, fx.Epoch, 0, rest)
-		frames = append(frames, m)
-	}
-
-	size := send(link, fx.Stream, frames)
-	last := fx.LSN + uint64(len(response.Entries)) - 1
-	loops.ByShard[s].In <- outcome(request, replica.FeedDone, last)
-
-	return size
+	return response.Entries, response.Err
 }
 
 // outcome returns the event that tells a replica how its catch-up request ended.

@@ -23,6 +23,7 @@ const (
 type snapshot struct {
 	scan     *store.Scan // nil until the first chunk is due
 	openedAt int64       // when the scan was opened, in ns on the node's clock
+	bytes    uint64      // the shard's size on disk at that time
 	window   []replica.Chunk
 	cursor   store.Cursor
 	err      error // the error from reading the scan
@@ -38,7 +39,7 @@ type snapshot struct {
 //
 // It is called only when the first chunk is due, not when the snapshot is requested. The backup needs all writes that
 // follow the scan, and the WAL could drop them while the snapshot waits behind those of other shards (rule R17).
-func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
+func openSnapshot(loops *bus.Replicas, db store.DB, request bus.CatchUp) snapshot {
 	opened := make(chan bus.ShardScan, 1)
 	loops.ByShard[request.Shard].Scans <- bus.ScanRequest{Shard: request.Shard, Purpose: bus.ScanSnapshot, Opened: opened}
 	scanned := <-opened
@@ -48,7 +49,8 @@ func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
 		return snapshot{}
 	}
 
-	return snapshot{scan: &scanned.Scan, openedAt: proc.Clock(), window: scanned.Window}
+	return snapshot{scan: &scanned.Scan, openedAt: proc.Clock(), bytes: store.ShardBytes(db, request.Shard),
+		window: scanned.Window}
 }
 
 // reportSnapshotError tells the replica that its shard could not be read. Unless the cause is corruption, the report is
@@ -81,6 +83,7 @@ func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, requ
 
 		begin := newFrame(wire.SnapBegin, request)
 		begin.LSN = last
+		begin.Bytes = snap.bytes
 		frames = append(frames, begin)
 	}
 
@@ -91,12 +94,9 @@ func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, requ
 		}
 		snap.digest = shard.AddDigests(snap.digest, shard.DigestOf(users))
 
-		if request.Effect.To > 0 {
-			// The replica is being moved to a new node, and the command MOVES reports its progress.
-			progress := outcome(request, replica.FeedProgress, 0)
-			progress[0].Digest = snap.digest
-			loops.ByShard[request.Shard].In <- progress
-		}
+		progress := outcome(request, replica.FeedProgress, 0) // for REPAIR and MOVES
+		progress[0].Digest = snap.digest
+		loops.ByShard[request.Shard].In <- progress
 
 		return snap, send(link, request.Effect.Stream, append(frames, data))
 	}

@@ -33,8 +33,8 @@ type shardBacklog struct {
 // addParts adds a WAL batch to the backlog. Each part of the batch holds the writes of one shard, or of Raft.
 func addParts(b backlog, work bus.RocksDBWork) backlog {
 	for _, part := range work.Parts {
-		if part.Wiped && len(part.Bytes) == 0 {
-			// The part only reports a drop that dropReplica has already done, so there is nothing to write.
+		if (part.Wiped || part.Dropped) && len(part.Bytes) == 0 {
+			// The part only reports a drop that changeFamily has already done, so there is nothing to write.
 			continue
 		}
 

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -12,12 +13,12 @@ import (
 // files are deleted only once Go has collected the handle of its old column family.
 const forceGCAfter = time.Second
 
-// drop is the WAL loop's state while a shard's column family is replaced with an empty one. That takes tens of
-// milliseconds, so dropReplica does it on another goroutine. Meanwhile the loop defers only those parts (per-shard
-// writes) that depend on the replacement.
+// drop is the WAL loop's state while a shard's column family is created, dropped or replaced. That takes tens of
+// milliseconds, so changeFamily does it on another goroutine. Meanwhile the loop defers only those parts (per-shard
+// writes) that depend on the change.
 type drop struct {
-	deferred []store.Part // in order of arrival; the first is the one that needs the new column family
-	done     chan error   // receives the result of dropReplica; nil until that has been started
+	deferred []store.Part // in order of arrival; the first is the one that needs the change
+	done     chan error   // receives the result of changeFamily; nil until that has been started
 }
 
 // deferParts moves the parts that must wait for a new column family from group to d. It returns the other parts, each
@@ -34,11 +35,11 @@ func deferParts(db store.DB, d drop, group []store.Part) (drop, []store.Part) {
 		switch {
 		case part.Raft:
 			ready = append(ready, part)
-		case part.Renewed || !store.HasShard(db, part.Shard),
+		case part.Change != 0 || !store.HasShard(db, part.Shard),
 			len(d.deferred) > 0 && (part.AtOnce || slices.ContainsFunc(d.deferred, sameShard)):
 			d.deferred = append(d.deferred, part)
 		default:
-			ready = append(ready, store.Retarget(part, store.FamilyID(db, part.Shard)))
+			ready = append(ready, store.Retarget(part, store.FamilyFor(db, &part)))
 		}
 	}
 	clear(group[len(ready):])
@@ -46,21 +47,33 @@ func deferParts(db store.DB, d drop, group []store.Part) (drop, []store.Part) {
 	return d, ready
 }
 
-// resumeParts returns the deferred parts once the new column family exists. If the first part asked for the old family
-// to be dropped, resumeParts clears that request. The part itself stays in the list, so that the drop is reported to
-// the replica in order with the replica's other writes.
+// resumeParts returns the deferred parts once the change is made. The part that asked for it stays in the list, so that
+// the change is reported to the replica in order with the replica's other writes. Only a new staged copy is not
+// reported.
 func resumeParts(d drop) []store.Part {
-	if first := &d.deferred[0]; first.Renewed {
-		first.Renewed = false
+	first := &d.deferred[0]
+	switch first.Change {
+	case store.StageCopy:
+		return d.deferred[1:]
+	case store.RenewCopy:
 		first.AtOnce = false
 	}
+	first.Change = 0
 
 	return d.deferred
 }
 
-// dropReplica gives shard s an empty column family, removes its corruption mark, and sends the result to done. It then
-// waits until the old column family is released. It runs as a goroutine.
-func dropReplica(node *bus.Node, storage *bus.Storage, s int, done chan<- error) {
+// changeFamily changes the column families of shard s, and sends the result to done. A change of 0 creates a missing
+// column family. If the shard's data is replaced, changeFamily removes its corruption mark, and finally waits until the
+// old column family is released. It runs as a goroutine.
+func changeFamily(node *bus.Node, storage *bus.Storage, s int, change store.FamilyChange, done chan<- error) {
+	if change == store.SwapCopy { // before the pause, which delays other shards' scans
+		if err := store.FlushStaged(storage.DB, s); err != nil {
+			done <- err
+			return
+		}
+	}
+
 	// Pause the RocksDB loop, so that it keeps queueing work. Otherwise it would block in its next write until the
 	// column family is replaced, and the WAL loop would soon block on its full queue.
 	paused := make(chan error, 1)
@@ -70,16 +83,16 @@ func dropReplica(node *bus.Node, storage *bus.Storage, s int, done chan<- error)
 	var released <-chan struct{}
 	err := <-paused
 	if err == nil {
-		released, err = store.RecreateFamily(storage.DB, s)
+		released, err = store.ChangeFamily(storage.DB, s, cmp.Or(change, store.RenewCopy))
 	}
-	if err == nil {
+	if released != nil {
 		err = clearMark(node, storage, s)
 	}
 
 	close(resume)
 	done <- err
 
-	if err == nil {
+	if released != nil {
 		store.AwaitRelease(released, forceGCAfter)
 	}
 }

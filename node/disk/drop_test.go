@@ -54,7 +54,7 @@ func awaitReports(t *testing.T, stored <-chan []bus.StoredPosition, n int) strin
 }
 
 func dropPart(s int) store.Part {
-	return store.Part{Shard: s, Wiped: true, Renewed: true, AtOnce: true}
+	return store.Part{Shard: s, Wiped: true, Change: store.RenewCopy, AtOnce: true}
 }
 
 func writePart(db store.DB, s int, lsn uint64) store.Part {
@@ -165,5 +165,35 @@ func TestDropFreesTheFilesAndLogsOnlyDamage(t *testing.T) {
 	awaitReports(t, stored, 1)
 	if marks, err := store.ReadMarks(dir); len(marks) > 0 || !strings.Contains(log.String(), "is damaged") {
 		t.Errorf("after dropping a corrupt replica: got marks %v, error %v, log %q", marks, err, &log)
+	}
+}
+
+// The parts of a snapshot are serialized before their staged copy exists, and name the old copy's column family.
+func TestAStagedCopyIsFilledBesideTheOldOne(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	stored := startDisk(t, w)
+	go RunCorruptionMarks(&w.Node, &w.Storage)
+
+	stage := store.Part{Change: store.StageCopy}
+	chunk := func(lsn uint64) store.Part {
+		part := writePart(w.DB, 0, lsn)
+		part.Staged, part.AtOnce, part.Last = true, true, 0
+		return part
+	}
+
+	w.Disk <- []store.Part{writePart(w.DB, 0, 9), stage, chunk(1), {Change: store.UnstageCopy, Dropped: true}, stage, chunk(2)}
+	if got := awaitReports(t, stored, 4); got != "0:9 0:0 0:0 0:0" {
+		t.Fatalf("before the swap: got %q", got)
+	}
+	if !hasWrite(t, w.DB, 0, 9) || hasWrite(t, w.DB, 0, 1) || hasWrite(t, w.DB, 0, 2) {
+		t.Error("before the swap: want only the old copy's write")
+	}
+
+	w.Disk <- []store.Part{{Last: 2, Change: store.SwapCopy, Wiped: true, AtOnce: true}}
+	if got := awaitReports(t, stored, 1); got != "0:wiped" {
+		t.Fatalf("after the swap: got %q", got)
+	}
+	if hasWrite(t, w.DB, 0, 9) || hasWrite(t, w.DB, 0, 1) || !hasWrite(t, w.DB, 0, 2) {
+		t.Error("after the swap: want only the second snapshot's write")
 	}
 }

@@ -22,7 +22,7 @@ func storedPositions(group []store.Part) []bus.StoredPosition {
 		}
 
 		position := bus.StoredPosition{Shard: part.Shard, LSN: part.Last, Wiped: part.Wiped, InRocksDB: inRocksDB,
-			Suffix: part.Suffix}
+			Staged: part.Staged, Unstaged: part.Dropped, Suffix: part.Suffix}
 		positions = append(positions, position)
 	}
 

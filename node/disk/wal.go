@@ -50,11 +50,12 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 	ticker := time.NewTicker(flushCheckInterval)
 
 	for {
-		// If a shard is waiting for a new column family, start creating it. Doing so here ensures that the shard's
+		// If a shard is waiting for a change to its column families, start it. Doing so here ensures that the shard's
 		// earlier writes have already been passed to the RocksDB loop.
 		if len(dropping.deferred) > 0 && dropping.done == nil {
+			first := &dropping.deferred[0]
 			dropping.done = make(chan error, 1)
-			go dropReplica(node, storage, dropping.deferred[0].Shard, dropping.done)
+			go changeFamily(node, storage, first.Shard, first.Change, dropping.done)
 		}
 
 		work = awaitWork(storage, ticker.C, dropping.done, report, work.group[:0], full)
@@ -186,7 +187,7 @@ type walWork struct {
 	flushed     bool                 // RocksDB has finished a flush
 	flush       bus.Flush            // the result of that flush; valid if flushed is set
 	written     []bus.StoredPosition // each shard's last position written to RocksDB
-	dropped     bool                 // dropReplica has finished; rocksDBErr has its result
+	dropped     bool                 // changeFamily has finished; rocksDBErr has its result
 	rocksDBErr  error
 	tick        bool
 	flushWanted bool          // see bus.Storage.FlushWanted

@@ -61,8 +61,12 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: lease.ReadsChanged, Disk: state}})
 		case command := <-loop.Commands:
 			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: command}})
-		case <-peers.Views.Elected:
-			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: lease.RaftElected}})
+		case elected := <-peers.Views.Elected:
+			kind := lease.RaftLost
+			if elected {
+				kind = lease.RaftElected
+			}
+			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: kind}})
 		case state := <-peers.Views.States[bus.ForLeases]:
 			members = state.Members
 			lease.Assign(sessions, node.Self, state.Views, &state.Topology, proc.Clock())

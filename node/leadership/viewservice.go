@@ -74,9 +74,9 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 			bus.AdoptRoster(node, service.State.Topology.Roster)
 			node.State.Store(new(service.State))
 
-			if service.State.IndexRevision != old.IndexRevision {
+			if service.State.IndexRevision != old.IndexRevision || service.State.Version != old.Version {
 				select {
-				case node.IndexesChanged <- struct{}{}:
+				case node.FeaturesChanged <- struct{}{}:
 				default:
 				}
 			}
@@ -130,12 +130,15 @@ func applyViewEffects(node *bus.Node, peers *bus.Peers, effects []views.Effect) 
 				subscriber <- fx.State
 			}
 
-		case views.Elected:
-			node.Log.Info("a Raft leader was elected", "leader", bus.NodeName(node, shard.NodeOf(fx.Member)))
+		case views.Elected, views.LeaderLost:
+			if fx.Kind == views.Elected {
+				node.Log.Info("a Raft leader was elected", "leader", bus.NodeName(node, shard.NodeOf(fx.Member)))
+			}
 			select {
-			case peers.Views.Elected <- struct{}{}:
+			case <-peers.Views.Elected:
 			default:
 			}
+			peers.Views.Elected <- fx.Kind == views.Elected
 
 		case views.Note:
 			node.Log.Warn(fx.Text)

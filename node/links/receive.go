@@ -97,6 +97,7 @@ func readData(e endpoint, failed chan<- error) {
 			Digest:    shard.Digest{Users: m.Users, Checksum: m.Checksum},
 			Reason:    m.Text,
 			Broken:    broken,
+			Postponed: m.Kind == wire.StreamError && m.Code == wire.Busy,
 		}
 		if m.Kind == wire.Suffix {
 			event.Suffix = &shard.Suffix{Named: m.Named, Marker: m.Marker, Base: m.Base, End: m.LSN,

@@ -49,7 +49,7 @@ func Prepare(o Options) (Plan, error) {
 	}
 
 	format, err := store.CheckFormat(o.Dir)
-	if format == store.Format || format == store.ExtendedFormat {
+	if format >= store.Format && format <= store.StagingFormat {
 		return Plan{Done: true, Format: format}, nil
 	}
 	if err != nil && format != store.MigratableFormat {

@@ -169,7 +169,7 @@ func TestReclaimForgetsAReplacedFamily(t *testing.T) {
 	if forgetReplaced(replicas, infos); replicas[0].events.first != 7 {
 		t.Fatal("forgot a replica that is unchanged")
 	}
-	if _, err := store.RecreateFamily(w.DB, 0); err != nil {
+	if _, err := store.ChangeFamily(w.DB, 0, store.RenewCopy); err != nil {
 		t.Fatal(err)
 	}
 	if forgetReplaced(replicas, infos); replicas[0].events.first != 0 {

@@ -64,7 +64,7 @@ func TestJobsSurviveTheReplacementOfAFamily(t *testing.T) {
 	}
 
 	for range 30 {
-		if _, err := store.RecreateFamily(db, 0); err != nil {
+		if _, err := store.ChangeFamily(db, 0, store.RenewCopy); err != nil {
 			t.Fatal(err)
 		}
 		storeDeletedUser(t, db, 0, "name")
@@ -79,7 +79,7 @@ func TestAnErrorFromAReplacedCopyIsNotReported(t *testing.T) {
 	defer store.CloseScan(scan)
 
 	bus.ReportReadError(&w.Node, &w.Replicas, 0, scan, shard.ErrScan, true)
-	if _, err := store.RecreateFamily(w.DB, 0); err != nil {
+	if _, err := store.ChangeFamily(w.DB, 0, store.RenewCopy); err != nil {
 		t.Fatal(err)
 	}
 	bus.ReportReadError(&w.Node, &w.Replicas, 0, scan, shard.ErrScan, true)

@@ -60,7 +60,7 @@ func TestPurgeRepeatsAfterAShortNaming(t *testing.T) {
 
 		passes++
 		if passes == 1 {
-			if _, err := store.RecreateFamily(w.DB, 1); err != nil {
+			if _, err := store.ChangeFamily(w.DB, 1, store.RenewCopy); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -60,6 +60,9 @@ func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 	case replica.SendSuffix:
 		go witness.SendSuffix(node, loops, storage, s, *fx)
 
+	case replica.ShareSuffix:
+		go witness.ShareSuffix(node, loops, storage, s, *fx)
+
 	case replica.Relay:
 		select {
 		case link.Relays <- bus.Relay{Stream: fx.Stream, Request: fx.Asked}:

@@ -7,6 +7,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/watch"
+	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire/proc"
 )
@@ -71,7 +72,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 			}
 		}
 
-		enabled := node.State.Load().Indexes
+		cluster := node.State.Load()
 		now := proc.Clock()
 		wall := time.Now().UnixMilli()
 		for len(events) > 0 {
@@ -85,8 +86,11 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 				}
 				countEvent(node, r, event, now)
 				now = lookUp(node, r, event, now)
+				event.SafeRepair = cluster.Version >= shard.SafeRepairSince
 
 				switch {
+				case event.Kind == replica.SnapshotBegun:
+					event.Occupied = !takeStagingTurn(storage, r, event)
 				case event.Kind == replica.StreamUp:
 					r.versions[event.Sender-1] = uint8(event.Version)
 				case event.Kind == replica.ViewLearnt:
@@ -97,8 +101,8 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 
 				event.Now, event.Wall = now, wall
 				event.Users = r.users
-				event.Indexed = enabled != 0
-				r.enabled = enabled
+				event.Indexed = cluster.Indexes != 0
+				r.enabled = cluster.Indexes
 				r.state, effects = replica.Step(r.state, event, effects[:0])
 
 				for i := range effects {
@@ -111,6 +115,10 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 					}
 				}
 
+				if r.hasStagingTurn && !r.state.Backing.Staged {
+					r.hasStagingTurn = false
+					storage.StagingTurn <- struct{}{}
+				}
 				if r.wantsTick && !timerSet {
 					timerSet = true
 					timer.Reset(replica.TellEvery)
@@ -164,6 +172,9 @@ func appendStoredEvents(events []*replica.Event, buffer []replica.Event,
 		}
 		if position.Wiped {
 			e.Kind = replica.DiskWiped
+		}
+		if position.Unstaged {
+			e.Kind = replica.DiskUnstaged
 		}
 		if w := position.Suffix; w.Number > 0 {
 			*e = replica.Event{Kind: replica.SuffixStored, Shard: position.Shard, Applied: w.Number, LSN: w.End,

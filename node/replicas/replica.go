@@ -20,14 +20,10 @@ type Replica struct {
 
 	versions [shard.MaxNodes]uint8 // by node: protocol version of the last stream to it
 
-	// Statistics of the shard's contents, including writes that were sent to the disk but are not stored yet.
-	counts   store.Buckets // users in each bucket
-	lastLSNs store.Buckets // LSN of the last write to each bucket
-	users    uint64        // the sum of counts
-	epoch    uint64        // epoch of the last entry
-	suffix   shard.Suffix  // describes the writes that the node stores as the shard's witness
+	contents
+	staged         *contents // of the staged copy; nil if there is none
+	hasStagingTurn bool      // the replica holds the token of Storage.StagingTurn
 
-	indexes index.State
 	enabled shard.IndexSet // the cluster's indexes, as of the current event
 
 	keepsEvents bool // entries are also written to the event log
@@ -49,6 +45,16 @@ type Replica struct {
 	changes []index.Change
 }
 
+// contents describes a copy of a shard, including writes that were sent to the disk but are not stored yet.
+type contents struct {
+	counts   store.Buckets // users in each bucket
+	lastLSNs store.Buckets // LSN of the last write to each bucket
+	users    uint64        // the sum of counts
+	epoch    uint64        // epoch of the last entry
+	suffix   shard.Suffix  // describes the writes that the node stores as the shard's witness
+	indexes  index.State
+}
+
 // New returns a replica that was loaded from the store. epoch is that of the last stored entry.
 func New(state replica.State, db store.DB, counts store.Buckets, epoch uint64, indexes index.Progress) Replica {
 	var suffix shard.Suffix
@@ -57,14 +63,11 @@ func New(state replica.State, db store.DB, counts store.Buckets, epoch uint64, i
 	}
 
 	return Replica{
-		suffix:  suffix,
-		state:   state,
-		db:      db,
-		codec:   wire.NewCodec().WithBuffers(),
-		counts:  counts,
-		users:   store.Total(counts),
-		epoch:   epoch,
-		indexes: index.Load(indexes),
+		state: state,
+		db:    db,
+		codec: wire.NewCodec().WithBuffers(),
+		contents: contents{counts: counts, users: store.Total(counts), epoch: epoch, suffix: suffix,
+			indexes: index.Load(indexes)},
 		timings: &writeTimings{},
 		encoder: &store.Encoder{},
 	}
@@ -111,6 +114,7 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 		state.Leading.Pending = nil
 		state.Leading.Newest = nil
 		state.Backing.Filled = nil
+		state.Repair.Fetched = nil
 		state.Waiting = nil
 		state.Cache.Rows = nil
 		state.Log.Window = replica.Window{}

@@ -20,6 +20,9 @@ var serializers = map[replica.EffectKind]serializer{
 	replica.PersistWindow:  serializeSnapshotWindow,
 	replica.PersistHistory: serializeSnapshotEnd,
 	replica.PersistSuffix:  serializeSuffix,
+	replica.Stage:          serializeStage,
+	replica.Unstage:        serializeUnstage,
+	replica.Swap:           serializeSwap,
 }
 
 // serializeEntries encodes fx.Entries for the WAL, as one part per epoch.
@@ -85,42 +88,7 @@ func serializeDrop(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Ef
 	resetContents(r)
 	r.indexes = index.Emptied(r.indexes, 0)
 
-	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Renewed: true, AtOnce: true})
-}
-
-// serializeSnapshotUsers appends the part for a chunk of a snapshot's users or events. A node that keeps no event log
-// still appends an empty part for a chunk of events, because the sender waits until each chunk is reported as stored.
-func serializeSnapshotUsers(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
-	r.lastLSNs = allBuckets(shard.Unsettled)
-	r.users += uint64(len(fx.Records))
-
-	target := storedCopy(l, r)
-	part := store.RecordsPart(target, fx.Records)
-	if r.keepsEvents {
-		part = store.WithEvents(part, target, fx.Entries)
-	}
-	changes := index.Derive(r.indexes.Progress, l, fx.Records, nil)
-
-	return append(parts, store.WithIndexChanges(part, target.Family, changes))
-}
-
-// serializeSnapshotWindow appends the part for a chunk of a snapshot's recent writes, which are kept to recognize
-// retries (the request-id window).
-func serializeSnapshotWindow(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect,
-	now int64) []store.Part {
-	s := r.state.Shard
-	stamp := requestIDStamp(r, fx.Entries[len(fx.Entries)-1].LSN, now)
-
-	return append(parts, store.WindowPart(s, store.FamilyID(r.db, s), fx.Entries, stamp))
-}
-
-// serializeSnapshotEnd appends the part that completes a snapshot.
-func serializeSnapshotEnd(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part {
-	r.epoch = fx.LastEpoch
-	r.lastLSNs = allBuckets(fx.LSN)
-	s := r.state.Shard
-
-	return append(parts, store.SnapshotEndPart(s, store.FamilyID(r.db, s), fx, r.counts, now))
+	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Change: store.RenewCopy, AtOnce: true})
 }
 
 // serializeSuffix appends the part that changes the writes that this node stores as the shard's witness.
@@ -143,18 +111,14 @@ func storedCopy(l shard.Layout, r *Replica) store.Copy {
 // resetContents records that a replica is empty. Until the disk reports the wipe, scans read every bucket's count from
 // RocksDB instead of using r.counts.
 func resetContents(r *Replica) {
-	r.counts = store.Buckets{}
-	r.lastLSNs = store.Buckets{}
-	r.users = 0
-	r.epoch = 0
-	r.suffix = shard.Suffix{}
+	r.contents = contents{indexes: r.indexes}
 }
 
 // requestIDStamp returns the timestamp to store with the request ids of the writes up to lsn. After a restart, the node
 // uses it to compute when those ids expire. For ids received in a catch-up, the timestamp is earlier than their
 // arrival, because part of their lifetime had already passed on the leader (rule R18).
 func requestIDStamp(r *Replica, lsn uint64, now int64) int64 {
-	return replica.ExpiresAt(&r.state.Log.Ages, lsn, now) - shard.RememberFor
+	return replica.ExpiresAt(&r.state.Backing.Ages, lsn, now) - shard.RememberFor
 }
 
 // allBuckets returns buckets that all have the given value.

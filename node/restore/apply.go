@@ -117,7 +117,7 @@ func rewrite(f Found, entries []views.SavedEntry, resized, indexed bool) error {
 	case resized:
 		_, err = store.AssignSlot(db, o.identity, o.node)
 	case indexed:
-		_, err = store.Extend(db, o.identity)
+		_, err = store.Extend(db, o.identity, store.ExtendedFormat)
 	}
 	if err != nil {
 		return err

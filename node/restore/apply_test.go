@@ -119,7 +119,7 @@ func TestRecoveryKeepsTheIndexesAndTheirFormat(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir()}
 	before, _, first := newStore(t, dirs[0], 0, "db-0,db-1,db-2,db-3")
 	after, identity, second := newStore(t, dirs[1], 1, "db-0,db-1,db-2,db-3")
-	_, err := store.Extend(after, identity)
+	_, err := store.Extend(after, identity, store.ExtendedFormat)
 	must(t, err)
 
 	members := []uint64{first, second, memberOf(2), memberOf(3)}

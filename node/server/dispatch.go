@@ -1,6 +1,8 @@
 package server
 
 import (
+	"math"
+
 	"tandem/node/bus"
 	"tandem/node/framing"
 	"tandem/shard"
@@ -97,6 +99,7 @@ func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from
 		e.Kind = replica.LeaderTold
 	case wire.SnapBegin:
 		e.Kind = replica.SnapshotBegun
+		e.Bytes = int64(min(m.Bytes, math.MaxInt64/2))
 	case wire.SnapData:
 		e.Kind = replica.SnapshotCame
 		e.Records = framing.Records(m)

@@ -95,6 +95,9 @@ func serveFrames(c client) {
 		if admitFrame(conn, m, rejection) {
 			from := bus.Caller{Conn: conn, ID: m.ID, ReceivedAt: receivedAt}
 			if event := dispatch(&wiring.Node, &wiring.Replicas, &wiring.Clients, from, m); event != nil {
+				if event.Kind == replica.SnapshotBegun || event.Kind == replica.SnapshotCame {
+					event.Room = bus.Room(&wiring.Storage) // here, because a replica loop must not wait for the disk
+				}
 				events = append(events, event)
 			}
 		}

@@ -80,6 +80,13 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 		return Recovered{}, err
 	}
 
+	for _, s := range shards { // an interrupted snapshot starts over
+		_, err = store.ChangeFamily(wiring.DB, s, store.UnstageCopy)
+		if err = orStopped(err, stop); err != nil {
+			return Recovered{}, err
+		}
+	}
+
 	if err = orStopped(reconcileMarks(wiring, names, marks, mode), stop); err != nil {
 		return Recovered{}, err
 	}

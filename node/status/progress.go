@@ -42,7 +42,7 @@ func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
 		for backup, r := range current {
 			if r.Polls%pollsPerLogLine == 1 {
 				left := slog.Int("seconds left", int(r.SecondsLeft+1))
-				if r.Rate == 0 { // no rate is known while snapshots are being sent
+				if r.Rate == 0 { // every repair is waiting for its turn
 					left = slog.String("seconds left", "unknown")
 				}
 				node.Log.Info("repairing a backup", "backup", backup, "shards", r.Shards, "remaining", r.Remaining,

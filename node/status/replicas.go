@@ -161,11 +161,12 @@ func AddCounts(a, b bus.RequestCounts) bus.RequestCounts {
 type Repair struct {
 	Shard       int     `json:"shard"`
 	Backup      string  `json:"backup"`
-	Snapshot    bool    `json:"snapshot"` // a snapshot is sent, because the WAL does not go back far enough
+	Snapshot    bool    `json:"snapshot"` // a snapshot is sent; the counts below are then in proportion to its users
 	Done        uint64  `json:"done"`     // number of writes already repaired
 	Remaining   uint64  `json:"toGo"`     // number of writes still to be sent
 	Rate        float64 `json:"perSecond"`
 	SecondsLeft float64 `json:"secondsLeft"`
+	Waits       string  `json:"waits,omitempty"` // why the backup has postponed the snapshot
 }
 
 // Repairs lists the repairs in progress for the shards that this node leads.
@@ -177,11 +178,19 @@ func Repairs(node *bus.Node, replicas []Replica) []Repair {
 			continue
 		}
 
-		done := float64(r.Stream.PeerStored+1) - float64(r.Repair.First)
-		took := float64(entry.now-r.Repair.Since) / 1e9
+		repair := Repair{Shard: entry.Shard, Backup: r.Peer, Snapshot: r.Repair.Snapshot, Waits: r.Repair.Postponed}
+		first, since := r.Repair.First, r.Repair.Since
+		stored := r.Stream.PeerStored
+		if r.Repair.SnapshotAt > 0 {
+			first, since = 1, r.Repair.SnapshotAt
+		}
+		if r.Repair.Snapshot || r.Repair.Owed {
+			stored = uint64(float64(r.Leading.Next) * min(1, float64(r.Repair.Users)/float64(entry.Users+1)))
+		}
 
-		repair := Repair{Shard: entry.Shard, Backup: r.Peer, Snapshot: r.Repair.Snapshot,
-			Remaining: r.Leading.Next - min(r.Leading.Next, r.Stream.PeerStored)}
+		done := float64(stored+1) - float64(first)
+		took := float64(entry.now-since) / 1e9
+		repair.Remaining = r.Leading.Next - min(r.Leading.Next, stored)
 		repair.Done = uint64(max(0, done))
 		if done > 0 && took > 0 {
 			repair.Rate = done / took

@@ -41,3 +41,13 @@ func TestLagOfDisconnectedBackup(t *testing.T) {
 		t.Errorf("got lag %d, want 600, the lag that the backup reports", got)
 	}
 }
+
+func TestASnapshotShowsItsProgress(t *testing.T) {
+	leader := Replica{Users: 399, now: 3e9, State: replica.State{View: shard.View{Backup: 1}, Leading: replica.Leading{Next: 1000},
+		Repair: replica.Repair{Compared: true, Snapshot: true, Owed: true, First: 990, Users: 100, SnapshotAt: 1e9}}}
+
+	got := Repairs(&bus.Node{}, []Replica{leader})
+	if want := (Repair{Snapshot: true, Done: 250, Remaining: 750, Rate: 125, SecondsLeft: 6}); len(got) != 1 || got[0] != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

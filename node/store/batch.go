@@ -89,8 +89,10 @@ type Part struct {
 	Entries int    // number of user writes
 	Records uint32 // number of RocksDB records in Bytes
 	Bytes   []byte
-	Wiped   bool            // the part deletes all data of the shard
-	Renewed bool            // RecreateFamily must first give the shard a new column family
+	Wiped   bool            // the part deletes or replaces all data of the shard
+	Change  FamilyChange    // must be made first; 0 for none
+	Staged  bool            // the part writes to the shard's staged copy
+	Dropped bool            // the part only reports that the staged copy was dropped
 	AtOnce  bool            // report the part as stored only once it is in both the WAL and RocksDB
 	Raft    bool            // the part belongs to Raft's saved state, not to a shard
 	Suffix  SuffixWrite     // set if the part changes the log suffix that a witness stores
@@ -278,7 +280,7 @@ func ProbePart(done chan<- struct{}) Part {
 func AppliedPart(db DB, parts []Part, sequence uint64) Part {
 	p := Part{Bytes: make([]byte, 0, 16*len(parts))}
 
-	var seen [shard.RaftShard + 1]bool
+	var seen, seenStaged [shard.RaftShard + 1]bool
 	for i := range parts {
 		s := parts[i].Shard
 		key := MetaApplied
@@ -289,16 +291,22 @@ func AppliedPart(db DB, parts []Part, sequence uint64) Part {
 			s = shard.RaftShard
 			key = raftAppliedKey
 			family = db.raftID
+		case len(parts[i].Bytes) > 0 && parts[i].Staged:
+			family = stagedID(db, s)
 		case len(parts[i].Bytes) > 0 && HasShard(db, s):
 			family = FamilyID(db, s)
 		default:
 			continue
 		}
 
-		if seen[s] {
+		done := &seen[s]
+		if parts[i].Staged {
+			done = &seenStaged[s]
+		}
+		if *done {
 			continue
 		}
-		seen[s] = true
+		*done = true
 
 		p.Bytes = binary.AppendUvarint(append(p.Bytes, tagFamilyPut), uint64(family))
 		p.Bytes = append(p.Bytes, byte(len(key)))

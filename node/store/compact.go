@@ -115,7 +115,7 @@ type Tables struct {
 // TablesOf describes the current table files of shard s.
 func TablesOf(db DB, s int) Tables {
 	tables := Tables{Clean: true}
-	name := familyName(s)
+	name := nameOf(db, s)
 
 	for _, f := range db.rocks.GetLiveFilesMetaData() {
 		if f.ColumnFamilyName != name {
@@ -135,7 +135,7 @@ func TablesOf(db DB, s int) Tables {
 }
 
 // SetCompactions enables or disables automatic compactions in all column families, including those created later. It
-// must not run concurrently with RecreateFamily.
+// must not run concurrently with ChangeFamily.
 func SetCompactions(db DB, on bool) error {
 	names := []string{"disable_auto_compactions"}
 	values := []string{strconv.FormatBool(!on)}
@@ -143,7 +143,7 @@ func SetCompactions(db DB, on bool) error {
 	db.options.SetDisableAutoCompactions(!on)
 
 	errs := []error{db.rocks.SetOptions(names, values)} // the default column family
-	for i := range len(db.families) + 1 {
+	for i := range 2*len(db.families) + 1 {
 		if family := familyAt(db, i); family != nil {
 			errs = append(errs, db.rocks.SetOptionsCF(family.handle, names, values))
 		}

@@ -45,7 +45,7 @@ func UnreadableShards(db DB) (map[int]string, error) {
 
 		it := db.rocks.NewIteratorCF(db.rawRead, family.handle)
 		for _, f := range files {
-			if f.ColumnFamilyName == familyName(s) {
+			if f.ColumnFamilyName == family.name {
 				it.Seek(f.SmallestKey) // makes RocksDB open f, even if newer files have the key
 			}
 
@@ -74,7 +74,8 @@ func Suspects(db DB, member uint64, cause error) map[int]shard.Mark {
 
 	for _, f := range db.rocks.GetLiveFilesMetaData() {
 		s, isShard := parseFamilyName(f.ColumnFamilyName)
-		if isShard && s < len(db.families) && strings.Contains(cause.Error(), f.Name) {
+		inUse := isShard && s < len(db.families) && f.ColumnFamilyName == nameOf(db, s) // and not a staged copy
+		if inUse && strings.Contains(cause.Error(), f.Name) {
 			marks[s] = shard.Mark{Store: member, Copy: FamilyID(db, s), Reason: cause.Error()}
 		}
 	}

@@ -21,6 +21,7 @@ type DB struct {
 	dir        string
 	rocks      *grocksdb.DB
 	families   []atomic.Pointer[family] // by shard; nil if the node never had a replica of that shard
+	staged     []atomic.Pointer[family] // by shard; nil unless the shard has a staged copy
 	raft       *family                  // the column family of Raft's saved state
 	raftID     uint32
 	options    *grocksdb.Options

@@ -2,12 +2,12 @@
 // files next to them. It is the only serving code that calls RocksDB or touches WAL files, whose format is defined in
 // package wal. The node decides when to write, flush and compact.
 //
-// A DB is a set of handles. All its copies see the column family that RecreateFamily gives a shard. Functions that
+// A DB is a set of handles. All its copies see the column family that ChangeFamily gives a shard. Functions that
 // replace Raft's handle return a new DB. RocksDB's errors wrap ErrStore; IsCorruption and IsDiskError classify them.
 //
 // # Keys
 //
-// Each shard has its own column family:
+// Each shard has its own column family, "shard-07" or "shard-07-b", and both while it has a staged copy:
 //
 //	'u' + bucket + tag + id  the user: epoch, LSN, name, email and group, as a msgpack array
 //	"mc" + bucket            user count and last LSN of the bucket; the highest LSN is the shard's position

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"time"
 )
 
@@ -17,61 +16,104 @@ import (
 // this key, it would wrongly conclude that after a crash between the drop and the creation of the next column family.
 const droppedKey = "dropped"
 
-// RecreateFamily gives shard s an empty column family, in all copies of db. If the shard had one, its files are
-// deleted without being read. After a crash the shard has the old column family, the new one, or none.
+// FamilyChange is a change to the column families of a shard.
+type FamilyChange uint8
+
+// The changes.
+const (
+	RenewCopy   FamilyChange = iota + 1 // replace the column family, if any, with an empty one; there is no staged copy
+	StageCopy                           // create an empty staged copy beside the column family
+	UnstageCopy                         // drop the staged copy, if any
+	SwapCopy                            // replace the column family with the staged copy; see FlushStaged
+)
+
+// ChangeFamily changes the column families of shard s, in all copies of db. The files of a dropped one are deleted
+// without being read. A crash during RenewCopy may leave the shard without a column family; the other changes are
+// atomic.
 //
 // It must not run concurrently with itself or with writes to the shard. Writes to other shards wait for it, because
 // RocksDB meanwhile syncs its manifest and rewrites its OPTIONS file.
 //
-// Reads in progress and open scans continue on the old column family, whose files stay open for them. released is
-// closed once none of them is left; pass it to AwaitRelease.
-func RecreateFamily(db DB, s int) (released <-chan struct{}, err error) {
-	name := familyName(s)
-	old := db.families[s].Load()
+// If the shard's column family is replaced, reads in progress and open scans continue on the old one, whose files stay
+// open for them. released is closed once none of them is left; pass it to AwaitRelease. Otherwise released is nil.
+func ChangeFamily(db DB, s int, change FamilyChange) (released <-chan struct{}, err error) {
+	old, staged := db.families[s].Load(), db.staged[s].Load()
 
-	if old != nil {
-		if old.id > db.raftID && old.id == slices.Max(FamilyIDs(db)) {
-			if err := PutLocal(db, droppedKey, binary.BigEndian.AppendUint32(nil, old.id)); err != nil {
-				return nil, err
-			}
+	dropped, name := old, familyName(s)
+	switch change {
+	case StageCopy:
+		dropped = nil
+		if old.name == name {
+			name += alternateSuffix
 		}
+	case UnstageCopy:
+		dropped = staged
+	}
 
-		files := db.rocks.GetLiveFilesMetaData()
-		if err := db.rocks.DropColumnFamily(old.handle); err != nil {
-			return nil, fmt.Errorf("%w: dropping column family %s: %w", ErrStore, name, err)
-		}
+	if dropped != nil && dropped.id == highestID(db) {
+		err = PutLocal(db, droppedKey, binary.BigEndian.AppendUint32(nil, dropped.id))
+	}
+	if dropped != nil && err == nil {
+		err = dropFamily(db, dropped)
+	}
+	next := staged
+	if (change == RenewCopy || change == StageCopy) && err == nil {
+		next, err = createFamily(db, name)
+	}
 
-		// Remove the files now. RocksDB would keep them until the last scan is closed, and so would keep users on disk
-		// that clients have deleted meanwhile. If a removal fails, RocksDB removes the file after the last scan, or at
-		// the next start.
-		for _, f := range files {
-			if f.ColumnFamilyName == name {
-				_ = os.Remove(filepath.Join(db.dir, f.Name))
-			}
+	switch {
+	case err != nil:
+	case change == StageCopy:
+		db.staged[s].Store(next)
+	case change == UnstageCopy && staged != nil:
+		db.staged[s].Store(nil)
+		staged.handle.Destroy() // nothing reads a staged copy
+	case change != UnstageCopy:
+		db.families[s].Store(next)
+		db.staged[s].Store(nil)
+		released = release(old)
+	}
+
+	return released, err
+}
+
+// dropFamily durably drops a column family, and deletes its files.
+func dropFamily(db DB, f *family) error {
+	files := db.rocks.GetLiveFilesMetaData()
+	if err := db.rocks.DropColumnFamily(f.handle); err != nil {
+		return fmt.Errorf("%w: dropping column family %s: %w", ErrStore, f.name, err)
+	}
+
+	// Remove the files now. RocksDB would keep them until the last scan is closed, and so would keep users on disk that
+	// clients have deleted meanwhile. If a removal fails, RocksDB removes the file after the last scan, or at the next
+	// start.
+	for _, file := range files {
+		if file.ColumnFamilyName == f.name {
+			_ = os.Remove(filepath.Join(db.dir, file.Name))
 		}
 	}
 
-	created, err := createFamily(db, name)
-	if err != nil {
-		return nil, err
-	}
-	db.families[s].Store(created)
+	return nil
+}
 
+// release destroys the handle of a dropped column family once it is unreachable, and then closes the channel that it
+// returns. f may be nil.
+func release(f *family) <-chan struct{} {
 	destroyed := make(chan struct{})
-	if old == nil {
+	if f == nil {
 		close(destroyed)
-		return destroyed, nil
+		return destroyed
 	}
 
-	runtime.SetFinalizer(old, func(f *family) {
+	runtime.SetFinalizer(f, func(f *family) {
 		f.handle.Destroy()
 		close(destroyed)
 	})
 
-	return destroyed, nil
+	return destroyed
 }
 
-// AwaitRelease waits until the column family that RecreateFamily replaced is released, which frees its disk space. It
+// AwaitRelease waits until the column family that ChangeFamily replaced is released, which frees its disk space. It
 // must be called before Close.
 //
 // A finalizer does the release, so it needs a garbage collection, which an idle process runs only every two minutes.
@@ -103,7 +145,7 @@ func highestDropped(db DB) (uint32, error) {
 }
 
 // Retarget rewrites the column family id in each record of a shard's part to family. That is needed for a part that was
-// serialized while RecreateFamily was replacing the shard's column family. Such a part has the old id, or 0 if the
+// serialized while ChangeFamily was replacing the shard's column family. Such a part has the old id, or 0 if the
 // shard had no column family. Id 0 is the default column family, so the records would end up among the local keys.
 func Retarget(p Part, family uint32) Part {
 	var moved []byte

@@ -40,7 +40,7 @@ func TestDropFreesTheFilesAfterTheLastScan(t *testing.T) {
 		t.Errorf("got a size of %d bytes, want a little more than the files' %d", before, files)
 	}
 
-	released, err := RecreateFamily(db, 0)
+	released, err := ChangeFamily(db, 0, RenewCopy)
 	mustDo(t, err)
 
 	// With RocksDB 9, a scan crashes if the handle has been destroyed.
@@ -102,7 +102,7 @@ func TestReadersSurviveDrops(t *testing.T) {
 	}()
 
 	for range 10 {
-		released, err := RecreateFamily(db, 0)
+		released, err := ChangeFamily(db, 0, RenewCopy)
 		mustDo(t, err, db.rocks.PutCF(db.write, firstHandle(db), garbageKey(1), nil), FlushShard(db, 0))
 		AwaitRelease(released, 0)
 	}
@@ -131,7 +131,7 @@ func TestShardWithoutAFamilyReadsAsEmpty(t *testing.T) {
 		t.Error("a shard without a column family is not empty")
 	}
 
-	released, err := RecreateFamily(db, 0)
+	released, err := ChangeFamily(db, 0, RenewCopy)
 	mustDo(t, err)
 	<-released
 	if got := Shards(db); !slices.Equal(got, []int{0, 2}) || FamilyID(db, 0) <= FamilyID(db, 2) {
@@ -143,12 +143,12 @@ func TestShardWithoutAFamilyReadsAsEmpty(t *testing.T) {
 // not make the database look older than the WAL.
 func TestCrashInTheMiddleOfADropIsNotCorruption(t *testing.T) {
 	db, l := storeWithSegments(t, 1, 0, func(string, int) {})
-	_, err := RecreateFamily(db, 0)
+	_, err := ChangeFamily(db, 0, RenewCopy)
 	mustDo(t, err)
 	_, err = Commit(db, l, EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}, nil}, someEntries(), true, 1))
 	mustDo(t, err)
 
-	_, err = RecreateFamily(db, 0)
+	_, err = ChangeFamily(db, 0, RenewCopy)
 	mustDo(t, err, db.rocks.DropColumnFamily(firstHandle(db))) // as if the successor had never been created
 
 	dir := copyOf(t, db.dir)
@@ -160,7 +160,7 @@ func TestCrashInTheMiddleOfADropIsNotCorruption(t *testing.T) {
 		t.Errorf("got damage %q and shards %v, want neither", recovery.Damage, Shards(crashed))
 	}
 
-	_, err = RecreateFamily(crashed, 0)
+	_, err = ChangeFamily(crashed, 0, RenewCopy)
 	if err != nil || FamilyID(crashed, 0) <= FamilyID(db, 0) {
 		t.Errorf("got id %d, error %v; want an id that was never used", FamilyID(crashed, 0), err)
 	}

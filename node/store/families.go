@@ -10,30 +10,38 @@ import (
 const (
 	raftFamily        = "raft" // holds Raft's saved state
 	shardFamilyPrefix = "shard-"
+
+	// alternateSuffix gives a shard's column family a second name. RocksDB cannot rename one, so a staged copy takes
+	// whichever name is free, and keeps it when it replaces the old copy.
+	alternateSuffix = "-b"
 )
 
 // family is a shard's column family. When it has been replaced and is no longer reachable, a finalizer destroys its
-// handle (see RecreateFamily). A function that uses the handle must therefore load the pointer only once, and keep it
+// handle (see ChangeFamily). A function that uses the handle must therefore load the pointer only once, and keep it
 // alive (runtime.KeepAlive) until its calls into RocksDB have returned.
 type family struct {
 	handle *grocksdb.ColumnFamilyHandle
 	id     uint32
+	name   string
 }
 
 func familyName(s int) string { return fmt.Sprintf("%s%02d", shardFamilyPrefix, s) }
 
-// parseFamilyName is the inverse of familyName.
+// parseFamilyName is the inverse of familyName. It ignores alternateSuffix.
 func parseFamilyName(name string) (s int, isShard bool) {
 	// Scan with %d, although familyName writes %02d: in Sscanf, that width would stop after two digits.
 	n, _ := fmt.Sscanf(name, shardFamilyPrefix+"%d", &s)
 	return s, n == 1
 }
 
-// familyAt returns the column family of shard i, or Raft's column family if i equals the number of shards. It returns
-// nil if that column family does not exist.
+// familyAt returns the column family of shard i, or Raft's column family if i equals the number of shards. The staged
+// copies follow, up to twice that number. It returns nil if that column family does not exist.
 func familyAt(db DB, i int) *family {
-	if i == len(db.families) {
+	switch shards := len(db.families); {
+	case i == shards:
 		return db.raft
+	case i > shards:
+		return db.staged[i-shards-1].Load()
 	}
 
 	return db.families[i].Load()
@@ -47,6 +55,25 @@ func FamilyID(db DB, s int) uint32 {
 	}
 
 	return 0
+}
+
+// nameOf returns the name of the column family of shard s, or "" if there is none.
+func nameOf(db DB, s int) string {
+	if f := db.families[s].Load(); f != nil {
+		return f.name
+	}
+
+	return ""
+}
+
+// highestID returns the highest id of an existing column family.
+func highestID(db DB) uint32 {
+	highest := db.raftID
+	for s := range db.families {
+		highest = max(highest, FamilyID(db, s), stagedID(db, s))
+	}
+
+	return highest
 }
 
 // FamilyIDs returns the column family ids by shard.
@@ -118,7 +145,7 @@ func createFamily(db DB, name string) (*family, error) {
 		return nil, fmt.Errorf("%w: creating column family %s: %w", ErrStore, name, err)
 	}
 
-	return &family{handle: handle, id: handle.ID()}, nil
+	return &family{handle: handle, id: handle.ID(), name: name}, nil
 }
 
 // RecreateRaft replaces Raft's column family with an empty one. The old handle is destroyed, so it must not be in use.

@@ -18,10 +18,14 @@ const Format = 5
 // releases.
 const ExtendedFormat = 6
 
+// StagingFormat is the format of a directory whose cluster has activated shard.SafeRepairSince. It includes
+// ExtendedFormat. In addition, a shard's column family may have its alternate name, and a staged copy beside it.
+const StagingFormat = 7
+
 // MigratableFormat is the earlier released format, which "node migrate" converts to Format.
 const MigratableFormat = 2
 
-// CheckFormat returns the format of a data directory. For any format other than Format and ExtendedFormat, it also
+// CheckFormat returns the format of a data directory. For any format outside Format to StagingFormat, it also
 // returns ErrDataDir. It changes no file, and must be called before any write to the directory: merely opening a
 // RocksDB database for writing replaces its manifest and its log.
 //
@@ -55,7 +59,7 @@ func CheckFormat(dir string) (format int, err error) {
 // supported format.
 func formatError(dir string, format int) error {
 	switch {
-	case format == Format || format == ExtendedFormat:
+	case format >= Format && format <= StagingFormat:
 		return nil
 	case format == MigratableFormat:
 		return fmt.Errorf("%w: %s has format %d, but this program reads format %d: stop the cluster and run "+
@@ -65,8 +69,8 @@ func formatError(dir string, format int) error {
 			"open it with the older program that wrote it", ErrDataDir, dir, format, Format)
 	}
 
-	return fmt.Errorf("%w: %s has format %d, which this program is too old to read (it reads formats %d and %d): "+
-		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format, ExtendedFormat)
+	return fmt.Errorf("%w: %s has format %d, which this program is too old to read (it reads formats %d to %d): "+
+		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format, StagingFormat)
 }
 
 // peekIdentity opens the database in dir read-only and returns its identity, or nil if it has none. foreign is true if
@@ -115,5 +119,7 @@ func HasReplica(dir string, s int) (bool, error) {
 
 	families, err := grocksdb.ListColumnFamilies(options, dir)
 
-	return slices.Contains(families, familyName(s)), err
+	name := familyName(s)
+
+	return slices.Contains(families, name) || slices.Contains(families, name+alternateSuffix), err
 }

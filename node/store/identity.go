@@ -127,15 +127,16 @@ func decodeIdentity(dir string, value []byte) (Identity, error) {
 	}
 
 	slot, hasSlot := SlotOf(identity)
-	if hasSlot && identity.Format != ExtendedFormat || slot < 0 || slot >= shard.MaxNodes {
+	if hasSlot && identity.Format < ExtendedFormat || slot < 0 || slot >= shard.MaxNodes {
 		return identity, fmt.Errorf("%w: its identity is invalid: it may have a slot (node number) from 0 to %d in "+
-			"format %d, and none in format %d; found %s", ErrDataDir, shard.MaxNodes-1, ExtendedFormat, Format, value)
+			"format %d and later, and none in format %d; found %s", ErrDataDir, shard.MaxNodes-1, ExtendedFormat, Format,
+			value)
 	}
 
 	return identity, nil
 }
 
-// AssignSlot durably converts the directory to ExtendedFormat, with the given node number, and returns the new
+// AssignSlot durably converts the directory to at least ExtendedFormat, with the given node number, and returns the new
 // identity. Earlier releases cannot open the directory afterwards.
 func AssignSlot(db DB, identity Identity, slot int) (Identity, error) {
 	if slot < 0 || slot >= shard.MaxNodes {
@@ -144,7 +145,7 @@ func AssignSlot(db DB, identity Identity, slot int) (Identity, error) {
 	}
 
 	assigned := identity
-	assigned.Format = ExtendedFormat
+	assigned.Format = max(identity.Format, ExtendedFormat)
 	assigned.Slot = &slot
 
 	value, err := json.Marshal(assigned)
@@ -158,10 +159,10 @@ func AssignSlot(db DB, identity Identity, slot int) (Identity, error) {
 	return assigned, nil
 }
 
-// Extend durably converts the directory to ExtendedFormat without giving it a slot, and returns the new identity.
-func Extend(db DB, identity Identity) (Identity, error) {
+// Extend durably converts the directory to at least the given format, and returns the new identity.
+func Extend(db DB, identity Identity, format int) (Identity, error) {
 	extended := identity
-	extended.Format = ExtendedFormat
+	extended.Format = max(identity.Format, format)
 
 	value, err := json.Marshal(extended)
 	if err == nil {

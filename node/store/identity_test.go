@@ -140,7 +140,7 @@ func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 	}
 
 	// A directory of another format is rejected unchanged.
-	for format, says := range map[int]string{Format - 1: "no longer reads", ExtendedFormat + 1: "too old to read"} {
+	for format, says := range map[int]string{Format - 1: "no longer reads", StagingFormat + 1: "too old to read"} {
 		other := first
 		other.Format = format
 		value, err := json.Marshal(other)
@@ -238,7 +238,7 @@ func TestExtendedDirectoryStillComparesItsRing(t *testing.T) {
 	mine := Identity{Format: Format, Cluster: "test", Node: "db-1", Ring: "db-0,db-1,db-2", Shards: 24}
 	first, err := Claim(db, mine)
 	mustDo(t, err)
-	_, err = Extend(db, first)
+	_, err = Extend(db, first, ExtendedFormat)
 	mustDo(t, err)
 
 	if got, err := Claim(db, mine); err != nil || got.Format != ExtendedFormat || got.Slot != nil || NodeNumber(got) != 1 {

@@ -101,7 +101,7 @@ func TestMismatchOfDatabaseAndWALIsDetected(t *testing.T) {
 func TestDatabaseFromBeforeARenewedReplicaIsDetected(t *testing.T) {
 	before := ""
 	db, l := storeWithSegments(t, 1, 0, func(dir string, _ int) { before = copyOf(t, dir, logDirName) })
-	_, err := RecreateFamily(db, 0)
+	_, err := ChangeFamily(db, 0, RenewCopy)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -81,7 +81,7 @@ func Open(c Options, lenient, compactions, create bool) (DB, error) {
 // Close closes a database that is no longer in use, and releases its lock. A serving node never calls Close, and simply
 // exits.
 func Close(db DB) {
-	for i := range len(db.families) + 1 {
+	for i := range 2*len(db.families) + 1 {
 		if family := familyAt(db, i); family != nil {
 			family.handle.Destroy()
 		}
@@ -151,6 +151,7 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 		dir:        c.Data,
 		rocks:      rocks,
 		families:   make([]atomic.Pointer[family], c.Shards),
+		staged:     make([]atomic.Pointer[family], c.Shards),
 		options:    o,
 		read:       grocksdb.NewDefaultReadOptions(),
 		cachedRead: grocksdb.NewDefaultReadOptions(),
@@ -174,9 +175,14 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 
 		switch {
 		case isShard && s < c.Shards:
-			db.families[s].Store(&family{handle: handle, id: handle.ID()})
+			first, second := &family{handle: handle, id: handle.ID(), name: name}, db.families[s].Load()
+			if second != nil && second.id < first.id {
+				first, second = second, first
+			}
+			db.families[s].Store(first)
+			db.staged[s].Store(second)
 		case name == raftFamily:
-			db.raft = &family{handle: handle, id: handle.ID()}
+			db.raft = &family{handle: handle, id: handle.ID(), name: name}
 			db.raftID = handle.ID()
 		case name == "default":
 			handle.Destroy() // the default family needs no handle, and closing RocksDB with one open would abort

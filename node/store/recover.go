@@ -127,12 +127,12 @@ func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Re
 	if err != nil {
 		return recovery, acc, err
 	}
+	newestFamily = max(newestFamily, highestID(db))
 	applied, err := Applied(db)
 
 	var tables wal.Tables
-	for family, sequence := range applied {
+	for _, sequence := range applied {
 		tables.Last = max(tables.Last, sequence)
-		newestFamily = max(newestFamily, family)
 	}
 
 	for _, piece := range recovery.Pieces {

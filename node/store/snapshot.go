@@ -11,7 +11,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// A received snapshot is stored as a WipePart, any number of RecordsPart and WindowPart, and finally a SnapshotEndPart.
+// A received snapshot is stored as any number of RecordsPart and WindowPart, and finally a SnapshotEndPart. They go
+// into a staged copy, or follow a WipePart.
 
 // WipePart serializes the deletion of all data of shard s.
 //

@@ -53,7 +53,7 @@ func sequenceBefore(points []IndexPoint, lsn uint64) uint64 {
 // arrives, AddPoints moves the last point to just before the new batch, and a search skips those batches.
 func AddPoints(points [][]IndexPoint, update bus.IndexUpdate) [][]IndexPoint {
 	for _, position := range update.Positions {
-		if position.Suffix.Number > 0 {
+		if position.Suffix.Number > 0 || position.Staged || position.Unstaged {
 			continue
 		}
 

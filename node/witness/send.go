@@ -64,6 +64,34 @@ func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int
 	bus.Deliver(fx.Caller.(*bus.Conn), bus.Responses{Message: m})
 }
 
+// ShareSuffix sends the leader of shard s a chunk of the writes that this node stores as its witness, for the repair of
+// the backup. The suffix keeps growing meanwhile, and the chunk is small, because the witness's acks queue behind it.
+// It runs as a goroutine. If it sends nothing, the leader asks again.
+func ShareSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int, fx replica.Effect) {
+	if bus.AwaitRocksDB(storage, bus.RocksDBWork{}) != nil { // the process is about to restart
+		return
+	}
+
+	var entries []shard.Entry
+	scan := store.OpenScan(storage.DB, s)
+	stored, err := store.ReadSuffix(scan)
+	if err == nil && stored.Named == fx.Suffix.Named {
+		entries, err = store.ReadSuffixEntries(scan, &stored, fx.LSN, maxFetchEntries, shard.RepairWindow)
+	}
+	store.CloseScan(scan)
+	if err != nil {
+		bus.ReportReadError(node, loops, s, scan, err, store.IsCorruption(err))
+		return
+	}
+
+	m := &wire.Message{Kind: wire.Suffix, Shard: uint64(s), Epoch: fx.Epoch, Named: stored.Named, Marker: stored.Marker,
+		Base: stored.Base, LSN: stored.End}
+	for i := range entries {
+		m.Entries = append(m.Entries, wire.Entry(entries[i]))
+	}
+	bus.Deliver(fx.Caller.(*bus.Conn), bus.Responses{Message: m})
+}
+
 // inEpoch reports whether the local replica of shard s is still in the given epoch.
 func inEpoch(loops *bus.Replicas, s int, epoch uint64) bool {
 	return slices.ContainsFunc(bus.InspectReplicas(loops), func(info bus.ReplicaInfo) bool {

@@ -68,7 +68,7 @@ func expiredLSN(ages *Ages) uint64 {
 // from the current stream, it returns the previous report.
 func receiveAges(r *State, e *Event) Ages {
 	if !fromLeader(r, e) {
-		return r.Log.Ages
+		return r.Backing.Ages
 	}
 
 	return Ages{At: e.Now, LSNs: e.Ages}
@@ -84,8 +84,8 @@ func startAging(r *State, now int64) Window {
 	if !r.Known || r.View.Leader != r.Self {
 		// The leader has at most MaxPending uncommitted writes, so anything older is committed.
 		committed = max(r.Backing.LeaderApplied, r.Log.Submitted-min(r.Log.Submitted, MaxPending))
-		if n := len(r.Log.Ages.LSNs); n > 0 {
-			committed = max(committed, r.Log.Ages.LSNs[n-1])
+		if n := len(r.Backing.Ages.LSNs); n > 0 {
+			committed = max(committed, r.Backing.Ages.LSNs[n-1])
 		}
 		committed = min(committed, r.Log.Submitted)
 	}
@@ -103,7 +103,7 @@ func startAging(r *State, now int64) Window {
 				return w
 			}
 			if done.LSN <= committed {
-				done.Until = ExpiresAt(&r.Log.Ages, done.LSN, now)
+				done.Until = ExpiresAt(&r.Backing.Ages, done.LSN, now)
 			}
 		}
 	}

@@ -14,12 +14,12 @@ func fromLeader(r *State, e *Event) bool {
 
 // onPositionRequest handles a leader's question of where the backup's log ends. The question opens a new stream, so the
 // backup ignores the previous stream from then on (rule R15). reportPosition sends the response.
-func onPositionRequest(r *State, e *Event) Backing {
-	b := r.Backing
+func onPositionRequest(r *State, e *Event) {
+	b := &r.Inquiry
 
 	// Ignore a duplicate, or a request that an older connection delivered late.
 	if e.Epoch < b.Newest.Epoch || e.Epoch == b.Newest.Epoch && e.Stream <= b.Newest.Stream {
-		return b
+		return
 	}
 	b.Newest = Question{Epoch: e.Epoch, Stream: e.Stream}
 
@@ -31,22 +31,15 @@ func onPositionRequest(r *State, e *Event) Backing {
 	case e.Epoch < r.View.Epoch || r.View.Leader == r.Self:
 		// Ignore the request: the sender's view is out of date, and it will learn the new view through Raft.
 	default:
-		b.Asked = e.Caller
-		b.Upstream = nil
+		r.Backing.Asked = e.Caller
+		r.Backing.Upstream = nil
 	}
-
-	return b
 }
 
-// reportPosition tells the leader where the backup's log ends, once the disk has stored every submitted write. If a
-// snapshot was interrupted, reportPosition first wipes the partial data, which must not be used.
+// reportPosition tells the leader where the backup's log ends, once the disk has stored every submitted write. A new
+// stream ends a snapshot that the previous one had begun.
 func reportPosition(r State, out []Effect) (State, []Effect) {
-	if r.Backing.Filling {
-		r.Backing.Filling = false
-		r.Backing.Filled = nil
-		r.Log.Wiping++
-		out = append(out, Effect{Kind: Wipe})
-	}
+	out = abandonSnapshot(&r, out)
 
 	if r.Damage.Reason != "" || r.Log.Applied != r.Log.Submitted || r.Log.Wiping != 0 {
 		return r, out
@@ -61,6 +54,7 @@ func reportPosition(r State, out []Effect) (State, []Effect) {
 
 	r.Backing.Upstream = r.Backing.Asked
 	r.Backing.UpstreamEpoch = r.View.Epoch
+	r.Backing.Matched = false
 	r.Backing.Asked = nil
 
 	return r, out
@@ -76,8 +70,9 @@ func receiveEntries(r State, e *Event, out []Effect) (State, []shard.Entry, []Ef
 	// The leader sends entries or its applied LSN only after it has compared its log with this backup's. So this event
 	// shows that the logs match (rule R24). A learner does not count as compared, because it may still be missing
 	// writes. Its log is compared again once it has become the backup.
-	if !r.Backing.Compared && !r.Learning {
-		r.Backing.Compared = true
+	r.Backing.Matched = true
+	if !r.Verified && !r.Learning {
+		r.Verified = true
 		out = append(out, Effect{Kind: Notify, Notice: shard.LogsCompared, Epoch: r.View.Epoch})
 	}
 
@@ -124,68 +119,4 @@ func receiveEntries(r State, e *Event, out []Effect) (State, []shard.Entry, []Ef
 	}
 
 	return r, fresh, out
-}
-
-// receiveSnapshot rebuilds a backup from the leader's snapshot. It wipes the replica and stores the records as they
-// arrive. The log position is written last, so that an interrupted snapshot can be recognized. The position is written
-// only if the records match the leader's count and checksum (rule R27). When the snapshot is complete, receiveSnapshot
-// returns the entries of the snapshot's request-id window.
-func receiveSnapshot(r State, e *Event, out []Effect) (State, []shard.Entry, []Effect) {
-	if !fromLeader(&r, e) || !r.Known || r.View.InSync || e.Kind != SnapshotBegun && !r.Backing.Filling {
-		return r, nil, out
-	}
-
-	switch e.Kind {
-	case SnapshotBegun:
-		r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping + 1}
-		r.Backing.LeaderApplied = 0
-		r.Backing.Filling = true
-		r.Backing.Filled = nil
-		r.Backing.Received = shard.Digest{}
-		r.Backing.Sent = shard.Digest{}
-		return r, nil, append(out, Effect{Kind: Wipe})
-	case SnapshotCame:
-		r.Backing.Received = shard.AddDigests(r.Backing.Received, shard.DigestOf(e.Records))
-		return r, nil, append(out, Effect{Kind: PersistRecords, Records: e.Records, Entries: e.Entries})
-	case SnapshotSummed:
-		r.Backing.Sent = e.Digest
-		return r, nil, out
-	}
-
-	// The event is SnapshotEnded. Reject the snapshot if the digest of the received users differs from the leader's.
-	// The leader then opens a new stream, which makes reportPosition wipe the partial copy.
-	got, want := r.Backing.Received, r.Backing.Sent
-	if e.Summed && got != want {
-		r.Backing.Upstream = nil
-		reason := fmt.Sprintf("snapshot rejected: received %d users with checksum %x, expected %d with checksum %x",
-			got.Users, got.Checksum, want.Users, want.Checksum)
-
-		return r, nil, append(out, Effect{Kind: SendStreamError, Caller: e.Caller, Epoch: r.View.Epoch,
-			Reply: shard.Reply{Refusal: shard.Unavailable, Reason: reason}})
-	}
-
-	// A large request-id window arrives in several SnapshotEnded events. Only the last of them has an LSN.
-	r.Backing.Filled = append(r.Backing.Filled, e.Entries...)
-	if e.LSN == 0 && len(e.Entries) > 0 {
-		return r, nil, append(out, Effect{Kind: PersistWindow, Entries: e.Entries})
-	}
-
-	window := r.Backing.Filled
-	r.Backing.Filling = false
-	r.Backing.Filled = nil
-
-	// An empty shard has no position to store, so the snapshot is complete as soon as the old data has been wiped.
-	if e.LSN == 0 {
-		if r.Log.Wiping == 0 {
-			out = append(out, Effect{Kind: SendStored, Caller: r.Backing.Upstream, Epoch: r.View.Epoch})
-		}
-		return r, nil, out
-	}
-
-	r.Log.Submitted = e.LSN
-	r.Log.History = e.History
-	out = append(out, Effect{Kind: PersistHistory, LSN: e.LSN, LastEpoch: e.History[len(e.History)-1].Epoch,
-		History: e.History, Entries: e.Entries})
-
-	return r, window, out
 }

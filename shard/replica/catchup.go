@@ -55,7 +55,7 @@ func trackCatchUp(r *State) CatchUp {
 func throttle(r *State, now int64) CatchUp {
 	c := r.Repair.CatchUp
 
-	c.Holds = c.Throttled && now < c.NextAdmission && now < r.LeaseUntil && now >= r.Leading.BackoffUntil
+	c.Holds = c.Throttled && now < c.NextAdmission && now < r.LeaseUntil && now >= r.Backoff.Until
 	if !c.Holds {
 		c.NextAdmission = now + ThrottleFor
 	}

@@ -21,9 +21,10 @@ func onDiskStored(r State, e *Event, out []Effect) (State, []Effect) {
 		return r, out
 	}
 
-	// The batch of an index task adds no write to the log, so send no ack. If the leader has just begun a snapshot, it
-	// would mistake the ack for that of the snapshot, and readmit a backup that has no data (rule R55).
-	if repeated && !r.Backing.Filling {
+	// The batch of an index task, or a chunk of an abandoned snapshot, adds no write to the log, so send no ack. If the
+	// leader has just begun a snapshot, it would mistake the ack for that of the snapshot, and readmit a backup that
+	// lacks the data (rule R55).
+	if repeated && (!r.Backing.Filling || r.Log.Unstaging > 0) {
 		return r, out
 	}
 
@@ -39,10 +40,11 @@ func onDiskStored(r State, e *Event, out []Effect) (State, []Effect) {
 }
 
 // onDiskError records that the disk fails writes, or works again. A backup informs its leader, which would otherwise
-// sequence writes that cannot be stored.
+// sequence writes that cannot be stored. It does so only if their logs match, because the leader may otherwise be
+// starting a snapshot, and would mistake the ack for that of the snapshot.
 func onDiskError(r State, e *Event, out []Effect) (State, []Effect) {
 	r.Log.DiskError = e.Reason
-	if r.View.Backup != r.Self || r.Backing.Upstream == nil || r.Backing.Filling {
+	if r.View.Backup != r.Self || r.Backing.Upstream == nil || !r.Backing.Matched {
 		return r, out
 	}
 
@@ -67,6 +69,10 @@ func onCorruption(r State, e *Event, out []Effect) (State, []Effect) {
 	if r.Learning && r.Backing.Upstream != nil {
 		out = append(out, Effect{Kind: SendStreamError, Caller: r.Backing.Upstream, Epoch: r.View.Epoch,
 			Reply: shard.Reply{Refusal: shard.DiskError, Reason: "its replica is corrupt: " + e.Reason}})
+	}
+
+	if r.Backing.Staged {
+		out = abandonSnapshot(&r, out)
 	}
 
 	r.Copy = CopyInUse
@@ -112,9 +118,8 @@ func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
 	}
 
 	r.Damage = Damage{At: r.Damage.At}
-	r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping + 1}
-	r.Backing.Upstream = nil
-	r.Backing.Filling = false
+	r.Log = emptiedLog(&r.Log)
+	r.Backing = Backing{Asked: r.Backing.Asked}
 
 	return r, append(out, Effect{Kind: Drop}, Effect{Kind: Notify, Notice: shard.CopyRestored, Epoch: r.View.Epoch})
 }

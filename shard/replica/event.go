@@ -21,7 +21,7 @@ const (
 
 	DiskStored    // the WAL is synced up to LSN (0 for a snapshot chunk), and RocksDB is at LSN Written
 	TablesWritten // RocksDB has all writes up to the LSN in Written
-	DiskWiped     // all data of the shard is deleted, and the deletion is synced
+	DiskWiped     // the shard's data is durably deleted, or after a Swap replaced with a log that ends at LSN
 	DiskRefuses   // disk writes fail because of Reason; an empty Reason means that they work again
 	DataDamaged   // this replica's data is corrupt; Reason says where
 
@@ -39,14 +39,14 @@ const (
 	StreamDown      // the connection to the peer broke
 	PeerPosition    // leader: the backup's log ends at LSN, with an entry of epoch LastEpoch
 	PeerStored      // leader: the backup has stored up to LSN (an ack)
-	PeerStreamError // leader: the backup cannot store writes because of Reason
+	PeerStreamError // leader: the backup cannot store writes, or has Postponed a snapshot, because of Reason
 	PeerStoredPiece // leader: the backup has stored the snapshot chunk that was in flight
 	FeedDone        // leader: the node has sent repair data up to LSN
 	FeedFailed      // leader: the WAL no longer has the entries that the backup needs, or cannot be read
 	PositionAsked   // backup: the leader opens a Stream in Epoch, and asks where the backup's log ends
 	EntriesCame     // backup: the leader sent Entries of its log, and its Applied LSN
 	LeaderTold      // backup: the leader has applied up to LSN
-	SnapshotBegun   // backup: a snapshot begins, in Epoch
+	SnapshotBegun   // backup: a snapshot of about Bytes begins, in Epoch
 	SnapshotCame    // backup: the leader sent a chunk of the snapshot: users in Records, or retained events in Entries
 
 	// SnapshotEnded tells a backup that all users of the snapshot, which was taken at LSN, have been sent. History is
@@ -89,9 +89,9 @@ const (
 	SuffixStored // witness: PersistSuffix number Applied is synced; the suffix ends at LSN, with Marker Epoch
 	SealAsked    // witness: its promises to the leader of Epoch have ended, so accept no more writes
 	SuffixFull   // witness: the suffix of Epoch is too large or too old, and must be given up
-	FetchAsked   // witness: the backup, whose log ends at LSN, asks for the suffix of Epoch
+	FetchAsked   // witness: the backup or the leader asks for the suffix of Epoch, after LSN
 	FetchDue     // backup: the leader of Epoch has timed out or restarted, so fetch the witness's suffix
-	SuffixCame   // backup: the witness's response, with the fields of SendSuffix and possibly Entries
+	SuffixCame   // the witness's response to a fetch: the fields of SendSuffix and possibly Entries
 
 	WitnessExpected // witnesses are now possible in the cluster, so prepare to store a suffix
 	SuffixDropDue   // former witness: it is time to delete the suffix that is no longer needed
@@ -99,6 +99,10 @@ const (
 	// The change feed.
 
 	ChangesAsked // a read of the committed writes that Query selects
+
+	// Staged snapshots.
+
+	DiskUnstaged // the staged copy is deleted, and all earlier writes to it were reported
 )
 
 // Event is the input of Step. Step never modifies it, but keeps references to it and to its slices. Times are in ns on
@@ -133,6 +137,7 @@ type Event struct {
 	Indexed   bool // WriteAsked: the cluster has an index
 	Restarted bool
 	Broken    bool // PeerStreamError: the stream must be reopened
+	Postponed bool // PeerStreamError: the backup cannot stage the snapshot now
 	Summed    bool // SnapshotEnded: the leader's release sends a digest, so the backup must verify it
 	Phase     Phase
 	Users     uint64
@@ -165,6 +170,13 @@ type Event struct {
 	WitnessName string // ViewLearnt: name of the witness's node, if the view has one
 	Partial     bool
 	Suffix      *shard.Suffix
+
+	// SafeRepair means that the cluster's protocol version has staged snapshots, and repairs from a witness.
+	SafeRepair bool
+
+	Occupied bool  // SnapshotBegun: the node cannot stage this shard now, usually because it is staging another
+	Bytes    int64 // SnapshotBegun: the size of the shard on the leader's disk
+	Room     int64 // SnapshotBegun, SnapshotCame: shard.Room of this node's disk
 
 	Query *shard.ChangesQuery
 
@@ -202,8 +214,9 @@ const (
 
 	// Repair effects, on Stream. The shards of a node take turns to send repair data.
 
-	// Feed sends the backup entries from the WAL, starting at LSN and ending no later than Applied. Each entry must
-	// have the epoch that History gives for its LSN. The node then reports FeedDone or FeedFailed.
+	// Feed sends the backup a chunk of entries, starting at LSN and ending no later than Applied. They come from
+	// Entries if there are any, and otherwise from the WAL, where each must have the epoch that History gives for its
+	// LSN. The node then reports FeedDone or FeedFailed.
 	Feed
 
 	FeedSnapshot // send a snapshot when it is this shard's turn, one chunk per FeedNext; report FeedDone
@@ -245,6 +258,15 @@ const (
 	// SendSuffix sends the backup Suffix and Ages, through Caller. If LSN is at least the suffix's base, the node adds
 	// the stored entries after LSN, up to shard.RepairWindow bytes of them.
 	SendSuffix
+
+	ShareSuffix // send the leader, through Caller, a chunk of the stored entries of Suffix after LSN
+
+	// Disk effects for a staged copy: a second copy of the shard, which receives a snapshot and which nothing reads. It
+	// does not survive a restart.
+
+	Stage   // create an empty staged copy
+	Unstage // delete the staged copy; report DiskUnstaged
+	Swap    // atomically replace the shard's data with the staged copy, which ends at LSN; report DiskWiped
 )
 
 // Effect is an action that Step asks of the node. Effects must be carried out in order.
@@ -252,6 +274,7 @@ type Effect struct {
 	Kind      EffectKind
 	AtOnce    bool // Feed: do not wait for this shard's turn, because new writes wait for these entries
 	Urgent    bool // Feed: the repair has priority, because it is not catching up with new writes
+	Staged    bool // PersistRecords, PersistWindow, PersistHistory: write to the staged copy
 	Phase     Phase
 	Caller    shard.Caller
 	Notice    shard.Notice

@@ -32,7 +32,7 @@ func receiveSuffix(r *State, e *Event, out []Effect) ([]shard.Entry, []Effect) {
 		r.Log.History = extendHistory(r.Log.History, &e.Entries[i])
 	}
 	r.Log.Submitted += uint64(len(e.Entries))
-	r.Log.Ages = Ages{At: e.Now, LSNs: e.Ages}
+	r.Backing.Ages = Ages{At: e.Now, LSNs: e.Ages}
 	r.Log.Overlay = addSubmitted(r.Log.Overlay, e.Entries)
 
 	if r.Log.Submitted == e.Suffix.End {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 )
 
 // CheckStep checks the invariants that are documented at the fields of State, and returns the first violation. before
@@ -52,7 +53,7 @@ func checkView(before, after *State) error {
 // It also checks that these three LSNs decrease only when the replica is wiped.
 func checkLog(before, after *State) error {
 	old, log := &before.Log, &after.Log
-	wiped := log.Wiping > 0 && log.Submitted == 0
+	wiped := log.Wiping > 0 && log.Applied == 0
 	regressed := log.Overlay.Written < old.Overlay.Written || log.Applied < old.Applied || log.Submitted < old.Submitted
 
 	switch {
@@ -64,8 +65,8 @@ func checkLog(before, after *State) error {
 			old.Overlay.Written, log.Overlay.Written, old.Applied, log.Applied, old.Submitted, log.Submitted)
 	case log.Wiping < 0:
 		return fmt.Errorf("the number of wipes in flight is %d, but must not be negative", log.Wiping)
-	case after.Backing.Filling && log.Submitted > 0:
-		return fmt.Errorf("R15: the log ends at LSN %d, but must be empty while a snapshot is being received", log.Submitted)
+	case after.Backing.Filling && !after.Backing.Staged && log.Submitted > 0:
+		return fmt.Errorf("R15: the log ends at LSN %d, but must be empty while a snapshot is being received in place", log.Submitted)
 	}
 
 	return nil
@@ -119,6 +120,8 @@ func checkLeader(before, after *State) error {
 		return fmt.Errorf("the leader sent LSN %d to its backup, but has assigned LSNs only up to %d", after.Stream.Sent, leading.Next)
 	case after.Repair.AckRequired && after.View.InSync:
 		return errors.New("R7: the leader has set the barrier for readmitting its backup, although the backup is already in sync")
+	case !reflect.ValueOf(&after.Backing).Elem().IsZero():
+		return fmt.Errorf("R59: a leader has the state of a backup: %+v", after.Backing)
 	case len(leading.Pending) > MaxPending:
 		return fmt.Errorf("I6: %d writes are pending, but at most %d are allowed", len(leading.Pending), MaxPending)
 	}
@@ -168,6 +171,9 @@ func checkBackup(r *State) error {
 		return errors.New("R7: a backup has set the readmission barrier, but only a leader may")
 	case r.Cache.Rows != nil:
 		return errors.New("R1: a backup has a row cache, but only a leader may have one")
+	case !reflect.ValueOf(&r.Leading).Elem().IsZero(), !reflect.ValueOf(&r.Repair).Elem().IsZero(),
+		r.Stream != Stream{Number: r.Stream.Number}:
+		return fmt.Errorf("R59: a backup has the state of a leader: %+v, %+v, %+v", r.Leading, r.Repair, r.Stream)
 	}
 
 	return nil

@@ -29,7 +29,7 @@ func sendEntries(r *State, out []Effect) (Stream, []Effect) {
 	until := r.Leading.Next
 	inFlight := 0
 	for _, p := range r.Leading.Pending {
-		if inFlight >= r.Leading.MaxInFlight {
+		if inFlight >= r.Limits.MaxInFlight {
 			until = p.Entry.LSN - 1
 			break
 		}
@@ -101,6 +101,9 @@ func resetStream(r State, e *Event) State {
 		r.Stream.Number = e.Stream
 		r.Scrub.OldPeer = e.OldPeer
 	}
+	if !r.Known || r.View.Leader != r.Self {
+		return r
+	}
 
 	// If a readmission has begun, the leader keeps requiring the backup's acks. Its proposal to readmit the backup may
 	// have been accepted without its knowledge (rule R7). The barrier moves up to the last submitted entry, so that the
@@ -119,16 +122,18 @@ func onBackupResponse(r State, e *Event, out []Effect) (State, []Effect) {
 
 	switch e.Kind {
 	case PeerStreamError:
-		if e.Broken {
-			return r, append(out, Effect{Kind: BreakStream, Stream: r.Stream.Number})
+		switch {
+		case e.Broken:
+			out = append(out, Effect{Kind: BreakStream, Stream: r.Stream.Number})
+		case e.Postponed && r.Repair.Owed:
+			r.Repair = postponed(r.Repair, e)
+		case !e.Postponed && (r.View.InSync || r.Repair.AckRequired): // otherwise writes do not depend on the backup
+			r.Leading.BackupError = "the backup " + r.Peer + " cannot store writes: " + e.Reason
 		}
-		if r.Witness != nil && !r.Repair.AckRequired { // writes do not depend on the backup
-			break
-		}
-		r.Leading.BackupError = "the backup " + r.Peer + " cannot store writes: " + e.Reason
 
 	case PeerStoredPiece:
 		if r.Repair.Busy && r.Repair.Snapshot {
+			r.Repair.Postponed = ""
 			out = append(out, Effect{Kind: FeedNext, Stream: r.Stream.Number})
 		}
 
@@ -139,6 +144,9 @@ func onBackupResponse(r State, e *Event, out []Effect) (State, []Effect) {
 
 		r.Leading.BackupError = ""
 		r.Repair.Owed = false
+		if r.Repair.RetryAt == 0 {
+			r.Repair.Postponed = ""
+		}
 		if e.LSN > r.Stream.PeerStored {
 			r.Stream.PeerStored = e.LSN
 			r.Leading.LateFrom = 0
@@ -151,7 +159,7 @@ func onBackupResponse(r State, e *Event, out []Effect) (State, []Effect) {
 // onTick sends the leader's applied LSN to the backup. The backup responds to a count or a list only once it knows that
 // the leader has applied every write in the result (rule R2).
 func onTick(r State, out []Effect) (State, []Effect) {
-	r.Leading.Alarm = false
+	r.Alarm = false
 	if !r.Stream.Agreed || r.Stream.AppliedSent >= r.Log.Applied {
 		return r, out
 	}
@@ -182,7 +190,7 @@ func watchBackup(r *State, now int64, out []Effect) (Leading, Stream, []Effect) 
 	case gap > shard.PauseGap:
 		// This process was paused, and the ack may have arrived meanwhile. The pause does not count against the backup.
 		leading.LateFrom = min(now, leading.LateFrom+gap)
-	case now-leading.LateFrom <= leading.StoredFor:
+	case now-leading.LateFrom <= r.Limits.StoredFor:
 		// The ack is not overdue yet.
 	case stream.Number == 0:
 		out = append(out, Effect{Kind: Notify, Notice: shard.BackupCutOff, Epoch: r.View.Epoch})
@@ -208,8 +216,8 @@ func watchBackup(r *State, now int64, out []Effect) (Leading, Stream, []Effect) 
 
 	appliedUnsent := stream.Agreed && stream.AppliedSent < r.Log.Applied
 	repairing := r.Repair.AckRequired || r.Repair.Compared || r.Learner != nil || r.Witness != nil
-	if !leading.Alarm && (appliedUnsent || awaitsAck || needsPosition || repairing || leading.Draining) {
-		leading.Alarm = true
+	if !r.Alarm && (appliedUnsent || awaitsAck || needsPosition || repairing || leading.Draining) {
+		r.Alarm = true
 		out = append(out, Effect{Kind: SetAlarm})
 	}
 

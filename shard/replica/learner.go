@@ -39,10 +39,10 @@ type LearnerStream struct {
 }
 
 const (
-	// StallFor is the default of Leading.StallFor, in ns.
+	// StallFor is the default of Limits.StallFor, in ns.
 	StallFor = 30 * second
 
-	// A cutover is prepared once the learner is at most nearLearner * Leading.NearEnd writes behind. The limit cannot
+	// A cutover is prepared once the learner is at most nearLearner * Limits.NearEnd writes behind. The limit cannot
 	// be much lower: on a busy shard, the learner always lacks the writes of one round trip, up to MaxPending.
 	nearLearner = 4
 
@@ -85,7 +85,7 @@ func onLearnerEvent(r *State, e *Event, out []Effect) []Effect {
 
 		// Fill an empty learner from a snapshot too, unless the log is very short. A snapshot needs less reading than a
 		// catch-up from the WAL, which holds the writes of all shards.
-		needsSnapshot = needsSnapshot || e.LSN == 0 && r.Log.Applied > r.Leading.NearEnd
+		needsSnapshot = needsSnapshot || e.LSN == 0 && r.Log.Applied > r.Limits.NearEnd
 
 	case PeerStored:
 		l.Stored = e.LSN
@@ -176,7 +176,7 @@ func feedLearner(r *State, now int64, out []Effect) []Effect {
 	}
 
 	lag := r.Log.Applied - l.Fed
-	l.Near = lag <= nearLearner*r.Leading.NearEnd
+	l.Near = lag <= nearLearner*r.Limits.NearEnd
 	l.NearSince = shard.Since(l.NearSince, l.Near, now)
 	l.TailDue = lag > 0 && (l.Near || l.Drain > 0)
 	if lag == 0 || l.TailDue {
@@ -194,7 +194,7 @@ func feedLearner(r *State, now int64, out []Effect) []Effect {
 }
 
 // sendLearnerTail sends a learner the last writes that it lacks. It takes them from the request-id window in memory,
-// which avoids a search of the WAL. If they exceed Leading.MaxInFlight, they are queued as ordinary repair data
+// which avoids a search of the WAL. If they exceed Limits.MaxInFlight, they are queued as ordinary repair data
 // instead, except during the drain for a cutover, when requests are waiting.
 func sendLearnerTail(r *State, out []Effect) []Effect {
 	l := r.Learner
@@ -206,7 +206,7 @@ func sendLearnerTail(r *State, out []Effect) []Effect {
 	for i := range entries {
 		size += len(entries[i].Name) + len(entries[i].Email)
 	}
-	if entries == nil || size > r.Leading.MaxInFlight && l.Drain == 0 {
+	if entries == nil || size > r.Limits.MaxInFlight && l.Drain == 0 {
 		return append(out, feedFromWAL(r, fx))
 	}
 
@@ -256,11 +256,11 @@ func watchLearner(r *State, now int64, out []Effect) []Effect {
 		notice.Drain = l.Drain
 	case now-l.NoticeAt < CaughtUpEvery:
 		return out
-	case l.Error != "" && now-l.Since > r.Leading.StallFor/10, now-l.ProgressAt > r.Leading.StallFor:
+	case l.Error != "" && now-l.Since > r.Limits.StallFor/10, now-l.ProgressAt > r.Limits.StallFor:
 		// Restarting a move pauses the shard briefly. So even after an explicit error, wait until the learner has been
 		// named for a tenth of StallFor.
 		notice.Notice = shard.LearnerFailed
-	case l.Near && !blocked && now-l.ProgressAt < r.Leading.StoredFor:
+	case l.Near && !blocked && now-l.ProgressAt < r.Limits.StoredFor:
 		notice.Notice = shard.LearnerReady
 	default:
 		return out

@@ -44,14 +44,14 @@ func compareLogs(r State, e *Event, out []Effect) (State, []Effect) {
 
 	case r.Scrub.Dispute != "" || r.Witness != nil:
 		// A snapshot must not overwrite a replica that a scrub found to differ, since it may be the correct one (rule
-		// R28). Nor may it wipe a backup while the view has a witness, whose suffix is useless without the backup's log
+		// R28). And the view's witness must be released first, because its suffix does not continue this backup's log
 		// (rule R49).
 		r.Repair.Compared = true
 		r.Repair.Blocked = true
 
 	default:
 		r.Repair.Compared = true
-		r, out = startSnapshot(r, out)
+		out = startSnapshot(&r, e.Now, out)
 	}
 
 	return r, out
@@ -76,43 +76,99 @@ func epochOf(r *State, lsn uint64) (epoch uint64) {
 
 // startSnapshot begins to send a snapshot. The backup's earlier acks are forgotten, because the snapshot replaces its
 // data.
-func startSnapshot(r State, out []Effect) (State, []Effect) {
+func startSnapshot(r *State, now int64, out []Effect) []Effect {
 	r.Repair.Busy = true
 	r.Repair.Snapshot = true
 	r.Repair.Owed = true
 	r.Repair.Fed = 0
+	r.Repair.Users = 0
+	r.Repair.SnapshotAt = now
+	r.Repair.RetryAt = 0
 	r.Stream.PeerStored = 0
 
-	return r, append(out, Effect{Kind: FeedSnapshot, Stream: r.Stream.Number, Epoch: r.View.Epoch})
+	return append(out, Effect{Kind: FeedSnapshot, Stream: r.Stream.Number, Epoch: r.View.Epoch})
+}
+
+// postponed returns the repair after the backup has postponed its snapshot. The further the attempt got, the longer the
+// repair waits, so that a snapshot that keeps outgrowing the backup's disk does not keep both nodes busy.
+func postponed(repair Repair, e *Event) Repair {
+	repair.Busy = false
+	repair.Owed = false
+	repair.Fed = 0
+	repair.Users = 0
+	repair.Postponed = e.Reason
+	repair.RetryAt = e.Now + max(retrySnapshotAfter, e.Now-repair.SnapshotAt)
+
+	return repair
 }
 
 // onRepairSent records how far the node has sent repair data. If the WAL could not supply the entries, it falls back to
-// a snapshot (rule R16).
+// the view's witness (rule R58), or else to a snapshot (rule R16).
 func onRepairSent(r State, e *Event, out []Effect) (State, []Effect) {
 	if e.Stream != r.Stream.Number || e.Epoch != r.View.Epoch || !r.Repair.Busy || r.Damage.Reason != "" {
 		return r, out
 	}
 
-	if e.Kind == FeedFailed {
-		// A snapshot must not overwrite a non-empty replica that a scrub found to differ, since it may be the correct
-		// one (rule R28). Nor may it wipe a backup while the view has a witness (rule R49).
-		if r.Scrub.Dispute != "" && r.Repair.First > 1 || r.Witness != nil {
-			r.Repair.Busy = false
-			r.Repair.Blocked = true
-			return r, out
+	switch {
+	case e.Kind == FeedProgress:
+		r.Repair.Users = e.Digest.Users
+
+	case e.Kind == FeedDone:
+		if !r.Repair.Snapshot {
+			r.Repair.Piece = e.LSN - min(r.Repair.Fed, e.LSN)
 		}
+		r.Repair.Busy = false
+		r.Repair.Snapshot = false
+		r.Repair.Fed = e.LSN
 
-		return startSnapshot(r, out)
-	}
+	case r.Witness != nil && e.SafeRepair:
+		r.Repair.Busy = false
+		r.Repair.FromWitness = true
 
-	if !r.Repair.Snapshot {
-		r.Repair.Piece = e.LSN - min(r.Repair.Fed, e.LSN)
+	case r.Scrub.Dispute != "" && r.Repair.First > 1 || r.Witness != nil:
+		// A snapshot must not overwrite a non-empty replica that a scrub found to differ, since it may be the correct
+		// one (rule R28). And the view's witness must be released first (rule R49).
+		r.Repair.Busy = false
+		r.Repair.Blocked = true
+
+	default:
+		out = startSnapshot(&r, e.Now, out)
 	}
-	r.Repair.Busy = false
-	r.Repair.Snapshot = false
-	r.Repair.Fed = e.LSN
 
 	return r, out
+}
+
+// feedBackup asks the node to send the backup its next entries, up to the LSN until. While they come from the witness,
+// it may first have to fetch them. If the witness does not respond, the WAL gets another try: it may have the entries
+// by now, and a readmission must not depend on the witness (rule R48).
+func feedBackup(r *State, until uint64, atOnce bool, now int64, out []Effect) []Effect {
+	repair := &r.Repair
+	for len(repair.Fetched) > 0 && repair.Fetched[0].LSN <= repair.Fed {
+		repair.Fetched = repair.Fetched[1:]
+	}
+
+	switch {
+	case !repair.FromWitness || len(repair.Fetched) > 0:
+	case repair.FetchingAt == 0:
+		repair.FetchingAt = now
+		node := r.View.Witness.Node
+		if !r.Witness.Level || !r.Witness.Open {
+			return out
+		}
+		return append(out, Effect{Kind: SendFetch, To: node + 1, Stream: linkTo(r, node).Stream, Epoch: r.View.Epoch,
+			LSN: repair.Fed})
+	case now-repair.FetchingAt < fetchTimeout:
+		return out
+	default:
+		repair.FromWitness = false
+		repair.FetchingAt = 0
+	}
+
+	repair.Busy = true
+	entries := repair.Fetched[:min(uint64(len(repair.Fetched)), until-repair.Fed)]
+
+	return append(out, Effect{Kind: Feed, AtOnce: atOnce, Urgent: repair.CatchUp.Urgent, Stream: r.Stream.Number,
+		Epoch: r.View.Epoch, LSN: repair.Fed + 1, Applied: until, History: r.Log.History, Entries: entries})
 }
 
 // releaseRepairTurn lets other shards send repair data once this shard has none in flight (rule R17). Data stops being
@@ -130,7 +186,7 @@ func releaseRepairTurn(r *State, out []Effect) (bool, []Effect) {
 
 // advanceRepair takes the next step towards readmitting a backup that is out of sync (rule R7):
 //
-//  1. Send applied entries from the WAL until the backup is nearly caught up.
+//  1. Send applied entries from the WAL or the witness until the backup is nearly caught up.
 //  2. Set the barrier. From now on every new write needs an ack, and every read a lease.
 //  3. Send the remaining entries up to the barrier, and let new writes follow on the stream.
 //  4. Report CaughtUp once the backup has stored everything up to the barrier.
@@ -142,6 +198,13 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 		return r, out
 	}
 
+	if repair.RetryAt > 0 {
+		if now >= repair.RetryAt {
+			out = startSnapshot(&r, now, out)
+		}
+		return r, out
+	}
+
 	// Wait until the backup has acked the repair data sent so far. The wait needs no timeout, because the connection
 	// either delivers the data or breaks.
 	if repair.Owed || r.Stream.PeerStored < repair.Fed {
@@ -150,7 +213,7 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 
 	// Shards take turns to send repair data, but the final entries of a repair are sent out of turn. To keep that burst
 	// small, it may have no more entries than the previous chunk had (rule R17).
-	maxTail := min(r.Leading.NearEnd, repair.Piece)
+	maxTail := min(r.Limits.NearEnd, repair.Piece)
 	lag := r.Log.Applied - min(repair.Fed, r.Log.Applied)
 	if lag <= maxTail {
 		repair.CatchUp = CatchUp{}
@@ -158,14 +221,13 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 
 	if !repair.AckRequired {
 		if lag > maxTail {
-			repair.Busy = true
-			return r, append(out, Effect{Kind: Feed, Stream: r.Stream.Number, Epoch: r.View.Epoch, LSN: repair.Fed + 1,
-				Applied: r.Log.Applied, History: r.Log.History, Urgent: repair.CatchUp.Urgent})
+			out = feedBackup(&r, r.Log.Applied, false, now, out)
+			return r, out
 		}
 
 		// Do not begin the readmission during the backoff, or without a lease: a backup that grants no lease is not
 		// healthy enough.
-		if now < r.Leading.BackoffUntil || now >= r.LeaseUntil {
+		if now < r.Backoff.Until || now >= r.LeaseUntil {
 			return r, out
 		}
 
@@ -201,15 +263,14 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 // sendRepairTail sends the entries up to the readmission barrier that the backup is missing. New writes wait until the
 // backup has those entries, and a search of the WAL could delay them too long. So the entries are taken from the
 // request-id window in memory, if the window still has them all.
-func sendRepairTail(r State, out []Effect) (State, []Effect) {
+func sendRepairTail(r State, now int64, out []Effect) (State, []Effect) {
 	repair := &r.Repair
 	repair.LastDue = false
 
 	entries := recentEntries(r.Log.Window.Chunks, repair.Fed, repair.Barrier)
-	if entries == nil { // some entries have expired from the request-id window, so read them from the WAL
-		repair.Busy = true
-		return r, append(out, Effect{Kind: Feed, AtOnce: true, Stream: r.Stream.Number, Epoch: r.View.Epoch,
-			LSN: repair.Fed + 1, Applied: repair.Barrier, History: r.Log.History})
+	if entries == nil { // some entries have expired from the request-id window
+		out = feedBackup(&r, repair.Barrier, true, now, out)
+		return r, out
 	}
 
 	repair.Fed = repair.Barrier

@@ -103,7 +103,7 @@ func TestStreamRestartsOnlyAfterGap(t *testing.T) {
 func TestRepairsGiveTheirPlaceBack(t *testing.T) {
 	fed := func() State {
 		r := leaderAlone(0)
-		r.Log.Applied, r.Log.Submitted, r.Leading.Next, r.Leading.BackoffUntil = 200, 200, 200, 1000
+		r.Log.Applied, r.Log.Submitted, r.Leading.Next, r.Backoff.Until = 200, 200, 200, 1000
 		r, _ = drive(r, position(7, 1), Event{Kind: FeedFailed, Stream: 1, Epoch: 2})
 		return r
 	}
@@ -152,7 +152,7 @@ func TestFlappingBackupWaitsLonger(t *testing.T) {
 	for range 7 {
 		epoch++
 		r, _ = drive(r, Event{Kind: ViewLearnt, View: shard.View{Epoch: epoch, Leader: 0, Backup: 1}, Now: now})
-		holds = append(holds, (r.Leading.BackoffUntil-now)/BackoffFor)
+		holds = append(holds, (r.Backoff.Until-now)/BackoffFor)
 		epoch++
 		r, _ = drive(r, Event{Kind: ViewLearnt, View: shard.View{Epoch: epoch, Leader: 0, Backup: 1, InSync: true},
 			Now: now + 1})
@@ -183,7 +183,7 @@ func TestFlappingBackupWaitsLonger(t *testing.T) {
 func TestLeaverLetsItsBackupInAtOnce(t *testing.T) {
 	for _, leaves := range []bool{false, true} {
 		r := replicaAt(0, inSync, 1)
-		r.Leading.Drops = freeDrops
+		r.Backoff.Drops = freeDrops
 		r, _ = drive(r, Event{Kind: ViewLearnt, View: shard.View{Epoch: 2, Leader: 0, Backup: 1},
 			Now: 1}, Event{Kind: LeaseCame, Epoch: 2, Until: BackoffFor, Now: 1}, Event{Kind: StreamUp, Stream: 1, Now: 1},
 			Event{Kind: PeerPosition, Stream: 1, Epoch: 2, LSN: 7, LastEpoch: 1, Now: 1})

@@ -54,23 +54,24 @@ func notHere(r *State) bool {
 	return r.Copy == CopyMissing
 }
 
-// leaveView prepares for the view in e. It ends any repair to a node that is not this replica's peer in that view, and
-// switches Stream to the connection to the new peer.
+// leaveView prepares for the view in e. It ends the repair that this replica is sending or receiving, and switches
+// Stream to the connection to the new peer.
 func leaveView(r State, e *Event, out []Effect) (State, []Effect) {
+	out = abandonSnapshot(&r, out)
 	if r.Learner != nil && r.Learner.Feeding {
 		out = append(out, Effect{Kind: FeedOver, To: r.Learner.Node + 1})
 	}
 	r.Learner = nil
 
 	before, after := shard.PeerIn(r.View, r.Self), shard.PeerIn(e.View, r.Self)
-	if r.Known && before == after {
-		return r, out
-	}
-
 	if r.Leading.Feeding {
 		r.Leading.Feeding = false
 		out = append(out, Effect{Kind: FeedOver, To: before + 1})
 	}
+	if r.Known && before == after {
+		return r, out
+	}
+
 	if r.Links != nil {
 		r.Stream = Stream{Number: linkTo(&r, after).Stream}
 		r.Scrub.OldPeer = linkTo(&r, after).OldPeer
@@ -80,9 +81,7 @@ func leaveView(r State, e *Event, out []Effect) (State, []Effect) {
 	}
 
 	// The readmission backoff was for the previous backup, so the new backup starts without one.
-	r.Leading.Drops = 0
-	r.Leading.Backoff = 0
-	r.Leading.BackoffUntil = 0
+	r.Backoff = Backoff{}
 
 	return r, out
 }
@@ -113,10 +112,8 @@ func adjustCopy(r State, out []Effect) (State, []Effect) {
 
 // dropCopy deletes whatever this node has stored of the shard, by replacing its column family with an empty one.
 func dropCopy(r *State, out []Effect) []Effect {
-	r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping + 1}
-	r.Backing.Compared = false
-	r.Backing.Filling = false
-	r.Backing.Filled = nil
+	r.Log = emptiedLog(&r.Log)
+	r.Verified = false
 	out = append(out, Effect{Kind: Drop})
 
 	if r.Damage.Reason != "" {

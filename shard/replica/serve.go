@@ -35,7 +35,9 @@ func NotServing(r *State, now int64) string {
 		return "the leadership is being handed to " + r.Peer
 	case isLeader && r.Log.Applied < r.Leading.Takeover: // rule R10
 		return "the new leader is still storing the writes that it received as backup"
-	case !isLeader && !r.Backing.Compared && now < r.LeaseUntil: // a restarted backup may have lost writes (rule R24)
+	case isLeader && r.Log.Wiping > 0: // rule R59
+		return "the new leader is still deleting an incomplete snapshot"
+	case !isLeader && !r.Verified && now < r.LeaseUntil: // a restarted backup may have lost writes (rule R24)
 		return "this node restarted, and the leader " + r.Peer + " has not compared the logs yet"
 	case r.Witness != nil && r.Repair.AckRequired, r.Leading.Uncompared: // rule R48
 		return "the backup " + r.Peer + " is being readmitted as an in-sync replica"

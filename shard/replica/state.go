@@ -37,14 +37,44 @@ type State struct {
 	Stopping  bool // the node is about to stop; invariant: it never reverts to false
 	Damage    Damage
 	ReadError string // why a file of this replica cannot be read; "" if no such file is known
+	Verified  bool   // since start-up, this replica has led, or its leader has found that both logs match (rule R24)
+	Alarm     bool   // a Ticked event was requested with SetAlarm and has not arrived yet
+	Limits    Limits
+	Backoff   Backoff
+	Inquiry   Inquiry
 	Log       Log
-	Cache     Cache
-	Stream    Stream
-	Leading   Leading
-	Repair    Repair
-	Backing   Backing
 	Scrub     Scrub
 	Waiting   []Waiting
+
+	// The remaining fields belong to a role. An operator's command can give a replica any role at any time, so
+	// applyView replaces them as a whole, never field by field (rule R59).
+	//
+	// Invariant: Backing is zero on a leader. On any other replica Leading and Repair are zero, Cache has no rows, and
+	// Stream has only a Number.
+
+	Cache   Cache
+	Stream  Stream
+	Leading Leading
+	Repair  Repair
+	Backing Backing
+}
+
+// Limits are a replica's settings.
+type Limits struct {
+	StoredFor    int64  // ns that the backup's ack may take before it counts as overdue
+	StallFor     int64  // ns without progress after which a learner has failed, or a staged snapshot is given up
+	NearEnd      uint64 // max writes that the backup may be missing when the readmission barrier is set
+	MaxInFlight  int    // unacked bytes of names and emails at which the leader stops sending
+	BackoffLeast int64  // the first delay of a readmission, in ns
+}
+
+// Backoff delays the readmission of a peer that has fallen out of sync repeatedly, for longer each time, so that a
+// flapping node does not keep stalling the shard (rule R17). It describes the peer, so it outlasts a handover.
+type Backoff struct {
+	SyncedAt int64 // when the latest in-sync view was learned
+	Drops    int   // times that the peer was dropped; reset after it has been in sync for CalmFor
+	Delay    int64 // the current delay of a readmission, in ns
+	Until    int64 // the time before which the peer is not readmitted
 }
 
 // Pending is a write that the leader has sequenced but not yet applied.
@@ -92,7 +122,8 @@ type Log struct {
 	Shared uint64
 
 	DiskError string // why this node's disk fails writes; "" while it is healthy
-	Wiping    int    // number of unfinished wipes (deletions of the replica's data); invariant: not negative
+	Wiping    int    // number of unfinished wipes (deletions of the replica's data) and swaps; invariant: not negative
+	Unstaging int    // number of unfinished deletions of a staged copy
 
 	// History has the position of the first entry of each epoch that has entries (rule R11).
 	//
@@ -100,7 +131,6 @@ type Log struct {
 	History []shard.Position
 
 	Window  Window
-	Ages    Ages
 	Overlay Overlay
 }
 
@@ -152,24 +182,10 @@ type Leading struct {
 	Draining        bool          // the leadership is being handed over, so new requests are rejected
 	BackupError     string        // why the backup cannot store writes; "" if it can
 	Feeding         bool          // repair data is in flight, so other shards' repairs must wait
-	StoredFor       int64         // ns that the backup's ack may take before it counts as overdue
-	StallFor        int64         // ns without progress after which a learner that is connected counts as failed
-	NearEnd         uint64        // max writes that the backup may be missing when the readmission barrier is set
-	MaxInFlight     int           // unacked bytes of names and emails at which the leader stops sending
 	LateFrom        int64         // when the wait for an ack began, moved later by process pauses; 0 if none is due
 	LookedAt        int64         // time of the previous step; a long gap reveals that this process was paused
-	Alarm           bool          // a Ticked event was requested with SetAlarm and has not arrived yet
 	Uncompared      bool          // the last view had a witness, and the backup's log is not rechecked yet (rule R48)
 	WitnessLateFrom int64         // when the witness began to owe an ack or a lease; 0 while it owes none
-	SyncedAt        int64         // when the latest view with an in-sync backup was learned
-
-	// If the backup is dropped repeatedly, the leader delays its readmission, for longer each time, so that a flapping
-	// backup does not keep stalling the shard (rule R17).
-
-	BackoffLeast int64 // the first delay of a readmission, in ns
-	Backoff      int64 // the current delay of a readmission, in ns
-	BackoffUntil int64 // the time before which the backup is not readmitted
-	Drops        int   // times that the backup was dropped; reset after it has been in sync for CalmFor
 }
 
 // Repair is the leader's progress in repairing a backup that is out of sync. When the backup has nearly caught up, the
@@ -195,39 +211,51 @@ type Repair struct {
 	Since    int64  // when the repair started
 	Blocked  bool   // the repair is on hold: it needs a snapshot, which a dispute or a witness forbids (rules R28, R49)
 	CatchUp  CatchUp
+
+	Users uint64 // how many users of the snapshot were sent
+
+	// The backup may postpone a snapshot (rule R57). Postponed says why, until it accepts a chunk again.
+	Postponed  string
+	SnapshotAt int64 // when the last snapshot was started
+	RetryAt    int64 // when to start the next one; 0 unless the repair is waiting for that
+
+	// Once the WAL has failed to supply entries, they are read from the view's witness (rule R58).
+	FromWitness bool
+	Fetched     []shard.Entry // the entries that the witness sent last
+	FetchingAt  int64         // when the witness was asked for more; 0 if no response is due
 }
 
 // Question identifies a position request: the message with which a leader opens a stream and asks where the backup's
 // log ends. Within an epoch, a later request has a higher Stream, because one leader process numbers all the streams.
 type Question struct{ Epoch, Stream uint64 }
 
-// Backing is the state that only a backup uses.
+// Inquiry is what a replica knows of leaders' position requests. It belongs to no role, because a request can arrive
+// before the view that gives the replica its role.
+type Inquiry struct {
+	Newest     Question     // the latest position request
+	Later      shard.Caller // a stream whose position request is deferred until LaterEpoch; nil if there is none
+	LaterEpoch uint64
+}
+
+// Backing is the state of a replica that receives a leader's stream: a backup, a learner or a witness. It lasts for one
+// view, and into the next only if that readmits the backup.
 type Backing struct {
 	LeaderApplied uint64       // the leader's applied LSN, as last reported
-	Compared      bool         // since start-up, the leader has found that both logs match (rule R24)
-	Newest        Question     // the latest position request
 	Upstream      shard.Caller // the current stream from the leader; nil if there is none
 	UpstreamEpoch uint64       // epoch in which Upstream was opened; messages of older epochs are ignored
+	Matched       bool         // the leader has sent entries or its applied LSN on Upstream, so the logs match
 	Asked         shard.Caller // a stream whose position request awaits a response; nil if there is none
-	Later         shard.Caller // a stream whose position request is deferred until LaterEpoch; nil if there is none
-	LaterEpoch    uint64
+	Ages          Ages
 	Fetch         Fetching
 
-	// Filling means that a snapshot is being received.
-	//
-	// Invariant: while Filling is set the log is empty, so that a partial snapshot is never taken for a complete
-	// replica (rule R15).
-	Filling bool
-
-	Filled         []shard.Entry // the part of the snapshot's request-id window that has arrived
-	Received, Sent shard.Digest  // digests of the snapshot's users: as received here, and as sent by the leader
+	Incoming
 }
 
 // Limits on sizes.
 const (
 	MaxPending  = 256      // max writes of a shard that are sequenced but not applied
-	MaxInFlight = 12 << 10 // default of Leading.MaxInFlight, in bytes
-	NearEnd     = 64       // default of Leading.NearEnd, in writes
+	MaxInFlight = 12 << 10 // default of Limits.MaxInFlight, in bytes
+	NearEnd     = 64       // default of Limits.NearEnd, in writes
 
 	maxPendingText = 512 << 10 // bytes of pending names and emails at which writes of large users are rejected
 	spareEntries   = 32        // extra capacity when Leading.Newest is reallocated
@@ -238,15 +266,18 @@ const (
 	TellEvery      = 10 * 1000 * 1000   // time between Ticked events, on which the leader reports its applied LSN
 	AskEvery       = 40 * 1000 * 1000   // time between a leader's requests for the end of its backup's log
 	CaughtUpEvery  = 20 * 1000 * 1000   // time between notices to the lease session that the backup has caught up
-	StoredFor      = 80 * 1000 * 1000   // default of Leading.StoredFor
+	StoredFor      = 80 * 1000 * 1000   // default of Limits.StoredFor
 	WaitFor        = 1000 * 1000 * 1000 // max time that a response is held back; its caller has given up by then
 	ReadAgainAfter = 1000 * 1000 * 1000 // time between retries of a failed file read
+
+	fetchTimeout       = 250 * 1000 * 1000 // time that a repair waits for entries from the witness
+	retrySnapshotAfter = 500 * 1000 * 1000 // min time before a postponed snapshot is sent again
 )
 
 // The backoff is the delay before a leader readmits a backup that it has dropped from the view repeatedly.
 const (
-	BackoffFor   = 400 * 1000 * 1000  // default of Leading.BackoffLeast, in ns
-	BackoffTimes = 8                  // the max backoff, as a multiple of Leading.BackoffLeast
+	BackoffFor   = 400 * 1000 * 1000  // default of Limits.BackoffLeast, in ns
+	BackoffTimes = 8                  // the max backoff, as a multiple of Limits.BackoffLeast
 	CalmFor      = 5000 * 1000 * 1000 // ns that a backup must stay in sync for its backoff to be reset
 
 	freeDrops = 2 // how many times a backup may be dropped before its readmission is delayed
@@ -291,8 +322,7 @@ func New(c Config, _ int64) State {
 			Window:    remember(Window{}, c.Window, 2),
 			Overlay:   Overlay{Written: c.LSN},
 		},
-		Leading: Leading{
-			Next:         c.LSN,
+		Limits: Limits{
 			BackoffLeast: BackoffFor,
 			StoredFor:    StoredFor,
 			StallFor:     StallFor,

@@ -11,13 +11,16 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	// The passage of time alone can end a lease or expire request ids.
 	reason := NotServing(&r, e.Now)
 	r.NotServingSince = shard.Since(r.NotServingSince, reason != "", e.Now)
-	r.Log.Window = forgetExpired(r.Log.Window, e.Now, expiredLSN(&r.Log.Ages))
+	r.Log.Window = forgetExpired(r.Log.Window, e.Now, expiredLSN(&r.Backing.Ages))
 
 	r.Cache = cacheUser(&r, e, reason == "")
 
 	kind := e.Kind
 	if needsFileRead(&r, e, reason) {
 		kind = ReadDue
+	}
+	if isSnapshotEvent(kind) && !acceptsSnapshot(&r, e) {
+		kind = 0
 	}
 
 	if e.Sender > 0 && (kind == StreamUp || kind == StreamDown) {
@@ -53,6 +56,8 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Waiting, out = onChanges(&r, e, reason, out)
 	case DiskStored, DiskWiped:
 		r, out = onDiskStored(r, e, out)
+	case DiskUnstaged:
+		r.Log.Unstaging--
 	case DiskRefuses:
 		r, out = onDiskError(r, e, out)
 	case DataDamaged:
@@ -86,17 +91,25 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		r, out = compareLogs(r, e, out)
 	case PeerStored, PeerStoredPiece, PeerStreamError:
 		r, out = onBackupResponse(r, e, out)
+	case FeedProgress:
+		r, out = onRepairSent(r, e, out)
 	case FeedDone, FeedFailed:
 		r, out = onRepairSent(r, e, out)
 		r.Repair.CatchUp = trackCatchUp(&r)
 	case PositionAsked:
-		r.Backing = onPositionRequest(&r, e)
+		onPositionRequest(&r, e)
 	case EntriesCame, LeaderTold:
 		r, added, out = receiveEntries(r, e, out)
-	case SnapshotBegun, SnapshotCame, SnapshotSummed, SnapshotEnded:
-		r, added, out = receiveSnapshot(r, e, out)
+	case SnapshotBegun:
+		out = beginSnapshot(&r, e, out)
+	case SnapshotCame:
+		out = receiveChunk(&r, e, out)
+	case SnapshotSummed:
+		r.Backing.Sent = e.Digest
+	case SnapshotEnded:
+		added, out = endSnapshot(&r, e, out)
 	case AgesCame:
-		r.Log.Ages = receiveAges(&r, e)
+		r.Backing.Ages = receiveAges(&r, e)
 	case ScrubDue:
 		r.Scrub, out = beginScrub(&r, e, out)
 	case ScrubCame, ShardScanned:
@@ -117,11 +130,11 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 
 	// Replicate. If another event follows immediately (e.More), leave the replication to that event's step, so that
 	// several writes go in one batch.
-	if r.View.Leader == r.Self && !e.More {
+	if r.Known && r.View.Leader == r.Self && !e.More {
 		if !r.View.InSync {
 			r, out = advanceRepair(r, e.Now, out)
 			if r.Repair.LastDue {
-				r, out = sendRepairTail(r, out)
+				r, out = sendRepairTail(r, e.Now, out)
 			}
 			r.Repair.CatchUp = throttle(&r, e.Now)
 		}
@@ -167,6 +180,9 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	}
 	if r.Backing.Asked != nil && !keeps(&r) {
 		r, out = reportPosition(r, out)
+	}
+	if r.Backing.Staged {
+		out = watchStaging(&r, e.Now, out)
 	}
 
 	return r, out

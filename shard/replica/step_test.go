@@ -178,7 +178,7 @@ func TestBackupRejectsOverdueWrite(t *testing.T) {
 func TestStuckReplicasReportStuck(t *testing.T) {
 	for self := range 2 {
 		r := replicaAt(self, inSync, 1000)
-		r.Backing.Compared = true
+		r.Verified = true
 		r, _ = drive(r, Event{Kind: CountAsked, Caller: "who", Now: 900}) // it can still serve
 		for _, c := range []struct {
 			now  int64

@@ -131,6 +131,9 @@ func onSuffixEvent(r *State, e *Event, out []Effect) []Effect {
 	case SuffixFull:
 		k.Full = true
 	case FetchAsked:
+		if e.Caller == r.Backing.Upstream { // the leader is repairing its backup, which needs no seal (rule R58)
+			return append(out, Effect{Kind: ShareSuffix, Caller: e.Caller, Epoch: e.Epoch, LSN: e.LSN, Suffix: new(k.Suffix)})
+		}
 		k.Fetcher = e.Caller
 		k.From = e.LSN
 	}

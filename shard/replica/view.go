@@ -18,9 +18,9 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 
 	switch {
 	case v.InSync:
-		r.Leading.SyncedAt = e.Now
+		r.Backoff.SyncedAt = e.Now
 	case r.Known && isLeader && (r.View.InSync || r.Repair.AckRequired):
-		r.Leading = backOff(r.Leading, r.View.InSync, e.Now)
+		r.Backoff = backOff(r.Backoff, r.Limits.BackoffLeast, r.View.InSync, e.Now)
 	}
 
 	// The state of the stream is kept only if the view change readmits the backup. After any other change, the two
@@ -29,18 +29,22 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 		!r.Learning && !shard.Witnessed(r.View)
 	if !readmitted {
 		r.Stream = Stream{Number: r.Stream.Number, AskedIn: r.Stream.AskedIn, Sent: r.Stream.Sent}
-		r.Backing.LeaderApplied = 0
-		r.Backing.Upstream = nil
-		r.Backing.Asked = nil
+		r.Backing = Backing{}
+	}
+
+	pending := r.Leading.Pending
+	if wasLeader != isLeader {
+		r.Stream = Stream{Number: r.Stream.Number}
+		r.Cache = Cache{Size: r.Cache.Size}
+		r.Leading = Leading{}
 	}
 
 	// After a view with a witness, compare the logs again before serving. Since it caught up, the backup may have
 	// fetched a write from the witness that the leader has abandoned (rule R48).
 	r.Leading.Uncompared = isLeader && v.InSync && (shard.Witnessed(r.View) || r.Leading.Uncompared)
-	if v.Witness != r.View.Witness || !isLeader {
+	if v.Witness != r.View.Witness {
 		r.Leading.WitnessLateFrom = 0
 	}
-	r.Backing.Fetch = Fetching{}
 
 	// Once the witness is released, the writes that this backup fetched from it may be on no other disk. So they no
 	// longer count as Shared (rule R44).
@@ -59,7 +63,7 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 	r.Leading.Draining = false
 	r.Leading.BackupError = ""
 	r.Leading.LateFrom = 0
-	r.Backing.Compared = r.Backing.Compared && !e.Learning || isLeader && !e.Restarted
+	r.Verified = r.Verified && !e.Learning || isLeader && !e.Restarted
 
 	rejection := shard.Reply{Refusal: shard.Unavailable, Reason: "the shard's view (its replicas' roles) has changed"}
 	switch {
@@ -80,23 +84,19 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Leading.Next = r.Log.Submitted
 		out = append(out, Effect{Kind: TakeBackRelayed})
 	case wasLeader && !isLeader:
-		for i := range r.Leading.Pending {
-			out = append(out, Effect{Kind: Answer, Caller: r.Leading.Pending[i].Caller, Reply: rejection})
+		for i := range pending {
+			out = append(out, Effect{Kind: Answer, Caller: pending[i].Caller, Reply: rejection})
 		}
-		r.Leading.Pending = nil
-		r.Leading.Newest = nil
-		r.Leading.Next = r.Log.Submitted
-		r.Cache.Rows = nil
 	}
 
 	// If the leader asked where this log ends before this replica knew the leader's epoch, respond now. A replica
 	// without a role keeps the request waiting, because it may still become the learner in this epoch.
-	if r.Backing.LaterEpoch == v.Epoch && (v.Backup == r.Self || keeps(&r)) {
-		r.Backing.Asked = r.Backing.Later
+	if r.Inquiry.LaterEpoch == v.Epoch && (v.Backup == r.Self || keeps(&r)) {
+		r.Backing.Asked = r.Inquiry.Later
 	}
-	if r.Backing.LaterEpoch < v.Epoch || r.Backing.LaterEpoch == v.Epoch && (HasRole(&r) || keeps(&r)) {
-		r.Backing.Later = nil
-		r.Backing.LaterEpoch = 0
+	if r.Inquiry.LaterEpoch < v.Epoch || r.Inquiry.LaterEpoch == v.Epoch && (HasRole(&r) || keeps(&r)) {
+		r.Inquiry.Later = nil
+		r.Inquiry.LaterEpoch = 0
 	}
 
 	return r, out
@@ -104,19 +104,19 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 
 // backOff records that the backup was dropped from the view. The first few times, the backup may be readmitted
 // immediately. After that its readmission is delayed, because each drop stalls the shard for a moment (rule R17).
-func backOff(l Leading, wasInSync bool, now int64) Leading {
-	if wasInSync && now-l.SyncedAt > CalmFor {
-		l.Drops = 0
-		l.Backoff = 0
+func backOff(b Backoff, least int64, wasInSync bool, now int64) Backoff {
+	if wasInSync && now-b.SyncedAt > CalmFor {
+		b.Drops = 0
+		b.Delay = 0
 	}
 
-	l.Drops++
-	if l.Drops > freeDrops {
-		l.Backoff = min(max(2*l.Backoff, l.BackoffLeast), BackoffTimes*l.BackoffLeast)
+	b.Drops++
+	if b.Drops > freeDrops {
+		b.Delay = min(max(2*b.Delay, least), BackoffTimes*least)
 	}
-	l.BackoffUntil = now + l.Backoff
+	b.Until = now + b.Delay
 
-	return l
+	return b
 }
 
 // onLeaseEvent handles a lease, or the start or cancellation of a drain. It ignores an event that is not for the
@@ -133,7 +133,7 @@ func onLeaseEvent(r State, e *Event) State {
 		r.LeaseUntil = max(r.LeaseUntil, e.Until)
 	case e.Kind == DrainAsked && !r.View.InSync:
 		// A handover needs a backup in sync, so cancel the backoff that delays the backup's readmission.
-		r.Leading.BackoffUntil = 0
+		r.Backoff.Until = 0
 	default:
 		r.Leading.Draining = e.Kind == DrainAsked
 		if r.Learner != nil {

@@ -58,6 +58,9 @@ func onWitnessEvent(r *State, e *Event, out []Effect) []Effect {
 
 	case e.Kind == PeerPosition && !w.Open:
 		return openWitness(r, e, out)
+
+	case e.Kind == SuffixCame && r.Repair.FromWitness:
+		r.Repair = withFetched(r, e.Entries)
 	}
 
 	return out
@@ -132,7 +135,7 @@ func feedWitness(r *State, now int64, out []Effect) []Effect {
 	until := r.Leading.Next
 	inFlight := 0
 	for _, p := range r.Leading.Pending {
-		if inFlight >= r.Leading.MaxInFlight {
+		if inFlight >= r.Limits.MaxInFlight {
 			until = max(w.Sent, p.Entry.LSN-1)
 			break
 		}
@@ -158,6 +161,30 @@ func feedWitness(r *State, now int64, out []Effect) []Effect {
 	w.TrimSent = max(w.TrimSent, fx.Applied)
 
 	return append(out, fx)
+}
+
+// withFetched returns the repair after the witness has sent entries for it. The witness has not sealed its suffix, and
+// may have entries that are not committed. So they are checked like those from the WAL, and only applied ones are sent
+// on (rule R58). If the witness lacks the next entry too, only a snapshot can repair the backup.
+func withFetched(r *State, entries []shard.Entry) Repair {
+	repair := r.Repair
+	if len(entries) > 0 && entries[0].LSN != repair.Fed+1 { // the response to a request that was repeated
+		return repair
+	}
+
+	n := 0
+	for lsn := repair.Fed + 1; n < len(entries) && lsn <= r.Log.Applied; lsn++ {
+		if !Follows(r.Log.History, lsn, &entries[n]) {
+			break
+		}
+		n++
+	}
+
+	repair.Fetched = entries[:n]
+	repair.FetchingAt = 0
+	repair.Blocked = n == 0 && repair.Fed < r.Log.Applied
+
+	return repair
 }
 
 // trimEvery is how many more writes the backup must have stored before an idle leader tells the witness to trim its
@@ -186,15 +213,15 @@ func watchWitness(r *State, now int64, out []Effect) (Leading, []Effect) {
 		notice.Notice = shard.SnapshotNeeded
 	case leading.WitnessLateFrom == 0:
 		return leading, out
-	case !leased && now-w.Since > leading.StoredFor:
+	case !leased && now-w.Since > r.Limits.StoredFor:
 		notice.Notice = shard.WitnessSilent
-	case now-leading.WitnessLateFrom > leading.StoredFor:
+	case now-leading.WitnessLateFrom > r.Limits.StoredFor:
 		notice.Notice = shard.WitnessLate
 	default:
 		return leading, out
 	}
 
-	leading.BackoffUntil = 0 // the witness is unusable, so readmit even a flapping backup without delay
+	r.Backoff.Until = 0 // the witness is unusable, so readmit even a flapping backup without delay
 	if now-w.NoticeAt >= TellEvery/2 {
 		w.NoticeAt = now
 		out = append(out, notice)

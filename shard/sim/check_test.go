@@ -35,9 +35,11 @@ func (w *simWorld) settled() string {
 			len(a.Leading.Pending)+len(b.Leading.Pending) > 0:
 			return fmt.Sprintf("shard %d: the replicas have applied LSNs %d and %d and submitted %d and %d, want all equal and no pending write", s, a.Log.Applied, b.Log.Applied, a.Log.Submitted,
 				b.Log.Submitted)
-		case len(a.Waiting)+len(b.Waiting) > 0 || a.Log.Wiping+b.Log.Wiping > 0:
+		case len(a.Waiting)+len(b.Waiting) > 0 || a.Log.Unstaging+b.Log.Unstaging > 0 || a.Log.Wiping+b.Log.Wiping > 0:
 			return fmt.Sprintf("shard %d: the replicas have %d and %d waiting responses and %d and %d unfinished wipes, want none", s, len(a.Waiting), len(b.Waiting),
 				a.Log.Wiping, b.Log.Wiping)
+		case w.nodes[first].disk.shards[s].staged != nil || w.nodes[second].disk.shards[s].staged != nil:
+			return fmt.Sprintf("R57: shard %d still has a staged copy", s)
 		case a.View.Leader != shard.PreferredLeaders(w.plan.layout, &w.newest().Topology, views)[s]:
 			return fmt.Sprintf("shard %d is led by node %d, want its preferred leader", s, a.View.Leader)
 		case w.hasIndexes() && w.indexesSettled(s) != "":
@@ -92,11 +94,16 @@ func (w *simWorld) verify() {
 	if w.dispute != "" {
 		w.fail("a scrub reported a difference between identical replicas: %s", w.dispute)
 	}
+	initial := make([]map[string]shard.Record, w.plan.layout.Shards) // by shard: the users before the first request
 	for s := range w.plan.layout.Shards {
 		if w.orphaned(s) {
 			continue
 		}
 		states, byRequest := w.replay(s)
+		if w.failure != "" {
+			return
+		}
+		initial[s] = states[w.bases[s].lsn]
 		w.verifyFeeds(s, states)
 		w.verifyEventLogs(s)
 		w.verifyIndexes(s)
@@ -109,6 +116,7 @@ func (w *simWorld) verify() {
 		slices.SortStableFunc(ops, func(a, b *simOp) int { return cmp.Compare(a.respondedAt, b.respondedAt) })
 		shown := make([]uint64, 0, len(ops)) // per response: the LSN that later requests must observe
 		for _, op := range ops {
+			op.floor = max(op.floor, w.bases[s].lsn)
 			before := sort.Search(len(shown), func(i int) bool { return ops[i].respondedAt >= op.invoked })
 			if before > 0 {
 				op.floor = max(op.floor, shown[before-1])
@@ -123,7 +131,7 @@ func (w *simWorld) verify() {
 			shown = append(shown, at)
 		}
 	}
-	w.checkHistories()
+	w.checkHistories(initial)
 }
 
 // replay checks that both replicas are equal. It returns the shard's state after each LSN, and the LSN at which each
@@ -140,7 +148,10 @@ func (w *simWorld) replay(s int) ([]map[string]shard.Record, map[shard.RequestID
 		}
 	}
 	byRequest, states := map[shard.RequestID]uint64{}, []map[string]shard.Record{{}}
-	for lsn := uint64(1); lsn <= a.last; lsn++ {
+	if base := w.bases[s]; base.salvaged != nil {
+		states = slices.Repeat([]map[string]shard.Record{base.salvaged}, int(base.lsn)+1)
+	}
+	for lsn := uint64(len(states)); lsn <= a.last; lsn++ {
 		epoch := uint64(0)
 		for _, h := range a.history {
 			if h.LSN <= lsn {

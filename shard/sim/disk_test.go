@@ -52,6 +52,7 @@ type simShard struct {
 	events  []shard.Entry // the event log; append-only
 	trimmed uint64        // the events up to this LSN count as deleted
 	indexes simIndexes
+	staged  *simShard // the copy that receives a snapshot; nil if there is none
 }
 
 // copyAtStart returns what a starting process finds of the shard.
@@ -158,6 +159,11 @@ func (d *simDisk) apply(w *simWorld, n *simNode, p *simPart) {
 		w.fail("node %d writes to shard %d, which has no column family", n.number, p.shard)
 	}
 	switch p.effect.Kind {
+	case replica.Swap:
+		if s.staged == nil || s.staged.last != p.effect.LSN {
+			w.fail("R57: node %d swaps in a copy of shard %d that does not reach LSN %d", n.number, p.shard, p.effect.LSN)
+		}
+		fallthrough
 	case replica.Drop:
 		s.copied++
 		delete(d.marks, p.shard)
@@ -185,6 +191,7 @@ func (d *simDisk) apply(w *simWorld, n *simNode, p *simPart) {
 		t.catchUp()
 	case p.isIndexTask(), p.effect.Kind == replica.Persist:
 		w.queueForRocksDB(n, p)
+	case concernsStaged(&p.effect) && p.effect.Kind != replica.Swap:
 	case p.effect.Kind != replica.PersistSuffix:
 		*t = tablesOf(s)
 	}
@@ -269,7 +276,11 @@ func (w *simWorld) stored(n *simNode, group []simPart) {
 			w.stepService(n, &views.Event{Kind: views.Saved})
 		case p.effect.Kind == replica.Wipe || p.effect.Kind == replica.Drop:
 			w.step(n, &replica.Event{Kind: replica.DiskWiped, Shard: p.shard})
-		case p.effect.Kind == replica.PersistRecords, p.effect.Kind == replica.PersistWindow:
+		case p.effect.Kind == replica.Swap:
+			w.step(n, &replica.Event{Kind: replica.DiskWiped, Shard: p.shard, LSN: p.effect.LSN, Written: p.effect.LSN})
+		case p.effect.Kind == replica.Unstage:
+			w.step(n, &replica.Event{Kind: replica.DiskUnstaged, Shard: p.shard})
+		case p.effect.Staged, p.effect.Kind == replica.PersistRecords, p.effect.Kind == replica.PersistWindow:
 			w.step(n, &replica.Event{Kind: replica.DiskStored, Shard: p.shard})
 		case p.effect.Kind == replica.PersistSuffix:
 			w.step(n, &replica.Event{Kind: replica.SuffixStored, Shard: p.shard, Applied: p.effect.Applied,

@@ -190,6 +190,26 @@ func (w *simWorld) finishIndexTask(n *simNode, s int, task *index.Task) {
 	w.write(n, simPart{shard: s, effect: replica.Effect{LSN: r.Log.Submitted}, index: write})
 }
 
+// stageIndexes is maintainIndexes for an effect that concerns a staged copy.
+func (w *simWorld) stageIndexes(n *simNode, s int, fx *replica.Effect) *indexWrite {
+	built := index.Emptied(n.indexes[s], n.staged[s].indexes)
+
+	switch {
+	case fx.Kind == replica.PersistRecords:
+		changes := index.Derive(built.Progress, w.plan.layout, fx.Records, nil)
+		w.counters["index: record derived from a snapshot"] += len(changes)
+		return &indexWrite{changes: changes}
+	case fx.Kind == replica.PersistHistory:
+		return &indexWrite{progress: &built.Progress}
+	case fx.Kind == replica.Swap && fx.LSN == 0:
+		n.indexes[s] = index.Emptied(built, 0)
+	case fx.Kind == replica.Swap:
+		n.indexes[s] = built
+	}
+
+	return nil
+}
+
 // maintainIndexes updates a replica's index.State for an effect that it submits to the disk, and returns what is stored
 // with the effect, as a real node does (rule R54).
 func (w *simWorld) maintainIndexes(n *simNode, s int, fx *replica.Effect) *indexWrite {

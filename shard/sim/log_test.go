@@ -37,6 +37,9 @@ func copyShards(list []*simShard) []*simShard {
 		c := *s
 		c.records, c.history, c.filled = maps.Clone(s.records), slices.Clone(s.history), slices.Clone(s.filled)
 		c.events, c.indexes = slices.Clip(s.events), s.indexes.clone()
+		if s.staged != nil {
+			c.staged = copyShards([]*simShard{s.staged})[0]
+		}
 		all[i] = &c
 	}
 	return all
@@ -108,6 +111,10 @@ func takeParts(shards []*simShard, entries map[string][]byte, parts []simPart) {
 
 // take applies a part to a shard.
 func (s *simShard) take(p *simPart) {
+	if concernsStaged(&p.effect) {
+		s.takeStaged(p)
+		return
+	}
 	s.events = append(s.events, p.events...)
 
 	fx := &p.effect
@@ -233,6 +240,9 @@ func (w *simWorld) recover(n *simNode) {
 		w.counters["corruption: the Raft state"]++
 		delete(d.marks, shard.RaftShard)
 		n.member, d.entries = shard.MemberOf(n.member, 1), map[string][]byte{}
+	}
+	for _, s := range d.shards {
+		s.staged = nil
 	}
 	d.begin()
 }

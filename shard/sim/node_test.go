@@ -37,6 +37,7 @@ type simNode struct {
 	repairing       []simRepair
 	users           []int // by shard: user count, including writes submitted to the disk
 	counts          []simCounts
+	staged          []stagedCounts   // by shard
 	sessions        []*lease.Session // by peer
 	learnt          []views.State    // by peer: the latest state given to its lease session
 	tickAt          []int64          // by peer: time of its lease session's next tick
@@ -135,7 +136,7 @@ func (w *simWorld) boot(number int) {
 	n.tickAt, n.repairs = make([]int64, w.plan.slots), make([]shard.Repairs, w.plan.slots)
 	n.repairing, n.learnt = make([]simRepair, w.plan.layout.Shards), make([]views.State, w.plan.slots)
 	n.tables, n.reported = make([]simTables, w.plan.layout.Shards), w.now
-	n.indexes = make([]index.State, w.plan.layout.Shards)
+	n.indexes, n.staged = make([]index.State, w.plan.layout.Shards), make([]stagedCounts, w.plan.layout.Shards)
 	shared, ends := make([][]int, w.plan.slots), make([]shard.Position, w.plan.layout.Shards)
 	for s := range w.plan.layout.Shards {
 		first, second := shard.Pair(w.plan.layout, s)
@@ -159,12 +160,12 @@ func (w *simWorld) boot(number int) {
 			History: append([]shard.Position(nil), d.history...), CacheSize: s % 3, Window: d.window(),
 			Suffix: d.suffix}, w.clock(n))
 		if !w.plan.single {
-			r.Leading.BackoffLeast, r.Leading.NearEnd = w.delay(40*ms), w.plan.near
+			r.Limits.BackoffLeast, r.Limits.NearEnd = w.delay(40*ms), w.plan.near
 		}
 		if w.plan.resizes {
 			r.Copy = d.copyAtStart()
 		}
-		r.Leading.MaxInFlight = cmp.Or(w.plan.inFlight, replica.MaxInFlight)
+		r.Limits.MaxInFlight = cmp.Or(w.plan.inFlight, replica.MaxInFlight)
 		n.replicas[s], n.users[s], n.counts[s] = &r, len(d.records), countRows(inOrder(d.records))
 		if h := len(d.history); h > 0 {
 			ends[s] = shard.Position{Epoch: d.history[h-1].Epoch, LSN: d.last}
@@ -173,9 +174,7 @@ func (w *simWorld) boot(number int) {
 			r = replica.New(replica.Config{Shard: s, Self: number, Peer: fmt.Sprint("db-", peer)}, w.clock(n))
 			w.on(n, 1, func() { w.step(n, &replica.Event{Kind: replica.DataDamaged, Shard: s, Reason: n.disk.marks[s].Reason}) })
 		}
-		if w.plan.resizes { // set last, because the state of a corrupt replica was just replaced
-			r.Leading.StallFor = 500 * ms
-		}
+		r.Limits.StallFor = 500 * ms // set last, because the state of a corrupt replica was just replaced
 	}
 	for peer, list := range shared {
 		n.links[peer], n.controls[peer] = nil, nil
@@ -278,6 +277,10 @@ func (w *simWorld) actService(n *simNode, out []views.Effect) {
 		case views.Elected:
 			for peer := range n.sessions {
 				w.stepSession(n, peer, &lease.Event{Kind: lease.RaftElected})
+			}
+		case views.LeaderLost:
+			for peer := range n.sessions {
+				w.stepSession(n, peer, &lease.Event{Kind: lease.RaftLost})
 			}
 		case views.Halt:
 			w.halted(n, fx.Text)

@@ -21,8 +21,8 @@ var plantedBugs = []planted{
 		{"../replica/leader.go", "addSubmitted(log.Overlay, entries)", "exposeStored(addSubmitted(log.Overlay, entries), until)"}}},
 	{rule: "R1", name: "a user is cached although other events followed its read", seed: 60, edits: []edit{
 		{"../replica/cache.go", "|| e.Began > 0 ", ""}}},
-	{rule: "R1", name: "the row cache survives a loss of leadership and a snapshot", unreached: "a former leader must receive a snapshot and lead again before its rows are replaced; TestTheRowCacheHasWhatIsStored covers it", edits: []edit{
-		{"../replica/view.go", "r.Cache.Rows = nil", "_ = r.Cache"}}},
+	{rule: "R1", name: "the row cache survives a loss of leadership and a snapshot", seed: 4, edits: []edit{
+		{"../replica/view.go", "r.Cache = Cache{Size: r.Cache.Size}", "_ = r.Cache"}}},
 	{rule: "R1", name: "the row cache is not updated by a write", seed: 4, edits: []edit{
 		{"../replica/cache.go", "slot.User = newRow(recordOf(entry))", "_ = slot"}}},
 	{rule: "R1", name: "a scan is opened before RocksDB has all stored writes", seed: 4, edits: []edit{
@@ -46,8 +46,6 @@ var plantedBugs = []planted{
 		{"../replica/serve.go", "committed := r.Backing.LeaderApplied", "committed := r.Log.Applied"}}},
 	{rule: "R2", name: "a count at a backup needs no lease", seed: 102, edits: []edit{
 		{"../replica/serve.go", "if now < r.LeaseUntil {", "if now < r.LeaseUntil || !isLeader {"}}},
-	{rule: "R2", name: "a former leader's applied LSN is kept", unreached: "every later leader has what an earlier one applied, so the old LSN is still safe", edits: []edit{
-		{"../replica/view.go", "\t\tr.Backing.LeaderApplied = 0\n", ""}}},
 	{rule: "R3", name: "an unresponsive neighbour is granted leases", seed: 207, single: true, edits: []edit{
 		{"../lease/ping.go", "covered && !unanswered && eligible", "covered && eligible"}}},
 	{rule: "R3", name: "a leader that is reported as unresponsive continues without its backup", unreached: "a leader waits for a backup that pings (R29), which mostly takes over first; TestLeaderReportedAsUnresponsiveYields covers it", edits: []edit{
@@ -123,7 +121,7 @@ var plantedBugs = []planted{
 		{"../lease/ping.go", "s.LeaderRestarted = !shard.Alone(s.View)", "s.LeaderRestarted = false"},
 		{"../lease/ping.go", "s.Proposed.Epoch == 0 && !s.Restarted &&", "s.Proposed.Epoch == 0 &&"}}},
 	{rule: "R9", name: "a restarted leader waits for its backup forever", seed: 112589990684262538, edits: []edit{
-		{"../lease/tick.go", "now-s.Since > p.Timing.FreshFor", "false"}}},
+		{"../lease/tick.go", "now-max(s.Since, p.PeerSince) > p.Timing.FreshFor", "false"}}},
 	{rule: "R10", name: "a new leader serves before its disk has every write", unreached: "a write that takes a whole grace period has suspended the node by then (R12), and a handover waits until everything is stored", edits: []edit{
 		{"../replica/view.go", "r.Leading.Takeover = r.Log.Submitted", "r.Leading.Takeover = 0"}}},
 	{rule: "R10", name: "a new leader forgets the request ids that it received as backup", seed: 4, edits: []edit{
@@ -164,10 +162,8 @@ var plantedBugs = []planted{
 		{"../replica/disk.go", "} else if r.Log.Wiping > 0 {", "} else if false {"},
 		{"../replica/disk.go", "r.Backing.Upstream == nil || r.Log.Wiping != 0 {", "r.Backing.Upstream == nil {"},
 		{"../replica/repair.go", "if repair.Owed || r.Stream.PeerStored < repair.Fed {", "if r.Stream.PeerStored < repair.Fed {"}}},
-	{rule: "R15", name: "an interrupted snapshot is treated as complete", unreached: "the WAL of a leader that had to send a snapshot is too short for a repair, so another snapshot follows and wipes the replica", edits: []edit{
-		{"../replica/backup.go", "\t\tr.Log.Wiping++\n\t\tout = append(out, Effect{Kind: Wipe})\n", ""}}},
-	{rule: "R15", name: "an interrupted snapshot is never wiped", unreached: "not hit in thousands of seeds; TestABrokenOffSnapshotIsDropped covers it", edits: []edit{
-		{"../replica/backup.go", "if r.Backing.Filling {", "if r.Backing.Filling && r.View.Epoch == 0 {"}}},
+	{rule: "R15", name: "an interrupted snapshot is never wiped", unreached: "the WAL of a leader that had to send a snapshot is too short for a repair, so another snapshot follows and wipes the replica; TestABrokenOffSnapshotIsDropped covers it", edits: []edit{
+		{"../replica/snapshot.go", "case incoming.Filling:", "case false:"}}},
 	{rule: "R16", name: "entries are not checked against the history", seed: 588, slow: true, edits: []edit{
 		{"../replica/repair.go", "return entry.LSN == want && entry.Epoch == epoch", "return entry.LSN == want && epoch > 0"}}},
 	{rule: "R16", name: "the first LSN that is read is not checked", seed: 224, edits: []edit{
@@ -227,7 +223,7 @@ var plantedBugs = []planted{
 	{rule: "R24", name: "a leader's timeout starts before the views were learned", seed: 304, slow: true, edits: []edit{
 		{"../lease/tick.go", "max(s.Answered, s.SilentSince) + max(p.Timing.Grace, timeout)", "s.Answered + max(p.Timing.Grace, timeout)"}}},
 	{rule: "R24", name: "a restarted backup serves before the logs were compared", seed: 1870, slow: true, edits: []edit{
-		{"../replica/serve.go", "!r.Backing.Compared && now < r.LeaseUntil:", "!r.Backing.Compared && now < 0:"}}},
+		{"../replica/serve.go", "!r.Verified && now < r.LeaseUntil:", "!r.Verified && now < 0:"}}},
 	{rule: "R24", name: "a backup that returns with less than it has acked is accepted", unreached: "not hit in thousands of seeds: the leader must die within the ms that it takes to resend its applied entries; TestBackupThatComesBackWithLess covers it", edits: []edit{
 		{"../replica/repair.go", "max(r.Log.Applied, r.Leading.Takeover, r.Stream.PeerStored)", "max(r.Log.Applied, r.Leading.Takeover)"}}},
 	{rule: "R24", name: "a leadership is handed to a backup that was not compared", unreached: "not hit in thousands of seeds: a stale copy of a backup must return just when its leader hands over, between the connection and the comparison; TestHandingOver covers it", edits: []edit{
@@ -265,7 +261,7 @@ var plantedBugs = []planted{
 	{rule: "R29", name: "a late backup is still granted leases", seed: 119, single: true, edits: []edit{
 		{"../lease/ping.go", "&& !isLate(s, e.Now)", "&& !isLate(s, 2*e.Now)"}}},
 	{rule: "R29", name: "a backup that was dropped once is backed off", seed: 119, single: true, edits: []edit{
-		{"../replica/view.go", "l.Drops > freeDrops", "l.Drops > 0"}}},
+		{"../replica/view.go", "b.Drops > freeDrops", "b.Drops > 0"}}},
 	{rule: "R30", name: "timeouts ignore slow pings", seed: 4503599627370527, single: true, edits: []edit{
 		{"../lease/slack.go", "return max(p.Slack, wanted)", "return min(0, max(0, wanted))"}}},
 	{rule: "R30", name: "sustained load earns no more slack than a pause", seed: 121597189939003423, single: true, edits: []edit{
@@ -277,7 +273,7 @@ var plantedBugs = []planted{
 	{rule: "stop", name: "a leader keeps serving during a handover", seed: 5956, slow: true, edits: []edit{
 		{"../replica/serve.go", "case isLeader && r.Leading.Draining:", "case isLeader && r.Leading.Draining && now < 0:"}}},
 	{rule: "stop", name: "a stopping leader keeps its backup's backoff", unreached: "only one run in many thousands hits it; TestLeaverLetsItsBackupInAtOnce covers it", edits: []edit{
-		{"../replica/view.go", "\t\tr.Leading.BackoffUntil = 0\n", ""}}},
+		{"../replica/view.go", "\t\tr.Backoff.Until = 0\n", ""}}},
 	{rule: "preferred", name: "a node that stops being the preferred leader never becomes it again", seed: 18014398509482068, edits: []edit{
 		{"../lease/view.go", "preferred[s.Shard] == p.Peer, e.Now)", "preferred[s.Shard] == p.Peer || s.PeerPreferred > 0, e.Now)"}}},
 	{rule: "preferred", name: "a shard is handed to a suspended node", unreached: "it only delays a takeover, if a disk hangs just as a shard returns after an earlier fault; TestNoHandoverToASuspendedPeer covers it", edits: []edit{
@@ -314,9 +310,9 @@ var plantedBugs = []planted{
 	{rule: "R18", name: "a repair reports live request ids as expired", seed: 346777171307528358, edits: []edit{
 		{"../replica/ages.go", "min(c.Writes[i].LSN-1, applied)", "applied"}}},
 	{rule: "R27", name: "a snapshot is accepted regardless of its count and checksum", seed: 52, edits: []edit{
-		{"../replica/backup.go", "e.Summed && got != want {", "e.Summed && got != got {"}}},
+		{"../replica/snapshot.go", "e.Summed && got != want {", "e.Summed && got != got {"}}},
 	{rule: "R27", name: "only the count of a snapshot is checked", seed: 9007199254741108, edits: []edit{
-		{"../replica/backup.go", "e.Summed && got != want {", "e.Summed && got.Users != want.Users {"}}},
+		{"../replica/snapshot.go", "e.Summed && got != want {", "e.Summed && got.Users != want.Users {"}}},
 	{rule: "R28", name: "a scrub leaves out the writes that the backup has and the leader has not stored", seed: 52, edits: []edit{
 		{"../replica/scrub.go", "		recent = append(recent, *p.Entry)\n", ""}}},
 	{rule: "R28", name: "a scrub compares only counts", seed: 174, edits: []edit{
@@ -339,7 +335,7 @@ var plantedBugs = []planted{
 	{rule: "R32", name: "a cutover is proposed while the learner is behind", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
 		{"../replica/learner.go", "idle && hasStoredAll(l) && l.Stored == r.Log.Applied:", "idle:"}}},
 	{rule: "R32", name: "the notice of an earlier drain counts", resize: true, seed: 74309393851613186, slow: true, edits: []edit{
-		{"../lease/cutover.go", " && e.At == s.Drain+p.Timing.DrainFor", ""}}},
+		{"../lease/cutover.go", " && e.At == s.Drain+drainLimit(p, s)", ""}}},
 	{rule: "R33", name: "a cutover is proposed during the backup's lease", resize: true, seed: resizeSeeds + 0, edits: []edit{
 		{"../lease/cutover.go", " && now >= promiseEnd(p, s)", ""}}},
 	{rule: "R33", name: "the backup is promised leases during the drain", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
@@ -436,11 +432,11 @@ var plantedBugs = []planted{
 		{"../views/membership.go", "\t\t\tstate.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup}\n", "\t\t\tif v.Backup != node {\n\t\t\t\tv.Witness = shard.Witness{}\n\t\t\t}\n\t\t\tstate.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup, Witness: v.Witness}\n"}}},
 	{rule: "R49", name: "a view keeps its witness when the witness's store is replaced", witness: true, seed: witnessSeeds + 32, slow: true, edits: []edit{
 		{"../views/membership.go", "v.Backup == node || shard.IsWitness(v, node) {", "v.Backup == node {"}}},
-	{rule: "R49", name: "a snapshot wipes the backup while the witness is named", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
-		{"../replica/repair.go", "> 1 || r.Witness != nil {", "> 1 {"},
+	{rule: "R49", name: "a snapshot is sent while the witness is named", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
+		{"../replica/repair.go", "> 1 || r.Witness != nil:", "> 1:"},
 		{"../replica/repair.go", "case r.Scrub.Dispute != \"\" || r.Witness != nil:", "case r.Scrub.Dispute != \"\":"}}},
 	{rule: "R50", name: "a leader goes on alone without waiting for its witness", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
-		{"../lease/witness.go", " && e.Now-e.At >= p.Timing.AloneAfter", ""}}},
+		{"../lease/witness.go", " && waitedOut(p, e.At, e.Now)", ""}}},
 	{rule: "R50", name: "a node with one neighbour has no session with a third", witness: true, single: true, unreached: "not hit in a short search: the one neighbour must fail during the few moves in which there is no other; TestNodeWithOneNeighbourGetsAThird covers it", edits: []edit{
 		{"../lease/assign.go", "if own.Timing.AloneAfter > 0 {", "if own.Timing.AloneAfter < 0 {"}}},
 	{rule: "R51", name: "a backup publishes beyond its leader's applied LSN", feed: true, seed: feedSeeds + 14, slow: true, edits: []edit{
@@ -455,7 +451,7 @@ var plantedBugs = []planted{
 	{rule: "R52", name: "trimmed events are skipped silently", feed: true, seed: feedSeeds + 51, slow: true, edits: []edit{
 		{"../replica/repair.go", "return entry.LSN == want &&", "return entry.LSN >= want &&"}}},
 	{rule: "R52", name: "a snapshot omits the event log", feed: true, seed: feedSeeds + 244, slow: true, edits: []edit{
-		{"../replica/backup.go", "Records: e.Records, Entries: e.Entries}", "Records: e.Records}"}}},
+		{"../replica/snapshot.go", "Records: e.Records, Entries: e.Entries}", "Records: e.Records}"}}},
 	{rule: "R52", name: "a token of another incarnation is accepted", feed: true, seed: feedSeeds, slow: true, edits: []edit{
 		{"../feed/step.go", "e.Incarnation != f.token.Incarnation || ", ""}}},
 	{rule: "R53", name: "a row ahead of the position is kept", feed: true, seed: feedSeeds, slow: true, edits: []edit{
@@ -484,7 +480,31 @@ var plantedBugs = []planted{
 	{rule: "R55", name: "a stale index is never rebuilt", index: true, seed: 4644337115725828, slow: true, edits: []edit{
 		{"../index/backfill.go", "case buckets == Stale, buckets > 0", "case buckets == Stale:\n\t\tcase buckets > 0"}}},
 	{rule: "R55", name: "a backup acks its old log after an index task", witness: true, index: true, seed: 3518437208943264, slow: true, edits: []edit{
-		{"../replica/disk.go", "if repeated && !r.Backing.Filling {", "if repeated && e.Now < 0 {"}}},
+		{"../replica/disk.go", "if repeated && (!r.Backing.Filling || r.Log.Unstaging > 0) {", "if repeated && e.Now < 0 {"}}},
+	{rule: "R9", name: "the backup of a restarted leader waits for a third node", witness: true, seed: witnessSeeds + 12, edits: []edit{
+		{"../lease/witness.go", "thirds = p.Others", "thirds = 0"}}},
+	{rule: "R57", name: "a copy is wiped before its snapshot arrives", seed: 52, edits: []edit{
+		{"../replica/snapshot.go", "r.Log.Submitted > 0 && !r.Learning", "r.Log.Submitted > 0 && r.Learning"}}},
+	{rule: "R57", name: "two shards are staged at once", seed: 20, slow: true, edits: []edit{
+		{"../replica/snapshot.go", "case e.Occupied:", "case false:"}}},
+	{rule: "R57", name: "a postponed snapshot is never sent again", seed: 52, edits: []edit{
+		{"../replica/repair.go", "if now >= repair.RetryAt {", "if now < 0 {"}}},
+	{rule: "R57", name: "the chunks of an abandoned snapshot are acked as those of the next", unreached: "the next snapshot must begin within one sync of the backup's disk; TestAnAbandonedSnapshotIsNotAcked covers it", edits: []edit{
+		{"../replica/disk.go", "(!r.Backing.Filling || r.Log.Unstaging > 0)", "!r.Backing.Filling"}}},
+	{rule: "R58", name: "a leader gives up the witness when its WAL is too short", witness: true, seed: witnessSeeds + 16, edits: []edit{
+		{"../replica/repair.go", "case r.Witness != nil && e.SafeRepair:", "case false:"}}},
+	{rule: "R58", name: "the leader's fetch seals the epoch", witness: true, seed: witnessSeeds + 16, edits: []edit{
+		{"../replica/suffix.go", "which needs no seal (rule R58)\n", "\n\t\t\tk.Sealed = true\n"}}},
+	{rule: "R59", name: "a promoted backup keeps its state", seed: 26, edits: []edit{
+		{"../replica/view.go", "r.Backing = Backing{}", "r.Backing = Backing{Ages: r.Backing.Ages}"}}},
+	{rule: "R59", name: "an incomplete snapshot becomes the leader's data", seed: 26, edits: []edit{
+		{"../replica/role.go", "out = abandonSnapshot(&r, out)", "_ = out"}}},
+	{rule: "R59", name: "a deposed leader keeps its state", seed: 4, edits: []edit{
+		{"../replica/view.go", "r.Leading = Leading{}", "r.Leading.Pending, r.Leading.Newest = nil, nil"}}},
+	{rule: "R60", name: "time without a majority counts towards --alone-after", witness: true, seed: witnessSeeds + 76, edits: []edit{
+		{"../lease/witness.go", "p.LeaderlessAt == 0 && now-max(since, p.QuorumSince) >=", "now-since >="}}},
+	{rule: "R60", name: "a leader whose neighbours are both down never continues alone", witness: true, seed: witnessSeeds + 140, edits: []edit{
+		{"../lease/witness.go", "excused := p.Disk", "excused := p.Unheard || p.Disk"}}},
 	{rule: "R56", name: "a lookup ignores the unapplied entries", index: true, seed: indexSeeds, slow: true, edits: []edit{
 		{"../replica/index.go", "slices.Concat(r.Log.Overlay.Stored, r.Log.Overlay.Storing)", "slices.Concat(r.Log.Overlay.Stored[:0])"}}},
 	{rule: "R56", name: "the quick check for an email ignores the unapplied entries", index: true, seed: indexSeeds, slow: true, edits: []edit{

@@ -101,14 +101,21 @@ func stepModel(state, input, _ any) (bool, any) {
 }
 
 // checkHistories uses porcupine to check that each user's requests are linearizable (Herlihy and Wing, TOPLAS 1990).
-func (w *simWorld) checkHistories() {
-	model := porcupine.Model{Init: func() any { return modelState{} }, Step: stepModel}
+// initial has each shard's users before its first request.
+func (w *simWorld) checkHistories(initial []map[string]shard.Record) {
+	first := map[string]modelState{}
 	history := map[string][]porcupine.Operation{}
 	for _, op := range w.ops {
 		if op.kind >= opCount || op.former != nil { // a repeated request belongs to the original operation
 			continue
 		}
+		if initial[op.shard] == nil && w.bases[op.shard].lsn > 0 { // the shard is orphaned, so its base is unknown
+			continue
+		}
 		key := nameOf(op)
+		if u, exists := initial[op.shard][op.change.ID]; exists {
+			first[key] = modelState{true, textOf(u.Name, u.Email, u.Group), shard.Position{Epoch: u.Epoch, LSN: u.LSN}}
+		}
 		a := modelOp{change: op.change, get: op.kind == opGet, open: op.respondedAt == 0, result: op.reply.Result}
 		a.text = textOf(op.reply.Record.Name, op.reply.Record.Email, op.reply.Record.Group)
 		if a.result <= shard.Updated {
@@ -125,6 +132,7 @@ func (w *simWorld) checkHistories() {
 			Output: a, Return: until})
 	}
 	for _, key := range sortedKeys(history) {
+		model := porcupine.Model{Init: func() any { return first[key] }, Step: stepModel}
 		if porcupine.CheckOperationsTimeout(model, history[key], 10*time.Second) == porcupine.Illegal {
 			w.fail("the history of user %s is not linearizable", key)
 		}

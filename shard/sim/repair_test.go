@@ -65,13 +65,16 @@ func (w *simWorld) runRepairs(n *simNode, peer int) {
 	}
 }
 
-// sendCatchUp sends the backup its missing entries from the WAL, up to 20 at a time.
+// sendCatchUp sends the backup its missing entries from the WAL or the witness, up to 20 at a time.
 func (w *simWorld) sendCatchUp(n *simNode, s, peer int, fx *replica.Effect, ages []uint64) {
 	if n.disk.shards[s].corrupt {
 		w.detectCorruption(n, s)
 		return
 	}
 	entries := n.disk.shards[s].collect(fx.History, fx.LSN, min(fx.Applied, fx.LSN+19))
+	if len(fx.Entries) > 0 {
+		entries = fx.Entries[:min(len(fx.Entries), 20)]
+	}
 	if len(entries) == 0 {
 		w.counters["repair: the WAL no longer has the missing entries"]++
 		w.tracef("node %d: shard %d: the WAL no longer has LSN %d for a catch-up", n.number, s, fx.LSN)

@@ -69,6 +69,9 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	if e.Kind == replica.ScrubDue || e.Kind == replica.ScrubCame {
 		e.Users = uint64(n.users[e.Shard])
 	}
+	if e.SafeRepair = w.repairsSafely(n); e.Kind == replica.SnapshotBegun || e.Kind == replica.SnapshotCame {
+		w.describeRoom(n, e)
+	}
 	before := *r
 	var out []replica.Effect
 	*r, out = replica.Step(*r, e, nil)
@@ -82,8 +85,11 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 		w.tracef("node %d shard %d %s", n.number, e.Shard, formatStep(r, e, out))
 	}
 	w.dispute = cmp.Or(w.dispute, r.Scrub.Dispute)
+	w.noteBase(n, r)
 	w.checkBounds(n, r)
-	if e.Kind == replica.SnapshotEnded && r.Log.Submitted > before.Log.Submitted {
+	w.checkStaging(n, &before, r, out)
+	if e.Kind == replica.SnapshotEnded && e.LSN > 0 && before.Backing.Filling && r.Log.Submitted == e.LSN &&
+		r.Log.Applied == 0 {
 		w.checkSnapshotWindow(n, e.Shard)
 	}
 	if w.plan.resizes {
@@ -110,9 +116,9 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 	case replica.TakeBackRelayed:
 		w.reclaim(n, peer, s)
 	case replica.Persist, replica.Wipe, replica.Drop, replica.PersistRecords, replica.PersistWindow,
-		replica.PersistHistory:
+		replica.PersistHistory, replica.Stage, replica.Unstage, replica.Swap:
 		w.persist(n, s, fx)
-	case replica.SendToWitness, replica.PersistSuffix, replica.SendFetch, replica.SendSuffix:
+	case replica.SendToWitness, replica.PersistSuffix, replica.SendFetch, replica.SendSuffix, replica.ShareSuffix:
 		w.actForWitness(n, s, peer, fx)
 	case replica.ReadUser:
 		w.readUser(n, fx)
@@ -139,7 +145,8 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 			LastEpoch: fx.LastEpoch})
 	case replica.SendStreamError:
 		w.toLeader(fx.Caller.(*simStream), replica.Event{Kind: replica.PeerStreamError, Shard: s, Epoch: fx.Epoch,
-			Reason: fx.Reply.Reason, Broken: fx.Reply.Refusal == shard.Unavailable})
+			Reason: fx.Reply.Reason, Broken: fx.Reply.Refusal == shard.Unavailable,
+			Postponed: fx.Reply.Refusal == shard.Busy})
 	case replica.Feed:
 		w.counters["repair: catch-up from the WAL"]++
 		w.atTrigger(catchingUp, n.number, peer)
@@ -206,6 +213,11 @@ func (w *simWorld) peerOf(n *simNode, s int) int {
 
 // persist submits a replica's effect to the disk, and updates the user counts as a real node does.
 func (w *simWorld) persist(n *simNode, s int, fx *replica.Effect) {
+	if concernsStaged(fx) {
+		w.persistStaged(n, s, fx)
+		return
+	}
+
 	part := simPart{shard: s, effect: *fx}
 	if w.plan.retention != noEvents && (fx.Kind == replica.Persist || fx.Kind == replica.PersistRecords) {
 		part.events = fx.Entries

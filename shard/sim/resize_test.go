@@ -325,9 +325,10 @@ func (w *simWorld) resized() string {
 	return ""
 }
 
-// drawShard draws the shard of a request. Most requests go to a shard that is moving or has just moved.
+// drawShard draws the shard of a request. Most requests go to a shard that is moving or has just moved, or to
+// that of an operator's command.
 func (w *simWorld) drawShard() int {
-	if w.plan.resizes && w.chance(70) {
+	if (w.plan.resizes || w.plan.command != "") && w.chance(70) {
 		return w.moving
 	}
 	return w.rng.IntN(w.plan.layout.Shards)

@@ -30,6 +30,7 @@ var (
 	simWitness  = flag.Bool("sim.witness", false, "run the seeds in which leaders name witnesses")
 	simFeed     = flag.Bool("sim.feed", false, "run the seeds that have consumers of the change feed")
 	simIndex    = flag.Bool("sim.index", false, "run the seeds in which indexes are created, queried and dropped")
+	simStride   = flag.Uint64("sim.stride", 0, "the distance between seeds; 32 from seed 26 selects the runs with an operator's command")
 	simVariants = flag.Bool("sim.variants", false, "run the variants of the first seed: the same plan with different random draws")
 	simFault    = flag.String("sim.fault", "", "run only single-fault seeds that inject the fault with this name")
 	simSeconds  = flag.Float64("sim.seconds", 0, "stop starting runs in TestSimMany after this many seconds; 0 for no limit")
@@ -211,6 +212,8 @@ func TestSimMany(t *testing.T) {
 		from |= indexSeeds
 	}
 	switch {
+	case *simStride > 0:
+		stride = *simStride
 	case *simVariants:
 		stride = variantStride
 	case *simSingle:
@@ -260,6 +263,21 @@ func TestSimSameTrace(t *testing.T) {
 		}
 		if first.Sum64() != third.Sum64() {
 			t.Errorf("seed %d: a run in a separate process produced a different trace", seed)
+		}
+	}
+}
+
+// TestSimCommands runs each of the operator's commands, with and without witnesses.
+func TestSimCommands(t *testing.T) {
+	for _, first := range []uint64{26, witnessSeeds + 26} {
+		began := time.Now()
+		report := runSeeds(first, uint64(len(commands)), 32, 0, 1)
+		report.log(t, time.Since(began), false)
+
+		for _, c := range commands {
+			if report.counters["command: "+string(c)] == 0 {
+				t.Errorf("no run from seed %d played %q", first, c)
+			}
 		}
 	}
 }

@@ -14,9 +14,10 @@ var (
 		"PeerPosition PeerStored PeerStreamError PeerStoredPiece FeedDone FeedFailed PositionAsked EntriesCame LeaderTold SnapshotBegun SnapshotCame SnapshotEnded Ticked ReadFailed ReadDue ReadsWell " +
 		"AgesCame SnapshotSummed ScrubDue ScrubCame ShardScanned LearnerNamed FeedProgress " +
 		"WitnessLeased WitnessAsked SuffixStored SealAsked SuffixFull FetchAsked FetchDue SuffixCame WitnessExpected " +
-		"SuffixDropDue ChangesAsked")
+		"SuffixDropDue ChangesAsked DiskUnstaged")
 	effectNames = strings.Fields("- Answer Persist Wipe Drop PersistRecords PersistWindow PersistHistory SendAsk SendAppend SendApplied SendStored SendStoredPiece SendPosition SendStreamError Feed FeedSnapshot FeedNext FeedOver BreakStream " +
-		"SetAlarm Notify Relay TakeBackRelayed ReadUser TryReading SendScrub ScanShard SendToWitness PersistSuffix SendFetch SendSuffix")
+		"SetAlarm Notify Relay TakeBackRelayed ReadUser TryReading SendScrub ScanShard SendToWitness PersistSuffix SendFetch SendSuffix " +
+		"ShareSuffix Stage Unstage Swap")
 	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork BackupLate BackupCutOff " +
 		"LearnerReady LearnerDrained LearnerFailed WitnessLate WitnessSilent WitnessFailed SnapshotNeeded SuffixJoined")
 )

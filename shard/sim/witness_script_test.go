@@ -20,9 +20,16 @@ const (
 	witnessGone    script = "the backup returns when the witness is gone"
 	witnessLost    script = "the witness loses its suffix while the backup is away"
 	witnessAhead   script = "the witness has a write that its restarted leader has lost"
+
+	leaderRestarts script = "the leader restarts while the third node is down"
+	majorityLost   script = "the backup fails while the third node restarts"
+	neighboursGone script = "the backup and the witness are gone, but a majority is up"
 )
 
 var scripts = []script{abandonedWrite, sealedWitness, witnessRestart, witnessGone, witnessLost, witnessAhead}
+
+// thirdNodeScripts are the scripts in which a leader has no third node to turn to.
+var thirdNodeScripts = []script{leaderRestarts, majorityLost, neighboursGone}
 
 // untilHealed is an outage that lasts until the load ends.
 const untilHealed = 60_000 * ms
@@ -33,8 +40,13 @@ func planScript(p plan, name script) plan {
 	p.lossy, p.late, p.lateStates, p.lateFrames, p.shortLog = 0, 2*ms, 0, 0, false
 	p.slow = slices.Repeat([]int64{2 * ms}, maxSimNodes)
 	p.aloneAfter, p.length, p.reads = untilHealed, 2500*ms, min(p.reads, 0.6)
-	if name == witnessLost { // with the backup down too, Raft needs 5 nodes to replace the witness's store
+	switch name {
+	case witnessLost: // with the backup down too, Raft needs 5 nodes to replace the witness's store
 		p.layout.Nodes = 5
+	case neighboursGone:
+		p.layout.Nodes, p.aloneAfter = 5, 500*ms
+	case leaderRestarts, majorityLost:
+		p.layout.Nodes, p.aloneAfter, p.length = 3, 1000*ms, 4000*ms
 	}
 	p.layout.Shards = p.layout.Nodes
 	return p
@@ -74,6 +86,13 @@ func (w *simWorld) runScript() {
 	p, q := w.nodes[view().Leader], w.nodes[view().Backup]
 	witnessed := func() bool { return w.serves(p, 0) && shard.Witnessed(p.replicas[0].View) }
 
+	if w.plan.script == leaderRestarts || w.plan.script == majorityLost {
+		third := w.nodes[3-p.number-q.number]
+		w.kill(third, untilHealed)
+		w.after(600*ms, func() { w.withoutThird(view(), third) })
+		return
+	}
+
 	if w.plan.script == abandonedWrite {
 		w.when(func() bool { return q.disk.shards[0].last > p.replicas[0].Log.Submitted }, func() {
 			w.kill(p, w.delay(20*ms))
@@ -97,6 +116,29 @@ func (w *simWorld) runScript() {
 				w.continueScript(v, p, q, w.nodes[v.Witness.Node])
 			}
 		})
+	})
+}
+
+// withoutThird continues a script from the view v of shard 0, in a cluster of three nodes of which third is down.
+func (w *simWorld) withoutThird(v shard.View, third *simNode) {
+	if !v.InSync {
+		return
+	}
+	w.counters["witness script: "+string(w.plan.script)]++
+	next := func() shard.View { return w.epochs[[2]uint64{0, v.Epoch + 1}] }
+
+	if w.plan.script == leaderRestarts {
+		w.kill(w.nodes[v.Leader], w.delay(300*ms))
+		w.expect(900*ms, "R9: the backup of a restarted leader did not take over, and serve with it in sync", func() bool {
+			return next().Leader == v.Backup && shard.Witnessed(next()) && w.newest().Views[0].InSync
+		})
+		return
+	}
+
+	w.kill(w.nodes[v.Backup], untilHealed)
+	w.after(1500*ms, func() { w.bootNow(third) })
+	w.expect(2500*ms, "R60: the node that restored the majority did not become the witness", func() bool {
+		return shard.IsWitness(next(), third.number)
 	})
 }
 
@@ -128,8 +170,15 @@ func (w *simWorld) continueScript(v shard.View, p, q, k *simNode) {
 			w.after(w.delay(200*ms), func() {
 				p.disk.shards[0].purged = len(p.disk.shards[0].wal)
 				w.bootNow(q)
+				if w.repairsSafely(p) {
+					w.expectCatchUp(view())
+				}
 			})
 		})
+
+	case neighboursGone:
+		w.kill(k, untilHealed)
+		w.expect(1500*ms, "R50: the leader did not continue on one disk", func() bool { return shard.Alone(view()) })
 
 	case witnessGone:
 		w.kill(k, untilHealed)
@@ -162,4 +211,15 @@ func (w *simWorld) continueScript(v shard.View, p, q, k *simNode) {
 			})
 		})
 	}
+}
+
+// expectCatchUp requires that the backup of the view v catches up from the witness, in v's epoch. A backup that returns
+// with an abandoned write is exempt, because it needs a snapshot.
+func (w *simWorld) expectCatchUp(v shard.View) {
+	leader, backup := w.nodes[v.Leader].disk.shards[0], w.nodes[v.Backup].disk.shards[0]
+	end := shard.Position{Epoch: shard.EpochAt(backup.history, backup.last), LSN: backup.last}
+
+	w.expect(1500*ms, "R58: the backup did not catch up from the witness", func() bool {
+		return w.epochs[[2]uint64{0, v.Epoch + 1}].InSync || !holds(leader.history, leader.last, end)
+	})
 }

@@ -55,6 +55,10 @@ func planWitness(seed uint64, p plan) plan {
 		return planScript(p, scripts[seed/8%uint64(len(scripts))])
 	}
 
+	if seed%64 == 12 {
+		return planScript(p, thirdNodeScripts[seed/64%uint64(len(thirdNodeScripts))])
+	}
+
 	p.every = (20 + rng.Int64N(400)) * ms
 	if rng.IntN(3) == 0 {
 		p.faults = []fault{[]fault{shortCrash, crash, pause, isolate, cutPair, breakLink, stall}[rng.IntN(7)]}
@@ -146,6 +150,16 @@ func (w *simWorld) actForWitness(n *simNode, s, peer int, fx *replica.Effect) {
 
 	case replica.SendFetch:
 		w.toBackup(n, peer, fx.Stream, replica.Event{Kind: replica.FetchAsked, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN})
+
+	case replica.ShareSuffix:
+		d := n.disk.shards[s]
+		e := replica.Event{Kind: replica.SuffixCame, Shard: s, Epoch: fx.Epoch, Suffix: new(d.suffix)}
+		if d.suffix.Named == fx.Suffix.Named && fx.LSN >= d.suffix.Base && fx.LSN < d.suffix.End {
+			e.Entries = slices.Clone(d.kept[fx.LSN-d.suffix.Base:])
+			e.Entries = e.Entries[:min(len(e.Entries), 4+w.rng.IntN(40))]
+		}
+		w.counters["witness: a leader fetches entries for a repair"]++
+		w.toLeader(fx.Caller.(*simStream), e)
 
 	case replica.SendSuffix:
 		e := replica.Event{Kind: replica.SuffixCame, Shard: s, Epoch: fx.Epoch, Suffix: fx.Suffix, Ages: fx.Ages}

@@ -86,6 +86,7 @@ type plan struct {
 	aloneAfter      int64     // lease.Timing.AloneAfter
 	steady          bool      // no node is added or removed, even if resizes is set
 	script          script    // the sequence of faults to play instead of random ones; "" for none
+	command         command   // the operator's command with which the run begins; "" for none
 	cancels         int       // roughly the percentage of operations that are cancelled
 	lateStates      int64     // max delay of cluster states to the lease sessions, and of the sessions' proposals
 	retention       retention // what the replicas keep in their event logs
@@ -132,6 +133,8 @@ type simWorld struct {
 	moving           int            // the shard whose learner was named last
 	moves            []*simMove     // one for each learner that was named so far
 	ledgers          []simLedger    // by shard, in runs with witnesses
+	bases            []simBase      // by shard; zero unless a command has given up writes
+	awaitedLeaders   map[int]uint64 // the shards that have given up writes and have no leader yet, with their last epochs
 	forgetful        bool           // some disk has silently lost writes
 	slowest          int64          // highest latency, in ns, of the requests that completed after injectedAt
 
@@ -266,7 +269,7 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 		p.faults, p.triggers = nil, nil
 	}
 	p = planWitness(seed, planResize(seed, planBusy(seed, planStorage(seed, p))))
-	return planEventLog(seed, planIndexes(seed, p))
+	return planEventLog(seed, planIndexes(seed, planCommand(seed, p)))
 }
 
 // variantStride separates the variants of a seed: runs with the same plan but different random draws.
@@ -294,6 +297,7 @@ func (w *simWorld) open() {
 	w.plan.slots = n
 	w.acked = make([]uint64, w.plan.layout.Shards)
 	w.ledgers = make([]simLedger, w.plan.layout.Shards)
+	w.bases = make([]simBase, w.plan.layout.Shards)
 	w.cut = make([][]bool, n+w.plan.gateways)
 	for i := range w.cut {
 		w.cut[i] = make([]bool, n+w.plan.gateways)
@@ -343,6 +347,9 @@ func (w *simWorld) run() *simWorld {
 	}
 	if w.plan.outage > 0 {
 		w.longOutage()
+	}
+	if w.plan.command != "" {
+		w.runCommand()
 	}
 	end := w.now + w.plan.length
 	if w.plan.resizes && !w.plan.steady {

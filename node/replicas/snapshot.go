@@ -1,0 +1,117 @@
+package replicas
+
+import (
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/index"
+	"tandem/shard/replica"
+)
+
+// takeStagingTurn tries to get the node's staging turn for a snapshot that needs it, and reports whether the replica
+// may go ahead. It must be called before the SnapshotBegun event is passed to replica.Step.
+func takeStagingTurn(storage *bus.Storage, r *Replica, e *replica.Event) bool {
+	if r.hasStagingTurn || !replica.MustStage(&r.state, e) {
+		return true
+	}
+
+	select {
+	case <-storage.StagingTurn:
+		r.hasStagingTurn = true
+	default:
+	}
+
+	return r.hasStagingTurn
+}
+
+// targetOf returns the contents that an effect of a snapshot writes to.
+func targetOf(r *Replica, fx *replica.Effect) *contents {
+	if fx.Staged {
+		return r.staged
+	}
+
+	return &r.contents
+}
+
+// stagedIf addresses a part to the staged copy if its effect writes there. Such a part has to reach RocksDB at once,
+// because the queue of unwritten parts serves each shard's current copy only. The WAL loop sets its column family.
+func stagedIf(fx *replica.Effect, part store.Part) store.Part {
+	if fx.Staged {
+		part.Staged = true
+		part.AtOnce = true
+		part.Last = 0 // the position of the replica's log is unchanged until the swap
+	}
+
+	return part
+}
+
+// serializeStage appends the part that creates the staged copy.
+func serializeStage(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
+	r.staged = &contents{indexes: index.Emptied(r.indexes, r.enabled)}
+
+	return append(parts, store.Part{Shard: r.state.Shard, Change: store.StageCopy})
+}
+
+// serializeUnstage appends the part that deletes the staged copy.
+func serializeUnstage(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
+	r.staged = nil
+
+	return append(parts, store.Part{Shard: r.state.Shard, Change: store.UnstageCopy, Dropped: true})
+}
+
+// serializeSwap appends the part that replaces the replica's data with the staged copy.
+func serializeSwap(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
+	built := r.staged.indexes.Ready
+	if fx.LSN == 0 { // an empty snapshot stores nothing, not even its indexes' progress
+		built = 0
+	}
+	r.staged.indexes = index.Emptied(r.indexes, built)
+	r.contents, r.staged = *r.staged, nil
+
+	return append(parts, store.Part{Shard: r.state.Shard, Last: fx.LSN, Change: store.SwapCopy, Wiped: true, AtOnce: true})
+}
+
+// serializeSnapshotUsers appends the part for a chunk of a snapshot's users or events. A node that keeps no event log
+// still appends an empty part for a chunk of events, because the sender waits until each chunk is reported as stored.
+func serializeSnapshotUsers(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
+	c := targetOf(r, fx)
+	c.lastLSNs = allBuckets(shard.Unsettled)
+	c.users += uint64(len(fx.Records))
+
+	target := storedCopy(l, r)
+	target.Counts = &c.counts
+	part := store.RecordsPart(target, fx.Records)
+	if r.keepsEvents {
+		part = store.WithEvents(part, target, fx.Entries)
+	}
+	changes := index.Derive(c.indexes.Progress, l, fx.Records, nil)
+
+	return append(parts, stagedIf(fx, store.WithIndexChanges(part, target.Family, changes)))
+}
+
+// serializeSnapshotWindow appends the part for a chunk of a snapshot's recent writes, which are kept to recognize
+// retries (the request-id window).
+func serializeSnapshotWindow(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect,
+	now int64) []store.Part {
+	s := r.state.Shard
+	stamp := requestIDStamp(r, fx.Entries[len(fx.Entries)-1].LSN, now)
+	part := store.WindowPart(s, store.FamilyID(r.db, s), fx.Entries, stamp)
+
+	return append(parts, stagedIf(fx, part))
+}
+
+// serializeSnapshotEnd appends the part that completes a snapshot.
+func serializeSnapshotEnd(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part {
+	c := targetOf(r, fx)
+	c.epoch = fx.LastEpoch
+	c.lastLSNs = allBuckets(fx.LSN)
+
+	s := r.state.Shard
+	family := store.FamilyID(r.db, s)
+	part := store.SnapshotEndPart(s, family, fx, c.counts, now)
+	if fx.Staged && c.indexes.Ready != 0 { // in place, the wipe has stored the progress
+		part = store.WithProgress(part, family, c.indexes.Progress)
+	}
+
+	return append(parts, stagedIf(fx, part))
+}

@@ -1,0 +1,156 @@
+package replica
+
+import (
+	"fmt"
+
+	"tandem/shard"
+)
+
+// Incoming is the state of the snapshot that a backup or a learner is receiving.
+type Incoming struct {
+	// Filling means that a snapshot is being received, and Staged that it goes into a staged copy (rule R57).
+	//
+	// Invariant: while a snapshot is received in place, the log is empty, so that a partial snapshot is never taken for
+	// a complete replica (rule R15).
+	Filling, Staged bool
+
+	ProgressAt     int64         // when its last chunk arrived
+	Filled         []shard.Entry // the part of its request-id window that has arrived
+	Received, Sent shard.Digest  // digests of its users: as received here, and as sent by the leader
+}
+
+// MustStage reports whether the snapshot that e begins must be received beside the replica's data, which is the case
+// if that data could be the last copy of the shard. A learner's never is: both replicas are in sync while it has one.
+func MustStage(r *State, e *Event) bool { return e.SafeRepair && r.Log.Submitted > 0 && !r.Learning }
+
+// emptiedLog returns the log of a replica whose data is about to be deleted or replaced.
+func emptiedLog(l *Log) Log {
+	return Log{DiskError: l.DiskError, Wiping: l.Wiping + 1, Unstaging: l.Unstaging}
+}
+
+func isSnapshotEvent(kind EventKind) bool {
+	return kind == SnapshotBegun || kind == SnapshotCame || kind == SnapshotSummed || kind == SnapshotEnded
+}
+
+// acceptsSnapshot reports whether a replica may handle an event of a snapshot.
+func acceptsSnapshot(r *State, e *Event) bool {
+	return fromLeader(r, e) && r.Known && !r.View.InSync && (e.Kind == SnapshotBegun || r.Backing.Filling)
+}
+
+// beginSnapshot prepares the place for a snapshot, or postpones it if it must be staged and cannot be now.
+func beginSnapshot(r *State, e *Event, out []Effect) []Effect {
+	out = abandonSnapshot(r, out)
+	r.Backing.LeaderApplied = 0
+	r.Backing.Matched = false
+
+	switch {
+	case !MustStage(r, e):
+		r.Log = emptiedLog(&r.Log)
+		r.Backing.Incoming = Incoming{Filling: true}
+		return append(out, Effect{Kind: Wipe})
+	case e.Room < e.Bytes:
+		return append(out, postpone(r, noRoom(e.Bytes-e.Room)))
+	case e.Occupied:
+		return append(out, postpone(r, "it is receiving the snapshot of another shard"))
+	}
+
+	r.Backing.Incoming = Incoming{Filling: true, Staged: true, ProgressAt: e.Now}
+
+	return append(out, Effect{Kind: Stage})
+}
+
+// noRoom explains that the disk lacks the given number of bytes for a staged copy.
+func noRoom(lacking int64) string {
+	return fmt.Sprintf("%s: %d MiB more must be free", shard.NoRoomToStage, lacking>>20+1)
+}
+
+// postpone returns the effect that tells the leader to send its snapshot again later.
+func postpone(r *State, reason string) Effect {
+	return Effect{Kind: SendStreamError, Caller: r.Backing.Upstream, Epoch: r.View.Epoch,
+		Reply: shard.Reply{Refusal: shard.Busy, Reason: reason}}
+}
+
+// abandonSnapshot deletes what has arrived of an unfinished snapshot, if there is one.
+func abandonSnapshot(r *State, out []Effect) []Effect {
+	incoming := r.Backing.Incoming
+	r.Backing.Incoming = Incoming{}
+
+	switch {
+	case incoming.Staged:
+		r.Log.Unstaging++
+		return append(out, Effect{Kind: Unstage})
+	case incoming.Filling:
+		r.Log.Wiping++
+		return append(out, Effect{Kind: Wipe})
+	}
+
+	return out
+}
+
+// receiveChunk stores a chunk of a snapshot's users or events. A staged snapshot yields before the disk is full.
+func receiveChunk(r *State, e *Event, out []Effect) []Effect {
+	b := &r.Backing
+	if b.Staged && e.Room < 0 {
+		return append(abandonSnapshot(r, out), postpone(r, noRoom(-e.Room)))
+	}
+
+	b.ProgressAt = e.Now
+	b.Received = shard.AddDigests(b.Received, shard.DigestOf(e.Records))
+
+	return append(out, Effect{Kind: PersistRecords, Staged: b.Staged, Records: e.Records, Entries: e.Entries})
+}
+
+// endSnapshot completes a snapshot if its users match the leader's count and checksum (rule R27). The log position is
+// written last, so that an interrupted snapshot can be recognized, and only then does a staged copy replace the old
+// one. It returns the entries of the complete snapshot's request-id window.
+func endSnapshot(r *State, e *Event, out []Effect) ([]shard.Entry, []Effect) {
+	b := &r.Backing
+	if got, want := b.Received, b.Sent; e.Summed && got != want {
+		b.Upstream = nil // the error makes the leader open a new stream
+		reason := fmt.Sprintf("snapshot rejected: received %d users with checksum %x, expected %d with checksum %x",
+			got.Users, got.Checksum, want.Users, want.Checksum)
+
+		return nil, append(abandonSnapshot(r, out), Effect{Kind: SendStreamError, Caller: e.Caller, Epoch: r.View.Epoch,
+			Reply: shard.Reply{Refusal: shard.Unavailable, Reason: reason}})
+	}
+
+	// A large request-id window arrives in several SnapshotEnded events. Only the last of them has an LSN.
+	b.ProgressAt = e.Now
+	b.Filled = append(b.Filled, e.Entries...)
+	if e.LSN == 0 && len(e.Entries) > 0 {
+		return nil, append(out, Effect{Kind: PersistWindow, Staged: b.Staged, Entries: e.Entries})
+	}
+
+	done := b.Incoming
+	b.Incoming = Incoming{}
+
+	if e.LSN > 0 { // an empty shard has no position to store
+		out = append(out, Effect{Kind: PersistHistory, Staged: done.Staged, LSN: e.LSN,
+			LastEpoch: e.History[len(e.History)-1].Epoch, History: e.History, Entries: e.Entries})
+	}
+	if done.Staged {
+		r.Log = emptiedLog(&r.Log)
+		out = append(out, Effect{Kind: Swap, LSN: e.LSN})
+	}
+	if e.LSN == 0 && r.Log.Wiping == 0 { // no event from the disk is left to trigger the ack
+		out = append(out, Effect{Kind: SendStored, Caller: b.Upstream, Epoch: r.View.Epoch})
+	}
+
+	r.Log.Submitted = e.LSN
+	r.Log.History = e.History
+
+	return done.Filled, out
+}
+
+// watchStaging gives up a staged snapshot whose leader has gone quiet, because it keeps other shards from being staged.
+func watchStaging(r *State, now int64, out []Effect) []Effect {
+	if now-r.Backing.ProgressAt > r.Limits.StallFor {
+		return append(abandonSnapshot(r, out), postpone(r, "the snapshot made no progress"))
+	}
+	if r.Alarm {
+		return out
+	}
+	r.Alarm = true
+
+	return append(out, Effect{Kind: SetAlarm})
+}

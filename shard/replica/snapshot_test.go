@@ -1,0 +1,143 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+
+	"tandem/shard"
+)
+
+// fromStream returns an event that the leader of the view alone sends in a cluster with staged snapshots.
+func fromStream(e Event) Event {
+	e.Caller, e.Epoch, e.SafeRepair = "stream", alone.Epoch, true
+	return e
+}
+
+var (
+	begin     = fromStream(Event{Kind: SnapshotBegun, Bytes: 100, Room: 1000})
+	someUsers = fromStream(Event{Kind: SnapshotCame, Records: []shard.Record{{ID: "a"}}, Room: 900})
+	end       = fromStream(Event{Kind: SnapshotEnded, LSN: 5, History: []shard.Position{{Epoch: 2, LSN: 1}}})
+)
+
+// askedBackup returns an out-of-sync backup with a log up to LSN 7, which it has reported to its leader.
+func askedBackup() State {
+	r, _ := drive(replicaAt(1, alone, 0), fromStream(Event{Kind: PositionAsked, Stream: 1}))
+	return r
+}
+
+func TestTheOldCopyStaysUntilTheSnapshotIsComplete(t *testing.T) {
+	r, effects := drive(askedBackup(), begin, someUsers)
+	if count(effects, Stage) != 1 || count(effects, Wipe) != 0 || !effects[len(effects)-1].Staged || r.Log.Applied != 7 {
+		t.Fatalf("got effects %+v and LSN %d, want a staged chunk beside the log up to LSN 7", effects, r.Log.Applied)
+	}
+
+	r, effects = drive(r, end, Event{Kind: DiskStored})
+	if count(effects, Swap) != 1 || count(effects, SendStored)+count(effects, SendStoredPiece) != 0 {
+		t.Fatalf("got effects %+v, want a swap and no ack before it is done", effects)
+	}
+
+	r, effects = drive(r, Event{Kind: DiskWiped, LSN: 5, Written: 5})
+	if count(effects, SendStored) != 1 || r.Log.Applied != 5 || r.Log.Overlay.Written != 5 {
+		t.Errorf("got effects %+v and the log %+v, want LSN 5 stored and acked", effects, r.Log)
+	}
+}
+
+func TestAStagedSnapshotEndsWithoutHarm(t *testing.T) {
+	corrupted := end
+	corrupted.Summed = true
+
+	for name, e := range map[string]Event{
+		"the disk runs out of room": fromStream(Event{Kind: SnapshotCame, Room: -1}),
+		"the checksum differs":      corrupted,
+		"the leader goes quiet":     {Kind: Ticked, Now: StallFor + 1},
+		"a new stream begins":       fromStream(Event{Kind: PositionAsked, Stream: 2}),
+		"the backup is promoted":    {Kind: ViewLearnt, View: shard.View{Epoch: 3, Leader: 1, Backup: 0}},
+	} {
+		r, _ := drive(askedBackup(), begin, someUsers)
+		r, effects := drive(r, e)
+		if count(effects, Unstage) != 1 || count(effects, Wipe)+count(effects, Swap) != 0 || r.Backing.Filling ||
+			r.Log.Applied != 7 {
+			t.Errorf("%s: got effects %+v and LSN %d, want only the staged copy deleted", name, effects, r.Log.Applied)
+		}
+	}
+}
+
+func TestASnapshotIsPostponed(t *testing.T) {
+	tooLarge, occupied := begin, begin
+	tooLarge.Bytes, occupied.Occupied = 3<<20, true
+
+	for want, e := range map[string]Event{"3 MiB more must be free": tooLarge, "another shard": occupied} {
+		_, effects := drive(askedBackup(), e, someUsers, end)
+		if len(effects) != 1 || effects[0].Reply.Refusal != shard.Busy || !strings.Contains(effects[0].Reply.Reason, want) {
+			t.Errorf("got effects %+v, want only a refusal that says %q", effects, want)
+		}
+	}
+}
+
+// sendingSnapshot returns a leader whose backup's log is ahead of its own.
+func sendingSnapshot() State {
+	r, _ := drive(replicaAt(0, alone, 0), Event{Kind: StreamUp, Stream: 1},
+		Event{Kind: PeerPosition, Stream: 1, Epoch: alone.Epoch, LSN: 9, LastEpoch: 1, Now: 1})
+	return r
+}
+
+func TestAPostponedSnapshotYieldsItsTurnAndIsSentAgain(t *testing.T) {
+	r, effects := drive(sendingSnapshot(),
+		Event{Kind: PeerStreamError, Postponed: true, Reason: "no room", Stream: 1, Epoch: alone.Epoch, Now: 2},
+		Event{Kind: Ticked, Now: retrySnapshotAfter})
+	if count(effects, FeedOver) != 1 || count(effects, FeedSnapshot) != 0 || r.Repair.Postponed != "no room" {
+		t.Fatalf("got effects %+v and %+v, want the repair to wait", effects, r.Repair)
+	}
+
+	r, effects = drive(r, Event{Kind: Ticked, Now: retrySnapshotAfter + 2},
+		Event{Kind: PeerStoredPiece, Stream: 1, Epoch: alone.Epoch})
+	if count(effects, FeedSnapshot) != 1 || count(effects, FeedNext) != 1 || r.Repair.Postponed != "" {
+		t.Errorf("got effects %+v and %+v, want the snapshot running again", effects, r.Repair)
+	}
+}
+
+func TestAnAbandonedSnapshotIsNotAcked(t *testing.T) {
+	r, _ := drive(askedBackup(), begin, someUsers, begin, someUsers)
+
+	r, effects := drive(r, Event{Kind: DiskStored}, Event{Kind: DiskUnstaged})
+	if len(effects) != 0 {
+		t.Errorf("for the chunk of the first snapshot: got effects %+v, want none", effects)
+	}
+	if _, effects = drive(r, Event{Kind: DiskStored}); count(effects, SendStoredPiece) != 1 {
+		t.Errorf("for the chunk of the second snapshot: got effects %+v, want an ack", effects)
+	}
+}
+
+// The leader would take the ack for that of its snapshot.
+func TestARecoveredDiskDoesNotAckALogThatDiffers(t *testing.T) {
+	_, effects := drive(askedBackup(), Event{Kind: DiskRefuses, Reason: "full"}, Event{Kind: DiskRefuses})
+	if len(effects) != 0 {
+		t.Errorf("got effects %+v, want none", effects)
+	}
+}
+
+func TestTheFullDiskOfABackupOutOfSyncStopsNoWrite(t *testing.T) {
+	_, effects := drive(sendingSnapshot(), Event{Kind: PeerStreamError, Reason: "full", Stream: 1, Epoch: alone.Epoch},
+		Event{Kind: WriteAsked, Caller: "x", Change: shard.Change{Op: shard.Create, ID: "a"}, Deadline: 1 << 40})
+	if count(effects, Persist) != 1 {
+		t.Errorf("got effects %+v, want the write stored", effects)
+	}
+}
+
+// An operator has accepted the loss of the leader, while an empty backup was receiving a snapshot in place.
+func TestAPromotedBackupKeepsNothingOfItsRole(t *testing.T) {
+	r, _ := drive(New(Config{Self: 1}, 0), Event{Kind: ViewLearnt, View: alone}, fromStream(Event{Kind: PositionAsked, Stream: 1}),
+		begin, Event{Kind: DiskWiped}, someUsers, fromStream(Event{Kind: AgesCame, Ages: []uint64{900}}))
+
+	r, effects := drive(r, Event{Kind: ViewLearnt, View: shard.View{Epoch: 3, Leader: 1, Backup: 0}})
+	if count(effects, Wipe) != 1 || NotServing(&r, 1) == "" {
+		t.Fatalf("got effects %+v, want the partial snapshot wiped before the replica serves", effects)
+	}
+
+	write := Event{Kind: WriteAsked, Caller: "x", Change: shard.Change{Op: shard.Create, ID: "b", Request: shard.RequestID{1}},
+		Deadline: 1 << 40}
+	_, effects = drive(r, Event{Kind: DiskWiped}, write, Event{Kind: DiskStored, LSN: 1}, Event{Kind: Ticked}, write)
+	if count(effects, Persist) != 1 || count(effects, Answer) != 2 {
+		t.Errorf("got effects %+v, want a write and its retry to be executed once", effects)
+	}
+}
