@@ -515,6 +515,8 @@ var plantedBugs = []planted{
 		{"../views/storage.go", "|| fromLeader && stalled {", "|| fromLeader && stalled && node < 0 {"}}},
 	{rule: "R62", name: "no follower takes over for one that campaigns in vain", seed: 2251799813685444, resize: true, slow: true, edits: []edit{
 		{"../views/message.go", "c.peers[node].askedAt = now", "_ = now"}}},
+	{rule: "R62", name: "a leader does not yield to a learner that makes no progress", seed: 47287796087391230, resize: true, slow: true, edits: []edit{
+		{"../views/peers.go", "p.learner.id == id && p.leftFor != id", "p.learner.id == 0 && p.leftFor != id"}}},
 	{rule: "R63", name: "the leaving node keeps its vote when the joining one gets its own", seed: 2251799813685254, resize: true, edits: []edit{
 		{"../views/votes.go", "confStep(makeVoter, id), confStep(makeLearner, leaver)}", "confStep(makeVoter, id)}"}}},
 	{rule: "R64", name: "a lost node votes until it has been drained", seed: 2251799813685479, resize: true, single: true, slow: true, edits: []edit{

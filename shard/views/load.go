@@ -33,7 +33,7 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 		CatchingUp:    true,
 		Heard:         make([]Heard, shard.MaxNodes),
 		lastContact:   make([]int64, shard.MaxNodes),
-		peers:         slices.Repeat([]peer{{silentSince: now, stalledSince: now, askingSince: now}}, shard.MaxNodes),
+		peers:         slices.Repeat([]peer{{silentSince: now, askingSince: now}}, shard.MaxNodes),
 		lastLeader:    -1,
 		leaderHeardAt: now,
 		tickedAt:      now,

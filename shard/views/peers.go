@@ -10,18 +10,25 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// peer is what a service has observed of another node's member. Its timers measure seconds, so unlike the election
+// peer is what a service has observed of another node. Its timers measure seconds, so unlike the election
 // timers they must survive pauses and elections, which on an overloaded machine recur more often than that.
 type peer struct {
-	silentSince int64 // when it was last known to run
+	silentSince int64 // when its member was last known to run
 
 	// On the Raft leader.
-	matched      uint64 // the end of its log, as of the last tick
-	stalledSince int64  // when it last stored an entry, responded with a complete log, or was not connected
+	voter, learner headway // of the node's stores in these roles; a member without a vote is a learner
+	leftFor        uint64  // the learner for which this node has given up the leadership, until that makes progress
 
 	// On a follower.
 	askedAt     int64 // when its latest pre-vote request arrived
 	askingSince int64 // since when it has asked for pre-votes, although this node has had the same leader throughout
+}
+
+// headway is how a store keeps up with the Raft leader.
+type headway struct {
+	id      uint64
+	matched uint64 // the end of its log, as of the last tick
+	at      int64  // when it last stored an entry, responded with a complete log, or was not connected
 }
 
 // watchPeers advances the timers of the peers. A pause of this process counts as only Timing.Gap, because the peers'
@@ -35,7 +42,8 @@ func watchPeers(c Service, now int64) Service {
 	for node := range c.peers {
 		p := &c.peers[node]
 		p.silentSince = min(now, p.silentSince+unobserved)
-		p.stalledSince = min(now, p.stalledSince+unobserved)
+		p.voter.at = min(now, p.voter.at+unobserved)
+		p.learner.at = min(now, p.learner.at+unobserved)
 		p.askingSince = min(now, p.askingSince+unobserved)
 
 		// Followers send each other nothing, so a follower goes by its connection.
@@ -43,7 +51,7 @@ func watchPeers(c Service, now int64) Service {
 			p.silentSince = now
 		}
 		if !leads || !c.greeted[node] {
-			p.stalledSince = now
+			p.voter.at, p.learner.at = now, now
 		}
 		if leads || c.Unhealthy || c.Lead == 0 || !c.greeted[node] || now-p.askedAt > c.Timing.Stalled/4 {
 			p.askingSince = now
@@ -54,16 +62,18 @@ func watchPeers(c Service, now int64) Service {
 	}
 
 	c.Raft.WithProgress(func(id uint64, _ raft.ProgressType, progress tracker.Progress) {
-		node := shard.NodeOf(id)
-		if !isMember(c.State.Members, node, id) {
-			return
+		p := &c.peers[shard.NodeOf(id)]
+		h := &p.voter
+		if progress.IsLearner {
+			h = &p.learner
 		}
 
-		p := &c.peers[node]
-		if progress.Match != p.matched || progress.Match >= status.GetCommit() && now-p.silentSince < c.Timing.Forget {
-			p.stalledSince = now
+		if id != h.id || progress.Match != h.matched || progress.Match >= status.GetCommit() && progress.RecentActive {
+			*h = headway{id: id, matched: progress.Match, at: now}
 		}
-		p.matched = progress.Match
+		if id == p.leftFor && h.at == now && h.matched > 0 {
+			p.leftFor = 0
+		}
 	})
 
 	return c
@@ -77,6 +87,21 @@ func responds(c *Service, node int, now int64) bool {
 // isGone reports whether a node's current store has been silent for Timing.Gone.
 func isGone(c *Service, node int, now int64) bool {
 	return node != c.Node && now-c.peers[node].silentSince >= c.Timing.Gone
+}
+
+// yieldToLearner makes the Raft leader hand over if a learner makes no progress, because a learner cannot campaign
+// (rule R62). It does so only once for a learner, whose disk may be the cause.
+func yieldToLearner(c Service, now int64) Service {
+	for _, id := range c.Conf.Learners {
+		p := &c.peers[shard.NodeOf(id)]
+		if p.learner.id == id && p.leftFor != id && now-p.learner.at >= c.Timing.Stalled &&
+			c.State.Version >= shard.ResizesSince {
+			p.leftFor = id
+			return transferLeadership(c, now)
+		}
+	}
+
+	return c
 }
 
 // relieveLeader makes a follower take over from a Raft leader that another member cannot work with (rule R62). That

@@ -145,3 +145,26 @@ func TestDropsAreCountedByReason(t *testing.T) {
 		}
 	}
 }
+
+// A member without a vote cannot campaign, so its leader must act. An unhealthy disk must not keep it changing.
+func TestLeaderYieldsToALearnerWithoutProgress(t *testing.T) {
+	n, lead := newNetOfVersion(t, 3, 2, shard.SafeRepairSince)
+	leaver := (lead + 1) % 3
+	n.beginReplace(leaver)
+	n.wantNonVoters(leaver)
+
+	n.cut = func(from, to int) bool { return from == leaver && to == lead }
+	n.propose(leaver, 1, flip)
+	if !n.run(DefaultTiming.Stalled+500*msec, n.agreed(1, 2)) {
+		t.Fatalf("the learner's proposal was not decided; node %d leads, and node %d led", n.leader(), lead)
+	}
+
+	n.cut = nil
+	n.add(0, happening{node: leaver, event: Event{Kind: DiskChanged, Unhealthy: true}})
+	n.run(4*DefaultTiming.Stalled, nil)
+	term := n.nodes[lead].service.Term
+	n.run(3*DefaultTiming.Stalled, nil)
+	if got := n.nodes[lead].service.Term; got != term {
+		t.Errorf("the term is still rising, from %d to %d", term, got)
+	}
+}

@@ -147,7 +147,11 @@ func takeStep(c Service, step PlannerStep, now int64) Service {
 	// A drained node that still responds is removed only once it has the whole Raft log. It drops its copy of a shard
 	// only after it has learned the view that replaces it (rule R38).
 	node := shard.NodeOf(step.Remove)
-	current := c.peers[node].matched >= c.Raft.BasicStatus().GetCommit() && now-c.lastContact[node] < c.Timing.Forget
+	stored := c.peers[node].voter
+	if slices.Contains(c.Conf.Learners, step.Remove) {
+		stored = c.peers[node].learner
+	}
+	current := stored.matched >= c.Raft.BasicStatus().GetCommit() && now-c.lastContact[node] < c.Timing.Forget
 	if current || !responds(&c, node, now) {
 		c.nextConfChange = now + confChangeEvery
 		_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{

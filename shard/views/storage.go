@@ -3,6 +3,7 @@ package views
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"tandem/shard"
 
@@ -71,8 +72,9 @@ func drainReady(c Service, out []Effect) (Service, *raftpb.Message, []Effect) {
 		case fromLeader || kind == raftpb.MsgHeartbeatResp || kind == raftpb.MsgProp:
 			// Heartbeats, their responses, appends and proposals make no claim about what this node has stored, so they
 			// are sent without waiting for the disk.
-			stalled := c.watchedAt-c.peers[node].stalledSince >= c.Timing.Stalled &&
-				isMember(c.State.Members, node, m.GetTo())
+			voter := &c.peers[node].voter
+			stalled := voter.id == m.GetTo() && c.watchedAt-voter.at >= c.Timing.Stalled &&
+				slices.Contains(c.Conf.Voters, voter.id)
 			if fromLeader && !c.inContact && c.Lead == c.Self || fromLeader && stalled {
 				m.Context = []byte(noQuorumContext)
 			}
