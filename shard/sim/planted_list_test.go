@@ -485,7 +485,7 @@ var plantedBugs = []planted{
 		{"../lease/witness.go", "thirds = p.Others", "thirds = 0"}}},
 	{rule: "R57", name: "a copy is wiped before its snapshot arrives", seed: 52, edits: []edit{
 		{"../replica/snapshot.go", "r.Log.Submitted > 0 && !r.Learning", "r.Log.Submitted > 0 && r.Learning"}}},
-	{rule: "R57", name: "two shards are staged at once", seed: 20, slow: true, edits: []edit{
+	{rule: "R57", name: "two shards are staged at once", seed: 288, edits: []edit{
 		{"../replica/snapshot.go", "case e.Occupied:", "case false:"}}},
 	{rule: "R57", name: "a postponed snapshot is never sent again", seed: 52, edits: []edit{
 		{"../replica/repair.go", "if now >= repair.RetryAt {", "if now < 0 {"}}},
@@ -497,7 +497,7 @@ var plantedBugs = []planted{
 		{"../replica/suffix.go", "which needs no seal (rule R58)\n", "\n\t\t\tk.Sealed = true\n"}}},
 	{rule: "R59", name: "a promoted backup keeps its state", seed: 26, edits: []edit{
 		{"../replica/view.go", "r.Backing = Backing{}", "r.Backing = Backing{Ages: r.Backing.Ages}"}}},
-	{rule: "R59", name: "an incomplete snapshot becomes the leader's data", seed: 26, edits: []edit{
+	{rule: "R59", name: "an incomplete snapshot becomes the leader's data", seed: 9007199254741018, edits: []edit{
 		{"../replica/role.go", "out = abandonSnapshot(&r, out)", "_ = out"}}},
 	{rule: "R59", name: "a deposed leader keeps its state", seed: 4, edits: []edit{
 		{"../replica/view.go", "r.Leading = Leading{}", "r.Leading.Pending, r.Leading.Newest = nil, nil"}}},

@@ -129,6 +129,11 @@ func (w *simWorld) checkSeal(n *simNode, r *replica.State, fx *replica.Effect) {
 
 	switch {
 	case !shard.IsWitness(r.View, n.number):
+	case fx.Kind == replica.ShareSuffix && r.Keeping.Sealed:
+		shares := n.sessions[lease.Holder(n.sessions, r.Shard)].Shares
+		if slices.ContainsFunc(shares, func(s lease.Share) bool { return s.Shard == r.Shard && s.View == r.View && !s.Sealed }) {
+			w.fail("R58: node %d has sealed its suffix of shard %d for a repair, while it grants leases", n.number, r.Shard)
+		}
 	case fx.Kind == replica.SendSuffix:
 		if l.givenOut == nil {
 			l.givenOut = map[uint64]bool{}
