@@ -197,6 +197,32 @@ func pickAmong(nodes []int, s int, stores []ColdStore) Winner {
 	return best
 }
 
+// NeedsSuffix reports whether a recovery of shard s may lose acknowledged writes if it cannot append a witness's suffix
+// that reaches beyond the winning copy. v is the last view that the witness's store knows, or zero if it knows none.
+// stores is indexed by node.
+//
+// A suffix only stands in for a replica, so it is not needed in two cases. Its extra writes were then made after the
+// replicas' directories were copied, or were never acknowledged:
+//
+//   - The backup has been in sync again since the naming. The witness was about to delete the suffix.
+//   - Both replicas have a complete copy. One of them led, and a leader has every acknowledged write.
+func NeedsSuffix(s int, suffix *Suffix, v View, stores []ColdStore) bool {
+	if v.Epoch == 0 {
+		return true
+	}
+	if v.InSync && v.Epoch > suffix.Named {
+		return false
+	}
+
+	return slices.ContainsFunc([]int{v.Leader, v.Backup}, func(node int) bool {
+		if node >= len(stores) {
+			return true
+		}
+		r := stores[node].Replicas[s]
+		return r.Defect != "" || r.Learner || r.At.LSN == 0 && !r.InSync
+	})
+}
+
 // LastPair returns the two nodes of v, the last known view of shard s. The first is the shard's preferred leader or, if
 // the shard has to move, the node that keeps its replica.
 func LastPair(t *Topology, v View, s int) [2]int {

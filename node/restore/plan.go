@@ -241,13 +241,13 @@ func Incomplete(p Plan) []int {
 
 // Regressed returns the shards that lose writes although their winning replica is complete. Another copy has later
 // writes but cannot be used: it is corrupt, its node is not part of the recovered cluster, or it is a witness's suffix
-// that cannot be appended.
+// that is needed and cannot be appended.
 func Regressed(p Plan) []int {
 	var shards []int
 	for s, winner := range p.Winners {
 		_, inCopy := laterCopy(p, s)
-		_, inSuffix := laterSuffix(p, s)
-		if (inCopy || inSuffix) && winner.Source == shard.FromComplete {
+		suffixes, _ := laterSuffixes(p, ownStores(p), s, recoveredEnd(p, s))
+		if (inCopy || len(suffixes) > 0) && winner.Source == shard.FromComplete {
 			shards = append(shards, s)
 		}
 	}
@@ -258,14 +258,7 @@ func Regressed(p Plan) []int {
 // laterCopy returns the store with the latest copy of shard s, if that copy is later than the winner's. It considers
 // the chosen stores, and the stores of nodes that are not part of the recovered cluster.
 func laterCopy(p Plan, s int) (later Found, ok bool) {
-	var latest shard.Position
-	if winner := p.Winners[s].Node; winner != shard.NoNode {
-		latest = p.Stores[winner].Replicas[s].At
-	}
-	if c, completed := p.Completions[s]; completed {
-		latest = c.Suffix.At
-	}
-
+	latest := recoveredEnd(p, s)
 	for _, f := range slices.Concat(p.Stores, p.Unused) {
 		counts := f.Outside || f.Dir != "" && f.Unusable == "" && f.Name == p.Stores[f.Node].Name
 		if counts && shard.ComparePositions(f.Replicas[s].At, latest) > 0 {

@@ -77,31 +77,50 @@ func planCompletions(p Plan) map[int]Completion {
 	return completions
 }
 
-// laterSuffix returns the store with the latest witness's suffix of shard s, if that suffix has writes beyond the end
-// of the recovered shard's log. An empty suffix is ignored even if its position is later: it has no write to lose, and
-// only shows that the copies were taken at different times.
-func laterSuffix(p Plan, s int) (later Found, ok bool) {
-	var latest shard.Position
-	if winner := p.Winners[s].Node; winner != shard.NoNode {
-		latest = p.Stores[winner].Replicas[s].At
-	}
-	if c, completed := p.Completions[s]; completed {
-		latest = c.Suffix.At
+// laterSuffixes returns the stores whose witness's suffix of shard s has writes beyond end, the end of the recovered
+// log, the latest first. It separates those without which acknowledged writes may be lost from the others. An empty
+// suffix is ignored even if its position is later: it has no write to lose.
+func laterSuffixes(p Plan, stores []Found, s int, end shard.Position) (needed, surplus []Found) {
+	var copies []shard.ColdStore
+	for _, f := range p.Stores {
+		copies = append(copies, f.ColdStore)
 	}
 
-	for _, f := range slices.Concat(p.Stores, p.Unused) {
+	latestFirst := func(a, b Found) int { return shard.ComparePositions(b.Suffixes[s].At, a.Suffixes[s].At) }
+	for _, f := range slices.SortedStableFunc(slices.Values(stores), latestFirst) {
 		suffix := f.Suffixes[s]
-		if (f.Unusable == "" || f.Outside) && suffix.End > suffix.Base && shard.ComparePositions(suffix.At, latest) > 0 {
-			latest = suffix.At
-			later, ok = f, true
+		if suffix.End <= suffix.Base || shard.ComparePositions(suffix.At, end) <= 0 {
+			continue
+		}
+
+		var known shard.View
+		if len(f.State.Views) > 0 {
+			known = f.State.Views[s]
+		}
+		if shard.NeedsSuffix(s, &suffix.Suffix, known, copies) {
+			needed = append(needed, f)
+		} else {
+			surplus = append(surplus, f)
 		}
 	}
 
-	return later, ok
+	return needed, surplus
+}
+
+// recoveredEnd returns the position of the last write that shard s has after the recovery.
+func recoveredEnd(p Plan, s int) shard.Position {
+	if c, completed := p.Completions[s]; completed {
+		return c.Suffix.At
+	}
+	if winner := p.Winners[s].Node; winner != shard.NoNode {
+		return p.Stores[winner].Replicas[s].At
+	}
+
+	return shard.Position{}
 }
 
 // suffixNotes returns the report's lines about the witnesses' suffixes of shard s: which are corrupt, which one is
-// used, and which one has writes that are lost.
+// used, which are not needed, and which one has writes that are lost.
 func suffixNotes(p Plan, s int) []string {
 	var notes []string
 	for _, f := range ownStores(p) {
@@ -122,7 +141,14 @@ func suffixNotes(p Plan, s int) []string {
 		won = c.Suffix.At
 	}
 
-	if f, lost := laterSuffix(p, s); lost {
+	needed, surplus := laterSuffixes(p, ownStores(p), s, won)
+	for _, f := range surplus {
+		at := f.Suffixes[s].At
+		notes = append(notes, fmt.Sprintf("shard %d does not use the witness's copy in %s, up to position %d-%d: its "+
+			"extra writes were not acknowledged yet when the replicas were copied", s, f.Name, at.Epoch, at.LSN))
+	}
+	if len(needed) > 0 {
+		f := needed[0]
 		suffix := f.Suffixes[s]
 		from := suffix.Base
 		if shard.FitSuffix(&suffix.Suffix, []shard.Position{won}, won.LSN) == shard.LogShorter {

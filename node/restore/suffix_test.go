@@ -112,3 +112,44 @@ func TestRecoverIgnoresASuffixWithoutEntries(t *testing.T) {
 		t.Errorf("got the regressed shards %v and the notes %q, want none", regressed, notes)
 	}
 }
+
+// In a rolling copy, the witness is copied after the backup has returned and caught up. It has meanwhile deleted the
+// start of its suffix, so a gap separates the rest from the backup's earlier copy.
+func TestRecoverNeedsOnlyASuffixThatStandsInForAReplica(t *testing.T) {
+	dirs := witnessedCopies(t, shard.Position{Epoch: 1, LSN: 6}, 0)
+	witnessed := shard.View{Epoch: 3, Leader: 0, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}
+	intact := &shard.ColdReplica{At: shard.Position{Epoch: 1, LSN: 2}, InSync: true}
+
+	for name, c := range map[string]struct {
+		known   shard.View         // the witness's last view
+		leader  *shard.ColdReplica // the leader's copy; nil if its directory is missing
+		refused bool
+	}{
+		"a rolling copy":                    {shard.View{Epoch: 4, Backup: 1, InSync: true}, intact, false},
+		"a rolling copy without the leader": {shard.View{Epoch: 4, Backup: 1, InSync: true}, nil, false},
+		"the witness is copied too early":   {witnessed, intact, false},
+		"an empty leader":                   {witnessed, &shard.ColdReplica{InSync: true}, false},
+		"the leader is missing":             {witnessed, nil, true},
+		"the leader is corrupt":             {witnessed, &shard.ColdReplica{InSync: true, Defect: "bad block"}, true},
+		"the leader has a new store":        {witnessed, &shard.ColdReplica{}, true},
+		"the leader is an unfinished move":  {witnessed, &shard.ColdReplica{At: intact.At, Learner: true}, true},
+		"the missing leader went on alone":  {shard.View{Epoch: 4, Backup: 1}, nil, true},
+		"a view from before the naming":     {shard.View{Epoch: 1, Backup: 1, InSync: true}, nil, true},
+		"the witness has lost its views":    {shard.View{}, intact, true},
+	} {
+		p, _ := planFor(t, dirs)
+		p.Stores[2].State.Views[0] = c.known
+		if c.leader != nil {
+			p.Stores[0].Replicas = map[int]shard.ColdReplica{0: *c.leader}
+		}
+
+		want := "shard 0 does not use the witness's copy"
+		if c.refused {
+			want = "shard 0 loses the writes up to position 3-10"
+		}
+		notes := suffixNotes(p, 0)
+		if slices.Contains(Regressed(p), 0) != c.refused || len(notes) != 1 || !strings.HasPrefix(notes[0], want) {
+			t.Errorf("%s: got the regressed shards %v and the notes %q, want %q", name, Regressed(p), notes, want)
+		}
+	}
+}
