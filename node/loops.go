@@ -2,6 +2,7 @@ package main
 
 import (
 	"net"
+	"os"
 	"slices"
 
 	"tandem/node/bus"
@@ -27,16 +28,32 @@ import (
 	"tandem/wire/proc"
 )
 
-// startEarlyLoops starts accepting connections. Until startLoops has run, the node only responds to handshakes and
-// status queries.
-func startEarlyLoops(wiring *bus.Wiring, listener net.Listener) {
+// listenAndOpen starts accepting connections, and opens the store. The node responds to status queries throughout, even
+// if the store fails to open. Once it is open, the node also responds to handshakes, and to the rest after startLoops.
+func listenAndOpen(wiring *bus.Wiring, listener net.Listener, stop <-chan os.Signal) (startup.Recovered, error) {
+	if err := startup.LoadCerts(&wiring.Node); err != nil {
+		return startup.Recovered{}, err
+	}
+
+	unopened := *wiring // connections get a copy, because Open modifies the wiring
+	unopened.Opening = true
+	wiring.Current.Store(&unopened)
 	go server.RunRegistry(wiring.ConnEvents, wiring.ConnStats, wiring.Log)
-	go links.RunRejections(&wiring.Node, &wiring.Peers)
-	go watch.Run(&wiring.Events)
+	go links.RunRejections(&unopened.Node, &unopened.Peers)
+	go watch.Run(&unopened.Events)
+	go server.Serve(wiring.Current, listener, make(chan struct{}, wiring.Config.MaxConnections))
+
+	recovered, err := startup.Open(wiring, stop)
+	if err != nil {
+		return recovered, err
+	}
 
 	wiring.Book = peer.OpenBook(wiring.Members, proc.AskNameServer)
+	wiring.StartError.Store(new(""))
+	wiring.Current.Store(wiring)
+	close(wiring.Opened)
 
-	go server.Serve(wiring.Current, listener, make(chan struct{}, wiring.Config.MaxConnections))
+	return recovered, nil
 }
 
 // startLoops starts the remaining loops, and then publishes the wiring, so that new connections can use the loops.

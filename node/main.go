@@ -62,14 +62,14 @@ func main() {
 
 	node := bus.Node{Config: settings, Layout: layout, Members: members, Self: self, Output: output, Log: log}
 	early := bus.NewWiring(node)
+	early.StartError.Store(new(startup.InheritedError()))
 	proc.StopIf(output, metrics.Serve(settings.MetricsListen, early.Current, output, log))
 
-	recovered, err := startup.Open(early, stop)
+	recovered, err := listenAndOpen(early, listener, stop)
 	err = startup.ReplaceUnusableStore(&early.Node, err, stop)
 	err = startup.RetryAfterFailure(early, err, stop)
 	proc.StopAs(output, err, exitCode(settings, err))
 
-	startEarlyLoops(early, listener)
 	go runReload(&early.Node, parsed.Model, reloads)
 
 	// Load can wait for the other nodes indefinitely, so another goroutine watches for signals meanwhile.

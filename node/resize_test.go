@@ -155,11 +155,10 @@ func startJoiner(t *testing.T, c config.Config, l net.Listener) *bus.Wiring {
 	early := bus.NewWiring(bus.Node{Config: c, Layout: config.LayoutOf(c, members), Members: members, Self: self,
 		Log: slog.New(slog.DiscardHandler)})
 
-	recovered, err := startup.Open(early, nil)
+	recovered, err := listenAndOpen(early, listen(t), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	startEarlyLoops(early, listen(t))
 	if _, err = startup.Load(early, recovered); err == nil || !strings.Contains(err.Error(), "learned its number") {
 		t.Fatalf("got %v, want a restart for the node's number", err)
 	}

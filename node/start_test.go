@@ -104,12 +104,11 @@ func startNode(t testing.TB, c config.Config, l net.Listener) *bus.Wiring {
 	early := bus.NewWiring(bus.Node{Config: c, Layout: layout, Members: members, Self: self,
 		Log: slog.New(slog.DiscardHandler)})
 
-	recovered, err := startup.Open(early, nil)
+	recovered, err := listenAndOpen(early, l, nil)
 	if err != nil {
 		t.Error(err)
 		return nil
 	}
-	startEarlyLoops(early, l)
 
 	loaded, err := startup.Load(early, recovered)
 	if err != nil {

@@ -38,6 +38,7 @@ const (
 	NoMember       = "its store is no member of the cluster yet"
 	OnlyCopy       = "the only whole copy"
 	CannotTakeOver = "cannot take over shards"
+	StartRetried   = "it is running, but a disk error keeps it from starting"
 )
 
 // DamagedCopy describes a corrupt replica on this node.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -78,13 +79,16 @@ func launchJoining(p Plan, s Step) (Process, []string, error) {
 	return child, argv, err
 }
 
-// AwaitResponse waits until a node responds to text commands. Unlike AwaitNode, it accepts a node that is not a member
-// of the cluster.
+// AwaitResponse waits until a node has opened its data and responds to text commands. Unlike AwaitNode, it accepts a
+// node that is not a member of the cluster.
 func AwaitResponse(at Site, addr string) error {
 	for deadline := time.Now().Add(StartLimit); ; time.Sleep(pollInterval) {
-		_, err := textport.Query(addr, "PING")
-		if err == nil {
+		status, err := textport.QueryJSON[struct{ Opening bool }](addr, "STATUS")
+		if err == nil && !status.Opening {
 			return nil
+		}
+		if err == nil {
+			err = errors.New("it has not opened its data")
 		}
 
 		if died := at.Do(Step{Kind: FaultLook}); died != nil {

@@ -44,7 +44,7 @@ func TestAdviceForALostLeaderWithoutBackup(t *testing.T) {
 
 	c.kill(0)
 	c.wipe(0)
-	c.awaitAdvice("start the nodes that are dead", "with an empty directory if its data is lost")
+	c.awaitAdvice("start the nodes that are dead", "an empty directory only if the data is lost")
 	c.relaunch(0)
 	c.relaunch(1)
 	c.awaitAdvice("only its former data directory had all writes", "stop db-0, run `node accept-loss")

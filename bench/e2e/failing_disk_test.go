@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -12,10 +13,11 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/fault"
 	"tandem/bench/workload"
+	"tandem/shard"
 )
 
 // A node that cannot start because of its disk keeps retrying in the same process, and serves once the disk recovers.
-// It still stops on SIGTERM while it waits.
+// While it waits, the status gives the cause, and SIGTERM still stops it.
 func TestStartupWaitsForAFailingDisk(t *testing.T) {
 	t.Parallel()
 	c, control := startWithShims(t)
@@ -53,6 +55,7 @@ func TestStartupWaitsForAFailingDisk(t *testing.T) {
 				t.Fatalf("%s: the node does not retry its start", cluster.RuleText(r))
 			}
 		}
+		c.awaitAdvice("db-0 is suspect", shard.StartRetried, "keep the data directory")
 		if r.Error == syscall.ENOSPC {
 			break
 		}
@@ -70,6 +73,41 @@ func TestStartupWaitsForAFailingDisk(t *testing.T) {
 	case <-time.After(patience):
 		t.Fatal("the node did not exit on SIGTERM while waiting for its disk")
 	}
+}
+
+// A node that finds its disk full stays reachable, so the status never calls it dead or suggests an empty directory.
+func TestStatusExplainsAStartOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	const diskMiB = 256
+	c, control := startWithShims(t)
+	users := createMany(t, c, 0, 20)
+
+	c.kill(0)
+	c.plan.Wraps[0] = append(c.plan.Wraps[0], fmt.Sprint(cluster.DiskSizeVariable, "=", diskMiB))
+	if err := cluster.TakeSpace(control, diskMiB<<20); err != nil {
+		t.Fatal(err)
+	}
+	c.relaunch(0)
+
+	words := []string{"db-0 is suspect", shard.StartRetried, "no space left", "keep the data directory"}
+	c.awaitAdvice(words...)
+	for range 10 { // spans several retries
+		if _, text := runGatewayStatus(t, c.plan.HTTP); !containsAll(text, words) || strings.Contains(text, "empty") {
+			t.Fatalf("got the status\n%s\nwant %q, and no mention of an empty directory", text, words)
+		}
+		time.Sleep(250 * time.Millisecond)
+	}
+
+	if listed := c.must(200, "GET", "/admin/nodes", "").body; !strings.Contains(listed, "has not opened its data") {
+		t.Errorf("got the nodes %s, want db-0 to be down because its data is not open", listed)
+	}
+
+	if err := cluster.TakeSpace(control, 0); err != nil {
+		t.Fatal(err)
+	}
+	c.await(0)
+	c.settle()
+	c.checkAllUsers(t, users)
 }
 
 // awaitChange waits until a file's contents differ from before, and returns them.

@@ -68,7 +68,7 @@ type nodeStatus struct {
 	Node, Cluster, Incarnation string
 	Shards                     int
 	FreeBytes                  *uint64
-	Removed                    bool
+	Removed, Opening           bool
 }
 
 // replicaStatus has the fields that this package needs from each element of the response to SHARDS.
@@ -171,6 +171,8 @@ func query(cluster Cluster, route peer.Route) report {
 		return report{route: route, err: errNotNode}
 	case err != nil:
 		return report{route: route, err: fmt.Errorf("read the node's response: %w", err)}
+	case r.status.Opening: // it does not know its cluster yet, so it cannot be checked
+		return report{route: route, err: errors.New("the node has not opened its data yet")}
 	case r.status.Node == "":
 		var rejection struct{ Error string }
 		if json.Unmarshal(line, &rejection) == nil && rejection.Error != "" { // such as a node at its connection limit

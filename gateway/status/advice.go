@@ -93,6 +93,9 @@ func checkAction(o *api.Overview, node string, c api.CheckResult, majorityLost, 
 		"without --dry-run, and start it"
 
 	switch {
+	case strings.Contains(c.Reason, shard.StartRetried):
+		return "free up space on the disk of " + node + ", or repair it, and keep the data directory as it is; the " +
+			"node retries by itself"
 	case majorityLost && down && (nonMember || c.Name == "views" || c.Name == "shards"):
 		return "recover the cluster as described above"
 	case majorityLost && nonMember:
@@ -139,7 +142,8 @@ func checkAction(o *api.Overview, node string, c api.CheckResult, majorityLost, 
 
 // nodeAction returns the advice for a node that is not live. down says whether any shard is unserved.
 func nodeAction(n api.NodeOverview, down bool) string {
-	const restart = "start it again, with an empty directory if its data is lost"
+	const restart = "see its log for the cause, and start it again with its data; use an empty directory only if the " +
+		"data is lost"
 
 	switch {
 	case n.State == stateSuspect && len(n.FailingChecks) > 0:

@@ -96,12 +96,15 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 		if slot.Status != shard.SlotActive {
 			n.Membership = shard.SlotStatusNames[slot.Status]
 		}
-		if len(report.Status.Checks) > 0 { // the node has started
+		if report.Status.Started {
 			n.EventRetention = cmp.Or(report.Status.Events.Retention, api.NoRetention)
 		}
 		for _, check := range report.Status.Checks {
 			if !check.OK {
 				n.FailingChecks = append(n.FailingChecks, check)
+			}
+			if !check.OK && check.Name == "data" {
+				break // the other checks fail only as a consequence
 			}
 		}
 
@@ -127,12 +130,13 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 // real problem.
 //
 // A node without replicas may be stopped, need not be a Raft member, and serves nothing, so markStandby drops the
-// failures of the checks data, views and shards. For a leaving node it drops all failures, because that node is not
-// needed again.
+// failures of the checks data, views and shards, except for a disk error. For a leaving node it drops all failures,
+// because that node is not needed again.
 func markStandby(n *api.NodeOverview, link api.NodeHealth) {
 	leaving := n.Membership == shard.SlotStatusNames[shard.SlotLeaving]
 	n.FailingChecks = slices.DeleteFunc(n.FailingChecks, func(c api.CheckResult) bool {
-		return leaving || c.Name == "data" || c.Name == "views" || c.Name == "shards"
+		expected := c.Name == "data" || c.Name == "views" || c.Name == "shards"
+		return leaving || expected && !strings.Contains(c.Reason, shard.StartRetried)
 	})
 
 	switch {

@@ -24,6 +24,7 @@ type nodeReport struct {
 
 // nodeStatus is the part of the STATUS response that the overview uses.
 type nodeStatus struct {
+	Started      bool
 	Ready        bool
 	Build        string
 	Leads, Backs int

@@ -17,14 +17,16 @@ func TestNodesWithoutReplicasRaiseOnlyRealAlarms(t *testing.T) {
 		mismatch          shard.Misfit
 		want              string
 	}{
-		"not started":        {"joining", stateDead, nil, "", api.HealthOK},
-		"not a member yet":   {"joining", stateSuspect, check("views", shard.NoMember), "", api.HealthOK},
-		"serves nothing":     {"joining", stateSuspect, check("shards", "none"), "", api.HealthOK},
-		"has a full disk":    {"joining", stateSuspect, check("disk", "full"), "", api.HealthDegraded},
-		"has other settings": {"joining", stateSuspect, nil, shard.OtherShards, api.HealthDegraded},
-		"stopped early":      {"leaving", stateDead, nil, "", api.HealthOK},
-		"removed from Raft":  {"leaving", stateSuspect, check("views", shard.StoreReplaced), "", api.HealthOK},
-		"leaves a bad disk":  {"leaving", stateSuspect, check("disk", "hangs"), "", api.HealthOK},
+		"not started":         {"joining", stateDead, nil, "", api.HealthOK},
+		"not a member yet":    {"joining", stateSuspect, check("views", shard.NoMember), "", api.HealthOK},
+		"serves nothing":      {"joining", stateSuspect, check("shards", "none"), "", api.HealthOK},
+		"has a full disk":     {"joining", stateSuspect, check("disk", "full"), "", api.HealthDegraded},
+		"is opening its data": {"joining", stateSuspect, check("data", "waiting"), "", api.HealthOK},
+		"cannot start":        {"joining", stateSuspect, check("data", shard.StartRetried), "", api.HealthDegraded},
+		"has other settings":  {"joining", stateSuspect, nil, shard.OtherShards, api.HealthDegraded},
+		"stopped early":       {"leaving", stateDead, nil, "", api.HealthOK},
+		"removed from Raft":   {"leaving", stateSuspect, check("views", shard.StoreReplaced), "", api.HealthOK},
+		"leaves a bad disk":   {"leaving", stateSuspect, check("disk", "hangs"), "", api.HealthOK},
 	} {
 		n := api.NodeOverview{Name: "db-3", Membership: c.membership, State: c.state, FailingChecks: c.checks}
 		markStandby(&n, api.NodeHealth{Mismatch: c.mismatch})

@@ -112,7 +112,15 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	if handshake := bus.Handshake(&wiring.Node); handshake.Incarnation != [16]byte{} {
 		fields["incarnation"] = uuid.UUID(handshake.Incarnation)
 	}
+	if wiring.Opening { // these fields come from the store
+		fields["opening"] = true
+		for _, unknown := range []string{"store", "member", "freeBytes"} {
+			delete(fields, unknown)
+		}
+	}
 	if !wiring.Started {
+		fields["ready"] = false
+		fields["checks"] = status.CheckResults(shard.NodeChecks(status.Starting(&wiring.Node)))
 		return fields
 	}
 
@@ -401,7 +409,7 @@ func tlsStatus(node *bus.Node) map[string]any {
 }
 
 func handleReady(wiring *bus.Wiring, _ []string) any {
-	health := shard.NodeStatus{Waiting: "waiting for its data to open, or for the other nodes of a new cluster"}
+	health := status.Starting(&wiring.Node)
 	if wiring.Started {
 		replicas := status.Replicas(&wiring.Node, &wiring.Replicas)
 		views := bus.InspectViews(&wiring.Peers)

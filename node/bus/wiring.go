@@ -41,6 +41,8 @@ type Node struct {
 	FormerStarts []uint64        // random ids of the earlier process runs on this store, newest first
 	Handshake    shard.Greeting  // the constant part of the handshake; the function Handshake adds the rest
 	Started      bool            // the loops are running; until then only handshakes and status queries are served
+	Opening      bool            // the store is not open, so only status queries are served
+	Opened       chan struct{}   // closed when the store is open
 	Serving      chan struct{}   // closed when the loops are running
 	Stopping     chan struct{}   // closed when this node begins to stop
 	Restart      chan string     // why this process must re-execute itself
@@ -67,6 +69,7 @@ type Node struct {
 	// State is the cluster state. It may be outdated, so the protocol's safety must not depend on it.
 	State         *atomic.Pointer[views.State]
 	FailingChecks *atomic.Pointer[string] // the readiness checks that failed at the last poll, or ""
+	StartError    *atomic.Pointer[string] // the disk error on which the last attempt to start failed, or ""
 	// EventLogs has the size and age of each replica's event log, as of its last trim.
 	EventLogs   *atomic.Pointer[[]EventLog]
 	SlowRequest *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
@@ -118,6 +121,8 @@ func NewWiring(node Node) *Wiring {
 	node.SlowRequest = published(new(c.SlowRequest))
 
 	node.OneReplica = make(chan chan<- OneReplicaStatus)
+	node.StartError = published(new(""))
+	node.Opened = make(chan struct{})
 	node.Serving = make(chan struct{})
 	node.Stopping = make(chan struct{})
 	node.Events = watch.NewHub()

@@ -24,6 +24,16 @@ const (
 
 // serveFrames checks a connection's handshake, then reads its frames and passes them on in batches.
 func serveFrames(c client) {
+	// The handshake names the store, so it has to wait for it. The timeout frees the slots of clients that gave up.
+	if c.wiring.Opening {
+		select {
+		case <-c.wiring.Opened:
+			c.wiring = c.wiring.Current.Load()
+		case <-time.After(handshakeTimeout):
+			return
+		}
+	}
+
 	wiring := c.wiring
 	raw, in := c.raw, c.in
 	codec := wire.NewCodec()

@@ -1,6 +1,7 @@
 package startup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,6 +22,10 @@ const ExitIncompatible = 3
 
 // diskRetryDelay is the pause before a restart after a disk error.
 const diskRetryDelay = time.Second
+
+// errorVariable is the environment variable that carries a disk error across the restart, so that the node keeps
+// reporting it during the next attempt.
+const errorVariable = "_TANDEM_START_ERROR"
 
 // ExitCode returns the exit code for a start-up error.
 func ExitCode(err error) int {
@@ -73,14 +78,32 @@ func RetryAfterFailure(wiring *bus.Wiring, cause error, stop <-chan os.Signal) e
 	}
 
 	wiring.Log.Error("start-up failed on a disk error; retrying", "error", cause)
-	select {
-	case sig := <-stop:
-		wiring.Log.Info("stopping while waiting for the disk", "signal", sig.String())
-		proc.Exit(wiring.Output, 0)
-		return cause
-	case <-time.After(diskRetryDelay):
-		return proc.StartAnew(wiring.Output)
+	for waiting := true; waiting; {
+		wiring.StartError.Store(new(cause.Error()))
+		select {
+		case sig := <-stop:
+			wiring.Log.Info("stopping while waiting for the disk", "signal", sig.String())
+			proc.Exit(wiring.Output, 0)
+			return cause
+		case <-time.After(diskRetryDelay):
+		}
+
+		// A restart closes the node's port for a moment, so avoid one that is bound to fail.
+		_, statErr := os.Stat(wiring.Config.Data)
+		full := store.CheckSpace(wiring.Config.Data, store.Opening)
+		waiting = statErr == nil && full != nil
+		cause = cmp.Or(full, cause)
 	}
+
+	_ = os.Setenv(errorVariable, *wiring.StartError.Load()) // on failure, the next attempt just reports less
+	return proc.StartAnew(wiring.Output)
+}
+
+// InheritedError returns the disk error after which RetryAfterFailure restarted this process, or "" if it did not. The
+// error is not passed on to later restarts.
+func InheritedError() string {
+	defer os.Unsetenv(errorVariable)
+	return os.Getenv(errorVariable)
 }
 
 // restartWithMarks marks as corrupt each shard that has a table file named in the error cause, and restarts the

@@ -24,16 +24,13 @@ type Recovered struct {
 	raft    []views.SavedEntry // Raft's saved state; empty if the store has yet to join the cluster
 }
 
-// Open opens and recovers the data directory, and records the certificates, the store and its identity in wiring. If a
-// signal is waiting on stop, it returns ErrStopped after the current step.
+// Open opens and recovers the data directory, and records the store and its identity in wiring. If a signal is waiting
+// on stop, it returns ErrStopped after the current step.
 func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 	dir := wiring.Config.Data
 
 	if len(stop) > 0 {
 		return Recovered{}, ErrStopped
-	}
-	if err := orStopped(loadCerts(&wiring.Node), stop); err != nil {
-		return Recovered{}, err
 	}
 
 	// Check the data directory before opening RocksDB, which would write to it.
@@ -106,8 +103,8 @@ func orStopped(err error, stop <-chan os.Signal) error {
 	return err
 }
 
-// loadCerts loads the node's certificates, if any are configured. It warns if the node is reachable without TLS.
-func loadCerts(node *bus.Node) (err error) {
+// LoadCerts loads the node's certificates, if any are configured. It warns if the node is reachable without TLS.
+func LoadCerts(node *bus.Node) (err error) {
 	c := &node.Config
 	node.Certs, err = certs.Start(c.Settings, config.Identity(*c), node.Log)
 	if err != nil {

@@ -70,14 +70,17 @@ func (s signalOnWrite) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// After a signal, Open finishes the current step and begins no other. The exit code is 0.
+// After a signal, start-up finishes the current step and begins no other. The exit code is 0.
 func TestSignalInterruptsOpen(t *testing.T) {
 	stop := make(chan os.Signal, 1)
-	// Listening without TLS makes Open's first step log a warning, which sends the signal.
+	// Listening without TLS makes LoadCerts log a warning, which sends the signal.
 	c := config.Config{Data: filepath.Join(t.TempDir(), "data"), Listen: ":7400"}
 	log := slog.New(slog.NewTextHandler(signalOnWrite(stop), nil))
 	wiring := &bus.Wiring{Node: bus.Node{Config: c, Layout: nodetest.Layout, Log: log}}
 
+	if err := LoadCerts(&wiring.Node); err != nil {
+		t.Fatal(err)
+	}
 	_, err := Open(wiring, stop)
 	_, statErr := os.Stat(c.Data)
 	if wiring.InsecureReason == "" || statErr == nil || !errors.Is(err, ErrStopped) || ExitCode(err) != 0 {

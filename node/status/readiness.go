@@ -37,6 +37,16 @@ func CheckResults(checks []shard.Check) []CheckResult {
 	return all
 }
 
+// Starting returns the inputs of the readiness checks of a node whose loops are not running yet.
+func Starting(node *bus.Node) shard.NodeStatus {
+	health := shard.NodeStatus{Waiting: "waiting for its data to open, or for the other nodes of a new cluster"}
+	if cause := *node.StartError.Load(); cause != "" {
+		health.Waiting = shard.StartRetried + ": " + cause
+	}
+
+	return health
+}
+
 // Node collects the inputs of the readiness checks.
 func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, replicas []Replica,
 	views bus.ViewsReport) shard.NodeStatus {
