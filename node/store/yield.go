@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"tandem/node/wal"
 	"tandem/shard"
 )
@@ -17,12 +15,7 @@ import (
 // returns the bytes of the deleted segments. Opening a store needs free space, so a node could otherwise never start on
 // a disk that its own WAL has filled.
 func YieldWAL(dir string) (int64, error) {
-	var disk unix.Statfs_t
-	if err := unix.Statfs(dir, &disk); err != nil {
-		return 0, err
-	}
-
-	room := shard.Room(fileSystemBytes(&disk))
+	room := shard.Room(DiskSpace(DB{dir: dir}))
 	if room >= 0 {
 		return 0, nil
 	}
