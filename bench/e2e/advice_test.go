@@ -107,7 +107,7 @@ func TestAdviceWhenEveryRaftStateIsCorrupt(t *testing.T) {
 		c.markCorrupt(i)
 	}
 	c.launchNodes()
-	c.awaitAdvice("if this persists, check its log")
+	c.awaitAdvice("if this persists, the node's log says")
 	c.awaitLog(t, "db-0", "stop all nodes and run node recover")
 
 	c.killNodes()

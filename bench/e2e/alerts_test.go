@@ -79,6 +79,11 @@ var alertCases = []alertCase{
 	{"TandemDiskAlmostFull", "a disk fills up", 9, seriesValues{`^tandem_disk_size_bytes`: "100x9",
 		`^tandem_disk_free_bytes.*"db-2"`: "50 5x9", `^tandem_disk_free_bytes.*"db-[0134]"`: "50x9"}, nil, 1},
 
+	{"TandemEventsFillDisk", "events grow by 1 MB a minute, with room for a day", 90, nil, seriesValues{
+		eventSeries: "0+1e6x100", roomSeries: "1.5e9-1e6x100"}, 1},
+	{"TandemEventsFillDisk", "events expire as fast as they arrive", 90, nil, seriesValues{
+		eventSeries: "1e9x100", roomSeries: "1e6x100"}, 0},
+
 	{"TandemRepairStands", "a repair falls behind", 15, nil, seriesValues{repairSeries: "_ 1000+10x20"}, 1},
 	{"TandemRepairStands", "a repair has just begun", 3, nil, seriesValues{repairSeries: "_ 1000+10x20"}, 0},
 	{"TandemRepairStands", "a repair advances", 15, nil, seriesValues{repairSeries: "_ 1000-10x20"}, 0},
@@ -111,6 +116,11 @@ var alertCases = []alertCase{
 }
 
 const repairSeries = `tandem_repair_writes_to_go{job="tandem-node",instance="db-0",backup="db-1",shard="0"}`
+
+const (
+	eventSeries = `tandem_event_log_bytes{job="tandem-node",instance="db-9",shard="0"}`
+	roomSeries  = `tandem_disk_room_bytes{job="tandem-node",instance="db-9"}`
+)
 
 var scrapedSample = regexp.MustCompile(`(?m)^(tandem_\w+)(?:\{(.*)\})? (\S+)$`)
 

@@ -36,9 +36,7 @@ func planCommand(seed uint64, p plan) plan {
 	}
 	p.steady, p.unequal, p.skipTimingCheck, p.raise = true, false, false, 0
 	p.layout.Shards, p.reads, p.keys = p.layout.Nodes, min(p.reads, 0.5), max(p.keys, 3)
-	p.faults = slices.DeleteFunc(p.faults, func(f fault) bool {
-		return f == lostNode || f == unheardBackup || f == leftoverCopy
-	})
+	p.faults = slices.DeleteFunc(p.faults, needsResizing)
 	p.scrubs = p.command == discard
 	return p
 }

@@ -26,6 +26,11 @@ const (
 	copyDropped  trigger = "a copy is dropped"
 )
 
+// needsResizing reports whether a fault needs an operator who changes the nodes.
+func needsResizing(f fault) bool {
+	return f == lostNode || f == lostJoiner || f == unheardBackup || f == leftoverCopy
+}
+
 // planResize changes the plan of a seed of at least resizeSeeds, so that an operator adds, drains and replaces nodes.
 func planResize(seed uint64, p plan) plan {
 	p.slots = p.layout.Nodes

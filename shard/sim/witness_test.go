@@ -39,9 +39,7 @@ func planWitness(seed uint64, p plan) plan {
 	p.aloneAfter = []int64{300 * ms, 1000 * ms, 1000 * ms, 60_000 * ms}[rng.IntN(4)]
 	if p.steady = rng.IntN(4) > 0; p.steady {
 		p.layout.Shards = p.layout.Nodes
-		p.faults = slices.DeleteFunc(p.faults, func(f fault) bool {
-			return f == lostNode || f == lostJoiner || f == unheardBackup || f == leftoverCopy
-		})
+		p.faults = slices.DeleteFunc(p.faults, needsResizing)
 		p.triggers = nil
 		if len(p.faults) == 0 {
 			p.faults = []fault{singleFaults[rng.IntN(len(singleFaults))]}
