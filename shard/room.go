@@ -46,5 +46,17 @@ func FlushEarly(unflushed int64, free, total uint64) bool {
 	return total > 0 && unflushed > int64(free/4)
 }
 
+// stagingMargin covers the WAL segments at both ends of a snapshot, and the new column family's small files.
+const stagingMargin = 8 << 20
+
+// StagingNeeds returns the room that staging a snapshot needs. stored and raw are the shard's size on disk and
+// uncompressed, and perSecond the rate at which it is sent, all in bytes. The snapshot also passes through the WAL,
+// which yields only once it is flushed and its request ids have expired.
+func StagingNeeds(stored, raw, perSecond uint64) uint64 {
+	const seconds = RememberFor/(1000*1000*1000) + 2 // the WAL is pruned once a second, by whole segments
+
+	return stored + min(max(raw, stored), seconds*perSecond+FlushBytes) + stagingMargin
+}
+
 // NoRoomToStage begins the reason that a backup gives for postponing a snapshot until an operator frees disk space.
 const NoRoomToStage = "its disk has no room for a new copy beside the old one"

@@ -54,3 +54,14 @@ func TestFlushEarly(t *testing.T) {
 		t.Error("a disk with enough free space is flushed early")
 	}
 }
+
+func TestStagingNeeds(t *testing.T) {
+	const mib = 1 << 20
+
+	if got := StagingNeeds(10*mib, 30*mib, 32*mib); got != 48*mib {
+		t.Errorf("a small shard: got %d MiB, want room for all of it in the WAL too", got/mib)
+	}
+	if got := StagingNeeds(1000*mib, 3000*mib, 2*mib); got != 1064*mib {
+		t.Errorf("a large shard: got %d MiB, want room for the WAL of 12 s and one flush", got/mib)
+	}
+}

@@ -142,7 +142,7 @@
 //	applied      the leader has applied its log up to lsn
 //	streamerror  the stream cannot continue; code and text give the reason. From version 5, the code busy postpones a
 //	             snapshot, and the stream stays open
-//	snapbegin    starts a snapshot of the shard as of lsn. From version 5, bytes is the shard's size on disk
+//	snapbegin    starts a snapshot of the shard as of lsn. From version 5, bytes is the disk space that it needs
 //	snapdata     a chunk of the snapshot's records
 //	storedpiece  the latest chunk is stored and synced; the leader waits for this before it sends more
 //	snapend      completes the snapshot. entries is the request-id window: the recent writes by which a replica

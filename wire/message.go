@@ -276,7 +276,7 @@ type Message struct {
 	LastEntries []LastEntry // where each shard's log ends; sent by a leader that has restarted
 	Times       []uint64    // µs spent at the node, indexed by TimeOfQueue etc.; nil for a fast request
 	Checksum    uint64      // checksum of a set of users
-	Bytes       uint64      // size of a shard on the sender's disk
+	Bytes       uint64      // disk space that the receiver of a snapshot needs
 	Expiry      []uint64    // element k is the last LSN whose request id expires within k seconds
 
 	// The cluster's nodes. A hello and a welcome carry Revision and Slots at the end of their greeting.

@@ -101,6 +101,8 @@ type RepairStatus struct {
 	ToGo        uint64  `json:"toGo"` // the number of writes that those backups still lack, as far as is known
 	SecondsLeft float64 `json:"secondsLeft"`
 
+	Snapshots int `json:"snapshots,omitempty"` // how many of those shards need a snapshot
+
 	// NoRoom is set while the node postpones a snapshot for lack of disk space, and says how much it needs.
 	NoRoom string `json:"noRoom,omitempty"`
 }

@@ -126,6 +126,9 @@ func printNodes(out io.Writer, o api.Overview) {
 		if n.Repair.Shards > 0 {
 			repair = fmt.Sprintf("%.0f %%, %d writes to go", 100*n.Repair.Done, n.Repair.ToGo)
 		}
+		if n.Repair.Snapshots > 0 {
+			repair += fmt.Sprintf(", %d of %d shards by snapshot", n.Repair.Snapshots, n.Repair.Shards)
+		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%.1f GiB\t%s\t%s\n", n.Name, n.State, n.Leads, n.Backs, n.Disk.State,
 			float64(n.Disk.Free)/(1<<30), repair, n.Build)
 	}

@@ -51,7 +51,8 @@ func WhileRunning(cluster api.ClusterNodes, watches bool) string {
 	switch joining, exists := find(cluster, o.Joining); {
 	case !exists || joining.Up:
 	case joining.Member:
-		text = fmt.Sprintf("Start %s again with its data directory.\n", joining.Name)
+		text = fmt.Sprintf("Start %s again with its data directory. If that is lost, start it with an empty one, or "+
+			"replace it too.\n", joining.Name)
 	default:
 		text = fmt.Sprintf("Start %s with an empty data directory:\n  %s\n", joining.Name, startCommand(cluster, joining))
 	}

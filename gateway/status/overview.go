@@ -238,18 +238,23 @@ func addRepairProgress(n *api.NodeOverview, shards []api.ShardOverview, reports 
 		}
 
 		n.Repair.Shards++
-		n.Repair.ToGo += s.Lag
+		toGo := s.Lag
 		for _, report := range reports {
 			i := slices.IndexFunc(report.Repairs, func(r repairStatus) bool { return r.Shard == s.Shard })
 			if i >= 0 {
 				repair := report.Repairs[i]
 				done += float64(repair.Done) / float64(repair.Done+repair.ToGo+1)
 				n.Repair.SecondsLeft = max(n.Repair.SecondsLeft, repair.SecondsLeft)
+				if repair.Snapshot {
+					n.Repair.Snapshots++
+					toGo = repair.ToGo
+				}
 				if strings.HasPrefix(repair.Waits, shard.NoRoomToStage) {
 					n.Repair.NoRoom = repair.Waits
 				}
 			}
 		}
+		n.Repair.ToGo += toGo
 	}
 	n.Repair.Done = done / max(replicas, 1)
 }

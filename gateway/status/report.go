@@ -70,6 +70,7 @@ type repairStatus struct {
 	Shard       int
 	Done, ToGo  uint64
 	SecondsLeft float64
+	Snapshot    bool
 	Waits       string
 }
 

@@ -86,10 +86,11 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 		if next.Whole {
 			snap := c.snapshots[next.Shard]
 			if snap.scan == nil {
-				snap = openSnapshot(loops, storage.DB, request)
+				snap = openSnapshot(loops, request)
 				if snap.scan == nil {
 					continue // the epoch changed or the replica is corrupt; the replica will cancel this catch-up
 				}
+				snap.bytes = roomNeeded(node, storage.DB, next.Shard, snap.window)
 				snap.cursor, snap.err = store.NewCursor(*snap.scan)
 			}
 

@@ -23,7 +23,7 @@ const (
 type snapshot struct {
 	scan     *store.Scan // nil until the first chunk is due
 	openedAt int64       // when the scan was opened, in ns on the node's clock
-	bytes    uint64      // the shard's size on disk at that time
+	bytes    uint64      // the room that the backup needs to stage it
 	window   []replica.Chunk
 	cursor   store.Cursor
 	err      error // the error from reading the scan
@@ -39,7 +39,7 @@ type snapshot struct {
 //
 // It is called only when the first chunk is due, not when the snapshot is requested. The backup needs all writes that
 // follow the scan, and the WAL could drop them while the snapshot waits behind those of other shards (rule R17).
-func openSnapshot(loops *bus.Replicas, db store.DB, request bus.CatchUp) snapshot {
+func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
 	opened := make(chan bus.ShardScan, 1)
 	loops.ByShard[request.Shard].Scans <- bus.ScanRequest{Shard: request.Shard, Purpose: bus.ScanSnapshot, Opened: opened}
 	scanned := <-opened
@@ -49,8 +49,18 @@ func openSnapshot(loops *bus.Replicas, db store.DB, request bus.CatchUp) snapsho
 		return snapshot{}
 	}
 
-	return snapshot{scan: &scanned.Scan, openedAt: proc.Clock(), bytes: store.ShardBytes(db, request.Shard),
-		window: scanned.Window}
+	return snapshot{scan: &scanned.Scan, openedAt: proc.Clock(), window: scanned.Window}
+}
+
+// roomNeeded estimates the disk space that the backup needs to stage a snapshot of shard s.
+func roomNeeded(node *bus.Node, db store.DB, s int, window []replica.Chunk) uint64 {
+	var recent uint64
+	for _, chunk := range window {
+		recent += uint64(len(chunk.Text) + framing.EntryOverhead*len(chunk.Writes))
+	}
+	files, _ := store.GarbageOf(db, s, 0) // after an error the uncompressed size is 0, and the stored size counts instead
+
+	return shard.StagingNeeds(store.ShardBytes(db, s)+recent, files.Bytes+recent, uint64(node.Config.RepairMB)<<20)
 }
 
 // reportSnapshotError tells the replica that its shard could not be read. Unless the cause is corruption, the report is

@@ -46,7 +46,7 @@ const (
 	PositionAsked   // backup: the leader opens a Stream in Epoch, and asks where the backup's log ends
 	EntriesCame     // backup: the leader sent Entries of its log, and its Applied LSN
 	LeaderTold      // backup: the leader has applied up to LSN
-	SnapshotBegun   // backup: a snapshot of about Bytes begins, in Epoch
+	SnapshotBegun   // backup: a snapshot begins, in Epoch
 	SnapshotCame    // backup: the leader sent a chunk of the snapshot: users in Records, or retained events in Entries
 
 	// SnapshotEnded tells a backup that all users of the snapshot, which was taken at LSN, have been sent. History is
@@ -175,7 +175,7 @@ type Event struct {
 	SafeRepair bool
 
 	Occupied bool  // SnapshotBegun: the node cannot stage this shard now, usually because it is staging another
-	Bytes    int64 // SnapshotBegun: the size of the shard on the leader's disk
+	Bytes    int64 // SnapshotBegun: the room that staging it needs; see shard.StagingNeeds
 	Room     int64 // SnapshotBegun, SnapshotCame: shard.Room of this node's disk
 
 	Query *shard.ChangesQuery

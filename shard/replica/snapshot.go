@@ -143,8 +143,9 @@ func endSnapshot(r *State, e *Event, out []Effect) ([]shard.Entry, []Effect) {
 }
 
 // watchStaging gives up a staged snapshot whose leader has gone quiet, because it keeps other shards from being staged.
+// A leader that is connected gets much longer, since it may be sending more urgent repairs first.
 func watchStaging(r *State, now int64, out []Effect) []Effect {
-	if now-r.Backing.ProgressAt > r.Limits.StallFor {
+	if quiet := now - r.Backing.ProgressAt; quiet > r.Limits.StallFor || quiet > second && r.Stream.Number == 0 {
 		return append(abandonSnapshot(r, out), postpone(r, "the snapshot made no progress"))
 	}
 	if r.Alarm {

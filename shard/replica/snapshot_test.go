@@ -21,7 +21,7 @@ var (
 
 // askedBackup returns an out-of-sync backup with a log up to LSN 7, which it has reported to its leader.
 func askedBackup() State {
-	r, _ := drive(replicaAt(1, alone, 0), fromStream(Event{Kind: PositionAsked, Stream: 1}))
+	r, _ := drive(replicaAt(1, alone, 0), Event{Kind: StreamUp, Stream: 1}, fromStream(Event{Kind: PositionAsked, Stream: 1}))
 	return r
 }
 
@@ -50,6 +50,7 @@ func TestAStagedSnapshotEndsWithoutHarm(t *testing.T) {
 		"the disk runs out of room": fromStream(Event{Kind: SnapshotCame, Room: -1}),
 		"the checksum differs":      corrupted,
 		"the leader goes quiet":     {Kind: Ticked, Now: StallFor + 1},
+		"the leader is gone":        {Kind: StreamDown, Now: second + 1},
 		"a new stream begins":       fromStream(Event{Kind: PositionAsked, Stream: 2}),
 		"the backup is promoted":    {Kind: ViewLearnt, View: shard.View{Epoch: 3, Leader: 1, Backup: 0}},
 	} {
