@@ -158,7 +158,8 @@ func parserOptions(out, log io.Writer, exit func(int)) []kong.Option {
 // routerConfigOf returns the settings that the router needs.
 func routerConfigOf(c config, traced bool) router.Config {
 	return router.Config{Cluster: c.Cluster, Incarnation: c.Incarnation, Listen: c.Listen, Links: c.Links,
-		Silence: c.NodeTimeout, Deadline: c.Deadline, Try: c.AttemptTimeout, SlowRequest: c.SlowRequest, Traced: traced}
+		Silence: c.NodeTimeout, Deadline: c.Deadline, Try: c.AttemptTimeout, SlowRequest: c.SlowRequest, Traced: traced,
+		Build: proc.Build()}
 }
 
 // restConfigOf returns the settings that the REST service needs.

@@ -154,7 +154,8 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxRequests: c.MaxRequests,
 		MaxConnections: c.MaxConnections, Deadline: c.Deadline}, m)
-	nodes := router.Start(routerConfigOf(c, traces != nil), members, layout, source, gate, m, log)
+	nodes := router.Start(routerConfigOf(c, traces != nil), members, layout, source, admission.ForRouter(gate),
+		metrics.ForRouter(m), log)
 
 	incarnation := func() [16]byte { return nodes.Views.Load().Cluster }
 	aggregators := forward.Start(c.Aggregators, incarnation, source, m.Registry, log)

@@ -21,8 +21,8 @@ import (
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
+	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 // listenAndOpen starts accepting connections, and opens the store. The node responds to status queries throughout, even
@@ -45,7 +45,7 @@ func listenAndOpen(wiring *bus.Wiring, listener net.Listener, stop <-chan os.Sig
 		return recovered, err
 	}
 
-	wiring.Book = peer.OpenBook(wiring.Members, proc.AskNameServer)
+	wiring.Book = peer.OpenBook(wiring.Members, host.AskNameServer)
 	wiring.StartError.Store(new(""))
 	wiring.Current.Store(wiring)
 	close(wiring.Opened)
@@ -109,9 +109,9 @@ func newSessions(wiring *bus.Wiring, stored []startup.Replica) lease.Sessions {
 		c.LastEntries = append(c.LastEntries, shard.Position{Epoch: newestEpoch(stored[s].History), LSN: stored[s].Last})
 	}
 
-	sessions := lease.NewSessions(c, proc.Clock())
+	sessions := lease.NewSessions(c, host.Clock())
 	if saved := wiring.State.Load().Views; len(saved) > 0 {
-		lease.Assign(sessions, wiring.Self, saved, &shard.Topology{}, proc.Clock())
+		lease.Assign(sessions, wiring.Self, saved, &shard.Topology{}, host.Clock())
 	}
 
 	return sessions
@@ -154,7 +154,7 @@ func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[i
 			c.Copy = replica.CopyEmpty
 		}
 
-		state := replica.New(c, proc.Clock())
+		state := replica.New(c, host.Clock())
 		state.Limits.StoredFor = int64(wiring.Config.PeerTimeout)
 
 		loop := i % loops

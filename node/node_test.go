@@ -15,8 +15,8 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 // client is a connection to a node that speaks the wire protocol.
@@ -92,7 +92,7 @@ func (c client) hear() *wire.Message {
 
 func write(id string, op wire.Op, n byte) *wire.Message {
 	s, _ := shard.ShardOf(nodetest.Layout, id)
-	return &wire.Message{Kind: wire.Write, ID: uint64(n), Shard: uint64(s), Deadline: proc.Clock() + int64(10*time.Second),
+	return &wire.Message{Kind: wire.Write, ID: uint64(n), Shard: uint64(s), Deadline: host.Clock() + int64(10*time.Second),
 		Request: wire.RequestID{n, 1},
 		Op:      op, Fields: wire.HasName, Record: wire.Record{ID: id, Name: fmt.Sprint("name ", n), Email: "e", Group: 4}}
 }
@@ -130,7 +130,7 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 		t.Errorf("delete of another version: got %+v, want Mismatch", a)
 	}
 	overdue := write("user-7", wire.Delete, 203)
-	overdue.Deadline = proc.Clock() - 1
+	overdue.Deadline = host.Clock() - 1
 	if a := lead.ask(overdue); a.Code != wire.Overdue {
 		t.Errorf("overdue write: got %+v, want Overdue", a)
 	}

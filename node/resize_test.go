@@ -17,8 +17,8 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 
@@ -234,7 +234,7 @@ func TestReplacedNodeHandsEverythingOver(t *testing.T) {
 		}
 	}
 
-	a := gateway.ask(&wire.Message{Kind: wire.Get, ID: 2, Shard: 2, Deadline: proc.Clock() + int64(time.Minute),
+	a := gateway.ask(&wire.Message{Kind: wire.Get, ID: 2, Shard: 2, Deadline: host.Clock() + int64(time.Minute),
 		Record: wire.Record{ID: id}})
 	if a.Code != wire.NotHere {
 		t.Errorf("get on the drained node: got %+v, want NotHere", a)
@@ -244,7 +244,7 @@ func TestReplacedNodeHandsEverythingOver(t *testing.T) {
 	for _, role := range []string{shard.RoleNode, shard.RoleGateway} {
 		greeting := bus.Handshake(&first.Node)
 		greeting.Role, greeting.Roster = role, shard.Roster{}
-		conn := peer.Dial(proc.NewNames(old.Config.Listen, nil), time.Minute, func() shard.Greeting { return greeting },
+		conn := peer.Dial(host.NewNames(old.Config.Listen, nil), time.Minute, func() shard.Greeting { return greeting },
 			"db-2", first.Certs)
 		if conn.Err == nil || !strings.Contains(conn.Err.Error(), "has been drained") {
 			t.Errorf("a %s dials the drained node: got the error %v, want a rejection", role, conn.Err)

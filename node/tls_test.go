@@ -16,8 +16,8 @@ import (
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
+	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 const aYear = 365 * 24 * time.Hour
@@ -212,7 +212,7 @@ func TestDialToTheWrongNodeIsReportedOnBothSides(t *testing.T) {
 	}
 	wirings := startConfigured(t, configs, listeners)
 	mine := func() shard.Greeting { return bus.Handshake(&wirings[1].Node) }
-	c := peer.Dial(proc.NewNames(configs[0].Listen, nil), 20*time.Second, mine, "db-2", wirings[1].Certs)
+	c := peer.Dial(host.NewNames(configs[0].Listen, nil), 20*time.Second, mine, "db-2", wirings[1].Certs)
 	if c.Err == nil || !strings.Contains(c.Err.Error(), "for node db-0, not db-2") {
 		t.Errorf("got %v, want an error that names both nodes", c.Err)
 	}

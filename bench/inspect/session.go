@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
+	"tandem/wire/host"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
 )
@@ -47,8 +49,8 @@ func openSession(address string) (session, error) {
 		return session{}, fmt.Errorf("%w: %s: %w", ErrSession, address, err)
 	}
 
-	names := proc.NewNames(address, proc.AskNameServer)
-	go proc.RunNames(names)
+	names := host.NewNames(address, host.AskNameServer)
+	go host.RunNames(context.Background(), names)
 	conn := peer.Dial(names, responseTimeout, func() shard.Greeting { return greeting }, "", certs.Source{})
 	if conn.Err != nil {
 		return session{}, fmt.Errorf("%w: %s: %w", ErrSession, address, conn.Err)
@@ -124,7 +126,7 @@ func encodeRequest(s session, id uint64, request map[string]any) ([]byte, error)
 		defaults["limit"] = defaultListLimit
 	case "write":
 		defaults["request"] = uuid.NewString()
-		defaults["deadline"] = proc.Clock() + s.ClockOffset + int64(defaultDeadline)
+		defaults["deadline"] = host.Clock() + s.ClockOffset + int64(defaultDeadline)
 
 		changed := 0
 		for name, bit := range optionalFields[fmt.Sprint(request["op"])] {

@@ -1,7 +1,7 @@
 package lint
 
 // benchBase is what every package of the load generator may import.
-var benchBase = []string{"wire", "wire/proc", "shard", "cli/dev", "bench/cluster", "bench/httpload"}
+var benchBase = []string{"wire", "wire/host", "wire/proc", "shard", "cli/dev", "bench/cluster", "bench/httpload"}
 
 // benchLoad adds the packages that generate and send load.
 var benchLoad = with(benchBase, "bench/rig", "bench/workload", "bench/target", "bench/load")

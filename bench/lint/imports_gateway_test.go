@@ -6,11 +6,11 @@ var gatewayBase = []string{"wire/...", "shard", "shard/admit", "shard/feed", "sh
 var gatewayRows = map[string]row{
 	"gateway":           {imports: with(gatewayBase, "gateway/...", "cli")}, // "gateway import" and the like
 	"gateway/api":       {imports: []string{"wire", "shard", "shard/attributes", "shard/search"}},
-	"gateway/metrics":   {imports: gatewayBase},
+	"gateway/metrics":   {imports: with(gatewayBase, "gateway/router")},
 	"gateway/auth":      {imports: gatewayBase},
-	"gateway/admission": {imports: with(gatewayBase, "gateway/metrics")},
+	"gateway/admission": {imports: with(gatewayBase, "gateway/metrics", "gateway/router")},
 	"gateway/front":     {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
-	"gateway/router":    {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/admission")},
+	"gateway/router":    {imports: []string{"wire", "wire/host", "wire/certs", "wire/peer", "shard", "shard/feed", "gateway/api"}},
 	"gateway/admin":     {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward")},
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/auth", "gateway/admission",
 		"gateway/front", "gateway/router", "gateway/admin", "gateway/forward")},

@@ -5,9 +5,10 @@ var sharedRows = map[string]row{
 	"wire":          {},
 	"wire/textfile": {},
 	"wire/textapi":  {},
-	"wire/proc":     {imports: []string{"wire/textfile"}},
-	"wire/certs":    {imports: []string{"wire/proc", "wire/textfile", "shard"}},
-	"wire/peer":     {imports: []string{"wire", "wire/proc", "wire/certs", "shard"}},
+	"wire/host":     {},
+	"wire/proc":     {imports: []string{"wire/host", "wire/textfile"}},
+	"wire/certs":    {imports: []string{"wire/host", "wire/textfile", "shard"}},
+	"wire/peer":     {imports: []string{"wire", "wire/host", "wire/certs", "shard"}},
 
 	"shard":         {pure: true},
 	"shard/admit":   {pure: true},

@@ -9,7 +9,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // pollInterval is the pause between two surveys while an operation runs.
@@ -52,7 +52,7 @@ func followOperation(cluster Cluster, g operationGauges, published *atomic.Point
 
 		joining := shard.SlotAt(slots, shard.SlotWith(slots, shard.SlotJoining)).Name
 		leaving := shard.SlotAt(slots, shard.SlotWith(slots, shard.SlotLeaving)).Name
-		observed := shard.Headway{Operation: joining + "/" + leaving, Left: math.Inf(1), At: proc.Clock()}
+		observed := shard.Headway{Operation: joining + "/" + leaving, Left: math.Inf(1), At: host.Clock()}
 		if observed.Operation != headway.Operation {
 			headway = observed
 			published.Store(nil)
@@ -76,7 +76,7 @@ func followOperation(cluster Cluster, g operationGauges, published *atomic.Point
 		case <-set.Changed:
 		case o := <-polled:
 			polled = nil
-			observed.At = proc.Clock()
+			observed.At = host.Clock()
 			// A report on another operation, or no report, does not count as progress.
 			if o != nil && o.Joining == joining && o.Leaving == leaving {
 				observed.Left = o.ReplicasLeft

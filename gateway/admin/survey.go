@@ -14,8 +14,8 @@ import (
 
 	"tandem/gateway/router"
 	"tandem/shard"
+	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 
@@ -96,13 +96,13 @@ func queryAddress(cluster Cluster, name, address string) memberReport {
 	ctx, cancel := context.WithTimeout(context.Background(), surveyTimeout)
 	defer cancel()
 
-	host, port, _ := net.SplitHostPort(address) // ValidateChange has checked the address
-	ips, err := proc.AskNameServer(ctx, host)
-	r := memberReport{route: peer.Route{Name: name, Address: address}, err: cmp.Or(err, proc.ErrName)}
+	hostname, port, _ := net.SplitHostPort(address) // ValidateChange has checked the address
+	ips, err := host.AskNameServer(ctx, hostname)
+	r := memberReport{route: peer.Route{Name: name, Address: address}, err: cmp.Or(err, host.ErrName)}
 
 	for _, ip := range ips {
 		resolved := net.JoinHostPort(ip.Unmap().String(), port)
-		r = queryRoute(cluster, peer.Route{Name: name, Address: address, Names: proc.NewNames(resolved, nil)})
+		r = queryRoute(cluster, peer.Route{Name: name, Address: address, Names: host.NewNames(resolved, nil)})
 		if !isSilent(r.err) || ctx.Err() != nil {
 			break
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // Peer is the state that admission control keeps for a client's connection. Its times are in ns on the boot-time clock
-// (proc.Clock).
+// (host.Clock).
 type Peer struct {
 	socket      syscall.RawConn
 	RespondedAt int64 // when the connection's last response was written; 0 before the first

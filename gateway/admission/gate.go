@@ -9,9 +9,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tandem/gateway/metrics"
+	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/admit"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // defaultRequestsPerCPU is the default of --max-requests for each CPU.
@@ -85,7 +86,7 @@ type Pass struct {
 // verdict in p, and stops waiting if the request r is canceled. Each Enter needs a Leave.
 func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 	t.Node %= g.laneNodes
-	now := proc.Clock()
+	now := host.Clock()
 	gate, verdict, startBy := admit.Arrive(<-g.State, t, now)
 
 	if verdict != admit.Wait {
@@ -106,7 +107,7 @@ func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 		}
 
 		queued := now
-		now = proc.Clock()
+		now = host.Clock()
 		g.metrics.queueTimes[t.Class].Observe(time.Duration(now - queued).Seconds())
 	}
 
@@ -156,7 +157,7 @@ func Leave(g *Gate, p *Pass) {
 		return
 	}
 
-	now := proc.Clock()
+	now := host.Clock()
 	gate := admit.Finish(<-g.State, p.Ticket, now-p.Started)
 	p.Started = 0
 
@@ -185,13 +186,21 @@ func AllowRetry(g *Gate) bool {
 	return allowed
 }
 
+// ForRouter returns the functions with which a router consults the gate.
+func ForRouter(g *Gate) router.Gate {
+	return router.Gate{
+		InFlight:   func() int { return Snapshot(g).InFlight },
+		AllowRetry: func() bool { return AllowRetry(g) },
+	}
+}
+
 // Hold delays the rejection of a request that got the verdict admit.Hold, to slow down a client that retries without
 // waiting. It reports whether, after the delay, the gateway has spare capacity for the connection's next request.
 //
 // A graceful shutdown does not interrupt Hold. The delayed requests are released anyway, because the load falls.
 func Hold(g *Gate) (hasRoom bool) {
 	released := make(chan bool, 1)
-	gate, first := admit.EnqueueHeld(<-g.State, released, proc.Clock())
+	gate, first := admit.EnqueueHeld(<-g.State, released, host.Clock())
 	g.State <- gate
 
 	if first {
@@ -207,7 +216,7 @@ func releaseHeld(g *Gate) {
 	defer tick.Stop()
 
 	for range tick.C {
-		gate, released := admit.Release(<-g.State, proc.Clock())
+		gate, released := admit.Release(<-g.State, host.Clock())
 		g.State <- gate
 
 		for _, who := range released.Who {

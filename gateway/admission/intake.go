@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"time"
 
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const (
@@ -69,7 +69,7 @@ func issueTokens(tokens chan<- intakeToken, signals *os.File) {
 		if _, err := io.ReadFull(signals, sent); err != nil {
 			return
 		}
-		if now := proc.Clock(); now-int64(binary.NativeEndian.Uint64(sent)) > int64(noticeable) {
+		if now := host.Clock(); now-int64(binary.NativeEndian.Uint64(sent)) > int64(noticeable) {
 			lagged = now
 		}
 	}
@@ -93,13 +93,13 @@ func AwaitIntake(in *Intake) (wait IntakeWait) {
 	select {
 	case t = <-in.tokens:
 	default:
-		began := proc.Clock()
+		began := host.Clock()
 		t = <-in.tokens
-		wait = IntakeWait{Duration: proc.Clock() - began, complete: t.lagged < began}
+		wait = IntakeWait{Duration: host.Clock() - began, complete: t.lagged < began}
 	}
 
 	if t.first {
-		if _, err := in.signal.Write(binary.NativeEndian.AppendUint64(nil, uint64(proc.Clock()))); err != nil {
+		if _, err := in.signal.Write(binary.NativeEndian.AppendUint64(nil, uint64(host.Clock()))); err != nil {
 			StopIntake(in)
 		}
 	}

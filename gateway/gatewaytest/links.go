@@ -31,13 +31,3 @@ func LinkState(link *router.Link) api.NodeHealth {
 	link.State <- response
 	return <-response
 }
-
-// ParkLinks blocks a router's links forever, with a state query whose response is never received. Links cannot be
-// stopped, so those of a finished test would otherwise keep dialing and take CPU time from later tests.
-func ParkLinks(r *router.Router) {
-	for _, node := range r.Views.Load().Nodes {
-		for _, link := range node.Links {
-			go func() { link.State <- make(chan api.NodeHealth) }()
-		}
-	}
-}

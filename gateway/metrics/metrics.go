@@ -5,6 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/wire/certs"
 	"tandem/wire/proc"
@@ -115,6 +116,9 @@ func New() Metrics {
 	for _, reason := range []string{"caught_up", "client", "gap", "unavailable"} {
 		m.FeedEnds.WithLabelValues(reason)
 	}
+	for _, reason := range router.RetryReasons {
+		m.Retries.WithLabelValues(string(reason))
+	}
 	for _, reason := range shard.ViewChangeNames {
 		m.ViewChanges.WithLabelValues(reason) // export the series as 0 before the first change
 	}
@@ -175,6 +179,20 @@ func RegisterCertificate(m Metrics, source certs.Source) {
 	}
 	expiry := func() float64 { return float64(source.Now().Leaf.NotAfter.Unix()) }
 	m.Registry.MustRegister(prometheus.NewGaugeFunc(opts, expiry))
+}
+
+// ForRouter returns the functions with which a router updates its metrics.
+func ForRouter(m Metrics) router.Metrics {
+	return router.Metrics{
+		Attempts:    m.Attempts.Observe,
+		Retried:     func(reason string) { m.Retries.WithLabelValues(reason).Inc() },
+		ViewChanged: func(reason string) { m.ViewChanges.WithLabelValues(reason).Inc() },
+		LinksUp:     func(node string, delta float64) { m.LinksUp.WithLabelValues(node).Add(delta) },
+		LinksRejected: func(node string, reason shard.Misfit, delta float64) {
+			m.LinksRejected.WithLabelValues(node, string(reason)).Add(delta)
+		},
+		NodeLeft: func(node string) { ForgetNode(m, node) },
+	}
 }
 
 // ForgetNode removes all series of a node that has left the cluster.

@@ -18,7 +18,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const smallUser = `{"name":"a","email":"a","group":1}`
@@ -41,7 +41,7 @@ func (r *rig) occupy(class admit.Class, nodes ...int) (free func()) {
 	gate := <-r.service.Gate.State
 	for _, node := range nodes {
 		for verdict := admit.Start; verdict == admit.Start; {
-			now := proc.Clock()
+			now := host.Clock()
 			t := admit.Ticket{Class: class, Node: node, Cost: cost, Deadline: now + gate.Limits.Deadline}
 			if gate, verdict, _ = admit.Arrive(gate, t, now); verdict == admit.Start {
 				passes = append(passes, admission.Pass{Ticket: t, Started: now})
@@ -221,7 +221,7 @@ func TestAnImmediateRetryIsHeld(t *testing.T) {
 		}
 
 		overdue := admitted(func(w *Service, c *call) response {
-			c.start = proc.Clock() - int64(deadline)
+			c.start = host.Clock() - int64(deadline)
 			c.peer.RejectedAt = min(c.peer.RejectedAt, c.start) // as if it arrived right after the rejection
 			return getUser(w, c)
 		})

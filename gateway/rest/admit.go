@@ -6,7 +6,7 @@ import (
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
 	"tandem/shard/admit"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // noShard stands in for the shard number of a request that spans shards: a count, a list or a batch.
@@ -55,7 +55,7 @@ func admitted(h handler) handler {
 		if c.peer != nil {
 			c.peer.RejectedAt = 0
 			if remember {
-				c.peer.RejectedAt = proc.Clock()
+				c.peer.RejectedAt = host.Clock()
 			}
 		}
 

@@ -8,7 +8,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/forward"
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // preferAggregator wraps the handler that reads a user from its shard. If the gateway has aggregators, it first asks
@@ -29,7 +29,7 @@ func preferAggregator(fromShard handler) handler {
 		if mayForward {
 			pending = forward.Read(aggregator, c.pathID, c.meta, service.Config.Deadline)
 		}
-		attemptEnd := min(proc.Clock()+int64(service.Router.Config.Try), deadline)
+		attemptEnd := min(host.Clock()+int64(service.Router.Config.Try), deadline)
 		reply, pending := awaitReply(pending, attemptEnd)
 
 		if !reply.Usable() || reply.Disconnected {
@@ -84,7 +84,7 @@ func awaitReply(pending <-chan forward.Reply, until int64) (forward.Reply, <-cha
 	select {
 	case reply := <-pending:
 		return reply, nil
-	case <-time.After(time.Duration(until - proc.Clock())):
+	case <-time.After(time.Duration(until - host.Clock())):
 		return forward.Reply{}, pending
 	}
 }

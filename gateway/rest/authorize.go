@@ -13,7 +13,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/auth"
 	"tandem/gateway/front"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // Roles, as indexes into auth.Roles. Each includes the ones before it.
@@ -131,6 +131,6 @@ func restartDeadline(w http.ResponseWriter, r *http.Request) {
 	}
 
 	if peer != nil {
-		peer.RespondedAt = proc.Clock()
+		peer.RespondedAt = host.Clock()
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const (
@@ -63,7 +63,7 @@ func writeBatch(service *Service, c *call) response {
 		return *invalid
 	}
 
-	c.start = admission.ArrivalTime(c.peer, c.intakeWait, proc.Clock())
+	c.start = admission.ArrivalTime(c.peer, c.intakeWait, host.Clock())
 	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.Batch, noShard, 0), c.req) {
 		return *rejectionFor(&c.pass)
 	}

@@ -13,7 +13,7 @@ import (
 	"tandem/gateway/front"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // The response to a list or a batch stays in memory until the client has read it, so it reserves its size from a budget
@@ -54,7 +54,7 @@ func reserve(service *Service, bytes int, deadline int64) (*reservation, *respon
 		return nil, newProblem(http.StatusBadRequest, "page too large", api.FieldError{Field: "limit", Detail: detail})
 	}
 
-	if proc.Clock() >= deadline { // the time ran out before this call, so do not report full buffers
+	if host.Clock() >= deadline { // the time ran out before this call, so do not report full buffers
 		detail := fmt.Sprintf("%v: no time is left to send %d bytes of users; retry, or use a smaller limit",
 			router.ErrDeadline, bytes)
 		return nil, newProblem(http.StatusServiceUnavailable, detail)
@@ -66,7 +66,7 @@ func reserve(service *Service, bytes int, deadline int64) (*reservation, *respon
 	}
 
 	if !r.budget.space.TryAcquire(r.bytes) { // this saves a timer unless the budget is exhausted
-		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(deadline-proc.Clock()))
+		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(deadline-host.Clock()))
 		defer cancel()
 
 		if r.budget.space.Acquire(ctx, r.bytes) != nil {

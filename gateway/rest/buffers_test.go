@@ -16,7 +16,7 @@ import (
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // TestAPageOfMoreThanWasCounted simulates users that are inserted between the count and the read of a page. The page
@@ -99,7 +99,7 @@ func TestASlowReaderIsCutOff(t *testing.T) {
 func TestABudgetForLongLists(t *testing.T) {
 	r := newRig(t, 2*time.Second, time.Second)
 	r.fillLong(50, 10<<10)
-	others, refused := reserve(r.service, longBudgetBytes(r.service.Config), proc.Clock()+int64(ample))
+	others, refused := reserve(r.service, longBudgetBytes(r.service.Config), host.Clock()+int64(ample))
 	if refused != nil {
 		t.Fatal(refused)
 	}
@@ -126,8 +126,8 @@ func TestBufferBudget(t *testing.T) {
 		return m.Gauge.GetValue()
 	}
 
-	first, _ := reserve(service, 6, proc.Clock()+int64(ample))
-	timeout := proc.Clock() + int64(time.Second)
+	first, _ := reserve(service, 6, host.Clock()+int64(ample))
+	timeout := host.Clock() + int64(time.Second)
 	refusal := make(chan *response, 1)
 	go func() {
 		_, refused := reserve(service, 6, timeout)
@@ -135,8 +135,8 @@ func TestBufferBudget(t *testing.T) {
 	}()
 	fake.Eventually(func() bool { return !budget.space.TryAcquire(0) || len(refusal) > 0 }) // the second one waits
 
-	third, _ := reserve(service, 4, proc.Clock()+int64(ample))
-	if proc.Clock() < timeout {
+	third, _ := reserve(service, 4, host.Clock()+int64(ample))
+	if host.Clock() < timeout {
 		t.Error("a reservation overtook an earlier one")
 	}
 	if refused := <-refusal; refused == nil || third == nil || used() != 10 {
@@ -153,7 +153,7 @@ func TestBufferBudget(t *testing.T) {
 // TestAPageThatIsTooLong checks that a page larger than the whole budget gets a permanent error.
 func TestAPageThatIsTooLong(t *testing.T) {
 	service := &Service{Config: Config{UnreadMB: 24}}
-	_, refused := reserve(service, 19<<20, proc.Clock()+int64(ample))
+	_, refused := reserve(service, 19<<20, host.Clock()+int64(ample))
 	if refused == nil {
 		t.Fatal("the page was accepted")
 	}

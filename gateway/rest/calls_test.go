@@ -16,7 +16,7 @@ import (
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // writesSeen returns the writes that the nodes received.
@@ -78,9 +78,9 @@ func TestRetryKeepsTheRequestID(t *testing.T) {
 func TestDeadlinesAreInTheNodesClock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
-	before := proc.Clock()
+	before := host.Clock()
 	r.Must(201, "POST", "/api/user/", ada)
-	after := proc.Clock()
+	after := host.Clock()
 	deadline := writesSeen(r)[0].Deadline - fake.ClockOffset
 	if deadline > after+int64(ample/2) || deadline < before+int64(ample/2)-int64(time.Second) {
 		t.Errorf("the deadline is %v behind the request's begin", time.Duration(deadline-before))

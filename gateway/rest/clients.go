@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // maxRateEntries limits how many clients the rate limiter tracks. It evicts the least recently seen.
@@ -100,7 +100,7 @@ func LimitRequests(service *Service, next http.Handler) http.Handler {
 		isExcess = isExcess || slices.Contains(table.connections[client].excess, remote)
 		if interval > 0 && !isExcess {
 			due, _ := table.rates.Get(client)
-			due, wait = pace(due, proc.Clock(), interval, burst)
+			due, wait = pace(due, host.Clock(), interval, burst)
 			table.rates.Add(client, due)
 		}
 		clients <- table

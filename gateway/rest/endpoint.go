@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tandem/gateway/api"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // quickRequest is the duration below which a request counts as quick, a sign that the gateway is not overloaded.
@@ -40,7 +40,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 	return func(w http.ResponseWriter, r *http.Request, params httprouter.Params) {
 		start := time.Now()
 		c := newCall(w, r, params.ByName("id"), uuid.New())
-		startClock := proc.Clock()
+		startClock := host.Clock()
 		if !readsBody {
 			c.start = startClock
 		}

@@ -14,7 +14,7 @@ import (
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/feed"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const (
@@ -78,7 +78,7 @@ func feedHandler(service *Service) http.HandlerFunc {
 
 		for e := (feed.Event{}); ; {
 			set = service.Router.Views.Load()
-			e.Now, e.Wall = proc.Clock(), time.Now().UnixMilli()
+			e.Now, e.Wall = host.Clock(), time.Now().UnixMilli()
 			e.Incarnation, e.Views = set.Cluster, set.Views
 			e.Backlog = isWriting(&out)
 

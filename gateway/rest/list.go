@@ -13,7 +13,7 @@ import (
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/admit"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 var errShardsEmptied = errors.New("concurrent deletes kept emptying the shards that this page was read from; retry")
@@ -87,7 +87,7 @@ func listUsers(service *Service, c *call) response {
 
 	excluded := router.NewExclusions()
 	var lastErr error
-	for proc.Clock() < deadline {
+	for host.Clock() < deadline {
 		counts, err := router.CountAll(service.Router, query.Filter, excluded, int(c.requestID[0]), deadline)
 		endPhase(c, phaseCounts)
 		if err != nil {
@@ -170,7 +170,7 @@ func classOf(filter shard.Filter) admit.Class {
 
 // awaitListSlot takes a slot of service.lists, or returns an error response at the deadline.
 func awaitListSlot(service *Service, deadline int64) *response {
-	timeout := time.NewTimer(time.Duration(deadline - proc.Clock()))
+	timeout := time.NewTimer(time.Duration(deadline - host.Clock()))
 	defer timeout.Stop()
 
 	select {

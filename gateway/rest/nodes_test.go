@@ -50,8 +50,9 @@ func newNodesRig(t *testing.T) nodesRig {
 	log, m := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: ample}, m)
 	links := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 1, Deadline: ample, Try: ample,
-		Silence: ample}, members, layout, certs.Source{}, gate, m, log)
-	t.Cleanup(func() { gatewaytest.ParkLinks(links) })
+		Silence: ample}, members, layout, certs.Source{}, admission.ForRouter(gate),
+		metrics.ForRouter(m), log)
+	t.Cleanup(func() { router.Stop(links) })
 
 	service := Start(Service{Config: Config{UnreadMB: 64}, Router: links, Gate: gate, Metrics: m, Log: log})
 

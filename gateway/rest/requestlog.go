@@ -12,7 +12,7 @@ import (
 
 	"tandem/gateway/router"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // The phases of a count or a list, in addition to router.PhaseGateway.
@@ -23,12 +23,12 @@ const (
 
 // endPhase attributes the time since the end of the previous phase of a count or a list to the phase called name.
 func endPhase(c *call, name string) {
-	c.phases = append(c.phases, router.Phase{Name: name, Duration: proc.Clock() - c.start - router.TotalTime(c.phases)})
+	c.phases = append(c.phases, router.Phase{Name: name, Duration: host.Clock() - c.start - router.TotalTime(c.phases)})
 }
 
 // timingIfSlow returns the timing of a count or a list, or nil if it was not slow.
 func timingIfSlow(service *Service, c *call) *router.Timing {
-	elapsed := proc.Clock() - c.start
+	elapsed := host.Clock() - c.start
 	if elapsed < int64(service.Config.SlowRequest) {
 		return nil
 	}

@@ -58,7 +58,8 @@ func newRigWithNodeTimeout(t testing.TB, deadline, try, silence time.Duration) *
 	log, m := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: deadline}, m)
 	nodes := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 2, Deadline: deadline, Try: try,
-		Silence: silence, SlowRequest: time.Hour}, members, r.store.Layout, certs.Source{}, gate, m, log)
+		Silence: silence, SlowRequest: time.Hour}, members, r.store.Layout, certs.Source{}, admission.ForRouter(gate),
+		metrics.ForRouter(m), log)
 
 	intake, err := admission.StartIntake(0)
 	if err != nil {
@@ -81,7 +82,7 @@ func newRigWithNodeTimeout(t testing.TB, deadline, try, silence time.Duration) *
 		for _, n := range r.nodes {
 			n.Stop()
 		}
-		gatewaytest.ParkLinks(r.service.Router)
+		router.Stop(r.service.Router)
 	})
 	for i := range r.nodes {
 		r.await(i, true)
@@ -112,9 +113,10 @@ func (r *rig) await(node int, up bool) {
 func (r *rig) another(c router.Config, members []proc.Member) *rig {
 	other, w, m := *r, *r.service, metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), Deadline: c.Deadline}, m)
-	w.Router = router.Start(c, members, r.store.Layout, certs.Source{}, gate, m, w.Log)
+	w.Router = router.Start(c, members, r.store.Layout, certs.Source{}, admission.ForRouter(gate),
+		metrics.ForRouter(m), w.Log)
 	other.service = &w
-	r.T.Cleanup(func() { gatewaytest.ParkLinks(w.Router) })
+	r.T.Cleanup(func() { router.Stop(w.Router) })
 
 	return &other
 }

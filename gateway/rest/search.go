@@ -11,7 +11,7 @@ import (
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/admit"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // searchShare says that a search scans for a third of the deadline. The rest is for a slow node and for the response.
@@ -67,7 +67,7 @@ func searchUsers(service *Service, c *call) response {
 		if err == nil || page.After != query.After { // after a failure, the next page continues at another node
 			break
 		}
-		if proc.Clock() >= deadline {
+		if host.Clock() >= deadline {
 			return problem(http.StatusServiceUnavailable, router.FailureError(true, err).Error())
 		}
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"tandem/gateway/admin"
+	"tandem/gateway/admission"
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
@@ -19,6 +20,7 @@ import (
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
+	"tandem/wire/host"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
 )
@@ -287,8 +289,9 @@ func TestGatewayNumbersNodesByTheRoster(t *testing.T) {
 		layout := shard.Layout{Nodes: len(members), Shards: r.store.Layout.Shards}
 		other, m := *r.service, metrics.New()
 		other.Metrics = m
-		other.Router = router.Start(r.service.Router.Config, members, layout, certs.Source{}, other.Gate, m, other.Log)
-		t.Cleanup(func() { gatewaytest.ParkLinks(other.Router) })
+		other.Router = router.Start(r.service.Router.Config, members, layout, certs.Source{}, admission.ForRouter(other.Gate),
+			metrics.ForRouter(m), other.Log)
+		t.Cleanup(func() { router.Stop(other.Router) })
 		second := &resizingRig{rig: &rig{Client: gatewaytest.Client{T: t, Handler: Routes(&other)}, service: &other, store: r.store}}
 
 		second.awaitViews()
@@ -462,7 +465,7 @@ func TestMovingShardIsCountedAtItsLeader(t *testing.T) {
 		return slices.ContainsFunc(r.nodes[1].Requests(), func(m *wire.Message) bool { return slices.Contains(m.Set, 0) })
 	}
 	for turn := range 12 {
-		counts, err := router.CountAll(r.service.Router, shard.Filter{}, router.NewExclusions(), turn, proc.Clock()+int64(ample))
+		counts, err := router.CountAll(r.service.Router, shard.Filter{}, router.NewExclusions(), turn, host.Clock()+int64(ample))
 		if err != nil || counts.Total != 50 || counts.NodesTouched > 3 || askedBackup() {
 			t.Fatalf("turn %d: got %+v, %v; backup asked: %v", turn, counts, err, askedBackup())
 		}
@@ -498,7 +501,7 @@ func TestCountStaysWithinAMajorityDuringAMove(t *testing.T) {
 	for moving := range 6 {
 		r.announce(map[int]int{moving: (moving + 3) % 6})
 		for turn := range 6 {
-			counts, err := router.CountAll(r.service.Router, shard.Filter{}, router.NewExclusions(), turn, proc.Clock()+int64(ample))
+			counts, err := router.CountAll(r.service.Router, shard.Filter{}, router.NewExclusions(), turn, host.Clock()+int64(ample))
 			if err != nil || counts.Total != 50 || counts.NodesTouched > 4 {
 				t.Errorf("shard %d moving, turn %d: got %+v, %v", moving, turn, counts, err)
 			}

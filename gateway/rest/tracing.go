@@ -21,6 +21,7 @@ import (
 
 	"tandem/gateway/router"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/proc"
 )
 
@@ -84,7 +85,7 @@ func recordTrace(t *Tracer, r *http.Request, request tracedRequest) {
 	request.path = r.URL.Path
 	request.end = time.Now()
 	if request.Timing != nil {
-		request.phasesStart = request.end.Add(time.Duration(request.Timing.Start - proc.Clock()))
+		request.phasesStart = request.end.Add(time.Duration(request.Timing.Start - host.Clock()))
 	}
 
 	select {

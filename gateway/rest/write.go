@@ -14,7 +14,7 @@ import (
 	"tandem/shard/admit"
 	"tandem/shard/attributes"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // writeKind holds what differs between the kinds of write.
@@ -67,7 +67,7 @@ func writeUser(service *Service, c *call) response {
 		if invalid != nil {
 			return *invalid
 		}
-		c.start = admission.ArrivalTime(c.peer, c.intakeWait, proc.Clock()) // the upload is not part of the deadline
+		c.start = admission.ArrivalTime(c.peer, c.intakeWait, host.Clock()) // the upload is not part of the deadline
 
 		var badFields []api.FieldError
 		var err error

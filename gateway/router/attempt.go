@@ -50,7 +50,7 @@ func sendAttempt(router *Router, set *ViewSet, w *Wave, i int, a attempt) {
 	if op.sent > 0 { // an earlier attempt was sent, so record this one as a retry
 		t := &op.timing
 		t.Phases = append(t.Phases, Phase{failurePhases[op.retry.last], a.sent - t.Start - TotalTime(t.Phases)})
-		router.metrics.Retries.WithLabelValues(string(op.retry.last)).Inc()
+		router.metrics.Retried(string(op.retry.last))
 	}
 
 	turn := int(tally.sent)

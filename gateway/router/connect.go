@@ -47,7 +47,7 @@ type downtime struct {
 }
 
 // runLink maintains one connection to a node until the link is retired, that is, until the node leaves the cluster or
-// gets another number. While disconnected, the link fails its requests immediately.
+// gets another number, or the router stops. While disconnected, the link fails its requests immediately.
 func runLink(router *Router, link *Link) {
 	down := downtime{since: time.Now(), pause: minRedialPause}
 	var mismatch shard.Misfit // why the last handshake was rejected, if it was
@@ -55,7 +55,7 @@ func runLink(router *Router, link *Link) {
 
 	for {
 		slots := router.Views.Load().Topology.Slots
-		if isRetired(link) {
+		if isClosed(link.retired) {
 			break
 		}
 
@@ -69,7 +69,7 @@ func runLink(router *Router, link *Link) {
 		// Export the gauge even while it is 0. Skip a joining node, which may not have started yet and must not set off
 		// an alert.
 		if slot.Status != shard.SlotJoining {
-			router.metrics.LinksUp.WithLabelValues(link.name)
+			router.metrics.LinksUp(link.name, 0)
 		}
 
 		s, err := connect(router, link, down, omitIncarnation)
@@ -87,24 +87,23 @@ func runLink(router *Router, link *Link) {
 		var lifetime time.Duration
 		if err == nil {
 			connected := time.Now()
-			up := router.metrics.LinksUp.WithLabelValues(link.name)
-			up.Inc()
+			router.metrics.LinksUp(link.name, 1)
 			err = serveLink(router, link, s)
-			up.Dec()
+			router.metrics.LinksUp(link.name, -1)
 			s.conn.Close()
 
 			down.since = time.Now()
 			lifetime = down.since.Sub(connected)
 		}
 
-		if !isRetired(link) {
+		if !isClosed(link.retired) {
 			down = awaitRedial(router, link, down, err, lifetime)
 		}
 	}
 
 	recordMismatch(router, link.name, mismatch, nil)
 	router.endedLinks <- link.name
-	rejectUntil(link, notMemberError(link.name), time.After(retiredLinger), nil)
+	rejectUntil(link, notMemberError(link.name), time.After(retiredLinger), router.stopping)
 }
 
 // connect dials a node on down.route, reports its incarnation and roster to mergeReports, and returns a session if the
@@ -159,7 +158,7 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 
 	s.views = router.Views.Load()
 	// The node's roster may have retired this link, by showing that --nodes is outdated or in another order.
-	if isRetired(link) {
+	if isClosed(link.retired) {
 		s.conn.Close()
 		return session{}, errRetired
 	}
@@ -205,10 +204,10 @@ func recordMismatch(router *Router, node string, previous shard.Misfit, dialErr 
 	}
 
 	if previous != "" {
-		router.metrics.LinksRejected.WithLabelValues(node, string(previous)).Dec()
+		router.metrics.LinksRejected(node, previous, -1)
 	}
 	if mismatch.In != "" {
-		router.metrics.LinksRejected.WithLabelValues(node, string(mismatch.In)).Inc()
+		router.metrics.LinksRejected(node, mismatch.In, 1)
 	}
 	return mismatch.In
 }

@@ -10,7 +10,7 @@ import (
 
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // ShardCounts is the result of a count.
@@ -33,7 +33,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 	var backfill error // the latest error from a replica that is still building the index; it gives the progress
 	previous := router.Views.Load().Views
 
-	for round := 0; proc.Clock() < deadline; round++ {
+	for round := 0; host.Clock() < deadline; round++ {
 		set := router.Views.Load()
 		views := set.Views
 		if &views[0] != &previous[0] { // the views have changed, so nodes that kept failing may work again
@@ -60,7 +60,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 			if _, err := shard.Cover(router.Layout, views, excluded.unreachable, excluded.stuck, turn); err != nil {
 				break
 			}
-			time.Sleep(min(unavailablePause, time.Duration(deadline-proc.Clock())))
+			time.Sleep(min(unavailablePause, time.Duration(deadline-host.Clock())))
 			continue
 		}
 
@@ -78,7 +78,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 		frames, touched := planCount(views, cover, excluded.split, filter)
 		result := ShardCounts{NodesTouched: touched, counts: make([]uint64, router.Layout.Shards), nodes: cover,
 			filter: filter, users: map[uint64][]wire.Record{}}
-		responses, failed, err := queryNodes(router, frames, time.Duration(deadline-proc.Clock()))
+		responses, failed, err := queryNodes(router, frames, time.Duration(deadline-host.Clock()))
 		if err == nil {
 			failed, err = addCounts(set, &result, frames, responses)
 		}
@@ -92,7 +92,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 			backfill = err
 		}
 
-		router.metrics.Retries.WithLabelValues(string(RetryCover)).Inc()
+		router.metrics.Retried(string(RetryCover))
 		Exclude(excluded, frames[failed], err)
 		cause = err
 	}
@@ -100,7 +100,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 	if backfill != nil && !errors.Is(cause, errBackfilling) {
 		cause = fmt.Errorf("%w; %w", backfill, cause)
 	}
-	return ShardCounts{}, FailureError(proc.Clock() >= deadline, cause)
+	return ShardCounts{}, FailureError(host.Clock() >= deadline, cause)
 }
 
 // withMovingBackups returns a copy of excluded.rejected that also excludes the backup of each moving shard, that is, of

@@ -5,6 +5,9 @@
 // [ReadFeedPage] send the requests of a change feed. These functions run on the caller's goroutine and pass requests to
 // the goroutines of the links. All int64 times are nanoseconds on the boot-time clock.
 //
+// The client's direct transport runs a router inside an application, and "the gateway" below then means that process.
+// So the package imports neither Prometheus nor command-line code: its owner supplies a [Gate] and [Metrics].
+//
 // # Choosing the cluster
 //
 // Two clusters can have the same name and settings, and an address can move from one to the other. So each node reports

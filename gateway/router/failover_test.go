@@ -13,12 +13,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/gateway/admission"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/metrics"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // virtualRig is a router with fake nodes, running in virtual time.
@@ -34,10 +32,10 @@ type virtualRig struct {
 func newVirtualRig(t *testing.T, deadline, try, silence time.Duration) *virtualRig {
 	t.Helper()
 	layout := shard.Layout{Nodes: 3, Shards: 24}
-	r, m := &virtualRig{t: t, store: fake.NewStore(layout)}, metrics.New()
+	r := &virtualRig{t: t, store: fake.NewStore(layout)}
 	w := &Router{Config: Config{Deadline: deadline, Try: try, Links: 2}, Layout: layout,
 		viewReports: make(chan viewReport),
-		outages:     make(chan outage), gate: admission.NewGate(admission.Config{Nodes: layout.Nodes, Deadline: deadline}, m), metrics: m,
+		outages:     make(chan outage), gate: gateWith(0), metrics: NoMetrics(),
 		log: slog.New(slog.DiscardHandler)}
 	nodes := make([]Node, layout.Nodes)
 	w.Views = NewViews(ViewSet{Views: slices.Clone(r.store.Views), Cluster: [16]byte{1}, Nodes: nodes,
@@ -83,15 +81,6 @@ func newVirtualRig(t *testing.T, deadline, try, silence time.Duration) *virtualR
 		awaitLinks(t, w, i, true)
 	}
 	return r
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 // serveOnce does what one iteration of runLink does, but over a pipe and for a cluster that is already chosen.
@@ -149,7 +138,7 @@ func dialPipe(n *fake.Node) (session, error) {
 	}
 
 	_ = ours.SetDeadline(time.Time{})
-	s.clockOffset = welcome.Clock - proc.Clock()
+	s.clockOffset = welcome.Clock - host.Clock()
 	return s, nil
 }
 
@@ -227,7 +216,7 @@ func testFailover(t *testing.T, how string, notified bool) {
 	w := NextWave(nil, 1)
 	w.Operations[0].Message = wire.Message{Kind: wire.Write, Shard: uint64(s), Request: wire.RequestID{1}, Op: wire.Create,
 		Record: wire.Record{ID: id, Name: "n", Email: "e", Group: 1}}
-	if got := Do(r.router, w, proc.Clock())[0].Outcome; got.Err != nil || got.Message.Result != wire.Created {
+	if got := Do(r.router, w, host.Clock())[0].Outcome; got.Err != nil || got.Message.Result != wire.Created {
 		t.Fatalf("got %+v, %v; want the result Created", got.Message, got.Err)
 	}
 	toLeader, all := writeIDs(leader), append(writeIDs(leader), writeIDs(backup)...)

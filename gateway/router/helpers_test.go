@@ -24,16 +24,6 @@ func ledByBoth(l shard.Layout, s int, v shard.View) shard.View {
 // ample is a timeout that no test reaches.
 const ample = 20 * time.Second
 
-// parkLinks blocks a router's links forever, with a state query whose response is never received. Links cannot be
-// stopped, and those of earlier tests would otherwise keep dialing and take most of the CPU.
-func parkLinks(w *Router) {
-	for _, node := range w.Views.Load().Nodes {
-		for _, link := range node.Links {
-			go func() { link.State <- make(chan api.NodeHealth) }()
-		}
-	}
-}
-
 // awaitLinks polls until all connections to a node are up, or all are down.
 func awaitLinks(t testing.TB, nodes *Router, node int, up bool) {
 	t.Helper()
@@ -61,4 +51,9 @@ func writeIDs(n *fake.Node) (all []wire.RequestID) {
 		}
 	}
 	return all
+}
+
+// gateWith returns a gate that allows every retry, and has the given number of requests in flight.
+func gateWith(inFlight int) Gate {
+	return Gate{InFlight: func() int { return inFlight }, AllowRetry: func() bool { return true }}
 }

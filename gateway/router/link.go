@@ -20,7 +20,7 @@ type Link struct {
 	name        string        // the node's name
 	tick        time.Duration // the interval at which the heartbeat advances
 	requests    chan request
-	retired     chan struct{} // closed when the node no longer has the number for which the link was started
+	retired     chan struct{} // closed when the router stops, or the node loses the number that the link was started for
 	viewReports chan<- viewReport
 }
 
@@ -64,10 +64,9 @@ func newLink(node string, tick time.Duration, viewReports chan<- viewReport) *Li
 	}
 }
 
-// isRetired reports whether a link must close its connection and stop dialing.
-func isRetired(link *Link) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-link.retired:
+	case <-c:
 		return true
 	default:
 		return false

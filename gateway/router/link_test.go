@@ -11,14 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/gateway/admission"
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/metrics"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 func TestWakingAReaderLosesNoData(t *testing.T) {
@@ -39,13 +37,9 @@ func TestWakingAReaderLosesNoData(t *testing.T) {
 // testLink returns a link that no goroutine serves yet.
 func testLink() *Link { return newLink("db-0", 20*time.Millisecond, make(chan viewReport, 1)) }
 
-// serveConn runs serveLink on a connection that needs no handshake. A nil gate stands for an idle gateway.
-func serveConn(link *Link, conn net.Conn, clockOffset int64, gate *admission.Gate) error {
-	if gate == nil {
-		gate = admission.NewGate(admission.Config{Nodes: 1}, metrics.New())
-	}
-
-	router := &Router{Views: NewViews(ViewSet{}), gate: gate}
+// serveConn runs serveLink on a connection that needs no handshake.
+func serveConn(link *Link, conn net.Conn, clockOffset int64, inFlight int) error {
+	router := &Router{Views: NewViews(ViewSet{}), gate: gateWith(inFlight)}
 	return serveLink(router, link, session{conn: conn, in: bufio.NewReader(conn), codec: wire.NewCodec(),
 		views: router.Views.Load(), clockOffset: clockOffset})
 }
@@ -71,7 +65,7 @@ func connectLink(t *testing.T, link *Link, offset int64) (theirs net.Conn, ended
 
 	result := make(chan error, 1)
 	go func() {
-		err := serveConn(link, ours, offset, nil)
+		err := serveConn(link, ours, offset, 0)
 		ours.Close()
 		result <- err
 	}()
@@ -131,7 +125,7 @@ func TestLatestPongSetsClockOffset(t *testing.T) {
 		r := request{message: shared, reply: make(chan reply, 1)}
 		if ahead != fake.ClockOffset {
 			link.requests <- r
-			pong := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Pong, Clock: proc.Clock() + ahead})
+			pong := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Pong, Clock: host.Clock() + ahead})
 			outcome := &wire.Message{Kind: wire.Outcome, ID: readOne(t, in).ID, Result: wire.Deleted, Clock: 9 * fake.ClockOffset}
 			if _, err := theirs.Write(wire.NewCodec().AppendFrame(pong, outcome)); err != nil {
 				t.Fatal(err)
@@ -159,7 +153,7 @@ func TestLinkPingsPeriodically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		link, ended := testLink(), make(chan error, 1)
 		ours, theirs := net.Pipe()
-		go func() { ended <- serveConn(link, ours, 0, nil) }()
+		go func() { ended <- serveConn(link, ours, 0, 0) }()
 		in := bufio.NewReader(theirs)
 		for range 2 {
 			body, err := wire.ReadFrame(in, nil)
@@ -257,18 +251,18 @@ func TestNudgeEndsRedialPause(t *testing.T) {
 // loneRouter returns a router that knows only db-0, at address, and has a single link to it. The caller starts runLink.
 func loneRouter(address string, log slog.Handler) (*Router, *Link) {
 	link := testLink()
-	members := []proc.Member{{Name: "db-0", Address: address}}
-	mine := peer.FirstGreeting(shard.RoleGateway, "tandem", "", []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}},
+	members := []host.Member{{Name: "db-0", Address: address}}
+	mine := peer.FirstGreeting(shard.RoleGateway, "tandem", "", []host.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}},
 		24)
 	mine.Ring = shard.RingHash(mine.Names)
 	set := ViewSet{Topology: shard.Topology{Roster: peer.FoundingRoster(members)},
 		Nodes: []Node{{Name: "db-0", Links: []*Link{link}}}, Changed: make(chan struct{})}
-	router := &Router{greeting: mine, Book: peer.OpenBook(nil, proc.AskNameServer),
+	router := &Router{greeting: mine, Book: peer.OpenBook(nil, host.AskNameServer),
 		Config: Config{Cluster: "tandem"}, Layout: shard.Layout{Nodes: 3, Shards: 24},
 		Members: members, Views: NewViews(set),
 		clusterReports: make(chan clusterReport, 1),
 		viewReports:    make(chan viewReport, 1), outages: make(chan outage, 1),
-		gate: admission.NewGate(admission.Config{Nodes: 3}, metrics.New()), metrics: metrics.New(), log: slog.New(log)}
+		gate: gateWith(0), metrics: NoMetrics(), log: slog.New(log)}
 	go mergeReports(router, map[string]int{})
 	go logOutages(router, time.Now())
 	return router, link

@@ -7,7 +7,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // PlanPage returns the frames that read one page of a list from the nodes that produced the counts. When paging by
@@ -64,7 +64,7 @@ func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, d
 	users []wire.Record, total uint64, failed int, err error) {
 	responses := pagesFromCounts(frames, c)
 	if len(responses) < len(frames) {
-		responses, failed, err = queryNodes(router, frames, time.Duration(deadline-proc.Clock()))
+		responses, failed, err = queryNodes(router, frames, time.Duration(deadline-host.Clock()))
 		if err != nil {
 			return nil, 0, failed, err
 		}

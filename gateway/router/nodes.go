@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"tandem/gateway/metrics"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -119,7 +118,28 @@ func countEndedLink(router *Router, running map[string]int, name string) {
 	running[name]--
 	if running[name] == 0 {
 		delete(running, name)
-		metrics.ForgetNode(router.metrics, name)
+		router.metrics.NodeLeft(name)
+	}
+}
+
+// stopLinks retires all links, and waits until they have closed their connections. Meanwhile it discards their reports.
+func stopLinks(router *Router, running map[string]int) {
+	set := router.Views.Load()
+	for _, node := range set.Nodes {
+		for _, link := range node.Links {
+			close(link.retired)
+		}
+		nudge(node.Links)
+	}
+
+	for len(running) > 0 {
+		select {
+		case report := <-router.clusterReports:
+			report.done <- struct{}{}
+		case <-router.viewReports:
+		case name := <-router.endedLinks:
+			countEndedLink(router, running, name)
+		}
 	}
 }
 

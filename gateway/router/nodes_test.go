@@ -8,12 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/admission"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/metrics"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // resizedSet returns a set in which slot 1 is empty and db-4 is joining. Its only shard is on nodes 0 and 2.
@@ -77,8 +75,7 @@ func TestRejectionAfterAMoveAwaitsTheEarlierAttempt(t *testing.T) {
 	former, current := testLink(), testLink()
 	set.Nodes = []Node{0: {Links: []*Link{former}}, 3: {Links: []*Link{current}}, 4: {}}
 	router := &Router{Config: Config{Deadline: ample, Try: ample, SlowRequest: ample, Links: 1}, Views: NewViews(set),
-		metrics: metrics.New()}
-	router.gate = admission.NewGate(admission.Config{Nodes: 3, Deadline: ample}, router.metrics)
+		gate: gateWith(0), metrics: NoMetrics()}
 
 	go func() {
 		respond := func(r request, result wire.Result) {
@@ -93,7 +90,7 @@ func TestRejectionAfterAMoveAwaitsTheEarlierAttempt(t *testing.T) {
 
 	w := NextWave(nil, 1)
 	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: wire.Create}
-	if got := Do(router, w, proc.Clock())[0].Outcome; got.Err != nil || got.Message.Result != wire.Created {
+	if got := Do(router, w, host.Clock())[0].Outcome; got.Err != nil || got.Message.Result != wire.Created {
 		t.Errorf("got %+v, %v; want the result Created", got.Message, got.Err)
 	}
 }
@@ -102,11 +99,11 @@ func TestWriteToEmptySlotsIsCertainlyNotExecuted(t *testing.T) {
 	set := resizedSet()
 	set.Nodes = []Node{{Name: "node 0"}, {}, {Name: "node 2"}}
 	router := &Router{Config: Config{Deadline: 200 * time.Millisecond, Try: ample, Links: 1}, Views: NewViews(set),
-		metrics: metrics.New()}
+		gate: gateWith(0), metrics: NoMetrics()}
 
 	w := NextWave(nil, 1)
 	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: wire.Create}
-	got := Do(router, w, proc.Clock())[0]
+	got := Do(router, w, host.Clock())[0]
 	if !errors.Is(got.Outcome.Err, ErrDeadline) || got.uncertain {
 		t.Errorf("got %v, uncertain = %v; want a certain failure at the deadline", got.Outcome.Err, got.uncertain)
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 const (
@@ -41,7 +41,7 @@ func outageKind(err error) string {
 		return string(mismatch.In)
 	case errors.Is(err, errClusterUnknown):
 		return outageUndecided
-	case errors.Is(err, proc.ErrName):
+	case errors.Is(err, host.ErrName):
 		return outageUnresolved
 	case errors.Is(err, errUndecodable):
 		return outageUndecodable
@@ -49,7 +49,7 @@ func outageKind(err error) string {
 	return outageLost
 }
 
-// logOutages logs the outages that links report, forever. started is when the gateway started.
+// logOutages logs the outages that links report, until the router stops. started is when the gateway started.
 func logOutages(router *Router, started time.Time) {
 	lastLogged := map[string]outage{}
 	for o := range router.outages {

@@ -15,8 +15,8 @@ import (
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 // An outage is logged once, whatever errors the links to the node get while it lasts.
@@ -53,7 +53,7 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 		{at(5*minute, 2, outageUndecided, "no cluster yet", 0), false},
 	}
 	want, log := []string{}, bytes.Buffer{}
-	roster := peer.FoundingRoster([]proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}})
+	roster := peer.FoundingRoster([]host.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}})
 	router := &Router{Views: NewViews(ViewSet{Topology: shard.Topology{Roster: roster}}),
 		outages: make(chan outage, len(all)),
 		log:     slog.New(slog.NewTextHandler(&log, nil))}
@@ -74,7 +74,7 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 // Different dial errors at the addresses of one node have the same kind.
 func TestOutageKind(t *testing.T) {
 	for kind, errs := range map[string][]error{
-		outageUnresolved:          {fmt.Errorf("%w: no such host", proc.ErrName)},
+		outageUnresolved:          {fmt.Errorf("%w: no such host", host.ErrName)},
 		string(shard.OtherShards): {fmt.Errorf("%w", peer.MisfitError{In: shard.OtherShards, Text: "24, not 12"})},
 		outageLost: {errors.New("the connection broke"),
 			&net.OpError{Op: "dial", Addr: &net.TCPAddr{Port: 1}, Err: errors.New("refused")},

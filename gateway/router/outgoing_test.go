@@ -8,13 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/gateway/admission"
 	"tandem/gateway/api"
-	"tandem/gateway/metrics"
 	"tandem/shard"
-	"tandem/shard/admit"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // A busy gateway delays sending further requests until the node responds, for at most maxHold. An idle gateway sends
@@ -28,9 +25,8 @@ func TestRequestsAreHeldWhileTheGatewayIsBusy(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ours, theirs := net.Pipe()
 			defer theirs.Close()
-			link, gate, in := testLink(), &admission.Gate{State: make(chan admit.Gate, 1)}, bufio.NewReader(theirs)
-			gate.State <- admit.Gate{InFlight: c.active}
-			go serveConn(link, ours, 0, gate)
+			link, in := testLink(), bufio.NewReader(theirs)
+			go serveConn(link, ours, 0, c.active)
 			r, began := request{message: &wire.Message{Kind: wire.Get}, reply: make(chan reply, 2)}, time.Now()
 			link.requests <- r
 			response := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Outcome, ID: readOne(t, in).ID})
@@ -50,8 +46,7 @@ func TestLateResponseDoesNotReachNextRequest(t *testing.T) {
 	w := &Router{Config: Config{Deadline: ample, Try: time.Millisecond, SlowRequest: ample, Links: 1},
 		Views: NewViews(ViewSet{Views: []shard.View{{Leader: 0, Backup: 1}},
 			Nodes: []Node{{Links: []*Link{link}}, {Links: []*Link{link}}}}),
-		metrics: metrics.New()}
-	w.gate = admission.NewGate(admission.Config{Nodes: 2, Deadline: ample}, w.metrics)
+		gate: gateWith(0), metrics: NoMetrics()}
 	go func() {
 		give := func(r request, id string) {
 			r.reply <- reply{message: &wire.Message{Kind: wire.Outcome, Record: wire.Record{ID: id}}, attempt: r.attempt, to: r.to}
@@ -65,7 +60,7 @@ func TestLateResponseDoesNotReachNextRequest(t *testing.T) {
 	for _, id := range []string{"a", "b"} {
 		last = NextWave(last, 1)
 		last.Operations[0].Message = wire.Message{Kind: wire.Get}
-		got := Do(w, last, proc.Clock())[0].Outcome
+		got := Do(w, last, host.Clock())[0].Outcome
 		if got.Err != nil || got.Message.Record.ID != id {
 			t.Errorf("get %s: got %+v, %v; want that user", id, got.Message, got.Err)
 		}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // maxBatch limits how many responses readLink passes to serveLink at once.
@@ -56,7 +56,7 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 			case wire.Pong:
 				// Replace the node's clock reading by its offset from the gateway's clock. Network delay can only make
 				// the offset too small, so a deadline converted to the node's clock errs on the early side (rule R18).
-				m.Clock -= proc.Clock()
+				m.Clock -= host.Clock()
 			// Views and topology share one channel, so that views never overtake the topology that they refer to.
 			case wire.Views, wire.Cluster:
 				report := viewReport{node: link.name, incarnation: s.incarnation, views: m.Views}

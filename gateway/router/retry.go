@@ -30,8 +30,8 @@ const (
 	RetryCover failure = "cover"
 )
 
-// retryReasons lists every kind of failure that can cause a retry.
-var retryReasons = [...]failure{timedOut, unsent, broken, unreachable, notLeader, notHere, unavailable, stuck, overdue,
+// RetryReasons lists every kind of failure that can cause a retry.
+var RetryReasons = [...]failure{timedOut, unsent, broken, unreachable, notLeader, notHere, unavailable, stuck, overdue,
 	busy, diskError, ambiguous, outdated, RetryCover}
 
 // retryableCodes maps each error code that allows a retry to its kind of failure.

@@ -2,15 +2,14 @@ package router
 
 import (
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
-	"tandem/gateway/admission"
-	"tandem/gateway/metrics"
 	"tandem/shard"
 	"tandem/wire/certs"
+	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 // Config holds a router's settings.
@@ -18,6 +17,7 @@ type Config struct {
 	Cluster     string
 	Incarnation string        // the UUID of the cluster to serve; "" to follow the majority of the nodes
 	Listen      string        // this gateway's listen address, which identifies it to the nodes
+	Build       string        // describes this program to the nodes
 	Links       int           // connections per node
 	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
 
@@ -32,7 +32,7 @@ type Config struct {
 type Router struct {
 	Config  Config
 	Layout  shard.Layout
-	Members []proc.Member            // the --nodes setting; the current nodes are in Views
+	Members []host.Member            // the --nodes setting; the current nodes are in Views
 	Book    peer.Book                // chooses the address at which to dial a node
 	Views   *atomic.Pointer[ViewSet] // written only by mergeReports
 
@@ -41,44 +41,52 @@ type Router struct {
 	clusterReports chan clusterReport
 	endedLinks     chan string // the node's name, for each retired link that has stopped dialing
 	outages        chan outage
+	stopping       chan struct{} // closed by Stop
+	loops          *sync.WaitGroup
 	certs          certs.Source
-	gate           *admission.Gate // has the retry budget and the number of requests in flight
-	metrics        metrics.Metrics
+	gate           Gate
+	metrics        Metrics
 	log            *slog.Logger
 }
 
-// Start connects to the nodes in the background. Its goroutines run until the process exits.
-func Start(c Config, members []proc.Member, layout shard.Layout, source certs.Source, gate *admission.Gate,
-	m metrics.Metrics, log *slog.Logger) *Router {
+// Start connects to the nodes in the background. Its goroutines run until Stop.
+func Start(c Config, members []host.Member, layout shard.Layout, source certs.Source, gate Gate, m Metrics,
+	log *slog.Logger) *Router {
 	router := &Router{
 		Config:         c,
 		Layout:         layout,
 		Members:        members,
-		Book:           peer.OpenBook(members, proc.AskNameServer),
+		Book:           peer.OpenBook(members, host.AskNameServer),
 		Views:          NewViews(ViewSet{Changed: make(chan struct{})}),
 		endedLinks:     make(chan string),
 		greeting:       peer.FirstGreeting(shard.RoleGateway, c.Cluster, c.Listen, members, layout.Shards),
 		viewReports:    make(chan viewReport, len(members)),
 		clusterReports: make(chan clusterReport, len(members)),
 		outages:        make(chan outage, len(members)),
+		stopping:       make(chan struct{}),
+		loops:          &sync.WaitGroup{},
 		certs:          source,
 		gate:           gate,
 		metrics:        m,
 		log:            log,
 	}
 	router.greeting.Ring = shard.RingHash(router.greeting.Names)
-	router.greeting.Build = proc.Build()
-
-	for _, reason := range retryReasons {
-		m.Retries.WithLabelValues(string(reason)) // export the series as 0 before the first retry
-	}
+	router.greeting.Build = c.Build
 
 	running := map[string]int{}
 	topology := shard.FoundingTopology(layout, peer.FoundingRoster(members).Slots)
 	publishNodes(router, ViewSet{Views: initialViews(layout), Topology: topology}, running)
 
-	go mergeReports(router, running)
-	go logOutages(router, time.Now())
+	router.loops.Go(func() { mergeReports(router, running) })
+	router.loops.Go(func() { logOutages(router, time.Now()) })
 
 	return router
+}
+
+// Stop closes a router's connections and ends its goroutines. It waits for dials that are under way. Requests that have
+// not finished fail at their deadline. Call it once.
+func Stop(router *Router) {
+	close(router.stopping)
+	router.loops.Wait()
+	peer.CloseBook(router.Book)
 }

@@ -8,7 +8,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // ErrNoSearch means that a node's protocol version has no search.
@@ -40,7 +40,7 @@ func Search(router *Router, q *api.ListQuery, page SearchPage, c ShardCounts, un
 
 	for s < router.Layout.Shards {
 		room := q.Limit - uint64(len(page.Users))
-		if room == 0 || proc.Clock() >= until && page.After != q.After {
+		if room == 0 || host.Clock() >= until && page.After != q.After {
 			return page, NodeFrame{}, nil
 		}
 
@@ -49,7 +49,7 @@ func Search(router *Router, q *api.ListQuery, page SearchPage, c ShardCounts, un
 		m.After, m.Limit = []byte(after), room
 		frame := NodeFrame{node: c.nodes[s], message: m}
 
-		responses, _, err := queryNodes(router, []NodeFrame{frame}, time.Duration(deadline-proc.Clock()))
+		responses, _, err := queryNodes(router, []NodeFrame{frame}, time.Duration(deadline-host.Clock()))
 		if err != nil {
 			return page, frame, err
 		}

@@ -7,11 +7,10 @@ import (
 	"net"
 	"time"
 
-	"tandem/gateway/admission"
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const writeTimeout = 80 * time.Millisecond
@@ -55,9 +54,9 @@ func serveLink(router *Router, link *Link, s session) error {
 		case r := <-unlessHeld(link.requests, &out):
 			// Let other goroutines queue their requests first, and then encode all queued requests, so that one socket
 			// write carries them all.
-			proc.LetOthersGo(link.requests)
-			holdIfBusy(&out, admission.Snapshot(router.gate).InFlight)
-			now := proc.Clock()
+			host.LetOthersGo(link.requests)
+			holdIfBusy(&out, router.gate.InFlight())
+			now := host.Clock()
 			for more := true; more; {
 				switch {
 				case r.message.Kind == wire.Changes && s.codec.Version() < changesSince:
@@ -126,7 +125,7 @@ func serveLink(router *Router, link *Link, s session) error {
 		if err == nil && s.views.Cluster != s.incarnation {
 			err = errors.New("the gateway switched to another cluster")
 		}
-		if err == nil && isRetired(link) {
+		if err == nil && isClosed(link.retired) {
 			err = errRetired
 		}
 

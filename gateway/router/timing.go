@@ -73,7 +73,7 @@ func TotalTime(phases []Phase) int64 {
 func finishTiming(router *Router, set *ViewSet, op *Operation) *Timing {
 	response := op.Outcome.Message
 	attempts := op.sent
-	router.metrics.Attempts.Observe(float64(attempts))
+	router.metrics.Attempts(float64(attempts))
 	if response != nil && op.timing.Duration < int64(router.Config.SlowRequest) && !router.Config.Traced {
 		return nil
 	}

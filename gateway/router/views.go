@@ -110,6 +110,11 @@ func mergeReports(router *Router, running map[string]int) {
 			publishNodes(router, chooseCluster(router, handshakes, late), running)
 			announceCluster(router, old, handshakes)
 
+		case <-router.stopping:
+			stopLinks(router, running)
+			close(router.outages)
+			return
+
 		case name := <-router.endedLinks:
 			countEndedLink(router, running, name)
 
@@ -132,7 +137,7 @@ func mergeReports(router *Router, running map[string]int) {
 			}
 
 			for _, c := range changes {
-				router.metrics.ViewChanges.WithLabelValues(shard.ViewChangeNames[c.Change]).Inc()
+				router.metrics.ViewChanged(shard.ViewChangeNames[c.Change])
 			}
 			unlogged = append(unlogged, changes...)
 			if logDue == nil && len(unlogged) > 0 {

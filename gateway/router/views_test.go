@@ -6,9 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/gateway/admission"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/metrics"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
@@ -17,14 +15,13 @@ import (
 // Reports that were read before the gateway switched clusters may still be queued.
 func TestViewsOfAnotherClusterAreIgnored(t *testing.T) {
 	store, fakes, members := fake.StartCluster(t)
-	m := metrics.New()
 	router := Start(Config{Listen: "test", Cluster: "tandem", Links: 2, Silence: ample}, members, store.Layout,
-		certs.Source{}, admission.NewGate(admission.Config{Nodes: len(members)}, m), m, slog.New(slog.DiscardHandler))
+		certs.Source{}, gateWith(0), NoMetrics(), slog.New(slog.DiscardHandler))
 	t.Cleanup(func() {
 		for _, n := range fakes {
 			n.Stop()
 		}
-		parkLinks(router)
+		Stop(router)
 	})
 	for i := range fakes {
 		awaitLinks(t, router, i, true)

@@ -3,16 +3,16 @@ package router
 import (
 	"time"
 
-	"tandem/gateway/admission"
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // Wave is a set of operations that one goroutine runs concurrently.
 type Wave struct {
 	Operations []Operation
+	Cancel     <-chan struct{} // if it is closed, Do acts as if the deadline had passed; may be nil
 
 	replies chan reply // has room for a reply to every attempt that can be pending, so links never block
 	timer   *time.Timer
@@ -83,7 +83,7 @@ func NextWave(last *Wave, n int) *Wave {
 // attempt can still finish the operation.
 func Do(router *Router, w *Wave, began int64) []Operation {
 	set := router.Views.Load()
-	now := proc.Clock()
+	now := host.Clock()
 	deadline := began + int64(router.Config.Deadline)
 
 	resetOperations(w.Operations, set.Views, began, now)
@@ -124,14 +124,14 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 			// Plan the next attempt. If the retry budget is used up, give a slow or busy node more time before
 			// retrying. The extra wait does not delay failover, because a dead node is detected by its broken
 			// connection.
-			if failed == timedOut && now < deadline && !admission.AllowRetry(router.gate) {
+			if failed == timedOut && now < deadline && !router.gate.AllowRetry() {
 				failed = none
 				op.retry.due = now + int64(router.Config.Try)
 			}
 			if !isFinished(op) {
 				op.retry = planRetry(op.retry, set.Views[op.Message.Shard], failed, now)
 			}
-			if failed == busy && !admission.AllowRetry(router.gate) {
+			if failed == busy && !router.gate.AllowRetry() {
 				op.retry.due += int64(busyBackoff)
 			}
 
@@ -167,7 +167,10 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 		changed := set.Changed
 		got = awaitReply(w, changed)
 		set = router.Views.Load()
-		now = proc.Clock()
+		now = host.Clock()
+		if !isReply(got) && isClosed(w.Cancel) {
+			deadline = now
+		}
 
 		// A reply affects one operation. The timer or a new view may affect all of them.
 		from, to = got.to.operation, got.to.operation+1
@@ -193,8 +196,8 @@ func resetOperations(ops []Operation, views []shard.View, began, now int64) {
 	}
 }
 
-// awaitReply returns the next reply, or the zero reply when the timer fires or the views change. A reply that has
-// already arrived takes priority over the timer, so that its attempt does not count as timed out.
+// awaitReply returns the next reply, or the zero reply when the timer fires, the views change or the wave is canceled.
+// A reply that has already arrived takes priority over the timer, so that its attempt does not count as timed out.
 func awaitReply(w *Wave, changed <-chan struct{}) (got reply) {
 	if len(w.replies) > 0 {
 		return <-w.replies
@@ -204,6 +207,7 @@ func awaitReply(w *Wave, changed <-chan struct{}) (got reply) {
 	case got = <-w.replies:
 	case <-w.timer.C:
 	case <-changed:
+	case <-w.Cancel:
 	}
 	return got
 }

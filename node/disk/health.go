@@ -6,7 +6,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // RunHealth measures how long requests wait for the WAL and RocksDB loops. It suspends the node while the disk is full,
@@ -20,7 +20,7 @@ func RunHealth(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 		peerFasterAt int64  // when a neighbour's disk was last found to be faster, in ns on the node's clock
 		timerSet     bool   // the timer is running; it stays off while the disk is idle and healthy
 	)
-	health := shard.DiskHealth{SlowAfter: int64(node.Config.SlowDisk), LookedAt: proc.Clock()}
+	health := shard.DiskHealth{SlowAfter: int64(node.Config.SlowDisk), LookedAt: host.Clock()}
 	published := shard.DiskHealthy
 	timer := time.NewTimer(time.Hour)
 
@@ -53,13 +53,13 @@ func RunHealth(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 			}
 
 		case <-storage.PeerFaster:
-			peerFasterAt = proc.Clock()
+			peerFasterAt = host.Clock()
 
 		case <-timer.C:
 			timerSet = false
 		}
 
-		now := proc.Clock()
+		now := host.Clock()
 		turns[bus.WALLoop] = shard.WatchTurn(turns[bus.WALLoop], len(storage.Disk) > 0, now)
 		turns[bus.RocksDBLoop] = shard.WatchTurn(turns[bus.RocksDBLoop], len(storage.Priority) > 0, now)
 		health = shard.JudgeWrites(health, shard.BlockingSince(turns[:]), peerFasterAt, now)
@@ -90,7 +90,7 @@ func RunHealth(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 // beginTurn tells RunHealth that a loop starts a turn (one iteration of work), which lasts until the loop's next
 // report. blocking tells whether a request is already waiting for this work. It returns the current time.
 func beginTurn(storage *bus.Storage, loop bus.DiskLoop, blocking bool) int64 {
-	turn := shard.DiskTurn{Began: proc.Clock()}
+	turn := shard.DiskTurn{Began: host.Clock()}
 	if blocking {
 		turn.Blocking = turn.Began
 	}

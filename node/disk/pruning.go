@@ -8,7 +8,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const (
@@ -51,7 +51,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 			}
 
 			dropErr = store.DropSpare(node.Config.Data)
-			lastRotation = proc.Clock()
+			lastRotation = host.Clock()
 
 		case state := <-states:
 			inSync = true
@@ -80,7 +80,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 		}
 
 		room := shard.Room(store.DiskSpace(storage.DB))
-		keepSpare := room >= 0 && (!tick || proc.Clock()-lastRotation < keepSpareFor)
+		keepSpare := room >= 0 && (!tick || host.Clock()-lastRotation < keepSpareFor)
 		segments = Prune(node, segments, Pruning{Flushed: flushed, InSync: inSync, KeepSpare: keepSpare, Holds: holds,
 			Shortfall: store.SegmentBytes - room})
 
@@ -126,7 +126,7 @@ func Prune(node *bus.Node, segments []bus.Segment, p Pruning) []bus.Segment {
 		err = store.DropSpare(node.Config.Data)
 	}
 
-	now := proc.Clock()
+	now := host.Clock()
 	yielded, _ := shard.YieldLog(list, p.Flushed, now, p.Shortfall)
 	n := shard.PruneLog(list, p.Flushed, now, p.InSync, int64(node.Config.WalKeepMB)<<20)
 	n = min(n, shard.Unheld(list, p.Holds, now))
@@ -149,7 +149,7 @@ func Prune(node *bus.Node, segments []bus.Segment, p Pruning) []bus.Segment {
 // publishOptional publishes how much of the remaining WAL could be given up, if necessary after a flush. It asks for
 // that flush if the disk is short of room.
 func publishOptional(storage *bus.Storage, segments []bus.Segment, flushed uint64, room int64) {
-	n, bytes := shard.YieldLog(logSegments(segments), math.MaxUint64, proc.Clock(), math.MaxInt64)
+	n, bytes := shard.YieldLog(logSegments(segments), math.MaxUint64, host.Clock(), math.MaxInt64)
 	storage.OptionalWAL.Store(new(uint64(bytes)))
 
 	if room < 0 && n > 0 && segments[n-1].Last > flushed {

@@ -7,7 +7,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const (
@@ -160,7 +160,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			return
 		}
 
-		now := proc.Clock()
+		now := host.Clock()
 		report = bus.DiskReport{Took: now - work.began, Entries: countEntries(group), Bytes: store.LogBytes(batch)}
 
 		// Tell the replica loops that the group is stored. The positions that the RocksDB loop published earlier go
@@ -212,7 +212,7 @@ func awaitWork(storage *bus.Storage, ticks <-chan time.Time, dropped <-chan erro
 	case parts := <-writes:
 		// Yield so that more parts can queue up, and so that connections to peers can send before the disk write
 		// occupies what may be the only CPU.
-		proc.LetOthersGo(storage.Disk)
+		host.LetOthersGo(storage.Disk)
 		work.group = collectGroup(buffer, parts, storage.Disk)
 		blocking = true
 	case done := <-probes:

@@ -10,7 +10,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // errNotInWAL means that the WAL does not have the first requested entry, usually because it was pruned.
@@ -65,7 +65,7 @@ func RunWALReader(node *bus.Node, storage *bus.Storage, requests <-chan WALReque
 
 	for request := range requests {
 		own := &readaheads[request.Shard]
-		own.requestedAt = proc.Clock()
+		own.requestedAt = host.Clock()
 		if request.Reply == nil {
 			own.next = request.First
 			continue
@@ -177,7 +177,7 @@ func takeEntries(entries []shard.Entry, ahead readahead, request WALRequest) (
 // The pass includes the requested shard. It also includes other recently requested shards, unless their entries begin
 // much earlier in the WAL.
 func planPass(storage *bus.Storage, readaheads []readahead, inPass []bool, requested int) uint64 {
-	now := proc.Clock()
+	now := host.Clock()
 
 	starts := make([]uint64, len(readaheads))
 	for s := range readaheads {

@@ -8,8 +8,8 @@ import (
 	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 // RunBroadcast sends the views and the topology (the nodes and the placement of shards) to each gateway when it
@@ -28,7 +28,7 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 	for {
 		select {
 		case reply := <-node.OneReplica:
-			counters := shard.OneReplicaAt(oneReplica, proc.Clock())
+			counters := shard.OneReplicaAt(oneReplica, host.Clock())
 			reply <- oneReplicaStatus(counters, countingSince)
 
 		case subscription := <-clients.ViewSubscriptions:
@@ -44,7 +44,7 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 			if len(current) == 0 {
 				countingSince = time.Now()
 			}
-			oneReplica = shard.OneReplicaAfter(oneReplica, state.Views, node.Self, proc.Clock())
+			oneReplica = shard.OneReplicaAfter(oneReplica, state.Views, node.Self, host.Clock())
 
 			bus.Publish(&node.Events, viewEvents(node, current, &state)...)
 			current = slices.Clone(state.Views)

@@ -8,7 +8,7 @@ import (
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/lease"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // leaseInput is an event for one lease session, or for all of them. A session exchanges leases with one neighbour.
@@ -47,7 +47,7 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 
 		select {
 		case <-timer.C:
-			inputs = appendTicks(inputs, sessions, &nextTicks, max(timerAt, proc.Clock()))
+			inputs = appendTicks(inputs, sessions, &nextTicks, max(timerAt, host.Clock()))
 			timerAt = math.MaxInt64
 		case received := <-loop.In:
 			inputs = append(inputs, leaseInput{received.Peer, received.Event, received.Conn})
@@ -69,7 +69,7 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: kind}})
 		case state := <-peers.Views.States[bus.ForLeases]:
 			members = state.Members
-			lease.Assign(sessions, node.Self, state.Views, &state.Topology, proc.Clock())
+			lease.Assign(sessions, node.Self, state.Views, &state.Topology, host.Clock())
 			learnt := lease.Event{Kind: lease.ViewsLearnt, Views: state.Views, Topology: state.Topology,
 				Version: state.Version}
 			inputs = append(inputs, leaseInput{peer: allSessions, event: learnt})
@@ -92,7 +92,7 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 					continue
 				}
 
-				e.Now = proc.Clock()
+				e.Now = host.Clock()
 				backlogSince = shard.Since(backlogSince, slices.ContainsFunc(loops.Loops, hasLeaseBacklog), e.Now)
 				e.Held = backlogSince
 				lease.Describe(sessions, peer, e)
@@ -118,7 +118,7 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 
 		if due := earliestTick(sessions, &nextTicks); due < timerAt {
 			timerAt = due
-			timer.Reset(time.Duration(due - proc.Clock()))
+			timer.Reset(time.Duration(due - host.Clock()))
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // RunViewService owns this node's member of the Raft group that stores the views. It waits for no other loop: the WAL
@@ -53,7 +53,7 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 			continue
 		}
 
-		e.Now = proc.Clock()
+		e.Now = host.Clock()
 		service, effects = views.Step(service, &e, effects[:0])
 
 		// The service is still running, so the store is not a stale copy. Tell the waiting control connection before

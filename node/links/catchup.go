@@ -10,7 +10,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const (
@@ -59,7 +59,7 @@ func RunCatchUp(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 				c = handleCatchUp(node, storage, c, request)
 
 				if wasInFlight && c.repairs.Under.Stream == 0 {
-					took := time.Duration(proc.Clock() - c.lastSentAt)
+					took := time.Duration(host.Clock() - c.lastSentAt)
 					atRateLimit := time.Duration(c.lastBytes) * time.Second / time.Duration(node.Config.RepairMB<<20)
 					timer.Reset(max(took, atRateLimit-took))
 					paused = true
@@ -80,7 +80,7 @@ func RunCatchUp(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 		c = adjustChunkSize(c, link, next.Stream)
 		request := c.requests[next.Shard]
 		request.MaxBytes = c.maxChunkBytes
-		started := proc.Clock()
+		started := host.Clock()
 
 		var size int
 		if next.Whole {
@@ -303,7 +303,7 @@ func sendChunk(link *bus.Link, stream uint64, frames []*wire.Message) int {
 	timeout := time.NewTimer(sendTimeout)
 	defer timeout.Stop()
 
-	ping := &wire.Message{Kind: wire.Ping, ID: uint64(proc.Clock())}
+	ping := &wire.Message{Kind: wire.Ping, ID: uint64(host.Clock())}
 	size := 0
 	for _, m := range append(frames, ping) {
 		select {

@@ -9,6 +9,7 @@ import (
 	"tandem/shard/lease"
 	"tandem/shard/views"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/proc"
 )
 
@@ -64,7 +65,7 @@ func sendControl(e endpoint) error {
 	failed := make(chan error, 1)
 	go readControl(e, failed)
 
-	ping := time.NewTimer(proc.UntilBeat(proc.Clock(), pingInterval))
+	ping := time.NewTimer(proc.UntilBeat(host.Clock(), pingInterval))
 	defer ping.Stop()
 
 	var frames []byte
@@ -78,7 +79,7 @@ func sendControl(e endpoint) error {
 			if !isCurrent(&e) {
 				return errRemoved
 			}
-			ping.Reset(proc.UntilBeat(proc.Clock(), pingInterval))
+			ping.Reset(proc.UntilBeat(host.Clock(), pingInterval))
 			frames = codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping})
 		case m := <-urgent:
 			frames = codec.AppendFrame(frames, m)

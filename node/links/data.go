@@ -8,6 +8,7 @@ import (
 	"tandem/node/bus"
 	"tandem/shard/replica"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/proc"
 )
 
@@ -78,7 +79,7 @@ func sendData(e endpoint) error {
 	failed := make(chan error, 1)
 	go readData(e, failed)
 
-	ping := time.NewTimer(proc.UntilBeat(proc.Clock(), pingInterval))
+	ping := time.NewTimer(proc.UntilBeat(host.Clock(), pingInterval))
 	defer ping.Stop()
 
 	var frames []byte
@@ -99,8 +100,8 @@ func sendData(e endpoint) error {
 			if !isCurrent(&e) {
 				return errRemoved
 			}
-			ping.Reset(proc.UntilBeat(proc.Clock(), pingInterval))
-			frames = codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping, ID: uint64(proc.Clock())})
+			ping.Reset(proc.UntilBeat(host.Clock(), pingInterval))
+			frames = codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping, ID: uint64(host.Clock())})
 		case batch = <-link.Out:
 		}
 

@@ -18,6 +18,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
 )
@@ -84,7 +85,7 @@ func TestPongsReportQueueDelay(t *testing.T) {
 	var pongs []byte
 	for _, ago := range []time.Duration{time.Minute, time.Hour, time.Minute} {
 		pongs = wire.NewCodec().AppendFrame(pongs, &wire.Message{Kind: wire.Pong,
-			ID: uint64(proc.Clock() - int64(ago))})
+			ID: uint64(host.Clock() - int64(ago))})
 	}
 	link := &bus.Link{RelayEvents: make(chan bus.RelayEvent, 3), QueueDelay: make(chan int64, 1)}
 	node := &bus.Node{Config: config.Config{PeerTimeout: time.Second}}

@@ -11,7 +11,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // eventKinds maps the frames that a backup or a witness sends to replica events. It is never modified.
@@ -57,7 +57,7 @@ func readData(e endpoint, failed chan<- error) {
 		kind, known := eventKinds[m.Kind]
 		switch {
 		case m.Kind == wire.Pong:
-			now := proc.Clock()
+			now := host.Clock()
 			link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: e.stream, Offset: m.Clock - now}
 
 			trip := now - int64(m.ID) // a ping's id is its send time

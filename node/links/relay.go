@@ -6,7 +6,7 @@ import (
 	"tandem/node/bus"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // runRelay forwards requests for the shards that a peer leads, and returns its responses (rule R21).
@@ -42,7 +42,7 @@ func runRelay(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int
 				cutoff = math.MaxInt64
 			case e.Kind == bus.ClockSampled && e.Stream == stream:
 				offset = e.Offset
-				cutoff = proc.Clock()
+				cutoff = host.Clock()
 			case e.Kind == bus.ResponseReceived:
 				if r, ok := waiting[e.Response.ID]; ok {
 					delete(waiting, e.Response.ID)

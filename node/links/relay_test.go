@@ -10,7 +10,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // relayRig starts a relay loop without a connection. What it sends stays in the link's queue.
@@ -122,9 +122,9 @@ func TestRelayExpiresWrites(t *testing.T) {
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.WriteAsked, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0},
-			Deadline: proc.Clock() + int64(time.Hour)}}
+			Deadline: host.Clock() + int64(time.Hour)}}
 	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.WriteAsked,
-		Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}, Deadline: proc.Clock() - 1}}
+		Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}, Deadline: host.Clock() - 1}}
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 7, ReceivedAt: 0}}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: 1, Offset: 1}

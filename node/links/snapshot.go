@@ -8,7 +8,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const (
@@ -48,7 +48,7 @@ func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
 		return snapshot{}
 	}
 
-	return snapshot{scan: &scanned.Scan, openedAt: proc.Clock(), window: scanned.Window}
+	return snapshot{scan: &scanned.Scan, openedAt: host.Clock(), window: scanned.Window}
 }
 
 // roomNeeded estimates the disk space that the backup needs to stage a snapshot of shard s.
@@ -121,7 +121,7 @@ func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, requ
 	}
 
 	if snap.ends == nil {
-		request.Ages = replica.AgesOf(snap.window, last, proc.Clock())
+		request.Ages = replica.AgesOf(snap.window, last, host.Clock())
 		snap.ends = endFrames(request, replica.EntriesOf(snap.window), last, snap.cursor.History)
 
 		if request.Version >= wire.Verifies {

@@ -9,7 +9,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const (
@@ -126,7 +126,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 
 	stamp, err := store.SnapshotTime(db, s)
 	if err == nil && stamp != 0 {
-		for bus.InRequestWindow(stamp, proc.Clock()) {
+		for bus.InRequestWindow(stamp, host.Clock()) {
 			time.Sleep(pollInterval)
 		}
 		_, err = store.EraseWindow(db, s, stamp)

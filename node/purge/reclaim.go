@@ -9,7 +9,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const (
@@ -41,7 +41,7 @@ type reclaimState struct {
 // It also trims the event logs, because the same compactions free the space of trimmed events.
 func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	replicas := make([]reclaimState, node.Layout.Shards)
-	started := proc.Clock()
+	started := host.Clock()
 
 	for {
 		// A ticker is unsuitable here. After a long compaction it would fire twice in quick succession, and the second
@@ -58,7 +58,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 
 			// While earlier replicas were compacted, this one may have left, been replaced or become corrupt.
 			present := true
-			if proc.Clock()-info.Now > int64(maxReportAge) {
+			if host.Clock()-info.Now > int64(maxReportAge) {
 				info, present = bus.InspectReplica(handles, s)
 			}
 			if !present || !isReclaimed(&info.State) || r.family != store.FamilyID(info.DB, s) {
@@ -71,8 +71,8 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 				continue
 			}
 
-			if node.Retention.For > 0 && hasEventLog(&info.State) && proc.Clock() >= r.events.dueAt {
-				r.events.dueAt = proc.Clock() + shard.TrimInterval(node.Retention)
+			if node.Retention.For > 0 && hasEventLog(&info.State) && host.Clock() >= r.events.dueAt {
+				r.events.dueAt = host.Clock() + shard.TrimInterval(node.Retention)
 
 				cutoff := shard.ExpiredBefore(node.Retention, time.Now().UnixMilli())
 				front, err := store.FindExpired(info.DB, s, cutoff)
@@ -83,7 +83,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 					node.Log.Warn("cannot trim the event log; will retry", "shard", s, "error", err)
 				}
 			}
-			if proc.Clock() < r.retryAt {
+			if host.Clock() < r.retryAt {
 				continue
 			}
 
@@ -101,7 +101,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 
 			if err != nil {
 				node.Log.Warn("cannot reclaim the space of deleted or overwritten users; will retry", "shard", s, "error", err)
-				r.retryAt = proc.Clock() + int64(reclaimRetry)
+				r.retryAt = host.Clock() + int64(reclaimRetry)
 			}
 		}
 
@@ -154,7 +154,7 @@ func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled
 		return true, err
 	}
 
-	now := proc.Clock()
+	now := host.Clock()
 	if bus.InRequestWindow(stamp, now) {
 		return false, nil
 	}
@@ -195,7 +195,7 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	}
 
 	superseded := shard.Superseded(info.State.Log.Applied, info.Users)
-	r.overwriting, garbage.Overwrites = shard.SettledOverwrites(r.overwriting, superseded, garbage.Bytes, proc.Clock())
+	r.overwriting, garbage.Overwrites = shard.SettledOverwrites(r.overwriting, superseded, garbage.Bytes, host.Clock())
 
 	first := firstRetained(node.Retention, &r.events)
 	if node.Retention.For > 0 {
@@ -209,7 +209,7 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	garbage.Refilled = garbage.Refilled || r.refilled
 
 	var action shard.ReclaimAction
-	r.decision, action = shard.NextReclaim(r.decision, garbage, node.Layout.Shards, proc.Clock())
+	r.decision, action = shard.NextReclaim(r.decision, garbage, node.Layout.Shards, host.Clock())
 
 	buckets := shard.AllBuckets()
 	due := action == shard.CompactShard

@@ -10,7 +10,7 @@ import (
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // dispatch carries out an effect that is addressed to another loop of this node. It returns false if fx is a message
@@ -39,7 +39,7 @@ func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 	case replica.SendRepair, replica.SendSnapshot, replica.SendNextChunk, replica.ReleaseTurn:
 		catchUp := bus.CatchUp{Shard: s, Effect: *fx, Version: uint64(r.versions[fx.To])}
 		if fx.Kind == replica.SendRepair {
-			catchUp.Ages = replica.AgesOf(r.state.Log.Window.Chunks, r.state.Log.Applied, proc.Clock())
+			catchUp.Ages = replica.AgesOf(r.state.Log.Window.Chunks, r.state.Log.Applied, host.Clock())
 		}
 
 		select {

@@ -9,7 +9,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // maxConcurrentReads limits the disk reads in flight, because each occupies an OS thread.
@@ -37,7 +37,7 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 	for {
 		select {
 		case batch := <-storage.Fetches:
-			queue, pool = admitFetches(queue, batch, pool, proc.Clock())
+			queue, pool = admitFetches(queue, batch, pool, host.Clock())
 
 		case read := <-done:
 			startedAt[read.slot] = 0
@@ -47,12 +47,12 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 			timerSet = false
 
 			previous := health.State
-			health = shard.JudgeDisk(health, pool.Oldest, proc.Clock())
+			health = shard.JudgeDisk(health, pool.Oldest, host.Clock())
 			if health.State != previous {
 				publishReadHealth(node, peers, health.State)
 			}
 
-			queue = rejectExpired(queue, proc.Clock())
+			queue = rejectExpired(queue, host.Clock())
 		}
 
 		for len(queue) > 0 {
@@ -61,7 +61,7 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 				break
 			}
 
-			if now := proc.Clock(); now > queue[0].Deadline {
+			if now := host.Clock(); now > queue[0].Deadline {
 				rejectFetch(queue[0].Event)
 			} else {
 				startedAt[slot] = now
@@ -148,12 +148,12 @@ func publishReadHealth(node *bus.Node, peers *bus.Peers, state shard.DiskState) 
 // fetchUser reads a request's user from disk, and returns the request to its replica's loop with the user or the error.
 func fetchUser(node *bus.Node, loops *bus.Replicas, fetch bus.Fetch, slot int, done chan<- readDone) {
 	e := fetch.Event
-	started := proc.Clock()
+	started := host.Clock()
 
 	_, bucket := shard.ShardOf(node.Layout, e.Change.ID)
 	key := shard.AppendKey(make([]byte, 0, 160), bucket, e.Change.ID)
 	value, err := store.GetUser(fetch.DB, e.Shard, key)
-	done <- readDone{slot: slot, took: proc.Clock() - started}
+	done <- readDone{slot: slot, took: host.Clock() - started}
 
 	e.Unread = false
 	e.Exists = err == nil && value != nil

@@ -8,7 +8,7 @@ import (
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/replica"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // Share is a replica loop's channels and the replicas that the loop owns.
@@ -72,7 +72,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 		}
 
 		cluster := node.State.Load()
-		now := proc.Clock()
+		now := host.Clock()
 		wall := time.Now().UnixMilli()
 		for len(events) > 0 {
 			markBatchedWrites(byShard, events)

@@ -9,7 +9,7 @@ import (
 	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // Replica is a replica's state machine, with what its loop needs to carry out the effects.
@@ -90,7 +90,7 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 			Indexes:    r.indexes,
 			Requests:   r.requests,
 			ViewCounts: r.viewCounts,
-			Now:        proc.Clock(),
+			Now:        host.Clock(),
 			DB:         r.db,
 		}
 		info.Replication = r.replication
@@ -190,7 +190,7 @@ func lookUp(node *bus.Node, r *Replica, e *replica.Event, now int64) int64 {
 	_, bucket := shard.ShardOf(node.Layout, id)
 	r.key = shard.AppendKey(r.key[:0], bucket, id)
 	value, known := store.CachedUser(r.db, r.state.Shard, r.key)
-	now = proc.Clock()
+	now = host.Clock()
 
 	e.Exists = value != nil
 	e.Unread = !known

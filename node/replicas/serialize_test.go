@@ -9,7 +9,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // A restart loads a complete snapshot with its counts, history and unexpired request ids, and drops an interrupted one.
@@ -20,7 +20,7 @@ func TestSnapshotsAreStored(t *testing.T) {
 	window := []shard.Entry{{Request: shard.RequestID{1}, Result: shard.Updated, ID: "b", Name: "Bob", Epoch: 4, LSN: 9}}
 	earlier := []shard.Entry{{Request: shard.RequestID{2}, Result: shard.Created, ID: "a", Name: "Ada", Epoch: 3, LSN: 7}}
 	expired := []shard.Entry{{Request: shard.RequestID{3}, Result: shard.Created, ID: "a", Name: "Ada", Epoch: 3, LSN: 6}}
-	now := proc.Clock()
+	now := host.Clock()
 	for s, complete := range map[int]bool{held[0]: true, held[1]: false} {
 		r := &Replica{state: replica.State{Shard: s}, db: wiring.DB}
 		parts := serializeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: []shard.Entry{{ID: "old", Result: shard.Created,

@@ -10,7 +10,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // Limits of one suffix frame. A takeover waits for the whole suffix, so frames are large and not paced.
@@ -161,7 +161,7 @@ func RunSuffixCleanup(node *bus.Node, loops *bus.Replicas) {
 	var watchUntil int64
 
 	for range time.Tick(dropInterval) {
-		now := proc.Clock()
+		now := host.Clock()
 		if views := node.State.Load().Views; !slices.Equal(views, known) {
 			known = views
 			watchUntil = now + shard.UnusedSuffixFor

@@ -13,7 +13,7 @@ import (
 	"tandem/shard/replica"
 	"tandem/shard/views"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // sealedIn is the epoch in which the tests fetch the suffix.
@@ -181,7 +181,7 @@ func TestOneUnusedSuffixIsDroppedAtATime(t *testing.T) {
 	w.ByShard = slices.Repeat(w.Loops, w.Layout.Shards)
 
 	var infos []bus.ReplicaInfo
-	for s, ended := range []int64{0, proc.Clock() + 100*shard.UnusedSuffixFor, 1, 1} {
+	for s, ended := range []int64{0, host.Clock() + 100*shard.UnusedSuffixFor, 1, 1} {
 		infos = append(infos, bus.ReplicaInfo{State: replica.State{Shard: s, Keeping: &replica.Keeping{EndedAt: ended}}})
 	}
 

@@ -8,7 +8,7 @@ import (
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // admitFrame reports whether a frame should be dispatched. For a request, it first waits until the connection is below
@@ -49,7 +49,7 @@ func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from
 
 	switch m.Kind {
 	case wire.Ping:
-		bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: proc.Clock(),
+		bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: host.Clock(),
 			Text: *node.FailingChecks.Load()}})
 		return nil
 	case wire.LeasePing, wire.Raft: // handled by forwardControl

@@ -9,7 +9,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const (
@@ -76,13 +76,13 @@ func serveFrames(c client) {
 	var receivedAt int64 // when the current batch began to arrive
 	for {
 		if armed == 0 || receivedAt-armed > int64(deadlineInterval) {
-			armed = proc.Clock()
+			armed = host.Clock()
 			_ = raw.SetReadDeadline(time.Now().Add(frameTimeout))
 		}
 
 		body, err := wire.ReadFrameUpTo(in, scratch, maxFrameBytes(conn.Peer))
 		if len(events) == 0 {
-			receivedAt = proc.Clock()
+			receivedAt = host.Clock()
 		}
 		if err == nil {
 			scratch = body

@@ -12,8 +12,8 @@ import (
 	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 // checkHello checks the first frame; err is the error from reading it. It returns the error frame to send, or nil.
@@ -69,7 +69,7 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 	}
 
 	response := peer.Introduce(wire.Welcome, hello.ID, mine)
-	response.Clock = proc.Clock()
+	response.Clock = host.Clock()
 	response.Known = known
 	bus.Deliver(conn, bus.Responses{Message: response})
 

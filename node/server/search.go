@@ -11,7 +11,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // searchTime is how long one search frame examines users. It is well below the time after which a gateway tries the
@@ -47,9 +47,9 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 		matcher := search.NewMatcher(search.Query(*m.Query), filter)
 		_, cursor, err := walk.StartPage(node.Layout, &scanned, m)
 		if err == nil {
-			hits, err = walk.SearchPage(scanned.Scan, cursor, matcher, proc.Clock()+int64(searchTime), true)
+			hits, err = walk.SearchPage(scanned.Scan, cursor, matcher, host.Clock()+int64(searchTime), true)
 			if errors.Is(err, shard.ErrScan) || errors.Is(err, store.ErrValue) {
-				hits, err = walk.SearchPage(scanned.Scan, cursor, matcher, proc.Clock()+int64(searchTime/2), false)
+				hits, err = walk.SearchPage(scanned.Scan, cursor, matcher, host.Clock()+int64(searchTime/2), false)
 			}
 		}
 		<-clients.Scans

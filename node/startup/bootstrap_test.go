@@ -17,7 +17,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // TestViewServicesAgree runs three view services on real disks. They bootstrap, elect a leader, commit decisions and
@@ -63,7 +63,7 @@ func TestViewServicesAgree(t *testing.T) {
 		}
 		c, err := views.Load(views.Process{Member: member, Start: views.Start{Number: 1, Nonce: member},
 			Least: views.InitialVersion, Most: views.InitialVersion, Rules: views.EntryRules}, l, views.DefaultTiming,
-			saved, proc.Clock())
+			saved, host.Clock())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -147,11 +147,11 @@ func TestViewServicesAgree(t *testing.T) {
 		}
 		c, err := views.Load(views.Process{Member: members[i], Start: views.Start{Number: 2},
 			Least: views.InitialVersion, Most: views.InitialVersion, Rules: views.EntryRules}, l, views.DefaultTiming,
-			stored, proc.Clock())
+			stored, host.Clock())
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, _ = views.Step(c, &views.Event{Kind: views.Ticked, Now: proc.Clock()}, nil)
+		c, _ = views.Step(c, &views.Event{Kind: views.Ticked, Now: host.Clock()}, nil)
 		if state := ask(d).State; c.State.Index < 2 || c.State.Index > state.Index {
 			t.Errorf("node %d would restart at Raft index %d, want 2 to %d", i, c.State.Index, state.Index)
 		}

@@ -9,7 +9,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // loadRaft returns Raft's saved state. A node must not vote with corrupt state, so loadRaft discards a corrupt state
@@ -21,7 +21,7 @@ func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
 	var cluster views.State
 	saved, err := store.ReadRaftState(wiring.DB)
 	if err == nil && len(saved) > 0 {
-		loaded, loadErr := views.Load(processOf(&wiring.Node), wiring.Layout, views.DefaultTiming, saved, proc.Clock())
+		loaded, loadErr := views.Load(processOf(&wiring.Node), wiring.Layout, views.DefaultTiming, saved, host.Clock())
 		cluster, err = loaded.State, loadErr
 	}
 	if errors.Is(err, views.ErrVersion) || store.IsDiskError(err) { // neither means corruption

@@ -12,7 +12,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 func mustReadWAL(t *testing.T, wiring *bus.Wiring, shards ...int) walContents {
@@ -87,7 +87,7 @@ func TestSegmentsFromBeforeARestartArePruned(t *testing.T) {
 		t.Fatalf("got segments %+v, want 4", segments)
 	}
 	before := store.StateOf(log)
-	bus.NotifySegmentClosed(&wiring.Storage, before, store.StateOf(nodetest.Store(t, wiring, log, part)), proc.Clock())
+	bus.NotifySegmentClosed(&wiring.Storage, before, store.StateOf(nodetest.Store(t, wiring, log, part)), host.Clock())
 	for i := range segments {
 		segments[i].ClosedAt = -2 * shard.KeepLogFor
 	}

@@ -10,7 +10,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // Replica is the stored state of a replica.
@@ -31,7 +31,7 @@ type Replica struct {
 // off now, or was off for the latest writes, because that log would get a hole.
 func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, store.Log, error) {
 	replicas := make([]Replica, wiring.Layout.Shards)
-	now := proc.Clock()
+	now := host.Clock()
 
 	for _, s := range shards {
 		r, hasData, err := readReplica(wiring, s, now)

@@ -11,6 +11,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire/certs"
+	"tandem/wire/host"
 	"tandem/wire/proc"
 )
 
@@ -157,7 +158,7 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	if wiring.Config.ActivateNow {
 		timing.RaiseAfter = 0
 	}
-	service, err := views.Load(processOf(&wiring.Node), wiring.Layout, timing, raft, proc.Clock())
+	service, err := views.Load(processOf(&wiring.Node), wiring.Layout, timing, raft, host.Clock())
 	if err != nil {
 		return Loaded{}, err
 	}

@@ -10,7 +10,7 @@ import (
 	"tandem/node/store"
 	"tandem/node/wal"
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // walContents is the result of reading the WAL.
@@ -23,7 +23,7 @@ type walContents struct {
 // readWAL reads the WAL, and checks how it ends and whether it matches RocksDB.
 func readWAL(wiring *bus.Wiring, shards []int) (walContents, error) {
 	dir := wiring.Config.Data
-	empty := newWALSummary(wiring.Layout.Shards, proc.Clock())
+	empty := newWALSummary(wiring.Layout.Shards, host.Clock())
 	recovery, summary, err := store.RecoverLog(wiring.DB, dir, empty, summarizeBatch)
 	if err != nil {
 		return walContents{}, err
@@ -70,7 +70,7 @@ func beginWAL(wiring *bus.Wiring, recovery wal.Recovery, shards []int) (store.Lo
 
 	var segments []bus.Segment
 	for _, found := range recovery.Segments {
-		segment := bus.Segment{Number: found.Number, Last: found.Last, Bytes: found.Bytes, ClosedAt: proc.Clock()}
+		segment := bus.Segment{Number: found.Number, Last: found.Last, Bytes: found.Bytes, ClosedAt: host.Clock()}
 
 		// Date the segment by its file's modification time. If its age were counted from start-up, a node that keeps
 		// restarting would never prune it.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tandem/node/bus"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const (
@@ -39,7 +39,7 @@ func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
 			bus.Publish(&node.Events, bus.WatchEvent{Shard: r.Shard, Line: line})
 		}
 
-		current := sumByBackup(previous, list, proc.Clock())
+		current := sumByBackup(previous, list, host.Clock())
 		for backup, r := range current {
 			if r.Polls%pollsPerLogLine == 1 {
 				left := slog.Int("seconds left", int(r.SecondsLeft+1))
@@ -57,7 +57,7 @@ func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
 		for backup, r := range previous {
 			if _, continues := current[backup]; !continues {
 				node.Log.Info("stopped repairing a backup: it is now in sync, or has disconnected", "backup", backup,
-					"writes", r.MaxRemaining, slog.Duration("took", time.Duration(proc.Clock()-r.Since)))
+					"writes", r.MaxRemaining, slog.Duration("took", time.Duration(host.Clock()-r.Since)))
 			}
 		}
 

@@ -10,7 +10,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // yieldEvery is how many bytes of users a search reads before it lets other goroutines run. A node may have only one
@@ -46,7 +46,7 @@ func SearchPage(scan store.Scan, cursor Cursor, matcher *search.Matcher, until i
 		if unyielded >= yieldEvery {
 			unyielded = 0
 			runtime.Gosched()
-			late = proc.Clock() >= until
+			late = host.Clock() >= until
 		}
 		if hits.More || last == nil && bytes.Compare(w.Key, cursor.after) <= 0 {
 			continue

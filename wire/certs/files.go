@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 	"tandem/wire/textfile"
 )
 
@@ -50,7 +50,7 @@ func resolvePaths(s Settings) (Settings, error) {
 	return s, Check(s)
 }
 
-// Check rejects settings that name only some of the CA, certificate and key files. The error wraps proc.ErrSettings and
+// Check rejects settings that name only some of the CA, certificate and key files. The error wraps host.ErrSettings and
 // ErrFiles.
 func Check(s Settings) error {
 	isOff := s == Settings{Insecure: s.Insecure}
@@ -59,7 +59,7 @@ func Check(s Settings) error {
 	}
 
 	return fmt.Errorf("%w: %w: expected --certs, or all of --tls-ca, --tls-cert and --tls-key; found %q, %q and %q",
-		proc.ErrSettings, ErrFiles, s.TLSCA, s.TLSCert, s.TLSKey)
+		host.ErrSettings, ErrFiles, s.TLSCA, s.TLSCert, s.TLSKey)
 }
 
 // readFiles reads the files at the paths filled in by resolvePaths. The revocation file is optional.

@@ -31,6 +31,7 @@ type Credentials struct {
 type Source struct {
 	current *atomic.Pointer[Credentials]
 	events  chan connEvent
+	stopped chan struct{}
 }
 
 // On reports whether TLS is enabled.
@@ -64,10 +65,18 @@ func Start(settings Settings, want shard.Identity, log *slog.Logger) (Source, er
 		return Source{}, err
 	}
 
-	s := Source{current: &atomic.Pointer[Credentials]{}, events: make(chan connEvent, 64)}
+	s := Source{current: &atomic.Pointer[Credentials]{}, events: make(chan connEvent, 64),
+		stopped: make(chan struct{})}
 	s.current.Store(&credentials)
 	go watch(s, paths, want, files, log)
 	return s, nil
+}
+
+// Stop ends the goroutine of a source, if it has one. Close the source's connections first.
+func Stop(s Source) {
+	if s.On() {
+		close(s.stopped)
+	}
 }
 
 // watch reloads the credentials when their files change. If the new files are unusable, the current credentials stay in
@@ -93,6 +102,8 @@ func watch(s Source, paths Settings, want shard.Identity, loaded contents, log *
 				conns[event.conn] = event.chain
 			}
 			continue
+		case <-s.stopped:
+			return
 		case <-ticker.C:
 		}
 

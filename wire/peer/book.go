@@ -1,10 +1,11 @@
 package peer
 
 import (
+	"context"
 	"slices"
 
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // Book is an address book: it chooses the address at which to dial a node. A node can have two addresses: the one in
@@ -13,12 +14,13 @@ import (
 type Book struct {
 	lookups chan addressLookup
 	failed  chan Route
+	stop    context.CancelFunc
 }
 
 // Route is one way to reach a node.
 type Route struct {
 	Name, Address string
-	Names         proc.Names // resolves Address
+	Names         host.Names // resolves Address
 }
 
 type addressLookup struct {
@@ -26,14 +28,18 @@ type addressLookup struct {
 	reply chan<- Route
 }
 
-// OpenBook returns a book for a process whose settings list the given nodes. Its goroutines run until the process
-// exits. The configured addresses are resolved right away.
-func OpenBook(configured []proc.Member, lookup proc.Lookup) Book {
-	book := Book{lookups: make(chan addressLookup), failed: make(chan Route)}
-	go runBook(book, configured, lookup)
+// OpenBook returns a book for a process whose settings list the given nodes. Its goroutines run until CloseBook.
+// The configured addresses are resolved right away.
+func OpenBook(configured []host.Member, lookup host.Lookup) Book {
+	ctx, stop := context.WithCancel(context.Background())
+	book := Book{lookups: make(chan addressLookup), failed: make(chan Route), stop: stop}
+	go runBook(ctx, book, configured, lookup)
 
 	return book
 }
+
+// CloseBook ends a book's goroutines. Neither the book nor its routes may be used afterwards.
+func CloseBook(book Book) { book.stop() }
 
 // RouteTo returns the route to try next for a node, given its entry in the roster.
 func RouteTo(book Book, slot shard.Slot) Route {
@@ -46,29 +52,32 @@ func RouteTo(book Book, slot shard.Slot) Route {
 // RouteFailed reports that the expected node did not respond on a route, so that its other address is tried next.
 func RouteFailed(book Book, route Route) { book.failed <- route }
 
-func runBook(book Book, configured []proc.Member, lookup proc.Lookup) {
-	resolvers := map[string]proc.Names{} // by address
+func runBook(ctx context.Context, book Book, configured []host.Member, lookup host.Lookup) {
+	resolvers := map[string]host.Names{} // by address
 	for _, m := range configured {
-		resolvers[m.Address] = proc.NewNames(m.Address, lookup)
-		go proc.RunNames(resolvers[m.Address])
+		resolvers[m.Address] = host.NewNames(m.Address, lookup)
+		go host.RunNames(ctx, resolvers[m.Address])
 	}
 
 	lastFailed := map[string]string{} // by node name: the address that failed most recently
 	for {
 		select {
+		case <-ctx.Done():
+			return
+
 		case route := <-book.failed:
 			lastFailed[route.Name] = route.Address
 
 		case request := <-book.lookups:
 			name, address := request.slot.Name, request.slot.Address
-			i := slices.IndexFunc(configured, func(m proc.Member) bool { return m.Name == name })
+			i := slices.IndexFunc(configured, func(m host.Member) bool { return m.Name == name })
 			if i >= 0 && (address == "" || lastFailed[name] == "" || lastFailed[name] == address) {
 				address = configured[i].Address
 			}
 
 			if _, known := resolvers[address]; !known {
-				resolvers[address] = proc.NewNames(address, lookup)
-				go proc.RunNames(resolvers[address])
+				resolvers[address] = host.NewNames(address, lookup)
+				go host.RunNames(ctx, resolvers[address])
 			}
 			request.reply <- Route{Name: name, Address: address, Names: resolvers[address]}
 		}

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 func TestBookAlternatesAddressesAfterFailures(t *testing.T) {
 	const own, stored, moved = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"
-	book := OpenBook([]proc.Member{{Name: "db-0", Address: own}, {Name: "db-1", Address: own}}, nil)
+	book := OpenBook([]host.Member{{Name: "db-0", Address: own}, {Name: "db-1", Address: own}}, nil)
 
 	for i, step := range []struct {
 		name, inRoster, want string
@@ -49,7 +49,7 @@ func TestBookResolvesHostNames(t *testing.T) {
 	lookup := func(_ context.Context, name string) ([]netip.Addr, error) {
 		return []netip.Addr{netip.MustParseAddr(hosts[name])}, nil
 	}
-	book := OpenBook([]proc.Member{{Name: "db-0", Address: "configured:7"}}, lookup)
+	book := OpenBook([]host.Member{{Name: "db-0", Address: "configured:7"}}, lookup)
 
 	for slot, want := range map[shard.Slot]string{
 		{Name: "db-0"}:                     "127.0.0.2:7",

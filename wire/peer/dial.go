@@ -10,7 +10,7 @@ import (
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 const readBufferSize = 64 << 10
@@ -33,9 +33,9 @@ type Conn struct {
 // step: the DNS lookup, the TCP connection, the TLS handshake, and the exchange of hello and welcome. greeting is
 // called only once the connection is established, so that its result is current.
 //
-// Conn.Err is proc.ErrName if no address is known yet, and a MisfitError if either side rejects the other or the
+// Conn.Err is host.ErrName if no address is known yet, and a MisfitError if either side rejects the other or the
 // response is not a welcome. It may also be wire.ErrFrame, wire.ErrChecksum or an I/O error.
-func Dial(names proc.Names, timeout time.Duration, greeting func() shard.Greeting, nodeName string,
+func Dial(names host.Names, timeout time.Duration, greeting func() shard.Greeting, nodeName string,
 	source certs.Source) Conn {
 	address, err := names.Next(timeout)
 	if err != nil {
@@ -59,7 +59,7 @@ func Dial(names proc.Names, timeout time.Duration, greeting func() shard.Greetin
 
 // Reach connects to a node for text commands. It is like Dial, but sends no hello and sets only Raw and In. It does not
 // call names.Tell, because without a handshake it cannot know that the right node is at the address.
-func Reach(names proc.Names, timeout time.Duration, nodeName string, source certs.Source) Conn {
+func Reach(names host.Names, timeout time.Duration, nodeName string, source certs.Source) Conn {
 	address, err := names.Next(timeout)
 	if err != nil {
 		return Conn{Err: err}
@@ -140,7 +140,7 @@ func handshake(raw net.Conn, timeout time.Duration, mine shard.Greeting, nodeNam
 		return Conn{}, MisfitError{In: mismatches[response.Code], Text: response.Text, Refused: true}
 	}
 
-	offset := response.Clock - proc.Clock()
+	offset := response.Clock - host.Clock()
 	theirs := Hear(&response)
 	if mismatch, text := shard.Fits(mine, theirs, nodeName); mismatch != "" {
 		return Conn{}, MisfitError{In: mismatch, Text: text}

@@ -12,12 +12,12 @@ import (
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // greetingOf returns the greeting of a node in a ring of three, without its store.
 func greetingOf(name string) shard.Greeting {
-	g := FirstGreeting(shard.RoleNode, "test", name, []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}, 24)
+	g := FirstGreeting(shard.RoleNode, "test", name, []host.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}, 24)
 	g.Build, g.Ring, g.Lease, g.Grace = "b", shard.RingHash(g.Names), 100, 120
 	return g
 }
@@ -45,7 +45,7 @@ func dialOne(t *testing.T, mine func() shard.Greeting, expected string, response
 		}
 		_, _ = conn.Write(response)
 	}()
-	c := Dial(proc.NewNames(listener.Addr().String(), nil), time.Minute, mine, expected, certs.Source{})
+	c := Dial(host.NewNames(listener.Addr().String(), nil), time.Minute, mine, expected, certs.Source{})
 	if c.Err == nil {
 		t.Cleanup(func() { c.Raw.Close() })
 	}
@@ -61,7 +61,7 @@ func TestWelcome(t *testing.T) {
 	mine, theirs := greetingOf("db-1"), greetingOf("db-0")
 	mine.Member, mine.Start, mine.Nonce = 1<<16|1, 7, 8
 	theirs.Incarnation, theirs.Member, theirs.Founders = [16]byte{5}, 1<<16|2, []uint64{1, 2, 3}
-	before := proc.Clock()
+	before := host.Clock()
 	response := frame(&wire.Message{Kind: wire.Welcome, ID: 1, Greeting: Say(theirs), Founders: theirs.Founders,
 		Clock: before + ahead, Known: wire.StoreStart{Number: 6, Nonce: 9}})
 	response = append(response, frame(&wire.Message{Kind: wire.Pong, ID: 3})...)
@@ -77,7 +77,7 @@ func TestWelcome(t *testing.T) {
 		c.Known != (wire.StoreStart{Number: 6, Nonce: 9}) || c.Codec.Version() != wire.Most {
 		t.Errorf("got connection %+v, want both greetings, the known start and the highest version", c)
 	}
-	if c.Offset > ahead || c.Offset < ahead-(proc.Clock()-before) {
+	if c.Offset > ahead || c.Offset < ahead-(host.Clock()-before) {
 		t.Errorf("the peer's clock is %d ns ahead, got offset %d", ahead, c.Offset)
 	}
 	m := &wire.Message{}
@@ -90,7 +90,7 @@ func TestWelcome(t *testing.T) {
 // outdated list accepts a node that was added since.
 func TestHandshakeExchangesRosters(t *testing.T) {
 	mine, theirs := greetingOf("db-2"), greetingOf("db-4")
-	mine.Roster = FoundingRoster([]proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}})
+	mine.Roster = FoundingRoster([]host.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}})
 	mine.Roster.Revision = 1
 	theirs.Roster, theirs.Ring = growing().Roster, shard.JoiningRing
 
@@ -162,7 +162,7 @@ func TestUnreachableNode(t *testing.T) {
 	listener.Close()
 	asked := make(chan struct{}, 1)
 	mine := func() shard.Greeting { asked <- struct{}{}; return greetingOf("db-1") }
-	c := Dial(proc.NewNames(listener.Addr().String(), nil), time.Minute, mine, "db-0", certs.Source{})
+	c := Dial(host.NewNames(listener.Addr().String(), nil), time.Minute, mine, "db-0", certs.Source{})
 	if dial := (&net.OpError{}); !errors.As(c.Err, &dial) || errors.As(c.Err, &MisfitError{}) || len(asked) != 0 {
 		t.Errorf("got %v and %d greetings computed, want a net.OpError and 0", c.Err, len(asked))
 	}

@@ -7,13 +7,13 @@ import (
 
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // FirstGreeting returns the part of this process's greeting that follows from its settings. members must be in ring
 // order. The caller adds Incarnation, Ring and Build. A node also adds its lease times, its store's member id, and its
 // start (see wire.StoreStart).
-func FirstGreeting(role, cluster, name string, members []proc.Member, shards int) shard.Greeting {
+func FirstGreeting(role, cluster, name string, members []host.Member, shards int) shard.Greeting {
 	names := make([]string, len(members))
 	for i, m := range members {
 		names[i] = m.Name
@@ -116,7 +116,7 @@ func (e MisfitError) Error() string { return e.Text }
 var ErrTopology = errors.New("received an invalid cluster topology")
 
 // FoundingRoster returns the list of nodes (the roster) of a cluster that still has the nodes of the --nodes setting.
-func FoundingRoster(members []proc.Member) shard.Roster {
+func FoundingRoster(members []host.Member) shard.Roster {
 	slots := make([]shard.Slot, len(members))
 	for i, m := range members {
 		slots[i] = shard.Slot{Name: m.Name, Address: m.Address, Status: shard.SlotActive}

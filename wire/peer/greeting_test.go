@@ -9,7 +9,7 @@ import (
 
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 func TestGreetingRoundTrips(t *testing.T) {
@@ -30,7 +30,7 @@ func TestGreetingRoundTrips(t *testing.T) {
 }
 
 func TestFirstGreeting(t *testing.T) {
-	got := FirstGreeting(shard.RoleGateway, "c", "n", []proc.Member{{Name: "b", Address: "x:1"}, {Name: "a"}}, 24)
+	got := FirstGreeting(shard.RoleGateway, "c", "n", []host.Member{{Name: "b", Address: "x:1"}, {Name: "a"}}, 24)
 	want := shard.Greeting{Least: wire.Least, Most: wire.Most, Cluster: "c", Role: shard.RoleGateway, Name: "n",
 		Names: []string{"b", "a"}, Shards: 24}
 	if !reflect.DeepEqual(got, want) {
@@ -71,7 +71,7 @@ func growing() shard.Topology {
 }
 
 func TestFoundingRoster(t *testing.T) {
-	got := FoundingRoster([]proc.Member{{Name: "b", Address: "x:1"}, {Name: "a", Address: "y:2"}})
+	got := FoundingRoster([]host.Member{{Name: "b", Address: "x:1"}, {Name: "a", Address: "y:2"}})
 	want := shard.Roster{Slots: []shard.Slot{{Name: "b", Address: "x:1", Status: shard.SlotActive},
 		{Name: "a", Address: "y:2", Status: shard.SlotActive}}}
 	if !reflect.DeepEqual(got, want) {

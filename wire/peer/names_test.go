@@ -12,7 +12,7 @@ import (
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // welcomeAll is a fake node that responds to every hello with a welcome and closes.
@@ -50,8 +50,8 @@ func TestDialByHostName(t *testing.T) {
 	}
 	go welcomeAll(listener)
 	_, port, _ := net.SplitHostPort(listener.Addr().String())
-	names := proc.NewNames("db-0.test:"+port, lookup)
-	go proc.RunNames(names)
+	names := host.NewNames("db-0.test:"+port, lookup)
+	go host.RunNames(context.Background(), names)
 	try := func() error {
 		c := Dial(names, 25*time.Millisecond, func() shard.Greeting { return greetingOf("db-1") }, "db-0", certs.Source{})
 		if c.Err == nil {
@@ -72,7 +72,7 @@ func TestDialByHostName(t *testing.T) {
 		}
 	}
 	for range 3 {
-		if err = try(); !errors.Is(err, proc.ErrName) {
+		if err = try(); !errors.Is(err, host.ErrName) {
 			t.Fatal(err)
 		}
 	}

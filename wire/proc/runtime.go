@@ -46,30 +46,6 @@ func Ballast() []byte {
 	return make([]byte, ballastBytes)
 }
 
-const (
-	minYields = 2
-	maxYields = 5
-
-	// fullBatch is the queue length at which LetOthersGo stops yielding. A queue this long suggests overload, under
-	// which a yield takes tens of ms.
-	fullBatch = 16
-)
-
-// LetOthersGo yields to other goroutines a few times, for as long as they keep adding to queue. The queue's consumer
-// calls it before a system call, so that one system call handles more of the queued items.
-func LetOthersGo[T any](queue chan T) {
-	previous := 0
-	for yields := range maxYields {
-		n := len(queue)
-		if n >= fullBatch || yields >= minYields && n <= previous {
-			return
-		}
-
-		previous = n
-		runtime.Gosched()
-	}
-}
-
 // CPUSettings describe how many of the cluster's processes share this machine's CPUs.
 type CPUSettings struct {
 	Colocated uint16 `help:"Number of nodes and gateways on this machine. If they outnumber its CPUs, each runs its Go code on one thread, unless GOMAXPROCS is set. With 0, each loopback address in --nodes counts as one process, and one more is added for a gateway." default:"0"`

@@ -2,7 +2,6 @@ package proc
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -11,10 +10,12 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"tandem/wire/host"
 )
 
 // ErrSettings is wrapped by every error for an invalid setting.
-var ErrSettings = errors.New("bad settings")
+var ErrSettings = host.ErrSettings
 
 // NameMost is the maximum length in bytes of a node or cluster name.
 const NameMost = 64
@@ -41,7 +42,7 @@ func CheckName(flag, name string) error {
 }
 
 // Member is a node in the ring.
-type Member struct{ Name, Address string }
+type Member = host.Member
 
 // ParseNodes parses the value of --nodes: name=host:port,… in ring order. Errors wrap ErrSettings.
 func ParseNodes(text string) ([]Member, error) { return ParseMembers("--nodes", text) }
@@ -65,7 +66,7 @@ func ParseMembers(flag, text string) ([]Member, error) {
 			return nil, fmt.Errorf("%w: %s: %q repeats a name or an address", ErrSettings, flag, part)
 		}
 
-		members = append(members, Member{name, address})
+		members = append(members, Member{Name: name, Address: address})
 	}
 	return members, nil
 }

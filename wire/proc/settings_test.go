@@ -24,7 +24,7 @@ func TestNamesAreChecked(t *testing.T) {
 }
 
 func TestNodesAreParsed(t *testing.T) {
-	want := []Member{{"a", "h:1"}, {"b", "[::1]:2"}, {"c", "h:65535"}}
+	want := []Member{{Name: "a", Address: "h:1"}, {Name: "b", Address: "[::1]:2"}, {Name: "c", Address: "h:65535"}}
 	if got, err := ParseNodes("a=h:1, b=[::1]:2,c=h:65535"); err != nil || !slices.Equal(got, want) {
 		t.Errorf("%v, %v", got, err)
 	}

@@ -11,7 +11,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/host"
 )
 
 // Store holds the data that all fake nodes of a cluster share.
@@ -68,9 +68,9 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 	current, exists := s.Users[m.Record.ID]
 	switch m.Kind {
 	case wire.Hello:
-		return &wire.Message{Kind: wire.Welcome, Clock: proc.Clock() + ClockOffset, Greeting: Greeting(name)}
+		return &wire.Message{Kind: wire.Welcome, Clock: host.Clock() + ClockOffset, Greeting: Greeting(name)}
 	case wire.Ping:
-		return &wire.Message{Kind: wire.Pong, Clock: proc.Clock() + ClockOffset}
+		return &wire.Message{Kind: wire.Pong, Clock: host.Clock() + ClockOffset}
 	case wire.Get:
 		if !exists {
 			return &wire.Message{Kind: wire.Outcome, Result: wire.Missing, Touched: 1}

@@ -1,4 +1,4 @@
-package proc
+package host
 
 import (
 	"context"
@@ -100,9 +100,9 @@ func (n Names) Tell(address string, dialErr error) {
 	}
 }
 
-// RunNames runs the loop that serves Next and Tell. The loop never blocks on DNS. If there is no name to resolve,
-// RunNames returns immediately.
-func RunNames(n Names) {
+// RunNames runs the loop that serves Next and Tell until ctx ends; after that, they must not be called. The loop never
+// blocks on DNS. If there is no name to resolve, RunNames returns immediately.
+func RunNames(ctx context.Context, n Names) {
 	if n.requests == nil {
 		return
 	}
@@ -117,7 +117,7 @@ func RunNames(n Names) {
 		now := time.Now()
 		if isLookupDue(r, now) {
 			r = startLookup(r, now)
-			go runLookup(n, r.Started, results)
+			go runLookup(ctx, n, r.Started, results)
 		}
 
 		// Respond to the waiting callers of Next as soon as an address is known or a lookup has failed.
@@ -140,13 +140,15 @@ func RunNames(n Names) {
 		case result := <-results:
 			r = recordLookup(r, result.seq, result.addrs, result.err)
 		case <-ticker.C:
+		case <-ctx.Done():
+			return
 		}
 	}
 }
 
 // runLookup resolves the name once and sends the result.
-func runLookup(n Names, seq int, results chan<- lookupResult) {
-	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+func runLookup(ctx context.Context, n Names, seq int, results chan<- lookupResult) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 
 	addrs, err := n.lookup(ctx, n.host)

@@ -1,6 +1,6 @@
-//go:build !cgo
+//go:build linux && !cgo
 
-package proc
+package host
 
 import "golang.org/x/sys/unix"
 
@@ -9,7 +9,7 @@ import "golang.org/x/sys/unix"
 func Clock() int64 {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		panic("proc: read CLOCK_BOOTTIME: " + err.Error())
+		panic("host: read CLOCK_BOOTTIME: " + err.Error())
 	}
 	return t.Nano()
 }

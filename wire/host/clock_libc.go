@@ -1,6 +1,6 @@
-//go:build cgo
+//go:build linux && cgo
 
-package proc
+package host
 
 // #include <time.h>
 // static long long boot_time(void) {
@@ -18,7 +18,7 @@ import "C"
 func Clock() int64 {
 	now := int64(C.boot_time())
 	if now < 0 {
-		panic("proc: read CLOCK_BOOTTIME: clock_gettime failed")
+		panic("host: read CLOCK_BOOTTIME: clock_gettime failed")
 	}
 	return now
 }

@@ -1,4 +1,4 @@
-package proc
+package host
 
 import (
 	"context"
@@ -19,7 +19,7 @@ const testTimeout = time.Minute
 func TestLiteralAddressNeedsNoLookup(t *testing.T) {
 	for _, address := range []string{"127.0.0.1:7400", "[::1]:7400", "[fe80::1%lo]:7400", ":7400", "nonsense"} {
 		names := NewNames(address, nil)
-		RunNames(names) // returns immediately, because there is no name to resolve
+		RunNames(t.Context(), names) // returns immediately, because there is no name to resolve
 		got, err := names.Next(0)
 		if names.Tell(got, nil); got != address || err != nil {
 			t.Errorf("%s: %s, %v", address, got, err)
@@ -51,7 +51,7 @@ func TestKnownAddressDoesNotWaitForLookup(t *testing.T) {
 			return nil, ctx.Err()
 		}
 	})
-	go RunNames(names)
+	go RunNames(t.Context(), names)
 	for range 5 {
 		if at, err := names.Next(time.Millisecond); !errors.Is(err, ErrName) ||
 			!strings.Contains(err.Error(), "db-0.test") {
@@ -149,7 +149,7 @@ func TestUnresponsiveNameServerIsRetried(t *testing.T) {
 		}
 		return found, err
 	})
-	go RunNames(names)
+	go RunNames(t.Context(), names)
 	for end := time.Now().Add(testTimeout); ; {
 		at, err := names.Next(10 * time.Millisecond)
 		if err == nil {

@@ -1,0 +1,31 @@
+package router
+
+import "tandem/shard"
+
+// Gate connects a router to the admission control of its owner, which is a gateway or a client.
+type Gate struct {
+	InFlight   func() int  // the number of requests that the owner has admitted and not finished
+	AllowRetry func() bool // takes one retry at a slow or busy node from the budget, and reports whether there was one
+}
+
+// Metrics receives a router's measurements. Its functions are called concurrently, and must not block.
+type Metrics struct {
+	Attempts      func(n float64) // a get or a write has finished after n attempts
+	Retried       func(reason string)
+	ViewChanged   func(reason string)
+	LinksUp       func(node string, delta float64)
+	LinksRejected func(node string, reason shard.Misfit, delta float64)
+	NodeLeft      func(node string)
+}
+
+// NoMetrics returns Metrics that discard all measurements.
+func NoMetrics() Metrics {
+	return Metrics{
+		Attempts:      func(float64) {},
+		Retried:       func(string) {},
+		ViewChanged:   func(string) {},
+		LinksUp:       func(string, float64) {},
+		LinksRejected: func(string, shard.Misfit, float64) {},
+		NodeLeft:      func(string) {},
+	}
+}
