@@ -15,7 +15,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -205,13 +205,13 @@ func fillRate(ctx context.Context, s feedSetup, seed, users uint64) (float64, er
 // measureCopy reads the copy of all users with which a feed can start. It returns the number of users and how long the
 // copy took.
 func measureCopy(s feedSetup) (users int, took time.Duration, err error) {
-	gateway, err := client.New(client.Flags{Gateway: s.url}, 0)
+	gateway, err := httpapi.New(httpapi.Flags{Gateway: s.url}, 0)
 	if err != nil {
 		return 0, 0, err
 	}
 
 	start := time.Now()
-	for batch, err := range client.Follow(context.Background(), []client.Client{gateway}, client.FeedQuery{}) {
+	for batch, err := range httpapi.Follow(context.Background(), []httpapi.Client{gateway}, httpapi.FeedQuery{}) {
 		if err = cmp.Or(err, batch.Broken); err != nil {
 			return users, 0, fmt.Errorf("the feed's initial copy failed after %d users: %w", users, err)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -28,7 +28,7 @@ type consumed struct {
 
 // startConsumer starts a consumer, and returns once it has connected to the feed.
 func startConsumer(url string, recordArrivals bool) (feedConsumer, error) {
-	gateway, err := client.New(client.Flags{Gateway: url}, 0)
+	gateway, err := httpapi.New(httpapi.Flags{Gateway: url}, 0)
 	if err != nil {
 		return feedConsumer{}, err
 	}
@@ -57,12 +57,12 @@ func startConsumer(url string, recordArrivals bool) (feedConsumer, error) {
 	return feedConsumer{finish, stop}, nil
 }
 
-func consume(ctx context.Context, gateway client.Client, recordArrivals bool, connected chan<- struct{},
+func consume(ctx context.Context, gateway httpapi.Client, recordArrivals bool, connected chan<- struct{},
 	until <-chan time.Time) (consumed, error) {
 	got := consumed{arrivals: map[string]time.Time{}}
 	var end time.Time
 
-	for batch, err := range client.Follow(ctx, []client.Client{gateway}, client.FeedQuery{Since: "now", Follow: true}) {
+	for batch, err := range httpapi.Follow(ctx, []httpapi.Client{gateway}, httpapi.FeedQuery{Since: "now", Follow: true}) {
 		if err = cmp.Or(err, batch.Broken); err != nil { // a reconnect would distort the measurement
 			return got, fmt.Errorf("the consumer failed after %d writes: %w", got.writes, err)
 		}

@@ -12,13 +12,13 @@ import (
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
 // backupCommands is the grammar of "tandem backup".
 type backupCommands struct {
-	client.Flags
+	httpapi.Flags
 
 	Create backupFlags `cmd:"" default:"withargs" help:"Back up all users to a directory, or update the backup in it. The word create is optional."`
 	Verify verifyFlags `cmd:"" help:"Check a backup's files, and list the times that can be restored."`
@@ -85,7 +85,7 @@ func (flags backupFlags) Validate() error {
 
 // Run runs "tandem backup DIR".
 func (flags backupFlags) Run(std streams, parent *backupCommands) error {
-	gateway, err := client.New(parent.Flags, requestTimeout)
+	gateway, err := httpapi.New(parent.Flags, requestTimeout)
 	if err != nil {
 		return err
 	}
@@ -136,8 +136,8 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 
 // warnWithoutRetention prints a warning if a node retains no events, because the next backup run then cannot get the
 // writes since this one.
-func warnWithoutRetention(gateway client.Client, log io.Writer) {
-	_, overview, _ := client.Status(gateway) // if this fails, the warning is just omitted
+func warnWithoutRetention(gateway httpapi.Client, log io.Writer) {
+	_, overview, _ := httpapi.Status(gateway) // if this fails, the warning is just omitted
 
 	var nodes []string
 	for _, n := range overview.Nodes {

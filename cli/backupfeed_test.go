@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"tandem/cli/backup/manifest"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire"
@@ -176,10 +176,10 @@ func expectRun(t *testing.T, code int, says string, args ...string) string {
 // namesIn counts a gateway's users by name.
 func namesIn(t *testing.T, gateway string) map[string]int {
 	t.Helper()
-	c, _ := client.New(client.Flags{Gateway: gateway}, ample)
+	c, _ := httpapi.New(httpapi.Flags{Gateway: gateway}, ample)
 	names := map[string]int{}
 	for cursor := ""; ; {
-		users, next, err := client.ReadUsers(c, url.Values{"limit": {"1000"}, "after": {cursor}})
+		users, next, err := httpapi.ReadUsers(c, url.Values{"limit": {"1000"}, "after": {cursor}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,13 +10,13 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/wire/proc"
 )
 
 // changesFlags are the flags of "tandem changes".
 type changesFlags struct {
-	client.Flags
+	httpapi.Flags
 	Since       string        `help:"Where to begin: now, oldest, or a token that an earlier run printed. The default is to begin with a copy of all users." placeholder:"TOKEN" env:"-"`
 	Follow      bool          `help:"Keep printing new changes until interrupted." short:"f" env:"-"`
 	Partition   string        `help:"Print only one of N partitions: the shards whose number modulo N is I." placeholder:"I/N" env:"-"`
@@ -50,7 +50,7 @@ func (changesFlags) Validate(parsed *kong.Context) error {
 
 // Run runs "tandem changes".
 func (flags changesFlags) Run(std streams) error {
-	gateway, err := client.New(flags.Flags, requestTimeout)
+	gateway, err := httpapi.New(flags.Flags, requestTimeout)
 	if err != nil {
 		return err
 	}
@@ -71,9 +71,9 @@ func (flags changesFlags) Run(std streams) error {
 		return nil
 	case ctx.Err() != nil:
 		return exitError{ExitIncomplete, context.Cause(ctx)}
-	case errors.Is(err, client.ErrGap):
+	case errors.Is(err, httpapi.ErrGap):
 		return exitError{ExitIncomplete, gapAdvice(err)}
-	case client.StatusOf(err) == http.StatusBadRequest, client.IsDenied(err):
+	case httpapi.StatusOf(err) == http.StatusBadRequest, httpapi.IsDenied(err):
 		return err
 	}
 
@@ -88,20 +88,20 @@ func gapAdvice(gap error) error {
 
 // printFeed prints the feed. It returns the latest marks, as far back as a pipe may hold unread lines, and the number
 // of bytes printed.
-func printFeed(ctx context.Context, gateway client.Client, flags changesFlags, std streams) (marks []mark,
+func printFeed(ctx context.Context, gateway httpapi.Client, flags changesFlags, std streams) (marks []mark,
 	printed int64, err error) {
-	query := client.FeedQuery{Since: flags.Since, Follow: flags.Follow, Partition: flags.Partition, OnGap: flags.OnGap,
+	query := httpapi.FeedQuery{Since: flags.Since, Follow: flags.Follow, Partition: flags.Partition, OnGap: flags.OnGap,
 		Patience: flags.RetryFor}
 	responded := false
 	var text []byte
 
-	for batch, err := range client.Follow(ctx, []client.Client{gateway}, query) {
+	for batch, err := range httpapi.Follow(ctx, []httpapi.Client{gateway}, query) {
 		if err != nil {
 			return marks, printed, err
 		}
 
 		// If the gateway has never responded, that is more likely a wrong address than an outage, so do not retry.
-		responded = responded || batch.Broken == nil || client.StatusOf(batch.Broken) != 0
+		responded = responded || batch.Broken == nil || httpapi.StatusOf(batch.Broken) != 0
 		if !responded {
 			return nil, 0, batch.Broken
 		}

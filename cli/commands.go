@@ -13,7 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli/dev"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/wire/proc"
 )
 
@@ -52,8 +52,8 @@ type exitError struct {
 func (e exitError) Error() string { return fmt.Sprintf("exit code %d: %v", e.code, e.cause) }
 
 // newClient returns the client of a command whose exit code for an unusable gateway is ExitUnreachable.
-func newClient(flags client.Flags, timeout time.Duration) (client.Client, error) {
-	gateway, err := client.New(flags, timeout)
+func newClient(flags httpapi.Flags, timeout time.Duration) (httpapi.Client, error) {
+	gateway, err := httpapi.New(flags, timeout)
 	if err != nil {
 		return gateway, exitError{ExitUnreachable, err}
 	}
@@ -70,7 +70,7 @@ func requestFailure(err error) error {
 func failureCode(err error) int {
 	code := ExitUnreachable
 
-	switch client.StatusOf(err) {
+	switch httpapi.StatusOf(err) {
 	case http.StatusNotFound:
 		code = exitNotFound
 	case http.StatusConflict, http.StatusPreconditionFailed:

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 )
 
 func TestFlagsBeforeTheCommand(t *testing.T) {
@@ -68,7 +68,7 @@ func TestNegativeGroupIsNoFlag(t *testing.T) {
 	t.Parallel()
 	url := newRig(t, ample, ample).URL
 
-	created := userOutput[client.TaggedUser](t, url, "create", "--group", "-3", "--name", "A", "--email", "a@example.org")
+	created := userOutput[httpapi.TaggedUser](t, url, "create", "--group", "-3", "--name", "A", "--email", "a@example.org")
 	if created.Group != -3 {
 		t.Errorf("created %+v", created)
 	}

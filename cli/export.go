@@ -18,13 +18,13 @@ import (
 
 	"tandem/cli/progress"
 	"tandem/cli/userfile"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/wire/proc"
 )
 
 // exportFlags are the flags of "tandem export".
 type exportFlags struct {
-	client.Flags
+	httpapi.Flags
 	File       string `arg:"" optional:"" help:"File to write, or - for standard output." default:"-"`
 	Format     string `help:"ndjson, csv, tsv or xlsx. The default follows the file's extension, and is otherwise ndjson." enum:",ndjson,csv,tsv,xlsx" default:""`
 	Raw        bool   `help:"Write CSV and TSV without the apostrophes that keep a spreadsheet from running values as formulas."`
@@ -50,7 +50,7 @@ func (exportFlags) Help() string {
 
 // Run runs "tandem export".
 func (flags exportFlags) Run(std streams) error {
-	gateway, err := client.NewBulk(flags.Flags, requestTimeout)
+	gateway, err := httpapi.NewBulk(flags.Flags, requestTimeout)
 	if err != nil {
 		return exitError{ExitIncomplete, err}
 	}
@@ -75,7 +75,7 @@ func (flags exportFlags) Run(std streams) error {
 	form := userfile.FormOf(flags.File, flags.Format, flags.Raw)
 	form.Attributes, form.Meta = flags.Attributes, flags.Meta
 	if flags.Meta {
-		gateway = client.WithMeta(gateway)
+		gateway = httpapi.WithMeta(gateway)
 	}
 	if form.Format == userfile.XLSX && at.cursor != "" {
 		return exitError{ExitIncomplete, errors.New("--after: a workbook cannot be resumed; start again without --after")}
@@ -130,7 +130,7 @@ func (flags exportFlags) Run(std streams) error {
 
 // exportUsers writes the users after a checkpoint, page by page. After an error, it returns the checkpoint from which
 // the export can resume.
-func exportUsers(gateway client.Client, filter url.Values, form userfile.Form, at checkpoint, std streams) (
+func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, at checkpoint, std streams) (
 	checkpoint, error) {
 	// Catch signals only if the output cannot block. A canceled context does not interrupt a blocked write, so on a
 	// pipe Ctrl-C must still kill the process.
@@ -192,8 +192,9 @@ func exportUsers(gateway client.Client, filter url.Values, form userfile.Form, a
 
 // fetchPage returns the page after a cursor, and how many users to request for the next page. It retries temporary
 // failures, with smaller pages if the connection seems too slow.
-func fetchPage(ctx context.Context, gateway client.Client, filter url.Values, cursor string, limit int, log io.Writer) (
-	client.Page, int, error) {
+func fetchPage(ctx context.Context, gateway httpapi.Client, filter url.Values, cursor string, limit int,
+	log io.Writer) (
+	httpapi.Page, int, error) {
 	reached := time.Now()
 	noted := false
 
@@ -204,14 +205,14 @@ func fetchPage(ctx context.Context, gateway client.Client, filter url.Values, cu
 			clear(query)
 		}
 		maps.Copy(query, filter)
-		page, err := client.ListUsers(gateway, query)
+		page, err := httpapi.ListUsers(gateway, query)
 
 		switch {
 		case err == nil && retries == 0 && time.Since(start) < quickRequest:
 			return page, min(2*limit, maxPageUsers), nil
-		case err == nil || retries >= maxRetries || errors.Is(err, client.ErrPermanent):
+		case err == nil || retries >= maxRetries || errors.Is(err, httpapi.ErrPermanent):
 			return page, limit, err
-		case !errors.Is(err, client.ErrUnreachable):
+		case !errors.Is(err, httpapi.ErrUnreachable):
 			reached = time.Now()
 		case time.Since(reached) > requestTimeout:
 			return page, limit, err
@@ -220,13 +221,13 @@ func fetchPage(ctx context.Context, gateway client.Client, filter url.Values, cu
 			noted = true
 		}
 
-		if client.MayBeTooSlow(err) {
+		if httpapi.MayBeTooSlow(err) {
 			limit = max(limit/4, 1)
 		}
 		time.Sleep(retryDelay)
 	}
 
-	return client.Page{}, limit, errInterrupted
+	return httpapi.Page{}, limit, errInterrupted
 }
 
 // partSuffix is appended to the file's name while an export is being written. The file gets its final name only when it

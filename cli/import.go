@@ -12,7 +12,7 @@ import (
 
 	"tandem/cli/userfile"
 	"tandem/cli/userfile/codec"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
@@ -21,7 +21,7 @@ import (
 
 // importFlags are the flags of "tandem import".
 type importFlags struct {
-	client.Flags
+	httpapi.Flags
 	File        string   `arg:"" help:"File to read, or - for standard input."`
 	Format      string   `help:"ndjson, json, csv, tsv or xlsx. The default is detected from the content." enum:",ndjson,json,csv,tsv,xlsx" default:""`
 	Encoding    string   `help:"Encoding of the file, such as windows-1251. UTF-8, UTF-16 and Windows-1252 are detected." placeholder:"NAME"`
@@ -52,7 +52,7 @@ func (importFlags) Help() string {
 
 // Run runs "tandem import".
 func (flags importFlags) Run(std streams) error {
-	gateway, err := client.NewBulk(flags.Flags, requestTimeout)
+	gateway, err := httpapi.NewBulk(flags.Flags, requestTimeout)
 	if err != nil {
 		return exitError{ExitIncomplete, err}
 	}

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"slices"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 )
 
 // A batch is full when it reaches either limit.
@@ -25,7 +25,7 @@ type importLine struct {
 	fileUser
 	op           string
 	condition    string // a precondition, as a member of the line's JSON object with a leading comma
-	created      string // for a replace, the creation time from client.CreatedValue; "" leaves it to the cluster
+	created      string // for a replace, the creation time from httpapi.CreatedValue; "" leaves it to the cluster
 	maybeCreated bool   // an earlier attempt or an earlier import may have created the user
 	lacksReplace bool   // the last attempt was a replace, which the gateway or the cluster does not have
 	status       int    // the final HTTP status; 0 while pending
@@ -98,7 +98,7 @@ func newImportLine(user fileUser, flags importFlags) importLine {
 		line.op, line.condition = "replace", `,"if_none_match":"*"`
 	}
 	if flags.KeepCreated {
-		line.created = client.CreatedValue(user.Created)
+		line.created = httpapi.CreatedValue(user.Created)
 	}
 
 	if user.Malformed != nil {

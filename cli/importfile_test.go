@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 )
 
 func TestMalformedLineDoesNotAffectOthers(t *testing.T) {
@@ -66,7 +66,7 @@ func TestImportStopsWhileInputIsIdle(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		stop, end := context.WithCancel(t.Context())
-		pool := startSenders(stop, importSenders, client.Client{}, importFlags{})
+		pool := startSenders(stop, importSenders, httpapi.Client{}, importFlags{})
 		end()
 		<-pool.results // if a sender does not stop, synctest reports a deadlock
 	})

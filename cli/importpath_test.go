@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/rest"
 )
 
@@ -95,7 +95,7 @@ func TestUnreachableGatewayIsReportedAtTheFirstAttempt(t *testing.T) {
 		t.Fatal(err)
 	}
 	listener.Close()
-	gateway, _ := client.NewBulk(client.Flags{Gateway: "http://" + listener.Addr().String()}, ample)
+	gateway, _ := httpapi.NewBulk(httpapi.Flags{Gateway: "http://" + listener.Addr().String()}, ample)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	log := cancelingLog{new(bytes.Buffer), cancel}

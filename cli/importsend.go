@@ -15,7 +15,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
 )
@@ -49,7 +49,7 @@ type senders struct {
 }
 
 // startSenders starts n senders, which also end with ctx. The caller must receive their results and notes.
-func startSenders(ctx context.Context, n int, gateway client.Client, flags importFlags) senders {
+func startSenders(ctx context.Context, n int, gateway httpapi.Client, flags importFlags) senders {
 	pool := senders{make(chan importBatch), make(chan importBatch), make(chan string)}
 
 	var running sync.WaitGroup
@@ -69,7 +69,7 @@ func startSenders(ctx context.Context, n int, gateway client.Client, flags impor
 }
 
 // sendBatches is one sender. It imports one batch after another.
-func sendBatches(ctx context.Context, gateway client.Client, flags importFlags, pool senders) {
+func sendBatches(ctx context.Context, gateway httpapi.Client, flags importFlags, pool senders) {
 	size := requestSize{maxBatchBytes, maxBatchBytes}
 
 	for {
@@ -104,7 +104,7 @@ func acceptLines(lines []importLine) {
 
 // sendLines sends lines until each has a final status. Under overload this can take many attempts, so only attempts
 // that finish no line count toward maxRetries.
-func sendLines(gateway client.Client, lines []importLine, flags importFlags, size *requestSize,
+func sendLines(gateway httpapi.Client, lines []importLine, flags importFlags, size *requestSize,
 	notes chan<- string) error {
 	remaining := len(lines)
 	stalled := 0
@@ -126,13 +126,13 @@ func sendLines(gateway client.Client, lines []importLine, flags importFlags, siz
 		*size = resize(*size, sent, time.Since(start), err)
 
 		switch {
-		case errors.Is(err, client.ErrTooLarge) && len(pending) > 1:
+		case errors.Is(err, httpapi.ErrTooLarge) && len(pending) > 1:
 			notes <- "a request was too large for the gateway or its proxy, so batches are now smaller"
 			continue
-		case errors.Is(err, client.ErrTooLarge):
+		case errors.Is(err, httpapi.ErrTooLarge):
 			pending[0].status, pending[0].reason = http.StatusRequestEntityTooLarge, err.Error()
 			continue
-		case !errors.Is(err, client.ErrUnreachable):
+		case !errors.Is(err, httpapi.ErrUnreachable):
 			reached = time.Now()
 		case time.Since(reached) > requestTimeout:
 			return err
@@ -140,7 +140,7 @@ func sendLines(gateway client.Client, lines []importLine, flags importFlags, siz
 			notes <- unreachableNote(err)
 		}
 
-		if stalled == maxRetries || errors.Is(err, client.ErrPermanent) {
+		if stalled == maxRetries || errors.Is(err, httpapi.ErrPermanent) {
 			return cmp.Or(err, errNoProgress)
 		}
 		stalled++
@@ -196,9 +196,9 @@ func takeLines(lines []*importLine, limit int) (taken []*importLine, size int) {
 // resize returns the size limit for the next request, given the bytes sent, duration and error of the last request.
 func resize(size requestSize, sent int, took time.Duration, err error) requestSize {
 	switch {
-	case errors.Is(err, client.ErrTooLarge):
+	case errors.Is(err, httpapi.ErrTooLarge):
 		return requestSize{sent / 2, sent / 2}
-	case client.MayBeTooSlow(err):
+	case httpapi.MayBeTooSlow(err):
 		size.current = sent / 4
 	case err == nil && took < quickRequest:
 		size.current = min(2*max(size.current, sent), size.ceiling)
@@ -214,7 +214,7 @@ func isUncertain(line *importLine) bool {
 }
 
 // postLines sends lines as one batch request and records the response to each.
-func postLines(gateway client.Client, lines []*importLine) error {
+func postLines(gateway httpapi.Client, lines []*importLine) error {
 	var body bytes.Buffer
 	for _, line := range lines {
 		fmt.Fprintf(&body, `{"op":%q,"user":%s`, line.op, line.Text)
@@ -224,11 +224,11 @@ func postLines(gateway client.Client, lines []*importLine) error {
 		body.WriteString(line.condition + "}\n")
 	}
 
-	results, err := client.PostBatch(gateway, &body, len(lines))
+	results, err := httpapi.PostBatch(gateway, &body, len(lines))
 	for i, result := range results {
 		line := lines[i]
 		line.status = result.Status
-		line.lacksReplace = line.op == "replace" && client.LacksReplace(result)
+		line.lacksReplace = line.op == "replace" && httpapi.LacksReplace(result)
 		line.reason = result.Problem.Detail
 		for _, e := range result.Problem.Errors {
 			line.reason += "; " + strings.TrimPrefix(e.Field+": "+e.Detail, ": ")
@@ -265,9 +265,9 @@ func planRetry(line *importLine, flags importFlags) {
 // resolveConflicts rechecks lines that got HTTP 409, because the existing user may be one that an earlier attempt at
 // the same line created. A line counts as created if the stored user equals it, and stays rejected if not. If the user
 // cannot be read, the line is sent again. With keepCreated, the creation times must be equal too.
-func resolveConflicts(gateway client.Client, lines []*importLine, keepCreated bool) {
+func resolveConflicts(gateway httpapi.Client, lines []*importLine, keepCreated bool) {
 	if keepCreated {
-		gateway = client.WithMeta(gateway)
+		gateway = httpapi.WithMeta(gateway)
 	}
 
 	for chunk := range slices.Chunk(lines, maxLookup) {
@@ -278,7 +278,7 @@ func resolveConflicts(gateway client.Client, lines []*importLine, keepCreated bo
 			query.Add("id", wanted[i].ID)
 		}
 
-		page, err := client.ListUsers(gateway, query)
+		page, err := httpapi.ListUsers(gateway, query)
 		stored := map[string]api.User{}
 		for _, text := range page.Users {
 			var user api.User

@@ -12,13 +12,13 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli/progress"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
 // indexCommands is the grammar of "tandem index".
 type indexCommands struct {
-	client.Flags
+	httpapi.Flags
 	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
 	JSON   bool   `name:"json" help:"The same as --output json." env:"-"`
 
@@ -36,7 +36,7 @@ func (indexCommands) Help() string {
 }
 
 // ProvideClient is called by kong, which passes the result to the subcommand's Run.
-func (index indexCommands) ProvideClient(parsed *kong.Context) (client.Client, error) {
+func (index indexCommands) ProvideClient(parsed *kong.Context) (httpapi.Client, error) {
 	return newClient(index.Flags, adminTimeout(parsed))
 }
 
@@ -49,8 +49,8 @@ func (index indexCommands) ProvidePrinter(std streams) printer {
 type indexListFlags struct{}
 
 // Run runs "tandem index list".
-func (indexListFlags) Run(out printer, gateway client.Client) error {
-	all, err := client.Indexes(gateway)
+func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
+	all, err := httpapi.Indexes(gateway)
 	if err != nil {
 		return requestFailure(err)
 	}
@@ -85,8 +85,8 @@ type indexCreateFlags struct {
 
 // Run runs "tandem index create". With JSON output it prints the gateway's response to the change and, after waiting,
 // the last state of the indexes that it saw.
-func (flags indexCreateFlags) Run(out printer, gateway client.Client) error {
-	change, err := client.CreateIndex(gateway, flags.Name, true, false)
+func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
+	change, err := httpapi.CreateIndex(gateway, flags.Name, true, false)
 	if err != nil {
 		return requestFailure(err)
 	}
@@ -105,7 +105,7 @@ func (flags indexCreateFlags) Run(out printer, gateway client.Client) error {
 		return nil
 	}
 
-	change, err = client.CreateIndex(gateway, flags.Name, false, flags.Force)
+	change, err = httpapi.CreateIndex(gateway, flags.Name, false, flags.Force)
 	if err != nil {
 		return requestFailure(err)
 	}
@@ -147,8 +147,8 @@ type indexDropFlags struct {
 }
 
 // Run runs "tandem index drop".
-func (flags indexDropFlags) Run(out printer, gateway client.Client) error {
-	change, err := client.DropIndex(gateway, flags.Name)
+func (flags indexDropFlags) Run(out printer, gateway httpapi.Client) error {
+	change, err := httpapi.DropIndex(gateway, flags.Name)
 	if err != nil {
 		return requestFailure(err)
 	}
@@ -172,7 +172,7 @@ var indexPatience = patience{poll: 250 * time.Millisecond, absent: 10 * time.Sec
 
 // watchIndex shows the progress of an index until it is ready on every replica, and returns the last state that it saw.
 // It ignores responses older than the given revision of the cluster state, because they do not include the change yet.
-func watchIndex(gateway client.Client, name string, revision uint64, wait patience, log io.Writer) (
+func watchIndex(gateway httpapi.Client, name string, revision uint64, wait patience, log io.Writer) (
 	api.ClusterIndexes, error) {
 	ctx, cancel := cancelOnSignal()
 	defer cancel()
@@ -184,7 +184,7 @@ func watchIndex(gateway client.Client, name string, revision uint64, wait patien
 	var index api.IndexStatus
 
 	for changed := time.Now(); ; {
-		latest, err := client.Indexes(gateway)
+		latest, err := httpapi.Indexes(gateway)
 		i := slices.IndexFunc(latest.Indexes, func(s api.IndexStatus) bool { return s.Name == name })
 		if err == nil && i >= 0 && latest.Revision >= revision {
 			if next := latest.Indexes[i]; next.Done != index.Done || next.State != index.State {
@@ -201,7 +201,7 @@ func watchIndex(gateway client.Client, name string, revision uint64, wait patien
 			return all, nil
 		case index.State == api.IndexOff, index.State == api.IndexDropping:
 			return all, exitError{exitConflict, fmt.Errorf("the index %s has been dropped meanwhile", name)}
-		case client.IsDenied(err), err != nil && idle > wait.stalled:
+		case httpapi.IsDenied(err), err != nil && idle > wait.stalled:
 			return all, exitError{failureCode(err), fmt.Errorf("%s; %s", printable(err.Error()), resume)}
 		case err == nil && index.State == api.IndexPartial && idle > wait.absent, idle > wait.stalled:
 			return all, exitError{ExitIncomplete, fmt.Errorf("%s; %s", printable(describeStall(all, index, name)), resume)}

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -65,7 +65,7 @@ func TestWatchingAnIndexEndsWithoutProgress(t *testing.T) {
 		}))
 		defer server.Close()
 
-		gateway, err := client.New(client.Flags{Gateway: server.URL}, requestTimeout)
+		gateway, err := httpapi.New(httpapi.Flags{Gateway: server.URL}, requestTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}

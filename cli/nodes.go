@@ -8,13 +8,13 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
 // nodesCommands is the grammar of "tandem nodes".
 type nodesCommands struct {
-	client.Flags
+	httpapi.Flags
 	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
 
 	List       nodesListFlags  `cmd:"" help:"Show the nodes and the running operation."`
@@ -114,14 +114,14 @@ func (nodes nodesCommands) Run(std streams, parsed *kong.Context) error {
 	if isChange {
 		change.DryRun = flags.DryRun
 		var result api.NodeChangeResult
-		result, err = client.ChangeNodes(gateway, change)
+		result, err = httpapi.ChangeNodes(gateway, change)
 		if err != nil {
 			return requestFailure(err)
 		}
 		cluster = result.After
 		err = printResult(out, result, planText(change, result), adviceAfterChange(change, result, flags.Watch))
 	} else {
-		cluster, err = client.Nodes(gateway)
+		cluster, err = httpapi.Nodes(gateway)
 		if err != nil {
 			return requestFailure(err)
 		}
@@ -163,19 +163,19 @@ const (
 
 // watchOperation prints the progress of a cluster's operation until it has ended. It only appends lines, so the output
 // suits a pipe or a log as well as a terminal.
-func watchOperation(out printer, gateway client.Client, cluster api.ClusterNodes) error {
+func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNodes) error {
 	watched := cluster.Operation
 	shown := ""
 	var shownAt, failingSince time.Time
 
 	for {
 		time.Sleep(watchPollInterval)
-		latest, err := client.Nodes(gateway)
+		latest, err := httpapi.Nodes(gateway)
 
 		switch {
 		case err == nil:
 			failingSince = time.Time{}
-		case client.IsDenied(err):
+		case httpapi.IsDenied(err):
 			return exitError{exitDenied, fmt.Errorf("stopped watching, but the operation continues: %w", err)}
 		case !failingSince.IsZero() && time.Since(failingSince) > watchPatience:
 			return exitError{ExitUnreachable, fmt.Errorf("stopped watching, but the operation continues: %w", err)}

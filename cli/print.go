@@ -11,7 +11,7 @@ import (
 	jsonv2 "github.com/go-json-experiment/json"
 	"github.com/mattn/go-runewidth"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -20,7 +20,7 @@ import (
 const maxAlignedWidth = 60
 
 // printUser prints a user and its ETag as a table or as JSON.
-func printUser(out io.Writer, flags *userCommands, user client.TaggedUser) error {
+func printUser(out io.Writer, flags *userCommands, user httpapi.TaggedUser) error {
 	user.ETag = bareTag(user.ETag)
 	if flags.Output == "json" {
 		encoder := json.NewEncoder(out)

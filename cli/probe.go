@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/wire/proc"
 )
@@ -35,7 +35,7 @@ func Probe(listen string, secure bool) (api.Readiness, error) {
 	defer response.Body.Close()
 
 	var r api.Readiness
-	err = json.NewDecoder(io.LimitReader(response.Body, client.MaxResponseBytes)).Decode(&r)
+	err = json.NewDecoder(io.LimitReader(response.Body, httpapi.MaxResponseBytes)).Decode(&r)
 	expected := response.StatusCode == http.StatusOK || response.StatusCode == http.StatusServiceUnavailable
 	if err != nil || !expected || len(r.Nodes) == 0 { // a gateway always lists its nodes
 		return api.Readiness{}, fmt.Errorf("%s is not a gateway: /readyz returned %s without a readiness report",

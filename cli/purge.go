@@ -12,14 +12,14 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
 )
 
 // purgeFlags are the flags of "tandem purge".
 type purgeFlags struct {
-	client.Flags
+	httpapi.Flags
 	Wait   time.Duration `help:"How long to wait for the nodes. A node that takes longer keeps purging, but is reported as not purged." default:"1h"`
 	Output string        `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
 }
@@ -65,17 +65,17 @@ func (flags purgeFlags) Run(std streams) error {
 }
 
 // awaitPurge starts a purge and polls it until no node is working on it, or the time is up.
-func awaitPurge(gateway client.Client, flags purgeFlags, log io.Writer) (api.ClusterPurge, error) {
+func awaitPurge(gateway httpapi.Client, flags purgeFlags, log io.Writer) (api.ClusterPurge, error) {
 	id := uuid.NewString()
 	deadline := time.Now().Add(flags.Wait)
 	known := api.ClusterPurge{}
 	failures := 0
 
 	for ; ; time.Sleep(purgePollInterval) {
-		latest, err := client.Purge(gateway, id)
+		latest, err := httpapi.Purge(gateway, id)
 		if err != nil {
 			failures++
-			if known.Nodes == nil || errors.Is(err, client.ErrPermanent) || failures > purgeRetries {
+			if known.Nodes == nil || errors.Is(err, httpapi.ErrPermanent) || failures > purgeRetries {
 				return known, err
 			}
 			continue

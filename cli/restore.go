@@ -13,13 +13,13 @@ import (
 	"tandem/cli/backup"
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/wire/textfile"
 )
 
 // restoreFlags are the flags of "tandem restore".
 type restoreFlags struct {
-	client.Flags
+	httpapi.Flags
 	Dir       string   `arg:"" help:"Directory of the backup."`
 	At        *string  `help:"Restore the state at this time, such as 2027-01-05T09:30:00Z, '2027-01-05 10:30' (local time) or '10m ago'. The default is the latest state." placeholder:"TIME" env:"-"`
 	Resume    bool     `help:"Accept a cluster that has users, and create only the missing ones: to continue an interrupted restore, or to bring back deleted users." xor:"mode" env:"-"`
@@ -56,7 +56,7 @@ func (flags restoreFlags) Validate() error {
 
 // Run runs "tandem restore".
 func (flags restoreFlags) Run(std streams) error {
-	gateway, err := client.NewBulk(flags.Flags, requestTimeout)
+	gateway, err := httpapi.NewBulk(flags.Flags, requestTimeout)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (flags restoreFlags) Run(std streams) error {
 type restoreJob struct {
 	streams
 	flags   restoreFlags
-	gateway client.Client
+	gateway httpapi.Client
 	plan    backup.Plan
 	start   time.Time
 }
@@ -171,7 +171,7 @@ func partialFailure(plan backup.Plan) error {
 
 // unusableGateway wraps the error of a restore's first request with its exit code.
 func unusableGateway(err error) error {
-	if client.IsDenied(err) {
+	if httpapi.IsDenied(err) {
 		return err
 	}
 
@@ -185,7 +185,7 @@ func stoppedRestore(ctx context.Context, err error, next string) error {
 	}
 
 	switch {
-	case client.IsDenied(err):
+	case httpapi.IsDenied(err):
 		return fmt.Errorf("%w; once you have such a token, %s", err, next)
 	case errors.Is(err, manifest.ErrCorrupt):
 		return exitError{exitCorrupt, fmt.Errorf("restore incomplete: %w; with an intact copy of the backup, %s", err, next)}

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"tandem/cli/backup/manifest"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/rest"
 	"tandem/shard"
@@ -32,8 +32,8 @@ const (
 // applyLines sends batch lines, which must all succeed.
 func (r *rig) applyLines(t *testing.T, lines ...string) {
 	t.Helper()
-	c, _ := client.New(client.Flags{Gateway: r.URL}, ample)
-	results, err := client.PostBatch(c, strings.NewReader(strings.Join(lines, "\n")), len(lines))
+	c, _ := httpapi.New(httpapi.Flags{Gateway: r.URL}, ample)
+	results, err := httpapi.PostBatch(c, strings.NewReader(strings.Join(lines, "\n")), len(lines))
 	for _, result := range results {
 		if result.Status >= http.StatusBadRequest {
 			t.Fatalf("got %+v", result)
@@ -53,10 +53,10 @@ func replaceLine(id, attributes, created string) string {
 // wholeUsers returns all that a restore must keep of each user, by id.
 func (r *rig) wholeUsers(t *testing.T) map[string]string {
 	t.Helper()
-	c, _ := client.New(client.Flags{Gateway: r.URL}, ample)
+	c, _ := httpapi.New(httpapi.Flags{Gateway: r.URL}, ample)
 	whole := map[string]string{}
 	for cursor := ""; ; {
-		users, next, err := client.ReadUsers(c, url.Values{"limit": {"1000"}, "after": {cursor}, "include": {"meta"}})
+		users, next, err := httpapi.ReadUsers(c, url.Values{"limit": {"1000"}, "after": {cursor}, "include": {"meta"}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ import (
 
 	"tandem/cli/backup"
 	"tandem/cli/progress"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -51,7 +51,7 @@ func clusterUsers(ctx context.Context, job restoreJob, display progress.Display)
 		cursor, limit := "", maxPageUsers
 
 		for more := true; more; progress.Set(display, update) {
-			var page client.Page
+			var page httpapi.Page
 			var err error
 			if ids == nil {
 				page, limit, err = fetchPage(ctx, job.gateway, query, cursor, limit, progress.Notes(display))
@@ -157,8 +157,8 @@ func refuseMixing(ctx context.Context, job restoreJob, display progress.Display)
 	}
 
 	// In the backup's own cluster, such a user has simply been changed back.
-	query := client.FeedQuery{Since: "now", Patience: time.Nanosecond}
-	for batch := range client.Follow(ctx, []client.Client{job.gateway}, query) {
+	query := httpapi.FeedQuery{Since: "now", Patience: time.Nanosecond}
+	for batch := range httpapi.Follow(ctx, []httpapi.Client{job.gateway}, query) {
 		if batch.Incarnation == plan.Manifest.Incarnation {
 			return nil
 		}

@@ -14,7 +14,7 @@ import (
 	"tandem/cli/backup"
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/wire/proc"
 )
@@ -25,7 +25,7 @@ type digests = map[backup.PartID]backup.Digest
 
 // runRestore creates the users of a backup that a cluster lacks, compares the two, and creates the indexes.
 func runRestore(ctx context.Context, job restoreJob) error {
-	users, err := client.CountUsers(job.gateway, nil)
+	users, err := httpapi.CountUsers(job.gateway, nil)
 	switch {
 	case err != nil:
 		return unusableGateway(err)
@@ -140,9 +140,9 @@ func restoreIndexes(job restoreJob) {
 
 		// The backed-up cluster had the index, so its operator has accepted the size.
 		var change api.IndexChange
-		gateway, err := client.New(job.flags.Flags, changeTimeout)
+		gateway, err := httpapi.New(job.flags.Flags, changeTimeout)
 		if err == nil {
-			change, err = client.CreateIndex(gateway, name, false, true)
+			change, err = httpapi.CreateIndex(gateway, name, false, true)
 		}
 
 		switch {
@@ -182,7 +182,7 @@ type foldedPart struct {
 
 // createUsers creates the users of a backup, using the same senders as an import. present has the
 // digests of the users that the cluster already has; a part with a matching digest is skipped.
-func createUsers(parent context.Context, gateway client.Client, plan backup.Plan, present digests,
+func createUsers(parent context.Context, gateway httpapi.Client, plan backup.Plan, present digests,
 	display progress.Display) (restoreResult, error) {
 	ctx, fail := context.WithCancelCause(parent)
 	defer fail(nil)

@@ -10,7 +10,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"tandem/cli/backup"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
 )
@@ -74,11 +74,11 @@ func isPlainTarget(ctx context.Context, job restoreJob) (bool, error) {
 // whether the gateway knows times.
 func takesAttributes(job restoreJob, id string) (bool, error) {
 	if !job.flags.DryRun {
-		return client.CanReplace(job.gateway, id)
+		return httpapi.CanReplace(job.gateway, id)
 	}
 
-	_, _, err := client.ReadUsers(job.gateway, url.Values{"id": {id}, "include": {"meta"}})
-	if client.StatusOf(err) == http.StatusBadRequest {
+	_, _, err := httpapi.ReadUsers(job.gateway, url.Values{"id": {id}, "include": {"meta"}})
+	if httpapi.StatusOf(err) == http.StatusBadRequest {
 		return false, nil
 	}
 

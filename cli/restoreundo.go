@@ -11,7 +11,7 @@ import (
 
 	"tandem/cli/backup"
 	"tandem/cli/progress"
-	"tandem/client"
+	"tandem/client/httpapi"
 )
 
 // undoResult counts the selected users by what was done with them, or in a dry run would be.
@@ -29,7 +29,7 @@ type undoResult struct {
 // undo finds the differences that remain.
 func runUndo(ctx context.Context, job restoreJob) error {
 	// Ask for one user, because a count would need shards that a selection does not.
-	_, _, err := client.ReadUsers(job.gateway, url.Values{"id": {probeID(job.plan)}})
+	_, _, err := httpapi.ReadUsers(job.gateway, url.Values{"id": {probeID(job.plan)}})
 	if err != nil {
 		return unusableGateway(err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"tandem/cli/backup"
 	"tandem/cli/progress"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire"
@@ -52,7 +52,7 @@ func sendWrites(ctx context.Context, sender senders, lines []importLine, display
 func createLine(plan backup.Plan, user backup.User) importLine {
 	line := importLine{op: "replace", condition: `,"if_none_match":"*"`}
 	line.ID, line.Text = user.ID, user.JSON
-	line.created = client.CreatedValue(wire.FormatTime(max(user.Created, 0)))
+	line.created = httpapi.CreatedValue(wire.FormatTime(max(user.Created, 0)))
 	if plan.Plain || shard.IsLegacyID(user.ID) { // no new user may get such an id
 		line.op = "create"
 	}
@@ -131,7 +131,7 @@ func readVersions(ctx context.Context, job restoreJob, pairs []backup.Pair, isNe
 		group.Go(func() (err error) {
 			for start := time.Now(); running.Err() == nil; time.Sleep(retryDelay) {
 				versions[i], err = readVersion(job, pair.ID)
-				if err == nil || errors.Is(err, client.ErrPermanent) || time.Since(start) > requestTimeout {
+				if err == nil || errors.Is(err, httpapi.ErrPermanent) || time.Since(start) > requestTimeout {
 					break
 				}
 			}
@@ -151,21 +151,21 @@ func readVersion(job restoreJob, id string) (version, error) {
 	if !job.plan.Plain || shard.IsLegacyID(id) { // such an id has no URL, and so no ETag without the meta
 		query := metaQuery(job.plan)
 		query.Set("id", id)
-		users, _, err := client.ReadUsers(job.gateway, query)
+		users, _, err := httpapi.ReadUsers(job.gateway, query)
 		if len(users) == 0 {
 			return version{}, err
 		}
 		return version{&users[0], cmp.Or(users[0].Meta.ETag, "*")}, err
 	}
 
-	tagged, err := client.GetUser(job.gateway, id)
+	tagged, err := httpapi.GetUser(job.gateway, id)
 	switch {
-	case client.StatusOf(err) == http.StatusNotFound:
+	case httpapi.StatusOf(err) == http.StatusNotFound:
 		return version{}, nil
 	case err != nil:
 		return version{}, err
 	case tagged.ETag == "":
-		return version{}, fmt.Errorf("%w: user %q has no ETag; a proxy may have removed it", client.ErrPermanent, id)
+		return version{}, fmt.Errorf("%w: user %q has no ETag; a proxy may have removed it", httpapi.ErrPermanent, id)
 	}
 
 	return version{&tagged.User, `"` + bareTag(tagged.ETag) + `"`}, nil

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/cli/sink"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/kafka"
 	"tandem/wire/proc"
 )
@@ -17,7 +17,7 @@ const exitSinkGap = 4
 
 // sinkFlags are the flags of "tandem sink".
 type sinkFlags struct {
-	client.Flags
+	httpapi.Flags
 	Kafka kafka.Flags `embed:""`
 
 	Topic      string `help:"Topic for the events. The sink's position is saved in the topic of the same name plus \".position\"." default:"Events"`
@@ -51,7 +51,7 @@ func (flags sinkFlags) Validate() error {
 	if err := kafka.CheckTopicName(flags.Topic, len(sink.PositionSuffix)); err != nil {
 		return fmt.Errorf("--topic: %w", err)
 	}
-	if _, err := client.New(client.Flags{Gateway: flags.Gateway}, 0); err != nil { // checks only the URL
+	if _, err := httpapi.New(httpapi.Flags{Gateway: flags.Gateway}, 0); err != nil { // checks only the URL
 		return err
 	}
 
@@ -73,7 +73,7 @@ func parseTopicRetention(text string) (time.Duration, error) {
 
 // Run runs "tandem sink".
 func (flags sinkFlags) Run(std streams) error {
-	gateway, err := client.New(flags.Flags, requestTimeout)
+	gateway, err := httpapi.New(flags.Flags, requestTimeout)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (flags sinkFlags) Run(std streams) error {
 			"the topics %s and %[2]s%s to start over", err, flags.Topic, sink.PositionSuffix)}
 	case errors.Is(err, kafka.ErrUnreachable):
 		return exitError{ExitUnreachable, err}
-	case errors.Is(err, client.ErrGap):
+	case errors.Is(err, httpapi.ErrGap):
 		return exitError{exitSinkGap, fmt.Errorf("%w\nIf the topic was filled from another cluster, such as the "+
 			"one before a restore, use a new --topic", gapAdvice(err))}
 	}

@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire/proc"
@@ -19,7 +19,7 @@ import (
 
 // statusFlags are the flags of "tandem status".
 type statusFlags struct {
-	client.Flags
+	httpapi.Flags
 	Watch  bool   `help:"Refresh every second until interrupted."`
 	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
 }
@@ -50,7 +50,7 @@ func (flags statusFlags) Run(std streams) error {
 	}
 
 	for {
-		text, overview, err := client.Status(gateway)
+		text, overview, err := httpapi.Status(gateway)
 		code, known := healthExitCodes[overview.Health]
 		if err == nil && !known {
 			err = fmt.Errorf("the gateway reported the unknown health state %q", overview.Health)

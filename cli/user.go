@@ -11,7 +11,7 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
@@ -20,7 +20,7 @@ import (
 // userCommands is the grammar of "tandem user". The flags that choose or describe users ignore the environment.
 // Otherwise TANDEM_NAME, which names a node, would set --name and rename a user.
 type userCommands struct {
-	client.Flags
+	httpapi.Flags
 	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
 	Meta   bool   `help:"Also show when each user was created and last updated." env:"-"`
 
@@ -46,10 +46,10 @@ func (userCommands) Help() string {
 }
 
 // ProvideClient is called by kong, which passes the result to the subcommand's Run.
-func (user userCommands) ProvideClient() (client.Client, error) {
+func (user userCommands) ProvideClient() (httpapi.Client, error) {
 	gateway, err := newClient(user.Flags, requestTimeout)
 	if user.Meta {
-		gateway = client.WithMeta(gateway)
+		gateway = httpapi.WithMeta(gateway)
 	}
 
 	return gateway, err
@@ -61,8 +61,8 @@ type getFlags struct {
 }
 
 // Run runs "tandem user get".
-func (flags getFlags) Run(std streams, user *userCommands, gateway client.Client) error {
-	found, err := client.GetUser(gateway, string(flags.ID))
+func (flags getFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
+	found, err := httpapi.GetUser(gateway, string(flags.ID))
 	if err != nil {
 		return requestFailure(err)
 	}
@@ -81,8 +81,8 @@ type createFlags struct {
 }
 
 // Run runs "tandem user create".
-func (flags createFlags) Run(std streams, user *userCommands, gateway client.Client) error {
-	created, err := client.CreateUser(gateway, client.Fields{ID: (*string)(flags.ID), Name: (*string)(&flags.Name),
+func (flags createFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
+	created, err := httpapi.CreateUser(gateway, httpapi.Fields{ID: (*string)(flags.ID), Name: (*string)(&flags.Name),
 		Email: (*string)(&flags.Email), Group: (*int64)(&flags.Group), Attributes: flags.Attributes.value()})
 	if err != nil {
 		return requestFailure(err)
@@ -102,12 +102,12 @@ type updateFlags struct {
 }
 
 // Run runs "tandem user update".
-func (flags updateFlags) Run(std streams, user *userCommands, gateway client.Client) error {
+func (flags updateFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
 	if flags.Name == nil && flags.Email == nil && flags.Group == nil && flags.Attributes == "" {
 		return errors.New("nothing to change: give --name, --email, --group or --attributes")
 	}
 
-	updated, err := client.UpdateUser(gateway, client.Fields{ID: (*string)(&flags.ID), Name: (*string)(flags.Name),
+	updated, err := httpapi.UpdateUser(gateway, httpapi.Fields{ID: (*string)(&flags.ID), Name: (*string)(flags.Name),
 		Email: (*string)(flags.Email), Group: (*int64)(flags.Group), Attributes: flags.Attributes.value()},
 		string(flags.IfMatch))
 	if err != nil {
@@ -124,8 +124,8 @@ type deleteFlags struct {
 }
 
 // Run runs "tandem user delete".
-func (flags deleteFlags) Run(std streams, user *userCommands, gateway client.Client) error {
-	if err := client.DeleteUser(gateway, string(flags.ID), string(flags.IfMatch)); err != nil {
+func (flags deleteFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
+	if err := httpapi.DeleteUser(gateway, string(flags.ID), string(flags.IfMatch)); err != nil {
 		return requestFailure(err)
 	}
 
@@ -142,8 +142,8 @@ func (flags deleteFlags) Run(std streams, user *userCommands, gateway client.Cli
 type countFlags struct{ filterFlags }
 
 // Run runs "tandem user count".
-func (flags countFlags) Run(std streams, user *userCommands, gateway client.Client) error {
-	count, err := client.CountUsers(gateway, filterQuery(flags.filterFlags))
+func (flags countFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
+	count, err := httpapi.CountUsers(gateway, filterQuery(flags.filterFlags))
 	if err != nil {
 		return requestFailure(err)
 	}

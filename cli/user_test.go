@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -40,15 +40,15 @@ func TestUserLifeCycle(t *testing.T) {
 	url := newRig(t, ample, ample).URL
 
 	want := api.User{ID: "a~1", Name: "A\x1b[2J\n<\u202e>", Email: "a@example.org", Group: 1<<53 + 1}
-	created := userOutput[client.TaggedUser](t, url, "create", want.ID, "--name", want.Name, "--email", want.Email,
+	created := userOutput[httpapi.TaggedUser](t, url, "create", want.ID, "--name", want.Name, "--email", want.Email,
 		"--group", "09007199254740993")
-	if got := userOutput[client.TaggedUser](t, url, "get", want.ID); got.ETag != created.ETag || !api.SameUser(&got.User, &want) ||
+	if got := userOutput[httpapi.TaggedUser](t, url, "get", want.ID); got.ETag != created.ETag || !api.SameUser(&got.User, &want) ||
 		!api.SameUser(&created.User, &want) {
 		t.Fatalf("created %+v, read %+v, want %+v", created, got, want)
 	}
 
 	want.Email, want.Group = "", 0
-	updated := userOutput[client.TaggedUser](t, url, "update", want.ID, "--email=", "--group=0", "--if-match", created.ETag)
+	updated := userOutput[httpapi.TaggedUser](t, url, "update", want.ID, "--email=", "--group=0", "--if-match", created.ETag)
 	if !api.SameUser(&updated.User, &want) {
 		t.Fatalf("updated to %+v, want %+v", updated, want)
 	}

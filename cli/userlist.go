@@ -9,7 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -53,12 +53,12 @@ func (flags listFlags) Validate(parsed *kong.Context) error {
 
 // Run runs "tandem user list". After a failure it leaves the JSON array unclosed, so that no parser mistakes the output
 // for a complete list.
-func (flags listFlags) Run(std streams, user *userCommands, gateway client.Client) error {
+func (flags listFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
 	var widths []int
 	listed := 0
 
 	for at := startOfList(flags); at.left > 0; {
-		users, next, err := client.ReadUsers(gateway, pageQuery(flags.searchFlags, at))
+		users, next, err := httpapi.ReadUsers(gateway, pageQuery(flags.searchFlags, at))
 		if err != nil {
 			return requestFailure(err)
 		}

@@ -15,7 +15,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/client"
+	"tandem/client/httpapi"
 )
 
 // activationDelay is how long an upgraded cluster waits before it activates a new protocol by itself.
@@ -24,8 +24,8 @@ const activationDelay = 10 * time.Minute
 // hasAttributes reports whether a cluster and its gateway accept attributes.
 // A cluster that stays unavailable counts as having none; the next requests will report that.
 func hasAttributes(own rig.Cluster) bool {
-	gateway, _ := client.New(client.Flags{Gateway: own.URL}, load.FillTimeout) // the URL is valid
-	accepted, _ := client.CanReplace(gateway, "probe")
+	gateway, _ := httpapi.New(httpapi.Flags{Gateway: own.URL}, load.FillTimeout) // the URL is valid
+	accepted, _ := httpapi.CanReplace(gateway, "probe")
 	return accepted
 }
 
@@ -112,13 +112,13 @@ func checkActive(ctx context.Context, own rig.Cluster, c target.Client, old work
 
 // checkTimes checks the times of two users that have just been written. Only the second was created recently.
 func checkTimes(own rig.Cluster, oldID, newID string) error {
-	gateway, err := client.New(client.Flags{Gateway: own.URL}, load.FillTimeout)
+	gateway, err := httpapi.New(httpapi.Flags{Gateway: own.URL}, load.FillTimeout)
 	if err != nil {
 		return err
 	}
 
 	for _, id := range []string{oldID, newID} {
-		found, _, err := client.ReadUsers(gateway, url.Values{"id": {id}, "include": {"meta"}})
+		found, _, err := httpapi.ReadUsers(gateway, url.Values{"id": {id}, "include": {"meta"}})
 		if err != nil {
 			return err
 		}

@@ -8,15 +8,15 @@ import (
 	"testing"
 	"time"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
 // usersWithCreation returns each user's JSON and creation time, by id.
 func (c *testCluster) usersWithCreation() map[string]string {
 	c.t.Helper()
-	gateway, _ := client.New(client.Flags{Gateway: "http://" + c.plan.HTTP}, patience)
-	users, _, err := client.ReadUsers(gateway, url.Values{"include": {"meta"}})
+	gateway, _ := httpapi.New(httpapi.Flags{Gateway: "http://" + c.plan.HTTP}, patience)
+	users, _, err := httpapi.ReadUsers(gateway, url.Values{"include": {"meta"}})
 	if err != nil {
 		c.t.Fatal(err)
 	}

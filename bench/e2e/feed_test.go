@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -15,7 +15,7 @@ import (
 func TestFeedThroughANodeKill(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
-	gateway, err := client.New(client.Flags{Gateway: "http://" + c.plan.HTTP}, 0)
+	gateway, err := httpapi.New(httpapi.Flags{Gateway: "http://" + c.plan.HTTP}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,8 +36,8 @@ func TestFeedThroughANodeKill(t *testing.T) {
 		var end time.Time
 		last := map[int]uint64{}
 
-		query := client.FeedQuery{Follow: true, Stall: patience}
-		for batch, err := range client.Follow(ctx, []client.Client{gateway}, query) {
+		query := httpapi.FeedQuery{Follow: true, Stall: patience}
+		for batch, err := range httpapi.Follow(ctx, []httpapi.Client{gateway}, query) {
 			if err != nil || batch.Broken != nil {
 				t.Errorf("the feed ended: %v, %v", err, batch.Broken)
 				return

@@ -19,7 +19,7 @@ var benchRows = map[string]row{
 
 	"bench/inspect/frametext": {imports: []string{"wire"}},
 
-	"bench":          {imports: with(benchBase, "bench/...", "client", "gateway/api")},
+	"bench":          {imports: with(benchBase, "bench/...", "client/httpapi", "gateway/api")},
 	"bench/e2e":      {},
 	"bench/rig":      {imports: benchBase},
 	"bench/workload": {imports: []string{"shard/attributes"}},
@@ -31,7 +31,7 @@ var benchRows = map[string]row{
 
 	"bench/indexbench": {imports: with(benchLoad, "bench/check", "bench/report", "gateway/api")},
 	"bench/overload":   {imports: with(benchLoad, "bench/check", "bench/report")},
-	"bench/chaos":      {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "client")},
+	"bench/chaos":      {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "client/httpapi")},
 	"bench/soak": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "wire/textapi", "gateway/api",
-		"client")},
+		"client/httpapi")},
 }

@@ -6,17 +6,17 @@ var cliRows = map[string]row{
 	"cli/userfile/codec":  {tool: true},
 	"cli/userfile/fields": {tool: true, imports: []string{"wire", "shard/attributes", "gateway/api"}},
 
-	"cli/backup": {tool: true, imports: []string{"wire", "shard", "gateway/api", "client", "cli/progress",
+	"cli/backup": {tool: true, imports: []string{"wire", "shard", "gateway/api", "client/httpapi", "cli/progress",
 		"cli/backup/..."}},
 	"cli/backup/manifest":  {tool: true, imports: []string{"shard"}},
 	"cli/backup/directory": {tool: true, imports: []string{"gateway/api", "cli/backup/manifest"}},
 	"cli/progress":         {tool: true},
 
-	"client": {tool: true, imports: []string{"wire/textfile", "shard/feed", "gateway/api"}},
-	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client", "cli/userfile/...",
+	"client/httpapi": {tool: true, imports: []string{"wire/textfile", "shard/feed", "gateway/api"}},
+	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
 		"shard/attributes", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev")},
-	"cli/dev":    {tool: true, imports: []string{"shard", "wire/proc", "wire/textapi", "gateway/api", "client"}},
+	"cli/dev":    {tool: true, imports: []string{"shard", "wire/proc", "wire/textapi", "gateway/api", "client/httpapi"}},
 	"cli/tandem": {tool: true, imports: []string{"cli"}},
-	"cli/sink":   {tool: true, imports: []string{"wire/proc", "gateway/api", "client", "gateway/kafka"}},
+	"cli/sink":   {tool: true, imports: []string{"wire/proc", "gateway/api", "client/httpapi", "gateway/kafka"}},
 }

@@ -15,7 +15,7 @@ var gatewayRows = map[string]row{
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/auth", "gateway/admission",
 		"gateway/front", "gateway/router", "gateway/admin", "gateway/forward")},
 
-	"gateway/aggregator": {imports: with(gatewayBase, "gateway/api", "client", "gateway/forward",
+	"gateway/aggregator": {imports: with(gatewayBase, "gateway/api", "client/httpapi", "gateway/forward",
 		"gateway/kafka", "gateway/aggregator/...")},
 	"gateway/aggregator/fold": {pure: true, imports: []string{"shard", "shard/feed"}},
 	"gateway/aggregator/snapshot": {tool: true, imports: []string{"wire", "gateway/api", "gateway/kafka",

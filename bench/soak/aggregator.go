@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"tandem/bench/cluster"
-	"tandem/client"
+	"tandem/client/httpapi"
 )
 
 // aggregate runs an aggregator of all shards, and kills it after the faults. Restarted from its snapshot, it must come
@@ -32,10 +32,10 @@ func aggregate(s scene) (finalCheck, error) {
 		}
 		defer kill(p)
 
-		aggregator, _ := client.New(client.Flags{Gateway: "http://" + addrs[0]}, requestTimeout) // the URL is valid
+		aggregator, _ := httpapi.New(httpapi.Flags{Gateway: "http://" + addrs[0]}, requestTimeout) // the URL is valid
 		return await(s, "catch up", func() error {
 			for id, meta := range pending {
-				got, err := client.GetUser(client.WithMeta(aggregator), id)
+				got, err := httpapi.GetUser(httpapi.WithMeta(aggregator), id)
 				if err != nil {
 					return err
 				}

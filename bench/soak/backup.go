@@ -10,7 +10,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/rig"
 	"tandem/cli/dev"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/shard"
 	"tandem/wire/proc"
 )
@@ -60,7 +60,7 @@ func backUp(s scene) (finalCheck, error) {
 			}
 		}
 
-		gateway, _ := client.New(client.Flags{Gateway: fresh.URL}, requestTimeout) // the URL is valid
+		gateway, _ := httpapi.New(httpapi.Flags{Gateway: fresh.URL}, requestTimeout) // the URL is valid
 		restored, restoredErr := listMetas(s, gateway)
 		original, originalErr := listMetas(s, s.gateway)
 		err = cmp.Or(fresh.Died(), compareList(s, fresh.Plan, all), restoredErr, originalErr,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
 )
@@ -64,13 +64,13 @@ func changeIndexes(s scene) (finalCheck, error) {
 	names := []string{"email", "group"}
 	for wait := upTo(s.random, 5*time.Second); pause(s.busy, wait); wait = upTo(s.random, 20*time.Second) {
 		name := names[s.random.IntN(len(names))]
-		if err := await(s, "drop "+name, func() error { return errorOf(client.DropIndex(s.gateway, name)) }); err != nil {
+		if err := await(s, "drop "+name, func() error { return errorOf(httpapi.DropIndex(s.gateway, name)) }); err != nil {
 			return nil, err
 		}
 		s.did[didDrop]++
 
 		pause(s.busy, upTo(s.random, 3*time.Second))
-		create := func() error { return errorOf(client.CreateIndex(s.gateway, name, false, true)) }
+		create := func() error { return errorOf(httpapi.CreateIndex(s.gateway, name, false, true)) }
 		if err := await(s, "create "+name, create); err != nil {
 			return nil, err
 		}
@@ -79,10 +79,10 @@ func changeIndexes(s scene) (finalCheck, error) {
 
 	return func(users) error {
 		return await(s, "build", func() error {
-			list, err := client.Indexes(s.gateway)
+			list, err := httpapi.Indexes(s.gateway)
 			for _, index := range list.Indexes {
 				if index.State == api.IndexOff { // a drop that got no response can take effect late
-					_, err = client.CreateIndex(s.gateway, index.Name, false, true)
+					_, err = httpapi.CreateIndex(s.gateway, index.Name, false, true)
 				}
 				if index.State != api.IndexReady {
 					return errors.Join(fmt.Errorf("%+v", index), err)
@@ -100,7 +100,7 @@ func errorOf[T any](_ T, err error) error { return err }
 func watchScrubs(s scene) (finalCheck, error) {
 	began := time.Now()
 	for pause(s.busy, time.Second) {
-		_, overview, _ := client.Status(s.gateway) // after an error it has no shards
+		_, overview, _ := httpapi.Status(s.gateway) // after an error it has no shards
 		if err := checkScrubs(overview, time.Time{}); err != nil {
 			return nil, err
 		}
@@ -108,7 +108,7 @@ func watchScrubs(s scene) (finalCheck, error) {
 
 	return func(users) error {
 		err := await(s, "scrub every shard", func() error {
-			_, overview, err := client.Status(s.gateway)
+			_, overview, err := httpapi.Status(s.gateway)
 			return errors.Join(err, checkScrubs(overview, began))
 		})
 		if err == nil {
@@ -135,7 +135,7 @@ func purge(s scene) (finalCheck, error) {
 	id := uuid.NewString()
 	purged := map[string]bool{}
 	poll := func() error {
-		result, err := client.Purge(s.gateway, id)
+		result, err := httpapi.Purge(s.gateway, id)
 		for _, node := range result.Nodes {
 			switch {
 			case purged[node.Name]:

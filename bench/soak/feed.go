@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"maps"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -45,9 +45,9 @@ func followFeed(s scene) (finalCheck, error) {
 
 // consume folds the feed into f, until it has caught up or, with follow, until ctx ends.
 func consume(ctx context.Context, s scene, f folded, follow bool) (folded, error) {
-	q := client.FeedQuery{Since: f.token, Follow: follow, OnGap: "copy"}
+	q := httpapi.FeedQuery{Since: f.token, Follow: follow, OnGap: "copy"}
 
-	for batch, err := range client.Follow(ctx, []client.Client{s.gateway}, q) {
+	for batch, err := range httpapi.Follow(ctx, []httpapi.Client{s.gateway}, q) {
 		if err != nil && follow && ctx.Err() != nil {
 			break
 		}
@@ -62,7 +62,7 @@ func consume(ctx context.Context, s scene, f folded, follow bool) (folded, error
 }
 
 // fold takes one batch of the feed. It fails on a write that is out of order or reveals a missing one.
-func fold(f folded, batch client.Batch) (folded, error) {
+func fold(f folded, batch httpapi.Batch) (folded, error) {
 	for _, line := range batch.Lines {
 		if line.Op == api.OpReset || f.shards[line.Shard] == nil {
 			f.shards[line.Shard], f.lsns[line.Shard] = users{}, 0

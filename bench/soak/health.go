@@ -16,7 +16,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/target"
 	"tandem/cli/dev"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -30,7 +30,7 @@ func atRest(s scene) func() error {
 	var since time.Time
 
 	return func() error {
-		_, overview, err := client.Status(s.gateway)
+		_, overview, err := httpapi.Status(s.gateway)
 		if err != nil {
 			return err
 		}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -61,12 +61,12 @@ func roleOf(u workload.User) string {
 }
 
 // readAll follows the cursor of a list to its end.
-func readAll(gateway client.Client, filter url.Values) ([]api.User, error) {
+func readAll(gateway httpapi.Client, filter url.Values) ([]api.User, error) {
 	var all []api.User
 	filter = maps.Clone(filter)
 	for after := ""; ; {
 		filter.Set("after", after)
-		page, next, err := client.ReadUsers(gateway, filter)
+		page, next, err := httpapi.ReadUsers(gateway, filter)
 		all, after = append(all, page...), next
 		if err != nil || next == "" {
 			return all, err
@@ -133,9 +133,9 @@ func rewrite(s scene, before, after workload.User) error {
 
 	return await(s, "update "+before.ID, func() error {
 		for {
-			got, err := client.GetUser(s.gateway, before.ID)
+			got, err := httpapi.GetUser(s.gateway, before.ID)
 			switch {
-			case err != nil && client.StatusOf(err) != http.StatusNotFound:
+			case err != nil && httpapi.StatusOf(err) != http.StatusNotFound:
 				return err
 			case sent && workloadUser(got.User) == after:
 				return nil
@@ -145,8 +145,8 @@ func rewrite(s scene, before, after workload.User) error {
 			}
 
 			sent = true
-			fields := client.Fields{ID: &after.ID, Email: &after.Email, Group: &after.Group}
-			if _, err = client.UpdateUser(s.gateway, fields, got.ETag); err != nil {
+			fields := httpapi.Fields{ID: &after.ID, Email: &after.Email, Group: &after.Group}
+			if _, err = httpapi.UpdateUser(s.gateway, fields, got.ETag); err != nil {
 				return err
 			}
 			acknowledged = true

@@ -21,7 +21,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/client"
+	"tandem/client/httpapi"
 )
 
 const pollInterval = 200 * time.Millisecond
@@ -39,7 +39,7 @@ type counts = map[string]int
 type scene struct {
 	Command
 	site    cluster.Site
-	gateway client.Client
+	gateway httpapi.Client
 	diary   *log.Logger // gets a line for each step of a fault
 
 	ctx  context.Context // ends with the run

@@ -18,7 +18,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/rig"
 	"tandem/cli/dev"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/shard"
 )
 
@@ -72,7 +72,7 @@ func (c Command) Run(ctx context.Context) error {
 	}
 	defer own.End()
 
-	gateway, err := client.New(client.Flags{Gateway: own.URL}, requestTimeout)
+	gateway, err := httpapi.New(httpapi.Flags{Gateway: own.URL}, requestTimeout)
 	if err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func saveStatus(s scene) {
 	for name, addr := range dev.Listening(s.site.Plan.Dir) {
 		var text string
 		if addr == s.site.Plan.HTTP {
-			text, _, _ = client.Status(s.gateway)
+			text, _, _ = httpapi.Status(s.gateway)
 		} else {
 			for _, command := range []string{"STATUS", "NODES", "VIEW", "SHARDS", "MOVES"} {
 				line, _ := dev.Query(addr, command)

@@ -19,7 +19,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/target"
 	"tandem/cli/dev"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -42,7 +42,7 @@ func byID(list ...api.User) users {
 func sceneWith(t *testing.T, handler http.HandlerFunc) scene {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	gateway, err := client.New(client.Flags{Gateway: server.URL}, time.Minute)
+	gateway, err := httpapi.New(httpapi.Flags{Gateway: server.URL}, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,9 +185,9 @@ func TestWrongFeedsAreFound(t *testing.T) {
 		f := folded{metas: metas{}}
 		var err error
 		for _, lines := range [][]api.FeedLine{copied, c.lines} {
-			batch := client.Batch{Checkpoint: client.Line{FeedLine: api.FeedLine{Complete: true}}}
+			batch := httpapi.Batch{Checkpoint: httpapi.Line{FeedLine: api.FeedLine{Complete: true}}}
 			for _, line := range lines {
-				batch.Lines = append(batch.Lines, client.Line{FeedLine: line})
+				batch.Lines = append(batch.Lines, httpapi.Line{FeedLine: line})
 			}
 			if err == nil {
 				f, err = fold(f, batch)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/url"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -12,10 +12,10 @@ import (
 type metas = map[string]api.Meta
 
 // listMetas returns the metas of all users at a gateway.
-func listMetas(s scene, gateway client.Client) (metas, error) {
+func listMetas(s scene, gateway httpapi.Client) (metas, error) {
 	all := metas{}
 	return all, await(s, "list the times", func() error {
-		found, err := readAll(client.WithMeta(gateway), url.Values{"limit": {"1000"}})
+		found, err := readAll(httpapi.WithMeta(gateway), url.Values{"limit": {"1000"}})
 		for _, u := range found {
 			all[u.ID] = u.Meta
 		}

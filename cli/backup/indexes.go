@@ -8,7 +8,7 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
-	"tandem/client"
+	"tandem/client/httpapi"
 )
 
 const (
@@ -29,14 +29,14 @@ type indexReply struct {
 }
 
 // askForIndexes asks for the cluster's indexes in the background, because the feed has a gap if it waits for long.
-func askForIndexes(gateway client.Client) <-chan indexReply {
+func askForIndexes(gateway httpapi.Client) <-chan indexReply {
 	reply := make(chan indexReply, 1)
 
 	go func() {
-		names, err := client.EnabledIndexes(gateway)
-		for attempt := 1; attempt < indexAttempts && errors.Is(err, client.ErrBusy); attempt++ {
+		names, err := httpapi.EnabledIndexes(gateway)
+		for attempt := 1; attempt < indexAttempts && errors.Is(err, httpapi.ErrBusy); attempt++ {
 			time.Sleep(indexRetryPause)
-			names, err = client.EnabledIndexes(gateway)
+			names, err = httpapi.EnabledIndexes(gateway)
 		}
 		reply <- indexReply{names, err}
 	}()

@@ -11,7 +11,7 @@ import (
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
 
@@ -27,10 +27,10 @@ var errOtherCluster = errors.New("belongs to another cluster")
 // read writes the feed to the backup until done reports true or, if done is nil, until it has caught up. However it
 // ends, it commits what it has received, unless a write has failed.
 func read(ctx context.Context, r *run, done func() bool) (err error) {
-	query := client.FeedQuery{Since: r.writer.Manifest.Token, Follow: done != nil || r.Follow, OnGap: "copy",
+	query := httpapi.FeedQuery{Since: r.writer.Manifest.Token, Follow: done != nil || r.Follow, OnGap: "copy",
 		Cluster: r.writer.Manifest.Incarnation, Patience: r.Wait, Proven: r.connected}
 
-	for batch, failure := range client.Follow(ctx, []client.Client{r.gateway}, query) {
+	for batch, failure := range httpapi.Follow(ctx, []httpapi.Client{r.gateway}, query) {
 		if batch.Notice != "" {
 			note(r, batch.Notice)
 		}
@@ -83,7 +83,7 @@ func read(ctx context.Context, r *run, done func() bool) (err error) {
 }
 
 // checkKinds fails for an unknown kind of line, because skipping it could lose data.
-func checkKinds(lines []client.Line) error {
+func checkKinds(lines []httpapi.Line) error {
 	for _, line := range lines {
 		switch line.Op {
 		case api.OpCopy, api.OpCreate, api.OpUpdate, api.OpDelete, api.OpReset:
@@ -109,7 +109,7 @@ func checkCluster(r *run, incarnation string, shards int) error {
 
 // begin prepares the backup for a run's first batch. It commits an empty manifest before any shard file exists, so that
 // shard files without a manifest always mean corruption. It prunes before writing, which may need the space.
-func begin(r *run, batch client.Batch, cutoff time.Time) error {
+func begin(r *run, batch httpapi.Batch, cutoff time.Time) error {
 	r.connected = true
 	if r.writer.Manifest.Current == nil {
 		r.writer = directory.NewWriter(r.dir, manifest.New(batch.Incarnation, batch.Shards))
@@ -125,7 +125,7 @@ func begin(r *run, batch client.Batch, cutoff time.Time) error {
 }
 
 // store adds a batch to the backup.
-func store(r *run, batch client.Batch) error {
+func store(r *run, batch httpapi.Batch) error {
 	at, wasOpen := batch.Checkpoint.FeedLine, r.writer.Manifest.Open
 	for _, line := range batch.Lines {
 		if err := directory.Add(&r.writer, line.FeedLine, line.Raw, at.Time); err != nil {
@@ -149,7 +149,7 @@ func store(r *run, batch client.Batch) error {
 }
 
 // count adds lines to a summary.
-func count(s *Summary, lines []client.Line) {
+func count(s *Summary, lines []httpapi.Line) {
 	for _, line := range lines {
 		switch line.Op {
 		case api.OpCopy:
@@ -235,7 +235,7 @@ func showProgress(r *run, line api.FeedLine) {
 
 	if r.copying == nil {
 		r.copying = map[int]bool{}
-		r.users, _ = client.CountUsers(r.gateway, nil) // if this fails, the display just shows no total
+		r.users, _ = httpapi.CountUsers(r.gateway, nil) // if this fails, the display just shows no total
 	}
 	for _, s := range line.Copying {
 		r.copying[s] = true

@@ -12,7 +12,7 @@ import (
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
-	"tandem/client"
+	"tandem/client/httpapi"
 )
 
 // ErrIncomplete marks a run that ended early. What it committed is kept, and the next run continues from there.
@@ -42,7 +42,7 @@ type Summary struct {
 type run struct {
 	Options
 	Summary
-	gateway client.Client
+	gateway httpapi.Client
 	display progress.Display
 	dir     *os.Root
 	writer  directory.Writer
@@ -67,7 +67,7 @@ type run struct {
 
 // Take brings the backup in a directory up to date, or begins one. It returns when the backup has caught up with the
 // cluster or, with Options.Follow, when ctx ends.
-func Take(ctx context.Context, gateway client.Client, o Options, display progress.Display) (Summary, error) {
+func Take(ctx context.Context, gateway httpapi.Client, o Options, display progress.Display) (Summary, error) {
 	dir, m, err := directory.OpenToWrite(o.Dir)
 	if err != nil {
 		return Summary{}, err
@@ -135,11 +135,11 @@ func outcome(r run, cause error, stopped bool) error {
 		return nil
 	// ErrGap here means that the resume token is from another cluster. Missing events cannot be the cause: with OnGap
 	// "copy", the gateway copies their shard again instead of failing.
-	case errors.Is(cause, client.ErrGap):
+	case errors.Is(cause, httpapi.ErrGap):
 		return fmt.Errorf("%s %w (%s), so the feed responded with 410; use a new directory", r.Dir, errOtherCluster,
 			r.writer.Manifest.Incarnation)
-	case !r.connected && errors.Is(cause, client.ErrPermanent), errors.Is(cause, errOtherCluster),
-		client.IsDenied(cause):
+	case !r.connected && errors.Is(cause, httpapi.ErrPermanent), errors.Is(cause, errOtherCluster),
+		httpapi.IsDenied(cause):
 		return cause
 	case !r.connected:
 		return fmt.Errorf("%w: %w", ErrUnreachable, cause)
@@ -225,7 +225,7 @@ func renew(ctx context.Context, r *run) error {
 	}
 
 	// Keep an interrupted copy for the next run, unless the disk may be full, or the copy is of no use.
-	if err == nil || r.failed || next.failed || errors.Is(err, errOtherCluster) || errors.Is(err, client.ErrGap) {
+	if err == nil || r.failed || next.failed || errors.Is(err, errOtherCluster) || errors.Is(err, httpapi.ErrGap) {
 		_ = directory.RemoveNext(r.dir) // if this fails, the next run tries again
 	}
 	r.Copied += next.Copied

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire/proc"
@@ -77,11 +77,11 @@ func welcome(p Plan, detached bool, restart time.Duration) string {
 // enabledIndexes names the indexes of a plan's cluster: a comma-separated list, "none", or "unknown" if the gateway
 // does not list them.
 func enabledIndexes(p Plan) string {
-	gateway, err := client.New(client.Flags{Gateway: "http://" + p.HTTP}, queryTimeout)
+	gateway, err := httpapi.New(httpapi.Flags{Gateway: "http://" + p.HTTP}, queryTimeout)
 	if err != nil {
 		return "unknown"
 	}
-	list, err := client.Indexes(gateway)
+	list, err := httpapi.Indexes(gateway)
 	if err != nil {
 		return "unknown"
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/kafka"
 	"tandem/wire/proc"
@@ -76,7 +76,7 @@ func newMonitor(log io.Writer) monitor {
 }
 
 // reportFeed records whether the feed delivers every shard.
-func reportFeed(m monitor, batch client.Batch) {
+func reportFeed(m monitor, batch httpapi.Batch) {
 	var problem string
 	if batch.Broken != nil {
 		problem = batch.Broken.Error()
@@ -94,7 +94,7 @@ func reportKafka(m monitor, problem string) {
 }
 
 // reportWrite records that Kafka has acknowledged some records, and with them everything up to a checkpoint.
-func reportWrite(m monitor, records int, checkpoint client.Line) {
+func reportWrite(m monitor, records int, checkpoint httpapi.Line) {
 	m.records.Add(float64(records))
 	m.copying.Set(float64(len(checkpoint.Copying)))
 	if checkpoint.CaughtUp {

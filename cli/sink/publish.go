@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/semaphore"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/kafka"
 )
@@ -25,7 +25,7 @@ const (
 
 // progress is how far a session has come. Each stage is at or before the previous one.
 type progress struct {
-	taken   client.Line   // the checkpoint of the last batch taken from the queue
+	taken   httpapi.Line  // the checkpoint of the last batch taken from the queue
 	pending []*kgo.Record // the records up to it that are not written yet
 	bytes   int64         // their approximate size
 
@@ -111,8 +111,8 @@ func publish(ctx context.Context, s session) (position, error) {
 //     between, so deleted users would stay in the topic.
 //   - The batch has a reset. That position says that the shard must be copied again, so even after a crash a new copy
 //     follows the reset.
-func beginsShard(batch client.Batch, copying map[int]bool) bool {
-	return slices.ContainsFunc(batch.Lines, func(line client.Line) bool {
+func beginsShard(batch httpapi.Batch, copying map[int]bool) bool {
+	return slices.ContainsFunc(batch.Lines, func(line httpapi.Line) bool {
 		return line.Op == api.OpReset || line.Op == api.OpCopy && !copying[line.Shard]
 	})
 }
@@ -207,7 +207,7 @@ func check(ctx context.Context, s session, at position) error {
 
 // userRecord returns the record for a line about a user. It chooses the partition with the same key hash as Kafka's
 // Java client, so that the topic can be joined with others that are keyed by user id.
-func userRecord(line client.Line, partitions int32) *kgo.Record {
+func userRecord(line httpapi.Line, partitions int32) *kgo.Record {
 	record := &kgo.Record{Key: []byte(line.User.ID), Value: bytes.TrimSuffix(line.Raw, []byte("\n"))}
 	byKey := kgo.StickyKeyPartitioner(nil).ForTopic("")
 	record.Partition = int32(byKey.Partition(record, int(partitions)))

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/kafka"
 )
@@ -105,7 +105,7 @@ type rig struct {
 func newRig(t *testing.T, feed *script, brokers string) rig {
 	server := httptest.NewServer(feed)
 	t.Cleanup(server.Close)
-	gateway, err := client.New(client.Flags{Gateway: server.URL}, time.Minute)
+	gateway, err := httpapi.New(httpapi.Flags{Gateway: server.URL}, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/kafka"
 )
 
@@ -19,7 +19,7 @@ const minSession = time.Second
 
 // Config describes a sink.
 type Config struct {
-	Gateway client.Client
+	Gateway httpapi.Client
 	Since   string // where the feed starts if no position is saved
 	OnGap   string // also applies if the topic has lost records
 
@@ -37,7 +37,7 @@ type Config struct {
 
 // Run publishes the feed until ctx ends, and then returns nil. Once it has read its position, it retries while the
 // gateway or Kafka is unavailable, and fails if either rejects a request permanently. After a gap in the feed, the
-// error matches client.ErrGap. After a loss in the topic, it matches ErrMismatch.
+// error matches httpapi.ErrGap. After a loss in the topic, it matches ErrMismatch.
 func Run(ctx context.Context, c Config) error {
 	m := newMonitor(c.Log)
 	if c.MetricsListen != "" {
@@ -196,7 +196,7 @@ type feedError struct{ error }
 
 // delivery is a batch of the feed, or its final error. Its receiver must release its weight.
 type delivery struct {
-	client.Batch
+	httpapi.Batch
 	err    error
 	weight int64
 }
@@ -204,9 +204,9 @@ type delivery struct {
 // readAhead sends the feed to queue, until ctx ends or the feed fails. The batches that arrive during one write to
 // Kafka are written together, so Kafka's latency does not limit the throughput.
 func readAhead(ctx context.Context, s session, queue chan<- delivery, room *semaphore.Weighted) {
-	query := client.FeedQuery{Since: cmp.Or(s.start.Token, s.Since), Follow: true, OnGap: s.OnGap}
+	query := httpapi.FeedQuery{Since: cmp.Or(s.start.Token, s.Since), Follow: true, OnGap: s.OnGap}
 
-	for batch, err := range client.Follow(ctx, []client.Client{s.Gateway}, query) {
+	for batch, err := range httpapi.Follow(ctx, []httpapi.Client{s.Gateway}, query) {
 		if batch.Notice != "" {
 			fmt.Fprintln(s.Log, batch.Notice)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 )
 
 func TestCutFeedAndRestartRepeatNothing(t *testing.T) {
@@ -176,7 +176,7 @@ func TestGapStopsTheSink(t *testing.T) {
 	feed.gone.Store(true)
 	_, brokers := startFake(t)
 
-	if err := newRig(t, feed, brokers).run(t.Context()); !errors.Is(err, client.ErrGap) {
+	if err := newRig(t, feed, brokers).run(t.Context()); !errors.Is(err, httpapi.ErrGap) {
 		t.Errorf("got %v, want a gap", err)
 	}
 }

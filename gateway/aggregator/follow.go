@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/aggregator/fold"
 	"tandem/gateway/api"
 )
@@ -24,14 +24,14 @@ type delivery struct {
 
 // follow delivers the feed from a position until ctx is canceled. It outlasts every failure of the gateway, because
 // during an outage the aggregator's memory may be the only place where users can be read.
-func follow(ctx context.Context, l loop, gateway client.Client, at fold.Position) error {
+func follow(ctx context.Context, l loop, gateway httpapi.Client, at fold.Position) error {
 	owner := l.store.Owner
 
 	for ctx.Err() == nil {
-		query := client.FeedQuery{Since: at.Token, Follow: true, Partition: at.Partition.String(), OnGap: "copy",
+		query := httpapi.FeedQuery{Since: at.Token, Follow: true, Partition: at.Partition.String(), OnGap: "copy",
 			Persist: true}
 
-		for batch, err := range client.Follow(ctx, []client.Client{gateway}, query) {
+		for batch, err := range httpapi.Follow(ctx, []httpapi.Client{gateway}, query) {
 			if batch.Notice != "" {
 				l.log.Log(ctx, levelOf(batch), "change feed: "+batch.Notice)
 			}
@@ -70,7 +70,7 @@ func follow(ctx context.Context, l loop, gateway client.Client, at fold.Position
 }
 
 // levelOf returns the log level of a batch's notice.
-func levelOf(batch client.Batch) slog.Level {
+func levelOf(batch httpapi.Batch) slog.Level {
 	if batch.Broken != nil || len(batch.Checkpoint.Unavailable) > 0 {
 		return slog.LevelWarn
 	}
@@ -83,7 +83,7 @@ var eventKinds = map[string]fold.Kind{api.OpCopy: fold.Copy, api.OpCreate: fold.
 	api.OpDelete: fold.Delete, api.OpReset: fold.Reset}
 
 // deliveryOf converts the batch that follows a position.
-func deliveryOf(batch client.Batch, from fold.Position) delivery {
+func deliveryOf(batch httpapi.Batch, from fold.Position) delivery {
 	d := delivery{caughtUp: batch.Checkpoint.CaughtUp}
 	d.batch.Position = fold.Position{Incarnation: batch.Incarnation, Shards: batch.Shards, Partition: from.Partition,
 		Token: batch.Checkpoint.Token, Copying: batch.Checkpoint.Copying}
@@ -113,9 +113,9 @@ func deliveryOf(batch client.Batch, from fold.Position) delivery {
 
 	for number := from.Partition.Index; number < batch.Shards; number += from.Partition.Count {
 		switch batch.StateOf(number) {
-		case client.ShardCurrent:
+		case httpapi.ShardCurrent:
 			d.current = append(d.current, number)
-		case client.ShardBehind, client.ShardCopying:
+		case httpapi.ShardBehind, httpapi.ShardCopying:
 			d.behind = append(d.behind, number)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/aggregator/fold"
 	"tandem/gateway/aggregator/snapshot"
 	"tandem/gateway/api"
@@ -34,7 +34,7 @@ func Run(ctx context.Context, s Settings, log *slog.Logger) error {
 		return err
 	}
 
-	gateway, err := client.New(s.Feed, 0)
+	gateway, err := httpapi.New(s.Feed, 0)
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func Probe(s Settings) (readiness api.AggregatorReadiness, err error) {
 	}
 	defer response.Body.Close()
 
-	err = json.NewDecoder(io.LimitReader(response.Body, client.MaxResponseBytes)).Decode(&readiness)
+	err = json.NewDecoder(io.LimitReader(response.Body, httpapi.MaxResponseBytes)).Decode(&readiness)
 	if err != nil || readiness.Partition == "" {
 		return readiness, fmt.Errorf("%s is not an aggregator: /readyz returned %s without a partition", address,
 			response.Status)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"tandem/client"
+	"tandem/client/httpapi"
 	"tandem/gateway/aggregator/fold"
 	"tandem/gateway/kafka"
 	"tandem/wire/certs"
@@ -23,7 +23,7 @@ type Settings struct {
 	Cluster       string `help:"Cluster name. The certificates in --certs must be issued for this cluster." default:"tandem"`
 	Health        bool   `help:"Query /readyz of the aggregator at --listen, and exit with 0 if it is ready or 1 if not." env:"-"`
 
-	Feed       client.Flags     `embed:""`
+	Feed       httpapi.Flags    `embed:""`
 	Kafka      kafka.Flags      `embed:""`
 	KafkaTopic string           `name:"kafka-topic" help:"Compacted topic for the snapshots. It is created if it is missing." default:"Users"`
 	TLS        certs.Settings   `embed:""`

@@ -138,6 +138,24 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 	return user, present &^ hasMeta, bad, nil
 }
 
+// PrepareWrite gives a decoded user the attributes that its write frame needs, and returns the frame's fields. If the
+// user is certain to be too large, it adds that to badFields. The size after a merge is known only to the leader.
+func PrepareWrite(op wire.Op, user *wire.Record, present uint8, badFields []FieldError) (uint8, []FieldError) {
+	if op == wire.Update {
+		if user.Attributes == attributes.KeepAll {
+			user.Attributes = ""
+			present &^= wire.HasAttributes
+		}
+		return present &^ HasID, badFields
+	}
+
+	user.Attributes = attributes.Whole(user.Attributes)
+	if user.Attributes != "" && shard.RecordText((*shard.Record)(user)) > shard.MaxText {
+		badFields = append(badFields, FieldError{Field: "attributes", Detail: attributes.TooLarge})
+	}
+	return 0, badFields
+}
+
 // fieldBit returns the bit of a field, or 0 for an unknown name.
 func fieldBit(name []byte) uint8 {
 	switch string(name) {

@@ -96,7 +96,7 @@ func writeBatch(service *Service, c *call) response {
 		if kind.op == wire.Delete && present&^api.HasID != 0 {
 			badFields = append(badFields, api.FieldError{Field: "user", Detail: "a delete takes only the id"})
 		}
-		line.fields, badFields = prepareWrite(kind.op, &user, present, badFields)
+		line.fields, badFields = api.PrepareWrite(kind.op, &user, present, badFields)
 		if parsed.Created != nil {
 			line.fields |= wire.HasCreated
 			user.Created, badFields = parseCreated(kind.op, parsed.Created, badFields)

@@ -12,7 +12,6 @@ import (
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/admit"
-	"tandem/shard/attributes"
 	"tandem/wire"
 	"tandem/wire/host"
 )
@@ -72,7 +71,7 @@ func writeUser(service *Service, c *call) response {
 		var badFields []api.FieldError
 		var err error
 		user, fields, badFields, err = api.DecodeUser(&c.decoder, body, kind.required)
-		fields, badFields = prepareWrite(kind.op, &user, fields, badFields)
+		fields, badFields = api.PrepareWrite(kind.op, &user, fields, badFields)
 		if kind == patchKind {
 			badFields = append(badFields, checkPatchID(c.pathID, user.ID)...)
 			user.ID = c.pathID
@@ -121,24 +120,6 @@ func writeUser(service *Service, c *call) response {
 		finishWriteResponse(c.req, user.ID, &resp)
 	}
 	return resp
-}
-
-// prepareWrite gives a decoded user the attributes that its write frame needs, and returns the frame's fields. If the
-// user is certain to be too large, it adds that to badFields. The size after a merge is known only to the leader.
-func prepareWrite(op wire.Op, user *wire.Record, present uint8, badFields []api.FieldError) (uint8, []api.FieldError) {
-	if op == wire.Update {
-		if user.Attributes == attributes.KeepAll {
-			user.Attributes = ""
-			present &^= wire.HasAttributes
-		}
-		return present &^ api.HasID, badFields
-	}
-
-	user.Attributes = attributes.Whole(user.Attributes)
-	if user.Attributes != "" && shard.RecordText((*shard.Record)(user)) > shard.MaxText {
-		badFields = append(badFields, api.FieldError{Field: "attributes", Detail: attributes.TooLarge})
-	}
-	return 0, badFields
 }
 
 // checkPatchID validates the id in the path of a PATCH. The body may repeat that id, so that a client can send back

@@ -1,4 +1,4 @@
-package client
+package httpapi
 
 import (
 	"crypto/tls"
@@ -9,6 +9,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,10 +35,55 @@ var (
 	// ErrUnreachable marks a request that was not sent, because no connection could be made.
 	ErrUnreachable = errors.New("cannot reach the gateway")
 
+	// ErrUncertain marks a failed write that may have been applied, or may still be.
+	ErrUncertain = errors.New("uncertain")
+
 	// ErrGap marks a feed that cannot resume from its token, because events are missing or the token is from another
 	// cluster. Such an error also matches ErrPermanent.
 	ErrGap = errors.New("gap in the feed")
 )
+
+// uncertainWrite is the warning about a failed write whose outcome is unknown. A gateway uses the same words.
+const uncertainWrite = "the write may have been applied"
+
+// warning finds a gateway's warning that a write of a user, or a change of the cluster, may yet take effect.
+var warning = regexp.MustCompile(`may (have been|still)`)
+
+// temporaryStatuses are the HTTP statuses after which the same request may succeed a moment later.
+var temporaryStatuses = []int{http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway,
+	http.StatusServiceUnavailable, http.StatusGatewayTimeout}
+
+// uncertainError is the failure of a write that may have been applied.
+type uncertainError struct{ error }
+
+// Error appends the warning, unless the gateway's error already includes it.
+func (e uncertainError) Error() string {
+	if strings.Contains(e.error.Error(), uncertainWrite) {
+		return e.error.Error()
+	}
+
+	return e.error.Error() + "; " + uncertainWrite
+}
+
+func (e uncertainError) Unwrap() []error { return []error{e.error, ErrUncertain} }
+
+// Problem is a gateway's explanation of why it rejected a request, or a line of a batch.
+type Problem struct {
+	Detail string
+	Errors []api.FieldError
+	Code   string // tells the causes of one status apart
+	Field  string // the field that Code refers to
+}
+
+// problemText returns a problem's detail and its invalid fields.
+func problemText(p Problem) string {
+	text := p.Detail
+	for _, field := range p.Errors {
+		text += "; " + field.Field + ": " + field.Detail
+	}
+
+	return text
+}
 
 // failure is why a request failed.
 type failure struct {
@@ -45,6 +92,7 @@ type failure struct {
 	permanent  bool // for a failure without a status
 	byGateway  bool // the response has the form of a gateway's, and so is probably not from a proxy
 	retryAfter time.Duration
+	problem    Problem
 }
 
 func (f failure) Unwrap() error { return f.error }
@@ -72,6 +120,32 @@ func (f failure) Is(class error) bool {
 func StatusOf(err error) int {
 	failed, _ := errors.AsType[failure](err)
 	return failed.status
+}
+
+// ProblemOf returns the problem with which a request was rejected, if there is one.
+func ProblemOf(err error) Problem {
+	failed, _ := errors.AsType[failure](err)
+	return failed.problem
+}
+
+// IsTemporary reports whether a request that failed with err may succeed a moment later, or at another gateway.
+func IsTemporary(err error) bool {
+	failed, _ := errors.AsType[failure](err)
+	return !errors.Is(err, ErrPermanent) && (failed.status == 0 || slices.Contains(temporaryStatuses, failed.status))
+}
+
+// MayBeApplied reports whether one attempt at a write may have taken effect although it failed with err. Of the server
+// errors, only a gateway's own 503 without a warning rules that out.
+func MayBeApplied(err error) bool {
+	failed, _ := errors.AsType[failure](err)
+	switch {
+	case errors.Is(err, ErrPermanent), errors.Is(err, ErrUnreachable), failed.status == http.StatusTooManyRequests:
+		return false
+	case failed.status == http.StatusServiceUnavailable && failed.byGateway:
+		return warning.MatchString(failed.problem.Detail)
+	}
+
+	return true
 }
 
 // IsDenied reports whether a request failed because its token is missing, invalid or has too low a role.
@@ -114,23 +188,17 @@ func sendFailure(host string, err error) failure {
 
 // refusal describes a response with an error status.
 func refusal(response *http.Response) failure {
-	var problem struct {
-		Detail string
-		Errors []api.FieldError
-	}
+	var problem Problem
 	body, _ := io.ReadAll(io.LimitReader(response.Body, MaxResponseBytes))   // the status is enough
 	_ = json.Unmarshal(body, &problem, json.MatchCaseInsensitiveNames(true)) // a proxy may send no JSON
 
-	text := problem.Detail
-	for _, field := range problem.Errors {
-		text += "; " + field.Field + ": " + field.Detail
-	}
+	text := problemText(problem)
 	if text == "" {
 		text = "the server returned " + response.Status
 	}
 
 	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // 0 if the header is absent or a date
-	f := failure{status: response.StatusCode, retryAfter: time.Duration(seconds) * time.Second,
+	f := failure{status: response.StatusCode, retryAfter: time.Duration(seconds) * time.Second, problem: problem,
 		byGateway: problem.Detail != "" || response.Header.Get(api.ShardsHeader) != ""}
 
 	switch {

@@ -1,4 +1,4 @@
-package client
+package httpapi
 
 import (
 	"bytes"
@@ -8,8 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
-	"strings"
+	"net/http/httptrace"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -19,9 +18,9 @@ import (
 )
 
 const (
-	// retryWindow is how long after a request's first attempt a retry may still start. The nodes remember an
+	// RetryWindow is how long after a request's first attempt a retry may still start. The nodes remember an
 	// Idempotency-Key for 10 s, so a retry within this window cannot apply a write twice.
-	retryWindow = 4 * time.Second
+	RetryWindow = 4 * time.Second
 
 	retryPause = 250 * time.Millisecond // wait before a retry, unless Retry-After asks for longer
 
@@ -32,13 +31,6 @@ const (
 	// every byte is escaped.
 	maxPageBytes = 128 << 20
 )
-
-// uncertainWrite is the warning about a failed write whose outcome is unknown. A gateway uses the same words.
-const uncertainWrite = "the write may have been applied"
-
-// temporaryStatuses are the HTTP statuses after which the same request may succeed a moment later.
-var temporaryStatuses = []int{http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway,
-	http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
 // request describes a REST request.
 type request struct {
@@ -61,17 +53,23 @@ type reply struct {
 }
 
 // send sends a request, and repeats it after temporary failures. All attempts at a write have the same Idempotency-Key,
-// so it is applied at most once. If the first attempt cannot connect, send does not retry.
+// so it is applied at most once. If the first attempt cannot connect, the URL is probably wrong, so send gives up,
+// unless the client is from Failover.
 func send(c Client, r request) (reply, error) {
 	if r.method != http.MethodGet && !r.once { // given a key, net/http repeats a request on a broken connection
 		r.key = uuid.NewString()
 	}
-	start := time.Now()
+	isWrite := r.method != http.MethodGet && !r.changesNothing && !r.once
+	retries := Retries{Client: c, Start: time.Now()}
 	mayBeApplied := false
 
-	for attempt := 0; ; attempt++ {
+	for {
+		// net/http takes a second connection if the first one breaks, and then reports only how the second fared.
+		connections := 0
+		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connections++ }}
+
 		var body []byte
-		response, err := open(context.Background(), c, r)
+		response, err := open(httptrace.WithClientTrace(c.ctx, trace), NextGateway(&retries), r)
 		if err == nil {
 			body, err = io.ReadAll(io.LimitReader(response.Body, maxPageBytes))
 			response.Body.Close()
@@ -80,23 +78,16 @@ func send(c Client, r request) (reply, error) {
 			return reply{response.Header, body}, nil
 		}
 
-		failed, _ := errors.AsType[failure](err)
 		notSent := errors.Is(err, ErrUnreachable)
-		isFinal := r.once || errors.Is(err, ErrPermanent) ||
-			failed.status != 0 && !slices.Contains(temporaryStatuses, failed.status)
-		if !isFinal && !notSent && failed.status != http.StatusTooManyRequests {
-			mayBeApplied = r.method != http.MethodGet && !r.changesNothing
-		}
+		wasRepeated := connections > 1 || connections == 1 && notSent
+		mayBeApplied = mayBeApplied || isWrite && (wasRepeated || connections > 0 && MayBeApplied(err))
 
-		pause := max(retryPause, failed.retryAfter)
-		if !isFinal && !(notSent && attempt == 0) && time.Since(start)+pause < retryWindow {
-			time.Sleep(pause)
+		isMistyped := notSent && retries.failures == 0 && c.gateways == nil
+		if !r.once && !isMistyped && AwaitRetry(&retries, err) {
 			continue
 		}
-
-		// Append the warning, unless the gateway's error already includes it.
-		if mayBeApplied && !strings.Contains(err.Error(), uncertainWrite) {
-			err = fmt.Errorf("%w; %s", err, uncertainWrite)
+		if mayBeApplied {
+			err = uncertainError{err}
 		}
 
 		return reply{}, err

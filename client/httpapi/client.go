@@ -1,11 +1,13 @@
-package client
+package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/url"
@@ -30,23 +32,73 @@ type Flags struct {
 // localGateway is where a local gateway listens by default.
 const localGateway = "http://127.0.0.1:8080"
 
-// Client sends requests to one gateway. A response with an error status is returned as an error.
+// Client sends requests to a gateway. A response with an error status is returned as an error.
 type Client struct {
-	http *http.Client
-	base string // the gateway's URL, without a trailing slash
-	meta bool   // users come with their meta
+	gateway
+	meta bool // users come with their meta
+	ctx  context.Context
+
+	// A client from Failover sends each request to the preferred one of several gateways instead.
+	gateways  []gateway
+	preferred *atomic.Pointer[int]
 }
+
+// gateway is the way to one gateway.
+type gateway struct {
+	http *http.Client
+	base string // the URL, without a trailing slash
+}
+
+// WithContext returns a client whose requests end with ctx.
+func WithContext(ctx context.Context, c Client) Client {
+	c.ctx = ctx
+
+	return c
+}
+
+// Failover returns a client that uses the gateway of one of the given clients, and moves on to the next whenever that
+// fails. It starts with a random one, so that many clients spread over all gateways.
+func Failover(clients []Client) Client {
+	c := clients[0]
+	for _, other := range clients {
+		c.gateways = append(c.gateways, other.gateway)
+	}
+	c.preferred = new(atomic.Pointer[int])
+	c.preferred.Store(new(rand.IntN(len(clients))))
+
+	return c
+}
+
+// Close closes a client's idle connections, and those that become idle before its next request.
+func Close(c Client) { c.http.CloseIdleConnections() }
 
 // New returns a client whose requests each have the given timeout.
 func New(flags Flags, timeout time.Duration) (Client, error) {
-	return newClient(flags, timeout, http.DefaultTransport.(*http.Transport))
+	return newClient(flags, timeout, newTemplate(timeout))
+}
+
+// maxIdleConns is how many connections a client keeps, so that concurrent requests need not dial again.
+const maxIdleConns = 1024
+
+// newTemplate returns the settings of a client's connections. It does not copy the default transport of net/http,
+// which an application may have replaced. A dial times out before its request, which is then known not to have been
+// sent.
+func newTemplate(timeout time.Duration) *http.Transport {
+	return &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		DialContext:         (&net.Dialer{Timeout: cmp.Or(timeout/2, 30*time.Second)}).DialContext,
+		ForceAttemptHTTP2:   true,
+		MaxIdleConnsPerHost: maxIdleConns,
+		IdleConnTimeout:     90 * time.Second,
+		TLSHandshakeTimeout: 10 * time.Second,
+	}
 }
 
 // newClient returns a client whose connections have the settings of template.
 func newClient(flags Flags, timeout time.Duration, template *http.Transport) (Client, error) {
-	gateway, err := url.Parse(flags.Gateway)
-	isHTTP := err == nil && (gateway.Scheme == "http" || gateway.Scheme == "https") && gateway.Hostname() != ""
-	if !isHTTP || strings.Contains(gateway.Path+"/", "/api/user/") {
+	target, err := url.Parse(flags.Gateway)
+	isHTTP := err == nil && (target.Scheme == "http" || target.Scheme == "https") && target.Hostname() != ""
+	if !isHTTP || strings.Contains(target.Path+"/", "/api/user/") {
 		return Client{}, fmt.Errorf("--gateway (or TANDEM_GATEWAY) %q: expected http://host:port or "+
 			"https://host:port, such as %s", flags.Gateway, localGateway)
 	}
@@ -60,10 +112,12 @@ func newClient(flags Flags, timeout time.Duration, template *http.Transport) (Cl
 		return Client{}, err
 	}
 
-	t := transport{flags: flags, gateway: gateway, template: template, latest: new(atomic.Pointer[credentials])}
+	t := transport{flags: flags, gateway: target, template: template, latest: new(atomic.Pointer[credentials])}
 	t.latest.Store(&credentials{token, trusted})
 
-	return Client{http: &http.Client{Timeout: timeout, Transport: t}, base: strings.TrimSuffix(flags.Gateway, "/")}, nil
+	only := gateway{http: &http.Client{Timeout: timeout, Transport: t}, base: strings.TrimSuffix(flags.Gateway, "/")}
+
+	return Client{gateway: only, ctx: context.Background()}, nil
 }
 
 // credentials are what a client has read from --token, --token-file and --ca.
@@ -98,6 +152,9 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 	return now.trust.pool.RoundTrip(r)
 }
+
+// CloseIdleConnections is called by the method of http.Client with the same name.
+func (t transport) CloseIdleConnections() { t.latest.Load().trust.pool.CloseIdleConnections() }
 
 // reload reads the files again. One that is missing, empty or invalid is probably being replaced, so its last valid
 // content stays in use.
@@ -190,11 +247,10 @@ func readTrust(path string, template *http.Transport, known trust) (trust, error
 // NewBulk returns a client for large requests and responses. A transfer has no overall time limit: it times out only
 // when no byte has been sent or received for the duration timeout.
 func NewBulk(flags Flags, timeout time.Duration) (Client, error) {
-	dialer := net.Dialer{Timeout: timeout / 2}
-	template := http.DefaultTransport.(*http.Transport).Clone()
-	template.MaxIdleConnsPerHost = template.MaxIdleConns // so that concurrent requests keep their connections
+	template := newTemplate(timeout)
+	dial := template.DialContext
 	template.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dialer.DialContext(ctx, network, address)
+		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}

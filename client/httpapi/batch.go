@@ -1,7 +1,6 @@
-package client
+package httpapi
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -19,16 +18,24 @@ import (
 // LineResult is the response to one line of a batch.
 type LineResult struct {
 	Status  int
-	Problem struct {
-		Detail string
-		Errors []api.FieldError
+	ETag    string
+	Problem Problem
+}
+
+// LineError returns the error of a line as if it had been a request of its own, or nil if the line succeeded.
+func LineError(result LineResult) error {
+	if result.Status < http.StatusBadRequest {
+		return nil
 	}
+
+	return failure{error: errors.New(problemText(result.Problem)), status: result.Status, problem: result.Problem,
+		byGateway: true}
 }
 
 // PostBatch sends a batch of n lines. On an error, it also returns the results that it has read so far.
 func PostBatch(c Client, body io.Reader, n int) ([]LineResult, error) {
 	batch := request{method: http.MethodPost, path: usersPath + "/batch", lines: body}
-	response, err := open(context.Background(), c, batch)
+	response, err := open(c.ctx, c, batch)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +88,7 @@ func CanReplace(c Client, id string) (bool, error) {
 			}
 			err = failure{status: result.Status, error: fmt.Errorf("HTTP %d: %s", result.Status, result.Problem.Detail)}
 		}
-		if errors.Is(err, ErrPermanent) || time.Since(start) > retryWindow {
+		if errors.Is(err, ErrPermanent) || time.Since(start) > RetryWindow {
 			return false, err
 		}
 	}
