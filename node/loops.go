@@ -13,6 +13,7 @@ import (
 	"tandem/node/links"
 	"tandem/node/purge"
 	"tandem/node/replicas"
+	"tandem/node/reserve"
 	"tandem/node/server"
 	"tandem/node/startup"
 	"tandem/node/status"
@@ -81,6 +82,8 @@ func startLoops(loaded startup.Loaded) {
 	go status.RunRepairProgress(node, handles)
 	go walk.RunScrub(node, handles, verdicts)
 	go walk.RunIndexer(node, handles, storage)
+	go reserve.RunWalks(wiring)
+	go reserve.RunSweeper(wiring)
 	go replicas.RunSuffixLimits(node, handles, storage)
 	go replicas.RunSuffixCleanup(node, handles)
 	go purge.RunReclaim(node, handles)
@@ -159,7 +162,7 @@ func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[i
 
 		loop := i % loops
 		wiring.ByShard[s] = wiring.Loops[loop]
-		shares[loop] = append(shares[loop], replicas.New(state, wiring.DB, r.Counts, newestEpoch(r.History), r.Indexes))
+		shares[loop] = append(shares[loop], replicas.New(state, wiring.DB, r.Meta, r.Indexes))
 
 		if r.Corruption != "" {
 			wiring.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: r.Corruption}}

@@ -19,6 +19,7 @@ var NodeCheckNames = [...]string{"data", "views", "disk", "shards", "copies", "p
 
 // NodeStatus is the input of a node's readiness checks.
 type NodeStatus struct {
+	Founding   bool              // the new cluster has yet to create the unique constraints that it starts with
 	Waiting    string            // why the node's loops are not running yet; "" once they are
 	Learnt     bool              // the node is a Raft member, and has learned the views since it started
 	Leader     bool              // the node knows a Raft leader
@@ -133,6 +134,8 @@ func NodeChecks(p NodeStatus) []Check {
 		views = "it has not learned who leads the shards since it started, and knows no Raft leader"
 	case !p.Learnt:
 		views = "it has not learned who leads the shards since it started"
+	case p.Founding:
+		views = "the new cluster has yet to create the unique constraints of --indexes"
 	}
 
 	// If no replica serves, report the most common reason.

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -83,8 +84,13 @@ const (
 const UserPrefix = 'u'
 
 // AppendKey appends the RocksDB key of a user to b: 'u', its bucket, a tag, and its id. An id that is a canonical
-// lower-case UUID is packed into 16 bytes.
+// lower-case UUID is packed into 16 bytes. The key of a reservation is 't' and its hash.
 func AppendKey(b []byte, bucket byte, id string) []byte {
+	if IsReservation(id) {
+		b, _ = hex.AppendDecode(append(b, ReservationPrefix), []byte(id[1:])) // see IsReservationID
+		return b
+	}
+
 	b = append(b, UserPrefix, bucket)
 
 	if len(id) == 36 && !strings.ContainsAny(id, "ABCDEF") {
@@ -108,4 +114,13 @@ func KeyID(key []byte) (string, bool) {
 	}
 
 	return string(id), key[2] == tagText
+}
+
+// ReservationKeyID is like KeyID, for the key of a reservation.
+func ReservationKeyID(key []byte) (string, bool) {
+	if len(key) != 1+reservationHashBytes || key[0] != ReservationPrefix {
+		return "", false
+	}
+
+	return ReservationMark + hex.EncodeToString(key[1:]), true
 }

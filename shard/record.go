@@ -14,6 +14,14 @@ const (
 	Update
 	Delete
 	Replace // sets the whole user, and creates it if it does not exist
+
+	// Reserve writes a reservation (rule R68). Without Match, it succeeds only if the reservation is free or has the
+	// same owner. With Match, it sets the owners, or deletes the reservation if there are none.
+	Reserve
+
+	// Fence asks whether a user has the value of Tokens[0], and keeps the user from ever using that token or an
+	// earlier one (rule R69). It writes nothing.
+	Fence
 )
 
 // The bits of Change.Fields. The first four select the fields that an update sets.
@@ -40,6 +48,12 @@ const (
 	Mismatch  // a precondition of the write failed
 	Oversized // the user would exceed MaxText
 	Reused    // the request id belongs to a different, earlier write
+
+	// Unreserved means that the write lacks a valid token for the reservation Record.ID, of the field Record.Name. With
+	// an empty record, it means that the request's revision of the constraints is outdated.
+	Unreserved
+	NotString // the unique attribute Record.Name would not be a string
+	Taken     // another user has the value, of the field Record.Name; for a Fence, the user has it
 )
 
 // Refusal is the reason why a request was rejected without a result. The zero value means no rejection.
@@ -115,6 +129,9 @@ type Change struct {
 
 	Attributes string // in normal form: the merge patch of an Update, or the attributes of a Create or a Replace
 	Created    int64  // with HasCreated
+
+	Revision uint64  // of the constraints; set with Tokens, and in any request for a reservation (rule R70)
+	Tokens   []Token // for the unique values that the user gains
 }
 
 // NeedsAttributes reports whether a change uses something that AttributesSince introduced.

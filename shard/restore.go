@@ -298,3 +298,8 @@ const lsnJump = 1 << 20
 func AcceptedPosition(last Position, node int) Position {
 	return Position{Epoch: max(last.Epoch, 1), LSN: last.LSN + lsnJump*uint64(max(node, 0)+1)}
 }
+
+// IsSalvaged reports whether a log that ends at the LSN last has had no write since "node accept-loss".
+func IsSalvaged(history []Position, last uint64) bool {
+	return len(history) == 1 && history[0].LSN == last && last >= lsnJump
+}

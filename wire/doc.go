@@ -89,8 +89,8 @@
 //	2     welcome      -    node → dialer      greeting clock founders known
 //	3     ping         -    any                -
 //	4     pong         -    any                clock text
-//	5     get          -    gw → replica       shard id
-//	6     write        crc  gw → replica       shard deadline request op fields record match unless
+//	5     get          -    gw → replica       shard id revision
+//	6     write        crc  gw → replica       shard deadline request op fields record match unless revision tokens
 //	7     outcome      crc  replica → gw       result touched record times
 //	8     count        -    gw → replica       shards
 //	9     counts       -    replica → gw       counts
@@ -108,7 +108,7 @@
 //	21    leaseping    -    node → node        start at lease state claims lastentries
 //	22    leasepong    -    node → node        at state claims
 //	23    raft         crc  node → node        data
-//	24    views        crc  node → gw          views
+//	24    views        crc  node → gw          views revision constraints
 //	25    storedpiece  -    backup → leader    shard epoch
 //	26    ages         crc  leader → backup    shard epoch expiry
 //	27    snapsum      crc  leader → backup    shard epoch users checksum
@@ -133,8 +133,9 @@
 //	welcome      response to hello
 //	ping         requests a pong
 //	pong         response to ping: the sender's clock, and its failing health checks as text (empty if none)
-//	get          reads one user; a backup forwards it to the leader
-//	write        creates, updates, deletes or, from version 5, replaces one user; forwarded like get
+//	get          reads one user or, with a revision, one reservation; a backup forwards it to the leader
+//	write        creates, updates, deletes or, from version 5, replaces one user; forwarded like get. The
+//	             operations reserve and fence, also from version 5, keep values unique; see shard.Reserve
 //	outcome      response to get and write
 //	count        requests the user counts of shards
 //	counts       response to count
@@ -236,6 +237,9 @@
 //	match unless            preconditions. [] is none, [1] matches a user of any version, and
 //	                        [2 epoch lsn epoch lsn …], at most 16 pairs, matches a user with one of these versions.
 //	                        The write is applied only if the user satisfies match and does not satisfy unless
+//	tokens                  from version 5: [reservation epoch lsn upto …], at most 4; see Token
+//	constraints             from version 5: [field state …], at most 4; see Constraint. With it, and in get and write,
+//	                        revision is that of the constraints, and also exists only from version 5
 //	shards                  [shard shard …], at most 4096
 //	times                   [queue read backup disk]: microseconds that the request spent at the node waiting in the
 //	                        queue, reading a file, waiting for the backup, and writing to disk. [] unless the request

@@ -7,8 +7,8 @@ var layouts = [][]field{
 	Welcome:     {greeting, clock, founders, known},
 	Ping:        {},
 	Pong:        {clock, text},
-	Get:         {shard, userID},
-	Write:       {shard, deadline, request, op, fields, plainRecord, record, match, unless},
+	Get:         {shard, userID, constraintRevision},
+	Write:       {shard, deadline, request, op, fields, plainRecord, record, match, unless, constraintRevision, tokens},
 	Outcome:     {result, touched, plainRecord, record, times},
 	Count:       {shards},
 	Counts:      {counts},
@@ -27,7 +27,7 @@ var layouts = [][]field{
 	LeasePing: {start, at, lease, state, claims, lastEntries},
 	LeasePong: {at, state, claims},
 	Raft:      {data},
-	Views:     {views},
+	Views:     {views, constraintRevision, constraints},
 
 	StoredPiece: {shard, epoch},
 

@@ -88,6 +88,8 @@ const (
 	Update
 	Delete
 	Replace // sets the whole user, and creates it if it does not exist
+	Reserve // writes the reservation of a unique value
+	Fence   // asks whether a user has a unique value, and voids a token for it
 )
 
 // Bits of Message.Fields: the user fields that an update changes, or that a filter compares.
@@ -128,6 +130,11 @@ const (
 	Mismatch  // a precondition failed
 	Oversized // the user would exceed the size limit
 	Reused    // a different write has already used this request id
+
+	// In these, the record's name is a unique field.
+	Unreserved // the write lacks a valid token for the reservation with the record's id; without one, see Revision
+	NotString  // the field would not be a string
+	Taken      // the user of a Fence has the value, or another user has the value of a write
 )
 
 // Indexes into Message.Times.
@@ -304,6 +311,10 @@ type Message struct {
 	Named  uint64 // the epoch in which the node became the witness; 0 if it has stored nothing
 	Marker uint64 // the last epoch in which the witness had caught up with the end of the leader's log
 	Base   uint64
+
+	// Unique constraints. In Get, Write and Views, Revision is that of the constraints.
+	Tokens      []Token
+	Constraints []Constraint
 
 	Query *Query // in Search; a pointer, because other frames should not pay for its size
 

@@ -61,9 +61,9 @@ var (
 		answerlost wrongcertificate noindex backfilling toomany unsupported`)...)
 	phaseNames  = []string{"", "count", "start", "result", "failed"}
 	statusNames = []string{"empty", "joining", "active", "leaving"}
-	opNames     = []string{"", "create", "update", "delete", "replace"}
+	opNames     = []string{"", "create", "update", "delete", "replace", "reserve", "fence"}
 	resultNames = []string{"", "found", "created", "updated", "deleted", "missing", "exists", "mismatch", "oversized",
-		"reused"}
+		"reused", "unreserved", "notstring", "taken"}
 )
 
 // The elements of composite fields, in order.

@@ -1,7 +1,8 @@
 package lint
 
 // gatewayBase is what the packages of the gateway's server may import.
-var gatewayBase = []string{"wire/...", "shard", "shard/admit", "shard/feed", "shard/attributes", "shard/search"}
+var gatewayBase = []string{"wire/...", "shard", "shard/admit", "shard/feed", "shard/attributes", "shard/search",
+	"shard/unique"}
 
 var gatewayRows = map[string]row{
 	"gateway":           {imports: with(gatewayBase, "gateway/...", "cli")}, // "gateway import" and the like
@@ -10,8 +11,9 @@ var gatewayRows = map[string]row{
 	"gateway/auth":      {imports: gatewayBase},
 	"gateway/admission": {imports: with(gatewayBase, "gateway/metrics", "gateway/router")},
 	"gateway/front":     {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
-	"gateway/router":    {imports: []string{"wire", "wire/host", "wire/certs", "wire/peer", "shard", "shard/feed", "gateway/api"}},
-	"gateway/admin":     {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward")},
+	"gateway/router": {imports: []string{"wire", "wire/host", "wire/certs", "wire/peer", "shard", "shard/feed", "shard/unique",
+		"gateway/api"}},
+	"gateway/admin": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward")},
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/auth", "gateway/admission",
 		"gateway/front", "gateway/router", "gateway/admin", "gateway/forward")},
 

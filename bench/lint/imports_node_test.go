@@ -2,7 +2,7 @@ package lint
 
 // nodeBase is what every package above the storage layer may import.
 var nodeBase = []string{"wire/...", "shard", "shard/replica", "shard/lease", "shard/views", "shard/index",
-	"shard/attributes", "shard/search", "node/store", "node/wal"}
+	"shard/attributes", "shard/search", "shard/unique", "node/store", "node/wal"}
 
 var nodeRows = map[string]row{
 	"node/wal": {pure: true},
@@ -17,13 +17,14 @@ var nodeRows = map[string]row{
 	"node/bus":        {imports: with(nodeBase, "node/config")},
 	"node/disk":       {imports: with(nodeBase, "node/bus")},
 	"node/walk":       {imports: with(nodeBase, "node/bus")},
+	"node/reserve":    {imports: with(nodeBase, "node/bus")},
 	"node/purge":      {imports: with(nodeBase, "node/bus")},
 	"node/replicas":   {imports: with(nodeBase, "node/bus", "node/walk")},
 	"node/links":      {imports: with(nodeBase, "node/bus", "node/config", "node/disk")},
 	"node/leadership": {imports: with(nodeBase, "node/bus", "node/links")},
 	"node/status":     {imports: with(nodeBase, "node/bus", "node/config")},
 	"node/admin":      {imports: with(nodeBase, "node/bus", "node/config", "node/disk", "node/status", "node/walk")},
-	"node/server":     {imports: with(nodeBase, "node/admin", "node/bus", "node/walk")},
+	"node/server":     {imports: with(nodeBase, "node/admin", "node/bus", "node/reserve", "node/walk")},
 	"node/startup":    {imports: with(nodeBase, "node/bus", "node/config", "node/disk", "node/links")},
 
 	"node/offline":  {tool: true, imports: with(nodeBase, "node/migrate", "node/recovery")},

@@ -15,10 +15,11 @@ var sharedRows = map[string]row{
 	"shard/index":   {pure: true, imports: []string{"shard"}},
 	"shard/feed":    {pure: true, imports: []string{"shard"}},
 	"shard/lease":   {pure: true, imports: []string{"shard"}},
-	"shard/replica": {pure: true, imports: []string{"shard", "shard/attributes"}},
+	"shard/replica": {pure: true, imports: []string{"shard", "shard/attributes", "shard/unique"}},
 	"shard/views":   {pure: true, imports: []string{"shard"}, libraries: []string{raft}},
 	"shard/sim":     {},
 
 	"shard/attributes": {pure: true, imports: []string{"shard"}},
+	"shard/unique":     {pure: true, imports: []string{"shard", "shard/attributes"}},
 	"shard/search":     {pure: true, imports: []string{"shard"}},
 }

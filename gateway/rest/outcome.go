@@ -52,6 +52,14 @@ func outcomeResponse(id string, op *router.Operation, success int, meta bool, bu
 	case wire.Exists:
 		resp = problem(http.StatusConflict, "user "+id+" already exists")
 
+	case wire.Taken:
+		resp = problem(http.StatusConflict, "another user has this value of "+record.Name,
+			api.FieldError{Field: record.Name, Detail: "expected a value that no other user has"})
+
+	case wire.NotString:
+		resp = problem(http.StatusUnprocessableEntity, "invalid user",
+			api.FieldError{Field: record.Name, Detail: "expected a string, because the attribute is unique"})
+
 	case wire.Mismatch:
 		conditions := &op.Conditions
 		current := shard.Record{ID: record.ID, Epoch: record.Epoch, LSN: record.LSN}

@@ -47,7 +47,8 @@ func sendAttempt(router *Router, set *ViewSet, w *Wave, i int, a attempt) {
 		return
 	}
 
-	if op.sent > 0 { // an earlier attempt was sent, so record this one as a retry
+	if op.stepSent > 0 { // an earlier attempt was sent, so record this one as a retry
+		op.retries++
 		t := &op.timing
 		t.Phases = append(t.Phases, Phase{failurePhases[op.retry.last], a.sent - t.Start - TotalTime(t.Phases)})
 		router.metrics.Retried(string(op.retry.last))
@@ -56,11 +57,11 @@ func sendAttempt(router *Router, set *ViewSet, w *Wave, i int, a attempt) {
 	turn := int(tally.sent)
 	op.open = append(op.open, a)
 	op.pending++
-	op.sent++
+	op.stepSent++
 	tally.pending++
 	tally.sent++
 
-	to := replyTo{operation: i, node: node}
+	to := replyTo{operation: i, step: op.steps, node: node}
 	links := set.Nodes[node].Links
 	if links == nil {
 		w.replies <- reply{err: notMemberError(set.Nodes[node].Name), attempt: a, to: to}
@@ -69,8 +70,13 @@ func sendAttempt(router *Router, set *ViewSet, w *Wave, i int, a attempt) {
 
 	// All first attempts at a node use the same link (connection), so that one socket write can carry many of them.
 	link := links[turn%len(links)]
+	r := request{message: op.step, reply: w.replies, attempt: a, to: to}
+	if writesUser(op) {
+		r.conditions = &op.Conditions
+	}
+
 	select {
-	case link.requests <- request{message: &op.Message, conditions: &op.Conditions, reply: w.replies, attempt: a, to: to}:
+	case link.requests <- r:
 	default:
 		w.replies <- reply{err: queueFullError(link.name), attempt: a, to: to}
 	}
@@ -183,8 +189,8 @@ func recordTimeout(op *Operation, node string, now, deadline int64) failure {
 // uncertainAttempts returns the total number of attempts sent if the operation is a write that a pending or failed
 // attempt may have executed. Otherwise it returns 0.
 func uncertainAttempts(op *Operation) int {
-	if op.Message.Kind == wire.Write && (op.uncertain || op.pending > 0) {
-		return op.sent
+	if writesUser(op) && op.stepSent > 0 && (op.uncertain || op.pending > 0) {
+		return op.stepSent
 	}
 	return 0
 }

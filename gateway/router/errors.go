@@ -35,6 +35,9 @@ func withoutAttributes() *wire.Message {
 // ErrNotAttempted is the cause of failure of a request whose deadline passed before the first attempt.
 var ErrNotAttempted = errors.New("the request was not sent to any node")
 
+// errUnfinished is the cause of failure of an operation whose deadline passed between two of its steps.
+var errUnfinished = errors.New("a unique value is contended, or its constraint is changing")
+
 // Error classes. A classified error (see below) matches one or more of them in errors.Is.
 var (
 	errLink           = errors.New("link failure")       // the node did not respond at all

@@ -38,8 +38,8 @@ type request struct {
 	records []wire.Record // the records of the partial list responses received so far
 }
 
-// replyTo identifies the operation of a Wave that sent a request, and the node that the request went to.
-type replyTo struct{ operation, node int }
+// replyTo identifies the operation of a Wave that sent a request, its step, and the node that the request went to.
+type replyTo struct{ operation, step, node int }
 
 // reply is a node's response to a request, or the error that prevented a response.
 type reply struct {

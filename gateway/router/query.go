@@ -95,7 +95,7 @@ func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
 func queryEach(nodes []Node, frames []NodeFrame, timeout time.Duration) []reply {
 	arrivals := make(chan reply, len(frames))
 	for i, f := range frames {
-		submit(nodes[f.node], f.small, request{message: f.message, reply: arrivals, to: replyTo{i, f.node}})
+		submit(nodes[f.node], f.small, request{message: f.message, reply: arrivals, to: replyTo{operation: i, node: f.node}})
 	}
 
 	expired := time.NewTimer(timeout)

@@ -62,6 +62,8 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 				report := viewReport{node: link.name, incarnation: s.incarnation, views: m.Views}
 				if m.Kind == wire.Cluster {
 					report.topology = m
+				} else {
+					report.constraints = constraintsOf(m)
 				}
 
 				select {

@@ -72,7 +72,7 @@ func TotalTime(phases []Phase) int64 {
 // was slow, failed or is traced, and nil otherwise.
 func finishTiming(router *Router, set *ViewSet, op *Operation) *Timing {
 	response := op.Outcome.Message
-	attempts := op.sent
+	attempts := op.retries + min(1, op.steps+op.stepSent) // the steps of an operation count as one attempt
 	router.metrics.Attempts(float64(attempts))
 	if response != nil && op.timing.Duration < int64(router.Config.SlowRequest) && !router.Config.Traced {
 		return nil

@@ -10,7 +10,7 @@ import (
 
 func TestResponseToEarlierAttemptDropsLaterPhases(t *testing.T) {
 	op := &Operation{progress: progress{
-		sent:    3,
+		stepSent: 1, retries: 2,
 		timing:  Timing{LastError: errors.New("timeout"), Phases: []Phase{{"silence", 50}, {"connection", 20}}},
 		Outcome: Outcome{Message: &wire.Message{At: 60, Times: []uint64{0, 0, 0, 1}}},
 	}}

@@ -24,6 +24,8 @@ type ViewSet struct {
 	Heard   bool         // whether a node has reported views; until then, Views are those of a new cluster
 	History []ViewChange // the view changes since the first report, oldest first
 
+	Constraints shard.Constraints // the highest revision that a node has reported
+
 	// Topology lists the nodes and the placement of the shards. It is derived from --nodes until a node reports a
 	// higher revision, so it is never empty.
 	Topology   shard.Topology
@@ -45,6 +47,7 @@ type viewReport struct {
 	node        string
 	incarnation [16]byte
 	views       []wire.View
+	constraints shard.Constraints
 	topology    *wire.Message // a wire.Cluster frame; nil in a report of views
 }
 
@@ -190,6 +193,9 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 	set := *old
 	set.Views = views
 	set.Heard = true
+	if report.constraints.Revision > set.Constraints.Revision {
+		set.Constraints = report.constraints
+	}
 	set.History = extendHistory(old.History, changes)
 	publishViews(router, set, len(changed) > 0)
 

@@ -24,6 +24,7 @@ type Wave struct {
 type Operation struct {
 	Message    wire.Message
 	Conditions api.Preconditions // only for a write
+	lookup     *work             // set by Lookup
 	progress
 }
 
@@ -35,9 +36,14 @@ type nodeTally struct {
 
 // progress is the part of an Operation that Do resets and updates.
 type progress struct {
-	sent    int                       // number of attempts
-	pending int                       // number of attempts without a reply
-	byNode  [shard.MaxNodes]nodeTally // covers all nodes, because the shard may move while the operation runs
+	work  *work         // nil unless a unique constraint makes the operation take several steps
+	step  *wire.Message // the current request: Message, or that of a step; read-only
+	steps int           // how many requests have replaced the first
+
+	stepSent int                       // number of attempts of the current request
+	retries  int                       // number of attempts that were not the first of their request
+	pending  int                       // number of attempts without a reply
+	byNode   [shard.MaxNodes]nodeTally // covers all nodes, because the shard may move while the operation runs
 
 	retry     retryState
 	open      []attempt // attempts that a node may have started, or may still start
@@ -81,16 +87,29 @@ func NextWave(last *Wave, n int) *Wave {
 // Each operation goes to the leader of its shard first. After a broken connection, a timeout or a temporary rejection,
 // it is sent again with the same request id, to the replica that planRetry chooses. A late response to an earlier
 // attempt can still finish the operation.
+//
+// A write that gives a user a unique value also reserves it, and may end in wire.Taken or wire.NotString. The name in
+// the outcome's record is then the field.
 func Do(router *Router, w *Wave, began int64) []Operation {
 	set := router.Views.Load()
 	now := host.Clock()
 	deadline := began + int64(router.Config.Deadline)
 
-	resetOperations(w.Operations, set.Views, began, now)
+	unfinished := 0
+	for i := range w.Operations {
+		op := &w.Operations[i]
+		resetOperation(op, set, began, now)
+		op.work = workFor(op, set)
+		if op.work != nil {
+			takeStep(op, set, now)
+		}
+		if !isFinished(op) {
+			unfinished++
+		}
+	}
 	defer w.timer.Stop()
 
 	var got reply
-	unfinished := len(w.Operations)
 	from, to := 0, len(w.Operations) // the index range of the operations that the last event may affect
 	wakeAt := deadline               // the earliest time at which an operation needs attention
 	timerAt := int64(0)              // the time that w.timer is set to
@@ -104,13 +123,16 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 
 			// Find out whether the current attempt has failed.
 			failed := none
-			if isReply(got) && got.to.operation == i {
-				node := got.to.node
+			isMine := isReply(got) && got.to.operation == i
+			if isMine {
 				op.pending--
+			}
+			if isMine && got.to.step == op.steps {
+				node := got.to.node
 				op.byNode[node].pending--
 
 				var accepted bool
-				op.open, accepted = acceptReply(op.open, got, op.Message.Kind == wire.Write)
+				op.open, accepted = acceptReply(op.open, got, writesUser(op))
 				if accepted {
 					op.Outcome = Outcome{Message: got.message, TagSuffix: got.tagSuffix, node: node}
 				} else {
@@ -121,6 +143,10 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 				failed = recordTimeout(op, set.Nodes[op.retry.node].Name, now, deadline)
 			}
 
+			if needsStep(op) {
+				takeStep(op, set, now)
+			}
+
 			// Plan the next attempt. If the retry budget is used up, give a slow or busy node more time before
 			// retrying. The extra wait does not delay failover, because a dead node is detected by its broken
 			// connection.
@@ -129,7 +155,7 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 				op.retry.due = now + int64(router.Config.Try)
 			}
 			if !isFinished(op) {
-				op.retry = planRetry(op.retry, set.Views[op.Message.Shard], failed, now)
+				op.retry = planRetry(op.retry, set.Views[op.step.Shard], failed, now)
 			}
 			if failed == busy && !router.gate.AllowRetry() {
 				op.retry.due += int64(busyBackoff)
@@ -182,17 +208,15 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 	}
 }
 
-// resetOperations clears the state left by an earlier use of the wave, and schedules each operation's first attempt for
+// resetOperation clears the state left by an earlier use of the wave, and schedules an operation's first attempt for
 // now, at the leader of its shard.
-func resetOperations(ops []Operation, views []shard.View, began, now int64) {
-	for i := range ops {
-		op := &ops[i]
-		view := views[op.Message.Shard]
-		op.progress = progress{
-			retry:  retryState{view: view, node: view.Leader, due: now},
-			open:   op.open[:0],
-			timing: Timing{Message: &op.Message, Start: began, LastError: ErrNotAttempted},
-		}
+func resetOperation(op *Operation, set *ViewSet, began, now int64) {
+	view := set.Views[op.Message.Shard]
+	op.progress = progress{
+		step:   &op.Message,
+		retry:  retryState{view: view, node: view.Leader, due: now},
+		open:   op.open[:0],
+		timing: Timing{Message: &op.Message, Start: began, LastError: ErrNotAttempted},
 	}
 }
 

@@ -25,7 +25,7 @@ type command struct {
 	args        int  // number of arguments, or anyArgs
 	long        bool // the response may be large, so it occupies a slot of Wiring.LongResponses until it is written
 	// health is set for a read-only command that exposes no user data. Gateways may run such commands. These commands,
-	// except NODES and INDEX, also work before the node has started.
+	// except NODES, INDEX and UNIQUE, also work before the node has started.
 	health bool
 	// tool is set if the command changes something. With TLS only gateways may run such a command, so tool names the
 	// command line that an operator should use instead.
@@ -73,6 +73,12 @@ var commands = map[string]command{
 		args: 1, tool: "tandem index", run: indexChanger(true)},
 	"INDEX DROP": {usage: "INDEX DROP name", help: "disables an index, and deletes its records",
 		args: 1, tool: "tandem index", run: indexChanger(false)},
+	"UNIQUE LIST": {usage: "UNIQUE LIST", help: "each unique constraint, with this node's progress in checking it",
+		long: true, health: true, run: handleUniqueList},
+	"UNIQUE CREATE": {usage: "UNIQUE CREATE field", help: "makes email or attributes.KEY unique, or repeats its check",
+		args: 1, tool: "tandem index", run: constraintChanger(true)},
+	"UNIQUE DROP": {usage: "UNIQUE DROP field", help: "drops a unique constraint, and deletes its reservations",
+		args: 1, tool: "tandem index", run: constraintChanger(false)},
 	"WATCH": {usage: WatchUsage, help: "streams events, one per line: views, repairs, health and optionally writes",
 		args: anyArgs, run: handleWatch},
 }
@@ -156,21 +162,25 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 	}
 
 	c, known := commands[name]
-	needsViews := name == "NODES" || strings.HasPrefix(name, "INDEX ")
+	needsViews := name == "NODES" || strings.HasPrefix(name, "INDEX ") || strings.HasPrefix(name, "UNIQUE ")
 	switch {
 	case name == "INDEX":
 		return ErrorResponse{fmt.Sprintf("INDEX needs an action, found %q", strings.Join(args, " ")),
 			"INDEX LIST, INDEX SAMPLE, INDEX CREATE name or INDEX DROP name"}, false
+	case name == "UNIQUE":
+		return ErrorResponse{fmt.Sprintf("UNIQUE needs an action, found %q", strings.Join(args, " ")),
+			"UNIQUE LIST, UNIQUE CREATE field or UNIQUE DROP field"}, false
 	case !known:
 		return ErrorResponse{fmt.Sprintf("unknown command %q", words[0]),
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
-				"NODES, MOVES, CHANGE, INDEX, VERIFY, HELP"}, false
+				"NODES, MOVES, CHANGE, INDEX, UNIQUE, VERIFY, HELP"}, false
 	case c.tool != "" && wiring.Certs.On() && !isGateway:
 		return ErrorResponse{"only a certificate of the role gateway allows " + name,
 			"the command \"" + c.tool + "\" instead"}, false
 	case isGateway && !c.health && c.tool == "":
 		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
-			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, INDEX or PURGE, or a certificate of the role debug"}, false
+			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, INDEX, UNIQUE or PURGE, " +
+				"or a certificate of the role debug"}, false
 	case c.args != anyArgs && len(args) != c.args:
 		noun := "arguments"
 		if c.args == 1 {

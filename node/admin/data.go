@@ -192,8 +192,8 @@ func handleWAL(wiring *bus.Wiring, args []string) any {
 	return list
 }
 
-// handleDigest hashes the keys and values of a shard's users in key order. Two replicas at the same LSN have the
-// same digest.
+// handleDigest hashes the keys and values of a shard's users and reservations in key order. Two replicas at the
+// same LSN have the same digest.
 func handleDigest(wiring *bus.Wiring, args []string) any {
 	s, err := strconv.Atoi(args[0])
 	if err != nil || !hasReplica(wiring, s) {
@@ -208,14 +208,17 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 	found := store.Buckets{}
 	meta, err := store.NewCursor(scanned.Scan)
 	if err == nil {
-		err = store.WalkScan(scanned.Scan, []byte{shard.UserPrefix}, func(key, value []byte) bool {
-			if key[0] != shard.UserPrefix {
+		err = store.WalkScan(scanned.Scan, []byte{shard.ReservationPrefix}, func(key, value []byte) bool {
+			switch key[0] {
+			case shard.UserPrefix:
+				found[key[1]]++
+			case shard.ReservationPrefix:
+			default:
 				return false
 			}
 
 			_, _ = hash.Write(key) // a hash never fails
 			_, _ = hash.Write(value)
-			found[key[1]]++
 			return true
 		})
 	}

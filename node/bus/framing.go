@@ -3,6 +3,7 @@ package bus
 import (
 	"bufio"
 	"encoding/binary"
+	"slices"
 
 	"tandem/shard"
 	"tandem/shard/lease"
@@ -76,24 +77,6 @@ func HistoryOf(m *wire.Message) []shard.Position {
 	return history
 }
 
-// ChangeOf returns the change that a write frame requests.
-func ChangeOf(m *wire.Message) shard.Change {
-	c := shard.Change{Request: m.Request, Op: m.Op, Fields: m.Fields, ID: m.Record.ID, Name: m.Record.Name,
-		Email: m.Record.Email, Group: m.Record.Group, Attributes: m.Record.Attributes, Created: m.Record.Created}
-
-	c.Match.Kind = shard.ConditionKind(m.Match.Kind)
-	for _, p := range m.Match.Versions {
-		c.Match.Versions = append(c.Match.Versions, shard.Position(p))
-	}
-
-	c.Unless.Kind = shard.ConditionKind(m.Unless.Kind)
-	for _, p := range m.Unless.Versions {
-		c.Unless.Versions = append(c.Unless.Versions, shard.Position(p))
-	}
-
-	return c
-}
-
 // FilterOf returns the filter of a CountBy or ListBy frame.
 func FilterOf(m *wire.Message) shard.Filter {
 	return shard.Filter{Fields: m.Fields, Email: m.Record.Email, Group: m.Record.Group}
@@ -104,6 +87,20 @@ var ErrorCodes = [...]wire.Code{
 	shard.NotLeader: wire.NotLeader, shard.Unavailable: wire.Unavailable, shard.Overdue: wire.Overdue,
 	shard.Busy: wire.Busy, shard.DiskError: wire.Disk, shard.Stuck: wire.Stuck, shard.NotHere: wire.NotHere,
 	shard.Unsupported: wire.Unsupported,
+}
+
+// ReplyOf converts the response to a get or a write. An error without a matching refusal counts as Unavailable.
+func ReplyOf(m *wire.Message) shard.Reply {
+	if m.Kind == wire.Outcome {
+		return shard.Reply{Result: m.Result, Record: shard.Record(m.Record), Touched: int(m.Touched)}
+	}
+
+	refusal := shard.Unavailable
+	if i := slices.Index(ErrorCodes[:], m.Code); i > 0 {
+		refusal = shard.Refusal(i)
+	}
+
+	return shard.Reply{Refusal: refusal, Reason: m.Text}
 }
 
 // ErrorFrame returns the frame that rejects the request id. An error that concerns the whole connection has the id 0.

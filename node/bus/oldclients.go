@@ -20,8 +20,13 @@ func ForVersion(m *wire.Message, version uint64) *wire.Message {
 		}
 
 	case wire.Outcome: // of a rejected write, the client needs only the version
-		if m.Record.Attributes != "" && m.Result < wire.Missing {
+		switch {
+		case m.Record.Attributes != "" && m.Result < wire.Missing:
 			return ErrorFrame(m.ID, wire.BadRequest, shard.HiddenAttributes(m.Record.ID))
+		case m.Result == wire.Unreserved: // this node had not learned the constraint, so it did not reserve the value
+			return ErrorFrame(m.ID, wire.Busy, "the unique constraints are changing")
+		case m.Result == wire.Taken: // the only result for which such a gateway responds with 409
+			m.Result = wire.Exists
 		}
 
 	case wire.Page, wire.Matches:

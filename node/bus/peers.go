@@ -92,7 +92,7 @@ type CatchUp struct {
 }
 
 // Relay is a client's request that is forwarded to a peer, because the peer leads the request's shard. Stream is the
-// number of the data connection to use.
+// number of the data connection to use, or 0 for the current one.
 type Relay struct {
 	Stream  uint64
 	Request *replica.Event

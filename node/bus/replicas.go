@@ -191,6 +191,7 @@ type StoredPosition struct {
 type ReplicaInfo struct {
 	State      replica.State // a copy of the replica's state, without its large slices and its maps
 	Users      uint64
+	Reserved   uint64 // number of reservations
 	Indexes    index.State
 	Requests   RequestCounts
 	ViewCounts ViewCounts

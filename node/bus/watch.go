@@ -90,10 +90,12 @@ func PublishWrites(hub *WatchHub, s int, fx *replica.Effect) {
 	}
 
 	now := time.Now()
-	events := make([]WatchEvent, len(fx.Entries))
+	events := make([]WatchEvent, 0, len(fx.Entries))
 	for i := range fx.Entries {
-		w := &fx.Entries[i]
-		events[i] = WatchEvent{s, w.ID, writeEvent{WatchHeader{now, "write"}, s, OpNames[w.Result], w.ID, w.Epoch, w.LSN}}
+		if w := &fx.Entries[i]; !shard.IsReservation(w.ID) {
+			line := writeEvent{WatchHeader{now, "write"}, s, OpNames[w.Result], w.ID, w.Epoch, w.LSN}
+			events = append(events, WatchEvent{s, w.ID, line})
+		}
 	}
 
 	Publish(hub, events...)

@@ -14,6 +14,7 @@ import (
 	"tandem/wire/certs"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
+	"tandem/wire/textapi"
 )
 
 // Wiring holds the channels between a node's loops, and is immutable after start-up. A loop takes only the parts that
@@ -49,6 +50,7 @@ type Node struct {
 	Witnesses    bool            // this node may use a witness for the shards that it leads; false with --alone-after=0
 	Retention    shard.Retention // --event-retention and --event-retention-mb; once Started, also remembered ones
 	Founded      bool            // this process founded the cluster, with --indexes in effect
+	FirstUnique  []string        // if Founded, the fields that --indexes makes unique
 	Log          *slog.Logger
 	Output       proc.Output // where the log goes
 	Certs        certs.Source
@@ -58,6 +60,8 @@ type Node struct {
 	Events         WatchHub // events for WATCH clients
 
 	OneReplica chan chan<- OneReplicaStatus // queries how long shards have had no in-sync backup
+
+	Sweeps chan SweepRequest // to reserve.RunSweeper
 
 	RosterChanged   chan struct{} // one slot: Roster has been replaced
 	FeaturesChanged chan struct{} // one slot: State has a new protocol version, or a new revision of the indexes
@@ -73,6 +77,26 @@ type Node struct {
 	// EventLogs has the size and age of each replica's event log, as of its last trim.
 	EventLogs   *atomic.Pointer[[]EventLog]
 	SlowRequest *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
+	Walks       *atomic.Pointer[[]Walk]        // this node's part in the current checks of unique constraints
+}
+
+// Walk is the progress of one shard in one check or drop of a unique constraint.
+type Walk struct {
+	Field string
+	Since uint64 // as in shard.Constraint
+	textapi.Walk
+}
+
+// SweepRequest asks for the stale reservations of a shard to be deleted now. Done needs a buffer of one.
+type SweepRequest struct {
+	Shard int
+	Done  chan<- error
+}
+
+// IsFounding reports whether a new cluster has yet to create the constraints that it starts with. Each raises the
+// revision, so dropping one later does not make this true again.
+func IsFounding(node *Node, state *views.State) bool {
+	return state.Constraints.Revision < uint64(len(node.FirstUnique))
 }
 
 // EventLog describes the event log of a replica.
@@ -106,6 +130,8 @@ func NewWiring(node Node) *Wiring {
 	node.Handshake = hello
 	node.Retention = config.Retention(*c)
 	node.EventLogs = published(new([]EventLog))
+	node.Sweeps = make(chan SweepRequest)
+	node.Walks = published(new([]Walk))
 	node.Witnesses = config.LeaseTiming(*c).AloneAfter > 0
 
 	roster := peer.FoundingRoster(node.Members)

@@ -29,7 +29,7 @@ type Config struct {
 	Join              string           `help:"Join a running cluster through these nodes, as comma-separated name=host:port, instead of --nodes. The node waits until \"tandem nodes add\" has added its name." placeholder:"db-0=host:port,…" sep:","`
 	Cluster           string           `help:"Name of the cluster; saved in the data directory and checked on every connection." default:"tandem"`
 	Shards            int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
-	Indexes           string           `help:"Indexes that a new cluster starts with: email, group or both, comma-separated; the same on every node. An existing cluster ignores this; use \"tandem index\" there." placeholder:"email,group" sep:","`
+	Indexes           string           `help:"Indexes that a new cluster starts with, comma-separated: email, group, email:unique or attributes.KEY:unique; the same on every node. An existing cluster ignores this; use \"tandem index\" there." placeholder:"email,group" sep:","`
 	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB; 0 means a sixteenth of the available memory, but at least 128 and at most 512 MiB. Separate caches of recently used users take up to a quarter of this value on top, or 32 MiB if it is 0." default:"0"`
 	TableKB           uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
 	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max size of the WAL that is retained so that a node that is down can catch up, in MiB. Less is retained if the disk is short of room. The last few seconds are always retained." default:"1024"`
@@ -95,7 +95,7 @@ func Check(c Config) ([]proc.Member, int, error) {
 		return nil, 0, fmt.Errorf("%w: %w", proc.ErrSettings, err)
 	}
 
-	if _, err = shard.ParseIndexes(c.Indexes); err != nil {
+	if _, _, err = shard.ParseIndexList(c.Indexes); err != nil {
 		return nil, 0, fmt.Errorf("%w: --indexes: %w", proc.ErrSettings, err)
 	}
 
@@ -225,13 +225,16 @@ func Shared(c Config) map[string]string {
 
 // FirstIndexes returns --indexes in a form that is the same for equal values.
 func FirstIndexes(c Config) string {
-	set, _ := shard.ParseIndexes(c.Indexes) // Check has rejected an invalid value
+	set, unique, _ := shard.ParseIndexList(c.Indexes) // Check has rejected an invalid value
 
 	var names []string
 	for i := range shard.NumIndexes {
 		if shard.HasIndex(set, i) {
 			names = append(names, shard.IndexNames[i])
 		}
+	}
+	for _, field := range unique {
+		names = append(names, field+shard.UniqueSuffix)
 	}
 	return strings.Join(names, ",")
 }

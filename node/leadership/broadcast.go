@@ -56,7 +56,7 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 				changed = cluster
 			}
 
-			frame = viewsFrame(state.Views)
+			frame = viewsFrame(&state)
 			for conn := range subscribers {
 				sendViews(conn, changed, frame)
 			}
@@ -81,9 +81,12 @@ func sendViews(conn *bus.Conn, cluster, views *wire.Message) {
 	}
 }
 
-func viewsFrame(all []shard.View) *wire.Message {
-	frame := &wire.Message{Kind: wire.Views}
-	for _, v := range all {
+func viewsFrame(state *views.State) *wire.Message {
+	frame := &wire.Message{Kind: wire.Views, Revision: state.Constraints.Revision}
+	for _, c := range state.Constraints.List {
+		frame.Constraints = append(frame.Constraints, wire.Constraint{Field: c.Field, State: c.State})
+	}
+	for _, v := range state.Views {
 		view := wire.View{Epoch: v.Epoch, Leader: uint64(v.Leader), Backup: uint64(v.Backup), InSync: v.InSync}
 		frame.Views = append(frame.Views, view)
 	}

@@ -4,9 +4,11 @@ import (
 	"math"
 
 	"tandem/node/bus"
+	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
 	"tandem/wire/host"
+	"tandem/wire/peer"
 )
 
 // runRelay forwards requests for the shards that a peer leads, and returns its responses (rule R21).
@@ -22,7 +24,8 @@ func runRelay(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int
 		select {
 		case r := <-link.Relays:
 			code := wire.NotLeader
-			if r.Stream == stream {
+			if stream != 0 && (r.Stream == stream || r.Stream == 0) {
+				r.Stream = stream
 				lastID++
 				code = forward(link, waiting, r, lastID, offset)
 			}
@@ -79,34 +82,22 @@ func forward(link *bus.Link, waiting map[uint64]bus.Relay, r bus.Relay, id uint6
 
 // respond sends a response to the client of a relayed request.
 func respond(r bus.Relay, m *wire.Message) {
-	to := r.Request.Caller.(*bus.Caller)
-	m.ID = to.ID
-	bus.Deliver(to.Conn, bus.Responses{Message: m})
+	switch to := r.Request.Caller.(type) {
+	case *bus.Caller:
+		m.ID = to.ID
+		bus.Deliver(to.Conn, bus.Responses{Message: m})
+	case chan shard.Reply: // this node's own request; the channel has a slot for the reply
+		to <- bus.ReplyOf(m)
+	}
 }
 
 // relayed builds the frame of a relayed request. The deadline is converted to the leader's clock and never extended
 // (rule R18).
 func relayed(e *replica.Event, id uint64, offset int64) *wire.Message {
-	m := &wire.Message{Kind: wire.Get, ID: id, Shard: uint64(e.Shard), Record: wire.Record{ID: e.Change.ID}}
+	m := peer.RequestFrame(e.Shard, &e.Change)
+	m.ID = id
 	if e.Kind == replica.WriteAsked {
-		c := &e.Change
-		m.Kind = wire.Write
 		m.Deadline = e.Deadline + offset
-		m.Request = c.Request
-		m.Op = c.Op
-		m.Fields = c.Fields
-		m.Record = wire.Record{ID: c.ID, Name: c.Name, Email: c.Email, Group: c.Group, Attributes: c.Attributes,
-			Created: c.Created}
-
-		m.Match.Kind = uint8(c.Match.Kind)
-		for _, p := range c.Match.Versions {
-			m.Match.Versions = append(m.Match.Versions, wire.LogPosition(p))
-		}
-
-		m.Unless.Kind = uint8(c.Unless.Kind)
-		for _, p := range c.Unless.Versions {
-			m.Unless.Versions = append(m.Unless.Versions, wire.LogPosition(p))
-		}
 	}
 
 	return m

@@ -11,6 +11,7 @@ import (
 	"tandem/shard/replica"
 	"tandem/wire"
 	"tandem/wire/host"
+	"tandem/wire/peer"
 )
 
 // relayRig starts a relay loop without a connection. What it sends stays in the link's queue.
@@ -54,7 +55,7 @@ func TestRelayForwardsRequest(t *testing.T) {
 	sent := (<-link.Out)[0]
 	m := sent.Message
 	if sent.Stream != 1 || m.Kind != wire.Write || m.ID == 0 || m.Shard != 3 || m.Deadline != 6000 ||
-		m.Request != request.Change.Request || !reflect.DeepEqual(bus.ChangeOf(m), request.Change) {
+		m.Request != request.Change.Request || !reflect.DeepEqual(peer.ChangeOf(m), request.Change) {
 		t.Fatalf("relayed frame: got %+v, want the same write with deadline 6000", sent)
 	}
 	// This response matches no request.

@@ -126,7 +126,7 @@ func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, requ
 
 		if request.Version >= wire.Verifies {
 			sum := newChunkFrame(wire.SnapSum, request)
-			sum.Users = store.Total(snap.cursor.Counts)
+			sum.Users = store.Total(snap.cursor.Counts) + snap.cursor.Reserved
 			sum.Checksum = snap.digest.Checksum
 			frames = append(frames, agesFrame(request), sum)
 		}

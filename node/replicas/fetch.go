@@ -109,9 +109,13 @@ func rejectExpired(queue []bus.Fetch, now int64) []bus.Fetch {
 
 // rejectFetch tells the client of a request, if it has one, that the node is busy.
 func rejectFetch(e *replica.Event) {
-	if client, ok := e.Caller.(*bus.Caller); ok {
-		m := bus.ErrorFrame(client.ID, wire.Busy, "too many disk reads are queued")
-		bus.Deliver(client.Conn, bus.Responses{Message: m})
+	const reason = "too many disk reads are queued"
+
+	switch client := e.Caller.(type) {
+	case *bus.Caller:
+		bus.Deliver(client.Conn, bus.Responses{Message: bus.ErrorFrame(client.ID, wire.Busy, reason)})
+	case chan shard.Reply:
+		client <- shard.Reply{Refusal: shard.Busy, Reason: reason}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/views"
 	"tandem/wire/host"
 )
 
@@ -34,6 +35,8 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 		scanBuffer   replica.Event   // reused by openScan, because a search by email opens a scan of every shard
 		effects      []replica.Effect
 		timerSet     bool
+		cluster      *views.State
+		constrained  *replica.Cluster // of cluster
 	)
 	box := newOutbox()
 	timer := time.NewTimer(time.Hour)
@@ -71,7 +74,9 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 			}
 		}
 
-		cluster := node.State.Load()
+		if state := node.State.Load(); state != cluster {
+			cluster, constrained = state, constrainedBy(node, state)
+		}
 		now := host.Clock()
 		wall := time.Now().UnixMilli()
 		for len(events) > 0 {
@@ -87,6 +92,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 				now = lookUp(node, r, event, now)
 				event.SafeRepair = cluster.Version >= shard.SafeRepairSince
 				event.Attributes = cluster.Version >= shard.AttributesSince
+				event.Cluster = constrained
 
 				switch {
 				case event.Kind == replica.SnapshotBegun:
@@ -139,6 +145,16 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 		clear(effects)
 		flushOutbox(storage, peers, &box)
 	}
+}
+
+// constrainedBy returns the Cluster of the events that are handled in a cluster state.
+func constrainedBy(node *bus.Node, state *views.State) *replica.Cluster {
+	founding := bus.IsFounding(node, state)
+	if state.Constraints.Revision == 0 && !founding {
+		return nil
+	}
+
+	return &replica.Cluster{Constraints: state.Constraints, Views: state.Views, Founding: founding}
 }
 
 // takeEvents appends the events waiting in the queues, emptying earlier queues first, until the batch is full. It never

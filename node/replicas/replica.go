@@ -1,6 +1,7 @@
 package replicas
 
 import (
+	"math"
 	"slices"
 
 	"tandem/node/bus"
@@ -50,13 +51,14 @@ type contents struct {
 	counts   store.Buckets // users in each bucket
 	lastLSNs store.Buckets // LSN of the last write to each bucket
 	users    uint64        // the sum of counts
+	reserved uint64        // number of reservations
 	epoch    uint64        // epoch of the last entry
 	suffix   shard.Suffix  // describes the writes that the node stores as the shard's witness
 	indexes  index.State
 }
 
-// New returns a replica that was loaded from the store. epoch is that of the last stored entry.
-func New(state replica.State, db store.DB, counts store.Buckets, epoch uint64, indexes index.Progress) Replica {
+// New returns a replica that was loaded from the store.
+func New(state replica.State, db store.DB, meta store.Meta, indexes index.Progress) Replica {
 	var suffix shard.Suffix
 	if state.Keeping != nil {
 		suffix = state.Keeping.Suffix
@@ -66,8 +68,8 @@ func New(state replica.State, db store.DB, counts store.Buckets, epoch uint64, i
 		state: state,
 		db:    db,
 		codec: wire.NewCodec().WithBuffers(),
-		contents: contents{counts: counts, users: store.Total(counts), epoch: epoch, suffix: suffix,
-			indexes: index.Load(indexes)},
+		contents: contents{counts: meta.Counts, users: store.Total(meta.Counts), reserved: meta.Reserved,
+			epoch: shard.EpochAt(meta.History, math.MaxUint64), suffix: suffix, indexes: index.Load(indexes)},
 		timings: &writeTimings{},
 		encoder: &store.Encoder{},
 	}
@@ -87,6 +89,7 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 		info := bus.ReplicaInfo{
 			State:      r.state,
 			Users:      r.users,
+			Reserved:   r.reserved,
 			Indexes:    r.indexes,
 			Requests:   r.requests,
 			ViewCounts: r.viewCounts,
@@ -113,6 +116,7 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 		}
 		state.Leading.Pending = nil
 		state.Leading.Newest = nil
+		state.Leading.Floors = nil
 		state.Backing.Filled = nil
 		state.Repair.Fetched = nil
 		state.Waiting = nil

@@ -57,10 +57,11 @@ func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replic
 			_, bucket := shard.ShardOf(l, entries[i].ID)
 			r.lastLSNs[bucket] = entries[i].LSN
 
-			switch entries[i].Result {
-			case shard.Created:
+			switch {
+			case shard.IsReservation(entries[i].ID):
+			case entries[i].Result == shard.Created:
 				r.users++
-			case shard.Deleted:
+			case entries[i].Result == shard.Deleted:
 				r.users--
 			}
 		}
@@ -105,7 +106,8 @@ func serializeSuffix(parts []store.Part, _ shard.Layout, r *Replica, fx *replica
 func storedCopy(l shard.Layout, r *Replica) store.Copy {
 	s := r.state.Shard
 
-	return store.Copy{Layout: l, Shard: s, Family: store.FamilyID(r.db, s), Counts: &r.counts, Values: r.encoder}
+	return store.Copy{Layout: l, Shard: s, Family: store.FamilyID(r.db, s), Counts: &r.counts, Values: r.encoder,
+		Reserved: &r.reserved}
 }
 
 // resetContents records that a replica is empty. Until the disk reports the wipe, scans read every bucket's count from

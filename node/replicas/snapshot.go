@@ -76,11 +76,11 @@ func serializeSwap(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.E
 func serializeSnapshotUsers(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
 	c := targetOf(r, fx)
 	c.lastLSNs = allBuckets(shard.Unsettled)
-	c.users += uint64(len(fx.Records))
 
 	target := storedCopy(l, r)
-	target.Counts = &c.counts
+	target.Counts, target.Reserved = &c.counts, &c.reserved
 	part := store.RecordsPart(target, fx.Records)
+	c.users = store.Total(c.counts)
 	if r.keepsEvents {
 		part = store.WithEvents(part, target, fx.Entries)
 	}

@@ -85,10 +85,15 @@ func serveChanges(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, 
 }
 
 // beforeAttributes cuts a shard's changes off before the first user that has attributes, for a client that cannot read
-// them. Once that write is the next one, the shard is unavailable to the client (rule R66).
+// them, or before the first reservation, which it would take for a user. Once that write is the next one, the shard is
+// unavailable to the client (rule R66).
 func beforeAttributes(reply shard.Reply) shard.Reply {
 	entries := reply.Changes.Entries
-	i := slices.IndexFunc(entries, func(e shard.Entry) bool { return e.Attributes != "" })
+	i := slices.IndexFunc(entries, func(e shard.Entry) bool { return e.Attributes != "" || shard.IsReservation(e.ID) })
+	if i == 0 && shard.IsReservation(entries[0].ID) {
+		return shard.Reply{Refusal: shard.Unsupported, Reason: "the cluster has had a unique constraint, whose writes " +
+			"this gateway's release cannot leave out of the feed; upgrade the gateway"}
+	}
 	if i == 0 {
 		return shard.Reply{Refusal: shard.Unsupported, Reason: shard.HiddenAttributes(entries[0].ID)}
 	}

@@ -9,6 +9,7 @@ import (
 	"tandem/shard/replica"
 	"tandem/wire"
 	"tandem/wire/host"
+	"tandem/wire/peer"
 )
 
 // admitFrame reports whether a frame should be dispatched. For a request, it first waits until the connection is below
@@ -31,8 +32,10 @@ func admitFrame(conn *bus.Conn, m, rejection *wire.Message) bool {
 
 // dispatch converts a frame to an event for a replica. It returns nil for a frame that needs no event, because it is
 // handled here or by forwardControl.
-func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from bus.Caller,
-	m *wire.Message) *replica.Event {
+func dispatch(wiring *bus.Wiring, from bus.Caller, m *wire.Message) *replica.Event {
+	node := &wiring.Node
+	replicas := &wiring.Replicas
+	clients := &wiring.Clients
 	conn := from.Conn
 
 	// One struct holds both the event and its bus.Caller, which saves an allocation.
@@ -77,14 +80,18 @@ func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from
 	case wire.Get:
 		e.Kind = replica.GetAsked
 		e.Caller = &both.from
-		e.Change.ID = m.Record.ID
+		e.Change.ID, e.Change.Revision = m.Record.ID, m.Revision
 	case wire.Write:
 		e.Kind = replica.WriteAsked
 		e.Caller = &both.from
 		e.Deadline = m.Deadline
-		e.Change = bus.ChangeOf(m)
+		e.Change = peer.ChangeOf(m)
 		if conn.Codec.Version() < wire.Attributes {
 			e.Change.Fields = m.Fields&(wire.HasName|wire.HasEmail|wire.HasGroup) | shard.OldClient
+		}
+		if conn.Codec.Version() < wire.Unique && m.Op != wire.Delete && len(node.State.Load().Constraints.List) > 0 {
+			go writeForOldGateway(wiring, from, e)
+			return nil
 		}
 	case wire.Ask:
 		e.Kind = replica.PositionAsked

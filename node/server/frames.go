@@ -99,12 +99,15 @@ func serveFrames(c client) {
 		}
 
 		rejection := validateFrame(&wiring.Node, &wiring.Replicas, conn, m)
+		if rejection == nil {
+			rejection = validateUnique(m)
+		}
 		if rejection == nil && conn.Peer >= 0 && conn.Store != 0 {
 			forwardControl(&wiring.Node, &wiring.Peers, conn, m)
 		}
 		if admitFrame(conn, m, rejection) {
 			from := bus.Caller{Conn: conn, ID: m.ID, ReceivedAt: receivedAt}
-			if event := dispatch(&wiring.Node, &wiring.Replicas, &wiring.Clients, from, m); event != nil {
+			if event := dispatch(wiring, from, m); event != nil {
 				if event.Kind == replica.SnapshotBegun || event.Kind == replica.SnapshotCame {
 					free, total := store.DiskSpace(wiring.DB) // here, because a replica loop must not wait for the disk
 					event.Snapshot.Room = bus.RoomOf(&wiring.Storage, free, total)

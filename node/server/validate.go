@@ -48,6 +48,9 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, conn *bus.Conn, m *wi
 	if idErr != nil && shard.IsLegacyID(m.Record.ID) && (m.Kind == wire.Get || m.Op != wire.Create) {
 		idErr = nil // ids that only earlier releases accepted can still be read, updated and deleted
 	}
+	if m.Op == wire.Reserve || m.Kind == wire.Get && m.Revision > 0 {
+		idErr = nil // see validateUnique
+	}
 
 	code := wire.BadRequest
 	var text string
@@ -69,10 +72,11 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, conn *bus.Conn, m *wi
 		text = fmt.Sprintf("frame kind %d is only valid between nodes", m.Kind)
 	case m.Kind == wire.SnapEnd && (m.LSN > 0) != (len(m.History) > 0):
 		text = "malformed last frame of a snapshot: it must list the log's epochs if its LSN is above 0, and none if it is 0"
-	case m.Kind == wire.Write && (m.Op < wire.Create || m.Op > wire.Replace):
-		text = fmt.Sprintf("expected a write operation from 1 to 4, found %d", m.Op)
-	case m.Kind == wire.Write && m.Op == wire.Replace && conn.Codec.Version() < wire.Attributes:
-		text = fmt.Sprintf("the operation replace needs a connection with protocol version %d", wire.Attributes)
+	case m.Kind == wire.Write && (m.Op < wire.Create || m.Op > wire.Fence):
+		text = fmt.Sprintf("expected a write operation from 1 to 6, found %d", m.Op)
+	case m.Kind == wire.Write && m.Op >= wire.Replace && conn.Codec.Version() < wire.Attributes:
+		text = fmt.Sprintf("the operations replace, reserve and fence need a connection with protocol version %d",
+			wire.Attributes)
 	case m.Kind == wire.Write && (m.Record.Created < 0 || m.Record.Created > shard.MaxTime):
 		text = fmt.Sprintf("expected a creation time from 0 to %d, found %d", int64(shard.MaxTime), m.Record.Created)
 	case textErr != nil:
@@ -90,6 +94,37 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, conn *bus.Conn, m *wi
 	}
 
 	return bus.ErrorFrame(m.ID, code, text)
+}
+
+// validateUnique is like validateFrame, for the reservation and the tokens of a get or a write that has passed it.
+func validateUnique(m *wire.Message) *wire.Message {
+	if m.Op < wire.Reserve && (m.Kind != wire.Get || m.Revision == 0) {
+		return nil
+	}
+
+	var owners []string
+	if m.Op == wire.Reserve && (m.Record.Name != "" || m.Match.Kind != wire.OneOf) {
+		owners = shard.Owners((*shard.Record)(&m.Record))
+	}
+	for _, id := range owners {
+		if err := shard.CheckID(id); err != nil && !shard.IsLegacyID(id) {
+			return bus.ErrorFrame(m.ID, wire.BadRequest, "the owner of a reservation: "+err.Error())
+		}
+	}
+
+	var text string
+	switch {
+	case m.Op == wire.Fence && (len(m.Tokens) != 1 || !shard.IsReservationID(m.Tokens[0].Reservation)):
+		text = "expected one token for a reservation in a fence"
+	case m.Op != wire.Fence && !shard.IsReservationID(m.Record.ID):
+		text = fmt.Sprintf("expected the id of a reservation, found %q", m.Record.ID)
+	case len(owners) > shard.MaxOwners || m.Record.Group < 0:
+		text = fmt.Sprintf("expected a reservation with at most %d owners and an epoch", shard.MaxOwners)
+	default:
+		return nil
+	}
+
+	return bus.ErrorFrame(m.ID, wire.BadRequest, text)
 }
 
 // attributesError returns why the attributes of a write are invalid, given the results of attributes.Normalize.

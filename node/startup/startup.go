@@ -167,7 +167,9 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	// without indexes. Such a release shows in the format of the incarnation (the cluster's id), which shard.IsTagged
 	// tests.
 	if founds := len(recovered.raft) == 0 && len(raft) > 0; founds && shard.IsTagged(service.State.Incarnation) {
-		service.FirstIndexes, _ = shard.ParseIndexes(wiring.Config.Indexes) // config.Check has rejected an invalid value
+		// config.Check has rejected an invalid value.
+		service.FirstIndexes, wiring.FirstUnique, _ = shard.ParseIndexList(wiring.Config.Indexes)
+		service.FirstUnique = len(wiring.FirstUnique) > 0
 		wiring.Founded = true
 	}
 
@@ -180,6 +182,11 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	replicas, log, err := LoadReplicas(&wiring, store.Shards(wiring.DB), log)
 	if err != nil {
 		return Loaded{}, err
+	}
+	for i := range replicas {
+		if shard.IsSalvaged(replicas[i].History, replicas[i].Last) {
+			wiring.Views.Initial.Salvaged = true
+		}
 	}
 
 	summary := recovered.summary

@@ -57,6 +57,8 @@ func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, replicas []Rep
 		Silent: cmp.Or(views.Unhealthy, DiskHang(storage)), Refused: rejected.Reasons, Replaced: rejected.Replaced,
 		Drained: bus.Drained(node), Learnt: views.Learnt && len(replicas) == 0}
 
+	health.Founding = bus.IsFounding(node, &views.State)
+
 	for _, h := range replicas {
 		health.Learnt = health.Learnt || h.State.Known
 		health.NotServing = append(health.NotServing, replica.NotServing(&h.State, h.now))

@@ -90,7 +90,7 @@ func writeAcross(t *testing.T, db DB, s int, state *acrossState, rng *rand.Rand,
 		records = append(records, shard.Record{ID: id, Name: randomName(rng), Epoch: 1, LSN: state.LSN})
 		state.Live[s][id] = state.LSN
 	}
-	parts = append(parts, RecordsPart(Copy{shard.Layout{Nodes: 1, Shards: 1}, s, FamilyID(db, s), &Buckets{}, nil}, records))
+	parts = append(parts, RecordsPart(Copy{shard.Layout{Nodes: 1, Shards: 1}, s, FamilyID(db, s), &Buckets{}, nil, nil}, records))
 	if err := errors.Join(WriteBatch(db, JoinParts(nil, parts)), FlushShard(db, s)); err != nil {
 		t.Fatal(err)
 	}

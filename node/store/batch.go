@@ -33,6 +33,8 @@ type Copy struct {
 	Family uint32   // id of its column family
 	Counts *Buckets // users per bucket; updated when a part is serialized
 	Values *Encoder // reusable buffer for encoding users; if nil, one is allocated per user
+
+	Reserved *uint64 // the number of reservations, updated likewise; may be nil if none is serialized
 }
 
 // Part is the serialized records that one shard, or the view service (Raft), contributes to a WAL batch.
@@ -103,6 +105,7 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 	var lastLSN Buckets // by bucket: LSN of its last entry
 	var changedBuf [len(Buckets{})]byte
 	changed := changedBuf[:0] // the buckets that have an entry
+	reserves := false
 	for i := range entries {
 		entry := &entries[i]
 		_, bucket := shard.ShardOf(c.Layout, entry.ID)
@@ -112,14 +115,19 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 		}
 		lastLSN[bucket] = entry.LSN
 
+		count := &c.Counts[bucket]
+		if shard.IsReservation(entry.ID) {
+			count, reserves = c.Reserved, true
+		}
+
 		if entry.Result == shard.Deleted {
-			c.Counts[bucket]--
+			*count--
 			addRecord(&p, tagFamilyDelete, c.Family, key, nil)
 			continue
 		}
 
 		if entry.Result == shard.Created {
-			c.Counts[bucket]++
+			*count++
 		}
 		user := shard.RecordOf(entry)
 		addRecord(&p, tagFamilyPut, c.Family, key, encodeValue(c.Values, &user))
@@ -131,6 +139,10 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 		key = append(append(key[:0], MetaBucket...), bucket)
 		value = appendBucket(value[:0], c.Counts[bucket], lastLSN[bucket])
 		addRecord(&p, tagFamilyPut, c.Family, key, value)
+	}
+
+	if reserves {
+		addRecord(&p, tagFamilyPut, c.Family, append(key[:0], MetaReserved...), binary.AppendUvarint(value[:0], *c.Reserved))
 	}
 
 	if startsEpoch {

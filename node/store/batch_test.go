@@ -13,8 +13,8 @@ import (
 func TestBatchIsReadBackAsItWasWritten(t *testing.T) {
 	entries := someEntries()
 	counts := Buckets{}
-	one := EntriesPart(Copy{testLayout, 5, 9, &counts, nil}, entries, false, 1234)
-	two := EntriesPart(Copy{testLayout, 6, 10, &Buckets{}, nil}, entries[:1], false, 1235)
+	one := EntriesPart(Copy{testLayout, 5, 9, &counts, nil, nil}, entries, false, 1234)
+	two := EntriesPart(Copy{testLayout, 6, 10, &Buckets{}, nil, nil}, entries[:1], false, 1235)
 	if Total(counts) != 1 || one.Last != 10 {
 		t.Errorf("%d users and last LSN %d, want 1 and 10", Total(counts), one.Last)
 	}
@@ -29,7 +29,7 @@ func TestBatchIsReadBackAsItWasWritten(t *testing.T) {
 }
 
 func TestTruncatedBatchIsRejected(t *testing.T) {
-	part := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil}, someEntries(), false, 1)
+	part := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil, nil}, someEntries(), false, 1)
 	whole := JoinParts(nil, []Part{part})
 	rejected := 0
 	for cut := range whole {
@@ -45,7 +45,7 @@ func TestTruncatedBatchIsRejected(t *testing.T) {
 }
 
 func FuzzReadBatch(f *testing.F) {
-	part := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil}, someEntries(), false, 1)
+	part := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil, nil}, someEntries(), false, 1)
 	f.Add(JoinParts(nil, []Part{part, part}))
 	f.Add([]byte("\x00\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x05\x01\x02ua\x00"))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -75,7 +75,7 @@ func BenchmarkBuildPart(b *testing.B) {
 	entries, counts := someEntries(), Buckets{}
 	b.ReportAllocs()
 	for b.Loop() {
-		EntriesPart(Copy{testLayout, 5, 9, &counts, nil}, entries, false, 1)
+		EntriesPart(Copy{testLayout, 5, 9, &counts, nil, nil}, entries, false, 1)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestBucketsAreReadBack(t *testing.T) {
 
 func TestSavedEntriesShareABatchWithShards(t *testing.T) {
 	entries := someEntries()
-	one := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil}, entries, false, 1234)
+	one := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil, nil}, entries, false, 1234)
 	part := RaftPart(7, []views.SavedEntry{{Key: "e\x00\x01", Value: []byte("entry")}, {Key: "e\x00\x02", Delete: true},
 		{Key: "h", Value: nil}}, nil)
 	want := []Logged{{Shard: 5, Stamp: 1234, Entries: entries}}

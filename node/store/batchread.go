@@ -62,8 +62,11 @@ func ReadBatch(b []byte, wanted []bool) ([]Logged, error) {
 		if len(pending) == 0 || r.tag != tagFamilyPut && r.tag != tagFamilyDelete {
 			continue
 		}
-		id, isUser := shard.KeyID(r.key)
-		if !isUser {
+		id, isRecord := shard.KeyID(r.key)
+		if !isRecord {
+			id, isRecord = shard.ReservationKeyID(r.key)
+		}
+		if !isRecord {
 			continue
 		}
 

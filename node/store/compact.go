@@ -170,9 +170,10 @@ func Compact(db DB, s int, buckets shard.BucketRange) {
 	compactRange(db, db.families[s].Load(), keys)
 }
 
-// CompactUsers is like Compact for all buckets, but also compacts the indexes, and skips files that have only events.
+// CompactUsers is like Compact for all buckets, but also compacts the reservations and the indexes, and skips files
+// that have only events.
 func CompactUsers(db DB, s int) {
-	compactRange(db, db.families[s].Load(), grocksdb.Range{Start: []byte{shard.UserPrefix}})
+	compactRange(db, db.families[s].Load(), grocksdb.Range{Start: []byte{shard.ReservationPrefix}})
 }
 
 // Rewritten reports whether a compaction of a whole shard dropped all dead entries, given the shard's files before and

@@ -62,7 +62,7 @@ func BenchmarkWriteBatch(b *testing.B) {
 		for s := range group {
 			n := shard.Entry{Result: shard.Created, ID: fmt.Sprintf("user-%d-%d", s, lsn*7919%1000003),
 				Name: "Ada Lovelace", Email: "ada@example.org", Epoch: 1, LSN: lsn}
-			group[s] = EntriesPart(Copy{layout, s, FamilyID(db, s), &counts[s], nil}, []shard.Entry{n}, lsn == 1, 1)
+			group[s] = EntriesPart(Copy{layout, s, FamilyID(db, s), &counts[s], nil, nil}, []shard.Entry{n}, lsn == 1, 1)
 		}
 		batch = JoinParts(batch, group)
 		if err := WriteBatch(db, batch); err != nil {
@@ -110,7 +110,7 @@ func TestCachedUserReadsNoFile(t *testing.T) {
 		entries = append(entries, shard.Entry{Result: shard.Created, ID: fmt.Sprint("u", i), Name: "n", Epoch: 1,
 			LSN: uint64(i + 1)})
 	}
-	part := EntriesPart(Copy{shard.Layout{Nodes: 1, Shards: 1}, 0, FamilyID(db, 0), &counts, nil}, entries, true, 1)
+	part := EntriesPart(Copy{shard.Layout{Nodes: 1, Shards: 1}, 0, FamilyID(db, 0), &counts, nil, nil}, entries, true, 1)
 	if err := WriteBatch(db, JoinParts(nil, []Part{part})); err != nil {
 		t.Fatal(err)
 	}

@@ -64,6 +64,10 @@ func WithEvents(p Part, c Copy, entries []shard.Entry) Part {
 		err := errors.Join(enc.EncodeArrayLen(recordFields), enc.EncodeUint(entries[0].Epoch), enc.EncodeArrayLen(n))
 		for i := range n {
 			e := &entries[i]
+			if shard.IsReservation(e.ID) { // keeps its position, but neither its hash nor its owner
+				e = &shard.Entry{Result: e.Result, Wall: e.Wall, ID: shard.ReservationMark}
+			}
+
 			user := shard.RecordOf(e)
 			err = errors.Join(err, enc.EncodeArrayLen(eventFields+extensionFields(&user)),
 				enc.EncodeUint(uint64(e.Result)), enc.EncodeInt(e.Wall), enc.EncodeString(e.ID), enc.EncodeString(e.Name),

@@ -59,7 +59,7 @@ func TestAttributesAndTimesSurviveEveryEncoding(t *testing.T) {
 	for _, e := range entries[:6] {
 		want := shard.RecordOf(&e)
 		_, bucket := shard.ShardOf(testLayout, e.ID)
-		_, fromSnapshot := splitRecords(t, RecordsPart(Copy{testLayout, 0, 1, &Buckets{}, nil}, []shard.Record{want}).Bytes)
+		_, fromSnapshot := splitRecords(t, RecordsPart(Copy{testLayout, 0, 1, &Buckets{}, nil, nil}, []shard.Record{want}).Bytes)
 
 		value, readErr := GetFrom(scan, shard.AppendKey(nil, bucket, e.ID))
 		got, err := DecodeValue(value)
@@ -72,7 +72,7 @@ func TestAttributesAndTimesSurviveEveryEncoding(t *testing.T) {
 // The events without an extension have the bytes that release 9d73a358 reads. TestGoldenBytes and TestSuffixFormat have
 // those of the other encodings.
 func TestGoldenExtensions(t *testing.T) {
-	c, entries := Copy{testLayout, 5, 9, &Buckets{}, &Encoder{}}, extendedEntries()
+	c, entries := Copy{testLayout, 5, 9, &Buckets{}, &Encoder{}, nil}, extendedEntries()
 
 	golden(t, "events-part", WithEvents(Part{}, c, someEntries()).Bytes)
 	golden(t, "extended-part", WithEvents(EntriesPart(c, entries[:2], false, 1), c, entries[:2]).Bytes)

@@ -150,7 +150,7 @@ func TestCrashInTheMiddleOfADropIsNotCorruption(t *testing.T) {
 	db, l := storeWithSegments(t, 1, 0, func(string, int) {})
 	_, err := ChangeFamily(db, 0, RenewCopy)
 	mustDo(t, err)
-	_, err = Commit(db, l, EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}, nil}, someEntries(), true, 1))
+	_, err = Commit(db, l, EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}, nil, nil}, someEntries(), true, 1))
 	mustDo(t, err)
 
 	_, err = ChangeFamily(db, 0, RenewCopy)
@@ -192,9 +192,9 @@ func TestRetargetEqualsSerializingAgain(t *testing.T) {
 
 	parts := func(family uint32) []Part {
 		return []Part{
-			EntriesPart(Copy{testLayout, 0, family, &Buckets{}, nil}, someEntries(), true, 1),
+			EntriesPart(Copy{testLayout, 0, family, &Buckets{}, nil, nil}, someEntries(), true, 1),
 			WipePart(0, family),
-			RecordsPart(Copy{testLayout, 0, family, &Buckets{}, nil}, []shard.Record{{ID: "a"}, {ID: "b"}}),
+			RecordsPart(Copy{testLayout, 0, family, &Buckets{}, nil, nil}, []shard.Record{{ID: "a"}, {ID: "b"}}),
 			WindowPart(0, family, someEntries()[0].LSN, EncodeWindow(someEntries(), 1)),
 			SnapshotEndPart(0, family, &replica.Effect{LSN: 3}, Buckets{}, EncodeWindow(nil, 1)),
 			WithIndexChanges(Part{}, family, changes),
@@ -224,7 +224,7 @@ func stageUsers(t *testing.T, db DB, l Log, n int) Log {
 	for i := range n {
 		users = append(users, shard.Record{ID: fmt.Sprint("new", i), Epoch: 9, LSN: 1})
 	}
-	c := Copy{testLayout, 0, stagedID(db, 0), &Buckets{}, nil}
+	c := Copy{testLayout, 0, stagedID(db, 0), &Buckets{}, nil, nil}
 	chunk := RecordsPart(c, users)
 	end := SnapshotEndPart(0, c.Family, &replica.Effect{LSN: 1, History: []shard.Position{{Epoch: 9, LSN: 1}}}, *c.Counts, EncodeWindow(nil, 1))
 
@@ -259,7 +259,7 @@ func afterCrash(t *testing.T, db DB) DB {
 func TestACrashLeavesTheOldCopyOrTheNewOne(t *testing.T) {
 	t.Parallel()
 	db, l := storeWithSegments(t, 1, 0, func(string, int) {})
-	l, err := Commit(db, l, EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}, nil}, someEntries(), true, 1))
+	l, err := Commit(db, l, EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}, nil, nil}, someEntries(), true, 1))
 	mustDo(t, err)
 
 	old := 1

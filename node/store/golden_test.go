@@ -62,7 +62,7 @@ func splitRecords(t *testing.T, b []byte) (keys, values [][]byte) {
 func TestGoldenBytes(t *testing.T) {
 	entries := someEntries()
 	counts := Buckets{}
-	part := EntriesPart(Copy{testLayout, 5, 9, &counts, nil}, entries, true, 1234)
+	part := EntriesPart(Copy{testLayout, 5, 9, &counts, nil, nil}, entries, true, 1234)
 	golden(t, "batch-part", part.Bytes)
 	if read, err := ReadBatch(JoinParts(nil, []Part{part}), nil); err != nil ||
 		!reflect.DeepEqual(read, []Logged{{Shard: 5, Stamp: 1234, Entries: entries}}) {
@@ -81,7 +81,7 @@ func TestGoldenBytes(t *testing.T) {
 	golden(t, "meta-epoch", append(append(bytes.Clone(keys[last]), ' '), values[last]...))
 	golden(t, "wipe-part", WipePart(5, 9).Bytes)
 	records := []shard.Record{{ID: "a", Name: "Ada", Email: "e", Group: 7, Epoch: 3, LSN: 7}}
-	golden(t, "records-part", RecordsPart(Copy{testLayout, 5, 9, &Buckets{}, nil}, records).Bytes)
+	golden(t, "records-part", RecordsPart(Copy{testLayout, 5, 9, &Buckets{}, nil, nil}, records).Bytes)
 	whole := SnapshotEndPart(5, 9, &replica.Effect{LSN: 10, History: []shard.Position{{Epoch: 3, LSN: 7}}, Entries: entries},
 		counts, EncodeWindow(entries, 77))
 	_, values = splitRecords(t, whole.Bytes)
@@ -108,7 +108,7 @@ func TestGoldenBytes(t *testing.T) {
 
 // A header of another version is rejected with an error that says so, whatever follows it.
 func TestHeadersOfOtherVersionsAreRejected(t *testing.T) {
-	part := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil}, someEntries(), false, 1234)
+	part := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil, nil}, someEntries(), false, 1234)
 	_, n := binary.Uvarint(part.Bytes[1:])
 	for _, version := range []byte{0, partHeaderVersion - 1, indexedHeaderVersion + 1, 255} {
 		part.Bytes[1+n] = version

@@ -17,8 +17,7 @@ import (
 // has a user count for each group, whose key remains when the count reaches 0.
 //
 // Index records sort after the users, so that CompactUsers compacts them too. No key may start with the byte value just
-// below one of these prefixes: the range deletion of an index starts there, to avoid a RocksDB bug (see WipePart). The
-// prefix 't' is reserved for unique emails.
+// below one of these prefixes: the range deletion of an index starts there, to avoid a RocksDB bug (see WipePart).
 const (
 	emailPrefix = 'w' // followed by shard.EmailHash, big-endian
 	groupPrefix = 'y' // followed by the group as a varint; a key that ends there holds the group's count

@@ -107,7 +107,7 @@ func TestDatabaseFromBeforeARenewedReplicaIsDetected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	part := EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}, nil}, someEntries(), true, 1)
+	part := EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}, nil, nil}, someEntries(), true, 1)
 	if _, err := Commit(db, l, part); err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,8 @@ const (
 	// MetaBucket is a key prefix, followed by a bucket number. The value is the bucket's user count and last LSN, as
 	// varints.
 	MetaBucket = "mc"
+	// MetaReserved stores the number of reservations, as a varint. It is absent until the shard has had one.
+	MetaReserved = "md"
 	// MetaEpoch is a key prefix, followed by an epoch. The value is the LSN of the epoch's first write.
 	MetaEpoch = "mh"
 	// MetaWindow is the key prefix of the request-id window that was received with a snapshot: the recent writes by
@@ -57,15 +59,18 @@ func ReadBucket(value []byte) (users, lsn uint64, ok bool) {
 	return users, lsn, m > 0 && n+m == len(value)
 }
 
-// Meta is the position and the user counts of a replica, from its keys MetaBucket and MetaEpoch.
+// Meta is the position and the user counts of a replica, from its keys MetaBucket, MetaReserved and
+// MetaEpoch.
 type Meta struct {
 	Last    uint64           // LSN of the shard's last write; 0 if it has none, or only part of a snapshot
 	History []shard.Position // first LSN of each epoch that has writes
 	Counts  Buckets          // the stored user count of each bucket
+
+	Reserved uint64 // the stored number of reservations
 }
 
-// AddMeta adds a shard's next key to m. known is false unless the key is a bucket's, or an epoch's with a well-formed
-// value. ok is false if it is a bucket's and its value is malformed.
+// AddMeta adds a shard's next key to m. known is false unless the key is a bucket's, or another of m's with a well-
+// formed value. ok is false if it is a bucket's and its value is malformed.
 func AddMeta(m *Meta, key, value []byte) (known, ok bool) {
 	switch {
 	case len(key) == 3 && string(key[:2]) == MetaBucket:
@@ -73,6 +78,11 @@ func AddMeta(m *Meta, key, value []byte) (known, ok bool) {
 		m.Counts[key[2]] = users
 		m.Last = max(m.Last, lsn)
 		return true, ok
+
+	case string(key) == MetaReserved:
+		var n int
+		m.Reserved, n = binary.Uvarint(value)
+		return n > 0 && n == len(value), true
 
 	case len(key) == 10 && string(key[:2]) == MetaEpoch && len(value) == 8:
 		first := shard.Position{Epoch: binary.BigEndian.Uint64(key[2:]), LSN: binary.BigEndian.Uint64(value)}

@@ -67,7 +67,7 @@ func runWriter(dir string) error {
 		}
 		lsns[at]++
 		n.LSN = lsns[at]
-		part := EntriesPart(Copy{testLayout, at, FamilyID(db, at), counts[at], nil}, []shard.Entry{n}, lsns[at] == 1, 1)
+		part := EntriesPart(Copy{testLayout, at, FamilyID(db, at), counts[at], nil, nil}, []shard.Entry{n}, lsns[at] == 1, 1)
 		before := StateOf(l)
 		l, batch = EncodeBatch(db, l, []Part{part}, batch)
 		if blocks, needed := NeedsSegment(l, batch); needed {

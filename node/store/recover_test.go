@@ -48,7 +48,7 @@ func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts m
 			entry := loggedEntry(s, lsns[s], 1)
 			// Make some batches longer than a block.
 			entry.Name = strings.Repeat("n", 1+rng.IntN(2000)*rng.IntN(20)*(rng.IntN(5)/4))
-			group = append(group, EntriesPart(Copy{testLayout, s, FamilyID(db, s), counts[s], nil},
+			group = append(group, EntriesPart(Copy{testLayout, s, FamilyID(db, s), counts[s], nil, nil},
 				[]shard.Entry{entry}, lsns[s] == 1, 1))
 			parts[number] = append(parts[number], s)
 		}

@@ -88,7 +88,7 @@ func leveledStore(t *testing.T) leveled {
 			entries = append(entries, entry)
 			l.live[id] = lsn
 		}
-		part := EntriesPart(Copy{shard.Layout{Nodes: 1, Shards: 1}, 0, FamilyID(db, 0), counts, nil}, entries, true, 1)
+		part := EntriesPart(Copy{shard.Layout{Nodes: 1, Shards: 1}, 0, FamilyID(db, 0), counts, nil, nil}, entries, true, 1)
 		if err := errors.Join(WriteBatch(db, JoinParts(nil, append(before, part))), FlushShard(db, 0)); err != nil {
 			t.Fatal(err)
 		}

@@ -21,7 +21,7 @@ func someUsers(db DB, first, last uint64, mark bool) Part {
 		n.Name = strings.Map(func(rune) rune { return 'a' + rand.Int32N(26) }, n.Name) // incompressible
 		entries = append(entries, n)
 	}
-	return EntriesPart(Copy{testLayout, 2, FamilyID(db, 2), &Buckets{}, nil}, entries, mark, 1)
+	return EntriesPart(Copy{testLayout, 2, FamilyID(db, 2), &Buckets{}, nil, nil}, entries, mark, 1)
 }
 
 // filesOfShard lists the table files of shard 2, either on level 0 or below it.

@@ -23,7 +23,7 @@ func benchStore(b *testing.B, users int) DB {
 		lsn++
 		n := shard.Entry{Result: result, ID: fmt.Sprint("user-", id), Name: "Ada Lovelace", Email: "ada@example.org",
 			Epoch: 1, LSN: lsn}
-		part := EntriesPart(Copy{layout, 0, FamilyID(db, 0), &counts, nil}, []shard.Entry{n}, lsn == 1, 1)
+		part := EntriesPart(Copy{layout, 0, FamilyID(db, 0), &counts, nil, nil}, []shard.Entry{n}, lsn == 1, 1)
 		if err := WriteBatch(db, JoinParts(nil, []Part{part})); err != nil {
 			b.Fatal(err)
 		}

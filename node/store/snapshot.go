@@ -30,19 +30,29 @@ func WipePart(s int, family uint32) Part {
 	return p
 }
 
-// RecordsPart serializes users from a snapshot, and adds them to c.Counts. The part has no header, because the users
-// are not log entries.
+// RecordsPart serializes users and reservations from a snapshot, and adds them to c's counts. The part has no header,
+// because they are not log entries.
 func RecordsPart(c Copy, records []shard.Record) Part {
 	p := Part{Shard: c.Shard, AtOnce: true}
 
 	var key []byte
+	reserves := false
 	for i := range records {
 		r := &records[i]
 		_, bucket := shard.ShardOf(c.Layout, r.ID)
-		c.Counts[bucket]++
+		if shard.IsReservation(r.ID) {
+			*c.Reserved++
+			reserves = true
+		} else {
+			c.Counts[bucket]++
+		}
 
 		key = shard.AppendKey(key[:0], bucket, r.ID)
 		addRecord(&p, tagFamilyPut, c.Family, key, encodeValue(c.Values, r))
+	}
+
+	if reserves {
+		addRecord(&p, tagFamilyPut, c.Family, []byte(MetaReserved), binary.AppendUvarint(nil, *c.Reserved))
 	}
 
 	return p

@@ -125,11 +125,13 @@ type Cursor struct {
 
 	next  []byte  // key at which the read continues
 	found Buckets // number of users read so far, by bucket
+
+	reservations uint64 // number read so far
 }
 
-// NewCursor reads a shard's metadata, and returns a cursor before its first user.
+// NewCursor reads a shard's metadata, and returns a cursor before its first record.
 func NewCursor(scan Scan) (Cursor, error) {
-	c := Cursor{next: []byte{shard.UserPrefix}}
+	c := Cursor{next: []byte{shard.ReservationPrefix}}
 
 	w := NewWalk(scan, []byte(MetaBucket))
 	for Advance(&w) {
@@ -145,9 +147,16 @@ func NewCursor(scan Scan) (Cursor, error) {
 	return c, w.Err
 }
 
-// ReadUsers reads the next users: at most maxUsers, stopping early once they reach maxBytes. Each bucket is checked
-// against its count when the read leaves it, so the users are known to be complete only when the cursor is Done. A
-// mismatch returns shard.ErrScan.
+// SkipReservations returns a cursor before the first user.
+func SkipReservations(c Cursor) Cursor {
+	c.next, c.reservations = []byte{shard.UserPrefix}, c.Reserved
+
+	return c
+}
+
+// ReadUsers reads the next records, which are reservations and then users: at most maxUsers, stopping early at
+// maxBytes. Each bucket is checked against its count when the read leaves it, so the records are known to be complete
+// only when the cursor is Done. A mismatch returns shard.ErrScan.
 func ReadUsers(scan Scan, c Cursor, maxUsers, maxBytes int) ([]shard.Record, Cursor, error) {
 	var users []shard.Record
 	size := 0
@@ -155,15 +164,20 @@ func ReadUsers(scan Scan, c Cursor, maxUsers, maxBytes int) ([]shard.Record, Cur
 
 	w := NewWalk(scan, c.next)
 	for Advance(&w) {
-		id, isUser := shard.KeyID(w.Key)
-		if !isUser {
+		count, bucket := &c.reservations, 0
+		id, isRecord := shard.KeyID(w.Key)
+		if isRecord {
+			count, bucket = &c.found[w.Key[1]], int(w.Key[1])
+		} else {
+			id, isRecord = shard.ReservationKeyID(w.Key)
+		}
+		if !isRecord {
 			break
 		}
 
-		bucket := w.Key[1]
 		if len(users) > 0 && (len(users) >= maxUsers || size >= maxBytes) {
 			c.next = bytes.Clone(w.Key)
-			reached = int(bucket)
+			reached = bucket
 			break
 		}
 
@@ -175,7 +189,7 @@ func ReadUsers(scan Scan, c Cursor, maxUsers, maxBytes int) ([]shard.Record, Cur
 
 		users = append(users, user)
 		size += len(w.Key) + len(w.Value)
-		c.found[bucket]++
+		*count++
 	}
 	if w.Err != nil {
 		return nil, c, w.Err
@@ -183,6 +197,10 @@ func ReadUsers(scan Scan, c Cursor, maxUsers, maxBytes int) ([]shard.Record, Cur
 
 	if err := shard.CheckScan((*[256]uint64)(&c.Counts), (*[256]uint64)(&c.found), 0, reached); err != nil {
 		return nil, c, err
+	}
+	if reached > 0 && c.reservations != c.Reserved {
+		return nil, c, fmt.Errorf("%w: a scan found %d reservations, but their stored count is %d", shard.ErrScan,
+			c.reservations, c.Reserved)
 	}
 	c.Done = reached == len(c.Counts)
 

@@ -155,6 +155,16 @@ func deliverWrites(f *State, now int64) (lines []Lines) {
 			continue
 		}
 
+		if len(writes) == 0 {
+			continue
+		}
+
+		// Reservations have positions in the log, but are no users.
+		last := shard.Position{Epoch: writes[len(writes)-1].Epoch, LSN: writes[len(writes)-1].LSN}
+		if slices.ContainsFunc(writes, isReservation) {
+			writes = slices.DeleteFunc(slices.Clone(writes), isReservation)
+		}
+
 		for len(writes) > 0 {
 			if f.sinceCheckpoint == CheckpointLines || f.checkpointAt == 0 {
 				lines = append(lines, checkpoint(f, now, false))
@@ -166,10 +176,13 @@ func deliverWrites(f *State, now int64) (lines []Lines) {
 			f.sinceCheckpoint += n
 			writes = writes[n:]
 		}
+		p.Position = last
 	}
 
 	return lines
 }
+
+func isReservation(e shard.Entry) bool { return shard.IsReservation(e.ID) }
 
 // updateCaughtUp records whether the consumer has everything after the finished round. It reports whether some shard's
 // position is still behind the end of its log, so that more writes can be read immediately.

@@ -83,7 +83,8 @@ func Finish(s State, t *Task, l shard.Layout, since []shard.Entry, out []Change)
 		var latest []Row
 		for _, e := range slices.Backward(since) {
 			_, bucket := shard.ShardOf(l, e.ID)
-			if !written[e.ID] && e.Result != shard.Deleted && t.First <= int16(bucket) && int16(bucket) < t.End {
+			isUser := e.Result != shard.Deleted && !shard.IsReservation(e.ID)
+			if !written[e.ID] && isUser && t.First <= int16(bucket) && int16(bucket) < t.End {
 				latest = append(latest, Row{ID: e.ID, Bucket: bucket, EmailHash: shard.EmailHash(e.Email), Group: e.Group})
 			}
 			written[e.ID] = true

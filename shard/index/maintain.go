@@ -23,6 +23,10 @@ type Change struct {
 func Maintain(s State, l shard.Layout, entries []shard.Entry, out []Change) (State, []Change) {
 	for n := range entries {
 		e := &entries[n]
+		if shard.IsReservation(e.ID) {
+			continue
+		}
+
 		_, bucket := shard.ShardOf(l, e.ID)
 		existed := e.Result != shard.Created
 		exists := e.Result != shard.Deleted
@@ -63,7 +67,7 @@ func Derive(p Progress, l shard.Layout, users []shard.Record, out []Change) []Ch
 		row := Row{ID: u.ID, Bucket: bucket, EmailHash: shard.EmailHash(u.Email), Group: u.Group}
 
 		for i := range shard.NumIndexes {
-			if int16(bucket) < p[i] && isIndexed(i, &row) {
+			if int16(bucket) < p[i] && isIndexed(i, &row) && !shard.IsReservation(u.ID) {
 				out = append(out, Change{Index: i, Row: row})
 			}
 		}

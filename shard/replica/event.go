@@ -107,6 +107,10 @@ const (
 	// Staged snapshots.
 
 	DiskUnstaged // the staged copy is deleted, and all earlier writes to it were reported
+
+	// Unique constraints.
+
+	BarrierAsked // leader: respond once the writes are applied that were accepted before Change.Revision was known
 )
 
 // Event is the input of Step. Step never modifies it, but keeps references to it and to its slices. Times are in ns on
@@ -125,6 +129,8 @@ type Event struct {
 	Indexed    bool   // the cluster has an index
 	SafeRepair bool   // the cluster's protocol version has staged snapshots, and repairs from a witness
 	Attributes bool   // the cluster's protocol version has attributes and times
+
+	Cluster *Cluster // nil if the cluster has never had a unique constraint
 
 	// Client requests.
 

@@ -15,6 +15,12 @@ func onGet(r *State, e *Event, reason string, out []Effect) []Effect {
 		return append(out, *diverted)
 	}
 
+	if shard.IsReservation(e.Change.ID) {
+		if rejection := checkRevision(r, e); rejection != nil {
+			return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: *rejection})
+		}
+	}
+
 	reply := shard.Reply{Result: shard.Found, Record: e.Current, Touched: 1}
 	shown := e.Current.LSN // LSN of the latest write that the response may reveal
 	if !e.Exists {
@@ -63,7 +69,7 @@ func needsFileRead(r *State, e *Event, reason string) bool {
 	original, _ := findRequest(&r.Log.Window, e.Change.Request)
 	pending := slices.ContainsFunc(r.Leading.Pending, func(p Pending) bool { return p.Entry.ID == e.Change.ID })
 
-	return original == nil && !pending && e.Now <= e.Deadline
+	return !pending && (e.Change.Op >= shard.Reserve || original == nil && e.Now <= e.Deadline)
 }
 
 // onFileRead starts a file read or handles its outcome. After a failure the replica asks the lease session to hand the
@@ -243,7 +249,8 @@ func lastVisible(r *State, emailHash uint32) uint64 {
 		for _, entries := range slices.Backward(batches) {
 			for i := len(entries) - 1; i >= 0; i-- {
 				e := &entries[i]
-				mayRemove := e.Result != shard.Created && (!e.Before.Known || e.Before.EmailHash == emailHash)
+				mayRemove := e.Result != shard.Created && !shard.IsReservation(e.ID) &&
+					(!e.Before.Known || e.Before.EmailHash == emailHash)
 				if last <= committed || mayRemove || shard.EmailHash(e.Email) == emailHash {
 					return last
 				}

@@ -78,10 +78,11 @@ func beginScrub(r *State, e *Event, out []Effect) []Effect {
 		}
 
 		recent = append(recent, *p.Entry)
-		switch p.Entry.Result {
-		case shard.Created:
+		switch {
+		case shard.IsReservation(p.Entry.ID):
+		case p.Entry.Result == shard.Created:
 			round.Users++
-		case shard.Deleted:
+		case p.Entry.Result == shard.Deleted:
 			round.Users--
 		}
 	}

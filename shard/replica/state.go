@@ -186,6 +186,10 @@ type Leading struct {
 	LookedAt        int64         // time of the previous step; a long gap reveals that this process was paused
 	Uncompared      bool          // the last view had a witness, and the backup's log is not rechecked yet (rule R48)
 	WitnessLateFrom int64         // when the witness began to owe an ack or a lease; 0 while it owes none
+
+	// Floors has, for each shard of reservations, the latest token that a fence has voided. It is nil before the first
+	// fence. It need not be stored, because a later leader accepts none of the fenced tokens (rule R69).
+	Floors []shard.Position
 }
 
 // Repair is the leader's progress in repairing a backup that is out of sync. When the backup has nearly caught up, the

@@ -46,7 +46,16 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 
 	switch kind {
 	case WriteAsked:
-		out = onWrite(&r, e, reason, out)
+		switch e.Change.Op {
+		case shard.Reserve:
+			out = onReserve(&r, e, reason, out)
+		case shard.Fence:
+			out = onFence(&r, e, reason, out)
+		default:
+			out = onWrite(&r, e, reason, out)
+		}
+	case BarrierAsked:
+		out = onBarrier(&r, e, reason, out)
 	case GetAsked:
 		out = onGet(&r, e, reason, out)
 	case CountAsked, PageAsked:

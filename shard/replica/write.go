@@ -5,6 +5,7 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/attributes"
+	"tandem/shard/unique"
 )
 
 var attributesInactive = fmt.Sprintf("attributes and the operation replace need protocol version %d, which this "+
@@ -52,6 +53,18 @@ func onWrite(r *State, e *Event, reason string, out []Effect) []Effect {
 		return out
 	}
 
+	if constraints := constraintsOf(e); len(constraints) > 0 {
+		if rejection := checkTokens(r, e, unique.Gained(constraints, &current, &record)); rejection != nil {
+			holdBack(r, e, basedOn, *rejection)
+			return out
+		}
+	}
+
+	if e.Cluster != nil && e.Cluster.Founding {
+		reply := shard.Reply{Refusal: shard.Busy, Reason: "the new cluster is creating its unique constraints", Touched: 1}
+		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
+	}
+
 	if e.Change.Fields&shard.OldClient != 0 && record.Attributes != "" { // rule R66
 		reply := shard.Reply{Refusal: shard.Unsupported, Reason: shard.HiddenAttributes(record.ID), Touched: 1}
 		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
@@ -62,6 +75,33 @@ func onWrite(r *State, e *Event, reason string, out []Effect) []Effect {
 		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
 	}
 
+	var before shard.Before
+	if e.Indexed && result != shard.Created { // index updates need the user's previous values (rule R54)
+		before = shard.Before{Known: true, EmailHash: shard.EmailHash(current.Email), Group: current.Group}
+	}
+
+	created, updated := timesAfter(e, &current, result)
+
+	sequence(r, e, &shard.Entry{
+		Request: e.Change.Request,
+		Result:  result,
+		ID:      record.ID,
+		Name:    record.Name,
+		Email:   record.Email,
+		Group:   record.Group,
+		Before:  before,
+
+		Attributes: record.Attributes,
+		Created:    created,
+		Updated:    updated,
+	})
+	remember(&r.Log.Window, r.Leading.Newest[len(r.Leading.Newest)-1:], nodesNeeded(r))
+
+	return out
+}
+
+// sequence gives an entry the next position in the log, and makes it a pending write of the event's caller.
+func sequence(r *State, e *Event, entry *shard.Entry) {
 	// Pending writes and effects hold pointers into Newest. So when Newest is full, allocate a new array instead of
 	// overwriting the old one.
 	if len(r.Leading.Newest) == cap(r.Leading.Newest) {
@@ -71,36 +111,13 @@ func onWrite(r *State, e *Event, reason string, out []Effect) []Effect {
 		}
 	}
 
-	var before shard.Before
-	if e.Indexed && result != shard.Created { // index updates need the user's previous values (rule R54)
-		before = shard.Before{Known: true, EmailHash: shard.EmailHash(current.Email), Group: current.Group}
-	}
-
-	created, updated := timesAfter(e, &current, result)
-
 	r.Leading.Sequenced++
-	r.Leading.Newest = append(r.Leading.Newest, shard.Entry{
-		Request: e.Change.Request,
-		Result:  result,
-		ID:      record.ID,
-		Name:    record.Name,
-		Email:   record.Email,
-		Group:   record.Group,
-		Epoch:   r.View.Epoch,
-		LSN:     r.Leading.Sequenced,
-		Wall:    e.Wall,
-		Before:  before,
-
-		Attributes: record.Attributes,
-		Created:    created,
-		Updated:    updated,
-	})
+	entry.Epoch, entry.LSN = r.View.Epoch, r.Leading.Sequenced
+	entry.Wall = e.Wall
+	r.Leading.Newest = append(r.Leading.Newest, *entry)
 
 	added := r.Leading.Newest[len(r.Leading.Newest)-1:]
 	r.Leading.Pending = append(r.Leading.Pending, Pending{Entry: &added[0], Touched: nodesNeeded(r), Caller: e.Caller})
-	remember(&r.Log.Window, added, nodesNeeded(r))
-
-	return out
 }
 
 // replyToRetry returns the response to a change that has the same request id as an earlier write, original. If the

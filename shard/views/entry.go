@@ -49,6 +49,12 @@ const (
 
 	// EntryIndex enables or disables an index; see IndexEntry.
 	EntryIndex
+
+	// EntryConstraint creates, drops or confirms a unique constraint; see CreateEntry.
+	EntryConstraint
+
+	// EntrySalvagedStart is an EntryStart of a store on which an operator has just accepted the loss of some users.
+	EntrySalvagedStart
 )
 
 // EntryRule defines a kind of entry.
@@ -72,6 +78,9 @@ var EntryRules = map[uint64]EntryRule{
 	EntryLearner:  {Since: shard.ResizesSince, Apply: applyLearner},
 	EntryWitness:  {Since: shard.WitnessesSince, Apply: applyWitness},
 	EntryIndex:    {Since: shard.IndexesSince, Apply: applyIndex},
+
+	EntryConstraint:    {Since: shard.UniqueSince, Apply: applyConstraint},
+	EntrySalvagedStart: {Since: shard.UniqueSince, Apply: applySalvagedStart},
 }
 
 func applyViews(state State, numbers []uint64) (State, error) {
@@ -156,7 +165,9 @@ func raiseVersion(c Service, now int64) Service {
 		c.upgradableTo = common
 		c.raiseAt = now + c.Timing.RaiseAfter
 		restarted := slices.ContainsFunc(c.State.Starts, func(s Start) bool { return s.Number > 1 })
-		if c.Timing.RaiseNew && !restarted || c.FirstIndexes != 0 && c.State.Version < shard.IndexesSince {
+		needed := c.FirstIndexes != 0 && c.State.Version < shard.IndexesSince ||
+			c.FirstUnique && c.State.Version < shard.UniqueSince
+		if c.Timing.RaiseNew && !restarted || needed {
 			c.raiseAt = now
 		}
 	case isLeader && now >= c.raiseAt:

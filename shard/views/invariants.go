@@ -90,6 +90,9 @@ func checkStateChange(old, state *State) error {
 	case state.IndexRevision < old.IndexRevision, state.IndexRevision == old.IndexRevision && state.Indexes != old.Indexes:
 		return fmt.Errorf("the indexes changed from %b at revision %d to %b at revision %d, but need a higher revision",
 			old.Indexes, old.IndexRevision, state.Indexes, state.IndexRevision)
+	case state.Constraints.Revision < old.Constraints.Revision:
+		return fmt.Errorf("R70: the revision of the constraints decreased from %d to %d", old.Constraints.Revision,
+			state.Constraints.Revision)
 	case len(state.Replaced) < len(old.Replaced) || !slices.Equal(state.Replaced[:len(old.Replaced)], old.Replaced):
 		return fmt.Errorf("R13: the list of replaced stores changed from %x to %x, but may only be appended to", old.Replaced, state.Replaced)
 	}
@@ -131,7 +134,7 @@ func sameContent(a, b *State) bool {
 	return a.Version == b.Version && a.Incarnation == b.Incarnation && slices.Equal(a.Views, b.Views) &&
 		slices.Equal(a.Members, b.Members) && slices.Equal(a.Starts, b.Starts) && slices.Equal(a.Speaks, b.Speaks) &&
 		slices.Equal(a.Replaced, b.Replaced) && a.Topology.Revision == b.Topology.Revision &&
-		a.IndexRevision == b.IndexRevision
+		a.IndexRevision == b.IndexRevision && a.Constraints.Revision == b.Constraints.Revision
 }
 
 // checkService checks the invariants of the fields of Service that are local to one node.

@@ -39,7 +39,7 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 		tickedAt:      now,
 		watchedAt:     now,
 		starts:        rememberedStarts(mine.Start, mine.Former),
-		startEntry:    EncodeEntry(EntryStart, start...),
+		startNumbers:  start,
 		greeted:       make([]bool, shard.MaxNodes),
 	}
 

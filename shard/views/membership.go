@@ -221,6 +221,10 @@ func replaceMember(state State, member uint64) (State, string) {
 	state.Speaks[node] = 0
 	state.Replaced = append(slices.Clone(state.Replaced), previous)
 
+	if !sameStore && lastLedAlone(state.Views, node) >= 0 {
+		state.Constraints = recheck(&state, state.Constraints.Revision)
+	}
+
 	state.Views = slices.Clone(state.Views)
 	for s, v := range state.Views {
 		if v.Leader == node && (v.InSync || !sameStore) {

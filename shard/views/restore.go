@@ -47,6 +47,9 @@ func SavedLayout(saved []SavedEntry, shards int) shard.Layout {
 	const nodesField = 5 // see stateNumbers
 	var numbers []uint64
 	err = msgpack.Unmarshal(snapshot.GetData(), &numbers)
+	if err == nil && len(numbers) > 0 && numbers[0] == constrainedFormat {
+		_, numbers, err = cutConstraints(numbers)
+	}
 	if err == nil && len(numbers) >= stateHeader && numbers[nodesField] <= shard.MaxNodes {
 		l.Nodes = int(numbers[nodesField])
 	}
@@ -122,12 +125,21 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 		if known.IndexRevision >= state.IndexRevision {
 			state.Indexes, state.IndexRevision = known.Indexes, known.IndexRevision
 		}
+		if known.Constraints.Revision >= state.Constraints.Revision {
+			state.Constraints = known.Constraints
+		}
 
 		for _, member := range slices.Concat(known.Replaced, known.Members) {
 			if member != 0 && !slices.Contains(state.Members, member) && !slices.Contains(state.Replaced, member) {
 				state.Replaced = append(state.Replaced, member)
 			}
 		}
+	}
+
+	// A gateway may know a revision that no surviving store has, but none as high as the epoch.
+	state.Constraints = recheck(&state, r.Epoch)
+	if state.Constraints.Revision > 0 {
+		state.Constraints.Revision = r.Epoch + 1
 	}
 
 	return snapshotEntries(stateNumbers(state), voters, r.Epoch)

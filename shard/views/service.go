@@ -97,6 +97,10 @@ type Service struct {
 	// process that bootstrapped the cluster. If it is not empty, the protocol version that indexes need is activated
 	// without the wait of Timing.RaiseAfter.
 	FirstIndexes shard.IndexSet
+	FirstUnique  bool // likewise, the new cluster starts with a unique constraint
+
+	// Salvaged means that shard.IsSalvaged holds for a replica of this store. The node sets the field after Load.
+	Salvaged bool
 
 	// Heard holds, for each node, the latest process that was seen taking part in the cluster; see StartHeard.
 	Heard []Heard
@@ -129,10 +133,10 @@ type Service struct {
 	rejectedJoiner    uint64 // member id of the last store that was refused, so that each refusal is logged once
 
 	// Starts and stale copies (rules R8, R23).
-	starts            []Start // this process's start, then the earlier ones that the store remembers
-	startEntry        []byte  // the log entry that announces this process's start
-	nextStartProposal int64   // earliest time at which startEntry may be proposed again
-	staleReason       string  // the evidence that this store is a stale copy of itself; "" if there is none
+	starts            []Start  // this process's start, then the earlier ones that the store remembers
+	startNumbers      []uint64 // the content of the log entry that announces this process's start
+	nextStartProposal int64    // earliest time at which that entry may be proposed again
+	staleReason       string   // the evidence that this store is a stale copy of itself; "" if there is none
 
 	// greeted[n] is true once node n has reported, on the current connection, the latest start of this store that n
 	// knows of. Nothing is sent to n before that report, because the report may reveal that this store is a stale copy.

@@ -56,6 +56,8 @@ type State struct {
 	// Invariant: IndexRevision grows whenever the set changes. It is 0 until the first index is enabled.
 	Indexes       shard.IndexSet
 	IndexRevision uint64
+
+	Constraints shard.Constraints
 }
 
 // ErrState means that an encoded State, or the content of a Raft log entry, is malformed.
@@ -67,6 +69,10 @@ const (
 	resizedFormat = 3 // stateFormat followed by the topology; used once the nodes have changed
 	witnessFormat = 4 // adds each shard's witness, before any topology; used while some view has one
 	indexedFormat = 5 // any of the above plus indexFields numbers; used once an index was enabled
+
+	// constrainedFormat is followed by the length of the constraints, the constraints, and then a state in any of the
+	// formats above. It is used once a constraint was created.
+	constrainedFormat = 6
 )
 
 // indexFields is how many numbers indexedFormat appends to a state: the format of the preceding data, State.Indexes,
@@ -199,6 +205,11 @@ func stateNumbers(state State) []uint64 {
 		numbers[0] = indexedFormat
 	}
 
+	if state.Constraints.Revision > 0 {
+		constraints := appendConstraints(nil, &state.Constraints)
+		numbers = slices.Concat([]uint64{constrainedFormat, uint64(len(constraints))}, constraints, numbers)
+	}
+
 	return numbers
 }
 
@@ -214,9 +225,18 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, reader.Len())
 	}
 
-	if len(numbers) > 0 && numbers[0] > indexedFormat {
+	var constraints shard.Constraints
+	if len(numbers) > 0 && numbers[0] == constrainedFormat {
+		var err error
+		constraints, numbers, err = cutConstraints(numbers)
+		if err != nil {
+			return State{}, err
+		}
+	}
+
+	if len(numbers) > 0 && numbers[0] > constrainedFormat {
 		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: the state has format %d, the binary reads format %d",
-			ErrVersion, ErrState, numbers[0], indexedFormat)
+			ErrVersion, ErrState, numbers[0], constrainedFormat)
 	}
 
 	var indexes, indexRevision uint64
@@ -254,7 +274,8 @@ func readState(data []byte, l shard.Layout) (State, error) {
 			"an unknown index on a user field", ErrVersion, ErrState)
 	}
 
-	state := State{Index: numbers[1], Version: numbers[2], Indexes: shard.IndexSet(indexes), IndexRevision: indexRevision}
+	state := State{Index: numbers[1], Version: numbers[2], Indexes: shard.IndexSet(indexes), IndexRevision: indexRevision,
+		Constraints: constraints}
 	binary.BigEndian.PutUint64(state.Incarnation[:8], numbers[3])
 	binary.BigEndian.PutUint64(state.Incarnation[8:], numbers[4])
 	rest := numbers[stateHeader:]

@@ -143,7 +143,11 @@ func publish(c Service, out []Effect) (Service, []Effect) {
 	active := isMember(c.State.Members, c.Node, c.Self) && !c.Unhealthy
 	if active && c.CatchingUp && c.tickedAt >= c.nextStartProposal {
 		c.nextStartProposal = c.tickedAt + startEvery
-		_ = c.Raft.Propose(c.startEntry) // fails while there is no leader
+		kind := EntryStart
+		if c.Salvaged && c.State.Version >= shard.UniqueSince {
+			kind = EntrySalvagedStart
+		}
+		_ = c.Raft.Propose(packNumbers(entryNumbers(kind, c.startNumbers...))) // fails while there is no leader
 	}
 
 	// Publish to a drained store too, although it is no longer a member. It may learn of its own removal together with

@@ -116,9 +116,7 @@ func appendTopology(numbers []uint64, t *shard.Topology) []uint64 {
 
 	for _, slot := range t.Slots {
 		numbers = append(numbers, uint64(slot.Status), uint64(len(slot.Name)), uint64(len(slot.Address)))
-		for _, b := range []byte(slot.Name + slot.Address) {
-			numbers = append(numbers, uint64(b))
-		}
+		numbers = appendText(numbers, slot.Name+slot.Address)
 	}
 	for _, node := range slices.Concat(t.Ring, op.FormerRing) {
 		numbers = append(numbers, uint64(node))
@@ -163,11 +161,8 @@ func readTopology(numbers []uint64, shards int) (shard.Topology, error) {
 			return t, malformed
 		}
 
-		var text []byte
-		for _, b := range rest[slotHeader : slotHeader+rest[1]+rest[2]] {
-			text = append(text, byte(b))
-		}
-		t.Slots = append(t.Slots, shard.Slot{Name: string(text[:rest[1]]), Address: string(text[rest[1]:]),
+		text := textOf(rest[slotHeader : slotHeader+rest[1]+rest[2]])
+		t.Slots = append(t.Slots, shard.Slot{Name: text[:rest[1]], Address: text[rest[1]:],
 			Status: shard.SlotStatus(rest[0])})
 		rest = rest[slotHeader+len(text):]
 	}

@@ -12,9 +12,12 @@
 //	INDEX SAMPLE                                  IndexSample
 //	INDEX CREATE name                             IndexResult
 //	INDEX DROP name                               IndexResult
+//	UNIQUE LIST                                   UniqueList
+//	UNIQUE CREATE field                           IndexResult, with UniqueList's revision
+//	UNIQUE DROP field                             IndexResult, likewise
 //
-// CHANGE, INDEX CREATE and INDEX DROP respond once the change is in the cluster state, or after ChangeTimeout. They do
-// not wait for the replicas to move, or to build an index.
+// CHANGE, CREATE and DROP respond once the change is in the cluster state, or after ChangeTimeout. They do not wait for
+// the replicas to move, to build an index, or to check a constraint.
 package textapi
 
 import "time"

@@ -1,0 +1,188 @@
+package reserve
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/shard/unique"
+	"tandem/shard/views"
+	"tandem/wire/textapi"
+)
+
+// pollInterval is the time between two checks for work.
+const pollInterval = 100 * time.Millisecond
+
+var (
+	errNotLeading = errors.New("this node no longer leads the shard")
+	errChanged    = errors.New("the constraints have changed")
+)
+
+// progress is a report of walkShard.
+type progress struct {
+	bus.Walk
+	last bool
+}
+
+// RunWalks does this node's part in checking and dropping constraints (rules R71, R72): it has each waiting shard that
+// it leads walked, one at a time, and confirms those without a conflict. It also creates a new cluster's constraints.
+func RunWalks(wiring *bus.Wiring) {
+	var walks []bus.Walk
+	walking := false
+	reports := make(chan progress)
+	ticks := time.Tick(pollInterval)
+
+	for {
+		ticked := false
+		select {
+		case <-ticks:
+			ticked = true
+		case report := <-reports:
+			walks = append([]bus.Walk{report.Walk}, walks...) // replaces the earlier report, which comes later
+			walking = !report.last
+		}
+
+		state := wiring.State.Load()
+		if revision := state.Constraints.Revision; bus.IsFounding(&wiring.Node, state) {
+			bus.Offer(wiring.Views.Entries, views.CreateEntry(revision, wiring.FirstUnique[revision]))
+			continue
+		}
+		walks = currentWalks(walks, state, wiring.Self)
+		wiring.Walks.Store(new(walks))
+
+		for _, w := range walks {
+			if c := shard.ConstraintOn(&state.Constraints, w.Field); ticked && w.Done && w.Conflicts == 0 {
+				wiring.Views.Entries <- views.ConfirmEntry(&c, w.Shard) // if it is lost, the next tick repeats it
+			}
+		}
+
+		// A walk that has failed waits for the others, and for a tick.
+		next := slices.IndexFunc(walks, func(w bus.Walk) bool { return !w.Done && w.Error == "" })
+		if unfinished := slices.IndexFunc(walks, func(w bus.Walk) bool { return !w.Done }); next < 0 && ticked {
+			next = unfinished
+		}
+		if next >= 0 && !walking {
+			walking = true
+			go walkShard(wiring, state.Constraints, walks[next], reports)
+		}
+	}
+}
+
+// currentWalks returns a walk for each waiting shard that this node leads, keeping those of before that still apply.
+func currentWalks(before []bus.Walk, state *views.State, self int) (walks []bus.Walk) {
+	for _, c := range state.Constraints.List {
+		for _, s := range c.Waiting {
+			same := func(w bus.Walk) bool { return w.Field == c.Field && w.Since == c.Since && w.Shard == s }
+			i := slices.IndexFunc(before, same)
+
+			switch {
+			case state.Views[s].Leader != self:
+			case i >= 0:
+				walks = append(walks, before[i])
+			default:
+				walks = append(walks, bus.Walk{Field: c.Field, Since: c.Since, Walk: textapi.Walk{Shard: s}})
+			}
+		}
+	}
+
+	return walks
+}
+
+// walkShard passes the barrier of a check or a drop, and in a check reserves the values of the shard's users.
+func walkShard(wiring *bus.Wiring, all shard.Constraints, w bus.Walk, reports chan<- progress) {
+	var err error
+	w.Walk = textapi.Walk{Shard: w.Shard}
+	defer func() {
+		if err != nil {
+			w.Error = err.Error()
+		}
+		w.Done = err == nil
+		reports <- progress{w, true}
+	}()
+
+	c := shard.ConstraintOn(&all, w.Field)
+	request := &replica.Event{Kind: replica.BarrierAsked, Shard: w.Shard, Change: shard.Change{Revision: all.Revision}}
+	barrier := ask(wiring, request, jobTimeout)
+	if barrier.Result != shard.Found {
+		err = errors.New(cmp.Or(barrier.Reason, errChanged.Error()))
+	}
+	if err != nil || c.State == shard.Dropping {
+		return
+	}
+
+	var cursor store.Cursor
+	scan, err := openScan(wiring, w.Shard, barrier.Record.LSN)
+	defer store.CloseScan(scan)
+	if err == nil {
+		cursor, err = store.NewCursor(scan)
+	}
+	w.Users = store.Total(cursor.Counts)
+
+	for cursor = store.SkipReservations(cursor); err == nil && !cursor.Done; {
+		var users []shard.Record
+		users, cursor, err = store.ReadUsers(scan, cursor, batchRecords, batchBytes)
+		if err != nil {
+			bus.ReportReadError(&wiring.Node, &wiring.Replicas, w.Shard, scan, err, isCorrupt(err))
+			return
+		}
+
+		var results []unique.Next
+		jobs, ids := jobsFor(&w.Walk, c, users)
+		results, err = runAll(wiring, jobs)
+		for i := range results {
+			if len(results[i].Holders) > 1 {
+				addConflict(&w.Walk, ids[i], results[i].Holders)
+			}
+		}
+
+		reports <- progress{Walk: w}
+		if shard.ConstraintOn(&wiring.State.Load().Constraints, c.Field).Since != c.Since {
+			err = errChanged
+		}
+	}
+}
+
+// jobsFor counts some users as walked, and returns the jobs that reserve their values, with the user of each.
+func jobsFor(w *textapi.Walk, c shard.Constraint, users []shard.Record) (jobs []unique.Job, ids []string) {
+	for i := range users {
+		w.Walked++
+		for _, v := range unique.Gained([]shard.Constraint{c}, &shard.Record{}, &users[i]) {
+			if v.Reservation == "" {
+				addConflict(w, users[i].ID, nil)
+				continue
+			}
+			jobs, ids = append(jobs, unique.Walk(users[i].ID, v)), append(ids, users[i].ID)
+		}
+	}
+
+	return jobs, ids
+}
+
+// openScan opens a scan of a shard that this node leads, with at least the writes up to an LSN. The caller must close
+// the scan, also after an error.
+func openScan(wiring *bus.Wiring, s int, lsn uint64) (store.Scan, error) {
+	opened := make(chan bus.ShardScan, 1)
+	wiring.ByShard[s].Scans <- bus.ScanRequest{Shard: s, MinLSN: lsn, Opened: opened}
+
+	scanned := <-opened
+	if !scanned.Leads || scanned.Discarded || scanned.Corruption != "" || scanned.Written < lsn {
+		return scanned.Scan, errNotLeading
+	}
+
+	return scanned.Scan, nil
+}
+
+// isCorrupt reports whether an error from a leader's scan means that its replica is corrupt.
+func isCorrupt(err error) bool { return errors.Is(err, shard.ErrScan) || store.IsCorruption(err) }
+
+func addConflict(w *textapi.Walk, id string, holders []string) {
+	w.Conflicts++
+	if len(w.Examples) < textapi.MaxExamples {
+		w.Examples = append(w.Examples, textapi.Conflict{ID: id, Holders: holders})
+	}
+}

@@ -1,0 +1,27 @@
+package server
+
+import (
+	"tandem/node/bus"
+	"tandem/node/reserve"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/shard/unique"
+	"tandem/wire"
+)
+
+// writeForOldGateway reserves the unique values of a write and applies it, for a gateway whose release cannot.
+func writeForOldGateway(wiring *bus.Wiring, from bus.Caller, e *replica.Event) {
+	c := &e.Change
+	reply := reserve.Run(wiring, unique.Write(c.Op, &shard.Record{ID: c.ID, Email: c.Email}), c, e.Deadline).Reply
+
+	m := &wire.Message{Kind: wire.Outcome, ID: from.ID, Result: reply.Result, Record: wire.Record(reply.Record),
+		Touched: uint64(max(reply.Touched, 1))}
+	switch reply.Refusal {
+	case 0:
+	case shard.Unavailable: // the leader may still execute the write
+		m = bus.ErrorFrame(from.ID, wire.AnswerLost, reply.Reason)
+	default:
+		m = bus.ErrorFrame(from.ID, bus.ErrorCodes[reply.Refusal], reply.Reason)
+	}
+	bus.Deliver(from.Conn, bus.Responses{Message: m})
+}

@@ -1,0 +1,182 @@
+package replica
+
+import (
+	"encoding/binary"
+	"strings"
+
+	"tandem/shard"
+	"tandem/shard/unique"
+)
+
+// Cluster is what the unique constraints need of the cluster state. That state is never older than the replica's view.
+type Cluster struct {
+	Constraints shard.Constraints
+	Views       []shard.View
+	Founding    bool // the constraints that this new cluster starts with do not exist yet
+}
+
+// constraintsOf returns the constraints that apply to an event.
+func constraintsOf(e *Event) []shard.Constraint {
+	if e.Cluster == nil {
+		return nil
+	}
+
+	return e.Cluster.Constraints.List
+}
+
+// checkRevision returns the response to a request that was made under other constraints than the leader knows, or nil.
+// Nor does a leader that has a newer cluster state than view act on that state: a leader of an epoch in between may
+// not know it (rule R70).
+func checkRevision(r *State, e *Event) *shard.Reply {
+	c := e.Cluster
+
+	switch {
+	case c == nil || c.Constraints.Revision < e.Change.Revision || c.Views[r.Shard].Epoch != r.View.Epoch:
+		return &shard.Reply{Refusal: shard.Unavailable, Reason: r.Name + " has yet to learn the unique constraints"}
+	case c.Constraints.Revision > e.Change.Revision:
+		return &shard.Reply{Result: shard.Unreserved, Touched: 1}
+	}
+
+	return nil
+}
+
+// checkTokens returns the rejection of a write that gives a user the values gained, or nil if it has a valid token for
+// each (rule R69).
+func checkTokens(r *State, e *Event, gained []unique.Value) *shard.Reply {
+	for _, v := range gained {
+		if v.Reservation == "" {
+			return &shard.Reply{Result: shard.NotString, Record: shard.Record{Name: v.Field}, Touched: 1}
+		}
+	}
+
+	for _, v := range gained {
+		var token shard.Token
+		for _, t := range e.Change.Tokens {
+			if t.Reservation == v.Reservation {
+				token = t
+			}
+		}
+
+		s, _ := shard.ShardOf(shard.Layout{Shards: len(e.Cluster.Views)}, v.Reservation)
+		fenced := s < len(r.Leading.Floors) && !isAbove(token, r.Leading.Floors[s])
+		if fenced || token.UpTo < r.View.Epoch || e.Change.Revision != e.Cluster.Constraints.Revision {
+			return &shard.Reply{Result: shard.Unreserved, Record: shard.Record{ID: v.Reservation, Name: v.Field}, Touched: 1}
+		}
+	}
+
+	return nil
+}
+
+// isAbove reports whether a token is later than a floor. LSNs are used again after a loss, but only in a later epoch.
+func isAbove(t shard.Token, floor shard.Position) bool {
+	return t.Epoch > floor.Epoch || t.Epoch == floor.Epoch && t.LSN > floor.LSN
+}
+
+// onFence voids a user's tokens for a value, and reports whether the user has it (rule R69). reason is the result of
+// NotServing.
+func onFence(r *State, e *Event, reason string, out []Effect) []Effect {
+	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
+		return append(out, *diverted)
+	}
+
+	token := e.Change.Tokens[0]
+	rejection := checkRevision(r, e)
+	if rejection == nil && r.View.Epoch < token.UpTo { // this leader's floor would not bind a later one
+		rejection = &shard.Reply{Refusal: shard.Unavailable, Reason: r.Name + " has yet to learn the shard's new view"}
+	}
+	if rejection != nil {
+		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: *rejection})
+	}
+
+	if r.Leading.Floors == nil {
+		r.Leading.Floors = make([]shard.Position, len(e.Cluster.Views))
+	}
+	s, _ := shard.ShardOf(shard.Layout{Shards: len(e.Cluster.Views)}, token.Reservation)
+	if isAbove(token, r.Leading.Floors[s]) {
+		r.Leading.Floors[s] = shard.Position{Epoch: token.Epoch, LSN: token.LSN}
+	}
+
+	current, basedOn := latestRecord(r, e)
+	reply := shard.Reply{Result: shard.Missing, Touched: 1}
+	if unique.Includes(unique.Gained(constraintsOf(e), &shard.Record{}, &current), token.Reservation) {
+		reply.Result = shard.Taken
+	}
+	holdBack(r, e, basedOn, reply)
+
+	return out
+}
+
+// onReserve sequences the write of a reservation, or rejects it (rule R68). A repeated request does no harm, so it has
+// neither a request id nor a deadline. reason is the result of NotServing.
+func onReserve(r *State, e *Event, reason string, out []Effect) []Effect {
+	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
+		return append(out, *diverted)
+	}
+	if rejection := checkRevision(r, e); rejection != nil {
+		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: *rejection})
+	}
+
+	current, basedOn := latestRecord(r, e)
+	entry := decideReservation(&e.Change, current)
+	if entry.Result >= shard.Missing {
+		holdBack(r, e, basedOn, shard.Reply{Result: entry.Result, Record: current, Touched: 1})
+		return out
+	}
+
+	if refusal, why := checkCapacity(r, false); refusal != 0 {
+		reply := shard.Reply{Refusal: refusal, Reason: why, Touched: 1}
+		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
+	}
+
+	// The request-id window needs a different id for each entry.
+	binary.BigEndian.PutUint64(entry.Request[:], ^r.View.Epoch)
+	binary.BigEndian.PutUint64(entry.Request[8:], r.Leading.Sequenced+1)
+	sequence(r, e, &entry)
+	remember(&r.Log.Window, r.Leading.Newest[len(r.Leading.Newest)-1:], nodesNeeded(r))
+
+	return out
+}
+
+// decideReservation returns the entry for a Reserve, given the current reservation, whose id is empty if there is none.
+// A result from Missing on rejects the change.
+func decideReservation(c *shard.Change, current shard.Record) shard.Entry {
+	entry := shard.Entry{Result: shard.Updated, ID: c.ID, Name: c.Name, Group: c.Group}
+	before, _, _ := strings.Cut(current.Name, ",")
+	after, _, _ := strings.Cut(c.Name, ",")
+
+	switch {
+	case shard.Weigh(c.Match, shard.Condition{}, current) != 0:
+		entry.Result = shard.Mismatch
+	case current.ID == "":
+		entry.Result = shard.Created
+	case c.Match.Kind == 0 && current.Name != c.Name:
+		entry.Result = shard.Exists
+	case c.Name == "":
+		entry.Result = shard.Deleted
+	case before == after: // the owner's earlier tokens are not fenced
+		entry.Group = max(c.Group, current.Group)
+	}
+
+	return entry
+}
+
+// onBarrier responds once every write that this leader accepted under earlier constraints is applied. The response has
+// the LSN of the last of them (rule R71). reason is the result of NotServing.
+func onBarrier(r *State, e *Event, reason string, out []Effect) []Effect {
+	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
+		return append(out, *diverted)
+	}
+
+	rejection := checkRevision(r, e)
+	if r.View.Leader != r.Self {
+		rejection = &shard.Reply{Refusal: shard.NotLeader, Reason: r.Peer + " leads the shard"}
+	}
+	if rejection != nil {
+		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: *rejection})
+	}
+
+	last := r.Leading.Sequenced
+	holdBack(r, e, last, shard.Reply{Result: shard.Found, Record: shard.Record{LSN: last}, Touched: 1})
+
+	return out
+}

@@ -1,0 +1,186 @@
+package views
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/shard"
+)
+
+// The actions of an EntryConstraint. Its numbers are the action, a revision, a shard, and the bytes of a field.
+const (
+	createAction = iota + 1
+	dropAction
+	confirmAction
+
+	constraintHeader = 3
+)
+
+// CreateEntry returns the Raft log entry that creates the constraint on a field, or checks it again if it is not
+// verified. It applies only if the constraints still have the given revision, so a late copy undoes nothing.
+func CreateEntry(revision uint64, field string) []byte {
+	return packNumbers(appendText(entryNumbers(EntryConstraint, createAction, revision, 0), field))
+}
+
+// DropEntry is like CreateEntry, and begins to drop the constraint.
+func DropEntry(revision uint64, field string) []byte {
+	return packNumbers(appendText(entryNumbers(EntryConstraint, dropAction, revision, 0), field))
+}
+
+// ConfirmEntry returns the Raft log entry with which the leader of shard s reports that it has passed the barrier of a
+// check or a drop, and in a check has reserved the values of all its users (rules R71, R72).
+func ConfirmEntry(c *shard.Constraint, s int) []byte {
+	return packNumbers(appendText(entryNumbers(EntryConstraint, confirmAction, c.Since, uint64(s)), c.Field))
+}
+
+// applyConstraint applies a CreateEntry, a DropEntry or a ConfirmEntry. The first two raise the revision even if they
+// change nothing else, so that a delayed entry with the opposite request has no effect.
+func applyConstraint(state State, numbers []uint64) (State, error) {
+	if len(numbers) <= constraintHeader || numbers[0] < createAction || numbers[0] > confirmAction {
+		return state, fmt.Errorf("%w: the Raft entry that changes a constraint is %v, expected an action, a revision, "+
+			"a shard and a field", ErrState, numbers)
+	}
+
+	action, revision := numbers[0], numbers[1]
+	field := textOf(numbers[constraintHeader:])
+	all := &state.Constraints
+	c := shard.ConstraintOn(all, field)
+	next := all.Revision + 1
+
+	switch {
+	case action == confirmAction && (c.Since != revision || !slices.Contains(c.Waiting, int(numbers[2]))):
+		return state, nil
+	case action == confirmAction:
+		c.Waiting = slices.DeleteFunc(slices.Clone(c.Waiting), func(s int) bool { return s == int(numbers[2]) })
+		switch {
+		case len(c.Waiting) > 0:
+			next = all.Revision
+		case c.State == shard.Checking:
+			c = shard.Constraint{Field: field, State: shard.Verified, Since: c.Since}
+		default:
+			c.State = 0
+		}
+	case revision != all.Revision, action == createAction && c.State == 0 && len(all.List) == shard.MaxConstraints:
+		return state, nil
+	case action == createAction && c.State == shard.Checking: // the shards that have confirmed cannot gain a duplicate
+		c.Since = next
+	case action == createAction && c.State != shard.Verified:
+		c = shard.Constraint{Field: field, State: shard.Checking, Since: next, Waiting: allShards(&state)}
+	case action == dropAction && c.State != 0 && c.State != shard.Dropping:
+		c = shard.Constraint{Field: field, State: shard.Dropping, Since: next, Waiting: allShards(&state)}
+	}
+
+	list := slices.DeleteFunc(slices.Clone(all.List), func(other shard.Constraint) bool { return other.Field == field })
+	if c.State != 0 {
+		at := slices.IndexFunc(append(list, c), func(other shard.Constraint) bool { return other.Field >= field })
+		list = slices.Insert(list, at, c)
+	}
+	state.Constraints = shard.Constraints{Revision: next, List: append([]shard.Constraint(nil), list...)}
+
+	return state, nil
+}
+
+func allShards(state *State) []int {
+	all := make([]int, len(state.Views))
+	for s := range all {
+		all[s] = s
+	}
+
+	return all
+}
+
+// recheck returns the constraints after a loss of writes, with a revision above the given one. Reservations may be
+// gone, and users may have their old values back, so every constraint is checked anew (rule R71).
+func recheck(state *State, revision uint64) shard.Constraints {
+	if len(state.Constraints.List) == 0 {
+		return state.Constraints
+	}
+
+	next := shard.Constraints{Revision: revision + 1, List: slices.Clone(state.Constraints.List)}
+	for i, c := range next.List {
+		if c.State != shard.Dropping {
+			next.List[i] = shard.Constraint{Field: c.Field, State: shard.Checking, Since: next.Revision, AfterLoss: true,
+				Waiting: allShards(state)}
+		}
+	}
+
+	return next
+}
+
+// applySalvagedStart is like applyStart, for a store that has lost a part of some replica. A process serves only once
+// its start is applied, so the constraints are checked again before anyone can read that replica.
+func applySalvagedStart(state State, numbers []uint64) (State, error) {
+	next, err := applyStart(state, numbers)
+	if !slices.Equal(next.Starts, state.Starts) {
+		next.Constraints = recheck(&next, next.Constraints.Revision)
+	}
+
+	return next, err
+}
+
+// appendText appends one number for each byte of a text.
+func appendText(numbers []uint64, text string) []uint64 {
+	for _, b := range []byte(text) {
+		numbers = append(numbers, uint64(b))
+	}
+
+	return numbers
+}
+
+// textOf is the inverse of appendText.
+func textOf(numbers []uint64) string {
+	text := make([]byte, len(numbers))
+	for i, n := range numbers {
+		text[i] = byte(n)
+	}
+
+	return string(text)
+}
+
+// constraintFields is how many numbers precede the field and the waiting shards of an encoded constraint.
+const constraintFields = 5
+
+// appendConstraints appends the revision, and then for each constraint: its state, Since, 1 for AfterLoss, the lengths
+// of Field and Waiting, and their elements.
+func appendConstraints(numbers []uint64, all *shard.Constraints) []uint64 {
+	numbers = append(numbers, all.Revision)
+	for _, c := range all.List {
+		afterLoss := uint64(0)
+		if c.AfterLoss {
+			afterLoss = 1
+		}
+
+		numbers = append(numbers, uint64(c.State), c.Since, afterLoss, uint64(len(c.Field)), uint64(len(c.Waiting)))
+		numbers = appendText(numbers, c.Field)
+		for _, s := range c.Waiting {
+			numbers = append(numbers, uint64(s))
+		}
+	}
+
+	return numbers
+}
+
+// cutConstraints splits a state of constrainedFormat into its constraints and the numbers of the earlier format.
+func cutConstraints(numbers []uint64) (all shard.Constraints, rest []uint64, err error) {
+	malformed := fmt.Errorf("%w: the encoded constraints are malformed", ErrState)
+	if len(numbers) < 3 || numbers[1] == 0 || numbers[1] > uint64(len(numbers)-2) {
+		return all, nil, malformed
+	}
+
+	n, rest := numbers[2:2+numbers[1]], numbers[2+numbers[1]:]
+	for all.Revision, n = n[0], n[1:]; len(n) > 0; {
+		if len(n) < constraintFields || n[0] < uint64(shard.Checking) || n[0] > uint64(shard.Dropping) ||
+			max(n[3], n[4]) > uint64(len(n)) || constraintFields+n[3]+n[4] > uint64(len(n)) {
+			return all, nil, malformed
+		}
+
+		end := constraintFields + n[3]
+		c := shard.Constraint{Field: textOf(n[constraintFields:end]), State: uint8(n[0]), Since: n[1], AfterLoss: n[2] == 1}
+		for _, s := range n[end : end+n[4]] {
+			c.Waiting = append(c.Waiting, int(s))
+		}
+		all.List, n = append(all.List, c), n[end+n[4]:]
+	}
+
+	return all, rest, nil
+}

@@ -1,0 +1,48 @@
+package peer
+
+import (
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// ChangeOf returns the change that a write frame requests. Of a get frame, it returns the id and the revision.
+func ChangeOf(m *wire.Message) shard.Change {
+	c := shard.Change{Request: m.Request, Op: m.Op, Fields: m.Fields, ID: m.Record.ID, Name: m.Record.Name,
+		Email: m.Record.Email, Group: m.Record.Group, Attributes: m.Record.Attributes, Created: m.Record.Created,
+		Revision: m.Revision, Tokens: m.Tokens}
+
+	c.Match.Kind = shard.ConditionKind(m.Match.Kind)
+	for _, p := range m.Match.Versions {
+		c.Match.Versions = append(c.Match.Versions, shard.Position(p))
+	}
+
+	c.Unless.Kind = shard.ConditionKind(m.Unless.Kind)
+	for _, p := range m.Unless.Versions {
+		c.Unless.Versions = append(c.Unless.Versions, shard.Position(p))
+	}
+
+	return c
+}
+
+// RequestFrame is the inverse of ChangeOf. A change without an operation is a get.
+func RequestFrame(s int, c *shard.Change) *wire.Message {
+	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: c.Request, Op: c.Op, Fields: c.Fields,
+		Record: wire.Record{ID: c.ID, Name: c.Name, Email: c.Email, Group: c.Group, Attributes: c.Attributes,
+			Created: c.Created},
+		Revision: c.Revision, Tokens: c.Tokens}
+	if c.Op == 0 {
+		m.Kind = wire.Get
+	}
+
+	m.Match.Kind = uint8(c.Match.Kind)
+	for _, p := range c.Match.Versions {
+		m.Match.Versions = append(m.Match.Versions, wire.LogPosition(p))
+	}
+
+	m.Unless.Kind = uint8(c.Unless.Kind)
+	for _, p := range c.Unless.Versions {
+		m.Unless.Versions = append(m.Unless.Versions, wire.LogPosition(p))
+	}
+
+	return m
+}

@@ -1,0 +1,67 @@
+package wire
+
+import (
+	"errors"
+	"math"
+
+	"github.com/vmihailenco/msgpack/v5"
+)
+
+// Unique is the first protocol version with unique constraints.
+const Unique = 5
+
+// Token permits a user to take the value of a reservation. Epoch and LSN are the reservation's version, and UpTo is the
+// last epoch of the user's shard in which the token is valid.
+type Token = struct {
+	Reservation string
+	Epoch, LSN  uint64
+	UpTo        uint64
+}
+
+// Constraint names a unique field. State is 1 while it is being checked, 2 once it is verified, and 3 while it is being
+// dropped.
+type Constraint struct {
+	Field string
+	State uint8
+}
+
+const maxConstraints = 4
+
+var (
+	tokenElements      = append([]Shape{{Name: "reservation", Type: String}}, uintElements("epoch", "lsn", "upto")...)
+	constraintStates   = []string{"", "checking", "verified", "dropping"}
+	constraintElements = []Shape{{Name: "field", Type: String}, {Name: "state", Type: Unsigned, Words: constraintStates}}
+
+	constraintRevision = addedIn(Unique, revision)
+
+	tokens = addedIn(Unique, listField("tokens", tokenElements, maxConstraints, writeToken, readToken,
+		func(m *Message) *[]Token { return &m.Tokens }))
+	constraints = addedIn(Unique, listField("constraints", constraintElements, maxConstraints, writeConstraint,
+		readConstraint, func(m *Message) *[]Constraint { return &m.Constraints }))
+)
+
+func writeToken(e *msgpack.Encoder, t *Token) error {
+	return errors.Join(e.EncodeString(t.Reservation), e.EncodeUint(t.Epoch), e.EncodeUint(t.LSN), e.EncodeUint(t.UpTo))
+}
+
+func readToken(d *decoder, t *Token) error {
+	var errs [4]error
+	t.Reservation, errs[0] = readString(d)
+	t.Epoch, errs[1] = readUint(d, math.MaxUint64)
+	t.LSN, errs[2] = readUint(d, math.MaxUint64)
+	t.UpTo, errs[3] = readUint(d, math.MaxUint64)
+	return firstError(errs[:], tokenElements)
+}
+
+func writeConstraint(e *msgpack.Encoder, c *Constraint) error {
+	return errors.Join(e.EncodeString(c.Field), e.EncodeUint(uint64(c.State)))
+}
+
+func readConstraint(d *decoder, c *Constraint) error {
+	var state uint64
+	var errs [2]error
+	c.Field, errs[0] = readString(d)
+	state, errs[1] = readUint(d, uint64(len(constraintStates)-1))
+	c.State = uint8(state)
+	return firstError(errs[:], constraintElements)
+}
