@@ -17,7 +17,7 @@ import (
 func nest(n int) string { return strings.Repeat("\x91", n) + "\x90" }
 
 // written is the start of a write frame's body, up to but not including its preconditions.
-var written = "\x9b\x06\x01\x00\x00\xc4\x10" + strings.Repeat("\x01", 16) + "\x02\x00" + emptyRecord
+var written = "\x9d\x06\x01\x00\x00\xc4\x10" + strings.Repeat("\x01", 16) + "\x02\x00" + emptyRecord
 
 // emptyRecord is a record of version 5 that has only an id.
 const emptyRecord = "\x99\xa1a\xa0\xa0\x00\x00\x00\x00\x00\xa0"
@@ -69,27 +69,27 @@ func TestHostileBodies(t *testing.T) {
 		"kind 256":          {"\x92\xcd\x01\x00\x01", "byte 1: kind: expected at most 40, found 256"},
 		"kind below zero":   {"\x92\xff\x01", "byte 1: kind: expected an unsigned integer, found 0xff"},
 		"request id of nil": {"\x92\x03\xc0", "byte 2: request id: expected an unsigned integer, found 0xc0"},
-		"field too few":     {"\x93\x05\x01\x06", "byte 0: expected 4 elements for kind 5, found 3"},
+		"field too few":     {"\x93\x05\x01\x06", "byte 0: expected 5 elements for kind 5, found 3"},
 		"field too many":    {"\x93\x03\x01\x06", "byte 0: expected 2 elements for kind 3, found 3"},
-		"shard below zero": {"\x94\x05\x01\xff\xa1a",
+		"shard below zero": {"\x95\x05\x01\xff\xa1a\x00",
 			"byte 3: field shard: expected an unsigned integer, found 0xff"},
-		"shard int8 below zero": {"\x94\x05\x01\xd0\x80\xa1a",
+		"shard int8 below zero": {"\x95\x05\x01\xd0\x80\xa1a\x00",
 			"byte 3: field shard: expected an unsigned integer, found -128"},
-		"shard nil": {"\x94\x05\x01\xc0\xa1a",
+		"shard nil": {"\x95\x05\x01\xc0\xa1a\x00",
 			"byte 3: field shard: expected an unsigned integer, found 0xc0"},
-		"shard float": {"\x94\x05\x01\xca\x40\x00\x00\x00\xa1a",
+		"shard float": {"\x95\x05\x01\xca\x40\x00\x00\x00\xa1a\x00",
 			"byte 3: field shard: expected an unsigned integer, found 0xca"},
-		"shard NaN": {"\x94\x05\x01\xcb\x7f\xf8\x00\x00\x00\x00\x00\x01\xa1a",
+		"shard NaN": {"\x95\x05\x01\xcb\x7f\xf8\x00\x00\x00\x00\x00\x01\xa1a\x00",
 			"byte 3: field shard: expected an unsigned integer, found 0xcb"},
-		"shard text": {"\x94\x05\x01\xa16\xa1a",
+		"shard text": {"\x95\x05\x01\xa16\xa1a\x00",
 			"byte 3: field shard: expected an unsigned integer, found 0xa1"},
-		"shard array": {"\x94\x05\x01\x90\xa1a",
+		"shard array": {"\x95\x05\x01\x90\xa1a\x00",
 			"byte 3: field shard: expected an unsigned integer, found 0x90"},
-		"shard boolean": {"\x94\x05\x01\xc3\xa1a",
+		"shard boolean": {"\x95\x05\x01\xc3\xa1a\x00",
 			"byte 3: field shard: expected an unsigned integer, found 0xc3"},
-		"id nil":      {"\x94\x05\x01\x06\xc0", "byte 4: field id: expected a string, found 0xc0"},
-		"id bytes":    {"\x94\x05\x01\x06\xc4\x01a", "byte 4: field id: expected a string, found 0xc4"},
-		"id a number": {"\x94\x05\x01\x06\x07", "byte 4: field id: expected a string, found 0x07"},
+		"id nil":      {"\x95\x05\x01\x06\xc0\x00", "byte 4: field id: expected a string, found 0xc0"},
+		"id bytes":    {"\x95\x05\x01\x06\xc4\x01a\x00", "byte 4: field id: expected a string, found 0xc4"},
+		"id a number": {"\x95\x05\x01\x06\x07\x00", "byte 4: field id: expected a string, found 0x07"},
 		"code 256": {"\x94\x00\x01\xcd\x01\x00\xa0",
 			"byte 3: field code: expected at most 255, found 256"},
 		"clock NaN": {"\x94\x04\x01\xca\x7f\xc0\x00\x00\xa0",
@@ -147,13 +147,13 @@ func TestHostileBodies(t *testing.T) {
 			"byte 3: field data: expected a byte string, found 0xa1"},
 		"raft bytes of 4 GiB": {"\x94\x17\x00\xc6\xff\xff\xff\xff\xce\x00\x00\x00\x00",
 			"byte 3: expected a length of at most the 5 bytes left, found 4294967295"},
-		"views of three": {"\x94\x18\x00\x93\x01\x00\x01\xce\x00\x00\x00\x00",
+		"views of three": {"\x96\x18\x00\x93\x01\x00\x01\x00\x90\xce\x00\x00\x00\x00",
 			"byte 3: field views: expected groups of epoch, leader, backup and insync, found 3 elements"},
-		"insync a number": {"\x94\x18\x00\x94\x01\x00\x01\x01\xce\x00\x00\x00\x00",
+		"insync a number": {"\x96\x18\x00\x94\x01\x00\x01\x01\x00\x90\xce\x00\x00\x00\x00",
 			"byte 3: field views: insync: expected a boolean, found 0x01"},
-		"leader below zero": {"\x94\x18\x00\x94\x01\xff\x01\xc3\xce\x00\x00\x00\x00",
+		"leader below zero": {"\x96\x18\x00\x94\x01\xff\x01\xc3\x00\x90\xce\x00\x00\x00\x00",
 			"byte 3: field views: leader: expected an unsigned integer, found 0xff"},
-		"too many views": {"\x94\x18\x00\xdc\x10\x04" + strings.Repeat("\x01", 4100) + "\xce\x00\x00\x00\x00",
+		"too many views": {"\x96\x18\x00\xdc\x10\x04" + strings.Repeat("\x01", 4100) + "\x00\x90\xce\x00\x00\x00\x00",
 			"byte 3: field views: expected 0 to 4096 elements, found 4100"},
 		"position of old": {"\x95\x0d\x00\x01\x01\x01", "byte 0: expected 6 elements for kind 13, found 5"},
 		"no checksum": {"\x98\x0b\x01\x02\x05\xc2\x90\x90\x90",
@@ -163,28 +163,28 @@ func TestHostileBodies(t *testing.T) {
 			"byte 5: field more: expected a boolean, found 0xc0"},
 		"more a number": {"\x97\x0b\x01\x02\x05\x01\x90\xce\x00\x00\x00\x00",
 			"byte 5: field more: expected a boolean, found 0x01"},
-		"match nil": {written + "\xc0\x90\xce\x00\x00\x00\x00",
+		"match nil": {written + "\xc0\x90\x00\x90\xce\x00\x00\x00\x00",
 			"field match: expected an array, found 0xc0"},
-		"match of no kind": {written + "\x91\x00\x90\xce\x00\x00\x00\x00",
+		"match of no kind": {written + "\x91\x00\x90\x00\x90\xce\x00\x00\x00\x00",
 			"field match: kind: expected 1 or 2, found 0"},
-		"match of kind 3": {written + "\x91\x03\x90\xce\x00\x00\x00\x00",
+		"match of kind 3": {written + "\x91\x03\x90\x00\x90\xce\x00\x00\x00\x00",
 			"field match: kind: expected 1 or 2, found 3"},
-		"match of kind 257": {written + "\x91\xcd\x01\x01\x90\xce\x00\x00\x00\x00",
+		"match of kind 257": {written + "\x91\xcd\x01\x01\x90\x00\x90\xce\x00\x00\x00\x00",
 			"field match: kind: expected at most 255, found 257"},
-		"match of old": {written + "\x92\x01\x02\x90\xce\x00\x00\x00\x00",
+		"match of old": {written + "\x92\x01\x02\x90\x00\x90\xce\x00\x00\x00\x00",
 			"field match: expected nothing after kind 1 and pairs of epoch and lsn after kind 2, found kind 1 and " +
 				"1 elements"},
-		"match any and more": {written + "\x93\x01\x01\x02\x90\xce\x00\x00\x00\x00",
+		"match any and more": {written + "\x93\x01\x01\x02\x90\x00\x90\xce\x00\x00\x00\x00",
 			"field match: expected nothing after kind 1"},
-		"unless odd": {written + "\x90\x92\x02\x01\xce\x00\x00\x00\x00",
+		"unless odd": {written + "\x90\x92\x02\x01\x00\x90\xce\x00\x00\x00\x00",
 			"field unless: expected nothing after kind 1 and pairs of epoch and lsn after kind 2, found kind 2 and " +
 				"1 elements"},
-		"unless below zero": {written + "\x90\x93\x02\x01\xff\xce\x00\x00\x00\x00",
+		"unless below zero": {written + "\x90\x93\x02\x01\xff\x00\x90\xce\x00\x00\x00\x00",
 			"field unless: expected an unsigned integer, found 0xff"},
 		"unless too many": {written + "\x90\xdc\x00\x23\x02" + strings.Repeat("\x01", 34) +
-			"\xce\x00\x00\x00\x00", "field unless: expected 0 to 33 elements, found 35"},
-		"write without unless": {strings.Replace(written, "\x9b", "\x9a", 1) + "\x90\xce\x00\x00\x00\x00",
-			"byte 0: expected 11 elements for kind 6, found 10"},
+			"\x00\x90\xce\x00\x00\x00\x00", "field unless: expected 0 to 33 elements, found 35"},
+		"write without unless": {strings.Replace(written, "\x9d", "\x9c", 1) + "\x90\x00\x90\xce\x00\x00\x00\x00",
+			"byte 0: expected 13 elements for kind 6, found 12"},
 		"too many shards": {"\x93\x08\x01\xdc\x10\x01" + strings.Repeat("\x00", 4097),
 			"byte 3: field shards: expected 0 to 4096 elements, found 4097"},
 		"last entries of three": {"\x98\x15\x00\x05\x05\x00\x00\x90\x93\x01\x02\x03",
@@ -285,7 +285,7 @@ func TestHostileRecords(t *testing.T) {
 		"\x99" + start + "\x00\xc0\xa0": "field record: updated: expected an integer, found 0xc0",
 		"\x99" + start + "\x00\x00\xc0": "field record: attributes: expected a string, found 0xc0",
 	} {
-		body := strings.TrimSuffix(written, emptyRecord) + record + "\x90\x90\xce\x00\x00\x00\x00"
+		body := strings.TrimSuffix(written, emptyRecord) + record + "\x90\x90\x00\x90\xce\x00\x00\x00\x00"
 		if _, err := decoded([]byte(body)); !errors.Is(err, ErrFrame) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want ErrFrame with %q", err, want)
 		}
@@ -298,7 +298,7 @@ func TestIntegersInAnyFormat(t *testing.T) {
 		"\x06", "\xcc\x06", "\xcd\x00\x06", "\xce\x00\x00\x00\x06", "\xcf\x00\x00\x00\x00\x00\x00\x00\x06",
 		"\xd0\x06", "\xd1\x00\x06", "\xd2\x00\x00\x00\x06", "\xd3\x00\x00\x00\x00\x00\x00\x00\x06",
 	} {
-		m, err := decoded([]byte("\x94\x05\x01" + six + "\xa1a"))
+		m, err := decoded([]byte("\x95\x05\x01" + six + "\xa1a\x00"))
 		if err != nil || m.Shard != 6 {
 			t.Errorf("% x: got %+v, %v; want shard 6", six, m, err)
 		}

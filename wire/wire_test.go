@@ -205,3 +205,21 @@ func decoded(body []byte) (*Message, error) {
 	}
 	return m, nil
 }
+
+func TestTokensAndConstraintsNeedVersion5(t *testing.T) {
+	for _, m := range []*Message{
+		{Kind: Get, Record: Record{ID: "#a"}, Revision: 1 << 40},
+		{Kind: Write, Op: Fence, Revision: 7, Tokens: []Token{{"#a", 1, 1 << 40, 3}, {"#b", 4, 5, 6}}},
+		{Kind: Views, Revision: 7, Constraints: []Constraint{{"attributes.näme", 1}, {"email", 3}}},
+	} {
+		for version, want := range map[uint64]*Message{Unique: m, Unique - 1: {}} {
+			codec := NewCodec().As(version)
+			var got Message
+			err := codec.Decode(&got, codec.AppendFrame(nil, m)[HeadSize:])
+			if err != nil || got.Revision != want.Revision || !slices.Equal(got.Tokens, want.Tokens) ||
+				!slices.Equal(got.Constraints, want.Constraints) {
+				t.Errorf("version %d: got %+v, %v; want %+v", version, got, err, want)
+			}
+		}
+	}
+}

@@ -43,6 +43,9 @@ func TestGoldenBytes(t *testing.T) {
 		"state-witness-resized": packNumbers(stateNumbers(withWitness(resized))),
 		"entry-index":           IndexEntry(7, shard.GroupIndex, true),
 		"state-indexed":         packNumbers(stateNumbers(withIndexes(resized))),
+		"entry-constraint":      CreateEntry(7, "email"),
+		"entry-salvaged-start":  packNumbers(entryNumbers(EntrySalvagedStart, members[1], 7, 1<<60, shard.UniqueSince)),
+		"state-constrained":     packNumbers(stateNumbers(withConstraints(withIndexes(resized)))),
 		"entry-raft":            entry,
 		"state":                 packNumbers(stateNumbers(someState())),
 		"initial-snapshot":      initial[0].Value,
@@ -60,8 +63,8 @@ func TestGoldenBytes(t *testing.T) {
 		}
 	}
 	list, err := filepath.Glob("testdata/golden/*.hex")
-	if err != nil || len(list) != len(files) || len(EntryRules) != 7 {
-		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 7 kinds", len(list), len(files), len(EntryRules))
+	if err != nil || len(list) != len(files) || len(EntryRules) != 9 {
+		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 9 kinds", len(list), len(files), len(EntryRules))
 	}
 	if b, err := readState(files["state"], shard.Layout{Nodes: 3, Shards: 6}); err != nil ||
 		fmt.Sprint(b) != fmt.Sprint(someState()) {

@@ -11,7 +11,7 @@ import (
 
 func TestFramesAsJSON(t *testing.T) {
 	for line, want := range map[string]string{
-		`{"kind":"get","requestid":2,"shard":3,"id":"13AE742"}`: "ce0000000c94050203a731334145373432",
+		`{"kind":"get","requestid":2,"shard":3,"id":"13AE742"}`: "ce0000000d95050203a73133414537343200",
 		`{"kind":3,"requestid":2}`:                              "ce00000003920302",
 		`{"kind":"ping","requestid":2,"time":"x","took":"y"}`:   "ce00000003920302",
 	} {
