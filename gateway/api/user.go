@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"net/http"
 	"strconv"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -106,30 +105,3 @@ const NDJSON = "application/x-ndjson"
 
 // IDNamespace is the UUID namespace of the user ids that are derived from idempotency keys (RFC 9562, section 5.8).
 var IDNamespace = uuid.MustParse("6f1c2a57-8d9b-4d4e-9f0a-3b7e52c41d86")
-
-// FieldError names an invalid field or query parameter, and explains what was expected.
-type FieldError struct{ Field, Detail string }
-
-// EncodeProblem returns an application/problem+json body (RFC 9457) that lists the invalid fields. Its type is always
-// about:blank, so the status alone identifies the kind of problem.
-func EncodeProblem(status int, detail string, fields []FieldError) []byte {
-	b := append([]byte(nil), `{"type":"about:blank","title":`...)
-	b, _ = jsontext.AppendQuote(b, http.StatusText(status))
-	b = strconv.AppendInt(append(b, `,"status":`...), int64(status), 10)
-	b, _ = jsontext.AppendQuote(append(b, `,"detail":`...), detail)
-
-	if len(fields) > 0 {
-		b = append(b, `,"errors":[`...)
-		for i, f := range fields {
-			if i > 0 {
-				b = append(b, ',')
-			}
-			b, _ = jsontext.AppendQuote(append(b, `{"field":`...), f.Field)
-			b, _ = jsontext.AppendQuote(append(b, `,"detail":`...), f.Detail)
-			b = append(b, '}')
-		}
-		b = append(b, ']')
-	}
-
-	return append(b, "}\n"...)
-}

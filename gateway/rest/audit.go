@@ -59,6 +59,7 @@ type auditEntry struct {
 	Op      string        `json:"op,omitempty"` // the operation, if the entry is for a line of a batch
 	ID      string        `json:"id,omitempty"` // the user's id
 	Status  int           `json:"status"`
+	Code    string        `json:"code,omitempty"` // the problem's, if it has one
 	Request string        `json:"request"`
 	flushed chan struct{} // if set, this is a marker from FlushAuditLog, closed once earlier entries are written
 }
@@ -199,14 +200,15 @@ var opNames = map[wire.Op]string{wire.Create: "create", wire.Update: "update", w
 	wire.Replace: "replace"}
 
 // auditWrite records the result of a write in the audit log, with one entry for each line of a batch. It ignores reads.
-func auditWrite(log *AuditLog, c *call, requestID string, status int) {
+func auditWrite(log *AuditLog, c *call, requestID string, resp *response) {
 	if isRead(c.req.Method) || c.req.Method == http.MethodOptions {
 		return
 	}
 
 	tokenName, _ := c.req.Context().Value(tokenNameKey{}).(string)
-	entry := newAuditEntry(c.req, tokenName, requestID, status)
+	entry := newAuditEntry(c.req, tokenName, requestID, resp.status)
 	if len(c.lines) == 0 {
+		entry.Code = resp.code
 		entry.ID = truncateID(cmp.Or(c.bodyID, c.pathID))
 		recordAudit(log, entry)
 		return
@@ -216,7 +218,7 @@ func auditWrite(log *AuditLog, c *call, requestID string, status int) {
 		line := &c.lines[i]
 		entry.ID = truncateID(line.user.ID)
 		entry.Op = opNames[line.kind.op] // empty for an invalid line
-		entry.Status = line.result.status
+		entry.Status, entry.Code = line.result.status, line.result.code
 		recordAudit(log, entry)
 	}
 }

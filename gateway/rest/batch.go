@@ -122,8 +122,12 @@ func writeBatch(service *Service, c *call) response {
 		line.shard, _ = shard.ShardOf(service.Router.Layout, user.ID)
 	}
 
+	hasRivals := deferRivals(service.Router.Views.Load().Constraints.List, lines)
 	chainLinesByUser(lines)
-	executeLines(service, c, lines)
+	executeLines(service, c, lines, firstRound)
+	if hasRivals {
+		executeLines(service, c, lines, secondRound)
+	}
 	c.lines = lines
 
 	return response{status: http.StatusOK, contentType: api.NDJSON, body: encodeResults(lines), reservation: reserved,
@@ -215,7 +219,7 @@ func encodeResults(lines []batchLine) []byte {
 	for i := range lines {
 		id, result := lines[i].user.ID, &lines[i].result
 		if isUnencodedProblem(result) {
-			result.body = api.EncodeProblem(result.status, result.detail, result.fields)
+			result.body = api.EncodeCodedProblem(result.status, result.code, result.detail, result.fields)
 		}
 
 		body = strconv.AppendInt(append(body, `{"status":`...), int64(result.status), 10)

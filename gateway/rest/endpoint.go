@@ -71,7 +71,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		}
 
 		if isUnencodedProblem(&resp) {
-			resp.body = api.EncodeProblem(resp.status, resp.detail, resp.fields)
+			resp.body = api.EncodeCodedProblem(resp.status, resp.code, resp.detail, resp.fields)
 		}
 		if isWorthCompressing(r, &resp) {
 			compress(r, &resp)
@@ -93,7 +93,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 			logRequest(service, r, id, &resp)
 		}
 		if service.Audit != nil {
-			auditWrite(service.Audit, c, id, resp.status)
+			auditWrite(service.Audit, c, id, &resp)
 		}
 		if service.Traces != nil {
 			recordTrace(service.Traces, r, tracedRequest{Operation: operation, ID: id, Start: start,

@@ -51,7 +51,7 @@ func getUsers(service *Service, c *call) response {
 		lines[i] = batchLine{valid: true, kind: writeKind{success: http.StatusOK}, user: wire.Record{ID: id}, shard: s,
 			meta: c.meta}
 	}
-	executeLines(service, c, lines)
+	executeLines(service, c, lines, firstRound)
 
 	body := []byte{'['}
 	for i := range lines {

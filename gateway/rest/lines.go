@@ -9,7 +9,9 @@ import (
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
 	"tandem/gateway/router"
+	"tandem/shard"
 	"tandem/shard/admit"
+	"tandem/shard/unique"
 	"tandem/wire"
 )
 
@@ -38,10 +40,47 @@ type batchLine struct {
 	shard      int
 	conditions api.Preconditions
 
-	chained bool       // an earlier line has the same user
-	next    *batchLine // the next line with the same user, or nil
+	round   round
+	chained bool       // an earlier line of the round has the same user
+	next    *batchLine // the next line of the round with the same user, or nil
 
 	result response
+}
+
+// round is a part of a batch that begins when the previous one has ended.
+type round uint8
+
+const (
+	firstRound round = iota
+	secondRound
+)
+
+// deferRivals moves each line that has the same unique value as another user's earlier line to the second round, with
+// all later lines of its user. The earlier line then gets the value, and the two do not void each other's reservations.
+// It reports whether it has moved any.
+func deferRivals(constraints []shard.Constraint, lines []batchLine) bool {
+	if len(constraints) == 0 {
+		return false
+	}
+
+	claimants := make(map[string]string, len(lines)) // the first user, by reservation
+	deferred := map[string]bool{}                    // by user
+	for i := range lines {
+		line, id := &lines[i], lines[i].user.ID
+		for _, v := range unique.Gained(constraints, &shard.Record{}, (*shard.Record)(&line.user)) {
+			if first, claimed := claimants[v.Reservation]; !claimed {
+				claimants[v.Reservation] = id
+			} else if first != id && v.Reservation != "" {
+				deferred[id] = true
+			}
+		}
+
+		if deferred[id] {
+			line.round = secondRound
+		}
+	}
+
+	return len(deferred) > 0
 }
 
 // chainLinesByUser links the lines that write the same user, so that they are executed in order.
@@ -53,7 +92,7 @@ func chainLinesByUser(lines []batchLine) {
 			continue
 		}
 
-		if previous := latest[line.user.ID]; previous != nil {
+		if previous := latest[line.user.ID]; previous != nil && previous.round == line.round {
 			previous.next = line
 			line.chained = true
 		}
@@ -61,14 +100,14 @@ func chainLinesByUser(lines []batchLine) {
 	}
 }
 
-// executeLines executes the valid lines and stores their results. It groups them by shard, because writes that reach a
-// shard together are committed together. Shards run concurrently, so an unresponsive shard does not delay the lines of
-// other shards.
-func executeLines(service *Service, c *call, lines []batchLine) {
+// executeLines executes the valid lines of a round and stores their results. It groups them by shard, because writes
+// that reach a shard together are committed together. Shards run concurrently, so an unresponsive shard does not delay
+// the lines of other shards.
+func executeLines(service *Service, c *call, lines []batchLine, current round) {
 	// Map iteration order is random, so concurrent batches start with different shards.
 	byShard := map[int][]*batchLine{}
 	for i := range lines {
-		if line := &lines[i]; line.valid && !line.chained {
+		if line := &lines[i]; line.valid && line.round == current && !line.chained {
 			byShard[line.shard] = append(byShard[line.shard], line)
 		}
 	}

@@ -51,13 +51,15 @@ func outcomeResponse(id string, op *router.Operation, success int, meta bool, bu
 
 	case wire.Exists:
 		resp = problem(http.StatusConflict, "user "+id+" already exists")
+		resp.code = api.CodeExists
 
 	case wire.Taken:
 		resp = problem(http.StatusConflict, "another user has this value of "+record.Name,
 			api.FieldError{Field: record.Name, Detail: "expected a value that no other user has"})
+		resp.code = api.CodeNotUnique
 
 	case wire.NotString:
-		resp = problem(http.StatusUnprocessableEntity, "invalid user",
+		resp = problem(http.StatusUnprocessableEntity, "the user has invalid fields",
 			api.FieldError{Field: record.Name, Detail: "expected a string, because the attribute is unique"})
 
 	case wire.Mismatch:

@@ -30,6 +30,7 @@ type response struct {
 	body   []byte
 
 	// Set for an error response, whose body is encoded from these fields when it is needed.
+	code   string // api.CodeExists, api.CodeNotUnique or ""
 	detail string
 	fields []api.FieldError
 
@@ -67,7 +68,7 @@ func newProblem(status int, detail string, fields ...api.FieldError) *response {
 	return &response{status: status, contentType: problemType, detail: detail, fields: fields}
 }
 
-// isUnencodedProblem reports whether a response still needs its body from api.EncodeProblem.
+// isUnencodedProblem reports whether a response still needs its body from api.EncodeCodedProblem.
 func isUnencodedProblem(resp *response) bool {
 	return resp.body == nil && resp.contentType == problemType
 }
@@ -84,7 +85,7 @@ var headerNames = [...]string{
 // writeResponse sends a response. If it has a reservation, the caller must send the body with writePaced.
 func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 	if isUnencodedProblem(resp) {
-		resp.body = api.EncodeProblem(resp.status, resp.detail, resp.fields)
+		resp.body = api.EncodeCodedProblem(resp.status, resp.code, resp.detail, resp.fields)
 	}
 
 	var contentType, length, encoding, preference string

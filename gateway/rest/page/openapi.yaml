@@ -89,6 +89,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/Missing"}
         "408": {$ref: "#/components/responses/Slow"}
+        "409": {$ref: "#/components/responses/NotUnique"}
         "412": {$ref: "#/components/responses/Unmet"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "415": {$ref: "#/components/responses/NotJSON"}
@@ -267,7 +268,8 @@ paths:
         Send one line of JSON per write, up to 1,000 lines and 4 MiB. `op` is `create`, `update`, `delete` or `replace`.
         `user` has the fields of the corresponding POST or PUT, or only the id for a delete. `if_match` and
         `if_none_match` are optional preconditions. A batch is not a transaction: each line succeeds or fails
-        independently. Lines for the same user are applied in order.
+        independently. Lines for the same user are applied in order. Of several lines with one unique value, the first
+        goes first. Two lines that swap unique values both get 409.
 
         `replace` sets a whole user, so attributes that it omits are removed. It needs `id`, `name`, `email` and `group`,
         and may set the creation time with `created`. Its status is 201 if it created the user, and 200 otherwise. Until
@@ -365,6 +367,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/Missing"}
         "408": {$ref: "#/components/responses/Slow"}
+        "409": {$ref: "#/components/responses/NotUnique"}
         "412": {$ref: "#/components/responses/Unmet"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "415": {$ref: "#/components/responses/NotJSON"}
@@ -853,6 +856,10 @@ components:
         title: {type: string}
         status: {type: integer, minimum: 400, maximum: 599}
         detail: {type: string, minLength: 1}
+        code:
+          description: "Why a write of a user got 409. `exists`: a user has the id. `not_unique`: another user has the value of `field`."
+          enum: [exists, not_unique]
+        field: {type: string, description: "With `not_unique`, the unique field: `email` or `attributes.KEY`."}
         errors:
           description: "All invalid fields or parameters. A place in the attributes is named like `attributes.address.city`."
           type: array
@@ -1109,7 +1116,10 @@ components:
       description: The complete request did not arrive within 10 s.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Exists:
-      description: A user with this id already exists.
+      description: "A user with this id already exists (`code` is `exists`), or another user has the value of a unique field (`not_unique`)."
+      content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+    NotUnique:
+      description: "Another user has the value of a unique field. `code` is `not_unique`, and `field` names the field."
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Unmet:
       description: "A precondition failed. `ETag` has the current version."
@@ -1121,7 +1131,7 @@ components:
       description: The body has an unsupported media type or encoding.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Unfit:
-      description: Some fields are invalid, the user would be too large, or attributes were sent before protocol 5 is active.
+      description: Some fields are invalid, a unique attribute is not a string, the user would be too large, or attributes were sent before protocol 5 is active.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     TooCommon:
       description: More than 1,000 users of one shard have this email.
