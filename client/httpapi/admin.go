@@ -79,11 +79,13 @@ const indexesPath = "/admin/indexes"
 
 var errNotIndexes = errors.New("the server is not a gateway (--gateway): its response describes no index")
 
-// Indexes returns the state of the cluster's indexes.
+// Indexes returns the state of the cluster's indexes and unique constraints.
 func Indexes(c Client) (api.ClusterIndexes, error) {
-	var all api.ClusterIndexes
+	return decodeIndexes(send(c, request{method: http.MethodGet, path: indexesPath}))
+}
 
-	got, err := send(c, request{method: http.MethodGet, path: indexesPath})
+func decodeIndexes(got reply, err error) (api.ClusterIndexes, error) {
+	var all api.ClusterIndexes
 	if err == nil && (json.Unmarshal(got.body, &all) != nil || len(all.Indexes) == 0) {
 		err = errNotIndexes
 	}
@@ -106,9 +108,11 @@ func CreateIndex(c Client, name string, dryRun, force bool) (api.IndexChange, er
 
 // DropIndex disables an index.
 func DropIndex(c Client, name string) (api.IndexChange, error) {
-	var change api.IndexChange
+	return decodeChange(send(c, request{method: http.MethodDelete, path: indexesPath + "/" + url.PathEscape(name)}))
+}
 
-	got, err := send(c, request{method: http.MethodDelete, path: indexesPath + "/" + url.PathEscape(name)})
+func decodeChange(got reply, err error) (api.IndexChange, error) {
+	var change api.IndexChange
 	if err == nil && (json.Unmarshal(got.body, &change) != nil || !change.Applied) {
 		err = errNotIndexes
 	}

@@ -29,7 +29,7 @@ const (
 // errNotSent means that a node has certainly not received a command.
 var errNotSent = errors.New("cannot connect")
 
-// IndexSurvey is the result of querying all nodes once about their indexes.
+// IndexSurvey is the result of querying all nodes once about their indexes and unique constraints.
 type IndexSurvey struct {
 	Reports []IndexReport // one for each node that responded, those with the latest revision first
 	Silent  []api.NodeFailure
@@ -42,6 +42,7 @@ type IndexSurvey struct {
 // IndexReport holds a node's responses.
 type IndexReport struct {
 	textapi.IndexList
+	Unique textapi.UniqueList // empty if the node's release has no constraints
 	Sample textapi.IndexSample
 
 	slot shard.Slot
@@ -76,11 +77,11 @@ func queryIndexes(cluster Cluster, slot shard.Slot, sample bool) IndexReport {
 		Node string
 	}
 
-	commands := []string{"STATUS", "INDEX LIST"}
+	commands := []string{"STATUS", "INDEX LIST", listConstraints}
 	if sample {
 		commands = append(commands, "INDEX SAMPLE")
 	}
-	r.err = exchangeIndexes(cluster, slot, indexTimeout, commands, &status, &r.IndexList, &r.Sample)
+	r.err = exchangeIndexes(cluster, slot, indexTimeout, commands, &status, &r.IndexList, &r.Unique, &r.Sample)
 
 	status.Name = status.Node
 	expected := expectedOccupant(cluster, slot.Name)
@@ -117,6 +118,8 @@ func exchangeIndexes(cluster Cluster, slot shard.Slot, timeout time.Duration, co
 		switch {
 		case err != nil:
 			return fmt.Errorf("decode the node's response: %w", err)
+		case strings.HasPrefix(rejection.Error, "unknown command") && commands[i] == listConstraints:
+			continue
 		case strings.HasPrefix(rejection.Error, "unknown command"):
 			return errors.New("its release has no indexes; upgrade it")
 		case rejection.Error != "" && rejection.Code == "":
@@ -137,8 +140,8 @@ func IndexSilence(survey IndexSurvey) string {
 	return text
 }
 
-// SendIndexChange sends INDEX CREATE or INDEX DROP to one node after another, until a node makes the change or rejects
-// it for good. Trying the next node after an unknown outcome is safe, because both commands are idempotent.
+// SendIndexChange sends a CREATE or DROP of an index or a constraint to one node after another, until a node makes the
+// change or rejects it for good. Trying the next node after an unknown outcome is safe, because they are idempotent.
 func SendIndexChange(survey IndexSurvey, command string) textapi.IndexResult {
 	reasons := "no node can make the change now"
 	outcome := "; nothing has changed"
@@ -179,6 +182,12 @@ func DescribeIndexes(survey IndexSurvey) api.ClusterIndexes {
 	for _, index := range latest.Indexes {
 		all.Indexes = append(all.Indexes, describeIndex(survey, index))
 	}
+
+	var lists []textapi.UniqueList
+	for _, r := range survey.Reports {
+		lists = append(lists, r.Unique)
+	}
+	all.Unique, all.UniqueRevision = describeConstraints(lists, all.Shards, all.Users)
 
 	return all
 }

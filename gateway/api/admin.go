@@ -110,6 +110,9 @@ type ClusterIndexes struct {
 	Users       uint64        `json:"users"` // extrapolated if some shard has no reachable replica
 	Indexes     []IndexStatus `json:"indexes"`
 	Unreachable []NodeFailure `json:"unreachable"` // the nodes that did not report; their replicas are not counted
+
+	Unique         []ConstraintStatus `json:"unique"`
+	UniqueRevision uint64             `json:"uniqueRevision"` // like Revision, for Unique
 }
 
 // IndexStatus describes one index, enabled or not.
@@ -137,7 +140,7 @@ type NodeFailure struct {
 	Reason string `json:"reason"`
 }
 
-// IndexChange is the response to PUT and DELETE /admin/indexes/{name}.
+// IndexChange is the response to PUT and DELETE /admin/indexes/{name}, and likewise /admin/unique/{field}.
 type IndexChange struct {
 	Applied    bool             `json:"applied"`  // false for a dry run
 	Changed    bool             `json:"changed"`  // false if the index was already enabled, or already dropped

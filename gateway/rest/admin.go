@@ -109,6 +109,8 @@ func jsonResponse(value any) response {
 const (
 	indexesPath = "/admin/indexes"
 	indexPath   = indexesPath + "/:id"
+
+	constraintPath = "/admin/unique/:id"
 )
 
 // createIndexParameters are the query parameters of PUT /admin/indexes/{name}. Each is a boolean.
@@ -176,7 +178,27 @@ func dropIndex(service *Service, c *call) response {
 	return indexChangeResponse(admin.SendIndexChange(survey, "INDEX DROP "+c.pathID), nil)
 }
 
-// indexChangeResponse returns the response for the result of INDEX CREATE or INDEX DROP.
+// changeConstraint returns the handler of PUT or DELETE /admin/unique/{field}, given the verb of its text command.
+func changeConstraint(verb string) handler {
+	return func(service *Service, c *call) response {
+		if err := shard.CheckField(c.pathID); err != nil {
+			return problem(http.StatusBadRequest, err.Error())
+		}
+
+		all := admin.SurveyIndexes(clusterOf(service), false)
+		survey := admin.KnowingConstraints(all)
+		switch {
+		case len(all.Reports) == 0:
+			return problem(http.StatusServiceUnavailable, admin.IndexSilence(all))
+		case len(survey.Reports) == 0:
+			return problem(http.StatusConflict, "the nodes' release has no unique constraints; upgrade them")
+		}
+
+		return indexChangeResponse(admin.SendIndexChange(survey, "UNIQUE "+verb+" "+c.pathID), nil)
+	}
+}
+
+// indexChangeResponse returns the response for the result of creating or dropping an index or a constraint.
 func indexChangeResponse(result textapi.IndexResult, projection *api.IndexProjection) response {
 	if result.Code != "" {
 		return changeProblem(textapi.ChangeResult{Code: result.Code, Error: result.Error})

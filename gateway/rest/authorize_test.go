@@ -126,6 +126,7 @@ var minRoles = map[string]string{
 	"DELETE /api/user/{id}": "write",
 	"PUT /purge/{id}":       "admin", "GET /admin/nodes": "admin", "POST /admin/nodes": "admin",
 	"GET /admin/indexes": "admin", "PUT /admin/indexes/{name}": "admin", "DELETE /admin/indexes/{name}": "admin",
+	"PUT /admin/unique/{field}": "admin", "DELETE /admin/unique/{field}": "admin",
 	"GET /anything": "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",
 }
 

@@ -63,6 +63,8 @@ var routes = []route{
 	{http.MethodGet, indexesPath, "indexes", serveIndexes, nil},
 	{http.MethodPut, indexPath, "change_index", createIndex, createIndexParameters},
 	{http.MethodDelete, indexPath, "change_index", dropIndex, nil},
+	{http.MethodPut, constraintPath, "change_index", changeConstraint("CREATE"), nil},
+	{http.MethodDelete, constraintPath, "change_index", changeConstraint("DROP"), nil},
 
 	{http.MethodGet, "/", "console", serveFile(consoleFiles, "console/index.html"), nil},
 	{http.MethodGet, "/console.css", "console", serveFile(consoleFiles, "console/console.css"), nil},

@@ -29,7 +29,7 @@ type TextPort struct {
 	proc.Member
 	Listener net.Listener
 	Script   *atomic.Pointer[Script]
-	Changes  chan string   // the CHANGE, INDEX CREATE and INDEX DROP lines received
+	Changes  chan string   // the CHANGE, CREATE and DROP lines received
 	Accepted *atomic.Int64 // the number of connections so far
 }
 
@@ -112,10 +112,10 @@ func serveText(n TextPort, conn net.Conn) {
 
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
 		command, _, _ := strings.Cut(lines.Text(), " ")
-		if command == "INDEX" {
+		if command == "INDEX" || command == "UNIQUE" {
 			command = lines.Text()
 		}
-		if command == "CHANGE" || strings.HasPrefix(command, "INDEX CREATE") || strings.HasPrefix(command, "INDEX DROP") {
+		if command == "CHANGE" || strings.Contains(command, " CREATE ") || strings.Contains(command, " DROP ") {
 			n.Changes <- lines.Text()
 		}
 		if strings.HasPrefix(lines.Text(), "CHANGE DRYRUN ") {

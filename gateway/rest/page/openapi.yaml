@@ -579,11 +579,11 @@ paths:
     get:
       tags: [operators]
       operationId: listIndexes
-      summary: List the indexes, with their progress and size
+      summary: List the indexes and unique constraints, with their progress
       description: Requires the `admin` role.
       responses:
         "200":
-          description: Every index, enabled or not.
+          description: Every index, enabled or not, and the constraints that exist.
           content: {application/json: {schema: {$ref: "#/components/schemas/ClusterIndexes"}}}
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
@@ -629,6 +629,46 @@ paths:
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /admin/unique/{field}:
+    parameters:
+      - {name: field, in: path, required: true, description: "`email`, or `attributes.` and a top-level key.", schema: {type: string}, example: email}
+    put:
+      tags: [operators]
+      operationId: createConstraint
+      summary: Make a field unique
+      description: |
+        Responds once the constraint exists; the nodes then check the existing users while the cluster serves.
+        `GET /admin/indexes` shows the result. Repeating the request checks the shards with conflicts again. It builds no
+        index. Requires the `admin` role.
+      responses:
+        "200":
+          description: The constraint exists.
+          content: {application/json: {schema: {$ref: "#/components/schemas/IndexChange"}}}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409":
+          description: Four fields are unique already, or the cluster does not use protocol 5 yet. Nothing has changed.
+          content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    delete:
+      tags: [operators]
+      operationId: dropConstraint
+      summary: Drop a unique constraint
+      description: Duplicates are accepted once `GET /admin/indexes` no longer lists it. An index on the field stays. The request is safe to repeat. Requires the `admin` role.
+      responses:
+        "200":
+          description: The constraint is being dropped, or does not exist.
+          content: {application/json: {schema: {$ref: "#/components/schemas/IndexChange"}}}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409":
+          description: The nodes run a release without constraints.
+          content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
         "429": {$ref: "#/components/responses/TooMany"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /:
@@ -896,7 +936,7 @@ components:
     NodeName: {type: string, pattern: "^[A-Za-z0-9._-]{1,64}$"}
     ClusterIndexes:
       type: object
-      required: [revision, shards, users, indexes, unreachable]
+      required: [revision, shards, users, indexes, unreachable, unique, uniqueRevision]
       properties:
         revision: {type: integer, description: Increases with every create and drop.}
         shards: {type: integer}
@@ -922,17 +962,43 @@ components:
             required: [node, reason]
             properties: {node: {type: string}, reason: {type: string}}
             additionalProperties: false
+        unique: {type: array, items: {$ref: "#/components/schemas/Constraint"}}
+        uniqueRevision: {type: integer, description: "Like `revision`, for `unique`."}
+      additionalProperties: false
+    Constraint:
+      type: object
+      required: [field, state, afterLoss, done, walked, users, waiting, conflicts]
+      properties:
+        field: {type: string}
+        state: {enum: [checking, conflicts, verified, dropping], description: "`conflicts` means that the check has ended, and must be repeated after a clean-up."}
+        afterLoss: {type: boolean, description: "The check began because writes were lost, and rebuilds the reservations."}
+        done: {type: number, minimum: 0, maximum: 1}
+        walked: {type: integer, description: "`done` as a number of users."}
+        users: {type: integer}
+        waiting: {type: array, items: {type: integer}, description: "The shards that have not finished, or have conflicts."}
+        error: {type: string, description: Why the check of some shard has failed. It is repeated.}
+        conflicts: {type: integer, description: "Users that have the value of a user checked earlier, or an attribute that is not a string."}
+        examples:
+          type: array
+          description: Up to 100 conflicts for each shard. `/status` omits them.
+          items:
+            type: object
+            required: [id, holders]
+            properties:
+              id: {type: string}
+              holders: {type: array, items: {type: string}, description: "Some users with the same value, this one included. Empty if the value is not a string."}
+            additionalProperties: false
       additionalProperties: false
     IndexChange:
       type: object
       required: [applied, changed, revision]
       properties:
         applied: {type: boolean, description: False for a dry run.}
-        changed: {type: boolean, description: "False if the index was already enabled, or already dropped."}
-        revision: {type: integer, description: "`GET /admin/indexes` shows the change from this revision on."}
+        changed: {type: boolean, description: "False if the index or constraint was already enabled, or already dropped."}
+        revision: {type: integer, description: "`GET /admin/indexes` shows the change from this `revision` on, or for a constraint this `uniqueRevision`."}
         projection:
           type: object
-          description: The disk space with the index, on both replicas and after compaction. Absent for a drop.
+          description: The disk space with the index, on both replicas and after compaction. Absent for a drop and for a constraint.
           required: [users, jsonBytes, indexBytes, totalBytes, ratio, needsForce]
           properties:
             users: {type: integer}

@@ -1,0 +1,91 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"tandem/gateway/api"
+)
+
+const constraintsPath = "/admin/unique/"
+
+// constraintPoll is the pause between two requests of AwaitConstraint.
+const constraintPoll = 100 * time.Millisecond
+
+// ErrNoProgress means that the check or the drop of a constraint has stopped making progress.
+var ErrNoProgress = errors.New("makes no progress")
+
+// CreateConstraint makes a field unique, or repeats the check of a constraint that is not verified. Indexes lists the
+// constraints.
+func CreateConstraint(c Client, field string) (api.IndexChange, error) {
+	return decodeChange(send(c, request{method: http.MethodPut, path: constraintsPath + url.PathEscape(field)}))
+}
+
+// DropConstraint begins to drop the constraint on a field.
+func DropConstraint(c Client, field string) (api.IndexChange, error) {
+	return decodeChange(send(c, request{method: http.MethodDelete, path: constraintsPath + url.PathEscape(field)}))
+}
+
+// AwaitConstraint waits for the end of a check or a drop, and returns the last state that it saw. Without an error,
+// that is api.ConstraintVerified, api.ConstraintConflicts or api.ConstraintOff.
+//
+// revision is that of the change. It passes each state to report, unless that is nil. It gives up when the client's
+// context ends, or after patience without progress: with ErrNoProgress, or with the error of the last request.
+func AwaitConstraint(c Client, field string, revision uint64, patience time.Duration,
+	report func(api.ConstraintStatus)) (api.ConstraintStatus, error) {
+	var status api.ConstraintStatus
+
+	for changed := time.Now(); ; {
+		all, err := decodeIndexes(send(c, request{method: http.MethodGet, path: indexesPath}))
+		if err == nil && all.UniqueRevision >= revision {
+			next := api.ConstraintStatus{Field: field, State: api.ConstraintOff}
+			if i := slices.IndexFunc(all.Unique, func(s api.ConstraintStatus) bool { return s.Field == field }); i >= 0 {
+				next = all.Unique[i]
+			}
+			if next.Done != status.Done || next.State != status.State {
+				changed = time.Now()
+			}
+			status = next
+			if report != nil {
+				report(status)
+			}
+		}
+
+		isIdle := time.Since(changed) > patience
+		switch {
+		case status.State == api.ConstraintVerified, status.State == api.ConstraintConflicts,
+			status.State == api.ConstraintOff:
+			return status, nil
+		case IsDenied(err), err != nil && isIdle:
+			return status, err
+		case isIdle:
+			return status, stallError(field, status, all.Unreachable)
+		}
+
+		select {
+		case <-c.ctx.Done():
+			return status, c.ctx.Err()
+		case <-time.After(constraintPoll):
+		}
+	}
+}
+
+// stallError returns an ErrNoProgress with all known causes.
+func stallError(field string, status api.ConstraintStatus, unreachable []api.NodeFailure) error {
+	causes := ""
+	if len(status.Waiting) > 0 {
+		causes = fmt.Sprintf(": it waits for shards %v", status.Waiting)
+	}
+	if status.Error != "" {
+		causes += "; " + status.Error
+	}
+	for _, failed := range unreachable {
+		causes += "; " + failed.Node + ": " + failed.Reason
+	}
+
+	return fmt.Errorf("the constraint on %s %w%s", field, ErrNoProgress, causes)
+}

@@ -1,0 +1,100 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"tandem/gateway/api"
+	"tandem/wire/textapi"
+)
+
+// listConstraints is the text command that lists the unique constraints. Nodes of earlier releases reject it.
+const listConstraints = "UNIQUE LIST"
+
+// KnowingConstraints returns the survey with only the nodes whose release has unique constraints.
+func KnowingConstraints(survey IndexSurvey) IndexSurvey {
+	isOld := func(r IndexReport) bool { return r.Unique.Constraints == nil }
+	survey.Reports = slices.DeleteFunc(slices.Clone(survey.Reports), isOld)
+
+	return survey
+}
+
+// describeConstraints combines the nodes' lists into the state of the constraints, and returns its revision.
+func describeConstraints(lists []textapi.UniqueList, shards int, users uint64) ([]api.ConstraintStatus, uint64) {
+	latest := slices.MaxFunc(lists, func(a, b textapi.UniqueList) int { return cmp.Compare(a.Revision, b.Revision) })
+
+	all := []api.ConstraintStatus{}
+	for _, c := range latest.Constraints {
+		all = append(all, describeConstraint(mergeWalks(c, lists), shards, users))
+	}
+
+	return all, latest.Revision
+}
+
+// mergeWalks returns a constraint with what all nodes know of its current check: the shards that none of them has seen
+// confirmed, and at most one walk for each of those.
+func mergeWalks(c textapi.Constraint, lists []textapi.UniqueList) textapi.Constraint {
+	c.Waiting = append([]int{}, c.Waiting...)
+	walks := map[int]textapi.Walk{} // by shard
+
+	for _, list := range lists {
+		for _, other := range list.Constraints {
+			if other.Field != c.Field || other.Since != c.Since {
+				continue
+			}
+
+			c.Waiting = slices.DeleteFunc(c.Waiting, func(s int) bool { return !slices.Contains(other.Waiting, s) })
+			for _, w := range other.Walks {
+				if known, ok := walks[w.Shard]; !ok || known.Done { // after a change of leader, the new walk counts
+					walks[w.Shard] = w
+				}
+			}
+		}
+	}
+
+	c.Walks = nil
+	for _, s := range c.Waiting {
+		if w, ok := walks[s]; ok {
+			c.Walks = append(c.Walks, w)
+		}
+	}
+
+	return c
+}
+
+// describeConstraint sums up the result of mergeWalks. Every shard has the same weight in the progress, because a
+// confirmed shard no longer reports its walk.
+func describeConstraint(c textapi.Constraint, shards int, users uint64) api.ConstraintStatus {
+	status := api.ConstraintStatus{Field: c.Field, State: c.State, AfterLoss: c.AfterLoss, Users: users,
+		Waiting: c.Waiting, Examples: []api.Conflict{}}
+	finished := float64(shards - len(c.Waiting))
+	blocked := 0 // shards that only a repeated check can confirm
+
+	for _, w := range c.Walks {
+		status.Conflicts += w.Conflicts
+		for _, e := range w.Examples {
+			status.Examples = append(status.Examples, api.Conflict{ID: e.ID, Holders: append([]string{}, e.Holders...)})
+		}
+
+		switch {
+		case w.Error != "":
+			status.Error = fmt.Sprintf("shard %d: %s", w.Shard, w.Error)
+		case !w.Done:
+			finished += min(1, float64(w.Walked)/float64(max(1, w.Users)))
+		case w.Conflicts > 0:
+			blocked++
+			finished++
+		default:
+			finished++
+		}
+	}
+
+	if blocked > 0 && blocked == len(c.Waiting) {
+		status.State = api.ConstraintConflicts
+	}
+	status.Done = finished / float64(shards)
+	status.Walked = uint64(status.Done * float64(users))
+
+	return status
+}

@@ -1,0 +1,66 @@
+package api
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// ConstraintStatus describes one unique constraint.
+type ConstraintStatus struct {
+	Field     string `json:"field"`
+	State     string `json:"state"`
+	AfterLoss bool   `json:"afterLoss"` // the check began because writes were lost
+
+	Done    float64 `json:"done"`   // progress of the check or the drop, from 0 to 1
+	Walked  uint64  `json:"walked"` // Done as a number of users
+	Users   uint64  `json:"users"`
+	Waiting []int   `json:"waiting"`         // the shards that have not finished, or have conflicts
+	Error   string  `json:"error,omitempty"` // why the walk of some shard has failed; it is repeated
+
+	// Conflicts counts the users that have the value of a user checked earlier, or an attribute that is not a string.
+	Conflicts uint64     `json:"conflicts"`
+	Examples  []Conflict `json:"examples,omitzero"` // up to 100 of them for each shard; absent from an Overview
+}
+
+// The values of ConstraintStatus.State. New duplicates are refused in all but ConstraintOff.
+const (
+	ConstraintChecking  = "checking"
+	ConstraintConflicts = "conflicts" // the check has ended, and must be repeated after a clean-up
+	ConstraintVerified  = "verified"
+	ConstraintDropping  = "dropping"
+	ConstraintOff       = "off" // such a constraint is not listed
+)
+
+// Conflict names a user that violates a constraint.
+type Conflict struct {
+	ID      string   `json:"id"`
+	Holders []string `json:"holders"` // some users with the same value, this one included; none if it is not a string
+}
+
+// GroupConflicts returns the ids of the users that share a value, one group for each value, and the ids of those whose
+// attribute is not a string. Everything is sorted.
+func GroupConflicts(conflicts []Conflict) (groups [][]string, notStrings []string) {
+	groupOf := map[string][]string{}
+	for _, c := range conflicts {
+		if len(c.Holders) == 0 {
+			notStrings = append(notStrings, c.ID)
+			continue
+		}
+
+		group := slices.Clone(c.Holders)
+		for _, id := range c.Holders {
+			group = append(group, groupOf[id]...)
+		}
+		slices.Sort(group)
+		group = slices.Compact(group)
+		for _, id := range group {
+			groupOf[id] = group
+		}
+	}
+
+	groups = slices.SortedFunc(maps.Values(groupOf), func(a, b []string) int { return cmp.Compare(a[0], b[0]) })
+	slices.Sort(notStrings)
+
+	return slices.CompactFunc(groups, func(a, b []string) bool { return a[0] == b[0] }), notStrings
+}

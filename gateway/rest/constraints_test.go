@@ -1,0 +1,76 @@
+package rest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/gateway/api"
+	"tandem/gateway/gatewaytest/fake"
+	"tandem/wire/textapi"
+)
+
+// checkingEmail returns the script of a node that knows of a check of the emails.
+func checkingEmail(since uint64, waiting []int, walks ...textapi.Walk) script {
+	return script{"UNIQUE LIST": textapi.UniqueList{Revision: since, Constraints: []textapi.Constraint{
+		{Field: "email", State: "checking", Since: since, Waiting: waiting, Walks: walks}}}}
+}
+
+func TestConstraintStates(t *testing.T) {
+	t.Parallel()
+	r := newNodesRig(t)
+	r.setIndexes(100, false, textapi.IndexReplica{})
+	list := func() api.ClusterIndexes {
+		return decodeAs[api.ClusterIndexes](t, r.Must(200, "GET", indexesPath, "").Body)
+	}
+	expect := func(when, state string, walked, conflicts uint64) {
+		t.Helper()
+		got := list().Unique[0]
+		if got.State != state || got.Walked != walked || got.Conflicts != conflicts || len(got.Examples) != int(conflicts) {
+			t.Errorf("%s: got %+v, want %s, %d walked and %d conflicts", when, got, state, walked, conflicts)
+		}
+	}
+
+	if got := list(); len(got.Unique) != 0 || len(got.Unreachable) != 0 {
+		t.Errorf("nodes of an earlier release: got %+v, want no constraint and no unreachable node", got)
+	}
+
+	shared := textapi.Walk{Shard: 0, Done: true, Conflicts: 1,
+		Examples: []textapi.Conflict{{ID: "b", Holders: []string{"a", "b"}}}}
+	fake.SetScript(checkingEmail(1, []int{0, 1}, shared), r.nodes[0])
+	expect("a leader does not report", api.ConstraintChecking, 500, 1)
+
+	fake.SetScript(checkingEmail(1, []int{0, 1}, textapi.Walk{Shard: 1, Walked: 50, Users: 100}), r.nodes[1])
+	expect("a walk runs", api.ConstraintChecking, 550, 1)
+
+	fake.SetScript(checkingEmail(1, []int{0}), r.nodes[1])
+	expect("one node has seen the last confirmation", api.ConstraintConflicts, 600, 1)
+
+	fake.SetScript(checkingEmail(2, []int{0}), r.nodes[1])
+	expect("the conflict is from an earlier check", api.ConstraintChecking, 500, 0)
+}
+
+func TestConstraintChanges(t *testing.T) {
+	t.Parallel()
+	r := newNodesRig(t)
+	r.setIndexes(1, false, textapi.IndexReplica{})
+	expect := func(status int, method, field, says string, sent ...string) {
+		t.Helper()
+		body := r.Must(status, method, "/admin/unique/"+field, "").Body
+		if lines := r.realChanges(); !strings.Contains(body, says) || !slices.Equal(lines, sent) {
+			t.Errorf("%s %s: got %s after %q, want %q after %q", method, field, body, lines, says, sent)
+		}
+	}
+
+	expect(409, "PUT", "email", "upgrade them")
+
+	done := textapi.IndexResult{Revision: 2, Changed: true}
+	fake.SetScript(script{"UNIQUE LIST": textapi.UniqueList{Constraints: []textapi.Constraint{}},
+		"UNIQUE CREATE attributes.näme": done, "UNIQUE DROP email": done,
+		"UNIQUE CREATE email": textapi.IndexResult{Code: textapi.Refused, Error: "at most 4"}}, r.nodes[1])
+	expect(200, "PUT", "attributes.n%C3%A4me", `"revision":2`, "db-1: UNIQUE CREATE attributes.näme")
+	expect(200, "DELETE", "email", `"changed":true`, "db-1: UNIQUE DROP email")
+	expect(409, "PUT", "email", "at most 4", "db-1: UNIQUE CREATE email")
+	expect(400, "PUT", "group", "expected email or attributes.KEY")
+	expect(400, "DELETE", "attributes.a%0Ab", "without white space")
+}
