@@ -81,7 +81,7 @@ func greetAs(t *testing.T, conn net.Conn, wiring *bus.Wiring, role, name string)
 	t.Helper()
 	g := bus.Handshake(&wiring.Node)
 	g.Role, g.Name = role, name
-	if role == shard.RoleGateway {
+	if role != shard.RoleNode {
 		g.Lease, g.Grace, g.Member = 0, 0, 0
 	}
 	return newClient(t, conn).ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)})

@@ -14,7 +14,7 @@ import (
 type Greeting struct {
 	Least, Most  uint64 // min and max supported protocol version
 	Cluster      string
-	Role         string // RoleGateway or RoleNode
+	Role         string // RoleGateway, RoleClient or RoleNode
 	Name         string
 	Build        string
 	Incarnation  [16]byte // permanent id of the sender's cluster; zero until the sender knows it
@@ -46,6 +46,7 @@ const AttributesSince = 5
 const (
 	RoleGateway = "gateway"
 	RoleNode    = "node"
+	RoleClient  = "client" // an application that reads and writes users without a gateway
 )
 
 // StoreReplaced begins every message about a store that is no longer a member. It must not change, because earlier
@@ -156,8 +157,9 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	case bothNodes && !Covers(theirs.Grace, mine.Lease):
 		return OtherLease, fmt.Sprintf(graceTooShort, theirs.Name, ms(theirs.Grace), ms(mine.Lease), mine.Name)
 
-	case theirs.Role != RoleNode && theirs.Role != RoleGateway:
-		return OtherName, fmt.Sprintf("expected the role %s or %s, found %q", RoleGateway, RoleNode, theirs.Role)
+	case theirs.Role != RoleNode && theirs.Role != RoleGateway && theirs.Role != RoleClient:
+		return OtherName, fmt.Sprintf("expected the role %s, %s or %s, found %q", RoleGateway, RoleClient, RoleNode,
+			theirs.Role)
 
 	case expected != "" && (theirs.Name != expected || theirs.Role != RoleNode):
 		return OtherName, fmt.Sprintf("expected the node %s at that address, found the %s %s",
@@ -193,7 +195,7 @@ var ErrIdentity = errors.New("no identity")
 // Identity is the owner of a certificate, given by a URI among its alternative names: tandem://CLUSTER/ROLE/NAME.
 type Identity struct {
 	Cluster string
-	Role    string // RoleNode, RoleGateway or RoleDebug
+	Role    string // RoleNode, RoleGateway, RoleClient or RoleDebug
 	Name    string
 }
 
@@ -215,9 +217,9 @@ func ReadIdentity(uris []string) (Identity, error) {
 	}
 
 	id := Identity{Cluster: parts[0], Role: parts[1], Name: parts[2]}
-	if !slices.Contains([]string{RoleNode, RoleGateway, RoleDebug}, id.Role) {
-		return Identity{}, fmt.Errorf("%w: expected the role %s, %s or %s, found %q", ErrIdentity, RoleNode, RoleGateway,
-			RoleDebug, ours[0])
+	if !slices.Contains([]string{RoleNode, RoleGateway, RoleClient, RoleDebug}, id.Role) {
+		return Identity{}, fmt.Errorf("%w: expected the role %s, %s, %s or %s, found %q", ErrIdentity, RoleNode,
+			RoleGateway, RoleClient, RoleDebug, ours[0])
 	}
 
 	return id, nil
@@ -227,8 +229,8 @@ func ReadIdentity(uris []string) (Identity, error) {
 // the owner claims in its handshake, or RoleDebug for text commands. name matters only for RoleNode: it is the node
 // that the owner claims to be, or the node that was dialled.
 //
-// A gateway may read and write users. A node may also replicate, but only under its own name. Text commands are for
-// people, and for a node's own health check.
+// A gateway or a client may read and write users. A node may also replicate, but only under its own name. Text commands
+// are for people, and for a node's own health check.
 func Unentitled(owner Identity, cluster, role, name string) string {
 	switch {
 	case owner.Cluster != cluster:

@@ -272,7 +272,7 @@
 //
 //	least most         unsigned integers: the lowest and highest protocol version that the sender supports
 //	cluster name build strings: the cluster's name, the sender's name, and a human-readable description of its build
-//	role               "gateway" (any client) or "node"
+//	role               "gateway", "node", or "client" for an application, whose writes a node checks more strictly
 //	incarnation        the 16-byte UUID that a cluster gets at bootstrap; empty until the sender knows it
 //	ring               unsigned integer: xxhash64 (seed 0) of the node names in ring order, joined by ","
 //	shards             unsigned integer: the number of shards

@@ -231,7 +231,7 @@ type Learner struct{ Shard, Node uint64 }
 type Greeting struct {
 	Least, Most uint64 // lowest and highest supported protocol version
 	Cluster     string
-	Role        string // "gateway" or "node"
+	Role        string // "gateway", "client" or "node"
 	Name        string
 	Build       string     // human-readable description of the binary
 	Incarnation [16]byte   // the cluster's UUID; zero until the sender knows it

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ type Config struct {
 	Cluster     string
 	Incarnation string        // the UUID of the cluster to serve; "" to follow the majority of the nodes
 	Listen      string        // this gateway's listen address, which identifies it to the nodes
+	Role        string        // shard.RoleClient in an application; "" in a gateway. A certificate's role overrides it.
 	Build       string        // describes this program to the nodes
 	Links       int           // connections per node
 	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
@@ -52,6 +54,10 @@ type Router struct {
 // Start connects to the nodes in the background. Its goroutines run until Stop.
 func Start(c Config, members []host.Member, layout shard.Layout, source certs.Source, gate Gate, m Metrics,
 	log *slog.Logger) *Router {
+	if source.On() {
+		c.Role = source.Now().Who.Role
+	}
+
 	router := &Router{
 		Config:         c,
 		Layout:         layout,
@@ -59,7 +65,7 @@ func Start(c Config, members []host.Member, layout shard.Layout, source certs.So
 		Book:           peer.OpenBook(members, host.AskNameServer),
 		Views:          NewViews(ViewSet{Changed: make(chan struct{})}),
 		endedLinks:     make(chan string),
-		greeting:       peer.FirstGreeting(shard.RoleGateway, c.Cluster, c.Listen, members, layout.Shards),
+		greeting:       peer.FirstGreeting(cmp.Or(c.Role, shard.RoleGateway), c.Cluster, c.Listen, members, layout.Shards),
 		viewReports:    make(chan viewReport, len(members)),
 		clusterReports: make(chan clusterReport, len(members)),
 		outages:        make(chan outage, len(members)),

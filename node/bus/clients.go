@@ -46,8 +46,10 @@ const (
 type Conn struct {
 	Raw   net.Conn
 	Codec wire.Codec // for the negotiated protocol version
-	Peer  int        // number of the node that dialled, or -1 for a gateway
-	Store uint64     // Raft member id of the dialling node's store; 0 for a gateway
+	Peer  int        // number of the node that dialled, or -1 for a gateway or an application
+	// Direct is set if an application has dialled. No gateway has checked its requests.
+	Direct bool
+	Store  uint64 // Raft member id of the dialling node's store; 0 for a gateway
 	// Unconfirmed holds back the identity of the dialling process from the view service, until the peer sends its first
 	// Raft message or lease ping. A peer sends those only after verifying that its store is not a stale copy (one
 	// restored to an earlier state).

@@ -57,6 +57,7 @@ type initCerts struct {
 	Cluster   string   `help:"Name of the cluster." default:"tandem"`
 	Nodes     []string `help:"Names of the cluster's nodes." default:"db-0,db-1,db-2"`
 	Gateways  []string `help:"Names of the cluster's gateways." default:"gateway"`
+	Clients   []string `help:"Names of applications that connect straight to the nodes."`
 	Debug     []string `help:"Names of people who may use text commands." default:"debug"`
 	Hosts     []string `help:"Host names and IP addresses of the REST API." default:"localhost,127.0.0.1,gateway"`
 	CADays    int      `name:"ca-days" aliases:"authority-days" help:"Validity of the CA in days." default:"3650"`
@@ -83,7 +84,7 @@ func (c initCerts) Run() error {
 
 	var wanted []certs.Wanted
 	for role, names := range map[string][]string{shard.RoleNode: c.Nodes, shard.RoleGateway: c.Gateways,
-		shard.RoleDebug: c.Debug} {
+		shard.RoleClient: c.Clients, shard.RoleDebug: c.Debug} {
 		for _, name := range names {
 			wanted = append(wanted, certs.Wanted{Who: shard.Identity{Cluster: c.Cluster, Role: role, Name: name}})
 		}
@@ -106,7 +107,7 @@ func (c initCerts) Run() error {
 type issueCerts struct {
 	issueFlags
 	Cluster string `help:"Name of the cluster." default:"tandem"`
-	Role    string `arg:"" help:"Role of the certificate: node, gateway or debug." enum:"node,gateway,debug"`
+	Role    string `arg:"" help:"Role of the certificate: node, gateway, client or debug." enum:"node,gateway,client,debug"`
 	Name    string `arg:"" help:"Name of the process or person."`
 }
 

@@ -50,6 +50,7 @@ func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greetin
 		Raw:         raw,
 		Codec:       codec,
 		Peer:        other,
+		Direct:      hello.Role == shard.RoleClient,
 		Store:       member,
 		Unconfirmed: process,
 		Out:         make(chan bus.Responses, bus.MaxInFlight+bus.MaxInFlight/4),

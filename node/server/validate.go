@@ -5,15 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
+	"tandem/wire/peer"
 )
 
-// validateFrame checks the kind, shard and values of a frame from a node or a gateway. It returns the error frame to
-// send, or nil.
+// validateFrame checks the kind, shard and values of a frame from any sender. It returns the error frame to send, or
+// nil.
 func validateFrame(node *bus.Node, replicas *bus.Replicas, conn *bus.Conn, m *wire.Message) *wire.Message {
 	peer := conn.Peer // -1 for a gateway
 	isStream := isReplication(m.Kind)
@@ -125,6 +127,30 @@ func validateUnique(m *wire.Message) *wire.Message {
 	}
 
 	return bus.ErrorFrame(m.ID, wire.BadRequest, text)
+}
+
+// validateDirect is like validateFrame, for what holds by construction in the gets and writes of a gateway.
+func validateDirect(layout shard.Layout, m *wire.Message, now int64) *wire.Message {
+	if m.Kind != wire.Get && m.Kind != wire.Write {
+		return nil
+	}
+	if s, _ := shard.ShardOf(layout, m.Record.ID); uint64(s) != m.Shard {
+		return bus.ErrorFrame(m.ID, wire.BadRequest, fmt.Sprintf("the id belongs to shard %d, not %d", s, m.Shard))
+	}
+	if m.Kind == wire.Get || m.Op >= wire.Reserve {
+		return nil
+	}
+
+	change := peer.ChangeOf(m)
+	if err := shard.CheckChange(&change); err != nil {
+		return bus.ErrorFrame(m.ID, wire.BadRequest, err.Error())
+	}
+	if m.Deadline > now+shard.RememberFor {
+		return bus.ErrorFrame(m.ID, wire.BadRequest, fmt.Sprintf("expected a deadline within the %v for which nodes "+
+			"remember a request id", time.Duration(shard.RememberFor)))
+	}
+
+	return nil
 }
 
 // attributesError returns why the attributes of a write are invalid, given the results of attributes.Normalize.

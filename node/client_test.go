@@ -1,0 +1,103 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/node/nodetest"
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/host"
+)
+
+func TestClientCertificateAllowsOnlyUsers(t *testing.T) {
+	ca, now := authorityFor(t), time.Now()
+	configs, listeners := configsOf(t)
+	for i := range configs {
+		configs[i].Certs = writeCerts(t, ca, issued(t, ca, fmt.Sprint("test/node/db-", i), now, aYear))
+	}
+	node := startConfigured(t, configs, listeners)[0]
+	at, shown := configs[0].Listen, issued(t, ca, "test/client/shop", now, aYear)
+
+	for _, role := range []string{shard.RoleGateway, shard.RoleNode} {
+		if m := greetAs(t, callWith(t, at, shown), node, role, "db-1"); m.Code != wire.WrongCertificate {
+			t.Errorf("greeting as a %s: got %+v, want a rejection", role, m)
+		}
+	}
+	for _, command := range []string{"PING", "STATUS", "GET a", "PURGE p1", "UNIQUE DROP email"} {
+		conn := callWith(t, at, shown)
+		fmt.Fprintln(conn, command)
+		if text, _ := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(text, "for the role client") {
+			t.Errorf("%s: got %q, want a rejection", command, text)
+		}
+	}
+
+	conn := callWith(t, at, shown)
+	if m := greetAs(t, conn, node, shard.RoleClient, "db-1"); m.Kind != wire.Welcome {
+		t.Fatalf("got %+v, want a welcome", m)
+	}
+	c := newClient(t, conn)
+	for _, kind := range []wire.Kind{wire.Ask, wire.Append, wire.SnapBegin, wire.Scrub, wire.Witness, wire.Fetch,
+		wire.LeasePing, wire.Raft} {
+		if m := c.ask(&wire.Message{Kind: kind}); m.Code != wire.BadRequest {
+			t.Errorf("frame kind %d: got %+v, want a rejection", kind, m)
+		}
+	}
+	if m := c.ask(&wire.Message{Kind: wire.Get, Record: wire.Record{ID: nodetest.IDs(0, 1)[0]}}); m.Result != wire.Missing {
+		t.Errorf("get: got %+v, want no user", m)
+	}
+
+	debug := callWith(t, at, issued(t, ca, "test/debug/ada", now, aYear))
+	fmt.Fprintln(debug, "CONNS")
+	if text, _ := bufio.NewReader(debug).ReadString('\n'); !strings.Contains(text, `"caller":"client shop"`) {
+		t.Errorf("CONNS: got %s, want the client under the name in its certificate", text)
+	}
+}
+
+func TestWritesOfDirectClientsAreValidated(t *testing.T) {
+	node := startCluster(t)[0]
+	conn, err := net.Dial("tcp", node.Config.Listen)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	greetAs(t, conn, node, shard.RoleClient, "shop")
+	c := newClient(t, conn)
+
+	type message = wire.Message
+	for want, spoil := range map[string]func(*message){
+		"belongs to shard 1":    func(m *message) { m.Record.ID = nodetest.IDs(1, 1)[0] },
+		"only letters":          func(m *message) { m.Record.ID = "a/b" },
+		"in UTF-8":              func(m *message) { m.Record.Name = "\xff" },
+		"name and email":        func(m *message) { m.Record.Name = strings.Repeat("n", shard.MaxText+1) },
+		"without white space":   func(m *message) { m.Record.Attributes = `{"a": 1}` },
+		"expected a request id": func(m *message) { m.Request = wire.RequestID{} },
+		"found 0x20":            func(m *message) { m.Op, m.Fields = wire.Update, wire.OldClient },
+		"found 0x10":            func(m *message) { m.Fields = wire.HasCreated },
+		"patch of the":          func(m *message) { m.Op, m.Fields = wire.Update, wire.HasAttributes },
+		"creation time":         func(m *message) { m.Record.Created = 5 },
+		"only the id":           func(m *message) { m.Op = wire.Delete },
+		"expected a deadline":   func(m *message) { m.Deadline += int64(time.Hour) },
+	} {
+		m := validCreate()
+		spoil(m)
+		if got := c.ask(m); got.Code != wire.BadRequest || !strings.Contains(got.Text, want) {
+			t.Errorf("got code %d with %q, want a bad request with %q", got.Code, got.Text, want)
+		}
+	}
+
+	if got := c.ask(validCreate()); got.Result != wire.Created {
+		t.Errorf("valid create: got %+v", got)
+	}
+}
+
+func validCreate() *wire.Message {
+	return &wire.Message{Kind: wire.Write, Op: wire.Create, Request: uuid.New(),
+		Deadline: host.Clock() + int64(5*time.Second), Record: wire.Record{ID: nodetest.IDs(0, 1)[0], Name: "Ada"}}
+}
