@@ -28,7 +28,7 @@ var plantedBugs = []planted{
 	{rule: "R1", name: "a scan is opened before RocksDB has all stored writes", seed: 4, edits: []edit{
 		{"../replica/disk.go", "return r.Log.Overlay.Written < from && from <= r.Log.Applied", "return false"}}},
 	{rule: "I4", name: "a negative result does not wait for the pending write that caused it", seed: 10, edits: []edit{
-		{"../replica/write.go", "holdBack(r, e, basedOn,", "holdBack(r, e, 0*basedOn,"}}},
+		{"../replica/write.go", "holdBack(r, e, basedOn, reply)", "holdBack(r, e, 0*basedOn, reply)"}}},
 	{rule: "I5", name: "pending writes are dropped when the leader drops its backup", seed: 4, edits: []edit{
 		{"../replica/view.go", "\tcase wasLeader && !isLeader:\n", "\tcase wasLeader && isLeader && !v.InSync:\n\t\tr.Leading.Pending, r.Leading.Sequenced = nil, r.Log.Submitted\n\tcase wasLeader && !isLeader:\n"}}},
 	{rule: "R1", name: "a get reads its user after the lease check", seed: 4, slow: true, edits: []edit{
