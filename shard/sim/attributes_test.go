@@ -147,7 +147,7 @@ func (w *simWorld) checkWrite(s int, c *shard.Change, before, after shard.Record
 
 // checkTimes checks the times of the write that a leader has sequenced in a step, if any (rule R67).
 func (w *simWorld) checkTimes(n *simNode, e *replica.Event, before, r *replica.State) {
-	if e.Kind != replica.WriteAsked || r.Leading.Sequenced != before.Leading.Sequenced+1 {
+	if e.Kind != replica.WriteAsked || e.Change.Op == shard.Reserve || r.Leading.Sequenced != before.Leading.Sequenced+1 {
 		return
 	}
 
@@ -175,6 +175,9 @@ func (w *simWorld) checkActivation(n *simNode, e *replica.Event, out []replica.E
 // endUnsupported ends a request that a node has refused as unsupported, as a gateway does (rule R66).
 func (w *simWorld) endUnsupported(op *simOp) {
 	op.unsupported, op.abandoned = true, true
+	if op.job != nil {
+		op.job.write.unsupported = true
+	}
 
 	switch {
 	case op.change.Fields&shard.OldClient != 0:

@@ -46,6 +46,9 @@ func (w *simWorld) settled() string {
 			return w.indexesSettled(s)
 		}
 	}
+	if w.hasUnique() && w.constraintsSettled() != "" {
+		return w.constraintsSettled()
+	}
 	for _, op := range w.ops {
 		if op.respondedAt == 0 && !op.unindexed && !op.unsupported && w.now < op.invoked+w.plan.budget {
 			return "some requests are still waiting for a response"
@@ -95,6 +98,7 @@ func (w *simWorld) verify() {
 		w.fail("a scrub reported a difference between identical replicas: %s", w.dispute)
 	}
 	initial := make([]map[string]shard.Record, w.plan.layout.Shards) // by shard: the users before the first request
+	var timeline simTimeline
 	for s := range w.plan.layout.Shards {
 		if w.orphaned(s) {
 			continue
@@ -102,6 +106,12 @@ func (w *simWorld) verify() {
 		states, byRequest := w.replay(s)
 		if w.failure != "" {
 			return
+		}
+		if w.hasUnique() { // the other checks know only users
+			timeline = append(timeline, w.historyOf(s, slices.Clone(states)))
+			for lsn := int(w.bases[s].lsn); lsn < len(states); lsn++ {
+				states[lsn] = usersOf(states[lsn])
+			}
 		}
 		initial[s] = states[w.bases[s].lsn]
 		w.verifyWrites(s, states, byRequest)
@@ -132,6 +142,9 @@ func (w *simWorld) verify() {
 			shown = append(shown, at)
 		}
 	}
+	if len(timeline) == w.plan.layout.Shards {
+		w.verifyUnique(timeline)
+	}
 	w.checkHistories(initial)
 }
 
@@ -144,8 +157,8 @@ func (w *simWorld) replay(s int) ([]map[string]shard.Record, map[shard.RequestID
 		w.fail("shard %d: the replicas differ: one has LSN %d, history %v, users %+v; the other LSN %d, history %v, users %+v", s, a.last, a.history, a.records, b.last, b.history, b.records)
 	}
 	for _, n := range []int{first, second} {
-		if n := w.nodes[n]; n.users[s] != len(a.records) || n.counts[s].users != countRows(inOrder(a.records)).users {
-			w.fail("node %d: got a user count of %d for shard %d, want %d, with matching counts per bucket", n.number, n.users[s], s, len(a.records))
+		if n := w.nodes[n]; n.users[s] != len(usersOf(a.records)) || n.counts[s].users != countRows(inOrder(a.records)).users {
+			w.fail("node %d: got a user count of %d for shard %d, want %d, with matching counts per bucket", n.number, n.users[s], s, len(usersOf(a.records)))
 		}
 	}
 	byRequest, states := map[shard.RequestID]uint64{}, []map[string]shard.Record{{}}
@@ -212,6 +225,9 @@ func (w *simWorld) checkResponse(op *simOp, states []map[string]shard.Record,
 		}
 		return at
 	}
+	if isViolation(op.reply.Result) && byRequest[op.change.Request] != 0 {
+		w.fail("shard %d: the write %+v is in the log, but got the result %d", op.shard, op.change, op.reply.Result)
+	}
 	for at := op.floor; at <= op.ceil && at < uint64(len(states)); at++ {
 		if w.matchesState(op, states[at]) {
 			return at
@@ -240,5 +256,5 @@ func (w *simWorld) matchesState(op *simOp, state map[string]shard.Record) bool {
 		return exists == (op.reply.Result == shard.Found) && (!exists || current == op.reply.Record)
 	}
 	result := outcome(&op.change, current)
-	return result == op.reply.Result
+	return result == op.reply.Result || result < shard.Deleted && isViolation(op.reply.Result)
 }

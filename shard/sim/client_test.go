@@ -28,6 +28,7 @@ type simOp struct {
 	drained     bool // a leader rejected it while draining for a cutover
 	unindexed   bool // a node refused it because the index was missing or incomplete
 	unsupported bool // a node refused it under rule R66
+	givenUp     bool // its gateway died, and the client does not retry
 	client      int
 	kind        opKind
 	shard       int
@@ -43,9 +44,10 @@ type simOp struct {
 	floor       uint64         // highest LSN in any response before the invocation
 	ceil        uint64         // highest LSN on any disk at the time of the response
 	attempts    int
-	outstanding [8]int // by node: outstanding attempts, at most two
-	overdue     int64  // after this time, no leader can still execute an attempt that timed out
-	former      *simOp // the earlier request whose id this one reuses, or nil
+	outstanding [8]int  // by node: outstanding attempts, at most two
+	overdue     int64   // after this time, no leader can still execute an attempt that timed out
+	former      *simOp  // the earlier request whose id this one reuses, or nil
+	job         *simJob // set if this is not a client's request, but a step of that job
 }
 
 // simAttempt is one attempt of a request, at one node.
@@ -63,9 +65,10 @@ type simAttempt struct {
 
 // simGateway is a gateway: it tracks views and retries requests until their deadline.
 type simGateway struct {
-	number   int
-	views    []shard.View
-	topology shard.Topology
+	number      int
+	views       []shard.View
+	topology    shard.Topology
+	constraints shard.Constraints
 }
 
 func (g *simGateway) learn(views []shard.View, topology shard.Topology) {
@@ -102,6 +105,9 @@ func (w *simWorld) client(number, count int) {
 	if w.hasAttributes() {
 		drawAttributes(&op.change, number, count)
 	}
+	if w.hasUnique() {
+		w.drawUnique(op)
+	}
 	if w.repeats {
 		w.repeat(op)
 	}
@@ -117,10 +123,14 @@ func (w *simWorld) client(number, count int) {
 		first = w.other(gate, op, first)
 		w.counters["request: sent to the non-leader first"]++
 	}
-	w.attempt(op, gate, first)
+	if w.hasUnique() && op.kind == opWrite {
+		w.startWrite(op, gate)
+	} else {
+		w.attempt(op, gate, first)
+	}
 	var watch func()
 	watch = func() {
-		if op.unindexed || op.unsupported {
+		if op.unindexed || op.unsupported || op.givenUp {
 			w.client(number, count+1)
 			return
 		}
@@ -144,7 +154,7 @@ func (w *simWorld) client(number, count int) {
 
 // attempt sends one attempt of a request to a node, and schedules a retry at the other replica in case it times out.
 func (w *simWorld) attempt(op *simOp, gate *simGateway, node int) {
-	if op.respondedAt != 0 || op.abandoned || w.now > op.invoked+w.plan.budget {
+	if op.respondedAt != 0 || op.abandoned || op.job.ended() || w.now > op.invoked+w.plan.budget {
 		return
 	}
 	op.attempts++
@@ -377,7 +387,8 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 		switch {
 		case op.respondedAt != 0:
 		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // ignore it: the client has retried since
-		case op.kind == opWrite && reply.Result >= shard.Missing && (t.done || t.sent < op.overdue):
+		case op.kind == opWrite && op.change.Op < shard.Reserve && reply.Result >= shard.Missing &&
+			(t.done || t.sent < op.overdue):
 			// Do not accept the rejection yet: another attempt of this write may have been applied, or may still be
 			// (rule R20).
 			op.rejected = true
@@ -385,22 +396,13 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 				t.done = true
 				w.after(10*ms, func() { w.attempt(op, t.gate, t.node) })
 			}
+		case reply.Refusal == 0 && op.job != nil:
+			t.done = true
+			w.onStepReply(op, reply)
 		case reply.Refusal == 0:
 			t.done = true
-			op.respondedAt, op.reply, op.page, op.users = w.now, reply, t.page, t.users
-			w.recordVersion(op)
-			if w.injectedAt > 0 && op.respondedAt > w.injectedAt {
-				w.slowest = max(w.slowest, op.respondedAt-op.invoked)
-			}
-			for _, m := range w.nodes {
-				op.ceil = max(op.ceil, m.disk.shards[op.shard].last, m.disk.shards[op.shard].suffix.End)
-			}
-			if op.kind <= opGet && reply.Result <= shard.Deleted {
-				w.acked[op.shard] = max(w.acked[op.shard], reply.Record.LSN)
-			}
-			if w.plan.resizes {
-				w.checkServers(op.shard)
-			}
+			op.page, op.users = t.page, t.users
+			w.complete(op, reply)
 		case reply.Reason == unindexed && op.attempts > 1: // both replicas have been tried
 			op.unindexed, op.abandoned = true, true
 		case reply.Refusal == shard.Unsupported:
@@ -411,6 +413,24 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 			w.retry(t, 10*ms)
 		}
 	})
+}
+
+// complete records the final response to a client's request.
+func (w *simWorld) complete(op *simOp, reply shard.Reply) {
+	op.respondedAt, op.reply = w.now, reply
+	w.recordVersion(op)
+	if w.injectedAt > 0 && op.respondedAt > w.injectedAt {
+		w.slowest = max(w.slowest, op.respondedAt-op.invoked)
+	}
+	for _, m := range w.nodes {
+		op.ceil = max(op.ceil, m.disk.shards[op.shard].last, m.disk.shards[op.shard].suffix.End)
+	}
+	if op.kind <= opGet && reply.Result <= shard.Deleted {
+		w.acked[op.shard] = max(w.acked[op.shard], reply.Record.LSN)
+	}
+	if w.plan.resizes {
+		w.checkServers(op.shard)
+	}
 }
 
 func sortedKeys[V any](m map[string]V) []string {

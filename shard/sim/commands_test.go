@@ -66,6 +66,9 @@ func (w *simWorld) runCommand() {
 		n.disk.slow = 2 * ms
 	}
 	w.await("shard 0 got no writes", func() bool { return w.acked[0] > 3 && w.healthy() || w.beyondTolerance })
+	w.await("no constraint was verified", func() bool {
+		return !w.hasUnique() || w.beyondTolerance || len(w.newest().Constraints.List) > 0 && w.constraintsSettled() == "" && w.healthy()
+	})
 	if w.beyondTolerance { // faults during the start have already destroyed a shard
 		return
 	}
@@ -151,7 +154,7 @@ func (w *simWorld) acceptCorrupt() {
 	w.kill(p, untilHealed)
 
 	users := maps.Clone(d.records)
-	delete(users, "u0")
+	maps.DeleteFunc(users, func(id string, _ shard.Record) bool { return id == "u0" || shard.IsReservation(id) })
 	at := shard.AcceptedPosition(shard.Position{Epoch: shard.EpochAt(d.history, d.last), LSN: d.last}, p.number)
 	d.wipe()
 	d.records, d.last, d.history, d.wal, d.purged = maps.Clone(users), at.LSN, []shard.Position{at}, nil, 0
@@ -283,5 +286,5 @@ func (w *simWorld) noteBase(n *simNode, r *replica.State) {
 // resumeChecks waits until the shards that have given up writes have leaders again, and all stores are members.
 func (w *simWorld) resumeChecks() {
 	w.await("a shard got no leader", func() bool { return len(w.awaitedLeaders) == 0 && w.allMembers() })
-	w.beyondTolerance = false
+	w.beyondTolerance, w.unique.since = false, w.now
 }

@@ -45,12 +45,13 @@ type simFold struct {
 // simClaim is something that a consumer was told about a shard, to be checked against the final log. Exactly one of the
 // fields after lsn is set.
 type simClaim struct {
-	at    int64
-	lsn   uint64
-	write *shard.Entry            // the entry at lsn
-	row   *shard.Record           // a user as of lsn
-	users map[string]shard.Record // all users as of lsn
-	fault string                  // describes a violation of the feed's guarantees
+	at      int64
+	lsn     uint64
+	write   *shard.Entry            // the entry at lsn
+	row     *shard.Record           // a user as of lsn
+	users   map[string]shard.Record // all users as of lsn
+	skipped bool                    // the feed left out the entry at lsn
+	fault   string                  // describes a violation of the feed's guarantees
 }
 
 func newConsumer(w *simWorld, number int) *simConsumer {
@@ -186,9 +187,10 @@ func (c *simConsumer) receive(w *simWorld, lines feed.Lines, floors map[int64][]
 	}
 
 	for _, e := range lines.Writes {
-		if e.LSN != own.lsn+1 || !own.placed {
-			c.fault(w, s, "got the write at LSN %d after LSN %d", e.LSN, own.lsn)
+		if e.LSN <= own.lsn || !own.placed || shard.IsReservation(e.ID) {
+			c.fault(w, s, "got the write of %s at LSN %d after LSN %d", e.ID, e.LSN, own.lsn)
 		}
+		c.skip(w, s, e.LSN-1)
 		own.lsn = e.LSN
 		c.claim(w, s, simClaim{lsn: e.LSN, write: &e})
 		w.counters["feed: write delivered"]++
@@ -198,6 +200,14 @@ func (c *simConsumer) receive(w *simWorld, lines feed.Lines, floors map[int64][]
 				users[e.ID] = shard.RecordOf(&e)
 			}
 		}
+	}
+}
+
+// skip records that the feed has passed a shard's entries up to an LSN without delivering them.
+func (c *simConsumer) skip(w *simWorld, s int, to uint64) {
+	for lsn := c.current[s].lsn + 1; lsn <= to && c.current[s].placed; lsn++ {
+		w.counters["feed: reservation left out"]++
+		c.claim(w, s, simClaim{lsn: lsn, skipped: true})
 	}
 }
 
@@ -214,9 +224,10 @@ func (c *simConsumer) save(w *simWorld, checkpoint *feed.Checkpoint, acked []uin
 			continue
 		}
 
-		if own.placed && own.lsn != p.Position.LSN {
+		if own.placed && own.lsn > p.Position.LSN {
 			c.fault(w, s, "a token has LSN %d, but the writes end at LSN %d", p.Position.LSN, own.lsn)
 		}
+		c.skip(w, s, p.Position.LSN)
 		own.lsn, own.placed = p.Position.LSN, true
 		c.finalLSN[s] = own.lsn
 
@@ -249,6 +260,8 @@ func (w *simWorld) verifyFeeds(s int, states []map[string]shard.Record) {
 			case problem != "":
 			case claim.lsn > last:
 				problem = fmt.Sprintf("got LSN %d, but the log ends at LSN %d", claim.lsn, last)
+			case claim.skipped && !shard.IsReservation(committed.ID):
+				problem = fmt.Sprintf("did not get the write %+v", committed)
 			case claim.write != nil && *claim.write != committed:
 				problem = fmt.Sprintf("got a write that is not committed: %+v, want %+v", *claim.write, committed)
 			case claim.row != nil && *claim.row != states[claim.lsn][claim.row.ID]:

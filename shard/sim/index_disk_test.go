@@ -97,7 +97,7 @@ func (s *simShard) wipeAtStart() {
 // does not share its bugs.
 func (w *simWorld) indexProblem(x simIndexes, users map[string]shard.Record) string {
 	want := simIndexes{x.progress, map[indexRecord]bool{}, map[int64]int{}}
-	for id, u := range users {
+	for id, u := range usersOf(users) {
 		_, bucket := shard.ShardOf(w.plan.layout, id)
 		if int16(bucket) < x.progress[shard.EmailIndex] && u.Email != "" {
 			want.records[indexRecord{shard.EmailIndex, int64(shard.EmailHash(u.Email)), id}] = true

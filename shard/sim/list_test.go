@@ -24,7 +24,7 @@ func listKey(id string) string { return string(shard.AppendKey(nil, simBucket(id
 // inOrder returns the users in list order.
 func inOrder(records map[string]shard.Record) []shard.Record {
 	rows := make([]shard.Record, 0, len(records))
-	for _, r := range records {
+	for _, r := range usersOf(records) {
 		rows = append(rows, r)
 	}
 	slices.SortFunc(rows, func(a, b shard.Record) int { return cmp.Compare(listKey(a.ID), listKey(b.ID)) })
@@ -46,10 +46,11 @@ func (c simCounts) afterSubmit(fx *replica.Effect) simCounts {
 		for i := range fx.Entries {
 			bucket := simBucket(fx.Entries[i].ID)
 			c.last[bucket] = fx.Entries[i].LSN
-			switch fx.Entries[i].Result {
-			case shard.Created:
+			switch e := &fx.Entries[i]; {
+			case shard.IsReservation(e.ID):
+			case e.Result == shard.Created:
 				c.users[bucket]++
-			case shard.Deleted:
+			case e.Result == shard.Deleted:
 				c.users[bucket]--
 			}
 		}
@@ -66,7 +67,17 @@ func (c simCounts) afterSubmit(fx *replica.Effect) simCounts {
 
 func addRows(users [256]uint64, rows []shard.Record) [256]uint64 {
 	for i := range rows {
-		users[simBucket(rows[i].ID)]++
+		users[simBucket(rows[i].ID)] += uint64(countUsers(rows[i : i+1]))
+	}
+	return users
+}
+
+// countUsers returns how many of some records are not reservations.
+func countUsers(records []shard.Record) (users int) {
+	for i := range records {
+		if !shard.IsReservation(records[i].ID) {
+			users++
+		}
 	}
 	return users
 }

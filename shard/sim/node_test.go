@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"tandem/shard"
@@ -65,6 +66,10 @@ type simNode struct {
 	indexes         []index.State    // by shard
 	enabled         shard.IndexSet   // the indexes that it knows of
 	learnsAt        int64            // when it learns of the latest change to the enabled indexes
+	adopted         uint64           // the Raft index of the cluster state that it acts on; only in runs with constraints
+	cluster         *replica.Cluster // that state for its replicas; nil before the first constraint
+	gate            *simGateway      // that state for its jobs; nil before the process has learned one
+	walks           map[walkKey]*simWalk
 }
 
 func newSimNode(w *simWorld, number int) *simNode {
@@ -125,6 +130,7 @@ func (w *simWorld) boot(number int) {
 	}
 	n.up, n.paused, n.leaving, n.process, n.backlog = true, false, false, n.process+1, nil
 	n.heldNotice = nil
+	n.adopted, n.cluster, n.gate, n.walks = 0, nil, nil, map[walkKey]*simWalk{}
 	n.disk.start++ // synced before any message is sent
 	n.start, n.former = views.Start{Number: n.disk.start, Nonce: w.rng.Uint64()}, n.disk.nonces
 	n.disk.nonces = append([]uint64{n.start.Nonce}, n.former[:min(len(n.former), views.FormerStarts-1)]...)
@@ -167,7 +173,7 @@ func (w *simWorld) boot(number int) {
 			r.Copy = d.copyAtStart()
 		}
 		r.Limits.MaxInFlight = cmp.Or(w.plan.inFlight, replica.MaxInFlight)
-		n.replicas[s], n.users[s], n.counts[s] = &r, len(d.records), countRows(inOrder(d.records))
+		n.replicas[s], n.users[s], n.counts[s] = &r, len(usersOf(d.records)), countRows(inOrder(d.records))
 		if h := len(d.history); h > 0 {
 			ends[s] = shard.Position{Epoch: d.history[h-1].Epoch, LSN: d.last}
 		}
@@ -186,6 +192,8 @@ func (w *simWorld) boot(number int) {
 		}
 	}
 	w.load(n)
+	n.service.Salvaged = w.hasUnique() &&
+		slices.ContainsFunc(n.disk.shards, func(d *simShard) bool { return shard.IsSalvaged(d.history, d.last) })
 	if saved := n.service.State.Views; w.plan.resizes && len(saved) > 0 {
 		lease.Assign(n.sessions, number, saved, &shard.Topology{}, w.clock(n))
 	}
@@ -199,6 +207,10 @@ func (w *simWorld) boot(number int) {
 	w.ticks(n)
 	if w.hasIndexes() {
 		w.runIndexer(n)
+	}
+	if w.hasUnique() {
+		w.runWalks(n)
+		w.runSweeper(n)
 	}
 	for peer := range w.nodes {
 		if peer != number {
@@ -263,6 +275,9 @@ func (w *simWorld) stepService(n *simNode, e *views.Event) {
 		w.counters["versions: the next version is active"]++
 	}
 	w.activatedAttributes = w.activatedAttributes || w.includesAttributes(n.service.State.Version)
+	if w.hasUnique() {
+		w.noteConstraints(&n.service.State)
+	}
 	w.actService(n, out)
 }
 
@@ -323,6 +338,9 @@ func (w *simWorld) learnState(n *simNode, b views.State) {
 				w.counters["witness: one copy after the single fault: "+string(w.plan.faults[0])]++
 			}
 		}
+	}
+	if w.hasUnique() {
+		w.learnCluster(n, b)
 	}
 	if n.storesAtStart = n.stores; w.plan.resizes {
 		w.learnTopology(n, b)

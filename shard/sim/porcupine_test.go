@@ -59,6 +59,8 @@ func stepModel(state, input, _ any) (bool, any) {
 		return true, done
 	case a.open:
 		return true, s
+	case isViolation(a.result):
+		return able, s
 	case a.result == shard.Missing:
 		return !able && !s.exists, s
 	case a.result == shard.Exists:
@@ -98,7 +100,7 @@ func (w *simWorld) checkHistories(initial []map[string]shard.Record) {
 		until := op.respondedAt
 		if a.open {
 			until = math.MaxInt64
-			if a.get || op.unsupported && !sequenced[op.change.Request] { // open operations slow the checker down
+			if a.get || (op.unsupported || w.hasUnique()) && !sequenced[op.change.Request] { // open operations slow the checker down
 				continue
 			}
 		}

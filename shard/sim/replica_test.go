@@ -54,7 +54,7 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 		w.hold(n, e)
 		return
 	}
-	e.Now, e.Indexed = w.clock(n), n.enabled != 0
+	e.Now, e.Indexed, e.Cluster = w.clock(n), n.enabled != 0, n.cluster
 	e.Wall, e.Attributes = wallStart+e.Now/ms, w.includesAttributes(n.service.State.Version)
 	if e.Kind == replica.WriteAsked && e.Began == 0 {
 		if n.disk.shards[e.Shard].corrupt {
@@ -87,6 +87,9 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	}
 	w.dispute = cmp.Or(w.dispute, r.Scrub.Dispute)
 	w.noteBase(n, r)
+	if w.hasUnique() {
+		w.noteCommit(&before, r, e.Now)
+	}
 	w.checkBounds(n, r)
 	w.checkTimes(n, e, &before, r)
 	w.checkActivation(n, e, out)
@@ -229,10 +232,11 @@ func (w *simWorld) persist(n *simNode, s int, fx *replica.Effect) {
 	switch fx.Kind {
 	case replica.Persist:
 		for i := range fx.Entries {
-			switch fx.Entries[i].Result {
-			case shard.Created:
+			switch e := &fx.Entries[i]; {
+			case shard.IsReservation(e.ID):
+			case e.Result == shard.Created:
 				n.users[s]++
-			case shard.Deleted:
+			case e.Result == shard.Deleted:
 				n.users[s]--
 			}
 		}
@@ -240,7 +244,7 @@ func (w *simWorld) persist(n *simNode, s int, fx *replica.Effect) {
 		n.users[s] = 0
 		w.atTrigger(storingSnapshot, n.number, w.peerOf(n, s))
 	case replica.PersistRecords:
-		n.users[s] += len(fx.Records)
+		n.users[s] += countUsers(fx.Records)
 	}
 	w.write(n, part)
 }

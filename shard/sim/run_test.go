@@ -18,23 +18,24 @@ import (
 )
 
 var (
-	simSeed       = flag.Int64("sim.seed", 1795560086, "the seed that TestSimReplay runs")
-	simTrace      = flag.Bool("sim.trace", false, "make TestSimReplay print every step")
-	simOnly       = flag.Int("sim.shard", -1, "make TestSimReplay print only the steps of this shard's replicas")
-	simSeeds      = flag.Uint64("sim.seeds", 20, "how many seeds TestSimMany runs")
-	simFrom       = flag.Uint64("sim.from", 0, "the first seed that TestSimMany runs")
-	simFailures   = flag.Int("sim.failures", 5, "stop TestSimMany after this many failures")
-	simSingle     = flag.Bool("sim.single", false, "run only seeds that inject a single fault")
-	simMany       = flag.Bool("sim.many", false, "run only seeds that inject many faults")
-	simResize     = flag.Bool("sim.resize", false, "run the seeds in which nodes are added, drained and replaced")
-	simWitness    = flag.Bool("sim.witness", false, "run the seeds in which leaders name witnesses")
-	simFeed       = flag.Bool("sim.feed", false, "run the seeds that have consumers of the change feed")
-	simIndex      = flag.Bool("sim.index", false, "run the seeds in which indexes are created, queried and dropped")
-	simAttributes = flag.Bool("sim.attributes", false, "run the seeds in which clients write attributes and replace users")
-	simStride     = flag.Uint64("sim.stride", 0, "the distance between seeds; 32 from seed 26 selects the runs with an operator's command")
-	simVariants   = flag.Bool("sim.variants", false, "run the variants of the first seed: the same plan with different random draws")
-	simFault      = flag.String("sim.fault", "", "run only single-fault seeds that inject the fault with this name")
-	simSeconds    = flag.Float64("sim.seconds", 0, "stop starting runs in TestSimMany after this many seconds; 0 for no limit")
+	simSeed        = flag.Int64("sim.seed", 1795560086, "the seed that TestSimReplay runs")
+	simTrace       = flag.Bool("sim.trace", false, "make TestSimReplay print every step")
+	simOnly        = flag.Int("sim.shard", -1, "make TestSimReplay print only the steps of this shard's replicas")
+	simSeeds       = flag.Uint64("sim.seeds", 20, "how many seeds TestSimMany runs")
+	simFrom        = flag.Uint64("sim.from", 0, "the first seed that TestSimMany runs")
+	simFailures    = flag.Int("sim.failures", 5, "stop TestSimMany after this many failures")
+	simSingle      = flag.Bool("sim.single", false, "run only seeds that inject a single fault")
+	simMany        = flag.Bool("sim.many", false, "run only seeds that inject many faults")
+	simResize      = flag.Bool("sim.resize", false, "run the seeds in which nodes are added, drained and replaced")
+	simWitness     = flag.Bool("sim.witness", false, "run the seeds in which leaders name witnesses")
+	simFeed        = flag.Bool("sim.feed", false, "run the seeds that have consumers of the change feed")
+	simIndex       = flag.Bool("sim.index", false, "run the seeds in which indexes are created, queried and dropped")
+	simAttributes  = flag.Bool("sim.attributes", false, "run the seeds in which clients write attributes and replace users")
+	simConstraints = flag.Bool("sim.unique", false, "run the seeds in which clients race for unique values")
+	simStride      = flag.Uint64("sim.stride", 0, "the distance between seeds; 32 from seed 26 selects the runs with an operator's command")
+	simVariants    = flag.Bool("sim.variants", false, "run the variants of the first seed: the same plan with different random draws")
+	simFault       = flag.String("sim.fault", "", "run only single-fault seeds that inject the fault with this name")
+	simSeconds     = flag.Float64("sim.seconds", 0, "stop starting runs in TestSimMany after this many seconds; 0 for no limit")
 )
 
 // simReport summarises a set of runs.
@@ -236,6 +237,9 @@ func TestSimMany(t *testing.T) {
 	}
 	if *simAttributes {
 		from |= attributeSeeds
+	}
+	if *simConstraints {
+		from |= uniqueSeeds
 	}
 	switch {
 	case *simStride > 0:

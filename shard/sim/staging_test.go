@@ -68,7 +68,7 @@ func (w *simWorld) persistStaged(n *simNode, s int, fx *replica.Effect) {
 		w.atTrigger(storingSnapshot, n.number, w.peerOf(n, s))
 		n.users[s], n.counts[s] = staged.users, staged.counts
 	default:
-		staged.users += len(fx.Records)
+		staged.users += countUsers(fx.Records)
 		staged.counts = staged.counts.afterSubmit(fx)
 	}
 	if w.hasIndexes() {

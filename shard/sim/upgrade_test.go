@@ -40,6 +40,9 @@ func (w *simWorld) load(n *simNode) {
 			n.maxVersion = shard.ResizesSince
 		}
 	}
+	if w.hasUnique() {
+		n.maxVersion = shard.UniqueSince
+	}
 	timing.RaiseAfter = max(w.plan.raise, ms)
 	for {
 		p := views.Process{Member: n.member, Start: n.start, Former: n.former, Least: views.InitialVersion,
@@ -88,7 +91,7 @@ func (w *simWorld) renew(n *simNode) {
 // next version stands for the one that introduces them. In runs without real versions, the seed decides.
 func (w *simWorld) includesAttributes(version uint64) bool {
 	switch {
-	case w.plan.resizes:
+	case w.plan.resizes, w.hasUnique():
 		return version >= shard.AttributesSince
 	case w.plan.raise > 0:
 		return version > views.InitialVersion

@@ -110,7 +110,7 @@ func (w *simWorld) checkWitnessStep(n *simNode, before, r *replica.State, out []
 		if out[k].Kind == replica.Notify && out[k].Notice == shard.SuffixJoined {
 			w.checkSnapshotWindow(n, r.Shard)
 		}
-		if reply := &out[k].Reply; out[k].Kind == replica.Answer && reply.Refusal == 0 && reply.Record.LSN > l.served.LSN {
+		if reply := &out[k].Reply; out[k].Kind == replica.Answer && reply.Record.Epoch > 0 && reply.Record.LSN > l.served.LSN {
 			l.served = shard.Position{Epoch: reply.Record.Epoch, LSN: reply.Record.LSN}
 		}
 	}

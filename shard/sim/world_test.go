@@ -91,6 +91,7 @@ type plan struct {
 	lateStates      int64     // max delay of cluster states to the lease sessions, and of the sessions' proposals
 	retention       retention // what the replicas keep in their event logs
 	index           indexPlan
+	unique          uniquePlan
 }
 
 // simWorld is the state of one run: the cluster, its clients, the event queue and what the checks have recorded.
@@ -143,6 +144,8 @@ type simWorld struct {
 	feedsEnding bool           // the consumers catch up, and then stop
 
 	enabled shard.IndexSet // the indexes that the operator has created
+
+	unique simUnique
 
 	activatedAttributes bool // some node has learned that attributes and times are active
 
@@ -271,7 +274,7 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 		p.faults, p.triggers = nil, nil
 	}
 	p = planWitness(seed, planResize(seed, planBusy(seed, planStorage(seed, p))))
-	return planEventLog(seed, planIndexes(seed, planCommand(seed, p)))
+	return planUnique(seed, planEventLog(seed, planIndexes(seed, planCommand(seed, p))))
 }
 
 // variantStride separates the variants of a seed: runs with the same plan but different random draws.
@@ -300,6 +303,7 @@ func (w *simWorld) open() {
 	w.acked = make([]uint64, w.plan.layout.Shards)
 	w.ledgers = make([]simLedger, w.plan.layout.Shards)
 	w.bases = make([]simBase, w.plan.layout.Shards)
+	w.unique = newSimUnique(&w.plan)
 	w.cut = make([][]bool, n+w.plan.gateways)
 	for i := range w.cut {
 		w.cut[i] = make([]bool, n+w.plan.gateways)
@@ -339,6 +343,9 @@ func (w *simWorld) run() *simWorld {
 	if w.hasIndexes() {
 		w.after(w.delay(100*ms), w.changeIndexes)
 	}
+	if w.hasUnique() {
+		w.startUnique()
+	}
 	if w.hasAttributes() && w.plan.raise > 0 {
 		w.when(w.healthy, w.rollUpgrade)
 	}
@@ -377,6 +384,7 @@ func (w *simWorld) run() *simWorld {
 	w.loadEnded = true
 	w.heal()
 	w.settle()
+	w.probeValues()
 	w.finishConsumers()
 	if w.failure == "" && !w.beyondTolerance {
 		w.verify()

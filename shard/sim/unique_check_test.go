@@ -1,0 +1,279 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/shard/views"
+)
+
+// The guarantees of constraints span shards. So a run records when each entry was committed and what each constraint
+// promised when, and the checks at its end merge the shards' logs by those times.
+
+// notText stands for any value that is not a string.
+const notText = "\x00"
+
+// promise is what a constraint guarantees for a while.
+type promise uint8
+
+const (
+	nothing    promise = iota
+	noNewShare         // every shard was walked, so no user gains a value that another has
+	reserved           // the constraint is verified
+)
+
+// simPromise is a change of what the constraint on a field guarantees.
+type simPromise struct {
+	at      int64
+	field   string
+	promise promise
+}
+
+// simFieldCheck follows the check of a field, through its repetitions.
+type simFieldCheck struct {
+	last   shard.Constraint
+	since  uint64 // the revision in which the first attempt began
+	walked map[int]bool
+}
+
+// simLookup is a lookup that got a result.
+type simLookup struct {
+	field, value         string
+	invoked, respondedAt int64
+	reply                shard.Reply
+}
+
+// simTimeline has the committed records of all shards over time.
+type simTimeline []simShardHistory
+
+type simShardHistory struct {
+	states []map[string]shard.Record // by LSN
+	from   []int64                   // by LSN: when the state was committed
+}
+
+// noteCommit records when a leader can first reveal its last applied write: by serving, or by responding to it.
+func (w *simWorld) noteCommit(before, r *replica.State, now int64) {
+	responds := r.View == before.View && r.Log.Applied > before.Log.Applied && len(before.Leading.Pending) > 0
+	if !r.Known || r.View.Leader != r.Self || !responds && replica.NotServing(r, now) != "" {
+		return
+	}
+
+	at := [3]uint64{uint64(r.Shard), shard.EpochAt(r.Log.History, r.Log.Applied), r.Log.Applied}
+	w.unique.committedAt[at] = cmp.Or(w.unique.committedAt[at], w.now)
+}
+
+// noteConstraints records what the constraints promise in a cluster state, when the first node applies it.
+func (w *simWorld) noteConstraints(state *views.State) {
+	u := &w.unique
+	if state.Index <= u.index {
+		return
+	}
+	u.index = state.Index
+
+	for _, field := range w.uniqueFields() {
+		c := shard.ConstraintOn(&state.Constraints, field)
+		check := cmp.Or(u.checks[field], &simFieldCheck{})
+		anew := c.State != check.last.State || c.AfterLoss && c.Since != check.last.Since &&
+			len(c.Waiting) == w.plan.layout.Shards
+		check.last, u.checks[field] = c, check
+		if !anew {
+			continue
+		}
+
+		w.tracef("the constraint on %s is now %+v, in revision %d", field, c, state.Constraints.Revision)
+		w.counters["unique: a constraint is "+cmp.Or(shard.ConstraintStateNames[c.State], "dropped")]++
+		check.since, check.walked = c.Since, map[int]bool{}
+		p := simPromise{at: w.now, field: field}
+		if c.State == shard.Verified {
+			p.promise = reserved
+		}
+		u.promises = append(u.promises, p)
+	}
+}
+
+// noteWalk records that a shard was walked, whether or not it has conflicts.
+func (w *simWorld) noteWalk(key walkKey) {
+	check := w.unique.checks[key.field]
+	if check.last.State != shard.Checking || key.since < check.since || check.walked[key.shard] {
+		return
+	}
+
+	if check.walked[key.shard] = true; len(check.walked) == w.plan.layout.Shards {
+		w.unique.promises = append(w.unique.promises, simPromise{w.now, key.field, noNewShare})
+	}
+}
+
+// historyOf dates the states of a shard, which replay has returned.
+func (w *simWorld) historyOf(s int, states []map[string]shard.Record) simShardHistory {
+	first, _ := w.pairOf(s)
+	history := w.nodes[first].disk.shards[s].history
+	h := simShardHistory{states, make([]int64, len(states))}
+
+	at := w.now
+	for lsn := uint64(len(states) - 1); lsn > w.bases[s].lsn; lsn-- {
+		at = min(at, cmp.Or(w.unique.committedAt[[3]uint64{uint64(s), shard.EpochAt(history, lsn), lsn}], math.MaxInt64))
+		h.from[lsn] = at
+	}
+
+	return h
+}
+
+// during returns the states that the shard had at some time from begin to end.
+func (h simShardHistory) during(begin, end int64) []map[string]shard.Record {
+	first, _ := slices.BinarySearch(h.from, begin+1)
+	last, _ := slices.BinarySearch(h.from, end+1)
+
+	return h.states[first-1 : last]
+}
+
+// moments returns begin, and the times up to end at which some shard changed.
+func (t simTimeline) moments(begin, end int64) []int64 {
+	times := []int64{begin}
+	for _, h := range t {
+		first, _ := slices.BinarySearch(h.from, begin+1)
+		last, _ := slices.BinarySearch(h.from, end+1)
+		times = append(times, h.from[first:last]...)
+	}
+	slices.Sort(times)
+
+	return slices.Compact(times)
+}
+
+// holders returns the ids of the users that have each value of a field at some time, in order.
+func (t simTimeline) holders(field string, at int64) map[string][]string {
+	holders := map[string][]string{}
+	for _, h := range t {
+		for id, u := range h.during(at, at)[0] {
+			if value := valueOf(field, u.Email, u.Attributes); value != "" {
+				holders[value] = append(holders[value], id)
+				slices.Sort(holders[value])
+			}
+		}
+	}
+
+	return holders
+}
+
+// valueOf returns a user's value of a field in the form in which it is compared, or "" if it has none. It does not use
+// package unique, so that it does not share its bugs.
+func valueOf(field, email, attributes string) string {
+	if field == shard.EmailField {
+		return strings.ToLower(email)
+	}
+
+	switch _, rest, found := strings.Cut(attributes, `"`+handleKey+`":`); {
+	case !found || strings.HasPrefix(rest, "null"):
+		return ""
+	case rest[0] == '"':
+		return strings.Split(rest, `"`)[1]
+	}
+
+	return notText
+}
+
+// verifyUnique checks the guarantees of the constraints, the lookups and the rejected writes.
+func (w *simWorld) verifyUnique(t simTimeline) {
+	for _, field := range w.uniqueFields() {
+		promises := slices.DeleteFunc(slices.Clone(w.unique.promises), func(p simPromise) bool { return p.field != field })
+		promises = append(promises, simPromise{at: w.now + 1})
+		for i, p := range promises {
+			if p.promise != nothing && promises[i+1].at > w.unique.since {
+				w.verifyPromise(t, p, t.moments(max(p.at, w.unique.since), promises[i+1].at-1))
+			}
+		}
+	}
+
+	for _, l := range w.unique.lookups {
+		if l.invoked >= w.unique.since {
+			w.verifyLookup(t, l)
+		}
+	}
+	for _, op := range w.ops {
+		if op.respondedAt != 0 && op.invoked >= w.unique.since && isViolation(op.reply.Result) {
+			w.verifyViolation(t, op)
+		}
+	}
+}
+
+// isViolation reports whether a result says that a write would break a constraint.
+func isViolation(r shard.Result) bool { return r == shard.Taken || r == shard.NotString }
+
+// verifyPromise checks a constraint's promise at each of some moments.
+func (w *simWorld) verifyPromise(t simTimeline, p simPromise, moments []int64) {
+	before := t.holders(p.field, moments[0])
+	for _, at := range moments {
+		holders := t.holders(p.field, at)
+		for _, value := range sortedKeys(holders) {
+			ids, id := holders[value], shard.ReservationID(p.field, value)
+			s, _ := shard.ShardOf(w.plan.layout, id)
+			reservation := t[s].during(at, at)[0][id]
+			gains := slices.ContainsFunc(ids, func(id string) bool { return !slices.Contains(before[value], id) })
+
+			var problem string
+			switch {
+			case value == notText && (gains || p.promise == reserved):
+				problem = "is not a string"
+			case len(ids) > 1 && p.promise == reserved:
+				problem = "is shared, although the constraint is verified"
+			case len(ids) > 1 && gains:
+				problem = "has gained a holder, although every shard was walked"
+			case p.promise == reserved && !slices.Contains(shard.Owners(&reservation), ids[0]):
+				problem = fmt.Sprintf("is reserved for %q, although the constraint is verified", reservation.Name)
+			default:
+				continue
+			}
+			w.fail("the %s %q of %v %s, at %.3f ms", p.field, value, ids, problem, float64(at)/float64(ms))
+		}
+		before = holders
+	}
+}
+
+// verifyLookup checks that a lookup's result was true at some moment while it ran.
+func (w *simWorld) verifyLookup(t simTimeline, l simLookup) {
+	value, user := l.value, l.reply.Record
+	if l.field == shard.EmailField {
+		value = strings.ToLower(value)
+	}
+
+	var right bool
+	if l.reply.Result == shard.Found {
+		w.counters["unique: a lookup finds a user"]++
+		s, _ := shard.ShardOf(w.plan.layout, user.ID)
+		right = valueOf(l.field, user.Email, user.Attributes) == value && slices.ContainsFunc(
+			t[s].during(l.invoked, l.respondedAt), func(state map[string]shard.Record) bool { return state[user.ID] == user })
+	} else {
+		w.counters["unique: a lookup finds nobody"]++
+		right = slices.ContainsFunc(t.moments(l.invoked, l.respondedAt),
+			func(at int64) bool { return len(t.holders(l.field, at)[value]) == 0 })
+	}
+
+	if !right {
+		w.fail("R72: the lookup of the %s %q from %.3f to %.3f ms got %+v, which was never true meanwhile", l.field, value,
+			float64(l.invoked)/float64(ms), float64(l.respondedAt)/float64(ms), user)
+	}
+}
+
+// verifyViolation checks that a write was rejected for a value that is not a string, or that another user had at some
+// moment while the write ran.
+func (w *simWorld) verifyViolation(t simTimeline, op *simOp) {
+	field := op.reply.Record.Name
+	value := valueOf(field, op.change.Email, op.change.Attributes)
+	isHeld := func(at int64) bool {
+		return slices.ContainsFunc(t.holders(field, at)[value], func(id string) bool { return id != op.change.ID })
+	}
+
+	switch {
+	case op.reply.Result == shard.NotString && value == notText:
+		w.counters["unique: a value is not a string"]++
+	case op.reply.Result == shard.Taken && slices.ContainsFunc(t.moments(op.invoked, op.respondedAt), isHeld):
+		w.counters["unique: a value is taken"]++
+	default:
+		w.fail("R68: the write %+v from %.3f to %.3f ms got the result %d for its %s without cause", op.change,
+			float64(op.invoked)/float64(ms), float64(op.respondedAt)/float64(ms), op.reply.Result, field)
+	}
+}
