@@ -90,7 +90,7 @@ func Founders(state State) []uint64 {
 func InitialEntries(l shard.Layout, members []uint64) []SavedEntry {
 	state := initialState(l, members)
 
-	return snapshotEntries(stateNumbers(state), members, 1)
+	return snapshotEntries(state, members, 1)
 }
 
 // FoundingEntries returns the saved state that a new cluster starts from: a snapshot with the initial view of every
@@ -101,7 +101,7 @@ func FoundingEntries(l shard.Layout, b Bootstrap) []SavedEntry {
 		state.Incarnation = shard.TaggedIncarnation(b.Members, state.Views)
 	}
 
-	return snapshotEntries(stateNumbers(state), b.Members, 1)
+	return snapshotEntries(state, b.Members, 1)
 }
 
 func initialState(l shard.Layout, members []uint64) State {
@@ -121,11 +121,11 @@ func initialState(l shard.Layout, members []uint64) State {
 	return state
 }
 
-// snapshotEntries returns a saved state that consists of one committed snapshot. state is a result of stateNumbers.
-func snapshotEntries(state, voters []uint64, term uint64) []SavedEntry {
-	index := state[1]
+// snapshotEntries returns a saved state that consists of one committed snapshot.
+func snapshotEntries(state State, voters []uint64, term uint64) []SavedEntry {
+	index := state.Index
 	snapshot := &raftpb.Snapshot{
-		Data: packNumbers(state),
+		Data: packNumbers(stateNumbers(state)),
 		Metadata: &raftpb.SnapshotMetadata{
 			Index:     proto.Uint64(index),
 			Term:      proto.Uint64(term),

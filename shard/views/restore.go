@@ -142,7 +142,7 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 		state.Constraints.Revision = r.Epoch + 1
 	}
 
-	return snapshotEntries(stateNumbers(state), voters, r.Epoch)
+	return snapshotEntries(state, voters, r.Epoch)
 }
 
 func byIndex(a, b State) int { return cmp.Compare(a.Index, b.Index) }

@@ -71,3 +71,23 @@ func TestRecoveredVotersAreTheirOwnMajority(t *testing.T) {
 		t.Errorf("got leader %x and contact to a majority = %v, want the only voter and true", c.Lead, hasContact(c, now))
 	}
 }
+
+// Constraints precede the rest of an encoded state, so its index is not at the usual offset.
+func TestRecoveredLogBeginsAtTheStateWithConstraints(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 3}
+	members := []uint64{shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), 0}
+	known := State{Constraints: shard.Constraints{Revision: 2,
+		List: []shard.Constraint{{Field: shard.EmailField, State: shard.Verified}}}}
+
+	const epoch = 1_800_000_000_000
+	entries := RecoveredEntries(l, Recovery{Known: []State{known}, Members: members, Winners: make([]shard.Winner, 3),
+		Epoch: epoch})
+	c, err := Load(Process{Member: members[0], Most: shard.UniqueSince}, l, DefaultTiming, entries, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if last, _ := c.Log.LastIndex(); last != epoch || c.State.Index != epoch {
+		t.Errorf("the log ends at index %d and the state has index %d, want %d for both", last, c.State.Index, epoch)
+	}
+}
