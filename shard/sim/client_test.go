@@ -28,6 +28,7 @@ type simOp struct {
 	drained     bool // a leader rejected it while draining for a cutover
 	unindexed   bool // a node refused it because the index was missing or incomplete
 	unsupported bool // a node refused it under rule R66
+	advancing   bool // its job exceeded the budget, although no single step did
 	givenUp     bool // its gateway died, and the client does not retry
 	client      int
 	kind        opKind
@@ -144,6 +145,7 @@ func (w *simWorld) client(number, count int) {
 		// deadlines have passed, and on a disk that stays slow it has to do so repeatedly. The third is a request that
 		// had already waited for a cutover when the fault began (rule R32).
 		excused := op.rejected && w.plan.single && w.plan.faults[0] == slowDisk || op.drained && op.invoked < w.injectedAt
+		excused = excused || op.advancing // a job that loses races for its value takes any number of steps
 		if op.respondedAt == 0 && !excused && w.plan.single && w.now > w.stalled+attemptTimeout+10*ms {
 			w.fail("request %+v of client %d got no response within its latency budget", op.change, number)
 		}

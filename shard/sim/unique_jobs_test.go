@@ -20,6 +20,7 @@ type simJob struct {
 	write   *simOp // the client's request, if the job is a write
 	began   int64
 	step    *simOp // the current request
+	stepAt  int64  // when it was first sent
 	over    bool
 	done    func(unique.Next) // gets the result, or a refusal if the job exceeds its budget
 }
@@ -111,7 +112,7 @@ func (w *simWorld) sendStep(j *simJob, next unique.Next) {
 	if w.chance(w.plan.misrouted) {
 		node = w.other(gate, step, node)
 	}
-	j.step = step
+	j.step, j.stepAt = step, w.now
 	w.attempt(step, gate, node)
 
 	if j.write != nil && !w.loadEnded && w.chance(w.plan.unique.deaths) {
@@ -144,6 +145,7 @@ func (w *simWorld) startWrite(op *simOp, gate *simGateway) {
 			w.complete(op, next.Reply)
 		} else if j.step != nil {
 			op.rejected, op.drained = j.step.rejected, j.step.drained
+			op.advancing = w.now < j.stepAt+stepBudget
 		}
 	}
 

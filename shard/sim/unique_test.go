@@ -21,6 +21,7 @@ const (
 
 	operatorClient = 90       // the client number of the writes that clean up and that probe values
 	jobBudget      = 500 * ms // the least latency budget of a request that takes several steps
+	stepBudget     = 240 * ms // the latency budget of each step, with a single fault
 )
 
 // simHandles has the attributes that clients write. Case matters in a handle, and the last one is not a string.
