@@ -35,6 +35,7 @@ type planted struct {
 	feed       bool   // search with runs that have consumers of the change feed
 	index      bool   // search with runs that have indexes
 	attributes bool   // search with runs in which clients write attributes
+	unique     bool   // search with runs that have unique constraints
 	slow       bool   // catching it takes more than a second or two
 	unreached  string // why the simulator cannot catch it; "" if it can
 	edits      []edit
@@ -135,7 +136,7 @@ func runWithBug(t *testing.T, bug planted) string {
 	}
 	return run("-sim.seeds=1000000", kind, fmt.Sprint("-sim.resize=", bug.resize), fmt.Sprint("-sim.witness=", bug.witness),
 		fmt.Sprint("-sim.feed=", bug.feed), fmt.Sprint("-sim.index=", bug.index), fmt.Sprint("-sim.attributes=", bug.attributes),
-		fmt.Sprint("-sim.from=", *plantedFrom), fmt.Sprint("-sim.seconds=", plantedFor.Seconds()))
+		fmt.Sprint("-sim.unique=", bug.unique), fmt.Sprint("-sim.from=", *plantedFrom), fmt.Sprint("-sim.seconds=", plantedFor.Seconds()))
 }
 
 // The seeds that catch planted bugs pass on the unmodified sources.

@@ -220,6 +220,32 @@ func TestSimAttributes(t *testing.T) {
 	}
 }
 
+// TestSimUnique runs constraints through moves, witnesses, feeds, indexes and losses, and checks that these seeds reach
+// the situations that the rules for unique values are about.
+func TestSimUnique(t *testing.T) {
+	counters := map[string]int{}
+	for first, count := range map[uint64]uint64{0: 12, 26: 1, 58: 1, resizeSeeds: 2, witnessSeeds: 2, feedSeeds: 2,
+		indexSeeds: 2} {
+		began := time.Now()
+		report := runSeeds(first|uniqueSeeds, count, 2, 0, 1)
+		report.log(t, time.Since(began), false)
+		for what, n := range report.counters {
+			counters[what] += n
+		}
+	}
+
+	for _, what := range []string{"unique: a value is taken", "unique: a value is not a string",
+		"unique: a stale reservation is taken over", "unique: a stale reservation is swept",
+		"unique: a write's tokens do not suffice", "unique: a request has an outdated revision",
+		"unique: a walk finds a shared value", "unique: a constraint is verified", "unique: a constraint is dropped",
+		"unique: a lookup finds a user", "unique: a gateway dies, and the client retries", "feed: reservation left out",
+		"command: " + string(acceptStore), "command: " + string(recoverAll)} {
+		if counters[what] == 0 {
+			t.Errorf("no run counted %q", what)
+		}
+	}
+}
+
 // TestSimMany is the test that "make sim" runs. Without flags it runs only a few seeds.
 func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)
@@ -270,7 +296,8 @@ func TestSimReplay(t *testing.T) {
 
 // A seed produces the same trace twice in this process, and once more in another process.
 func TestSimSameTrace(t *testing.T) {
-	for _, seed := range []uint64{2, 3, 4, 14, resizeSeeds + 2, feedSeeds + 4, indexSeeds + 4, attributeSeeds + 4} {
+	for _, seed := range []uint64{2, 3, 4, 14, resizeSeeds + 2, feedSeeds + 4, indexSeeds + 4, attributeSeeds + 4,
+		uniqueSeeds + 4} {
 		first, second := fnv.New64a(), fnv.New64a()
 		runSim(seed, first, -1)
 		runSim(seed, second, -1)

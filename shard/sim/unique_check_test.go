@@ -3,7 +3,6 @@ package sim
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -116,7 +115,8 @@ func (w *simWorld) historyOf(s int, states []map[string]shard.Record) simShardHi
 
 	at := w.now
 	for lsn := uint64(len(states) - 1); lsn > w.bases[s].lsn; lsn-- {
-		at = min(at, cmp.Or(w.unique.committedAt[[3]uint64{uint64(s), shard.EpochAt(history, lsn), lsn}], math.MaxInt64))
+		noted := w.unique.committedAt[[3]uint64{uint64(s), shard.EpochAt(history, lsn), lsn}]
+		at = min(at-1, cmp.Or(noted, at)) // entries that are committed together still get a moment each
 		h.from[lsn] = at
 	}
 
