@@ -12,6 +12,8 @@ var cliRows = map[string]row{
 	"cli/backup/directory": {tool: true, imports: []string{"gateway/api", "cli/backup/manifest"}},
 	"cli/progress":         {tool: true},
 
+	"client": {tool: true, imports: []string{"client/httpapi", "gateway/api", "gateway/router", "shard", "shard/attributes",
+		"wire", "wire/certs", "wire/host", "wire/textapi"}},
 	"client/httpapi": {tool: true, imports: []string{"wire/textfile", "shard/feed", "gateway/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",

@@ -56,6 +56,9 @@ var temporaryStatuses = []int{http.StatusRequestTimeout, http.StatusTooManyReque
 // uncertainError is the failure of a write that may have been applied.
 type uncertainError struct{ error }
 
+// Uncertain marks the error of a write as ErrUncertain.
+func Uncertain(err error) error { return uncertainError{err} }
+
 // Error appends the warning, unless the gateway's error already includes it.
 func (e uncertainError) Error() string {
 	if strings.Contains(e.error.Error(), uncertainWrite) {
@@ -90,6 +93,7 @@ type failure struct {
 	error
 	status     int  // of a response that rejected the request; 0 for any other failure
 	permanent  bool // for a failure without a status
+	unsent     bool // the context had ended before the request was sent
 	byGateway  bool // the response has the form of a gateway's, and so is probably not from a proxy
 	retryAfter time.Duration
 	problem    Problem
@@ -139,7 +143,9 @@ func IsTemporary(err error) bool {
 func MayBeApplied(err error) bool {
 	failed, _ := errors.AsType[failure](err)
 	switch {
-	case errors.Is(err, ErrPermanent), errors.Is(err, ErrUnreachable), failed.status == http.StatusTooManyRequests:
+	case failed.unsent, failed.status == http.StatusTooManyRequests:
+		return false
+	case errors.Is(err, ErrPermanent), errors.Is(err, ErrUnreachable):
 		return false
 	case failed.status == http.StatusServiceUnavailable && failed.byGateway:
 		return warning.MatchString(failed.problem.Detail)

@@ -87,7 +87,7 @@ func send(c Client, r request) (reply, error) {
 			continue
 		}
 		if mayBeApplied {
-			err = uncertainError{err}
+			err = Uncertain(err)
 		}
 
 		return reply{}, err
@@ -97,6 +97,9 @@ func send(c Client, r request) (reply, error) {
 // open makes one attempt at a request, and returns the response if it has the expected status. The caller must close
 // its body. Every request of the package goes through here.
 func open(ctx context.Context, c Client, r request) (*http.Response, error) {
+	if ctx.Err() != nil {
+		return nil, failure{error: context.Cause(ctx), unsent: true}
+	}
 	prepared, err := prepare(ctx, c, r)
 	if err != nil {
 		return nil, failure{error: err, permanent: true}

@@ -29,6 +29,13 @@ type attempt struct {
 	startBy int64 // the node must not start the attempt after this time
 }
 
+// attemptTimeout returns the timeout of an operation's next attempt. Where queues are longer than a fixed timeout,
+// every attempt would be overdue and no write would ever start. So each overdue attempt quadruples it, up to
+// Config.MaxTry.
+func attemptTimeout(c *Config, op *Operation) time.Duration {
+	return max(c.Try, min(c.Try<<(2*min(op.overdue, 4)), c.MaxTry))
+}
+
 // sendAttempt queues an attempt of operation i on a connection to the node that planRetry chose. If that node already
 // has the maximum number of pending attempts, nothing is sent and the operation keeps waiting for the pending ones.
 // sendAttempt never blocks.
@@ -37,7 +44,7 @@ func sendAttempt(router *Router, set *ViewSet, w *Wave, i int, a attempt) {
 	node := op.retry.node
 	tally := &op.byNode[node]
 
-	timeout := router.Config.Try
+	timeout := attemptTimeout(&router.Config, op)
 	if tally.pending > 0 {
 		timeout = shortTimeout
 	}
@@ -133,6 +140,9 @@ func classifyReply(got reply, node string) (failure, error) {
 // node, and none if the operation has already moved on.
 func recordFailure(op *Operation, kind failure, cause error, node int) failure {
 	op.uncertain = op.uncertain || !notExecuted[kind]
+	if kind == overdue {
+		op.overdue++
+	}
 
 	if kind == none {
 		op.Outcome.Err = fmt.Errorf("%w: %w", ErrRejected, cause)

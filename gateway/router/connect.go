@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -12,9 +13,9 @@ import (
 )
 
 const (
-	// dialTimeout applies to connecting, and again to the handshake. It is short because redialing recovers from a lost
-	// SYN sooner than TCP, which waits a second before resending.
-	dialTimeout = 100 * time.Millisecond
+	// defaultDialTimeout applies to connecting, and again to the handshake. It is short because redialing recovers from
+	// a lost SYN sooner than TCP, which waits a second before resending.
+	defaultDialTimeout = 100 * time.Millisecond
 
 	// The pause between dials doubles from the minimum to the maximum. Both are short, so that a node that comes back
 	// is used again within a request's deadline (rule R19).
@@ -125,7 +126,8 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 
 	dialed := make(chan peer.Conn, 1)
 	go func() {
-		dialed <- peer.Dial(down.route.Names, dialTimeout, greeting, link.name, router.certs)
+		timeout := cmp.Or(router.Config.DialTimeout, defaultDialTimeout)
+		dialed <- peer.Dial(down.route.Names, timeout, greeting, link.name, router.certs)
 	}()
 	c := rejectUntil(link, down.err, dialed, nil)
 

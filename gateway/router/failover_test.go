@@ -124,7 +124,7 @@ func dialPipe(n *fake.Node) (session, error) {
 	var welcome wire.Message
 	var body []byte
 
-	_ = ours.SetDeadline(time.Now().Add(dialTimeout))
+	_ = ours.SetDeadline(time.Now().Add(defaultDialTimeout))
 	_, err := ours.Write(s.codec.AppendFrame(nil, hello))
 	if err == nil {
 		body, err = wire.ReadFrame(s.in, nil)

@@ -48,7 +48,7 @@ func TestLinkResolvesNodeName(t *testing.T) {
 		if s := <-state; strings.Contains(s.Reason, "is being looked up") {
 			again++
 			link.Nudge <- struct{}{} // redial now
-			time.Sleep(dialTimeout)
+			time.Sleep(defaultDialTimeout)
 		}
 	}
 	answers <- []netip.Addr{netip.MustParseAddr("127.0.0.1")}

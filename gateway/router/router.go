@@ -21,11 +21,13 @@ type Config struct {
 	Role        string        // shard.RoleClient in an application; "" in a gateway. A certificate's role overrides it.
 	Build       string        // describes this program to the nodes
 	Links       int           // connections per node
+	DialTimeout time.Duration // for each step of connecting; 0 means defaultDialTimeout
 	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
 
 	// The following fields are read on each request, so a copy of a Router may override them.
 	Deadline    time.Duration // timeout of a whole request, including retries
 	Try         time.Duration // timeout of one attempt
+	MaxTry      time.Duration // if longer than Try, the timeout grows up to this while attempts reach their node too late
 	SlowRequest time.Duration // a request that takes at least this long gets a Timing in its Outcome
 	Traced      bool          // if true, every request gets a Timing in its Outcome
 }

@@ -42,6 +42,7 @@ type progress struct {
 
 	stepSent int                       // number of attempts of the current request
 	retries  int                       // number of attempts that were not the first of their request
+	overdue  int                       // number of attempts that a node could not start in time
 	pending  int                       // number of attempts without a reply
 	byNode   [shard.MaxNodes]nodeTally // covers all nodes, because the shard may move while the operation runs
 
@@ -176,7 +177,7 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 			}
 
 			if !op.retry.waiting && op.retry.due <= now {
-				startBy := min(deadline, now+int64(router.Config.Try-attemptMargin))
+				startBy := min(deadline, now+int64(attemptTimeout(&router.Config, op)-attemptMargin))
 				sendAttempt(router, set, w, i, attempt{sent: now, startBy: startBy})
 			}
 			wakeAt = min(wakeAt, op.retry.due)

@@ -1,0 +1,102 @@
+package client
+
+import (
+	"context"
+	"errors"
+
+	"tandem/shard"
+)
+
+// A batch is sent in parts, one after another. A part is small enough that it does not delay the cluster's other
+// requests. A write costs 1, plus 1 for every bytesPerCost bytes.
+const (
+	maxPartCost  = 192
+	bytesPerCost = 512
+)
+
+// Result is the result of one write of a batch.
+type Result struct {
+	ID   string // the user's id, even if the write failed
+	ETag string // the user's new ETag; empty after a delete or an error
+	Err  error
+}
+
+// Batch runs any number of writes, much faster than one by one. It returns a result for each, in order, and the error
+// of the first that failed.
+//
+// A batch is not a transaction: each write succeeds or fails on its own. Writes of the same user run in order. Once the
+// cluster has been unavailable for a whole part of the batch, the remaining writes fail without being tried.
+//
+// A gateway cannot recognise a repeated batch. So through a gateway, a write that may have been applied is not retried,
+// and fails with [ErrUncertain].
+func (c Client) Batch(ctx context.Context, ops ...Op) ([]Result, error) {
+	results := make([]Result, len(ops))
+	var outage error
+
+	for start := 0; start < len(ops); {
+		part := ops[start : start+partSize(ops[start:])]
+		ofPart := results[start : start+len(part)]
+		start += len(part)
+
+		switch {
+		case part[0].kind == 0:
+			ofPart[0].Err = invalid("expected an Op from OpCreate, OpUpdate, OpReplace or OpDelete")
+		case part[0].err != nil:
+			ofPart[0].Err = part[0].err
+		case outage != nil:
+			failAll(ofPart, outage)
+		default:
+			c.transport.writeAll(ctx, part, ofPart)
+			for i := range ofPart {
+				ofPart[i].Err = publicError(ctx, c.life, ofPart[i].Err)
+			}
+			outage = outageOf(ofPart)
+		}
+	}
+
+	var first error
+	for i := range results {
+		results[i].ID = ops[i].record.ID
+		if first == nil {
+			first = results[i].Err
+		}
+	}
+
+	return results, first
+}
+
+// partSize returns how many writes from the front of ops can be sent together. They are valid and have different users,
+// so that any of them can be retried without overtaking another. An invalid write is a part of its own.
+func partSize(ops []Op) int {
+	users := map[string]bool{}
+	cost := 0
+	for i := range ops {
+		op := &ops[i]
+		cost += 1 + shard.RecordText((*shard.Record)(&op.record))/bytesPerCost
+		if op.kind == 0 || op.err != nil || users[op.record.ID] || cost > maxPartCost {
+			return max(i, 1)
+		}
+		users[op.record.ID] = true
+	}
+
+	return len(ops)
+}
+
+// outageOf returns the error for the rest of a batch if the cluster was unavailable for all writes of a part, and
+// otherwise nil. A single write does not count, because only its shard may be down, and neither does an uncertain one,
+// which may not have been retried.
+func outageOf(results []Result) error {
+	for _, result := range results {
+		if len(results) == 1 || !errors.Is(result.Err, ErrUnavailable) || errors.Is(result.Err, ErrUncertain) {
+			return nil
+		}
+	}
+
+	return results[0].Err
+}
+
+func failAll(results []Result, err error) {
+	for i := range results {
+		results[i].Err = err
+	}
+}

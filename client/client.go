@@ -1,0 +1,100 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"log/slog"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"tandem/client/httpapi"
+)
+
+// Options are the settings of a client. All are optional. [Connect] rejects those of the other transport.
+type Options struct {
+	// Logger is told about lost connections, failovers and interrupted feeds. Without one, the client logs nothing.
+	Logger *slog.Logger
+
+	// For gateways.
+
+	Token          string        // the bearer token
+	TokenFile      string        // a file with the token, which is read again when it changes
+	CAFile         string        // a PEM file with the CAs to trust for HTTPS, instead of the system's
+	AttemptTimeout time.Duration // how long to wait for one gateway before trying the next; the default is 2 s
+
+	// For the direct transport.
+
+	CertDir     string // a directory with ca.crt, tls.crt and tls.key for mutual TLS, which are reloaded when they change
+	MaxInFlight int    // how many gets and writes are sent at a time while the others wait; the default is 512
+}
+
+// Client is a connection to a cluster. Get one from [Connect]. It is safe for concurrent use.
+type Client struct {
+	transport transport
+	life      context.Context // ends with Close
+	close     func()
+}
+
+// transport carries out requests. Pass its errors through publicError.
+type transport interface {
+	// do runs a write other than a replace, or a get, which is an Op without a kind. It returns op.err if that is set.
+	do(ctx context.Context, op Op) (User, error)
+
+	// writeAll runs valid writes concurrently, and stores their results. No two of them have the same user.
+	writeAll(ctx context.Context, ops []Op, results []Result)
+
+	// count and page take the parameters of the REST routes. next is the cursor of the next page, or "" after the last.
+	count(ctx context.Context, filter url.Values) (int, error)
+	page(ctx context.Context, query url.Values) (users []User, next string, err error)
+
+	feed(ctx context.Context, q httpapi.FeedQuery) iter.Seq2[httpapi.Batch, error]
+	close()
+}
+
+// Connect returns a client for the cluster at a URL, which has one of these forms:
+//
+//	http://gw-0:8080,http://gw-1:8080       one or more gateways, with http or https
+//	tandem://db-0:7400,db-1:7400            one or more nodes, from which the client learns the others
+//
+// For gateways, Connect sends nothing. For nodes, it waits up to 4 s for the cluster to respond. ctx limits only that
+// wait.
+//
+// With [Options].CertDir, the client may not ask the nodes about their cluster. The URL then repeats the gateways'
+// settings: all nodes in the order of --nodes, and the cluster's name and shards unless they are the defaults:
+//
+//	tandem://db-0=10.0.0.5:7400,db-1=10.0.0.6:7400,db-2=10.0.0.7:7400?cluster=accounts&shards=48
+//
+// A node's name defaults to the first label of its host name. For IP addresses and localhost, the names default to
+// db-0, db-1 and so on.
+func Connect(ctx context.Context, url string, options Options) (*Client, error) {
+	options.Logger = cmp.Or(options.Logger, slog.New(slog.DiscardHandler))
+	life, end := context.WithCancel(context.Background())
+
+	var t transport
+	var err error
+	if nodes, isDirect := strings.CutPrefix(url, directScheme); isDirect {
+		t, err = connectDirect(ctx, life, nodes, options)
+	} else {
+		t, err = connectREST(life, url, options)
+	}
+	if err != nil {
+		end()
+		return nil, err
+	}
+
+	return &Client{transport: t, life: life, close: sync.OnceFunc(func() {
+		end()
+		t.close()
+	})}, nil
+}
+
+// Close closes the client's connections and ends its goroutines. A call that is under way either finishes or fails with
+// [ErrClosed], as all later calls do. The result is always nil.
+func (c Client) Close() error {
+	c.close()
+
+	return nil
+}

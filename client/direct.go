@@ -1,0 +1,294 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"iter"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"tandem/client/httpapi"
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/shard/attributes"
+	"tandem/wire"
+	"tandem/wire/certs"
+	"tandem/wire/host"
+)
+
+const (
+	defaultMaxInFlight = 512
+	maxMaxInFlight     = 1 << 16
+
+	// Heavy requests are pages, counts, parts of batches, and writes of more than largeBytes. Many of them at once
+	// would delay a node's lease renewals.
+	maxHeavy   = 4
+	largeBytes = 1 << 10
+
+	// The budget for retries at a slow or busy node, which keeps them from adding to an overload. Failover is exempt.
+	retriesPerSecond = 20
+	retryBurst       = 20
+)
+
+// routerConfig is more patient than a gateway's, because a cluster may have hundreds of clients: if they all redialed
+// whenever a node is slow, they would keep it slow. Failover is as fast, since any node's report of a new view
+// redirects the waiting requests. The deadline is long enough to leave all retries to the router.
+var routerConfig = router.Config{
+	Role:        shard.RoleClient,
+	Links:       2,
+	DialTimeout: 500 * time.Millisecond,
+	Silence:     500 * time.Millisecond,
+	Try:         100 * time.Millisecond,
+	MaxTry:      httpapi.RetryWindow / 2,
+	Deadline:    httpapi.RetryWindow,
+	SlowRequest: time.Hour,
+}
+
+// directTransport sends requests to the nodes, through a router of its own.
+type directTransport struct {
+	router *router.Router
+	certs  certs.Source
+	life   context.Context
+
+	// Each request in flight has taken a wave from one of these pools, so they limit the requests too. A wave is nil
+	// until it is first needed.
+	light, heavy chan *router.Wave
+}
+
+// connectDirect starts a router for the nodes in a URL, and waits until one of them has told it the views.
+func connectDirect(ctx, life context.Context, nodes string, o Options) (transport, error) {
+	if o.Token != "" || o.TokenFile != "" || o.CAFile != "" || o.AttemptTimeout != 0 {
+		return nil, Error{Class: ErrNeedsGateway,
+			Detail: "Options.Token, TokenFile, CAFile and AttemptTimeout do not apply to a URL with " + directScheme}
+	}
+	if o.MaxInFlight < 0 || o.MaxInFlight > maxMaxInFlight {
+		return nil, invalid("Options.MaxInFlight: expected 1 to %d, found %d", maxMaxInFlight, o.MaxInFlight)
+	}
+
+	limited, cancel := context.WithTimeout(ctx, httpapi.RetryWindow)
+	defer cancel()
+
+	cluster, err := parseCluster(nodes)
+	if err != nil {
+		return nil, err
+	}
+	if o.CertDir == "" {
+		cluster, err = discover(limited, cluster)
+	}
+	if err != nil {
+		return nil, setupError(ctx, err)
+	}
+
+	config := routerConfig
+	config.Cluster, config.Build = cmp.Or(cluster.name, defaultCluster), "Go client "+runtime.Version()
+	config.Listen = filepath.Base(os.Args[0]) // how the nodes name this client
+	layout := shard.Layout{Nodes: len(cluster.members), Shards: cmp.Or(cluster.shards, defaultShards)}
+	if err := shard.CheckLayout(layout); err != nil {
+		return nil, invalid("with Options.CertDir, the URL must list all nodes, and the number of shards: %v", err)
+	}
+
+	identity := shard.Identity{Cluster: config.Cluster, Role: shard.RoleClient}
+	source, err := certs.Start(certs.Settings{Certs: o.CertDir}, identity, o.Logger)
+	if err != nil {
+		return nil, invalid("Options.CertDir: %v", err)
+	}
+
+	t := directTransport{certs: source, life: life, light: newPool(cmp.Or(o.MaxInFlight, defaultMaxInFlight)),
+		heavy: newPool(maxHeavy)}
+	gate := router.Gate{
+		InFlight:   func() int { return cap(t.light) - len(t.light) },
+		AllowRetry: rate.NewLimiter(retriesPerSecond, retryBurst).Allow,
+	}
+	t.router = router.Start(config, cluster.members, layout, source, gate, router.NoMetrics(), o.Logger)
+
+	if err := awaitViews(limited, t.router); err != nil {
+		t.close()
+		return nil, setupError(ctx, err)
+	}
+
+	return t, nil
+}
+
+func newPool(size int) chan *router.Wave {
+	pool := make(chan *router.Wave, size)
+	for range size {
+		pool <- nil
+	}
+
+	return pool
+}
+
+// close waits for the requests in flight, by emptying the pools.
+func (t directTransport) close() {
+	for _, pool := range []chan *router.Wave{t.light, t.heavy} {
+		for range cap(pool) {
+			<-pool
+		}
+	}
+
+	router.Stop(t.router)
+	certs.Stop(t.certs)
+}
+
+// take waits for a wave from a pool, to which the caller must return it. The wait needs no timeout: callers are served
+// in order, and those ahead reach their deadline first.
+func take(ctx, life context.Context, pool chan *router.Wave) (*router.Wave, error) {
+	for life.Err() == nil {
+		if ctx.Err() != nil {
+			return nil, Error{Class: ctx.Err()}
+		}
+
+		select {
+		case w := <-pool: // the usual case, which is much cheaper than the select below
+			return w, nil
+		default:
+		}
+
+		select {
+		case w := <-pool:
+			return w, nil
+		case <-ctx.Done():
+		case <-life.Done():
+		}
+	}
+
+	return nil, Error{Class: ErrClosed}
+}
+
+func isLarge(op *Op) bool { return shard.RecordText((*shard.Record)(&op.record)) > largeBytes }
+
+func (t directTransport) do(ctx context.Context, op Op) (user User, err error) {
+	if op.err != nil {
+		return User{}, op.err
+	}
+
+	pool := t.light
+	if isLarge(&op) {
+		pool = t.heavy
+	}
+
+	began := host.Clock()
+	w, err := take(ctx, t.life, pool)
+	if err != nil {
+		return User{}, err
+	}
+
+	w = router.NextWave(w, 1)
+	w.Cancel = ctx.Done()
+	setOperation(&w.Operations[0], t.router.Layout, &op)
+	outcome := &router.Do(t.router, w, began)[0].Outcome
+
+	if err = errorOf(ctx, &op, outcome); err == nil && op.kind != wire.Delete {
+		user = userFromRecord(&outcome.Message.Record, outcome.TagSuffix)
+		user.ID = op.record.ID
+	}
+	pool <- w
+
+	return user, err
+}
+
+func (t directTransport) writeAll(ctx context.Context, ops []Op, results []Result) {
+	pool := t.light
+	if len(ops) > 1 || isLarge(&ops[0]) {
+		pool = t.heavy
+	}
+
+	began := host.Clock()
+	w, err := take(ctx, t.life, pool)
+	if err != nil {
+		failAll(results, err)
+		return
+	}
+
+	w = router.NextWave(w, len(ops))
+	w.Cancel = ctx.Done()
+	for i := range ops {
+		setOperation(&w.Operations[i], t.router.Layout, &ops[i])
+	}
+	router.Do(t.router, w, began)
+
+	for i := range ops {
+		outcome := &w.Operations[i].Outcome
+		results[i].Err = errorOf(ctx, &ops[i], outcome)
+		if results[i].Err == nil && ops[i].kind != wire.Delete {
+			results[i].ETag = userFromRecord(&outcome.Message.Record, outcome.TagSuffix).ETag
+		}
+	}
+	pool <- w
+}
+
+func (directTransport) feed(context.Context, httpapi.FeedQuery) iter.Seq2[httpapi.Batch, error] {
+	return func(yield func(httpapi.Batch, error) bool) {
+		yield(httpapi.Batch{}, Error{Class: ErrNeedsGateway, Detail: "the change feed needs a URL with http:// or https://"})
+	}
+}
+
+// setOperation fills in the router's operation for a get or a write.
+func setOperation(to *router.Operation, layout shard.Layout, op *Op) {
+	s, _ := shard.ShardOf(layout, op.record.ID)
+	to.Message = wire.Message{Kind: wire.Write, Shard: uint64(s), Op: op.kind, Fields: op.fields, Record: op.record}
+	to.Conditions = api.Preconditions{IfMatch: op.tags}
+	if op.kind == 0 {
+		to.Message.Kind = wire.Get
+	}
+
+	// This generator is seeded by the operating system, and needs neither a lock nor a system call.
+	binary.LittleEndian.PutUint64(to.Message.Request[:8], rand.Uint64())
+	binary.LittleEndian.PutUint64(to.Message.Request[8:], rand.Uint64())
+}
+
+// errorOf returns the error of a get or a write, or nil if it succeeded.
+func errorOf(ctx context.Context, op *Op, outcome *router.Outcome) error {
+	if outcome.Err != nil {
+		e := Error{Class: cmp.Or(ctx.Err(), ErrUnavailable), Detail: outcome.Err.Error(),
+			Uncertain: outcome.UncertainAttempts > 0}
+		if errors.Is(outcome.Err, router.ErrUnsupported) && !e.Uncertain {
+			e.Class = ErrInvalid
+		}
+		return e
+	}
+
+	id, field := op.record.ID, outcome.Message.Record.Name // see router.Do for the field
+	switch outcome.Message.Result {
+	case wire.Found, wire.Created, wire.Updated, wire.Deleted:
+		return nil
+	case wire.Missing:
+		return Error{Class: ErrNotFound, Detail: "user " + id + " not found"}
+	case wire.Exists:
+		return Error{Class: ErrExists, Detail: "user " + id + " already exists"}
+	case wire.Taken:
+		return Error{Class: ErrNotUnique, Field: field, Detail: "another user has this value of " + field}
+	case wire.NotString:
+		return invalidFields(api.FieldError{Field: field, Detail: "expected a string, because the attribute is unique"})
+	case wire.Mismatch:
+		return Error{Class: ErrPreconditionFailed, Detail: "user " + id + " has changed, or does not exist"}
+	case wire.Oversized:
+		if outcome.Message.Record.Attributes == "" && op.record.Attributes == "" {
+			return invalidFields(api.FieldError{Field: "name", Detail: api.TooLongDetail})
+		}
+		return invalidFields(api.FieldError{Field: "attributes", Detail: attributes.TooLarge})
+	}
+
+	return invalid("a node rejected the write with result %d", outcome.Message.Result)
+}
+
+func userFromRecord(r *wire.Record, tagSuffix string) User {
+	var buffer [api.MaxTagBytes]byte
+	tag := api.EntityTag{Position: shard.Position{Epoch: r.Epoch, LSN: r.LSN}, Suffix: tagSuffix}
+
+	user := User{ID: r.ID, Name: r.Name, Email: r.Email, Group: r.Group, ETag: string(api.AppendTag(buffer[:0], tag)),
+		Created: timeOf(r.Created), Updated: timeOf(r.Updated)}
+	if r.Attributes != "" {
+		user.Attributes = []byte(r.Attributes)
+	}
+
+	return user
+}

@@ -1,0 +1,131 @@
+package client
+
+import (
+	"encoding/json"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/shard/attributes"
+	"tandem/wire"
+)
+
+// Patch is what an update changes. Nil fields stay as they are.
+type Patch struct {
+	Name  *string
+	Email *string
+	Group *int64
+
+	// Attributes is a JSON merge patch (RFC 7396). It sets the keys that it has, and removes those whose value is null.
+	Attributes json.RawMessage
+}
+
+// Precondition makes a write fail with [ErrPreconditionFailed] unless it holds at the moment of the write. A write
+// takes at most one.
+type Precondition struct{ ifMatch string }
+
+// IfMatch holds if the user has not changed since it had this ETag.
+func IfMatch(etag string) Precondition { return Precondition{etag} }
+
+// IfExists holds if the user exists.
+func IfExists() Precondition { return Precondition{"*"} }
+
+// Op is one write of a [Client.Batch].
+type Op struct {
+	kind   wire.Op
+	record wire.Record
+	fields uint8 // see wire.Message.Fields
+
+	ifMatch string // "" for no precondition
+	tags    api.TagList
+
+	err error // why the write is invalid
+}
+
+// OpCreate is [Client.Create] for a batch.
+func OpCreate(user User) Op {
+	if user.ID == "" {
+		user.ID = uuid.NewString()
+	}
+
+	record := wire.Record{ID: user.ID, Name: user.Name, Email: user.Email, Group: user.Group}
+
+	return newOp(Op{kind: wire.Create, record: record}, user.Attributes, nil)
+}
+
+// OpUpdate is [Client.Update] for a batch.
+func OpUpdate(id string, patch Patch, condition ...Precondition) Op {
+	op := Op{kind: wire.Update, record: wire.Record{ID: id}}
+	if patch.Name != nil {
+		op.record.Name, op.fields = *patch.Name, op.fields|wire.HasName
+	}
+	if patch.Email != nil {
+		op.record.Email, op.fields = *patch.Email, op.fields|wire.HasEmail
+	}
+	if patch.Group != nil {
+		op.record.Group, op.fields = *patch.Group, op.fields|wire.HasGroup
+	}
+
+	return newOp(op, patch.Attributes, condition)
+}
+
+// OpReplace is [Client.Replace] for a batch.
+func OpReplace(user User, condition ...Precondition) Op {
+	record := wire.Record{ID: user.ID, Name: user.Name, Email: user.Email, Group: user.Group}
+	op := newOp(Op{kind: wire.Replace, record: record}, user.Attributes, condition)
+	if user.Created.IsZero() {
+		return op
+	}
+
+	op.record.Created, op.fields = user.Created.UnixMilli(), wire.HasCreated
+	if op.record.Created < 1 || op.record.Created > shard.MaxTime {
+		op.err = invalidFields(api.FieldError{Field: "created", Detail: "expected a time from 1970 to 9999"})
+	}
+
+	return op
+}
+
+// OpDelete is [Client.Delete] for a batch.
+func OpDelete(id string, condition ...Precondition) Op {
+	return newOp(Op{kind: wire.Delete, record: wire.Record{ID: id}}, nil, condition)
+}
+
+// newOp adds the attributes and the precondition to a write, and validates it by the gateway's rules.
+func newOp(op Op, rawAttributes []byte, conditions []Precondition) Op {
+	var bad []api.FieldError
+	if err := shard.CheckID(op.record.ID); err != nil {
+		bad = append(bad, api.FieldError{Field: "id", Detail: err.Error()})
+	}
+	if err := shard.CheckText(op.record.Name, ""); err != nil {
+		bad = append(bad, api.FieldError{Field: "name", Detail: err.Error()})
+	} else if err := shard.CheckText(op.record.Name, op.record.Email); err != nil {
+		bad = append(bad, api.FieldError{Field: "email", Detail: err.Error()})
+	}
+
+	if len(rawAttributes) > 0 {
+		var fault *attributes.Fault
+		op.record.Attributes, fault = attributes.Normalize(rawAttributes)
+		op.fields |= wire.HasAttributes
+		if fault != nil {
+			bad = append(bad, api.FieldError{Field: fault.Place, Detail: fault.Reason})
+		}
+	}
+	op.fields, bad = api.PrepareWrite(op.kind, &op.record, op.fields, bad)
+	op.err = invalidFields(bad...)
+
+	if len(conditions) > 0 {
+		var err error
+		op.ifMatch = conditions[0].ifMatch
+		op.tags, err = api.ParseTags(op.ifMatch, false)
+
+		switch {
+		case len(conditions) > 1:
+			op.err = invalid("expected at most one precondition, found %d", len(conditions))
+		case err != nil || len(op.tags.Tags) > 1:
+			op.err = invalid("IfMatch: expected the ETag of a user, with its quotes, found %.80q", op.ifMatch)
+		}
+	}
+
+	return op
+}

@@ -1,0 +1,151 @@
+package client
+
+import (
+	"context"
+	"iter"
+	"maps"
+	"net/url"
+	"strconv"
+	"time"
+
+	"tandem/gateway/api"
+)
+
+// Query selects the users that match all of its fields. The zero value selects all users.
+type Query struct {
+	// Email and Group each need their index, except in a search.
+
+	Email string // the whole email, ignoring the case of A to Z
+	Group *int64
+
+	// Any of the following makes the query a search, for which the nodes scan all users.
+
+	Text          string            // a part of the name or the email, ignoring case and accents
+	Attributes    map[string]string // top-level attributes, by key: each has this text, or is an array with it
+	CreatedAfter  time.Time
+	CreatedBefore time.Time
+	UpdatedAfter  time.Time
+
+	// The following do not apply to a count.
+
+	After    string // the id of the last user of an earlier list, to continue after it
+	PageSize int    // how many users are fetched at a time, up to 1,000; the default is 100
+}
+
+// List iterates over the users that a query selects, fetching them page by page. An error is the last element.
+//
+// The order is arbitrary but never changes. A user that exists throughout is returned exactly once, whatever else is
+// written meanwhile.
+func (c Client) List(ctx context.Context, q Query) iter.Seq2[User, error] {
+	values := filterOf(q)
+	if q.After != "" {
+		values.Set("after", api.EncodeCursor(q.After))
+	}
+	if q.PageSize != 0 {
+		values.Set("limit", strconv.Itoa(q.PageSize))
+	}
+
+	return walk(ctx, c, values)
+}
+
+// walk iterates over the users that some REST parameters select.
+func walk(ctx context.Context, c Client, parameters url.Values) iter.Seq2[User, error] {
+	return func(yield func(User, error) bool) {
+		values := maps.Clone(parameters)
+		values.Set("after", values.Get("after")) // even an empty cursor asks for paging by cursor
+
+		for {
+			users, next, err := c.transport.page(ctx, values)
+			if err != nil {
+				yield(User{}, publicError(ctx, c.life, err))
+				return
+			}
+
+			for _, user := range users {
+				if !yield(user, nil) {
+					return
+				}
+			}
+			if next == "" {
+				return
+			}
+			values.Set("after", next)
+		}
+	}
+}
+
+// Search iterates over the users with a text in their name or email, ignoring case and accents. It is short for
+// [Client.List] with Query.Text, which can also search by attributes and times.
+func (c Client) Search(ctx context.Context, text string) iter.Seq2[User, error] {
+	return walk(ctx, c, url.Values{"q": {text}})
+}
+
+// Count returns the number of users that a query selects. A search cannot be counted.
+func (c Client) Count(ctx context.Context, q Query) (int, error) {
+	filter := filterOf(q)
+	if names := api.SearchParametersIn(filter); len(names) > 0 {
+		return 0, invalidFields(api.FieldError{Field: names[0], Detail: "a search cannot be counted; list it instead"})
+	}
+
+	n, err := c.transport.count(ctx, filter)
+
+	return n, publicError(ctx, c.life, err)
+}
+
+// GetByEmail returns the user with an email. It fails with [ErrNotFound] if there is none, and with [ErrNotUnique] if
+// there are several. Emails must be unique or indexed.
+func (c Client) GetByEmail(ctx context.Context, email string) (User, error) {
+	return lookUp(ctx, c, "email", email)
+}
+
+// GetByAttribute is [Client.GetByEmail] for a top-level attribute. Unless the attribute is unique, the nodes scan all
+// users for it.
+func (c Client) GetByAttribute(ctx context.Context, key, value string) (User, error) {
+	return lookUp(ctx, c, api.AttributePrefix+key, value)
+}
+
+// lookUp returns the only user with a value in a field.
+func lookUp(ctx context.Context, c Client, field, value string) (User, error) {
+	var found User
+	for user, err := range walk(ctx, c, url.Values{field: {value}, "limit": {"2"}}) {
+		switch {
+		case err != nil:
+			return User{}, err
+		case found.ID != "":
+			return User{}, Error{Class: ErrNotUnique, Field: field, Detail: "several users have this " + field}
+		}
+		found = user
+	}
+	if found.ID == "" {
+		return User{}, Error{Class: ErrNotFound, Detail: "no user has this " + field}
+	}
+
+	return found, nil
+}
+
+// filterOf returns the REST parameters that select a query's users.
+func filterOf(q Query) url.Values {
+	values := url.Values{}
+	if q.Email != "" {
+		values.Set("email", q.Email)
+	}
+	if q.Group != nil {
+		values.Set("group", strconv.FormatInt(*q.Group, 10))
+	}
+	if q.Text != "" {
+		values.Set("q", q.Text)
+	}
+	for key, text := range q.Attributes {
+		values.Set(api.AttributePrefix+key, text)
+	}
+
+	bounds := map[string]time.Time{"created_after": q.CreatedAfter, "created_before": q.CreatedBefore,
+		"updated_after": q.UpdatedAfter}
+	for name, bound := range bounds {
+		if !bound.IsZero() {
+			values.Set(name, bound.UTC().Format(time.RFC3339Nano))
+		}
+	}
+
+	return values
+}

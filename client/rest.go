@@ -1,0 +1,244 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"iter"
+	"log/slog"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"tandem/client/httpapi"
+	"tandem/gateway/api"
+	"tandem/wire"
+)
+
+// defaultAttemptTimeout leaves time to try a second gateway when the first hangs.
+const defaultAttemptTimeout = httpapi.RetryWindow / 2
+
+// restTransport sends requests through gateways.
+type restTransport struct {
+	gateways []httpapi.Client
+	any      httpapi.Client // fails over between the gateways
+	life     context.Context
+	log      *slog.Logger
+}
+
+// connectREST returns the transport for a list of gateways. One without a scheme has that of the one before it.
+func connectREST(life context.Context, urls string, o Options) (transport, error) {
+	if o.CertDir != "" || o.MaxInFlight != 0 {
+		return nil, invalid("Options.CertDir and Options.MaxInFlight apply only to a URL with %s", directScheme)
+	}
+	if o.AttemptTimeout < 0 {
+		return nil, invalid("Options.AttemptTimeout: expected a positive duration, found %v", o.AttemptTimeout)
+	}
+
+	t := restTransport{life: life, log: o.Logger}
+	scheme := ""
+	for gateway := range strings.SplitSeq(urls, ",") {
+		gateway = strings.TrimSpace(gateway)
+		if before, after, found := strings.Cut(gateway, "://"); found {
+			scheme, gateway = before, after
+		}
+		if scheme != "http" && scheme != "https" {
+			return nil, invalid("expected a URL that begins with http://, https:// or %s, found %.80q", directScheme, urls)
+		}
+
+		flags := httpapi.Flags{Gateway: scheme + "://" + gateway, Token: o.Token, TokenFile: o.TokenFile, CA: o.CAFile}
+		c, err := httpapi.New(flags, cmp.Or(o.AttemptTimeout, defaultAttemptTimeout))
+		if err != nil {
+			return nil, invalid("%s", optionNames.Replace(err.Error()))
+		}
+		t.gateways = append(t.gateways, c)
+	}
+	t.any = httpapi.WithMeta(httpapi.Failover(t.gateways))
+
+	return t, nil
+}
+
+func (t restTransport) close() {
+	for _, gateway := range t.gateways {
+		httpapi.Close(gateway)
+	}
+}
+
+// untilClosed returns a context that ends with ctx, with the client, or by a call of release.
+func untilClosed(ctx context.Context, t restTransport) (_ context.Context, release func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(t.life, cancel)
+	if t.life.Err() != nil {
+		cancel() // at once, so that nothing is sent
+	}
+
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+func (t restTransport) do(ctx context.Context, op Op) (User, error) {
+	if op.err != nil {
+		return User{}, op.err
+	}
+
+	call, release := untilClosed(ctx, t)
+	defer release()
+	gateway := httpapi.WithContext(call, t.any)
+
+	var user httpapi.TaggedUser
+	var err error
+	switch op.kind {
+	case wire.Create:
+		user, err = httpapi.CreateUser(gateway, fieldsOf(&op))
+	case wire.Update:
+		user, err = httpapi.UpdateUser(gateway, fieldsOf(&op), op.ifMatch)
+	case wire.Delete:
+		err = httpapi.DeleteUser(gateway, op.record.ID, op.ifMatch)
+	default:
+		user, err = httpapi.GetUser(gateway, op.record.ID)
+	}
+
+	return userFromJSON(user.User, user.Meta), err
+}
+
+// writeAll retries only the writes that were certainly not applied, because a batch has no idempotency key.
+func (t restTransport) writeAll(ctx context.Context, ops []Op, results []Result) {
+	call, release := untilClosed(ctx, t)
+	defer release()
+
+	retries := httpapi.Retries{Client: httpapi.WithContext(call, t.any), Start: time.Now()}
+	pending := make([]int, len(ops))
+	for i := range pending {
+		pending[i] = i
+	}
+
+	for {
+		var body bytes.Buffer
+		for _, i := range pending {
+			_ = json.MarshalWrite(&body, lineOf(&ops[i])) // cannot fail for a valid write
+			body.WriteByte('\n')
+		}
+		lines, batchErr := httpapi.PostBatch(httpapi.NextGateway(&retries), &body, len(pending))
+
+		var again []int
+		var temporary error
+		for n, i := range pending {
+			err := batchErr
+			if n < len(lines) {
+				err = httpapi.LineError(lines[n])
+			}
+			if err == nil {
+				results[i] = Result{ETag: lines[n].ETag}
+				continue
+			}
+
+			results[i].Err = err
+			if httpapi.IsTemporary(err) {
+				temporary = err
+			}
+			if httpapi.MayBeApplied(err) {
+				results[i].Err = httpapi.Uncertain(err)
+			} else if httpapi.IsTemporary(err) {
+				again = append(again, i)
+			}
+		}
+
+		pending = again
+		if len(pending) == 0 && temporary != nil {
+			httpapi.LeaveGateway(&retries)
+		}
+		if len(pending) == 0 || !httpapi.AwaitRetry(&retries, temporary) {
+			return
+		}
+	}
+}
+
+func (t restTransport) count(ctx context.Context, filter url.Values) (int, error) {
+	call, release := untilClosed(ctx, t)
+	defer release()
+
+	n, err := httpapi.CountUsers(httpapi.WithContext(call, t.any), filter)
+
+	return int(n), err
+}
+
+func (t restTransport) page(ctx context.Context, query url.Values) ([]User, string, error) {
+	call, release := untilClosed(ctx, t)
+	defer release()
+
+	page, next, err := httpapi.ReadUsers(httpapi.WithContext(call, t.any), query)
+	users := make([]User, len(page))
+	for i, user := range page {
+		users[i] = userFromJSON(user, user.Meta)
+	}
+
+	return users, next, err
+}
+
+// feed yields only batches that have a checkpoint, and logs the interruptions between them.
+func (t restTransport) feed(ctx context.Context, q httpapi.FeedQuery) iter.Seq2[httpapi.Batch, error] {
+	return func(yield func(httpapi.Batch, error) bool) {
+		call, release := untilClosed(ctx, t)
+		defer release()
+
+		for batch, err := range httpapi.Follow(call, t.gateways, q) {
+			if batch.Notice != "" {
+				t.log.Warn("the change feed was interrupted", "state", optionNames.Replace(batch.Notice))
+			}
+			if batch.Broken == nil && !yield(batch, err) {
+				return
+			}
+		}
+	}
+}
+
+// batchLine is the JSON of one write of a batch.
+type batchLine struct {
+	Op      string         `json:"op"`
+	User    httpapi.Fields `json:"user"`
+	IfMatch string         `json:"if_match,omitzero"`
+	Created string         `json:"created,omitzero"`
+}
+
+var opNames = map[wire.Op]string{wire.Create: "create", wire.Update: "update", wire.Replace: "replace",
+	wire.Delete: "delete"}
+
+func lineOf(op *Op) batchLine {
+	return batchLine{Op: opNames[op.kind], User: fieldsOf(op), IfMatch: op.ifMatch,
+		Created: wire.FormatTime(op.record.Created)}
+}
+
+// fieldsOf returns the fields that a write sends.
+func fieldsOf(op *Op) httpapi.Fields {
+	r := &op.record
+	isWhole := op.kind == wire.Create || op.kind == wire.Replace
+
+	fields := httpapi.Fields{ID: &r.ID}
+	if isWhole || op.fields&wire.HasName != 0 {
+		fields.Name = &r.Name
+	}
+	if isWhole || op.fields&wire.HasEmail != 0 {
+		fields.Email = &r.Email
+	}
+	if isWhole || op.fields&wire.HasGroup != 0 {
+		fields.Group = &r.Group
+	}
+	if r.Attributes != "" {
+		fields.Attributes = jsontext.Value(r.Attributes)
+	}
+
+	return fields
+}
+
+func userFromJSON(u api.User, meta api.Meta) User {
+	created, _ := api.ParseTime(meta.Created) // an invalid time is as good as unknown
+	updated, _ := api.ParseTime(meta.Updated)
+
+	return User{ID: u.ID, Name: u.Name, Email: u.Email, Group: u.Group, Attributes: []byte(u.Attributes),
+		ETag: meta.ETag, Created: timeOf(created), Updated: timeOf(updated)}
+}

@@ -1,0 +1,82 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// User is a user's record. Name, Email and Attributes together may have 16 KiB.
+type User struct {
+	ID         string          `json:"id"` // 1 to 128 letters, digits and . _ ~ -
+	Name       string          `json:"name"`
+	Email      string          `json:"email"`
+	Group      int64           `json:"group"`
+	Attributes json.RawMessage `json:"attributes,omitzero"` // a JSON object with the application's own data, or nil
+
+	// The cluster sets the following fields. A time is zero if it is unknown.
+
+	ETag    string    `json:"etag,omitzero"` // identifies this version of the user; see IfMatch
+	Created time.Time `json:"created,omitzero"`
+	Updated time.Time `json:"updated,omitzero"`
+}
+
+// Get returns a user, or [ErrNotFound]. It sees every write that finished before it began.
+func (c Client) Get(ctx context.Context, id string) (User, error) {
+	if err := shard.CheckID(id); err != nil {
+		return User{}, invalidFields(api.FieldError{Field: "id", Detail: err.Error()})
+	}
+
+	user, err := c.transport.do(ctx, Op{record: wire.Record{ID: id}})
+
+	return user, publicError(ctx, c.life, err)
+}
+
+// Create stores a new user and returns it, or fails with [ErrExists] or [ErrNotUnique]. An empty id is replaced by a
+// random UUID.
+func (c Client) Create(ctx context.Context, user User) (User, error) {
+	created, err := c.transport.do(ctx, OpCreate(user))
+
+	return created, publicError(ctx, c.life, err)
+}
+
+// Update changes some fields of a user and returns the whole user, or fails with [ErrNotFound] or [ErrNotUnique].
+func (c Client) Update(ctx context.Context, id string, patch Patch, condition ...Precondition) (User, error) {
+	updated, err := c.transport.do(ctx, OpUpdate(id, patch, condition...))
+
+	return updated, publicError(ctx, c.life, err)
+}
+
+// Replace stores a whole user, whether it exists or not, and returns its new ETag. If user.Created is set, it becomes
+// the creation time. Through a gateway, Replace is a [Client.Batch] of one, and is retried like that.
+func (c Client) Replace(ctx context.Context, user User, condition ...Precondition) (etag string, err error) {
+	op := OpReplace(user, condition...)
+	if op.err != nil {
+		return "", op.err
+	}
+
+	var results [1]Result
+	c.transport.writeAll(ctx, []Op{op}, results[:])
+
+	return results[0].ETag, publicError(ctx, c.life, results[0].Err)
+}
+
+// Delete deletes a user, or fails with [ErrNotFound].
+func (c Client) Delete(ctx context.Context, id string, condition ...Precondition) error {
+	_, err := c.transport.do(ctx, OpDelete(id, condition...))
+
+	return publicError(ctx, c.life, err)
+}
+
+// timeOf converts a user's time, which is in ms since 1970, or 0 if it is unknown.
+func timeOf(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+
+	return time.UnixMilli(ms).UTC()
+}
