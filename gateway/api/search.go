@@ -2,7 +2,6 @@ package api
 
 import (
 	"fmt"
-	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -21,10 +20,15 @@ const AttributePrefix = "attributes."
 var SearchParameters = []string{"q", AttributePrefix + "*", "created_after", "created_before", "updated_after"}
 
 // SearchParametersIn returns the names of the search parameters in a query, sorted.
-func SearchParametersIn(values url.Values) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(values)), func(name string) bool {
-		return !strings.HasPrefix(name, AttributePrefix) && !slices.Contains(SearchParameters, name)
-	})
+func SearchParametersIn(values url.Values) (names []string) {
+	for name := range values {
+		if strings.HasPrefix(name, AttributePrefix) || slices.Contains(SearchParameters, name) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+
+	return names
 }
 
 // ParseSearch parses the search parameters, and returns an entry for each invalid one. No entry quotes a value, which

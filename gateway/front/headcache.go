@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"tandem/gateway/api"
 )
@@ -19,7 +20,7 @@ const (
 
 // headCache holds the last heads (request line and headers) parsed on a connection: one with a body and one without.
 // Most clients repeat their headers, so a head is not parsed again if it differs only in the method, the Content-Length
-// value, and a path that needs no decoding.
+// value, a path that needs no decoding, and a query.
 type headCache struct {
 	noBody, withBody cachedHead
 	body             cachedBody
@@ -76,13 +77,17 @@ func cacheHead(heads *headCache, r *http.Request) {
 func readCached(heads *headCache, in *bufio.Reader, head []byte) *http.Request {
 	method, rest, _ := bytes.Cut(head, []byte(" "))
 	path := rest[:len(rest)-len(bytes.TrimLeftFunc(rest, isPlainPathChar))]
+	target := path
+	if query, ok := bytes.CutPrefix(rest[len(path):], []byte("?")); ok {
+		target = rest[:len(rest)-len(bytes.TrimLeftFunc(query, isPlainQueryChar))]
+	}
 
 	h := &heads.withBody
 	if string(method) == http.MethodGet || string(method) == http.MethodDelete {
 		h = &heads.noBody
 	}
 
-	rest, begins := bytes.CutPrefix(rest[len(path):], h.before)
+	rest, begins := bytes.CutPrefix(rest[len(target):], h.before)
 	number, ends := bytes.CutSuffix(rest, h.after)
 	r := h.request
 	if r == nil || !begins || !ends || h == &heads.noBody && len(number) > 0 || api.IsFeedPath(string(path)) {
@@ -104,13 +109,14 @@ func readCached(heads *headCache, in *bufio.Reader, head []byte) *http.Request {
 		r.Body = &heads.body
 	}
 
-	// Converting bytes to a string allocates, so assign the method and path only if they have changed.
+	// Converting bytes to a string allocates, so assign the method and target only if they have changed.
 	if r.Method != string(method) {
 		r.Method = string(method)
 	}
-	if r.RequestURI != string(path) {
-		r.RequestURI = string(path)
-		*r.URL = url.URL{Path: r.RequestURI}
+	if r.RequestURI != string(target) {
+		r.RequestURI = string(target)
+		query := r.RequestURI[len(path):]
+		*r.URL = url.URL{Path: r.RequestURI[:len(path)], RawQuery: strings.TrimPrefix(query, "?"), ForceQuery: query == "?"}
 	}
 
 	_, _ = in.Discard(len(head)) // cannot fail: the head is buffered
@@ -122,3 +128,6 @@ func readCached(heads *headCache, in *bufio.Reader, head []byte) *http.Request {
 func isPlainPathChar(c rune) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '-' && c <= '9' || c == '_' || c == '~'
 }
+
+// isPlainQueryChar reports whether c is visible ASCII, and begins neither a query nor a fragment.
+func isPlainQueryChar(c rune) bool { return c > ' ' && c <= '~' && c != '?' && c != '#' }

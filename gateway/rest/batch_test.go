@@ -28,6 +28,7 @@ type lineResult struct {
 	Etag    string
 	Problem struct {
 		Status int
+		Code   string
 		Detail string
 		Errors []struct{ Field string }
 	}

@@ -22,13 +22,16 @@ var errShardsEmptied = errors.New("concurrent deletes kept emptying the shards t
 var listParameters = append([]string{"offset", "limit", "after", "id", "email", "group", "include"},
 	api.SearchParameters...)
 
+// countParameters are the query parameters of GET /api/user/count. Only a lookup can count a search.
+var countParameters = append([]string{"email", "group"}, api.SearchParameters...)
+
 const uncountable = "a search has no count, because one request cannot scan all users; list its pages and count those"
 
 // countUsers handles GET /api/user/count.
 func countUsers(service *Service, c *call) response {
 	filter, badParams := api.ParseFilter(c.query)
 	if searching := rejectSearch(c.query, uncountable); searching != nil {
-		return problem(http.StatusBadRequest, uncountable, searching...)
+		return unverifiedOr(service, c, problem(http.StatusBadRequest, uncountable, searching...))
 	}
 	if invalid := parameterProblem(append(c.badParams, badParams...)); invalid != nil {
 		return *invalid
@@ -43,12 +46,19 @@ func countUsers(service *Service, c *call) response {
 	excluded := router.NewExclusions()
 	counts, err := router.CountAll(service.Router, filter, excluded, int(c.requestID[0]), deadline)
 	endPhase(c, phaseCounts)
+	if errors.Is(err, router.ErrNoIndex) {
+		return unverifiedOr(service, c, queryProblem(filter, err))
+	}
 	if err != nil {
 		return queryProblem(filter, err)
 	}
 
-	body := strconv.AppendUint([]byte(`{"count":`), counts.Total, 10)
-	return response{status: http.StatusOK, body: append(body, "}\n"...), nodesTouched: counts.NodesTouched}
+	return countResponse(counts.Total, counts.NodesTouched)
+}
+
+func countResponse(count uint64, nodesTouched int) response {
+	body := strconv.AppendUint([]byte(`{"count":`), count, 10)
+	return response{status: http.StatusOK, body: append(body, "}\n"...), nodesTouched: nodesTouched}
 }
 
 // listUsers handles GET /api/user. It counts the users of each shard, plans the page from those counts, and reads it
@@ -90,6 +100,9 @@ func listUsers(service *Service, c *call) response {
 	for host.Clock() < deadline {
 		counts, err := router.CountAll(service.Router, query.Filter, excluded, int(c.requestID[0]), deadline)
 		endPhase(c, phaseCounts)
+		if errors.Is(err, router.ErrNoIndex) {
+			return unverifiedOr(service, c, queryProblem(query.Filter, err))
+		}
 		if err != nil {
 			return queryProblem(query.Filter, withEarlier(err, lastErr))
 		}

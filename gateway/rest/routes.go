@@ -43,9 +43,10 @@ var userParameters = []string{"include"}
 var routes = []route{
 	{http.MethodPost, usersPath, "create", writeUser, userParameters},
 	{http.MethodPut, usersPath, "update", writeUser, userParameters},
-	{http.MethodGet, usersPath, "list", listBy(getUsers, searchUsers, listUsers), listParameters},
+	{http.MethodGet, usersPath, "list", listBy(getUsers, preferLookup(lookupPage, searchUsers),
+		preferLookup(lookupPage, listUsers)), listParameters},
 	{http.MethodPost, "/api/user/batch", "batch", writeBatch, nil},
-	{http.MethodGet, countPath, "count", countUsers, []string{"email", "group"}},
+	{http.MethodGet, countPath, "count", preferLookup(lookupCount, countUsers), countParameters},
 	{http.MethodGet, api.FeedPath, "changes", nil, feedParameters},
 	{http.MethodGet, userPath, "get", preferAggregator(getUser), userParameters},
 	{http.MethodPatch, userPath, "update", writeUser, userParameters},

@@ -26,6 +26,16 @@ func IsVerified(router *Router, field string) bool {
 	return shard.ConstraintOn(&router.Views.Load().Constraints, field).State == shard.Verified
 }
 
+// NodesTouched returns how many distinct nodes took part in finished lookups.
+func NodesTouched(lookups []Operation) int {
+	var touched uint64
+	for i := range lookups {
+		touched |= lookups[i].work.touched
+	}
+
+	return bits.OnesCount64(touched)
+}
+
 // workFor returns the work that an operation needs from its start, or nil. Other writes than creates need some only if
 // their leader asks for a token.
 func workFor(op *Operation, set *ViewSet) *work {

@@ -33,12 +33,17 @@ type Store struct {
 	// Inactive makes the cluster one that has not activated wire.Attributes: it rejects attributes and the operation
 	// replace, and records no times.
 	Inactive bool
+
+	constraints  shard.Constraints
+	reservations map[string]wire.Record
+	floors       map[string]uint64 // by user and reservation: the LSN up to which tokens are void
 }
 
 // NewStore returns an empty store with the views of a new cluster.
 func NewStore(layout shard.Layout) *Store {
 	s := &Store{Layout: layout, Users: map[string]wire.Record{}, done: map[wire.RequestID]*wire.Message{},
-		MaxPage: 1000, Logs: map[int][]wire.Entry{}, Trimmed: map[int]uint64{}}
+		MaxPage: 1000, Logs: map[int][]wire.Entry{}, Trimmed: map[int]uint64{},
+		reservations: map[string]wire.Record{}, floors: map[string]uint64{}}
 	for i := range layout.Shards {
 		s.Views = append(s.Views, shard.InitialView(layout, i))
 	}
@@ -63,6 +68,10 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 
 	if rejection := s.checkFilter(m); rejection != nil {
 		return rejection
+	}
+
+	if response := s.uniqueStep(m); response != nil {
+		return response
 	}
 
 	current, exists := s.Users[m.Record.ID]
@@ -107,8 +116,9 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 	}
 
 	response := s.write(m, current, exists)
-	saved := *response
-	s.done[m.Request] = &saved
+	if response.Result != wire.Unreserved { // the write is sent again, with tokens
+		s.done[m.Request] = new(*response)
+	}
 	return response
 }
 
@@ -178,6 +188,10 @@ func (s *Store) write(m *wire.Message, current wire.Record, exists bool) *wire.M
 	if shard.RecordText((*shard.Record)(&next)) > shard.MaxText {
 		rejection.Result = wire.Oversized
 		rejection.Record = current
+		return rejection
+	}
+
+	if rejection := s.checkTokens(m, current, next); rejection != nil {
 		return rejection
 	}
 

@@ -115,6 +115,10 @@ paths:
         a limited number of users, so a page may be short or **empty** and still have `rel="next"`: follow that link until
         it is absent. Every matching user that exists unchanged throughout is returned exactly once. A search has no
         `X-Total-Count`, and cannot be combined with `offset` or `id`.
+
+        With a value of a unique field (`email` or `attributes.KEY`) whose constraint is verified, the request is a
+        **lookup**. It has the same parameters and response, but needs no index and no scan, and is linearizable. While the
+        constraint is being checked, `email` without an index gets 503.
       parameters:
         - {$ref: "#/components/parameters/Email"}
         - {$ref: "#/components/parameters/Group"}
@@ -191,7 +195,9 @@ paths:
       tags: [users]
       operationId: countUsers
       summary: Count the users
-      description: "`email` and `group` select users as in a list. A search cannot be counted, so its filters get 400."
+      description: |
+        `email` and `group` select users as in a list. The filters of a search get 400, unless the query has a value of a
+        unique field whose constraint is verified, as in `attributes.username=ada`.
       parameters:
         - {$ref: "#/components/parameters/Email"}
         - {$ref: "#/components/parameters/Group"}
@@ -1115,7 +1121,7 @@ components:
       in: query
       description: |
         Only the users with this email, ignoring ASCII case; at most 1,024 bytes. A `+` is a literal plus sign, so write a space as
-        `%20`. Needs `tandem index create email`, except in a search.
+        `%20`. Needs `tandem index create email`, except in a search or if emails are unique.
       schema: {type: string, minLength: 1, maxLength: 1024}
     Group:
       name: group

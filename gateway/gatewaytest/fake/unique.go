@@ -1,0 +1,85 @@
+package fake
+
+import (
+	"slices"
+
+	"tandem/shard"
+	"tandem/shard/unique"
+	"tandem/wire"
+)
+
+// SetConstraints replaces the unique constraints, and has the nodes announce them. Existing users get no reservations.
+func (s *Store) SetConstraints(nodes []*Node, list ...shard.Constraint) (revision uint64) {
+	announcement := s.ChangeConstraints(list...)
+	for _, n := range nodes {
+		n.Send(announcement)
+	}
+	return announcement.Revision
+}
+
+// ChangeConstraints replaces the unique constraints, and returns the frame that would tell a gateway.
+func (s *Store) ChangeConstraints(list ...shard.Constraint) *wire.Message {
+	s.Mutex.Lock()
+	defer s.Mutex.Unlock()
+	s.constraints = shard.Constraints{Revision: s.constraints.Revision + 1, List: list}
+
+	m := &wire.Message{Kind: wire.Views, Views: WireViews(s.Views), Revision: s.constraints.Revision}
+	for _, c := range list {
+		m.Constraints = append(m.Constraints, wire.Constraint{Field: c.Field, State: c.State})
+	}
+	return m
+}
+
+// uniqueStep returns the response to a fence, or to the read or write of a reservation. It returns nil for any other
+// request.
+func (s *Store) uniqueStep(m *wire.Message) *wire.Message {
+	id := m.Record.ID
+	if m.Op != wire.Fence && !shard.IsReservation(id) {
+		return nil
+	}
+
+	current, exists := s.reservations[id]
+	response := &wire.Message{Kind: wire.Outcome, Result: wire.Missing, Touched: 1, Record: current}
+	switch {
+	case m.Revision != s.constraints.Revision:
+		response.Result = wire.Unreserved
+	case m.Op == wire.Fence:
+		token, user := m.Tokens[0], shard.Record(s.Users[id])
+		s.floors[id+token.Reservation] = max(s.floors[id+token.Reservation], token.LSN)
+		if unique.Includes(unique.Gained(s.constraints.List, &shard.Record{}, &user), token.Reservation) {
+			response.Result = wire.Taken
+		}
+	case m.Kind == wire.Get:
+		if exists {
+			response.Result = wire.Found
+		}
+	case m.Match.Kind != 0 && !matches(m.Match, current):
+		response.Result = wire.Mismatch
+	case m.Match.Kind == 0 && exists && current.Name != m.Record.Name:
+		response.Result = wire.Exists
+	default:
+		s.Last++
+		s.reservations[id] = wire.Record{ID: id, Name: m.Record.Name, Group: m.Record.Group, Epoch: 1, LSN: s.Last}
+		response.Result, response.Record, response.Touched = wire.Updated, s.reservations[id], 2
+	}
+	return response
+}
+
+// checkTokens returns the rejection of a write that lacks a valid token for a value that it gives a user, or nil.
+func (s *Store) checkTokens(m *wire.Message, before, after wire.Record) *wire.Message {
+	for _, v := range unique.Gained(s.constraints.List, (*shard.Record)(&before), (*shard.Record)(&after)) {
+		rejection := &wire.Message{Kind: wire.Outcome, Result: wire.Unreserved, Touched: 1,
+			Record: wire.Record{ID: v.Reservation, Name: v.Field}}
+		isValid := func(t shard.Token) bool {
+			return t.Reservation == v.Reservation && t.LSN > s.floors[after.ID+t.Reservation]
+		}
+
+		if v.Reservation == "" {
+			rejection.Result = wire.NotString
+		}
+		if m.Revision != s.constraints.Revision || !slices.ContainsFunc(m.Tokens, isValid) {
+			return rejection
+		}
+	}
+	return nil
+}
