@@ -203,6 +203,13 @@ paths:
         - {$ref: "#/components/parameters/Group"}
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
+        - name: attributes
+          in: query
+          description: 'The value of a unique attribute. On this page, enter it as `{"attributes.username": "ada"}`.'
+          style: form
+          explode: true
+          schema: {type: object, additionalProperties: true}
+          example: {}
       responses:
         "200":
           description: The number of users, not counting replicas.
