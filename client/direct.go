@@ -82,6 +82,8 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 	}
 	if o.CertDir == "" {
 		cluster, err = discover(limited, cluster)
+	} else {
+		err = checkNames(cluster)
 	}
 	if err != nil {
 		return nil, setupError(ctx, err)

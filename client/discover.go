@@ -109,6 +109,17 @@ func parseMember(text string, i int) (_ host.Member, ok bool) {
 	return host.Member{Name: cmp.Or(name, label), Address: net.JoinHostPort(u.Hostname(), port)}, true
 }
 
+// checkNames rejects a cluster that has a node's name twice. That can happen only if the names are from the URL.
+func checkNames(c cluster) error {
+	for i, member := range c.members {
+		if slices.ContainsFunc(c.members[:i], func(m host.Member) bool { return m.Name == member.Name }) {
+			return fmt.Errorf("%w: it gives two nodes the name %q; write name=host:port", errMisfit, member.Name)
+		}
+	}
+
+	return nil
+}
+
 // description is a node's responses to the text commands STATUS and NODES.
 type description struct {
 	status struct {

@@ -1,0 +1,142 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+)
+
+// arrival is a request that a scripted gateway has received.
+type arrival struct {
+	host, key, body string
+	at              time.Time
+}
+
+// scripted returns a client of n gateways, which between them give one of the responses to each request, in order.
+func scripted(t *testing.T, n int, options Options, responses ...http.HandlerFunc) (*Client, <-chan arrival) {
+	script, arrivals := make(chan http.HandlerFunc, len(responses)), make(chan arrival, len(responses))
+	for _, respond := range responses {
+		script <- respond
+	}
+
+	var urls []string
+	for range n {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			select {
+			case respond := <-script:
+				body, _ := io.ReadAll(r.Body)
+				arrivals <- arrival{r.Host, r.Header.Get("Idempotency-Key"), string(body), time.Now()}
+				respond(w, r)
+			default:
+				t.Error("one request too many")
+			}
+		}))
+		t.Cleanup(server.Close)
+		urls = append(urls, server.URL)
+	}
+
+	c, err := Connect(t.Context(), strings.Join(urls, ","), options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c, arrivals
+}
+
+func respond(status int, retryAfter, body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Retry-After", retryAfter)
+		w.WriteHeader(status)
+		fmt.Fprint(w, body)
+	}
+}
+
+func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+
+const (
+	notExecuted = `{"detail":"overloaded"}`
+	mayBeDone   = `{"detail":"db-0 is silent; the write may have been applied or may still be applied later"}`
+)
+
+func TestRetriesKeepTheKeyAndHonourRetryAfter(t *testing.T) {
+	created := respond(201, "", `{"id":"a"}`)
+	c, arrivals := scripted(t, 2, Options{}, respond(429, "1", notExecuted), hangUp, created)
+	if _, err := c.Create(t.Context(), User{}); err != nil {
+		t.Fatal(err)
+	}
+
+	first, second, third := <-arrivals, <-arrivals, <-arrivals
+	if first.key == "" || second.key != first.key || third.key != first.key || third.body != first.body {
+		t.Errorf("the attempts differ: %+v, %+v, %+v", first, second, third)
+	}
+	if second.host == first.host || third.host != first.host || third.at.Sub(first.at) < time.Second {
+		t.Errorf("want the other gateway, and the first again after a second: %+v, %+v, %+v", first, second, third)
+	}
+}
+
+func TestASilentGatewayIsLeft(t *testing.T) {
+	hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+	deleted := respond(204, "", "")
+	c, arrivals := scripted(t, 2, Options{}, hang, deleted, deleted)
+	if err := errors.Join(c.Delete(t.Context(), "a"), c.Delete(t.Context(), "b")); err != nil {
+		t.Fatal(err)
+	}
+
+	if silent, second, third := <-arrivals, <-arrivals, <-arrivals; second.host == silent.host || third.host != second.host {
+		t.Errorf("got requests at %s, %s and %s", silent.host, second.host, third.host)
+	}
+}
+
+func TestAFailedWriteSaysWhetherItMayHaveBeenApplied(t *testing.T) {
+	missing := respond(404, "", `{"detail":"user a not found"}`)
+	for name, c := range map[string]struct {
+		responses []http.HandlerFunc
+		class     error
+		uncertain bool
+	}{
+		"not executed":           {[]http.HandlerFunc{respond(503, "60", notExecuted)}, ErrUnavailable, false},
+		"perhaps executed":       {[]http.HandlerFunc{respond(503, "60", mayBeDone)}, ErrUnavailable, true},
+		"a proxy's error":        {[]http.HandlerFunc{respond(503, "60", "<html>")}, ErrUnavailable, true},
+		"denied":                 {[]http.HandlerFunc{respond(401, "", `{"detail":"no token"}`)}, ErrDenied, false},
+		"rejected after a limit": {[]http.HandlerFunc{respond(429, "", notExecuted), missing}, ErrNotFound, false},
+		"rejected after a break": {[]http.HandlerFunc{hangUp, missing}, ErrNotFound, true},
+	} {
+		// After a first request, net/http itself repeats one whose connection breaks.
+		client, _ := scripted(t, 1, Options{}, append([]http.HandlerFunc{missing}, c.responses...)...)
+		_, _ = client.Get(t.Context(), "a")
+
+		if err := client.Delete(t.Context(), "a"); !errors.Is(err, c.class) || errors.Is(err, ErrUncertain) != c.uncertain {
+			t.Errorf("%s: got %v, want %v and uncertain = %t", name, err, c.class, c.uncertain)
+		}
+	}
+}
+
+func TestABatchRepeatsOnlyWhatWasNotApplied(t *testing.T) {
+	lines := fmt.Sprintf(`{"status":204} {"status":503,"problem":%s} {"status":503,"problem":%s}`, notExecuted, mayBeDone)
+	c, arrivals := scripted(t, 2, Options{}, respond(503, "", notExecuted), respond(200, "", lines),
+		respond(200, "", `{"status":204}`))
+
+	results, _ := c.Batch(t.Context(), OpDelete("a"), OpDelete("b"), OpDelete("c"))
+	if results[0].Err != nil || results[1].Err != nil || !errors.Is(results[2].Err, ErrUncertain) {
+		t.Errorf("got %+v", results)
+	}
+
+	first, second, third := <-arrivals, <-arrivals, <-arrivals
+	if second.body != first.body || third.body != `{"op":"delete","user":{"id":"b"}}`+"\n" {
+		t.Errorf("sent %q, %q and %q", first.body, second.body, third.body)
+	}
+}
+
+func TestABatchStopsAtAnOutage(t *testing.T) {
+	c, _ := scripted(t, 1, Options{}, respond(503, "60", notExecuted))
+
+	results, _ := c.Batch(t.Context(), OpDelete("a"), OpDelete("b"), OpDelete("a"))
+	if last := results[2]; last.ID != "a" || !errors.Is(last.Err, ErrUnavailable) || errors.Is(last.Err, ErrUncertain) {
+		t.Errorf("got %+v", results)
+	}
+}
