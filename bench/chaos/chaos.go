@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/bench/check"
@@ -15,6 +16,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/report"
 	"tandem/bench/rig"
+	"tandem/bench/workload"
 	"tandem/cli/dev"
 	"tandem/shard"
 )
@@ -24,14 +26,15 @@ type Command struct {
 	load.Flags
 	Rate       float64  `help:"Operations per second." default:"300"`
 	Each       int      `help:"Number of faults of each kind." default:"200"`
-	Kinds      []string `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see docs/bench.md). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
+	Kinds      []string `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), halfway (kill -9 of the gateway while writes wait for a paused node), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see docs/bench.md). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
 	Round      int      `help:"Faults per round. After each round, all users are read back and their histories checked." default:"20"`
 	Nodes      int      `help:"Number of nodes." default:"3"`
 	AloneAfter string   `name:"alone-after" help:"Value of --alone-after to pass to the nodes; 0 turns witnesses off (default: the nodes' own default)."`
 	Indexes    string   `help:"Indexes that the cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
+	Unique     bool     `help:"Make emails and the attribute username unique, and race for their values."`
 	rig.BinFlag
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a fault for all shards to be in sync." default:"60s"`
-	Strict      bool          `help:"Also fail if a request exceeds the latency budget, except in a double fault. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of the time that the disks are slow."`
+	Strict      bool          `help:"Also fail if a request exceeds the latency budget, except in a double fault or while the gateway is down. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of the time that the disks are slow."`
 	Brief       bool          `help:"Shorten each fault to 1.5 times the latency budget, and the pauses between faults to a quarter. Does not affect disk-…, double-… and noisy kinds."`
 	KeepGoing   bool          `name:"keep-going" aliases:"go-on" help:"After a failed check, continue with a new cluster, to see how often each kind of fault fails."`
 }
@@ -59,6 +62,9 @@ func (flags Command) Run(ctx context.Context) error {
 		return err
 	}
 	c.Connections = connections
+	if c.Unique {
+		c.Indexes = strings.TrimPrefix(c.Indexes+","+workload.Constraints, ",")
+	}
 
 	trials := fault.PlanTrials(c.Seed, kinds, c.Each, dev.NodeNames(nodes))
 	if c.Brief {
@@ -71,7 +77,7 @@ func (flags Command) Run(ctx context.Context) error {
 	}
 
 	v := chaosVerdict(total, c.Strict, len(trials))
-	summary := chaosText(total) + disksText(total) + noisyText(total)
+	summary := chaosText(total) + racesText(total.Races) + disksText(total) + noisyText(total)
 
 	return publishChaos(total, summary, v, filepath.Join(c.Out, "chaos.json"))
 }
@@ -113,7 +119,7 @@ func chaosVerdict(r chaosReport, strict bool, planned int) check.Verdict {
 	case strict && len(r.Lagged) > 0:
 		summary := check.Summaries[check.ExitLagged] + ": " + r.Lagged[0]
 		return check.Verdict{Code: check.ExitLagged, Summary: summary, Reasons: r.Lagged}
-	case strict && r.OverBudget > lateUnderNoise(r)+r.lateInDoubles:
+	case strict && r.OverBudget > lateUnderNoise(r)+r.lateInDoubles+r.withoutGateway:
 		return check.Verdict{Code: check.ExitBudget, Summary: check.Summaries[check.ExitBudget]}
 	case strict && r.UnderNoise != nil && r.UnderNoise.Percent() > maxOneReplicaPercent:
 		return check.Verdict{Code: check.ExitAssert,

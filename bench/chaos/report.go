@@ -46,6 +46,7 @@ type chaosReport struct {
 	Trials        []diskTrial              `json:"diskTrials,omitempty"`
 	Resizes       []resizeCost             `json:"resizes,omitempty"`
 
+	Races       check.Races        `json:"races,omitzero"`
 	Replication *load.Replication  `json:"replication,omitempty"` // measured over all rounds, including faults
 	UnderNoise  *load.Replication  `json:"underNoise,omitempty"`  // measured while all disks were slowed down
 	Noisy       []load.NoisyResult `json:"noisyTrials,omitempty"`
@@ -54,6 +55,8 @@ type chaosReport struct {
 	ballast   uint64 // the number of extra users outside the workload; see fault.CreateBallast
 
 	lateInDoubles int // requests in OverBudget that occurred during double faults, where the budget does not apply
+
+	withoutGateway int // requests in OverBudget that failed because the gateway had been killed
 }
 
 // faultCost holds the effects of the faults of one kind. Outages and Gaps have one element per fault.

@@ -82,7 +82,9 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, prepare pre
 			}
 			break
 		}
-		if hasAttributes(own) {
+		if c.Unique {
+			w.Mix = workload.Mixes["unique"]
+		} else if hasAttributes(own) {
 			w.Mix = workload.Mixes["attributes"]
 		}
 
@@ -98,6 +100,8 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, prepare pre
 		total = addRound(total, result.report)
 		total = addDisks(total, result.report.Faults)
 		total = addNoisy(total, result.report.Faults)
+		total.Races = check.AddRaces(total.Races, result.outcome.Samples)
+		total.withoutGateway += failedWithoutGateway(result.outcome)
 		total = addResizes(total, result.outcome)
 		total = addFaults(total, result.report, result.outcome.Stalls)
 
@@ -215,6 +219,9 @@ func runRound(ctx context.Context, job load.Job, own rig.Cluster, flags load.Fla
 	unavailable := job.Partial && outcome.ReadBack.Unreadable > 0
 	if diskFailed || unavailable {
 		return result
+	}
+	if err = check.Contested(ctx, job, outcome); err != nil {
+		result.wrong = append(result.wrong, err.Error())
 	}
 	compared := check.Replicas(cluster.Addresses(own.Plan), job.Settle)
 	result.wrong = append(result.wrong, check.ReplicaFailures(compared)...)

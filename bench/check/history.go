@@ -97,7 +97,8 @@ func Histories(ctx context.Context, samples []target.Sample, initial UserState, 
 }
 
 // groupByUser converts samples into one history per user ID. An item in a list response counts as a get of that user. A
-// listed user is ignored if this run sent no request for it, because it belongs to another client.
+// listed user is ignored if this run sent no request for it, because it belongs to another client. A write
+// that was refused for a unique value has no effect, and is left to Unique.
 func groupByUser(samples []target.Sample) map[string][]porcupine.Operation {
 	ours := map[string]bool{}
 	for _, s := range samples {
@@ -117,7 +118,8 @@ func groupByUser(samples []target.Sample) map[string][]porcupine.Operation {
 		}
 
 		kind := s.Op.Kind
-		if kind == workload.OpCount || kind == workload.OpList || s.Wrong != "" || s.Failed && kind == workload.OpGet {
+		hasNoUser := kind == workload.OpCount || kind == workload.OpList || kind == workload.OpLookup
+		if hasNoUser || s.Wrong != "" || s.Taken != "" || s.Failed && kind == workload.OpGet {
 			continue
 		}
 

@@ -21,6 +21,13 @@ const (
 	trialAll     = "all"     // SIGKILL to all nodes, then restarts in random order
 )
 
+// KindHalfway kills the gateway in the middle of writes that take several steps. A node is paused for HalfwayPause
+// first, so that such writes wait for it.
+const KindHalfway = "halfway"
+
+// HalfwayPause is below a lease, after which the waiting writes would go on without the paused node.
+const HalfwayPause = 80 * time.Millisecond
+
 // Trial kinds in which one node's disk fails. Each kind leaves every shard with an intact replica.
 const (
 	trialFlipLog      = "disk-flip-wal"
@@ -92,7 +99,7 @@ func durationRange(kind string) (shortest, longest time.Duration) {
 		return 50 * time.Millisecond, 1500 * time.Millisecond
 	case trialPause, trialAll:
 		return 20 * time.Millisecond, time.Second
-	case trialGateway:
+	case trialGateway, KindHalfway:
 		return 50 * time.Millisecond, time.Second
 	case KindNoisy:
 		return 10 * time.Second, 12 * time.Second
@@ -133,8 +140,8 @@ func ExpandKinds(names []string) ([]string, error) {
 			}
 		}
 		if len(kinds) == before {
-			return nil, fmt.Errorf("%w: --kinds: expected kill, term, pause, cut, oneway, gateway, all, noisy, "+
-				"noisy-stall, or %s, or a group of these such as disk, disk-flip or disk-lone, found %q",
+			return nil, fmt.Errorf("%w: --kinds: expected kill, term, pause, cut, oneway, gateway, halfway, all, "+
+				"noisy, noisy-stall, or %s, or a group of these such as disk, disk-flip or disk-lone, found %q",
 				rig.ErrSettings, strings.Join(slices.Concat(doubleKinds, diskKinds), ", "), name)
 		}
 	}

@@ -105,6 +105,9 @@ func trialSteps(t Trial, names []string) (inject, undo []cluster.Step) {
 	switch t.Kind {
 	case trialKill, trialTerm, trialPause: // these trial kinds have the same names as their step kinds
 		return []cluster.Step{{Kind: t.Kind, Node: t.Node}}, []cluster.Step{{Kind: undoKinds[t.Kind], Node: t.Node}}
+	case KindHalfway:
+		return []cluster.Step{{Kind: cluster.FaultPause, Node: t.Node}},
+			[]cluster.Step{{Kind: cluster.FaultResume, Node: t.Node}, {Kind: cluster.FaultStart, Node: GatewayName}}
 	case trialCut, trialOneWay:
 		oneWay := t.Kind == trialOneWay
 		return []cluster.Step{{Kind: cluster.FaultCut, Node: t.Node, Other: "peers", OneWay: oneWay}}, heal
@@ -164,7 +167,13 @@ func runSimpleTrial(r trialRun) error {
 	t := r.trial
 	inject, undo := trialSteps(t, r.site.Plan.Names)
 
-	for i, s := range []stage{{Wait: t.Quiet, Steps: inject}, {Wait: t.Lasts, Steps: undo}} {
+	stages := []stage{{Wait: t.Quiet, Steps: inject}, {Wait: t.Lasts, Steps: undo}}
+	if t.Kind == KindHalfway {
+		kill := cluster.Step{Kind: cluster.FaultKill, Node: GatewayName}
+		stages = slices.Insert(stages, 1, stage{Wait: HalfwayPause, Steps: []cluster.Step{kill}})
+	}
+
+	for i, s := range stages {
 		_ = rig.Sleep(r.ctx, s.Wait)
 
 		event := load.Event{Kind: t.Kind, Text: s.Steps[0].Text(), Heal: i > 0, At: time.Since(r.begin)}

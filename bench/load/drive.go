@@ -45,16 +45,23 @@ func drive(ctx context.Context, g generator, p phase) (created uint64) {
 func execute(g generator, p phase, op workload.Operation, turn rig.Turn) {
 	defer turn.Done()
 
-	if op.Kind != workload.OpPatch {
+	var parts []workload.Operation
+	switch op.Kind {
+	case workload.OpPatch:
+		patches := workload.Patches(op)
+		parts = patches[:]
+	case workload.OpRace:
+		parts = workload.Racers(p.Workload, op)
+	default:
 		send(g, p, op, turn)
 		return
 	}
 
-	var patches sync.WaitGroup
-	for _, update := range workload.Patches(op) {
-		patches.Go(func() { send(g, p, update, turn) })
+	var senders sync.WaitGroup
+	for _, part := range parts {
+		senders.Go(func() { send(g, p, part, turn) })
 	}
-	patches.Wait()
+	senders.Wait()
 }
 
 // send performs an operation whose requests follow each other.

@@ -29,10 +29,10 @@ const (
 )
 
 // cellOf returns the cell of an operation's user. Outages are tracked separately for each cell: the users that would
-// share a shard in a cluster with default settings, whatever the target's real layout is. Counts and lists have no
-// user, and share cell -1.
+// share a shard in a cluster with default settings, whatever the target's real layout is. Counts, lists and lookups
+// have no user, and share cell -1.
 func cellOf(op workload.Operation) int {
-	if op.Kind == workload.OpCount || op.Kind == workload.OpList {
+	if op.Kind == workload.OpCount || op.Kind == workload.OpList || op.Kind == workload.OpLookup {
 		return -1
 	}
 

@@ -59,9 +59,10 @@ type checks struct {
 	histories check.HistoryResult
 	counts    int      // the number of counts and list totals that were checked
 	badCounts []string // one message for each count or total that was out of bounds
+	badValues []string // violations of the unique constraints
 }
 
-// checkConsistency checks the histories and the counts concurrently.
+// checkConsistency checks the histories, and meanwhile the counts and the unique values.
 func checkConsistency(ctx context.Context, o load.Outcome, job load.Job, flags load.Flags) checks {
 	initial := check.UserState{Known: job.Load}
 	page := filepath.Join(flags.Out, ViolationFile)
@@ -70,6 +71,9 @@ func checkConsistency(ctx context.Context, o load.Outcome, job load.Job, flags l
 	histories.Go(func() { c.histories = check.Histories(ctx, o.Samples, initial, flags.CheckTimeout, page) })
 	if !job.Shared {
 		c.badCounts, c.counts = check.Counts(o.Samples, o.Base)
+	}
+	if workload.Has(job.Workload.Mix, workload.OpRace) {
+		c.badValues = check.Unique(o.Samples)
 	}
 	histories.Wait()
 
@@ -101,6 +105,7 @@ func findWrong(o load.Outcome, job load.Job, checked checks) []string {
 				h.Illegal, h.First, h.Page))
 	}
 	wrong = append(wrong, checked.badCounts...)
+	wrong = append(wrong, checked.badValues...)
 
 	if back := o.ReadBack; back.Counted && job.Load {
 		if back.Count != o.Base+back.Present {

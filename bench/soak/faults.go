@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/bench/fault"
 )
 
 // step is a step of a fault, and the pause that follows it.
@@ -30,6 +31,7 @@ var faults = []struct {
 	{"kill of one node", false, planKill},
 	{"kill of two nodes", false, planTwoKills},
 	{"pause of one node", false, planPause},
+	{"kill of the gateway, while writes wait for a paused node", false, planHalfway},
 	{"power loss of all nodes", false, planPowerLoss},
 	{"full disk of one node", false, planFullDisk},
 	{"outage of one node, beside nearly full disks", false, planTightOutage},
@@ -60,6 +62,15 @@ func planTwoKills(nodes []string, random *rand.Rand) []step {
 func planPause(nodes []string, random *rand.Rand) []step {
 	return []step{do(cluster.FaultPause, nodes[0], upTo(random, 2500*time.Millisecond)),
 		do(cluster.FaultResume, nodes[0], 0)}
+}
+
+func planHalfway(nodes []string, random *rand.Rand) []step {
+	return []step{
+		do(cluster.FaultPause, nodes[0], fault.HalfwayPause),
+		do(cluster.FaultKill, fault.GatewayName, upTo(random, 500*time.Millisecond)),
+		do(cluster.FaultResume, nodes[0], 0),
+		do(cluster.FaultLaunch, fault.GatewayName, 0),
+	}
 }
 
 func planPowerLoss(nodes []string, random *rand.Rand) (steps []step) {

@@ -80,6 +80,9 @@ func upTo(random *rand.Rand, limit time.Duration) time.Duration {
 const (
 	didWrite = "writes of the load"
 	didRead  = "gets, lists and counts of the load"
+
+	didRefuse = "writes refused for a unique value"
+	didFind   = "users found by a unique value"
 )
 
 // generations are the cluster's users. The first stays for the whole run; the others are those of the latest rounds.
@@ -142,7 +145,7 @@ func playRound(s scene, kept generations) (generations, error) {
 		UsersSeed: s.Seed<<32 + uint64(s.round) + 1, Timeout: requestTimeout, Budget: requestTimeout,
 		Settle: s.SyncTimeout, CheckTimeout: s.SyncTimeout, Out: s.site.Plan.Dir}
 	service := target.Service{URL: "http://" + s.site.Plan.HTTP}
-	job := load.NewJob(flags, load.NewWorkload(flags, "attributes"), service, s.Rate, 0)
+	job := load.NewJob(flags, load.NewWorkload(flags, "unique"), service, s.Rate, 0)
 	job.Quiesce = func() error { return await(s, "return to full health", atRest(s)) }
 
 	scenes := make([]scene, len(features))
@@ -188,6 +191,10 @@ func playRound(s scene, kept generations) (generations, error) {
 		return kept, fmt.Errorf("%w: %s", cluster.ErrOwn, r.Generator.Shortages[0])
 	}
 
+	if err = check.Contested(s.ctx, job, outcome); err != nil {
+		return kept, err
+	}
+
 	all := maps.Clone(s.settled)
 	maps.Copy(all, outcome.ReadBack.Users)
 	for i, f := range features {
@@ -208,7 +215,11 @@ func countSamples(samples []target.Sample, did counts) error {
 		switch {
 		case s.Status == http.StatusInternalServerError:
 			return fmt.Errorf("%s of %q: %s%s", s.Op.Kind, s.Op.User.ID, s.Err, s.Detail)
+		case s.Taken != "":
+			did[didRefuse]++
 		case s.Phase != workload.PhaseRun || s.Status/100 != 2:
+		case s.Op.Kind == workload.OpLookup:
+			did[didFind] += len(s.Items)
 		case s.Op.Kind == workload.OpGet || s.Op.Kind == workload.OpList || s.Op.Kind == workload.OpCount:
 			did[didRead]++
 		default:

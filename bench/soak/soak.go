@@ -17,6 +17,7 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/rig"
+	"tandem/bench/workload"
 	"tandem/cli/dev"
 	"tandem/client/httpapi"
 	"tandem/shard"
@@ -66,7 +67,8 @@ func (c Command) Run(ctx context.Context) error {
 	}
 
 	own, err := rig.Start(ctx, cluster.OwnSettings{Nodes: shard.MinNodes, Shards: shards, Bin: c.Bin,
-		Dir: filepath.Join(c.Out, "cluster"), Indexes: "email,group", Env: settings, Disks: true, Direct: true})
+		Dir: filepath.Join(c.Out, "cluster"), Indexes: "email,group," + workload.Constraints, Env: settings,
+		Disks: true, Direct: true})
 	if err != nil {
 		return err
 	}
@@ -149,7 +151,7 @@ func conclude(cause error, did counts) check.Verdict {
 
 // required returns the counts that must not stay 0.
 func required() []string {
-	names := []string{didWrite, didRead}
+	names := []string{didWrite, didRead, didRefuse, didFind}
 	for _, f := range features {
 		names = append(names, f.counts...)
 	}

@@ -11,6 +11,7 @@ import (
 	"math/bits"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -125,6 +126,9 @@ func newRequest(ctx context.Context, baseURL string, op workload.Operation, matc
 		path += op.User.ID
 	case workload.OpCount:
 		path += "count"
+	case workload.OpLookup:
+		field, value := workload.Sought(op)
+		path = "/api/user?" + field + "=" + url.QueryEscape(value)
 	case workload.OpList:
 		offset, _ := bits.Mul64(op.Offset, users)
 		path = fmt.Sprintf("/api/user?offset=%d&limit=%d", offset, op.Limit)

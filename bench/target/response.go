@@ -12,6 +12,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
+	"tandem/gateway/api"
 )
 
 // Sample records the outcome of one request. Times are relative to the start of the run.
@@ -32,7 +33,8 @@ type Sample struct {
 	Detail  string        // the start of a failure's response body, prefixed with ": "
 
 	Read      workload.User   // the user in the response
-	Items     []workload.User // the first users of a list
+	Items     []workload.User // the first users of a list, or the user that a lookup found
+	Taken     string          // the unique field for whose value a write was refused
 	Tag       string          // the response's ETag
 	Match     string          // the request's If-Match
 	Count     uint64          // the result of a count, or a list's X-Total-Count
@@ -56,6 +58,7 @@ var expectedStatuses = map[string][]int{
 	workload.OpDelete: {204, 404},
 	workload.OpCount:  {200},
 	workload.OpList:   {200},
+	workload.OpLookup: {200},
 }
 
 // Response is the header and body of an HTTP response.
@@ -79,6 +82,14 @@ func ParseResponse(s Sample, r Response, statusLine string) Sample {
 		s.Err = "status " + statusLine
 		s.Detail = fmt.Sprintf(": %.300s", bytes.TrimSpace(r.Body))
 		return s
+	}
+
+	if s.Status == http.StatusConflict {
+		var problem struct{ Code, Field string }
+		if json.Unmarshal(r.Body, &problem) == nil && problem.Code == api.CodeNotUnique && problem.Field != "" {
+			s.Taken = problem.Field
+			return s
+		}
 	}
 
 	expected := expectedStatuses[s.Op.Kind]
@@ -110,6 +121,8 @@ func ParseResponse(s Sample, r Response, statusLine string) Sample {
 		s.Count, err = parseCount(r.Body)
 	case workload.OpList:
 		s, err = parseList(s, r)
+	case workload.OpLookup:
+		s.Items, err = parseLookup(s.Op, r.Body)
 	}
 	if err != nil {
 		s.Wrong = fmt.Sprintf("status %d with an invalid response: %v: %.200q", s.Status, err, r.Body)
@@ -155,6 +168,16 @@ func parseCount(body []byte) (uint64, error) {
 	}
 
 	return *parsed.Count, nil
+}
+
+// parseLookup parses the response to a lookup by a unique value.
+func parseLookup(op workload.Operation, body []byte) ([]workload.User, error) {
+	found, err := decodeUsers(body)
+	field, value := workload.Sought(op)
+	if len(found) > 1 || len(found) == 1 && workload.ValueOf(found[0], field) != value {
+		return nil, fmt.Errorf("expected at most one user, with %s %q", field, value)
+	}
+	return found, err
 }
 
 // parseList parses a page of users and the total that comes with it.

@@ -24,6 +24,8 @@ const (
 	OpUpdate = "update"
 	OpModify = "modify" // read-modify-write: a get, then an update with If-Match
 	OpPatch  = "patch"  // concurrent updates of different attributes of one user; see Patches
+	OpRace   = "race"   // concurrent writes and a lookup of one unique value; see Racers
+	OpLookup = "lookup" // a read by a unique value; see Sought
 	OpDelete = "delete"
 	OpCount  = "count"
 	OpList   = "list"
@@ -54,6 +56,8 @@ type Workload struct {
 	First   uint64 // the Operation.Number that the sequence starts at
 	Numbers uint64 // an offset to Operation.Number in the run phase, so that runs sharing users write distinct values
 	Fresh   bool   // never create a user that may already exist
+
+	Distinct bool // share no email with the users of other seeds; a mix with OpRace implies it
 }
 
 // Prepare completes a workload. If no key distribution is set, it uses that of the mix. It also precomputes the Zipf
@@ -72,7 +76,7 @@ func Prepare(w Workload) Workload {
 // interchangeable with RunOperation.
 func LoadOperation(w Workload, i, _ uint64) (Operation, uint64) {
 	number := w.First + i
-	return Operation{Number: number, Kind: OpCreate, Key: i, User: toCreate(w, MakeUser(w.Users, i), number)}, 0
+	return Operation{Number: number, Kind: OpCreate, Key: i, User: toCreate(w, userOf(w, i), number)}, 0
 }
 
 // RunOperation returns operation i of the run phase. created counts the new users that earlier operations of the phase
@@ -103,7 +107,7 @@ func RunOperation(w Workload, i, created uint64) (Operation, uint64) {
 		op.Key = chooseKey(w, random, users)
 	}
 
-	user := MakeUser(w.Users, op.Key)
+	user := userOf(w, op.Key)
 	op.User.ID = user.ID
 
 	switch op.Kind {
@@ -121,10 +125,19 @@ func RunOperation(w Workload, i, created uint64) (Operation, uint64) {
 	return op, created
 }
 
+// userOf returns the user with a key.
+func userOf(w Workload, key uint64) User {
+	u := MakeUser(w.Users, key)
+	if w.Distinct || Has(w.Mix, OpRace) {
+		u.Email = strconv.FormatUint(w.Users, 10) + "." + u.Email
+	}
+	return u
+}
+
 // toCreate returns a user as the operation with a number creates it.
 func toCreate(w Workload, u User, number uint64) User {
 	u.Name = uniqueName(w, u.Name, number)
-	if slices.ContainsFunc(w.Mix.Shares, func(s share) bool { return s.kind == OpPatch }) {
+	if Has(w.Mix, OpPatch) {
 		u.Attributes = MakeAttributes(number)
 	}
 	return u
@@ -171,12 +184,20 @@ var Mixes = map[string]Mix{
 	"attributes": {"all operations, with attributes", "uniform", []share{
 		{OpGet, 55}, {OpUpdate, 10}, {OpPatch, 10}, {OpCreate, 10}, {OpDelete, 8}, {OpCount, 3}, {OpList, 4},
 	}},
+	"unique": {"all operations, with attributes and races for unique values", "uniform", []share{
+		{OpGet, 45}, {OpRace, 10}, {OpUpdate, 10}, {OpPatch, 10}, {OpCreate, 10}, {OpDelete, 8}, {OpCount, 3}, {OpList, 4},
+	}},
 	"a": {"YCSB A, half updates", "zipfian", []share{{OpGet, 50}, {OpUpdate, 50}}},
 	"b": {"YCSB B, mostly reads", "zipfian", []share{{OpGet, 95}, {OpUpdate, 5}}},
 	"c": {"YCSB C, reads only", "zipfian", []share{{OpGet, 100}}},
 	"d": {"YCSB D, reads of recent users", "latest", []share{{OpGet, 95}, {OpCreate, 5}}},
 	"e": {"YCSB E, short pages", "zipfian", []share{{OpList, 95}, {OpCreate, 5}}},
 	"f": {"YCSB F, read-modify-write", "zipfian", []share{{OpGet, 50}, {OpModify, 50}}},
+}
+
+// Has reports whether a mix contains a kind of operation.
+func Has(m Mix, kind string) bool {
+	return slices.ContainsFunc(m.Shares, func(s share) bool { return s.kind == kind })
 }
 
 // chooseKind maps a number from 0 to 99 to a kind of operation, in proportion to the shares of the mix.

@@ -101,7 +101,7 @@ func TestUsersOfASeed(t *testing.T) {
 var golden = User{ID: "26ac75e9-3dfe-43cd-b984-13d39219e49c", Name: "Xin Shannon", Email: "xin.shannon.0@example.com",
 	Group: 134}
 
-func TestOnlyTheMixAttributesHasAttributes(t *testing.T) {
+func TestOnlyMixesWithPatchesHaveAttributes(t *testing.T) {
 	for name, mix := range Mixes {
 		w := Prepare(Workload{Seed: 1, Users: 1, Records: 100, Mix: mix})
 		created, patched := false, false
@@ -111,7 +111,7 @@ func TestOnlyTheMixAttributesHasAttributes(t *testing.T) {
 			created = created || first.User.Attributes+op.User.Attributes != ""
 			patched = patched || op.Kind == OpPatch
 		}
-		if want := name == "attributes"; created != want || patched != want {
+		if want := name == "attributes" || name == "unique"; created != want || patched != want {
 			t.Errorf("%s: creates attributes: %t, patches them: %t", name, created, patched)
 		}
 	}
