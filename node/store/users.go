@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/google/uuid"
 	"github.com/vmihailenco/msgpack/v5"
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 
@@ -19,8 +20,11 @@ var ErrValue = errors.New("corrupt value of a stored user")
 // name, email and group, and then its extension. The id is in the key.
 const valueFields = 5
 
+// nameField is the position of the name.
+const nameField = 2
+
 // isText marks the fields of a stored user that are strings. The others are integers.
-var isText = [...]bool{2: true, 3: true, 7: true}
+var isText = [...]bool{nameField: true, 3: true, 7: true}
 
 // Encoder is a reusable buffer for encoding users. It is not safe for concurrent use.
 type Encoder struct {
@@ -43,7 +47,7 @@ func encodeValue(e *Encoder, user *shard.Record) []byte {
 		e.encoder.EncodeArrayLen(valueFields+extensionFields(user)),
 		e.encoder.EncodeUint(user.Epoch),
 		e.encoder.EncodeUint(user.LSN),
-		e.encoder.EncodeString(user.Name),
+		encodeName(e.encoder, user),
 		e.encoder.EncodeString(user.Email),
 		e.encoder.EncodeInt(user.Group),
 		encodeExtension(e.encoder, user),
@@ -53,6 +57,21 @@ func encodeValue(e *Encoder, user *shard.Record) []byte {
 	}
 
 	return e.out.Bytes()
+}
+
+// packedOwner begins the name of a reservation whose only owner has a UUID as its id. The UUID's 16 bytes follow.
+const packedOwner = "\xc4\x10" // msgpack's bin 8
+
+// encodeName encodes a record's name. Only a reservation's is packed, because earlier releases must be able to read
+// users.
+func encodeName(enc *msgpack.Encoder, r *shard.Record) error {
+	if shard.IsReservation(r.ID) {
+		if owner, err := uuid.Parse(r.Name); err == nil && owner.String() == r.Name {
+			return enc.EncodeBytes(owner[:])
+		}
+	}
+
+	return enc.EncodeString(r.Name)
 }
 
 // DecodeValue decodes a stored user, leaving its ID empty. It returns ErrValue if the value is malformed. If the value
@@ -75,6 +94,11 @@ func DecodeValue[T string | []byte](value T) (shard.Record, error) {
 	for i := range count {
 		if rest == "" {
 			return shard.Record{}, fmt.Errorf("%w: element %d is missing", ErrValue, i)
+		}
+
+		if end := len(packedOwner) + len(uuid.Nil); i == nameField && len(rest) >= end && rest[:2] == packedOwner {
+			texts[i], rest = uuid.UUID([]byte(rest[2:end])).String(), rest[end:]
+			continue
 		}
 
 		// The format byte either has the number or length, or says in how many bytes it follows.

@@ -33,3 +33,23 @@ func TestDecodeValueReadsWhatTheLibraryWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAReservationPacksAUUID(t *testing.T) {
+	const owner = "26ac75e9-3dfe-43cd-b984-13d39219e49c"
+
+	for name, saved := range map[string]int{owner: 20, strings.ToUpper(owner): 0, owner + "," + owner: 0, "ada": 0,
+		strings.ReplaceAll(owner, "-", ""): 0} {
+		user := encodeValue(nil, &shard.Record{ID: "ada", Name: name, Group: 3})
+		value := encodeValue(nil, &shard.Record{ID: shard.ReservationID("email", "e"), Name: name, Group: 3})
+
+		got, err := DecodeValue(value)
+		if err != nil || got != (shard.Record{Name: name, Group: 3}) || len(user)-len(value) != saved {
+			t.Errorf("%s: got %+v and error %v from %d bytes; a user has %d", name, got, err, len(value), len(user))
+		}
+		for n := range value {
+			if _, err = DecodeValue(value[:n]); !errors.Is(err, ErrValue) {
+				t.Errorf("%s, cut off after %d bytes: got error %v, want ErrValue", name, n, err)
+			}
+		}
+	}
+}
