@@ -18,7 +18,7 @@
 #   CONNECTIONS  "64 1 256"  connection counts; one run for each
 #   THREADS      2           wrk threads
 #   USERS        20000       users created before measuring
-#   FILL         20s         time allowed for creating them
+#   UNIQUE                   1 makes emails unique in both stores, and measures sign-ups and lookups by email instead
 #   ROUNDS       1           number of rounds; every second one runs the stores in reverse order
 #   PORT         7500        first of the ports used
 #
@@ -29,12 +29,15 @@ duration=${DURATION:-10s}
 connections=${CONNECTIONS:-64 1 256}
 threads=${THREADS:-2}
 users=${USERS:-20000}
-fill=${FILL:-20s}
+unique=${UNIQUE:-}
+acts="create update read"
+[ -z "$unique" ] || acts="signup lookup"
 rounds=${ROUNDS:-1}
 port=${PORT:-7500}
 other_bin=${OTHER:-}
 beside=${BESIDE:-postgres}
 [ -z "$other_bin" ] || beside="other ${BESIDE:-}"
+[ -z "$unique" ] || [ -z "$other_bin" ] || { echo "compare: UNIQUE cannot be combined with OTHER" >&2; exit 1; }
 here=$(dirname "$0")
 
 for store in ${BESIDE:-}; do
@@ -88,7 +91,8 @@ trap finish EXIT
 trap 'exit 1' INT TERM
 
 mkdir "$dir/tandem" "$dir/postgres"
-bin/bench cluster --detach --dir "$dir/tandem" --port "$port" --http "127.0.0.1:$((port + 9))" >"$dir/cluster.txt" || { cat "$dir/cluster.txt"; exit 1; }
+bin/bench cluster --detach --dir "$dir/tandem" --port "$port" --http "127.0.0.1:$((port + 9))" \
+    ${unique:+--indexes email:unique} >"$dir/cluster.txt" || { cat "$dir/cluster.txt"; exit 1; }
 tandem=http://127.0.0.1:$((port + 9))
 
 # This build's bench starts the other build, too, so that both clusters get the same flags and environment.
@@ -112,7 +116,7 @@ start_postgres() {
     $as "$pg/pg_ctl" -w -D "$sockets/first" -l "$sockets/first.log" -o "-p $((port + 30)) -k $sockets -h ''" start >/dev/null
     $as "$pg/pg_basebackup" -h "$sockets" -p "$((port + 30))" -U tandem -D "$sockets/second" -R -c fast
     $as "$pg/pg_ctl" -w -D "$sockets/second" -l "$sockets/second.log" -o "-p $((port + 31)) -k $sockets -h ''" start >/dev/null
-    "$dir/pgrest" --listen "127.0.0.1:$((port + 32))" \
+    "$dir/pgrest" --listen "127.0.0.1:$((port + 32))" ${unique:+--unique} \
         --database "host=$sockets port=$((port + 30)) user=tandem dbname=postgres pool_max_conns=32" &
     rest=$!
     postgres=http://127.0.0.1:$((port + 32))
@@ -143,28 +147,39 @@ databases() {
     done
 }
 
+url_of() { case "$1" in tandem) echo "$tandem" ;; other) echo "$other" ;; *) echo "$postgres" ;; esac; }
+
 # load TARGET ACT RUN DURATION CONNECTIONS: runs wrk once and stores its figures in $result. If any request fails, it
 # prints wrk's output, and the script exits with an error at the end.
 failed=0
 load() {
-    case "$1" in tandem) url=$tandem ;; other) url=$other ;; *) url=$postgres ;; esac
+    url=$(url_of "$1")
     [ "$5" -ge "$threads" ] && run_threads=$threads || run_threads=1
-    wrk -t "$run_threads" -c "$5" -d "$4" --timeout 5s -s "$here/lua/load.lua" "$url" -- "$1" "$2" "$3" "$users" "$run_threads" >"$dir/wrk.txt" 2>&1 || { cat "$dir/wrk.txt" >&2; exit 1; }
+    wrk -t "$run_threads" -c "$5" -d "$4" --timeout 5s -s "$here/lua/load.lua" "$url" -- "$1" "$2" "$3" "$users" >"$dir/wrk.txt" 2>&1 || { cat "$dir/wrk.txt" >&2; exit 1; }
     result=$(sed -n 's/^RESULT //p' "$dir/wrk.txt")
     # shellcheck disable=SC2086 # a list of figures
     set -- "$1" "$2" $result
-    if [ $# -ne 9 ] || [ "$5" != 0 ] || [ "$6" != 0 ] || grep -q UNFINISHED "$dir/wrk.txt"; then
-        echo "compare: $1 $2: some requests failed, or the run ended before all were sent" >&2
+    if [ $# -ne 9 ] || [ "$5" != 0 ] || [ "$6" != 0 ]; then
+        echo "compare: $1 $2: some requests failed" >&2
         cat "$dir/wrk.txt" >&2
         failed=1
     fi
 }
 
 echo "creating $users users in each store" >&2
+awk -v users="$users" 'BEGIN { print "id,name,email,group"
+    for (n = 0; n < users; n++) printf "bench-%09d,Ada Lovelace,bench-%09d@example.org,7\n", n, n }' >"$dir/users.csv"
 for target in tandem $beside; do
-    load "$target" fill 0 "$fill" 16
+    if [ "$target" = postgres ]; then
+        "$pg/psql" -q -h "$sockets" -p "$((port + 30))" -U tandem postgres -v ON_ERROR_STOP=1 \
+            -c 'COPY users FROM STDIN (FORMAT csv, HEADER)' -c 'VACUUM ANALYZE users' -c CHECKPOINT <"$dir/users.csv"
+    else
+        bin/tandem import "$dir/users.csv" --gateway "$(url_of "$target")" >&2
+    fi
+    # wrk sees only the status, which is also 200 if a lookup finds nothing.
+    [ -z "$unique" ] || curl -s "$(url_of "$target")/api/user?email=BENCH-000000000@example.org" | grep -q Lovelace ||
+        { echo "compare: $target finds no user by email" >&2; exit 1; }
 done
-[ "$failed" = 0 ] || exit 1
 
 printf '%-8s %-8s %11s %10s %8s %8s %8s %7s   %s\n' store what connections requests/s 'p50 ms' 'p99 ms' 'max ms' failed \
     'CPU µs per request' | tee "$dir/table.txt"
@@ -173,7 +188,7 @@ round=0
 targets="tandem $beside"
 while [ "$round" -lt "$rounds" ]; do
     for count in $connections; do
-        for act in create update read; do
+        for act in $acts; do
             for target in $targets; do
                 case "$target" in
                 tandem | other) front=gateway back=nodes fronts=$(cat "$dir/$target/gateway.pid") backs=$(cat "$dir/$target"/db-*.pid) ;;
@@ -201,7 +216,7 @@ while [ "$round" -lt "$rounds" ]; do
 done
 awk 'NR > 1 { if (!($3 in seen)) { seen[$3]; order[++m] = $3 } rate[$1, $2, $3] += $4; middle[$1, $2, $3] += $5
         each[$1, $2, $3, ++rounds[$1, $2, $3]] = $4 }
-    END { print ""; n = split("create update read", acts, " "); k = split(beside, others, " ")
+    END { print ""; n = split(measured, acts, " "); k = split(beside, others, " ")
         for (o = 1; o <= k; o++) for (j = 1; j <= m; j++) for (i = 1; i <= n; i++) {
             at = acts[i] SUBSEP order[j]; other = others[o]
             if (rate[other, at] == 0) continue
@@ -213,5 +228,5 @@ awk 'NR > 1 { if (!($3 in seen)) { seen[$3]; order[++m] = $3 } rate[$1, $2, $3] 
             }
             printf "%s connections: Tandem does %.3f times as many %ss as %s (%.2f to %.2f by round), at %.2f times the p50\n", order[j], \
                 rate["tandem", at] / rate[other, at], acts[i], other, low, high, middle["tandem", at] / middle[other, at]
-        } }' beside="$beside" "$dir/table.txt"
+        } }' beside="$beside" measured="$acts" "$dir/table.txt"
 [ "$failed" = 0 ]

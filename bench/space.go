@@ -22,7 +22,7 @@ type spaceCommand struct {
 	target.AccessFlags
 	Users   uint64 `help:"Start a cluster and create this many users; 0 measures the running cluster at --target." default:"0"`
 	Nodes   int    `help:"Number of nodes, with --users; 0 means 3." default:"0"`
-	Indexes string `help:"Indexes that the cluster starts with: email, group or both, comma-separated; needs --users." placeholder:"email,group"`
+	Indexes string `help:"Indexes that the cluster starts with: email, group, email:unique and others as for the nodes, comma-separated; needs --users." placeholder:"email,group"`
 	rig.BinFlag
 	Baseline string        `help:"Directory of other binaries, such as an earlier release's, to measure first and compare with; needs --users." type:"path" placeholder:"BIN"`
 	Dir      string        `help:"The cluster's data directory (default: data; with --users, tandem-space in the temporary directory)." type:"path"`

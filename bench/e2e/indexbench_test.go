@@ -102,11 +102,13 @@ func TestBenchIndex(t *testing.T) {
 }
 
 // The ratios depend on the machine, so this checks only that the benchmarks get as far as printing them.
-func TestBenchAttributesAndSearch(t *testing.T) {
+func TestBenchmarksOfOwnClusters(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string]string{
 		"times the rate of updating a 1 KiB name": "attributes --rounds 1 --duration 1s --records 100 --connections 2",
-		"requests meanwhile":                      "search --rounds 1 --duration 0s --records 500 --rest 0s --rate 50",
+		"creates against plain ones: ": "index unique --rounds 1 --duration 1s --records 500 --rest 0s --load-rate 50 " +
+			"--connections 2",
+		"requests meanwhile": "search --rounds 1 --duration 0s --records 500 --rest 0s --rate 50",
 	} {
 		code, out := runBench(t, append(strings.Fields(args), "--dir", t.TempDir())...)
 		if code == check.ExitUsage || code == check.ExitWrong || !strings.Contains(out, want) {

@@ -22,8 +22,7 @@ import (
 // pollInterval is how often the gateway is asked whether the indexes are ready.
 const pollInterval = 250 * time.Millisecond
 
-// measureBackfill creates the indexes while the cluster is under load, prints the result, and returns the verdict of
-// the load. It then deletes the users that the load created, so that the queries can predict the size of each group.
+// measureBackfill creates the indexes under load, unless they exist.
 func measureBackfill(ctx context.Context, c queriesCommand, service target.Service,
 	client target.Client) (check.Verdict, error) {
 	list, err := load.ReadIndexes(client)
@@ -38,11 +37,21 @@ func measureBackfill(ctx context.Context, c queriesCommand, service target.Servi
 		return check.Verdict{}, err
 	}
 
+	return measureUnderLoad(ctx, service, client, "backfill", c.LoadRate, func(ctx context.Context) error {
+		return createIndexes(ctx, client)
+	})
+}
+
+// measureUnderLoad times some work while the cluster is under load, prints the result, and returns the verdict of the
+// load. It then deletes the users that the load created, so that the results of queries can be predicted.
+func measureUnderLoad(ctx context.Context, service target.Service, client target.Client, name string, rate float64,
+	work func(context.Context) error) (check.Verdict, error) {
 	// The load creates users separate from those that are queried.
 	flags := load.BackgroundFlags
 	flags.Out = os.TempDir() // where Assess writes its HTML page if a history is not linearizable
-	job := load.NewJob(flags, load.NewWorkload(flags, "crud"), service, c.LoadRate, 0)
-	job.Script = load.Meanwhile(func(ctx context.Context) error { return createIndexes(ctx, client) })
+	job := load.NewJob(flags, load.NewWorkload(flags, "crud"), service, rate, 0)
+	job.Workload.Distinct = true
+	job.Script = load.Meanwhile(work)
 
 	began := time.Now()
 	outcome, err := load.Run(ctx, job)
@@ -52,7 +61,7 @@ func measureBackfill(ctx context.Context, c queriesCommand, service target.Servi
 
 	r := report.Assess(ctx, outcome, job, flags, began)
 	p99 := report.RunP99(outcome)
-	fmt.Printf("%-12s %.1f s; %d requests meanwhile: p99 %v, max %v, %d over %v or failed\n", "backfill",
+	fmt.Printf("%-12s %.1f s; %d requests meanwhile: p99 %v, max %v, %d over %v or failed\n", name,
 		outcome.Seconds[workload.PhaseRun], r.Budget.Requests, load.RoundDuration(p99), load.RoundDuration(r.Budget.Max),
 		r.Budget.OverBudget, r.Budget.Budget)
 

@@ -1,5 +1,5 @@
 // Package indexbench is "bench index", which measures the secondary indexes: their backfill, their queries, and how
-// much they slow down writes.
+// much they slow down writes. It measures the same for a unique constraint.
 package indexbench
 
 import (
@@ -22,6 +22,7 @@ import (
 type Commands struct {
 	Queries queriesCommand `cmd:"" default:"withargs" help:"Fill a cluster, create both indexes under load, and measure queries by email and by group. This is the default."`
 	Writes  writesCommand  `cmd:"" help:"Compare the write throughput of new clusters with no index, the email index, and both."`
+	Unique  uniqueCommand  `cmd:"" help:"Fill a cluster, make emails unique under load, and compare its lookups and writes with plain ones."`
 }
 
 // queriesCommand is "bench index queries".

@@ -50,14 +50,7 @@ type round [len(variants)][len(writeKinds)]load.Throughput
 
 // Run prints the throughput with each set of indexes. If one misses its target, Run returns the verdict as an error.
 func (c writesCommand) Run(ctx context.Context) error {
-	_, _, connectionsErr := rig.Connections(c.Connections, rig.BaseFiles)
-	err := cmp.Or(
-		rig.CheckRange("--rounds", c.Rounds, 1, 1000),
-		rig.CheckDuration("--duration", c.Duration, httpload.SlotWidth, 10*time.Minute),
-		rig.CheckRange("--connections", c.Connections, 1, rig.MaxUsers),
-		rig.CheckRange("--records", c.Records, 1, rig.MaxUsers),
-		rig.CheckNodes(c.Nodes),
-		connectionsErr)
+	err := checkClosedLoops(c.Rounds, c.Duration, c.Connections, c.Records, c.Nodes)
 	if err != nil {
 		return err
 	}
@@ -78,6 +71,18 @@ func (c writesCommand) Run(ctx context.Context) error {
 	fmt.Print(text)
 
 	return check.Announce(verdicts)
+}
+
+// checkClosedLoops validates the flags of a command that compares closed loops.
+func checkClosedLoops(rounds int, duration time.Duration, connections int, records uint64, nodes int) error {
+	_, _, connectionsErr := rig.Connections(connections, rig.BaseFiles)
+	return cmp.Or(
+		rig.CheckRange("--rounds", rounds, 1, 1000),
+		rig.CheckDuration("--duration", duration, httpload.SlotWidth, 10*time.Minute),
+		rig.CheckRange("--connections", connections, 1, rig.MaxUsers),
+		rig.CheckRange("--records", records, 1, rig.MaxUsers),
+		rig.CheckNodes(nodes),
+		connectionsErr)
 }
 
 // measureWrites runs each kind of write in a closed loop against a new cluster.

@@ -18,6 +18,7 @@ import (
 type settings struct {
 	Listen   string `required:"" help:"HTTP listen address (host:port)."`
 	Database string `required:"" help:"PostgreSQL connection string."`
+	Unique   bool   `help:"Keep emails unique, ignoring case, and serve GET /api/user?email=."`
 }
 
 // user is the JSON form of a user. An update leaves null fields unchanged.
@@ -35,6 +36,10 @@ const (
 	updateSQL = `UPDATE users SET name = coalesce($2, name), email = coalesce($3, email), "group" = coalesce($4, "group")
 		WHERE id = $1 RETURNING id, name, email, "group"`
 	deleteSQL = `DELETE FROM users WHERE id = $1 RETURNING id, name, email, "group"`
+
+	// The collation C folds only ASCII, as Tandem does, and is the fastest to compare.
+	uniqueSQL = `CREATE UNIQUE INDEX IF NOT EXISTS emails ON users (lower(email COLLATE "C"))`
+	lookupSQL = `SELECT id, name, email, "group" FROM users WHERE lower(email COLLATE "C") = lower($1 COLLATE "C")`
 )
 
 func main() {
@@ -51,6 +56,11 @@ func main() {
 	router.PUT("/api/user/", handleBody(pool, updateSQL, http.StatusOK, http.StatusNotFound))
 	router.GET("/api/user/:id", handleID(pool, readSQL))
 	router.DELETE("/api/user/:id", handleID(pool, deleteSQL))
+	if s.Unique {
+		_, err = pool.Exec(context.Background(), uniqueSQL)
+		cli.FatalIfErrorf(err)
+		router.GET("/api/user", handleLookup(pool))
+	}
 
 	cli.FatalIfErrorf(http.ListenAndServe(s.Listen, router))
 }
@@ -72,6 +82,24 @@ func handleBody(pool *pgxpool.Pool, query string, successStatus, noRowStatus int
 func handleID(pool *pgxpool.Pool, query string) httprouter.Handle {
 	return func(w http.ResponseWriter, r *http.Request, p httprouter.Params) {
 		respond(w, pool.QueryRow(r.Context(), query, p.ByName("id")), http.StatusOK, http.StatusNotFound)
+	}
+}
+
+// handleLookup returns a handler that lists the user with an email, if there is one.
+func handleLookup(pool *pgxpool.Pool) httprouter.Handle {
+	return func(w http.ResponseWriter, r *http.Request, _ httprouter.Params) {
+		found := []user{{}}
+		u := &found[0]
+		err := pool.QueryRow(r.Context(), lookupSQL, r.URL.Query().Get("email")).Scan(&u.ID, &u.Name, &u.Email, &u.Group)
+		if errors.Is(err, pgx.ErrNoRows) {
+			found = found[:0]
+		} else if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(found)
 	}
 }
 
