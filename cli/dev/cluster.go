@@ -96,7 +96,7 @@ func isNew(p Plan) bool {
 
 // awaitIndexes waits until the indexes in Plan.Indexes are ready on both replicas of every shard.
 func awaitIndexes(ctx context.Context, p Plan) error {
-	wanted, err := shard.ParseIndexes(p.Indexes)
+	wanted, _, err := shard.ParseIndexList(p.Indexes)
 	if err != nil || wanted == 0 {
 		return err
 	}

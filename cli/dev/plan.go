@@ -52,7 +52,7 @@ func Settle(p Plan) (Plan, error) {
 		return p, fmt.Errorf("%w: %w", ErrPlan, err)
 	}
 
-	if _, err := shard.ParseIndexes(p.Indexes); err != nil {
+	if _, _, err := shard.ParseIndexList(p.Indexes); err != nil {
 		return p, fmt.Errorf("%w: --indexes: %w", ErrPlan, err)
 	}
 
