@@ -29,7 +29,7 @@ func measureBackfill(ctx context.Context, c queriesCommand, service target.Servi
 	if err != nil {
 		return check.Verdict{}, err
 	}
-	if allReady(list) {
+	if allReady(list.Indexes) {
 		fmt.Printf("%-12s not measured: the indexes already exist\n", "backfill")
 		return check.Verdict{}, nil
 	}
@@ -87,7 +87,7 @@ func createIndexes(ctx context.Context, c target.Client) error {
 	for responded := time.Now(); ; {
 		list, err := load.ReadIndexes(c)
 		switch {
-		case err == nil && allReady(list):
+		case err == nil && allReady(list.Indexes):
 			return nil
 		case err == nil:
 			responded = time.Now()

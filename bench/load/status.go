@@ -13,6 +13,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/gateway/api"
+	"tandem/shard"
 )
 
 // How often a gateway's /status is read during a run, and how long a read may take. /status has each node's count of
@@ -182,19 +183,18 @@ func watchReplication(ctx context.Context, c target.Client, first ClusterStatus)
 // IndexesPath is where a gateway lists and changes the cluster's indexes.
 const IndexesPath = "/admin/indexes"
 
-// ReadIndexes returns the status of every index, whether it is enabled or not.
-func ReadIndexes(c target.Client) ([]api.IndexStatus, error) {
+// ReadIndexes returns the status of every index, whether it is enabled or not, and of the unique constraints.
+func ReadIndexes(c target.Client) (list api.ClusterIndexes, err error) {
 	response, body, err := target.Fetch(c, http.MethodGet, c.URL+IndexesPath, StatusTimeout)
 	if err != nil {
-		return nil, err
+		return list, err
 	}
 
-	var list api.ClusterIndexes
 	if json.Unmarshal(body, &list) != nil || len(list.Indexes) == 0 {
-		return nil, fmt.Errorf("GET %s: %s: %.300s", IndexesPath, response.Status, body)
+		return list, fmt.Errorf("GET %s: %s: %.300s", IndexesPath, response.Status, body)
 	}
 
-	return list.Indexes, nil
+	return list, nil
 }
 
 // EnabledIndexes names a service's indexes for a report: a comma-separated list, or "none". It returns "unknown" if the
@@ -209,10 +209,13 @@ func EnabledIndexes(service target.Service) string {
 	}
 
 	var names []string
-	for _, index := range list {
+	for _, index := range list.Indexes {
 		if index.State != api.IndexOff && index.State != api.IndexDropping {
 			names = append(names, index.Name)
 		}
+	}
+	for _, constraint := range list.Unique {
+		names = append(names, constraint.Field+shard.UniqueSuffix)
 	}
 
 	return cmp.Or(strings.Join(names, ","), "none")
