@@ -152,7 +152,7 @@ func addFaults(r chaosReport, round report.Report, stalls []load.Stall) chaosRep
 
 		if fault.IsDouble(f.Kind) {
 			r.lateInDoubles += effect.OverBudget
-		} else if effect.OverBudget > 0 {
+		} else if effect.OverBudget > 0 && f.Kind != fault.KindHalfway {
 			r.Missed = append(r.Missed, effect)
 		}
 	}
@@ -194,6 +194,10 @@ func chaosText(r chaosReport) string {
 	fmt.Fprintf(&b, "\nrequests    %d; %d over %v (%d of them failed, max %v); %d more explained by generator stalls "+
 		"(max %v), and %d by stalls of the probed disk\n", r.Requests, r.OverBudget, r.Budget, r.Failed,
 		load.RoundDuration(r.Max), r.Explained, load.RoundDuration(r.Stall), r.DiskExplained)
+	if r.withoutGateway > 0 {
+		fmt.Fprintf(&b, "            %d failed while the gateway was down, to which the budget does not apply\n",
+			r.withoutGateway)
+	}
 
 	fmt.Fprintf(&b, "indexes     %s\n", r.Indexes)
 

@@ -150,7 +150,7 @@ type Races struct {
 	Refused int           `json:"refused"` // writes of a value that another user had
 	Found   int           `json:"found"`   // lookups that found a user
 	Free    int           `json:"free"`    // lookups that found none
-	Slowest time.Duration `json:"slowest"` // of the creates and lookups that got a response
+	Slowest time.Duration `json:"slowest"` // of the creates and lookups, failed ones included
 }
 
 // AddRaces adds the samples of a run with races to r. It ignores other runs.
@@ -160,12 +160,13 @@ func AddRaces(r Races, samples []target.Sample) Races {
 	}
 
 	for _, s := range samples {
-		if s.Failed || s.Phase != workload.PhaseRun {
+		if s.Phase != workload.PhaseRun {
 			continue
 		}
 
 		isLookup := s.Op.Kind == workload.OpLookup
 		switch {
+		case s.Failed:
 		case s.Taken != "":
 			r.Refused++
 		case isLookup && len(s.Items) > 0:
