@@ -226,12 +226,14 @@ func checkValue(ctx context.Context, c target.Client, lookup workload.Operation,
 	for _, op := range ops {
 		var s target.Sample
 		for range rig.Attempts(ctx, time.Now().Add(patience), load.RetryPause) {
-			if s = target.Send(c, op, "", 0); !s.Failed {
+			s = target.Send(c, op, "", 0)
+			if !s.Failed {
 				break
 			}
 		}
 
-		switch found := append(s.Items, workload.User{})[0]; {
+		found := append(s.Items, workload.User{})[0]
+		switch {
 		case s.Failed || s.Wrong != "":
 			return fmt.Errorf("%s: %s%s%s", op.Kind, s.Err, s.Detail, s.Wrong)
 		case s.Taken != "":

@@ -126,7 +126,8 @@ func createConstraint(ctx context.Context, url string) error {
 	var change api.IndexChange
 	var err error
 	for range rig.Attempts(ctx, time.Now().Add(settle), load.RetryPause) { // a new cluster refuses at first
-		if change, err = httpapi.CreateConstraint(gateway, workload.EmailField); err == nil {
+		change, err = httpapi.CreateConstraint(gateway, workload.EmailField)
+		if err == nil {
 			break
 		}
 	}

@@ -19,7 +19,7 @@ const (
 var UniqueFields = [...]string{EmailField, UsernameField}
 
 // Races are run in heats, each with its own users and values. A heat is long enough for a value to be contested again
-// after a fault, and short enough that no user collects too many writes without a response for the check of its history.
+// after a fault, and short enough that no user collects more writes without a response than its check can handle.
 const (
 	heatOperations = 512
 	heatUsers      = 24

@@ -90,7 +90,8 @@ func handleLookup(pool *pgxpool.Pool) httprouter.Handle {
 	return func(w http.ResponseWriter, r *http.Request, _ httprouter.Params) {
 		found := []user{{}}
 		u := &found[0]
-		err := pool.QueryRow(r.Context(), lookupSQL, r.URL.Query().Get("email")).Scan(&u.ID, &u.Name, &u.Email, &u.Group)
+		email := r.URL.Query().Get("email")
+		err := pool.QueryRow(r.Context(), lookupSQL, email).Scan(&u.ID, &u.Name, &u.Email, &u.Group)
 		if errors.Is(err, pgx.ErrNoRows) {
 			found = found[:0]
 		} else if err != nil {
