@@ -121,8 +121,8 @@ func TestBackupRecordsTheIndexes(t *testing.T) {
 		source.store.Indexes = set
 	}
 	has := func(at time.Time, want ...string) bool {
-		got, recorded := manifest.IndexesAt(manifestIn(dir), at)
-		return recorded && slices.Equal(got, want)
+		m := manifestIn(dir)
+		return len(m.Indexes) > 0 && slices.Equal(manifest.IndexesAt(m, at).Names, want)
 	}
 
 	enable(0)

@@ -46,7 +46,8 @@ const (
 func (importFlags) Help() string {
 	return "Creates users through a gateway. The file is JSON, CSV, TSV or xlsx, optionally compressed with gzip, and " +
 		"has the fields name, email, group and optionally id and attributes. --on-conflict replace sets whole users, " +
-		"so a file without attributes removes those that they have. " +
+		"so a file without attributes removes those that they have. A line is rejected in every mode if another " +
+		"user has its value of a unique field. " +
 		"Exit code: 0 all lines imported, 1 some lines rejected, 2 incomplete (the output shows how to resume)."
 }
 
@@ -81,7 +82,8 @@ func (flags importFlags) Run(std streams) error {
 	defer cancel()
 
 	pool := startSenders(ctx, importSenders, gateway, flags)
-	go cutBatches(ctx, readInput(ctx, in, flags, tempDir, pool.notes), flags, pool.batches)
+	askUnique := func() ([]string, bool, error) { return httpapi.UniqueFields(httpapi.WithContext(ctx, gateway)) }
+	go cutBatches(ctx, readInput(ctx, in, flags, tempDir, pool.notes), askUnique, flags, pool.batches)
 
 	return collectResults(flags, size, pool, cancel, std.log)
 }

@@ -128,7 +128,7 @@ func TestImportResumes(t *testing.T) {
 	}
 }
 
-// lossyProxy returns the URL of a proxy that forwards and counts all requests. lost lists the numbers of the requests
+// lossyProxy returns the URL of a proxy that forwards requests, and numbers all but counts. lost lists those
 // whose responses the proxy replaces with a 503.
 func (r *rig) lossyProxy(requests *atomic.Int64, lost ...int64) string {
 	target, err := url.Parse(r.URL)
@@ -137,7 +137,7 @@ func (r *rig) lossyProxy(requests *atomic.Int64, lost ...int64) string {
 	}
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	proxy.ModifyResponse = func(response *http.Response) error {
-		if slices.Contains(lost, requests.Add(1)) {
+		if response.Request.URL.Path != "/api/user/count" && slices.Contains(lost, requests.Add(1)) {
 			response.StatusCode = http.StatusServiceUnavailable
 		}
 		return nil

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"slices"
 
+	"tandem/cli/backup"
+	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 )
 
@@ -30,6 +32,10 @@ type importLine struct {
 	lacksReplace bool   // the last attempt was a replace, which the gateway or the cluster does not have
 	status       int    // the final HTTP status; 0 while pending
 	reason       string // why the line was rejected
+	taken        string // the unique field whose value another user had in the last attempt
+
+	restored backup.User // set by a restore, which sends a user again without a value that is taken
+	yielded  []string    // the fields that were left out
 }
 
 // importBatch holds the lines of one batch request. The last batch is empty and has last or err set.
@@ -38,22 +44,28 @@ type importBatch struct {
 	lines  []importLine
 	bytes  int
 	ids    map[string]bool
-	done   chan struct{} // closed when every line has a final status
-	last   bool          // the input was read to its end
+	values map[string]bool // by uniques.Value.Key
+	done   chan struct{}   // closed when every line has a final status
+	last   bool            // the input was read to its end
 	err    error
 }
 
 func newImportBatch(number int) importBatch {
-	return importBatch{number: number, ids: map[string]bool{}, done: make(chan struct{})}
+	return importBatch{number: number, ids: map[string]bool{}, values: map[string]bool{},
+		done: make(chan struct{})}
 }
 
 // cutBatches groups the input into batches. Lines with the same user id must be applied in file order. A batch
 // therefore has at most one line per id, and is sent only after earlier batches with any of its ids have finished.
-func cutBatches(ctx context.Context, next userReader, flags importFlags, batches chan<- importBatch) {
+// It also waits for those with any of its unique values. Within a batch, the gateway gives a value to the first line.
+func cutBatches(ctx context.Context, next userReader, askUnique func() ([]string, bool, error), flags importFlags,
+	batches chan<- importBatch) {
 	defer close(batches)
 
 	batch := newImportBatch(0)
 	var inFlight []importBatch
+	var uniqueFields []string
+	mustAsk := !flags.DryRun
 
 	for {
 		user, err := next()
@@ -76,8 +88,17 @@ func cutBatches(ctx context.Context, next userReader, flags importFlags, batches
 			return
 		}
 
-		if !awaitUser(ctx, inFlight, id) {
+		if mustAsk && len(batch.lines) == 0 { // the senders report a failure, which here affects only the order
+			uniqueFields, _, err = askUnique()
+			mustAsk = errors.Is(err, httpapi.ErrBusy) || errors.Is(err, httpapi.ErrUnreachable)
+		}
+
+		values := uniques.Values(uniqueFields, user.Text)
+		if !awaitUser(ctx, inFlight, id, values) {
 			return
+		}
+		for _, v := range values {
+			batch.values[v.Key] = true
 		}
 
 		batch.lines = append(batch.lines, newImportLine(user, flags))
@@ -129,10 +150,11 @@ func isBatchDone(batch importBatch) bool {
 	}
 }
 
-// awaitUser waits until every batch that contains id is done. It returns false if the import is canceled first.
-func awaitUser(ctx context.Context, inFlight []importBatch, id string) bool {
+// awaitUser waits until every batch that contains id or one of the values is done. It returns false if the import is
+// canceled first.
+func awaitUser(ctx context.Context, inFlight []importBatch, id string, values []uniques.Value) bool {
 	for _, batch := range inFlight {
-		if !batch.ids[id] {
+		if !batch.ids[id] && !slices.ContainsFunc(values, func(v uniques.Value) bool { return batch.values[v.Key] }) {
 			continue
 		}
 

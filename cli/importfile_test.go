@@ -45,12 +45,32 @@ func TestUsersWithoutAnIDAreCreatedOnce(t *testing.T) {
 	}
 }
 
+func uniqueEmail() ([]string, bool, error) { return []string{"email"}, true, nil }
+
+func TestLinesWithOneUniqueValueKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		text := strings.Repeat(`{"email":""}`+"\n", maxBatchLines-1) + `{"email":"a@x"}` + "\n" + `{"email":"A@x"}`
+		batches := make(chan importBatch, 10)
+		next := readInput(t.Context(), strings.NewReader(text), importFlags{}, "", make(chan string, 2*maxBatchLines))
+		go cutBatches(t.Context(), next, uniqueEmail, importFlags{}, batches)
+		first := <-batches
+		if synctest.Wait(); len(first.lines) != maxBatchLines || len(batches) > 0 {
+			t.Fatalf("a batch of %d lines, and %d more before it is done", len(first.lines), len(batches))
+		}
+		close(first.done)
+		if second := <-batches; len(second.lines) != 1 {
+			t.Errorf("then %+v", second)
+		}
+	})
+}
+
 func TestLinesForOneUserKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		text, batches := `{"id":"a"}`+"\n"+`{"id":"b"}`+"\n"+`{"id":"\u0061"}`, make(chan importBatch, 10)
 		next := readInput(t.Context(), strings.NewReader(text), importFlags{}, "", nil)
-		go cutBatches(t.Context(), next, importFlags{}, batches)
+		go cutBatches(t.Context(), next, uniqueEmail, importFlags{}, batches)
 		first := <-batches
 		if synctest.Wait(); len(first.lines) != 2 || len(batches) > 0 {
 			t.Fatalf("a batch of %d lines, and %d more before it is done", len(first.lines), len(batches))

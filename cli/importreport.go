@@ -17,6 +17,7 @@ import (
 
 	"tandem/cli/progress"
 	"tandem/cli/userfile/fields"
+	"tandem/gateway/api"
 	"tandem/shard"
 )
 
@@ -44,6 +45,8 @@ type position struct {
 type rejectedLine struct {
 	Line   int            `json:"line"`
 	Status int            `json:"status"`
+	Code   string         `json:"code,omitempty"`  // for status 409, as in the gateway's problem
+	Field  string         `json:"field,omitempty"` // for api.CodeNotUnique
 	Reason string         `json:"reason"`
 	User   jsontext.Value `json:"user"`
 	File   string         `json:"file"`             // the input file
@@ -138,11 +141,16 @@ func countBatch(p importProgress, batch importBatch, flags importFlags) (importP
 			p.created++
 		case line.status == http.StatusOK:
 			p.changed++
-		case line.status == http.StatusConflict && flags.OnConflict == "skip":
+		case isExisting(&line) && flags.OnConflict == "skip":
 			p.skipped++
 		case line.status != 0:
 			p.rejected++
-			entry := rejectedLine{line.Line, line.status, line.reason, line.Text, flags.File, nil}
+			entry := rejectedLine{Line: line.Line, Status: line.status, Reason: line.reason, User: line.Text, File: flags.File}
+			if isExisting(&line) {
+				entry.Code = api.CodeExists
+			} else if line.status == http.StatusConflict {
+				entry.Code, entry.Field = api.CodeNotUnique, line.taken
+			}
 			if line.LacksGroup {
 				entry.Reason += "; " + fields.GroupAdvice
 			}
@@ -206,7 +214,7 @@ func saveRejected(path string, lines []rejectedLine) error {
 // import. earlier is the number of rejections in previous batches.
 func describeRejected(lines []rejectedLine, earlier int) (messages []string) {
 	for _, line := range lines[:min(len(lines), max(linesShown-earlier, 0))] {
-		if line.Status == http.StatusConflict {
+		if line.Code == api.CodeExists {
 			line.Reason += "; use --on-conflict skip or replace"
 		}
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -152,7 +153,7 @@ func sendLines(gateway httpapi.Client, lines []importLine, flags importFlags, si
 		var conflicts []*importLine
 		for _, line := range pending {
 			planRetry(line, flags)
-			if line.status == http.StatusConflict && line.maybeCreated && flags.OnConflict == "fail" {
+			if isExisting(line) && line.maybeCreated && flags.OnConflict == "fail" {
 				conflicts = append(conflicts, line)
 			}
 		}
@@ -213,6 +214,9 @@ func isUncertain(line *importLine) bool {
 	return line.status == 0 || line.status == http.StatusServiceUnavailable
 }
 
+// isExisting reports whether a line was refused because a user has its id.
+func isExisting(line *importLine) bool { return line.status == http.StatusConflict && line.taken == "" }
+
 // postLines sends lines as one batch request and records the response to each.
 func postLines(gateway httpapi.Client, lines []*importLine) error {
 	var body bytes.Buffer
@@ -229,7 +233,10 @@ func postLines(gateway httpapi.Client, lines []*importLine) error {
 		line := lines[i]
 		line.status = result.Status
 		line.lacksReplace = line.op == "replace" && httpapi.LacksReplace(result)
-		line.reason = result.Problem.Detail
+		line.reason, line.taken = result.Problem.Detail, ""
+		if result.Problem.Code == api.CodeNotUnique {
+			line.taken = result.Problem.Field
+		}
 		for _, e := range result.Problem.Errors {
 			line.reason += "; " + strings.TrimPrefix(e.Field+": "+e.Detail, ": ")
 		}
@@ -251,7 +258,9 @@ func planRetry(line *importLine, flags importFlags) {
 	case line.status == http.StatusPreconditionFailed && flags.KeepCreated: // report it as a create would
 		line.status, line.reason = http.StatusConflict, "user "+line.ID+" already exists"
 		return
-	case line.status == http.StatusConflict && flags.OnConflict == "replace":
+	case line.taken != "" && line.restored.Exists():
+		line.Text, line.yielded = uniques.Without(line.Text, line.taken), append(line.yielded, line.taken)
+	case isExisting(line) && flags.OnConflict == "replace":
 		line.op = "update"
 	case line.status == http.StatusNotFound && line.op == "update": // deleted in the meantime
 		line.op = "create"

@@ -34,12 +34,13 @@ type restoreFlags struct {
 
 // Help returns the details that kong prints for the command.
 func (restoreFlags) Help() string {
-	return "Creates the users and indexes of a backup in a cluster that has no users, with any number of nodes and " +
-		"shards, and then compares the cluster with the backup. Only --overwrite changes users, and only --prune " +
-		"deletes any. Exit code: 0 every selected user equals the backup, 1 refused (such as a cluster with users, a " +
+	return "Creates the users, indexes and unique constraints of a backup in a cluster that has no users, with any " +
+		"number of nodes and shards, and then compares the cluster with the backup. Only --overwrite changes users, " +
+		"and only --prune deletes any. " +
+		"Exit code: 0 every selected user equals the backup, 1 refused (such as a cluster with users, a " +
 		"token that may not write, or a time that the backup does not cover), 2 incomplete (the output shows how to " +
 		"continue), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing, 5 finished, but the " +
-		"cluster differs from the backup."
+		"cluster differs from the backup, or users share a unique value."
 }
 
 // Validate is called by kong.
@@ -211,6 +212,9 @@ func countBackup(ctx context.Context, job restoreJob) error {
 	}
 	fmt.Fprintf(job.out, "dry run: the state at %s has %d users\n", stateTime(job.plan), users)
 	restoreIndexes(job)
+	for _, field := range manifest.IndexesAt(job.plan.Manifest, job.plan.At).Unique {
+		fmt.Fprintf(job.out, "dry run: %s would be made unique\n", printable(field))
+	}
 
 	return partialFailure(job.plan)
 }

@@ -207,7 +207,8 @@ func TestRestoreCreatesIndexesAfterTheUsers(t *testing.T) {
 	dir, err := os.OpenRoot(f.dir)
 	if err == nil {
 		defer dir.Close()
-		err = manifest.Write(dir, manifest.RecordIndexes(manifestIn(f.dir), []string{"email", "group"}))
+		m, _ := manifest.RecordIndexes(manifestIn(f.dir), []string{"email", "group"}, nil)
+		err = manifest.Write(dir, m)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"tandem/cli/backup"
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
+	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/wire/proc"
@@ -23,7 +24,8 @@ import (
 // with the backup.
 type digests = map[backup.PartID]backup.Digest
 
-// runRestore creates the users of a backup that a cluster lacks, compares the two, and creates the indexes.
+// runRestore creates the users of a backup that a cluster lacks, compares the two, and creates the indexes and
+// unique constraints.
 func runRestore(ctx context.Context, job restoreJob) error {
 	users, err := httpapi.CountUsers(job.gateway, nil)
 	switch {
@@ -78,22 +80,28 @@ func runRestore(ctx context.Context, job restoreJob) error {
 	if err == nil && !same {
 		differences, err = describeDifferences(ctx, job, display)
 	}
+	var held uniques.Holders
+	if err == nil {
+		held, err = findHolders(ctx, job, result.values, display)
+	}
 	progress.Stop(display)
 	if err != nil {
 		return stoppedRestore(ctx, err, resume)
 	}
 
 	err = reportRestore(job, result, differences)
+	lacking := reportYielded(job, result, held)
 	restoreIndexes(job)
+	shared := restoreConstraints(ctx, job, resume)
 
-	return cmp.Or(partialFailure(job.plan), err)
+	return cmp.Or(partialFailure(job.plan), err, lacking, shared)
 }
 
 // reportRestore prints the result of a restore that has finished. It fails unless the cluster has exactly the users of
 // the backup.
 func reportRestore(job restoreJob, result restoreResult, differences string) error {
 	took := time.Since(job.start).Round(time.Millisecond)
-	exact := differences == "" && result.rejected == 0 && len(lostShards(job.plan)) == 0
+	exact := differences == "" && result.rejected+result.yielded.count == 0 && len(lostShards(job.plan)) == 0
 	if exact {
 		fmt.Fprintf(job.out, "%d users restored and verified in %v\n", result.users, took)
 	} else {
@@ -126,13 +134,7 @@ func reportRestore(job restoreJob, result restoreResult, differences string) err
 // restoreIndexes enables the indexes that the backup has recorded for the restored time; the cluster then builds them.
 // For one that it cannot enable, it prints the command instead. That is no failure, because the users are restored.
 func restoreIndexes(job restoreJob) {
-	names, _ := manifest.IndexesAt(job.plan.Manifest, job.plan.At)
-	target := "--gateway " + job.flags.Gateway
-	if job.flags.CA != "" {
-		target += " --ca '" + strings.ReplaceAll(job.flags.CA, "'", `'\''`) + "'"
-	}
-
-	for _, name := range names {
+	for _, name := range manifest.IndexesAt(job.plan.Manifest, job.plan.At).Names {
 		if job.flags.DryRun {
 			fmt.Fprintf(job.out, "dry run: the index %s would be created\n", printable(name))
 			continue
@@ -149,12 +151,23 @@ func restoreIndexes(job restoreJob) {
 		case err != nil:
 			fmt.Fprintf(job.log, "warning: the index %s was not created: %s\ncreate it with an admin token:\n"+
 				"  %s index create %[1]s %[4]s\n", printable(name), printable(err.Error()), proc.Program(),
-				target)
+				targetFlags(job))
 		case change.Changed:
 			fmt.Fprintf(job.out, "the index %s is being built; \"%s index list\" shows its progress\n", name, proc.Program())
 		}
 	}
 }
+
+// targetFlags returns the flags with which another command reaches the cluster of a restore.
+func targetFlags(job restoreJob) string {
+	if job.flags.CA == "" {
+		return "--gateway " + job.flags.Gateway
+	}
+
+	return "--gateway " + job.flags.Gateway + " --ca " + shellWord(job.flags.CA)
+}
+
+func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // restoreReaders is how many shards of the backup are read concurrently. The users of one shard mostly go to the same
 // node, so mixing several shards spreads the load. Each reader holds one backup.Part in memory.
@@ -171,6 +184,10 @@ type restoreResult struct {
 	done     int64   // number of users that were created, rejected, or present already
 	created  int64
 	rejected int64
+
+	yielded sample          // the users that lack a unique value, because another user had it
+	owners  []string        // the first of those users, once for each value
+	values  []uniques.Value // their values
 }
 
 // foldedPart describes a part of a shard (see backup.PartID) that has been read. It precedes the part's batches.
@@ -216,6 +233,7 @@ func createUsers(parent context.Context, gateway httpapi.Client, plan backup.Pla
 				continue
 			}
 			result = countRestored(result, plan, batch.lines, display)
+			result = countYielded(result, plan, batch.lines)
 			if batch.err != nil {
 				fail(batch.err)
 			}
@@ -270,7 +288,9 @@ func submitUsers(ctx context.Context, plan backup.Plan, users []backup.User, bat
 	for len(users) > 0 {
 		batch := importBatch{lines: make([]importLine, 0, maxBatchLines), done: make(chan struct{})}
 		for len(users) > 0 && len(batch.lines) < maxBatchLines && batch.bytes < maxBatchBytes {
-			batch.lines = append(batch.lines, createLine(plan, users[0]))
+			line := createLine(plan, users[0])
+			line.restored = users[0]
+			batch.lines = append(batch.lines, line)
 			batch.bytes += len(users[0].JSON)
 			users = users[1:]
 		}
@@ -307,8 +327,7 @@ func countRestored(r restoreResult, plan backup.Plan, lines []importLine, displa
 		case http.StatusPreconditionFailed, http.StatusConflict: // the user exists
 		default:
 			id := backup.PartOf(plan, line.ID)
-			created, _ := api.ParseTime(strings.Trim(line.created, `"`)) // 0 for null
-			r.digests[id] = r.digests[id].Without(backup.User{JSON: line.Text, Created: created}.Fingerprint())
+			r.digests[id] = r.digests[id].Without(line.restored.Fingerprint())
 			r.rejected++
 			if r.rejected <= rejectionsShown {
 				progress.Note(display, fmt.Sprintf("user %q rejected: %s", line.ID, line.reason))

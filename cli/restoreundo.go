@@ -3,8 +3,9 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
 	"iter"
+	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"time"
@@ -23,6 +24,10 @@ type undoResult struct {
 	raced    sample // someone else wrote them after the census
 	rejected sample
 	unknown  sample // selected ids that neither side has
+	blocked  sample // another user keeps one of their unique values
+
+	waiting    []backup.Pair   // the users that need unique values which others may have yet to give up
+	incomplete map[string]bool // the users that have had an interim write, but not their last one
 }
 
 // runUndo makes the selected users of a cluster equal to the backup. Nothing is remembered between runs: a repeated
@@ -58,32 +63,13 @@ func runUndo(ctx context.Context, job restoreJob) error {
 	sender := startSenders(context.WithoutCancel(ctx), 1, job.gateway, importFlags{OnConflict: "skip"})
 	defer close(sender.batches)
 
-	var r undoResult
-	for pairs, failed := range pendingWrites(ctx, job, census, &r) {
-		// Write a user only if it is still as the census saw it: compare its value, and then require its ETag.
-		var before, after []version
-		err = failed
-		if err == nil {
-			before, err = readVersions(ctx, job, pairs, func(i int) bool { return pairs[i].Seen.Exists() })
+	r := undoResult{incomplete: map[string]bool{}}
+	for writes, failed := range undoWrites(ctx, job, census, sender, &r, display) {
+		for _, w := range writes {
+			r = countWrite(r, w, display)
 		}
-		if err != nil {
-			break
-		}
-
-		lines := linesFor(job.plan, pairs, before)
-		if job.flags.DryRun {
-			_, err = io.WriteString(job.out, describeWrites(pairs, before, lines))
-			acceptLines(lines)
-		} else {
-			err = sendWrites(ctx, sender, lines, display)
-		}
-
-		// A precondition also fails if an earlier attempt at the same line was applied, so look at the user.
-		if err == nil {
-			after, err = readVersions(ctx, job, pairs, func(i int) bool { return isUnmet(lines[i]) })
-		}
-		r = countWrites(r, pairs, lines, after, display)
-		if err != nil {
+		if failed != nil {
+			err = failed
 			break
 		}
 		if !job.flags.DryRun { // a bar would run into the listing
@@ -92,12 +78,51 @@ func runUndo(ctx context.Context, job restoreJob) error {
 	}
 	progress.Stop(display)
 
+	for _, id := range slices.Sorted(maps.Keys(r.incomplete)) {
+		fmt.Fprintf(job.log, "user %q may lack a unique value until the undo is repeated\n", id)
+	}
 	if err != nil {
 		fmt.Fprintln(job.log, "so far:", describeUndo(r, job.flags.DryRun))
 		return stoppedRestore(ctx, err, repeat)
 	}
 
 	return reportUndo(job, r, repeat)
+}
+
+// undoWrites writes the users that differ, and yields the writes in batches. Users that need a unique value of another
+// come last. An error ends the sequence.
+func undoWrites(ctx context.Context, job restoreJob, census backup.Census, sender senders, r *undoResult,
+	display progress.Display) iter.Seq2[[]undoWrite, error] {
+	return func(yield func([]undoWrite, error) bool) {
+		// Nothing refuses the writes of a dry run, so all of them are planned as if they had to wait.
+		allWait := false
+		if job.flags.DryRun {
+			fields, _, err := httpapi.UniqueFields(job.gateway)
+			if err != nil {
+				progress.Note(display, "warning: unique values are not checked: "+printable(err.Error()))
+			}
+			allWait = len(fields) > 0
+		}
+
+		for pairs, err := range pendingWrites(ctx, job, census, r) {
+			var writes, final []undoWrite
+			if err == nil {
+				writes, err = writeUsers(ctx, job, sender, pairs, display)
+			}
+			for _, w := range writes {
+				if allWait && !isUnmet(w.line) || w.line.status == http.StatusConflict && w.line.taken != "" {
+					r.waiting = append(r.waiting, w.pair)
+				} else {
+					final = append(final, w)
+				}
+			}
+			if !yield(final, err) || err != nil {
+				return
+			}
+		}
+
+		swapWrites(ctx, job, sender, r, display)(yield)
+	}
 }
 
 // pendingWrites compares one part of the backup after another with a census, and yields the users to write in batches.
@@ -176,10 +201,15 @@ func reportUndo(job restoreJob, r undoResult, repeat string) error {
 		listSample("users that did not exist then, which only --prune deletes", r.newer),
 		listSample("users that were not deleted, because their shard's file is damaged", r.unpruned),
 		listSample("users that were written meanwhile, and were left as they are", r.raced),
-		listSample("users that the gateway rejected", r.rejected))
+		listSample("users that the gateway rejected", r.rejected),
+		listSample("users that were left, because others have their unique values", r.blocked))
+	if r.blocked.count > 0 {
+		fmt.Fprintln(job.out, "change or delete those others, or select them too (with --prune, if they are newer), "+
+			"and repeat the command")
+	}
 
 	// Without ids, the selection is the backup's users, so newer ones are no difference.
-	left := r.raced.count + r.rejected.count
+	left := r.raced.count + r.rejected.count + r.blocked.count
 	if job.plan.IDs != nil {
 		left += r.newer.count
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"time"
 
@@ -90,31 +91,109 @@ func linesFor(plan backup.Plan, pairs []backup.Pair, current []version) []import
 
 func isUnmet(line importLine) bool { return line.status == http.StatusPreconditionFailed }
 
-// countWrites adds a batch to the result, and prints the users that it left. after has the users whose precondition
-// failed, or is nil if they could not be read.
-func countWrites(r undoResult, pairs []backup.Pair, lines []importLine, after []version,
-	display progress.Display) undoResult {
-	for i, line := range lines {
-		switch unmet := isUnmet(line); {
-		case isUncertain(&line), unmet && after == nil:
-		case unmet && !pairs[i].Matches(backup.FingerprintOf(after[i].user)):
-			r.raced = r.raced.with(line.ID)
-			progress.Note(display, fmt.Sprintf("user %q was written meanwhile, and is left as it is", line.ID))
-		case unmet && !line.maybeCreated:
-			r.equal++
-		case !unmet && line.status >= http.StatusBadRequest:
-			r.rejected = r.rejected.with(line.ID)
-			progress.Note(display, fmt.Sprintf("user %q rejected: %s", line.ID, printable(line.reason)))
-		case !pairs[i].Seen.Exists():
-			r.created++
-		case !pairs[i].Exists():
-			r.deleted++
-		default:
-			r.updated++
+// undoWrite is the attempt to make a user equal to the backup.
+type undoWrite struct {
+	pair  backup.Pair
+	line  importLine
+	after *version // the user after its precondition failed; nil if it could not be read
+
+	interim bool // see uniques.Step
+}
+
+// writeUsers writes each user if it is still as the census saw it: it compares the user's value, and then requires its
+// ETag. A dry run prints the writes instead. The result can be partial if there is an error.
+func writeUsers(ctx context.Context, job restoreJob, sender senders, pairs []backup.Pair,
+	display progress.Display) ([]undoWrite, error) {
+	before, err := readVersions(ctx, job, pairs, func(i int) bool { return pairs[i].Seen.Exists() })
+	if err != nil {
+		return nil, err
+	}
+
+	lines := linesFor(job.plan, pairs, before)
+	if job.flags.DryRun {
+		_, err = io.WriteString(job.out, describeWrites(pairs, before, lines))
+		acceptLines(lines)
+	} else {
+		err = sendWrites(ctx, sender, lines, display)
+	}
+
+	// A precondition also fails if an earlier attempt at the same line was applied, so look at the user.
+	var after []version
+	if err == nil {
+		after, err = readVersions(ctx, job, pairs, func(i int) bool { return isUnmet(lines[i]) })
+	}
+
+	writes := make([]undoWrite, len(pairs))
+	for i := range writes {
+		writes[i] = undoWrite{pair: pairs[i], line: lines[i]}
+		if after != nil {
+			writes[i].after = &after[i]
 		}
 	}
 
+	return writes, err
+}
+
+// isApplied reports whether a user is known to be as a write wanted it.
+func isApplied(w undoWrite) bool {
+	if isUnmet(w.line) {
+		return w.after != nil && w.pair.Matches(backup.FingerprintOf(w.after.user))
+	}
+
+	return w.line.status != 0 && w.line.status < http.StatusBadRequest
+}
+
+// countWrite adds a write to the result, and prints the user if it was left.
+func countWrite(r undoResult, w undoWrite, display progress.Display) undoResult {
+	unmet, applied := isUnmet(w.line), isApplied(w)
+	if w.interim && (applied || isUncertain(&w.line)) {
+		r.incomplete[w.pair.ID] = true
+		return r
+	}
+	if applied {
+		delete(r.incomplete, w.pair.ID)
+	}
+
+	switch {
+	case isUncertain(&w.line), unmet && w.after == nil:
+	case unmet && !applied:
+		r.raced = r.raced.with(w.pair.ID)
+		progress.Note(display, fmt.Sprintf("user %q was written meanwhile, and is left as it is", w.pair.ID))
+	case unmet && !w.line.maybeCreated:
+		r.equal++
+	case !applied:
+		r.rejected = r.rejected.with(w.pair.ID)
+		progress.Note(display, fmt.Sprintf("user %q rejected: %s", w.pair.ID, printable(w.line.reason)))
+	default:
+		r = countWritten(r, w.pair)
+	}
+
 	return r
+}
+
+// countWritten adds a user that the undo has made equal to the backup.
+func countWritten(r undoResult, pair backup.Pair) undoResult {
+	switch {
+	case !pair.Seen.Exists():
+		r.created++
+	case !pair.Exists():
+		r.deleted++
+	default:
+		r.updated++
+	}
+
+	return r
+}
+
+// keepTrying repeats a request after temporary failures, for up to requestTimeout.
+func keepTrying(ctx context.Context, request func() error) error {
+	for start := time.Now(); ctx.Err() == nil; time.Sleep(retryDelay) {
+		if err := request(); err == nil || errors.Is(err, httpapi.ErrPermanent) || time.Since(start) > requestTimeout {
+			return err
+		}
+	}
+
+	return ctx.Err()
 }
 
 // readVersions reads the users of those pairs for whose index isNeeded is true, concurrently.
@@ -128,14 +207,11 @@ func readVersions(ctx context.Context, job restoreJob, pairs []backup.Pair, isNe
 		if !isNeeded(i) {
 			continue
 		}
-		group.Go(func() (err error) {
-			for start := time.Now(); running.Err() == nil; time.Sleep(retryDelay) {
+		group.Go(func() error {
+			return keepTrying(running, func() (err error) {
 				versions[i], err = readVersion(job, pair.ID)
-				if err == nil || errors.Is(err, httpapi.ErrPermanent) || time.Since(start) > requestTimeout {
-					break
-				}
-			}
-			return err
+				return err
+			})
 		})
 	}
 

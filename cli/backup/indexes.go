@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"tandem/cli/backup/manifest"
@@ -22,10 +21,11 @@ const (
 	stopGrace = time.Second
 )
 
-// indexReply is the outcome of asking for the cluster's indexes.
+// indexReply is the outcome of asking for the cluster's indexes and unique constraints.
 type indexReply struct {
-	names []string
-	err   error
+	names, unique []string
+	knowsUnique   bool // false for a gateway of an earlier release
+	err           error
 }
 
 // askForIndexes asks for the cluster's indexes in the background, because the feed has a gap if it waits for long.
@@ -33,12 +33,18 @@ func askForIndexes(gateway httpapi.Client) <-chan indexReply {
 	reply := make(chan indexReply, 1)
 
 	go func() {
-		names, err := httpapi.EnabledIndexes(gateway)
-		for attempt := 1; attempt < indexAttempts && errors.Is(err, httpapi.ErrBusy); attempt++ {
+		for attempt := 1; ; attempt++ {
+			var r indexReply
+			r.names, r.err = httpapi.EnabledIndexes(gateway)
+			if r.err == nil {
+				r.unique, r.knowsUnique, r.err = httpapi.UniqueFields(gateway)
+			}
+			if attempt == indexAttempts || !errors.Is(r.err, httpapi.ErrBusy) {
+				reply <- r
+				return
+			}
 			time.Sleep(indexRetryPause)
-			names, err = httpapi.EnabledIndexes(gateway)
 		}
-		reply <- indexReply{names, err}
 	}()
 
 	return reply
@@ -69,16 +75,21 @@ func awaitIndexes(ctx context.Context, r *run) {
 // since the users matter more.
 func recordIndexes(r *run, reply indexReply) bool {
 	if reply.err != nil && !r.indexesFailed {
-		progress.Note(r.display, "warning: cannot record the cluster's indexes, so a restore would create those "+
-			"last recorded: "+reply.err.Error())
+		progress.Note(r.display, "warning: cannot record the cluster's indexes and constraints, so a restore would "+
+			"create those last recorded: "+reply.err.Error())
 	}
 	r.indexes, r.indexesFailed = nil, reply.err != nil
 
-	known, recorded := manifest.IndexesAt(r.writer.Manifest, time.Time{})
-	if reply.err != nil || recorded && slices.Equal(known, reply.names) {
+	if reply.err != nil {
 		return false
 	}
-	r.writer.Manifest, r.uncommitted = manifest.RecordIndexes(r.writer.Manifest, reply.names), true
+	if !reply.knowsUnique {
+		reply.unique = manifest.IndexesAt(r.writer.Manifest, time.Time{}).Unique
+	}
 
-	return true
+	var changed bool
+	r.writer.Manifest, changed = manifest.RecordIndexes(r.writer.Manifest, reply.names, reply.unique)
+	r.uncommitted = r.uncommitted || changed
+
+	return changed
 }

@@ -128,7 +128,7 @@ func EnabledIndexes(c Client) (names []string, err error) {
 
 	for _, name := range []string{"email", "group"} {
 		path := usersPath + "/count?" + api.EncodeQuery(url.Values{name: {unlikely}})
-		_, err := send(c, request{method: http.MethodGet, path: path, once: true})
+		_, err := send(c, request{method: http.MethodGet, path: path, once: true, noLookup: true})
 
 		switch {
 		case err == nil, strings.Contains(err.Error(), "index is still being built"):

@@ -41,6 +41,7 @@ type request struct {
 	success      int       // the expected status; 0 means 200
 
 	changesNothing bool   // the request is a dry run
+	noLookup       bool   // sets api.NoLookupHeader
 	once           bool   // send must not repeat the request
 	endless        bool   // the response is a stream without a time limit
 	key            string // value of the Idempotency-Key header, which send chooses
@@ -157,6 +158,9 @@ func prepare(ctx context.Context, c Client, r request) (*http.Request, error) {
 	}
 	if r.key != "" {
 		header.Set("Idempotency-Key", r.key)
+	}
+	if r.noLookup {
+		header.Set(api.NoLookupHeader, "true")
 	}
 	if r.ifMatch != "" {
 		header.Set("If-Match", r.ifMatch)

@@ -53,12 +53,27 @@ func countUsers(service *Service, c *call) response {
 		return queryProblem(filter, err)
 	}
 
-	return countResponse(counts.Total, counts.NodesTouched)
+	resp := countResponse(counts.Total, counts.NodesTouched)
+	resp.unique = uniqueFields(service)
+
+	return resp
 }
 
 func countResponse(count uint64, nodesTouched int) response {
 	body := strconv.AppendUint([]byte(`{"count":`), count, 10)
 	return response{status: http.StatusOK, body: append(body, "}\n"...), nodesTouched: nodesTouched}
+}
+
+// uniqueFields returns the value of api.UniqueHeader.
+func uniqueFields(service *Service) string {
+	var fields []string
+	for _, c := range service.Router.Views.Load().Constraints.List {
+		if c.State != shard.Dropping {
+			fields = append(fields, c.Field)
+		}
+	}
+
+	return api.FormatUniqueFields(fields)
 }
 
 // listUsers handles GET /api/user. It counts the users of each shard, plans the page from those counts, and reads it

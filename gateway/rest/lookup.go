@@ -75,7 +75,7 @@ func preferLookup(respond func(*Service, *call, *lookup, []wire.Record) response
 // planLookup returns the lookup for a request. It reports false if the query is invalid, or has no value of a field
 // with a verified constraint. An empty value has no reservation, so it does not count.
 func planLookup(c *call, constraints *shard.Constraints) (l lookup, ok bool) {
-	if len(constraints.List) == 0 || len(c.badParams) > 0 {
+	if len(constraints.List) == 0 || len(c.badParams) > 0 || c.req.Header.Get(api.NoLookupHeader) != "" {
 		return lookup{}, false
 	}
 
@@ -191,6 +191,10 @@ func lookupCount(_ *Service, _ *call, _ *lookup, matches []wire.Record) response
 // unverifiedOr returns the response to a request that only a lookup could serve. That is a 503 if the lookup waits for
 // the check of a constraint, and otherwise the given one.
 func unverifiedOr(service *Service, c *call, otherwise response) response {
+	if c.req.Header.Get(api.NoLookupHeader) != "" {
+		return otherwise
+	}
+
 	for _, constraint := range service.Router.Views.Load().Constraints.List {
 		if constraint.State == shard.Checking && c.query.Get(constraint.Field) != "" {
 			return problem(http.StatusServiceUnavailable, "the unique constraint on "+constraint.Field+" is in the state "+

@@ -47,6 +47,7 @@ type response struct {
 	challenge       string // WWW-Authenticate
 	readFrom        string // Tandem-Read-From
 	disconnected    string // Tandem-Disconnected
+	unique          string // Tandem-Unique
 
 	version      api.EntityTag // version of the user in the body; zero for other resources
 	nodesTouched int
@@ -79,7 +80,7 @@ var headerNames = [...]string{
 	"Link", "X-Total-Count", "Allow", "Content-Type", "Connection",
 	"Retry-After", "Cache-Control", "Content-Length", "Content-Encoding", "Accept-Patch",
 	"Preference-Applied", "Www-Authenticate", "Www-Authenticate", "Vary", api.ReadFromHeader,
-	api.DisconnectedHeader,
+	api.DisconnectedHeader, api.UniqueHeader,
 }
 
 // writeResponse sends a response. If it has a reservation, the caller must send the body with writePaced.
@@ -136,7 +137,7 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 		resp.link, resp.totalCount, allow, cmp.Or(resp.contentType, contentType), connection,
 		retry, cache, length, encoding, resp.acceptPatch,
 		preference, resp.challenge, basic, vary, resp.readFrom,
-		resp.disconnected,
+		resp.disconnected, resp.unique,
 	}
 	front.WriteResponse(w, resp.status, headerNames[:], values[:], resp.body, resp.reservation != nil)
 }

@@ -252,3 +252,43 @@ func TestABacklogHoldsPagesButNotRounds(t *testing.T) {
 		}
 	}
 }
+
+func TestReservationsAdvanceTheTokenUnseen(t *testing.T) {
+	const mark = shard.ReservationMark
+
+	for _, ids := range [][]string{{mark, mark, mark}, {mark, "ada", mark, mark, "bob", mark}, {mark, mark, "ada"}} {
+		var log []shard.Entry
+		for i, id := range ids {
+			log = append(log, shard.Entry{Epoch: 1, LSN: uint64(i + 1), ID: id})
+		}
+		end := shard.Position{Epoch: 1, LSN: uint64(len(log))}
+
+		d := newDriver(3, Live, Options{})
+		d.reply = func(q Query) (r Reply) {
+			if q.Shard == 0 { // two entries fill a response
+				r.From, r.Horizon, r.Entries = q.After, end, log[q.After.LSN:min(q.After.LSN+2, end.LSN)]
+			}
+			return r
+		}
+
+		var fx Effects
+		var last *Checkpoint
+		var delivered []shard.Entry
+		for fx.End == 0 && d.event.Now < 1000*ms {
+			fx = d.step()
+			for _, lines := range fx.Lines {
+				delivered, last = append(delivered, lines.Writes...), lines.Checkpoint
+			}
+		}
+
+		if fx.End != CaughtUp || last == nil || !last.CaughtUp {
+			t.Fatalf("%q: got the ending %d after %+v, want to catch up", ids, fx.End, last)
+		}
+		if got := last.Token.Progress[0].Position; got != end {
+			t.Errorf("%q: the token has shard 0 at %+v, want %+v", ids, got, end)
+		}
+		if want := slices.DeleteFunc(log, isReservation); len(delivered)+len(want) > 0 && !reflect.DeepEqual(delivered, want) {
+			t.Errorf("%q: got the writes %+v", ids, delivered)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/go-json-experiment/json"
@@ -19,7 +20,7 @@ import (
 // users or restorable times when it extends it.
 const Format = 2
 
-// plainFormat is the format of a backup in which no user has attributes, so that earlier releases can still use it.
+// plainFormat is the format of a backup without attributes and constraints, so that earlier releases can still use it.
 const plainFormat = 1
 
 // The manifest's name, and the name under which the next one is written.
@@ -105,7 +106,8 @@ func decode(text []byte) (m Manifest, err error) {
 }
 
 func formatOf(m Manifest) int {
-	if m.Attributes == SomeAttributes {
+	hasConstraints := slices.ContainsFunc(m.Indexes, func(set IndexSet) bool { return len(set.Unique) > 0 })
+	if m.Attributes == SomeAttributes || hasConstraints {
 		return Format
 	}
 

@@ -133,36 +133,38 @@ func CatchUp(m Manifest, at time.Time) Manifest {
 	return m
 }
 
-// IndexSet is the indexes that the cluster had from some time on, as far as the backup has seen.
+// IndexSet is the indexes and unique constraints that the cluster had from some time on, as far as the backup has seen.
 type IndexSet struct {
-	From  time.Time `json:"from"`
-	Names []string  `json:"names"`
+	From   time.Time `json:"from"`
+	Names  []string  `json:"names"`
+	Unique []string  `json:"unique,omitempty"` // the fields
 }
 
-// RecordIndexes notes the indexes that the cluster has at the end of the last range. It modifies the slices of m, so
-// only the result may be used afterwards.
-func RecordIndexes(m Manifest, names []string) Manifest {
-	if latest, recorded := IndexesAt(m, time.Time{}); recorded && slices.Equal(latest, names) {
-		return m
+// RecordIndexes notes the indexes and constraints that the cluster has at the end of the last range, and reports
+// whether that is news. It modifies the slices of m, so only the result may be used afterwards.
+func RecordIndexes(m Manifest, names, unique []string) (Manifest, bool) {
+	latest := IndexesAt(m, time.Time{})
+	if len(m.Indexes) > 0 && slices.Equal(latest.Names, names) && slices.Equal(latest.Unique, unique) {
+		return m, false
 	}
 
-	set := IndexSet{Names: names}
+	set := IndexSet{Names: names, Unique: unique}
 	if len(m.Ranges) > 0 {
 		set.From = m.Ranges[len(m.Ranges)-1].Until
 	}
 	m.Indexes = append(m.Indexes, set)
 
-	return m
+	return m, true
 }
 
-// IndexesAt returns the names of the cluster's indexes at a time, or the latest ones for the zero time. A time before
-// the first record gets that record. recorded is false if the backup has none.
-func IndexesAt(m Manifest, at time.Time) (names []string, recorded bool) {
+// IndexesAt returns the cluster's indexes and constraints at a time, or the latest ones for the zero time. A time
+// before the first record gets that record. The set is empty if the backup has none.
+func IndexesAt(m Manifest, at time.Time) (found IndexSet) {
 	for i, set := range m.Indexes {
 		if i == 0 || at.IsZero() || !set.From.After(at) {
-			names = set.Names
+			found = set
 		}
 	}
 
-	return names, len(m.Indexes) > 0
+	return found
 }

@@ -213,6 +213,10 @@ paths:
       responses:
         "200":
           description: The number of users, not counting replicas.
+          headers:
+            Tandem-Unique:
+              description: Without a filter, the unique fields, percent-encoded and separated by commas, or `none`.
+              schema: {type: string}
           content:
             application/json:
               schema:

@@ -1,0 +1,90 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"tandem/cli/progress"
+	"tandem/cli/uniques"
+	"tandem/client/httpapi"
+	"tandem/gateway/api"
+)
+
+// maxValueLookups is for how many unique values a restore looks up the users. For more, it reads all users.
+const maxValueLookups = 10_000
+
+var errMorePages = errors.New("a filter has more than one page")
+
+// findHolders returns the users of the cluster that have some values, whether the plan selects them or not.
+func findHolders(ctx context.Context, job restoreJob, values []uniques.Value,
+	display progress.Display) (uniques.Holders, error) {
+	found := uniques.Holders{}
+	var fields []string
+	for _, v := range values {
+		found[v.Key] = nil
+		if !slices.Contains(fields, v.Field) {
+			fields = append(fields, v.Field)
+		}
+	}
+
+	users := clusterUsers(ctx, everyUser(job), display)
+	if matches, ok := lookUp(ctx, job.gateway, values); ok {
+		users = func(yield func(api.User, error) bool) {
+			for i := 0; i < len(matches) && yield(matches[i], nil); i++ {
+			}
+		}
+	}
+
+	for user, err := range users {
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range uniques.Values(fields, api.AppendUser(nil, api.RecordOf(&user), api.Include{})) {
+			if ids, isWanted := found[v.Key]; isWanted && !slices.Contains(ids, user.ID) {
+				found[v.Key] = append(ids, user.ID)
+			}
+		}
+	}
+
+	return found, nil
+}
+
+// everyUser returns the job without its selection.
+func everyUser(job restoreJob) restoreJob {
+	job.plan.IDs = nil
+
+	return job
+}
+
+// lookUp returns the users that filters find for some values. ok is false if there are too many values, or if a
+// filter has no complete result in one request, as can happen while a constraint is not verified.
+func lookUp(ctx context.Context, gateway httpapi.Client, values []uniques.Value) (users []api.User, ok bool) {
+	if len(values) > maxValueLookups {
+		return nil, false
+	}
+
+	pages := make([][]api.User, len(values))
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(undoReaders)
+
+	for i, v := range values {
+		group.Go(func() (err error) {
+			var next string
+			if running.Err() == nil {
+				pages[i], next, err = httpapi.ReadUsers(gateway, url.Values{v.Field: {v.Text}})
+			}
+			if next != "" {
+				return errMorePages
+			}
+			return err
+		})
+	}
+	err := cmp.Or(group.Wait(), ctx.Err())
+
+	return slices.Concat(pages...), err == nil
+}

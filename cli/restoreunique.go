@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"tandem/cli/backup"
+	"tandem/cli/backup/manifest"
+	"tandem/cli/progress"
+	"tandem/cli/uniques"
+	"tandem/client/httpapi"
+	"tandem/gateway/api"
+	"tandem/wire/proc"
+)
+
+// countYielded adds the users of a finished batch that were created without some unique values to the result.
+func countYielded(r restoreResult, plan backup.Plan, lines []importLine) restoreResult {
+	for _, line := range lines {
+		// The user exists if an earlier attempt at the same line was applied.
+		exists := line.status == http.StatusCreated || line.status == http.StatusPreconditionFailed ||
+			line.status == http.StatusConflict
+		if len(line.yielded) == 0 || !exists {
+			continue
+		}
+
+		id, created := backup.PartOf(plan, line.ID), backup.User{JSON: line.Text, Created: line.restored.Created}
+		r.digests[id] = r.digests[id].Without(line.restored.Fingerprint()).With(created.Fingerprint())
+		r.yielded = r.yielded.with(line.ID)
+		if r.yielded.count > rejectionsShown {
+			continue
+		}
+		for _, v := range uniques.Values(line.yielded, line.restored.JSON) {
+			r.owners, r.values = append(r.owners, line.ID), append(r.values, v)
+		}
+	}
+
+	return r
+}
+
+// reportYielded names the users that were restored without a unique value, and those that have it. It fails if there
+// are any.
+func reportYielded(job restoreJob, r restoreResult, held uniques.Holders) error {
+	if r.yielded.count == 0 {
+		return nil
+	}
+
+	for i, v := range r.values {
+		fmt.Fprintf(job.out, "user %q was restored without its %s: %s\n", r.owners[i], printable(v.Field),
+			printable(uniques.Describe(v, held[v.Key])))
+	}
+	fmt.Fprintf(job.out, "Give these users other values. Or free the values, or drop the constraint, and run restore "+
+		"with\n  --overwrite %s\nWith --dry-run, that lists all of them.\n", backup.Selector(job.plan))
+
+	return exitError{exitDiffers, fmt.Errorf("%d users lack a value that the cluster's unique constraints refused",
+		r.yielded.count)}
+}
+
+// restoreConstraints creates the unique constraints that the backup has recorded for the restored time, and waits for
+// their checks. It fails if users violate one. Like restoreIndexes, it prints the command for one that it cannot create
+// or wait for.
+func restoreConstraints(ctx context.Context, job restoreJob, resume string) (failure error) {
+	for _, field := range manifest.IndexesAt(job.plan.Manifest, job.plan.At).Unique {
+		command := fmt.Sprintf("%s index create %s --unique %s", proc.Program(), printable(shellWord(field)),
+			targetFlags(job))
+		status, err := makeUnique(ctx, job, field)
+
+		switch {
+		case ctx.Err() != nil:
+			return stoppedRestore(ctx, ctx.Err(), resume)
+		case err != nil:
+			fmt.Fprintf(job.log, "warning: %s is not known to be unique: %s\ncreate and check the constraint with an "+
+				"admin token:\n  %s\n", printable(field), printable(err.Error()), command)
+		case status.State == api.ConstraintVerified:
+			fmt.Fprintf(job.out, "%s is unique\n", printable(field))
+		default:
+			for _, line := range describeViolations(status) {
+				fmt.Fprintln(job.out, printable(line))
+			}
+			fmt.Fprintf(job.out, "All of them were restored, and new duplicates are refused. Change or delete users "+
+				"until each value has one, and then run\n  %s\n", command)
+			failure = cmp.Or[error](failure, exitError{exitDiffers,
+				fmt.Errorf("%d restored users violate the constraint on %s", status.Conflicts, printable(field))})
+		}
+	}
+
+	return failure
+}
+
+// makeUnique creates a constraint, and returns the result of its check.
+func makeUnique(ctx context.Context, job restoreJob, field string) (status api.ConstraintStatus, err error) {
+	gateway, err := httpapi.New(job.flags.Flags, changeTimeout)
+	if err != nil {
+		return status, err
+	}
+	gateway = httpapi.WithContext(ctx, gateway)
+
+	change, err := httpapi.CreateConstraint(gateway, field)
+	if err != nil {
+		return status, err
+	}
+
+	display := progress.Start(job.log)
+	defer progress.Stop(display)
+
+	status, err = httpapi.AwaitConstraint(gateway, field, change.Revision, indexPatience.stalled,
+		func(s api.ConstraintStatus) {
+			progress.Set(display, progress.Update{Phase: "checking", Unit: "users", Done: int64(s.Walked),
+				Total: int64(s.Users)})
+		})
+	if err == nil && status.State == api.ConstraintOff {
+		err = errors.New("the constraint has been dropped meanwhile")
+	}
+
+	return status, err
+}
+
+// describeViolations returns a line for each group of users that violate a constraint.
+func describeViolations(status api.ConstraintStatus) (lines []string) {
+	groups, notStrings := api.GroupConflicts(status.Examples)
+	for _, group := range groups {
+		lines = append(lines, "users with the same "+status.Field+": "+strings.Join(group, ", "))
+	}
+	if len(notStrings) > 0 {
+		lines = append(lines, "users whose "+status.Field+" is not a string: "+strings.Join(notStrings, ", "))
+	}
+
+	return lines
+}

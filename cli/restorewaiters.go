@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+
+	"tandem/cli/backup"
+	"tandem/cli/progress"
+	"tandem/cli/uniques"
+	"tandem/client/httpapi"
+)
+
+// swapWrites writes the users in r.waiting, once all others are written, and yields the writes. It counts the blocked
+// users in r. An error ends the sequence.
+//
+// After an interruption it finishes the steps that it has begun together, so that only a cycle that does not fit among
+// those can be left open.
+func swapWrites(ctx context.Context, job restoreJob, sender senders, r *undoResult,
+	display progress.Display) iter.Seq2[[]undoWrite, error] {
+	return func(yield func([]undoWrite, error) bool) {
+		plan, err := planSwaps(ctx, job, r.waiting, display)
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+
+		*r = countPlan(*r, plan, job.flags.DryRun, display)
+		if job.flags.DryRun {
+			return
+		}
+
+		failed := map[string]bool{} // the users whose interim write was not applied
+		for chunk := range slices.Chunk(plan.Steps, maxBatchLines) {
+			if ctx.Err() != nil {
+				yield(nil, ctx.Err())
+				return
+			}
+
+			for _, round := range uniques.Rounds(chunk) {
+				round = slices.DeleteFunc(round, func(s uniques.Step) bool { return failed[s.ID] })
+				pairs := make([]backup.Pair, len(round))
+				for i, step := range round {
+					pairs[i] = step.Pair
+				}
+
+				writes, err := writeUsers(context.WithoutCancel(ctx), job, sender, pairs, display)
+				for i := range writes {
+					writes[i].interim = round[i].Interim
+					if round[i].Interim && !isApplied(writes[i]) {
+						failed[round[i].ID] = true
+					}
+				}
+				if !yield(writes, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+// planSwaps finds out who has the unique values that some users need, and plans their writes.
+func planSwaps(ctx context.Context, job restoreJob, pairs []backup.Pair, display progress.Display) (uniques.Plan,
+	error) {
+	if len(pairs) == 0 {
+		return uniques.Plan{}, nil
+	}
+
+	var fields []string
+	err := keepTrying(ctx, func() (err error) {
+		fields, _, err = httpapi.UniqueFields(job.gateway)
+		return err
+	})
+	if err != nil {
+		return uniques.Plan{}, err
+	}
+
+	var values []uniques.Value
+	for _, pair := range pairs {
+		values = append(values, uniques.Values(fields, pair.JSON)...)
+	}
+	held, err := findHolders(ctx, job, values, display)
+	if err != nil {
+		return uniques.Plan{}, err
+	}
+
+	return uniques.PlanSwaps(fields, pairs, held), nil
+}
+
+// countPlan adds the blocked users of a plan to the result, and prints them. In a dry run it adds the others too.
+func countPlan(r undoResult, plan uniques.Plan, dryRun bool, display progress.Display) undoResult {
+	verb := "is"
+	if dryRun {
+		verb = "would be"
+		for _, step := range plan.Steps {
+			if !step.Interim {
+				r = countWritten(r, step.Pair)
+			}
+		}
+	}
+
+	for _, b := range plan.Blocked {
+		r.blocked = r.blocked.with(b.ID)
+		why := printable(uniques.Describe(b.Value, b.Others))
+		progress.Note(display, fmt.Sprintf("user %q %s left as it is: %s", b.ID, verb, why))
+	}
+
+	return r
+}

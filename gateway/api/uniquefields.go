@@ -1,0 +1,43 @@
+package api
+
+import (
+	"net/url"
+	"strings"
+)
+
+// UniqueHeader lists the unique fields in the response to a count, so that the read role can learn them.
+const UniqueHeader = "Tandem-Unique"
+
+// NoLookupHeader, with any value, keeps a request from being served by a unique constraint. A count by email then shows
+// whether the email has an index.
+const NoLookupHeader = "Tandem-No-Lookup"
+
+// noUniqueFields tells a cluster without constraints from a gateway that does not know of any.
+const noUniqueFields = "none"
+
+// FormatUniqueFields returns the value of UniqueHeader.
+func FormatUniqueFields(fields []string) string {
+	if len(fields) == 0 {
+		return noUniqueFields
+	}
+
+	escaped := make([]string, len(fields))
+	for i, field := range fields {
+		escaped[i] = url.PathEscape(field)
+	}
+
+	return strings.Join(escaped, ",")
+}
+
+// ParseUniqueFields is the inverse of FormatUniqueFields.
+func ParseUniqueFields(header string) ([]string, error) {
+	if header == "" || header == noUniqueFields {
+		return nil, nil
+	}
+	list, err := url.PathUnescape(header) // no field has a comma
+	if err != nil {
+		return nil, err
+	}
+
+	return strings.Split(list, ","), nil
+}
