@@ -33,9 +33,10 @@ const (
 	maxHeavy   = 4
 	largeBytes = 1 << 10
 
-	// The budget for retries at a slow or busy node, which keeps them from adding to an overload. Failover is exempt.
-	retriesPerSecond = 20
-	retryBurst       = 20
+	// The budget for retries at a slow or busy node, which keeps them from adding to an overload. It is small because
+	// each of many clients has its own. Failover is exempt.
+	retriesPerSecond = 2
+	retryBurst       = 8
 )
 
 // routerConfig is more patient than a gateway's, because a cluster may have hundreds of clients: if they all redialed

@@ -2,10 +2,12 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"iter"
 	"maps"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"tandem/gateway/api"
@@ -111,6 +113,8 @@ func lookUp(ctx context.Context, c Client, field, value string) (User, error) {
 		switch {
 		case err != nil:
 			return User{}, err
+		case hasOtherString(user, field, value):
+			continue
 		case found.ID != "":
 			return User{}, Error{Class: ErrNotUnique, Field: field, Detail: "several users have this " + field}
 		}
@@ -121,6 +125,21 @@ func lookUp(ctx context.Context, c Client, field, value string) (User, error) {
 	}
 
 	return found, nil
+}
+
+// hasOtherString reports whether field is an attribute in which a user has a string other than value. A search can find
+// such a user, because it takes a plus for a space too.
+func hasOtherString(user User, field, value string) bool {
+	key, isAttribute := strings.CutPrefix(field, api.AttributePrefix)
+	if !isAttribute || !strings.Contains(value, "+") {
+		return false
+	}
+
+	var attributes map[string]any
+	_ = json.Unmarshal(user.Attributes, &attributes) // the nodes store only valid objects
+	text, isString := attributes[key].(string)
+
+	return isString && text != value
 }
 
 // filterOf returns the REST parameters that select a query's users.

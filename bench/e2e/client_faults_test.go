@@ -213,3 +213,47 @@ func TestClientCloseEndsEverything(t *testing.T) {
 		awaitNoMoreGoroutines(t, before)
 	}
 }
+
+// epochs returns the sum of all shards' epochs, which grows with every view change.
+func (c *testCluster) epochs() (sum uint64) {
+	views, why := cluster.AskSync(c.plan.Addrs[0])
+	if len(views) == 0 {
+		c.t.Fatal(why)
+	}
+	for _, v := range views {
+		sum += v.Epoch
+	}
+	return sum
+}
+
+func TestClientCrowds(t *testing.T) {
+	nodes := startPatient(t, 3)
+	before, total := nodes.epochs(), 0
+
+	for _, crowd := range []struct{ clients, callers int }{{1, 4000}, {200, 2}} {
+		t.Run(fmt.Sprint(crowd), func(t *testing.T) {
+			var clients []*client.Client
+			for range crowd.clients {
+				clients = append(clients, connect(t, nodes.clientURLs()["direct"], client.Options{}))
+			}
+
+			const writes = 10
+			var callers sync.WaitGroup
+			for i := range crowd.clients * crowd.callers {
+				callers.Go(func() {
+					for n := 0; n < writes && !t.Failed(); n++ {
+						if _, err := clients[i%len(clients)].Create(t.Context(), client.User{Name: "Ada"}); err != nil {
+							t.Error(err)
+						}
+					}
+				})
+			}
+			callers.Wait()
+			total += crowd.clients * crowd.callers * writes
+		})
+	}
+
+	if users, after := nodes.count(), nodes.epochs(); users != uint64(total) || after != before {
+		t.Errorf("got %d users and %d view changes, want %d and none", users, after-before, total)
+	}
+}

@@ -224,6 +224,8 @@ func clientQueries(t *testing.T, c *client.Client) {
 	if got, err := c.GetByAttribute(ctx, "n", "7"); !reflect.DeepEqual(got, want) {
 		t.Errorf("by attribute: got %+v, %v, want %+v", got, err, want)
 	}
+	succeed(t, errOf(c.Create(ctx, client.User{Attributes: []byte(`{"n":"a b"}`)})))
+	wantClass(t, errOf(c.GetByAttribute(ctx, "n", "a+b")), client.ErrNotFound, "")
 	wantClass(t, errOf(c.GetByEmail(ctx, "nobody@example.org")), client.ErrNotFound, "")
 	wantClass(t, errOf(c.GetByEmail(ctx, "q+0@example.org")), client.ErrNotUnique, "email")
 }
