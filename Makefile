@@ -124,24 +124,25 @@ bench: build ## run a minute of CRUD load with a node kill and restart, and chec
 # bench/peers is a Go module of its own, so it must be built without MODFILE.
 PEERS_GO := GOFLAGS='-buildvcs=false $(BUILDFLAGS)' go -C bench/peers
 
-compare: build ## compare throughput and failover with etcd and NATS, in about six minutes; ARGS=extra flags
+compare: build ## compare throughput and failover with etcd and NATS, in about 13 minutes; ARGS=extra flags
 	@echo "building bin/peers (the first time takes a few minutes)"
 	@$(PEERS_GO) build -o ../../bin/peers/ . github.com/nats-io/nats-server/v2
 	@$(PEERS_GO) build -o ../../bin/peers/etcd go.etcd.io/etcd/server/v3
+	@go build -o bin/peers/ ./bench/callers/direct
 	@exec bin/peers/peers --out $(RESULTS)/compare $(ARGS)
 
 overload: build ## measure and check successful requests per second at 256 to 8,000 connections, and at a fixed rate of twice the peak; ARGS=extra flags
 	@bin/bench overload --out $(RESULTS)/overload $(ARGS)
 
 chaos: build ## kill, pause and partition nodes under load 200 times each, then 10 times with a noisy disk; CHAOS=short for twice each plus some disk faults, KINDS=disk for disk faults, TLS=1 for TLS between processes, EACH=count
-	@$(if $(TLS),bin/node certs init --if-missing --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),$(if $(filter short,$(CHAOS)),2,200)) $(if $(KINDS),--kinds $(KINDS)) --out $(RESULTS)/chaos $(ARGS)
+	@$(if $(TLS),bin/node certs init --if-missing --clients client --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),$(if $(filter short,$(CHAOS)),2,200)) $(if $(KINDS),--kinds $(KINDS)) --out $(RESULTS)/chaos $(ARGS)
 	@$(if $(KINDS),,$(if $(TLS),TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),10) --kinds noisy --out $(RESULTS)/chaos-noisy $(ARGS))
 
 soak: build ## use all features at once while nodes fail and change, and check all data; SOAK=duration, ARGS=extra flags
 	@bin/bench soak $(if $(SOAK),--duration $(SOAK)) --out $(RESULTS)/soak $(ARGS)
 
 resize: build ## add, drain and replace nodes under load, and check it; TLS=1 for TLS between processes, ARGS=extra flags
-	@$(if $(TLS),bin/node certs init --if-missing --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench resize --out $(RESULTS)/resize $(ARGS)
+	@$(if $(TLS),bin/node certs init --if-missing --clients client --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench resize --out $(RESULTS)/resize $(ARGS)
 
 # Keeps the sources next to the binaries, because the list of a release's interfaces (bench/testdata/released) is
 # generated from both.

@@ -56,6 +56,9 @@ func (flags runCommand) Run(ctx context.Context) error {
 		}
 		defer own.End()
 		inject = own.Do
+		if c.Direct {
+			plan.target.Direct = target.DirectURL(own.Plan)
+		}
 	}
 
 	job := newJob(c, plan)
@@ -70,6 +73,9 @@ func (flags runCommand) Run(ctx context.Context) error {
 	result, err := measure(ctx, c, plan, job, own)
 	if err == nil {
 		result.report.Skipped = target.SkippedChecks(c.Without)
+		if job.Target.Direct != "" {
+			result.report.Skipped = append(result.report.Skipped, target.DirectSkipped)
+		}
 		result.report.Title = runTitle(c.Mix, plan.rate, plan.faults)
 		result.report.Settings = reportedSettings(c, job)
 		result.report.Indexes = load.EnabledIndexes(job.Target)

@@ -26,7 +26,7 @@ type runCommand struct {
 	load.Flags
 	target.AccessFlags
 	target.DialectFlags
-	Target       string            `help:"URL of the gateway, or of another service with the same REST API (default: TANDEM_GATEWAY, or ${localTarget})."`
+	Target       string            `help:"URL of the gateway, or of another service with the same REST API (default: TANDEM_GATEWAY, or ${localTarget}). tandem://host:port,… names nodes, to be called with the Go client."`
 	Rate         string            `help:"Operations per second, or max to search for the highest rate that meets the latency budget." default:"1000"`
 	Duration     time.Duration     `help:"How long the mix of operations runs; with --rate max, the length of each attempt." default:"60s"`
 	Mix          string            `help:"Operation mix: crud, attributes (crud with concurrent patches of attributes), or one of YCSB's core workloads a, b, c, d, e, f." enum:"crud,attributes,a,b,c,d,e,f" default:"crud"`
@@ -37,6 +37,7 @@ type runCommand struct {
 	FaultCommand map[string]string `name:"fault-command" help:"Shell command that injects one kind of fault, such as kill='docker-compose kill {node}'." mapsep:"none"`
 	FaultNodes   []string          `name:"fault-nodes" help:"Nodes that random faults choose from, with --fault-command (default: db-0,db-1,db-2)."`
 	Cluster      bool              `help:"Start a local cluster for this run, and stop it afterwards."`
+	Direct       bool              `help:"With --cluster, call the nodes with the Go client instead of the gateway."`
 	Nodes        int               `help:"Number of nodes, with --cluster (default: 3)."`
 	Indexes      string            `help:"Indexes that the cluster starts with: email, group or both, comma-separated; needs --cluster." placeholder:"email,group"`
 	rig.BinFlag
@@ -85,7 +86,11 @@ func planRun(c runCommand) (runCommand, runPlan, error) {
 	plan.assertions, assertErr = check.ParseAssertions(c.Assert)
 	plan.rate, rateErr = checkRun(c)
 	url := cmp.Or(c.Target, target.DefaultURL())
-	plan.target, targetErr = target.NewService("--target", url, c.AccessFlags, c.DialectFlags)
+	if strings.HasPrefix(url, target.DirectScheme) && !c.Cluster {
+		plan.target = target.Service{URL: url, Direct: url}
+	} else {
+		plan.target, targetErr = target.NewService("--target", url, c.AccessFlags, c.DialectFlags)
+	}
 	plan.faults, faultErr = fault.ParseTimeline(c.Fault, c.Seed, names, c.Duration)
 
 	reserved := rig.FilesNeeded(ownNodes)
@@ -94,8 +99,8 @@ func planRun(c runCommand) (runCommand, runPlan, error) {
 	memory := rig.MemoryNeeded(plan.rate*c.Duration.Seconds(), c.Records, c.Check && plan.rate > 0)
 	memoryErr := rig.CheckMemory(memory, rig.AvailableMemory())
 
-	err := cmp.Or(checkConflicts(c), rateErr, load.CheckFlags(c.Flags), targetErr, faultErr,
-		checkCommands(c, plan.faults), sizeErr, assertErr, connectionsErr, memoryErr)
+	err := cmp.Or(checkConflicts(c, c.Direct || plan.target.Direct != ""), rateErr, load.CheckFlags(c.Flags), targetErr,
+		faultErr, checkCommands(c, plan.faults), sizeErr, assertErr, connectionsErr, memoryErr)
 
 	return c, plan, err
 }
@@ -137,12 +142,13 @@ func checkRun(c runCommand) (rate float64, err error) {
 }
 
 // checkConflicts rejects flags that cannot be combined, and unknown kinds in --fault-command.
-func checkConflicts(c runCommand) error {
+func checkConflicts(c runCommand, direct bool) error {
 	conflict := ""
+	describesREST := len(c.Header)+len(c.Without) > 0 || c.Token+c.CA+c.Fields != ""
 	switch {
 	case c.Cluster && c.Target != "":
 		conflict = "--cluster and --target: a run has only one target"
-	case c.Cluster && (len(c.Header)+len(c.Without) > 0 || c.Token+c.CA+c.Fields != ""):
+	case c.Cluster && describesREST:
 		conflict = "--cluster and --header, --token, --ca, --fields or --without: bench's own cluster needs none of them"
 	case c.Cluster && len(c.FaultCommand) > 0:
 		conflict = "--cluster and --fault-command: bench injects the faults into its own cluster itself"
@@ -152,6 +158,10 @@ func checkConflicts(c runCommand) error {
 		conflict = "--cluster and --phases run: a new cluster has no users"
 	case c.Cluster && c.Shared:
 		conflict = "--cluster and --shared: bench's own cluster has no other clients"
+	case !c.Cluster && c.Direct:
+		conflict = "--direct requires --cluster; for another cluster, use --target tandem://host:port,…"
+	case direct && (describesREST || !c.KeepAlive):
+		conflict = "--header, --token, --ca, --fields, --without and --no-keep-alive need a gateway"
 	case !c.Cluster && c.Nodes != 0:
 		conflict = "--nodes requires --cluster"
 	case !c.Cluster && c.Indexes != "":
@@ -212,7 +222,7 @@ func checkOutputDirs(c runCommand) error {
 func reportedSettings(c runCommand, job load.Job) map[string]string {
 	w := job.Workload
 	all := map[string]string{
-		"target":        job.Target.URL,
+		"target":        cmp.Or(job.Target.Direct, job.Target.URL),
 		"rate":          c.Rate,
 		"duration":      c.Duration.String(),
 		"mix":           c.Mix,

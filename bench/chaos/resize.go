@@ -33,6 +33,7 @@ type ResizeCommand struct {
 	Indexes string        `help:"Indexes that the cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
 	rig.BinFlag
 	SyncTimeout time.Duration `name:"sync-timeout" help:"How long an operation may make no progress, and how long to wait for all shards to be in sync." default:"60s"`
+	Direct      bool          `help:"Send the load straight to the nodes with the Go client, instead of through the gateway."`
 	Strict      bool          `help:"Also fail if a request exceeds the latency budget, or if a step more than doubles the p99 latency or makes a request touch more than N/2+1 of N nodes."`
 }
 
@@ -52,7 +53,7 @@ func (c ResizeCommand) Run(ctx context.Context) error {
 	}
 
 	chaos := Command{Flags: c.Flags, Rate: c.Rate, Nodes: c.Nodes, Indexes: c.Indexes, BinFlag: c.BinFlag,
-		SyncTimeout: c.SyncTimeout}
+		SyncTimeout: c.SyncTimeout, Direct: c.Direct}
 	chaos.Connections = connections
 	trials := fault.PlanResize(steps, c.Kills, c.Rest, c.Seed)
 	total, err := runTrials(ctx, chaos, trials, nil)

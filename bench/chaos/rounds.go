@@ -44,7 +44,7 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, prepare pre
 	disks := slices.ContainsFunc(trials, func(t fault.Trial) bool {
 		return fault.IsDisk(t.Kind) || t.Kind == fault.KindNoisyStall
 	})
-	direct := fault.IsResize(trials[0].Kind) // no proxies are needed, because "bench resize" cuts no connections
+	unproxied := fault.IsResize(trials[0].Kind) // "bench resize" cuts no connections
 
 	var own rig.Cluster
 	own.End = func() {}
@@ -58,7 +58,7 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, prepare pre
 
 			var err error
 			own, err = rig.Start(ctx, cluster.OwnSettings{Nodes: c.Nodes, Bin: c.Bin, Indexes: c.Indexes,
-				Dir: clusterDir(c.Out, total.Clusters), Disks: disks, Direct: direct, Flags: nodeFlags(c)})
+				Dir: clusterDir(c.Out, total.Clusters), Disks: disks, Direct: unproxied, Flags: nodeFlags(c)})
 			if err == nil && trials[len(trials)-1].Kind == fault.KindKills {
 				total.ballast, err = fault.CreateBallast(own.Plan, c.Settle)
 			}
@@ -171,6 +171,9 @@ func nextRound(trials []fault.Trial, size int) []fault.Trial {
 func roundJob(c Command, own rig.Cluster, w workload.Workload, round []fault.Trial) load.Job {
 	job := load.NewJob(c.Flags, w, target.Service{URL: own.URL}, c.Rate, 0)
 	job.Width = time.Second
+	if c.Direct {
+		job.Target.Direct = target.DirectURL(own.Plan)
+	}
 
 	if load.IsTerminal(os.Stderr) && !c.Quiet {
 		job.Show = load.PlainProgress(os.Stderr)

@@ -89,6 +89,15 @@ func Run(ctx context.Context, j Job) (Outcome, error) {
 	client := target.NewClient(j.Target, j.Connections, j.KeepAlive, j.Timeout, start)
 	defer client.Close()
 
+	if j.Target.Direct != "" {
+		var err error
+		client, err = target.ConnectDirect(ctx, client, j.Target.Direct, start.Add(j.Settle))
+		if err != nil {
+			return Outcome{Tally: NewTally(j.Budget, j.Width)}, err
+		}
+		defer client.Direct.Close()
+	}
+
 	base, err := AwaitCount(ctx, client, start.Add(j.Settle))
 	if err != nil {
 		return Outcome{Tally: NewTally(j.Budget, j.Width)}, err
@@ -128,7 +137,7 @@ func Run(ctx context.Context, j Job) (Outcome, error) {
 	if j.Load {
 		loadStart := j.Clock.Now()
 		keys := keysBelow(j.Workload.Records)
-		if j.Target.Fields == nil && target.SupportsBatches(client) {
+		if j.Target.Fields == nil && client.Direct == nil && target.SupportsBatches(client) {
 			keys = createInBatches(ctx, g, loadPhase(j), keys)
 		}
 		missing, _ = driveWithRetries(ctx, g, loadPhase(j), keys, loadStart.Add(j.Settle))

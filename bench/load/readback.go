@@ -31,6 +31,7 @@ type ReadBack struct {
 
 const (
 	countAttempts  = 3
+	directPageSize = 1000
 	pageRetries    = 20
 	maxListedUsers = 200_000 // with more users than this, only a few pages of the list are checked
 	offsetPageURL  = "%s/api/user?offset=%d&limit=100"
@@ -71,7 +72,7 @@ func countUsers(ctx context.Context, c target.Client, b ReadBack, base uint64, d
 // pages. It then checks the complete list, unless there are more than maxListedUsers users.
 func checkLists(ctx context.Context, c target.Client, b ReadBack, base uint64) ReadBack {
 	total := base + b.Present
-	if b.CountErr == nil && b.Count == total {
+	if b.CountErr == nil && b.Count == total && c.Direct == nil { // only a gateway has offsets
 		b.ListMismatch = checkPages(ctx, c, b.Users, total)
 	}
 
@@ -124,9 +125,16 @@ func VerifyList(ctx context.Context, c target.Client, users map[string]workload.
 	var others uint64
 	var different int
 
-	for url != "" {
-		page, response, err := RetryPage(ctx, c, url)
-		if errors.Is(err, dev.ErrInterrupted) {
+	for after, more := "", true; more; {
+		var page []workload.User
+		var response *http.Response
+		var err error
+		if c.Direct != nil {
+			page, err = target.ListDirect(ctx, c.Direct, after, directPageSize)
+		} else {
+			page, response, err = RetryPage(ctx, c, url)
+		}
+		if err != nil && ctx.Err() != nil {
 			return ""
 		}
 		if err != nil {
@@ -137,7 +145,7 @@ func VerifyList(ctx context.Context, c target.Client, users map[string]workload.
 			if listed[u.ID] {
 				return fmt.Sprintf("user %s is listed twice", u.ID)
 			}
-			listed[u.ID] = true
+			listed[u.ID], after = true, u.ID
 
 			if want, ok := users[u.ID]; !ok {
 				others++
@@ -146,9 +154,14 @@ func VerifyList(ctx context.Context, c target.Client, users map[string]workload.
 			}
 		}
 
-		url = target.NextPage(response)
-		if c.Unsupported.After && len(page) > 0 {
+		switch {
+		case c.Direct != nil:
+			more = len(page) == directPageSize
+		case c.Unsupported.After && len(page) > 0:
 			url = fmt.Sprintf(offsetPageURL, c.URL, len(listed))
+		default:
+			url = target.NextPage(response)
+			more = url != ""
 		}
 	}
 
@@ -207,5 +220,9 @@ func AwaitCount(ctx context.Context, c target.Client, deadline time.Time) (uint6
 	if s.Blame == cluster.OfGenerator {
 		kind = cluster.ErrOwn
 	}
-	return 0, fmt.Errorf("%w: GET %s/api/user/count: %s", kind, c.URL, target.WithBlame(s.Blame, s.Err+s.Detail+s.Wrong))
+	request := "GET " + c.URL + "/api/user/count"
+	if c.Direct != nil {
+		request = "count the users"
+	}
+	return 0, fmt.Errorf("%w: %s: %s", kind, request, target.WithBlame(s.Blame, s.Err+s.Detail+s.Wrong))
 }

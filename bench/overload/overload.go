@@ -43,6 +43,7 @@ type Command struct {
 	Timeout         time.Duration `help:"Time after which a request without a response counts as failed." default:"8s"`
 	MaxMemoryMB     uint64        `name:"max-memory-mb" help:"Max peak memory of each process of the local cluster, in MiB." default:"1024"`
 	Cold            bool          `help:"Also test a newly started cluster at each connection count of 4000 or more; ignored with --target." default:"true" negatable:""`
+	Direct          bool          `help:"Test the direct transport of the Go client instead: 256 and 4000 callers in one client, then 4000 in 200 clients. Only --duration, --nodes, --indexes, --bin and --out apply."`
 	Nodes           int           `help:"Number of nodes of the local cluster (default: 3)."`
 	Indexes         string        `help:"Indexes that the local cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
 	rig.BinFlag
@@ -69,6 +70,10 @@ type overloadTarget struct {
 // an error.
 func (flags Command) Run(ctx context.Context) error {
 	c := flags
+	if c.Direct {
+		return runDirect(ctx, c)
+	}
+
 	files, err := rig.MaxOpenFiles()
 	if err != nil {
 		return err

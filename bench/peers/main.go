@@ -3,7 +3,8 @@
 //
 // It is a separate module, so that the dependencies of etcd and NATS stay out of Tandem's go.mod. Their servers are
 // built from the tool directives in this module's go.mod. It imports no Tandem package, because Tandem's newer
-// libraries would then replace the versions that etcd and NATS were released with.
+// libraries would then replace the versions that etcd and NATS were released with. For that reason a separate
+// program, bench/callers/direct, calls Tandem's Go client.
 package main
 
 import (
@@ -42,17 +43,17 @@ const (
 )
 
 type flags struct {
-	Systems []string `help:"Systems to compare. etcd-fast has a shorter election timeout, and takes part only in the failover." enum:"tandem,etcd,etcd-fast,nats" default:"tandem,etcd,etcd-fast,nats"`
+	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and takes part only in the throughput. etcd-fast has a shorter election timeout, and takes part only in the failover." enum:"tandem,tandem-direct,etcd,etcd-fast,nats" default:"tandem,tandem-direct,etcd,etcd-fast,nats"`
 	Only    string   `help:"Run only one part: throughput or failover." enum:",throughput,failover" default:"" placeholder:"PART"`
 
 	Rounds   int           `help:"Number of throughput rounds." default:"5"`
 	Duration time.Duration `help:"How long each operation (update, read, create) is measured in a round." default:"3s"`
-	Callers  int           `help:"Number of concurrent clients, each with one request in flight." default:"64"`
+	Callers  []int         `help:"Numbers of concurrent callers, each with one request in flight. Each number gets its own rounds." default:"64,256"`
 	Users    int           `help:"Number of users that are updated and read." default:"20000"`
 	Trials   int           `help:"Number of failover trials for each fault." default:"3"`
 
 	Bin      string `help:"Directory of Tandem's binaries." default:"bin" type:"path"`
-	PeersBin string `help:"Directory of etcd and nats-server." default:"bin/peers" type:"path"`
+	PeersBin string `help:"Directory of etcd, nats-server and direct." default:"bin/peers" type:"path"`
 	Dir      string `help:"Directory on a disk, for the clusters' temporary data." default:"/var/tmp" type:"existingdir"`
 	Out      string `help:"Directory for comparison.txt, comparison.json and comparison.svg." default:"results/compare" type:"path"`
 	Port     int    `help:"First of the nine loopback ports that a cluster may use." default:"7700"`
@@ -61,9 +62,11 @@ type flags struct {
 // Validate is called by kong.
 func (f flags) Validate() error {
 	switch {
-	case min(f.Rounds, f.Trials, f.Callers) < 1 || f.Duration <= 0:
+	case len(f.Callers) == 0 || min(f.Rounds, f.Trials, slices.Min(f.Callers)) < 1 || f.Duration <= 0:
 		return errors.New("--rounds, --trials, --callers and --duration must be positive")
-	case f.Users < f.Callers:
+	case len(slices.Compact(slices.Sorted(slices.Values(f.Callers)))) < len(f.Callers):
+		return errors.New("--callers must not repeat a number")
+	case f.Users < slices.Max(f.Callers):
 		return errors.New("--users must be at least --callers")
 	case f.Port < 1 || f.Port > math.MaxUint16-system.Ports+1:
 		return fmt.Errorf("--port must be between 1 and %d", math.MaxUint16-system.Ports+1)
@@ -92,13 +95,15 @@ func compare(ctx context.Context, f flags) error {
 		return err
 	}
 
-	p := plan{Site: system.Site{Dir: f.Dir, Port: f.Port}, Progress: os.Stderr}
-	setup := measure.Setup{Cores: runtime.NumCPU(), Callers: f.Callers, Users: f.Users, Rounds: f.Rounds,
-		Seconds: f.Duration.Seconds(), Trials: f.Trials}
-	known := []system.System{system.Tandem(f.Bin), system.Etcd(f.PeersBin), system.FastEtcd(f.PeersBin),
-		system.NATS(f.PeersBin)}
+	p := plan{Site: system.Site{Dir: f.Dir, Port: f.Port}, Progress: os.Stderr,
+		ClientEnv: []string{fmt.Sprint("GOGC=", gcPercent), fmt.Sprint("GOMAXPROCS=", runtime.GOMAXPROCS(0))}}
+	setup := measure.Setup{Cores: runtime.NumCPU(), Callers: f.Callers[0], CallerCounts: f.Callers, Users: f.Users,
+		Rounds: f.Rounds, Seconds: f.Duration.Seconds(), Trials: f.Trials}
+	known := []system.System{system.Tandem(f.Bin), system.DirectTandem(f.Bin, f.PeersBin), system.Etcd(f.PeersBin),
+		system.FastEtcd(f.PeersBin), system.NATS(f.PeersBin)}
 	for _, s := range known {
-		if !slices.Contains(f.Systems, s.Name) || s.FailoverOnly && f.Only == "throughput" {
+		idle := s.FailoverOnly && f.Only == "throughput" || s.Program != "" && f.Only == "failover"
+		if idle || !slices.Contains(f.Systems, s.Name) {
 			continue
 		}
 
@@ -114,16 +119,20 @@ func compare(ctx context.Context, f flags) error {
 	}
 
 	var samples []measure.Sample
-	var trials []measure.Trial
-	var err error
-	if f.Only != "failover" {
-		load := measure.Load{Callers: f.Callers, Users: f.Users, Duration: f.Duration}
-		samples, err = runRounds(ctx, p, load, f.Rounds)
-	}
-	if err != nil {
-		return err
+	for _, callers := range f.Callers {
+		if f.Only == "failover" {
+			break
+		}
+
+		more, err := runRounds(ctx, p, measure.Load{Callers: callers, Users: f.Users, Duration: f.Duration}, f.Rounds)
+		if err != nil {
+			return err
+		}
+		samples = append(samples, more...)
 	}
 
+	var trials []measure.Trial
+	var err error
 	if f.Only != "throughput" {
 		trials, err = runTrials(ctx, p, f.Trials)
 	}
@@ -146,7 +155,7 @@ func compare(ctx context.Context, f flags) error {
 
 // versionOf returns the version that Tandem prints, or that of a peer's module.
 func versionOf(s system.System) (string, error) {
-	if s.Name == measure.Baseline {
+	if s.Name == measure.Baseline || s.Name == measure.Direct {
 		out, err := exec.Command(s.Binary, "--version").Output()
 		return strings.TrimPrefix(strings.TrimSpace(string(out)), "bench "), err
 	}

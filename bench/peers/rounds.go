@@ -23,9 +23,11 @@ type plan struct {
 	Systems  []system.System
 	Site     system.Site // each cluster gets a new directory below Site.Dir
 	Progress io.Writer
+
+	ClientEnv []string // gives a System.Program the settings that the other clients have in this process
 }
 
-// runRounds measures every system once in each round.
+// runRounds measures every system once in each round, under one load.
 func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]measure.Sample, error) {
 	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool { return s.FailoverOnly })
 	limit := allowance + 4*load.Duration
@@ -35,16 +37,21 @@ func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]me
 		for _, s := range rotate(systems, round) {
 			var samples []measure.Sample
 			err := withCluster(ctx, s, p.Site, limit, func(ctx context.Context, c system.Cluster) (err error) {
-				samples, err = measure.Throughput(ctx, c, load)
+				if s.Program != "" {
+					samples, err = measure.ThroughputOf(ctx, s.Program, p.ClientEnv, system.DirectURL(p.Site), c, load)
+				} else {
+					samples, err = measure.Throughput(ctx, c, load)
+				}
 				return err
 			})
 			if err != nil {
-				return all, fmt.Errorf("%s, round %d: %w", s.Name, round+1, err)
+				return all, fmt.Errorf("%s, %d callers, round %d: %w", s.Name, load.Callers, round+1, err)
 			}
 
-			line := fmt.Sprintf("round %d of %d, %s:", round+1, rounds, s.Name)
+			line := fmt.Sprintf("%d callers, round %d of %d, %s:", load.Callers, round+1, rounds, s.Name)
 			for _, sample := range samples {
 				sample.System, sample.Round = s.Name, round+1
+				sample.Callers = load.Callers
 				all = append(all, sample)
 				line += fmt.Sprintf(" %.0f %ss/s", sample.Rate, sample.Operation)
 			}
@@ -57,12 +64,13 @@ func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]me
 // runTrials applies each fault to every system several times.
 func runTrials(ctx context.Context, p plan, trials int) ([]measure.Trial, error) {
 	faults := []string{measure.Kill, measure.Pause}
+	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool { return s.Program != "" })
 
 	var all []measure.Trial
 	for n := range trials * len(faults) {
 		number, fault := n/len(faults)+1, faults[n%len(faults)]
 
-		for _, s := range rotate(p.Systems, n) {
+		for _, s := range rotate(systems, n) {
 			var trial measure.Trial
 			err := withCluster(ctx, s, p.Site, allowance, func(ctx context.Context, c system.Cluster) (err error) {
 				trial, err = measure.Failover(ctx, c, fault)

@@ -18,6 +18,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/rig"
 	"tandem/bench/workload"
+	"tandem/client"
 )
 
 // MaxResponseSize limits how much of a response body is read. It exceeds the largest possible page.
@@ -31,6 +32,8 @@ type Client struct {
 	Timeout     time.Duration
 	Start       time.Time // the time that the times in a Sample are measured from
 	Close       func()    // releases the connections and stops DNS lookups
+
+	Direct *client.Client // if set, Send uses it instead of HTTP; see ConnectDirect
 }
 
 // NewClient returns a client that opens at most the given number of connections. Without keepAlive, each request uses a
@@ -54,16 +57,16 @@ func NewClient(service Service, connections int, keepAlive bool, timeout time.Du
 		TLSClientConfig: &tls.Config{RootCAs: service.Roots, MinVersion: tls.VersionTLS12},
 	}
 
-	client := &http.Client{
+	web := &http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	if len(service.Header) > 0 || service.Fields != nil {
-		client.Transport = dialect{service, transport}
+		web.Transport = dialect{service, transport}
 	}
 
 	return Client{
-		HTTP:        client,
+		HTTP:        web,
 		URL:         strings.TrimSuffix(service.URL, "/"),
 		Unsupported: service.Unsupported,
 		Timeout:     timeout,
@@ -82,6 +85,12 @@ func Send(c Client, op workload.Operation, match string, users uint64) Sample {
 	defer cancel()
 
 	s := Sample{Op: op, Match: match, Sent: time.Since(c.Start)}
+	if c.Direct != nil {
+		s = sendDirect(ctx, c.Direct, s)
+		s.Done = time.Since(c.Start)
+		return s
+	}
+
 	var response *http.Response
 	var body []byte
 	request, err := newRequest(ctx, c.URL, op, match, users)

@@ -193,11 +193,12 @@ func parseList(s Sample, r Response) (Sample, error) {
 	}
 
 	page, err := decodeUsers(r.Body)
-	kept := min(len(page), maxItems)
-	s.Items = slices.Clone(page[:kept])
-	if err != nil {
-		return s, err
-	}
+	return withPage(s, page), err
+}
+
+// withPage records the users of a list in its sample, and checks that they are distinct and within the limit.
+func withPage(s Sample, page []workload.User) Sample {
+	s.Items = slices.Clone(page[:min(len(page), maxItems)])
 
 	ids := map[string]bool{}
 	for _, u := range page {
@@ -208,5 +209,5 @@ func parseList(s Sample, r Response) (Sample, error) {
 			len(page), len(ids), s.Op.Limit)
 	}
 
-	return s, nil
+	return s
 }

@@ -38,6 +38,10 @@ type Service struct {
 	Roots       *x509.CertPool // trusted CAs; nil for the system's
 	Fields      fieldNames     // the service's JSON field names; nil if they are the same as Tandem's
 	Unsupported Unsupported
+
+	// Direct, if set, is the URL of the nodes, to which a job sends its operations. URL then serves only to observe the
+	// cluster, and equals Direct if no gateway is known.
+	Direct string
 }
 
 // NewService validates the flags that describe a service, and returns the service. flag is the name of the flag or
@@ -130,6 +134,10 @@ func parseTarget(flag, text string) (string, error) {
 	reject := func(reason string) (string, error) {
 		return "", fmt.Errorf("%w: %s %q: %s; expected http://host:port or https://host:port, such as %s",
 			rig.ErrSettings, flag, text, reason, LocalURL)
+	}
+
+	if strings.HasPrefix(text, DirectScheme) {
+		return reject("this command needs a gateway")
 	}
 
 	u, err := url.Parse(text)

@@ -119,18 +119,23 @@ func DataDir(p Plan, name string) string {
 	return filepath.Join(p.Dir, name)
 }
 
+// NodeLists returns the value of --nodes for each node in order, and then for the gateway.
+func NodeLists(p Plan) []string {
+	if len(p.Lists) > 0 {
+		return p.Lists
+	}
+
+	members := make([]string, p.Nodes)
+	for i := range members {
+		members[i] = p.Names[i] + "=" + p.Addrs[i]
+	}
+	return slices.Repeat([]string{strings.Join(members, ",")}, p.Nodes+1)
+}
+
 // Commands returns the command line of each process of a plan that Settle has completed: the nodes in order, then the
 // gateway and the aggregators.
 func Commands(p Plan) [][]string {
-	lists := p.Lists
-	if len(lists) == 0 {
-		members := make([]string, p.Nodes)
-		for i := range members {
-			members[i] = p.Names[i] + "=" + p.Addrs[i]
-		}
-		lists = slices.Repeat([]string{strings.Join(members, ",")}, p.Nodes+1)
-	}
-
+	lists := NodeLists(p)
 	shards := strconv.Itoa(p.Shards)
 	commands := make([][]string, 0, p.Nodes+1)
 	for i, name := range p.Names {

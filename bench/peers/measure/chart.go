@@ -3,6 +3,7 @@ package measure
 import (
 	"fmt"
 	"html"
+	"slices"
 	"strings"
 )
 
@@ -10,17 +11,20 @@ import (
 const (
 	textColor     = "#767e89"
 	baselineColor = "#2f81f7"
+	directColor   = "#2ea043"
 	peerColor     = "#a0a7b0"
 )
 
 // Sizes in pixels.
 const (
-	panelWidth  = 290
-	labelWidth  = 68
+	panelWidth  = 320
+	labelWidth  = 100
 	barsWidth   = 150
 	titleHeight = 44
 	rowHeight   = 20
 	groupGap    = 8
+
+	panelsPerRow = 2
 )
 
 // panel is a bar chart with a linear axis from zero.
@@ -35,25 +39,27 @@ type bar struct {
 	value               Spread
 }
 
-// Chart returns an SVG image with a panel for the throughput and one for each fault.
+// Chart returns an SVG image with a panel for each number of callers and one for each fault.
 func Chart(r Report) string {
 	var body strings.Builder
-	width, height := 0, 0
-	for _, p := range panels(r) {
-		drawn, bottom := draw(p)
-		fmt.Fprintf(&body, "<g transform=\"translate(%d 0)\">\n%s</g>\n", width, drawn)
-		width, height = width+panelWidth, max(height, bottom)
+	width, height := panelsPerRow*panelWidth, 0
+	for row := range slices.Chunk(panels(r), panelsPerRow) {
+		top := height
+		for i, p := range row {
+			drawn, bottom := draw(p)
+			fmt.Fprintf(&body, "<g transform=\"translate(%d %d)\">\n%s</g>\n", i*panelWidth, top, drawn)
+			height = max(height, top+bottom+groupGap)
+		}
 	}
 
-	notes := []string{fmt.Sprintf("Three nodes and %d callers on %d cores. Bars show medians; lines show min to max.",
-		r.Setup.Callers, r.Setup.Cores)}
+	notes := []string{transportsNote,
+		fmt.Sprintf("Three nodes and the callers share %d cores. Bars show medians; lines show min to max.", r.Setup.Cores)}
 	if len(r.Failover) > 0 {
 		notes = append(notes, timeoutsNote)
 	}
 	if hasStaleReads(r) {
 		notes = append(notes, staleNote)
 	}
-	height += groupGap
 	for _, note := range notes {
 		height += rowHeight
 		fmt.Fprintf(&body, "<text x=\"4\" y=\"%d\" font-size=\"12\">%s</text>\n", height-6, note)
@@ -65,18 +71,24 @@ func Chart(r Report) string {
 `, width, height, textColor, body.String())
 }
 
-// panels returns the panels that have data. The failover panels share a scale.
+// panels returns the panels that have data. The throughput panels share a scale, and so do the others.
 func panels(r Report) []panel {
 	var all []panel
 
-	rates := panel{title: "Throughput", unit: "requests per second; more is better"}
+	fastest := 0.0
 	for _, t := range r.Throughput {
-		rates.bars = append(rates.bars, bar{t.Operation + "s", t.System.Name, mark(t.System, t.Operation == Read),
-			t.Rate})
-		rates.scale = max(rates.scale, t.Rate.Max)
+		fastest = max(fastest, t.Rate.Max)
 	}
-	if len(rates.bars) > 0 {
-		all = append(all, rates)
+
+	for _, callers := range r.Setup.CallerCounts {
+		var rates []bar
+		for _, t := range rowsWith(r.Throughput, callers) {
+			rates = append(rates, bar{t.Operation + "s", t.System.Name, mark(t.System, t.Operation == Read), t.Rate})
+		}
+		if len(rates) > 0 {
+			title := fmt.Sprintf("Throughput, %d callers", callers)
+			all = append(all, panel{title, "requests per second; more is better", rates, fastest})
+		}
 	}
 
 	longest := 0.0
@@ -116,8 +128,11 @@ func draw(p panel) (string, int) {
 		}
 
 		color := peerColor
-		if row.system == Baseline {
+		switch row.system {
+		case Baseline:
 			color = baselineColor
+		case Direct:
+			color = directColor
 		}
 		low, high := labelWidth+row.value.Min*pixels, labelWidth+row.value.Max*pixels
 

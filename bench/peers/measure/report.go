@@ -8,18 +8,23 @@ import (
 	"text/tabwriter"
 )
 
-// Baseline is the system that the others are compared with: each ratio is its rate divided by another system's.
-const Baseline = "tandem"
+// The systems that the others are compared with: each ratio is the rate of one of them divided by another system's.
+const (
+	Baseline = "tandem" // over REST
+	Direct   = "tandem-direct"
+)
 
 // Setup describes a comparison.
 type Setup struct {
 	Systems []SystemInfo `json:"systems"`
 	Cores   int          `json:"cores"`
-	Callers int          `json:"callers"`
+	Callers int          `json:"callers"` // the first of CallerCounts
 	Users   int          `json:"users"`
 	Rounds  int          `json:"rounds"`
 	Seconds float64      `json:"seconds"` // how long each operation runs in a round
 	Trials  int          `json:"trials"`
+
+	CallerCounts []int `json:"callerCounts"`
 }
 
 // SystemInfo is a store that took part.
@@ -33,6 +38,7 @@ type SystemInfo struct {
 type Report struct {
 	Setup      Setup               `json:"setup"`
 	Throughput []ThroughputSummary `json:"throughput,omitempty"`
+	Targets    []Target            `json:"targets,omitempty"`
 	Failover   []FailoverSummary   `json:"failover,omitempty"`
 	Samples    []Sample            `json:"samples,omitempty"`
 	Trials     []Trial             `json:"trials,omitempty"`
@@ -45,14 +51,19 @@ type Spread struct {
 	Max    float64 `json:"max"`
 }
 
-// ThroughputSummary summarizes the rounds of one operation on one system.
+// ThroughputSummary summarizes the rounds of one operation on one system, with one number of callers.
 type ThroughputSummary struct {
 	System    SystemInfo `json:"system"`
 	Operation string     `json:"operation"`
+	Callers   int        `json:"callers"`
 	Failed    int        `json:"failed"`
 
 	Rate  Spread `json:"perSecond"`
 	Ratio Spread `json:"tandemRatio,omitzero"` // Tandem's rate divided by this system's, computed for each round
+
+	DirectRatio  Spread  `json:"directRatio,omitzero"`   // the same for the direct transport
+	ClientMemory float64 `json:"clientPeakMiB,omitzero"` // the highest of all rounds
+
 	// P50, P99, ServerCPU and ClientCPU are medians over the rounds.
 	P50       float64 `json:"p50Ms"`
 	P99       float64 `json:"p99Ms"`
@@ -73,14 +84,19 @@ type FailoverSummary struct {
 func NewReport(setup Setup, samples []Sample, trials []Trial) Report {
 	r := Report{Setup: setup, Samples: samples, Trials: trials}
 
-	for _, operation := range []string{Create, Update, Read} {
-		baseline := selectSamples(samples, Baseline, operation)
-		for _, s := range setup.Systems {
-			if own := selectSamples(samples, s.Name, operation); len(own) > 0 {
-				r.Throughput = append(r.Throughput, summarizeRounds(s, own, baseline))
+	for _, callers := range setup.CallerCounts {
+		for _, operation := range []string{Create, Update, Read} {
+			rivals := slices.DeleteFunc(slices.Clone(samples), func(s Sample) bool {
+				return s.Callers != callers || s.Operation != operation
+			})
+			for _, s := range setup.Systems {
+				if own := samplesOf(rivals, s.Name); len(own) > 0 {
+					r.Throughput = append(r.Throughput, summarizeRounds(s, own, rivals))
+				}
 			}
 		}
 	}
+	r.Targets = targetsOf(r.Throughput)
 
 	for _, fault := range []string{Kill, Pause} {
 		for _, s := range setup.Systems {
@@ -109,31 +125,38 @@ func (r Report) Failure() (Sample, bool) {
 	return Sample{}, false
 }
 
-func selectSamples(samples []Sample, system, operation string) []Sample {
-	return slices.DeleteFunc(slices.Clone(samples), func(s Sample) bool {
-		return s.System != system || s.Operation != operation
-	})
+func samplesOf(samples []Sample, system string) []Sample {
+	return slices.DeleteFunc(slices.Clone(samples), func(s Sample) bool { return s.System != system })
 }
 
-func summarizeRounds(system SystemInfo, own, baseline []Sample) ThroughputSummary {
-	t := ThroughputSummary{System: system, Operation: own[0].Operation}
+// rowsWith returns the summaries for a number of callers.
+func rowsWith(rows []ThroughputSummary, callers int) []ThroughputSummary {
+	return slices.DeleteFunc(slices.Clone(rows), func(t ThroughputSummary) bool { return t.Callers != callers })
+}
 
-	var rates, ratios, p50s, p99s, servers, clients []float64
+// summarizeRounds summarizes a system's own samples. rivals has those of all systems under the same load.
+func summarizeRounds(system SystemInfo, own, rivals []Sample) ThroughputSummary {
+	t := ThroughputSummary{System: system, Operation: own[0].Operation, Callers: own[0].Callers}
+
+	ratios := map[string][]float64{} // by the rival
+	var rates, p50s, p99s, servers, clients []float64
 	for _, s := range own {
 		t.Failed += s.Failed
 		t.Max = max(t.Max, s.Max)
+		t.ClientMemory = max(t.ClientMemory, s.ClientMemory)
 		rates = append(rates, s.Rate)
 		p50s, p99s = append(p50s, s.P50), append(p99s, s.P99)
 		servers, clients = append(servers, s.ServerCPU), append(clients, s.ClientCPU)
 
-		for _, b := range baseline {
-			if b.Round == s.Round && s.System != Baseline && s.Rate > 0 {
-				ratios = append(ratios, b.Rate/s.Rate)
+		for _, b := range rivals {
+			if b.Round == s.Round && b.System != s.System && s.Rate > 0 {
+				ratios[b.System] = append(ratios[b.System], b.Rate/s.Rate)
 			}
 		}
 	}
 
-	t.Rate, t.Ratio = spreadOf(rates), spreadOf(ratios)
+	t.Rate = spreadOf(rates)
+	t.Ratio, t.DirectRatio = spreadOf(ratios[Baseline]), spreadOf(ratios[Direct])
 	t.P50, t.P99 = spreadOf(p50s).Median, spreadOf(p99s).Median
 	t.ServerCPU, t.ClientCPU = spreadOf(servers).Median, spreadOf(clients).Median
 	return t
@@ -152,6 +175,9 @@ func spreadOf(values []float64) Spread {
 // staleNote is the footnote for figures of reads that are not linearizable.
 const staleNote = "* not linearizable: may return an outdated value"
 
+// transportsNote explains the names of Tandem's two systems.
+const transportsNote = "tandem: REST, through a gateway. tandem-direct: the Go client, straight to the nodes."
+
 // timeoutsNote lists each system's failure timeout, which mostly determines the length of its failover.
 const timeoutsNote = "Failure timeouts: tandem 120 ms, etcd 1 s, etcd-fast 100 ms, nats 4 to 9 s"
 
@@ -161,14 +187,22 @@ func Text(r Report) string {
 	for _, s := range r.Setup.Systems {
 		fmt.Fprintf(&b, "%s: %s\n", s.Name, s.Version)
 	}
-	fmt.Fprintln(&b, "Three nodes each, with synced writes. Tandem keeps two copies and has a gateway; the peers keep three.")
+	fmt.Fprintln(&b, "Three nodes each, with synced writes. Tandem keeps two copies; the peers keep three.")
+	fmt.Fprintln(&b, transportsNote)
 	fmt.Fprintf(&b, "Servers and client share %d cores, so a client's CPU time lowers its system's rate too.\n",
 		r.Setup.Cores)
 
-	if len(r.Throughput) > 0 {
+	for _, callers := range r.Setup.CallerCounts {
+		rows := rowsWith(r.Throughput, callers)
+		if len(rows) == 0 {
+			continue
+		}
 		fmt.Fprintf(&b, "\nThroughput: %d callers, %d users; medians of %d × %g s; CPU time in µs per request\n",
-			r.Setup.Callers, r.Setup.Users, r.Setup.Rounds, r.Setup.Seconds)
-		b.WriteString(throughputTable(r.Throughput))
+			callers, r.Setup.Users, r.Setup.Rounds, r.Setup.Seconds)
+		b.WriteString(throughputTable(rows))
+	}
+	if len(r.Targets) > 0 {
+		b.WriteString("\nTargets of the direct transport\n" + targetsTable(r.Targets))
 	}
 	if len(r.Failover) > 0 {
 		fmt.Fprintf(&b, "\nFailover: the longest time without a success after a fault of the leader, in ms; medians of %d\n",
@@ -186,13 +220,10 @@ func throughputTable(rows []ThroughputSummary) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(w, "\tsystem\tper s\tmin–max\tp50 ms\tp99 ms\tmax ms\tserver CPU\tclient CPU\tfailed\t"+
-		"Tandem's ratio\tmin–max\t")
+		"REST's ratio\tmin–max\tdirect ratio\tmin–max\t")
 
 	for _, t := range rows {
-		ratio := "\t"
-		if t.Ratio.Max > 0 {
-			ratio = fmt.Sprintf("%.2f\t%.2f–%.2f", t.Ratio.Median, t.Ratio.Min, t.Ratio.Max)
-		}
+		ratio := ratioCells(t.Ratio) + "\t" + ratioCells(t.DirectRatio)
 		fmt.Fprintf(w, "%s\t%s\t%.0f\t%.0f–%.0f\t%.1f\t%.1f\t%.0f\t%.1f\t%.1f\t%d\t%s\t\n",
 			t.Operation, t.System.Name+mark(t.System, t.Operation == Read), t.Rate.Median, t.Rate.Min, t.Rate.Max,
 			t.P50, t.P99, t.Max, t.ServerCPU, t.ClientCPU, t.Failed, ratio)
@@ -200,6 +231,14 @@ func throughputTable(rows []ThroughputSummary) string {
 
 	_ = w.Flush() // writing to a string cannot fail
 	return b.String()
+}
+
+// ratioCells returns two cells of a table, which are empty if there is no ratio.
+func ratioCells(r Spread) string {
+	if r.Max == 0 {
+		return "\t"
+	}
+	return fmt.Sprintf("%.2f\t%.2f–%.2f", r.Median, r.Min, r.Max)
 }
 
 func failoverTable(rows []FailoverSummary) string {

@@ -3,17 +3,18 @@ package measure
 import (
 	"encoding/json"
 	"encoding/xml"
+	"slices"
 	"strings"
 	"testing"
 )
 
 func example() Report {
-	setup := Setup{Systems: []SystemInfo{{Name: Baseline}, {Name: "nats", StaleReads: true}}}
+	setup := Setup{Systems: []SystemInfo{{Name: Baseline}, {Name: "nats", StaleReads: true}}, CallerCounts: []int{64}}
 
 	var samples []Sample
 	for round, rates := range [][2]float64{{1000, 1000}, {6000, 2000}, {4000, 8000}} {
 		for i, s := range setup.Systems {
-			samples = append(samples, Sample{System: s.Name, Operation: Read, Round: round, Requests: 1,
+			samples = append(samples, Sample{System: s.Name, Operation: Read, Callers: 64, Round: round, Requests: 1,
 				Rate: rates[i], P99: float64(round), Max: float64(10 * round)})
 		}
 	}
@@ -31,7 +32,7 @@ func TestSummaries(t *testing.T) {
 	}
 
 	// Ratio is computed for each round. Dividing the median rates instead would give 2.
-	want := ThroughputSummary{System: r.Setup.Systems[1], Operation: Read, Rate: Spread{2000, 1000, 8000},
+	want := ThroughputSummary{System: r.Setup.Systems[1], Operation: Read, Callers: 64, Rate: Spread{2000, 1000, 8000},
 		Ratio: Spread{1, 0.5, 3}, P99: 1, Max: 20}
 	if got := r.Throughput[1]; got != want {
 		t.Errorf("got %+v, want %+v", got, want)
@@ -41,13 +42,37 @@ func TestSummaries(t *testing.T) {
 	}
 }
 
+func TestTargetsCompareEqualLoads(t *testing.T) {
+	setup := Setup{Systems: []SystemInfo{{Name: Baseline}, {Name: Direct}, {Name: "nats"}}, CallerCounts: []int{64, 256}}
+	r := NewReport(setup, []Sample{
+		{System: Baseline, Operation: Create, Callers: 64, Rate: 100},
+		{System: Direct, Operation: Create, Callers: 64, Rate: 150, ClientMemory: 99},
+		{System: "nats", Operation: Create, Callers: 64, Rate: 100},
+		{System: Direct, Operation: Create, Callers: 256, Rate: 350, ClientMemory: 30},
+		{System: "nats", Operation: Create, Callers: 256, Rate: 200},
+		{System: "nats", Operation: Read, Callers: 256, Rate: 200},
+	}, nil)
+
+	want := []Target{{"creates, ratio to nats", 64, 1.5, 1.5, true}, {"creates, ratio to nats", 256, 2, 1.75, false},
+		{"client's peak memory, MiB", 256, 64, 30, true}}
+	if !slices.Equal(r.Targets, want) {
+		t.Errorf("got %+v, want %+v", r.Targets, want)
+	}
+	if text := strings.Join(strings.Fields(Text(r)), " "); !strings.Contains(text, "256 2 1.75 MISSED") {
+		t.Errorf("the missed target is not in %s", text)
+	}
+	if chart := Chart(r); strings.Count(chart, directColor) != 2 || strings.Count(chart, "<g ") != 2 {
+		t.Errorf("want two panels with a direct bar each, got %s", chart)
+	}
+}
+
 func TestFailedRequestsFailTheRun(t *testing.T) {
 	r := example()
 	if s, failed := r.Failure(); failed {
 		t.Errorf("got the failure %+v", s)
 	}
 
-	r.Samples[1] = Sample{System: "nats", Operation: Read, Failed: 3}
+	r.Samples[1] = Sample{System: "nats", Operation: Read, Callers: 64, Failed: 3}
 	r = NewReport(r.Setup, r.Samples, nil)
 	if s, failed := r.Failure(); !failed || s.System != "nats" || r.Throughput[1].Failed != 3 {
 		t.Errorf("got %+v, %v", s, failed)

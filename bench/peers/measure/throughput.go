@@ -38,6 +38,7 @@ type Load struct {
 type Sample struct {
 	System    string `json:"system"`
 	Operation string `json:"operation"`
+	Callers   int    `json:"callers"`
 	Round     int    `json:"round"`
 
 	Requests int    `json:"requests"`
@@ -50,6 +51,8 @@ type Sample struct {
 	Max       float64 `json:"maxMs"`
 	ServerCPU float64 `json:"serverCpuMicros"`
 	ClientCPU float64 `json:"clientCpuMicros"`
+
+	ClientMemory float64 `json:"clientPeakMiB,omitzero"` // only for a client with a process of its own
 }
 
 // phase is a period in which all callers (the concurrent clients) repeat one operation.

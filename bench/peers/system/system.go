@@ -31,6 +31,9 @@ type System struct {
 	Start        func(ctx context.Context, binary string, at Site) (Cluster, []Process, error)
 	StaleReads   bool // reads are not linearizable
 	FailoverOnly bool // skip the throughput rounds, because only election timing sets it apart from another system
+
+	// Program, if set, runs the throughput rounds in a process of its own, and the system skips the failover trials.
+	Program string
 }
 
 // Site is the directory and the ports that a cluster may use.

@@ -22,6 +22,22 @@ func Tandem(bin string) System {
 	return System{Name: "tandem", Binary: filepath.Join(bin, "bench"), Start: startTandem}
 }
 
+// DirectTandem is Tandem, called through its Go client without the gateway. peersBin has the program that does so.
+func DirectTandem(bin, peersBin string) System {
+	s := Tandem(bin)
+	s.Name, s.Program = "tandem-direct", filepath.Join(peersBin, "direct")
+	return s
+}
+
+// DirectURL returns the Go client's URL for the nodes of a Tandem cluster.
+func DirectURL(at Site) string {
+	var addrs []string
+	for node := range Nodes {
+		addrs = append(addrs, at.Addr(node))
+	}
+	return "tandem://" + strings.Join(addrs, ",")
+}
+
 type tandemCluster struct {
 	at   Site
 	pids []int // the pids of the nodes, then that of the gateway
