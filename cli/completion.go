@@ -3,6 +3,7 @@ package cli
 import (
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/alecthomas/kong"
 	"github.com/spf13/cobra"
@@ -105,6 +106,8 @@ func candidates(value *kong.Value) ([]string, cobra.ShellCompDirective) {
 	case value.Enum != "":
 		words := slices.DeleteFunc(value.EnumSlice(), func(word string) bool { return word == "" })
 		return words, cobra.ShellCompDirectiveNoFileComp
+	case value.Tag.Has("complete"): // the usual values, where others are valid too
+		return strings.Split(value.Tag.Get("complete"), ","), cobra.ShellCompDirectiveNoFileComp
 	case value.Tag.PlaceHolder == "DIR":
 		return nil, cobra.ShellCompDirectiveFilterDirs
 	case value.Tag.PlaceHolder == "FILE", value.Name == "file", value.Name == "rejected":

@@ -14,7 +14,7 @@ import (
 
 // filterFlags select users through the indexes.
 type filterFlags struct {
-	Email soughtEmail `help:"Only the users with this email, ignoring ASCII case. Needs the email index." placeholder:"EMAIL" env:"-"`
+	Email soughtEmail `help:"Only the users with this email, ignoring ASCII case. Needs the email index, or unique emails." placeholder:"EMAIL" env:"-"`
 	Group *decimal    `help:"Only the users of this group. Needs the group index, unless another filter is given too." placeholder:"N" env:"-"`
 }
 

@@ -22,17 +22,17 @@ type indexCommands struct {
 	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
 	JSON   bool   `name:"json" help:"The same as --output json." env:"-"`
 
-	List   indexListFlags   `cmd:"" help:"Show each index, with its progress and size."`
-	Create indexCreateFlags `cmd:"" help:"Show the space that an index needs, create it, and wait until it is ready."`
-	Drop   indexDropFlags   `cmd:"" help:"Delete an index."`
+	List   indexListFlags   `cmd:"" help:"Show each index and unique constraint, with its progress."`
+	Create indexCreateFlags `cmd:"" help:"Create an index or a unique constraint, and wait until it is ready."`
+	Drop   indexDropFlags   `cmd:"" help:"Delete an index or a unique constraint."`
 }
 
 // Help returns the details that kong prints for the command.
 func (indexCommands) Help() string {
 	return "Requires the admin role. The cluster keeps serving, and builds an index even after the command has exited; " +
-		"repeat \"create\" to watch it again. Exit code: 0 done, 1 invalid request, 2 the index is enabled but not " +
-		"ready on every replica, 3 the gateway or the cluster is unavailable, 5 refused, 6 the token is missing or " +
-		"insufficient, 80 invalid flags."
+		"repeat \"create\" to watch it again. Exit code: 0 done, 1 invalid request, 2 the change has begun but not " +
+		"finished, 3 the gateway or the cluster is unavailable, 5 refused, or users violate the constraint, 6 the " +
+		"token is missing or insufficient, 80 invalid flags."
 }
 
 // ProvideClient is called by kong, which passes the result to the subcommand's Run.
@@ -67,7 +67,13 @@ func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
 			2*all.Shards, binarySize(i.Bytes))
 	}
 	_ = table.Flush() // writing to a strings.Builder cannot fail
+	text.WriteString(constraintTable(all.Unique))
 
+	for _, c := range all.Unique {
+		if c.State == api.ConstraintConflicts {
+			fmt.Fprintf(&advice, "\"tandem index create %s --unique\" checks again, and lists the conflicts\n", c.Field)
+		}
+	}
 	for _, failure := range all.Unreachable {
 		fmt.Fprintf(&advice, "the replicas on %s are not counted: %s\n", failure.Node, failure.Reason)
 	}
@@ -77,15 +83,29 @@ func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
 
 // indexCreateFlags are the flags of "tandem index create".
 type indexCreateFlags struct {
-	Name   string `arg:"" help:"The index: email or group." enum:"email,group"`
+	Name   string `arg:"" help:"The index: email or group. With --unique: email or attributes.KEY." complete:"email,group"`
+	Unique bool   `help:"Instead of an index, create a constraint that refuses duplicates, and list the existing ones." env:"-"`
 	Force  bool   `help:"Create it even if the cluster then takes more than twice the size of its users' JSON." env:"-"`
 	DryRun bool   `help:"Show the projected space, and change nothing." xor:"mode" env:"-"`
-	NoWait bool   `help:"Exit once the index is enabled, without waiting for the replicas." xor:"mode" env:"-"`
+	NoWait bool   `help:"Exit once the index or constraint is enabled, without waiting for the nodes." xor:"mode" env:"-"`
+}
+
+// Validate is called by kong.
+func (flags indexCreateFlags) Validate() error {
+	if flags.Unique && (flags.Force || flags.DryRun) {
+		return errors.New("--force and --dry-run are about the space of an index, and cannot be used with --unique")
+	}
+
+	return checkIndexName(flags.Name, flags.Unique)
 }
 
 // Run runs "tandem index create". With JSON output it prints the gateway's response to the change and, after waiting,
 // the last state of the indexes that it saw.
 func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
+	if flags.Unique {
+		return createConstraint(out, gateway, flags.Name, !flags.NoWait)
+	}
+
 	change, err := httpapi.CreateIndex(gateway, flags.Name, true, false)
 	if err != nil {
 		return requestFailure(err)
@@ -143,11 +163,20 @@ func describeProjection(name string, p *api.IndexProjection) string {
 
 // indexDropFlags are the flags of "tandem index drop".
 type indexDropFlags struct {
-	Name string `arg:"" help:"The index: email or group." enum:"email,group"`
+	Name   string `arg:"" help:"The index: email or group. With --unique: email or attributes.KEY." complete:"email,group"`
+	Unique bool   `help:"Drop the unique constraint on the field, and leave its index as it is." env:"-"`
+	NoWait bool   `help:"With --unique, exit without waiting until duplicates are accepted." env:"-"`
 }
+
+// Validate is called by kong.
+func (flags indexDropFlags) Validate() error { return checkIndexName(flags.Name, flags.Unique) }
 
 // Run runs "tandem index drop".
 func (flags indexDropFlags) Run(out printer, gateway httpapi.Client) error {
+	if flags.Unique {
+		return dropConstraint(out, gateway, flags.Name, !flags.NoWait)
+	}
+
 	change, err := httpapi.DropIndex(gateway, flags.Name)
 	if err != nil {
 		return requestFailure(err)

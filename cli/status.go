@@ -100,6 +100,7 @@ func PrintStatus(out io.Writer, o api.Overview) {
 	for _, name := range slices.Sorted(maps.Keys(o.BuildingIndexes)) {
 		fmt.Fprintf(out, "\nINDEX  %s is being built: %d %%\n", name, int(100*o.BuildingIndexes[name]))
 	}
+	fmt.Fprint(out, constraintTable(o.Unique))
 	printChanges(out, o)
 
 	if len(o.Findings) > 0 {

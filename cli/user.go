@@ -42,7 +42,8 @@ const (
 // Help returns the details that kong prints for the command.
 func (userCommands) Help() string {
 	return "Exit code: 0 done, 1 invalid request, 3 the gateway or the user's shard is unavailable, 4 no such user, " +
-		"5 the user exists or its ETag differs, 6 the token is missing or insufficient, 80 invalid flags."
+		"5 the user exists, its ETag differs, or another user has a value that must be unique, 6 the token is missing " +
+		"or insufficient, 80 invalid flags."
 }
 
 // ProvideClient is called by kong, which passes the result to the subcommand's Run.

@@ -105,6 +105,10 @@ var alertCases = []alertCase{
 	{"TandemStorageErrors", "RocksDB stops writes", 3, seriesValues{`^tandem_rocksdb_stopped.*"db-2"`: "0 0 1x9"}, nil, 1},
 	{"TandemReplicasDiffer", "a scrub finds a difference", 3,
 		seriesValues{`^tandem_scrub_differs.*shard="3"`: "0 0 1x9"}, nil, 1},
+	{"TandemUniqueConflicts", "a check finds a shared email", 8,
+		seriesValues{`^tandem_unique_conflicts.*"db-2"`: "0 1x9"}, nil, 1},
+	{"TandemUniqueConflicts", "an operator cleans up at once", 8,
+		seriesValues{`^tandem_unique_conflicts.*"db-2"`: "0x4 1 1 0x9"}, nil, 0},
 	{"TandemScrubOverdue", "one shard is not compared for three days", 24*60 + 5, seriesValues{
 		`^tandem_scrub_timestamp_seconds.*shard="3"`: "-172800x1500", // two days before promtool's clock starts at 0
 		`^tandem_scrub_timestamp_seconds.*shard="4"`: "0+60x1500"}, nil, 1},

@@ -94,15 +94,17 @@ func isNew(p Plan) bool {
 	})
 }
 
-// awaitIndexes waits until the indexes in Plan.Indexes are ready on both replicas of every shard.
+// awaitIndexes waits until the indexes in Plan.Indexes are ready on both replicas of every shard, and every node
+// knows that the unique constraints among them are verified.
 func awaitIndexes(ctx context.Context, p Plan) error {
-	wanted, _, err := shard.ParseIndexList(p.Indexes)
-	if err != nil || wanted == 0 {
+	wanted, unique, err := shard.ParseIndexList(p.Indexes)
+	if err != nil || wanted == 0 && len(unique) == 0 {
 		return err
 	}
 
 	for deadline := time.Now().Add(StartLimit); time.Now().Before(deadline); {
 		var ready [shard.NumIndexes]int
+		verified := 0
 		for _, addr := range p.Addrs {
 			// If the query fails, none of this node's replicas count as ready.
 			var list textapi.IndexList
@@ -112,6 +114,9 @@ func awaitIndexes(ctx context.Context, p Plan) error {
 			for i, index := range list.Indexes {
 				ready[i] += len(slices.DeleteFunc(index.Replicas, func(r textapi.IndexReplica) bool { return !r.Ready }))
 			}
+
+			response, _ = Query(addr, "UNIQUE LIST")
+			verified += countVerified(response, unique)
 		}
 
 		missing := wanted
@@ -120,7 +125,7 @@ func awaitIndexes(ctx context.Context, p Plan) error {
 				missing &^= shard.IndexBit(i)
 			}
 		}
-		if missing == 0 {
+		if missing == 0 && verified == len(unique)*len(p.Addrs) {
 			return nil
 		}
 
@@ -133,6 +138,20 @@ func awaitIndexes(ctx context.Context, p Plan) error {
 
 	return fmt.Errorf("%w: the indexes (%s) are not ready after %v; see the logs in %s", ErrProcess, p.Indexes,
 		StartLimit, p.Dir)
+}
+
+// countVerified returns how many of the fields have a verified constraint in a response to UNIQUE LIST.
+func countVerified(response string, fields []string) (n int) {
+	var list textapi.UniqueList
+	_ = json.Unmarshal([]byte(response), &list) // after a failed query, the list stays empty
+
+	for _, c := range list.Constraints {
+		if c.State == shard.ConstraintStateNames[shard.Verified] && slices.Contains(fields, c.Field) {
+			n++
+		}
+	}
+
+	return n
 }
 
 // hold supervises processes until ctx ends, and returns the latest Process for each. Like an orchestrator, hold

@@ -36,7 +36,7 @@ type Plan struct {
 	Names, Addrs, Metrics []string
 
 	Aggregators Aggregators // optional: set by WithAggregators
-	Indexes     string      // optional: the indexes that a new cluster starts with, comma-separated
+	Indexes     string      // optional: the nodes' --indexes
 
 	Lists []string   // optional: each process's value of --nodes, the addresses at which it dials the nodes
 	Wraps [][]string // optional: a prefix for each process's command line, such as "env NAME=VALUE"

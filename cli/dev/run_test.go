@@ -13,6 +13,9 @@ func TestIgnoredIndexesNote(t *testing.T) {
 		{"email", "none", "  tandem index create email\n"},
 		{"", "email", "  tandem index drop email\n"},
 		{"group", "email", "  tandem index drop email\n  tandem index create group\n"},
+		{"email:unique, email", "email,email:unique", ""},
+		{"email:unique", "email", "  tandem index drop email\n  tandem index create email --unique\n"},
+		{"", "attributes.login:unique", "  tandem index drop attributes.login --unique\n"},
 	} {
 		note := ignoredIndexesNote(c.flag, c.enabled)
 		if _, commands, _ := strings.Cut(note, "\n"); commands != c.want || c.want == "" && note != "" {

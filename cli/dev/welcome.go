@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -74,7 +75,7 @@ func welcome(p Plan, detached bool, restart time.Duration) string {
 	return b.String()
 }
 
-// enabledIndexes names the indexes of a plan's cluster: a comma-separated list, "none", or "unknown" if the gateway
+// enabledIndexes names the indexes of a plan's cluster: a list as for --indexes, "none", or "unknown" if the gateway
 // does not list them.
 func enabledIndexes(p Plan) string {
 	gateway, err := httpapi.New(httpapi.Flags{Gateway: "http://" + p.HTTP}, queryTimeout)
@@ -92,6 +93,11 @@ func enabledIndexes(p Plan) string {
 			names = append(names, index.Name)
 		}
 	}
+	for _, c := range list.Unique {
+		if c.State != api.ConstraintDropping {
+			names = append(names, c.Field+shard.UniqueSuffix)
+		}
+	}
 
 	return cmp.Or(strings.Join(names, ","), "none")
 }
@@ -100,9 +106,9 @@ func enabledIndexes(p Plan) string {
 // lists the commands that create and drop indexes to match the flag. enabled is the result of enabledIndexes. The note
 // is "" if the indexes already match, or are unknown.
 func ignoredIndexesNote(flag, enabled string) string {
-	want, _ := shard.ParseIndexes(flag) // Settle has checked it
-	have, err := shard.ParseIndexes(enabled)
-	if err != nil && enabled != "none" || want == have {
+	want, wantUnique, _ := shard.ParseIndexList(flag) // Settle has checked it
+	have, haveUnique, err := shard.ParseIndexList(enabled)
+	if err != nil && enabled != "none" || want == have && slices.Equal(wantUnique, haveUnique) {
 		return ""
 	}
 
@@ -114,6 +120,18 @@ func ignoredIndexesNote(flag, enabled string) string {
 			note += "  tandem index create " + name + "\n"
 		case shard.HasIndex(have&^want, shard.Index(i)):
 			note += "  tandem index drop " + name + "\n"
+		}
+	}
+
+	// Drops come first, because the number of constraints is limited.
+	for _, field := range haveUnique {
+		if !slices.Contains(wantUnique, field) {
+			note += "  tandem index drop " + field + " --unique\n"
+		}
+	}
+	for _, field := range wantUnique {
+		if !slices.Contains(haveUnique, field) {
+			note += "  tandem index create " + field + " --unique\n"
 		}
 	}
 

@@ -143,6 +143,13 @@ groups:
         annotations:
           summary: "the two replicas of shard {{ $labels.shard }} differ"
           action: "tandem status shows the difference. Discard the wrong replica with node discard."
+      - alert: TandemUniqueConflicts
+        expr: sum by (field) (tandem_unique_conflicts) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "users violate the unique constraint on {{ $labels.field }}"
+          action: "tandem index create {{ $labels.field }} --unique lists them. Change or delete them, and run it again."
       - alert: TandemScrubOverdue
         expr: time() - max by (shard) (tandem_scrub_timestamp_seconds) > 2 * 86400
         for: 1d

@@ -20,16 +20,54 @@ func KnowingConstraints(survey IndexSurvey) IndexSurvey {
 	return survey
 }
 
-// describeConstraints combines the nodes' lists into the state of the constraints, and returns its revision.
-func describeConstraints(lists []textapi.UniqueList, shards int, users uint64) ([]api.ConstraintStatus, uint64) {
-	latest := slices.MaxFunc(lists, func(a, b textapi.UniqueList) int { return cmp.Compare(a.Revision, b.Revision) })
-
-	all := []api.ConstraintStatus{}
-	for _, c := range latest.Constraints {
-		all = append(all, describeConstraint(mergeWalks(c, lists), shards, users))
+// overviewConstraints returns the state of the constraints for an overview.
+func overviewConstraints(reports []nodeReport, shards []api.ShardOverview) (all []api.ConstraintStatus) {
+	var lists []textapi.UniqueList
+	for _, r := range reports {
+		lists = append(lists, r.Unique)
 	}
 
-	return all, latest.Revision
+	var users uint64
+	for _, s := range shards {
+		users += s.Users
+	}
+
+	for _, c := range latestList(lists).Constraints {
+		status := describeConstraint(mergeWalks(c, lists), len(shards), users)
+		status.Examples = nil
+		all = append(all, status)
+	}
+
+	return all
+}
+
+// constraintFindings reports the constraints that need an operator, and those that a loss has put in doubt.
+func constraintFindings(all []api.ConstraintStatus) (findings []api.Finding) {
+	for _, c := range all {
+		what := "the unique constraint on " + c.Field + " is not verified"
+		if c.AfterLoss {
+			what += " after a loss of writes"
+		}
+
+		switch {
+		case c.State == api.ConstraintConflicts:
+			findings = append(findings, degraded(
+				fmt.Sprintf("%s: users share a value, or have one that is not a string (conflicts: %d)", what, c.Conflicts),
+				"run `tandem index create "+c.Field+" --unique` to list them, change or delete them, and run it again; "+
+					"new duplicates are already refused"))
+		case c.AfterLoss:
+			findings = append(findings, degraded(
+				fmt.Sprintf("%s: its reservations are being rebuilt and checked (%d %%)", what, int(100*c.Done)),
+				"wait; the check ends by itself once all shards are served"))
+		}
+	}
+
+	return findings
+}
+
+// latestList returns the most recent of the nodes' lists. There must be one.
+func latestList(lists []textapi.UniqueList) textapi.UniqueList {
+	return slices.MaxFunc(lists, func(a, b textapi.UniqueList) int { return cmp.Compare(a.Revision, b.Revision) })
 }
 
 // mergeWalks returns a constraint with what all nodes know of its current check: the shards that none of them has seen

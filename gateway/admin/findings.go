@@ -78,6 +78,8 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 		findings = append(findings, degraded(what, "finish the upgrade, one node at a time"))
 	}
 
+	findings = append(findings, constraintFindings(o.Unique)...)
+
 	// Shards with one copy are listed last, because they are usually a consequence of another finding.
 	for _, n := range o.Nodes {
 		if shards := oneReplica[n.Name]; len(shards) > 0 {

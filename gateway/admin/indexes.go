@@ -187,7 +187,11 @@ func DescribeIndexes(survey IndexSurvey) api.ClusterIndexes {
 	for _, r := range survey.Reports {
 		lists = append(lists, r.Unique)
 	}
-	all.Unique, all.UniqueRevision = describeConstraints(lists, all.Shards, all.Users)
+	unique := latestList(lists)
+	all.Unique, all.UniqueRevision = []api.ConstraintStatus{}, unique.Revision
+	for _, c := range unique.Constraints {
+		all.Unique = append(all.Unique, describeConstraint(mergeWalks(c, lists), all.Shards, all.Users))
+	}
 
 	return all
 }

@@ -43,6 +43,7 @@ func buildOverview(monitor *Monitor) api.Overview {
 	o.OneReplica = clusterOneReplica(o.Nodes)
 	o.Shards = describeShards(set, links, reports)
 	o.BuildingIndexes = buildingIndexes(reports, len(o.Shards))
+	o.Unique = overviewConstraints(reports, o.Shards)
 	for i, v := range set.Views {
 		addReplication(&o.Shards[i], v, set.Nodes, reports)
 	}

@@ -15,6 +15,7 @@ import (
 	"tandem/shard"
 	"tandem/wire/certs"
 	"tandem/wire/peer"
+	"tandem/wire/textapi"
 )
 
 // queryTimeout is how long a node may take to accept a connection, and then to respond.
@@ -59,11 +60,12 @@ func expectedOccupant(cluster Cluster, name string) shard.Occupant {
 	return expected
 }
 
-// nodeReport holds a node's responses to STATUS, SHARDS and REPAIR, or the reason why there are none.
+// nodeReport holds a node's responses to STATUS, SHARDS, REPAIR and UNIQUE LIST, or the reason why there are none.
 type nodeReport struct {
 	Status  nodeStatus
 	Shards  []replicaStatus
 	Repairs []repairStatus
+	Unique  textapi.UniqueList
 	Err     error
 }
 
@@ -158,5 +160,12 @@ func queryNode(monitor *Monitor, slot shard.Slot) nodeReport {
 			return nodeReport{Err: fmt.Errorf("read the node's response: %w", err)}
 		}
 	}
+
+	// The rest of the report is valid without this response, and a rejection leaves the list empty.
+	if len(monitor.router.Views.Load().Constraints.List) > 0 {
+		_, _ = io.WriteString(conn.Raw, listConstraints+"\n")
+		_ = decoder.Decode(&report.Unique)
+	}
+
 	return report
 }

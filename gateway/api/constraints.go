@@ -23,7 +23,7 @@ type ConstraintStatus struct {
 	Examples  []Conflict `json:"examples,omitzero"` // up to 100 of them for each shard; absent from an Overview
 }
 
-// The values of ConstraintStatus.State. New duplicates are refused in all but ConstraintOff.
+// The values of ConstraintStatus.State.
 const (
 	ConstraintChecking  = "checking"
 	ConstraintConflicts = "conflicts" // the check has ended, and must be repeated after a clean-up

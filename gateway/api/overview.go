@@ -54,6 +54,10 @@ type Overview struct {
 	// Health.
 	BuildingIndexes map[string]float64 `json:"buildingIndexes,omitempty"`
 
+	// Unique has the unique constraints, without their examples, since the overview may be public. One that has
+	// conflicts, or is being checked after a loss, is a finding.
+	Unique []ConstraintStatus `json:"unique,omitempty"`
+
 	Ring          []string       `json:"ring"`                    // the nodes in ring order after NodeOperation
 	NodeOperation *NodeOperation `json:"nodeOperation,omitempty"` // nil unless the nodes are being changed
 

@@ -115,6 +115,22 @@ var nodeMetrics = [...]metric{
 		})},
 	{"tandem_index_faults_total", "Times that an index of the local replica was found wrong and rebuilt.",
 		counter, []string{"shard"}, byShard(func(r *Replica) float64 { return float64(r.IndexFaults) })},
+	{"tandem_unique_state", "1 if the unique constraint on the field is in the state.", gauge,
+		[]string{"field", "state"}, func(s *scrape) (all []sample) {
+			for _, c := range constraints(s) {
+				for state := shard.Checking; state <= shard.Dropping; state++ {
+					all = append(all, sample{oneIf(c.State == state), []string{c.Field, shard.ConstraintStateNames[state]}})
+				}
+			}
+			return all
+		}},
+	{"tandem_unique_conflicts", "Users that violate the constraint, in the shards that the node leads.", gauge,
+		[]string{"field"}, func(s *scrape) (all []sample) {
+			for _, c := range constraints(s) {
+				all = append(all, sample{float64(conflicts(s, c)), []string{c.Field}})
+			}
+			return all
+		}},
 	{"tandem_leases_lost_total", "Shard leases that expired before they were renewed.", counter, nil,
 		func(s *scrape) []sample { return []sample{{value: float64(s.viewCounts.LeasesLost)}} }},
 	{"tandem_view_changes_total", "View changes of this node's shards, by reason.", counter,
@@ -240,6 +256,27 @@ func byIndex(value func(i shard.Index, s *scrape) float64) func(s *scrape) []sam
 		}
 		return all
 	}
+}
+
+// constraints returns the unique constraints. It always includes email, so that the metrics exist in every cluster.
+func constraints(s *scrape) []shard.Constraint {
+	all := &s.views.State.Constraints
+	if s.wiring.Started && shard.ConstraintOn(all, shard.EmailField).State == 0 {
+		return append([]shard.Constraint{{Field: shard.EmailField}}, all.List...)
+	}
+
+	return all.List
+}
+
+// conflicts returns how many conflicts the node has found in the current check of a constraint.
+func conflicts(s *scrape, c shard.Constraint) (n uint64) {
+	for _, w := range *s.wiring.Walks.Load() {
+		if w.Field == c.Field && w.Since == c.Since {
+			n += w.Conflicts
+		}
+	}
+
+	return n
 }
 
 // byRepair yields a sample for each repair.

@@ -240,12 +240,22 @@ const showShards = o => fill('shards', o.shards, () => o.shards.map(s => make('t
     copiesOf(s), s.reason ?? '']
     .map((v, i) => make('td', {class: [0, 4, 5, 6, 7].includes(i) ? 'number' : i === 8 ? 'wrap' : 'text'}, typeof v === 'number' ? integer.format(v) : v)))));
 
+const constraintLabels = {
+  checking: c => `${c.afterLoss ? 'being rebuilt and checked after a loss' : 'being checked'}, ${percent.format(c.done)} done`,
+  conflicts: c => `not verified, ${count(c.conflicts, 'conflict')}`,
+  dropping: () => 'being dropped',
+};
+const showConstraints = ({unique = []}) => {
+  const text = unique.map(c => `${c.field} (${constraintLabels[c.state]?.(c) ?? c.state})`).join(', ');
+  fill('unique', text, () => text ? ['Unique: ' + text] : []);
+};
+
 let shownAt = '';
 const showOverview = o => {
   showHealth(o);
   if (o.at === shownAt) return; // a new stream can repeat the last overview
   shownAt = o.at;
-  for (const show of [showFigures, showRing, showResize, showNodes, showOperations, showChanges, showShards]) show(o);
+  for (const show of [showFigures, showRing, showResize, showNodes, showOperations, showChanges, showShards, showConstraints]) show(o);
 };
 
 const showLost = text => {
@@ -413,7 +423,8 @@ const userOf = tree => ({id: plain(tree.get('id')), name: plain(tree.get('name')
 
 // failure returns the error for a problem response.
 const failure = problem => Object.assign(
-  new Error([problem.detail, ...(problem.errors ?? []).map(e => `${e.field}: ${e.detail}`)].join('; ')), {status: problem.status});
+  new Error([problem.detail, ...(problem.errors ?? []).map(e => `${e.field}: ${e.detail}`)].join('; ')),
+  {status: problem.status, field: problem.code === 'exists' ? 'id' : problem.errors?.[0]?.field});
 
 // request calls the REST API, and throws on an error response. The Tandem-Page header proves to the gateway that the
 // request is not from another site, even if a proxy has replaced the Host header.
@@ -519,7 +530,8 @@ const searchWith = (filters, more) => {
 };
 
 // searchFor interprets the text in the search box. Whatever is not a filter is searched for in names and emails. On its
-// own, a word may also be an id, a number is a group or an id, and a whole email is first looked up in the index.
+// own, a word may also be an id, a number is a group or an id, and a whole email is first looked up, which needs its
+// index or its unique constraint.
 const searchFor = text => {
   if (text.startsWith('email:')) return searchWith([['email', text.slice('email:'.length)]]);
 
@@ -687,7 +699,19 @@ showPage(0);
 // ---- editing users -----------------------------------------------------------------------------------------------
 
 const fields = ['name', 'email', 'group'], inputs = $('user').elements;
-const refuse = text => { $('user').querySelector('.refused').textContent = text; };
+
+// refuse shows why the form was not saved: below the field that caused it, or else above the buttons.
+const refuse = (text, field = '') => {
+  const message = $('refused'), input = inputs.namedItem(field.split('.')[0]);
+  for (const other of inputs) {
+    other.ariaInvalid = other === input ? 'true' : null;
+    if (other === input) other.setAttribute('aria-errormessage', message.id);
+    else other.removeAttribute('aria-errormessage');
+  }
+  (input?.closest('label') ?? $('times')).after(message);
+  message.textContent = text;
+  input?.focus();
+};
 let editing = null; // the stored user; null for a new one
 
 // A textarea turns every line end into \n.
@@ -764,7 +788,7 @@ $('user').addEventListener('submit', async e => {
   e.preventDefault();
   refuse('');
   saveButton.disabled = true; // a second click could create a second user
-  await save().then(() => $('edit').close(), problem => refuse(problem.message));
+  await save().then(() => $('edit').close(), problem => refuse(problem.message, problem.field));
   saveButton.disabled = false;
 });
 $('user').querySelector('[value=cancel]').addEventListener('click', () => $('edit').close());

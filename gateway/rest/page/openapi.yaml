@@ -481,6 +481,7 @@ paths:
         `witnessed` or `alone`, if known.
         `noTakeover` says why a backup cannot take over although the shard has a witness.
         A node's `eventRetention` is `0` if it keeps no events, and absent if the node has not reported it.
+        `unique` lists the unique constraints as `GET /admin/indexes` does, without `examples`.
         `differentSettings` describes the settings that should be the same on every node but are not.
         `aggregators` lists the gateway's aggregators; the `state` of each is `up`, `starting`, `unreachable` or `mismatched`.
         One that is up has `stale` while some of its users are read from the shards instead.

@@ -1,0 +1,232 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"tandem/cli/progress"
+	"tandem/client/httpapi"
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+// checkIndexName returns an error unless name is an index or, with unique, a field that can be unique.
+func checkIndexName(name string, unique bool) error {
+	_, err := shard.ParseIndex(name)
+	switch {
+	case unique:
+		return shard.CheckField(name)
+	case strings.HasPrefix(name, shard.AttributePrefix):
+		return fmt.Errorf("%q cannot have an index, only a unique constraint: add --unique", name)
+	}
+
+	return err
+}
+
+// checkResult is the outcome of a constraint's check, as "tandem index create --unique" prints it.
+type checkResult struct {
+	api.ConstraintStatus
+	Shared     []sharedValue `json:"shared"`
+	NotStrings []string      `json:"notStrings"` // the ids of the users whose attribute is not a string
+}
+
+// sharedValue names users that have the same value.
+type sharedValue struct {
+	Value string   `json:"value,omitempty"` // as the first user has it; "" if that user cannot be read
+	IDs   []string `json:"ids"`
+}
+
+// createConstraint runs "tandem index create --unique".
+func createConstraint(out printer, gateway httpapi.Client, field string, wait bool) error {
+	change, err := httpapi.CreateConstraint(gateway, field)
+	if err != nil {
+		return requestFailure(explainOldGateway(gateway, err))
+	}
+
+	text := fmt.Sprintf("The unique constraint on %s is enabled. The nodes check the users, even if this command ends.\n",
+		field)
+	if !change.Changed {
+		text = fmt.Sprintf("The unique constraint on %s was enabled already.\n", field)
+	}
+	if err = printResult(out, change, text, ""); err != nil || !wait {
+		return err
+	}
+
+	status, err := watchConstraint(gateway, field, change.Revision, out.log)
+	switch {
+	case err != nil:
+		return err
+	case status.State == api.ConstraintOff:
+		return exitError{exitConflict, fmt.Errorf("the constraint on %s has been dropped meanwhile", field)}
+	}
+
+	groups, notStrings := api.GroupConflicts(status.Examples)
+	result := checkResult{status, readSharedValues(gateway, field, groups), append([]string{}, notStrings...)}
+	if err = printResult(out, result, describeCheck(result), ""); err != nil || status.State == api.ConstraintVerified {
+		return err
+	}
+
+	return exitError{exitConflict, fmt.Errorf("the constraint on %s is not verified. New duplicates, and values that are "+
+		"not strings, are already refused; change or delete the listed users, and repeat this command", field)}
+}
+
+// dropConstraint runs "tandem index drop --unique".
+func dropConstraint(out printer, gateway httpapi.Client, field string, wait bool) error {
+	change, err := httpapi.DropConstraint(gateway, field)
+	if err != nil {
+		return requestFailure(explainOldGateway(gateway, err))
+	}
+
+	status := api.ConstraintStatus{State: api.ConstraintDropping}
+	if wait {
+		status, err = watchConstraint(gateway, field, change.Revision, out.log)
+	}
+
+	text := "is dropped. The nodes free its space in the background"
+	switch {
+	case err != nil:
+		return err
+	case wait && status.State != api.ConstraintOff:
+		return exitError{exitConflict, fmt.Errorf("the constraint on %s has been created again meanwhile", field)}
+	case !change.Changed:
+		text = "was not enabled"
+	case !wait:
+		text = "is being dropped"
+	}
+
+	return printResult(out, change, fmt.Sprintf("The unique constraint on %s %s.\n", field, text), "")
+}
+
+// explainOldGateway replaces the error of a gateway whose release lacks the route, which would be reported as a wrong
+// URL.
+func explainOldGateway(gateway httpapi.Client, err error) error {
+	if errors.Is(err, httpapi.ErrPermanent) && httpapi.StatusOf(err) == 0 {
+		if all, listErr := httpapi.Indexes(gateway); listErr == nil && all.Unique == nil {
+			return errors.New("the gateway's release has no unique constraints; upgrade it")
+		}
+	}
+
+	return err
+}
+
+// watchConstraint shows the progress of a check or a drop until it ends.
+func watchConstraint(gateway httpapi.Client, field string, revision uint64, log io.Writer) (
+	api.ConstraintStatus, error) {
+	ctx, cancel := cancelOnSignal()
+	defer cancel()
+	display := progress.Start(log)
+	defer progress.Stop(display)
+
+	show := func(s api.ConstraintStatus) {
+		if s.State == api.ConstraintChecking {
+			progress.Set(display, progress.Update{Phase: s.State, Unit: "users", Done: int64(s.Walked), Total: int64(s.Users)})
+		}
+	}
+	status, err := httpapi.AwaitConstraint(httpapi.WithContext(ctx, gateway), field, revision, indexPatience.stalled, show)
+
+	code := ExitIncomplete
+	switch {
+	case err == nil:
+		return status, nil
+	case ctx.Err() != nil:
+		err = errInterrupted
+	case !errors.Is(err, httpapi.ErrNoProgress):
+		code = failureCode(err)
+	}
+
+	return status, exitError{code, fmt.Errorf("%s; the cluster continues, and \"tandem index list\" shows its progress",
+		printable(err.Error()))}
+}
+
+// readSharedValues adds its value to each group of ids. The nodes report none, and the ids suffice if a read fails.
+func readSharedValues(gateway httpapi.Client, field string, groups [][]string) []sharedValue {
+	shared := []sharedValue{}
+
+	for chunk := range slices.Chunk(groups, api.MaxIDs) {
+		query := url.Values{}
+		for _, ids := range chunk {
+			query.Add("id", ids[0])
+		}
+
+		users, _, _ := httpapi.ReadUsers(gateway, query)
+		values := map[string]string{} // by id
+		for _, user := range users {
+			values[user.ID] = uniqueValue(user, field)
+		}
+		for _, ids := range chunk {
+			shared = append(shared, sharedValue{values[ids[0]], ids})
+		}
+	}
+
+	return shared
+}
+
+// uniqueValue returns a user's value of a field that can be unique, or "" if that is missing or not a string.
+func uniqueValue(user api.User, field string) (value string) {
+	key, isAttribute := strings.CutPrefix(field, shard.AttributePrefix)
+	if !isAttribute {
+		return user.Email
+	}
+
+	var attributes map[string]json.RawMessage
+	_ = json.Unmarshal(user.Attributes, &attributes)
+	_ = json.Unmarshal(attributes[key], &value)
+
+	return value
+}
+
+// describeCheck returns the lines that show the outcome of a check.
+func describeCheck(r checkResult) string {
+	if r.State == api.ConstraintVerified {
+		return fmt.Sprintf("The unique constraint on %s is verified: no two users have the same value.\n", r.Field)
+	}
+
+	var text strings.Builder
+	if len(r.Shared) > 0 {
+		fmt.Fprintf(&text, "Users that have the same %s:\n", r.Field)
+	}
+	for _, s := range r.Shared {
+		label := ""
+		if s.Value != "" {
+			label = strconv.Quote(s.Value) + ": "
+		}
+		fmt.Fprintf(&text, "  %s%s\n", label, strings.Join(s.IDs, " "))
+	}
+
+	if len(r.NotStrings) > 0 {
+		fmt.Fprintf(&text, "Users whose %s is not a string:\n  %s\n", r.Field, strings.Join(r.NotStrings, "\n  "))
+	}
+	if r.Conflicts > uint64(len(r.Examples)) {
+		fmt.Fprintf(&text, "These are %d of %d conflicts; the next check lists more.\n", len(r.Examples), r.Conflicts)
+	}
+
+	return text.String()
+}
+
+// constraintTable returns the constraints as a table after an empty line, or "" if there are none.
+func constraintTable(all []api.ConstraintStatus) string {
+	if len(all) == 0 {
+		return ""
+	}
+
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "\nUNIQUE\tSTATE\tDONE\tCONFLICTS")
+	for _, c := range all {
+		state := c.State
+		if c.AfterLoss {
+			state += " after a loss"
+		}
+		fmt.Fprintf(table, "%s\t%s\t%d %%\t%d\n", printable(c.Field), state, int(100*c.Done), c.Conflicts)
+	}
+	_ = table.Flush() // writing to a strings.Builder cannot fail
+
+	return text.String()
+}
