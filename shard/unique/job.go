@@ -28,6 +28,7 @@ type Job struct {
 	reservation shard.Record // as it was last read
 	unasked     []string     // the users that remain to be asked for its value, the current one first
 	holders     []string     // those that have it
+	vacant      bool         // a lookup has found that none has it
 }
 
 // Write returns the job that applies a change. The caller keeps the change, and sends it for each request of the kind

@@ -63,6 +63,7 @@ func Step(job Job, known Known, reply *shard.Reply) (Job, Next) {
 func begin(job *Job, known Known) Next {
 	job.revision = known.Constraints.Revision
 	job.tokens, job.holders = nil, nil
+	job.vacant = false
 
 	switch job.goal {
 	case finding:
@@ -190,7 +191,8 @@ func onFenced(job *Job, reply *shard.Reply) Next {
 }
 
 // onRead continues a lookup. An owner without the value means that nobody had it at some moment since the reservation
-// was read, because nobody else can take it until the owner has given it up (rule R72).
+// was read, because nobody else can take it until the owner has given it up (rule R72). That holds only if the
+// constraint was not dropped meanwhile, so the reservation's leader is then asked again, under the same revision.
 func onRead(job *Job, reply *shard.Reply) Next {
 	wanted := job.wanted[0]
 
@@ -201,12 +203,15 @@ func onRead(job *Job, reply *shard.Reply) Next {
 			return Next{Reply: *reply}
 		}
 		job.unasked = job.unasked[1:]
-	case reply.Result == shard.Found:
+	case reply.Result == shard.Found && !job.vacant:
 		job.unasked = shard.Owners(&reply.Record)
+	default:
+		return Next{Reply: shard.Reply{Result: shard.Missing}}
 	}
 
 	if len(job.unasked) == 0 {
-		return Next{Reply: shard.Reply{Result: shard.Missing}}
+		job.vacant = true
+		return Next{Kind: ReadReservation, Change: shard.Change{ID: wanted.Reservation}}
 	}
 
 	return Next{Kind: ReadUser, Change: shard.Change{ID: job.unasked[0]}}
