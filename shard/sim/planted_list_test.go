@@ -540,4 +540,54 @@ var plantedBugs = []planted{
 		{"../replica/write.go", " || !e.Attributes && !shard.IsExtended(current) {", " {"}}},
 	{rule: "R67", name: "an update invents an unknown creation time", attributes: true, seed: attributeSeeds + 12, edits: []edit{
 		{"../replica/write.go", "	case result == shard.Created:\n", "	case current.Created == 0:\n"}}},
+	{rule: "R68", name: "a takeover does not compare the version", unique: true, seed: uniqueSeeds + 10, edits: []edit{
+		{"../replica/unique.go", "shard.Weigh(c.Match, shard.Condition{}, current) != 0", "shard.Weigh(c.Match, shard.Condition{}, current) != 0 && (c.Name == \"\" || current.ID == \"\")"}}},
+	{rule: "R68", name: "a rejected reservation does not wait for the pending write that caused it", unreached: "the pending write must then be lost, and the job only goes on to fence its owner; TestStepOfAJobWaitsForThePendingWriteThatDecidesIt covers it", edits: []edit{
+		{"../replica/unique.go", "holdBack(r, e, basedOn, shard.Reply{Result: entry", "holdBack(r, e, 0*basedOn, shard.Reply{Result: entry"}}},
+	{rule: "R69", name: "a fence does not raise the floor", unique: true, seed: uniqueSeeds + 20, edits: []edit{
+		{"../replica/unique.go", "if isAbove(token, r.Leading.Floors[s]) {", "if s < 0 {"}}},
+	{rule: "R69", name: "a floor voids only the token that was fenced", unique: true, seed: uniqueSeeds + 46, edits: []edit{
+		{"../replica/unique.go", "!isAbove(token, r.Leading.Floors[s])", "token.LSN == r.Leading.Floors[s].LSN"}}},
+	{rule: "R69", name: "a token is accepted in a later epoch", unique: true, seed: uniqueSeeds + 192, edits: []edit{
+		{"../replica/unique.go", "token.UpTo < r.View.Epoch", "token.UpTo == 0"}}},
+	{rule: "R69", name: "a fence is answered in an earlier epoch", unreached: "a leader must still serve when a gateway knows its successor; TestLeaderThatIsBehindServesNoStepOfAJob covers it", edits: []edit{
+		{"../replica/unique.go", "r.View.Epoch < token.UpTo", "r.View.Epoch == 0"}}},
+	{rule: "R69", name: "a reservation keeps its owner's last epoch instead of the highest", unreached: "a gateway with an outdated view must reserve, and then a leader of that view must answer the fence; TestReservationChangesHandsOnlyWithItsVersion covers it", edits: []edit{
+		{"../replica/unique.go", "max(c.Group, current.Group)", "c.Group"}}},
+	{rule: "R69", name: "a fence ignores the pending writes", unique: true, seed: uniqueSeeds + 30, edits: []edit{
+		{"../replica/unique.go", "&shard.Record{}, &current)", "&shard.Record{}, &[]shard.Record{e.Current, current}[0])"}}},
+	{rule: "R69", name: "a fence does not wait for the pending write that it reports", unique: true, seed: uniqueSeeds + 20, edits: []edit{
+		{"../replica/unique.go", "holdBack(r, e, basedOn, reply)", "holdBack(r, e, 0*basedOn, reply)"}}},
+	{rule: "R69", name: "floors are compared by LSN only", unreached: "after a loss it only rejects valid tokens until the LSNs have passed the floor; TestNewValueNeedsAValidToken covers it", edits: []edit{
+		{"../replica/unique.go", "t.Epoch > floor.Epoch || t.Epoch == floor.Epoch && t.LSN > floor.LSN", "t.LSN > floor.LSN"}}},
+	{rule: "R70", name: "a token of another revision is accepted", unreached: "a token must outlast both the loss of its reservation and the next check; TestNewValueNeedsAValidToken covers it", edits: []edit{
+		{"../replica/unique.go", "e.Change.Revision != e.Cluster.Constraints.Revision", "false"}}},
+	{rule: "R70", name: "a leader serves a step of a later revision", unreached: "a fence must reach a leader that lacks the constraint, and whose own walk does not repair the damage; TestLeaderThatIsBehindServesNoStepOfAJob covers it", edits: []edit{
+		{"../replica/unique.go", "c.Constraints.Revision < e.Change.Revision", "false"}}},
+	{rule: "R70", name: "a leader serves a step of an earlier revision", unreached: "a lookup must span a drop, which one run in hundreds hits; TestStepOfAnEarlierRevisionMakesItsJobBeginAgain covers it", edits: []edit{
+		{"../replica/unique.go", "c.Constraints.Revision > e.Change.Revision", "false"}}},
+	{rule: "R70", name: "a leader acts on a cluster state that is newer than its view", unreached: "a replica learns a view soon after its node does; TestLeaderThatIsBehindServesNoStepOfAJob covers it", edits: []edit{
+		{"../replica/unique.go", "c.Views[r.Shard].Epoch != r.View.Epoch", "false"}}},
+	{rule: "R71", name: "a walk does not wait for the writes before its barrier", unique: true, seed: uniqueSeeds + 12, edits: []edit{
+		{"../replica/unique.go", "last := r.Leading.Sequenced", "last := r.Log.Applied"}}},
+	{rule: "R71", name: "a writer that is among the owners does not fence the others", unique: true, seed: uniqueSeeds + 56, edits: []edit{
+		{"../replica/unique.go", "current.Name != c.Name", "!strings.Contains(\",\"+current.Name+\",\", \",\"+c.Name+\",\")"}}},
+	{rule: "R71", name: "the confirmation of an earlier check or drop counts", unique: true, seed: uniqueSeeds + 50, edits: []edit{
+		{"../views/constraints.go", "c.Since != revision", "false"}}},
+	{rule: "R71", name: "no check follows the replacement of a store that led alone", unique: true, seed: uniqueSeeds + 154, edits: []edit{
+		{"../views/membership.go", "!sameStore && lastLedAlone(state.Views, node) >= 0", "!sameStore && node < 0"}}},
+	{rule: "R71", name: "no check follows the start of a salvaged store", unique: true, seed: uniqueSeeds + 1082, edits: []edit{
+		{"../views/constraints.go", "!slices.Equal(next.Starts, state.Starts)", "false"}}},
+	{rule: "R71", name: "no check follows a recovery", unique: true, seed: uniqueSeeds + 5050, edits: []edit{
+		{"../views/restore.go", "state.Constraints = recheck(&state, r.Epoch)", "_ = r.Epoch"}}},
+	{rule: "R72", name: "a lookup uses reservations during a check", unique: true, seed: uniqueSeeds + 4, edits: []edit{
+		{"../unique/step.go", ".State != shard.Verified", ".State == 0"}}},
+	{rule: "R72", name: "a lookup trusts the reservation", unique: true, seed: uniqueSeeds + 10, edits: []edit{
+		{"../unique/step.go", "Includes(values, wanted.Reservation)", "len(values) >= 0"}}},
+	{rule: "R72", name: "a constraint is dropped in one step", unique: true, seed: uniqueSeeds + 6192, edits: []edit{
+		{"../views/constraints.go", "Field: field, State: shard.Dropping,", "Field: field, State: 0,"}}},
+	{rule: "R72", name: "a lookup that finds no holder does not check the revision again", unreached: "a lookup must span a whole drop, during which its value is never free; TestLookupFindsNobodyOnlyUnderItsRevision covers it", edits: []edit{
+		{"../unique/step.go", "job.vacant = true\n\t\treturn Next{Kind: ReadReservation, Change: shard.Change{ID: wanted.Reservation}}", "job.vacant = true\n\t\treturn Next{Reply: shard.Reply{Result: shard.Missing}}"}}},
+	{rule: "R73", name: "a sweep does not compare the version", unique: true, seed: uniqueSeeds + 4, edits: []edit{
+		{"../replica/unique.go", "shard.Weigh(c.Match, shard.Condition{}, current) != 0", "shard.Weigh(c.Match, shard.Condition{}, current) != 0 && (c.Name != \"\" || current.ID == \"\")"}}},
 }

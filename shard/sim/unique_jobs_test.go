@@ -84,7 +84,34 @@ func (w *simWorld) advance(j *simJob, reply *shard.Reply) {
 	if !w.loadEnded && w.chance(w.plan.unique.stalls) {
 		pause += w.delay(w.plan.unique.stall)
 	}
+	if w.plan.unique.handsOver && next.Kind == unique.WriteUser && len(next.Change.Tokens) > 0 && w.healthy() &&
+		w.chance(20) {
+		w.sendAfterHandover(j, next)
+		return
+	}
 	w.later(j, pause, func() { w.sendStep(j, next) })
+}
+
+// sendAfterHandover gives other jobs time to fence a write's tokens, then stops the leader that has the floors, and
+// sends the write to its successor.
+func (w *simWorld) sendAfterHandover(j *simJob, next unique.Next) {
+	view := j.gate.views[next.Shard]
+	w.after(20*ms+w.delay(60*ms), func() {
+		if !w.loadEnded && w.healthy() {
+			w.inject(gracefulStop, view.Leader, view.Backup, ", while a write holds its tokens")
+		}
+	})
+
+	var send func()
+	until := w.now + 250*ms
+	send = func() {
+		if j.gate.views[next.Shard].Leader == view.Leader && w.now < until {
+			w.later(j, ms, send)
+			return
+		}
+		w.sendStep(j, next)
+	}
+	send()
 }
 
 // sendStep sends a job's request, with the retries of any other.

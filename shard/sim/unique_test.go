@@ -39,6 +39,9 @@ type uniquePlan struct {
 	stall  int64 // maximum duration of a job's stall between two steps
 	stalls int   // percentage of steps that stall
 	deaths int   // percentage of a write's steps at which its gateway dies
+
+	resubscribe int64 // maximum time until a gateway catches up with some node
+	handsOver   bool  // some writes wait with their tokens while their shard's leader stops, which random stalls rarely do
 }
 
 // simUnique is the state of a run with constraints.
@@ -78,6 +81,13 @@ func planUnique(seed uint64, p plan) plan {
 	} else {
 		p.clients += 3
 		p.duplicates, p.lostResponses = p.duplicates/3, p.lostResponses/3 // or few jobs would get through all steps
+	}
+	p.unique.resubscribe, p.unique.handsOver = 30*ms, seed%32 == 0 && p.script == ""
+	if p.unique.handsOver {
+		p.unique.drops, p.unique.learn = 0, ms
+	}
+	if seed%32 == 16 { // lookups go on long after a drop has begun
+		p.unique.every, p.unique.drops, p.unique.learn, p.unique.resubscribe = 600*ms, 70, 250*ms, 500*ms
 	}
 	if p.command != "" { // the disaster needs a verified constraint
 		p.unique.drops = 0
@@ -146,7 +156,7 @@ func (w *simWorld) resubscribe(g *simGateway) {
 		g.learnConstraints(n.gate.constraints)
 	}
 
-	w.after(w.delay(30*ms), func() { w.resubscribe(g) })
+	w.after(w.delay(w.plan.unique.resubscribe), func() { w.resubscribe(g) })
 }
 
 func (g *simGateway) learnConstraints(c shard.Constraints) {
