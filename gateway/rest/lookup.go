@@ -34,7 +34,8 @@ type lookup struct {
 // constraint, it reads that value's user instead of asking every shard, and passes the matches to respond.
 func preferLookup(respond func(*Service, *call, *lookup, []wire.Record) response, fromShards handler) handler {
 	return func(service *Service, c *call) response {
-		l, ok := planLookup(c, &service.Router.Views.Load().Constraints)
+		// A gateway that has just started must not report a missing index for a field that is unique.
+		l, ok := planLookup(c, router.AwaitConstraints(service.Router, c.start))
 		if !ok {
 			return fromShards(service, c)
 		}

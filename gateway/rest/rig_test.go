@@ -29,6 +29,7 @@ import (
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
+	"tandem/wire/host"
 	"tandem/wire/proc"
 )
 
@@ -87,6 +88,7 @@ func newRigWithNodeTimeout(t testing.TB, deadline, try, silence time.Duration) *
 	for i := range r.nodes {
 		r.await(i, true)
 	}
+	router.AwaitConstraints(nodes, host.Clock()) // later views then count as changes
 	return r
 }
 

@@ -60,8 +60,8 @@ func TestAnnouncedViewsAreUsed(t *testing.T) {
 		leader.SetHook(nil)
 	}
 	// The initial views do not count as changes.
-	if n := r.viewChanges(); n != 48 || r.metric(`tandem_tries_bucket{le="1"} `) != 6 {
-		t.Errorf("%v changes of views are counted, expected 48, or a request needed two tries", n)
+	if n := r.viewChanges(); n != 72 || r.metric(`tandem_tries_bucket{le="1"} `) != 6 {
+		t.Errorf("%v changes of views are counted, expected 72, or a request needed two tries", n)
 	}
 }
 
@@ -202,9 +202,9 @@ func TestStaleAndForeignViewsAreIgnored(t *testing.T) {
 	r.store.SetViews(fake.Without(0))
 	r.nodes[1].SendViews(r.store.Current())
 	r.awaitViews()
-	// Only the views of the 16 shards with a replica on node 0 have changed.
-	if n := r.viewChanges(); n != 16 {
-		t.Errorf("%v changes of views were taken, expected 16", n)
+	// All 24 views were swapped, and then only those of the 16 shards with a replica on node 0 have changed.
+	if n := r.viewChanges(); n != 40 {
+		t.Errorf("%v changes of views were taken, expected 40", n)
 	}
 }
 

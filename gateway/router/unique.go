@@ -2,10 +2,12 @@ package router
 
 import (
 	"math/bits"
+	"time"
 
 	"tandem/shard"
 	"tandem/shard/unique"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 
@@ -36,6 +38,23 @@ func NodesTouched(lookups []Operation) int {
 	return bits.OnesCount64(touched)
 }
 
+// AwaitConstraints returns the cluster's constraints. If no node has reported them yet, it waits for that until the
+// deadline of a request that arrived at the time began.
+func AwaitConstraints(router *Router, began int64) *shard.Constraints {
+	for {
+		set := router.Views.Load()
+		left := time.Duration(began-host.Clock()) + router.Config.Deadline
+		if set.Heard || left <= 0 {
+			return &set.Constraints
+		}
+
+		select {
+		case <-set.Changed:
+		case <-time.After(left):
+		}
+	}
+}
+
 // workFor returns the work that an operation needs from its start, or nil. Other writes than creates need some only if
 // their leader asks for a token.
 func workFor(op *Operation, set *ViewSet) *work {
@@ -64,6 +83,11 @@ func takeStep(op *Operation, set *ViewSet, now int64) {
 	}
 	w, response := op.work, op.Outcome.Message
 
+	known := unique.Known{Constraints: &set.Constraints, Views: set.Views}
+	if response != nil && op.stepSent == 1 { // the time of a failover says nothing about the next step
+		known.Took = now - response.At
+	}
+
 	var reply *shard.Reply
 	if response != nil {
 		reply = &shard.Reply{Result: response.Result, Record: shard.Record(response.Record)}
@@ -76,7 +100,7 @@ func takeStep(op *Operation, set *ViewSet, now int64) {
 	}
 
 	var next unique.Next
-	w.job, next = unique.Step(w.job, unique.Known{Constraints: &set.Constraints, Views: set.Views}, reply)
+	w.job, next = unique.Step(w.job, known, reply)
 
 	switch next.Kind {
 	case 0:

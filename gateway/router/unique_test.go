@@ -253,3 +253,15 @@ func TestAWaveForgetsItsLookup(t *testing.T) {
 		t.Errorf("got %+v, %v; want the result Created", got.Message, got.Err)
 	}
 }
+
+func TestANewRouterWaitsForTheConstraints(t *testing.T) {
+	router := &Router{Config: Config{Deadline: ample}, Views: NewViews(ViewSet{Changed: make(chan struct{})})}
+	go func() {
+		time.Sleep(10 * time.Millisecond)
+		publishViews(router, ViewSet{Heard: true, Constraints: shard.Constraints{Revision: 2}}, true)
+	}()
+
+	if got := AwaitConstraints(router, host.Clock()); got.Revision != 2 {
+		t.Errorf("got %+v, want the first report's revision 2", got)
+	}
+}

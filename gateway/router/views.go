@@ -197,7 +197,7 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 		set.Constraints = report.constraints
 	}
 	set.History = extendHistory(old.History, changes)
-	publishViews(router, set, len(changed) > 0)
+	publishViews(router, set, len(changed) > 0 || !old.Heard)
 
 	var involved [shard.MaxNodes]bool
 	for _, s := range changed {

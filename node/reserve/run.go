@@ -37,14 +37,16 @@ func Run(wiring *bus.Wiring, job unique.Job, change *shard.Change, deadline int6
 			wait = replica.WaitFor
 		}
 
+		began := host.Clock()
 		reply := ask(wiring, e, wait)
 		state = wiring.State.Load()
+		known := unique.Known{Constraints: &state.Constraints, Views: state.Views, Took: host.Clock() - began}
 
 		switch {
 		case reply.Refusal != 0 && next.Kind == unique.WriteUser:
 			return unique.Next{Reply: reply}
 		case reply.Refusal == 0:
-			job, next = unique.Step(job, unique.Known{Constraints: &state.Constraints, Views: state.Views}, &reply)
+			job, next = unique.Step(job, known, &reply)
 		default:
 			next.Pause = int64(retryPause)
 		}

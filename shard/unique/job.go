@@ -18,6 +18,7 @@ type Job struct {
 	asked    Kind   // the request that awaits its response; 0 before the first
 	revision uint64 // of the constraints, in all requests since the job last began
 	setbacks int    // how often the job has had to repeat a step
+	slowest  int64  // the longest Known.Took so far, up to maxTook
 
 	user    shard.Record // only the id is set, unless the write is a create
 	wanted  []Value      // the values that remain to be reserved; the job works on the first
@@ -65,6 +66,8 @@ func Sweep(reservation shard.Record) Job {
 type Known struct {
 	Constraints *shard.Constraints
 	Views       []shard.View
+
+	Took int64 // ns that the job's last request took, if it needed no retry; otherwise 0
 }
 
 // Kind is the kind of a job's request.

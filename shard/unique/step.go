@@ -9,9 +9,11 @@ import (
 	"tandem/shard"
 )
 
+// The pauses of writers that race for a value, in ns. Each has up to as much again as jitter.
 const (
-	firstPause = 1000 * 1000 // ns; the pause after a setback doubles from this, and has as much again as jitter
-	maxDoubles = 4
+	firstPause = 1000 * 1000 // after a setback; it doubles with each further one
+	maxPause   = 16 * firstPause
+	maxTook    = 25 * firstPause // the longest request that a pause allows for
 )
 
 // Step takes the result of a job's last request, and returns the job and what follows. reply is nil in a job's first
@@ -19,7 +21,8 @@ const (
 // used again.
 func Step(job Job, known Known, reply *shard.Reply) (Job, Next) {
 	var next Next
-	setbacks := job.setbacks
+	before := job
+	job.slowest = max(job.slowest, min(known.Took, maxTook))
 
 	switch {
 	case job.asked == 0:
@@ -51,12 +54,30 @@ func Step(job Job, known Known, reply *shard.Reply) (Job, Next) {
 		s, _ := shard.ShardOf(layout, job.user.ID)
 		next.Change.Group = int64(known.Views[s].Epoch)
 	}
-	if job.setbacks > setbacks {
-		pause := uint64(firstPause) << min(setbacks, maxDoubles)
-		next.Pause = int64(pause + xxhash.Sum64String(job.user.ID)>>(setbacks%32)%pause)
-	}
+	next.Pause = pauseBefore(&before, &job, known)
 
 	return job, next
+}
+
+// pauseBefore returns the pause before a job's next request, given the job before and after a step. A writer that is
+// about to fence an owner, or has been fenced, first leaves its rival the time for a request. On a slow cluster the two
+// would otherwise void each other's tokens until their deadlines.
+func pauseBefore(before, job *Job, known Known) int64 {
+	s, _ := shard.ShardOf(shard.Layout{Shards: len(known.Views)}, job.user.ID)
+	hasRival := len(before.tokens) == 0 || before.tokens[0].UpTo >= known.Views[s].Epoch // or else a view change
+
+	var pause int64
+	if job.setbacks > before.setbacks {
+		pause = min(int64(firstPause)<<min(before.setbacks, 8), maxPause)
+	}
+	if job.goal == writing && hasRival && (pause > 0 || before.asked == Reserve && job.asked == Fence) {
+		pause = max(pause, job.slowest)
+	}
+	if pause == 0 {
+		return 0
+	}
+
+	return pause + int64(xxhash.Sum64String(job.user.ID)>>(before.setbacks%32)%uint64(pause))
 }
 
 // begin returns a job's first request under the known constraints. What it has learned under others is void.

@@ -55,7 +55,7 @@ type Node struct {
 	Mutex         sync.Mutex // guards the fields below
 	Incarnation   [16]byte
 	FailingChecks string        // the node's failing health checks, sent in each pong
-	Views         []wire.View   // sent after each handshake, unless nil
+	Views         []wire.View   // sent after each handshake, unless nil; at first, those of a new cluster
 	Cluster       *wire.Message // if not nil, a topology frame to send before Views; handshakes carry its list of nodes
 	Gone          bool          // the node has stopped or left, so the test must not pass more pipes to Serve
 	MaxVersion    uint64        // if not 0, the highest protocol version that later handshakes offer
@@ -258,6 +258,10 @@ func StartCluster(t testing.TB) (store *Store, nodes []*Node, members []proc.Mem
 
 	for i := range store.Layout.Nodes {
 		n := &Node{Name: "db-" + strconv.Itoa(i), Store: store, Incarnation: [16]byte{1}}
+		for _, v := range store.Views {
+			n.Views = append(n.Views, wire.View{Epoch: v.Epoch, Leader: uint64(v.Leader), Backup: uint64(v.Backup),
+				InSync: v.InSync})
+		}
 		n.Listen(t, reserveAddress(t))
 		nodes = append(nodes, n)
 		members = append(members, proc.Member{Name: n.Name, Address: n.Listener.Addr().String()})

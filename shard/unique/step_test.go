@@ -1,0 +1,41 @@
+package unique
+
+import (
+	"testing"
+
+	"tandem/shard"
+)
+
+const ms = 1000 * 1000
+
+// knownIn returns a cluster of one shard with unique emails, whose last request took 10 ms.
+func knownIn(epoch uint64) Known {
+	return Known{Took: 10 * ms, Views: []shard.View{{Epoch: epoch}},
+		Constraints: &shard.Constraints{Revision: 2, List: []shard.Constraint{{Field: "email", State: shard.Verified}}}}
+}
+
+// signUp returns the create of a user after the given response to its first Reserve.
+func signUp(result shard.Result, owner string) (Job, Next) {
+	job, next := Step(Write(shard.Create, &shard.Record{ID: "a", Email: "e"}), knownIn(1), nil)
+	return Step(job, knownIn(1), &shard.Reply{Result: result,
+		Record: shard.Record{ID: next.Change.ID, Name: owner, Group: 1, Epoch: 1, LSN: 1}})
+}
+
+func TestWriterLeavesItsRivalTheTimeForARequest(t *testing.T) {
+	if _, next := signUp(shard.Exists, "b"); next.Kind != Fence || next.Pause < 10*ms || next.Pause >= 20*ms {
+		t.Errorf("after meeting an owner: got %+v, want a fence in 10 to 20 ms", next)
+	}
+
+	for epoch, least := range map[uint64]int64{1: 10 * ms, 2: ms} { // a view change voids a token without any rival
+		job, next := signUp(shard.Created, "a")
+		if next.Kind != WriteUser || next.Pause != 0 {
+			t.Fatalf("after reserving: got %+v, want the write at once", next)
+		}
+
+		void := &shard.Reply{Result: shard.Unreserved,
+			Record: shard.Record{ID: next.Change.Tokens[0].Reservation, Name: "email"}}
+		if _, next = Step(job, knownIn(epoch), void); next.Kind != Reserve || next.Pause < least || next.Pause >= 2*least {
+			t.Errorf("with a void token in epoch %d: got %+v, want to reserve after %d ns or more", epoch, next, least)
+		}
+	}
+}
