@@ -14,14 +14,15 @@ import (
 // localNodes lists the default addresses of a local cluster.
 const localNodes = "db-0=127.0.0.1:7400,db-1=127.0.0.1:7401,db-2=127.0.0.1:7402"
 
-// verifyCommand is "bench verify": it compares the replicas of every shard, and their indexes with their users.
+// verifyCommand is "bench verify": it compares the replicas of every shard, and their indexes with their users, and
+// checks that no two users share a unique value.
 type verifyCommand struct {
 	Nodes string        `help:"All nodes, as comma-separated name=host:port. Once nodes have been added or drained, any current one is enough." default:"${localNodes}"`
 	Wait  time.Duration `help:"How long to wait for both replicas of a shard to reach the same position, and for backfills of indexes." default:"30s"`
 }
 
-// Run prints a summary of the digests. If any replicas differ or an index is wrong, bench exits with the code that it
-// uses for incorrect responses.
+// Run prints a summary of the digests. If any replicas differ, an index is wrong or a value is shared, bench exits with
+// the code that it uses for incorrect responses.
 func (c verifyCommand) Run(ctx context.Context) error {
 	var addrs []string
 	for part := range strings.SplitSeq(c.Nodes, ",") {
@@ -53,6 +54,9 @@ func (c verifyCommand) Run(ctx context.Context) error {
 	}
 	if len(result.Indexes.Wrong) > 0 {
 		return check.Verdict{Code: check.ExitWrong, Summary: "an index differs from the users"}
+	}
+	if len(result.Unique.Wrong) > 0 {
+		return check.Verdict{Code: check.ExitWrong, Summary: "a unique constraint does not hold, or cannot be checked"}
 	}
 
 	return err

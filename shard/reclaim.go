@@ -162,6 +162,15 @@ func WithoutSuffix(g Garbage, s *Suffix) Garbage {
 	return g
 }
 
+// WithoutReservations removes n live reservations of the given total size from a garbage estimate, so that it can be
+// compared with a Sample, which has only users.
+func WithoutReservations(g Garbage, n, bytes uint64) Garbage {
+	g.Users -= min(g.Users, n)
+	g.Bytes -= min(g.Bytes, bytes)
+
+	return g
+}
+
 // deletesFloor returns one shard's share of toleratedDeletes.
 func deletesFloor(shards int) uint64 { return uint64(toleratedDeletes / shards) }
 

@@ -23,6 +23,7 @@ type ReplicaResult struct {
 	Took    time.Duration
 	Unequal []string // one description per mismatch
 	Indexes IndexResult
+	Unique  UniqueResult
 	Err     error // set if the comparison could not be made
 }
 
@@ -30,15 +31,15 @@ type ReplicaResult struct {
 func ReplicaText(r ReplicaResult) string {
 	if len(r.Unequal) == 0 {
 		return fmt.Sprintf("digests     %d shards, %d users: both replicas of each are equal (%v)\n",
-			r.Shards, r.Users, load.RoundDuration(r.Took)) + indexesText(r.Indexes)
+			r.Shards, r.Users, load.RoundDuration(r.Took)) + indexesText(r.Indexes) + uniqueText(r.Unique)
 	}
 
 	return fmt.Sprintf("digests     %d of %d shards DIFFER:\n  %s\n",
-		len(r.Unequal), r.Shards, strings.Join(r.Unequal, "\n  ")) + indexesText(r.Indexes)
+		len(r.Unequal), r.Shards, strings.Join(r.Unequal, "\n  ")) + indexesText(r.Indexes) + uniqueText(r.Unique)
 }
 
-// ReplicaFailures lists the findings in r that fail a test of bench's own cluster. Besides differing replicas and wrong
-// indexes, these are an index that a node had to rebuild, and a backfill that did not finish.
+// ReplicaFailures lists the findings in r that fail a test of bench's own cluster. Besides differing replicas, wrong
+// indexes and shared values, these are an index that a node had to rebuild, and a backfill that did not finish.
 func ReplicaFailures(r ReplicaResult) []string {
 	var failures []string
 	if r.Err != nil || len(r.Unequal) > 0 {
@@ -46,7 +47,7 @@ func ReplicaFailures(r ReplicaResult) []string {
 			r.Unequal, r.Err))
 	}
 
-	return slices.Concat(failures, r.Indexes.Wrong, r.Indexes.Building, r.Indexes.Rebuilt)
+	return slices.Concat(failures, r.Indexes.Wrong, r.Indexes.Building, r.Indexes.Rebuilt, r.Unique.Wrong)
 }
 
 // ShardLocations returns, for each shard, the addresses of the nodes that have a replica of it. It omits learners, the
@@ -77,9 +78,10 @@ func ShardLocations(addrs []string) (map[int][]string, error) {
 	return locations, nil
 }
 
-// Replicas compares the replicas of every shard, and then each replica's indexes with its users. Since a node may be
-// starting or catching up, each of the two steps tries again after an error or a mismatch, until the timeout. An
-// interruption does not end the retries, because a replica that is catching up would then count as different.
+// Replicas compares the replicas of every shard, then each replica's indexes with its users, and then checks the unique
+// constraints. Since a node may be starting or catching up, each step tries again after an error or a mismatch, until
+// the timeout. An interruption does not end the retries, because a replica that is catching up would then count as
+// different.
 func Replicas(addrs []string, timeout time.Duration) ReplicaResult {
 	start := time.Now()
 
@@ -115,6 +117,7 @@ func Replicas(addrs []string, timeout time.Duration) ReplicaResult {
 	}
 
 	result.Indexes = verifyIndexes(locations, timeout)
+	result.Unique = verifyUnique(locations, timeout)
 	result.Took = time.Since(start)
 
 	return result
@@ -149,7 +152,12 @@ func describeDigest(d cluster.Digest) string {
 		return "fails: " + d.Error
 	}
 
-	return fmt.Sprintf("(%s) has %d users at LSN %d with the digest %s", d.Role, d.Users, d.LSN, d.Digest)
+	records := fmt.Sprintf("%d users", d.Users)
+	if d.Reservations > 0 {
+		records += fmt.Sprintf(" and %d reservations", d.Reservations)
+	}
+
+	return fmt.Sprintf("(%s) has %s at LSN %d with the digest %s", d.Role, records, d.LSN, d.Digest)
 }
 
 // IndexResult is the outcome of comparing the indexes of all replicas with their users. Each string describes one

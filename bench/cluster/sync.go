@@ -116,8 +116,10 @@ type Digest struct {
 	Role   string
 	Users  uint64
 	LSN    uint64
-	Digest string
+	Digest string // of the users and the reservations
 	Error  string
+
+	Reservations uint64
 }
 
 // AskDigest queries a node for the digest of a shard. A failure is reported in Digest.Error.

@@ -29,7 +29,7 @@ var benchRows = map[string]row{
 	"bench/target": {imports: with(benchBase, "wire/textfile", "gateway/api", "client", "bench/rig",
 		"bench/workload")},
 	"bench/load":   {imports: with(benchBase, "gateway/api", "bench/rig", "bench/workload", "bench/target")},
-	"bench/check":  {imports: benchLoad},
+	"bench/check":  {imports: with(benchLoad, "shard/unique", "wire/textapi")},
 	"bench/fault":  {imports: with(benchLoad, "wire/textapi")},
 	"bench/report": {imports: with(benchLoad, "bench/check")},
 

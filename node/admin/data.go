@@ -44,6 +44,9 @@ func newUserResponse(r *shard.Record, s int, role string) userResponse {
 
 func handleGet(wiring *bus.Wiring, args []string) any {
 	id := args[0]
+	if shard.IsReservationID(id) {
+		return ErrorResponse{"that is the id of a unique value's reservation", "the id of a user"}
+	}
 	if err := shard.CheckID(id); err != nil && !shard.IsLegacyID(id) {
 		return ErrorResponse{Error: err.Error()}
 	}
@@ -186,7 +189,15 @@ func handleWAL(wiring *bus.Wiring, args []string) any {
 	list := []entryResponse{}
 	for _, e := range result.Entries {
 		requestID := hex.EncodeToString(e.Request[:])
-		list = append(list, entryResponse{e.LSN, e.Epoch, bus.OpNames[e.Result], e.ID, requestID})
+		op := bus.OpNames[e.Result]
+		switch {
+		case !shard.IsReservation(e.ID):
+		case e.Result == shard.Deleted:
+			op = "release"
+		default:
+			op = "reserve"
+		}
+		list = append(list, entryResponse{e.LSN, e.Epoch, op, e.ID, requestID})
 	}
 
 	return list
@@ -206,6 +217,7 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 
 	hash := xxhash.New()
 	found := store.Buckets{}
+	var reserved uint64
 	meta, err := store.NewCursor(scanned.Scan)
 	if err == nil {
 		err = store.WalkScan(scanned.Scan, []byte{shard.ReservationPrefix}, func(key, value []byte) bool {
@@ -213,6 +225,7 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 			case shard.UserPrefix:
 				found[key[1]]++
 			case shard.ReservationPrefix:
+				reserved++
 			default:
 				return false
 			}
@@ -223,11 +236,14 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 		})
 	}
 
-	if err == nil && meta.Last == 0 && store.Total(found) > 0 && !scanned.Leads && !scanned.View.InSync {
+	if err == nil && meta.Last == 0 && store.Total(found)+reserved > 0 && !scanned.Leads && !scanned.View.InSync {
 		return ErrorResponse{fmt.Sprintf("shard %d is being rebuilt on this node", s), "a retry after the rebuild"}
 	}
 	if err == nil {
 		err = shard.CheckScan((*[256]uint64)(&meta.Counts), (*[256]uint64)(&found), 0, len(found))
+	}
+	if err == nil {
+		err = store.CheckReserved(&meta.Meta, reserved)
 	}
 	if err != nil {
 		bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, scanned.Scan, err, walk.IsCorrupt(&scanned, err))
@@ -245,7 +261,7 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 
 	r := replicas[i]
 	return map[string]any{"shard": s, "role": r.Role, "users": store.Total(found), "epoch": r.Epoch, "lsn": meta.Last,
-		"digest": strconv.FormatUint(hash.Sum64(), 16), "seconds": time.Since(began).Seconds()}
+		"reservations": reserved, "digest": strconv.FormatUint(hash.Sum64(), 16), "seconds": time.Since(began).Seconds()}
 }
 
 // verifyResponse lists the indexes of a replica by the result of their check.

@@ -124,7 +124,7 @@ func handleMoves(wiring *bus.Wiring, _ []string) any {
 			Move:      textapi.Move{Shard: r.Shard, From: r.Peer, To: l.Name, Active: true},
 			Phase:     "log",
 			Users:     info.Users,
-			SentUsers: l.Users,
+			SentUsers: l.Users - min(l.Users, info.Reserved), // a snapshot begins with the reservations
 			Lag:       r.Log.Applied - min(r.Log.Applied, l.Stored),
 			Seconds:   float64(info.Now-l.Since) / 1e9,
 			Stalled:   replica.LearnerBlocked(r),

@@ -137,7 +137,7 @@ func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, requ
 	if len(snap.ends) == 0 {
 		s := request.Shard
 		node.Log.Info("the backup was sent the whole shard as a "+
-			"snapshot", "shard", s, "lsn", last, "users", snap.digest.Users)
+			"snapshot", "shard", s, "lsn", last, "users", store.Total(snap.cursor.Counts))
 		loops.ByShard[s].In <- chunkOutcome(request, replica.RepairSent, last)
 	}
 

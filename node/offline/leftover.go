@@ -153,15 +153,16 @@ func emptyReplica(db store.DB, s int) error {
 	return err
 }
 
-// writeReplica fills the empty replica of shard s with the users in left. The replica's new history begins at an LSN
-// that no other replica has.
+// writeReplica fills the empty replica of shard s with the records in left. The replica's new history begins at an
+// LSN that no other replica has.
 func writeReplica(d dataDir, s int, left store.Leftover) error {
 	layout := shard.Layout{Shards: d.identity.Shards}
 	family := store.FamilyID(d.db, s)
 
 	var counts store.Buckets
-	for users := range slices.Chunk(left.Users, 1000) {
-		part := store.RecordsPart(store.Copy{Layout: layout, Shard: s, Family: family, Counts: &counts}, users)
+	target := store.Copy{Layout: layout, Shard: s, Family: family, Counts: &counts, Reserved: new(uint64)}
+	for records := range slices.Chunk(slices.Concat(left.Reservations, left.Users), 1000) {
+		part := store.RecordsPart(target, records)
 		if err := store.WriteBatch(d.db, store.JoinParts(nil, []store.Part{part})); err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 const (
 	pollInterval   = 100 * time.Millisecond
 	maxCompactions = 3 // max attempts to compact one shard
+	maxSweeps      = 3 // max attempts to remove its stale reservations
 	// maxPasses limits the passes of one purge. A purge repeats if a replica moves to this node during a pass.
 	maxPasses    = 3
 	pruneTimeout = shard.KeepLogFor + time.Minute // max wait for the old segments of the WAL to be removed
@@ -45,15 +46,22 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		behind = awaitCurrent(handles)
 		before := localCopies(handles, storage.DB)
 
+		// A reservation has the hash of a value and the id of its user, and so has the WAL's record of it. Both replicas
+		// of a shard sweep, because a backup cannot know when its leader purges.
+		shards := heldShards(before)
+		failed := map[int]error{}
+		for i, s := range shards {
+			progress <- purgeProgress{step: fmt.Sprintf("removing stale reservations (%d of %d)", i+1, len(shards))}
+			failed[s] = sweepShard(node, handles, s)
+		}
+
 		progress <- purgeProgress{step: "starting a new WAL segment"}
 		lastSegment, err := bus.SealWAL(storage)
 		errs = []error{err}
 
-		shards := heldShards(before)
-		failed := map[int]error{}
 		for i, s := range shards {
 			progress <- purgeProgress{step: fmt.Sprintf("compacting replicas (%d of %d)", i+1, len(shards))}
-			failed[s] = purgeShard(handles, s)
+			failed[s] = errors.Join(failed[s], purgeShard(handles, s))
 		}
 
 		progress <- purgeProgress{step: "waiting for the old WAL segments to expire and be removed"}
@@ -110,6 +118,24 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 	progress <- purgeProgress{ended: true, err: err, others: append(dirs, files...)}
 }
 
+// sweepShard deletes the stale reservations of a replica. When it succeeds, the replica has stored those deletes.
+func sweepShard(node *bus.Node, handles *bus.Replicas, s int) (err error) {
+	done := make(chan error, 1)
+
+	for range maxSweeps {
+		if info, ok := bus.InspectReplica(handles, s); !ok || info.Reserved == 0 {
+			return nil
+		}
+
+		node.Sweeps <- bus.SweepRequest{Shard: s, Done: done}
+		if err = <-done; err == nil {
+			return nil
+		}
+	}
+
+	return fmt.Errorf("cannot remove stale reservations: %w", err)
+}
+
 // purgeShard compacts a replica, unless its files contain no deleted or overwritten entries. After a compaction it
 // pauses, so that client requests get their share of the disk. It fails with store.ErrStore or store.ErrFull, or if the
 // replica is corrupt.
@@ -145,7 +171,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 			return nil
 		}
 
-		garbage, garbageErr := store.GarbageOf(db, s, info.Users)
+		garbage, garbageErr := store.GarbageOf(db, s, info.Users+info.Reserved)
 		space, spaceErr := store.EventSpaceOf(db, s, 0)
 		if err := errors.Join(garbageErr, spaceErr); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package purge
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -189,12 +190,12 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	r.clears, r.named = info.Indexes.Clears, suffix.Named
 
 	indexes := index.InUse(info.Indexes.Progress)
-	garbage, err := store.GarbageOf(db, s, info.Users*uint64(1+indexes))
+	garbage, err := store.GarbageOf(db, s, info.Users*uint64(1+indexes)+info.Reserved)
 	if err != nil {
 		return 0, err
 	}
 
-	superseded := shard.Superseded(info.State.Log.Applied, info.Users)
+	superseded := shard.Superseded(info.State.Log.Applied, info.Users+info.Reserved)
 	r.overwriting, garbage.Overwrites = shard.SettledOverwrites(r.overwriting, superseded, garbage.Bytes, host.Clock())
 
 	first := firstRetained(node.Retention, &r.events)
@@ -215,10 +216,12 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	due := action == shard.CompactShard
 	if action == shard.SampleShard {
 		sample, err := store.SampleShard(db, s, indexes)
-		if err != nil {
+		size, sizeErr := store.ReservationBytes(db, s, info.Reserved)
+		if err := errors.Join(err, sizeErr); err != nil {
 			return 0, err
 		}
-		buckets, due = shard.ReclaimSampled(garbage, sample, node.Layout.Shards)
+		buckets, due = shard.ReclaimSampled(shard.WithoutReservations(garbage, info.Reserved, size), sample,
+			node.Layout.Shards)
 	}
 	if !due {
 		return 0, nil

@@ -1,6 +1,7 @@
 package reserve
 
 import (
+	"errors"
 	"strings"
 	"time"
 
@@ -14,8 +15,11 @@ import (
 // sweepInterval is the time between two checks for shards to sweep.
 const sweepInterval = time.Second
 
+var errNotCurrent = errors.New("the replica is not in sync")
+
 // RunSweeper removes stale reservations from the shards that this node leads (rule R73). It only saves space: a stale
 // reservation blocks no write. After a check, it also removes the former duplicates, which would slow lookups down.
+// On request, it sweeps any replica that is in sync.
 func RunSweeper(wiring *bus.Wiring) {
 	started := host.Clock()
 	sweptAt := map[int]int64{}
@@ -31,33 +35,35 @@ func RunSweeper(wiring *bus.Wiring) {
 
 		all := wiring.State.Load().Constraints
 		var infos []bus.ReplicaInfo
-		if all.Revision > 0 {
+		if all.Revision > 0 || request.Done != nil {
 			infos = bus.InspectReplicas(&wiring.Replicas)
 		}
 
-		outcome := errNotLeading
+		outcome := errNotCurrent
 		for i := range infos {
 			info := &infos[i]
 			s := info.State.Shard
 			idle := info.Now - max(sweptAt[s], started)
 			due := s == request.Shard || shard.SweepDue(info.Reserved, info.Users, len(all.List), idle)
-			if !info.State.Known || info.State.View.Leader != wiring.Self || !due && prunedIn[s] == all.Revision {
+			leads := info.State.Known && info.State.View.Leader == wiring.Self
+			if s != request.Shard && (request.Done != nil || !leads || !due && prunedIn[s] == all.Revision) {
 				continue
 			}
 
+			// The scan has all stored writes, so that a purge misses no reservation. A backup replica can sweep from its
+			// own scan, because each step goes to a leader and names the version that it has read.
 			var cursor store.Cursor
-			scan, err := openScan(wiring, s, 0)
-			if err == nil {
-				cursor, err = store.NewCursor(scan)
+			scanned := openScan(wiring, s, info.State.Log.Applied)
+			err := errNotCurrent
+			if (scanned.Leads || scanned.View.InSync) && !scanned.Discarded && scanned.Corruption == "" {
+				cursor, err = store.NewCursor(scanned.Scan)
 			}
 			if err == nil {
-				err = sweep(wiring, s, scan, cursor, !due)
+				err = sweep(wiring, s, scanned.Scan, cursor, !due)
 			}
-			store.CloseScan(scan)
+			store.CloseScan(scanned.Scan)
 
-			if s == request.Shard {
-				outcome = err
-			}
+			outcome = err
 			if err == nil {
 				prunedIn[s] = all.Revision
 			}

@@ -115,12 +115,15 @@ func walkShard(wiring *bus.Wiring, all shard.Constraints, w bus.Walk, reports ch
 		return
 	}
 
-	var cursor store.Cursor
-	scan, err := openScan(wiring, w.Shard, barrier.Record.LSN)
+	scanned := openScan(wiring, w.Shard, barrier.Record.LSN)
+	scan := scanned.Scan
 	defer store.CloseScan(scan)
-	if err == nil {
-		cursor, err = store.NewCursor(scan)
+	if !scanned.Leads || scanned.Discarded || scanned.Corruption != "" || scanned.Written < barrier.Record.LSN {
+		err = errNotLeading
+		return
 	}
+
+	cursor, err := store.NewCursor(scan)
 	w.Users = store.Total(cursor.Counts)
 
 	for cursor = store.SkipReservations(cursor); err == nil && !cursor.Done; {
@@ -163,21 +166,15 @@ func jobsFor(w *textapi.Walk, c shard.Constraint, users []shard.Record) (jobs []
 	return jobs, ids
 }
 
-// openScan opens a scan of a shard that this node leads, with at least the writes up to an LSN. The caller must close
-// the scan, also after an error.
-func openScan(wiring *bus.Wiring, s int, lsn uint64) (store.Scan, error) {
+// openScan opens a scan of a local replica, once RocksDB has the writes up to an LSN. The caller must close the scan.
+func openScan(wiring *bus.Wiring, s int, lsn uint64) bus.ShardScan {
 	opened := make(chan bus.ShardScan, 1)
 	wiring.ByShard[s].Scans <- bus.ScanRequest{Shard: s, MinLSN: lsn, Opened: opened}
 
-	scanned := <-opened
-	if !scanned.Leads || scanned.Discarded || scanned.Corruption != "" || scanned.Written < lsn {
-		return scanned.Scan, errNotLeading
-	}
-
-	return scanned.Scan, nil
+	return <-opened
 }
 
-// isCorrupt reports whether an error from a leader's scan means that its replica is corrupt.
+// isCorrupt reports whether an error from a scan of a replica that is in sync means that it is corrupt.
 func isCorrupt(err error) bool { return errors.Is(err, shard.ErrScan) || store.IsCorruption(err) }
 
 func addConflict(w *textapi.Walk, id string, holders []string) {

@@ -83,6 +83,8 @@ var nodeMetrics = [...]metric{
 		}},
 	{"tandem_shard_users", "Number of users in the local replica.", gauge, []string{"shard"},
 		byShard(func(r *Replica) float64 { return float64(r.Users) })},
+	{"tandem_shard_reservations", "Reservations of unique values in the local replica, including stale ones.", gauge,
+		[]string{"shard"}, byShard(func(r *Replica) float64 { return float64(r.Reservations) })},
 	{"tandem_shard_lag_writes", "Writes that the backup has not stored, as known to the leader.", gauge,
 		[]string{"shard"}, byLedShard(func(r *Replica) float64 { return float64(r.Lag) })},
 	{"tandem_shard_pending_writes", "Writes that the leader has accepted but not yet committed.", gauge,

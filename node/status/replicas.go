@@ -29,6 +29,8 @@ type Replica struct {
 	Scrubbed    time.Time `json:"scrubbed,omitzero"` // when the two replicas were last compared
 	Differs     string    `json:"differs,omitempty"` // how the two replicas differ; "" if they do not
 
+	Reservations uint64 `json:"reservations,omitempty"` // of unique values, including stale ones
+
 	// These fields are empty while the replica is being moved to this node, and until the node has learned the views.
 	Replication string    `json:"replication,omitempty"` // in_sync, witnessed or alone
 	Copies      int       `json:"copies,omitempty"`      // usable copies of the latest writes
@@ -62,7 +64,7 @@ func Learners(handles *bus.Replicas) []Replica {
 	for _, info := range bus.InspectReplicas(handles) {
 		if r := &info.State; r.Learning {
 			list = append(list, Replica{Shard: r.Shard, Role: LearnerRole, Peer: r.Peer, Epoch: r.View.Epoch,
-				LSN: r.Log.Applied, Users: info.Users, State: *r})
+				LSN: r.Log.Applied, Users: info.Users, Reservations: info.Reserved, State: *r})
 		}
 	}
 
@@ -82,7 +84,7 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 
 		entry := Replica{Shard: r.Shard, Role: bus.RoleNames[r.View.Leader == node.Self], Peer: r.Peer,
 			Epoch: r.View.Epoch, InSync: r.View.InSync, LSN: r.Log.Applied, Users: info.Users, Error: r.Log.DiskError,
-			Requests: info.Requests, ViewCounts: info.ViewCounts, State: *r, now: info.Now}
+			Reservations: info.Reserved, Requests: info.Requests, ViewCounts: info.ViewCounts, State: *r, now: info.Now}
 		if r.Known {
 			entry.Replication = shard.ReplicationOf(r.View)
 			if shard.Witnessed(r.View) {
@@ -183,7 +185,8 @@ func Repairs(node *bus.Node, replicas []Replica) []Repair {
 			first, since = 1, r.Repair.SnapshotAt
 		}
 		if r.Repair.Snapshot || r.Repair.Owed {
-			stored = uint64(float64(r.Leading.Sequenced) * min(1, float64(r.Repair.Users)/float64(entry.Users+1)))
+			share := float64(r.Repair.Users) / float64(entry.Users+entry.Reservations+1)
+			stored = uint64(float64(r.Leading.Sequenced) * min(1, share))
 		}
 
 		done := float64(stored+1) - float64(first)

@@ -107,6 +107,28 @@ func SampleShard(db DB, s, indexes int) (shard.Sample, error) {
 	return sample, nil
 }
 
+// ReservationBytes estimates how much the n live reservations of shard s add to Garbage.Bytes. It reads the first ones,
+// which are representative because their keys are hashes.
+func ReservationBytes(db DB, s int, n uint64) (uint64, error) {
+	const keyTrailer = 8 // RocksDB's sequence number and type
+
+	if n == 0 {
+		return 0, nil
+	}
+
+	scan := OpenScan(db, s)
+	defer CloseScan(scan)
+
+	var read, size uint64
+	w := NewWalk(scan, []byte{shard.ReservationPrefix})
+	for read < min(n, shard.SampleUsers) && Advance(&w) && w.Key[0] == shard.ReservationPrefix {
+		read++
+		size += uint64(len(w.Key) + keyTrailer + len(w.Value))
+	}
+
+	return n * size / max(1, read), w.Err
+}
+
 // Tables describes the table files of one shard.
 type Tables struct {
 	Names   []string

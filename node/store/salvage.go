@@ -180,6 +180,8 @@ type Leftover struct {
 	Unread      int    // number of buckets with a read error, or with fewer users than their stored count
 	Beyond      uint64 // number of users in excess of their buckets' counts, a sign that deleted users reappeared
 
+	Reservations []shard.Record `json:",omitempty"` // the check after the loss rebuilds the unreadable ones
+
 	Kept bool `json:"-"` // the data was loaded from a file that an earlier "node accept-loss" saved
 }
 
@@ -209,11 +211,6 @@ func ReadLeftover(db DB, s int) (left Leftover, hasHistory bool, err error) {
 			left.Users = append(left.Users, user)
 			found[bucket]++
 
-			if user.Epoch > left.Epoch || user.Epoch == left.Epoch && user.LSN > left.Last {
-				left.Epoch = user.Epoch
-				left.Last = user.LSN
-			}
-
 			return true
 		})
 
@@ -222,6 +219,15 @@ func ReadLeftover(db DB, s int) (left Leftover, hasHistory bool, err error) {
 			failed[bucket] = true
 			CloseScan(scan)
 			scan = OpenScan(db, s)
+		}
+	}
+
+	left.Reservations = readableReservations(db, s)
+	for _, records := range [][]shard.Record{left.Users, left.Reservations} {
+		for _, r := range records {
+			if r.Epoch > left.Epoch || r.Epoch == left.Epoch && r.LSN > left.Last {
+				left.Epoch, left.Last = r.Epoch, r.LSN
+			}
 		}
 	}
 
@@ -246,4 +252,25 @@ func ReadLeftover(db DB, s int) (left Leftover, hasHistory bool, err error) {
 	}
 
 	return left, len(meta.History) > 0, err
+}
+
+// readableReservations returns the reservations of shard s that can be read. A read error loses at most those whose
+// hash has the same first byte.
+func readableReservations(db DB, s int) (found []shard.Record) {
+	for first := range 256 {
+		scan := OpenScan(db, s)
+		for w := NewWalk(scan, []byte{shard.ReservationPrefix, byte(first)}); Advance(&w); {
+			id, ok := shard.ReservationKeyID(w.Key)
+			if !ok || w.Key[1] != byte(first) {
+				break
+			}
+			if r, err := DecodeValue(w.Value); err == nil {
+				r.ID = id
+				found = append(found, r)
+			}
+		}
+		CloseScan(scan)
+	}
+
+	return found
 }

@@ -222,11 +222,21 @@ func ReadUsers(scan Scan, c Cursor, maxUsers, maxBytes int) ([]shard.Record, Cur
 	if err := shard.CheckScan((*[256]uint64)(&c.Counts), (*[256]uint64)(&c.found), 0, reached); err != nil {
 		return nil, c, err
 	}
-	if reached > 0 && c.reservations != c.Reserved {
-		return nil, c, fmt.Errorf("%w: a scan found %d reservations, but their stored count is %d", shard.ErrScan,
-			c.reservations, c.Reserved)
+	if reached > 0 {
+		if err := CheckReserved(&c.Meta, c.reservations); err != nil {
+			return nil, c, err
+		}
 	}
 	c.Done = reached == len(c.Counts)
 
 	return users, c, nil
+}
+
+// CheckReserved returns shard.ErrScan unless a scan has found as many reservations as the shard's metadata records.
+func CheckReserved(m *Meta, found uint64) error {
+	if found == m.Reserved {
+		return nil
+	}
+
+	return fmt.Errorf("%w: a scan found %d reservations, but their stored count is %d", shard.ErrScan, found, m.Reserved)
 }

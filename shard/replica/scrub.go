@@ -170,8 +170,8 @@ func advanceScrub(r *State, e *Event, out []Effect) []Effect {
 	if round.Mine != nil && round.Theirs != nil {
 		s.Dispute = ""
 		if *round.Mine != *round.Theirs {
-			s.Dispute = fmt.Sprintf("at LSN %d, %s has %d users with checksum %x and %s has %d with checksum %x", round.LSN,
-				r.Name, round.Mine.Users, round.Mine.Checksum, r.Peer, round.Theirs.Users, round.Theirs.Checksum)
+			s.Dispute = fmt.Sprintf("at LSN %d, %s has %d records with checksum %x and %s has %d with checksum %x",
+				round.LSN, r.Name, round.Mine.Users, round.Mine.Checksum, r.Peer, round.Theirs.Users, round.Theirs.Checksum)
 		}
 		s.Compared = e.Wall
 		s.Round = nil

@@ -114,7 +114,7 @@ func endSnapshot(r *State, e *Event, out []Effect) []Effect {
 	history := e.Snapshot.History
 	if got, want := b.Received, b.Sent; e.Snapshot.Summed && got != want {
 		b.Upstream = nil // the error makes the leader open a new stream
-		reason := fmt.Sprintf("snapshot rejected: received %d users with checksum %x, expected %d with checksum %x",
+		reason := fmt.Sprintf("snapshot rejected: received %d records with checksum %x, expected %d with checksum %x",
 			got.Users, got.Checksum, want.Users, want.Checksum)
 
 		return append(abandonSnapshot(r, out), streamError(r, e.Caller, shard.Unavailable, reason))

@@ -1,0 +1,102 @@
+package main
+
+import (
+	"crypto/rand"
+	"fmt"
+	"strings"
+	"testing"
+
+	"tandem/node/bus"
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// startUnique starts a cluster with a verified constraint on emails.
+func startUnique(t *testing.T) []*bus.Wiring {
+	wirings := startCluster(t)
+	eventually(t, "the constraint exists", func() bool {
+		return !strings.Contains(line(t, wirings[0], "UNIQUE CREATE email"), `"error"`)
+	})
+	for _, w := range wirings {
+		eventually(t, "it is verified", func() bool { return strings.Contains(line(t, w, "UNIQUE LIST"), "verified") })
+	}
+
+	return wirings
+}
+
+// writeEmail writes as a gateway of 9d73a358 does, for which the node reserves the email.
+func writeEmail(t *testing.T, wirings []*bus.Wiring, op wire.Op, id, email string, want wire.Result) {
+	t.Helper()
+	m := write(id, op, 1)
+	m.Fields, m.Record.Email = wire.HasEmail, email
+	_, _ = rand.Read(m.Request[:])
+
+	if got := connectAs(t, wirings[leaderOf(id)], wire.Unique-1).askServed(m); got.Result != want {
+		t.Fatalf("operation %d on %s: got %+v, want the result %d", op, id, got, want)
+	}
+}
+
+// Only the backup replica's node purges, so it cannot rely on the leader's purge to sweep.
+func TestAPurgeRemovesStaleReservations(t *testing.T) {
+	t.Parallel()
+	wirings := startUnique(t)
+
+	// Shard 0 gets the reservations, and another shard the users.
+	var emails, keys []string
+	for len(emails) < 3 {
+		email := rand.Text()
+		id := shard.ReservationID("email", email)
+		if s, _ := shard.ShardOf(nodetest.Layout, id); s == 0 {
+			emails, keys = append(emails, email), append(keys, string(shard.AppendKey(nil, 0, id)[2:]))
+		}
+	}
+	view := shard.InitialView(nodetest.Layout, 0)
+	deleted := rand.Text()
+	for leaderOf(deleted) != 2 { // not on the backup's node, whose manifest could keep a user's id
+		deleted = rand.Text()
+	}
+	writeEmail(t, wirings, wire.Create, deleted, emails[0], wire.Created)
+	writeEmail(t, wirings, wire.Create, "changed", emails[1], wire.Created)
+	writeEmail(t, wirings, wire.Update, "changed", emails[2], wire.Updated)
+	writeEmail(t, wirings, wire.Delete, deleted, "", wire.Deleted)
+
+	if text := line(t, wirings[view.Leader], "WAL 0 1 1"); !strings.Contains(text, `"op":"reserve"`) {
+		t.Errorf("WAL: got %s, want a reservation", text)
+	}
+	w := wirings[view.Backup]
+	nodetest.AwaitRocksDB(t, &w.Storage)
+	if err := store.FlushShard(w.DB, 0); err != nil {
+		t.Fatal(err)
+	}
+
+	traces := map[string]string{"the deleted user's id": deleted, "its email's hash": keys[0], "an old hash": keys[1]}
+	for what, text := range traces {
+		if found := fmt.Sprint(nodetest.FilesContaining(w.Config.Data, text)); !strings.Contains(found, ".wal") {
+			t.Fatalf("before the purge: got %s in %s, want it in the WAL", what, found)
+		}
+	}
+
+	var report string
+	eventually(t, "the purge ends", func() bool {
+		report = line(t, w, "PURGE p1")
+		return !strings.Contains(report, shard.PurgeRunning)
+	})
+	for what, text := range traces {
+		for _, path := range nodetest.FilesContaining(w.Config.Data, text) {
+			// The manifest has the last key of each former table file, which can be a hash (see docs/storage.md).
+			if text == deleted || !strings.Contains(path, "MANIFEST") {
+				t.Errorf("after the purge: got %s in %s", what, path)
+			}
+		}
+	}
+
+	// Table files may be compressed, so also check that they hold nothing but the live reservation.
+	digest := line(t, w, "DIGEST 0")
+	if !strings.Contains(report, shard.PurgeDone) || !strings.Contains(digest, `"reservations":1,`) ||
+		!store.TablesOf(w.DB, 0).Clean {
+		t.Errorf("got the report %s and the digest %s, want a finished purge, clean files and 1 reservation", report, digest)
+	}
+	writeEmail(t, wirings, wire.Create, "other", emails[2], wire.Exists)
+}
