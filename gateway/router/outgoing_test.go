@@ -81,3 +81,24 @@ func TestEachClusterIsSentOnlyItsOwnTags(t *testing.T) {
 		}
 	}
 }
+
+// A hung backup's connection can stay open for longer than a failover may take.
+func TestLeavingALostBackupNeedsNoRetryBudget(t *testing.T) {
+	leader, backup := testLink(), testLink()
+	gate := gateWith(0)
+	gate.AllowRetry = func() bool { return false }
+	router := &Router{Config: Config{Deadline: ample, Try: time.Millisecond, SlowRequest: ample, Links: 1}, gate: gate,
+		metrics: NoMetrics(), Views: NewViews(ViewSet{Views: []shard.View{{Leader: 0, Backup: 1}},
+			Nodes: []Node{{Links: []*Link{leader}}, {Links: []*Link{backup}}}})}
+
+	go func() {
+		first := <-leader.requests
+		failRequest(&first, errLink)
+		second := <-leader.requests
+		second.reply <- reply{message: &wire.Message{Kind: wire.Outcome}, attempt: second.attempt, to: second.to}
+	}()
+
+	if outcome := Do(router, NextWave(nil, 1), host.Clock())[0].Outcome; outcome.Err != nil || len(backup.requests) != 1 {
+		t.Errorf("got %v after %d attempts at the backup, want success after 1", outcome.Err, len(backup.requests))
+	}
+}

@@ -85,6 +85,12 @@ type retryState struct {
 	persistent   int     // the number of consecutive persistent failures; 2 means that both replicas had one
 }
 
+// isAtLostBackup reports whether the current attempt went to a backup that is out of sync. That node has probably hung,
+// so going back to the leader is a failover, which must not wait for the retry budget.
+func isAtLostBackup(retry retryState) bool {
+	return !retry.view.InSync && retry.node != retry.view.Leader
+}
+
 // planRetry decides which replica to try next, and when. view is the shard's current view. failed is the failure of the
 // current attempt, or none if that attempt is still in flight or the operation is pausing.
 //

@@ -151,7 +151,7 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 			// Plan the next attempt. If the retry budget is used up, give a slow or busy node more time before
 			// retrying. The extra wait does not delay failover, because a dead node is detected by its broken
 			// connection.
-			if failed == timedOut && now < deadline && !router.gate.AllowRetry() {
+			if failed == timedOut && now < deadline && !isAtLostBackup(op.retry) && !router.gate.AllowRetry() {
 				failed = none
 				op.retry.due = now + int64(router.Config.Try)
 			}
