@@ -21,6 +21,48 @@ func (c *testCluster) expectTandem(args string, code int, texts ...string) {
 	}
 }
 
+func TestConstraintIsVerifiedAfterACleanUp(t *testing.T) {
+	t.Parallel()
+	plan := planPatient(t, 3)
+	plan.Shards, plan.Indexes = 6, "email"
+	for range plan.Nodes {
+		plan.Metrics = append(plan.Metrics, fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)))
+	}
+	c := startPlan(t, plan)
+	c.importBenchUsers(0, 500)
+	for _, user := range []string{withLogin("a", "ada@example.org", `"ada"`), withLogin("b", "ADA@example.org", `"ada"`),
+		withLogin("c", "Ada@example.org", `"Ada"`), withLogin("d", "", `7`), withLogin("e", "", `""`)} {
+		c.eventually(201, "POST", "/api/user", user)
+	}
+
+	c.expectTandem("index create email --unique", 5, "email:\n  \"ada@example.org\": a b c\ntandem", "already refused")
+	c.expectTandem("index create attributes.login --unique", 5, "\"ada\": a b\n", "not a string:\n  d\ntandem")
+	c.expectTandem("user create f --name n --email ada@example.org --group 1", 5, "another user has this value of email")
+	c.expectTandem("index list", 0, "email             conflicts  100 %")
+	c.awaitAdvice("DEGRADED", "tandem index create email --unique")
+
+	var conflicts float64
+	for i := range c.plan.Nodes {
+		conflicts += c.metric(i, `tandem_unique_conflicts{field="attributes.login"}`)
+	}
+	if checking := c.metric(0, `tandem_unique_state{field="email",state="checking"}`); conflicts < 2 || checking != 1 {
+		t.Errorf("metrics: got %v conflicts and checking %v, want at least 2, and 1", conflicts, checking)
+	}
+
+	c.mustTandem("user", "delete", "b")
+	c.expectTandem("index create email --unique", 5, "\"ada@example.org\": a c\n")
+	c.mustTandem("user", "update", "c", "--email", "c@example.org")
+	c.mustTandem("user", "update", "d", "--attributes", `{"login":"7"}`)
+	c.expectTandem("index create email --unique", 0, "is verified")
+	c.expectTandem("index create attributes.login --unique -o json", 0, `"state":"verified"`)
+	c.awaitAdvice("WELL", "email             verified")
+
+	c.expectTandem("index drop email --unique", 0, "is dropped")
+	c.eventually(201, "POST", "/api/user", withLogin("f", "ada@example.org", `"f"`))
+	c.eventually(409, "POST", "/api/user", withLogin("g", "g@example.org", `"ada"`))
+	c.expectTandem("index list", 0, "email  ready", "attributes.login  verified")
+}
+
 // TestStatusShowsTheCheckAfterARecovery keeps one pair of nodes down, so that the check cannot end too soon to be seen.
 func TestStatusShowsTheCheckAfterARecovery(t *testing.T) {
 	t.Parallel()

@@ -16,7 +16,8 @@ func (c *testCluster) metric(i int, name string) float64 {
 	c.t.Helper()
 
 	for _, m := range scrapedSample.FindAllStringSubmatch(fetchText(c.client, "http://"+c.plan.Metrics[i]+"/metrics"), -1) {
-		if value, err := strconv.ParseFloat(m[3], 64); m[1] == name && err == nil {
+		matches := m[1] == name || m[1]+"{"+m[2]+"}" == name
+		if value, err := strconv.ParseFloat(m[3], 64); matches && err == nil {
 			return value
 		}
 	}

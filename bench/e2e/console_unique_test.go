@@ -1,0 +1,33 @@
+//go:build console
+
+package e2e
+
+import "testing"
+
+func TestUniqueValuesInBrowser(t *testing.T) {
+	plan := planPatient(t, 3)
+	plan.Indexes = "email:unique,attributes.login:unique"
+	c := startPlan(t, plan)
+	c.eventually(201, "POST", "/api/user", withLogin("a", "ada@example.org", `"ada"`))
+	c.eventually(201, "POST", "/api/user", withLogin("b", "not-ada@example.org", `"b"`))
+
+	b := openBrowser(t, "http://"+plan.HTTP+"/")
+	b.says("unique", "attributes.login (verified), email (verified)")
+	b.find("ADA@example.org") // a scan would find both users
+	b.says("page", "1 to 1 of 1 with the email")
+	b.lists("a")
+
+	b.press("#new")
+	for _, step := range []struct{ id, email, attributes, field string }{
+		{"c", "ada@example.org", "", "email"},
+		{"c", "c@example.org", `{"login":"ada"}`, "attributes"},
+		{"a", "c@example.org", "", "id"},
+	} {
+		b.submit(map[string]string{"id": step.id, "email": step.email, "attributes": step.attributes})
+		b.becomes("document.querySelectorAll('[aria-invalid]').length === 1 && document.activeElement.name === '" +
+			step.field + "' && document.activeElement.matches('label:has(+ #refused) [aria-invalid]')")
+	}
+	b.shoot("unique")
+	b.submit(map[string]string{"id": "c"})
+	b.says("said", "c saved")
+}
