@@ -230,7 +230,7 @@ const (
 // NeedsFlush reports whether RocksDB should be flushed. bytes is how much of the WAL is not in RocksDB's files yet,
 // stored is the size of those files, and idle is the time in ns since the last write.
 //
-// Every fourth flush of a shard starts a compaction that rewrites its first level, which for all but the largest shards
+// Every few flushes of a shard start a compaction that rewrites its first level, which for all but the largest shards
 // is the whole shard. So a larger store flushes less often, which keeps the compaction cost per write from growing.
 func NeedsFlush(bytes, stored, idle int64) bool {
 	return bytes >= min(max(FlushBytes, stored/3), MaxFlushBytes) || bytes > 0 && idle >= FlushIdle

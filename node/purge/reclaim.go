@@ -32,6 +32,7 @@ type reclaimState struct {
 	clears   uint64 // index.State.Clears at the last check
 	named    uint64 // shard.Suffix.Named at the last check
 	events   eventLog
+	patient  bool  // the result of store.PaceCompactions
 	retryAt  int64 // earliest time of the next attempt after a failure, in ns on the node's clock
 }
 
@@ -93,6 +94,9 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 			settled, err := settleRefill(r, info, started)
 			if err == nil && settled && !r.refilled {
 				err = capEvents(&r.events, info, share)
+			}
+			if err == nil {
+				r.patient, err = store.PaceCompactions(info.DB, s, r.patient)
 			}
 			if err == nil && settled {
 				var took time.Duration

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -33,19 +34,9 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 	// Read the memtables' counters first, so that a concurrent flush counts tombstones twice instead of not at all.
 	active, _ := db.rocks.GetIntPropertyCF("rocksdb.num-deletes-active-mem-table", f.handle)
 	immutable, _ := db.rocks.GetIntPropertyCF("rocksdb.num-deletes-imm-mem-tables", f.handle)
-	text := db.rocks.GetPropertyCF("rocksdb.aggregated-table-properties", f.handle)
-	runtime.KeepAlive(f)
-
-	var sums [4]uint64
-	for i, name := range [...]string{"# deletions", "# range deletions", "raw key size", "raw value size"} {
-		_, rest, _ := strings.Cut(text, "; "+name+"=")
-		number, _, _ := strings.Cut(rest, ";")
-
-		sum, err := strconv.ParseUint(number, 10, 64)
-		if err != nil {
-			return g, fmt.Errorf("%w: reading the table properties of shard %d: %q is missing", ErrStore, s, name)
-		}
-		sums[i] = sum
+	sums, err := tableSums(db, f, "")
+	if err != nil {
+		return g, err
 	}
 
 	g.Deletes = active + immutable + sums[0]
@@ -55,6 +46,58 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 	g.Bytes = sums[2] + sums[3]
 
 	return g, nil
+}
+
+// tableSums returns the tombstones, range deletions, key bytes and value bytes in a column family's files, before
+// compression. suffix is "" for all files, or "-at-levelN".
+func tableSums(db DB, f *family, suffix string) (sums [4]uint64, err error) {
+	text := db.rocks.GetPropertyCF("rocksdb.aggregated-table-properties"+suffix, f.handle)
+	runtime.KeepAlive(f)
+
+	for i, name := range [...]string{"# deletions", "# range deletions", "raw key size", "raw value size"} {
+		_, rest, _ := strings.Cut(text, "; "+name+"=")
+		number, _, _ := strings.Cut(rest, ";")
+
+		sums[i], err = strconv.ParseUint(number, 10, 64)
+		if err != nil {
+			return sums, fmt.Errorf("%w: reading the table properties of %s: %q is missing", ErrStore, f.name, name)
+		}
+	}
+
+	return sums, nil
+}
+
+// PaceCompactions has RocksDB compact shard s after as many flushes as shard.FlushesPerCompaction allows. patient is
+// the previous result, and says whether that is more than the usual number.
+func PaceCompactions(db DB, s int, patient bool) (bool, error) {
+	f := db.families[s].Load()
+	if f == nil {
+		return patient, nil
+	}
+	defer runtime.KeepAlive(f)
+
+	files, _ := strconv.ParseUint(db.rocks.GetPropertyCF("rocksdb.num-files-at-level0", f.handle), 10, 64)
+	if files == 0 {
+		return patient, nil
+	}
+
+	flushed, flushedErr := tableSums(db, f, "-at-level0")
+	all, err := tableSums(db, f, "")
+	if err := cmp.Or(flushedErr, err); err != nil {
+		return patient, err
+	}
+
+	flushes := shard.FlushesPerCompaction(files, flushed[2]+flushed[3], all[2]+all[3])
+	if (flushes > shard.UsualFlushes) == patient {
+		return patient, nil
+	}
+
+	err = db.rocks.SetOptionsCF(f.handle, []string{"level0_file_num_compaction_trigger"}, []string{strconv.Itoa(flushes)})
+	if err != nil {
+		return patient, fmt.Errorf("%w: setting when shard %d is compacted: %w", ErrStore, s, err)
+	}
+
+	return !patient, nil
 }
 
 // SampleShard measures the size of the users in the first buckets of shard s. It also reads the start of each remaining

@@ -124,8 +124,7 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetMaxBackgroundJobs(2)
 	o.SetBytesPerSync(1 << 20) // otherwise syncing a large new file delays the WAL's syncs
 
-	// Level 0 keeps RocksDB's default of compacting after four flushes. A higher trigger speeds up updates of a large
-	// store, but old versions would pile up for longer, and disk space must stay below twice the data.
+	// Level 0 starts with RocksDB's default of compacting after four flushes; see PaceCompactions.
 
 	// Creating a user begins with a lookup of its id, which usually does not exist. A Bloom filter lets that lookup
 	// skip the memtable.
