@@ -170,7 +170,8 @@ func describe(ctx context.Context, address string) (d description) {
 
 	switch {
 	case err != nil:
-		d.err = fmt.Errorf("%s did not describe its cluster; is it a node, and does it need Options.CertDir? (%w)",
+		d.err = fmt.Errorf("%s did not describe its cluster; is it a gateway, which needs http://, or a node that "+
+			"needs Options.CertDir? (%w)",
 			address, err)
 	case len(d.nodes.Nodes) == 0:
 		d.err = fmt.Errorf("%s has not joined a cluster yet, or runs a release that is too old", address)

@@ -103,6 +103,10 @@ func (c Client) GetByEmail(ctx context.Context, email string) (User, error) {
 // GetByAttribute is [Client.GetByEmail] for a top-level attribute. Unless the attribute is unique, the nodes scan all
 // users for it.
 func (c Client) GetByAttribute(ctx context.Context, key, value string) (User, error) {
+	if short, found := strings.CutPrefix(key, api.AttributePrefix); found {
+		return User{}, invalid("expected the attribute's key %q, found %q", short, key)
+	}
+
 	return lookUp(ctx, c, api.AttributePrefix+key, value)
 }
 

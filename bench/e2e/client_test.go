@@ -226,6 +226,7 @@ func clientQueries(t *testing.T, c *client.Client) {
 	}
 	succeed(t, errOf(c.Create(ctx, client.User{Attributes: []byte(`{"n":"a b"}`)})))
 	wantClass(t, errOf(c.GetByAttribute(ctx, "n", "a+b")), client.ErrNotFound, "")
+	wantClass(t, errOf(c.GetByAttribute(ctx, "attributes.n", "7")), client.ErrInvalid, "")
 	wantClass(t, errOf(c.GetByEmail(ctx, "nobody@example.org")), client.ErrNotFound, "")
 	wantClass(t, errOf(c.GetByEmail(ctx, "q+0@example.org")), client.ErrNotUnique, "email")
 }

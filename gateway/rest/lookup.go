@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
@@ -17,17 +16,12 @@ import (
 	"tandem/wire"
 )
 
-// maxAmbiguous limits the characters of an attribute's value that may be a plus or a space. Each doubles the values to
-// look up, so a value with more is left to a scan.
-const maxAmbiguous = 3
-
 // lookup is a list, a search or a count that selects users by the value of a unique field.
 type lookup struct {
 	query     api.ListQuery
 	searching []string // the names of the query's search parameters
 
-	field  string
-	values []string // those that the query matches
+	field, value string // the value is exact: unlike in a search, a plus must not find the user who has a space
 }
 
 // preferLookup wraps the handler of a list, a search or a count. If the query has a value of a field with a verified
@@ -41,34 +35,30 @@ func preferLookup(respond func(*Service, *call, *lookup, []wire.Record) response
 		}
 
 		// A lookup costs the nodes two reads by id, so it queues with those, and not with the lists.
-		s, _ := shard.ShardOf(service.Router.Layout, shard.ReservationID(l.field, l.values[0]))
+		s, _ := shard.ShardOf(service.Router.Layout, shard.ReservationID(l.field, l.value))
 		if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.Read, s, 0), c.req) {
 			return *rejectionFor(&c.pass)
 		}
 
-		c.wave = router.NextWave(c.wave, len(l.values))
-		ops := c.wave.Operations
-		for i, value := range l.values {
-			ops[i] = router.Lookup(l.field, value)
-			ops[i].Message.Shard = uint64(s) // for logs and traces
-		}
+		c.wave = router.NextWave(c.wave, 1)
+		op := &c.wave.Operations[0]
+		*op = router.Lookup(l.field, l.value)
+		op.Message.Shard = uint64(s) // for logs and traces
 		router.Do(service.Router, c.wave, c.start)
 
-		var users []wire.Record
-		for i := range ops {
-			switch outcome := &ops[i].Outcome; {
-			case outcome.Err != nil:
-				return outcomeResponse("", &ops[i], 0, false, nil)
-			case outcome.Message.Result == wire.Unreserved: // the constraint has changed meanwhile
-				admission.Leave(service.Gate, &c.pass)
-				return fromShards(service, c)
-			case outcome.Message.Result == wire.Found:
-				users = append(users, outcome.Message.Record)
-			}
+		var matches []wire.Record
+		switch got := op.Outcome.Message; {
+		case op.Outcome.Err != nil:
+			return outcomeResponse("", op, 0, false, nil)
+		case got.Result == wire.Unreserved: // the constraint has changed meanwhile
+			admission.Leave(service.Gate, &c.pass)
+			return fromShards(service, c)
+		case got.Result == wire.Found && matchesRest(&l, &got.Record):
+			matches = append(matches, got.Record)
 		}
 
-		resp := respond(service, c, &l, selectUsers(service.Router.Layout, &l, users))
-		resp.nodesTouched, resp.timing = router.NodesTouched(ops), ops[0].Outcome.Timing
+		resp := respond(service, c, &l, matches)
+		resp.nodesTouched, resp.timing = int(op.Outcome.Message.Touched), op.Outcome.Timing
 		return resp
 	}
 }
@@ -89,60 +79,24 @@ func planLookup(c *call, constraints *shard.Constraints) (l lookup, ok bool) {
 	}
 
 	for i := range constraints.List {
-		field := constraints.List[i].Field
-		values := c.query[field] // a filter has the name of its field
-		if constraints.List[i].State != shard.Verified || len(values) == 0 || values[0] == "" {
-			continue
-		}
-
-		if field != shard.EmailField {
-			values = spellings(values[0])
-		}
-		if len(values) > 0 && (l.values == nil || len(values) < len(l.values)) {
-			l.field, l.values = field, values
+		l.field = constraints.List[i].Field
+		l.value = c.query.Get(l.field) // a filter has the name of its field
+		if constraints.List[i].State == shard.Verified && l.value != "" {
+			return l, true
 		}
 	}
 
-	return l, l.values != nil
+	return lookup{}, false
 }
 
-// spellings returns the strings that a search for an attribute's text matches, or nil if they are too many. If the text
-// has a plus, the search does not tell any plus from a space.
-func spellings(text string) []string {
-	pluses := strings.Count(text, "+")
-	if pluses > 0 && pluses+strings.Count(text, " ") > maxAmbiguous {
-		return nil
-	}
-
-	all := []string{text}
-	for i := 0; i < len(text) && pluses > 0; i++ {
-		if at := strings.IndexByte("+ ", text[i]); at >= 0 {
-			for _, spelling := range all {
-				all = append(all, spelling[:i]+" +"[at:at+1]+spelling[i+1:])
-			}
-		}
-	}
-
-	return all
-}
-
-// selectUsers returns those of a lookup's users that match its other filters too, in the order of a list.
-func selectUsers(layout shard.Layout, l *lookup, users []wire.Record) []wire.Record {
-	var matcher *search.Matcher // costly, and needless if the search has only the value that was looked up
+// matchesRest reports whether the user that a lookup has found matches its other filters too.
+func matchesRest(l *lookup, user *wire.Record) bool {
+	// A matcher is costly, and needless if the search has only the value that was looked up.
 	if slices.ContainsFunc(l.searching, func(name string) bool { return name != l.field }) {
-		matcher = search.NewMatcher(l.query.Search, l.query.Filter)
+		return search.Matches(search.NewMatcher(l.query.Search, l.query.Filter), (*shard.Record)(user))
 	}
 
-	users = slices.DeleteFunc(users, func(u wire.Record) bool {
-		if matcher != nil {
-			return !search.Matches(matcher, (*shard.Record)(&u))
-		}
-		return !shard.Matches(&l.query.Filter, u.Email, u.Group)
-	})
-	slices.SortFunc(users, func(a, b wire.Record) int { return compareInList(layout, a.ID, b.ID) })
-
-	// A user is found twice if it changes from one spelling to another between two reads.
-	return slices.CompactFunc(users, func(a, b wire.Record) bool { return a.ID == b.ID })
+	return shard.Matches(&l.query.Filter, user.Email, user.Group)
 }
 
 // compareInList compares two ids by their place in a list.

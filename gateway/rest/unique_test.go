@@ -177,7 +177,7 @@ func TestALookupRespondsLikeAnIndexOrAScan(t *testing.T) {
 
 	lookups := []string{"/count?email=ada@x", "/count?email=ada@x&group=2", "/count?email=gone@x"}
 	for _, filter := range []string{"email=ADA@x", "email=a+b%20c@x", "email=gone@x", "email=old@x", "email=new@x",
-		"email=nobody", username + "=ada", username + "=Ada", username + "=1", username + "=a+b+c", username + "=a+b%20c",
+		"email=nobody", username + "=ada", username + "=Ada", username + "=1", username + "=++++",
 		username + "=a%20b%20c", username + "=old", "email=ada@x&" + username + "=new"} {
 		for _, more := range []string{"", "&include=meta", "&group=1", "&group=2", "&q=ADA", "&q=zz", "&limit=1",
 			"&limit=1&after=", "&after=" + api.EncodeCursor("u2"), "&attributes.role=x", "&created_before=2001-01-01"} {
@@ -186,7 +186,7 @@ func TestALookupRespondsLikeAnIndexOrAScan(t *testing.T) {
 	}
 	lookups = append(lookups, "?email=ada@x&offset=1", "?email=ada@x&limit=0", "?email=", "?email=a&email=b",
 		"?email=ada@x&colour=red", "?"+username+"=ada&offset=0", "?email=ada@x&q=")
-	scans := []string{"?" + username + "=", "?" + username + "=++++", "?attributes.role=x"}
+	scans := []string{"?" + username + "=", "?attributes.role=x"}
 
 	responses := map[string]string{}
 	r.requestsOfLists()
@@ -196,8 +196,10 @@ func TestALookupRespondsLikeAnIndexOrAScan(t *testing.T) {
 			t.Errorf("%s: the nodes got %d requests for whole shards", query, n)
 		}
 	}
-	if got := responses["?"+username+"=a+b+c&limit=1"]; strings.Count(got, `"id"`) != 4 {
-		t.Errorf("got %s, want the users with all four spellings", got)
+	for value, id := range map[string]string{"a+b%20c": "u1", "a+b+c": "u3", "a%2Bb%2Bc": "u3", "a%20b+c": "u4"} {
+		if got := r.transcript("?" + username + "=" + value); strings.Count(got, `"id"`) != 1 || !strings.Contains(got, id) {
+			t.Errorf("%s: got %s, want only %s: a login must not find a user with a space for a plus", value, got, id)
+		}
 	}
 
 	r.constrain(shard.Dropping, "email", username)

@@ -28,16 +28,6 @@ func IsVerified(router *Router, field string) bool {
 	return shard.ConstraintOn(&router.Views.Load().Constraints, field).State == shard.Verified
 }
 
-// NodesTouched returns how many distinct nodes took part in finished lookups.
-func NodesTouched(lookups []Operation) int {
-	var touched uint64
-	for i := range lookups {
-		touched |= lookups[i].work.touched
-	}
-
-	return bits.OnesCount64(touched)
-}
-
 // AwaitConstraints returns the cluster's constraints. If no node has reported them yet, it waits for that until the
 // deadline of a request that arrived at the time began.
 func AwaitConstraints(router *Router, began int64) *shard.Constraints {
