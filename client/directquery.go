@@ -28,8 +28,13 @@ func (t directTransport) count(ctx context.Context, values url.Values) (int, err
 		return 0, invalidFields(bad...)
 	}
 
+	found, err := findUnique(ctx, t, values, &api.ListQuery{Filter: filter})
+	if err != nil || found.Done {
+		return len(found.Users), err
+	}
+
 	var counts router.ShardCounts
-	err := inRounds(ctx, t, func(excluded router.Exclusions, deadline int64) (err error) {
+	err = inRounds(ctx, t, values, func(excluded router.Exclusions, deadline int64) (err error) {
 		counts, err = router.CountAll(t.router, filter, excluded, rand.IntN(shard.MaxNodes), deadline)
 		return err
 	})
@@ -47,13 +52,9 @@ func (t directTransport) page(ctx context.Context, values url.Values) ([]User, s
 	q.Search = search
 	isSearch := len(api.SearchParametersIn(values)) > 0
 
-	var page router.SearchPage
-	var err error
-	if field, value := soleValue(values); q.After == "" && router.IsVerified(t.router, field) {
-		page, err = findUnique(ctx, t, field, value)
-	}
+	page, err := findUnique(ctx, t, values, &q)
 	if err == nil && !page.Done {
-		err = inRounds(ctx, t, func(excluded router.Exclusions, deadline int64) (err error) {
+		err = inRounds(ctx, t, values, func(excluded router.Exclusions, deadline int64) (err error) {
 			if isSearch {
 				page, err = searchPage(t.router, &q, excluded, deadline)
 			} else {
@@ -78,24 +79,15 @@ func (t directTransport) page(ctx context.Context, values url.Values) ([]User, s
 	return users, api.EncodeCursor(page.After), nil
 }
 
-// soleValue returns the parameter by which a list selects its users, or "" unless there is exactly one.
-func soleValue(values url.Values) (field, value string) {
-	for name := range values {
-		switch {
-		case name == "after" || name == "limit":
-		case field != "":
-			return "", ""
-		default:
-			field = name
-		}
+// findUnique serves a query by a lookup, if it filters on a field with a verified constraint. Otherwise the page is not
+// done. q is the parsed form of values.
+func findUnique(ctx context.Context, t directTransport, values url.Values, q *api.ListQuery) (
+	router.SearchPage, error) {
+	constraint, value := router.UniqueFilter(&t.router.Views.Load().Constraints, values)
+	if constraint.State != shard.Verified {
+		return router.SearchPage{}, nil
 	}
 
-	return field, values.Get(field)
-}
-
-// findUnique returns the user with a value of a unique field, if there is one. The page is not done if the field has
-// just lost its constraint.
-func findUnique(ctx context.Context, t directTransport, field, value string) (router.SearchPage, error) {
 	began := host.Clock()
 	w, err := take(ctx, t.life, t.light)
 	if err != nil {
@@ -105,20 +97,26 @@ func findUnique(ctx context.Context, t directTransport, field, value string) (ro
 	w = router.NextWave(w, 1)
 	defer func() { t.light <- w }()
 	w.Cancel = ctx.Done()
-	w.Operations[0] = router.Lookup(field, value)
+	w.Operations[0] = router.Lookup(constraint.Field, value)
 
-	switch outcome := &router.Do(t.router, w, began)[0].Outcome; {
-	case outcome.Err != nil:
+	outcome := &router.Do(t.router, w, began)[0].Outcome
+	if outcome.Err != nil {
 		return router.SearchPage{}, Error{Class: failureClass(ctx, t.life), Detail: outcome.Err.Error()}
-	case outcome.Message.Result == wire.Found:
-		return router.SearchPage{Users: []wire.Record{outcome.Message.Record}, Done: true}, nil
-	default:
-		return router.SearchPage{Done: outcome.Message.Result == wire.Missing}, nil
 	}
+
+	page := router.SearchPage{Done: outcome.Message.Result != wire.Unreserved}
+	user := &outcome.Message.Record
+	if outcome.Message.Result == wire.Found && router.IsAfter(t.router.Layout, user.ID, q.After) &&
+		router.MatchesRest(q, api.SearchParametersIn(values), constraint.Field, user) {
+		page.Users = []wire.Record{*user}
+	}
+
+	return page, nil
 }
 
-// inRounds repeats a query until it succeeds, cannot succeed, or has run out of time.
-func inRounds(ctx context.Context, t directTransport, query func(router.Exclusions, int64) error) error {
+// inRounds repeats a query, which has the parameters values, until it succeeds, cannot succeed, or has run out of time.
+func inRounds(ctx context.Context, t directTransport, values url.Values,
+	query func(router.Exclusions, int64) error) error {
 	end := host.Clock() + int64(t.router.Config.Deadline)
 	w, err := take(ctx, t.life, t.heavy)
 	if err != nil {
@@ -128,9 +126,13 @@ func inRounds(ctx context.Context, t directTransport, query func(router.Exclusio
 
 	for excluded := router.NewExclusions(); ; {
 		err := query(excluded, min(end, host.Clock()+roundTime))
+		constraint, _ := router.UniqueFilter(&t.router.Views.Load().Constraints, values)
+
 		switch {
 		case err == nil:
 			return nil
+		case router.IsFinal(err) && constraint.State != 0:
+			return Error{Class: ErrUnavailable, Detail: router.NotVerifiedText(constraint.Field)}
 		case router.IsFinal(err), errors.Is(err, router.ErrNoSearch):
 			return invalid("%v", err)
 		case host.Clock() >= end, errors.Is(err, router.ErrUnavailable), cmp.Or(ctx.Err(), t.life.Err()) != nil:

@@ -317,6 +317,11 @@ func TestClientKeepsValuesUnique(t *testing.T) {
 			}
 			byID, err := c.Get(ctx, owner.ID)
 			succeed(t, err)
+			for group, want := range map[int64]int{owner.Group: 1, owner.Group + 1: 0} {
+				if n, err := c.Count(ctx, client.Query{Email: email, Group: &group}); n != want || err != nil {
+					t.Errorf("counting the email in group %d: got %d, %v, want %d", group, n, err, want)
+				}
+			}
 			if byNick, err := c.GetByAttribute(ctx, "nick", transport); !reflect.DeepEqual(byNick, byID) {
 				t.Errorf("got %+v, %v, want %+v", byNick, err, byID)
 			}

@@ -1,10 +1,7 @@
 package rest
 
 import (
-	"bytes"
-	"cmp"
 	"net/http"
-	"slices"
 	"strconv"
 
 	"tandem/gateway/admission"
@@ -12,7 +9,6 @@ import (
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/admit"
-	"tandem/shard/search"
 	"tandem/wire"
 )
 
@@ -21,7 +17,7 @@ type lookup struct {
 	query     api.ListQuery
 	searching []string // the names of the query's search parameters
 
-	field, value string // the value is exact: unlike in a search, a plus must not find the user who has a space
+	field, value string
 }
 
 // preferLookup wraps the handler of a list, a search or a count. If the query has a value of a field with a verified
@@ -53,7 +49,7 @@ func preferLookup(respond func(*Service, *call, *lookup, []wire.Record) response
 		case got.Result == wire.Unreserved: // the constraint has changed meanwhile
 			admission.Leave(service.Gate, &c.pass)
 			return fromShards(service, c)
-		case got.Result == wire.Found && matchesRest(&l, &got.Record):
+		case got.Result == wire.Found && router.MatchesRest(&l.query, l.searching, l.field, &got.Record):
 			matches = append(matches, got.Record)
 		}
 
@@ -64,7 +60,7 @@ func preferLookup(respond func(*Service, *call, *lookup, []wire.Record) response
 }
 
 // planLookup returns the lookup for a request. It reports false if the query is invalid, or has no value of a field
-// with a verified constraint. An empty value has no reservation, so it does not count.
+// with a verified constraint.
 func planLookup(c *call, constraints *shard.Constraints) (l lookup, ok bool) {
 	if len(constraints.List) == 0 || len(c.badParams) > 0 || c.req.Header.Get(api.NoLookupHeader) != "" {
 		return lookup{}, false
@@ -78,34 +74,10 @@ func planLookup(c *call, constraints *shard.Constraints) (l lookup, ok bool) {
 		return lookup{}, false
 	}
 
-	for i := range constraints.List {
-		l.field = constraints.List[i].Field
-		l.value = c.query.Get(l.field) // a filter has the name of its field
-		if constraints.List[i].State == shard.Verified && l.value != "" {
-			return l, true
-		}
-	}
+	constraint, value := router.UniqueFilter(constraints, c.query)
+	l.field, l.value = constraint.Field, value
 
-	return lookup{}, false
-}
-
-// matchesRest reports whether the user that a lookup has found matches its other filters too.
-func matchesRest(l *lookup, user *wire.Record) bool {
-	// A matcher is costly, and needless if the search has only the value that was looked up.
-	if slices.ContainsFunc(l.searching, func(name string) bool { return name != l.field }) {
-		return search.Matches(search.NewMatcher(l.query.Search, l.query.Filter), (*shard.Record)(user))
-	}
-
-	return shard.Matches(&l.query.Filter, user.Email, user.Group)
-}
-
-// compareInList compares two ids by their place in a list.
-func compareInList(layout shard.Layout, a, b string) int {
-	shardA, bucketA := shard.ShardOf(layout, a)
-	shardB, bucketB := shard.ShardOf(layout, b)
-
-	return cmp.Or(cmp.Compare(shardA, shardB),
-		bytes.Compare(shard.AppendKey(nil, bucketA, a), shard.AppendKey(nil, bucketB, b)))
+	return l, constraint.State == shard.Verified
 }
 
 // lookupPage returns the page of a lookup's matches that listUsers or searchUsers would.
@@ -113,7 +85,7 @@ func lookupPage(service *Service, c *call, l *lookup, matches []wire.Record) res
 	q, total := &l.query, uint64(len(matches))
 
 	rest := matches[min(q.Offset, total):]
-	for q.After != "" && len(rest) > 0 && compareInList(service.Router.Layout, rest[0].ID, q.After) <= 0 {
+	if len(rest) > 0 && !router.IsAfter(service.Router.Layout, rest[0].ID, q.After) {
 		rest = rest[1:]
 	}
 	page := rest[:min(q.Limit, uint64(len(rest)))]
@@ -150,11 +122,9 @@ func unverifiedOr(service *Service, c *call, otherwise response) response {
 		return otherwise
 	}
 
-	for _, constraint := range service.Router.Views.Load().Constraints.List {
-		if constraint.State == shard.Checking && c.query.Get(constraint.Field) != "" {
-			return problem(http.StatusServiceUnavailable, "the unique constraint on "+constraint.Field+" is in the state "+
-				"checking, and finds users only once it is verified; see `tandem index list`")
-		}
+	constraint, _ := router.UniqueFilter(&service.Router.Views.Load().Constraints, c.query)
+	if constraint.State == shard.Checking {
+		return problem(http.StatusServiceUnavailable, router.NotVerifiedText(constraint.Field))
 	}
 
 	return otherwise

@@ -23,11 +23,6 @@ func Lookup(field, value string) Operation {
 	return Operation{Message: wire.Message{Kind: wire.Get}, lookup: &work{job: unique.Find(field, value)}}
 }
 
-// IsVerified reports whether a Lookup of a field can be expected to succeed.
-func IsVerified(router *Router, field string) bool {
-	return shard.ConstraintOn(&router.Views.Load().Constraints, field).State == shard.Verified
-}
-
 // AwaitConstraints returns the cluster's constraints. If no node has reported them yet, it waits for that until the
 // deadline of a request that arrived at the time began.
 func AwaitConstraints(router *Router, began int64) *shard.Constraints {

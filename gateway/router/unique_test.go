@@ -50,7 +50,7 @@ func newUniqueRig(t *testing.T, try time.Duration) *uniqueRig {
 		awaitLinks(t, r.router, i, true)
 	}
 	store.SetConstraints(nodes, uniqueEmail)
-	if !fake.Eventually(func() bool { return IsVerified(r.router, shard.EmailField) }) {
+	if !fake.Eventually(func() bool { return r.router.Views.Load().Constraints.Revision > 0 }) {
 		t.Fatal("the router did not learn the constraint")
 	}
 

@@ -49,7 +49,7 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 }
 
 // tableSums returns the tombstones, range deletions, key bytes and value bytes in a column family's files, before
-// compression. suffix is "" for all files, or "-at-levelN".
+// compression. suffix is "" for all files, or selects a level.
 func tableSums(db DB, f *family, suffix string) (sums [4]uint64, err error) {
 	text := db.rocks.GetPropertyCF("rocksdb.aggregated-table-properties"+suffix, f.handle)
 	runtime.KeepAlive(f)
