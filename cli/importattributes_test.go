@@ -107,7 +107,7 @@ func TestKeepCreatedNeverOverwrites(t *testing.T) {
 
 	_, output, rejected := r.runImport(text, "--keep-created", "--gateway", r.lossyProxy(&requests, 1))
 	if !strings.Contains(output, "1 created, 0 changed, 0 skipped, 1 rejected") ||
-		!strings.HasPrefix(rejected, `{"line":1,"status":409,"reason":"user taken already exists"`) {
+		!strings.HasPrefix(rejected, `{"line":1,"status":409,"code":"exists","reason":"user taken already exists"`) {
 		t.Errorf("%s%s", output, rejected)
 	}
 	if code, output, _ := r.runImport(text, "--keep-created", "--on-conflict=skip"); code != 0 ||

@@ -234,10 +234,18 @@ func (w *simWorld) checkLostVote(member uint64) {
 		return
 	}
 
-	w.after(180*ms, func() {
+	check := func() {
 		if voters := w.newestService().Conf.Voters; slices.Contains(voters, member) && len(voters) > shard.MinNodes {
 			w.fail("R64: node %d is lost and leaving, but still votes", node)
 		}
+	}
+	w.after(180*ms, func() {
+		if w.counters["resize: a joining node is superseded"] == 0 {
+			check()
+			return
+		}
+		// Membership changes are 100 ms apart. Removing one Raft learner and adding the next may come first.
+		w.after(200*ms, check)
 	})
 }
 
