@@ -176,9 +176,10 @@ func TestDifferingReplicasAreFound(t *testing.T) {
 		{"shards without a replica", backup, view, three, false, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			const released = `{"error":"unknown command \"UNIQUE\""}` // from a release without constraints
 			addrs := []string{fakeNode(t, map[string]string{"SHARDS": c.shards, "DIGEST 0": good, "DIGEST 3": good,
-				"VIEW": view}), fakeNode(t, map[string]string{"SHARDS": c.shards, "DIGEST 0": c.other,
-				"DIGEST 3": backup, "VIEW": c.view})}
+				"VIEW": view, "UNIQUE LIST": released}), fakeNode(t, map[string]string{"SHARDS": c.shards,
+				"DIGEST 0": c.other, "DIGEST 3": backup, "VIEW": c.view, "UNIQUE LIST": released})}
 			if d := check.Replicas(addrs, 50*time.Millisecond); d.Err != nil || (len(d.Unequal) == 0) != c.equal ||
 				!strings.Contains(check.ReplicaText(d), map[bool]string{true: "are equal", false: "DIFFER"}[c.equal]) {
 				t.Errorf("got %+v, want equal = %v", d, c.equal)
