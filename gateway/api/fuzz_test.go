@@ -54,12 +54,13 @@ func FuzzUser(f *testing.F) {
 // FuzzCursor checks that only the output of EncodeCursor is accepted as a cursor.
 func FuzzCursor(f *testing.F) {
 	for _, text := range []string{"", EncodeCursor("13AE742"), EncodeCursor("count"), "Y2", "Yw", "%%%", "nonsense",
-		EncodeCursor("0198c0de-7a11-7000-8000-0123456789ab") + "="} {
+		EncodeCursor("."), EncodeCursor("0198c0de-7a11-7000-8000-0123456789ab") + "="} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		q, bad := ParseListQuery(url.Values{"after": {text}})
-		if len(bad) == 0 && text != "" && (shard.CheckID(q.After) != nil || EncodeCursor(q.After) != text) {
+		mayExist := shard.CheckID(q.After) == nil || shard.IsLegacyID(q.After)
+		if len(bad) == 0 && text != "" && (!mayExist || EncodeCursor(q.After) != text) {
 			t.Fatalf("%q is taken for a cursor behind %q", text, q.After)
 		}
 	})
