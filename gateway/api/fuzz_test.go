@@ -39,7 +39,7 @@ func FuzzUser(f *testing.F) {
 			return
 		case have&required != required || !utf8.ValidString(user.Name+user.Email):
 			t.Fatalf("%q gives %+v", body, user)
-		case have&HasID != 0 && shard.CheckID(user.ID) != nil:
+		case have&HasID != 0 && shard.CheckID(user.ID) != nil && (required&HasID == 0 || !shard.IsLegacyID(user.ID)):
 			t.Fatalf("%q gives the id %q", body, user.ID)
 		case have&HasID == 0:
 			user.ID = "made"
