@@ -28,6 +28,7 @@ type simOp struct {
 	drained     bool // a leader rejected it while draining for a cutover
 	unindexed   bool // a node refused it because the index was missing or incomplete
 	unsupported bool // a node refused it under rule R66
+	uninformed  bool // a leader refused it under rule R70
 	advancing   bool // its job exceeded the budget, although no single step did
 	givenUp     bool // its gateway died, and the client does not retry
 	client      int
@@ -146,6 +147,9 @@ func (w *simWorld) client(number, count int) {
 		// had already waited for a cutover when the fault began (rule R32).
 		excused := op.rejected && w.plan.single && w.plan.faults[0] == slowDisk || op.drained && op.invoked < w.injectedAt
 		excused = excused || op.advancing // a job that loses races for its value takes any number of steps
+
+		// A leader that is cut off from the Raft leader cannot learn that an operator has changed the constraints.
+		excused = excused || op.uninformed
 		if op.respondedAt == 0 && !excused && w.plan.single && w.now > w.stalled+attemptTimeout+10*ms {
 			w.fail("request %+v of client %d got no response within its latency budget", op.change, number)
 		}
@@ -386,6 +390,7 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 		op := t.op
 		w.free(t)
 		op.drained = op.drained || strings.Contains(reply.Reason, "backup is being replaced")
+		op.uninformed = op.uninformed || strings.Contains(reply.Reason, "has yet to learn the unique constraints")
 		switch {
 		case op.respondedAt != 0:
 		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // ignore it: the client has retried since

@@ -172,6 +172,7 @@ func (w *simWorld) startWrite(op *simOp, gate *simGateway) {
 			w.complete(op, next.Reply)
 		} else if j.step != nil {
 			op.rejected, op.drained = j.step.rejected, j.step.drained
+			op.uninformed = j.step.uninformed
 			op.advancing = w.now < j.stepAt+stepBudget
 		}
 	}
