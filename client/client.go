@@ -91,8 +91,8 @@ func Connect(ctx context.Context, url string, options Options) (*Client, error) 
 	})}, nil
 }
 
-// Close closes the client's connections and ends its goroutines. A call that is under way either finishes or fails with
-// [ErrClosed], as all later calls do. The result is always nil.
+// Close closes the client's connections and ends its goroutines. A call that is in progress either finishes or fails
+// with [ErrClosed], as all later calls do. The result is always nil.
 func (c Client) Close() error {
 	c.close()
 

@@ -91,8 +91,8 @@ func Start(c Config, members []host.Member, layout shard.Layout, source certs.So
 	return router
 }
 
-// Stop closes a router's connections and ends its goroutines. It waits for dials that are under way. Requests that have
-// not finished fail at their deadline. Call it once.
+// Stop closes a router's connections and ends its goroutines. It waits for dials that are in progress. Requests that
+// have not finished fail at their deadline. Call it once.
 func Stop(router *Router) {
 	close(router.stopping)
 	router.loops.Wait()

@@ -77,10 +77,10 @@ func (w *simWorld) noteConstraints(state *views.State) {
 	for _, field := range w.uniqueFields() {
 		c := shard.ConstraintOn(&state.Constraints, field)
 		check := cmp.Or(u.checks[field], &simFieldCheck{})
-		anew := c.State != check.last.State || c.AfterLoss && c.Since != check.last.Since &&
+		restarted := c.State != check.last.State || c.AfterLoss && c.Since != check.last.Since &&
 			len(c.Waiting) == w.plan.layout.Shards
 		check.last, u.checks[field] = c, check
-		if !anew {
+		if !restarted {
 			continue
 		}
 

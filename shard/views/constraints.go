@@ -90,7 +90,7 @@ func allShards(state *State) []int {
 }
 
 // recheck returns the constraints after a loss of writes, with a revision above the given one. Reservations may be
-// gone, and users may have their old values back, so every constraint is checked anew (rule R71).
+// gone, and users may have their old values back, so every constraint is checked again (rule R71).
 func recheck(state *State, revision uint64) shard.Constraints {
 	if len(state.Constraints.List) == 0 {
 		return state.Constraints
