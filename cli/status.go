@@ -27,6 +27,9 @@ type statusFlags struct {
 // healthExitCodes maps the cluster's health to the command's exit code.
 var healthExitCodes = map[string]int{api.HealthOK: 0, api.HealthDegraded: 1, api.HealthDown: 2}
 
+// healthLabels maps the cluster's health to the first word of the output.
+var healthLabels = map[string]string{api.HealthOK: "HEALTHY", api.HealthDegraded: "DEGRADED", api.HealthDown: "DOWN"}
+
 const (
 	watchInterval   = time.Second
 	statusTimeout   = 5 * time.Second
@@ -39,7 +42,7 @@ const clearScreen = "\x1b[H\x1b[J"
 // Help returns the details that kong prints for the command.
 func (statusFlags) Help() string {
 	return "Shows the cluster's nodes, shards, repairs, view changes and problems, with the action to take for each " +
-		"problem. Exit code: 0 healthy, 1 degraded, 2 some users are unavailable, 3 the gateway cannot be queried."
+		"problem. Exit code: 0 healthy, 1 degraded, 2 down (some shards are not served), 3 the gateway cannot be queried."
 }
 
 // Run runs "tandem status".
@@ -86,17 +89,18 @@ var changeFormats = map[string]string{
 	shard.ViewChangeNames[shard.HandedOver]: "%[3]s handed %[2]s over to %[1]s",
 	shard.ViewChangeNames[shard.HandedBack]: "%[3]s handed %[2]s back to %[1]s",
 	shard.ViewChangeNames[shard.Renewed]:    "%[1]s leads %[2]s in a new epoch",
+	shard.ViewChangeNames[shard.Moved]:      "%[2]s moved, now on %[1]s and %[3]s",
 }
 
 // PrintStatus prints an overview as text.
 func PrintStatus(out io.Writer, o api.Overview) {
-	fmt.Fprintf(out, "%s  %s: %s\n\n", strings.ToUpper(o.Health), usersSummary(o.Shards), copiesSummary(o.Shards))
+	fmt.Fprintf(out, "%s  %s: %s\n\n", healthLabels[o.Health], usersSummary(o.Shards), replicasSummary(o.Shards))
 
 	printNodes(out, o)
 	printAggregators(out, o.Aggregators)
 	printOutOfSync(out, o.Shards)
 	fmt.Fprintf(out, "\nSCRUB  %s\n", scrubSummary(o.Shards))
-	fmt.Fprintf(out, "\nONE REPLICA  %s\n", oneReplicaSummary(o.OneReplica))
+	fmt.Fprintf(out, "\nTIME OUT OF SYNC  %s\n", timeOutOfSync(o.OneReplica))
 	for _, name := range slices.Sorted(maps.Keys(o.BuildingIndexes)) {
 		fmt.Fprintf(out, "\nINDEX  %s is being built: %d %%\n", name, int(100*o.BuildingIndexes[name]))
 	}
@@ -130,10 +134,10 @@ func printNodes(out io.Writer, o api.Overview) {
 
 		repair := "-"
 		if n.Repair.Shards > 0 {
-			repair = fmt.Sprintf("%.0f %%, %d writes to go", 100*n.Repair.Done, n.Repair.ToGo)
+			repair = fmt.Sprintf("%.0f %%, %s to go", 100*n.Repair.Done, quantity(n.Repair.ToGo, "write"))
 		}
 		if n.Repair.Snapshots > 0 {
-			repair += fmt.Sprintf(", %d of %d shards by snapshot", n.Repair.Snapshots, n.Repair.Shards)
+			repair += fmt.Sprintf(", %d of %s by snapshot", n.Repair.Snapshots, quantity(n.Repair.Shards, "shard"))
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%.1f GiB\t%s\t%s\n", n.Name, n.State, n.Leads, n.Backs, n.Disk.State,
 			float64(n.Disk.Free)/(1<<30), repair, n.Build)
@@ -151,6 +155,9 @@ func printAggregators(out io.Writer, aggregators []api.AggregatorOverview) {
 	fmt.Fprintln(table, "\nAGGREGATOR\tADDRESS\tPARTITION\tSTATE")
 	for _, a := range aggregators {
 		state := a.State
+		if state == api.AggregatorUp {
+			state = "live"
+		}
 		if a.Stale {
 			state += ", but stale"
 		}
@@ -169,21 +176,17 @@ func printChanges(out io.Writer, o api.Overview) {
 	}
 
 	for _, c := range o.Changes[:min(len(o.Changes), maxChangesShown)] {
-		shards := "1 shard"
-		if n := len(c.Shards); n != 1 {
-			shards = fmt.Sprintf("%d shards", n)
-		}
-
+		shards := quantity(len(c.Shards), "shard")
 		format, known := changeFormats[c.Reason]
-		if !known { // a reason without a format of its own, such as "moved" or one from another release
+		if !known { // a reason from another release
 			format = "%[1]s leads %[2]s with %[3]s"
 		}
 		fmt.Fprintf(out, "%s  %s\n", c.At.Format(time.DateTime), fmt.Sprintf(format, c.Leader, shards, c.Backup))
 	}
 }
 
-// oneReplicaSummary reports how long shards have run on a single replica.
-func oneReplicaSummary(o *api.OneReplicaOverview) string {
+// timeOutOfSync reports for how long any shard has had a backup replica that was out of sync.
+func timeOutOfSync(o *api.OneReplicaOverview) string {
 	if o == nil {
 		return "not reported: the nodes are unreachable, or they or the gateway run an older release"
 	}
@@ -197,7 +200,7 @@ func oneReplicaSummary(o *api.OneReplicaOverview) string {
 		o.Since.Local().Format(time.DateTime), o.Node)
 }
 
-// usersSummary reports the number of users, as a lower bound if some shards are unavailable or did not report.
+// usersSummary reports the number of users, as a lower bound if some shards are not served or did not report.
 func usersSummary(shards []api.ShardOverview) string {
 	users, uncounted := uint64(0), 0
 	for _, s := range shards {
@@ -208,11 +211,21 @@ func usersSummary(shards []api.ShardOverview) string {
 		}
 	}
 
+	text := quantity(users, "user") + " in " + quantity(len(shards), "shard")
 	if uncounted > 0 {
-		return fmt.Sprintf("at least %d users in %d shards (%d not counted)", users, len(shards), uncounted)
+		return fmt.Sprintf("at least %s (%d not counted)", text, uncounted)
 	}
 
-	return fmt.Sprintf("%d users in %d shards", users, len(shards))
+	return text
+}
+
+// quantity returns a number and a regular noun that agrees with it: "1 user", "2 users".
+func quantity[N int | int64 | uint64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+
+	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // scrubSummary reports how many shards had their replicas compared, and when.
@@ -232,8 +245,8 @@ func scrubSummary(shards []api.ShardOverview) string {
 		}
 	}
 
-	text := fmt.Sprintf("replicas equal in %d shards, different in %d, not compared yet in %d", equal, differ,
-		len(shards)-equal-differ)
+	text := fmt.Sprintf("replicas equal in %s, different in %d, not compared yet in %d", quantity(equal, "shard"),
+		differ, len(shards)-equal-differ)
 	if equal > 0 {
 		text += "; oldest comparison " + oldest.Local().Format(time.DateTime)
 	}
@@ -241,9 +254,8 @@ func scrubSummary(shards []api.ShardOverview) string {
 	return text
 }
 
-// copiesSummary counts the shards by how many copies of their writes exist. It mentions witnesses only if a shard has
-// one.
-func copiesSummary(shards []api.ShardOverview) string {
+// replicasSummary counts the shards by where their writes are stored. It mentions witnesses only if a shard has one.
+func replicasSummary(shards []api.ShardOverview) string {
 	var inSync, witnessed, single, unserved int
 	for _, s := range shards {
 		switch {
@@ -258,12 +270,12 @@ func copiesSummary(shards []api.ShardOverview) string {
 		}
 	}
 
-	text := fmt.Sprintf("%d with two copies, ", inSync)
+	text := fmt.Sprintf("%d with two replicas, ", inSync)
 	if witnessed > 0 {
-		text += fmt.Sprintf("%d with one and a witness, ", witnessed)
+		text += fmt.Sprintf("%d with one replica and a witness, ", witnessed)
 	}
 
-	return text + fmt.Sprintf("%d with one, %d not served", single, unserved)
+	return text + fmt.Sprintf("%d with one replica, %d not served", single, unserved)
 }
 
 // printOutOfSync lists the shards whose backup is out of sync. Shards with the same nodes and state share a row, which

@@ -27,7 +27,7 @@ func (c *testCluster) usersOf(users []workload.User, firsts ...int) []workload.U
 func (c *testCluster) awaitHealthyWith(users []workload.User) {
 	c.t.Helper()
 	c.settle()
-	c.awaitAdvice("WELL")
+	c.awaitAdvice("HEALTHY")
 	c.checkAllUsers(c.t, users)
 }
 
@@ -140,7 +140,7 @@ func TestAdviceWhenBothCopiesAreCorrupt(t *testing.T) {
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[1], "--shards", "0,3"}, 0, "the loss is accepted")
 	c.relaunch(1)
 	c.settle()
-	c.awaitAdvice("WELL")
+	c.awaitAdvice("HEALTHY")
 }
 
 func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
@@ -161,7 +161,7 @@ func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
 	c.relaunch(0)
 	c.relaunch(1)
 	c.settle()
-	c.awaitAdvice("WELL")
+	c.awaitAdvice("HEALTHY")
 	c.readAll(t, c.usersOf(users, 1, 2))
 }
 

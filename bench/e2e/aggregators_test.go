@@ -311,6 +311,6 @@ func checkBothReplicasDown(c *aggregated) {
 	})
 	c.poll("the status calls the aggregator stale", func() bool {
 		out, _ := c.tandemCommand("status").Output()
-		return strings.Contains(string(out), "up, but stale: the feed has no news of the shards [0 3 ")
+		return strings.Contains(string(out), "live, but stale: the feed has no news of the shards [0 3 ")
 	})
 }

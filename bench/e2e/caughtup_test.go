@@ -33,7 +33,7 @@ func TestCaughtUpWaitsForEveryReplica(t *testing.T) {
 	c.awaitProbe(1, "--caught-up", 0, "")
 
 	c.stop(1)
-	c.awaitAdvice("16 with one, 0 not served")
+	c.awaitAdvice("16 with one replica, 0 not served")
 	c.awaitProbe(1, "--caught-up", 1, "query readiness")
 	c.awaitProbe(0, "--caught-up", 0, "") // db-0 is caught up although it leads without a backup
 

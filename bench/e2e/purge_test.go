@@ -115,7 +115,7 @@ func (c *testCluster) lose(i int) {
 
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		_, text := runGatewayStatus(c.t, c.plan.HTTP)
-		if strings.Contains(text, "8 with two copies") && strings.Contains(text, ", 0 not served") {
+		if strings.Contains(text, "8 with two replicas") && strings.Contains(text, ", 0 not served") {
 			return
 		}
 		if time.Now().After(deadline) {

@@ -209,7 +209,7 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 	c.launchNodes()
 	c.settle()
 	c.checkAllUsers(t, users)
-	c.awaitAdvice("WELL")
+	c.awaitAdvice("HEALTHY")
 
 	c.eventually(304, "GET", path, "", "If-None-Match", kept)
 	if again := c.retag(users[0]); again == lost {

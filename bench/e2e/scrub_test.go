@@ -172,7 +172,7 @@ func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 		t.Fatal(err, out)
 	}
 	c.relaunch(0)
-	c.awaitAdvice("WELL")
+	c.awaitAdvice("HEALTHY")
 	c.settle()
 	c.checkAllUsers(t, users)
 }
@@ -206,6 +206,6 @@ func TestOutOfSyncReplicaCanBeKept(t *testing.T) {
 	nodeCommand(t, append(discard, "0", "--force"), 0, "discarded")
 	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "start all nodes")
 	c.launchNodes()
-	c.awaitAdvice("WELL")
+	c.awaitAdvice("HEALTHY")
 	c.readAll(t, users)
 }

@@ -36,9 +36,9 @@ func TestWitnessesAreVisible(t *testing.T) {
 	plan.Wraps = slices.Repeat([][]string{settings}, 4)
 	c := startPlan(t, plan)
 
-	c.awaitAdvice("24 with two copies")
+	c.awaitAdvice("24 with two replicas")
 	c.kill(0)
-	c.awaitAdvice("16 with one and a witness, 0 with one, 0 not served")
+	c.awaitAdvice("16 with one replica and a witness, 0 with one replica, 0 not served")
 	for i := range 30 {
 		c.must(201, "POST", "/api/user/", fmt.Sprintf(`{"id":"w%d","name":"n","email":"e","group":1}`, i))
 	}
@@ -59,7 +59,7 @@ func TestWitnessesAreVisible(t *testing.T) {
 	awaitSeries(c, 1, `^tandem_single_copy_writes_total.* [^0]`, 2)
 
 	c.start(0)
-	c.awaitAdvice("24 with two copies")
+	c.awaitAdvice("24 with two replicas")
 	awaitSeries(c, 0, `^tandem_shard_copies.* 1x|^tandem_witness_bytes.* [^0]`, 0)
 }
 
@@ -80,7 +80,7 @@ func TestStatus(t *testing.T) {
 		}
 		t.Fatalf("got exit code %d, want %d and %q in %s", found, code, words, text)
 	}
-	becomes(0, "WELL", "1 users in 24 shards: 24 with two copies", "db-2", "live")
+	becomes(0, "HEALTHY", "1 user in 24 shards: 24 with two replicas", "db-2", "live")
 	_, text := runGatewayStatus(t, c.plan.HTTP, "-o", "json")
 	var o struct {
 		Nodes []struct{ Name, State, Build string }
@@ -94,7 +94,7 @@ func TestStatus(t *testing.T) {
 	becomes(2, "DOWN  at least ", "not counted", "no node serves shards")
 	c.start(1)
 	c.start(2)
-	becomes(0, "WELL", "24 with two copies", "ONE REPLICA", "counted by db-0")
+	becomes(0, "HEALTHY", "24 with two replicas", "TIME OUT OF SYNC", "counted by db-0")
 
 	var counted struct {
 		OneReplica struct{ Seconds, ObservedSeconds float64 }

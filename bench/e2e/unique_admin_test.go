@@ -55,7 +55,7 @@ func TestConstraintIsVerifiedAfterACleanUp(t *testing.T) {
 	c.mustTandem("user", "update", "d", "--attributes", `{"login":"7"}`)
 	c.expectTandem("index create email --unique", 0, "is verified")
 	c.expectTandem("index create attributes.login --unique -o json", 0, `"state":"verified"`)
-	c.awaitAdvice("WELL", "email             verified")
+	c.awaitAdvice("HEALTHY", "email             verified")
 
 	c.expectTandem("index drop email --unique", 0, "is dropped")
 	c.eventually(201, "POST", "/api/user", withLogin("f", "ada@example.org", `"f"`))
@@ -82,6 +82,6 @@ func TestStatusShowsTheCheckAfterARecovery(t *testing.T) {
 
 	c.relaunch(3)
 	c.relaunch(4)
-	c.awaitAdvice("WELL", "email   verified")
+	c.awaitAdvice("HEALTHY", "email   verified")
 	c.eventually(409, "POST", "/api/user", withLogin("b", "ada@example.org", `"b"`))
 }

@@ -36,7 +36,7 @@ var checkActions = map[string]string{
 	"views":  "make sure that more than half of the nodes run and can reach each other",
 	"disk":   "check how full the disk is and what else uses it; replace it if it is failing",
 	"shards": "fix the other problems listed here, then wait for the node to catch up",
-	"copies": "bring back the node with the other copy",
+	"copies": "bring back the node with the other replica",
 	"peers":  "check the logs of both sides, which name the mismatch",
 }
 
@@ -107,7 +107,7 @@ func checkAction(o *api.Overview, node string, c api.CheckResult, majorityLost, 
 			"start the node with it. If you restored it from a copy and the node has set it aside, " + recoverAdvice +
 			". To give up those writes, " + acceptLoss
 	case nonMember && ledWithWitness:
-		return "wait: it joins once its backups have taken over its shards; the backups and their witnesses must be running"
+		return "wait: it joins once the backup replicas have taken over its shards; they and their witnesses must be running"
 	case nonMember:
 		return "wait: it joins once more than half of the nodes run with their data and can reach each other"
 	case strings.Contains(c.Reason, shard.OnlyCopy):
@@ -115,7 +115,7 @@ func checkAction(o *api.Overview, node string, c api.CheckResult, majorityLost, 
 	case strings.Contains(c.Reason, shard.CannotTakeOver) && !strings.Contains(c.Reason, shard.AskOperator):
 		return "bring back the leader named here, with its data; do not accept a loss on " + node
 	case strings.Contains(c.Reason, shard.AskOperator):
-		return "bring back the node with the other copy. If that copy is lost, or is corrupt too and has less data, " +
+		return "bring back the node with the other replica. If that is lost, or is corrupt too and has less data, " +
 			"stop " + node + ", run `node accept-loss --data DIR --shards N,... --dry-run` with the shards named here, " +
 			"run it again without --dry-run, and start it"
 	}
@@ -179,7 +179,7 @@ func divergenceAction(s api.ShardOverview) string {
 		return "decide which replica is wrong (usually the one with fewer users), stop its node, " + discard
 	}
 
-	return fmt.Sprintf("%s leads the shard without a backup. If its replica is the right one, stop %s, %s. If it is "+
-		"the wrong one (usually the one with fewer users) and %s does not catch up, follow "+
-		`"Keep a replica that is out of sync" in docs/operations.md`, s.Leader, s.Backup, discard, s.Backup)
+	return fmt.Sprintf("%s leads the shard without a backup replica. If its own is the right one, stop %s, %s. If "+
+		"it is the wrong one (usually the one with fewer users) and %s does not catch up, follow "+
+		`"Keep a replica that is out of sync" in docs/troubleshooting.md`, s.Leader, s.Backup, discard, s.Backup)
 }

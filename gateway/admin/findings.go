@@ -80,12 +80,12 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 
 	findings = append(findings, constraintFindings(o.Unique)...)
 
-	// Shards with one copy are listed last, because they are usually a consequence of another finding.
+	// Shards with one replica are listed last, because they are usually a consequence of another finding.
 	for _, n := range o.Nodes {
 		if shards := oneReplica[n.Name]; len(shards) > 0 {
-			what := fmt.Sprintf("%d shards have one copy, on %s: %s", len(shards), n.Name, strings.Join(shards, " "))
+			what := fmt.Sprintf("shards with one replica, on %s: %s", n.Name, strings.Join(shards, " "))
 			findings = append(findings,
-				degraded(what, "do not stop "+n.Name+" until these shards have two copies again"))
+				degraded(what, "do not stop "+n.Name+" until these shards have two replicas again"))
 		}
 	}
 	findings = append(findings, witnessFindings(groupWitnessed(o.Shards, true))...)

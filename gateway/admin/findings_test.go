@@ -34,7 +34,7 @@ func TestDiagnose(t *testing.T) {
 		words  []string
 	}{
 		{live("db-1"), served, api.HealthOK, nil},
-		{dead, alone, api.HealthDegraded, []string{"db-1 is dead: refused", "start it again", "one copy, on db-0: 3",
+		{dead, alone, api.HealthDegraded, []string{"db-1 is dead: refused", "start it again", "one replica, on db-0: 3",
 			"db-1  dead   0      0      -  "}},
 		{dead, unserved, api.HealthDown, []string{"no node serves shards 3", "start the nodes that are dead"}},
 		{wiped, unserved, api.HealthDown, []string{"no node serves shards 3", "advice for the nodes below", "wait: it joins"}},

@@ -81,8 +81,8 @@ func TestStatusShowsTheTimeOnOneReplica(t *testing.T) {
 		statuses [3]string
 		want     []string
 	}{
-		"mixed releases": {[3]string{old, longest, restarted}, []string{"ONE REPLICA  5.0 s, 2.50 % of", "counted by db-1"}},
-		"an old release": {[3]string{old, old, old}, []string{"ONE REPLICA  not reported"}},
+		"mixed releases": {[3]string{old, longest, restarted}, []string{"TIME OUT OF SYNC  5.0 s, 2.50 % of", "counted by db-1"}},
+		"an old release": {[3]string{old, old, old}, []string{"TIME OUT OF SYNC  not reported"}},
 	} {
 		members := []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}
 		reports := make([]nodeReport, 3)

@@ -109,7 +109,7 @@ func unservedWitnessFindings(groups []witnessGroup) (findings []api.Finding) {
 				g.Leader)
 		case strings.Contains(g.Reason, "the witness "+g.Witness+" is not ready"): // see replica.NotServing
 			f.What = fmt.Sprintf("%s does not serve shards %s: %s", g.Leader, g.numbers, g.Reason)
-			f.Action = fmt.Sprintf("bring back %s or %s. %s continues on one copy only after --alone-after, and only "+
+			f.Action = fmt.Sprintf("bring back %s or %s. %s continues on one replica only after --alone-after, and only "+
 				"while more than half of the nodes run", g.Witness, g.Backup, g.Leader)
 		default:
 			f.What = fmt.Sprintf("shards %s wait for their leader %s, or for %s to take over with the writes on the "+

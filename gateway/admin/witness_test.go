@@ -36,11 +36,11 @@ func TestStatusShowsWitnesses(t *testing.T) {
 		words               []string
 	}{
 		"witnessed": {[3]nodeReport{report(leader)}, "witnessed", api.HealthDegraded, []string{
-			"1 with one and a witness, 0 with one,", "2026-01-02 03:04:05  witnessed by db-2", "do not stop db-0 or db-2"}},
+			"1 with one replica and a witness, 0 with one replica,", "2026-01-02 03:04:05  witnessed by db-2", "do not stop db-0 or db-2"}},
 		"alone": {[3]nodeReport{report(replicaStatus{Role: "leader", Epoch: 5, Replication: "alone", WhyAlone: "why"})},
-			"alone", api.HealthDegraded, []string{"0 with two copies, 1 with one,", "alone: why", "one copy, on db-0"}},
+			"alone", api.HealthDegraded, []string{"0 with two replicas, 1 with one replica,", "alone: why", "one replica, on db-0"}},
 		"a released leader": {[3]nodeReport{report(replicaStatus{Role: "leader", Epoch: 5})}, "alone",
-			api.HealthDegraded, []string{"alone: a replica runs a release without witnesses", "one copy, on db-0"}},
+			api.HealthDegraded, []string{"alone: a replica runs a release without witnesses", "one replica, on db-0"}},
 		"the witness is not ready": {[3]nodeReport{report(waiting)}, "witnessed", api.HealthDown, []string{
 			"db-0 does not serve shards 0: the backup db-1 is out of sync, and the witness db-2 is not ready",
 			"bring back db-2 or db-1"}},
@@ -77,7 +77,7 @@ func TestStatusShowsWitnesses(t *testing.T) {
 // take over.
 func TestAdviceForALostLeaderWithAWitness(t *testing.T) {
 	check := api.CheckResult{Name: "views", Reason: shard.NoMember + "; " + shard.AskOperator}
-	for noTakeover, want := range map[string]string{"": "once its backups have taken over", "it lacks writes": "accept-loss"} {
+	for noTakeover, want := range map[string]string{"": "once the backup replicas have taken over", "it lacks writes": "accept-loss"} {
 		o := api.Overview{Shards: []api.ShardOverview{{Leader: "db-0", Witness: "db-2", NoTakeover: noTakeover}}}
 		if got := checkAction(&o, "db-0", check, false, true); !strings.Contains(got, want) {
 			t.Errorf("%q: got advice %q, want it to contain %q", noTakeover, got, want)

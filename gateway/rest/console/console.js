@@ -46,7 +46,7 @@ const clock = at => new Date(at).toLocaleTimeString('en-GB');
 const gib = bytes => `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 const millis = seconds => seconds === 0 ? '–' : seconds < 0.01 ? `${(seconds * 1000).toFixed(1)} ms`
   : `${Math.round(seconds * 1000)} ms`;
-const unavailable = s => !s.served && !s.moving; // ignore the brief gap while leadership moves
+const unserved = s => !s.served && !s.moving; // ignore the brief gap while leadership moves
 const witnessed = s => Boolean(s.witness) && !s.noTakeover;
 
 // hueOf returns the hue of node i. It differs from those of the node's neighbours, and from the colours of alarms.
@@ -54,15 +54,15 @@ const hueOf = i => 150 + (0.43 + i * 0.618) % 1 * 180;
 
 // ---- cluster status ----------------------------------------------------------------------------------------------
 
-// copiesOf describes where a shard's writes are stored.
-const copiesOf = s => {
+// replicationOf describes where a shard's writes are stored.
+const replicationOf = s => {
   const since = s.since ? ` since ${new Date(s.since).toLocaleString('en-GB')}` : '';
   if (s.inSync) return 'in sync';
   if (s.witness) return `witnessed by ${s.witness}${since}${s.noTakeover ? `; ${s.backup} cannot take over: ${s.noTakeover}` : ''}`;
   return s.replication === 'alone' ? `alone${since}${s.whyAlone ? ': ' + s.whyAlone : ''}` : 'out of sync';
 };
 
-const healthLabels = {well: 'Healthy', degraded: 'Degraded: all users are available', down: 'Some users are unavailable'};
+const healthLabels = {well: 'Healthy', degraded: 'Degraded: all users are available', down: 'Down: some users are unavailable'};
 
 const showHealth = o => {
   if ($('health').textContent !== healthLabels[o.health]) $('health').textContent = healthLabels[o.health];
@@ -70,7 +70,7 @@ const showHealth = o => {
   $('wrong').hidden = o.wrong.length === 0;
   $('wrong').dataset.severity = o.health;
   fill('wrong', o.wrong, () => [make('ul', {}, ...o.wrong.map(w =>
-    make('li', {}, w.what, make('span', {}, 'Action: ' + w.action))))]);
+    make('li', {}, w.what, make('span', {}, 'To do: ' + w.action))))]);
   $('build').textContent = 'gateway ' + o.build;
 };
 
@@ -78,13 +78,13 @@ const showFigures = o => {
   const rate = o.operations.reduce((sum, r) => sum + r.perSecond, 0);
   const counted = o.shards.filter(s => s.served && !s.usersUnknown);
   const users = counted.reduce((sum, s) => sum + s.users, 0);
-  const usersLabel = counted.length < o.shards.length ? `users in ${counted.length} of ${o.shards.length} shards` : 'users';
+  const usersLabel = (users === 1 ? 'user' : 'users') + (counted.length < o.shards.length ? ` in ${counted.length} of ${o.shards.length} shards` : '');
   const slowest = Math.max(0, ...o.operations.map(r => r.p99));
-  const copied = o.shards.filter(s => s.inSync && !unavailable(s)).length;
-  const covered = o.shards.filter(s => witnessed(s) && !unavailable(s)).length;
-  const copiedLabel = 'shards with two replicas' + (covered > 0 ? `; ${covered} more with a witness` : '');
+  const inSync = o.shards.filter(s => s.inSync && !unserved(s)).length;
+  const covered = o.shards.filter(s => witnessed(s) && !unserved(s)).length;
+  const inSyncLabel = 'shards with two replicas' + (covered > 0 ? `; ${covered} more with a witness` : '');
   const figures = [[short.format(users), usersLabel], [short.format(rate), 'requests per second'],
-    [millis(slowest), 'latency, 99th percentile'], [`${copied} of ${o.shards.length}`, copiedLabel]];
+    [millis(slowest), 'latency, 99th percentile'], [`${inSync} of ${o.shards.length}`, inSyncLabel]];
   fill('figures', figures, () => figures.map(([n, what]) => make('div', {}, make('b', {}, n), make('span', {}, what))));
 };
 
@@ -135,13 +135,13 @@ const showRing = o => {
   const order = ringOrder(o), names = o.nodes.map(n => n.name), step = 2 * Math.PI / order.length;
   const move = o.nodeOperation?.moves.find(m => m.phase);
   const from = [order, move, o.nodes.map(n => [n.name, n.state, n.membership, n.repair.done]),
-    o.shards.map(s => [s.leader, s.backup, copiesOf(s), unavailable(s)])];
+    o.shards.map(s => [s.leader, s.backup, replicationOf(s), unserved(s)])];
   fill('ring', from, () => {
     const scale = Math.min(1, 6.5 / order.length), places = placeShards(o, order, scale);
     const dots = places.map(({s, x, y, size}) => {
-      const role = unavailable(s) ? 'unserved' : s.inSync ? '' : witnessed(s) ? 'witnessed' : 'alone';
+      const role = unserved(s) ? 'unserved' : s.inSync ? '' : witnessed(s) ? 'witnessed' : 'alone';
       return draw('circle', {class: 'shard ' + role, cx: x, cy: y, r: size, hue: hueOf(names.indexOf(s.leader))},
-        draw('title', {}, `shard ${s.shard}: led by ${s.leader}, backed by ${s.backup}, ${copiesOf(s)}`));
+        draw('title', {}, `shard ${s.shard}: led by ${s.leader}, backed by ${s.backup}, ${replicationOf(s)}`));
     });
     const moving = places.filter(p => p.s.shard === move?.shard && order.includes(move.to)).flatMap(({x, y, size}) => {
       const [x2, y2] = at(order.indexOf(move.to) * step);
@@ -155,10 +155,10 @@ const showRing = o => {
         draw('circle', {class: `node ${n.state} ${n.membership ?? ''}`, r: 27, hue: hueOf(i)}), ...repair,
         draw('text', {y: 1}, n.name), draw('text', {y: 14, class: 'soft'}, n.state === 'dead' ? 'dead' : n.membership ?? leads));
     });
-    const unsafe = o.shards.filter(s => !s.inSync || unavailable(s)).length;
+    const unsafe = o.shards.filter(s => !s.inSync || unserved(s)).length;
     return [draw('circle', {class: 'track', r: radius}), ...moving, ...dots, ...nodes,
       draw('text', {y: 6, class: 'big'}, unsafe === 0 ? '✓' : unsafe),
-      draw('text', {y: 26, class: 'soft'}, unsafe === 0 ? 'fully replicated' : 'under-replicated')];
+      draw('text', {y: 26, class: 'soft'}, unsafe === 0 ? 'all in sync' : 'without two replicas')];
   });
 };
 
@@ -200,7 +200,7 @@ const showNodes = o => fill('nodes', o.nodes.map(n => ({...n, witnessed: witness
       const left = n.repair.secondsLeft > 0 ? `, ${Math.ceil(n.repair.secondsLeft)} s left` : '';
       const what = n.state === 'dead' ? 'waiting for this node' : 'catching up';
       node.append(bar(`Repair: ${percent.format(n.repair.done)} done · ${count(n.repair.shards, 'shard')} ${what}, `
-        + `${count(n.repair.toGo, 'write')} behind${left}`, {class: 'repairing', value: n.repair.done}));
+        + `${count(n.repair.toGo, 'write')} to go${left}`, {class: 'repairing', value: n.repair.done}));
     }
     return node;
   }));
@@ -223,8 +223,8 @@ const showOperations = o => $('operations').replaceChildren(...o.operations.map(
 }));
 
 const changeLabels = {
-  takeover: (c, n) => `${c.leader} took over ${n} from ${c.backup}`,
-  went_alone: (c, n) => `${c.leader} continued without ${c.backup}: ${n}`,
+  takeover: (c, n) => `${c.leader} took ${n} over from ${c.backup}`,
+  went_alone: (c, n) => `${c.leader} continues without ${c.backup}: ${n}`,
   back_in_sync: (c, n) => `${c.backup} is in sync with ${c.leader} again: ${n}`,
   handed_over: (c, n) => `${c.backup} handed ${n} over to ${c.leader}`,
   handed_back: (c, n) => `${c.backup} handed ${n} back to ${c.leader}`,
@@ -236,8 +236,8 @@ const showChanges = o => fill('changes', o.changes, () => o.changes.length === 0
     make('time', {datetime: c.at}, clock(c.at)))));
 
 const showShards = o => fill('shards', o.shards, () => o.shards.map(s => make('tr', {},
-  ...[s.shard, s.leader, s.backup, unavailable(s) ? 'unavailable' : s.inSync ? 'two' : 'one', s.epoch, s.lsn, s.lag, s.usersUnknown ? 'unknown' : s.users,
-    copiesOf(s), s.reason ?? '']
+  ...[s.shard, s.leader, s.backup, unserved(s) ? 'not served' : s.inSync ? 'two' : 'one', s.epoch, s.lsn, s.lag, s.usersUnknown ? 'unknown' : s.users,
+    replicationOf(s), s.reason ?? '']
     .map((v, i) => make('td', {class: [0, 4, 5, 6, 7].includes(i) ? 'number' : i === 8 ? 'wrap' : 'text'}, typeof v === 'number' ? integer.format(v) : v)))));
 
 const constraintLabels = {
@@ -867,7 +867,7 @@ const readFeed = async (position, signal) => {
       position.since = token;
       if (held.length > 0) redraw ||= setTimeout(showWrites, redrawMillis);
       writes = [...writes, ...held.splice(0)].slice(-shownWrites);
-      showFeedState(unavailable ? `Waiting for ${count(unavailable.length, 'unavailable shard')}`
+      showFeedState(unavailable ? `Waiting for ${count(unavailable.length, 'shard')} that no node serves`
         : `The last ${shownWrites} writes since this list came into view`);
     }
   }
