@@ -164,6 +164,25 @@ func TestObservability(t *testing.T) {
 	t.Run("prometheus", func(t *testing.T) { askPrometheus(t, c, nodes) })
 }
 
+// TestAlertsOverLongOutages runs alerts_test.yaml, and checks that it leaves out no alert.
+func TestAlertsOverLongOutages(t *testing.T) {
+	rules, tests := readManual(t, "deploy/prometheus/alerts.yaml"), readManual(t, "deploy/prometheus/alerts_test.yaml")
+	for _, m := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(rules, -1) {
+		if !strings.Contains(tests, `alertname="`+m[1]+`"`) {
+			t.Errorf("no test in alerts_test.yaml makes %s fire", m[1])
+		}
+	}
+
+	tool, err := exec.LookPath("promtool")
+	if err != nil {
+		t.Skip("Debian's package prometheus is not installed")
+	}
+	run := exec.Command(tool, "test", "rules", filepath.Join(deployDir, "prometheus", "alerts_test.yaml"))
+	if out, err := run.CombinedOutput(); err != nil {
+		t.Errorf("promtool: %v\n%s", err, out)
+	}
+}
+
 // askPrometheus has Prometheus scrape a cluster, and runs every query of the dashboard and the alerts.
 func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
 	program, err := exec.LookPath("prometheus")

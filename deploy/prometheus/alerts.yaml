@@ -1,6 +1,6 @@
 # Alerts for a Tandem cluster. Each has a summary and a recommended action.
-# The expressions allow for two facts: a process that is down exports no series, and every gateway exports its own copy
-# of the series about nodes.
+# The expressions allow for two facts: a dead process exports no series, and every gateway exports the series about
+# nodes. After a change, run: promtool test rules alerts_test.yaml
 groups:
   - name: tandem
     rules:
@@ -9,14 +9,14 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is down"
-          action: "Restart it. While one node is down, its shards have a single replica."
+          summary: "{{ $labels.instance }} is dead or cannot be scraped"
+          action: "Restart it. While a node is dead, its shards lack a replica."
       - alert: TandemNoGateway
         expr: absent(up{job="tandem-gateway"} == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "all gateways are down"
+          summary: "no gateway responds"
           action: "Start one. Until then no request is served, and request alerts cannot fire."
       - alert: TandemNodeUnreachable
         expr: tandem_links_up == 0
@@ -24,38 +24,41 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the gateway {{ $labels.instance }} cannot reach {{ $labels.node }}"
-          action: "Start the node if it is down; otherwise check the network between the two."
+          action: "Start the node if it has stopped; otherwise check the network between the two."
       - alert: TandemNoNode
         expr: max(tandem_links_up) == 0
         for: 10s
         labels: {severity: critical}
         annotations:
           summary: "no gateway reaches any node"
-          action: "Start the nodes if they are down; otherwise check the network, and /readyz of a gateway."
-      # The part after "or" covers shards that no node reports any more.
+          action: "Start the nodes if they have stopped; otherwise check the network, and /readyz of a gateway."
+      # A shard that no node reports any more is known from the last hour's series, and after that from this alert
+      # itself. It is forgotten once all nodes are ready without it, as in a new cluster with fewer shards.
       - alert: TandemShardNotServed
         expr: >
           (max by (shard) (tandem_shard_leader * tandem_shard_serving)
-          or 0 * max by (shard) (last_over_time(tandem_shard_leader[1h]))) == 0
+          or 0 * max by (shard) (last_over_time(tandem_shard_leader[1h]))
+          or (0 * max by (shard) (last_over_time(ALERTS{alertname="TandemShardNotServed"}[1h]))
+          unless on () sum(tandem_node_ready) == count(up{job="tandem-node"}))) == 0
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: "shard {{ $labels.shard }} is unavailable"
-          action: "Run tandem status. If two nodes are down, start one. If a replica is corrupt, see node accept-loss."
+          summary: "shard {{ $labels.shard }} is not served"
+          action: "Run tandem status. If two nodes are dead, start one. If a replica is corrupt, see node accept-loss."
       - alert: TandemUnderReplicated
         expr: max by (node) (tandem_shards_under_replicated) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} shards led by {{ $labels.node }} have a single replica"
+          summary: "{{ $value }} shards led by {{ $labels.node }} have no backup replica in sync"
           action: "Start the missing node, and do not stop {{ $labels.node }}."
       - alert: TandemOneCopy
         expr: count(min by (shard) (tandem_shard_copies) == 1) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "the latest writes of {{ $value }} shards are on one disk only"
-          action: "Run tandem status to see why they have no witness. Bring their backups back, and do not stop their leaders."
+          summary: "{{ $value }} shards have one replica and no witness"
+          action: "Run tandem status to see why they have no witness. Start the missing nodes, and do not stop their leaders."
       - alert: TandemWitnessAlmostFull
         expr: tandem_witness_bytes > 0.8 * tandem_witness_max_bytes
         labels: {severity: warning}
@@ -156,7 +159,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the replicas of shard {{ $labels.shard }} have not been compared for days"
-          action: "Check that the backup is in sync, and look for read errors in the nodes' logs. For large shards, raise --scrub-mb."
+          action: "Check that the backup replica is in sync, and look for read errors in the nodes' logs. For large shards, raise --scrub-mb."
       - alert: TandemAnswersUnread
         expr: tandem_answers_bytes > 0.8 * tandem_answers_most_bytes
         for: 1m

@@ -1,4 +1,4 @@
-# Prometheus for the cluster in docker-compose.yaml (docker-compose --profile observability up).
+# Prometheus for the cluster in docker-compose.yaml (docker compose --profile observability up).
 # For another cluster, list the nodes' --metrics-listen addresses and the gateways' REST addresses.
 global:
   scrape_interval: 5s
@@ -11,4 +11,5 @@ scrape_configs:
       - targets: ["gateway:8080"]
   - job_name: tandem-node
     static_configs:
+      # List every node, also db-3 once it is added. The shards of an unlisted leader count as not served.
       - targets: ["db-0:7500", "db-1:7500", "db-2:7500"]
