@@ -54,7 +54,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build install uninstall deb run bench compare overload chaos soak resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test nethttp-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
+.PHONY: help deps test-deps build install uninstall deb run bench compare overload chaos soak resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test nethttp-test openapi-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -199,6 +199,9 @@ nethttp-test: deps ## run the gateway's tests with net/http serving every reques
 	@packages=$$(grep -rl --include='*_test.go' '"bylibrary"' ./gateway ./cli | xargs dirname | sort -u); \
 	go test -count=1 $$packages -bylibrary
 
+openapi-test: deps ## generate clients from the OpenAPI description with ogen and oapi-codegen, and run them against a cluster
+	@go test -count=1 -vet=off -tags generators ./bench/e2e -run 'TestGeneratedClients$$'
+
 console-test: test-deps ## test the gateway's console and an HTML report in headless Chromium; SHOTS=directory for screenshots
 	@go test -count=1 -tags console ./bench/e2e -run 'TestConsole$$|InBrowser$$' $(if $(SHOTS),-console.shots $(abspath $(SHOTS)))
 
@@ -298,6 +301,7 @@ sbom: images ## write a CycloneDX SBOM (Go modules and Debian packages) of each 
 
 compose-test: build images release-image ## run the cluster in containers and test it from outside, also on volumes that a release wrote
 	@COMMIT=$(COMMIT) COMPOSE="$(COMPOSE)" .ci/compose
+	@COMMIT=$(COMMIT) go test -count=1 -vet=off ./bench/e2e -run 'TestTutorial$$' -tutorial.compose '$(COMPOSE)'
 
 images-storage-test: deps build-image ## run the storage tests with the images' RocksDB, and check that it and this machine's RocksDB can open each other's data
 	@.ci/storage
