@@ -10,6 +10,7 @@
 //   - views: the Raft-based agreement on the views, and the planner that moves replicas
 //   - feed: one consumer's change feed
 //   - index: a replica's secondary indexes
+//   - unique: the steps that keep a value unique across shards
 //   - admit: a gateway's admission control
 //   - sim: a simulator that runs whole clusters of them in virtual time
 //
@@ -31,9 +32,13 @@
 //	  | <- done   |                              |
 //
 // While the backup is in sync, each replica serves only under a lease from the other, which is a promise not to replace
-// it. When the leases lapse, either may propose to lead alone, that is, without a backup, and the first proposal wins.
-// The winner waits a grace period for its own promises to expire, and then needs no lease. A replica that returns is
-// repaired until it has every write, and is readmitted by another view.
+// it. When the leases lapse, either may propose to lead without the other, and the first proposal wins. The winner
+// serves once its own promises have expired. A replica that returns is repaired until it has every write, and is
+// readmitted by another view.
+//
+// Meanwhile a third node, the witness, stores new writes and grants leases in the backup's place. If the leader fails
+// too, the backup completes its log from the witness and takes over. A leader with neither a backup nor a witness is
+// alone: it stores writes on one disk, and needs no lease.
 //
 // The nodes use Raft to agree on the cluster state: the views, the members, the latest start of each member's store,
 // the Topology, and the protocol version. A node that cannot read an entry of the Raft log stops. A store that was

@@ -8,4 +8,30 @@
 // Start reading at world_test.go, which plans and drives a run; run_test.go has the tests and their flags. The golden
 // tests compare three runs with testdata/traces. The planted tests (build tag "planted") insert bugs into the sources
 // and require the simulator to find them.
+//
+// # Faults
+//
+// Each run draws a subset of fault kinds, so that no kind masks another: crashes with torn writes, pauses, mixed
+// versions, clock drift of up to 5%, full and one-way partitions, lost and duplicated messages, slow, full and corrupt
+// disks, and wiped or stale stores. Even seeds inject many faults, odd seeds one. Some runs aim at critical moments,
+// such as a barrier or a snapshot. One in 32 begins with a disaster and an operator's accept-loss, discard or recover;
+// the checks then forget the writes that the command gave up. Flags add changes of the nodes, witnesses, consumers of
+// the feed, indexes, attributes and unique values. TCP is not simulated.
+//
+// # Checks
+//
+//   - Each user's history is linearizable, and every count and page matches a state no older than any earlier response.
+//   - Each acknowledged write is in the log exactly once, and each shard, epoch and LSN has one view and one content.
+//   - Each write leaves the fields, attributes and times that an independent model computes.
+//   - Either replica plus a witness's suffix has every served write, and no abandoned write can return. At most one
+//     leader serves, and a sealed witness stores, acks and promises nothing.
+//   - Each consumer of the feed gets the committed log without a gap or a reservation, and has the shard's state at
+//     each complete checkpoint.
+//   - While a constraint is verified, each value has at most one holder, whom its reservation names. Once all shards
+//     are walked, no user gains a value that another has. Each lookup and each conflict was true at some moment of its
+//     request.
+//   - After healing, the replicas are equal, the preferred leaders lead, and nothing is waiting. Every constraint is
+//     verified or dropped, and every free value can be taken.
+//   - With a single fault, every request completes within 240 ms, unless a stall of all disks held it until the last
+//     60 ms. With constraints, a request has 500 ms, and a write longer if it keeps losing races for its value.
 package sim
