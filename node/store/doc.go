@@ -18,12 +18,23 @@
 //	'o' + LSN                with event retention: the entries that end at that LSN, as a msgpack array
 //	"s"                      on a witness: describes its log suffix (shard.Suffix), as a msgpack array
 //	's' + LSN                on a witness: an entry of the suffix, as a msgpack array
+//	't' + hash               the reservation of a unique value, under a 16-byte hash of the field and the value
 //	'w' + email hash + …     the email index: one key per user, without a value
 //	'y' + group + …          the group index: likewise, and a user count under the group alone
 //
 // The column family "raft" has the view service's log, hard state and snapshot, and the key "applied", its equivalent
 // of "ma". The default column family has the local keys, which are not replicated: "facts" (Identity), "start" (recent
 // starts), "log" (wal.Note), "grace", "retention", "marks", "dropped" and "purge" (PurgeRecord).
+//
+// # Values
+//
+// A user's array always begins with epoch, LSN, name, email and group. If the user was written under protocol 5, its
+// creation time and the ms from then to its last update follow, and then any attributes, as compact JSON. Events, a
+// witness's entries and stored request ids end in the same optional elements. Users without them stay readable, so an
+// upgrade rewrites none.
+//
+// A reservation is stored like a user, with its owner's id as the name (in 16 bytes, if that is a UUID). It is in no
+// count, and the event log keeps only its position.
 //
 // # Batches
 //
