@@ -65,6 +65,12 @@ func updateKinds() [2]updateKind {
 	}
 }
 
+// Help describes the method.
+func (attributesCommand) Help() string {
+	return `Two closed loops run on one cluster, in alternating order. One replaces the name, and the other one key
+among 25 attributes. The median ratio of their rates must be at least 0.8.`
+}
+
 // Run alternates between both kinds of update on one cluster, and prints the ratio of their rates.
 func (c attributesCommand) Run(ctx context.Context) error {
 	_, _, connectionsErr := rig.Connections(c.Connections, rig.BaseFiles)

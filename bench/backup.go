@@ -38,6 +38,12 @@ type backupCommand struct {
 	Dir string `help:"Directory for the clusters and the backup (default: tandem-backup in the temporary directory)." type:"path"`
 }
 
+// Help describes the method.
+func (backupCommand) Help() string {
+	return `It times a backup, a restore, an export and an undo beside other requests. After the backup, those requests
+ask only for absent users, so that the result can be verified.`
+}
+
 // Run fills a cluster and backs it up, then restores the backup into a second cluster, and undoes changes there. It
 // prints the measurements.
 func (flags backupCommand) Run(ctx context.Context) error {

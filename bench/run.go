@@ -27,6 +27,18 @@ type runResult struct {
 	report  report.Report
 }
 
+// Help describes the method.
+func (runCommand) Help() string {
+	return `With --cluster, all connections go through a proxy in bench. A partition holds the bytes and delivers them
+on healing, as TCP does after packet loss. With --indexes, the run ends with "bench verify", and an index
+that a node had to rebuild fails it.
+
+With the direct transport, lists have no totals, the client retries by itself until --timeout, and the
+report has the statuses that a gateway would have returned. A fault that cuts off the gateway cuts off the
+client too. The report of a tandem:// target has no indexes or view changes, which bench reads from a
+gateway.`
+}
+
 // Run validates all settings, loads the target, and prints and writes the reports. Unless the run passes, it returns
 // the verdict as an error.
 func (flags runCommand) Run(ctx context.Context) error {

@@ -42,6 +42,14 @@ const (
 	maxSearchGrowth  = 1.2 // the target for the time per user, relative to that in the first cluster
 )
 
+// Help describes the method.
+func (searchCommand) Help() string {
+	return `Each cluster is filled and restarted. A search asks for a text that no user has, and follows the cursor to
+its end. It must be at least five times as fast as "tandem export" to the null device, make no other request
+late, and take at most 1.2 times as long per user as in the first cluster. The printed peak memory includes
+the block cache, which a search may fill.`
+}
+
 // Run prints the measurements. If a target is missed, it returns the verdict as an error.
 func (c searchCommand) Run(ctx context.Context) error {
 	err := cmp.Or(

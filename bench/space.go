@@ -30,6 +30,12 @@ type spaceCommand struct {
 	Target   string        `help:"URL of the gateway (default: the one that runs in --dir, otherwise ${gateway})."`
 }
 
+// Help describes the method.
+func (spaceCommand) Help() string {
+	return `The result includes both replicas and the WAL. Use several hundred thousand users and --rest 40s, or the WAL
+dominates.`
+}
+
 // Run measures the cluster, and with --baseline compares it with one of other binaries.
 func (c spaceCommand) Run(ctx context.Context) error {
 	if c.Baseline == "" {

@@ -26,7 +26,7 @@ type Command struct {
 	load.Flags
 	Rate       float64  `help:"Operations per second." default:"300"`
 	Each       int      `help:"Number of faults of each kind." default:"200"`
-	Kinds      []string `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), halfway (kill -9 of the gateway while writes wait for a paused node), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see docs/bench.md). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
+	Kinds      []string `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), halfway (kill -9 of the gateway while writes wait for a paused node), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see above). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
 	Round      int      `help:"Faults per round. After each round, all users are read back and their histories checked." default:"20"`
 	Nodes      int      `help:"Number of nodes." default:"3"`
 	AloneAfter string   `name:"alone-after" help:"Value of --alone-after to pass to the nodes; 0 turns witnesses off (default: the nodes' own default)."`
@@ -38,6 +38,40 @@ type Command struct {
 	Brief       bool          `help:"Shorten each fault to 1.5 times the latency budget, and the pauses between faults to a quarter. Does not affect disk-…, double-… and noisy kinds."`
 	Direct      bool          `help:"Send the load straight to the nodes with the Go client, instead of through the gateway."`
 	KeepGoing   bool          `name:"keep-going" aliases:"go-on" help:"After a failed check, continue with a new cluster, to see how often each kind of fault fails."`
+}
+
+// Help describes the load and the kinds of fault.
+func (Command) Help() string {
+	return `The load has concurrent patches of attributes. With --unique, a tenth of it races for values. No two users
+may then share a value, no free value may be refused, and lookups must agree with the writes.
+
+These kinds combine two faults, and allow late requests:
+
+  noisy           bench syncs a 200 MiB file for 10 to 12 s, then a kill
+  noisy-stall     all syncs hang for 100 to 300 ms at a time, then a kill
+  double-stall    the leader is killed as its paused backup resumes
+  double-wipe     the backup is dead, then the leader loses its data
+  double-witness  the backup is dead, then the witness is killed
+
+Disk faults need a C compiler for a preloaded library, which neither sees Go's own I/O nor undoes directory
+changes. Add --size 1000 to make reads reach the disk.
+
+  disk-flip-FILE    a flipped bit in wal, sst, manifest, current or options
+  disk-eio-CALL     EIO from read, write or sync
+  disk-short-write  partial writes
+  disk-full         ENOSPC
+  disk-old-copy     the directory is replaced by an earlier copy
+  disk-torn         a power loss, on one node or all
+  disk-idle-hang    a sync hangs on an idle node; requests miss the budget
+  disk-lone-WHAT    wal, sst, manifest, current, copy or torn, on the only
+                    current replica and without witnesses
+  slow-CALL         a read or sync takes 5 to 300 ms longer
+  hang-CALL         a read or sync hangs
+  lag-sync          every sync takes 100 to 300 ms longer
+
+A node must report corruption that it read, must report none in unchanged files, and must not exit. The
+exceptions are a flipped bit at the very end of the WAL, in a filter or in OPTIONS, and RocksDB's abort on a
+failed write of OPTIONS.`
 }
 
 // Run injects the faults into a new cluster, one at a time, and reports their effects.

@@ -37,6 +37,15 @@ type ResizeCommand struct {
 	Strict      bool          `help:"Also fail if a request exceeds the latency budget, or if a step more than doubles the p99 latency or makes a request touch more than N/2+1 of N nodes."`
 }
 
+// Help describes the method.
+func (ResizeCommand) Help() string {
+	return `No step may move more than 1.5 times the minimum, which is one node's share of all replicas. For --strict, N
+includes joining and leaving nodes, and a replacement may touch more.
+
+With --kills, each operation must still finish by itself. Extra writes raise the latencies, and a kill can
+land just after its phase.`
+}
+
 // Run treats the operations as the faults of a chaos run, so that the checks of "bench chaos" apply.
 func (c ResizeCommand) Run(ctx context.Context) error {
 	steps := c.Steps

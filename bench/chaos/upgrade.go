@@ -36,6 +36,16 @@ const versionTimeout = 30 * time.Second
 // releaseOfProtocol3 is the release whose gateways a cluster rejects once it has activated a later protocol.
 const releaseOfProtocol3 = "ad09b6c"
 
+// Help describes the method.
+func (UpgradeCommand) Help() string {
+	return `While versions are mixed, it kills old and new processes, rolls a node and the gateway back, and rebuilds a
+wiped node of each version from the other. Each round is checked as in "bench chaos". Attributes must be
+refused until the new protocol is active, and an old gateway must then fail for the users that have some.
+
+Late requests do not fail the run, and requests fail while the single gateway restarts. Only a --soak above
+ten minutes, on an idle machine, covers the automatic switch to a new protocol version.`
+}
+
 // Run treats the steps of the upgrade as the faults of a chaos run, so that the checks of "bench chaos" apply.
 func (c UpgradeCommand) Run(ctx context.Context) error {
 	nodes := min(max(c.Nodes, 1), shard.MaxShards)

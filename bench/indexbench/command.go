@@ -43,6 +43,12 @@ type queriesCommand struct {
 
 const maxRate = 100_000
 
+// Help describes the method.
+func (queriesCommand) Help() string {
+	return `Building the indexes must make no request late. The queries then run in open loops, and their results are
+checked. The p99 must be within 10 ms by email, and within 20 ms for a group's count and first page.`
+}
+
 // Run prints the measurements. If a response is wrong or a target is missed, it returns the verdict as an error.
 func (c queriesCommand) Run(ctx context.Context) error {
 	service, err := target.NewService("--target", cmp.Or(c.Target, target.LocalURL), c.AccessFlags, target.DialectFlags{})

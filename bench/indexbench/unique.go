@@ -50,6 +50,17 @@ type contest struct {
 	sides    [2]contender
 }
 
+// Help describes the method.
+func (uniqueCommand) Help() string {
+	return `It fills two clusters, and makes emails unique in one of them under load, which must make no request late.
+Then pairs of closed loops run in alternating order, after a round to warm up. The median ratio of their
+rates must reach:
+
+  0.5   lookups by email, against reads by id
+  0.97  updates of the name, against the other cluster
+  0.45  creates, against the other cluster`
+}
+
 // Run prints the measurements. If a response is wrong or a target is missed, it returns the verdict as an error.
 func (c uniqueCommand) Run(ctx context.Context) error {
 	err := cmp.Or(

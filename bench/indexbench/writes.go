@@ -48,6 +48,11 @@ var writeKinds = [...]string{workload.OpCreate, workload.OpUpdate}
 // round holds the results of one round, indexed like variants and then like writeKinds.
 type round [len(variants)][len(writeKinds)]load.Throughput
 
+// Help describes the method.
+func (writesCommand) Help() string {
+	return `Closed loops of writes run on new clusters with and without indexes, in rotating order.`
+}
+
 // Run prints the throughput with each set of indexes. If one misses its target, Run returns the verdict as an error.
 func (c writesCommand) Run(ctx context.Context) error {
 	err := checkClosedLoops(c.Rounds, c.Duration, c.Connections, c.Records, c.Nodes)

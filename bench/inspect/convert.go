@@ -23,6 +23,13 @@ type encCommand struct {
 	Protocol  uint64 `help:"Protocol version of the frames before the first greeting (default: the latest)." placeholder:"N"`
 }
 
+// Help describes the input.
+func (encCommand) Help() string {
+	return `Omitted fields are zero, byte strings are hexadecimal, and checksums are computed. Attributes are a string
+of JSON without white space or optional escapes. Frames after a hello or a welcome have the highest protocol
+version in that greeting.`
+}
+
 // Run encodes each JSON line of standard input as a frame.
 func (c encCommand) Run() error { return encodeLines(c, os.Stdin, os.Stdout) }
 
@@ -111,6 +118,19 @@ var dissectorTemplate string
 var jsonKey = regexp.MustCompile(`"(\w+)":`)
 
 type luaCommand struct{}
+
+// Help gives an example.
+func (luaCommand) Help() string {
+	return `To install it, and show the responses that took over 100 ms:
+
+  mkdir -p ~/.local/lib/wireshark/plugins
+  bench wire lua > ~/.local/lib/wireshark/plugins/tandem.lua
+  tshark -i lo -f 'tcp portrange 7400-7402' -Y 'tandem.time > 100'
+
+Other fields include tandem.kind, tandem.shard, tandem.record.id, tandem.expert.error and
+tandem.expert.retry. For other ports, add "-d tcp.port==PORT,tandem". The dissector is tested with tshark
+4.0.`
+}
 
 // Run prints the dissector.
 func (c luaCommand) Run() error {

@@ -21,6 +21,18 @@ type proxyCommand struct {
 	Link []string `arg:"" help:"LISTEN=NODE, both host:port: the address to listen on and the node to forward to." placeholder:"LISTEN=NODE"`
 }
 
+// Help gives an example.
+func (proxyCommand) Help() string {
+	return `Start an extra gateway that reaches the nodes through the proxy:
+
+  bench wire proxy 127.0.0.1:7500=127.0.0.1:7400 \
+    127.0.0.1:7501=127.0.0.1:7401 127.0.0.1:7502=127.0.0.1:7402 &
+  gateway --listen 127.0.0.1:8081 --nodes \
+    db-0=127.0.0.1:7500,db-1=127.0.0.1:7501,db-2=127.0.0.1:7502
+
+If printing falls behind, frames are omitted from the output; the connections never wait.`
+}
+
 // Run forwards connections and prints their frames until it is interrupted.
 func (c proxyCommand) Run(interrupted Early) error {
 	if err := validateFilter(c.Filter); err != nil {

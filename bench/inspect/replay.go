@@ -21,6 +21,16 @@ type replayCommand struct {
 	Speed   float64 `help:"Replay speed, as a multiple of the original." default:"1"`
 }
 
+// Help gives an example.
+func (replayCommand) Help() string {
+	return `Gets, writes, counts and lists are resent with their original spacing:
+
+  sudo bench wire tap --format json > capture.jsonl
+  bench wire replay capture.jsonl
+
+Writes execute again under new request ids. Preconditions fail in another cluster.`
+}
+
 // Run replays the capture and returns once every request has a response or has timed out.
 func (c replayCommand) Run(interrupted Early) error {
 	nodes, err := proc.ParseNodes(c.Nodes)

@@ -31,6 +31,12 @@ type tapCommand struct {
 	Capture   string `help:"Read this pcap or pcapng file instead of an interface; - for standard input."`
 }
 
+// Help describes the output.
+func (tapCommand) Help() string {
+	return `The tap names only the peers whose handshake it saw. After reordered packets, it skips to the next packet
+that begins with a frame, and reports the missed bytes. Ctrl-C prints a summary by hop.`
+}
+
 // Run prints frames until the capture ends or it is interrupted.
 func (c tapCommand) Run(interrupted Early) error {
 	first, last, portsErr := parsePorts(c.Ports)

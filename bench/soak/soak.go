@@ -51,6 +51,19 @@ var settings = []string{
 	cluster.DiskSizeVariable + "=" + strconv.Itoa(diskBytes>>20),
 }
 
+// Help describes the method.
+func (Command) Help() string {
+	return `Each round adds, drains or replaces a node, and injects kills, pauses, power losses, full disks and wipes,
+within the cluster's guarantees. Meanwhile it uses attributes, unique values, indexes, searches, the feed,
+an aggregator, a backup, scrubs and purges. Then the cluster must become healthy, and each feature must
+agree with the users that are read back. Latency is not judged, so the machine may be busy. The disk faults
+need a C compiler.
+
+The run exits with 3 at the first failed check, or if a feature never succeeded. The cluster's directory
+under --out then has the logs, the data, and the faults' times in faults.txt. A seed repeats the users and
+the random choices, but not the timing.`
+}
+
 // Run starts a cluster, and plays rounds on it until the time is up or something is wrong.
 func (c Command) Run(ctx context.Context) error {
 	err := cmp.Or(
