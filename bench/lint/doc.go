@@ -5,5 +5,7 @@
 //
 //	go test ./bench/lint -run TestHouseRules -lint.only=gateway/rest,node
 //
+// TestPages checks the links in the manual, and the mentions of its pages elsewhere.
+//
 // Every package needs a row in one of the imports_*_test.go files, listing what the package may import.
 package lint

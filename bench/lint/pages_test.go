@@ -1,0 +1,204 @@
+package lint
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// These patterns cover the Markdown that the manual uses, not all of CommonMark.
+var (
+	fencedCode  = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	pageLink    = regexp.MustCompile(`(?m)(?:\]\(|^\[[^\]]+\]: +|\b(?:href|src|srcset)=")([^\s)"]+)`)
+	pageHeading = regexp.MustCompile(`(?m)^#+ +(.+)$`)
+	htmlAnchor  = regexp.MustCompile(`<a id="([^"]+)"`)
+	notInAnchor = regexp.MustCompile(`\]\([^)]*\)|[^\pL\pN _-]`)
+
+	// pageMention matches a page's path from the repository's root, in any kind of file.
+	pageMention = regexp.MustCompile(`\b(?:docs/[\w-]+|ARCHITECTURE|CHANGELOG|CONTRIBUTING|SECURITY)\.md(?:#[\w-]+)?`)
+)
+
+// unchecked lists what git and the Makefile create, and this file, whose examples are broken on purpose.
+var unchecked = []string{".git", "bin", "certs", "data", "results", "bench/lint/pages_test.go"}
+
+// readTree returns the content of each file by its path. Directories are included as empty files.
+func readTree(t *testing.T, dir fs.FS) map[string]string {
+	t.Helper()
+	tree := map[string]string{}
+	err := fs.WalkDir(dir, ".", func(name string, d fs.DirEntry, err error) error {
+		skip := slices.Contains(unchecked, name)
+		if err != nil || skip && !d.IsDir() {
+			return err
+		}
+		if skip {
+			return fs.SkipDir
+		}
+
+		var content []byte
+		isRecording := strings.Contains(name, "testdata/") && path.Ext(name) != ".md"
+		if d.Type().IsRegular() && !isRecording {
+			content, err = fs.ReadFile(dir, name)
+		}
+		tree[name] = string(content)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tree
+}
+
+// linksOf returns the targets of a page's relative links, as paths from the root with any anchor.
+func linksOf(name, text string) (targets []string) {
+	prose := quoted.ReplaceAllString(fencedCode.ReplaceAllString(text, ""), "")
+	for _, m := range pageLink.FindAllStringSubmatch(prose, -1) {
+		switch {
+		case strings.HasPrefix(m[1], "#"):
+			targets = append(targets, name+m[1])
+		case !strings.Contains(m[1], ":"):
+			targets = append(targets, path.Join(path.Dir(name), m[1]))
+		}
+	}
+	return targets
+}
+
+// anchorsOf returns a page's explicit anchors, and those that GitHub derives from its headings.
+func anchorsOf(text string) map[string]bool {
+	prose := fencedCode.ReplaceAllString(text, "")
+	anchors := map[string]bool{}
+	for _, m := range pageHeading.FindAllStringSubmatch(prose, -1) {
+		base := strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")
+		anchor := base
+		for n := 1; anchors[anchor]; n++ {
+			anchor = fmt.Sprint(base, "-", n)
+		}
+		anchors[anchor] = true
+	}
+	for _, m := range htmlAnchor.FindAllStringSubmatch(prose, -1) {
+		anchors[m[1]] = true
+	}
+	return anchors
+}
+
+// brokenLinks reports the links in pages, and the mentions of pages in all files, that lead nowhere.
+func brokenLinks(tree map[string]string) (problems []string) {
+	anchors, targets := map[string]map[string]bool{}, map[string][]string{}
+	for name, text := range tree {
+		if strings.Contains(text, ".md") { // much faster than the pattern
+			targets[name] = pageMention.FindAllString(text, -1)
+		}
+		if path.Ext(name) == ".md" {
+			anchors[name] = anchorsOf(text)
+			targets[name] = append(targets[name], linksOf(name, text)...)
+		}
+	}
+
+	for name := range targets {
+		for _, target := range targets[name] {
+			file, anchor, hasAnchor := strings.Cut(target, "#")
+			if _, exists := tree[file]; !exists || hasAnchor && !anchors[file][anchor] {
+				problems = append(problems, name+": "+target+" does not exist")
+			}
+		}
+	}
+	return problems
+}
+
+// unlistedPages reports the pages of the manual that the README does not link to.
+func unlistedPages(tree map[string]string) (problems []string) {
+	listed := map[string]bool{}
+	for _, target := range linksOf("README.md", tree["README.md"]) {
+		file, _, _ := strings.Cut(target, "#")
+		listed[file] = true
+	}
+
+	for name := range tree {
+		if strings.HasPrefix(name, "docs/") && path.Ext(name) == ".md" && !listed[name] {
+			problems = append(problems, "README.md: no link to "+name)
+		}
+	}
+	return problems
+}
+
+// releaseList matches the file that records the interfaces of a release, and captures its shortest commit hash.
+var releaseList = regexp.MustCompile(`^bench/testdata/released/([0-9a-f]{7})[0-9a-f]*\.txt$`)
+
+// strayReleases reports pages that name a release, so that all advice on upgrades stays on one page. Code may name the
+// release that it is compatible with.
+func strayReleases(tree map[string]string) (problems []string) {
+	var releases []string
+	for name := range tree {
+		if m := releaseList.FindStringSubmatch(name); m != nil {
+			releases = append(releases, m[1])
+		}
+	}
+	if len(releases) == 0 {
+		return []string{"bench/testdata/released: no releases found"}
+	}
+
+	for name, text := range tree {
+		if path.Ext(name) != ".md" || name == "docs/upgrade.md" || strings.Contains(name, "testdata/") {
+			continue
+		}
+		if name == "CHANGELOG.md" {
+			text = pageHeading.ReplaceAllString(text, "")
+		}
+		for _, release := range releases {
+			if strings.Contains(text, release) {
+				problems = append(problems, name+": release "+release+" belongs in docs/upgrade.md")
+			}
+		}
+	}
+	return problems
+}
+
+func pageProblems(tree map[string]string) []string {
+	problems := slices.Concat(brokenLinks(tree), unlistedPages(tree), strayReleases(tree))
+	slices.Sort(problems)
+	return slices.Compact(problems)
+}
+
+func TestPages(t *testing.T) {
+	for _, problem := range pageProblems(readTree(t, os.DirFS(root))) {
+		t.Error(problem)
+	}
+}
+
+func TestPagesFindsProblems(t *testing.T) {
+	dir := fstest.MapFS{}
+	for name, text := range map[string]string{
+		"README.md":    "[`a`](docs/upgrade.md#a-nodes-data-1) [b](deploy/) [c](https://example.org) `f[i](x)` ![d](d.png)",
+		"CHANGELOG.md": "## abcdef12\n\nUnlike 1234567.",
+		"docs/upgrade.md": "# A node's `data`\n## A node's data\n<a id=\"r1\"></a> [a](#r1) [b](#comment) abcdef12\n" +
+			"```sh\n# comment\n[c](code)\n```\n",
+		"docs/lost.md":       "# abcdef1\n[a](../README.md) [b](README.md)",
+		"deploy/alerts.yaml": "# See docs/upgrade.md#r1, docs/upgrade.md#r2 and docs/gone.md. For abcdef12.",
+		"bin/old.md":         "[a](gone)",
+
+		"bench/testdata/README.md":             "abcdef12",
+		"bench/testdata/released/abcdef12.txt": "",
+		"bench/testdata/released/1234567.txt":  "",
+	} {
+		dir[name] = &fstest.MapFile{Data: []byte(text)}
+	}
+
+	want := []string{
+		"CHANGELOG.md: release 1234567 belongs in docs/upgrade.md",
+		"README.md: d.png does not exist",
+		"README.md: no link to docs/lost.md",
+		"deploy/alerts.yaml: docs/gone.md does not exist",
+		"deploy/alerts.yaml: docs/upgrade.md#r2 does not exist",
+		"docs/lost.md: docs/README.md does not exist",
+		"docs/lost.md: release abcdef1 belongs in docs/upgrade.md",
+		"docs/upgrade.md: docs/upgrade.md#comment does not exist",
+	}
+	if got := pageProblems(readTree(t, dir)); !slices.Equal(got, want) {
+		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
