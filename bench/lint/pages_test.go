@@ -12,7 +12,7 @@ import (
 	"testing/fstest"
 )
 
-// These patterns cover the Markdown that the manual uses, not all of CommonMark.
+// These patterns cover the Markdown that the manual uses, not its whole syntax.
 var (
 	fencedCode  = regexp.MustCompile("(?ms)^ *```.*?^ *```")
 	pageLink    = regexp.MustCompile(`(?m)(?:\]\(|^\[[^\]]+\]: +|\b(?:href|src|srcset)=")([^\s)"]+)`)
