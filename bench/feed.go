@@ -37,8 +37,8 @@ const maxFeedLag = time.Second
 
 // Help describes the method.
 func (feedCommand) Help() string {
-	return `The p99 from acknowledgement to delivery must be within --delivery. At the full write rate, a consumer must have
-the last write within a second. A slow consumer must make no request late.`
+	return `The p99 from acknowledgement to delivery must be within --delivery. At the full write rate, a consumer
+must have the last write within a second. A slow consumer must make no request late.`
 }
 
 // Run starts a cluster and prints the measurements. If one misses its target, Run returns the verdict as an error.
