@@ -7,7 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +46,42 @@ func TestUnits(t *testing.T) {
 		if out, err := exec.Command(verify, "verify", "--man=no", at).CombinedOutput(); err != nil || len(out) > 0 {
 			t.Errorf("%s: %v\n%s", unit, err, out)
 		}
+	}
+}
+
+// unitSetting returns the value of a key in a program's systemd unit.
+func unitSetting(t *testing.T, program, key string) string {
+	t.Helper()
+	unit := readManual(t, "deploy/systemd/tandem-"+program+".service")
+	found := regexp.MustCompile(`(?m)^` + key + `=(.*)`).FindStringSubmatch(unit)
+	if found == nil {
+		t.Fatalf("the %s's unit has no %s", program, key)
+	}
+	return found[1]
+}
+
+func TestUnitsGiveUpRestarting(t *testing.T) {
+	for _, program := range []string{"node", "gateway"} {
+		number := func(key string) int {
+			n, err := strconv.Atoi(unitSetting(t, program, key))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return n
+		}
+
+		// Half of the interval is left for the failed starts themselves.
+		retries, interval := number("StartLimitBurst")*number("RestartSec"), number("StartLimitIntervalSec")
+		if retries < 60 || retries > interval/2 {
+			t.Errorf("the %s is retried for %d s, want 60 to %d s", program, retries, interval/2)
+		}
+	}
+}
+
+func TestUnitsAllowTheExampleAuditLog(t *testing.T) {
+	want := "audit-log: /var/log/" + unitSetting(t, "gateway", "LogsDirectory") + "/"
+	if !strings.Contains(readManual(t, "deploy/examples/gateway.yaml"), want) {
+		t.Errorf("the example configuration lacks %q", want)
 	}
 }
 
@@ -121,6 +159,12 @@ func TestManifest(t *testing.T) {
 			t.Errorf("%s is missing from TANDEM_NODES: %s", name, settings.Data["TANDEM_NODES"])
 		}
 	}
+	joins := func(v corev1.EnvVar) bool {
+		return v.Name == "TANDEM_JOIN" && v.ValueFrom.ConfigMapKeyRef.Key == "TANDEM_NODES"
+	}
+	if !slices.ContainsFunc(nodes.Spec.Template.Spec.Containers[0].Env, joins) {
+		t.Error("a further pod cannot join: TANDEM_JOIN is not set to TANDEM_NODES")
+	}
 	if nodes.Spec.VolumeClaimTemplates[0].Name != nodes.Spec.Template.Spec.Containers[0].VolumeMounts[0].Name {
 		t.Error("the claimed volume is not the one that is mounted")
 	}
@@ -150,7 +194,7 @@ func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
 			leaveFor, grace(node))
 	}
 
-	// how long a stopping gateway drains, then finishes requests; see docs/operations.md
+	// how long a stopping gateway drains, then finishes requests; see docs/deploy.md
 	const drain, finish = 5 * time.Second, 16 * time.Second
 	preStop := time.Duration(gateway.Containers[0].Lifecycle.PreStop.Sleep.Seconds) * time.Second
 	if preStop == 0 || preStop+drain+finish >= grace(gateway) {

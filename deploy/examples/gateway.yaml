@@ -11,5 +11,8 @@ listen: 127.0.0.1:8080
 # https-cert: /etc/tandem/certs/rest/tls.crt
 # https-key: /etc/tandem/certs/rest/tls.key
 
+# The systemd unit makes this directory writable.
+# audit-log: /var/log/tandem/audit.log
+
 # For TLS to the nodes.
 # certs: /etc/tandem/certs/gateway

@@ -32,7 +32,7 @@ metadata:
   name: db
 spec:
   serviceName: db
-  replicas: 3
+  replicas: 3 # drain a node before you lower this
   podManagementPolicy: Parallel # the first start needs all nodes to run at the same time
   selector:
     matchLabels:
@@ -70,6 +70,11 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            - name: TANDEM_JOIN # a pod that is not in TANDEM_NODES waits for "tandem nodes add"
+              valueFrom:
+                configMapKeyRef:
+                  name: tandem
+                  key: TANDEM_NODES
             - name: TANDEM_LISTEN
               value: 0.0.0.0:7400
             - name: TANDEM_METRICS_LISTEN
