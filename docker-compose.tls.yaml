@@ -1,9 +1,9 @@
 # TLS between the containers of docker-compose.yaml, and HTTPS for clients:
-#   docker-compose -f docker-compose.yaml -f docker-compose.tls.yaml up --build
+#   docker compose -f docker-compose.yaml -f docker-compose.tls.yaml up --build
 #
 # The certs service creates a CA and all certificates on first use. Each container mounts only the ones it uses.
 # To renew them without a restart:
-#   docker-compose -f docker-compose.yaml -f docker-compose.tls.yaml run --rm certs certs renew --dir /certs
+#   docker compose -f docker-compose.yaml -f docker-compose.tls.yaml run --rm certs certs renew --dir /certs
 # If the CA was created without a certificate for db-3, run the certs service with these arguments before adding it:
 #   certs issue node db-3 --dir /certs --owner 10001:10001
 
@@ -62,6 +62,9 @@ services:
       TANDEM_CERTS: /certs
       TANDEM_HTTPS_CERT: /https/tls.crt
       TANDEM_HTTPS_KEY: /https/tls.key
+      # For "docker compose exec gateway tandem".
+      TANDEM_GATEWAY: https://gateway:8080
+      TANDEM_CA: /certs/ca.crt
     volumes:
       - certs-gateway:/certs:ro
       - certs-rest:/https:ro

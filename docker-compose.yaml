@@ -1,4 +1,4 @@
-# Three database nodes and a gateway: docker-compose up --build, then curl localhost:8080/api/user/count
+# Three database nodes and a gateway: docker compose up --build, then curl localhost:8080/api/user/count
 #
 # Settings, from the environment or a .env file:
 #   TANDEM_HTTP_PORT            8080    host port of the gateway
@@ -46,6 +46,10 @@ x-node: &node
   <<: *container
   image: tandem-db
   pull_policy: never
+  # For text commands. Loopback only, because a node asks for no token. The engine picks a free host port, so that
+  # several clusters can run at once; "docker compose port db-0 7400" prints it.
+  ports:
+    - "127.0.0.1::7400"
   healthcheck:
     test: ["CMD", "node", "--health"]
     interval: 3s
@@ -106,6 +110,8 @@ services:
       TANDEM_LISTEN: 0.0.0.0:8080
       TANDEM_COLOCATED: 4
       TANDEM_AGGREGATORS: ${TANDEM_AGGREGATORS:-}
+    volumes:
+      - backups:/backups # docker compose exec gateway tandem backup /backups/NAME
     healthcheck:
       test: ["CMD", "gateway", "--health"]
       interval: 3s
@@ -113,7 +119,7 @@ services:
       retries: 5
       start_period: 30s
 
-  # docker-compose --profile load run load [bench arguments]
+  # docker compose --profile load run load [bench arguments]
   load:
     <<: *container
     profiles:
@@ -132,7 +138,7 @@ services:
     volumes:
       - results:/results
 
-  # docker-compose --profile observability up: Prometheus and Grafana, with the dashboard and alerts in
+  # docker compose --profile observability up: Prometheus and Grafana, with the dashboard and alerts in
   # deploy/. Their images are pulled from a registry.
   prometheus:
     <<: *container
@@ -209,8 +215,8 @@ services:
       - db-2:/var/lib/tandem
 
   # A fourth node, which waits until it is added:
-  #   docker-compose --profile grow up -d
-  #   docker-compose exec gateway tandem nodes add db-3=db-3:7400 --watch
+  #   docker compose --profile grow up -d
+  #   docker compose exec gateway tandem nodes add db-3=db-3:7400 --wait
   # From then on it holds data, so pass --profile grow to every command until "tandem nodes drain db-3" has finished.
   db-3:
     <<: *node
@@ -226,7 +232,7 @@ services:
     volumes:
       - db-3:/var/lib/tandem
 
-  # The event-sourced read side (docs/events.md): docker-compose --env-file events.env up --build
+  # The event-sourced read side (docs/events.md): docker compose --env-file events.env up --build
   aggregator-0:
     <<: *aggregator
     container_name: ${TANDEM_PREFIX:-}aggregator-0
@@ -255,6 +261,7 @@ services:
       - aggregator-2:/snapshots
 
 volumes:
+  backups:
   results:
   prometheus:
   grafana:
