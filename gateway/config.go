@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/cli"
+	"tandem/gateway/admission"
 	"tandem/gateway/auth"
 	"tandem/gateway/forward"
 	"tandem/gateway/rest"
@@ -46,7 +47,7 @@ type config struct {
 	SlowRequest       time.Duration    `name:"slow-request" help:"Log requests that take longer than this, with a breakdown of their time." default:"200ms"`
 	Drain             time.Duration    `help:"How long to keep serving after SIGTERM while /readyz fails, so that load balancers can move traffic to other gateways." default:"5s"`
 	Health            bool             `help:"Query /readyz of the gateway at --listen, and exit with 0 if it is ready or 1 if not." env:"-"`
-	Version           kong.VersionFlag `help:"Print the version and exit." env:"-"`
+	Version           proc.VersionFlag `help:"Print the version and exit." env:"-"`
 
 	HTTPSCert   string            `name:"https-cert" help:"Certificate file; enables HTTPS. Reloaded when it changes." placeholder:"FILE"`
 	HTTPSKey    string            `name:"https-key" help:"Private key file for --https-cert." placeholder:"FILE"`
@@ -63,6 +64,23 @@ type config struct {
 	proc.CPUSettings
 	proc.LogSettings
 	proc.FileSettings
+}
+
+// Automatic returns the values that the gateway would choose, for --print-config. Like a start, it may lower
+// GOMAXPROCS.
+func (c config) Automatic() map[string]int {
+	members, _ := proc.ParseNodes(c.Nodes) // incomplete settings can be printed too
+	proc.ShareCPUs(c.CPUSettings, members)
+
+	chosen := map[string]int{
+		"max-requests": admission.DefaultMaxRequests(),
+		"colocated":    proc.Colocated(c.CPUSettings, members),
+	}
+	if c.ClientRate > 0 {
+		chosen["client-burst"] = c.ClientRate
+	}
+
+	return chosen
 }
 
 // Limits of the settings.

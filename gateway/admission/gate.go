@@ -18,6 +18,9 @@ import (
 // defaultRequestsPerCPU is the default of --max-requests for each CPU.
 const defaultRequestsPerCPU = 1000
 
+// DefaultMaxRequests returns the default of --max-requests.
+func DefaultMaxRequests() int { return defaultRequestsPerCPU * runtime.GOMAXPROCS(0) }
+
 const (
 	LargeUserBytes = 1 << 10  // a write with a body of more bytes than this is in class admit.Large
 	maxQueuedBytes = 32 << 20 // the limit on the total size of the queued admit.Large writes
@@ -58,7 +61,7 @@ func NewGate(c Config, m metrics.Metrics) *Gate {
 	g := &Gate{State: make(chan admit.Gate, 1), laneNodes: max(c.Nodes, minLaneNodes), metrics: newGateMetrics(m)}
 	g.State <- admit.New(admit.Limits{
 		Nodes:    g.laneNodes,
-		InFlight: cmp.Or(c.MaxRequests, defaultRequestsPerCPU*runtime.GOMAXPROCS(0)),
+		InFlight: cmp.Or(c.MaxRequests, DefaultMaxRequests()),
 		Held:     c.MaxConnections - c.MaxConnections/8,
 		Bytes:    maxQueuedBytes,
 		Deadline: int64(c.Deadline),

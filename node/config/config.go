@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alecthomas/kong"
-
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/lease"
@@ -26,13 +24,13 @@ type Config struct {
 	Listen            string           `help:"Address for the wire protocol and text commands." default:"127.0.0.1:7400"`
 	Data              string           `help:"Data directory; created if it does not exist." default:"data"`
 	Nodes             string           `help:"All nodes of a new cluster in ring order, as comma-separated name=host:port; the same on every node. Once nodes have been added or drained, the list only supplies addresses." placeholder:"db-0=host:port,…" sep:","`
-	Join              string           `help:"Join a running cluster through these nodes, as comma-separated name=host:port, instead of --nodes. The node waits until \"tandem nodes add\" has added its name." placeholder:"db-0=host:port,…" sep:","`
+	Join              string           `help:"Join a running cluster through these nodes, as comma-separated name=host:port, instead of --nodes. The node waits until \"tandem nodes add\" has added its name. A node that both lists name uses --nodes, so all nodes can share their settings." placeholder:"db-0=host:port,…" sep:","`
 	Cluster           string           `help:"Name of the cluster; saved in the data directory and checked on every connection." default:"tandem"`
 	Shards            int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
 	Indexes           string           `help:"Indexes that a new cluster starts with, comma-separated: email, group, email:unique or attributes.KEY:unique; the same on every node. An existing cluster ignores this; use \"tandem index\" there." placeholder:"email,group" sep:","`
 	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB; 0 means a sixteenth of the available memory, but at least 128 and at most 512 MiB. Separate caches of recently used users take up to a quarter of this value on top, or 32 MiB if it is 0." default:"0"`
 	TableKB           uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
-	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max size of the WAL that is retained so that a node that is down can catch up, in MiB. Less is retained if the disk is short of room. The last few seconds are always retained." default:"1024"`
+	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max size of the WAL that is retained so that a dead node can later catch up, in MiB. Less is retained if the disk is short of room. The last few seconds are always retained." default:"1024"`
 	PurgeWithin       time.Duration    `name:"purge-within" help:"How long a deleted user's name and email may stay in this node's files; 0 for no limit." default:"24h"`
 	EventRetention    string           `name:"event-retention" help:"How long to keep every write for the change feed, such as 24h, or \"forever\". Deleted users stay in these events, regardless of --purge-within. With 0, the feed reaches back only 10 s, and the node deletes any stored events when it starts. The data directory remembers the value; an empty one inherits the longest in the cluster, and a new cluster has 0." placeholder:"DURATION"`
 	EventRetentionMB  *uint64          `name:"event-retention-mb" help:"Max size of the events that this node keeps, in MiB; beyond it, the oldest are deleted early. 0 for no limit: events are never deleted to make room, and can fill the disk. The data directory remembers the value; an empty one inherits it together with --event-retention." placeholder:"MIB"`
@@ -52,7 +50,7 @@ type Config struct {
 	BufferedPerConnMB uint64           `name:"buffered-per-conn-mb" aliases:"unread-each-mb" help:"Max size of the responses buffered for one connection, in MiB. A connection that exceeds it is closed." default:"8"`
 	SlowRequest       time.Duration    `name:"slow-request" help:"Log writes that take longer than this, with a breakdown of the time." default:"100ms"`
 	MetricsListen     string           `name:"metrics-listen" help:"Address for Prometheus metrics at /metrics; off by default." placeholder:"host:port"`
-	Version           kong.VersionFlag `help:"Print the version and exit." env:"-"`
+	Version           proc.VersionFlag `help:"Print the version and exit." env:"-"`
 	Health            bool             `help:"Exit with 0 if the node at --listen is ready, and with 1 otherwise." env:"-"`
 	CaughtUp          bool             `name:"caught-up" help:"Like --health, but also exit with 1 while a replica on that node is being repaired or cannot serve." env:"-"`
 
@@ -79,12 +77,12 @@ const (
 // Check validates the settings, and returns the ring and this node's index in it. Errors wrap proc.ErrSettings.
 func Check(c Config) ([]proc.Member, int, error) {
 	flag, list := "--nodes", c.Nodes
-	if c.Join != "" {
+	if Joins(c) {
 		flag, list = "--join", c.Join
 	}
 
 	members, err := proc.ParseMembers(flag, list)
-	if err == nil && c.Join != "" {
+	if err == nil && Joins(c) {
 		members, err = withJoiner(members, c.Name)
 		err = cmp.Or(proc.CheckName("--name", c.Name), err)
 	}
@@ -143,6 +141,16 @@ func Check(c Config) ([]proc.Member, int, error) {
 	return members, self, nil
 }
 
+// Joins reports whether --join applies to the node. It does not if both --nodes and --join list the node itself. Such a
+// node is one of those through which others join, and merely shares its settings with them, as in a StatefulSet.
+func Joins(c Config) bool {
+	isSelf := func(m proc.Member) bool { return m.Name == c.Name }
+	nodes, _ := proc.ParseMembers("--nodes", c.Nodes) // an invalid list has no members
+	seeds, _ := proc.ParseMembers("--join", c.Join)
+
+	return c.Join != "" && !(slices.ContainsFunc(nodes, isSelf) && slices.ContainsFunc(seeds, isSelf))
+}
+
 // withJoiner returns the nodes in --join, followed by this node, which gets no address.
 func withJoiner(seeds []proc.Member, name string) ([]proc.Member, error) {
 	seeds = slices.DeleteFunc(seeds, func(m proc.Member) bool { return m.Name == name })
@@ -157,7 +165,7 @@ func withJoiner(seeds []proc.Member, name string) ([]proc.Member, error) {
 // LayoutOf returns the numbers of nodes and shards that the settings describe. A node with --join does not know the
 // number of nodes yet, so it assumes the minimum.
 func LayoutOf(c Config, members []proc.Member) shard.Layout {
-	if c.Join != "" {
+	if Joins(c) {
 		return shard.Layout{Nodes: shard.MinNodes, Shards: c.Shards}
 	}
 
@@ -171,6 +179,18 @@ func MaxReplicas(c *Config) int { return (2*c.Shards + shard.MinNodes - 1) / sha
 // container's CPU quota.
 func LoopCount(c *Config) int {
 	return cmp.Or(c.Loops, max(1, runtime.GOMAXPROCS(0)/2))
+}
+
+// Automatic returns the values that the node would choose, for --print-config. Like a start, it may lower GOMAXPROCS.
+func (c Config) Automatic() map[string]int {
+	members, _ := proc.ParseNodes(cmp.Or(c.Join, c.Nodes)) // incomplete settings can be printed too
+	proc.ShareCPUs(c.CPUSettings, members)
+
+	return map[string]int{
+		"cache-mb":  int(StoreOptions(c).CacheMB),
+		"loops":     LoopCount(new(c)),
+		"colocated": proc.Colocated(c.CPUSettings, members),
+	}
 }
 
 // minPurgeWithin is the shortest --purge-within that a node can meet. A purge may start when only an eighth of

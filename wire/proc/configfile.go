@@ -193,6 +193,12 @@ func joinItems(value any) (string, error) {
 	return strings.Join(items, ","), nil
 }
 
+// automatic is implemented by the settings of a program that chooses some values itself.
+type automatic interface {
+	// Automatic returns, by flag, the value that the program would use. It has the flags for which 0 means automatic.
+	Automatic() map[string]int
+}
+
 // printFlag implements --print-config.
 type printFlag bool
 
@@ -202,13 +208,25 @@ func (p printFlag) AfterApply(k *kong.Kong) error {
 		return nil
 	}
 
+	var chosen map[string]int
+	if settings, ok := k.Model.Target.Interface().(automatic); ok {
+		chosen = settings.Automatic()
+	}
+
+	var file strings.Builder
 	for _, flag := range k.Model.Flags {
 		if !isSetting(flag) || flag.Hidden {
 			continue
 		}
 
 		if flag.Target.Kind() == reflect.Pointer && flag.Target.IsNil() { // any value would differ from omitting it
-			fmt.Fprintf(k.Stdout, "# %s: not set\n", flag.Name)
+			fmt.Fprintf(&file, "# %s: not set\n", flag.Name)
+			continue
+		}
+
+		// The 0 stays, so that the file also suits another machine.
+		if value, ok := chosen[flag.Name]; ok && flag.Target.IsZero() {
+			fmt.Fprintf(&file, "%s: 0 # automatic: %d here\n", flag.Name, value)
 			continue
 		}
 
@@ -223,11 +241,10 @@ func (p printFlag) AfterApply(k *kong.Kong) error {
 		if err := enc.Encode(value); err != nil {
 			return err
 		}
-		fmt.Fprintf(k.Stdout, "%s: %s", flag.Name, strings.Replace(text.String(), "null\n", "[]\n", 1))
+		fmt.Fprintf(&file, "%s: %s", flag.Name, strings.Replace(text.String(), "null\n", "[]\n", 1))
 	}
 
-	k.Exit(0)
-	return nil
+	return printAndExit(k, file.String())
 }
 
 // Reloads returns a channel that receives SIGHUP, the request to reload the settings. Until Reloads is called, SIGHUP

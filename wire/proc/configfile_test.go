@@ -1,6 +1,7 @@
 package proc
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -124,6 +125,32 @@ func TestConfigFilesAsPeopleSaveThem(t *testing.T) {
 		_, err := kong.Must(&got, Envars("PROCTEST"), ReadFile()).Parse([]string{"--config", write(t, text)})
 		if err != nil || got.Ring != "a,b" || !slices.Equal(got.Places, []string{"x", "z"}) || got.Roles["k"] != "v" {
 			t.Errorf("%q: found %+v, %v", text, got, err)
+		}
+	}
+}
+
+func (testSettings) Automatic() map[string]int { return map[string]int{"size": 12} }
+
+func TestPrintedAutomaticSettingStaysAutomatic(t *testing.T) {
+	_, _, out, _ := read(t, "--size=0", "--print-config")
+	got, _, _, err := read(t, "--config", write(t, out))
+	if !strings.Contains(out, "size: 0 # automatic: 12 here\n") || err != nil || got.Size != 0 {
+		t.Errorf("printed\n%sand read it as %+v, %v", out, got, err)
+	}
+}
+
+func TestPrintingFlagsFailWithoutAnOutput(t *testing.T) {
+	var settings struct {
+		Version VersionFlag
+		FileSettings
+	}
+	_, closed := io.Pipe()
+	closed.Close()
+
+	for _, flag := range []string{"--version", "--print-config"} {
+		parser := kong.Must(&settings, kong.Writers(closed, closed), kong.Exit(func(int) {}))
+		if _, err := parser.Parse([]string{flag}); err == nil {
+			t.Errorf("%s succeeds", flag)
 		}
 	}
 }

@@ -54,13 +54,13 @@ type CPUSettings struct {
 // ShareCPUs sets GOMAXPROCS to 1 if the cluster's processes on this machine outnumber its CPUs. Further threads would
 // only spend their time waking each other, which costs up to a quarter of the throughput.
 func ShareCPUs(s CPUSettings, nodes []Member) {
-	if os.Getenv("GOMAXPROCS") == "" && colocated(s, nodes) > runtime.NumCPU() {
+	if os.Getenv("GOMAXPROCS") == "" && Colocated(s, nodes) > runtime.NumCPU() {
 		runtime.GOMAXPROCS(1)
 	}
 }
 
-// colocated returns the number of the cluster's processes on this machine.
-func colocated(s CPUSettings, nodes []Member) int {
+// Colocated returns the number of the cluster's processes on this machine.
+func Colocated(s CPUSettings, nodes []Member) int {
 	if s.Colocated > 0 {
 		return int(s.Colocated)
 	}

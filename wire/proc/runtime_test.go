@@ -32,7 +32,7 @@ func TestColocatedProcessesAreCounted(t *testing.T) {
 		{"a=127.0.0.1:1,b=127.0.0.1:2,c=127.0.0.1:3", 1, 1},
 	} {
 		nodes, err := ParseNodes(c.nodes)
-		if got := colocated(CPUSettings{c.setting}, nodes); err != nil || got != c.want {
+		if got := Colocated(CPUSettings{c.setting}, nodes); err != nil || got != c.want {
 			t.Errorf("%s with --colocated %d: got %d and %v, want %d", c.nodes, c.setting, got, err, c.want)
 		}
 	}

@@ -113,6 +113,24 @@ func Parse(settings any, args []string, options ...kong.Option) *kong.Kong {
 	return parser
 }
 
+// VersionFlag is like kong.VersionFlag, but fails if the version cannot be written.
+type VersionFlag bool
+
+// BeforeReset is called by kong.
+func (VersionFlag) BeforeReset(k *kong.Kong, vars kong.Vars) error {
+	return printAndExit(k, vars["version"]+"\n")
+}
+
+// printAndExit ends a program that was only asked to print a text.
+func printAndExit(k *kong.Kong, text string) error {
+	if _, err := fmt.Fprint(k.Stdout, text); err != nil {
+		return fmt.Errorf("cannot write the output: %w", err)
+	}
+
+	k.Exit(0)
+	return nil
+}
+
 // servesFromFile reports whether a process was started as a server with a --config file. It is false with --health or
 // --caught-up, because those checks must exit with 0 or 1.
 func servesFromFile(ctx *kong.Context) bool {
