@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"github.com/xuri/excelize/v2"
 )
@@ -142,9 +143,27 @@ var parts = [...]struct{ name, content string }{
 		`<cols><col min="1" max="4" width="36" customWidth="1" style="1"/></cols><sheetData>`},
 }
 
-// needsEscape matches the characters that XML cannot carry, and "_x", which Excel would read as the start of an escape
-// such as _x000D_.
-var needsEscape = regexp.MustCompile(`[\x00-\x08\x0b-\x1f\x{fffe}\x{ffff}]|_[xX]`)
+// notInXML lists the characters that XML cannot carry, for a character class.
+const notInXML = `\x00-\x08\x0b-\x1f\x{fffe}\x{ffff}`
+
+// needsEscape matches where the first character must be written as _xHHHH_ (ST_Xstring in ECMA-376): one that XML
+// cannot carry, or the underscore of a text that would be read as such an escape. The closing underscore of that text
+// may come from escaping the next character.
+var needsEscape = regexp.MustCompile(`[` + notInXML + `]|_x[[:xdigit:]]{4}[_` + notInXML + `]`)
+
+// escapeCell escapes no more than it must, because some readers, such as openpyxl, show the escapes as they are.
+func escapeCell(value string) (escaped []byte) {
+	for {
+		match := needsEscape.FindStringIndex(value)
+		if match == nil {
+			return append(escaped, value...)
+		}
+
+		first, size := utf8.DecodeRuneInString(value[match[0]:])
+		escaped = fmt.Appendf(escaped, "%s_x%04X_", value[:match[0]], first)
+		value = value[match[0]+size:] // matches can overlap
+	}
+}
 
 // SheetWriter streams a workbook whose cells are all text. excelize's writer is not used, because it silently replaces
 // control characters and truncates long values.
@@ -183,13 +202,8 @@ func WriteSheetRow(w SheetWriter, number int, values []string) error {
 			return fmt.Errorf("a cell can have at most %d characters", maxCellLength)
 		}
 
-		escaped := needsEscape.ReplaceAllStringFunc(value, func(match string) string {
-			runes := []rune(match)
-			return fmt.Sprintf("_x%04X_%s", runes[0], string(runes[1:]))
-		})
-
 		fmt.Fprintf(&row, `<c r="%c%d" s="1" t="inlineStr"><is><t xml:space="preserve">`, 'A'+i, number)
-		_ = xml.EscapeText(&row, []byte(escaped)) // a buffer does not fail
+		_ = xml.EscapeText(&row, escapeCell(value)) // a buffer does not fail
 		row.WriteString(`</t></is></c>`)
 	}
 	row.WriteString(`</row>`)
