@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -13,12 +12,12 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
 )
 
 // backupCommands is the grammar of "tandem backup".
 type backupCommands struct {
 	httpapi.Flags
+	summaryFlags
 
 	Create backupFlags `cmd:"" default:"withargs" help:"Back up all users to a directory, or update the backup in it. The word create is optional."`
 	Verify verifyFlags `cmd:"" help:"Check a backup's files, and list the times that can be restored."`
@@ -93,6 +92,8 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 	ctx, std, cancel := untilStopped(std)
 	defer cancel()
 
+	warnIfInMemory(string(flags.Dir), std.log)
+
 	options := backup.Options{Dir: string(flags.Dir), Follow: flags.Follow, Interval: flags.Interval, Wait: flags.Wait,
 		Keep: time.Duration(flags.Keep)}
 	start := time.Now()
@@ -111,22 +112,7 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 		return err
 	}
 
-	fmt.Fprintf(std.out, "%d users copied and %d changes saved in %v\n", summary.Copied, summary.Changes,
-		time.Since(start).Round(time.Millisecond))
-	if len(summary.Recopied) > 0 {
-		fmt.Fprintf(std.out, "copied again after a gap: shards %v\n", summary.Recopied)
-	}
-	if summary.Renewed {
-		fmt.Fprintln(std.out, "took a new copy for --keep")
-	}
-	ranges := manifest.Periods(summary.Manifest.Ranges)
-	if summary.Pruned {
-		fmt.Fprintf(std.out, "pruned the times before %s\n", manifest.FormatTime(ranges[0].From))
-	}
-	printRanges(std.out, ranges[len(ranges)-1:])
-	if len(ranges) > 1 {
-		fmt.Fprintf(std.out, "  earlier periods: %d (\"backup verify\" lists them)\n", len(ranges)-1)
-	}
+	reportBackup(std, parent.summaryFlags, summary, start)
 	if !flags.Follow {
 		warnWithoutRetention(gateway, std.log)
 	}
@@ -134,26 +120,8 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 	return nil
 }
 
-// warnWithoutRetention prints a warning if a node retains no events, because the next backup run then cannot get the
-// writes since this one.
-func warnWithoutRetention(gateway httpapi.Client, log io.Writer) {
-	_, overview, _ := httpapi.Status(gateway) // if this fails, the warning is just omitted
-
-	var nodes []string
-	for _, n := range overview.Nodes {
-		if n.EventRetention == api.NoRetention && n.Leads+n.Backs > 0 {
-			nodes = append(nodes, n.Name)
-		}
-	}
-
-	if len(nodes) > 0 {
-		fmt.Fprintf(log, "warning: no events are kept on %s, so restore --at cannot reach the times between two "+
-			"backups; use backup --follow, or start the nodes with --event-retention\n", strings.Join(nodes, ", "))
-	}
-}
-
 // Run runs "tandem backup verify".
-func (flags verifyFlags) Run(std streams) error {
+func (flags verifyFlags) Run(std streams, parent *backupCommands) error {
 	dir, err := directory.OpenToRead(flags.Dir)
 	if err != nil {
 		return unusableBackup(err)
@@ -167,17 +135,13 @@ func (flags verifyFlags) Run(std streams) error {
 		return unusableBackup(err)
 	}
 
-	fmt.Fprintf(std.out, "cluster %s, %d shards\n%d intact files, %d lines, %d bytes\n", report.Manifest.Incarnation,
-		len(report.Manifest.Current), report.Files, report.Lines, report.Bytes)
-	printRanges(std.out, report.Intact)
+	reportVerified(std, parent.summaryFlags, report)
 
 	switch {
 	case len(report.Problems) > 0:
 		return unusableBackup(errors.Join(report.Problems...))
 	case len(report.Intact) == 0:
 		return exitError{ExitIncomplete, manifest.ErrNoRange}
-	case !report.Manifest.Open:
-		fmt.Fprintln(std.out, "later times cannot be restored yet, because the copy after a gap is not complete")
 	}
 
 	return nil
@@ -190,15 +154,6 @@ func unusableBackup(err error) error {
 	}
 
 	return err
-}
-
-func printRanges(out io.Writer, ranges []manifest.Range) {
-	if len(ranges) > 0 {
-		fmt.Fprintln(out, "times that can be restored:")
-	}
-	for _, r := range manifest.Periods(ranges) {
-		fmt.Fprintf(out, "  %v\n", r)
-	}
 }
 
 // backupDir is the directory in "tandem backup DIR".

@@ -268,3 +268,24 @@ func TestFullDiskDuringANewCopy(t *testing.T) {
 	expectRestored(t, map[string]int{"new": 20, "large 0": 1000, "large 1": 1000}, f.dir)
 	expectRun(t, 0, "has 100 users", "restore", f.dir, "--dry-run", atSecond(1))
 }
+
+func TestBackupWarnsOfADirectoryInMemory(t *testing.T) {
+	t.Parallel()
+	mounts, _ := os.ReadFile("/proc/mounts")
+	memory, err := os.MkdirTemp("/dev/shm", "tandem")
+	defer os.RemoveAll(memory)
+	if err != nil || !bytes.Contains(mounts, []byte(" /dev/shm tmpfs ")) {
+		t.Skip("/dev/shm is not a writable tmpfs")
+	}
+
+	f := newMockFeed(t)
+	f.dir = filepath.Join(memory, "new")
+	if said := f.backUp(caughtUp(1)); !strings.Contains(said, f.dir+" is in memory") {
+		t.Errorf("no warning in: %s", said)
+	}
+
+	var said strings.Builder
+	if warnIfInMemory("/proc/new", &said); said.Len() > 0 {
+		t.Errorf("for another file system: %s", &said)
+	}
+}

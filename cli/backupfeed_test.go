@@ -60,7 +60,7 @@ func newMockFeed(t *testing.T) *mockFeed {
 			for field := range r.URL.Query() {
 				if !slices.Contains(f.indexes, field) {
 					w.WriteHeader(http.StatusBadRequest)
-					_, _ = w.Write(api.EncodeProblem(http.StatusBadRequest, "finding users needs an index", nil))
+					_, _ = w.Write([]byte(`{"detail":"finding users needs an index"}`))
 					return
 				}
 			}

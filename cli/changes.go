@@ -23,6 +23,7 @@ type changesFlags struct {
 	OnGap       string        `name:"on-gap" help:"What to do if a shard no longer has the next change: fail, or print a reset line and copy the shard again." enum:"fail,copy" default:"fail" env:"-"`
 	Checkpoints bool          `help:"Also print the checkpoint lines, which have the resume tokens for --since." env:"-"`
 	RetryFor    time.Duration `name:"retry-for" help:"How long to keep reconnecting without progress before giving up. 0 means forever." default:"1m" env:"-"`
+	Output      string        `help:"Output format: always json." default:"json" enum:"json" short:"o" env:"-"`
 }
 
 // maxPipeBytes is the most that a pipe holds, unless the system's limit has been raised.
@@ -59,7 +60,7 @@ func (flags changesFlags) Run(std streams) error {
 	defer cancel()
 
 	marks, printed, err := printFeed(ctx, gateway, flags, std)
-	if token := lastToken(marks, printed-lostBytes(std.out)); token != "" {
+	if token := lastToken(marks, printed-lostBytes(std.out.to)); token != "" {
 		fmt.Fprintf(std.log, "%s: continue with --since %s\n", proc.Program(), token)
 	}
 

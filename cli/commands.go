@@ -39,8 +39,9 @@ var errInterrupted = errors.New("interrupted by a signal")
 
 // streams are a command's standard input, output and error.
 type streams struct {
-	in       io.Reader
-	out, log io.Writer
+	in  io.Reader
+	out output
+	log io.Writer
 }
 
 // exitError ends a command with an exit code. Run prints the cause, if there is one. Any other error means exitFailed.
@@ -103,7 +104,7 @@ type commands struct {
 	Completion completionFlags  `cmd:"" help:"Print a script that completes commands in a shell."`
 	Guard      dev.GuardCommand `cmd:"" hidden:"" help:"Stop a cluster when the process that runs it has exited."`
 
-	VersionFlag kong.VersionFlag `name:"version" help:"Print the version and exit." env:"-" hidden:""`
+	VersionFlag proc.VersionFlag `name:"version" help:"Print the version and exit." env:"-" hidden:""`
 }
 
 const description = "Works with a Tandem cluster through one of its gateways, or runs a cluster on this machine."
@@ -121,17 +122,24 @@ func Run(args []string, in io.Reader, out, log io.Writer) int {
 	parser.FatalIfErrorf(err)
 	preferTokenFile(parsed)
 
-	err = parsed.Run(streams{in, out, log})
-	if err == nil {
-		return 0
-	}
+	std := streams{in, output{out, new(error)}, log}
 
+	return reportExit(std, parsed.Run(std))
+}
+
+// reportExit prints why a command has failed, if it has, and returns its exit code.
+func reportExit(std streams, err error) int {
 	exit, hasCode := errors.AsType[exitError](err)
-	if !hasCode {
+	if err != nil && !hasCode {
 		exit = exitError{exitFailed, err}
 	}
 	if exit.cause != nil {
-		fmt.Fprintf(log, "%s: %v\n", proc.Program(), exit.cause)
+		fmt.Fprintf(std.log, "%s: %v\n", proc.Program(), exit.cause)
+	}
+
+	if std.out.failed() && !errors.Is(exit.cause, errOutput) {
+		fmt.Fprintf(std.log, "%s: %v\n", proc.Program(), *std.out.failure)
+		return max(exit.code, exitFailed)
 	}
 
 	return exit.code
@@ -143,7 +151,7 @@ func grammarOptions(out, log io.Writer) []kong.Option {
 		kong.Writers(out, log), kong.Vars{"version": versionLine()}, valueDecoder(parseUserID),
 		valueDecoder(parseExactText), valueDecoder(parseDecimal), valueDecoder(parseEntityTag),
 		valueDecoder(parseSoughtEmail), valueDecoder(parseNewNode), valueDecoder(parseBackupDir),
-		valueDecoder(parseKeepPeriod), valueDecoder(parseJSONObject)}
+		valueDecoder(parseKeepPeriod), valueDecoder(parseJSONObject), valueDecoder(parseIDOrEmail)}
 }
 
 // PrintHelp prints the gateway server's help, followed by the subcommands. The subcommands have a separate kong
@@ -251,7 +259,7 @@ func refuseRepeats(parsed *kong.Context, names ...string) error {
 
 // versionFlags are the flags of "tandem version".
 type versionFlags struct {
-	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
+	outputFlags
 }
 
 // Run runs "tandem version".

@@ -90,14 +90,14 @@ func TestInvalidSinkFlagsAreUsageErrors(t *testing.T) {
 	broker := strings.TrimPrefix(f.url, "http://")
 
 	for flag, says := range map[string]string{
-		"--kafka=" + f.url:        "expected host:port",
-		"--kafka=127.0.0.1:99999": "expected host:port",
-		"--kafka-max-version=old": "expected a Kafka release",
-		"--kafka-retention=7d":    "expected forever, or a duration",
-		"--kafka-retention=0":     "expected forever, or a duration",
-		"--metrics-listen=9100":   "expected host:port",
-		"--kafka-sasl=gssapi":     "expected plain",
-		"--gateway=" + broker:     "expected http://host:port",
+		"--kafka=" + f.url:          "expected host:port",
+		"--kafka=127.0.0.1:99999":   "expected host:port",
+		"--kafka-max-version=old":   "expected a Kafka release",
+		"--kafka-retention=7d":      "expected forever, or a duration",
+		"--kafka-retention=0":       "expected forever, or a duration",
+		"--metrics-listen=9100":     "expected host:port",
+		"--kafka-sasl=gssapi":       "expected plain",
+		"--gateway=ftp://" + broker: "expected http://host:port",
 	} {
 		expectUsageError(t, says, "sink", "--gateway", f.url, "--kafka", broker, flag)
 	}

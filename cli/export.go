@@ -9,12 +9,11 @@ import (
 	"maps"
 	"net/url"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strconv"
-	"strings"
-	"syscall"
 	"time"
+
+	"github.com/alecthomas/kong"
 
 	"tandem/cli/progress"
 	"tandem/cli/userfile"
@@ -26,27 +25,49 @@ import (
 type exportFlags struct {
 	httpapi.Flags
 	File       string `arg:"" optional:"" help:"File to write, or - for standard output." default:"-"`
-	Format     string `help:"ndjson, csv, tsv or xlsx. The default follows the file's extension, and is otherwise ndjson." enum:",ndjson,csv,tsv,xlsx" default:""`
+	Format     string `help:"ndjson, json (one array), csv, tsv or xlsx. The default is ndjson, unless the file's extension is one of the last three." enum:",ndjson,json,csv,tsv,xlsx" default:""`
 	Raw        bool   `help:"Write CSV and TSV without the apostrophes that keep a spreadsheet from running values as formulas."`
-	Attributes bool   `help:"Add a column with the attributes as JSON to CSV, TSV and xlsx. NDJSON always has them."`
+	Attributes bool   `help:"Add a column with the attributes as JSON to CSV, TSV and xlsx. JSON always has them."`
 	Meta       bool   `help:"Add the times when each user was created and updated, which import --keep-created reads."`
 	After      string `help:"Checkpoint to resume at, as printed by an interrupted export."`
 	searchFlags
+	summaryFlags
+}
+
+// exportSummary is the result of "tandem export".
+type exportSummary struct {
+	File              string `json:"file"`
+	Format            string `json:"format"`
+	Exported          int    `json:"exported"`          // includes the users before --after
+	AttributesLeftOut int    `json:"attributesLeftOut"` // how many users of this run lost their attributes
+	outcome
 }
 
 // maxPageUsers is the largest page that a gateway returns.
 const maxPageUsers = 1000
 
-// errOutput marks a failed write, which may have left a partial line.
-var errOutput = errors.New("cannot write the output")
-
 // Help returns the details that kong prints for the command.
 func (exportFlags) Help() string {
-	return "Writes the users as one JSON object per line, or as CSV, TSV or xlsx, with gzip if FILE ends in .gz. " +
+	return "Writes the users as JSON lines, a JSON array, CSV, TSV or xlsx, with gzip if FILE ends in .gz. " +
 		"It reads them from a gateway page by page, so the result is not a point-in-time snapshot. It writes " +
 		"FILE.part and renames it to FILE when complete. " +
 		"Exit code: 0 complete, 2 incomplete (the output shows why, and how to resume if users were written)."
 }
+
+// Validate is called by kong.
+func (flags exportFlags) Validate(parsed *kong.Context) error {
+	if flags.Output == "json" && stdoutPath.MatchString(flags.File) {
+		return errors.New("-o json prints a summary to standard output, so the users need a FILE; to print them as " +
+			"a JSON array, use --format json")
+	}
+
+	return flags.searchFlags.Validate(parsed)
+}
+
+var (
+	stdoutPath = regexp.MustCompile(`^(-|/dev/stdout|/(dev|proc/self)/fd/1)$`)
+	jsonName   = regexp.MustCompile(`(?i)\.json(\.gz)?$`)
+)
 
 // Run runs "tandem export".
 func (flags exportFlags) Run(std streams) error {
@@ -82,13 +103,14 @@ func (flags exportFlags) Run(std streams) error {
 	}
 
 	var file *os.File
+	out := std.out.to // an export reports a failed write itself
 	if flags.File != "-" {
 		file, err = openExport(flags.File, at)
 		if err != nil {
 			return exitError{ExitIncomplete, err}
 		}
 		defer file.Close()
-		std.out = file
+		out = file
 	}
 	isPart := file != nil && file.Name() != flags.File
 
@@ -103,11 +125,24 @@ func (flags exportFlags) Run(std streams) error {
 		form = begun
 	}
 
-	at, err = exportUsers(gateway, filter, form, at, std)
+	if flags.Format == "" && form.Format == userfile.NDJSON && jsonName.MatchString(flags.File) {
+		fmt.Fprintf(std.log, "note: %s gets one JSON object per line; for a single array, use --format json\n", flags.File)
+	}
+
+	start := time.Now()
+	at, summary, err := exportUsers(gateway, filter, form, at, out, std.log)
+	if summary.AttributesLeftOut > 0 {
+		fmt.Fprintf(std.log, "warning: left out the attributes of %d of the users; to keep them, use --attributes\n",
+			summary.AttributesLeftOut)
+	}
 	if err == nil && isPart {
 		err = publishExport(file)
 	}
+
+	summary.File = flags.File
+	summary.outcome = outcome{Complete: err == nil, Seconds: secondsSince(start)}
 	if err == nil {
+		printSummary(std.out, flags.summaryFlags, summary)
 		return nil
 	}
 
@@ -122,20 +157,23 @@ func (flags exportFlags) Run(std streams) error {
 	// A failed write may leave a partial last line. Resuming can truncate that line only in a .part file, so any other
 	// output gets no checkpoint after such a failure.
 	case at.cursor != "" && (isPart || !errors.Is(err, errOutput)):
-		fmt.Fprintf(std.log, "resume with --after '"+checkpointFormat+"'\n", at.users, at.bytes, at.crc^filterSum, at.cursor)
+		after := fmt.Sprintf(checkpointFormat, at.users, at.bytes, at.crc^filterSum, at.cursor)
+		fmt.Fprintf(std.log, "resume with --after '%s'\n", after)
+		summary.Resume = []string{"--after", after}
 	}
+	printSummary(std.out, flags.summaryFlags, summary)
 
 	return exitError{code: ExitIncomplete}
 }
 
-// exportUsers writes the users after a checkpoint, page by page. After an error, it returns the checkpoint from which
-// the export can resume.
-func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, at checkpoint, std streams) (
-	checkpoint, error) {
+// exportUsers writes the users after a checkpoint, page by page, and counts them. After an error, it returns the
+// checkpoint from which the export can resume.
+func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, at checkpoint, out, log io.Writer) (
+	checkpoint, exportSummary, error) {
 	// Catch signals only if the output cannot block. A canceled context does not interrupt a blocked write, so on a
 	// pipe Ctrl-C must still kill the process.
 	ctx := context.Background()
-	if !mayBlock(std.out) {
+	if !mayBlock(out) {
 		var cancel context.CancelFunc
 		ctx, cancel = cancelOnSignal()
 		defer cancel()
@@ -144,47 +182,41 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 	start := time.Now()
 	resumedAt := at.users
 	nextReport := start.Add(progressInterval)
-	encode := userfile.NewEncoder(form)
-
-	leftOut := 0
-	defer func() {
-		if leftOut > 0 {
-			fmt.Fprintf(std.log, "warning: left out the attributes of %d of the users; to keep them, use --attributes\n",
-				leftOut)
-		}
-	}()
+	encode := userfile.NewEncoder(form, at.users)
+	summary := exportSummary{Format: form.Format, Exported: at.users}
 
 	for limit := maxPageUsers; ; {
-		page, nextLimit, err := fetchPage(ctx, gateway, filter, at.cursor, limit, std.log)
+		page, nextLimit, err := fetchPage(ctx, gateway, filter, at.cursor, limit, log)
 		if err != nil {
-			return at, err
+			return at, summary, err
 		}
 		limit = nextLimit
 
 		if form.Format == userfile.XLSX && page.Total > userfile.MaxWorkbookUsers {
-			return at, fmt.Errorf("a workbook holds at most %d users, found %d; export as CSV or NDJSON",
+			return at, summary, fmt.Errorf("a workbook holds at most %d users, found %d; export as CSV or NDJSON",
 				userfile.MaxWorkbookUsers, page.Total)
 		}
 
 		text, stripped, err := encode(page.Users, at.cursor == "", page.Next == "")
 		if err == nil {
-			_, err = std.out.Write(text)
+			_, err = out.Write(text)
 		}
 		if err != nil {
-			return at, fmt.Errorf("%w: %w", errOutput, err)
+			return at, summary, fmt.Errorf("%w: %w", errOutput, err)
 		}
 
-		leftOut += stripped
 		users := at.users + len(page.Users)
+		summary.Exported = users
+		summary.AttributesLeftOut += stripped
 		if page.Next == "" {
-			fmt.Fprintf(std.log, "%d exported in %v\n", users, time.Since(start).Round(time.Millisecond))
-			return at, nil
+			fmt.Fprintf(log, "%d exported in %v\n", users, time.Since(start).Round(time.Millisecond))
+			return at, summary, nil
 		}
 		at = checkpoint{users, at.bytes + int64(len(text)), crc32.Update(at.crc, crc32.IEEETable, text), page.Next}
 
 		if now := time.Now(); now.After(nextReport) {
 			update := progress.Update{Unit: "users", Done: int64(users), Total: int64(page.Total), Resumed: int64(resumedAt)}
-			fmt.Fprintln(std.log, progress.Describe(update, now.Sub(start)))
+			fmt.Fprintln(log, progress.Describe(update, now.Sub(start)))
 			nextReport = now.Add(progressInterval)
 		}
 	}
@@ -228,112 +260,6 @@ func fetchPage(ctx context.Context, gateway httpapi.Client, filter url.Values, c
 	}
 
 	return httpapi.Page{}, limit, errInterrupted
-}
-
-// partSuffix is appended to the file's name while an export is being written. The file gets its final name only when it
-// is complete, so a failed export does not destroy the previous file.
-const partSuffix = ".part"
-
-// checkpoint is a position in an export. The zero value is the start.
-type checkpoint struct {
-	users  int
-	bytes  int64
-	crc    uint32 // checksum of the bytes written so far
-	cursor string // the API's cursor for the next page
-}
-
-// checkpointFormat is the syntax of --after. Checkpoints printed by earlier releases must stay valid.
-const checkpointFormat = "%d:%d:%x:%s"
-
-func parseCheckpoint(text string) (c checkpoint, err error) {
-	if text == "" {
-		return c, nil
-	}
-	if _, err = fmt.Sscanf(text, checkpointFormat, &c.users, &c.bytes, &c.crc, &c.cursor); err != nil {
-		return c, fmt.Errorf("--after %q: expected a checkpoint printed by an interrupted export", text)
-	}
-	return c, nil
-}
-
-// descriptorPath matches paths that name an open file descriptor, such as /dev/stdout or /dev/fd/3.
-var descriptorPath = regexp.MustCompile(`^/(dev/std(out|err)|(dev|proc/\w+)/fd/\d+)$`)
-
-// openExport opens the temporary file path.part, with the owner and permissions of the file it will replace. If path is
-// a pipe, device or file descriptor, path itself is opened.
-func openExport(path string, at checkpoint) (*os.File, error) {
-	old, statErr := os.Stat(path)
-	exists := statErr == nil
-	if exists && (!old.Mode().IsRegular() || descriptorPath.MatchString(path)) {
-		return os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
-	}
-
-	if _, err := os.Lstat(path); err == nil {
-		path, err = filepath.EvalSymlinks(path)
-		if err != nil {
-			return nil, fmt.Errorf("cannot resolve the output file's symbolic links: %w", err)
-		}
-	}
-
-	path += partSuffix
-	if at.cursor != "" {
-		return reopenPart(path, at)
-	}
-
-	_ = os.Remove(path) // remove an earlier export's .part file; if this fails, so does the exclusive create below
-	if !exists {
-		return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	}
-
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return nil, err
-	}
-
-	// Copy the old file's group, mode and owner as far as permitted. If the group cannot be copied, the mode stays
-	// 0600. Only root can change the owner.
-	owner := old.Sys().(*syscall.Stat_t)
-	if err := file.Chown(-1, int(owner.Gid)); err == nil {
-		_ = file.Chmod(old.Mode())
-		_ = file.Chown(int(owner.Uid), -1)
-	}
-
-	return file, nil
-}
-
-// reopenPart opens an interrupted export's .part file, verifies its checksum, and truncates it to the checkpoint.
-func reopenPart(path string, at checkpoint) (*os.File, error) {
-	file, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return nil, err
-	}
-
-	sum := crc32.NewIEEE()
-	if _, err = io.CopyN(sum, file, at.bytes); err == io.EOF || err == nil && sum.Sum32() != at.crc {
-		err = fmt.Errorf("--after: %s does not match the checkpoint, or a filter, --attributes or --meta has "+
-			"changed; start again without --after", path)
-	}
-	if err == nil {
-		err = file.Truncate(at.bytes)
-	}
-	if err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	return file, nil
-}
-
-// publishExport gives a complete .part file its final name. It fails if another export has replaced that file.
-func publishExport(part *os.File) error {
-	if err := part.Sync(); err != nil {
-		return err
-	}
-
-	written, err := part.Stat()
-	named, statErr := os.Stat(part.Name())
-	if err != nil || statErr != nil || !os.SameFile(written, named) {
-		return fmt.Errorf("%s was replaced or removed during the export", part.Name())
-	}
-
-	return os.Rename(part.Name(), strings.TrimSuffix(part.Name(), partSuffix))
 }
 
 // mayBlock reports whether a write can block indefinitely, as on a pipe.

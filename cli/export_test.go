@@ -101,7 +101,8 @@ func TestResumedExportKeepsItsForm(t *testing.T) {
 		return 0
 	})
 
-	for name, format := range map[string]string{"users.txt": "csv", "users.gz": "tsv", "users.csv": "ndjson"} {
+	for name, format := range map[string]string{"users.txt": "csv", "users.gz": "tsv", "users.csv": "ndjson",
+		"users.json": "json", "users.json.gz": "json"} {
 		file, log := filepath.Join(t.TempDir(), name), bytes.Buffer{}
 		runCommand("export", []string{file, "--gateway", onePage, "--format", format}, nil, nil, &log)
 		_, after, _ := strings.Cut(strings.TrimSuffix(log.String(), "'\n"), "--after '")
@@ -112,4 +113,18 @@ func TestResumedExportKeepsItsForm(t *testing.T) {
 			t.Errorf("%s: %s", name, &log)
 		}
 	}
+}
+
+func TestExportNamesTheFormatForAJSONFile(t *testing.T) {
+	t.Parallel()
+	r, file := newRig(t, ample, ample/2), filepath.Join(t.TempDir(), "users.json")
+	r.Must(201, "POST", "/api/user/", ada)
+
+	for format, want := range map[string]string{"": ada + "\n", "ndjson": ada + "\n", "json": "[\n" + ada + "\n]\n"} {
+		said := expectRun(t, 0, "", "export", file, "--format="+format, "--gateway", r.URL)
+		if text, _ := os.ReadFile(file); string(text) != want || strings.Contains(said, "--format json") != (format == "") {
+			t.Errorf("--format=%s wrote %q and said %q", format, text, said)
+		}
+	}
+	expectUsageError(t, "--format json", "export", "-o", "json", "--gateway", r.URL)
 }

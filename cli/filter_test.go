@@ -150,3 +150,20 @@ func TestNextPageWithoutACursorIsAnError(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, out)
 	}
 }
+
+func TestGetByEmail(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+	r.store.Put(wire.Record{ID: "ada", Email: "a+b@example.org"}, wire.Record{ID: "x", Email: "twin@example.org"},
+		wire.Record{ID: "y", Email: "twin@example.org"})
+	get := func(code int, says, who string) string {
+		return expectRun(t, code, says, "user", "get", who, "--gateway", r.URL)
+	}
+
+	get(exitFailed, "tandem index create email", "a+b@example.org")
+	r.store.AddIndexes(shard.EmailIndex)
+	get(0, get(0, "ETAG", "ada"), "A+b@example.org")
+	get(exitNotFound, "no user has the email", "nobody@example.org")
+	get(exitConflict, "user list --email 'twin@example.org'", "twin@example.org")
+	expectUsageError(t, "user get EMAIL", "user", "delete", "a+b@example.org", "--gateway", r.URL)
+}

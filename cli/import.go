@@ -35,6 +35,7 @@ type importFlags struct {
 	OnConflict  string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, replace overwrites all of it, also its attributes." enum:"fail,skip,replace" default:"fail"`
 	First       int      `help:"Line number to start at. An interrupted import prints the value to resume with." default:"1"`
 	Rejected    string   `help:"File to which rejected lines are appended, with the reasons." default:"rejected.ndjson"`
+	summaryFlags
 }
 
 const (
@@ -85,7 +86,10 @@ func (flags importFlags) Run(std streams) error {
 	askUnique := func() ([]string, bool, error) { return httpapi.UniqueFields(httpapi.WithContext(ctx, gateway)) }
 	go cutBatches(ctx, readInput(ctx, in, flags, tempDir, pool.notes), askUnique, flags, pool.batches)
 
-	return collectResults(flags, size, pool, cancel, std.log)
+	summary, err := collectResults(flags, size, pool, cancel, std.log)
+	printSummary(std.out, flags.summaryFlags, summary)
+
+	return err
 }
 
 // checkInput returns the size of the input, or 0 if it is not a regular file. It fails if the input is also the

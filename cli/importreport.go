@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -35,6 +36,17 @@ type importProgress struct {
 	finished  map[int]position // where each finished batch after nextBatch ends, by batch number
 }
 
+// importSummary is the result of "tandem import".
+type importSummary struct {
+	DryRun       bool   `json:"dryRun"`
+	Created      int    `json:"created"` // in a dry run, the valid users
+	Changed      int    `json:"changed"`
+	Skipped      int    `json:"skipped"`
+	Rejected     int    `json:"rejected"`
+	RejectedFile string `json:"rejectedFile,omitempty"`
+	outcome
+}
+
 // position is a place in the input: a line number, and the approximate number of bytes up to that line.
 type position struct {
 	line   int
@@ -55,7 +67,7 @@ type rejectedLine struct {
 
 // collectResults counts finished batches, prints progress and saves rejected lines until all senders have ended. It
 // cancels the import at the first failure.
-func collectResults(flags importFlags, size int64, pool senders, cancel func(), log io.Writer) error {
+func collectResults(flags importFlags, size int64, pool senders, cancel func(), log io.Writer) (importSummary, error) {
 	start := time.Now()
 	p := importProgress{done: position{line: flags.First - 1}, finished: map[int]position{}}
 	var failure, saveErr error
@@ -104,28 +116,32 @@ func collectResults(flags importFlags, size int64, pool senders, cancel func(), 
 		}
 	}
 
+	summary := importSummary{DryRun: flags.DryRun, Created: p.created, Changed: p.changed, Skipped: p.skipped,
+		Rejected: p.rejected, outcome: outcome{Complete: failure == nil && reachedEOF, Seconds: secondsSince(start)}}
 	printTotals(p, flags.DryRun, time.Since(start), log)
 	if p.rejected > 0 && saveErr == nil && !flags.DryRun {
 		fmt.Fprintf(log, "rejected lines and the reasons were appended to %s\n", flags.Rejected)
+		summary.RejectedFile = flags.Rejected
 	}
 
-	if flags.DryRun && (failure != nil || !reachedEOF) {
-		return exitError{ExitIncomplete, cmp.Or(failure, errInterrupted)}
+	if flags.DryRun && !summary.Complete {
+		return summary, exitError{ExitIncomplete, cmp.Or(failure, errInterrupted)}
 	}
 	if errors.Is(failure, errInput) && p.done.line == 0 && !anyLines {
-		return exitError{ExitIncomplete, fmt.Errorf("nothing imported: %w", failure)}
+		return summary, exitError{ExitIncomplete, fmt.Errorf("nothing imported: %w", failure)}
 	}
-	if failure != nil || !reachedEOF {
+	if !summary.Complete {
 		next := p.done.line + 1
+		summary.Resume = []string{"--first", strconv.Itoa(next)}
 		err := fmt.Errorf("import incomplete: %w; all lines before %d are done, resume with --first %d",
 			cmp.Or(failure, errInterrupted), next, next)
-		return exitError{ExitIncomplete, err}
+		return summary, exitError{ExitIncomplete, err}
 	}
 	if p.rejected > 0 {
-		return exitError{code: exitRejected}
+		return summary, exitError{code: exitRejected}
 	}
 
-	return nil
+	return summary, nil
 }
 
 // countBatch adds a batch to the progress and returns its rejected lines.

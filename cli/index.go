@@ -19,12 +19,12 @@ import (
 // indexCommands is the grammar of "tandem index".
 type indexCommands struct {
 	httpapi.Flags
-	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
-	JSON   bool   `name:"json" help:"The same as --output json." env:"-"`
+	outputFlags
+	JSON bool `name:"json" help:"The same as --output json." hidden:"" env:"-"`
 
 	List   indexListFlags   `cmd:"" help:"Show each index and unique constraint, with its progress."`
-	Create indexCreateFlags `cmd:"" help:"Create an index or a unique constraint, and wait until it is ready."`
-	Drop   indexDropFlags   `cmd:"" help:"Delete an index or a unique constraint."`
+	Create indexCreateFlags `cmd:"" help:"Create an index or a unique constraint, and by default wait until it is ready."`
+	Drop   indexDropFlags   `cmd:"" help:"Delete an index or a unique constraint. By default, wait only for a constraint."`
 }
 
 // Help returns the details that kong prints for the command.
@@ -87,7 +87,7 @@ type indexCreateFlags struct {
 	Unique bool   `help:"Instead of an index, create a constraint that refuses duplicates, and list the existing ones." env:"-"`
 	Force  bool   `help:"Create it even if the cluster then takes more than twice the size of its users' JSON." env:"-"`
 	DryRun bool   `help:"Show the projected space, and change nothing." xor:"mode" env:"-"`
-	NoWait bool   `help:"Exit once the index or constraint is enabled, without waiting for the nodes." xor:"mode" env:"-"`
+	waitFlags
 }
 
 // Validate is called by kong.
@@ -103,7 +103,7 @@ func (flags indexCreateFlags) Validate() error {
 // the last state of the indexes that it saw.
 func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
 	if flags.Unique {
-		return createConstraint(out, gateway, flags.Name, !flags.NoWait)
+		return createConstraint(out, gateway, flags.Name, flags.waits(true))
 	}
 
 	change, err := httpapi.CreateIndex(gateway, flags.Name, true, false)
@@ -134,11 +134,11 @@ func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
 	if !change.Changed {
 		text = fmt.Sprintf("The index %s was enabled already.\n", flags.Name)
 	}
-	if err = printResult(out, change, text, ""); err != nil || flags.NoWait {
+	if err = printResult(out, change, text, ""); err != nil || !flags.waits(true) {
 		return err
 	}
 
-	all, err := watchIndex(gateway, flags.Name, change.Revision, indexPatience, out.log)
+	all, err := watchIndex(gateway, flags.Name, api.IndexReady, change.Revision, indexPatience, out.log)
 	text = ""
 	if err == nil {
 		text = fmt.Sprintf("The index %s is ready on all %d replicas.\n", flags.Name, 2*all.Shards)
@@ -165,7 +165,7 @@ func describeProjection(name string, p *api.IndexProjection) string {
 type indexDropFlags struct {
 	Name   string `arg:"" help:"The index: email or group. With --unique: email or attributes.KEY." complete:"email,group"`
 	Unique bool   `help:"Drop the unique constraint on the field, and leave its index as it is." env:"-"`
-	NoWait bool   `help:"With --unique, exit without waiting until duplicates are accepted." env:"-"`
+	waitFlags
 }
 
 // Validate is called by kong.
@@ -174,12 +174,18 @@ func (flags indexDropFlags) Validate() error { return checkIndexName(flags.Name,
 // Run runs "tandem index drop".
 func (flags indexDropFlags) Run(out printer, gateway httpapi.Client) error {
 	if flags.Unique {
-		return dropConstraint(out, gateway, flags.Name, !flags.NoWait)
+		return dropConstraint(out, gateway, flags.Name, flags.waits(true))
 	}
 
 	change, err := httpapi.DropIndex(gateway, flags.Name)
 	if err != nil {
 		return requestFailure(err)
+	}
+
+	if flags.waits(false) {
+		if _, err = watchIndex(gateway, flags.Name, api.IndexOff, change.Revision, indexPatience, out.log); err != nil {
+			return err
+		}
 	}
 
 	text := fmt.Sprintf("The index %s is dropped. The nodes free its space in the background.\n", flags.Name)
@@ -199,16 +205,21 @@ type patience struct {
 
 var indexPatience = patience{poll: 250 * time.Millisecond, absent: 10 * time.Second, stalled: 2 * time.Minute}
 
-// watchIndex shows the progress of an index until it is ready on every replica, and returns the last state that it saw.
-// It ignores responses older than the given revision of the cluster state, because they do not include the change yet.
-func watchIndex(gateway httpapi.Client, name string, revision uint64, wait patience, log io.Writer) (
+// watchIndex shows the progress of an index until its state is goal, api.IndexReady or api.IndexOff, and returns the
+// last state that it saw. It ignores responses older than the given revision of the cluster state, because they do not
+// include the change yet.
+func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait patience, log io.Writer) (
 	api.ClusterIndexes, error) {
 	ctx, cancel := cancelOnSignal()
 	defer cancel()
 	display := progress.Start(log)
 	defer progress.Stop(display)
 
-	const resume = "the cluster keeps building the index; repeat this command to watch it"
+	work, opposite := "building", "dropped"
+	if goal == api.IndexOff {
+		work, opposite = "dropping", "created again"
+	}
+	resume := "the cluster keeps " + work + " the index; repeat this command to watch it"
 	var all api.ClusterIndexes
 	var index api.IndexStatus
 
@@ -220,16 +231,19 @@ func watchIndex(gateway httpapi.Client, name string, revision uint64, wait patie
 				changed = time.Now()
 			}
 			all, index = latest, latest.Indexes[i]
+		}
+		if goal == api.IndexReady && index.State != "" {
 			progress.Set(display, progress.Update{Phase: "indexing", Unit: "users",
 				Done: int64(index.Done * float64(all.Users)), Total: int64(all.Users)})
 		}
 
 		idle := time.Since(changed)
+		isDropped := index.State == api.IndexOff || index.State == api.IndexDropping
 		switch {
-		case index.State == api.IndexReady:
+		case index.State == goal:
 			return all, nil
-		case index.State == api.IndexOff, index.State == api.IndexDropping:
-			return all, exitError{exitConflict, fmt.Errorf("the index %s has been dropped meanwhile", name)}
+		case index.State != "" && isDropped != (goal == api.IndexOff):
+			return all, exitError{exitConflict, fmt.Errorf("the index %s has been %s meanwhile", name, opposite)}
 		case httpapi.IsDenied(err), err != nil && idle > wait.stalled:
 			return all, exitError{failureCode(err), fmt.Errorf("%s; %s", printable(err.Error()), resume)}
 		case err == nil && index.State == api.IndexPartial && idle > wait.absent, idle > wait.stalled:

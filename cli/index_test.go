@@ -45,6 +45,9 @@ func TestIndexCommands(t *testing.T) {
 		{"create email", []any{small, created, emailIndex(2, api.IndexOff, 0), ready}, 0, "ready on all 48 replicas"},
 		{"create email -o json", []any{small, created, ready}, 0, "}}\n{\"revision\":3,"},
 		{"create email", []any{small, created, emailIndex(4, api.IndexOff, 0)}, exitConflict, "dropped meanwhile"},
+		{"create email --wait", []any{small, created, ready}, 0, "ready on all 48 replicas"},
+		{"drop email --wait", []any{created, emailIndex(3, api.IndexDropping, 0), emailIndex(3, api.IndexOff, 0)}, 0, "is dropped"},
+		{"drop email --wait", []any{created, ready}, exitConflict, "created again meanwhile"},
 		{"drop email", []any{created}, 0, "is dropped"},
 		{"drop email", []any{api.IndexChange{Applied: true}}, 0, "was not enabled"},
 	} {
@@ -70,7 +73,7 @@ func TestWatchingAnIndexEndsWithoutProgress(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		_, err = watchIndex(gateway, "email", 1, wait, io.Discard)
+		_, err = watchIndex(gateway, "email", api.IndexReady, 1, wait, io.Discard)
 		const want = "32 of 48 replicas, in 24 of 24 shards, which is enough for queries; db-1: refused"
 		if exit, _ := errors.AsType[exitError](err); exit.code != ExitIncomplete || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want exit code %d and %q", state, err, ExitIncomplete, want)

@@ -10,12 +10,13 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/wire/proc"
 )
 
 // nodesCommands is the grammar of "tandem nodes".
 type nodesCommands struct {
 	httpapi.Flags
-	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
+	outputFlags
 
 	List       nodesListFlags  `cmd:"" help:"Show the nodes and the running operation."`
 	Add        addFlags        `cmd:"" help:"Add a node, and move its share of the replicas to it."`
@@ -25,7 +26,7 @@ type nodesCommands struct {
 	SetAddress setAddressFlags `cmd:"" help:"Change the address at which a node is dialled."`
 }
 
-// exitCancelled is the exit code of --watch if the operation was undone.
+// exitCancelled is the exit code of --wait if the operation was undone.
 const exitCancelled = 2
 
 // changeTimeout is the request timeout for changing nodes or indexes. It exceeds the time that a gateway may need to
@@ -43,15 +44,31 @@ func adminTimeout(parsed *kong.Context) time.Duration {
 
 // Help returns the details that kong prints for the command.
 func (nodesCommands) Help() string {
-	return "Requires the admin role. The cluster keeps serving, and an operation continues after the command has " +
-		"exited. Exit code: 0 done, 1 invalid request, 2 the watched operation was cancelled, 3 the gateway or the " +
-		"cluster is unavailable, 5 refused, 6 the token is missing or insufficient, 80 invalid flags."
+	return "Requires the admin role. A command exits once its operation has begun, unless it has --wait. The cluster " +
+		"keeps serving, and the operation continues even after Ctrl-C. Exit code: 0 done, 1 invalid request, 2 the " +
+		"awaited operation was cancelled, 3 the gateway or the cluster is unavailable, 5 refused, 6 the token is " +
+		"missing or insufficient, 80 invalid flags."
 }
 
 // changeFlags are the flags shared by all "tandem nodes" subcommands that change the cluster.
 type changeFlags struct {
 	DryRun bool `help:"Show the plan, and change nothing." xor:"mode" env:"-"`
-	Watch  bool `help:"Show progress until the operation has finished." xor:"mode" env:"-"`
+	waitFlags
+}
+
+// waitFlags say whether a command waits for the work that it has started in the cluster.
+type waitFlags struct {
+	Wait   *bool `help:"Show progress until the change has finished." aliases:"watch" xor:"mode" env:"-"`
+	NoWait bool  `help:"Exit once the change has begun." xor:"mode" env:"-"`
+}
+
+// waits reports whether to wait, given what the command does without either flag.
+func (flags waitFlags) waits(byDefault bool) bool {
+	if flags.Wait != nil {
+		return *flags.Wait
+	}
+
+	return byDefault && !flags.NoWait
 }
 
 // newNode is an argument of the form NAME=HOST:PORT. The gateway validates its parts.
@@ -68,7 +85,7 @@ func parseNewNode(text string) (newNode, error) {
 
 // nodesListFlags are the flags of "tandem nodes list".
 type nodesListFlags struct {
-	Watch bool `help:"Show progress until the running operation has finished." env:"-"`
+	Watch bool `help:"Show progress until the running operation has finished." aliases:"wait" env:"-"`
 }
 
 // addFlags are the flags of "tandem nodes add".
@@ -110,6 +127,7 @@ func (nodes nodesCommands) Run(std streams, parsed *kong.Context) error {
 	}
 
 	out := printer{std, nodes.Output == "json"}
+	waits := flags.waits(false)
 	var cluster api.ClusterNodes
 	if isChange {
 		change.DryRun = flags.DryRun
@@ -119,15 +137,15 @@ func (nodes nodesCommands) Run(std streams, parsed *kong.Context) error {
 			return requestFailure(err)
 		}
 		cluster = result.After
-		err = printResult(out, result, planText(change, result), adviceAfterChange(change, result, flags.Watch))
+		err = printResult(out, result, planText(change, result), adviceAfterChange(change, result, waits))
 	} else {
 		cluster, err = httpapi.Nodes(gateway)
 		if err != nil {
 			return requestFailure(err)
 		}
-		err = printResult(out, cluster, nodesTable(cluster), adviceWhileRunning(cluster, flags.Watch))
+		err = printResult(out, cluster, nodesTable(cluster), adviceWhileRunning(cluster, waits))
 	}
-	if err != nil || !flags.Watch || cluster.Operation == nil {
+	if err != nil || !waits || cluster.Operation == nil {
 		return err
 	}
 
@@ -153,17 +171,22 @@ func requestedChange(nodes nodesCommands, name string) (_ api.NodeChange, _ chan
 		return api.NodeChange{Action: api.ActionSetAddress, Node: c.Name, Address: c.Address}, c.changeFlags, true
 	}
 
-	return api.NodeChange{}, changeFlags{Watch: nodes.List.Watch}, false
+	return api.NodeChange{}, changeFlags{waitFlags: waitFlags{Wait: &nodes.List.Watch}}, false
 }
 
 const (
 	watchPollInterval = 500 * time.Millisecond
 	watchPatience     = 5 * time.Minute // how long the gateway or the cluster may be unavailable
+
+	stoppedWatching = "stopped watching, but the operation continues"
 )
 
 // watchOperation prints the progress of a cluster's operation until it has ended. It only appends lines, so the output
 // suits a pipe or a log as well as a terminal.
 func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNodes) error {
+	defer noteOnSignal(out.log, fmt.Sprintf(`%s; "%s nodes list --watch" follows it, and "%[2]s nodes cancel" undoes it`,
+		stoppedWatching, proc.Program()))()
+
 	watched := cluster.Operation
 	shown := ""
 	var shownAt, failingSince time.Time
@@ -176,9 +199,9 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 		case err == nil:
 			failingSince = time.Time{}
 		case httpapi.IsDenied(err):
-			return exitError{exitDenied, fmt.Errorf("stopped watching, but the operation continues: %w", err)}
+			return exitError{exitDenied, fmt.Errorf("%s: %w", stoppedWatching, err)}
 		case !failingSince.IsZero() && time.Since(failingSince) > watchPatience:
-			return exitError{ExitUnreachable, fmt.Errorf("stopped watching, but the operation continues: %w", err)}
+			return exitError{ExitUnreachable, fmt.Errorf("%s: %w", stoppedWatching, err)}
 		case failingSince.IsZero():
 			failingSince = time.Now()
 			fmt.Fprintf(out.log, "cannot read the progress; retrying for up to %s: %q\n", watchPatience, err)

@@ -7,7 +7,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"tandem/gateway/api"
 )
@@ -90,7 +92,7 @@ func TestNodesCommands(t *testing.T) {
 		code      int
 		want      []string // texts that must appear in the request's body, the output or the log
 	}{
-		"list": {"list", []any{adding}, 0, []string{"db-3  127.0.0.1:7403  joining  down", "0 of 12", "1m1s left"}},
+		"list": {"list", []any{adding}, 0, []string{"db-3  127.0.0.1:7403  joining  dead", "0 of 12", "1m1s left"}},
 		"dry run": {add + " --dry-run", []any{api.NodeChangeResult{Plan: plan, After: adding}}, 0,
 			[]string{`"dryRun":true`, "12 (1.5 GiB), in about 1m30s", "unknown", "downgraded", "Nothing has changed"}},
 		"add": {add, []any{applied(adding)}, 0, []string{`{"action":"add","name":"db-3","address":"127.0.0.1:7403"}`,
@@ -106,7 +108,8 @@ func TestNodesCommands(t *testing.T) {
 
 		"watch a drain": {"drain db-3 --watch", []any{applied(draining), clusterOf(2, nil, three...)}, 0,
 			[]string{"db-3 can be stopped and its data directory deleted"}},
-		"watch past an outdated state": {add + " --watch",
+		"no wait": {add + " --no-wait", []any{applied(adding)}, 0, []string{"Follow the operation"}},
+		"watch past an outdated state": {add + " --wait",
 			[]any{applied(adding), clusterOf(0, nil, three...), stalled, clusterOf(2, nil, four...)}, 0,
 			[]string{"stalled: the disk is full", "Finished: add db-3"}},
 		"watch past a restart": {"list --watch", []any{adding, http.StatusInternalServerError, hangUp,
@@ -114,7 +117,7 @@ func TestNodesCommands(t *testing.T) {
 		"cancelled": {add + " --watch", []any{applied(adding), undoing, clusterOf(3, nil, three...)}, exitCancelled,
 			[]string{"undo add db-3", "Cancelled: add db-3", "db-3 can be stopped"}},
 		"cancelled between two polls": {"list --watch", []any{adding, clusterOf(3, nil, three...)}, exitCancelled, nil},
-		"watch a cancellation": {"cancel --watch", []any{applied(undoing), clusterOf(3, nil, three...)}, 0,
+		"watch a cancellation": {"cancel --wait", []any{applied(undoing), clusterOf(3, nil, three...)}, 0,
 			[]string{"Finished: undo add db-3", "db-3 can be stopped"}},
 		"nothing to watch": {"list --watch", []any{clusterOf(0, nil, three...)}, 0, []string{"No operation"}},
 		"token revoked":    {"list --watch", []any{adding, 401}, exitDenied, []string{"stopped watching, but"}},
@@ -156,5 +159,43 @@ func TestNodesPrintsOnlyJSONToStandardOutput(t *testing.T) {
 		if !json.Valid([]byte(line)) {
 			t.Errorf("not JSON: %s", line)
 		}
+	}
+}
+
+func TestSignalWhileWaitingSaysThatTheWorkContinues(t *testing.T) {
+	t.Parallel()
+	draining := clusterOf(1, &api.NodeOperation{Kind: "drain", Leaving: "db-3"}, "db-0", "db-3")
+
+	for _, line := range []string{"nodes drain db-3 --wait", "purge"} {
+		waiting := make(chan struct{}, 1)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if body, _ := io.ReadAll(r.Body); bytes.Contains(body, []byte("drain")) {
+				_ = json.NewEncoder(w).Encode(applied(draining))
+				return
+			}
+			waiting <- struct{}{}
+			<-r.Context().Done()
+		}))
+		t.Cleanup(server.Close)
+
+		command, said := startCommand(t, "unlimited", append(strings.Fields(line), "--gateway", server.URL)...)
+		select {
+		case <-waiting:
+		case <-time.After(ample):
+			t.Fatalf("%s does not wait", line)
+		}
+		_ = command.Process.Signal(syscall.SIGTERM)
+		if _ = command.Wait(); command.ProcessState.Exited() || !strings.Contains(said.String(), "continues") {
+			t.Errorf("%s: got %v, want a note and death by the signal: %s", line, command.ProcessState, said)
+		}
+	}
+}
+
+func TestWaitExcludesItsOpposites(t *testing.T) {
+	t.Parallel()
+	gateway := newMockFeed(t).url
+
+	for _, line := range []string{"nodes cancel --no-wait", "nodes cancel --dry-run", "index create email --no-wait"} {
+		expectUsageError(t, "can't be used together", append(strings.Fields(line), "--wait", "--gateway", gateway)...)
 	}
 }

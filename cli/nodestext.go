@@ -17,16 +17,16 @@ import (
 // nodesTable returns a table of the nodes, followed by the ring and the running operation.
 func nodesTable(cluster api.ClusterNodes) string {
 	var text strings.Builder
-	var down string
+	var dead string
 
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NODE\tADDRESS\tSTATUS\tSTATE\tLEADS\tBACKS\tTARGET\tDATA\tFREE")
 	for _, n := range cluster.Nodes {
-		state, data := "down", "-"
+		state, data := "dead", "-"
 		if n.Up {
-			state, data = "up", binarySize(n.Bytes)
+			state, data = "live", binarySize(n.Bytes)
 		} else {
-			down += fmt.Sprintf("%s is down: %s\n", n.Name, n.Reason)
+			dead += fmt.Sprintf("%s is dead: %s\n", n.Name, n.Reason)
 		}
 
 		free := "-"
@@ -38,7 +38,7 @@ func nodesTable(cluster api.ClusterNodes) string {
 	}
 	_ = table.Flush() // writing to a strings.Builder cannot fail
 
-	text.WriteString("\n" + down)
+	text.WriteString("\n" + dead)
 	if cluster.Operation == nil {
 		return text.String() + "Ring: " + strings.Join(cluster.Ring, ", ") + "\nNo operation is running.\n"
 	}
@@ -163,7 +163,7 @@ const (
 )
 
 // adviceAfterChange returns the operator's next steps after a change or its dry run. watches is true if the command
-// will go on to show the operation's progress (--watch).
+// will go on to show the operation's progress (--wait).
 func adviceAfterChange(change api.NodeChange, result api.NodeChangeResult, watches bool) string {
 	cluster := result.After
 	node, _ := findNode(cluster, change.Node)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	jsonv2 "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/mattn/go-runewidth"
 
 	"tandem/client/httpapi"
@@ -36,21 +37,14 @@ func printUser(out io.Writer, flags *userCommands, user httpapi.TaggedUser) erro
 	return err
 }
 
-// arrayElements returns users as a fragment of a JSON array, one to a line. With isFirst, the fragment includes the
-// opening bracket.
-func arrayElements(users []api.User, isFirst bool) string {
-	var text []byte
-
+// encodeUsers returns the JSON of each user.
+func encodeUsers(users []api.User) []jsontext.Value {
+	texts := make([]jsontext.Value, len(users))
 	for i := range users {
-		separator := ",\n"
-		if isFirst && i == 0 {
-			separator = "[\n"
-		}
-		user, _ := jsonv2.Marshal(&users[i]) // it was decoded from valid JSON
-		text = append(append(text, separator...), user...)
+		texts[i], _ = jsonv2.Marshal(&users[i]) // it was decoded from valid JSON
 	}
 
-	return string(text)
+	return texts
 }
 
 // userTitles are the columns that every table of users starts with.
@@ -139,33 +133,4 @@ func alignRows(rows [][]string, widths []int) string {
 	}
 
 	return lines.String()
-}
-
-// printer writes the output of "tandem nodes" and "tandem index".
-type printer struct {
-	streams
-	isJSON bool
-}
-
-// printResult writes text and then advice to standard output. If p.isJSON is set, it instead writes value there as one
-// line of JSON, and advice to standard error.
-func printResult(p printer, value any, text, advice string) error {
-	if !p.isJSON {
-		_, err := io.WriteString(p.out, strings.Map(harmless, text+advice))
-		return err
-	}
-
-	err := json.NewEncoder(p.out).Encode(value)
-	_, _ = io.WriteString(p.log, strings.Map(harmless, advice)) // there is nowhere else to report a failure
-
-	return err
-}
-
-// harmless replaces a character on which a terminal would act, because the output can quote text from a remote process.
-func harmless(r rune) rune {
-	if r == '\n' || strconv.IsGraphic(r) {
-		return r
-	}
-
-	return '\uFFFD'
 }

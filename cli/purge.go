@@ -20,8 +20,8 @@ import (
 // purgeFlags are the flags of "tandem purge".
 type purgeFlags struct {
 	httpapi.Flags
-	Wait   time.Duration `help:"How long to wait for the nodes. A node that takes longer keeps purging, but is reported as not purged." default:"1h"`
-	Output string        `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
+	Wait time.Duration `help:"How long to wait for the nodes. A node that takes longer keeps purging, but is reported as not purged." default:"1h"`
+	outputFlags
 }
 
 // The exit codes of "tandem purge", beside 0 and ExitUnreachable.
@@ -50,13 +50,15 @@ func (flags purgeFlags) Run(std streams) error {
 		return err
 	}
 
+	defer noteOnSignal(std.log, "stopped waiting, but a purge that has begun continues on the nodes")()
+
 	result, err := awaitPurge(gateway, flags, std.log)
 	if err != nil {
 		return exitError{ExitUnreachable, fmt.Errorf("cannot purge through %s: %w", flags.Gateway, err)}
 	}
 
 	if flags.Output == "json" {
-		_ = json.NewEncoder(std.out).Encode(result) // the exit code still reports the outcome
+		_ = json.NewEncoder(std.out).Encode(result) // Run reports a failed write
 	} else {
 		printPurge(std.out, result)
 	}
@@ -131,7 +133,7 @@ func printPurge(out io.Writer, result api.ClusterPurge) {
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", n.Name, n.State, strings.Join(details, "; "))
 	}
-	_ = table.Flush() // the exit code still reports the outcome
+	_ = table.Flush() // Run reports a failed write
 
 	fmt.Fprintf(out, "\n%d of %d nodes purged\n", purged, len(result.Nodes))
 }

@@ -30,6 +30,7 @@ type restoreFlags struct {
 	Prune     bool     `help:"With --overwrite, also delete the selected users that did not exist at that time." env:"-"`
 	Partial   bool     `help:"Restore what is intact, although files of the backup are damaged." env:"-"`
 	DryRun    bool     `name:"dry-run" help:"Check the backup and count the users at that time, without contacting the gateway. With --overwrite, list what would be written, field by field." env:"-"`
+	summaryFlags
 }
 
 // Help returns the details that kong prints for the command.
@@ -81,7 +82,9 @@ func (flags restoreFlags) Run(std streams) error {
 
 	ctx, std, cancel := untilStopped(std)
 	defer cancel()
-	job.streams = std
+	job.streams, job.text = std, textOutput(std, flags.summaryFlags)
+	job.summary = newRestoreSummary(flags, job.plan)
+	defer printRestoreSummary(job)
 
 	switch {
 	case flags.Overwrite:
@@ -100,6 +103,9 @@ type restoreJob struct {
 	gateway httpapi.Client
 	plan    backup.Plan
 	start   time.Time
+
+	text    io.Writer       // for the result in words
+	summary *restoreSummary // each step adds what it has done
 }
 
 // planRestore interprets the flags that choose a state, and checks the files that the restore needs.
@@ -210,11 +216,13 @@ func countBackup(ctx context.Context, job restoreJob) error {
 			users += len(part.Users)
 		}
 	}
-	fmt.Fprintf(job.out, "dry run: the state at %s has %d users\n", stateTime(job.plan), users)
+	fmt.Fprintf(job.text, "dry run: the state at %s has %d users\n", stateTime(job.plan), users)
 	restoreIndexes(job)
 	for _, field := range manifest.IndexesAt(job.plan.Manifest, job.plan.At).Unique {
-		fmt.Fprintf(job.out, "dry run: %s would be made unique\n", printable(field))
+		fmt.Fprintf(job.text, "dry run: %s would be made unique\n", printable(field))
+		job.summary.Unique = append(job.summary.Unique, field)
 	}
+	job.summary.Created, job.summary.Complete = int64(users), true
 
 	return partialFailure(job.plan)
 }

@@ -104,7 +104,7 @@ func digestCluster(ctx context.Context, job restoreJob, display progress.Display
 }
 
 // describeDifferences reads all users of a cluster, and returns a line for each way in which they differ from the
-// backup.
+// backup. It adds them to the summary too.
 func describeDifferences(ctx context.Context, job restoreJob, display progress.Display) (string, error) {
 	census, err := backup.TakeCensus(job.plan, clusterUsers(ctx, job, display))
 	if err != nil {
@@ -128,6 +128,8 @@ func describeDifferences(ctx context.Context, job restoreJob, display progress.D
 			}
 		}
 	}
+
+	addDifferences(job.summary, map[string]sample{"otherValues": changed, "missing": missing, "notInBackup": extra})
 
 	return listSample("  users with other values", changed) + listSample("  users that the cluster lacks", missing) +
 		listSample("  users that the backup lacks", extra), nil

@@ -54,10 +54,12 @@ func runRestore(ctx context.Context, job restoreJob) error {
 	}
 
 	// Print how to resume before starting, because a process that is killed cannot print it afterwards.
-	resume := "continue with --resume " + backup.Selector(job.plan)
+	arguments := "--resume " + backup.Selector(job.plan)
 	if job.flags.Partial {
-		resume += " --partial"
+		arguments += " --partial"
 	}
+	job.summary.Resume = strings.Fields(arguments)
+	resume := "continue with " + arguments
 	progress.Note(display, fmt.Sprintf("restoring the state at %s; if interrupted, %s", stateTime(job.plan), resume))
 
 	var present, found digests
@@ -85,6 +87,9 @@ func runRestore(ctx context.Context, job restoreJob) error {
 		held, err = findHolders(ctx, job, result.values, display)
 	}
 	progress.Stop(display)
+
+	job.summary.Created, job.summary.Unchanged = result.created, result.done-result.created-result.rejected.count
+	addDifferences(job.summary, map[string]sample{"rejected": result.rejected, "valueTaken": result.yielded})
 	if err != nil {
 		return stoppedRestore(ctx, err, resume)
 	}
@@ -93,6 +98,7 @@ func runRestore(ctx context.Context, job restoreJob) error {
 	lacking := reportYielded(job, result, held)
 	restoreIndexes(job)
 	shared := restoreConstraints(ctx, job, resume)
+	job.summary.Complete = ctx.Err() == nil || shared == nil
 
 	return cmp.Or(partialFailure(job.plan), err, lacking, shared)
 }
@@ -101,29 +107,29 @@ func runRestore(ctx context.Context, job restoreJob) error {
 // the backup.
 func reportRestore(job restoreJob, result restoreResult, differences string) error {
 	took := time.Since(job.start).Round(time.Millisecond)
-	exact := differences == "" && result.rejected+result.yielded.count == 0 && len(lostShards(job.plan)) == 0
+	exact := differences == "" && result.rejected.count+result.yielded.count == 0 && len(lostShards(job.plan)) == 0
 	if exact {
-		fmt.Fprintf(job.out, "%d users restored and verified in %v\n", result.users, took)
+		fmt.Fprintf(job.text, "%d users restored and verified in %v\n", result.users, took)
 	} else {
-		fmt.Fprintf(job.out, "restore finished in %v\n", took)
+		fmt.Fprintf(job.text, "restore finished in %v\n", took)
 	}
 	if job.flags.Resume || !exact {
-		fmt.Fprintf(job.out, "%d users created; %d existed already and were left as they are\n", result.created,
-			result.users-result.created-result.rejected)
+		fmt.Fprintf(job.text, "%d users created; %d existed already and were left as they are\n", result.created,
+			result.users-result.created-result.rejected.count)
 	}
 	if result.users == 0 && exact {
-		fmt.Fprintln(job.out, "there were no users at that time; choose an earlier one with --at")
+		fmt.Fprintln(job.text, "there were no users at that time; choose an earlier one with --at")
 	}
 	if differences != "" {
-		fmt.Fprintf(job.out, "the cluster differs from the backup:\n%sThat is expected if clients have written since, or "+
+		fmt.Fprintf(job.text, "the cluster differs from the backup:\n%sThat is expected if clients have written since, or "+
 			"an earlier restore used another time. To list the differences, run restore with\n"+
 			"  --overwrite --prune --dry-run %s\nand to undo them, omit --dry-run.\n", differences, backup.Selector(job.plan))
 	}
 
 	switch {
-	case result.rejected > 0:
+	case result.rejected.count > 0:
 		return exitError{exitDiffers, fmt.Errorf("the gateway rejected %d of %d users, which remain in the backup",
-			result.rejected, result.users)}
+			result.rejected.count, result.users)}
 	case differences != "":
 		return exitError{code: exitDiffers}
 	}
@@ -136,7 +142,8 @@ func reportRestore(job restoreJob, result restoreResult, differences string) err
 func restoreIndexes(job restoreJob) {
 	for _, name := range manifest.IndexesAt(job.plan.Manifest, job.plan.At).Names {
 		if job.flags.DryRun {
-			fmt.Fprintf(job.out, "dry run: the index %s would be created\n", printable(name))
+			fmt.Fprintf(job.text, "dry run: the index %s would be created\n", printable(name))
+			job.summary.Indexes = append(job.summary.Indexes, name)
 			continue
 		}
 
@@ -146,6 +153,9 @@ func restoreIndexes(job restoreJob) {
 		if err == nil {
 			change, err = httpapi.CreateIndex(gateway, name, false, true)
 		}
+		if err == nil {
+			job.summary.Indexes = append(job.summary.Indexes, name)
+		}
 
 		switch {
 		case err != nil:
@@ -153,7 +163,7 @@ func restoreIndexes(job restoreJob) {
 				"  %s index create %[1]s %[4]s\n", printable(name), printable(err.Error()), proc.Program(),
 				targetFlags(job))
 		case change.Changed:
-			fmt.Fprintf(job.out, "the index %s is being built; \"%s index list\" shows its progress\n", name, proc.Program())
+			fmt.Fprintf(job.text, "the index %s is being built; \"%s index list\" shows its progress\n", name, proc.Program())
 		}
 	}
 }
@@ -183,7 +193,7 @@ type restoreResult struct {
 	share    float64 // estimated fraction of all users that has been read, from the number of parts read
 	done     int64   // number of users that were created, rejected, or present already
 	created  int64
-	rejected int64
+	rejected sample
 
 	yielded sample          // the users that lack a unique value, because another user had it
 	owners  []string        // the first of those users, once for each value
@@ -328,8 +338,8 @@ func countRestored(r restoreResult, plan backup.Plan, lines []importLine, displa
 		default:
 			id := backup.PartOf(plan, line.ID)
 			r.digests[id] = r.digests[id].Without(line.restored.Fingerprint())
-			r.rejected++
-			if r.rejected <= rejectionsShown {
+			r.rejected = r.rejected.with(line.ID)
+			if r.rejected.count <= rejectionsShown {
 				progress.Note(display, fmt.Sprintf("user %q rejected: %s", line.ID, line.reason))
 			}
 		}

@@ -24,10 +24,8 @@ const (
 	unknownTime = "(unknown)"
 )
 
-// describeWrites returns what the pending lines would do, with a line for each field that they change.
-func describeWrites(pairs []backup.Pair, current []version, lines []importLine) string {
-	var text strings.Builder
-
+// planWrites returns what the pending lines would do.
+func planWrites(pairs []backup.Pair, current []version, lines []importLine) (writes []plannedWrite) {
 	for i, pair := range pairs {
 		if lines[i].status != 0 {
 			continue
@@ -39,21 +37,30 @@ func describeWrites(pairs []backup.Pair, current []version, lines []importLine) 
 			wanted.Meta.Created = wire.FormatTime(pair.Seen.Created)
 		}
 
-		op := "update"
-		before, after := current[i].user, &wanted
+		write := plannedWrite{Op: "update", ID: pair.ID, Before: current[i].user, After: &wanted}
 		switch {
 		case !pair.Seen.Exists():
-			op, before = "create", after
+			write.Op, write.Before = "create", nil
 		case !pair.Exists():
-			op, after = "delete", before
+			write.Op, write.After = "delete", nil
 		}
+		writes = append(writes, write)
+	}
 
-		fmt.Fprintln(&text, op, printable(pair.ID))
-		for _, field := range compareFields(before, after) {
+	return writes
+}
+
+// describeWrites lists writes, with a line for each field that they change.
+func describeWrites(writes []plannedWrite) string {
+	var text strings.Builder
+
+	for _, w := range writes {
+		fmt.Fprintln(&text, w.Op, printable(w.ID))
+		for _, field := range compareFields(cmp.Or(w.Before, w.After), cmp.Or(w.After, w.Before)) {
 			switch shown := field.name + ": " + field.before; {
 			case field.before != field.after:
 				fmt.Fprintf(&text, "  %s -> %s\n", printable(shown), printable(field.after))
-			case op != "update" && field.before != unknownTime:
+			case w.Op != "update" && field.before != unknownTime:
 				fmt.Fprintf(&text, "  %s\n", printable(shown))
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/cli/backup"
@@ -44,6 +45,7 @@ func runUndo(ctx context.Context, job restoreJob) error {
 	}
 
 	repeat := "repeat the command with " + backup.Selector(job.plan)
+	job.summary.Resume = strings.Fields(backup.Selector(job.plan))
 	if !job.flags.DryRun {
 		fmt.Fprintf(job.log, "restoring the state at %s; if interrupted, %s\n", stateTime(job.plan), repeat)
 	}
@@ -77,6 +79,12 @@ func runUndo(ctx context.Context, job restoreJob) error {
 		}
 	}
 	progress.Stop(display)
+
+	job.summary.Complete = err == nil
+	job.summary.Created, job.summary.Changed = r.created, r.updated
+	job.summary.Deleted, job.summary.Unchanged = r.deleted, r.equal
+	addDifferences(job.summary, map[string]sample{"unknownId": r.unknown, "notInBackup": r.newer,
+		"damagedShard": r.unpruned, "writtenMeanwhile": r.raced, "rejected": r.rejected, "valueTaken": r.blocked})
 
 	for _, id := range slices.Sorted(maps.Keys(r.incomplete)) {
 		fmt.Fprintf(job.log, "user %q may lack a unique value until the undo is repeated\n", id)
@@ -194,9 +202,9 @@ func describeUndo(r undoResult, dryRun bool) string {
 
 // reportUndo prints the result of an undo that has finished. It fails unless every selected user equals the backup.
 func reportUndo(job restoreJob, r undoResult, repeat string) error {
-	fmt.Fprintf(job.out, "%s at %s (%v)\n", describeUndo(r, job.flags.DryRun), stateTime(job.plan),
+	fmt.Fprintf(job.text, "%s at %s (%v)\n", describeUndo(r, job.flags.DryRun), stateTime(job.plan),
 		time.Since(job.start).Round(time.Millisecond))
-	fmt.Fprint(job.out,
+	fmt.Fprint(job.text,
 		listSample("ids that neither the cluster nor the backup has", r.unknown),
 		listSample("users that did not exist then, which only --prune deletes", r.newer),
 		listSample("users that were not deleted, because their shard's file is damaged", r.unpruned),
@@ -204,7 +212,7 @@ func reportUndo(job restoreJob, r undoResult, repeat string) error {
 		listSample("users that the gateway rejected", r.rejected),
 		listSample("users that were left, because others have their unique values", r.blocked))
 	if r.blocked.count > 0 {
-		fmt.Fprintln(job.out, "change or delete those others, or select them too (with --prune, if they are newer), "+
+		fmt.Fprintln(job.text, "change or delete those others, or select them too (with --prune, if they are newer), "+
 			"and repeat the command")
 	}
 

@@ -49,10 +49,10 @@ func reportYielded(job restoreJob, r restoreResult, held uniques.Holders) error 
 	}
 
 	for i, v := range r.values {
-		fmt.Fprintf(job.out, "user %q was restored without its %s: %s\n", r.owners[i], printable(v.Field),
+		fmt.Fprintf(job.text, "user %q was restored without its %s: %s\n", r.owners[i], printable(v.Field),
 			printable(uniques.Describe(v, held[v.Key])))
 	}
-	fmt.Fprintf(job.out, "Give these users other values. Or free the values, or drop the constraint, and run restore "+
+	fmt.Fprintf(job.text, "Give these users other values. Or free the values, or drop the constraint, and run restore "+
 		"with\n  --overwrite %s\nWith --dry-run, that lists all of them.\n", backup.Selector(job.plan))
 
 	return exitError{exitDiffers, fmt.Errorf("%d users lack a value that the cluster's unique constraints refused",
@@ -75,12 +75,13 @@ func restoreConstraints(ctx context.Context, job restoreJob, resume string) (fai
 			fmt.Fprintf(job.log, "warning: %s is not known to be unique: %s\ncreate and check the constraint with an "+
 				"admin token:\n  %s\n", printable(field), printable(err.Error()), command)
 		case status.State == api.ConstraintVerified:
-			fmt.Fprintf(job.out, "%s is unique\n", printable(field))
+			fmt.Fprintf(job.text, "%s is unique\n", printable(field))
+			job.summary.Unique = append(job.summary.Unique, field)
 		default:
 			for _, line := range describeViolations(status) {
-				fmt.Fprintln(job.out, printable(line))
+				fmt.Fprintln(job.text, printable(line))
 			}
-			fmt.Fprintf(job.out, "All of them were restored, and new duplicates are refused. Change or delete users "+
+			fmt.Fprintf(job.text, "All of them were restored, and new duplicates are refused. Change or delete users "+
 				"until each value has one, and then run\n  %s\n", command)
 			failure = cmp.Or[error](failure, exitError{exitDiffers,
 				fmt.Errorf("%d restored users violate the constraint on %s", status.Conflicts, printable(field))})

@@ -111,7 +111,12 @@ func writeUsers(ctx context.Context, job restoreJob, sender senders, pairs []bac
 
 	lines := linesFor(job.plan, pairs, before)
 	if job.flags.DryRun {
-		_, err = io.WriteString(job.out, describeWrites(pairs, before, lines))
+		planned := planWrites(pairs, before, lines)
+		if job.flags.Output == "json" {
+			job.summary.Writes = append(job.summary.Writes, planned...)
+		} else {
+			_, err = io.WriteString(job.text, describeWrites(planned))
+		}
 		acceptLines(lines)
 	} else {
 		err = sendWrites(ctx, sender, lines, display)

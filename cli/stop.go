@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"tandem/wire/proc"
 )
 
 const (
@@ -59,6 +62,34 @@ func cancelOnSignal() (context.Context, context.CancelFunc) {
 	return ctx, func() { cancel(nil) }
 }
 
+// noteOnSignal prints a note if SIGINT, SIGTERM or SIGHUP arrives before release is called. The signal still kills the
+// process: only then does a shell abandon its script, whose next step may rely on the awaited work.
+func noteOnSignal(log io.Writer, note string) (release func()) {
+	signals := make(chan os.Signal, 1)
+	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
+		if !signal.Ignored(s) {
+			signal.Notify(signals, s)
+		}
+	}
+
+	go func() {
+		for s := range signals {
+			die := func() {
+				signal.Reset(s)
+				_ = syscall.Kill(os.Getpid(), s.(syscall.Signal)) // a process may always signal itself
+			}
+			time.AfterFunc(writeGrace, die) // log may be a full pipe
+			fmt.Fprintf(log, "%s: %s\n", proc.Program(), note)
+			die()
+		}
+	}()
+
+	return func() {
+		signal.Stop(signals)
+		close(signals)
+	}
+}
+
 // untilStopped is cancelOnSignal for a command that must save its work however it is ended. The context also ends, with
 // errOutputClosed, when the reader of standard output or error has gone. The command must write to the returned
 // streams, where a closed or full pipe can neither kill it nor keep it from stopping.
@@ -69,7 +100,7 @@ func untilStopped(std streams) (context.Context, streams, context.CancelFunc) {
 	// SIGPIPE cannot be the reason to stop, because a broken connection to the gateway raises it too.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
-	for _, stream := range []*io.Writer{&std.out, &std.log} {
+	for _, stream := range []*io.Writer{&std.out.to, &std.log} {
 		if file, isFile := (*stream).(*os.File); isFile && isPipe(file) {
 			p := pipe{file, ctx, cancel}
 			*stream = p

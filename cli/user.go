@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"reflect"
 	"strconv"
 	"strings"
@@ -15,14 +16,15 @@ import (
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
+	"tandem/wire/proc"
 )
 
 // userCommands is the grammar of "tandem user". The flags that choose or describe users ignore the environment.
 // Otherwise TANDEM_NAME, which names a node, would set --name and rename a user.
 type userCommands struct {
 	httpapi.Flags
-	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
-	Meta   bool   `help:"Also show when each user was created and last updated." env:"-"`
+	outputFlags
+	Meta bool `help:"Also show when each user was created and last updated." env:"-"`
 
 	Get    getFlags    `cmd:"" help:"Show a user, its attributes and its ETag."`
 	Create createFlags `cmd:"" help:"Create a user."`
@@ -42,8 +44,8 @@ const (
 // Help returns the details that kong prints for the command.
 func (userCommands) Help() string {
 	return "Exit code: 0 done, 1 invalid request, 3 the gateway or the user's shard is unavailable, 4 no such user, " +
-		"5 the user exists, its ETag differs, or another user has a value that must be unique, 6 the token is missing " +
-		"or insufficient, 80 invalid flags."
+		"5 the user exists, its ETag differs, another user has a value that must be unique, or several have the " +
+		"email to get, 6 the token is missing or insufficient, 80 invalid flags."
 }
 
 // ProvideClient is called by kong, which passes the result to the subcommand's Run.
@@ -58,17 +60,60 @@ func (user userCommands) ProvideClient() (httpapi.Client, error) {
 
 // getFlags are the flags of "tandem user get".
 type getFlags struct {
-	ID userID `arg:"" help:"Id of the user."`
+	User idOrEmail `arg:"" name:"id-or-email" help:"Id or email of the user. An email needs the email index, or unique emails."`
+}
+
+// idOrEmail names a user in one of two ways. They cannot be confused, because no id contains an @.
+type idOrEmail struct {
+	id    userID
+	email soughtEmail
+}
+
+func parseIDOrEmail(text string) (user idOrEmail, err error) {
+	if strings.Contains(text, "@") {
+		user.email, err = parseSoughtEmail(text)
+	} else {
+		user.id, err = parseUserID(text)
+	}
+
+	return user, err
 }
 
 // Run runs "tandem user get".
-func (flags getFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
-	found, err := httpapi.GetUser(gateway, string(flags.ID))
-	if err != nil {
+func (flags getFlags) Run(std streams, user *userCommands, gateway httpapi.Client) (err error) {
+	id, email := string(flags.User.id), string(flags.User.email)
+	if email != "" {
+		id, err = findOnlyOwner(gateway, email)
+		if err != nil {
+			return err
+		}
+	}
+
+	found, err := httpapi.GetUser(gateway, id)
+	switch {
+	case err != nil:
 		return requestFailure(err)
+	case email != "" && !strings.EqualFold(found.Email, email):
+		return exitError{exitNotFound, fmt.Errorf("user %q no longer has the email %q", id, email)}
 	}
 
 	return printUser(std.out, user, found)
+}
+
+// findOnlyOwner returns the id of the user that has an email. It fails unless there is exactly one.
+func findOnlyOwner(gateway httpapi.Client, email string) (string, error) {
+	owners, _, err := httpapi.ReadUsers(gateway, url.Values{"email": {email}, "limit": {"2"}})
+	switch {
+	case err != nil:
+		return "", requestFailure(err)
+	case len(owners) == 0:
+		return "", exitError{exitNotFound, fmt.Errorf("no user has the email %q", email)}
+	case len(owners) > 1:
+		return "", exitError{exitConflict, fmt.Errorf("several users have this email; list them with: %s user list "+
+			"--email %s", proc.Program(), printable(shellWord(email)))}
+	}
+
+	return owners[0].ID, nil
 }
 
 // createFlags are the flags of "tandem user create".
@@ -203,6 +248,9 @@ func popValue(scan *kong.Scanner) (string, error) {
 }
 
 func parseUserID(id string) (userID, error) {
+	if strings.Contains(id, "@") {
+		return "", fmt.Errorf(`an id cannot contain '@'; "%s user get EMAIL" shows the id for an email`, proc.Program())
+	}
 	if shard.IsLegacyID(id) {
 		return userID(id), nil
 	}

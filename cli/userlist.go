@@ -9,6 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/userfile"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
@@ -69,7 +70,7 @@ func (flags listFlags) Run(std streams, user *userCommands, gateway httpapi.Clie
 
 		page := ""
 		if user.Output == "json" {
-			page = arrayElements(users, listed == 0)
+			page = string(userfile.ArrayPage(encodeUsers(users), listed, at.left <= 0))
 		} else {
 			rows := userRows(users, userColumns{times: user.Meta, attributes: flags.Attributes}, widths == nil)
 			widths = columnWidths(widths, rows)
@@ -81,15 +82,7 @@ func (flags listFlags) Run(std streams, user *userCommands, gateway httpapi.Clie
 		listed += len(users)
 	}
 
-	var err error
-	switch {
-	case user.Output == "json" && listed == 0:
-		_, err = io.WriteString(std.out, "[]\n")
-	case user.Output == "json":
-		_, err = io.WriteString(std.out, "\n]\n")
-	}
-
-	return err
+	return nil
 }
 
 // listPosition describes the users that remain to be listed. These are either the ones in ids, or a number of users

@@ -30,8 +30,8 @@ func TestInvalidSettingsAreRejectedByName(t *testing.T) {
 		args string
 		want []string
 	}{
-		{"run --target 127.0.0.1:8080", []string{"--target", "http://host:port"}},
-		{"run --target localhost", []string{"--target", "http://host:port"}},
+		{"run --target :8080", []string{"--target", "http://host:port"}},
+		{"run --target http:/localhost", []string{"--target", "http://host:port"}},
 		{"run --header nonsense", []string{"--header", "Name: value"}},
 		{"run --header a=b:c", []string{"--header", "Name: value"}},
 		{"run --token x --header authorization:y", []string{"--token", "--header"}},
@@ -58,9 +58,9 @@ func TestInvalidSettingsAreRejectedByName(t *testing.T) {
 		{"run --target http://127.0.0.1:x", []string{"--target", "http://host:port"}},
 		{"run --target http://127.0.0.1:8080/api/user", []string{"--target", "/api/user"}},
 		{"run --target http://127.0.0.1:8080/?a=b", []string{"--target", "query"}},
-		{"fill --target 127.0.0.1:8080", []string{"--target"}},
-		{"pages --target 127.0.0.1:8080", []string{"--target"}},
-		{"space --target 127.0.0.1:8080", []string{"--target"}},
+		{"fill --target :8080", []string{"--target"}},
+		{"pages --target :8080", []string{"--target"}},
+		{"space --target :8080", []string{"--target"}},
 		{"run --rate 0", []string{"--rate"}},
 		{"run --rate=-1", []string{"--rate"}},
 		{"run --rate 1e12", []string{"--rate", "1000000"}},

@@ -27,7 +27,7 @@ var benchRows = map[string]row{
 	"bench/rig":      {imports: benchBase},
 	"bench/workload": {imports: []string{"shard/attributes"}},
 	"bench/target": {imports: with(benchBase, "wire/textfile", "gateway/api", "client", "bench/rig",
-		"bench/workload")},
+		"bench/workload", "client/httpapi")},
 	"bench/load":   {imports: with(benchBase, "gateway/api", "bench/rig", "bench/workload", "bench/target")},
 	"bench/check":  {imports: with(benchLoad, "shard/unique", "wire/textapi")},
 	"bench/fault":  {imports: with(benchLoad, "wire/textapi")},

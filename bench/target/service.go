@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"tandem/bench/rig"
+	"tandem/client/httpapi"
 	"tandem/wire/textfile"
 )
 
@@ -47,7 +48,7 @@ type Service struct {
 // NewService validates the flags that describe a service, and returns the service. flag is the name of the flag or
 // argument that supplied url, for error messages.
 func NewService(flag, url string, access AccessFlags, dialect DialectFlags) (Service, error) {
-	baseURL, err := parseTarget(flag, url)
+	baseURL, err := parseTarget(flag, httpapi.WithScheme(url, access.CA))
 	if err != nil {
 		return Service{}, err
 	}

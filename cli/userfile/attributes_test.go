@@ -67,7 +67,7 @@ func TestTablesKeepTheirColumns(t *testing.T) {
 		{Format: CSV, Attributes: true}: "id,name,email,group,attributes\n" + `a,n,e,1,"{""k"":""=1""}"` + "\n0 left out",
 		{Format: NDJSON}:                string(user) + "\n0 left out",
 	} {
-		page, leftOut, err := NewEncoder(form)([]jsontext.Value{user}, true, true)
+		page, leftOut, err := NewEncoder(form, 0)([]jsontext.Value{user}, true, true)
 		if got := fmt.Sprintf("%s%d left out", page, leftOut); got != want || err != nil {
 			t.Errorf("%+v: %q, %v", form, got, err)
 		}

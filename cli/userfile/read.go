@@ -23,7 +23,7 @@ import (
 // The formats, as --format names them.
 const (
 	NDJSON = "ndjson"
-	JSON   = "json" // arrays and indented objects; only for reading
+	JSON   = "json" // an array; when reading, also indented objects
 	CSV    = "csv"
 	TSV    = "tsv"
 	XLSX   = "xlsx"

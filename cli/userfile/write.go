@@ -40,7 +40,7 @@ type Form struct {
 	Gzip   bool
 	Raw    bool // write CSV and TSV without the apostrophes that keep spreadsheets from running formulas
 
-	// The optional columns of a table. NDJSON has the users as they come.
+	// The optional columns of a table. JSON and NDJSON have the users as they come.
 	Attributes, Meta bool
 }
 
@@ -69,7 +69,7 @@ func FormOfPart(part io.ReaderAt, form Form) Form {
 		_, _ = io.ReadFull(unzipped, start) // if the pages so far are empty, this fails, and the format in form is kept
 	}
 
-	formats := map[string]string{"id,": CSV, "id\t": TSV, `{"i`: NDJSON}
+	formats := map[string]string{"id,": CSV, "id\t": TSV, `{"i`: NDJSON, "[\n{": JSON}
 	form.Format = cmp.Or(formats[string(start)], form.Format)
 
 	return form
@@ -80,14 +80,14 @@ func FormOfPart(part io.ReaderAt, form Form) Form {
 // whose attributes the file has no column for.
 type Encoder func(users []jsontext.Value, isFirst, isLast bool) (page []byte, leftOut int, err error)
 
-// NewEncoder returns an encoder for one file.
-func NewEncoder(form Form) Encoder {
+// NewEncoder returns an encoder for one file, which has the given number of users already.
+func NewEncoder(form Form, written int) Encoder {
 	var archive bytes.Buffer
 	book := workbook{out: &archive}
 
 	return func(users []jsontext.Value, isFirst, isLast bool) (page []byte, leftOut int, err error) {
 		var rows [][]string
-		if form.Format != NDJSON {
+		if form.Format != NDJSON && form.Format != JSON {
 			rows, leftOut, err = toRows(form, users, isFirst)
 		}
 
@@ -96,6 +96,9 @@ func NewEncoder(form Form) Encoder {
 		case form.Format == XLSX:
 			err = writeWorkbook(&book, rows, isFirst, isLast)
 			page = archive.Next(archive.Len())
+		case form.Format == JSON:
+			page = ArrayPage(users, written, isLast)
+			written += len(users)
 		case form.Format == NDJSON:
 			for _, text := range users {
 				page = append(append(page, text...), '\n')
@@ -109,6 +112,26 @@ func NewEncoder(form Form) Encoder {
 		}
 		return page, leftOut, err
 	}
+}
+
+// ArrayPage returns users as the next piece of a JSON array, one to a line. written is how many precede them.
+func ArrayPage(users []jsontext.Value, written int, isLast bool) (page []byte) {
+	for i, user := range users {
+		separator := ",\n"
+		if written+i == 0 {
+			separator = "[\n"
+		}
+		page = append(append(page, separator...), user...)
+	}
+
+	switch {
+	case !isLast:
+		return page
+	case written+len(users) == 0:
+		return []byte("[]\n")
+	}
+
+	return append(page, "\n]\n"...)
 }
 
 // exportTitles returns the header of a table.

@@ -43,7 +43,7 @@ func awkwardUsers(seed uint64, n int) []api.User {
 // export writes users in pages of 100.
 func export(t testing.TB, form Form, users []api.User) (file []byte) {
 	t.Helper()
-	encode := NewEncoder(form)
+	encode := NewEncoder(form, 0)
 
 	for start := 0; start == 0 || start < len(users); start += 100 {
 		var page []jsontext.Value
@@ -64,9 +64,12 @@ func export(t testing.TB, form Form, users []api.User) (file []byte) {
 
 // Testing the Raw form also covers the CSV files of earlier releases, because those wrote the same text as Raw does.
 func TestEveryFormIsReadBackExactly(t *testing.T) {
-	for _, name := range []string{"a", "a.csv", "a.TSV", "a.xlsx", "a.ndjson.gz", "a.csv.gz", "a.xlsx.gz"} {
+	for _, name := range []string{"a", "a.csv", "a.TSV", "a.xlsx", "a.ndjson.gz", "a.csv.gz", "a.xlsx.gz", JSON} {
 		for seed, size := range []int{0, 0, 1, 1, 2, 2, 3, 3, 600, 600} {
 			form := FormOf(name, "", seed%2 == 1)
+			if name == JSON {
+				form.Format = JSON
+			}
 			users := awkwardUsers(uint64(seed), size)
 
 			got := readAll(t, iotest.OneByteReader(bytes.NewReader(export(t, form, users))), Options{})
@@ -101,6 +104,23 @@ func TestNoCellOfAnExportIsAFormula(t *testing.T) {
 	for _, row := range rows {
 		if slices.ContainsFunc(row[:3], func(s string) bool { return strings.IndexAny(s, "=+-@\t\r ") == 0 }) {
 			t.Errorf("%q", row)
+		}
+	}
+}
+
+// A search can return an empty page anywhere.
+func TestArrayIsValidWithEmptyPages(t *testing.T) {
+	for _, sizes := range [][]int{{0}, {0, 0}, {0, 2}, {2, 0}, {1, 0, 1}} {
+		encode, total := NewEncoder(Form{Format: JSON}, 0), 0
+		var file []byte
+		for i, size := range sizes {
+			page, _, _ := encode(slices.Repeat([]jsontext.Value{[]byte("{}")}, size), i == 0, i == len(sizes)-1)
+			file, total = append(file, page...), total+size
+		}
+
+		var users []api.User
+		if err := json.Unmarshal(file, &users); err != nil || len(users) != total {
+			t.Errorf("pages of %v: %q, %v", sizes, file, err)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -23,7 +24,7 @@ import (
 
 // Flags specify how to reach a gateway.
 type Flags struct {
-	Gateway   string `help:"URL of the gateway." default:"http://127.0.0.1:8080"`
+	Gateway   string `help:"URL of the gateway. Without a scheme, it means http." default:"http://127.0.0.1:8080"`
 	Token     string `help:"Bearer token, if the gateway requires one. Other local users can see command lines, so prefer the environment variable or --token-file."`
 	TokenFile string `name:"token-file" help:"File that contains the token. It is read again when it changes." placeholder:"FILE"`
 	CA        string `name:"ca" help:"PEM file with the CA certificates to trust for HTTPS. The default is the system's CAs." placeholder:"FILE"`
@@ -94,9 +95,23 @@ func newTemplate(timeout time.Duration) *http.Transport {
 	}
 }
 
+// bareAddress matches a host with an optional port and path. It matches neither a port alone nor a mistyped scheme.
+var bareAddress = regexp.MustCompile(`^(\[[^/]+\]|\d*[A-Za-z._-][\w.-]*)(:\d+)?(/|$)`)
+
+// WithScheme puts http:// before an address that has no scheme, as curl does. It does not if there is a CA file: that
+// user expects TLS, and must get an error instead of sending a token in the clear.
+func WithScheme(address, caFile string) string {
+	if caFile == "" && bareAddress.MatchString(address) {
+		return "http://" + address
+	}
+
+	return address
+}
+
 // newClient returns a client whose connections have the settings of template.
 func newClient(flags Flags, timeout time.Duration, template *http.Transport) (Client, error) {
-	target, err := url.Parse(flags.Gateway)
+	base := WithScheme(flags.Gateway, flags.CA)
+	target, err := url.Parse(base)
 	isHTTP := err == nil && (target.Scheme == "http" || target.Scheme == "https") && target.Hostname() != ""
 	if !isHTTP || strings.Contains(target.Path+"/", "/api/user/") {
 		return Client{}, fmt.Errorf("--gateway (or TANDEM_GATEWAY) %q: expected http://host:port or "+
@@ -115,7 +130,7 @@ func newClient(flags Flags, timeout time.Duration, template *http.Transport) (Cl
 	t := transport{flags: flags, gateway: target, template: template, latest: new(atomic.Pointer[credentials])}
 	t.latest.Store(&credentials{token, trusted})
 
-	only := gateway{http: &http.Client{Timeout: timeout, Transport: t}, base: strings.TrimSuffix(flags.Gateway, "/")}
+	only := gateway{http: &http.Client{Timeout: timeout, Transport: t}, base: strings.TrimSuffix(base, "/")}
 
 	return Client{gateway: only, ctx: context.Background()}, nil
 }

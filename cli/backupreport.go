@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"tandem/cli/backup"
+	"tandem/cli/backup/manifest"
+	"tandem/client/httpapi"
+	"tandem/gateway/api"
+)
+
+// backupSummary is the result of "tandem backup DIR".
+type backupSummary struct {
+	Copied         int64    `json:"copied"`
+	Changes        int64    `json:"changes"`
+	RecopiedShards []int    `json:"recopiedShards"`
+	Renewed        bool     `json:"renewed"`
+	Pruned         bool     `json:"pruned"`
+	Restorable     []period `json:"restorable"`
+	Seconds        float64  `json:"seconds"`
+}
+
+// verifySummary is the result of "tandem backup verify".
+type verifySummary struct {
+	Incarnation string   `json:"incarnation"`
+	Shards      int      `json:"shards"`
+	Files       int      `json:"files"`
+	Lines       int64    `json:"lines"`
+	Bytes       int64    `json:"bytes"`
+	Copying     bool     `json:"copying"` // the first copy, or the one after a gap, is not complete
+	Restorable  []period `json:"restorable"`
+	Problems    []string `json:"problems"`
+}
+
+// period is a span of times that can be restored, in a form that --at accepts.
+type period struct {
+	From  string `json:"from"`
+	Until string `json:"until"`
+}
+
+func periodsOf(ranges []manifest.Range) []period {
+	periods := []period{}
+	for _, r := range manifest.Periods(ranges) {
+		periods = append(periods, period{manifest.FormatTime(r.From), manifest.FormatTime(r.Until)})
+	}
+
+	return periods
+}
+
+// reportBackup prints the result of a backup that has finished.
+func reportBackup(std streams, flags summaryFlags, summary backup.Summary, start time.Time) {
+	text := textOutput(std, flags)
+	fmt.Fprintf(text, "%d users copied and %d changes saved in %v\n", summary.Copied, summary.Changes,
+		time.Since(start).Round(time.Millisecond))
+	if len(summary.Recopied) > 0 {
+		fmt.Fprintf(text, "copied again after a gap: shards %v\n", summary.Recopied)
+	}
+	if summary.Renewed {
+		fmt.Fprintln(text, "took a new copy for --keep")
+	}
+	ranges := manifest.Periods(summary.Manifest.Ranges)
+	if summary.Pruned {
+		fmt.Fprintf(text, "pruned the times before %s\n", manifest.FormatTime(ranges[0].From))
+	}
+	printRanges(text, ranges[len(ranges)-1:])
+	if len(ranges) > 1 {
+		fmt.Fprintf(text, "  earlier periods: %d (\"backup verify\" lists them)\n", len(ranges)-1)
+	}
+
+	printSummary(std.out, flags, backupSummary{Copied: summary.Copied, Changes: summary.Changes,
+		RecopiedShards: append([]int{}, summary.Recopied...), Renewed: summary.Renewed, Pruned: summary.Pruned,
+		Restorable: periodsOf(ranges), Seconds: secondsSince(start)})
+}
+
+// reportVerified prints what the check of a backup has found.
+func reportVerified(std streams, flags summaryFlags, report backup.Report) {
+	text := textOutput(std, flags)
+	fmt.Fprintf(text, "cluster %s, %d shards\n%d intact files, %d lines, %d bytes\n", report.Manifest.Incarnation,
+		len(report.Manifest.Current), report.Files, report.Lines, report.Bytes)
+	printRanges(text, report.Intact)
+	if len(report.Problems) == 0 && len(report.Intact) > 0 && !report.Manifest.Open {
+		fmt.Fprintln(text, "later times cannot be restored yet, because the copy after a gap is not complete")
+	}
+
+	summary := verifySummary{Incarnation: report.Manifest.Incarnation, Shards: len(report.Manifest.Current),
+		Files: report.Files, Lines: report.Lines, Bytes: report.Bytes, Copying: !report.Manifest.Open,
+		Restorable: periodsOf(report.Intact), Problems: []string{}}
+	for _, problem := range report.Problems {
+		summary.Problems = append(summary.Problems, problem.Error())
+	}
+	printSummary(std.out, flags, summary)
+}
+
+func printRanges(out io.Writer, ranges []manifest.Range) {
+	if len(ranges) > 0 {
+		fmt.Fprintln(out, "times that can be restored:")
+	}
+	for _, r := range manifest.Periods(ranges) {
+		fmt.Fprintf(out, "  %v\n", r)
+	}
+}
+
+// warnWithoutRetention prints a warning if a node retains no events, because the next backup run then cannot get the
+// writes since this one.
+func warnWithoutRetention(gateway httpapi.Client, log io.Writer) {
+	_, overview, _ := httpapi.Status(gateway) // if this fails, the warning is just omitted
+
+	var nodes []string
+	for _, n := range overview.Nodes {
+		if n.EventRetention == api.NoRetention && n.Leads+n.Backs > 0 {
+			nodes = append(nodes, n.Name)
+		}
+	}
+
+	if len(nodes) > 0 {
+		fmt.Fprintf(log, "warning: no events are kept on %s, so restore --at cannot reach the times between two "+
+			"backups; use backup --follow, or start the nodes with --event-retention\n", strings.Join(nodes, ", "))
+	}
+}
+
+// warnIfInMemory prints a warning if a directory, which need not exist yet, is on a file system without a disk.
+func warnIfInMemory(dir string, log io.Writer) {
+	var system unix.Statfs_t
+	for path := dir; unix.Statfs(path, &system) != nil; path = filepath.Dir(path) {
+		if path == filepath.Dir(path) {
+			return
+		}
+	}
+
+	if kind := uint32(system.Type); kind == unix.TMPFS_MAGIC || kind == unix.RAMFS_MAGIC {
+		fmt.Fprintf(log, "warning: %s is in memory (tmpfs or ramfs), so the backup is lost when this machine or "+
+			"container stops; choose a directory on a disk\n", dir)
+	}
+}
