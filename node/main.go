@@ -131,7 +131,7 @@ func awaitShutdown(wiring *bus.Wiring, stop <-chan os.Signal) {
 		wiring.Log.Warn("restarting", "reason", restartReason)
 	case fatal := <-wiring.Fatal:
 		proc.StopAs(output, fatal.Incompatible, startup.ExitIncompatible)
-		proc.StopIf(output, store.MarkUnusable(wiring.Config.Data, fatal.StaleCopy))
+		proc.StopIf(output, store.MarkUnusable(wiring.Config.Data, fatal.Unusable))
 		proc.StopIf(output, proc.StartAnew(output))
 	}
 

@@ -156,6 +156,31 @@ func TestNodeThatNeverStartsCanBeSuperseded(t *testing.T) {
 	})
 }
 
+// The plan of a move relies on these sizes, also just after an import.
+func TestShardSizeIncludesTheLatestWrites(t *testing.T) {
+	node := startCluster(t)[0]
+	gateway := connect(t, node)
+
+	var written uint64
+	for i := 0; written < 500_000; i++ {
+		id := fmt.Sprint("user-", i)
+		if s, _ := shard.ShardOf(node.Layout, id); s != 0 {
+			continue
+		}
+
+		create := write(id, wire.Create, byte(written/15_000+1))
+		create.Record.Name = strings.Repeat("n", 15_000)
+		if a := gateway.askServed(create); a.Result != wire.Created {
+			t.Fatalf("got %+v, want Created", a)
+		}
+		written += 15_000
+
+		if got := query[[]status.Replica](t, node, "SHARDS")[0]; got.RawBytes < written {
+			t.Fatalf("got %d bytes, %d before compression; want at least %d", got.Bytes, got.RawBytes, written)
+		}
+	}
+}
+
 // startJoiner runs a node with --join in this process. Like main, it repeats start-up once the node has learned its
 // number.
 func startJoiner(t *testing.T, c config.Config, l net.Listener) *bus.Wiring {

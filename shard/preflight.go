@@ -7,6 +7,9 @@ const (
 	// their size.
 	spareSpacePercent = 20
 
+	// WriteReserve is the free space, in bytes, below which a node accepts no writes.
+	WriteReserve = 32 << 20
+
 	// copyBytesPerSecond is the expected speed of a move. A repair sends at most --repair-mb, 16 MiB/s by default, and
 	// pauses after each chunk for as long as the chunk took.
 	copyBytesPerSecond = 8 << 20
@@ -21,6 +24,7 @@ type Transfer struct {
 	Shard   int
 	To      string
 	Bytes   uint64
+	Raw     uint64 // Bytes before compression, as they pass through the WAL; 0 if unknown
 	Sized   bool   // false if no replica of the shard has reported its size
 	Differs string // how the shard's two replicas differ; "" if no difference is known
 }
@@ -37,7 +41,7 @@ type Intake struct {
 	Receiver
 	Replicas int
 	Bytes    uint64
-	Needs    uint64 // free space required: Bytes plus spareSpacePercent
+	Needs    uint64 // free space required: Bytes plus spareSpacePercent, the WAL and WriteReserve
 }
 
 // Preflight is the result of checking a change of the cluster's nodes before it begins.
@@ -74,13 +78,15 @@ func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 
 	for _, r := range receivers {
 		in := Intake{Receiver: r}
+		var raw uint64
 		for _, t := range transfers {
 			if t.To == r.Name {
 				in.Replicas++
 				in.Bytes += t.Bytes
+				raw += t.Raw
 			}
 		}
-		in.Needs = in.Bytes + in.Bytes*spareSpacePercent/100
+		in.Needs = StagingNeeds(in.Bytes, raw, 2*copyBytesPerSecond) + in.Bytes*spareSpacePercent/100 + WriteReserve
 
 		switch {
 		case in.Replicas == 0:
@@ -88,9 +94,8 @@ func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 		case !r.Measured:
 			p.Notes = append(p.Notes, r.Name+" is not reachable, so its free space was not checked")
 		case r.Free < in.Needs:
-			p.Objections = append(p.Objections, fmt.Sprintf("%s needs %.1f MiB for %d replicas and a reserve of %d %%, "+
-				"but has %.1f MiB free", r.Name, float64(in.Needs)/(1<<20), in.Replicas, spareSpacePercent,
-				float64(r.Free)/(1<<20)))
+			p.Objections = append(p.Objections, fmt.Sprintf("%s needs %.1f MiB for %d replicas, its WAL and a reserve, "+
+				"but has %.1f MiB free", r.Name, float64(in.Needs)/(1<<20), in.Replicas, float64(r.Free)/(1<<20)))
 		}
 		p.Intakes = append(p.Intakes, in)
 	}

@@ -5,10 +5,12 @@ import (
 	"testing"
 )
 
-func TestAReceiverNeedsAFifthMoreThanItReceives(t *testing.T) {
-	transfers := []Transfer{{Shard: 0, To: "a", Bytes: 600, Sized: true}, {Shard: 1, To: "a", Bytes: 400, Sized: true}}
+func TestAReceiverNeedsRoomForItsReplicasItsWALAndAReserve(t *testing.T) {
+	transfers := []Transfer{{Shard: 0, To: "a", Bytes: 600, Raw: 6000, Sized: true},
+		{Shard: 1, To: "a", Bytes: 400, Raw: 4000, Sized: true}}
+	const needs = 1200 + 10_000 + 40<<20
 
-	for free, objections := range map[uint64]int{0: 1, 1199: 1, 1200: 0} {
+	for free, objections := range map[uint64]int{0: 1, needs - 1: 1, needs: 0} {
 		p := AssessTransfers(transfers, []Receiver{{"a", free, true}, {"full but idle", 0, true}})
 		if len(p.Objections) != objections || p.Bytes != 1000 || len(p.Intakes) != 1 || p.Notes != nil {
 			t.Errorf("%d bytes free: %+v", free, p)

@@ -97,10 +97,10 @@ func TestNodesChangeUnderTLS(t *testing.T) {
 	if c.status(0).Ready {
 		t.Error("the drained node reports that it is ready")
 	}
-	again := changeJSON(cluster.Change{Action: "add", Name: "db-0", Address: plan.Addrs[0]})
-	if refusal := c.must(http.StatusConflict, "POST", "/admin/nodes", again); !strings.Contains(refusal.body, "empty directory") {
-		t.Errorf("add the drained node again: got %s, want the advice to empty its directory", refusal.body)
-	}
+	c.change(cluster.Change{Action: "add", Name: "db-0", Address: plan.Addrs[0]})
+	verify("add of the drained node, which still runs", all...)
+	c.change(cluster.Change{Action: "drain", Node: "db-0"})
+	verify("second drain", all[1:]...)
 	c.stop(0)
 	verify("stop of the drained node", all[1:]...)
 

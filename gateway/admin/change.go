@@ -148,7 +148,7 @@ func SendChange(survey NodeSurvey, request Change, dryRun bool) textapi.ChangeRe
 	return textapi.ChangeResult{Code: textapi.Unavailable, Error: reasons + "; nothing has changed"}
 }
 
-// sendChangeTo sends a CHANGE command to one node.
+// sendChangeTo sends a command that changes something to one node.
 func sendChangeTo(cluster Cluster, route peer.Route, line string) textapi.ChangeResult {
 	conn := peer.Reach(route.Names, surveyTimeout, route.Name, cluster.Certs)
 	if conn.Err != nil {
@@ -185,7 +185,7 @@ func CheckAddress(survey NodeSurvey, request Change) string {
 	}
 
 	reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(survey.cluster, r.route.Name))
-	if reason == "" && r.status.Removed {
+	if reason == "" && r.status.Removed && request.Action == api.ActionSetAddress { // otherwise see renewJoiner
 		reason = "its data directory has left the cluster; start it with --join and an empty directory"
 	}
 	if r.err != nil {
@@ -209,12 +209,16 @@ func ReviewChange(survey NodeSurvey, request Change, dryRun textapi.ChangeResult
 		return plan, ""
 	}
 
+	if survey.newcomer.status.Removed {
+		plan.Notes = append(plan.Notes, request.Name+" has left the cluster before, so it restarts with an empty store")
+	}
+
 	facts := gatherFacts(survey)
 	var transfers []shard.Transfer
 	for _, m := range dryRun.After.Operation.Moves {
 		f := facts[m.Shard]
 		transfers = append(transfers,
-			shard.Transfer{Shard: m.Shard, To: m.To, Bytes: f.bytes, Sized: f.sized, Differs: f.differs})
+			shard.Transfer{Shard: m.Shard, To: m.To, Bytes: f.bytes, Raw: f.raw, Sized: f.sized, Differs: f.differs})
 	}
 
 	var receivers []shard.Receiver

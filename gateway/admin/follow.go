@@ -89,7 +89,8 @@ func followOperation(cluster Cluster, g operationGauges, published *atomic.Point
 	}
 }
 
-// pollOperation pauses, and then sends the running operation to result, or nil if no node reports one.
+// pollOperation pauses, and then sends the running operation to result, or nil if no node reports one. It also
+// renews a joining node's store if necessary, because that node may start long after the request that added it.
 func pollOperation(cluster Cluster, result chan<- *api.NodeOperation) {
 	time.Sleep(pollInterval)
 
@@ -97,6 +98,10 @@ func pollOperation(cluster Cluster, result chan<- *api.NodeOperation) {
 	if survey.Latest == nil {
 		result <- nil
 		return
+	}
+
+	if joiner, ok := removedJoiner(survey, survey.Latest); ok {
+		renewJoiner(cluster, queryAddress(cluster, joiner.Name, joiner.Address))
 	}
 
 	result <- DescribeNodes(survey, survey.Latest).Operation

@@ -17,7 +17,8 @@ const minSpeedSample = 3
 // shardFacts is what the replicas of a shard report.
 type shardFacts struct {
 	sized   bool
-	bytes   uint64 // size of the larger replica
+	bytes   uint64 // size of the smaller complete replica
+	raw     uint64 // its size before compression
 	differs string
 
 	leader  string // the leader's name; "" if it has not responded
@@ -43,6 +44,10 @@ func DescribeNodes(survey NodeSurvey, state *textapi.Nodes) api.ClusterNodes {
 		facts := gatherFacts(survey)
 		described.Operation = describeOperation(state.Operation, facts)
 		described.Operation.Stalled = stallReason(described, facts)
+		if joiner, ok := removedJoiner(survey, state); ok {
+			described.Operation.Waiting = joiner.Name + " still has a store that left the cluster; if it does not " +
+				"restart by itself, start it with --join and an empty directory"
+		}
 	}
 
 	return described
@@ -78,9 +83,15 @@ func gatherFacts(survey NodeSurvey) map[int]shardFacts {
 		for _, replica := range r.replicas {
 			f := facts[replica.Shard]
 			if replica.Role == "leader" || replica.Role == "backup" {
-				f.sized = true
-				f.bytes = max(f.bytes, replica.Bytes)
 				f.differs = cmp.Or(f.differs, replica.Differs)
+			}
+
+			// What one replica has more than the other is overhead that a move does not copy. In particular, a replica
+			// that has just moved is still in a memtable, where it can take ten times its size.
+			complete := replica.Role == "leader" || replica.Role == "backup" && replica.InSync
+			if complete && (!f.sized || replica.Bytes < f.bytes) {
+				f.sized = true
+				f.bytes, f.raw = replica.Bytes, replica.RawBytes
 			}
 			if replica.Role == "leader" {
 				f.leader = r.route.Name
@@ -187,7 +198,8 @@ func stallReason(cluster api.ClusterNodes, facts map[int]shardFacts) string {
 	}
 
 	for _, n := range cluster.Nodes {
-		if !n.Up && (n.Name == o.Joining || n.Name == next.To) {
+		starting := !n.Member && n.Reason == errOpening.Error() // every new node restarts once it has its number
+		if !n.Up && !starting && (n.Name == o.Joining || n.Name == next.To) {
 			return fmt.Sprintf("%s is not reachable at %s: %s", n.Name, n.Address, n.Reason)
 		}
 	}

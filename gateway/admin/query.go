@@ -85,6 +85,7 @@ type nodeStatus struct {
 	TLS          struct{ Open string } // what unauthenticated clients could do to the node
 	OneReplica   *api.OneReplicaStatus // nil if the node runs a release that does not report it
 	Witness      struct{ Shards []suffixStatus }
+	Refused      map[string]string // by the peer's role and name: why its handshake is being rejected
 	Settings     map[string]string // by flag: those that should be the same on every node
 	Events       struct {          // absent if the node keeps no events, or is still starting
 		Retention string
@@ -97,7 +98,7 @@ type replicaStatus struct {
 	Shard           int
 	Role, Peer      string
 	LSN, Users, Lag uint64
-	Bytes           uint64
+	Bytes, RawBytes uint64
 	Error           string
 	Stalled         bool `json:"stands"` // the replica is currently not allowed to serve its shard
 	Scrubbed        time.Time

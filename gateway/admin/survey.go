@@ -31,6 +31,9 @@ const (
 // errNotNode means that a server's response is not that of a node.
 var errNotNode = errors.New("it is not a Tandem node")
 
+// errOpening means that a node has only just started.
+var errOpening = errors.New("the node has not opened its data yet")
+
 // NodeSurvey is the result of querying all nodes once about themselves and the cluster's membership.
 type NodeSurvey struct {
 	Latest *textapi.Nodes // the response to NODES with the most recent cluster state; nil if there is none
@@ -123,7 +126,7 @@ func queryRoute(cluster Cluster, route peer.Route) memberReport {
 	lines := bufio.NewReader(io.LimitReader(conn.In, maxResponseBytes))
 	r := memberReport{route: route}
 
-	// SendChange STATUS by itself first, so that a server that is not a node receives no further commands.
+	// Send STATUS by itself first, so that a server that is not a node receives no further commands.
 	_, _ = io.WriteString(conn.Raw, "STATUS\n") // if this fails, so does the read
 	line, err := lines.ReadBytes('\n')
 	switch {
@@ -132,7 +135,7 @@ func queryRoute(cluster Cluster, route peer.Route) memberReport {
 	case err != nil:
 		return memberReport{route: route, err: fmt.Errorf("read the node's response: %w", err)}
 	case r.status.Opening: // it does not know its cluster yet, so it cannot be checked
-		return memberReport{route: route, err: errors.New("the node has not opened its data yet")}
+		return memberReport{route: route, err: errOpening}
 	case r.status.Node == "":
 		var rejection struct{ Error string }
 		if json.Unmarshal(line, &rejection) == nil && rejection.Error != "" { // such as a node at its connection limit

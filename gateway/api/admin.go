@@ -99,7 +99,7 @@ type NodeSpace struct {
 	Node        string  `json:"node"`
 	Replicas    int     `json:"replicas"`
 	Bytes       uint64  `json:"bytes"`
-	NeededBytes uint64  `json:"neededBytes"`         // Bytes plus a safety margin
+	NeededBytes uint64  `json:"neededBytes"`         // Bytes plus the WAL and a reserve
 	FreeBytes   *uint64 `json:"freeBytes,omitempty"` // nil if the node is not reachable
 }
 

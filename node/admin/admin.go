@@ -65,6 +65,9 @@ var commands = map[string]command{
 		health: true, run: handleMoves},
 	"CHANGE": {usage: changeUsage, help: "changes the cluster's nodes; \"tandem nodes\" makes further checks first",
 		args: anyArgs, tool: "tandem nodes", run: handleChange},
+	"REJOIN": {usage: "REJOIN", help: "restarts a node that has left the cluster with a new store, so that it can be " +
+		"added again",
+		tool: "tandem nodes add", run: handleRejoin},
 	"INDEX LIST": {usage: "INDEX LIST", help: "each index, with its progress and size on the local replicas",
 		long: true, health: true, run: handleIndexList},
 	"INDEX SAMPLE": {usage: "INDEX SAMPLE", help: "the size of some local users as JSON, on disk, and in each index",
@@ -173,13 +176,13 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 	case !known:
 		return ErrorResponse{fmt.Sprintf("unknown command %q", words[0]),
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
-				"NODES, MOVES, CHANGE, INDEX, UNIQUE, VERIFY, HELP"}, false
+				"NODES, MOVES, CHANGE, REJOIN, INDEX, UNIQUE, VERIFY, HELP"}, false
 	case c.tool != "" && wiring.Certs.On() && !isGateway:
 		return ErrorResponse{"only a certificate of the role gateway allows " + name,
 			"the command \"" + c.tool + "\" instead"}, false
 	case isGateway && !c.health && c.tool == "":
 		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
-			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, INDEX, UNIQUE or PURGE, " +
+			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, REJOIN, INDEX, UNIQUE or PURGE, " +
 				"or a certificate of the role debug"}, false
 	case c.args != anyArgs && len(args) != c.args:
 		noun := "arguments"

@@ -102,7 +102,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	checks := shard.NodeChecks(health)
 
 	fields["ready"] = shard.Ready(checks)
-	fields["removed"] = health.Drained || health.Replaced != ""
+	fields["removed"] = hasLeft(wiring)
 	fields["checks"] = status.CheckResults(checks)
 	fields["raft"] = map[string]any{"leader": bus.NodeName(&wiring.Node, shard.NodeOf(raft.Lead)), "term": raft.Term,
 		"index": raft.State.Index, "silent": raft.Unhealthy}
@@ -159,8 +159,10 @@ func handleView(wiring *bus.Wiring, _ []string) any {
 
 func handleShards(wiring *bus.Wiring, _ []string) any {
 	list := append(status.Replicas(&wiring.Node, &wiring.Replicas), status.Learners(&wiring.Replicas)...)
-	for i := range list {
-		list[i].Bytes = store.ShardBytes(wiring.DB, list[i].Shard)
+	for i, r := range list {
+		files, _ := store.GarbageOf(wiring.DB, r.Shard, 0) // after an error, the stored size counts instead
+		list[i].Bytes = store.ShardBytes(wiring.DB, r.Shard) + r.Unwritten
+		list[i].RawBytes = max(files.Bytes+r.Unwritten, list[i].Bytes)
 	}
 
 	return list

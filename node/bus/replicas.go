@@ -192,6 +192,7 @@ type ReplicaInfo struct {
 	State      replica.State // a copy of the replica's state, without its large slices and its maps
 	Users      uint64
 	Reserved   uint64 // number of reservations
+	Unwritten  uint64 // size in bytes of the writes that RocksDB does not have yet
 	Indexes    index.State
 	Requests   RequestCounts
 	ViewCounts ViewCounts

@@ -106,10 +106,10 @@ type EventLog struct {
 	Bytes  uint64 // size of the retained events in table files
 }
 
-// Fatal describes why this process must stop: its binary is incompatible with the cluster, or its store is a stale copy
-// (one restored to an earlier state) and must be replaced.
+// Fatal describes why this process must stop: its binary is incompatible with the cluster, or its store must be
+// replaced, because it was restored to an earlier state or has left the cluster.
 type Fatal struct {
-	Incompatible, StaleCopy error
+	Incompatible, Unusable error
 }
 
 // NewWiring creates the channels of a node whose Config, Layout, Members, Self, Output and Log are set. It starts no
@@ -123,7 +123,7 @@ func NewWiring(node Node) *Wiring {
 	hello.Grace = int64(c.Grace)
 	hello.Nonce = rand.Uint64()
 	hello.Ring = shard.RingHash(hello.Names)
-	if c.Join != "" {
+	if config.Joins(*c) {
 		hello.Ring = shard.JoiningRing
 	}
 	hello.Build = proc.Build()

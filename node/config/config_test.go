@@ -97,6 +97,21 @@ func TestJoinReplacesNodes(t *testing.T) {
 	}
 }
 
+func TestANodeInBothListsDoesNotJoin(t *testing.T) {
+	const founders = "db-0=h:1,db-1=h:2,db-2=h:3"
+	for c, want := range map[[3]string]bool{
+		{"db-1", founders, founders}:               false,
+		{"db-1", founders, ""}:                     false,
+		{"db-3", founders, founders}:               true,
+		{"db-3", founders + ",db-3=h:4", founders}: true,
+		{"db-1", "", founders}:                     true,
+	} {
+		if got := Joins(Config{Name: c[0], Nodes: c[1], Join: c[2]}); got != want {
+			t.Errorf("name, nodes and join %q: got %t, want %t", c, got, want)
+		}
+	}
+}
+
 func TestFormerNamesStillWork(t *testing.T) {
 	check := func(args ...string) {
 		t.Helper()

@@ -132,7 +132,7 @@ func applyViewEffects(node *bus.Node, peers *bus.Peers, effects []views.Effect) 
 			node.Fatal <- bus.Fatal{Incompatible: fmt.Errorf("%w: %s", views.ErrVersion, fx.Text)}
 
 		case views.Outdated:
-			node.Fatal <- bus.Fatal{StaleCopy: fmt.Errorf("%w: %s", store.ErrStaleStore, fx.Text)}
+			node.Fatal <- bus.Fatal{Unusable: fmt.Errorf("%w: %s", store.ErrStaleStore, fx.Text)}
 		}
 	}
 

@@ -96,6 +96,9 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 			Now:        host.Clock(),
 			DB:         r.db,
 		}
+		for _, batch := range r.state.Log.Overlay.Stored {
+			info.Unwritten += uint64(bus.EntriesSize(batch))
+		}
 		info.Replication = r.replication
 		info.ViewCounts.SingleCopyWrites += singleCopyWrites(r)
 		if replica.HasRole(&r.state) {

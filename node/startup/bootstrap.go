@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/node/bus"
+	"tandem/node/config"
 	"tandem/node/links"
 	"tandem/node/store"
 	"tandem/shard"
@@ -128,7 +129,7 @@ var errNewSlot = errors.New("the node has learned its number in the cluster")
 func adoptStoredNumber(node *bus.Node) error {
 	slot, resized := store.SlotOf(node.Identity)
 	founders := node.Identity.Ring
-	if !resized && founders != "" && node.Config.Join != "" {
+	if !resized && founders != "" && config.Joins(node.Config) {
 		return fmt.Errorf("%w: it was created with --nodes (%s), and has no record that nodes were added or drained; "+
 			"start the node without --join", store.ErrOtherSettings, founders)
 	}
@@ -161,7 +162,7 @@ func adoptStoredNumber(node *bus.Node) error {
 // mayFound reports whether a store without Raft state may take part in founding a cluster.
 func mayFound(node *bus.Node) bool {
 	_, resized := store.SlotOf(node.Identity)
-	return !resized && node.Config.Join == ""
+	return !resized && !config.Joins(node.Config)
 }
 
 // claimSlot records a joining store's node number, if the cluster's nodes have changed. It returns errNewSlot if the

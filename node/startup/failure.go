@@ -50,8 +50,16 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 		return fmt.Errorf("%w; cannot start a new store: %w", cause, err)
 	}
 
-	node.Log.Error("the store cannot be used; it is set aside, and a new one begins", "reason", cause, "aside", aside)
-	if strings.Contains(cause.Error(), store.ErrStaleStore.Error()) { // cause was read from a file, so errors.Is fails
+	reason := cause.Error() // it was read from a file, so errors.Is fails
+	switch {
+	case strings.Contains(reason, store.ErrEmptiedStore.Error()) && store.DeleteAside(aside) == nil:
+		node.Log.Info("the node is being added again; its drained store is deleted, and a new one begins")
+	case strings.Contains(reason, store.ErrRemovedStore.Error()):
+		node.Log.Warn("the node is being added again; delete its old files once you no longer need them", "aside", aside)
+	default:
+		node.Log.Error("the store cannot be used; it is set aside, and a new one begins", "reason", cause, "aside", aside)
+	}
+	if strings.Contains(reason, store.ErrStaleStore.Error()) {
 		node.Log.Warn("if all data directories were restored from copies, stop all nodes and run node recover")
 	}
 

@@ -110,7 +110,7 @@ func claimStore(wiring *bus.Wiring) error {
 
 	want := store.Identity{Format: store.Format, Cluster: wiring.Config.Cluster, Node: wiring.Config.Name,
 		Ring: strings.Join(wiring.Handshake.Names, ","), Shards: wiring.Layout.Shards}
-	if wiring.Config.Join != "" {
+	if config.Joins(wiring.Config) {
 		want.Ring = ""
 	}
 	wiring.Identity, err = store.Claim(wiring.DB, want)

@@ -20,7 +20,8 @@ type Replica struct {
 	InSync     bool   `json:"inSync"`
 	LSN        uint64 `json:"lsn"`
 	Users      uint64 `json:"users"`
-	Bytes      uint64 `json:"bytes"`            // size on disk; set only for SHARDS
+	Bytes      uint64 `json:"bytes"`            // size on disk, including the writes that RocksDB has yet to get
+	RawBytes   uint64 `json:"rawBytes"`         // Bytes before compression; only SHARDS sets the two
 	Lag        uint64 `json:"lag,omitempty"`    // on a leader: writes that its backup has not stored
 	NotServing bool   `json:"stands,omitempty"` // the replica must not serve requests now
 	// Error is why the replica is not serving or cannot be read, or why the shard rejects writes.
@@ -46,6 +47,7 @@ type Replica struct {
 	Indexes     [shard.NumIndexes]ReplicaIndex `json:"-"`
 	IndexFaults uint64                         `json:"-"` // how often an index was found to differ from the users
 
+	Unwritten  uint64            `json:"-"`
 	Requests   bus.RequestCounts `json:"-"`
 	ViewCounts bus.ViewCounts    `json:"-"`
 	State      replica.State     `json:"-"`
@@ -84,7 +86,8 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 
 		entry := Replica{Shard: r.Shard, Role: bus.RoleNames[r.View.Leader == node.Self], Peer: r.Peer,
 			Epoch: r.View.Epoch, InSync: r.View.InSync, LSN: r.Log.Applied, Users: info.Users, Error: r.Log.DiskError,
-			Reservations: info.Reserved, Requests: info.Requests, ViewCounts: info.ViewCounts, State: *r, now: info.Now}
+			Reservations: info.Reserved, Requests: info.Requests, ViewCounts: info.ViewCounts, State: *r, now: info.Now,
+			Unwritten: info.Unwritten}
 		if r.Known {
 			entry.Replication = shard.ReplicationOf(r.View)
 			if shard.Witnessed(r.View) {

@@ -28,6 +28,11 @@ var (
 	// that were acknowledged under its id. The error's text must not change: it is saved in the file UnusableName and
 	// matched at the next start.
 	ErrStaleStore = errors.New("the store is an old copy of itself")
+
+	// ErrRemovedStore reports a store that has left the cluster, and whose node is being added again. ErrEmptiedStore
+	// adds that it has given up all its replicas. Their texts are saved and matched like that of ErrStaleStore.
+	ErrRemovedStore = errors.New("the store has left the cluster")
+	ErrEmptiedStore = fmt.Errorf("%w and holds no replica", ErrRemovedStore)
 )
 
 // UnusableName is the file that records why a store must not be used again. The next start moves the store, including
@@ -168,6 +173,21 @@ func SetAside(dir string, now time.Time) (string, error) {
 	}
 
 	return aside, SyncDir(dir)
+}
+
+// sideFile matches the names of the files that accompany those of storeFile.
+var sideFile = regexp.MustCompile(`^(LOCK|LOG(\.old\.\d+)?|` + UnusableName + `|` + MarksName + `)$`)
+
+// DeleteAside deletes a store that was set aside. It keeps any file that is not the store's own, and then fails.
+func DeleteAside(aside string) error {
+	names, err := ListDir(aside)
+	for _, name := range names {
+		if storeFile.MatchString(name) || sideFile.MatchString(name) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(aside, name)))
+		}
+	}
+
+	return errors.Join(err, os.Remove(aside))
 }
 
 // moveInto moves the named files from one directory into another. If a name exists in both, it fails and moves nothing,

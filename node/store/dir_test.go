@@ -95,3 +95,29 @@ func TestRemainsOfAStoreAreNotOverwritten(t *testing.T) {
 		t.Error("a directory without a database counts as a store")
 	}
 }
+
+func TestDeleteAsideKeepsWhatIsNotTheStores(t *testing.T) {
+	for _, foreign := range []string{"", "notes.txt"} {
+		dir := t.TempDir()
+		db, err := openForTest(Options{Data: dir, Shards: 3, CacheMB: 8})
+		if err != nil {
+			t.Fatal(err)
+		}
+		Close(db)
+		if foreign != "" {
+			err = os.WriteFile(filepath.Join(dir, foreign), nil, 0o600)
+		}
+		if err = errors.Join(err, MarkUnusable(dir, ErrEmptiedStore)); err != nil {
+			t.Fatal(err)
+		}
+		aside, err := SetAside(dir, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		err = DeleteAside(aside)
+		if left, _ := ListDir(aside); strings.Join(left, " ") != foreign || (err == nil) != (foreign == "") {
+			t.Errorf("got the files %q and the error %v, want only %q", left, err, foreign)
+		}
+	}
+}

@@ -24,6 +24,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"tandem/shard"
 )
 
 // ErrFull reports a disk that has no room for another write.
@@ -55,7 +57,7 @@ type freeSpace struct {
 var (
 	// Reserve is the space that must be free before a write. The disk must never fill up, because the WAL cannot be
 	// appended to after a failed write, and compactions need room.
-	Reserve = freeSpace{32 << 20, 8, "must stay free as a reserve"}
+	Reserve = freeSpace{shard.WriteReserve, 8, "must stay free as a reserve"}
 
 	// Opening is the space that must be free before Open. It is less than Reserve. RocksDB writes a log, a manifest and
 	// an options file when it opens, and aborts the process with a failed assertion if it cannot.

@@ -1,0 +1,31 @@
+package admin
+
+import (
+	"testing"
+
+	"tandem/gateway/api"
+)
+
+func TestAStartingNodeIsNoStall(t *testing.T) {
+	for reason, want := range map[string]bool{errOpening.Error(): false, "connection refused": true} {
+		cluster := api.ClusterNodes{Nodes: []api.ClusterNode{{Name: "db-3", Reason: reason}},
+			Operation: &api.NodeOperation{Joining: "db-3"}}
+		if got := stallReason(cluster, nil); (got != "") != want {
+			t.Errorf("%s: got the stall %q, want one: %t", reason, got, want)
+		}
+	}
+}
+
+func TestShardSizeIsThatOfItsSmallerCompleteReplica(t *testing.T) {
+	for name, replicas := range map[string][]replicaStatus{
+		"the backup has just moved":   {{Role: "leader", InSync: true, Bytes: 50}, {Role: "backup", InSync: true, Bytes: 560}},
+		"the leader has just moved":   {{Role: "leader", InSync: true, Bytes: 560}, {Role: "backup", InSync: true, Bytes: 50}},
+		"the backup is being rebuilt": {{Role: "backup", Bytes: 3}, {Role: "leader", Bytes: 50}},
+		"a learner is being filled":   {{Role: "leader", InSync: true, Bytes: 50}, {Role: "learner", Bytes: 3}},
+	} {
+		survey := NodeSurvey{reports: []memberReport{{replicas: replicas[:1]}, {replicas: replicas[1:]}}}
+		if got := gatherFacts(survey)[0]; !got.sized || got.bytes != 50 {
+			t.Errorf("%s: got %+v, want 50 bytes", name, got)
+		}
+	}
+}

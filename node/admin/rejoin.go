@@ -1,0 +1,28 @@
+package admin
+
+import (
+	"tandem/node/bus"
+	"tandem/node/store"
+)
+
+// hasLeft reports whether the cluster has removed this node's store, which is final. A node that was dead at the time
+// learns it only from the handshakes that its peers reject.
+func hasLeft(wiring *bus.Wiring) bool {
+	return bus.Drained(&wiring.Node) || bus.Query(wiring.Rejections).Replaced != ""
+}
+
+// handleRejoin has the process replace its store and restart. A node never decides that by itself: its name may belong
+// to another process by now, with which a new store would compete.
+func handleRejoin(wiring *bus.Wiring, _ []string) any {
+	if !hasLeft(wiring) {
+		return ErrorResponse{wiring.Config.Name + " has not left the cluster", "a node that was drained or replaced"}
+	}
+
+	reason := store.ErrRemovedStore
+	if len(store.Shards(wiring.DB)) == 0 {
+		reason = store.ErrEmptiedStore
+	}
+	bus.Offer(wiring.Fatal, bus.Fatal{Unusable: reason})
+
+	return map[string]bool{"restarting": true}
+}
