@@ -17,7 +17,7 @@ import (
 // subcommands are what the program can do instead of serving. They have a parser of their own, because with a shared
 // one, kong would apply the server's flags and environment variables, such as those for --data, to every subcommand.
 type subcommands struct {
-	AcceptLoss offline.AcceptLoss `cmd:"" help:"Accept the loss of corrupt data that has no other copy."`
+	AcceptLoss offline.AcceptLoss `cmd:"" help:"Accept the loss of corrupt data that has no other replica."`
 	Certs      certtool.Command   `cmd:"" help:"Create, renew and list the certificates of a cluster."`
 	Discard    offline.Discard    `cmd:"" help:"Discard one of a shard's two replicas when they differ."`
 	Migrate    offline.Migrate    `cmd:"" help:"Convert a data directory of an earlier format."`

@@ -16,12 +16,12 @@ func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
 	}
 
 	if v := views[s]; Witnessed(v) {
-		return fmt.Errorf("%w: %s is down and leads shard %d; make sure that the backup %s and the witness %s are "+
+		return fmt.Errorf("%w: %s is dead and leads shard %d; make sure that the backup %s and the witness %s are "+
 			"running, and try again once the backup has taken over",
 			ErrRefused, name, s, SlotAt(t.Slots, v.Backup).Name, SlotAt(t.Slots, v.Witness.Node).Name)
 	}
 
-	return fmt.Errorf("%w: %s is down and has the only complete replica of shard %d; start it again, or else %s",
+	return fmt.Errorf("%w: %s is dead and has the only complete replica of shard %d; start it again, or else %s",
 		ErrRefused, name, s, AskOperator)
 }
 
@@ -47,11 +47,11 @@ func Cancel(t Topology, views []View, members []uint64, up []bool) (Topology, er
 		return t, fmt.Errorf("%w: %s has already been removed, so the operation can no longer be cancelled",
 			ErrRefused, t.Slots[leaving].Name)
 	case leaving != NoNode && !up[leaving] && joining != NoNode && !up[joining]:
-		return t, fmt.Errorf("%w: %s is down, so its replicas cannot move back; start %s, with an empty data "+
+		return t, fmt.Errorf("%w: %s is dead, so its replicas cannot move back; start %s, with an empty data "+
 			`directory if necessary, or name another new node with "tandem nodes replace %[3]s NAME=HOST:PORT"`,
 			ErrRefused, t.Slots[leaving].Name, t.Slots[joining].Name)
 	case leaving != NoNode && !up[leaving]:
-		return t, fmt.Errorf("%w: %s is down, so its replicas cannot move back; start it first", ErrRefused,
+		return t, fmt.Errorf("%w: %s is dead, so its replicas cannot move back; start it first", ErrRefused,
 			t.Slots[leaving].Name)
 	}
 

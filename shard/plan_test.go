@@ -286,7 +286,7 @@ func TestCancelMovesReplicasBack(t *testing.T) {
 	_, err = Cancel(running, views, []uint64{1, 0, 3, 4}, up)
 	checkRefusal(t, err, "db-1 has already been removed")
 	_, err = Cancel(running, views, members, []bool{true, false, true, true})
-	checkRefusal(t, err, "db-1 is down")
+	checkRefusal(t, err, "db-1 is dead")
 }
 
 func TestSetAddress(t *testing.T) {

@@ -77,7 +77,7 @@ func Start(addresses []string, cluster func() [16]byte, source certs.Source, reg
 	up := promauto.With(registry).NewGaugeVec(prometheus.GaugeOpts{Name: "tandem_aggregator_up",
 		Help: "1 if an aggregator responds, and has the expected partition of this cluster."}, []string{"aggregator"})
 	stale := promauto.With(registry).NewGaugeVec(prometheus.GaugeOpts{Name: "tandem_aggregator_stale",
-		Help: "1 if an aggregator is up, but has no news of some shards or is far behind them."}, []string{"aggregator"})
+		Help: "1 if an aggregator is live, but has no news of some shards or is far behind them."}, []string{"aggregator"})
 
 	transport := NewTransport(source)
 	var pool Pool

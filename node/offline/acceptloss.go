@@ -22,7 +22,7 @@ type AcceptLoss struct {
 	DryRun bool   `name:"dry-run" help:"Print what would be done and how much data is readable, and change nothing."`
 }
 
-const acceptLossHelp = "Accepts the loss of data that has no other copy. Stop the node, and try --dry-run first. " +
+const acceptLossHelp = "Accepts the loss of data that has no other replica. Stop the node, and try --dry-run first. " +
 	"There are two cases.\n\n" +
 	"A shard is corrupt (see STATUS or the log), and this node led it without a backup. The shard then keeps the " +
 	"data that is still readable, which is sent to its other node. A corrupt shard with an in-sync replica or a " +
@@ -213,7 +213,7 @@ func chooseShards(d dataDir, named []int, roles shardRoles) (chosen, skipped []i
 		}
 		if s < len(roles.foreign) && roles.foreign[s] && !d.marks[s].Accepting {
 			return nil, nil, fmt.Errorf("%w: --shards: this node is neither the leader nor the backup of shard %d, so its "+
-				"copy would never be served; start the node, which then drops the copy", proc.ErrSettings, s)
+				"replica would never be served; start the node, which then drops it", proc.ErrSettings, s)
 		}
 	}
 	if len(named) > 0 {

@@ -101,7 +101,7 @@ func checkDiscard(flags Discard, s int, verdict store.Verdict, mark shard.Mark) 
 	case verdict.Alone:
 		return fmt.Errorf("this node leads shard %d alone (its backup is out of sync), so no node could serve the "+
 			"shard after a discard. To keep the other replica, "+
-			`see "Keep a replica that is out of sync" in docs/operations.md`, s)
+			`see "Keep a replica that is out of sync" in docs/troubleshooting.md`, s)
 	}
 
 	return nil

@@ -53,7 +53,7 @@ func migrateDirectory(flags Migrate, out io.Writer) error {
 	var verified int
 	for _, s := range plan.Shards {
 		if s.Corruption != "" {
-			fmt.Fprintf(out, "shard %d is corrupt and will not be served from this copy: %s\n", s.Number, s.Corruption)
+			fmt.Fprintf(out, "shard %d is corrupt and will not be served from this replica: %s\n", s.Number, s.Corruption)
 			continue
 		}
 		users += s.Users
