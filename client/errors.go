@@ -131,6 +131,8 @@ func publicError(ctx, life context.Context, err error) error {
 	switch {
 	case problem.Code == api.CodeNotUnique:
 		e.Class = ErrNotUnique
+	case e.Class == ErrPreconditionFailed:
+		e.Detail = "the user has changed, or does not exist" // the gateway explains it in terms of HTTP headers
 	case e.Class != nil:
 	case errors.Is(err, httpapi.ErrGap):
 		e.Class = ErrGap
@@ -143,8 +145,9 @@ func publicError(ctx, life context.Context, err error) error {
 	return e
 }
 
-// optionNames translates the flags that the errors of package httpapi name.
+// optionNames translates the flags, headers and parameters that the errors of package httpapi name.
 var optionNames = strings.NewReplacer(
 	" (--gateway)", "", " (or TANDEM_GATEWAY)", "", " (or TANDEM_TOKEN)", "", "--gateway", "the URL",
 	"--token-file", "Options.TokenFile", "--token", "Options.Token", "TANDEM_TOKEN", "Options.Token",
-	"--ca", "Options.CAFile", "--since", "Feed.Since")
+	"--ca", "Options.CAFile", "--since", "Feed.Since", "on_gap=copy", "Feed.CopyOnGap",
+	"; expected the header Authorization: Bearer TOKEN", "")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/shard"
 )
 
 // Query selects the users that match all of its fields. The zero value selects all users.
@@ -41,6 +42,10 @@ type Query struct {
 func (c Client) List(ctx context.Context, q Query) iter.Seq2[User, error] {
 	values := filterOf(q)
 	if q.After != "" {
+		if err := shard.CheckID(q.After); err != nil && !shard.IsLegacyID(q.After) {
+			bad := invalidFields(api.FieldError{Field: "after", Detail: err.Error()})
+			return func(yield func(User, error) bool) { yield(User{}, bad) }
+		}
 		values.Set("after", api.EncodeCursor(q.After))
 	}
 	if q.PageSize != 0 {

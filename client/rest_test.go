@@ -140,3 +140,40 @@ func TestABatchStopsAtAnOutage(t *testing.T) {
 		t.Errorf("got %+v", results)
 	}
 }
+
+func TestUniqueFieldsFailsOverAndDoesNotGuess(t *testing.T) {
+	lists := func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Tandem-Unique", "email") }
+	c, arrivals := scripted(t, 2, Options{}, respond(503, "", notExecuted), lists, respond(200, "", `{"count":0}`))
+
+	if fields, err := c.UniqueFields(t.Context()); fmt.Sprint(fields) != "[email]" {
+		t.Fatalf("got %q, %v, want email", fields, err)
+	}
+	if first, second := <-arrivals, <-arrivals; first.host == second.host {
+		t.Errorf("both attempts went to %s", first.host)
+	}
+	if _, err := c.UniqueFields(t.Context()); !errors.Is(err, ErrInvalid) {
+		t.Errorf("from a gateway that lists no fields: got %v, want ErrInvalid", err)
+	}
+}
+
+func TestErrorsDoNotSpeakOfHTTP(t *testing.T) {
+	c, _ := scripted(t, 1, Options{},
+		respond(412, "", `{"detail":"If-Match does not match the user's current version, which is in the ETag header"}`),
+		respond(401, "", `{"detail":"missing token; expected the header Authorization: Bearer TOKEN"}`),
+		respond(410, "", `{"detail":"resume with on_gap=copy"}`))
+	check := func(err error, want string) {
+		t.Helper()
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "header") {
+			t.Errorf("got %q, want %q and no header", got, want)
+		}
+	}
+
+	check(c.Delete(t.Context(), "a", IfExists()), "has changed")
+	check(c.Delete(t.Context(), "a"), "Options.Token")
+	for _, err := range c.Changes(t.Context(), Feed{}) {
+		check(err, "Feed.CopyOnGap")
+	}
+	for _, err := range c.List(t.Context(), Query{After: "not an id"}) {
+		check(err, "after: ")
+	}
+}

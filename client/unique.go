@@ -1,0 +1,34 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"tandem/client/httpapi"
+)
+
+// UniqueFields returns the fields that have a unique constraint, such as "email" and "attributes.username". A program
+// that relies on one can check for it at its start. A constraint is listed from its creation, so also while the nodes
+// are still checking the existing users, or have found duplicates among them.
+//
+// The direct transport fails with [ErrNeedsGateway].
+func (c Client) UniqueFields(ctx context.Context) ([]string, error) {
+	t, isREST := c.transport.(restTransport)
+	if !isREST {
+		return nil, Error{Class: ErrNeedsGateway, Detail: "listing the unique fields needs a URL with http:// or https://"}
+	}
+
+	call, release := untilClosed(ctx, t)
+	defer release()
+
+	retries := httpapi.Retries{Client: httpapi.WithContext(call, t.any), Start: time.Now()}
+	for {
+		fields, known, err := httpapi.UniqueFields(httpapi.NextGateway(&retries))
+		if err == nil && !known {
+			return nil, invalid("the gateway does not list the unique fields; upgrade it")
+		}
+		if err == nil || !httpapi.AwaitRetry(&retries, err) {
+			return fields, publicError(ctx, c.life, err)
+		}
+	}
+}
