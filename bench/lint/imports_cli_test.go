@@ -16,6 +16,7 @@ var cliRows = map[string]row{
 
 	"client": {tool: true, imports: []string{"client/httpapi", "gateway/api", "gateway/router", "shard", "shard/attributes",
 		"wire", "wire/certs", "wire/host", "wire/textapi"}},
+	"client/example": {tool: true, imports: []string{"client"}},
 	"client/httpapi": {tool: true, imports: []string{"wire/textfile", "shard/feed", "gateway/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",

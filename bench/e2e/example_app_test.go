@@ -1,0 +1,47 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestExampleApplication runs the commands of docs/example.md without cgo, on a cluster like that of "make run", and
+// compares their output with the page's.
+func TestExampleApplication(t *testing.T) {
+	t.Parallel()
+	page := regexp.MustCompile("(?s)```sh\n(.*?)```.*?```text\n(.*?)```").FindStringSubmatch(readManual(t, "docs/example.md"))
+	if page == nil {
+		t.Fatal("docs/example.md shows no commands with their output")
+	}
+
+	plan := planPatient(t, 3)
+	plan.Indexes = "email"
+	c := startPlan(t, plan)
+	c.must(201, "POST", "/api/user", `{"name":"Grace","email":"grace@example.org","group":7,"attributes":{"city":1}}`)
+
+	run := func(script string) (string, error) {
+		shell := exec.CommandContext(t.Context(), "sh", "-ec", strings.ReplaceAll(script, "bin/", binaries+"/"))
+		shell.Dir, shell.Env = "../..", append(os.Environ(), "CGO_ENABLED=0", "TANDEM_GATEWAY=http://"+plan.HTTP)
+		out, err := shell.CombinedOutput()
+		return string(out), err
+	}
+
+	setup, example, _ := strings.Cut(page[1], "\n")
+	if out, err := run(example); err == nil || !strings.Contains(out, setup+" --gateway http://"+plan.HTTP) {
+		t.Errorf("without the constraint: got error %v, want a failure that names %q:\n%s", err, setup, out)
+	}
+
+	random := regexp.MustCompile(`[0-9a-f]{8}@`)
+	for range 2 {
+		out, err := run(page[1])
+		if err != nil || !strings.HasSuffix(random.ReplaceAllString(out, "@"), random.ReplaceAllString(page[2], "@")) {
+			t.Errorf("got error %v and\n%s\nwant\n%s", err, out, page[2])
+		}
+	}
+	if n := c.count(); n != 1 {
+		t.Errorf("got %d users, want only the one that existed before", n)
+	}
+}

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tandem/client"
+)
+
+// profile is what the application keeps in a user's attributes. Its JSON omits empty fields, so it also works as a
+// merge patch.
+type profile struct {
+	City  string `json:"city,omitempty"`
+	Theme string `json:"theme,omitempty"`
+}
+
+const missingConstraint = `This cluster accepts duplicate emails. Make them unique, then run the example again:
+  bin/tandem index create email --unique --gateway %s
+or, with docker compose:
+  docker compose exec gateway tandem index create email --unique`
+
+// requireUniqueEmails fails unless the cluster has the constraint that signUp relies on. Creating it is left to an
+// operator, because it needs the admin role and binds every application.
+func requireUniqueEmails(ctx context.Context, c *client.Client, gateway string) error {
+	fields, err := c.UniqueFields(ctx)
+	if errors.Is(err, client.ErrUnavailable) {
+		return fmt.Errorf("%w\nStart a cluster with `make run`, or name yours with --gateway", err)
+	}
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(fields, "email") {
+		return fmt.Errorf(missingConstraint, gateway)
+	}
+
+	return nil
+}
+
+// signUp creates an account, or fails with client.ErrNotUnique. It does not look for the email first: two concurrent
+// sign-ups could both find it free, so only the cluster can decide.
+func signUp(ctx context.Context, c *client.Client, name, email string, p profile) error {
+	attributes, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+
+	// The cluster ignores an email's case, but not the spaces around it.
+	_, err = c.Create(ctx, client.User{Name: name, Email: strings.TrimSpace(email), Attributes: attributes})
+
+	return err
+}
+
+// lookUp returns the account with an email, or client.ErrNotFound. It asks the cluster, because a login must see a
+// sign-up or a deletion that has only just happened.
+func lookUp(ctx context.Context, c *client.Client, email string) (client.User, profile, error) {
+	var p profile
+	user, err := c.GetByEmail(ctx, strings.TrimSpace(email))
+	if err == nil && len(user.Attributes) > 0 {
+		err = json.Unmarshal(user.Attributes, &p)
+	}
+
+	return user, p, err
+}
+
+// updateProfile sets the fields that are not empty in changes. The cluster merges them into the attributes, so a
+// concurrent change of another field is not lost.
+func updateProfile(ctx context.Context, c *client.Client, id string, changes profile) (client.User, error) {
+	patch, err := json.Marshal(changes)
+	if err != nil {
+		return client.User{}, err
+	}
+
+	return c.Update(ctx, id, client.Patch{Attributes: patch})
+}
