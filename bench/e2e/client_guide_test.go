@@ -44,7 +44,7 @@ func TestClientGuide(t *testing.T) {
 
 	want := ""
 	for _, url := range startPatient(t, 3).clientURLs() {
-		want += "Ada Lovelace\n"
+		want += "Alan Turing\n"
 		if got := run("go run . " + url); got != want {
 			t.Errorf("%s: got %q, want %q", url, got, want)
 		}
