@@ -20,8 +20,8 @@ import (
 // statusFlags are the flags of "tandem status".
 type statusFlags struct {
 	httpapi.Flags
-	Watch  bool   `help:"Refresh every second until interrupted."`
-	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
+	Watch bool `help:"Refresh every second until interrupted."`
+	outputFlags
 }
 
 // healthExitCodes maps the cluster's health to the command's exit code.
@@ -73,7 +73,7 @@ func (flags statusFlags) Run(std streams) error {
 			PrintStatus(std.out, overview)
 		}
 
-		if !flags.Watch {
+		if !flags.Watch || std.out.failed() {
 			return exitError{code: code}
 		}
 		time.Sleep(watchInterval)
@@ -114,6 +114,9 @@ func PrintStatus(out io.Writer, o api.Overview) {
 		fmt.Fprintf(out, "- %s\n  to do: %s\n", finding.What, finding.Action)
 	}
 
+	if len(o.Hints) > 0 {
+		fmt.Fprintf(out, "\nHINTS\n- %s\n", strings.Join(o.Hints, "\n- "))
+	}
 	if len(o.Differences) > 0 {
 		fmt.Fprintf(out, "\nSETTINGS THAT DIFFER\n- %s\n", strings.Join(o.Differences, "\n- "))
 	}

@@ -53,6 +53,14 @@ const (
 // releases search for this text.
 const StoreReplaced = "another store has taken the place"
 
+// awaitsAdd ends the message about a new node that fits the cluster, but has not been added. The text is all that the
+// rejected node and the gateways learn of the cause, so it must not change.
+const awaitsAdd = `it is waiting for "tandem nodes add"`
+
+// AwaitsAdd reports whether the text of a rejected handshake only says that a new node has yet to be added. That is a
+// step in adding a node, not a fault.
+func AwaitsAdd(rejection string) bool { return strings.HasSuffix(rejection, awaitsAdd) }
+
 // Misfit names the mismatch between the two greetings of a handshake. It is empty if they are compatible.
 type Misfit string
 
@@ -96,10 +104,10 @@ const JoiningRing = 1
 func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	const graceTooShort = "%s has a --grace of %g ms, but needs at least the --lease of %g ms of %s plus 10%% " +
 		"for clock drift"
-	const notAdded = "%s is not one of the cluster's nodes (%s): it was drained, or \"tandem nodes add\" has not added it yet"
 
 	ms := func(ns int64) float64 { return float64(ns) / 1e6 }
 	bothNodes := mine.Role == RoleNode && theirs.Role == RoleNode
+	joins := bothNodes && theirs.Ring == JoiningRing
 	bothFounded := mine.Incarnation != [16]byte{} && theirs.Incarnation != [16]byte{}
 
 	// Use the newer of the two rosters, because a process that was down may not know the nodes that were added
@@ -136,15 +144,12 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 		return OtherVersion, fmt.Sprintf("the cluster's nodes have changed, which needs protocol version %d, but %s supports %d to %d; upgrade it",
 			ResizesSince, theirs.Name, theirs.Least, theirs.Most)
 
-	case !resized && bothNodes && theirs.Ring == JoiningRing && slices.Contains(names, theirs.Name):
+	case !resized && joins && slices.Contains(names, theirs.Name):
 		return OtherRing, fmt.Sprintf("%s is one of the cluster's original nodes (%s), which have never changed; "+
 			"start it with --nodes instead of --join",
 			theirs.Name, strings.Join(names, ","))
 
-	case !resized && bothNodes && theirs.Ring == JoiningRing:
-		return OtherName, fmt.Sprintf(notAdded, theirs.Name, strings.Join(names, ","))
-
-	case !resized && mine.Ring != theirs.Ring:
+	case !resized && !joins && mine.Ring != theirs.Ring:
 		return OtherRing, fmt.Sprintf("%s has the nodes %s in this order (hash %x), but %s has other nodes or another order (hash %x)",
 			mine.Name, strings.Join(mine.Names, ","), mine.Ring, theirs.Name, theirs.Ring)
 
@@ -172,8 +177,15 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 		return OtherStore, fmt.Sprintf("%s of store %x of %s, which can no longer be used: stop the node, move its data directory away, and start it with an empty one",
 			StoreReplaced, StoreOf(theirs.Member), theirs.Name)
 
-	case resized && bothNodes && !slices.Contains(names, theirs.Name):
-		return OtherName, fmt.Sprintf(notAdded, theirs.Name, strings.Join(names, ","))
+	// This follows the checks of the settings, so that a misconfigured node does not pass for one that only waits.
+	case (resized || joins) && bothNodes && !slices.Contains(names, theirs.Name):
+		cause := awaitsAdd
+		if theirs.Incarnation != [16]byte{} {
+			cause = `it was drained, or "tandem nodes add" has not added it yet`
+		}
+
+		return OtherName, fmt.Sprintf("%s is not one of the cluster's nodes (%s): %s", theirs.Name,
+			strings.Join(names, ","), cause)
 
 	case bothNodes && !slices.Contains(names, theirs.Name):
 		return OtherName, fmt.Sprintf("%s is configured with the nodes %s, and %s is not one of them",

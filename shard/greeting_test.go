@@ -209,6 +209,33 @@ func TestHandshakesWithRosters(t *testing.T) {
 	}
 }
 
+func TestOnlyANewNodeThatFitsAwaitsAdd(t *testing.T) {
+	resized := Roster{Revision: 1, Slots: []Slot{{Name: "a", Status: SlotActive}}}
+
+	for what, c := range map[string]struct {
+		change func(*Greeting)
+		want   bool
+	}{
+		"new":             {func(*Greeting) {}, true},
+		"another cluster": {func(g *Greeting) { g.Cluster = awaitsAdd }, false},
+		"other shards":    {func(g *Greeting) { g.Shards++ }, false},
+		"a longer lease":  {func(g *Greeting) { g.Lease = 2 * g.Grace }, false},
+		"a name in use":   {func(g *Greeting) { g.Name = "a" }, false},
+		"a former member": {func(g *Greeting) { g.Incarnation = atGreeting(RoleNode, "a").Incarnation }, false},
+	} {
+		for _, roster := range []Roster{{}, resized} {
+			mine, theirs := atGreeting(RoleNode, "a"), atGreeting(RoleNode, "e")
+			mine.Roster = roster
+			theirs.Ring, theirs.Incarnation = JoiningRing, [16]byte{}
+			c.change(&theirs)
+
+			if in, text := Fits(mine, theirs, ""); in == "" || AwaitsAdd(text) != c.want {
+				t.Errorf("%s, roster %d: got %q, want a rejection with AwaitsAdd %v", what, roster.Revision, text, c.want)
+			}
+		}
+	}
+}
+
 // TestRolesAllowedByCertificate checks the table in SECURITY.md of the roles that each certificate allows.
 func TestRolesAllowedByCertificate(t *testing.T) {
 	node, gateway, debug := Identity{"c", RoleNode, "db-1"}, Identity{"c", RoleGateway, "gw"}, Identity{"c", RoleDebug, "ada"}

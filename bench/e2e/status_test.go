@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tandem/bench/cluster"
 )
 
 // runGatewayStatus runs "gateway status" and returns its exit code and what it prints.
@@ -109,6 +111,33 @@ func TestStatus(t *testing.T) {
 	if code, text := runGatewayStatus(t, "127.0.0.1:1"); code != 3 || !strings.Contains(text, "cannot query") {
 		t.Errorf("without a gateway: got exit code %d, want 3 and an error message: %s", code, text)
 	}
+}
+
+// launchJoiner starts a node with --join, without adding it.
+func (c *testCluster) launchJoiner(name string, flags ...string) {
+	address := fmt.Sprint("127.0.0.1:", freePorts(c.t, 1))
+	join := cluster.JoinCommand(c.plan, name, address, "db-0="+c.plan.Addrs[0])
+	c.processes = append(c.processes, c.launch(name, slices.Concat([]string{"env"}, patientSettings, join, flags)))
+}
+
+func TestWaitingNodeIsNoProblem(t *testing.T) {
+	t.Parallel()
+	c := startPatient(t, 3)
+
+	c.launchJoiner("db-3")
+	c.awaitAdvice("HEALTHY", "tandem nodes add db-3=")
+	for _, name := range []string{"db-0", "db-3"} {
+		c.awaitLog(t, name, "waiting to be added")
+		if c.hasLogged(t, name, "handshake rejected") {
+			t.Errorf("%s warns of the waiting node", name)
+		}
+	}
+
+	c.launchJoiner("db-4", "--shards", "12")
+	c.awaitAdvice("DEGRADED", "but db-4 has 12", "tandem nodes add db-3=")
+
+	c.change(cluster.Change{Action: "add", Name: "db-5", Address: fmt.Sprint("127.0.0.1:", freePorts(t, 1))})
+	c.awaitLog(t, "db-0", `level=INFO msg="cannot reach a node; retrying" node=db-0 peer=db-5`)
 }
 
 // containsAll reports whether text contains all words.

@@ -18,10 +18,10 @@ const (
 		"happens after restoring copies or losing directories. If this persists, " + recoverAdvice
 
 	replacedAdvice = "stop the node whose store (data directory) was replaced, move its data directory away, and " +
-		"start it with an empty one"
+		"start it with an empty one; if that node was drained, just stop it"
 
-	// notListed is the text with which shard.Fits rejects a node that was drained, or that was started with --join and
-	// has not been added yet.
+	// notListed is the text with which shard.Fits rejects a node that was drained or has not been added. Only nodes of
+	// earlier releases fail a check because a new node is waiting.
 	notListed       = "is not one of the cluster's nodes"
 	notListedAdvice = "if that node was drained, stop it; if it is new, add it with `tandem nodes add`"
 
@@ -57,6 +57,26 @@ var mismatchActions = []struct {
 	{shard.OtherCertificate, "give each side a valid certificate for this cluster and its role and name " +
 		"(see `node certs`)"},
 	{shard.OtherStore, replacedAdvice},
+}
+
+// waitingNodeHints says how to add each new node that is waiting for it. A handshake has no address, so the operator
+// must fill that in.
+func waitingNodeHints(slots []shard.Slot, reports []nodeReport) (hints []string) {
+	for _, report := range reports {
+		for peer, reason := range report.Status.Refused {
+			name := strings.TrimPrefix(peer, shard.RoleNode+" ")
+			added := shard.SlotOf(slots, name) != shard.NoNode // a rejection stays listed for some seconds
+
+			// A peer can claim any name, and this one ends up in a command that people paste.
+			if shard.AwaitsAdd(reason) && !added && namePattern.MatchString(name) {
+				hints = append(hints, fmt.Sprintf("%s is waiting to be added: run `tandem nodes add %[1]s=HOST:PORT` "+
+					"with its address", name))
+			}
+		}
+	}
+	slices.Sort(hints)
+
+	return slices.Compact(hints)
 }
 
 // isMajorityLost reports whether half of the nodes or more have a data directory that is not a member of the Raft

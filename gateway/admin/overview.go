@@ -38,6 +38,7 @@ func buildOverview(monitor *Monitor) api.Overview {
 	reports := queryNodes(monitor, set.Topology.Slots)
 
 	o.Exposures = listExposures(monitor, set.Topology.Slots, reports)
+	o.Hints = waitingNodeHints(set.Topology.Slots, reports)
 	o.Differences = settingDifferences(set.Topology.Slots, reports)
 	o.Nodes = describeNodes(set, links, reports)
 	o.OneReplica = clusterOneReplica(o.Nodes)

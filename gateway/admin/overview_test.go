@@ -159,6 +159,19 @@ func TestLearnerIsNeitherABackupNorCounted(t *testing.T) {
 	}
 }
 
+func TestEachWaitingNodeGetsOneHint(t *testing.T) {
+	report := nodeReport{Status: nodeStatus{Refused: map[string]string{"node db-5": "shards: another number"}}}
+	for _, name := range []string{"db-3", "added", "not a name"} {
+		joiner := shard.Greeting{Role: shard.RoleNode, Name: name, Ring: shard.JoiningRing}
+		_, report.Status.Refused["node "+name] = shard.Fits(shard.Greeting{Role: shard.RoleNode}, joiner, "")
+	}
+
+	got := waitingNodeHints([]shard.Slot{{Name: "added", Status: shard.SlotJoining}}, []nodeReport{report, report})
+	if len(got) != 1 || !strings.Contains(got[0], "tandem nodes add db-3=") {
+		t.Errorf("got %q, want only the command that adds db-3", got)
+	}
+}
+
 func TestAdviceForANodeThatIsNotListed(t *testing.T) {
 	mine := shard.Greeting{Role: shard.RoleNode, Name: "db-0"}
 	mismatch, text := shard.Fits(mine, shard.Greeting{Role: shard.RoleNode, Name: "db-3", Ring: shard.JoiningRing}, "")

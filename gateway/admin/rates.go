@@ -66,7 +66,7 @@ func operationRates(before, after sample) []api.OperationRate {
 			continue
 		}
 
-		r := api.OperationRate{Operation: name}
+		r := api.OperationRate{Operation: name, Requests: after.requests[name]}
 		if seconds > 0 {
 			r.PerSecond = float64(after.requests[name]-before.requests[name]) / seconds
 			r.Failed = (after.failed[name] - before.failed[name]) / seconds

@@ -46,6 +46,9 @@ type Overview struct {
 
 	OneReplica *OneReplicaOverview `json:"oneReplica,omitempty"` // nil if no node reports this measurement
 
+	// Hints has next steps for the operator that are not faults, such as adding a node that is waiting for it.
+	Hints []string `json:"hints,omitempty"`
+
 	// Differences describes the settings that should be the same on every node but are not. It has no effect on Health,
 	// because a difference may be intended.
 	Differences []string `json:"differentSettings,omitempty"`
@@ -161,6 +164,7 @@ type ViewChanges struct {
 // recent requests.
 type OperationRate struct {
 	Operation string  `json:"operation"`
+	Requests  uint64  `json:"requests"` // since the gateway started
 	PerSecond float64 `json:"perSecond"`
 	Failed    float64 `json:"failed"` // 5xx responses per second
 	P50       float64 `json:"p50"`

@@ -131,7 +131,7 @@ func logUnreachable(e *endpoint, err error) {
 	}
 
 	e.loggedAt = time.Now()
-	e.node.Log.Log(context.Background(), lossLevel(e.node, err), "cannot reach a node; retrying",
+	e.node.Log.Log(context.Background(), lossLevel(e.node, e.other, err), "cannot reach a node; retrying",
 		"peer", e.route.Name, "for", e.purpose, "error", err)
 }
 
@@ -140,7 +140,7 @@ func closeConn(e *endpoint, cause error) {
 	e.conn.Raw.Close()
 	close(e.closed)
 
-	e.node.Log.Log(context.Background(), lossLevel(e.node, cause), "connection to a node lost",
+	e.node.Log.Log(context.Background(), lossLevel(e.node, e.other, cause), "connection to a node lost",
 		"peer", e.route.Name, "for", e.purpose, "stream", e.stream, "error", cause)
 }
 
@@ -152,9 +152,10 @@ func peerError(m *wire.Message) error {
 	return fmt.Errorf("%w: the peer reports: %s", errPeer, m.Text)
 }
 
-// lossLevel returns the log level for a failed connection. The level is Info for an expected failure: either the peer
-// is not ready, or this node is stopping, in which case the other nodes are usually stopping too.
-func lossLevel(node *bus.Node, err error) slog.Level {
+// lossLevel returns the log level for a failed connection. The level is Info for an expected failure: the peer is not
+// ready; this node is stopping, in which case the others usually are too; or one of the two is being added and has no
+// replica yet. Such a node may not have been started, and it reconnects when it learns its number and its cluster.
+func lossLevel(node *bus.Node, other int, err error) slog.Level {
 	select {
 	case <-node.Stopping:
 		return slog.LevelInfo
@@ -164,6 +165,14 @@ func lossLevel(node *bus.Node, err error) slog.Level {
 	if errors.Is(err, errNotYet) || errors.Is(err, errRemoved) {
 		return slog.LevelInfo
 	}
+
+	for _, end := range []int{node.Self, other} {
+		hasReplica := slices.ContainsFunc(node.State.Load().Views, func(v shard.View) bool { return shard.HasRole(v, end) })
+		if !hasReplica && shard.SlotAt(node.Roster.Load().Slots, end).Status == shard.SlotJoining {
+			return slog.LevelInfo
+		}
+	}
+
 	return slog.LevelWarn
 }
 

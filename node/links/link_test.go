@@ -68,8 +68,8 @@ func TestLossWhileStoppingIsNotAWarning(t *testing.T) {
 		want    string
 	}{{false, io.EOF, "level=WARN"}, {false, errNotYet, "level=INFO"}, {true, io.EOF, "level=INFO"}} {
 		logged, raw := bytes.Buffer{}, net.Conn(lateConn{})
-		node := bus.Node{Log: slog.New(slog.NewTextHandler(&logged, nil)), Members: []proc.Member{{Name: "db-0"}},
-			Stopping: make(chan struct{})}
+		node := bus.NewWiring(bus.Node{Log: slog.New(slog.NewTextHandler(&logged, nil)), Layout: nodetest.Layout,
+			Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}, Stopping: make(chan struct{})}).Node
 		if c.leaving {
 			close(node.Stopping)
 		}

@@ -53,7 +53,13 @@ func trackRejection(log *slog.Logger, known map[string]bus.Rejection, r bus.Reje
 	r.At = now
 	r.LoggedAt = old.LoggedAt
 	r.SinceLogged = old.SinceLogged + 1
-	if r.Mismatch != old.Mismatch || now.Sub(old.LoggedAt) > logInterval {
+	switch {
+	case shard.AwaitsAdd(r.Text):
+		if !shard.AwaitsAdd(old.Text) {
+			log.Info("a new node is waiting to be added; run: tandem nodes add", "peer", r.Peer)
+		}
+		r.SinceLogged = 0
+	case r.Mismatch != old.Mismatch || now.Sub(old.LoggedAt) > logInterval:
 		log.Warn("handshake rejected", "peer", r.Peer, "reason", r.Mismatch, "detail", r.Text, "times", r.SinceLogged)
 		r.LoggedAt = now
 		r.SinceLogged = 0

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -52,6 +53,7 @@ func Starting(node *bus.Node) shard.NodeStatus {
 func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, replicas []Replica,
 	views bus.ViewsReport) shard.NodeStatus {
 	rejected := bus.Query(peers.Rejections)
+	maps.DeleteFunc(rejected.Reasons, func(_, reason string) bool { return shard.AwaitsAdd(reason) })
 
 	health := shard.NodeStatus{Leader: views.Lead != 0, Joins: !slices.Contains(views.State.Members, node.Member),
 		Silent: cmp.Or(views.Unhealthy, DiskHang(storage)), Refused: rejected.Reasons, Replaced: rejected.Replaced,
