@@ -144,7 +144,7 @@ func IndexSilence(survey IndexSurvey) string {
 // change or rejects it for good. Trying the next node after an unknown outcome is safe, because they are idempotent.
 func SendIndexChange(survey IndexSurvey, command string) textapi.IndexResult {
 	reasons := "no node can make the change now"
-	outcome := "; nothing has changed"
+	code, outcome := textapi.Unavailable, "; nothing has changed"
 
 	for _, r := range survey.Reports {
 		if time.Since(survey.start) > indexWindow {
@@ -158,14 +158,14 @@ func SendIndexChange(survey IndexSurvey, command string) textapi.IndexResult {
 			result.Error = err.Error()
 		case err != nil, result.Code == textapi.Uncertain:
 			result.Error = cmp.Or(result.Error, fmt.Sprint(err))
-			outcome = "; the change may still take effect, and is safe to repeat"
+			code, outcome = textapi.Uncertain, "; the change may still take effect, and is safe to repeat"
 		case result.Code != textapi.Unavailable:
 			return result
 		}
 		reasons += "; " + r.slot.Name + ": " + result.Error
 	}
 
-	return textapi.IndexResult{Code: textapi.Unavailable, Error: reasons + outcome}
+	return textapi.IndexResult{Code: code, Error: reasons + outcome}
 }
 
 // smallCluster is the projected size of a cluster, in bytes, up to which creating an index never needs --force. With so
