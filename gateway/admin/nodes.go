@@ -145,7 +145,7 @@ func describeOperation(o *textapi.Operation, facts map[int]shardFacts) *api.Node
 
 	// Count repairs as remaining work too. The replicas of a dead node cannot be moved, so each is assigned to its new
 	// node immediately and then rebuilt by a repair.
-	var total, sized float64
+	var sizes []uint64
 	for s := range len(facts) {
 		f := facts[s]
 		if f.lagging != "" && f.lagging != o.Leaving {
@@ -155,15 +155,17 @@ func describeOperation(o *textapi.Operation, facts map[int]shardFacts) *api.Node
 			left += remaining * float64(f.bytes)
 		}
 		if f.sized {
-			total += float64(f.bytes)
-			sized++
+			sizes = append(sizes, f.bytes)
 		}
 	}
 
-	// The cluster state does not list finished moves, so estimate their bytes from the average shard size. Ids are
-	// hashed, so all shards are about equally large.
-	copied := max(float64(o.Replicas)-described.ReplicasLeft, 0)
-	described.BytesDone = uint64(copied * total / max(sized, 1))
+	// The cluster state does not list finished moves, so estimate their bytes from the median shard size. Ids are
+	// hashed, so all shards are about equally large, but a single write adds a whole memtable block to a small one.
+	if len(sizes) > 0 {
+		slices.Sort(sizes)
+		copied := max(float64(o.Replicas)-described.ReplicasLeft, 0)
+		described.BytesDone = uint64(copied * float64(sizes[len(sizes)/2]))
+	}
 	described.BytesLeft = uint64(left)
 	described.SecondsLeft = shard.MoveSeconds(described.MovesLeft, described.BytesLeft, speed)
 

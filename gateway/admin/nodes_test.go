@@ -4,7 +4,15 @@ import (
 	"testing"
 
 	"tandem/gateway/api"
+	"tandem/wire/textapi"
 )
+
+func TestOneMemtableDoesNotInflateTheProgress(t *testing.T) {
+	facts := map[int]shardFacts{0: {sized: true, bytes: 7}, 1: {sized: true, bytes: 519}, 2: {sized: true, bytes: 7}}
+	if got := describeOperation(&textapi.Operation{Replicas: 2}, facts).BytesDone; got != 14 {
+		t.Errorf("got %d bytes for two finished moves, want 14", got)
+	}
+}
 
 func TestAStartingNodeIsNoStall(t *testing.T) {
 	for reason, want := range map[string]bool{errOpening.Error(): false, "connection refused": true} {
