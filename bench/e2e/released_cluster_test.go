@@ -17,6 +17,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/workload"
 	"tandem/cli/dev"
+	"tandem/gateway/gatewaytest"
 	"tandem/shard"
 )
 
@@ -235,9 +236,9 @@ func addDescription(t *testing.T, found offers, c surveyed) {
 		Paths      map[string]map[string]json.RawMessage
 		Components struct{ Parameters map[string]parameter }
 	}
-	if err := json.Unmarshal(response.body, &description); err != nil {
-		t.Fatal(err)
-	}
+	complete, err := gatewaytest.CompleteDescription(response.body)
+	succeed(t, err)
+	succeed(t, json.Unmarshal(complete, &description))
 
 	for path, item := range description.Paths {
 		for method, text := range item {

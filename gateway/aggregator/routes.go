@@ -21,6 +21,7 @@ func monitoringRoutes(l loop) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(l.metrics.registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /readyz", readinessHandler(l))
+	mux.HandleFunc("/", rejectUnknown)
 
 	return mux
 }
@@ -65,7 +66,7 @@ func userHandler(l loop) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		withMeta := r.URL.RawQuery == forward.MetaQuery
 		if r.URL.RawQuery != "" && !withMeta {
-			writeProblem(w, http.StatusBadRequest, onlyByID)
+			writeProblem(w, api.CodeInvalidParameter, onlyByID)
 			return
 		}
 
@@ -75,7 +76,7 @@ func userHandler(l loop) http.HandlerFunc {
 		switch a.result {
 		case fold.Found:
 			if withMeta && a.user.Updated == 0 { // the cluster may know times that the feed has not sent
-				writeProblem(w, http.StatusServiceUnavailable, "this aggregator has no times of the user; read it at a gateway")
+				writeProblem(w, api.CodeUnavailable, "this aggregator has no times of the user; read it at a gateway")
 				return
 			}
 
@@ -92,12 +93,12 @@ func userHandler(l loop) http.HandlerFunc {
 			_, _ = io.WriteString(w, body+"\n") // fails only if the client is gone
 
 		case fold.Missing:
-			writeProblem(w, http.StatusNotFound, "user "+id+" not found")
+			writeProblem(w, api.CodeUserNotFound, "user "+id+" not found")
 		case fold.Incomplete:
-			writeProblem(w, http.StatusServiceUnavailable, "this aggregator is still copying the user's shard from the "+
+			writeProblem(w, api.CodeUnavailable, "this aggregator is still copying the user's shard from the "+
 				"cluster; retry later")
 		case fold.Foreign:
-			writeProblem(w, http.StatusMisdirectedRequest, "the user is not in partition "+a.position.Partition.String())
+			writeProblem(w, api.CodeWrongPartition, "the user is not in partition "+a.position.Partition.String())
 		}
 	}
 }
@@ -115,13 +116,24 @@ func addMeta(user fold.User, etag string) string {
 const onlyByID = "an aggregator only reads users by id; send lists and filters to a gateway"
 
 func rejectList(w http.ResponseWriter, _ *http.Request) {
-	writeProblem(w, http.StatusBadRequest, onlyByID)
+	writeProblem(w, api.CodeInvalidParameter, onlyByID)
 }
 
-func writeProblem(w http.ResponseWriter, status int, detail string) {
+// rejectUnknown handles the requests that match no route, to which http.ServeMux would respond in plain text.
+func rejectUnknown(w http.ResponseWriter, r *http.Request) {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		writeProblem(w, api.CodePathNotFound, "no resource at "+r.URL.Path)
+		return
+	}
+
+	w.Header().Set("Allow", "GET, HEAD")
+	writeProblem(w, api.CodeMethodNotAllowed, "an aggregator is read-only; send writes to a gateway")
+}
+
+func writeProblem(w http.ResponseWriter, code, detail string) {
 	w.Header().Set("Content-Type", "application/problem+json")
-	w.WriteHeader(status)
-	_, _ = w.Write(api.EncodeProblem(status, detail, nil))
+	w.WriteHeader(api.CodeStatuses[code])
+	_, _ = w.Write(api.EncodeProblem(code, detail, nil))
 }
 
 // readinessHandler returns the handler of GET /readyz. Readiness does not control routing: gateways also read from an

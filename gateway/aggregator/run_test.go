@@ -171,6 +171,9 @@ func TestLinesAfterTheLastCheckpointAreDropped(t *testing.T) {
 	r.await("b", "404")
 	r.await("a?email=other", "400")
 	r.await("?group=3", "400")
+	if got := r.get("a/b"); !strings.Contains(got, `"code":"path_not_found"`) {
+		t.Errorf("an unknown path: got %s", got)
+	}
 }
 
 func TestSnapshotIsServedWithoutAFeedAndReplacedForAnotherCluster(t *testing.T) {

@@ -70,6 +70,7 @@ type FeedLine struct {
 type FeedProblem struct {
 	Status int    `json:"status"`
 	Detail string `json:"detail"`
+	Code   string `json:"code"` // empty from a gateway of an earlier release
 }
 
 // DecodeFeedLine decodes one line of the feed. The result shares no memory with the line. Unknown fields and kinds of

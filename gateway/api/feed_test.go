@@ -59,7 +59,8 @@ func TestFeedLinesRoundTrip(t *testing.T) {
 			FeedLine{Op: OpCopy, User: User{Name: "\"\\\n\x00"}, Meta: Meta{ETag: `"0-0"`}}},
 		{AppendFeedReset(nil, 5), FeedLine{Op: OpReset, Shard: 5}},
 		{AppendFeedCheckpoint(nil, checkpoint), checkpoint},
-		{AppendFeedError(nil, EncodeProblem(410, "gone", nil)), FeedLine{Op: OpError, Problem: FeedProblem{410, "gone"}}},
+		{AppendFeedError(nil, EncodeProblem(CodeFeedGap, "gone", nil)),
+			FeedLine{Op: OpError, Problem: FeedProblem{410, "gone", "feed_gap"}}},
 	} {
 		if got, err := DecodeFeedLine(c.text); err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: got %+v, %v; want %+v", c.text, got, err, c.want)

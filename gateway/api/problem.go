@@ -10,30 +10,18 @@ import (
 // FieldError names an invalid field or query parameter, and explains what was expected.
 type FieldError struct{ Field, Detail string }
 
-// The codes that tell the causes of a write's 409 apart.
-const (
-	CodeExists    = "exists"     // a user has the id
-	CodeNotUnique = "not_unique" // another user has the value of a unique field
-)
+// EncodeProblem returns an application/problem+json body (RFC 9457) that lists the invalid fields. code is a key of
+// CodeStatuses. The problem's type is always about:blank.
+func EncodeProblem(code, detail string, fields []FieldError) []byte {
+	status := CodeStatuses[code]
 
-// EncodeProblem returns an application/problem+json body (RFC 9457) that lists the invalid fields. Its type is always
-// about:blank.
-func EncodeProblem(status int, detail string, fields []FieldError) []byte {
-	return EncodeCodedProblem(status, "", detail, fields)
-}
-
-// EncodeCodedProblem is like EncodeProblem, but adds a code unless that is empty. The code refers to the first field,
-// if there is one.
-func EncodeCodedProblem(status int, code, detail string, fields []FieldError) []byte {
 	b := append([]byte(nil), `{"type":"about:blank","title":`...)
 	b, _ = jsontext.AppendQuote(b, http.StatusText(status))
 	b = strconv.AppendInt(append(b, `,"status":`...), int64(status), 10)
 	b, _ = jsontext.AppendQuote(append(b, `,"detail":`...), detail)
+	b, _ = jsontext.AppendQuote(append(b, `,"code":`...), code)
 
-	if code != "" {
-		b, _ = jsontext.AppendQuote(append(b, `,"code":`...), code)
-	}
-	if code != "" && len(fields) > 0 {
+	if code == CodeNotUnique && len(fields) > 0 {
 		b, _ = jsontext.AppendQuote(append(b, `,"field":`...), fields[0].Field)
 	}
 

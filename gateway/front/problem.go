@@ -2,6 +2,7 @@ package front
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -23,6 +24,14 @@ import (
 // as the status line. The one exception is net/http's 417 response to an unknown Expect header, which is recognized by
 // its status.
 const builtinHeaders = "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
+
+// builtinCodes has the codes for net/http's own error responses, other than 400.
+var builtinCodes = map[int]string{
+	http.StatusExpectationFailed:           api.CodeUnsupportedExpect,
+	http.StatusRequestHeaderFieldsTooLarge: api.CodeHeadersTooLarge,
+	http.StatusNotImplemented:              api.CodeUnsupportedTransfer,
+	http.StatusHTTPVersionNotSupported:     api.CodeUnsupportedVersion,
+}
 
 // parseBuiltinResponse reports whether b is one of net/http's own error responses, and returns its status and a
 // description.
@@ -67,9 +76,11 @@ func (c problemConn) Write(b []byte) (int, error) {
 		return c.Conn.Write(b)
 	}
 
+	code := cmp.Or(builtinCodes[status], api.CodeMalformed)
+	status = api.CodeStatuses[code]
 	c.metrics.Requests.WithLabelValues("unparsed", strconv.Itoa(status)).Inc()
 
-	p := api.EncodeProblem(status, detail, nil)
+	p := api.EncodeProblem(code, detail, nil)
 	response := http.Response{StatusCode: status, ProtoMajor: 1, ProtoMinor: 1, Close: true,
 		ContentLength: int64(len(p)), Body: io.NopCloser(bytes.NewReader(p)),
 		Header: http.Header{"Content-Type": {"application/problem+json"}, "X-Request-Id": {uuid.NewString()},
@@ -115,7 +126,7 @@ func rejectPlainHTTP(err error) {
 		return
 	}
 
-	p := api.EncodeProblem(http.StatusBadRequest, "expected HTTPS at this port, found HTTP", nil)
+	p := api.EncodeProblem(api.CodeMalformed, "expected HTTPS at this port, found HTTP", nil)
 	fmt.Fprintf(plain.Conn, "HTTP/1.1 400 Bad Request\r\nContent-Type: application/problem+json\r\n"+
 		"Connection: close\r\nContent-Length: %d\r\n\r\n%s", len(p), p)
 }

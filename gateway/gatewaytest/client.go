@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"tandem/gateway/api"
 )
 
 // Client sends requests to a gateway, and checks each response against the OpenAPI description.
@@ -89,9 +91,9 @@ func CheckProblem(t testing.TB, got Result) []string {
 	t.Helper()
 
 	var p struct {
-		Type, Title, Detail string
-		Status              int
-		Errors              []struct{ Field, Detail string }
+		Type, Title, Detail, Code string
+		Status                    int
+		Errors                    []struct{ Field, Detail string }
 	}
 	if err := json.Unmarshal([]byte(got.Body), &p); err != nil ||
 		got.Header.Get("Content-Type") != "application/problem+json" {
@@ -100,6 +102,9 @@ func CheckProblem(t testing.TB, got Result) []string {
 	if p.Type != "about:blank" || p.Title != http.StatusText(got.Status) || p.Status != got.Status || p.Detail == "" {
 		t.Errorf("got status %d with problem %+v, want type about:blank, a detail, and the matching title and status",
 			got.Status, p)
+	}
+	if api.CodeStatuses[p.Code] != got.Status {
+		t.Errorf("got status %d with code %q, want one of that status's codes", got.Status, p.Code)
 	}
 
 	retryable := got.Status == http.StatusServiceUnavailable || got.Status == http.StatusTooManyRequests

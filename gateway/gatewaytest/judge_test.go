@@ -23,6 +23,9 @@ func TestSchemaViolationsAreFound(t *testing.T) {
 	}{
 		{"GET", "/api/user/count", "", "application/json", `{"count":1}`, true},
 		{"GET", "/api/user/count", "", "application/json", `{"count":"1"}`, false},
+		{"GET", "/api/user/count", "", "application/json", `{"count":1,"other":1}`, false},
+		{"GET", "/console.css", "", "text/css", "a {}", true},
+		{"GET", "/console.css", "", "text/html", "a {}", false},
 		{"GET", "/api/user/count", "", "text/plain", `{"count":1}`, false},
 		{"POST", "/api/user/batch", line, ndjson, `{"status":204}`, true},
 		{"POST", "/api/user/batch", line + line, ndjson, `{"status":204}`, false},
@@ -43,7 +46,7 @@ func TestRequestsWithoutAnOperationAreChecked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const problem = `{"type":"about:blank","title":"t","status":404,"detail":"d"}`
+	const problem = `{"type":"about:blank","title":"t","status":404,"detail":"d","code":"path_not_found"}`
 	for _, c := range []struct {
 		method, path string
 		status       int

@@ -15,9 +15,12 @@ import (
 	validator "github.com/pb33f/libopenapi-validator"
 )
 
-// LoadJudge reads an OpenAPI document in YAML or JSON, and checks it against the OpenAPI schema.
+// LoadJudge reads an OpenAPI document in YAML or JSON, completes it, and checks it against the OpenAPI schema.
 func LoadJudge(file string) (Judge, error) {
 	text, err := os.ReadFile(file)
+	if err == nil {
+		text, err = CompleteDescription(text)
+	}
 	if err != nil {
 		return Judge{}, err
 	}

@@ -27,7 +27,7 @@ func clusterOf(service *Service) admin.Cluster {
 func serveNodes(service *Service, _ *call) response {
 	survey := admin.SurveyNodes(clusterOf(service), admin.Change{})
 	if survey.Latest == nil {
-		return problem(http.StatusServiceUnavailable, admin.NodeSilence(survey))
+		return problem(api.CodeUnavailable, admin.NodeSilence(survey))
 	}
 
 	return jsonResponse(admin.DescribeNodes(survey, survey.Latest))
@@ -44,12 +44,12 @@ func changeNodes(service *Service, c *call) response {
 	// Unknown JSON fields are rejected, so that a misspelt "dryRun" does not start an operation.
 	var change api.NodeChange
 	if err := strictjson.Unmarshal(body, &change, strictjson.RejectUnknownMembers(true)); err != nil {
-		return problem(http.StatusBadRequest, "expected a JSON object with the strings action, node, name and address, "+
+		return problem(api.CodeMalformed, "expected a JSON object with the strings action, node, name and address, "+
 			"and the boolean dryRun: "+err.Error())
 	}
 	request, invalid := admin.ValidateChange(change)
 	if invalid != nil {
-		return problem(http.StatusBadRequest, "invalid change of nodes", invalid...)
+		return problem(api.CodeInvalidParameter, "invalid change of nodes", invalid...)
 	}
 
 	c.bodyID = request.Arguments
@@ -59,7 +59,7 @@ func changeNodes(service *Service, c *call) response {
 
 	survey := admin.SurveyNodes(clusterOf(service), request)
 	if survey.Latest == nil {
-		return problem(http.StatusServiceUnavailable, admin.NodeSilence(survey))
+		return problem(api.CodeUnavailable, admin.NodeSilence(survey))
 	}
 
 	result := admin.SendChange(survey, request, true)
@@ -67,11 +67,11 @@ func changeNodes(service *Service, c *call) response {
 		return changeProblem(result)
 	}
 	if refusal := admin.CheckAddress(survey, request); refusal != "" {
-		return problem(http.StatusConflict, refusal)
+		return problem(api.CodeChangeRefused, refusal)
 	}
 	plan, refusal := admin.ReviewChange(survey, request, result)
 	if refusal != "" {
-		return problem(http.StatusConflict, refusal)
+		return problem(api.CodeChangeRefused, refusal)
 	}
 
 	if !request.DryRun {
@@ -88,15 +88,17 @@ func changeNodes(service *Service, c *call) response {
 
 // changeProblem returns the response for a change of nodes or indexes that failed.
 func changeProblem(result textapi.ChangeResult) response {
-	status := http.StatusServiceUnavailable
+	code := api.CodeUnavailable
 	switch result.Code {
 	case textapi.Invalid:
-		status = http.StatusBadRequest
+		code = api.CodeInvalidParameter
 	case textapi.Refused:
-		status = http.StatusConflict
+		code = api.CodeChangeRefused
+	case textapi.Uncertain:
+		code = api.CodeUncertain
 	}
 
-	return problem(status, result.Error)
+	return problem(code, result.Error)
 }
 
 // jsonResponse returns a 200 response with a value that consists of strings, booleans and finite numbers.
@@ -120,7 +122,7 @@ var createIndexParameters = []string{"dryRun", "force"}
 func serveIndexes(service *Service, _ *call) response {
 	survey := admin.SurveyIndexes(clusterOf(service), false)
 	if len(survey.Reports) == 0 {
-		return problem(http.StatusServiceUnavailable, admin.IndexSilence(survey))
+		return problem(api.CodeUnavailable, admin.IndexSilence(survey))
 	}
 
 	return jsonResponse(admin.DescribeIndexes(survey))
@@ -129,7 +131,7 @@ func serveIndexes(service *Service, _ *call) response {
 // createIndex handles PUT /admin/indexes/{name}.
 func createIndex(service *Service, c *call) response {
 	if _, err := shard.ParseIndex(c.pathID); err != nil {
-		return problem(http.StatusBadRequest, err.Error())
+		return problem(api.CodeInvalidParameter, err.Error())
 	}
 	for _, name := range createIndexParameters {
 		if value := c.query.Get(name); c.query.Has(name) && value != "true" && value != "false" {
@@ -145,18 +147,18 @@ func createIndex(service *Service, c *call) response {
 
 	survey := admin.SurveyIndexes(clusterOf(service), true)
 	if len(survey.Reports) == 0 {
-		return problem(http.StatusServiceUnavailable, admin.IndexSilence(survey))
+		return problem(api.CodeUnavailable, admin.IndexSilence(survey))
 	}
 
 	latest := survey.Reports[0]
 	projection := admin.ProjectIndex(survey, c.pathID)
 	switch {
 	case latest.Unsupported != "":
-		return problem(http.StatusConflict, latest.Unsupported)
+		return problem(api.CodeChangeRefused, latest.Unsupported)
 	case dryRun:
 		return jsonResponse(api.IndexChange{Revision: latest.Revision, Projection: &projection})
 	case projection.NeedsForce && !force:
-		return problem(http.StatusConflict, fmt.Sprintf("with the index %s, the cluster would take %d MiB, which is %.2f "+
+		return problem(api.CodeNeedsForce, fmt.Sprintf("with the index %s, the cluster would take %d MiB, which is %.2f "+
 			"times the users' size as JSON; to exceed %d times, pass force=true (--force on the command line)",
 			c.pathID, projection.TotalBytes>>20, projection.Ratio, api.MaxIndexRatio))
 	}
@@ -167,12 +169,12 @@ func createIndex(service *Service, c *call) response {
 // dropIndex handles DELETE /admin/indexes/{name}.
 func dropIndex(service *Service, c *call) response {
 	if _, err := shard.ParseIndex(c.pathID); err != nil {
-		return problem(http.StatusBadRequest, err.Error())
+		return problem(api.CodeInvalidParameter, err.Error())
 	}
 
 	survey := admin.SurveyIndexes(clusterOf(service), false)
 	if len(survey.Reports) == 0 {
-		return problem(http.StatusServiceUnavailable, admin.IndexSilence(survey))
+		return problem(api.CodeUnavailable, admin.IndexSilence(survey))
 	}
 
 	return indexChangeResponse(admin.SendIndexChange(survey, "INDEX DROP "+c.pathID), nil)
@@ -182,16 +184,16 @@ func dropIndex(service *Service, c *call) response {
 func changeConstraint(verb string) handler {
 	return func(service *Service, c *call) response {
 		if err := shard.CheckField(c.pathID); err != nil {
-			return problem(http.StatusBadRequest, err.Error())
+			return problem(api.CodeInvalidParameter, err.Error())
 		}
 
 		all := admin.SurveyIndexes(clusterOf(service), false)
 		survey := admin.KnowingConstraints(all)
 		switch {
 		case len(all.Reports) == 0:
-			return problem(http.StatusServiceUnavailable, admin.IndexSilence(all))
+			return problem(api.CodeUnavailable, admin.IndexSilence(all))
 		case len(survey.Reports) == 0:
-			return problem(http.StatusConflict, "the nodes' release has no unique constraints; upgrade them")
+			return problem(api.CodeChangeRefused, "the nodes' release has no unique constraints; upgrade them")
 		}
 
 		return indexChangeResponse(admin.SendIndexChange(survey, "UNIQUE "+verb+" "+c.pathID), nil)
@@ -213,7 +215,7 @@ func indexChangeResponse(result textapi.IndexResult, projection *api.IndexProjec
 // purge again at the next request.
 func servePurge(service *Service, c *call) response {
 	if err := shard.CheckPurgeID(c.pathID); err != nil {
-		return problem(http.StatusBadRequest, err.Error())
+		return problem(api.CodeInvalidParameter, err.Error())
 	}
 
 	return jsonResponse(admin.Purge(clusterOf(service), c.pathID))

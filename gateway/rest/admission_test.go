@@ -130,7 +130,7 @@ func TestExpiredRequestIsNotStarted(t *testing.T) {
 		{"POST", "", smallUser}, {"PUT", "", ada}}
 	for _, q := range requests {
 		got := r.Must(503, q[0], "/api/user"+q[1], q[2])
-		if !strings.Contains(got.Body, "was not executed") || got.Header.Get("Retry-After") == "" {
+		if !strings.Contains(got.Body, "was not executed") || !hasCode(got.Body, "overloaded") || got.Header.Get("Retry-After") == "" {
 			t.Errorf("%v: %+v", q, got)
 		}
 	}

@@ -1,8 +1,6 @@
 package rest
 
 import (
-	"net/http"
-
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
 	"tandem/shard/admit"
@@ -71,8 +69,8 @@ var (
 )
 
 func newRejection(reason string) *response {
-	resp := newProblem(http.StatusServiceUnavailable, reason+"; the request was not executed")
-	resp.body = api.EncodeProblem(resp.status, resp.detail, nil)
+	resp := newProblem(api.CodeOverloaded, reason+"; the request was not executed")
+	resp.body = api.EncodeProblem(resp.code, resp.detail, nil)
 	return resp
 }
 

@@ -93,7 +93,7 @@ func awaitReply(pending <-chan forward.Reply, until int64) (forward.Reply, <-cha
 func replyResponse(id string, reply forward.Reply, readFrom string) response {
 	resp := response{status: http.StatusOK, body: reply.Body, etag: reply.ETag}
 	if reply.Status == http.StatusNotFound {
-		resp = problem(http.StatusNotFound, "user "+id+" not found")
+		resp = problem(api.CodeUserNotFound, "user "+id+" not found")
 	} else if list, _ := api.ParseTags(reply.ETag, false); len(list.Tags) == 1 {
 		resp.version = list.Tags[0]
 	}

@@ -173,9 +173,9 @@ func auditRejected(a *AuditLog, line auditEntry) {
 }
 
 // newAuditEntry returns the entry for a request.
-func newAuditEntry(r *http.Request, by, id string, status int) auditEntry {
+func newAuditEntry(r *http.Request, by, id string, resp *response) auditEntry {
 	return auditEntry{Time: time.Now().UTC(), By: by, From: r.RemoteAddr, Method: r.Method,
-		Path: r.URL.Path[:min(len(r.URL.Path), maxLoggedPathBytes)], Status: status, Request: id}
+		Path: r.URL.Path[:min(len(r.URL.Path), maxLoggedPathBytes)], Status: resp.status, Code: resp.code, Request: id}
 }
 
 // FlushAuditLog waits until all queued entries are written or ctx is done.
@@ -206,9 +206,8 @@ func auditWrite(log *AuditLog, c *call, requestID string, resp *response) {
 	}
 
 	tokenName, _ := c.req.Context().Value(tokenNameKey{}).(string)
-	entry := newAuditEntry(c.req, tokenName, requestID, resp.status)
+	entry := newAuditEntry(c.req, tokenName, requestID, resp)
 	if len(c.lines) == 0 {
-		entry.Code = resp.code
 		entry.ID = truncateID(cmp.Or(c.bodyID, c.pathID))
 		recordAudit(log, entry)
 		return

@@ -52,6 +52,9 @@ func readAudit(t *testing.T, a *AuditLog, log string) (lines []auditEntry) {
 		if err = json.Unmarshal([]byte(line), &at); err != nil || time.Since(at.Time) > time.Hour {
 			t.Errorf("%s: %v", line, err)
 		}
+		if (at.Code != "") != (at.Status >= 400) {
+			t.Errorf("%s: want a code for each failure, and only then", line)
+		}
 		lines = append(lines, at)
 	}
 	if strings.Contains(string(text), "Ada") {
@@ -73,6 +76,7 @@ func TestTheAuditLog(t *testing.T) {
 	ask("POST", "/api/user", "w", ada)
 	ask("GET", "/api/user/13AE742", "r", "")
 	ask("PUT", "/api/user", "w", `{"id":"13AE742","name":"Ada King"}`)
+	ask("PUT", "/api/user/13AE742", "w", `{"id":"other"}`)
 	ask("POST", "/api/user/batch", "w", `{"op":"update","user":{"id":"13AE742","name":"Ada"}}`+"\n"+
 		`{"op":"delete","user":{"id":"nobody"}}`+"\n"+`{"op":"Ada"}`)
 	ask("DELETE", "/api/user/13AE742?name=Ada", "r", "")
@@ -85,7 +89,7 @@ func TestTheAuditLog(t *testing.T) {
 			at.Request, at.From == "192.0.2.1:1234"))
 	}
 	want := []string{"POST /api/user |13AE742 by shop 201 q true", "POST /api/user |13AE742 by shop 409 q true",
-		"PUT /api/user |13AE742 by shop 200 q true",
+		"PUT /api/user |13AE742 by shop 200 q true", "PUT /api/user/13AE742 |13AE742 by shop 422 q true",
 		"POST /api/user/batch update|13AE742 by shop 200 q true", "POST /api/user/batch delete|nobody by shop 404 q true",
 		"POST /api/user/batch | by shop 422 q true",
 		"DELETE /api/user/13AE742 | by reader 403 q true", "DELETE /api/user/13AE742 |13AE742 by shop 204 q true",

@@ -105,7 +105,11 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 			return
 		}
 
-		if decision.Status == http.StatusUnauthorized { // slow down clients that guess tokens
+		code := api.CodeForbidden
+		if decision.Status == http.StatusUnauthorized {
+			code = api.CodeUnauthenticated
+
+			// Slow down clients that guess tokens.
 			delay := make(chan time.Duration, 1)
 			failures <- auth.Failure{Site: clientKey(parseRemoteAddr(r.RemoteAddr)), Wait: delay}
 			time.Sleep(<-delay)
@@ -113,11 +117,11 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 		service.Metrics.Unauthorized.WithLabelValues(strconv.Itoa(decision.Status)).Inc()
 
 		id := publicRequestID(r, uuid.New())
-		resp := problem(decision.Status, decision.Detail)
+		resp := problem(code, decision.Detail)
 		resp.challenge = decision.Challenge
 		resp.closeConn = r.ContentLength != 0
 		writeResponse(w, id, &resp)
-		auditRejected(service.Audit, newAuditEntry(r, token.Name, id, resp.status))
+		auditRejected(service.Audit, newAuditEntry(r, token.Name, id, &resp))
 	})
 }
 

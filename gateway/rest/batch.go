@@ -48,7 +48,7 @@ func writeBatch(service *Service, c *call) response {
 		defer func() { <-service.batches }()
 	default:
 		detail := fmt.Sprintf("too many batches: %d others are in flight; no line was applied", cap(service.batches))
-		resp := problem(http.StatusServiceUnavailable, detail)
+		resp := problem(api.CodeOverloaded, detail)
 		resp.closeConn = true
 		return resp
 	}
@@ -153,11 +153,11 @@ func splitLines(body []byte, capacity int) ([]batchLine, *response) {
 	}
 
 	if count == 0 || count > maxLines {
-		status := http.StatusRequestEntityTooLarge
+		code := api.CodeBodyTooLarge
 		if count == 0 {
-			status = http.StatusBadRequest
+			code = api.CodeMalformed
 		}
-		return nil, newProblem(status, fmt.Sprintf("expected 1 to %d lines, found %d; none was applied", maxLines, count))
+		return nil, newProblem(code, fmt.Sprintf("expected 1 to %d lines, found %d; none was applied", maxLines, count))
 	}
 	return lines, nil
 }
@@ -167,7 +167,7 @@ func parseLine(text []byte, parsed *lineJSON) (writeKind, *response) {
 	*parsed = lineJSON{User: parsed.User[:0]}
 	if err := json.Unmarshal(text, parsed, json.RejectUnknownMembers(true)); err != nil {
 		if faults := api.AttributeFaults(err, "/user/attributes"); faults != nil {
-			return writeKind{}, newProblem(http.StatusUnprocessableEntity, "the user has invalid fields", faults...)
+			return writeKind{}, newProblem(api.CodeInvalidField, "the user has invalid fields", faults...)
 		}
 
 		var semantic *json.SemanticError
@@ -176,12 +176,12 @@ func parseLine(text []byte, parsed *lineJSON) (writeKind, *response) {
 		}
 
 		detail := `malformed line, expected {"op": "create", "user": {…}}: ` + err.Error()
-		return writeKind{}, newProblem(http.StatusBadRequest, detail)
+		return writeKind{}, newProblem(api.CodeMalformed, detail)
 	}
 
 	kind, ok := lineKinds[parsed.Op]
 	if !ok {
-		return writeKind{}, newProblem(http.StatusUnprocessableEntity, "the line has invalid fields",
+		return writeKind{}, newProblem(api.CodeInvalidField, "the line has invalid fields",
 			api.FieldError{Field: "op", Detail: "expected create, update, delete or replace"})
 	}
 	return kind, nil
@@ -219,7 +219,7 @@ func encodeResults(lines []batchLine) []byte {
 	for i := range lines {
 		id, result := lines[i].user.ID, &lines[i].result
 		if isUnencodedProblem(result) {
-			result.body = api.EncodeCodedProblem(result.status, result.code, result.detail, result.fields)
+			result.body = api.EncodeProblem(result.code, result.detail, result.fields)
 		}
 
 		body = strconv.AppendInt(append(body, `{"status":`...), int64(result.status), 10)

@@ -26,8 +26,8 @@ type bodyLimits struct {
 // readBody returns the body of a request, or an error response. It does not trust Content-Length: beyond
 // api.SmallBodyBytes, it allocates only for bytes that have arrived.
 func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
-	if status, detail := checkBodyHeaders(limits, r); status != 0 {
-		return nil, bodyProblem(limits, r, status, detail)
+	if code, detail := checkBodyHeaders(limits, r); code != "" {
+		return nil, bodyProblem(limits, r, code, detail)
 	}
 
 	// Read a small body of known length into a buffer of exactly that size.
@@ -57,24 +57,24 @@ func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 		default:
 			detail := fmt.Sprintf("too many large requests: already reading %d bodies of more than %d bytes",
 				cap(limits.large), api.SmallBodyBytes)
-			return nil, bodyProblem(limits, r, http.StatusServiceUnavailable, detail)
+			return nil, bodyProblem(limits, r, api.CodeOverloaded, detail)
 		}
 	}
 
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		detail := fmt.Sprintf("read request body: timeout after %d bytes", body.Len())
-		return nil, bodyProblem(limits, r, http.StatusRequestTimeout, detail)
+		return nil, bodyProblem(limits, r, api.CodeBodyTimeout, detail)
 	case err != nil:
-		return nil, bodyProblem(limits, r, http.StatusBadRequest, "read request body: "+err.Error())
+		return nil, bodyProblem(limits, r, api.CodeMalformed, "read request body: "+err.Error())
 	case int64(body.Len()) > limits.maxBytes:
 		detail := fmt.Sprintf("expected a body of at most %d bytes", limits.maxBytes)
-		return nil, bodyProblem(limits, r, http.StatusRequestEntityTooLarge, detail)
+		return nil, bodyProblem(limits, r, api.CodeBodyTooLarge, detail)
 	}
 
 	text := body.Bytes()
 	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
-		return nil, newProblem(http.StatusBadRequest, "expected a body in UTF-8, found the byte order mark of UTF-16")
+		return nil, newProblem(api.CodeMalformed, "expected a body in UTF-8, found the byte order mark of UTF-16")
 	}
 	if bytes.HasPrefix(text, []byte(byteOrderMark)) {
 		copy(text, "   ") // replace the byte order mark with spaces, so that byte offsets in errors stay correct
@@ -83,32 +83,35 @@ func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 	return text, nil
 }
 
-// checkBodyHeaders returns the status and detail with which to reject a body because of its headers. The status is 0 if
+// checkBodyHeaders returns the code and detail with which to reject a body because of its headers. The code is "" if
 // they are acceptable. Content-Type is optional.
-func checkBodyHeaders(limits bodyLimits, r *http.Request) (status int, detail string) {
+func checkBodyHeaders(limits bodyLimits, r *http.Request) (code, detail string) {
 	if found := r.Header.Get("Content-Type"); found != "" && found != limits.mediaType {
 		mediaType, _, err := mime.ParseMediaType(found)
+		if mediaType == jsonType && limits.mediaType == mergePatchType { // most HTTP libraries label all JSON alike
+			mediaType = mergePatchType
+		}
 		if err != nil || mediaType != limits.mediaType {
-			return http.StatusUnsupportedMediaType,
+			return api.CodeUnsupportedMediaType,
 				fmt.Sprintf("expected Content-Type %s, found %q", limits.mediaType, found)
 		}
 	}
 
 	if found := r.Header.Get("Content-Encoding"); found != "" && found != "identity" {
-		return http.StatusUnsupportedMediaType, fmt.Sprintf("expected no Content-Encoding, found %q", found)
+		return api.CodeUnsupportedMediaType, fmt.Sprintf("expected no Content-Encoding, found %q", found)
 	}
 
 	if r.ContentLength > limits.maxBytes {
-		return http.StatusRequestEntityTooLarge,
+		return api.CodeBodyTooLarge,
 			fmt.Sprintf("expected a body of at most %d bytes, found %d", limits.maxBytes, r.ContentLength)
 	}
 
-	return 0, ""
+	return "", ""
 }
 
 // bodyProblem rejects a request whose body has not been read to its end.
-func bodyProblem(limits bodyLimits, r *http.Request, status int, detail string) *response {
-	resp := newProblem(status, detail)
+func bodyProblem(limits bodyLimits, r *http.Request, code, detail string) *response {
+	resp := newProblem(code, detail)
 	resp.closeConn = true
 	if r.Method == http.MethodPatch {
 		resp.acceptPatch = limits.mediaType

@@ -51,13 +51,13 @@ func longBudgetBytes(config Config) int { return config.UnreadMB << 20 / 4 * 3 }
 func reserve(service *Service, bytes int, deadline int64) (*reservation, *response) {
 	if limit := longBudgetBytes(service.Config); bytes > limit {
 		detail := fmt.Sprintf("use a smaller limit: this page has %d bytes, and the maximum is %d", bytes, limit)
-		return nil, newProblem(http.StatusBadRequest, "page too large", api.FieldError{Field: "limit", Detail: detail})
+		return nil, newProblem(api.CodeInvalidParameter, "page too large", api.FieldError{Field: "limit", Detail: detail})
 	}
 
 	if host.Clock() >= deadline { // the time ran out before this call, so do not report full buffers
 		detail := fmt.Sprintf("%v: no time is left to send %d bytes of users; retry, or use a smaller limit",
 			router.ErrDeadline, bytes)
-		return nil, newProblem(http.StatusServiceUnavailable, detail)
+		return nil, newProblem(api.CodeOverloaded, detail)
 	}
 
 	r := &reservation{budget: service.smallBuffers, bytes: int64(bytes)}
@@ -71,7 +71,7 @@ func reserve(service *Service, bytes int, deadline int64) (*reservation, *respon
 
 		if r.budget.space.Acquire(ctx, r.bytes) != nil {
 			service.Metrics.BufferFull.Inc()
-			return nil, newProblem(http.StatusServiceUnavailable,
+			return nil, newProblem(api.CodeOverloaded,
 				"response buffers are full because of slow clients (--buffered-mb)")
 		}
 	}

@@ -102,7 +102,7 @@ func isRead(method string) bool { return method == http.MethodGet || method == h
 func parseQuery(raw string, known []string) (values url.Values, bad []api.FieldError, malformed *response) {
 	values, err := url.ParseQuery(strings.ReplaceAll(raw, "+", "%2B"))
 	if err != nil {
-		return nil, nil, newProblem(http.StatusBadRequest, "malformed query: "+err.Error())
+		return nil, nil, newProblem(api.CodeInvalidParameter, "malformed query: "+err.Error())
 	}
 
 	for name, given := range values {
@@ -134,5 +134,5 @@ func parameterProblem(bad []api.FieldError) *response {
 	if len(bad) == 0 {
 		return nil
 	}
-	return newProblem(http.StatusBadRequest, "invalid query parameters", bad...)
+	return newProblem(api.CodeInvalidParameter, "invalid query parameters", bad...)
 }

@@ -116,7 +116,7 @@ func TestUncertainWriteIsReported(t *testing.T) {
 	id := r.idLedBy(0, "w")
 	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
 	got := r.Must(503, "DELETE", "/api/user/"+id, "")
-	if !strings.Contains(got.Body, "may have been applied") || !strings.Contains(got.Body, "db-0") ||
+	if !hasCode(got.Body, "uncertain") || !strings.Contains(got.Body, "may have been applied") || !strings.Contains(got.Body, "db-0") ||
 		!strings.Contains(got.Body, router.ErrDeadline.Error()) {
 		t.Errorf("a write that was sent: %s", got.Body)
 	}
@@ -132,7 +132,8 @@ func TestUncertainWriteIsReported(t *testing.T) {
 	got = r.Must(503, "DELETE", "/api/user/"+id, "")
 	named := strings.Contains(got.Body, "db-0 ("+r.service.Router.Members[0].Address+")") ||
 		strings.Contains(got.Body, r.service.Router.Members[other].Address)
-	if !named || !strings.Contains(got.Body, "cannot be reached") || strings.Contains(got.Body, "may have been applied") {
+	if !named || !hasCode(got.Body, "unavailable") ||
+		!strings.Contains(got.Body, "cannot be reached") || strings.Contains(got.Body, "may have been applied") {
 		t.Errorf("a write that was never sent: %s", got.Body)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
+	"tandem/gateway/api"
 	"tandem/wire/host"
 )
 
@@ -120,10 +121,10 @@ func LimitRequests(service *Service, next http.Handler) http.Handler {
 		service.Metrics.Limited.WithLabelValues(limit).Inc()
 
 		id := publicRequestID(r, uuid.New())
-		resp := problem(http.StatusTooManyRequests, detail)
+		resp := problem(api.CodeClientLimit, detail)
 		resp.closeConn = isExcess && !isForwarded(remote) || r.ContentLength != 0
 		writeResponse(w, id, &resp)
-		auditRejected(service.Audit, newAuditEntry(r, "", id, resp.status))
+		auditRejected(service.Audit, newAuditEntry(r, "", id, &resp))
 	})
 }
 

@@ -71,7 +71,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		}
 
 		if isUnencodedProblem(&resp) {
-			resp.body = api.EncodeCodedProblem(resp.status, resp.code, resp.detail, resp.fields)
+			resp.body = api.EncodeProblem(resp.code, resp.detail, resp.fields)
 		}
 		if isWorthCompressing(r, &resp) {
 			compress(r, &resp)

@@ -25,9 +25,9 @@ const (
 	maxFeedReads = 12
 )
 
-// endingStatuses maps the reason for which a feed fails to the status of its problem.
-var endingStatuses = map[feed.Ending]int{feed.Gap: http.StatusGone, feed.Unavailable: http.StatusServiceUnavailable,
-	feed.Outdated: http.StatusNotImplemented}
+// endingCodes maps the reason for which a feed fails to the code of its problem.
+var endingCodes = map[feed.Ending]string{feed.Gap: api.CodeFeedGap, feed.Unavailable: api.CodeUnavailable,
+	feed.Outdated: api.CodeNoFeed}
 
 // feedHandler returns the handler of GET /api/user/changes. It performs the I/O for feed.Step, which makes every
 // decision. It reads only a bounded backlog ahead of the client, so a slow client slows only its own feed.
@@ -41,11 +41,11 @@ func feedHandler(service *Service) http.HandlerFunc {
 
 		token, options, bad := parseFeedQuery(r.URL.Query(), set)
 		if bad != nil {
-			failFeed(&out, http.StatusBadRequest, "invalid query parameters", bad)
+			failFeed(&out, api.CodeInvalidParameter, "invalid query parameters", bad)
 			return
 		}
 		if set.Cluster == [16]byte{} {
-			failFeed(&out, http.StatusServiceUnavailable, "the gateway has not connected to the cluster yet", nil)
+			failFeed(&out, api.CodeUnavailable, "the gateway has not connected to the cluster yet", nil)
 			return
 		}
 
@@ -57,7 +57,7 @@ func feedHandler(service *Service) http.HandlerFunc {
 			defer func() { <-service.feeds }()
 		default:
 			detail := fmt.Sprintf("too many change feeds: this gateway already serves its maximum of %d", maxFeeds)
-			failFeed(&out, http.StatusServiceUnavailable, detail, nil)
+			failFeed(&out, api.CodeOverloaded, detail, nil)
 			return
 		}
 		service.Metrics.Feeds.Inc()
@@ -100,7 +100,7 @@ func feedHandler(service *Service) http.HandlerFunc {
 				endFeed(&out, "caught_up")
 				return
 			case fx.End != 0:
-				failFeed(&out, endingStatuses[fx.End], fx.Reason, nil)
+				failFeed(&out, endingCodes[fx.End], fx.Reason, nil)
 				return
 			case fx.Pause > 0:
 				time.Sleep(time.Duration(fx.Pause))
@@ -123,7 +123,7 @@ func feedHandler(service *Service) http.HandlerFunc {
 				endFeed(&out, "client")
 				return
 			case <-service.Draining:
-				failFeed(&out, http.StatusServiceUnavailable, "this gateway is shutting down; resume at another gateway", nil)
+				failFeed(&out, api.CodeUnavailable, "this gateway is shutting down; resume at another gateway", nil)
 				return
 			default:
 			}

@@ -155,8 +155,9 @@ func sendLines(w http.ResponseWriter, lines []byte, written chan<- error) {
 }
 
 // failFeed ends a feed with a problem: as the response if nothing has been sent, and otherwise as the last line.
-func failFeed(out *feedWriter, status int, detail string, fields []api.FieldError) {
-	body := api.EncodeProblem(status, detail, fields)
+func failFeed(out *feedWriter, code, detail string, fields []api.FieldError) {
+	status := api.CodeStatuses[code]
+	body := api.EncodeProblem(code, detail, fields)
 
 	switch status {
 	case http.StatusBadRequest:

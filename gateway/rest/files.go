@@ -12,6 +12,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/swaggest/swgui/v5/static"
 	"sigs.k8s.io/yaml"
+
+	"tandem/gateway/api"
 )
 
 // consoleFiles holds the console's page and all of its assets.
@@ -66,7 +68,7 @@ func serveFile(files embed.FS, name string) handler {
 	return func(*Service, *call) response {
 		body, err := files.ReadFile(name)
 		if err != nil {
-			return problem(http.StatusInternalServerError, err.Error())
+			return problem(api.CodeInternal, err.Error())
 		}
 		return response{status: http.StatusOK, body: body, contentType: contentTypes[path.Ext(name)]}
 	}
@@ -76,12 +78,12 @@ func serveFile(files embed.FS, name string) handler {
 func serveOpenAPIJSON(*Service, *call) response {
 	source, err := pageFiles.ReadFile("page/openapi.yaml")
 	if err != nil {
-		return problem(http.StatusInternalServerError, err.Error())
+		return problem(api.CodeInternal, err.Error())
 	}
 
 	body, err := yaml.YAMLToJSON(source)
 	if err != nil {
-		return problem(http.StatusInternalServerError, err.Error())
+		return problem(api.CodeInternal, err.Error())
 	}
 	return response{status: http.StatusOK, body: append(body, '\n')}
 }
@@ -89,7 +91,7 @@ func serveOpenAPIJSON(*Service, *call) response {
 // serveDocsAsset handles GET /docs/{file}, which is either one of our files or part of Swagger UI.
 func serveDocsAsset(_ *Service, c *call) response {
 	name := c.pathID
-	missing := problem(http.StatusNotFound, "file "+name+" not found")
+	missing := problem(api.CodePathNotFound, "file "+name+" not found")
 
 	contentType, ok := contentTypes[path.Ext(name)]
 	if !ok {
@@ -112,7 +114,7 @@ func serveDocsAsset(_ *Service, c *call) response {
 	if !gzipped {
 		body, err = gunzip(body)
 		if err != nil {
-			return problem(http.StatusInternalServerError, err.Error())
+			return problem(api.CodeInternal, err.Error())
 		}
 	}
 	return response{status: http.StatusOK, body: body, contentType: contentType, gzipped: gzipped, vary: "Accept-Encoding"}

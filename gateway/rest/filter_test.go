@@ -192,7 +192,7 @@ func TestABackfillIsAvoidedOrReported(t *testing.T) {
 	}
 	for _, path := range filteredPaths {
 		if got := r.Must(503, "GET", path+"?email=e", "").Body; !strings.Contains(got, progress) ||
-			strings.Contains(got, "deadline") {
+			!hasCode(got, "index_building") || strings.Contains(got, "deadline") {
 			t.Errorf("%s: %s", path, got)
 		}
 	}

@@ -45,7 +45,7 @@ func TestMergePatch(t *testing.T) {
 		{422, "13AE742", `"other"`, []string{""}, kind}, // would replace the whole user
 		{400, "13AE742", `{`, []string{}, kind},
 		{400, "13AE742?x=1", `{}`, []string{"x"}, kind},
-		{415, "13AE742", `{}`, []string{}, []string{"Content-Type", "application/json"}},
+		{415, "13AE742", `[]`, []string{}, []string{"Content-Type", "application/json-patch+json"}},
 		{405, "count", `{}`, []string{}, kind},
 	} {
 		got := r.Must(k.status, "PATCH", "/api/user/"+k.path, k.body, k.headers...)

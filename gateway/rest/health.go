@@ -86,7 +86,7 @@ func serveHealth(service *Service, c *call) response {
 	encoder := json.NewEncoder(&body)
 	encoder.SetEscapeHTML(false) // keep the reasons readable
 	if err := encoder.Encode(readiness); err != nil {
-		return problem(http.StatusInternalServerError, err.Error())
+		return problem(api.CodeInternal, err.Error())
 	}
 
 	if !readiness.Ready {

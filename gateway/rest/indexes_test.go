@@ -106,7 +106,7 @@ func TestIndexChangesTryTheOtherNodes(t *testing.T) {
 	expect(503, "DELETE", "db-2: no majority; nothing has changed")
 
 	fake.SetScript(script{"INDEX DROP email": fake.NoResponse}, r.nodes[0])
-	expect(503, "DELETE", "may still take effect")
+	expect(503, "DELETE", `may still take effect, and is safe to repeat","code":"uncertain"`)
 
 	fake.SetScript(script{"INDEX LIST": textapi.IndexList{Unsupported: "needs protocol 4"}}, r.nodes...)
 	expect(409, "PUT", "needs protocol 4")

@@ -31,7 +31,7 @@ const uncountable = "a search has no count, because one request cannot scan all 
 func countUsers(service *Service, c *call) response {
 	filter, badParams := api.ParseFilter(c.query)
 	if searching := rejectSearch(c.query, uncountable); searching != nil {
-		return unverifiedOr(service, c, problem(http.StatusBadRequest, uncountable, searching...))
+		return unverifiedOr(service, c, problem(api.CodeInvalidParameter, uncountable, searching...))
 	}
 	if invalid := parameterProblem(append(c.badParams, badParams...)); invalid != nil {
 		return *invalid
@@ -168,7 +168,7 @@ func listUsers(service *Service, c *call) response {
 	}
 
 	lastErr = cmp.Or(lastErr, errShardsEmptied)
-	return problem(http.StatusServiceUnavailable, router.FailureError(true, lastErr).Error())
+	return queryProblem(query.Filter, router.FailureError(true, lastErr))
 }
 
 // withEarlier adds to the error of a count why reading the page failed before it, if it did. The count may fail only
@@ -206,7 +206,7 @@ func awaitListSlot(service *Service, deadline int64) *response {
 		return nil
 	case <-timeout.C:
 		detail := fmt.Sprintf("%v: %d other lists are in flight (--lists)", router.ErrDeadline, cap(service.lists))
-		return newProblem(http.StatusServiceUnavailable, detail)
+		return newProblem(api.CodeOverloaded, detail)
 	}
 }
 
@@ -216,13 +216,16 @@ func queryProblem(filter shard.Filter, err error) response {
 	switch {
 	case errors.Is(err, router.ErrNoIndex):
 		name := shard.IndexNames[shard.IndexFor(&filter)]
-		return problem(http.StatusBadRequest,
+		return problem(api.CodeNoIndex,
 			fmt.Sprintf("finding users by %s needs an index; create it with `tandem index create %[1]s` (%v)", name, err))
 
 	case errors.Is(err, router.ErrTooMany):
-		return problem(http.StatusUnprocessableEntity, fmt.Sprintf("too many users have this email: more than %d in one "+
+		return problem(api.CodeTooManyMatches, fmt.Sprintf("too many users have this email: more than %d in one "+
 			"shard; list without the email parameter, and filter in the client", shard.MaxEmailMatches))
+
+	case errors.Is(err, router.ErrBackfilling):
+		return problem(api.CodeIndexBuilding, err.Error())
 	}
 
-	return problem(http.StatusServiceUnavailable, err.Error())
+	return problem(api.CodeUnavailable, err.Error())
 }

@@ -124,7 +124,7 @@ func unverifiedOr(service *Service, c *call, otherwise response) response {
 
 	constraint, _ := router.UniqueFilter(&service.Router.Views.Load().Constraints, c.query)
 	if constraint.State == shard.Checking {
-		return problem(http.StatusServiceUnavailable, router.NotVerifiedText(constraint.Field))
+		return problem(api.CodeNotVerified, router.NotVerifiedText(constraint.Field))
 	}
 
 	return otherwise

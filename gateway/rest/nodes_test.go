@@ -25,7 +25,7 @@ import (
 	"tandem/wire/textapi"
 )
 
-// nodesRecipe is the heading of the last section of docs/recipes.md.
+// nodesRecipe is the heading of a section of docs/recipes.md.
 const nodesRecipe = "\n## Add a node"
 
 type script = fake.Script
@@ -161,8 +161,8 @@ func TestAChangeIsCheckedBeforeItIsMade(t *testing.T) {
 		status  int
 		want    string
 	}{
-		"room without reserve": {status(script{"node": "db-3", "freeBytes": 28 << 20}), 409, "db-3 needs 28.8 MiB"},
-		"room with reserve":    {status(script{"node": "db-3", "freeBytes": 29 << 20}), 200, `"notes":[]`},
+		"room without reserve": {status(script{"node": "db-3", "freeBytes": 92 << 20}), 409, "db-3 needs 92.8 MiB"},
+		"room with reserve":    {status(script{"node": "db-3", "freeBytes": 93 << 20}), 200, `"notes":[]`},
 		"another node":         {status(script{"node": "db-9"}), 409, "db-9"},
 		"another cluster":      {status(script{"node": "db-3", "cluster": "other"}), 409, "--cluster"},
 		"other shards":         {status(script{"node": "db-3", "shards": 7}), 409, "--shards 7"},
@@ -227,7 +227,8 @@ func TestOnlyAChangeThatWasNotProposedGoesToAnotherNode(t *testing.T) {
 		fake.SetScript(script{"CHANGE": c.response}, r.nodes[0])
 
 		body := r.add(c.status, false)
-		if lines := r.realChanges(); len(lines) != c.nodes || strings.Contains(body, "may still") != (c.status == 503) {
+		if lines := r.realChanges(); len(lines) != c.nodes || strings.Contains(body, "may still") != (c.status == 503) ||
+			hasCode(body, "uncertain") != (c.status == 503) {
 			t.Errorf("%v: sent %q; response %s", c.response, lines, body)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"tandem/gateway/api"
+	"tandem/gateway/gatewaytest"
 )
 
 // description is the part of page/openapi.yaml that these tests read directly.
@@ -35,7 +36,10 @@ func readDescription(t *testing.T) (d description) {
 	}
 	// Drop path-level parameters, which would be parsed as an operation.
 	text = regexp.MustCompile(`(?m)^    parameters:\n(      .*\n)+`).ReplaceAll(text, nil)
-	if err = yaml.Unmarshal(text, &d); err != nil {
+	if text, err = gatewaytest.CompleteDescription(text); err != nil {
+		t.Fatal(err)
+	}
+	if err = json.Unmarshal(text, &d); err != nil {
 		t.Fatal(err)
 	}
 	return d

@@ -23,17 +23,19 @@ func outcomeResponse(id string, op *router.Operation, success int, meta bool, bu
 		if op.Message.Op == wire.Replace {
 			field = "op"
 		}
-		return problem(http.StatusUnprocessableEntity, outcome.Err.Error(),
+		return problem(api.CodeNeedsUpgrade, outcome.Err.Error(),
 			api.FieldError{Field: field, Detail: api.InactiveDetail})
 	}
 	if outcome.Err != nil {
 		// A write that one attempt found unsupported may have succeeded in another. Only a retry can tell.
-		status := http.StatusServiceUnavailable
+		code := api.CodeUnavailable
 		if errors.Is(outcome.Err, router.ErrRejected) && !unsupported {
-			status = http.StatusInternalServerError
+			code = api.CodeInternal
+		} else if outcome.UncertainAttempts > 0 {
+			code = api.CodeUncertain
 		}
 
-		resp = problem(status, outcome.Err.Error()+uncertaintyNote(outcome.UncertainAttempts))
+		resp = problem(code, outcome.Err.Error()+uncertaintyNote(outcome.UncertainAttempts))
 		resp.timing = outcome.Timing
 		return resp
 	}
@@ -43,36 +45,34 @@ func outcomeResponse(id string, op *router.Operation, success int, meta bool, bu
 
 	switch outcome.Message.Result {
 	case wire.Missing:
-		resp = problem(http.StatusNotFound, "user "+id+" not found")
+		resp = problem(api.CodeUserNotFound, "user "+id+" not found")
 		// A legacy id such as "changes" is valid only if its user exists, so report it as invalid.
 		if err := shard.CheckID(id); err != nil {
 			resp = *invalidIDProblem(err)
 		}
 
 	case wire.Exists:
-		resp = problem(http.StatusConflict, "user "+id+" already exists")
-		resp.code = api.CodeExists
+		resp = problem(api.CodeExists, "user "+id+" already exists")
 
 	case wire.Taken:
-		resp = problem(http.StatusConflict, "another user has this value of "+record.Name,
+		resp = problem(api.CodeNotUnique, "another user has this value of "+record.Name,
 			api.FieldError{Field: record.Name, Detail: "expected a value that no other user has"})
-		resp.code = api.CodeNotUnique
 
 	case wire.NotString:
-		resp = problem(http.StatusUnprocessableEntity, "the user has invalid fields",
+		resp = problem(api.CodeInvalidField, "the user has invalid fields",
 			api.FieldError{Field: record.Name, Detail: "expected a string, because the attribute is unique"})
 
 	case wire.Mismatch:
 		conditions := &op.Conditions
 		current := shard.Record{ID: record.ID, Epoch: record.Epoch, LSN: record.LSN}
 		unmet := shard.Weigh(conditionOn(conditions.IfMatch, tag), conditionOn(conditions.IfNoneMatch, tag), current)
-		resp = problem(http.StatusPreconditionFailed, unmetDetail(unmet, conditions, &current))
+		resp = problem(api.CodePreconditionFailed, unmetDetail(unmet, conditions, &current))
 		if current.ID != "" {
 			resp.etag = string(api.AppendTag(nil, tag))
 		}
 
 	case wire.Oversized:
-		resp = problem(http.StatusUnprocessableEntity, "the update would make the user too large",
+		resp = problem(api.CodeInvalidField, "the update would make the user too large",
 			api.FieldError{Field: "name", Detail: api.TooLongDetail},
 			api.FieldError{Field: "email", Detail: api.TooLongDetail})
 		if record.Attributes != "" || op.Message.Record.Attributes != "" {
@@ -80,7 +80,7 @@ func outcomeResponse(id string, op *router.Operation, success int, meta bool, bu
 		}
 
 	case wire.Reused:
-		resp = problem(http.StatusUnprocessableEntity, "Idempotency-Key already used for a different write of this user")
+		resp = problem(api.CodeKeyReused, "Idempotency-Key already used for a different write of this user")
 
 	case wire.Deleted:
 		resp.status = http.StatusNoContent
@@ -118,5 +118,5 @@ func uncertaintyNote(attempts int) string {
 
 // invalidIDProblem returns the response to an id in the path that shard.CheckID rejects.
 func invalidIDProblem(err error) *response {
-	return newProblem(http.StatusUnprocessableEntity, "invalid user id", api.FieldError{Field: "id", Detail: err.Error()})
+	return newProblem(api.CodeInvalidField, "invalid user id", api.FieldError{Field: "id", Detail: err.Error()})
 }

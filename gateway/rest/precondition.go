@@ -33,7 +33,7 @@ func parsePreconditions(header http.Header, maxTags int) (conditions api.Precond
 				api.ErrInvalidTag, maxTags, len(list.Tags))
 		}
 		if err != nil {
-			return conditions, newProblem(http.StatusBadRequest, name+": "+err.Error())
+			return conditions, newProblem(api.CodeInvalidParameter, name+": "+err.Error())
 		}
 
 		if name == "If-Match" {
@@ -62,7 +62,7 @@ func applyPreconditions(conditions *api.Preconditions, resp *response) {
 	unmet := shard.Weigh(conditionOn(conditions.IfMatch, tag), conditionOn(conditions.IfNoneMatch, tag), current)
 	switch unmet {
 	case shard.MatchUnmet:
-		failed := problem(http.StatusPreconditionFailed, unmetDetail(unmet, conditions, &current))
+		failed := problem(api.CodePreconditionFailed, unmetDetail(unmet, conditions, &current))
 		failed.etag = resp.etag
 		failed.readFrom, failed.disconnected = resp.readFrom, resp.disconnected
 		failed.nodesTouched = resp.nodesTouched

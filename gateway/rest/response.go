@@ -30,7 +30,7 @@ type response struct {
 	body   []byte
 
 	// Set for an error response, whose body is encoded from these fields when it is needed.
-	code   string // api.CodeExists, api.CodeNotUnique or ""
+	code   string // a key of api.CodeStatuses
 	detail string
 	fields []api.FieldError
 
@@ -60,16 +60,16 @@ type response struct {
 }
 
 // problem returns an error response that lists the invalid fields, if any.
-func problem(status int, detail string, fields ...api.FieldError) response {
-	return response{status: status, contentType: problemType, detail: detail, fields: fields}
+func problem(code, detail string, fields ...api.FieldError) response {
+	return response{status: api.CodeStatuses[code], code: code, contentType: problemType, detail: detail, fields: fields}
 }
 
 // newProblem is like problem but returns a pointer, for functions that return nil on success.
-func newProblem(status int, detail string, fields ...api.FieldError) *response {
-	return &response{status: status, contentType: problemType, detail: detail, fields: fields}
+func newProblem(code, detail string, fields ...api.FieldError) *response {
+	return &response{status: api.CodeStatuses[code], code: code, contentType: problemType, detail: detail, fields: fields}
 }
 
-// isUnencodedProblem reports whether a response still needs its body from api.EncodeCodedProblem.
+// isUnencodedProblem reports whether a response still needs its body from api.EncodeProblem.
 func isUnencodedProblem(resp *response) bool {
 	return resp.body == nil && resp.contentType == problemType
 }
@@ -86,7 +86,7 @@ var headerNames = [...]string{
 // writeResponse sends a response. If it has a reservation, the caller must send the body with writePaced.
 func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 	if isUnencodedProblem(resp) {
-		resp.body = api.EncodeCodedProblem(resp.status, resp.code, resp.detail, resp.fields)
+		resp.body = api.EncodeProblem(resp.code, resp.detail, resp.fields)
 	}
 
 	var contentType, length, encoding, preference string

@@ -133,7 +133,7 @@ func TestMethodsAndSpellings(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", ada)
-	all, one, count := "GET, HEAD, OPTIONS, POST, PUT", "DELETE, GET, HEAD, OPTIONS, PATCH", "GET, HEAD, OPTIONS"
+	all, one, count := "GET, HEAD, OPTIONS, POST, PUT", "DELETE, GET, HEAD, OPTIONS, PATCH, PUT", "GET, HEAD, OPTIONS"
 	for path, allow := range map[string]string{"/api/user": all, "/api/user/13AE742": one, "/api/user/count": count,
 		"/healthz": count, "/metrics": count} {
 		spellings := []string{path}

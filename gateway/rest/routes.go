@@ -49,6 +49,7 @@ var routes = []route{
 	{http.MethodGet, countPath, "count", preferLookup(lookupCount, countUsers), countParameters},
 	{http.MethodGet, api.FeedPath, "changes", nil, feedParameters},
 	{http.MethodGet, userPath, "get", preferAggregator(getUser), userParameters},
+	{http.MethodPut, userPath, "update", writeUser, userParameters},
 	{http.MethodPatch, userPath, "update", writeUser, userParameters},
 	{http.MethodDelete, userPath, "delete", writeUser, nil},
 
@@ -192,27 +193,27 @@ func panicHandler(service *Service) func(http.ResponseWriter, *http.Request, any
 		service.Log.Error("handler panicked", "path", r.URL.Path, "request", id, "trace", traceID(r.Header),
 			"cause", cause, "stack", string(debug.Stack()))
 
-		writeResponse(w, id, newProblem(http.StatusInternalServerError, "internal error; see the gateway's log"))
+		writeResponse(w, id, newProblem(api.CodeInternal, "internal error; see the gateway's log"))
 	}
 }
 
 func notFound(_ *Service, c *call) response {
-	return problem(http.StatusNotFound, fmt.Sprintf("no resource at %s; users are at /api/user/", c.req.URL.Path))
+	return problem(api.CodePathNotFound, fmt.Sprintf("no resource at %s; users are at /api/user/", c.req.URL.Path))
 }
 
 // methodNotAllowed responds 405. httprouter has already set the Allow header.
 func methodNotAllowed(_ *Service, c *call) response {
 	detail := fmt.Sprintf("method %s not allowed for %s; see the Allow header", c.req.Method, c.req.URL.Path)
-	resp := problem(http.StatusMethodNotAllowed, detail)
+	resp := problem(api.CodeMethodNotAllowed, detail)
 	if strings.TrimSuffix(c.req.URL.Path, "/") == countPath {
 		resp.allow = countMethods
 	}
 	return resp
 }
 
-// rejectCountWrite handles DELETE and PATCH of countPath.
+// rejectCountWrite handles PUT, PATCH and DELETE of countPath.
 func rejectCountWrite(*Service, *call) response {
-	resp := problem(http.StatusMethodNotAllowed, "the count is read-only; see the Allow header")
+	resp := problem(api.CodeMethodNotAllowed, "the count is read-only; see the Allow header")
 	resp.allow = countMethods
 	return resp
 }

@@ -62,13 +62,13 @@ func searchUsers(service *Service, c *call) response {
 		page, failed, err = router.Search(service.Router, &query, page, counts, until, deadline)
 		endPhase(c, phasePages)
 		if errors.Is(err, router.ErrNoSearch) {
-			return problem(http.StatusBadRequest, err.Error())
+			return problem(api.CodeNoSearch, err.Error())
 		}
 		if err == nil || page.After != query.After { // after a failure, the next page continues at another node
 			break
 		}
 		if host.Clock() >= deadline {
-			return problem(http.StatusServiceUnavailable, router.FailureError(true, err).Error())
+			return problem(api.CodeUnavailable, router.FailureError(true, err).Error())
 		}
 
 		service.Metrics.Retries.WithLabelValues(string(router.RetryCover)).Inc()

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"tandem/gateway/admin"
+	"tandem/gateway/api"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
 	"tandem/shard"
@@ -32,7 +33,7 @@ func serveStatus(service *Service, c *call) response {
 	case <-time.After(overviewTimeout):
 	}
 
-	return problem(http.StatusServiceUnavailable, "timed out waiting for the nodes to report their status")
+	return problem(api.CodeUnavailable, "timed out waiting for the nodes to report their status")
 }
 
 // eventsHandler returns the handler of GET /status/events, which streams each new overview as a server-sent event.

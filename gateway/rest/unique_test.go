@@ -54,14 +54,15 @@ func TestAConflictHasACodeAndNamesItsField(t *testing.T) {
 		{"POST", "", account("c", "A@X", "c"), takenEmail},
 		{"POST", "", account("c", "c@x", "ada"), takenName},
 		{"PUT", "", `{"id":"b","email":"a@x"}`, takenEmail},
+		{"PUT", "/b", `{"email":"a@x"}`, takenEmail},
 		{"PATCH", "/b", `{"attributes":{"username":"ada"}}`, takenName},
 	} {
 		if got := r.Must(409, c.method, "/api/user"+c.path, c.body).Body; !strings.Contains(got, c.want) {
 			t.Errorf("%s %s: got %s, want %s", c.method, c.body, got, c.want)
 		}
 	}
-	if got := r.metric(`tandem_requests_total{operation="update",status="409"} `); got != 2 {
-		t.Errorf("got %v updates with 409 in the metrics, want 2", got)
+	if got := r.metric(`tandem_requests_total{operation="update",status="409"} `); got != 3 {
+		t.Errorf("got %v updates with 409 in the metrics, want 3", got)
 	}
 
 	for _, op := range []string{"update", "replace"} {
@@ -130,7 +131,7 @@ func TestTheAuditLogHasTheCodeOfAConflict(t *testing.T) {
 		entry := <-r.service.Audit.lines
 		got = append(got, fmt.Sprintf("%s %d %s", entry.ID, entry.Status, entry.Code))
 	}
-	if want := []string{"a 201 ", "a 409 exists", "b 409 not_unique", "c 409 not_unique", "d 404 "}; !slices.Equal(got, want) {
+	if want := []string{"a 201 ", "a 409 exists", "b 409 not_unique", "c 409 not_unique", "d 404 user_not_found"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

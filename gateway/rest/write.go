@@ -32,12 +32,15 @@ var (
 	replaceKind = writeKind{wire.Replace, api.HasID | createKind.required, http.StatusOK}
 )
 
-// kindOfMethod returns the kind of write that an HTTP method stands for, and the media type of its body.
-func kindOfMethod(method string) (kind writeKind, mediaType string) {
+// kindOfRequest returns the kind of write that a request stands for, and the media type of its body.
+func kindOfRequest(method, pathID string) (kind writeKind, mediaType string) {
 	switch method {
 	case http.MethodPost:
 		return createKind, jsonType
 	case http.MethodPut:
+		if pathID != "" {
+			return patchKind, jsonType
+		}
 		return updateKind, jsonType
 	case http.MethodPatch:
 		return patchKind, mergePatchType
@@ -47,7 +50,7 @@ func kindOfMethod(method string) (kind writeKind, mediaType string) {
 
 // writeUser handles every write of a single user: POST creates, PUT and PATCH update, and DELETE deletes.
 func writeUser(service *Service, c *call) response {
-	kind, mediaType := kindOfMethod(c.req.Method)
+	kind, mediaType := kindOfRequest(c.req.Method, c.pathID)
 
 	// Decode and validate the user.
 	var (
@@ -73,7 +76,7 @@ func writeUser(service *Service, c *call) response {
 		user, fields, badFields, err = api.DecodeUser(&c.decoder, body, kind.required)
 		fields, badFields = api.PrepareWrite(kind.op, &user, fields, badFields)
 		if kind == patchKind {
-			badFields = append(badFields, checkPatchID(c.pathID, user.ID)...)
+			badFields = append(badFields, checkPathID(c.pathID, user.ID)...)
 			user.ID = c.pathID
 		}
 		if invalid := userProblem(c.req.Method, badFields, err); invalid != nil {
@@ -117,14 +120,14 @@ func writeUser(service *Service, c *call) response {
 	// Build the response.
 	resp := outcomeResponse(user.ID, op, kind.success, c.meta, c.body[:0])
 	if resp.status == kind.success && kind.op != wire.Delete {
-		finishWriteResponse(c.req, user.ID, &resp)
+		finishWriteResponse(c.req, kind, user.ID, &resp)
 	}
 	return resp
 }
 
-// checkPatchID validates the id in the path of a PATCH. The body may repeat that id, so that a client can send back
+// checkPathID validates the id in the path of an update. The body may repeat that id, so that a client can send back
 // what GET returned, but may not give a different id. A missing or invalid id in the body is left to api.DecodeUser.
-func checkPatchID(pathID, bodyID string) []api.FieldError {
+func checkPathID(pathID, bodyID string) []api.FieldError {
 	if err := shard.CheckID(pathID); err != nil {
 		return []api.FieldError{{Field: "id", Detail: "invalid id in the URL: " + err.Error()}}
 	}
@@ -138,20 +141,20 @@ func checkPatchID(pathID, bodyID string) []api.FieldError {
 func userProblem(operation string, badFields []api.FieldError, err error) *response {
 	switch {
 	case err != nil:
-		return newProblem(http.StatusBadRequest, err.Error())
+		return newProblem(api.CodeMalformed, err.Error())
 	case len(badFields) > 0:
-		return newProblem(http.StatusUnprocessableEntity, operation+": the user has invalid fields", badFields...)
+		return newProblem(api.CodeInvalidField, operation+": the user has invalid fields", badFields...)
 	}
 	return nil
 }
 
-// finishWriteResponse adds the user's URL to the response to a successful create or update, and drops the body if the
-// client prefers that.
-func finishWriteResponse(r *http.Request, id string, resp *response) {
-	switch r.Method {
-	case http.MethodPost:
+// finishWriteResponse adds the user's URL to the response to a successful create or update, unless the request went to
+// that URL. It drops the body if the client prefers that.
+func finishWriteResponse(r *http.Request, kind writeKind, id string, resp *response) {
+	switch kind {
+	case createKind:
 		resp.location = relativeUserURL(r, id)
-	case http.MethodPut:
+	case updateKind:
 		resp.contentLocation = relativeUserURL(r, id)
 	}
 
@@ -209,7 +212,7 @@ func parseIdempotencyKey(r *http.Request) (string, *response) {
 
 	if len(values) > 1 || !isVisibleASCII(key, maxKeyBytes) {
 		const detail = "Idempotency-Key: expected a single value of 1 to 255 visible ASCII characters"
-		return "", newProblem(http.StatusBadRequest, detail)
+		return "", newProblem(api.CodeInvalidParameter, detail)
 	}
 
 	if caller, ok := r.Context().Value(callerKey{}).(string); ok {
@@ -241,6 +244,6 @@ func batchKeyProblem(header http.Header) *response {
 	if header["Idempotency-Key"] == nil {
 		return nil
 	}
-	return newProblem(http.StatusBadRequest, "Idempotency-Key is not supported for batches; no line was applied. "+
+	return newProblem(api.CodeInvalidParameter, "Idempotency-Key is not supported for batches; no line was applied. "+
 		"To retry lines safely, give each create an id, and each update and delete an if_match")
 }

@@ -88,7 +88,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 		if IsFinal(err) {
 			return ShardCounts{}, err
 		}
-		if errors.Is(err, errBackfilling) {
+		if errors.Is(err, ErrBackfilling) {
 			backfill = err
 		}
 
@@ -97,7 +97,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 		cause = err
 	}
 
-	if backfill != nil && !errors.Is(cause, errBackfilling) {
+	if backfill != nil && !errors.Is(cause, ErrBackfilling) {
 		cause = fmt.Errorf("%w; %w", backfill, cause)
 	}
 	return ShardCounts{}, FailureError(host.Clock() >= deadline, cause)

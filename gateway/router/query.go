@@ -186,15 +186,15 @@ var (
 	ErrTooMany = errors.New("too many matches")
 )
 
-// errBackfilling is the class of errors from a replica that is still building a filter's index.
-var errBackfilling = errors.New("backfilling")
+// ErrBackfilling is the class of errors from a replica that is still building a filter's index.
+var ErrBackfilling = errors.New("backfilling")
 
 // rejectionClasses maps the error codes with which a node can reject a count or a list to their error classes. Building
 // an index (a backfill) counts as a persistent failure, since it takes far longer than a request's deadline.
 var rejectionClasses = map[wire.Code][]error{
 	wire.Stuck:       {errPersistent},
 	wire.NoIndex:     {ErrNoIndex},
-	wire.Backfilling: {errBackfilling, errPersistent},
+	wire.Backfilling: {ErrBackfilling, errPersistent},
 	wire.TooMany:     {ErrTooMany},
 }
 

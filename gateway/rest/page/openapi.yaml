@@ -1,5 +1,12 @@
 # The REST API of a Tandem gateway. This file is not generated. The gateway's tests validate every request and
-# response against it, and compare its paths with the route table.
+# response against it, and compare its paths with the route table. "make openapi-test" generates clients from it.
+#
+# For the sake of generators:
+# - Every enum and const has a type, and no $ref has constraints beside it.
+# - Only requests forbid additional properties, so that a generated client still works when a response gains a field.
+# - A field that can be null has x-omitempty. Otherwise oapi-codegen sends null when it is unset, which removes data.
+# - The schema of an NDJSON body describes one line. It is wrapped in allOf, because ogen offers a stream only for a
+#   schema without a type of its own.
 openapi: 3.1.0
 info:
   title: Tandem
@@ -7,11 +14,18 @@ info:
   license: {name: Apache License 2.0, identifier: Apache-2.0}
   summary: A REST API for user records, each replicated on two nodes.
   description: |
-    Every response is linearizable and arrives within 250 ms, even if one node fails.
+    A write is acknowledged once two nodes have synced it, unless a shard has neither its backup replica nor a witness.
+    Reads and writes of a user are linearizable, except that a gateway with `--aggregators` may serve stale reads by id.
+    Counts and lists are linearizable per shard, but are not a snapshot across shards.
+
+    Requests for users complete within 250 ms, also during a failover, while at most one node has failed, the CPUs are
+    not saturated, a ping between nodes takes at most 5 ms, and the other nodes' disks sync a write within about 20 ms.
+    Beyond that they can take longer or get 503, and under overload that response can take 6 s.
 
     - Every GET also works as HEAD. OPTIONS lists the methods of a resource. Under `/api`, a trailing slash is optional.
     - Every response has `Tandem-Nodes-Touched` and `X-Request-Id`, which echoes the client's if it sent one.
-    - Errors are problem details (RFC 9457) that list every invalid field and parameter.
+    - Errors are problem details (RFC 9457) with a stable `code`. They list every invalid field and parameter.
+    - Ignore unknown fields in responses, since a later release may add some.
     - Responses larger than 1 KiB are compressed with gzip if the client accepts it.
     - Log messages about a request include the trace id from its `traceparent` header (W3C Trace Context).
 
@@ -22,8 +36,7 @@ servers:
 security: [{}, {token: []}, {browser: []}]
 tags:
   - {name: users, description: "A user has the fields `id`, `name`, `email` and `group`, and may have `attributes`."}
-  - {name: operators, description: Health and metrics of this gateway.}
-  - {name: console, description: The web console and its assets.}
+  - {name: operators, description: "Health, metrics, nodes and indexes."}
 
 paths:
   /api/user:
@@ -68,7 +81,7 @@ paths:
       tags: [users]
       operationId: updateUser
       summary: Update some fields of a user
-      description: "Omitted fields keep their values, and `attributes` is merged. PATCH does the same, with the id in the URL."
+      description: "Omitted fields keep their values, and `attributes` is merged. The id is in the body."
       parameters:
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
@@ -171,7 +184,7 @@ paths:
             one. On this page, enter them as `{"attributes.role": "admin"}`.
           style: form
           explode: true
-          schema: {type: object, additionalProperties: true}
+          schema: {type: object, additionalProperties: {type: string}}
           example: {}
       responses:
         "200":
@@ -208,7 +221,7 @@ paths:
           description: 'The value of a unique attribute. On this page, enter it as `{"attributes.username": "ada"}`.'
           style: form
           explode: true
-          schema: {type: object, additionalProperties: true}
+          schema: {type: object, additionalProperties: {type: string}}
           example: {}
       responses:
         "200":
@@ -223,7 +236,6 @@ paths:
                 type: object
                 required: [count]
                 properties: {count: {type: integer, minimum: 0}}
-                additionalProperties: false
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
@@ -262,7 +274,10 @@ paths:
           headers:
             Tandem-Shards: {description: The cluster's number of shards., schema: {type: integer}}
             Tandem-Incarnation: {description: The cluster's permanent id., schema: {type: string, format: uuid}}
-          content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/FeedLine"}}}
+          content:
+            application/x-ndjson:
+              schema: {allOf: [{$ref: "#/components/schemas/FeedLine"}]}
+              x-ogen-raw-response: true # otherwise ogen's client waits for the end of the feed
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
@@ -298,7 +313,7 @@ paths:
         required: true
         content:
           application/x-ndjson:
-            schema: {$ref: "#/components/schemas/Line"}
+            schema: {allOf: [{$ref: "#/components/schemas/Line"}]}
             example: |
               {"op":"create","user":{"name":"Grace Hopper","email":"grace@example.org","group":7}}
               {"op":"create","user":{"name":"Alan Turing","email":"alan@example.org","group":8}}
@@ -306,7 +321,7 @@ paths:
       responses:
         "200":
           description: The result of each line.
-          content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/LineAnswer"}}}
+          content: {application/x-ndjson: {schema: {allOf: [{$ref: "#/components/schemas/LineAnswer"}]}}}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -359,6 +374,39 @@ paths:
         "429": {$ref: "#/components/responses/TooMany"}
         "500": {$ref: "#/components/responses/Bug"}
         "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      tags: [users]
+      operationId: putUser
+      summary: Update some fields of the user in the URL
+      description: "Like PATCH, this keeps omitted fields, merges `attributes`, and never creates a user. A batch can `replace` a whole user."
+      parameters:
+        - {$ref: "#/components/parameters/IfMatch"}
+        - {$ref: "#/components/parameters/IfNoneMatch"}
+        - {$ref: "#/components/parameters/Include"}
+        - {$ref: "#/components/parameters/Prefer"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Patch"}
+            example: {name: Ada King}
+      responses:
+        "200": {$ref: "#/components/responses/Changed"}
+        "204": {$ref: "#/components/responses/Done"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/Missing"}
+        "408": {$ref: "#/components/responses/Slow"}
+        "409": {$ref: "#/components/responses/NotUnique"}
+        "412": {$ref: "#/components/responses/Unmet"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "415": {$ref: "#/components/responses/NotJSON"}
+        "422": {$ref: "#/components/responses/Unfit"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "500": {$ref: "#/components/responses/Bug"}
+        "503": {$ref: "#/components/responses/Unavailable"}
     patch:
       tags: [users]
       operationId: patchUser
@@ -376,6 +424,9 @@ paths:
           application/merge-patch+json:
             schema: {$ref: "#/components/schemas/Patch"}
             example: {group: 8, attributes: {locale: null, address: {city: London}}}
+          application/json:
+            schema: {$ref: "#/components/schemas/Patch"}
+            example: {group: 8}
       responses:
         "200": {$ref: "#/components/responses/Changed"}
         "204": {$ref: "#/components/responses/Done"}
@@ -420,7 +471,7 @@ paths:
       responses:
         "200":
           description: The gateway is running.
-          content: {application/json: {schema: {type: object, properties: {live: {const: true}}, required: [live]}}}
+          content: {application/json: {schema: {type: object, properties: {live: {type: boolean, const: true}}, required: [live]}}}
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "412": {$ref: "#/components/responses/Unmet"}
@@ -482,29 +533,18 @@ paths:
         `noTakeover` says why a backup cannot take over although the shard has a witness.
         A node's `eventRetention` is `0` if it keeps no events, and absent if the node has not reported it.
         `unique` lists the unique constraints as `GET /admin/indexes` does, without `examples`.
+        `hints` lists next steps that do not affect `health`, such as adding a node that is waiting for it.
         `differentSettings` describes the settings that should be the same on every node but are not.
         `aggregators` lists the gateway's aggregators; the `state` of each is `up`, `starting`, `unreachable` or `mismatched`.
         One that is up has `stale` while some of its users are read from the shards instead.
       responses:
-        "200": {description: "Faults, nodes, shards, view changes and request rates.", content: {application/json: {schema: {type: object}}}}
+        "200": {description: "Faults, nodes, shards, view changes and request rates.", content: {application/json: {schema: {type: object, additionalProperties: true}}}}
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
         "412": {$ref: "#/components/responses/Unmet"}
         "429": {$ref: "#/components/responses/TooMany"}
         "503": {$ref: "#/components/responses/Unavailable"}
-  /status/events:
-    get:
-      tags: [console]
-      operationId: statusEvents
-      summary: Stream the cluster status twice a second
-      responses:
-        "200": {description: "An endless stream of server-sent events. Use `curl -N`; this page cannot display it.", content: {text/event-stream: {schema: {type: string}}}}
-        "304": {$ref: "#/components/responses/Same"}
-        "400": {$ref: "#/components/responses/Malformed"}
-        "401": {$ref: "#/components/responses/Unknown"}
-        "412": {$ref: "#/components/responses/Unmet"}
-        "429": {$ref: "#/components/responses/TooMany"}
   /purge/{id}:
     parameters:
       - {name: id, in: path, required: true, description: A name that no earlier purge has used., schema: {type: string, pattern: "^[A-Za-z0-9_-]{1,64}$"}, example: 13AE742}
@@ -532,7 +572,7 @@ paths:
                       required: [name, state]
                       properties:
                         name: {type: string}
-                        state: {enum: [running, purged, failed, unreachable]}
+                        state: {type: string, enum: [running, purged, failed, unreachable]}
                         detail: {type: string, description: "The current step, or what went wrong."}
                         notCovered: {type: array, items: {type: string}, description: Paths on the node that may contain deleted users but are not purged.}
         "400": {$ref: "#/components/responses/Malformed"}
@@ -581,7 +621,6 @@ paths:
                   applied: {type: boolean, description: False for a dry run.}
                   plan: {$ref: "#/components/schemas/NodePlan"}
                   after: {$ref: "#/components/schemas/ClusterNodes"}
-                additionalProperties: false
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -689,105 +728,6 @@ paths:
           content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
         "429": {$ref: "#/components/responses/TooMany"}
         "503": {$ref: "#/components/responses/Unavailable"}
-  /:
-    get:
-      tags: [console]
-      operationId: console
-      summary: The console
-      responses:
-        "200": {description: The page., content: {text/html: {schema: {type: string}}}}
-        "304": {$ref: "#/components/responses/Same"}
-        "400": {$ref: "#/components/responses/Malformed"}
-        "401": {$ref: "#/components/responses/Unknown"}
-        "412": {$ref: "#/components/responses/Unmet"}
-        "429": {$ref: "#/components/responses/TooMany"}
-  /console.css:
-    get:
-      tags: [console]
-      operationId: consoleStyle
-      summary: The console's style sheet
-      responses:
-        "200": {description: The file., content: {text/css: {schema: {type: string}}}}
-        "304": {$ref: "#/components/responses/Same"}
-        "400": {$ref: "#/components/responses/Malformed"}
-        "401": {$ref: "#/components/responses/Unknown"}
-        "412": {$ref: "#/components/responses/Unmet"}
-        "429": {$ref: "#/components/responses/TooMany"}
-  /console.js:
-    get:
-      tags: [console]
-      operationId: consoleScript
-      summary: The console's script
-      responses:
-        "200": {description: The file., content: {text/javascript: {schema: {type: string}}}}
-        "304": {$ref: "#/components/responses/Same"}
-        "400": {$ref: "#/components/responses/Malformed"}
-        "401": {$ref: "#/components/responses/Unknown"}
-        "412": {$ref: "#/components/responses/Unmet"}
-        "429": {$ref: "#/components/responses/TooMany"}
-  /icon.svg:
-    get:
-      tags: [console]
-      operationId: consoleIcon
-      summary: The console's icon
-      responses:
-        "200": {description: The file., content: {image/svg+xml: {schema: {type: string}}}}
-        "304": {$ref: "#/components/responses/Same"}
-        "400": {$ref: "#/components/responses/Malformed"}
-        "401": {$ref: "#/components/responses/Unknown"}
-        "412": {$ref: "#/components/responses/Unmet"}
-        "429": {$ref: "#/components/responses/TooMany"}
-  /openapi.yaml:
-    get:
-      tags: [operators]
-      operationId: descriptionAsYAML
-      summary: This API description
-      security: []
-      responses:
-        "200": {description: OpenAPI 3.1., content: {application/yaml: {schema: {type: string}}}}
-        "304": {$ref: "#/components/responses/Same"}
-        "400": {$ref: "#/components/responses/Malformed"}
-        "412": {$ref: "#/components/responses/Unmet"}
-        "429": {$ref: "#/components/responses/TooMany"}
-  /openapi.json:
-    get:
-      tags: [operators]
-      operationId: descriptionAsJSON
-      summary: This API description as JSON
-      security: []
-      responses:
-        "200": {description: OpenAPI 3.1., content: {application/json: {schema: {type: object}}}}
-        "304": {$ref: "#/components/responses/Same"}
-        "400": {$ref: "#/components/responses/Malformed"}
-        "412": {$ref: "#/components/responses/Unmet"}
-        "429": {$ref: "#/components/responses/TooMany"}
-  /docs:
-    get:
-      tags: [operators]
-      operationId: docs
-      summary: This page
-      security: []
-      responses:
-        "200": {description: The page., content: {text/html: {schema: {type: string}}}}
-        "304": {$ref: "#/components/responses/Same"}
-        "400": {$ref: "#/components/responses/Malformed"}
-        "412": {$ref: "#/components/responses/Unmet"}
-        "429": {$ref: "#/components/responses/TooMany"}
-  /docs/{file}:
-    get:
-      tags: [operators]
-      operationId: docsFile
-      summary: The assets of this page
-      parameters:
-        - {name: file, in: path, required: true, schema: {type: string}, example: swagger-ui.css}
-      security: []
-      responses:
-        "200": {description: The file.}
-        "304": {$ref: "#/components/responses/Same"}
-        "400": {$ref: "#/components/responses/Malformed"}
-        "404": {$ref: "#/components/responses/Missing"}
-        "412": {$ref: "#/components/responses/Unmet"}
-        "429": {$ref: "#/components/responses/TooMany"}
 
 components:
   securitySchemes:
@@ -799,13 +739,7 @@ components:
         migrated from data format 2 can. Read those with `?id=`."
       type: string
       pattern: ^[A-Za-z0-9._~-]{1,128}$
-      not: {enum: [count]}
-    NewID: {$ref: "#/components/schemas/ID", not: {enum: [., .., changes]}}
-    Text:
-      description: "Unicode text. `name`, `email` and `attributes` together are limited to 16,384 bytes of UTF-8."
-      type: string
-      maxLength: 16384
-    Group: {type: integer, format: int64}
+      not: {type: string, enum: [count]}
     Attributes:
       description: |
         Any JSON object; a response omits an empty one. Numbers keep their digits, text its characters, and keys their
@@ -816,6 +750,8 @@ components:
         removes a key, and any other value replaces it. `"attributes": null` removes all of them. The limits apply to the
         result. A create or replace stores `null` values as they are.
       type: [object, "null"]
+      x-omitempty: true
+      additionalProperties: true
     Time:
       description: "By the clock of the shard's leader, in UTC with milliseconds. A later write can have an earlier time."
       type: string
@@ -831,44 +767,63 @@ components:
         etag: {type: string, description: "The user's version, with its quotes, for `If-Match`."}
         created: {$ref: "#/components/schemas/Time"}
         updated: {$ref: "#/components/schemas/Time"}
-      additionalProperties: false
-    Fields:
-      type: object
-      properties:
-        id: {$ref: "#/components/schemas/ID"}
-        name: {$ref: "#/components/schemas/Text"}
-        email: {$ref: "#/components/schemas/Text"}
-        group: {$ref: "#/components/schemas/Group"}
-        attributes: {$ref: "#/components/schemas/Attributes"}
-        meta: {description: "Ignored in a request, so that a response can be sent back."}
-      additionalProperties: false
     User:
+      description: "A stored user. `name`, `email` and `attributes` together are limited to 16,384 bytes of UTF-8."
       type: object
       required: [id, name, email, group]
       properties:
         id: {$ref: "#/components/schemas/ID"}
-        name: {$ref: "#/components/schemas/Text"}
-        email: {$ref: "#/components/schemas/Text"}
-        group: {$ref: "#/components/schemas/Group"}
-        attributes: {type: object, minProperties: 1, description: The application's own data. Omitted if there is none.}
+        name: {type: string}
+        email: {type: string}
+        group: {type: integer, format: int64}
+        attributes: {type: object, additionalProperties: true, minProperties: 1, description: The application's own data. Omitted if there is none.}
         meta: {$ref: "#/components/schemas/Meta"}
-      additionalProperties: false
     NewUser:
-      $ref: "#/components/schemas/Fields"
+      description: "A user to create."
+      type: object
       required: [name, email, group]
-      properties: {id: {$ref: "#/components/schemas/NewID"}}
-    Update: {$ref: "#/components/schemas/Fields", required: [id]}
-    Patch: {$ref: "#/components/schemas/Fields", minProperties: 0}
+      properties:
+        id: {type: string, pattern: "^[A-Za-z0-9._~-]{1,128}$", not: {type: string, enum: [., .., changes, count]}}
+        name: {type: string, maxLength: 16384}
+        email: {type: string, maxLength: 16384}
+        group: {type: integer, format: int64}
+        attributes: {$ref: "#/components/schemas/Attributes"}
+        meta: {description: "Ignored, so that a response can be sent back."}
+      additionalProperties: false
+    Update:
+      description: "A user's id, and the fields to change."
+      type: object
+      required: [id]
+      properties:
+        id: {$ref: "#/components/schemas/ID"}
+        name: {type: string, maxLength: 16384}
+        email: {type: string, maxLength: 16384}
+        group: {type: integer, format: int64}
+        attributes: {$ref: "#/components/schemas/Attributes"}
+        meta: {description: "Ignored, so that a response can be sent back."}
+      additionalProperties: false
+    Patch:
+      description: "Some fields of a user. If the URL has an id, `id` can only repeat it."
+      type: object
+      properties:
+        id: {$ref: "#/components/schemas/ID"}
+        name: {type: string, maxLength: 16384}
+        email: {type: string, maxLength: 16384}
+        group: {type: integer, format: int64}
+        attributes: {$ref: "#/components/schemas/Attributes"}
+        meta: {description: "Ignored, so that a response can be sent back."}
+      additionalProperties: false
     Line:
       description: A line of a batch.
       type: object
       required: [op, user]
       properties:
-        op: {enum: [create, update, delete, replace]}
-        user: {$ref: "#/components/schemas/Fields"}
+        op: {type: string, enum: [create, update, delete, replace]}
+        user: {$ref: "#/components/schemas/Patch"}
         created:
           description: "Only for `replace`: the creation time in RFC 3339, from 1970 to 9999, or `null` to make it unknown. Without it, an existing user keeps its time, and a new one gets the current time."
           type: [string, "null"]
+          x-omitempty: true
         if_match: {type: string, description: Same as the If-Match header.}
         if_none_match: {type: string, description: Same as the If-None-Match header.}
       additionalProperties: false
@@ -881,7 +836,6 @@ components:
         id: {$ref: "#/components/schemas/ID"}
         etag: {type: string}
         problem: {$ref: "#/components/schemas/Problem"}
-      additionalProperties: false
     FeedLine:
       description: A line of the change feed. Clients should ignore unknown fields, and lines with an unknown `op`.
       type: object
@@ -889,12 +843,13 @@ components:
       properties:
         op:
           description: "`copy` is a user from the full copy of a shard, which precedes the shard's writes. After `reset`, discard the shard's users; a new copy follows."
+          type: string
           enum: [copy, create, update, delete, reset, checkpoint, error]
         shard: {type: integer, minimum: 0}
         epoch: {type: integer, minimum: 0}
         lsn: {type: integer, minimum: 0, description: "The write's position in its shard's log. It increases, but not always by one."}
         time: {type: string, format: date-time, description: "For a write, the leader's clock. For a checkpoint, the gateway's clock when it last asked the nodes."}
-        user: {$ref: "#/components/schemas/Fields", description: "The whole user after the write; only the id for a delete."}
+        user: {$ref: "#/components/schemas/Update", description: "The whole user after the write; only the id for a delete."}
         etag: {type: string, description: "The ETag of `user`, with its quotes. Absent for a delete."}
         created: {$ref: "#/components/schemas/Time", description: "When `user` was created. Absent if unknown, and for a delete."}
         updated: {$ref: "#/components/schemas/Time", description: "When `user` was last written. Absent if unknown, and for a delete."}
@@ -908,15 +863,18 @@ components:
     Problem:
       description: RFC 9457.
       type: object
-      required: [type, title, status, detail]
+      required: [type, title, status, detail, code]
       properties:
-        type: {const: about:blank}
+        type: {type: string, const: about:blank}
         title: {type: string}
         status: {type: integer, minimum: 400, maximum: 599}
-        detail: {type: string, minLength: 1}
+        detail: {type: string, minLength: 1, description: For people. Its wording may change.}
         code:
-          description: "Why a write of a user got 409. `exists`: a user has the id. `not_unique`: another user has the value of `field`."
-          enum: [exists, not_unique]
+          description: |
+            The cause, for programs, such as `user_not_found` or `not_unique`. The manual lists all codes in
+            `docs/rest.md`. A code keeps its meaning and its status. Later releases may add codes, so handle an unknown
+            one by its status.
+          type: string
         field: {type: string, description: "With `not_unique`, the unique field: `email` or `attributes.KEY`."}
         errors:
           description: "All invalid fields or parameters. A place in the attributes is named like `attributes.address.city`."
@@ -926,8 +884,6 @@ components:
             type: object
             required: [field, detail]
             properties: {field: {type: string}, detail: {type: string, minLength: 1}}
-            additionalProperties: false
-      additionalProperties: false
     Readiness:
       type: object
       required: [ready, nodes, shards_without_leader]
@@ -950,7 +906,6 @@ components:
           description: The shards whose leader cannot be reached, or reports that it serves none of its shards.
           type: integer
           minimum: 0
-      additionalProperties: false
     NodeName: {type: string, pattern: "^[A-Za-z0-9._-]{1,64}$"}
     ClusterIndexes:
       type: object
@@ -966,12 +921,11 @@ components:
             required: [name, state, done, readyReplicas, readyShards, bytes]
             properties:
               name: {type: string}
-              state: {enum: ["off", building, partial, ready, dropping], description: "`partial` means that the index is ready on every replica that has reported, but some replicas have not reported."}
+              state: {type: string, enum: ["off", building, partial, ready, dropping], description: "`partial` means that the index is ready on every replica that has reported, but some replicas have not reported."}
               done: {type: number, minimum: 0, maximum: 1}
               readyReplicas: {type: integer, description: Replicas on which the index is ready. Each shard has two.}
               readyShards: {type: integer, description: Shards with at least one ready replica.}
               bytes: {type: integer, description: "The index's size on disk, summed over all replicas. Recent writes are not counted yet."}
-            additionalProperties: false
         unreachable:
           type: array
           description: The nodes that did not report. Their replicas are not counted.
@@ -979,16 +933,14 @@ components:
             type: object
             required: [node, reason]
             properties: {node: {type: string}, reason: {type: string}}
-            additionalProperties: false
         unique: {type: array, items: {$ref: "#/components/schemas/Constraint"}}
         uniqueRevision: {type: integer, description: "Like `revision`, for `unique`."}
-      additionalProperties: false
     Constraint:
       type: object
       required: [field, state, afterLoss, done, walked, users, waiting, conflicts]
       properties:
         field: {type: string}
-        state: {enum: [checking, conflicts, verified, dropping], description: "`conflicts` means that the check has ended, and must be repeated after a clean-up."}
+        state: {type: string, enum: [checking, conflicts, verified, dropping], description: "`conflicts` means that the check has ended, and must be repeated after a clean-up."}
         afterLoss: {type: boolean, description: "The check began because writes were lost, and rebuilds the reservations."}
         done: {type: number, minimum: 0, maximum: 1}
         walked: {type: integer, description: "`done` as a number of users."}
@@ -1005,8 +957,6 @@ components:
             properties:
               id: {type: string}
               holders: {type: array, items: {type: string}, description: "Some users with the same value, this one included. Empty if the value is not a string."}
-            additionalProperties: false
-      additionalProperties: false
     IndexChange:
       type: object
       required: [applied, changed, revision]
@@ -1025,8 +975,6 @@ components:
             totalBytes: {type: integer, description: "The size of the users, this index and all other enabled indexes."}
             ratio: {type: number, description: "`totalBytes` / `jsonBytes`; 0 without users."}
             needsForce: {type: boolean, description: "True if the index is new, `ratio` exceeds 2, and `totalBytes` exceeds 64 MiB."}
-          additionalProperties: false
-      additionalProperties: false
     NodeChange:
       description: |
         `add` takes `name` and `address`; `drain` takes `node`; `replace` takes all three; `set-address` takes `node` and
@@ -1034,7 +982,7 @@ components:
       type: object
       required: [action]
       properties:
-        action: {enum: [add, drain, replace, cancel, set-address]}
+        action: {type: string, enum: [add, drain, replace, cancel, set-address]}
         node: {type: string, description: The name of an existing node.}
         name: {type: string, description: "The name of the new node: 1 to 64 letters, digits, `-`, `_` and `.`."}
         address: {type: string, description: "`host:port`, as nodes and gateways dial it."}
@@ -1057,12 +1005,10 @@ components:
               node: {$ref: "#/components/schemas/NodeName"}
               replicas: {type: integer}
               bytes: {type: integer}
-              neededBytes: {type: integer, description: "`bytes` plus 20 %."}
+              neededBytes: {type: integer, description: "`bytes` plus 20 %, the WAL that they pass through, and a reserve."}
               freeBytes: {type: integer, description: Absent if the node is not reachable.}
-            additionalProperties: false
         endsDowngrade: {type: boolean, description: "After this change, no node or gateway can be downgraded to a release from before online resizing."}
         notes: {type: array, items: {type: string}, description: "Warnings, such as what could not be checked."}
-      additionalProperties: false
     ClusterNodes:
       type: object
       required: [cluster, shards, tls, revision, nodes, ring]
@@ -1079,7 +1025,7 @@ components:
             properties:
               name: {$ref: "#/components/schemas/NodeName"}
               address: {type: string}
-              status: {enum: [joining, active, leaving]}
+              status: {type: string, enum: [joining, active, leaving]}
               up: {type: boolean}
               reason: {type: string, description: Why the node is not up.}
               member: {type: boolean, description: False until a joining node has a vote in Raft.}
@@ -1088,16 +1034,14 @@ components:
               target: {type: integer, description: How many replicas it holds after the operation.}
               bytes: {type: integer, description: The size of its replicas.}
               freeBytes: {type: integer}
-            additionalProperties: false
         ring: {type: array, items: {$ref: "#/components/schemas/NodeName"}, description: "The nodes in ring order, as they will be after the operation."}
         operation: {$ref: "#/components/schemas/NodeOperation"}
-      additionalProperties: false
     NodeOperation:
       description: An unfinished change of the cluster's nodes. Its sizes and times are estimates.
       type: object
       required: [kind, movesDone, movesLeft, repairs, bytesDone, bytesLeft, secondsLeft, moves]
       properties:
-        kind: {enum: [add, drain, replace, rebalance]}
+        kind: {type: string, enum: [add, drain, replace, rebalance]}
         cancelled: {type: boolean, description: "The operation is being undone, so `joining` and `leaving` are swapped."}
         joining: {$ref: "#/components/schemas/NodeName"}
         leaving: {$ref: "#/components/schemas/NodeName"}
@@ -1118,12 +1062,10 @@ components:
               from: {$ref: "#/components/schemas/NodeName"}
               to: {$ref: "#/components/schemas/NodeName"}
               bytes: {type: integer}
-              phase: {enum: [connecting, snapshot, log, cutover], description: Absent until the move begins.}
+              phase: {type: string, enum: [connecting, snapshot, log, cutover], description: Absent until the move begins.}
               done: {type: number, minimum: 0, maximum: 1}
-            additionalProperties: false
         waiting: {type: string, description: What the next step waits for. Short waits are normal.}
         stalled: {type: string, description: Why the operation makes no progress.}
-      additionalProperties: false
   headers:
     ETag: {description: The user's version. It is opaque. Neither a later version nor a cluster that is created later reuses it., schema: {type: string}}
     PreferenceApplied: {description: The preference that was applied., schema: {type: string}}
@@ -1178,7 +1120,9 @@ components:
       content: {application/json: {schema: {$ref: "#/components/schemas/User"}}}
     Done:
       description: The write was applied.
-      headers: {Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}}
+      headers:
+        ETag: {$ref: "#/components/headers/ETag"}
+        Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
     Same: {description: The resource still has the version given in `If-None-Match`.}
     Health:
       description: The health of this gateway and of the nodes as it sees them.
@@ -1207,6 +1151,7 @@ components:
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Unmet:
       description: "A precondition failed. `ETag` has the current version."
+      headers: {ETag: {$ref: "#/components/headers/ETag"}}
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     TooLarge:
       description: The body is too large.
@@ -1231,6 +1176,6 @@ components:
     Unavailable:
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
       description: |
-        The request could not be completed in time. `detail` gives the reason, and whether a write may have been applied
+        The request could not be completed in time. `code` is `uncertain` if a write may have been applied
         anyway. Under overload, a retry that ignores `Retry-After` may be delayed for several seconds before its 503.
       headers: {Retry-After: {description: Seconds to wait before a retry., schema: {type: integer}}}

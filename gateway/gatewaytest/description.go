@@ -1,0 +1,43 @@
+package gatewaytest
+
+import (
+	"embed"
+	"encoding/json"
+	"errors"
+	"maps"
+
+	"sigs.k8s.io/yaml"
+)
+
+//go:embed pages.yaml
+var pagesFile embed.FS
+
+// CompleteDescription turns the published OpenAPI description into the one that tests hold a gateway to, in JSON. That
+// one also has the routes of pages.yaml, and forbids every field that is not described.
+func CompleteDescription(published []byte) ([]byte, error) {
+	var document, pages map[string]any
+	text, err := pagesFile.ReadFile("pages.yaml")
+	if err := errors.Join(err, yaml.Unmarshal(published, &document), yaml.Unmarshal(text, &pages)); err != nil {
+		return nil, err
+	}
+
+	paths, ok := document["paths"].(map[string]any)
+	if !ok {
+		return nil, errors.New("the OpenAPI description has no paths")
+	}
+	maps.Copy(paths, pages)
+
+	for queue := []map[string]any{document}; len(queue) > 0; queue = queue[1:] {
+		object := queue[0]
+		if object["properties"] != nil && object["additionalProperties"] == nil {
+			object["additionalProperties"] = false
+		}
+		for _, value := range object {
+			if inner, ok := value.(map[string]any); ok {
+				queue = append(queue, inner)
+			}
+		}
+	}
+
+	return json.MarshalIndent(document, "", " ")
+}
