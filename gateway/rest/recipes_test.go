@@ -71,9 +71,8 @@ func TestTheRecipesRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runs := map[string][]string{"sh": {"bash", "recipe.sh"}, "python": {"python3", "recipe.py"}, "js": {"node", "recipe.mjs"},
-		"go": {"go", "run", "recipe.go"}}
-	languages, _, _ := strings.Cut(string(text), nodesRecipe)
+	runs := map[string][]string{"sh": {"bash", "recipe.sh"}, "python": {"python3", "recipe.py"}, "js": {"node", "recipe.mjs"}}
+	languages, _, _ := strings.Cut(string(text), "\n## Generate a client")
 	recipes := regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$").FindAllStringSubmatch(languages, -1)
 	if len(recipes) != len(runs) {
 		t.Fatalf("%d recipes", len(recipes))
@@ -91,8 +90,7 @@ func TestTheRecipesRun(t *testing.T) {
 			}
 			run := exec.Command(command[0], command[1:]...)
 			run.Dir = dir
-			// Clear GOFLAGS, because the flags that make sets apply only to this module.
-			run.Env = append(os.Environ(), "TANDEM_GATEWAY="+r.behindFlakyProxy(t), "GOFLAGS=")
+			run.Env = append(os.Environ(), "TANDEM_GATEWAY="+r.behindFlakyProxy(t))
 			out, err := run.CombinedOutput()
 			if err != nil || !strings.Contains(string(out), "Ada King") {
 				t.Fatalf("%v\n%s", err, out)

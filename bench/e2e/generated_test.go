@@ -1,0 +1,43 @@
+//go:build generators
+
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestGeneratedClients generates two clients with the commands in docs/recipes.md, which pin the generators' versions.
+// It then runs that page's program, and the tests in testdata/generated.
+func TestGeneratedClients(t *testing.T) {
+	blocks := regexp.MustCompile("(?s)## Generate a client.*?```sh\n(.*?)```.*?```go\n(.*?)```").
+		FindStringSubmatch(readManual(t, "docs/recipes.md"))
+	if blocks == nil {
+		t.Fatal("docs/recipes.md does not show how to generate and use a client")
+	}
+
+	c, dir := startPatient(t, 3), t.TempDir()
+	here := strings.NewReplacer("127.0.0.1:8080", c.plan.HTTP)
+	run := func(script string) string {
+		shell := exec.CommandContext(t.Context(), "sh", "-ec", here.Replace(script))
+		shell.Dir, shell.Env = dir, append(os.Environ(), "GOFLAGS=-buildvcs=false", "GOWORK=off")
+		out, err := shell.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, out)
+		}
+		return string(out)
+	}
+
+	run(blocks[1])
+	succeed(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(here.Replace(blocks[2])), 0o600))
+	if got, want := run("go build && ./app && ./app"), "created ada\nexists\n"; got != want {
+		t.Errorf("the program printed %q, want %q", got, want)
+	}
+
+	succeed(t, os.CopyFS(dir, os.DirFS("../testdata/generated")))
+	run("TANDEM_GATEWAY=http://127.0.0.1:8080 go test -vet=off -timeout 2m .")
+}
