@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 
 	"tandem/gateway/api"
 )
@@ -131,9 +130,9 @@ func EnabledIndexes(c Client) (names []string, err error) {
 		_, err := send(c, request{method: http.MethodGet, path: path, once: true, noLookup: true})
 
 		switch {
-		case err == nil, strings.Contains(err.Error(), "index is still being built"):
+		case err == nil, hasCode(ProblemOf(err), api.CodeIndexBuilding):
 			names = append(names, name)
-		case !strings.Contains(err.Error(), "needs an index"):
+		case !hasCode(ProblemOf(err), api.CodeNoIndex):
 			return nil, err
 		}
 	}

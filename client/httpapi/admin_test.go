@@ -6,8 +6,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"tandem/gateway/api"
 )
 
 // An index that is being built counts, and an outage must not be taken for a missing index.
@@ -18,7 +16,7 @@ func TestEnabledIndexesDuringTrouble(t *testing.T) {
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusServiceUnavailable)
-			_, _ = w.Write(api.EncodeProblem(http.StatusServiceUnavailable, detail, nil))
+			_, _ = w.Write([]byte(`{"detail":"` + detail + `"}`))
 		}))
 		defer server.Close()
 

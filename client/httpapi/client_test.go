@@ -23,12 +23,20 @@ import (
 
 func TestInvalidGatewayURL(t *testing.T) {
 	for gateway, right := range map[string]bool{"http://127.0.0.1:8080": true, "https://users.example.org/": true,
-		"http://[::1]:8080/tandem": true, "127.0.0.1:8080": false, "localhost:8080": false, "": false, "ftp://a:1": false,
+		"http://[::1]:8080/tandem": true, "127.0.0.1:8080": true, "localhost:8080": true, "": false, "ftp://a:1": false,
+		"[::1]:8080/tandem": true, "gateway": true, "8080": false, ":8080": false, "https:/a": false, "a:b": false,
 		"http://": false, "http://127.0.0.1:8080/api/user/": false} {
 		_, err := New(Flags{Gateway: gateway}, fake.Patience)
 		if right != (err == nil) || !right && !strings.Contains(err.Error(), "expected http://host:port") {
 			t.Errorf("%q: %v", gateway, err)
 		}
+	}
+}
+
+func TestCAFileNeedsAScheme(t *testing.T) {
+	_, err := New(Flags{Gateway: "localhost:8443", CA: "ca.pem"}, fake.Patience)
+	if err == nil || !strings.Contains(err.Error(), "https://host:port") {
+		t.Errorf("got %v", err)
 	}
 }
 
@@ -220,6 +228,18 @@ func TestTokenFileAsWindowsSavesIt(t *testing.T) {
 		response.Body.Close()
 		if got := <-sent; got != "Bearer ab" {
 			t.Errorf("%q: sent %q", text, got)
+		}
+	}
+}
+
+func TestCodeOfAProblemOverridesItsDetail(t *testing.T) {
+	for problem, want := range map[*Problem]bool{
+		{Code: "uncertain", Detail: "in other words"}:                   true,
+		{Code: "unavailable", Detail: "the node may still be starting"}: false,
+		{Detail: uncertainWrite}:                                        true,
+	} {
+		if MayBeApplied(failure{status: http.StatusServiceUnavailable, byGateway: true, problem: *problem}) != want {
+			t.Errorf("%+v: want %v", *problem, want)
 		}
 	}
 }

@@ -46,8 +46,18 @@ var (
 // uncertainWrite is the warning about a failed write whose outcome is unknown. A gateway uses the same words.
 const uncertainWrite = "the write may have been applied"
 
-// warning finds a gateway's warning that a write of a user, or a change of the cluster, may yet take effect.
-var warning = regexp.MustCompile(`may (have been|still)`)
+// detailsOfCodes recognize the problems of earlier gateways, which have no code.
+var detailsOfCodes = map[string]*regexp.Regexp{
+	api.CodeUncertain:     regexp.MustCompile(`may (have been|still)`),
+	api.CodeUserNotFound:  regexp.MustCompile(`^user `),
+	api.CodeIndexBuilding: regexp.MustCompile(`index is still being built`),
+	api.CodeNoIndex:       regexp.MustCompile(`needs an index`),
+}
+
+// hasCode reports whether a problem has one of the codes in detailsOfCodes.
+func hasCode(p Problem, code string) bool {
+	return p.Code == code || p.Code == "" && detailsOfCodes[code].MatchString(p.Detail)
+}
 
 // temporaryStatuses are the HTTP statuses after which the same request may succeed a moment later.
 var temporaryStatuses = []int{http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway,
@@ -148,7 +158,7 @@ func MayBeApplied(err error) bool {
 	case errors.Is(err, ErrPermanent), errors.Is(err, ErrUnreachable):
 		return false
 	case failed.status == http.StatusServiceUnavailable && failed.byGateway:
-		return warning.MatchString(failed.problem.Detail)
+		return hasCode(failed.problem, api.CodeUncertain)
 	}
 
 	return true
@@ -215,7 +225,7 @@ func refusal(response *http.Response) failure {
 			text = response.Status + ": " + text
 		}
 		text = "a token with a sufficient role is required (--token-file or TANDEM_TOKEN): " + text
-	case f.status == http.StatusNotFound && !strings.HasPrefix(text, "user "):
+	case f.status == http.StatusNotFound && !hasCode(problem, api.CodeUserNotFound):
 		target := *response.Request.URL
 		target.RawQuery = ""
 		text = "no gateway at " + target.Redacted() + " (--gateway): " + text

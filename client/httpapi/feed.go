@@ -150,7 +150,8 @@ func readBatch(conn connection, expected int) (Batch, error) {
 		case err != nil:
 			return Batch{}, err
 		case line.Op == api.OpError:
-			return Batch{}, failure{error: errors.New(line.Problem.Detail), status: line.Problem.Status, byGateway: true}
+			return Batch{}, failure{error: errors.New(line.Problem.Detail), status: line.Problem.Status, byGateway: true,
+				problem: Problem{Detail: line.Problem.Detail, Code: line.Problem.Code}}
 		case line.Shard < 0 || line.Shard >= conn.shards, line.Op == api.OpCheckpoint && line.Token == "":
 			return Batch{}, fmt.Errorf("malformed line in the feed: %.80q", raw)
 		case line.Op == api.OpCheckpoint:
