@@ -19,8 +19,8 @@ type completionFlags struct {
 
 // Help returns the details that kong prints for the command.
 func (completionFlags) Help() string {
-	return "Load the output in the shell's start-up file. In bash, install bash-completion and use source <(…). " +
-		"In zsh, use source <(…) after compinit. In fish, use … | source."
+	return "Prints a script to load in the shell's start-up file. In bash, install bash-completion and use " +
+		"source <(…). In zsh, use source <(…) after compinit. In fish, use … | source."
 }
 
 // Run runs "tandem completion".

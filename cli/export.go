@@ -25,11 +25,11 @@ import (
 type exportFlags struct {
 	httpapi.Flags
 	File       string `arg:"" optional:"" help:"File to write, or - for standard output." default:"-"`
-	Format     string `help:"ndjson, json (one array), csv, tsv or xlsx. The default is ndjson, unless the file's extension is one of the last three." enum:",ndjson,json,csv,tsv,xlsx" default:""`
+	Format     string `help:"ndjson, json (one array), csv, tsv or xlsx. The default is ndjson, unless the file's extension is one of the last three." enum:",ndjson,json,csv,tsv,xlsx" default:"" placeholder:"FORMAT"`
 	Raw        bool   `help:"Write CSV and TSV without the apostrophes that keep a spreadsheet from running values as formulas."`
 	Attributes bool   `help:"Add a column with the attributes as JSON to CSV, TSV and xlsx. JSON always has them."`
 	Meta       bool   `help:"Add the times when each user was created and updated, which import --keep-created reads."`
-	After      string `help:"Checkpoint to resume at, as printed by an interrupted export."`
+	After      string `help:"Checkpoint to resume at, as printed by an interrupted export." placeholder:"CHECKPOINT"`
 	searchFlags
 	summaryFlags
 }

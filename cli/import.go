@@ -23,13 +23,13 @@ import (
 type importFlags struct {
 	httpapi.Flags
 	File        string   `arg:"" help:"File to read, or - for standard input."`
-	Format      string   `help:"ndjson, json, csv, tsv or xlsx. The default is detected from the content." enum:",ndjson,json,csv,tsv,xlsx" default:""`
+	Format      string   `help:"ndjson, json, csv, tsv or xlsx. The default is detected from the content." enum:",ndjson,json,csv,tsv,xlsx" default:"" placeholder:"FORMAT"`
 	Encoding    string   `help:"Encoding of the file, such as windows-1251. UTF-8, UTF-16 and Windows-1252 are detected." placeholder:"NAME"`
 	Map         []string `help:"Column or JSON field that has the id, name, email, group, attributes or time created, such as 'name=Full name'. 'id=' gives the users new ids. Repeatable." placeholder:"FIELD=COLUMN"`
 	Attributes  bool     `help:"Keep all other columns or JSON fields as attributes. One named attributes is always read."`
 	Group       *decimal `help:"Group for the users whose group is missing, empty or null." placeholder:"N" env:"-"`
 	KeepCreated bool     `help:"Give the users the creation times that export --meta wrote, or those in --map created=COLUMN."`
-	Decimal     string   `help:"Decimal mark in the file: point or comma. Needed if a group value is ambiguous, such as 1,200." enum:",point,comma" default:""`
+	Decimal     string   `help:"Decimal mark in the file: point or comma. Needed if a group value is ambiguous, such as 1,200." enum:",point,comma" default:"" placeholder:"MARK"`
 	Sheet       string   `help:"Sheet to read from an xlsx file. Needed if several sheets have the columns name, email and group." placeholder:"NAME"`
 	DryRun      bool     `name:"dry-run" help:"Check the file and show its first users, without contacting the gateway."`
 	OnConflict  string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, replace overwrites all of it, also its attributes." enum:"fail,skip,replace" default:"fail"`

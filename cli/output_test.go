@@ -66,8 +66,8 @@ func TestSummariesOfExportAndImport(t *testing.T) {
 
 	expectSummary(t, 0, `"dryRun":true,"created":1001`, "import", file, "--dry-run")
 	expectSummary(t, ExitIncomplete, `"resume":["--first","1"]`, "import", file, "--gateway", onePage)
-	expectSummary(t, exitRejected, `"rejected":2,"rejectedFile":`, "import", file, "--first=1000",
-		"--rejected", file+".rejected", "--gateway", r.URL)
+	expectSummary(t, exitRejected, `"rejected":1001,"rejectedFile":`, "import", file, "--rejected", file+".rejected",
+		"--gateway", r.URL)
 }
 
 func TestSummariesOfBackupAndRestore(t *testing.T) {
@@ -105,10 +105,15 @@ func TestCommandsFailIfTheirOutputDoes(t *testing.T) {
 	feed := " --gateway " + strings.TrimPrefix(f.url, "http://")
 	gateway := " --gateway " + strings.TrimPrefix(newRig(t, ample, ample).URL, "http://")
 
-	for _, line := range []string{"version", "completion bash", "backup " + f.dir + feed, "backup verify " + f.dir,
-		"restore " + f.dir + gateway, "user list" + gateway, "export" + gateway, "import /dev/null -o json" + gateway} {
+	for _, line := range []string{"version", "completion bash", "backup DIR" + feed, "backup verify DIR",
+		"restore DIR" + gateway, "user list" + gateway, "export" + gateway, "import /dev/null -o json" + gateway} {
+		args := strings.Fields(line)
+		if i := slices.Index(args, "DIR"); i >= 0 {
+			args[i] = f.dir
+		}
+
 		var log strings.Builder
-		if code := Run(strings.Fields(line), nil, full, &log); code == 0 || strings.Count(log.String(), errOutput.Error()) != 1 {
+		if code := Run(args, nil, full, &log); code == 0 || strings.Count(log.String(), errOutput.Error()) != 1 {
 			t.Errorf("%s: exit code %d: %s", line, code, &log)
 		}
 	}
