@@ -209,6 +209,11 @@ func TestConsole(t *testing.T) {
 	b.says("page", "1 to 10 of 25")
 	b.run(chromedp.Click("#after"))
 	b.says("page", "11 to 20 of 25")
+	for i, name := range []string{"Grace Hopper", "Alan Turing", "Barbara Liskov", "Leslie Lamport"} { // for the screenshots
+		id := strings.ToLower(strings.Fields(name)[0])
+		c.must(201, "POST", "/api/user/", fmt.Sprintf(
+			`{"id":%q,"name":%q,"email":"%[1]s@example.org","group":%[3]d,"attributes":{"role":"admin"}}`, id, name, i+1))
+	}
 	load := startLoad(c, 1, 6)
 	load.more(t, 60)
 	b.run(chromedp.SendKeys("#id", "13AE742\r"))
@@ -216,6 +221,8 @@ func TestConsole(t *testing.T) {
 	b.run(chromedp.Click("[aria-label='Delete 13AE742']"), chromedp.Click("#remove .danger"))
 	b.says("said", "13AE742 deleted")
 	c.must(404, "GET", "/api/user/13AE742", "")
+	b.find("attributes.role=admin")
+	b.says("page", "1 to 4 of 4")
 	b.becomes("document.querySelectorAll('#operations tr:not(.idle)').length >= 3")
 
 	// If a slow backup had left db-1 as the only replica of a shard, killing db-1 would stall that shard.
@@ -241,7 +248,8 @@ func TestConsole(t *testing.T) {
 			}
 		}
 	}
-	b.run(chromedp.Click("#theme"))
+	b.says("findings", "db-1 is dead")
+	b.run(chromedp.Click("#theme"), chromedp.Click("#worst"))
 	b.shoot("console-dark")
 
 	b.run(chromedp.Evaluate(`window.bars = []; setInterval(() => { const bar = document.querySelector('progress.repairing');
@@ -255,12 +263,13 @@ func TestConsole(t *testing.T) {
 		t.Errorf("the bar of the repair went through %v", bars)
 	}
 	load.finish(t)
-	b.run(chromedp.Click("#theme"), chromedp.Click("#all"))
-	b.says("page", "1 to 10 of")
+	b.run(chromedp.Click("#theme"))
 	b.shoot("console-light")
 	b.run(chromedp.EmulateViewport(390, 844))
 	b.becomes("document.documentElement.scrollWidth <= 390")
 	b.shoot("console-phone")
+	b.press("#all")
+	b.says("page", "1 to 10 of")
 	b.run(chromedp.EmulateViewport(1280, 1100), chromedp.Click("#docs"), chromedp.WaitVisible(".opblock"))
 	b.keep("docs", chromedp.CaptureScreenshot)
 	for len(b.errors) > 0 {

@@ -29,6 +29,9 @@ const draw = (name, attributes, ...children) => {
   return element;
 };
 
+// withCode returns the parts of a message, with the commands that it quotes in backticks as code.
+const withCode = text => text.split('`').map((part, i) => i % 2 ? make('code', {}, part) : part);
+
 // fill replaces an element's children, unless the data that they are rendered from has not changed.
 const shown = new Map();
 const fill = (id, from, children) => {
@@ -69,9 +72,14 @@ const showHealth = o => {
   $('health').dataset.health = o.health;
   $('wrong').hidden = o.wrong.length === 0;
   $('wrong').dataset.severity = o.health;
-  fill('wrong', o.wrong, () => [make('ul', {}, ...o.wrong.map(w =>
-    make('li', {}, w.what, make('span', {}, 'To do: ' + w.action))))]);
+  fill('worst', o.wrong, () => [count(o.wrong.length, 'problem'), make('span', {}, `: ${o.wrong[0]?.what ?? ''}`)]);
+  fill('findings', o.wrong, () => o.wrong.map(w => make('li', {}, w.what, make('span', {}, ...withCode('To do: ' + w.action)))));
   $('build').textContent = 'gateway ' + o.build;
+};
+
+const showHints = ({hints = []}) => {
+  $('hints').hidden = hints.length === 0;
+  fill('hints', hints, () => hints.map(hint => make('p', {}, ...withCode(hint))));
 };
 
 const showFigures = o => {
@@ -214,13 +222,16 @@ const line = values => {
 };
 
 const history = new Map(); // the recent rates of each operation, oldest first
-const showOperations = o => $('operations').replaceChildren(...o.operations.map(r => {
+const operationRow = r => {
   const values = [...history.get(r.operation) ?? [], r.perSecond].slice(-240);
   history.set(r.operation, values);
   const time = seconds => make('td', {class: 'number' + (seconds > 0.25 ? ' late' : '')}, millis(seconds));
   return make('tr', {class: r.perSecond ? '' : 'idle'}, make('td', {}, r.operation), make('td', {}, line(values)),
     make('td', {class: 'number'}, r.perSecond ? short.format(r.perSecond) : '–'), time(r.p50), time(r.p95), time(r.p99));
-}));
+};
+
+// showOperations omits the operations that have had no request since the gateway started.
+const showOperations = o => $('operations').replaceChildren(...o.operations.filter(r => r.requests !== 0).map(operationRow));
 
 const changeLabels = {
   takeover: (c, n) => `${c.leader} took ${n} over from ${c.backup}`,
@@ -255,7 +266,7 @@ const showOverview = o => {
   showHealth(o);
   if (o.at === shownAt) return; // a new stream can repeat the last overview
   shownAt = o.at;
-  for (const show of [showFigures, showRing, showResize, showNodes, showOperations, showChanges, showShards, showConstraints]) show(o);
+  for (const show of [showHints, showFigures, showRing, showResize, showNodes, showOperations, showChanges, showShards, showConstraints]) show(o);
 };
 
 const showLost = text => {
@@ -471,16 +482,16 @@ const deleteUser = async id => {
 
 // userCells creates the cells for the fields of a user.
 const userCells = u => {
-  const text = value => make('td', {class: 'text', title: value}, value);
-  return [text(u.id), text(u.name), text(u.email), make('td', {class: 'number'}, u.group),
-    text(u.attributes.size > 0 ? format(u.attributes) : '')];
+  const text = (field, value) => make('td', {class: 'text', title: value, 'data-field': field}, value);
+  return [text('id', u.id), text('name', u.name), text('email', u.email), make('td', {class: 'number', 'data-field': 'group'}, u.group),
+    text('attributes', u.attributes.size > 0 ? format(u.attributes) : '')];
 };
 
 // timeCell shows a time in UTC, which is how a filter reads a date.
-const timeCell = time => make('td', {class: 'time', title: time ?? 'unknown'},
+const timeCell = (field, time) => make('td', {class: 'time', title: time ?? 'unknown', 'data-field': field},
   time ? make('time', {datetime: time}, time.slice(0, 16).replace('T', ' ')) : '–');
 
-const rowOf = u => make('tr', {'data-id': u.id}, ...userCells(u), timeCell(u.created), timeCell(u.updated),
+const rowOf = u => make('tr', {'data-id': u.id}, ...userCells(u), timeCell('created', u.created), timeCell('updated', u.updated),
   make('td', {class: 'number'}, make('button', {type: 'button', 'aria-label': `Change ${u.id}`, onclick: () => change(u.id)}, 'Change'),
     make('button', {type: 'button', 'aria-label': `Delete ${u.id}`, onclick: () => remove(u)}, 'Delete')));
 
@@ -547,8 +558,7 @@ const searchFor = text => {
   return searchWith(byText, {hint, id: /^[\w.~-]{1,128}$/.test(words) && words !== 'count' ? words : ''});
 };
 
-// explain shows a message, with the commands that it quotes in backticks as code.
-const explain = text => $('said').replaceChildren(...text.split('`').map((part, i) => i % 2 ? make('code', {}, part) : part));
+const explain = text => $('said').replaceChildren(...withCode(text));
 const sentence = error => error.message.replace(/^./, first => first.toUpperCase());
 const firstRowNote = id => `The first row is the user with the id ${id}.`;
 
