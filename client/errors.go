@@ -51,6 +51,7 @@ var ErrUncertain = errors.New("the write may have been applied")
 // Error is the type of all errors of this package.
 type Error struct {
 	Class     error  // such as ErrNotFound
+	Code      string // the stable code of a gateway's problem, such as "no_index"; "" if no gateway sent one
 	Field     string // for ErrNotUnique and ErrInvalid, the field at fault if there is one: "email", "attributes.nick"
 	Detail    string // for people; its wording may change
 	Uncertain bool   // see ErrUncertain
@@ -123,7 +124,7 @@ func publicError(ctx, life context.Context, err error) error {
 
 	problem := httpapi.ProblemOf(err)
 	e := Error{Class: statusClasses[httpapi.StatusOf(err)], Field: problem.Field, Detail: optionNames.Replace(err.Error()),
-		Uncertain: errors.Is(err, httpapi.ErrUncertain)}
+		Code: problem.Code, Uncertain: errors.Is(err, httpapi.ErrUncertain)}
 	if len(problem.Errors) > 0 {
 		e.Field = problem.Errors[0].Field
 	}

@@ -177,3 +177,12 @@ func TestErrorsDoNotSpeakOfHTTP(t *testing.T) {
 		check(err, "after: ")
 	}
 }
+
+func TestAnErrorHasTheGatewaysCode(t *testing.T) {
+	c, _ := scripted(t, 1, Options{}, respond(400, "", `{"detail":"email has no index","code":"no_index"}`))
+
+	_, err := c.GetByEmail(t.Context(), "a")
+	if e, _ := errors.AsType[Error](err); e.Class != ErrInvalid || e.Code != "no_index" {
+		t.Errorf("got %#v", err)
+	}
+}
