@@ -67,7 +67,7 @@ func newRig(t *testing.T) *rig {
 
 	feed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if want := r.bearer.Load(); want != nil && request.Header.Get("Authorization") != "Bearer "+*want {
-			writeProblem(w, http.StatusUnauthorized, "unknown token")
+			writeProblem(w, api.CodeUnauthenticated, "unknown token")
 			return
 		}
 
@@ -82,7 +82,7 @@ func newRig(t *testing.T) *rig {
 			t.Errorf("the aggregator resumed from %q, want %q", got, c.since)
 		}
 		if c.cluster == "" {
-			writeProblem(w, http.StatusGone, "the token is from another cluster")
+			writeProblem(w, api.CodeFeedGap, "the token is from another cluster")
 			return
 		}
 
