@@ -165,7 +165,7 @@ func withJoiner(seeds []proc.Member, name string) ([]proc.Member, error) {
 // LayoutOf returns the numbers of nodes and shards that the settings describe. A node with --join does not know the
 // number of nodes yet, so it assumes the minimum.
 func LayoutOf(c Config, members []proc.Member) shard.Layout {
-	if Joins(c) {
+	if slices.Contains(members, proc.Member{Name: c.Name}) { // as withJoiner lists it
 		return shard.Layout{Nodes: shard.MinNodes, Shards: c.Shards}
 	}
 

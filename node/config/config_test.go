@@ -57,7 +57,7 @@ func TestSettingsAreChecked(t *testing.T) {
 		{"", func(c *Config) { c.Name, c.Nodes, c.Join = "db-3", "", "db-0=h:1" }},
 		{"--join", func(c *Config) { c.Join = "db-1" }},
 		{"--join", func(c *Config) { c.Join = "db-1=h:1,db-2=h:1" }},
-		{"other than db-0 itself", func(c *Config) { c.Join = "db-0=h:1" }},
+		{"other than db-0 itself", func(c *Config) { c.Nodes, c.Join = "", "db-0=h:1" }},
 		{"", func(c *Config) { c.Join = seeds(shard.MaxNodes - 1) }},
 		{"--join", func(c *Config) { c.Join = seeds(shard.MaxNodes) }},
 		{"--name", func(c *Config) { c.Name, c.Join = "", "db-0=h:1" }},
