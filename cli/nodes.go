@@ -184,8 +184,8 @@ const (
 // watchOperation prints the progress of a cluster's operation until it has ended. It only appends lines, so the output
 // suits a pipe or a log as well as a terminal.
 func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNodes) error {
-	defer noteOnSignal(out.log, fmt.Sprintf(`%s; "%s nodes list --watch" follows it, and "%[2]s nodes cancel" undoes it`,
-		stoppedWatching, proc.Program()))()
+	next := fmt.Sprintf(`"%s nodes list --watch" follows it, and "%[1]s nodes cancel" undoes it`, proc.Program())
+	defer noteOnSignal(out.log, stoppedWatching+"; "+next)()
 
 	watched := cluster.Operation
 	shown := ""

@@ -49,7 +49,6 @@ const uncertainWrite = "the write may have been applied"
 // detailsOfCodes recognize the problems of earlier gateways, which have no code.
 var detailsOfCodes = map[string]*regexp.Regexp{
 	api.CodeUncertain:     regexp.MustCompile(`may (have been|still)`),
-	api.CodeUserNotFound:  regexp.MustCompile(`^user `),
 	api.CodeIndexBuilding: regexp.MustCompile(`index is still being built`),
 	api.CodeNoIndex:       regexp.MustCompile(`needs an index`),
 }
@@ -217,6 +216,8 @@ func refusal(response *http.Response) failure {
 	f := failure{status: response.StatusCode, retryAfter: time.Duration(seconds) * time.Second, problem: problem,
 		byGateway: problem.Detail != "" || response.Header.Get(api.ShardsHeader) != ""}
 
+	isAboutUser := problem.Code == api.CodeUserNotFound || problem.Code == "" && strings.HasPrefix(text, "user ")
+
 	switch {
 	case f.status == http.StatusGone && len(body) == 0: // a proxy's own response would be a page
 		f.byGateway = true
@@ -225,7 +226,7 @@ func refusal(response *http.Response) failure {
 			text = response.Status + ": " + text
 		}
 		text = "a token with a sufficient role is required (--token-file or TANDEM_TOKEN): " + text
-	case f.status == http.StatusNotFound && !hasCode(problem, api.CodeUserNotFound):
+	case f.status == http.StatusNotFound && !isAboutUser:
 		target := *response.Request.URL
 		target.RawQuery = ""
 		text = "no gateway at " + target.Redacted() + " (--gateway): " + text
