@@ -110,7 +110,7 @@ func TestInvalidSettingsAreRejectedByName(t *testing.T) {
 		{"run --cluster --nodes 1000000000", []string{"--nodes"}},
 		{"run --rate max --fault kill_db-1_at_1s --cluster", []string{"--rate max"}},
 		{"run --compare " + file, []string{file}},
-		{"compare http://127.0.0.1:1 x", []string{"URL2", `"x"`}},
+		{"compare http://127.0.0.1:1 :1", []string{"URL2", `":1"`}},
 		{"compare http://127.0.0.1:1 http://127.0.0.1:2 --rounds 0", []string{"--rounds"}},
 		{"compare http://127.0.0.1:1 http://127.0.0.1:2 --duration 1ms", []string{"--duration"}},
 		{"compare http://127.0.0.1:1 http://127.0.0.1:2 --second-without x", []string{"--without"}},
