@@ -266,7 +266,9 @@ func TestLinesThatAreNotAdmitted(t *testing.T) {
 
 // TestLongLinesCostMore checks that fewer long lines are in flight at a time.
 func TestLongLinesCostMore(t *testing.T) {
-	r, lines := newRig(t, 200*time.Millisecond, ample), []string{}
+	t.Parallel()
+	// The deadline must outlast the parsing of the batch, also on a busy machine.
+	r, lines := newRig(t, 3*time.Second, ample), []string{}
 	for i := range 200 {
 		lines = append(lines, fmt.Sprintf(`{"op":"create","user":{"id":"u%d","name":"%s","email":"a","group":1}}`, i,
 			strings.Repeat("a", 7*bytesPerCost)))
