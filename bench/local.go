@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"os"
 	"time"
 
 	"tandem/bench/rig"
@@ -23,7 +24,7 @@ type clusterCommand struct {
 // Run starts the cluster. Without --detach, Run then supervises the processes until Ctrl-C.
 func (c clusterCommand) Run(ctx context.Context) error {
 	return dev.Run(ctx, dev.Settings{Flags: c.Flags, Dir: c.Dir, HTTP: c.HTTP, Nodes: c.Nodes, Port: c.Port,
-		Detach: c.Detach, DefaultIndexes: c.DefaultIndexes})
+		Text: os.Stdout, Detach: c.Detach, DefaultIndexes: c.DefaultIndexes})
 }
 
 // stopCommand is "bench stop": it stops a detached cluster.

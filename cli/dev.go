@@ -24,6 +24,14 @@ type devFlags struct {
 
 	EventRetention string `name:"event-retention" help:"How long the nodes keep every write for the change feed, such as 24h, or \"forever\". 0 deletes the stored events. The default is the last value given, at first 0; with aggregators it is forever." placeholder:"DURATION" env:"-"`
 	dev.Flags
+	summaryFlags
+}
+
+// devSummary says where a cluster that has started can be found.
+type devSummary struct {
+	Gateway string   `json:"gateway"`
+	Nodes   []string `json:"nodes"` // their addresses
+	Dir     string   `json:"dir"`
 }
 
 // retentionVariable is the environment variable that passes --event-retention to the nodes.
@@ -49,7 +57,7 @@ func (devFlags) Help() string {
 }
 
 // Run runs "tandem dev".
-func (flags devFlags) Run() error {
+func (flags devFlags) Run(std streams) error {
 	ctx := dev.UntilStopped(exitFailed)
 
 	dir, err := devDir(flags.Dir)
@@ -63,8 +71,12 @@ func (flags devFlags) Run() error {
 	if flags.Stop {
 		err = dev.Stop(dir, dev.StopGrace)
 	} else {
+		ready := func(p dev.Plan) {
+			printSummary(std.out, flags.summaryFlags, devSummary{Gateway: "http://" + p.HTTP, Nodes: p.Addrs, Dir: p.Dir})
+		}
 		err = dev.Run(ctx, dev.Settings{Flags: flags.Flags, Dir: dir, HTTP: flags.HTTP, Nodes: flags.Nodes,
-			Port: flags.Port, Detach: flags.Detach, DefaultIndexes: "email"})
+			Port: flags.Port, Detach: flags.Detach, DefaultIndexes: "email",
+			Text: textOutput(std, flags.summaryFlags), Ready: ready})
 	}
 	if err != nil {
 		dev.Warn("%v\n", err) // unlike the printing of an exitError, this cannot block

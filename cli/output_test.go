@@ -20,7 +20,7 @@ func grammar() *kong.Node {
 
 func TestEveryCommandWithAResultTakesJSON(t *testing.T) {
 	t.Parallel()
-	withoutResult := []string{"dev", "sink", "aggregator", "completion"}
+	withoutResult := []string{"sink", "aggregator", "completion"}
 	withVariable := []string{"user", "status", "purge", "nodes", "index", "version"}
 
 	for _, command := range grammar().Leaves(true) {

@@ -3,6 +3,7 @@ package e2e
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -96,5 +97,20 @@ func TestInstalledTandem(t *testing.T) {
 	}
 	if !lines.Scan() || !strings.Contains(lines.Text(), "is stopped") || foreground.Wait() != nil {
 		t.Errorf("got %q and %v, want a report of the stop and a clean exit", lines.Text(), foreground.ProcessState)
+	}
+}
+
+func TestDevPrintsJSONAndFailsWithItsOutput(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	script := fmt.Sprintf(`dev() { %s/tandem dev --dir %s --http %s --port %d --shards 3 "$@"; }
+		dev --detach -o json; dev --stop
+		dev --detach >/dev/full; echo $?; dev --stop`, binaries, plan.Dir, plan.HTTP, plan.Port)
+
+	got, err := exec.Command("sh", "-c", script).Output()
+	want := fmt.Sprintf(`{"gateway":"http://%s","nodes":["%s"],"dir":%q}`+"\n1\n", plan.HTTP,
+		strings.Join(plan.Addrs, `","`), plan.Dir)
+	if err != nil || string(got) != want {
+		t.Errorf("got %q and the error %v, want %q", got, err, want)
 	}
 }

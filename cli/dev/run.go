@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"os"
@@ -40,6 +41,9 @@ type Settings struct {
 
 	// DefaultIndexes applies if Flags.Indexes is nil. Unlike that flag, it causes no note if the cluster exists already.
 	DefaultIndexes string
+
+	Text  io.Writer  // receives the messages for people
+	Ready func(Plan) // if set, it is called once the cluster serves
 }
 
 // Run starts a cluster, and prints how to use it. Unless set.Detach is set, it then supervises the processes until ctx
@@ -62,7 +66,10 @@ func Run(ctx context.Context, set Settings) error {
 		return err
 	}
 
-	fmt.Print(welcome(plan, set.Detach, set.Restart))
+	fmt.Fprint(set.Text, welcome(plan, set.Detach, set.Restart))
+	if set.Ready != nil {
+		set.Ready(plan)
+	}
 	if set.Indexes != nil {
 		fmt.Fprint(os.Stderr, ignoredIndexesNote(plan.Indexes, enabledIndexes(plan)))
 	}
@@ -78,7 +85,7 @@ func Run(ctx context.Context, set Settings) error {
 		return err
 	}
 
-	fmt.Printf("Tandem is stopped. Its data remains in %s.\n", plan.Dir)
+	fmt.Fprintf(set.Text, "Tandem is stopped. Its data remains in %s.\n", plan.Dir)
 	return nil
 }
 
