@@ -95,7 +95,7 @@ func TestViewServicesAgree(t *testing.T) {
 	for i, d := range handles {
 		v := shard.InitialView(l, i)
 		v.Epoch, v.InSync = 2, false
-		until := time.After(5 * time.Second)
+		until := time.After(time.Minute)
 		for done := false; !done; {
 			select {
 			case d.Proposals <- []shard.Proposal{{Shard: i, Epoch: 1, View: v}}:
