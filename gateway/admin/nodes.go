@@ -45,8 +45,8 @@ func DescribeNodes(survey NodeSurvey, state *textapi.Nodes) api.ClusterNodes {
 		described.Operation = describeOperation(state.Operation, facts)
 		described.Operation.Stalled = stallReason(described, facts)
 		if joiner, ok := removedJoiner(survey, state); ok {
-			described.Operation.Waiting = joiner.Name + " still has a store that left the cluster; if it does not " +
-				"restart by itself, start it with --join and an empty directory"
+			described.Operation.Waiting = joiner.Name + " is about to replace its old store; if that takes over a " +
+				"minute, start it with an empty directory"
 		}
 	}
 

@@ -18,9 +18,15 @@ func handleRejoin(wiring *bus.Wiring, _ []string) any {
 		return ErrorResponse{wiring.Config.Name + " has not left the cluster", "a node that was drained or replaced"}
 	}
 
-	reason := store.ErrRemovedStore
-	if len(store.Shards(wiring.DB)) == 0 {
-		reason = store.ErrEmptiedStore
+	if names, _ := store.ListDir(wiring.Config.Data); !store.CanSetAside(names) { // the restart would fail
+		return ErrorResponse{"too many stores were set aside in " + wiring.Config.Data, "their removal"}
+	}
+
+	reason := store.ErrEmptiedStore
+	for _, info := range bus.InspectReplicas(&wiring.Replicas) {
+		if info.State.Log.Submitted > 0 || info.Users > 0 || info.State.Damage.Reason != "" {
+			reason = store.ErrRemovedStore
+		}
 	}
 	bus.Offer(wiring.Fatal, bus.Fatal{Unusable: reason})
 

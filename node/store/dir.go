@@ -134,6 +134,14 @@ const UnfinishedAside = asidePrefix + "unfinished"
 // unusable stores mean that the disk needs an operator's attention.
 const maxAsideStores = 3
 
+func isAside(name string) bool { return strings.HasPrefix(name, asidePrefix) }
+
+// CanSetAside reports whether a data directory with these entries may hold another set-aside store.
+func CanSetAside(names []string) bool {
+	rest := slices.DeleteFunc(slices.Clone(names), isAside)
+	return len(names)-len(rest) < maxAsideStores || slices.Contains(names, UnfinishedAside)
+}
+
 // SetAside moves the contents of a data directory into a subdirectory, making room for a new store, and returns the
 // subdirectory's path. Nothing is deleted, because the old store may have the only copy of some data. After a crash or
 // power loss the store is untouched, completely set aside, or marked by UnfinishedAside.
@@ -145,9 +153,7 @@ func SetAside(dir string, now time.Time) (string, error) {
 		return "", err
 	}
 
-	isAside := func(name string) bool { return strings.HasPrefix(name, asidePrefix) }
-	rest := slices.DeleteFunc(slices.Clone(names), isAside)
-	if len(names)-len(rest) >= maxAsideStores && !slices.Contains(names, UnfinishedAside) {
+	if !CanSetAside(names) {
 		return "", fmt.Errorf("%w, and %d earlier stores were already set aside (%s*): check the disk, "+
 			"copy what you need from them, then remove them", ErrUnreadable, maxAsideStores, asidePrefix)
 	}
@@ -160,7 +166,7 @@ func SetAside(dir string, now time.Time) (string, error) {
 		return "", err
 	}
 
-	if err := moveInto(unfinished, dir, rest); err != nil {
+	if err := moveInto(unfinished, dir, slices.DeleteFunc(names, isAside)); err != nil {
 		return "", err
 	}
 	if err := errors.Join(SyncDir(unfinished), SyncDir(dir)); err != nil {
@@ -175,14 +181,14 @@ func SetAside(dir string, now time.Time) (string, error) {
 	return aside, SyncDir(dir)
 }
 
-// sideFile matches the names of the files that accompany those of storeFile.
-var sideFile = regexp.MustCompile(`^(LOCK|LOG(\.old\.\d+)?|` + UnusableName + `|` + MarksName + `)$`)
-
 // DeleteAside deletes a store that was set aside. It keeps any file that is not the store's own, and then fails.
 func DeleteAside(aside string) error {
+	notes := []string{"LOCK", "LOG", UnusableName, MarksName, ScrubsName, syncNoteName}
+
 	names, err := ListDir(aside)
 	for _, name := range names {
-		if storeFile.MatchString(name) || sideFile.MatchString(name) {
+		isNote := slices.Contains(notes, strings.TrimSuffix(name, ".new")) || strings.HasPrefix(name, "LOG.old.")
+		if isNote || storeFile.MatchString(name) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(aside, name)))
 		}
 	}
