@@ -66,6 +66,9 @@ func TestTutorial(t *testing.T) {
 		t.Fatalf("got %d outputs to compare, and the error %v", len(shown), err)
 	}
 
+	if strings.Contains(string(output), "still runs") {
+		t.Error("the added node was not stopped with the others")
+	}
 	for i, got := range strings.Split(string(output), outputEnds)[:len(shown)] {
 		if !shownLines(shown[i]).MatchString(got) {
 			t.Errorf("the tutorial shows\n%s\nbut the commands print\n%s", shown[i], got)

@@ -81,6 +81,14 @@ func Run(ctx context.Context, set Settings) error {
 	running, err = hold(ctx, plan, running, set.Restart)
 	err = cmp.Or(err, saveNodes(plan))
 	StopProcesses(running, StopGrace)
+
+	// A node that was added by hand and outlives its cluster would draw the nodes of a new one into the old.
+	stopChildren(plan.Dir, StopGrace, func(Child) bool { return false })
+	for _, node := range savedNodes(plan).Nodes {
+		if isLoopback(node.Address) && CheckFree(node.Address) != nil {
+			Warn("%s still runs at %s; stop it too before you delete %s\n", node.Name, node.Address, plan.Dir)
+		}
+	}
 	if err != nil {
 		return err
 	}
