@@ -44,6 +44,9 @@ func DescribeNodes(survey NodeSurvey, state *textapi.Nodes) api.ClusterNodes {
 		facts := gatherFacts(survey)
 		described.Operation = describeOperation(state.Operation, facts)
 		described.Operation.Stalled = stallReason(described, facts)
+		if slices.ContainsFunc(described.Nodes, isStarting) { // the nodes' own reason says to start it
+			described.Operation.Waiting = state.Operation.Joining + " is running, but has not joined yet"
+		}
 		if joiner, ok := removedJoiner(survey, state); ok {
 			described.Operation.Waiting = joiner.Name + " is about to replace its old store; if that takes over a " +
 				"minute, start it with an empty directory"
@@ -51,6 +54,11 @@ func DescribeNodes(survey NodeSurvey, state *textapi.Nodes) api.ClusterNodes {
 	}
 
 	return described
+}
+
+// isStarting reports whether a new node runs but is no member yet. It opens its data again once it has its number.
+func isStarting(n api.ClusterNode) bool {
+	return n.Status == shard.SlotStatusNames[shard.SlotJoining] && !n.Member && (n.Up || n.Reason == errOpening.Error())
 }
 
 func describeNode(survey NodeSurvey, n textapi.Node) api.ClusterNode {
@@ -200,8 +208,7 @@ func stallReason(cluster api.ClusterNodes, facts map[int]shardFacts) string {
 	}
 
 	for _, n := range cluster.Nodes {
-		starting := !n.Member && n.Reason == errOpening.Error() // every new node restarts once it has its number
-		if !n.Up && !starting && (n.Name == o.Joining || n.Name == next.To) {
+		if !n.Up && !isStarting(n) && (n.Name == o.Joining || n.Name == next.To) {
 			return fmt.Sprintf("%s is not reachable at %s: %s", n.Name, n.Address, n.Reason)
 		}
 	}

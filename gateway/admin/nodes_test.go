@@ -16,7 +16,7 @@ func TestOneMemtableDoesNotInflateTheProgress(t *testing.T) {
 
 func TestAStartingNodeIsNoStall(t *testing.T) {
 	for reason, want := range map[string]bool{errOpening.Error(): false, "connection refused": true} {
-		cluster := api.ClusterNodes{Nodes: []api.ClusterNode{{Name: "db-3", Reason: reason}},
+		cluster := api.ClusterNodes{Nodes: []api.ClusterNode{{Name: "db-3", Status: "joining", Reason: reason}},
 			Operation: &api.NodeOperation{Joining: "db-3"}}
 		if got := stallReason(cluster, nil); (got != "") != want {
 			t.Errorf("%s: got the stall %q, want one: %t", reason, got, want)
