@@ -68,10 +68,10 @@ func TestREADMEExamples(t *testing.T) {
 			t.Errorf("%s: %v\n%s", example, err, output)
 		}
 	}
-	wanted := []string{"201 Created", `[{"id":"13AE742","name":"Ada Lovelace","email":"ada@lovelace.example","group":7}]`,
+	wanted := []string{"201 Created", `[{"id":"mary","name":"Mary Fairfax","email":"mary@fairfax.example","group":7}]`,
 		`{"count":1}`, `{"status":201,`, "204 No Content", `"ready":true`, "0 created, 0 changed, 1 skipped, 0 rejected",
 		"1 valid, 0 rejected", `"attributes":{"role":"admin","address":{"city":"London"}},"meta":{"etag":`,
-		`"attributes":{"role":"admin","address":{"city":"London"}}}]`, `{"status":200,"id":"13AE742"`}
+		`"attributes":{"role":"admin","address":{"city":"London"}}}]`, `{"status":200,"id":"mary"`}
 	if !containsAll(all, wanted) {
 		t.Errorf("got\n%s\nwant each of %q", all, wanted)
 	}
