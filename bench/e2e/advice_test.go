@@ -154,7 +154,7 @@ func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
 	c.wipe(1)
 	c.relaunch(0)
 	c.relaunch(2)
-	c.awaitAdvice("shards [0 3] are corrupt on this node", "If that copy is lost", "--shards N,...")
+	c.awaitAdvice("shards [0 3] are corrupt on this node", "If that is lost", "--shards N,...")
 
 	c.stop(0)
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0], "--shards", "0,3"}, 0, "the loss is accepted")

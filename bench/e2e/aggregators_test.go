@@ -284,7 +284,7 @@ func checkHungAndDead(c *aggregated) {
 		}
 	}
 
-	listed := regexp.MustCompile(`(?m)^aggregator-1 .* 1/3 +unreachable: .+\naggregator-2 .* up$`)
+	listed := regexp.MustCompile(`(?m)^aggregator-1 .* 1/3 +unreachable: .+\naggregator-2 .* live$`)
 	c.poll("the status names the dead aggregator", func() bool {
 		// Ignore the exit code: on a busy machine the cluster may be degraded.
 		out, _ := c.tandemCommand("status").Output()

@@ -18,7 +18,7 @@ type profile struct {
 	Theme string `json:"theme,omitempty"`
 }
 
-const missingConstraint = `This cluster accepts duplicate emails. Make them unique, then run the example again:
+const missingConstraint = `this cluster accepts duplicate emails. Make them unique, then run the example again:
   bin/tandem index create email --unique --gateway %s
 or, with docker compose:
   docker compose exec gateway tandem index create email --unique`

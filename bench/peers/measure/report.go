@@ -187,7 +187,7 @@ func Text(r Report) string {
 	for _, s := range r.Setup.Systems {
 		fmt.Fprintf(&b, "%s: %s\n", s.Name, s.Version)
 	}
-	fmt.Fprintln(&b, "Three nodes each, with synced writes. Tandem keeps two copies; the peers keep three.")
+	fmt.Fprintln(&b, "Three nodes each, with synced writes. Tandem keeps two replicas; the peers keep three.")
 	fmt.Fprintln(&b, transportsNote)
 	fmt.Fprintf(&b, "Servers and client share %d cores, so a client's CPU time lowers its system's rate too.\n",
 		r.Setup.Cores)
