@@ -27,6 +27,35 @@ func readManual(t *testing.T, pages ...string) string {
 	return all
 }
 
+// TestREADMECalls runs the README's six calls, changing only their address. A comment shows its call's output. The
+// calls must leave no user behind, because the other pages use the same id and email.
+func TestREADMECalls(t *testing.T) {
+	t.Parallel()
+	_, section, _ := strings.Cut(readManual(t, "README.md"), "## The six calls")
+	block := fence.FindStringSubmatch(section)
+	if block == nil {
+		t.Fatal("README.md shows no calls")
+	}
+	c := startPatient(t, 3)
+	parts := strings.Split(strings.ReplaceAll(block[3], "127.0.0.1:8080", c.plan.HTTP), "\ncurl ")
+	variables, calls := parts[0], parts[1:]
+	if len(calls) != 6 {
+		t.Fatalf("got the calls %q, want six", calls)
+	}
+
+	for _, call := range calls {
+		script := variables + "\ncurl -sS --fail --noproxy '*' " + call
+		output, err := exec.CommandContext(t.Context(), "sh", "-c", script).CombinedOutput()
+		_, shown, _ := strings.Cut(call, " # ")
+		if err != nil || !shownLines(shown).MatchString(strings.ReplaceAll(string(output), "\r", "")) {
+			t.Errorf("curl %s: got the error %v and\n%s", call, err, output)
+		}
+	}
+	if left := c.must(200, "GET", "/api/user", "").body; strings.TrimSpace(left) != "[]" {
+		t.Errorf("got the users %s after the calls, want none", left)
+	}
+}
+
 // TestREADMEExamples runs the documented examples that use the REST API, in order, changing only their addresses.
 func TestREADMEExamples(t *testing.T) {
 	t.Parallel()
@@ -52,7 +81,7 @@ func TestREADMEExamples(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	pages := readManual(t, "docs/rest.md", "docs/import-export.md", "docs/operations.md", "README.md")
+	pages := readManual(t, "docs/rest.md", "docs/import-export.md", "docs/operations.md")
 	examples := regexp.MustCompile(`(?m)^(curl|bin/tandem (ex|im)port) (.*\\\n)*.*`).FindAllString(pages, -1)
 	if len(examples) < 10 {
 		t.Fatalf("got examples %q, want at least 10", examples)

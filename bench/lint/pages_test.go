@@ -170,6 +170,21 @@ func TestPages(t *testing.T) {
 	}
 }
 
+// The README follows a write through files, and names a function in each. A link stays valid if that function moves.
+func TestREADMENamesRealFunctions(t *testing.T) {
+	tree := readTree(t, os.DirFS(root))
+	steps := regexp.MustCompile(`(?m)^\d\. \[(.+)\]\((.+\.go)\): .(\w+)`).FindAllStringSubmatch(tree["README.md"], -1)
+	if len(steps) < 5 {
+		t.Fatalf("got the steps %q, want at least five", steps)
+	}
+	for _, step := range steps {
+		shown, file, function := step[1], step[2], step[3]
+		if shown != file || !strings.Contains(tree[file], "\nfunc "+function+"(") {
+			t.Errorf("README.md: %s, linked to %s, has no function %s", shown, file, function)
+		}
+	}
+}
+
 func TestPagesFindsProblems(t *testing.T) {
 	dir := fstest.MapFS{}
 	for name, text := range map[string]string{
