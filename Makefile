@@ -48,7 +48,7 @@ BASE :=
 TLS :=
 RESULTS := results
 # The releases that support a rolling upgrade to this build, oldest first.
-RELEASES := ad09b6c 9d73a358
+RELEASES := ad09b6c 9d73a358 fc060840
 RELEASE := $(firstword $(RELEASES))
 PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)

@@ -22,7 +22,7 @@ import (
 func TestSavedBackupsRestore(t *testing.T) {
 	t.Parallel()
 	const saved = "../bench/testdata/saved/"
-	dirs := []string{saved + "backup-format-1-9d73a358"}
+	dirs := []string{saved + "backup-format-1-9d73a358", saved + "backup-format-2-fc060840"}
 	for format := 1; format <= manifest.Format; format++ {
 		dirs = append(dirs, fmt.Sprint(saved, "backup-format-", format))
 	}

@@ -109,8 +109,8 @@ func surveyedUser(id string) string {
 }
 
 // exchanges are the requests of a survey, in order, each with the status that shows that a build supports it. They
-// leave no user behind, but the index of emails. Add entries when a release has a new route; the recorded lists
-// depend on the existing ones.
+// leave no user behind, but the index of emails and a unique constraint. Add entries when a release has a new route;
+// the recorded lists depend on the existing ones.
 var exchanges = []struct {
 	method, path, header, body string
 	status                     int
@@ -151,6 +151,14 @@ var exchanges = []struct {
 	{"GET", "/api/user/changes?since=oldest", "", "", 200},
 	{"GET", "/api/user/changes?since=now&partition=1/3&on_gap=copy", "", "", 200},
 	{"GET", "/api/user/changes?since=x", "", "", 400},
+	{"PUT", "/admin/unique/attributes.username", "", "", 200},
+	{"PUT", "/api/user/a", "", `{"attributes":{"username":"ada"}}`, 200},
+	{"PATCH", "/api/user/b", "", `{"attributes":{"username":"ada"}}`, 409},
+	{"PATCH", "/api/user/a?include=meta", "", `{"attributes":{"role":"admin"}}`, 200},
+	{"GET", "/api/user/a?include=meta", "", "", 200},
+	{"GET", "/api/user?attributes.username=ada", "", "", 200},
+	{"GET", "/api/user/count?attributes.username=ada", "", "", 200},
+	{"GET", "/api/user?q=ada&attributes.role=admin&created_after=2020-01-31&include=meta", "", "", 200},
 	{"DELETE", "/api/user/a", "", "", 204},
 	{"DELETE", "/api/user/b/", "", "", 204},
 	{"DELETE", "/api/user/a", "", "", 404},
@@ -166,6 +174,7 @@ var exchanges = []struct {
 	{"GET", "/admin/indexes", "", "", 200},
 	{"PUT", "/admin/indexes/group?dryRun=true", "", "", 200},
 	{"DELETE", "/admin/indexes/group", "", "", 200},
+	{"DELETE", "/admin/unique/email", "", "", 200},
 	{"PUT", "/purge/survey", "", "", 200},
 }
 
@@ -290,11 +299,11 @@ func addTextPort(found offers, c surveyed) {
 
 	for _, line := range []string{"PING", "READY", "STATUS", "VIEW", "SHARDS", "GET " + id, "COUNT", "LIST 0 1", "REPAIR",
 		"WAL 0 1 1", "CONNS", "DIGEST 0", "VERIFY 0", "PURGE survey", "NODES", "MOVES", "INDEX LIST", "INDEX SAMPLE",
-		"CHANGE DRYRUN ADD db-3 127.0.0.1:9"} {
+		"CHANGE DRYRUN ADD db-3 127.0.0.1:9", "UNIQUE LIST"} {
 		value := ask(line)
 		if fields, _ := value.(map[string]any); fields["error"] == nil {
 			command := strings.Fields(line)[0]
-			if command == "INDEX" { // its subcommands have different responses
+			if command == "INDEX" || command == "UNIQUE" { // their subcommands have different responses
 				command = line
 			}
 			addFields(found, "text "+command+" field ", value)

@@ -26,8 +26,8 @@ var publicName = regexp.MustCompile(`^(?:tandem_[a-z_]+[a-z]|TANDEM_[A-Z_]+[A-Z]
 var programOf = map[string]string{"node": "node", "gateway": "gateway", "cli": "gateway", "client": "gateway",
 	"bench": "bench", "wire": "wire"}
 
-// surveySources returns what only the sources show: the exported names of wire and shard, and the JSON fields, metrics
-// and variables that a healthy cluster may not show.
+// surveySources returns what only the sources show: the exported names of the public packages, and the JSON fields,
+// metrics and variables that a healthy cluster may not show.
 func surveySources(t *testing.T, source string) offers {
 	found := offers{}
 
@@ -51,8 +51,10 @@ func surveySources(t *testing.T, source string) offers {
 		}
 	}
 
-	for _, name := range []string{"wire", "shard"} {
-		addExports(found, importPackage(t, source, "tandem/"+name))
+	for _, name := range []string{"wire", "shard", "client", "client/httpapi"} {
+		if _, err := os.Stat(filepath.Join(source, name)); err == nil { // the first three releases have no client
+			addExports(found, importPackage(t, source, "tandem/"+name))
+		}
 	}
 
 	return found
@@ -119,7 +121,12 @@ func addExports(found offers, p *types.Package) {
 				}
 			}
 		}
-		for method := range types.NewMethodSet(types.NewPointer(object.Type())).Methods() {
+
+		receiver := object.Type()
+		if !types.IsInterface(receiver) { // a pointer to an interface has no methods
+			receiver = types.NewPointer(receiver)
+		}
+		for method := range types.NewMethodSet(receiver).Methods() {
 			if method.Obj().Exported() {
 				found.add("go", full+"."+method.Obj().Name(), typeText(method.Type(), p))
 			}

@@ -111,7 +111,7 @@ func TestRecordRelease(t *testing.T) {
 	// interface.
 	running := startSurveyed(t, bin)
 	time.Sleep(3 * time.Second)
-	surveyCluster(t, running) // creates the index that later surveys query
+	surveyCluster(t, running) // creates the index and the constraint that later surveys query
 	time.Sleep(3 * time.Second)
 	offered := surveyCluster(t, running)
 	for range 3 {
@@ -122,6 +122,8 @@ func TestRecordRelease(t *testing.T) {
 	if !offered["rest POST /api/user/ 201"] {
 		t.Fatal("the release's cluster did not serve throughout; record it on an idle machine")
 	}
+	// Whether a feed's checkpoint has this field depends on timing. Its JSON tag is recorded anyway.
+	maps.DeleteFunc(offered, func(line string, _ bool) bool { return strings.Contains(line, " field .current") })
 	maps.Copy(offered, surveySources(t, source))
 	maps.Copy(offered, surveyCommands(t, source, bin))
 

@@ -16,9 +16,9 @@ import (
 	"tandem/cli/dev"
 )
 
-// startFormat6 starts the saved cluster that was resized, and has indexes, events and witnesses' suffixes. It omits
-// --event-retention, which the release did not save, and the events must survive that.
-func startFormat6(t *testing.T, plan dev.Plan) *testCluster {
+// startSaved starts a saved cluster that has indexes, events and witnesses' suffixes, and may have been resized. It
+// omits --event-retention, which format 6 did not save, and the events must survive that.
+func startSaved(t *testing.T, plan dev.Plan) *testCluster {
 	t.Helper()
 	processes, err := dev.Start(t.Context(), plan)
 	c := adoptUnsettled(t, plan, processes, err)
@@ -31,12 +31,12 @@ func startFormat6(t *testing.T, plan dev.Plan) *testCluster {
 func TestSavedFormat6Opens(t *testing.T) {
 	t.Parallel()
 	plan, users := unpackSaved(t, 6)
-	c := startFormat6(t, plan)
+	c := startSaved(t, plan)
 
 	c.hasSavedUsers(t, users)
 	c.hasSavedIndexes(t, users)
-	c.hasSavedEvents(t)
-	c.continuesSavedBackup(t)
+	c.hasSavedEvents(t, 6)
+	c.continuesSavedBackup(t, "backup-format-1-9d73a358", 34)
 	c.acceptsSavedETag(t, users["u1"])
 }
 
@@ -56,10 +56,10 @@ func TestSavedSuffixesReplaceALostLeader(t *testing.T) {
 					"shard 4 gains")
 			}
 
-			c := startFormat6(t, plan)
+			c := startSaved(t, plan)
 			c.hasSavedUsers(t, users)
 			c.hasSavedIndexes(t, users)
-			c.hasSavedEvents(t)
+			c.hasSavedEvents(t, 6)
 		})
 	}
 }
@@ -85,21 +85,28 @@ func (c *testCluster) hasSavedIndexes(t *testing.T, users map[string]savedUser) 
 	}
 }
 
-// feedTag matches the ETag in a line of the feed, which the release did not send. Its events must not gain times.
+// savedResponses reads a file of the saved cluster that has, for each request, the JSON values of its response.
+func (c *testCluster) savedResponses(t *testing.T, name string) (responses map[string][]string) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(c.plan.Dir, name))
+	if err = errors.Join(err, json.Unmarshal(text, &responses)); err != nil || len(responses) == 0 {
+		t.Fatalf("%s: got %d responses (error: %v)", name, len(responses), err)
+	}
+	return responses
+}
+
+// feedTag matches the ETag in a line of the feed, which 9d73a358 did not send. Its events must not gain times.
 var feedTag = regexp.MustCompile(`,"etag":"\\"[-0-9a-f]+\\""`)
 
-// hasSavedEvents checks that the feed returns what the release returned, from the oldest event and from a token.
-func (c *testCluster) hasSavedEvents(t *testing.T) {
+// hasSavedEvents checks that the feed returns what the release returned, from the oldest event and from its tokens.
+func (c *testCluster) hasSavedEvents(t *testing.T, format int) {
 	t.Helper()
-	var feeds map[string][]string
-	text, err := os.ReadFile(filepath.Join(c.plan.Dir, "feeds.json"))
-	if err = errors.Join(err, json.Unmarshal(text, &feeds)); err != nil || len(feeds) == 0 {
-		t.Fatalf("feeds.json: got %d feeds (error: %v)", len(feeds), err)
-	}
-
-	for since, lines := range feeds {
+	for since, lines := range c.savedResponses(t, "feeds.json") {
 		slices.Sort(lines)
-		got := feedTag.ReplaceAllString(strings.Join(c.eventsSince(since), ""), "")
+		got := strings.Join(c.eventsSince(since), "")
+		if format == 6 {
+			got = feedTag.ReplaceAllString(got, "")
+		}
 		if want := strings.Join(lines, "\n") + "\n"; got != want {
 			t.Errorf("since %s: got the events\n%swant\n%s", since, got, want)
 		}
@@ -107,14 +114,14 @@ func (c *testCluster) hasSavedEvents(t *testing.T) {
 }
 
 // continuesSavedBackup checks that the release's backup of this cluster is updated without a new copy.
-func (c *testCluster) continuesSavedBackup(t *testing.T) {
+func (c *testCluster) continuesSavedBackup(t *testing.T, name string, changes int) {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("../testdata/saved/backup-format-1-9d73a358")); err != nil {
+	if err := os.CopyFS(dir, os.DirFS("../testdata/saved/"+name)); err != nil {
 		t.Fatal(err)
 	}
 
-	const want = "0 users copied and 34 changes saved"
+	want := fmt.Sprintf("0 users copied and %d changes saved", changes)
 	if out, err := c.tandemCommand("backup", "create", dir).CombinedOutput(); err != nil ||
 		!strings.HasPrefix(string(out), want) {
 		t.Errorf("updating the backup: got %s (error: %v), want %q", out, err, want)

@@ -1,0 +1,78 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"tandem/bench/check"
+	"tandem/bench/workload"
+)
+
+func TestSavedFormat7Opens(t *testing.T) {
+	t.Parallel()
+	plan, users := unpackSaved(t, 7)
+	c := startSaved(t, plan)
+
+	c.hasSavedUsers(t, users)
+	c.hasSavedIndexes(t, users)
+	c.hasSavedLists(t)
+	c.hasSavedEvents(t, 7)
+	c.continuesSavedBackup(t, "backup-format-2-fc060840", 23)
+	c.hasSavedConstraints(t, users)
+	c.acceptsSavedETag(t, users["u1"])
+}
+
+// Without db-1's directory, the last users and reservations of the shards that it led are only in db-0's suffixes.
+func TestSavedSuffixesKeepAttributesAndReservations(t *testing.T) {
+	t.Parallel()
+	plan, users := unpackSaved(t, 7)
+	succeed(t, os.RemoveAll(filepath.Join(plan.Dir, "db-1")))
+	c := startSaved(t, plan)
+
+	c.hasSavedUsers(t, users)
+	c.hasSavedIndexes(t, users)
+	c.hasSavedLists(t)
+	c.hasSavedConstraints(t, users)
+}
+
+// hasSavedLists follows the release's links to the end of their lists, and expects the users that it returned. Where a
+// page ends may differ.
+func (c *testCluster) hasSavedLists(t *testing.T) {
+	t.Helper()
+	for first, want := range c.savedResponses(t, "lists.json") {
+		var got []string
+		for path := first; path != ""; {
+			page := c.eventually(200, "GET", path, "")
+			var users []json.RawMessage
+			succeed(t, json.Unmarshal([]byte(page.body), &users))
+			for _, user := range users {
+				got = append(got, string(user))
+			}
+			path = links(page)["next"]
+		}
+
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %.400s, want %.400s", first, got, want)
+		}
+	}
+}
+
+// hasSavedConstraints checks that the values in use are refused, and that those which u21 gave up are free.
+func (c *testCluster) hasSavedConstraints(t *testing.T, users map[string]savedUser) {
+	t.Helper()
+	for _, saved := range users {
+		c.refusesDuplicates([]workload.User{saved.User})
+	}
+
+	const heir = `{"id":"heir","name":"n","email":"u21@example.org","group":1,"attributes":{"username":%q}}`
+	c.eventually(409, "POST", "/api/user", fmt.Sprintf(heir, "new21"))
+	c.eventually(201, "POST", "/api/user", fmt.Sprintf(heir, "name21"))
+
+	if r := check.Replicas(c.plan.Addrs, patience); len(check.ReplicaFailures(r)) > 0 || len(r.Unique.Checked) != 2 {
+		t.Errorf("got %+v, want two constraints that hold on equal replicas", r)
+	}
+}
