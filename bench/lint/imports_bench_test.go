@@ -15,9 +15,11 @@ var benchRows = map[string]row{
 	"bench/peers":         {imports: []string{"bench/peers/..."}},
 	"bench/peers/pgrest":  {},
 	"bench/peers/system":  {},
-	"bench/peers/measure": {imports: []string{"bench/peers/system"}},
+	"bench/peers/measure": {imports: []string{"bench/peers/system", "bench/peers/loop"}},
+	"bench/peers/loop":    {},
 
-	"bench/callers":        {imports: []string{"client"}},
+	"bench/callers":        {imports: []string{"client", "bench/callers/loop"}},
+	"bench/callers/loop":   {},
 	"bench/callers/direct": {imports: []string{"bench/callers"}},
 
 	"bench/inspect/frametext": {imports: []string{"wire"}},
@@ -34,7 +36,7 @@ var benchRows = map[string]row{
 	"bench/report": {imports: with(benchLoad, "bench/check")},
 
 	"bench/indexbench": {imports: with(benchLoad, "bench/check", "bench/report", "gateway/api", "client/httpapi")},
-	"bench/overload":   {imports: with(benchLoad, "bench/callers", "bench/check", "bench/report")},
+	"bench/overload":   {imports: with(benchLoad, "bench/callers/...", "bench/check", "bench/report")},
 	"bench/chaos":      {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "client/httpapi")},
 	"bench/soak": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "wire/textapi", "gateway/api",
 		"client/httpapi")},

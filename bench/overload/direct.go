@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tandem/bench/callers"
+	"tandem/bench/callers/loop"
 	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/load"
@@ -24,8 +25,8 @@ type directStep struct {
 	Clients  int     `json:"clients"`
 	MinShare float64 `json:"minShare"` // the least goodput, as a share of the first step's
 
-	Result      callers.Sample `json:"result"`
-	ViewChanges uint64         `json:"viewChanges"`
+	Result      loop.Sample `json:"result"`
+	ViewChanges uint64      `json:"viewChanges"`
 }
 
 // directSteps starts with the baseline. Separate clients have a lower target, because their requests cannot share
@@ -86,9 +87,9 @@ func runDirectStep(ctx context.Context, gateway target.Client, url string, d tim
 	meter := load.AddStatus(load.ReplicationMeter{}, load.ReadStatus(gateway))
 
 	samples, err := callers.Run(ctx, callers.Load{Target: url, CertDir: target.CertDir(), Callers: step.Callers,
-		Clients: step.Clients, Users: step.Callers, Operations: []string{callers.Create}, Duration: d})
+		Clients: step.Clients, Users: step.Callers, Operations: []string{loop.Create}, Duration: d})
 	switch {
-	case errors.Is(err, callers.ErrWarmUp):
+	case errors.Is(err, loop.ErrWarmUp):
 		step.Result.Failure = err.Error()
 	case err != nil:
 		return step, err

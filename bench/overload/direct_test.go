@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"tandem/bench/callers"
+	"tandem/bench/callers/loop"
 	"tandem/bench/check"
 )
 
@@ -14,14 +14,14 @@ func TestDirectVerdict(t *testing.T) {
 		died error
 		want int
 	}{
-		"steady":      {directStep{Result: callers.Sample{Rate: 80}}, nil, check.ExitPass},
-		"collapse":    {directStep{Result: callers.Sample{Rate: 79}}, nil, check.ExitAssert},
-		"view change": {directStep{Result: callers.Sample{Rate: 80}, ViewChanges: 1}, nil, check.ExitAssert},
-		"failures":    {directStep{Result: callers.Sample{Rate: 80, Failure: "unavailable"}}, nil, check.ExitAssert},
-		"crash":       {directStep{Result: callers.Sample{Rate: 80}}, errors.New("db-0 exited"), check.ExitWrong},
+		"steady":      {directStep{Result: loop.Sample{Rate: 80}}, nil, check.ExitPass},
+		"collapse":    {directStep{Result: loop.Sample{Rate: 79}}, nil, check.ExitAssert},
+		"view change": {directStep{Result: loop.Sample{Rate: 80}, ViewChanges: 1}, nil, check.ExitAssert},
+		"failures":    {directStep{Result: loop.Sample{Rate: 80, Failure: "unavailable"}}, nil, check.ExitAssert},
+		"crash":       {directStep{Result: loop.Sample{Rate: 80}}, errors.New("db-0 exited"), check.ExitWrong},
 	} {
 		test.step.MinShare = 0.8
-		got := directVerdict([]directStep{{Result: callers.Sample{Rate: 100}}, test.step}, test.died)
+		got := directVerdict([]directStep{{Result: loop.Sample{Rate: 100}}, test.step}, test.died)
 		if got.Code != test.want {
 			t.Errorf("%s: got %+v, want code %d", name, got, test.want)
 		}

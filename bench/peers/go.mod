@@ -2,6 +2,9 @@ module tandem/bench/peers
 
 go 1.26.0
 
+// A link to ../callers/loop, which the main module tests.
+ignore ./loop
+
 require (
 	github.com/alecthomas/kong v1.17.0
 	github.com/jackc/pgx/v5 v5.13.0

@@ -28,6 +28,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/bench/peers/loop"
 	"tandem/bench/peers/measure"
 	"tandem/bench/peers/system"
 )
@@ -118,7 +119,7 @@ func compare(ctx context.Context, f flags) error {
 		return errors.New("--systems and --only leave nothing to measure")
 	}
 
-	var samples []measure.Sample
+	var samples []loop.Sample
 	for _, callers := range f.Callers {
 		if f.Only == "failover" {
 			break

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"tandem/bench/peers/loop"
 	"tandem/bench/peers/measure"
 	"tandem/bench/peers/system"
 )
@@ -28,14 +29,14 @@ type plan struct {
 }
 
 // runRounds measures every system once in each round, under one load.
-func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]measure.Sample, error) {
+func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]loop.Sample, error) {
 	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool { return s.FailoverOnly })
 	limit := allowance + 4*load.Duration
 
-	var all []measure.Sample
+	var all []loop.Sample
 	for round := range rounds {
 		for _, s := range rotate(systems, round) {
-			var samples []measure.Sample
+			var samples []loop.Sample
 			err := withCluster(ctx, s, p.Site, limit, func(ctx context.Context, c system.Cluster) (err error) {
 				if s.Program != "" {
 					samples, err = measure.ThroughputOf(ctx, s.Program, p.ClientEnv, system.DirectURL(p.Site), c, load)

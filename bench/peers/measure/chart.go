@@ -5,6 +5,8 @@ import (
 	"html"
 	"slices"
 	"strings"
+
+	"tandem/bench/peers/loop"
 )
 
 // The chart has no background. Its colours are mid-tones, which are readable on both white and black.
@@ -83,7 +85,7 @@ func panels(r Report) []panel {
 	for _, callers := range r.Setup.CallerCounts {
 		var rates []bar
 		for _, t := range rowsWith(r.Throughput, callers) {
-			rates = append(rates, bar{t.Operation + "s", t.System.Name, mark(t.System, t.Operation == Read), t.Rate})
+			rates = append(rates, bar{t.Operation + "s", t.System.Name, mark(t.System, t.Operation == loop.Read), t.Rate})
 		}
 		if len(rates) > 0 {
 			title := fmt.Sprintf("Throughput, %d callers", callers)

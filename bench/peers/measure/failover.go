@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"tandem/bench/peers/loop"
 	"tandem/bench/peers/system"
 )
 
@@ -62,8 +63,8 @@ func Failover(ctx context.Context, c system.Cluster, fault string) (Trial, error
 	if err != nil {
 		return Trial{}, fmt.Errorf("connect: %w", err)
 	}
-	key := system.Key(0)
-	if err := endpoints[0].Create(ctx, key, system.AppendValue(nil, key, 0)); err != nil {
+	key := loop.ID(0)
+	if err := endpoints[0].Create(ctx, key, appendUser(nil, key, loop.Group(0))); err != nil {
 		return Trial{}, fmt.Errorf("create the user: %w", err)
 	}
 
@@ -116,7 +117,7 @@ func startProbes(ctx context.Context, endpoints []system.Client, key string, out
 			return
 		case <-ticker.C:
 			endpoint := endpoints[n%len(endpoints)]
-			value := system.AppendValue(nil, key, n)
+			value := appendUser(nil, key, loop.Group(n))
 			go probe(ctx, endpoint, key, value, true, outcomes)
 			go probe(ctx, endpoint, key, value, false, outcomes)
 		}
@@ -199,3 +200,5 @@ func longestGap(successes []time.Time, from, end time.Time) time.Duration {
 	}
 	return max(longest, end.Sub(from))
 }
+
+func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

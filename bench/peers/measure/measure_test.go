@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tandem/bench/peers/loop"
 	"tandem/bench/peers/system"
 )
 
@@ -63,22 +64,6 @@ func TestSteadyNeedsWritesAndReads(t *testing.T) {
 	}
 }
 
-func TestSummarize(t *testing.T) {
-	tallies := []tally{{}, {failed: 2, failure: "refused"}}
-	for ms := 200; ms > 0; ms-- {
-		tallies[ms%2].latencies = append(tallies[ms%2].latencies, time.Duration(ms)*time.Millisecond)
-	}
-
-	want := Sample{Requests: 200, Failed: 2, Failure: "refused", Rate: 100, P50: 100, P99: 198, Max: 200,
-		ServerCPU: 50, ClientCPU: 5}
-	if got := summarize(tallies, 2*time.Second, 10*time.Millisecond, time.Millisecond); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-	if got := summarize(nil, time.Second, time.Second, time.Second); got != (Sample{}) {
-		t.Errorf("without requests: got %+v", got)
-	}
-}
-
 // store is a cluster and its client. Each request takes a millisecond.
 type store struct {
 	system.Cluster
@@ -126,7 +111,7 @@ func TestThroughputChecksEveryRead(t *testing.T) {
 			}
 
 			for _, s := range samples {
-				wantFailure := loses && s.Operation == Read
+				wantFailure := loses && s.Operation == loop.Read
 				if s.Requests+s.Failed != 300 || strings.HasPrefix(s.Failure, "got ") != wantFailure ||
 					s.Failed > 0 != wantFailure {
 					t.Errorf("loses updates: %v; got %+v", loses, s)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"tandem/bench/peers/loop"
 )
 
 // The systems that the others are compared with: each ratio is the rate of one of them divided by another system's.
@@ -40,7 +42,7 @@ type Report struct {
 	Throughput []ThroughputSummary `json:"throughput,omitempty"`
 	Targets    []Target            `json:"targets,omitempty"`
 	Failover   []FailoverSummary   `json:"failover,omitempty"`
-	Samples    []Sample            `json:"samples,omitempty"`
+	Samples    []loop.Sample       `json:"samples,omitempty"`
 	Trials     []Trial             `json:"trials,omitempty"`
 }
 
@@ -81,12 +83,12 @@ type FailoverSummary struct {
 }
 
 // NewReport summarizes the measurements.
-func NewReport(setup Setup, samples []Sample, trials []Trial) Report {
+func NewReport(setup Setup, samples []loop.Sample, trials []Trial) Report {
 	r := Report{Setup: setup, Samples: samples, Trials: trials}
 
 	for _, callers := range setup.CallerCounts {
-		for _, operation := range []string{Create, Update, Read} {
-			rivals := slices.DeleteFunc(slices.Clone(samples), func(s Sample) bool {
+		for _, operation := range []string{loop.Create, loop.Update, loop.Read} {
+			rivals := slices.DeleteFunc(slices.Clone(samples), func(s loop.Sample) bool {
 				return s.Callers != callers || s.Operation != operation
 			})
 			for _, s := range setup.Systems {
@@ -115,18 +117,18 @@ func NewReport(setup Setup, samples []Sample, trials []Trial) Report {
 }
 
 // Failure returns a sample with failed requests, and false if there is none.
-func (r Report) Failure() (Sample, bool) {
+func (r Report) Failure() (loop.Sample, bool) {
 	for _, s := range r.Samples {
 		if s.Failed > 0 || s.Requests == 0 {
 			s.Failure = cmp.Or(s.Failure, "no request was sent")
 			return s, true
 		}
 	}
-	return Sample{}, false
+	return loop.Sample{}, false
 }
 
-func samplesOf(samples []Sample, system string) []Sample {
-	return slices.DeleteFunc(slices.Clone(samples), func(s Sample) bool { return s.System != system })
+func samplesOf(samples []loop.Sample, system string) []loop.Sample {
+	return slices.DeleteFunc(slices.Clone(samples), func(s loop.Sample) bool { return s.System != system })
 }
 
 // rowsWith returns the summaries for a number of callers.
@@ -135,7 +137,7 @@ func rowsWith(rows []ThroughputSummary, callers int) []ThroughputSummary {
 }
 
 // summarizeRounds summarizes a system's own samples. rivals has those of all systems under the same load.
-func summarizeRounds(system SystemInfo, own, rivals []Sample) ThroughputSummary {
+func summarizeRounds(system SystemInfo, own, rivals []loop.Sample) ThroughputSummary {
 	t := ThroughputSummary{System: system, Operation: own[0].Operation, Callers: own[0].Callers}
 
 	ratios := map[string][]float64{} // by the rival
@@ -225,7 +227,7 @@ func throughputTable(rows []ThroughputSummary) string {
 	for _, t := range rows {
 		ratio := ratioCells(t.Ratio) + "\t" + ratioCells(t.DirectRatio)
 		fmt.Fprintf(w, "%s\t%s\t%.0f\t%.0f–%.0f\t%.1f\t%.1f\t%.0f\t%.1f\t%.1f\t%d\t%s\t\n",
-			t.Operation, t.System.Name+mark(t.System, t.Operation == Read), t.Rate.Median, t.Rate.Min, t.Rate.Max,
+			t.Operation, t.System.Name+mark(t.System, t.Operation == loop.Read), t.Rate.Median, t.Rate.Min, t.Rate.Max,
 			t.P50, t.P99, t.Max, t.ServerCPU, t.ClientCPU, t.Failed, ratio)
 	}
 

@@ -6,15 +6,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"tandem/bench/peers/loop"
 )
 
 func example() Report {
 	setup := Setup{Systems: []SystemInfo{{Name: Baseline}, {Name: "nats", StaleReads: true}}, CallerCounts: []int{64}}
 
-	var samples []Sample
+	var samples []loop.Sample
 	for round, rates := range [][2]float64{{1000, 1000}, {6000, 2000}, {4000, 8000}} {
 		for i, s := range setup.Systems {
-			samples = append(samples, Sample{System: s.Name, Operation: Read, Callers: 64, Round: round, Requests: 1,
+			samples = append(samples, loop.Sample{System: s.Name, Operation: loop.Read, Callers: 64, Round: round, Requests: 1,
 				Rate: rates[i], P99: float64(round), Max: float64(10 * round)})
 		}
 	}
@@ -32,7 +34,7 @@ func TestSummaries(t *testing.T) {
 	}
 
 	// Ratio is computed for each round. Dividing the median rates instead would give 2.
-	want := ThroughputSummary{System: r.Setup.Systems[1], Operation: Read, Callers: 64, Rate: Spread{2000, 1000, 8000},
+	want := ThroughputSummary{System: r.Setup.Systems[1], Operation: loop.Read, Callers: 64, Rate: Spread{2000, 1000, 8000},
 		Ratio: Spread{1, 0.5, 3}, P99: 1, Max: 20}
 	if got := r.Throughput[1]; got != want {
 		t.Errorf("got %+v, want %+v", got, want)
@@ -44,13 +46,13 @@ func TestSummaries(t *testing.T) {
 
 func TestTargetsCompareEqualLoads(t *testing.T) {
 	setup := Setup{Systems: []SystemInfo{{Name: Baseline}, {Name: Direct}, {Name: "nats"}}, CallerCounts: []int{64, 256}}
-	r := NewReport(setup, []Sample{
-		{System: Baseline, Operation: Create, Callers: 64, Rate: 100},
-		{System: Direct, Operation: Create, Callers: 64, Rate: 150, ClientMemory: 99},
-		{System: "nats", Operation: Create, Callers: 64, Rate: 100},
-		{System: Direct, Operation: Create, Callers: 256, Rate: 350, ClientMemory: 30},
-		{System: "nats", Operation: Create, Callers: 256, Rate: 200},
-		{System: "nats", Operation: Read, Callers: 256, Rate: 200},
+	r := NewReport(setup, []loop.Sample{
+		{System: Baseline, Operation: loop.Create, Callers: 64, Rate: 100},
+		{System: Direct, Operation: loop.Create, Callers: 64, Rate: 150, ClientMemory: 99},
+		{System: "nats", Operation: loop.Create, Callers: 64, Rate: 100},
+		{System: Direct, Operation: loop.Create, Callers: 256, Rate: 350, ClientMemory: 30},
+		{System: "nats", Operation: loop.Create, Callers: 256, Rate: 200},
+		{System: "nats", Operation: loop.Read, Callers: 256, Rate: 200},
 	}, nil)
 
 	want := []Target{{"creates, ratio to nats", 64, 1.5, 1.5, true}, {"creates, ratio to nats", 256, 2, 1.75, false},
@@ -72,7 +74,7 @@ func TestFailedRequestsFailTheRun(t *testing.T) {
 		t.Errorf("got the failure %+v", s)
 	}
 
-	r.Samples[1] = Sample{System: "nats", Operation: Read, Callers: 64, Failed: 3}
+	r.Samples[1] = loop.Sample{System: "nats", Operation: loop.Read, Callers: 64, Failed: 3}
 	r = NewReport(r.Setup, r.Samples, nil)
 	if s, failed := r.Failure(); !failed || s.System != "nats" || r.Throughput[1].Failed != 3 {
 		t.Errorf("got %+v, %v", s, failed)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"text/tabwriter"
+
+	"tandem/bench/peers/loop"
 )
 
 // The direct client's process must stay below maxClientMiB with memoryCallers.
@@ -39,7 +41,7 @@ func targetsOf(rows []ThroughputSummary) []Target {
 	var targets []Target
 	peak := 0.0
 	for _, t := range rows {
-		goal := goals[goalKey{t.System.Name, t.Operation == Read, t.Callers}]
+		goal := goals[goalKey{t.System.Name, t.Operation == loop.Read, t.Callers}]
 		if ratio := t.DirectRatio.Median; goal > 0 && t.DirectRatio.Max > 0 {
 			targets = append(targets, Target{t.Operation + "s, ratio to " + t.System.Name, t.Callers, goal, ratio,
 				ratio >= goal})

@@ -88,22 +88,6 @@ func checkRunning(processes []Process) error {
 	return nil
 }
 
-// CPUTime returns the user and system time that the processes have used.
-func CPUTime(pids ...int) (time.Duration, error) {
-	var total time.Duration
-	for _, pid := range pids {
-		// This is the clock that clock_getcpuclockid(3) returns. The times in /proc have a resolution of only 10 ms.
-		clock := int32(^pid<<3 | 2)
-
-		var t unix.Timespec
-		if err := unix.ClockGettime(clock, &t); err != nil {
-			return 0, fmt.Errorf("read the CPU time of process %d: %w", pid, err)
-		}
-		total += time.Duration(t.Nano())
-	}
-	return total, nil
-}
-
 // CheckDisk fails if a directory is in memory, where a sync costs nothing.
 func CheckDisk(dir string) error {
 	var fs unix.Statfs_t

@@ -1,4 +1,4 @@
-package callers
+package loop
 
 import (
 	"cmp"
@@ -13,9 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sample is the result of one operation. Rates, latencies and CPU times refer to successful requests. As JSON, it is a
-// sample of bench/peers/measure.
+// Sample is the result of one operation. Rates, latencies and CPU times refer to successful requests.
 type Sample struct {
+	// A comparison of several systems sets these.
+	System  string `json:"system,omitzero"`
+	Callers int    `json:"callers,omitzero"`
+	Round   int    `json:"round,omitzero"`
+
 	Operation string `json:"operation"`
 	Requests  int    `json:"requests"`
 	Failed    int    `json:"failed"`            // the number of errors and wrong values
@@ -27,7 +31,7 @@ type Sample struct {
 	Max          float64 `json:"maxMs"`
 	ServerCPU    float64 `json:"serverCpuMicros"`
 	ClientCPU    float64 `json:"clientCpuMicros"`
-	ClientMemory float64 `json:"clientPeakMiB"` // the peak resident memory of this process so far
+	ClientMemory float64 `json:"clientPeakMiB,omitzero"` // the peak resident memory of this process so far
 }
 
 // tally is the result of one caller in a phase.

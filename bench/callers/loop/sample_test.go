@@ -1,4 +1,4 @@
-package callers
+package loop
 
 import (
 	"math"
@@ -18,6 +18,9 @@ func TestSummarize(t *testing.T) {
 		ServerCPU: 50, ClientCPU: 5, ClientMemory: 0.5}
 	if got != want || math.Abs(got.P50/100-1) > 0.025 || math.Abs(got.P99/198-1) > 0.025 {
 		t.Errorf("got %+v, want %+v with percentiles of about 100 and 198", got, want)
+	}
+	if got := summarize(nil, before, before); got != (Sample{}) {
+		t.Errorf("without requests: got %+v", got)
 	}
 }
 
