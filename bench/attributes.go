@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +15,6 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
 )
 
 // attributesCommand is "bench attributes": it measures what merging attributes costs.
@@ -73,13 +70,7 @@ among 25 attributes. The median ratio of their rates must be at least 0.8.`
 
 // Run alternates between both kinds of update on one cluster, and prints the ratio of their rates.
 func (c attributesCommand) Run(ctx context.Context) error {
-	_, _, connectionsErr := rig.Connections(c.Connections, rig.BaseFiles)
-	err := cmp.Or(
-		rig.CheckRange("--rounds", c.Rounds, 1, 1000),
-		rig.CheckDuration("--duration", c.Duration, httpload.SlotWidth, 10*time.Minute),
-		rig.CheckRange("--connections", c.Connections, 1, rig.MaxUsers),
-		rig.CheckRange("--records", c.Records, 1, rig.MaxUsers),
-		connectionsErr)
+	err := load.CheckClosedLoops(c.Rounds, c.Duration, c.Connections, c.Records, rig.DefaultLayout.Nodes)
 	if err != nil {
 		return err
 	}
@@ -90,8 +81,6 @@ func (c attributesCommand) Run(ctx context.Context) error {
 	}
 	defer own.End()
 
-	// Writes are cheaper while a backup is not in sync.
-	err = rig.AwaitSync(ctx, own.Plan.Addrs, dev.StartLimit)
 	kinds := updateKinds()
 	for i := 0; i < len(kinds) && err == nil; i++ {
 		err = load.Fill(ctx, target.Service{URL: own.URL},
@@ -101,37 +90,20 @@ func (c attributesCommand) Run(ctx context.Context) error {
 		return err
 	}
 
-	var ratios []float64
-	var verdicts []check.Verdict
 	var sent [len(kinds)]uint64 // continued over the rounds, because a write that changes nothing is cheaper
-	for round := range c.Rounds {
-		var results [len(kinds)]load.Throughput
-		for turn := range kinds {
-			k := (round + turn) % len(kinds)
-			results[k], err = load.ClosedLoop(ctx, own.Plan, c.Connections, c.Duration, func(b []byte, _ uint64) []byte {
-				id := workload.MakeUser(kinds[k].seed, sent[k]%c.Records).ID
-				body := `{"id":"` + id + `",` + kinds[k].fields(sent[k]/c.Records) + "}"
-				sent[k]++
-				return httpload.AppendWrite(b, http.MethodPut, body)
-			})
-			if err != nil {
-				return err
-			}
-			if results[k].Busy > load.MaxBusy {
-				verdicts = append(verdicts, check.Verdict{Code: check.ExitLagged})
-			}
-		}
-
-		ratios = append(ratios, results[1].Rate/results[0].Rate)
-		fmt.Printf("round %d: name %.0f/s, %.1f µs of CPU each; attribute %.0f/s, %.1f µs\n", round+1, results[0].Rate,
-			results[0].CPU, results[1].Rate, results[1].CPU)
+	results, err := rig.Rounds(c.Rounds, len(kinds), func(_, k int) (load.Throughput, error) {
+		return load.ClosedLoop(ctx, own.Plan, c.Connections, c.Duration, func(b []byte, _ uint64) []byte {
+			id := workload.MakeUser(kinds[k].seed, sent[k]%c.Records).ID
+			body := `{"id":"` + id + `",` + kinds[k].fields(sent[k]/c.Records) + "}"
+			sent[k]++
+			return httpload.AppendWrite(b, http.MethodPut, body)
+		})
+	})
+	if err != nil {
+		return err
 	}
 
-	ratio := report.Median(ratios)
-	fmt.Printf("updating one of %d attributes has %.2f times the rate of updating a 1 KiB name (rounds: %.2f to %.2f; "+
-		"target: at least %v)\n", attributeKeys, ratio, slices.Min(ratios), slices.Max(ratios), minPatchRatio)
-	if ratio < minPatchRatio {
-		verdicts = append(verdicts, check.Verdict{Code: check.ExitAssert})
-	}
-	return check.Announce(verdicts)
+	text, v := report.JudgeRatio("updates of one attribute against a 1 KiB name", minPatchRatio, results[0], results[1])
+	fmt.Println(text)
+	return check.Announce([]check.Verdict{v})
 }

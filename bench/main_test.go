@@ -56,7 +56,7 @@ func TestErrorsIncludeTheProblemDetail(t *testing.T) {
 	defer server.Close()
 	c := target.NewClient(target.Service{URL: server.URL}, 1, true, time.Second, time.Now())
 	defer c.Close()
-	_, pageErr := getPage(t.Context(), c.HTTP, server.URL)
+	_, pageErr := getPage(t.Context(), c, server.URL)
 	_, _, listErr := target.FetchPage(t.Context(), c, server.URL)
 	_, countErr := load.AwaitCount(t.Context(), c, time.Now())
 	for what, err := range map[string]error{"a page": pageErr, "a list": listErr, "a count": countErr} {

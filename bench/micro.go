@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -81,22 +80,11 @@ func measureMicro(ctx context.Context, c microCommand, nodes int, dir string) (l
 		return load.Tally{}, err
 	}
 
-	outcome, err := load.Run(ctx, load.Job{
-		Target:      target.Service{URL: own.URL},
-		Workload:    workload.Workload{Seed: 1, Users: 1, Records: 100, Mix: workload.Mixes["crud"], Keys: "uniform"},
-		Rate:        microRate,
-		Duration:    time.Duration(c.Operations) * time.Second / microRate,
-		Timeout:     time.Second,
-		Budget:      time.Second,
-		Width:       time.Second,
-		Settle:      target.PageTimeout,
-		Connections: load.Workers,
-		KeepAlive:   true,
-		Load:        true,
-		Mixed:       true,
-		Clock:       rig.RealClock,
-		Show:        load.PlainProgress(io.Discard),
-	})
+	w := workload.Workload{Seed: 1, Users: 1, Records: 100, Mix: workload.Mixes["crud"], Keys: "uniform"}
+	duration := time.Duration(c.Operations) * time.Second / microRate
+	job := load.NewJob(load.BackgroundFlags, w, target.Service{URL: own.URL}, microRate, duration)
+	job.Check = false
 
+	outcome, err := load.Run(ctx, job)
 	return outcome.Tally, err
 }

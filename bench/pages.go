@@ -1,20 +1,20 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
-
 	"tandem/bench/load"
+	"tandem/bench/report"
 	"tandem/bench/rig"
 	"tandem/bench/target"
 )
@@ -42,12 +42,12 @@ type page struct {
 	took  time.Duration
 }
 
-// pageKind is one way of requesting a page, with its latencies in microseconds.
+// pageKind is one way of requesting a page, with its latencies.
 type pageKind struct {
-	name    string
-	url     string
-	cursor  bool // each request follows the next-page link in the previous response
-	latency *hdrhistogram.Histogram
+	name   string
+	url    string
+	cursor bool // each request follows the next-page link in the previous response
+	took   []time.Duration
 }
 
 // Run measures LIST at offset 0, at the last offset, and by cursor near the end. It interleaves the three kinds of
@@ -61,9 +61,8 @@ func (c pagesCommand) Run(ctx context.Context) error {
 		return err
 	}
 
-	rest := target.NewClient(service, 1, true, load.FillTimeout, time.Now())
-	defer rest.Close()
-	client := &http.Client{Timeout: load.FillTimeout, Transport: rest.HTTP.Transport}
+	client := target.NewClient(service, 1, true, load.FillTimeout, time.Now())
+	defer client.Close()
 
 	users := service.URL + "/api/user"
 	firstURL := fmt.Sprintf("%s?offset=0&limit=%d", users, c.Limit)
@@ -87,9 +86,6 @@ func (c pagesCommand) Run(ctx context.Context) error {
 		{name: fmt.Sprintf("offset %d", last), url: fmt.Sprintf("%s?offset=%d&limit=%d", users, last, c.Limit)},
 		{name: "by cursor near the end", url: cursorURL, cursor: true},
 	}
-	for i := range kinds {
-		kinds[i].latency = hdrhistogram.New(1, time.Minute.Microseconds(), 3)
-	}
 
 	for range c.Samples {
 		for i, kind := range kinds {
@@ -98,8 +94,7 @@ func (c pagesCommand) Run(ctx context.Context) error {
 				return err
 			}
 
-			// Recording cannot fail: the client's timeout keeps the latency within the histogram's range.
-			_ = kind.latency.RecordValue(got.took.Microseconds())
+			kinds[i].took = append(kind.took, got.took)
 			if kind.cursor {
 				kinds[i].url = cmp.Or(got.next, cursorURL) // start over after the last page
 			}
@@ -113,7 +108,7 @@ func (c pagesCommand) Run(ctx context.Context) error {
 
 // seekNearEnd returns the cursor URL of a page near the end of the list. A cursor is available only from the previous
 // page, so seekNearEnd pages through the list with the largest page size.
-func seekNearEnd(ctx context.Context, client *http.Client, users string, limit int, total uint64) (string, error) {
+func seekNearEnd(ctx context.Context, client target.Client, users string, limit int, total uint64) (string, error) {
 	next := fmt.Sprintf("%s?after=&limit=%d", users, maxPageSize)
 	for seen := uint64(maxPageSize); seen+cursorPages*uint64(limit) <= total; seen += maxPageSize {
 		got, err := getPage(ctx, client, next)
@@ -139,27 +134,20 @@ func seekNearEnd(ctx context.Context, client *http.Client, users string, limit i
 }
 
 // getPage times one LIST request, including the transfer of its body. It sends nothing once ctx has ended.
-func getPage(ctx context.Context, client *http.Client, url string) (page, error) {
+func getPage(ctx context.Context, client target.Client, url string) (page, error) {
 	if err := rig.Interrupted(ctx); err != nil {
 		return page{}, err
 	}
 
 	start := time.Now()
-	response, err := client.Get(url)
+	response, body, err := target.Fetch(client, http.MethodGet, url, load.FillTimeout)
+	took := time.Since(start)
 	if err != nil {
 		return page{}, fmt.Errorf("%w: %w", errPages, err)
 	}
-	defer response.Body.Close()
-
 	if response.StatusCode != http.StatusOK {
-		problem, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10)) // only for the error message
-		detail := strings.TrimSpace(string(problem))
-		return page{}, fmt.Errorf("%w: %s: %s: %s", errPages, url, response.Status, detail)
+		return page{}, fmt.Errorf("%w: %s: %s: %.1000s", errPages, url, response.Status, bytes.TrimSpace(body))
 	}
-	if _, err = io.Copy(io.Discard, response.Body); err != nil {
-		return page{}, fmt.Errorf("%w: %w", errPages, err)
-	}
-	took := time.Since(start)
 
 	total, err := strconv.ParseUint(response.Header.Get("X-Total-Count"), 10, 64)
 	if err != nil {
@@ -176,13 +164,12 @@ func pagesTable(kinds []pageKind) string {
 
 	fmt.Fprintf(&b, "%-24s %9s %9s %9s\n", "", "p50", "p99", "max")
 	for _, kind := range kinds {
-		h := kind.latency
-		fmt.Fprintf(&b, "%-24s %9.2f %9.2f %9.2f\n", kind.name, float64(h.ValueAtQuantile(50))/1e3,
-			float64(h.ValueAtQuantile(99))/1e3, float64(h.Max())/1e3)
+		slices.Sort(kind.took)
+		at := func(p float64) string { return report.Millis(report.Quantile(kind.took, p)) }
+		fmt.Fprintf(&b, "%-24s %9s %9s %9s\n", kind.name, at(0.5), at(0.99), at(1))
 	}
 
-	first := max(1, kinds[0].latency.ValueAtQuantile(50))
-	last := kinds[1].latency.ValueAtQuantile(50)
+	first, last := report.Quantile(kinds[0].took, 0.5), report.Quantile(kinds[1].took, 0.5)
 	fmt.Fprintf(&b, "ratio of the medians, last page to first: %.2f\n", float64(last)/float64(first))
 
 	return b.String()

@@ -145,11 +145,7 @@ func eventBytes(dir string) (bytes uint64) {
 			continue
 		}
 
-		var status struct{ Events struct{ Bytes uint64 } }
-		line, err := dev.Query(addr, "STATUS")
-		if err == nil {
-			err = json.Unmarshal([]byte(line), &status)
-		}
+		status, err := dev.QueryJSON[struct{ Events struct{ Bytes uint64 } }](addr, "STATUS")
 		if err != nil {
 			dev.Warn("cannot query %s for the size of its retained events: %v\n", name, err)
 		}

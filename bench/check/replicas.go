@@ -1,7 +1,6 @@
 package check
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -56,14 +55,10 @@ func ReplicaFailures(r ReplicaResult) []string {
 func ShardLocations(addrs []string) (map[int][]string, error) {
 	locations := map[int][]string{}
 	for _, addr := range cluster.Follow(addrs) {
-		var replicas []struct {
+		replicas, err := dev.QueryJSON[[]struct {
 			Shard int
 			Role  string
-		}
-		line, err := dev.Query(addr, "SHARDS")
-		if err == nil {
-			err = json.Unmarshal([]byte(line), &replicas)
-		}
+		}](addr, "SHARDS")
 		if err != nil {
 			return nil, fmt.Errorf("%w: send SHARDS to %s: %w", errNodes, addr, err)
 		}

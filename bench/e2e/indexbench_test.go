@@ -105,7 +105,8 @@ func TestBenchIndex(t *testing.T) {
 func TestBenchmarksOfOwnClusters(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string]string{
-		"times the rate of updating a 1 KiB name": "attributes --rounds 1 --duration 1s --records 100 --connections 2",
+		"updates with email,group: ": "index writes --rounds 1 --duration 1s --records 100 --connections 2",
+		"against a 1 KiB name: ":     "attributes --rounds 1 --duration 1s --records 100 --connections 2",
 		"creates against plain ones: ": "index unique --rounds 1 --duration 1s --records 500 --rest 0s --load-rate 50 " +
 			"--connections 2",
 		"requests meanwhile": "search --rounds 1 --duration 0s --records 500 --rest 0s --rate 50",

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -92,18 +91,6 @@ func TestEveryUpdateChangesEmailAndGroup(t *testing.T) {
 			t.Fatalf("%q does not change both fields of %+v (error: %v)", text, before, err)
 		}
 		users[u.ID] = after
-	}
-}
-
-func TestVariantsAreComparedByTheirMedians(t *testing.T) {
-	good := round{{{Rate: 100}, {Rate: 100}}, {{Rate: 96}, {Rate: 96}}, {{Rate: 89}, {Rate: 87}}}
-	outlier := good
-	outlier[1][0].Rate = 10
-
-	text, verdicts := compareVariants([]round{good, outlier, good})
-	missed := []string{"update, indexes email,group: the throughput is below 0.88 times that without indexes"}
-	if len(verdicts) != 1 || !slices.Equal(verdicts[0].Reasons, missed) || !strings.Contains(text, "0.10 to 0.96") {
-		t.Errorf("got %#v, want only %q, and the range of the rounds in:%s", verdicts, missed, text)
 	}
 }
 

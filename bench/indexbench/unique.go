@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 
@@ -64,7 +63,7 @@ rates must reach:
 // Run prints the measurements. If a response is wrong or a target is missed, it returns the verdict as an error.
 func (c uniqueCommand) Run(ctx context.Context) error {
 	err := cmp.Or(
-		checkClosedLoops(c.Rounds, c.Duration, c.Connections, c.Records, c.Nodes),
+		load.CheckClosedLoops(c.Rounds, c.Duration, c.Connections, c.Records, c.Nodes),
 		rig.CheckRange("--load-rate", c.LoadRate, 1, maxRate),
 		rig.CheckDuration("--rest", c.Rest, 0, rig.MaxWait))
 	if err != nil {
@@ -96,12 +95,16 @@ func (c uniqueCommand) Run(ctx context.Context) error {
 	}
 
 	for _, one := range contestsOf(c, plans[0], plans[1]) {
-		rounds, err := runContest(ctx, c, one)
+		results, err := rig.Rounds(1+c.Rounds, len(one.sides), func(round, i int) (load.Throughput, error) {
+			return load.ClosedLoop(ctx, one.sides[i].plan, c.Connections, c.Duration,
+				func(b []byte, n uint64) []byte { return one.sides[i].request(b, round, n) })
+		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", one.name, err)
 		}
 
-		text, v := judgeContest(one, rounds)
+		// The first round only warms the caches.
+		text, v := report.JudgeRatio(one.name, one.minRatio, results[0][1:], results[1][1:])
 		fmt.Println(text)
 		verdicts = append(verdicts, v)
 	}
@@ -177,51 +180,4 @@ func contestsOf(c uniqueCommand, unique, plain dev.Plan) []contest {
 
 func appendRead(b []byte, path string) []byte {
 	return append(append(append(b, "GET "...), path...), " HTTP/1.1\r\nHost: bench\r\n\r\n"...)
-}
-
-// runContest returns the throughput of both sides in each round. A first round only warms the caches.
-func runContest(ctx context.Context, c uniqueCommand, one contest) ([][2]load.Throughput, error) {
-	rounds := make([][2]load.Throughput, 1+c.Rounds)
-	for r := range rounds {
-		for _, i := range []int{r % 2, 1 - r%2} {
-			side := one.sides[i]
-
-			// Writes are cheaper while a backup is not in sync, which would inflate the result.
-			err := rig.AwaitSync(ctx, side.plan.Addrs, dev.StartLimit)
-			if err == nil {
-				rounds[r][i], err = load.ClosedLoop(ctx, side.plan, c.Connections, c.Duration,
-					func(b []byte, n uint64) []byte { return side.request(b, r, n) })
-			}
-			if err != nil {
-				return nil, err
-			}
-		}
-	}
-	return rounds[1:], nil
-}
-
-// judgeContest describes the medians of a contest, and holds the median of its rounds' ratios against the target.
-func judgeContest(one contest, rounds [][2]load.Throughput) (string, check.Verdict) {
-	var ratios, busy []float64
-	var rates, cpus [2][]float64
-	for _, r := range rounds {
-		ratios = append(ratios, r[1].Rate/r[0].Rate)
-		busy = append(busy, max(r[0].Busy, r[1].Busy))
-		for i, t := range r {
-			rates[i], cpus[i] = append(rates[i], t.Rate), append(cpus[i], t.CPU)
-		}
-	}
-
-	ratio := report.Median(ratios)
-	text := fmt.Sprintf("%s: %.3f (%.2f to %.2f by round; target %v); %.0f against %.0f per second, "+
-		"%.1f against %.1f µs of server CPU", one.name, ratio, slices.Min(ratios), slices.Max(ratios), one.minRatio,
-		report.Median(rates[1]), report.Median(rates[0]), report.Median(cpus[1]), report.Median(cpus[0]))
-
-	switch {
-	case report.Median(busy) > load.MaxBusy:
-		return text, check.Verdict{Code: check.ExitLagged, Reasons: []string{one.name + ": the generator was too busy"}}
-	case ratio < one.minRatio:
-		return text, check.Verdict{Code: check.ExitAssert, Reasons: []string{one.name + ": below the target"}}
-	}
-	return text, check.Verdict{}
 }

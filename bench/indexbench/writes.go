@@ -1,13 +1,9 @@
 package indexbench
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
-	"text/tabwriter"
 	"time"
 
 	"tandem/bench/check"
@@ -45,9 +41,6 @@ var variants = [...]variant{{"", 0}, {"email", 0.95}, {"email,group", 0.88}}
 // writeKinds are the loads that each cluster gets, in order.
 var writeKinds = [...]string{workload.OpCreate, workload.OpUpdate}
 
-// round holds the results of one round, indexed like variants and then like writeKinds.
-type round [len(variants)][len(writeKinds)]load.Throughput
-
 // Help describes the method.
 func (writesCommand) Help() string {
 	return `Closed loops of writes run on new clusters with and without indexes, in rotating order.`
@@ -55,39 +48,33 @@ func (writesCommand) Help() string {
 
 // Run prints the throughput with each set of indexes. If one misses its target, Run returns the verdict as an error.
 func (c writesCommand) Run(ctx context.Context) error {
-	err := checkClosedLoops(c.Rounds, c.Duration, c.Connections, c.Records, c.Nodes)
+	err := load.CheckClosedLoops(c.Rounds, c.Duration, c.Connections, c.Records, c.Nodes)
 	if err != nil {
 		return err
 	}
 
-	rounds := make([]round, c.Rounds)
-	for r := range rounds {
-		// Rotate the order, because each cluster leaves the machine in a state that affects the next.
-		for turn := range variants {
-			v := (r + turn) % len(variants)
-			rounds[r][v], err = measureWrites(ctx, c, variants[v].indexes)
-			if err != nil {
-				return err
+	results, err := rig.Rounds(c.Rounds, len(variants), func(_, v int) ([len(writeKinds)]load.Throughput, error) {
+		return measureWrites(ctx, c, variants[v].indexes)
+	})
+	if err != nil {
+		return err
+	}
+
+	var verdicts []check.Verdict
+	for k, kind := range writeKinds {
+		var rounds [len(variants)][]load.Throughput
+		for v, one := range variants {
+			for _, result := range results[v] {
+				rounds[v] = append(rounds[v], result[k])
+			}
+			if v > 0 {
+				text, verdict := report.JudgeRatio(kind+"s with "+one.indexes, one.minRatio, rounds[0], rounds[v])
+				fmt.Println(text)
+				verdicts = append(verdicts, verdict)
 			}
 		}
 	}
-
-	text, verdicts := compareVariants(rounds)
-	fmt.Print(text)
-
 	return check.Announce(verdicts)
-}
-
-// checkClosedLoops validates the flags of a command that compares closed loops.
-func checkClosedLoops(rounds int, duration time.Duration, connections int, records uint64, nodes int) error {
-	_, _, connectionsErr := rig.Connections(connections, rig.BaseFiles)
-	return cmp.Or(
-		rig.CheckRange("--rounds", rounds, 1, 1000),
-		rig.CheckDuration("--duration", duration, httpload.SlotWidth, 10*time.Minute),
-		rig.CheckRange("--connections", connections, 1, rig.MaxUsers),
-		rig.CheckRange("--records", records, 1, rig.MaxUsers),
-		rig.CheckNodes(nodes),
-		connectionsErr)
 }
 
 // measureWrites runs each kind of write in a closed loop against a new cluster.
@@ -102,10 +89,6 @@ func measureWrites(ctx context.Context, c writesCommand, indexes string) ([len(w
 	defer own.End()
 	service := target.Service{URL: own.URL}
 
-	// Wait for the backups, because writes are cheaper while a backup is not in sync, which would inflate the result.
-	if err := rig.AwaitSync(ctx, own.Plan.Addrs, dev.StartLimit); err != nil {
-		return results, err
-	}
 	if err := load.FillOnce(ctx, service, c.Records); err != nil {
 		return results, err
 	}
@@ -145,46 +128,4 @@ func appendWrite(b []byte, kind string, records, n uint64) []byte {
 	}
 
 	return httpload.AppendWrite(b, method, body)
-}
-
-// compareVariants returns a table of the medians over all rounds, and a verdict for each target that a median misses.
-func compareVariants(rounds []round) (string, []check.Verdict) {
-	var b strings.Builder
-	var verdicts []check.Verdict
-	table := tabwriter.NewWriter(&b, 0, 8, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprint(table, "\nwrite\tindexes\twrites/s\tratio\tper round\tserver CPU (µs)\tratio\t\n")
-
-	for k, kind := range writeKinds {
-		var base load.Throughput
-		for v, one := range variants {
-			var rates, cpus, busy, ratios []float64
-			for _, r := range rounds {
-				rates = append(rates, r[v][k].Rate)
-				cpus = append(cpus, r[v][k].CPU)
-				busy = append(busy, r[v][k].Busy)
-				ratios = append(ratios, r[v][k].Rate/r[0][k].Rate)
-			}
-
-			t := load.Throughput{Rate: report.Median(rates), CPU: report.Median(cpus), Busy: report.Median(busy)}
-			if v == 0 {
-				base = t
-			}
-			name := cmp.Or(one.indexes, "none")
-			fmt.Fprintf(table, "%s\t%s\t%.0f\t%.3f\t%.2f to %.2f\t%.1f\t%.3f\t\n", kind, name, t.Rate, t.Rate/base.Rate,
-				slices.Min(ratios), slices.Max(ratios), t.CPU, t.CPU/base.CPU)
-
-			if t.Busy > load.MaxBusy {
-				reason := fmt.Sprintf("%s, indexes %s: the generator was busy for %.0f %% of the time", kind, name, 100*t.Busy)
-				verdicts = append(verdicts, check.Verdict{Code: check.ExitLagged, Reasons: []string{reason}})
-			}
-			if t.Rate < one.minRatio*base.Rate {
-				reason := fmt.Sprintf("%s, indexes %s: the throughput is below %v times that without indexes",
-					kind, name, one.minRatio)
-				verdicts = append(verdicts, check.Verdict{Code: check.ExitAssert, Reasons: []string{reason}})
-			}
-		}
-	}
-	_ = table.Flush() // a strings.Builder never fails
-
-	return b.String(), verdicts
 }

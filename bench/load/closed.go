@@ -9,6 +9,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/httpload"
+	"tandem/bench/rig"
 	"tandem/cli/dev"
 )
 
@@ -27,6 +28,11 @@ type Throughput struct {
 // ClosedLoop keeps one request in flight on each connection to a local cluster. vary appends request number n to b.
 func ClosedLoop(ctx context.Context, plan dev.Plan, connections int, duration time.Duration,
 	vary func(b []byte, n uint64) []byte) (Throughput, error) {
+	// Writes are cheaper while a backup replica is not in sync, which would inflate the result.
+	if err := rig.AwaitSync(ctx, plan.Addrs, dev.StartLimit); err != nil {
+		return Throughput{}, err
+	}
+
 	cpu := cluster.CPUTime(plan.Dir)
 	result, err := httpload.Run(httpload.Load{Addr: netip.MustParseAddrPort(plan.HTTP), Connections: connections,
 		Duration: duration, Budget: FillTimeout, Timeout: FillTimeout, Stop: ctx.Done(), Vary: vary})
@@ -44,4 +50,16 @@ func ClosedLoop(ctx context.Context, plan dev.Plan, connections int, duration ti
 
 	return Throughput{Rate: float64(result.Good) / duration.Seconds(), Busy: result.Busy, Rejected: result.Rejected,
 		CPU: float64(cpu.Microseconds()) / float64(result.Acknowledged)}, nil
+}
+
+// CheckClosedLoops validates the flags of a command that compares closed loops.
+func CheckClosedLoops(rounds int, duration time.Duration, connections int, records uint64, nodes int) error {
+	_, _, connectionsErr := rig.Connections(connections, rig.BaseFiles)
+	return cmp.Or(
+		rig.CheckRange("--rounds", rounds, 1, 1000),
+		rig.CheckDuration("--duration", duration, httpload.SlotWidth, 10*time.Minute),
+		rig.CheckRange("--connections", connections, 1, rig.MaxUsers),
+		rig.CheckRange("--records", records, 1, rig.MaxUsers),
+		rig.CheckNodes(nodes),
+		connectionsErr)
 }
