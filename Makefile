@@ -39,6 +39,7 @@ FROM := 0
 SINGLE :=
 SECONDS :=
 PLANTED :=
+ONLY :=
 RATE := 500
 CHAOS := long
 SHORT_KINDS := kill,term,pause,cut,oneway,gateway,all,disk-eio-sync,disk-short-write,disk-eio-read,disk-flip-wal,disk-flip-sst,disk-torn,disk-old-copy
@@ -54,7 +55,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build install uninstall deb run bench compare overload chaos soak resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test nethttp-test openapi-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
+.PHONY: help deps test-deps build install uninstall deb run verify bench compare overload chaos soak resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test nethttp-test openapi-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -116,6 +117,9 @@ run: FROM_ENV = $(TANDEM_BENCH_HTTP:%=--http=%) $(TANDEM_BENCH_PORT:%=--port=%) 
 run: deps ## build what is needed, then run three nodes and a gateway locally; DATA=directory, ARGS=further flags of "tandem dev"
 	$(call build-programs,./gateway ./cli/tandem)
 	@exec bin/tandem dev --dir $(DATA) $(FROM_ENV) $(ARGS)
+
+verify: build ## check the six requirements on local clusters, in about five minutes; ONLY=crud, latency, outage, nodes, space or code
+	@VERIFY_OUT="$(RESULTS)/verify" exec bench/verify.sh $(ONLY)
 
 # make prints bench's exit code as "Error n": 2 latency budget missed, 3 wrong responses, 4 machine too busy for a verdict.
 bench: build ## run a minute of CRUD load with a node kill and restart, and check it; RATE=operations per second, ARGS=extra flags

@@ -9,8 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/load"
 	"tandem/bench/rig"
@@ -23,6 +25,7 @@ import (
 type microCommand struct {
 	Nodes      []int `help:"Cluster sizes to measure." default:"3,5,9"`
 	Operations int   `help:"Number of operations per cluster." default:"600"`
+	Strict     bool  `help:"Fail if a read touches more than one node, a write more than two, or a count or list more than N/2+1."`
 	rig.BinFlag
 }
 
@@ -62,9 +65,38 @@ func (c microCommand) Run(ctx context.Context) error {
 			}
 			fmt.Println()
 		}
+
+		if c.Strict {
+			text, v := judgeTouched(nodes, tally.Touched)
+			fmt.Println(text)
+			if v.Code != check.ExitPass {
+				return check.Announce([]check.Verdict{v})
+			}
+		}
 	}
 
 	return nil
+}
+
+// judgeTouched holds the most nodes that each operation touched against its bound. An unmeasured operation fails.
+func judgeTouched(nodes int, touched map[string]map[int]uint64) (text string, v check.Verdict) {
+	half := nodes/2 + 1
+	bounds := map[string]int{workload.OpGet: 1, workload.OpCreate: 2, workload.OpUpdate: 2, workload.OpDelete: 2,
+		workload.OpCount: half, workload.OpList: half}
+
+	var found []string
+	for _, kind := range slices.Sorted(maps.Keys(bounds)) {
+		most := 0
+		for n := range touched[kind] {
+			most = max(most, n)
+		}
+		found = append(found, fmt.Sprintf("%s %d", kind, most))
+		if most == 0 || most > bounds[kind] {
+			v.Code = check.ExitAssert
+			v.Reasons = append(v.Reasons, fmt.Sprintf("%s: expected 1 to %d nodes, found %d", kind, bounds[kind], most))
+		}
+	}
+	return fmt.Sprintf("of %d nodes (N/2+1 is %d), at most: %s", nodes, half, strings.Join(found, ", ")), v
 }
 
 // measureMicro runs the operations against a new cluster in dir.

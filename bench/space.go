@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/load"
 	"tandem/bench/rig"
@@ -28,6 +29,7 @@ type spaceCommand struct {
 	Dir      string        `help:"The cluster's data directory (default: data; with --users, tandem-space in the temporary directory)." type:"path"`
 	Rest     time.Duration `help:"Pause between creating the users and measuring, with --users. The nodes free their WAL within 40s." default:"0s"`
 	Target   string        `help:"URL of the gateway (default: the one that runs in --dir, otherwise ${gateway})."`
+	Strict   bool          `help:"Fail if the data takes more than twice the size of its JSON."`
 }
 
 // Help describes the method.
@@ -133,6 +135,9 @@ func measureSpace(ctx context.Context, c spaceCommand) (float64, error) {
 	if events := min(eventBytes(dir), diskBytes); events > 0 {
 		_, err = fmt.Printf("events        %d of those bytes, %.2f times the JSON; ratio without them %.2f\n",
 			events, float64(events)/float64(jsonBytes), float64(diskBytes-events)/float64(jsonBytes))
+	}
+	if c.Strict && ratio > 2 {
+		err = check.Announce([]check.Verdict{{Code: check.ExitAssert, Summary: "FAIL: more than twice the JSON"}})
 	}
 	return ratio, err
 }

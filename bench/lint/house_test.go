@@ -32,7 +32,7 @@ func sortFindings(found []finding) []finding {
 }
 
 func TestHouseRules(t *testing.T) {
-	product, peers := loadModule(t, "."), loadModule(t, peersModule)
+	product, peers := loadModule(t, ".", "./..."), loadModule(t, peersModule, "./...")
 	found := checkUnusedRows(slices.Concat(product, peers))
 
 	for _, packages := range [][]sourcePackage{product, peers} {
@@ -49,5 +49,25 @@ func TestHouseRules(t *testing.T) {
 	}
 	if len(found) > 0 {
 		t.Errorf("got %d findings, want none", len(found))
+	}
+}
+
+// "make verify" runs this part of the house rules. It needs only the libraries that "make build" has compiled.
+func TestProgramsKeepTheCodeRules(t *testing.T) {
+	packages := loadModule(t, ".", "./node", "./gateway", "./cli/tandem", "./client", "./bench")
+
+	var stateful []finding
+	for _, p := range packages {
+		stateful = slices.Concat(stateful, checkState(p), checkSync(p))
+	}
+	deep := checkDepth(packages, maxCalls)
+	for _, p := range packages {
+		deep = append(deep, checkNesting(p)...)
+	}
+
+	fmt.Printf("code rules: in %d packages, stateful objects: %d; places with more than %d nested calls: %d\n",
+		len(packages), len(stateful), maxCalls, len(deep))
+	for _, f := range sortFindings(slices.Concat(stateful, deep)) {
+		t.Error(f)
 	}
 }

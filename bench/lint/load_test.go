@@ -152,11 +152,11 @@ func (l loader) typeCheck(t *testing.T, name string, files ...*ast.File) sourceP
 	return sourcePackage{name: name, fset: l.fset, files: files, info: l.info, types: pkg}
 }
 
-// loadModule returns every package of the module in dir that has source files.
-func loadModule(t *testing.T, dir string) []sourcePackage {
+// loadModule returns the packages of the module in dir that match the patterns, or that those import.
+func loadModule(t *testing.T, dir string, patterns ...string) []sourcePackage {
 	t.Helper()
 
-	listed, inlined := listPackages(t, dir, "./...")
+	listed, inlined := listPackages(t, dir, patterns...)
 	if len(inlined) == 0 {
 		t.Fatal("the compiler reported no inlinable functions")
 	}

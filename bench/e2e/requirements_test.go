@@ -1,0 +1,71 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// verifyRequirements runs the script of "make verify" with the programs in bin, and with short runs.
+func verifyRequirements(t *testing.T, bin string, names ...string) (int, string) {
+	t.Helper()
+	script := exec.Command("../verify.sh", names...)
+	script.Env = append(os.Environ(), "VERIFY_BIN="+bin, "VERIFY_OUT="+t.TempDir(), "VERIFY_SECONDS=1", "VERIFY_USERS=100",
+		"TANDEM_BENCH_NODES=ignored")
+	out, err := script.CombinedOutput()
+	if script.ProcessState == nil {
+		t.Fatal(err)
+	}
+	return script.ProcessState.ExitCode(), string(out)
+}
+
+// Verdicts on time depend on the machine, so only their figures are checked. A hundred users are too few for the bound
+// on space.
+func TestRequirementsAreMeasured(t *testing.T) {
+	if err := buildAll(); err != nil {
+		t.Fatal(err)
+	}
+
+	code, out := verifyRequirements(t, binaries, "crud", "latency", "outage", "nodes", "space")
+	want := regexp.MustCompile(`^crud +PASS +300 creates.*; 0 of \d+ users.*
+latency .* \d+ of \d+ requests .* slowest \d.*
+outage .* slowest \d.*; caught up, all 24 shards equal.*
+nodes .* of 9 nodes .* count [1-9].*
+space +FAIL +100 users .* [\d.]+ times .*
+$`)
+	if code != 1 || !want.MatchString(out) {
+		t.Errorf("got exit code %d and\n%swant 1 and\n%v", code, out, want)
+	}
+}
+
+func TestRequirementsPassOnlyWithProof(t *testing.T) {
+	const onTime = "budget      250ms: 0 of 9 requests over budget (0 failed), longest 9ms\n"
+	const equal = "digests     24 shards, 9 users: both replicas of each are equal (1ms)\n"
+
+	for name, c := range map[string]struct {
+		log        string
+		exit, want int
+		verdict    string
+	}{
+		"all is well":          {onTime + equal, 0, 0, "PASS"},
+		"late":                 {onTime + equal, 2, 1, "FAIL"},
+		"wrong":                {onTime + equal, 3, 1, "FAIL"},
+		"the generator lagged": {onTime + equal, 4, 4, "BUSY"},
+		"late, but excused":    {onTime + equal, 5, 4, "BUSY"},
+		"never back in sync":   {onTime, 0, 1, "FAIL"},
+		"no latencies":         {equal, 0, 1, "FAIL"},
+	} {
+		bin := t.TempDir()
+		bench := fmt.Appendf(nil, "#!/bin/sh\necho '%s'; exit %d\n", c.log, c.exit)
+		if err := os.WriteFile(filepath.Join(bin, "bench"), bench, 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if code, out := verifyRequirements(t, bin, "outage"); code != c.want || !strings.Contains(out, c.verdict) {
+			t.Errorf("%s: got exit code %d and %q, want %d and %s", name, code, out, c.want, c.verdict)
+		}
+	}
+}
