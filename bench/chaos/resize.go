@@ -40,7 +40,7 @@ type ResizeCommand struct {
 // Help describes the method.
 func (ResizeCommand) Help() string {
 	return `No step may move more than 1.5 times the minimum, which is one node's share of all replicas. For --strict, N
-includes joining and leaving nodes, and a replacement may touch more.
+includes joining and leaving nodes, and a replacement may touch more and triple the p99.
 
 With --kills, each operation must still finish by itself. Extra writes raise the latencies, and a kill can
 land just after its phase.`
@@ -114,6 +114,8 @@ func checkResize(c ResizeCommand, steps []string) error {
 const (
 	maxMovedRatio = 1.5 // replicas moved, divided by the fewest that the operation has to move
 	maxP99Ratio   = 2   // the p99 latency during the operation, divided by the p99 before it
+
+	maxReplaceP99Ratio = 3 // the same for a replacement, in which the other nodes also do the work of the dead one
 )
 
 // resizeCost is one operation (adding, draining or replacing a node) and its effect on requests.
@@ -155,9 +157,12 @@ func resizeVerdict(r chaosReport, c ResizeCommand, planned int) check.Verdict {
 			missed = append(missed, fmt.Sprintf("%s moved more than %v times the minimum number of replicas",
 				cost.Text, maxMovedRatio))
 		}
-		if timed && cost.Before.Requests > 0 && cost.During.P99 > maxP99Ratio*cost.Before.P99 {
-			missed = append(missed, fmt.Sprintf("%s raised the p99 latency by a factor of more than %v",
-				cost.Text, maxP99Ratio))
+		limit := time.Duration(maxP99Ratio)
+		if cost.Kind == fault.KindReplace {
+			limit = maxReplaceP99Ratio
+		}
+		if timed && cost.Before.Requests > 0 && cost.During.P99 > limit*cost.Before.P99 {
+			missed = append(missed, fmt.Sprintf("%s raised the p99 latency by a factor of more than %d", cost.Text, limit))
 		}
 		// A request may touch at most N/2+1 nodes. Replacements are exempt: with one node dead, counting the users may
 		// need one more node.

@@ -62,6 +62,8 @@ func TestResizeVerdict(t *testing.T) {
 		"at the limits":    {ResizeCommand{Strict: true, Kills: 1}, func(*resizeCost) {}, check.ExitPass},
 		"many moves":       {ResizeCommand{}, func(c *resizeCost) { c.Moved++ }, check.ExitAssert},
 		"slow":             {ResizeCommand{Strict: true}, func(c *resizeCost) { c.During.P99++ }, check.ExitAssert},
+		"replace":          {ResizeCommand{Strict: true}, func(c *resizeCost) { c.Kind, c.During.P99 = fault.KindReplace, 15 }, check.ExitPass},
+		"slow replace":     {ResizeCommand{Strict: true}, func(c *resizeCost) { c.Kind, c.During.P99 = fault.KindReplace, 16 }, check.ExitAssert},
 		"slow, not strict": {ResizeCommand{}, func(c *resizeCost) { c.During.P99++ }, check.ExitPass},
 		"many nodes":       {ResizeCommand{Strict: true}, func(c *resizeCost) { c.During.Touched++ }, check.ExitAssert},
 		"a missing kill":   {ResizeCommand{Kills: 1}, func(c *resizeCost) { c.Kills = c.Kills[1:] }, check.ExitUsage},

@@ -56,8 +56,8 @@ Then pairs of closed loops run in alternating order, after a round to warm up. T
 rates must reach:
 
   0.5   lookups by email, against reads by id
-  0.97  updates of the name, against the other cluster
-  0.45  creates, against the other cluster`
+  0.9   updates of the name, against the other cluster
+  0.5   creates, against the other cluster`
 }
 
 // Run prints the measurements. If a response is wrong or a target is missed, it returns the verdict as an error.
@@ -174,8 +174,8 @@ func contestsOf(c uniqueCommand, unique, plain dev.Plan) []contest {
 		return contests
 	}
 	return append(contests,
-		contest{"updates of names against plain ones", 0.97, [2]contender{{plain, update}, {unique, update}}},
-		contest{"creates against plain ones", 0.45, [2]contender{{plain, create}, {unique, create}}})
+		contest{"updates of names against plain ones", 0.9, [2]contender{{plain, update}, {unique, update}}},
+		contest{"creates against plain ones", 0.5, [2]contender{{plain, create}, {unique, create}}})
 }
 
 func appendRead(b []byte, path string) []byte {

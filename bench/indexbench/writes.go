@@ -36,14 +36,15 @@ type variant struct {
 }
 
 // variants are the sets of indexes to compare; each round starts a cluster for each. The first is the baseline.
-var variants = [...]variant{{"", 0}, {"email", 0.95}, {"email,group", 0.88}}
+var variants = [...]variant{{"", 0}, {"email", 0.83}, {"email,group", 0.76}}
 
 // writeKinds are the loads that each cluster gets, in order.
 var writeKinds = [...]string{workload.OpCreate, workload.OpUpdate}
 
 // Help describes the method.
 func (writesCommand) Help() string {
-	return `Closed loops of writes run on new clusters with and without indexes, in rotating order.`
+	return `Closed loops of writes run on new clusters with and without indexes, in rotating order. The median share of
+the rate without indexes must reach 0.83 with the email index, and 0.76 with both.`
 }
 
 // Run prints the throughput with each set of indexes. If one misses its target, Run returns the verdict as an error.

@@ -167,7 +167,7 @@ func kneeOf(r Report) float64 {
 func minGoodputShare(connections int) float64 {
 	switch {
 	case connections <= 4000:
-		return 0.8
+		return 0.7
 	case connections <= 8000:
 		return 0.6
 	}

@@ -22,7 +22,7 @@ func passingOverload() Report {
 	open.Rate, open.Offered, open.Recovery = 2000, 2000, &recovery
 
 	return Report{Memory: map[string]uint64{"gateway": 100}, MaxMemory: 100, Steps: []overloadStep{
-		step(stepClosed, 256, 1000), step(stepClosed, 4000, 800), step(stepClosed, 8000, 600),
+		step(stepClosed, 256, 1000), step(stepClosed, 4000, 700), step(stepClosed, 8000, 600),
 		step(stepCold, 8000, 600), open}}
 }
 

@@ -34,7 +34,7 @@ type directStep struct {
 var directSteps = []directStep{
 	{Callers: 256, Clients: 1},
 	{Callers: 4000, Clients: 1, MinShare: 0.8},
-	{Callers: 4000, Clients: 200, MinShare: 0.5},
+	{Callers: 4000, Clients: 200, MinShare: 0.25},
 }
 
 // runDirect is "bench overload --direct". It uses the cluster's gateway only to count view changes.

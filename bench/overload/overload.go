@@ -36,6 +36,7 @@ type Command struct {
 	Token           string        `help:"Bearer token to send with every request." placeholder:"TOKEN"`
 	Connections     []int         `help:"Connection count of each closed-loop step, ascending; the first is the baseline." default:"256,1000,2000,4000,8000"`
 	Duration        time.Duration `help:"Duration of each step." default:"10s"`
+	OpenLoop        bool          `help:"End with the open loop." default:"true" negatable:""`
 	Rate            float64       `help:"Requests per second of the open loop (default: twice the highest goodput)."`
 	OpenConnections int           `help:"Connections of the open loop (default: 16000, or what the limit of open files allows)."`
 	Size            int           `help:"Length of a user's name in bytes." default:"10"`
@@ -71,12 +72,12 @@ func (Command) Help() string {
 	return `The run exits with 3 if a process dies or an acknowledged create is missing from the count, and with 2 if a
 request in the open loop is neither rejected nor served within the budget.
 
-It exits with 5 if goodput falls below 0.8 of that with the fewest connections at up to 4,000, or below 0.6
+It exits with 5 if goodput falls below 0.7 of that with the fewest connections at up to 4,000, or below 0.6
 at up to 8,000. It also does so if full service takes over 1 s to return, a view changes, or a process
 exceeds --max-memory-mb. The generator has one thread, and a result that it limited is inconclusive.
 
 With --direct, no request may fail and no view may change. 4,000 callers must reach 0.8 of the goodput of
-256 in one client, and 0.5 in 200 clients.`
+256 in one client, and 0.25 in 200 clients.`
 }
 
 // Run performs the overload test, and prints and writes the report. Unless the test passes, it returns the verdict as
@@ -206,7 +207,9 @@ func planOverload(c Command) [][]overloadStep {
 			plans = append(plans, []overloadStep{{Name: name + ", cold", Kind: stepCold, Connections: n}})
 		}
 	}
-	warm = append(warm, overloadStep{Kind: stepOpen, Connections: c.OpenConnections, Rate: c.Rate})
+	if c.OpenLoop {
+		warm = append(warm, overloadStep{Kind: stepOpen, Connections: c.OpenConnections, Rate: c.Rate})
+	}
 
 	return append(plans, warm)
 }

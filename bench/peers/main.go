@@ -46,6 +46,7 @@ const (
 type flags struct {
 	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and takes part only in the throughput. etcd-fast has a shorter election timeout, and takes part only in the failover." enum:"tandem,tandem-direct,etcd,etcd-fast,nats" default:"tandem,tandem-direct,etcd,etcd-fast,nats"`
 	Only    string   `help:"Run only one part: throughput or failover." enum:",throughput,failover" default:"" placeholder:"PART"`
+	Strict  bool     `help:"Also fail if a target for the throughput or the memory is missed."`
 
 	Rounds   int           `help:"Number of throughput rounds." default:"5"`
 	Duration time.Duration `help:"How long each operation (update, read, create) is measured in a round." default:"3s"`
@@ -150,6 +151,9 @@ func compare(ctx context.Context, f flags) error {
 	}
 	if s, failed := r.Failure(); failed {
 		return fmt.Errorf("%s, round %d: %d %ss failed: %s", s.System, s.Round, s.Failed, s.Operation, s.Failure)
+	}
+	if f.Strict && slices.ContainsFunc(r.Targets, func(t measure.Target) bool { return !t.Met }) {
+		return errors.New("a target was missed")
 	}
 	return nil
 }

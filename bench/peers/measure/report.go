@@ -204,7 +204,7 @@ func Text(r Report) string {
 		b.WriteString(throughputTable(rows))
 	}
 	if len(r.Targets) > 0 {
-		b.WriteString("\nTargets of the direct transport\n" + targetsTable(r.Targets))
+		b.WriteString("\nTargets; of the direct transport unless they name REST\n" + targetsTable(r.Targets))
 	}
 	if len(r.Failover) > 0 {
 		fmt.Fprintf(&b, "\nFailover: the longest time without a success after a fault of the leader, in ms; medians of %d\n",

@@ -50,17 +50,18 @@ func TestTargetsCompareEqualLoads(t *testing.T) {
 		{System: Baseline, Operation: loop.Create, Callers: 64, Rate: 100},
 		{System: Direct, Operation: loop.Create, Callers: 64, Rate: 150, ClientMemory: 99},
 		{System: "nats", Operation: loop.Create, Callers: 64, Rate: 100},
-		{System: Direct, Operation: loop.Create, Callers: 256, Rate: 350, ClientMemory: 30},
+		{System: Direct, Operation: loop.Create, Callers: 256, Rate: 210, ClientMemory: 30},
 		{System: "nats", Operation: loop.Create, Callers: 256, Rate: 200},
 		{System: "nats", Operation: loop.Read, Callers: 256, Rate: 200},
 	}, nil)
 
-	want := []Target{{"creates, ratio to nats", 64, 1.5, 1.5, true}, {"creates, ratio to nats", 256, 2, 1.75, false},
+	want := []Target{{"creates, ratio to nats", 64, 1.1, 1.5, true},
+		{"creates over REST, ratio to nats", 64, 0.63, 1, true}, {"creates, ratio to nats", 256, 1.1, 1.05, false},
 		{"client's peak memory, MiB", 256, 64, 30, true}}
 	if !slices.Equal(r.Targets, want) {
 		t.Errorf("got %+v, want %+v", r.Targets, want)
 	}
-	if text := strings.Join(strings.Fields(Text(r)), " "); !strings.Contains(text, "256 2 1.75 MISSED") {
+	if text := strings.Join(strings.Fields(Text(r)), " "); !strings.Contains(text, "256 1.1 1.05 MISSED") {
 		t.Errorf("the missed target is not in %s", text)
 	}
 	if chart := Chart(r); strings.Count(chart, directColor) != 2 || strings.Count(chart, "<g ") != 2 {

@@ -14,7 +14,7 @@ const (
 	memoryCallers = 256
 )
 
-// Target compares a figure of the direct transport with its goal.
+// Target compares a figure with its goal.
 type Target struct {
 	Name     string  `json:"name"`
 	Callers  int     `json:"callers"`
@@ -23,17 +23,11 @@ type Target struct {
 	Met      bool    `json:"met"`
 }
 
-// goalKey identifies a ratio that has a goal.
-type goalKey struct {
-	peer    string
-	reads   bool
-	callers int
-}
-
-// goals has the least ratios of the direct transport's rate to a peer's.
-var goals = map[goalKey]float64{
-	{"nats", true, 64}: 3, {"nats", true, 256}: 3, {"etcd", true, 64}: 5, {"etcd", true, 256}: 5,
-	{"nats", false, 64}: 1.5, {"nats", false, 256}: 2, {"etcd", false, 64}: 2.5,
+// goals has the least ratios of Tandem's rates to each peer's, with 64 or 256 callers. Each is about a fifth below the
+// lowest in docs/performance.md, which leaves room for noise.
+var goals = map[string]struct{ rest, directWrites, directReads float64 }{
+	"etcd": {1.05, 2, 4.8},
+	"nats": {0.63, 1.1, 2.6},
 }
 
 // targetsOf returns the targets for which a comparison has measurements.
@@ -41,11 +35,22 @@ func targetsOf(rows []ThroughputSummary) []Target {
 	var targets []Target
 	peak := 0.0
 	for _, t := range rows {
-		goal := goals[goalKey{t.System.Name, t.Operation == loop.Read, t.Callers}]
-		if ratio := t.DirectRatio.Median; goal > 0 && t.DirectRatio.Max > 0 {
-			targets = append(targets, Target{t.Operation + "s, ratio to " + t.System.Name, t.Callers, goal, ratio,
-				ratio >= goal})
+		goal, isPeer := goals[t.System.Name]
+		published := isPeer && (t.Callers == 64 || t.Callers == 256)
+		add := func(what string, ratio Spread, least float64) {
+			if published && ratio.Max > 0 {
+				name := what + ", ratio to " + t.System.Name
+				targets = append(targets, Target{name, t.Callers, least, ratio.Median, ratio.Median >= least})
+			}
 		}
+
+		direct := goal.directWrites
+		if t.Operation == loop.Read {
+			direct = goal.directReads
+		}
+		add(t.Operation+"s", t.DirectRatio, direct)
+		add(t.Operation+"s over REST", t.Ratio, goal.rest)
+
 		if t.System.Name == Direct && t.Callers == memoryCallers {
 			peak = max(peak, t.ClientMemory)
 		}
