@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"text/tabwriter"
 	"time"
 
 	"tandem/bench/check"
@@ -111,37 +110,15 @@ func (flags backupCommand) Run(ctx context.Context) error {
 	fmt.Printf("\n%d users, %d nodes, %d shards, indexes: %s; the backup takes %.1f MiB\n", c.Records, c.Nodes, c.Shards,
 		indexes, float64(size)/(1<<20))
 
-	err = printSteps(append(steps[:], undone.export, undone.undo))
+	var verdicts []check.Verdict
+	for _, s := range append(steps[:], undone.export, undone.undo) {
+		fmt.Printf("%-28s %.1f s, %.1f s of CPU, peak memory %d MiB; %s\n", s.name, s.elapsed.Seconds(), s.cpu.Seconds(),
+			s.peak>>20, s.verdict.Summary)
+		verdicts = append(verdicts, s.verdict)
+	}
 	printUndoRatio(undone, steps[1])
 
-	return err
-}
-
-// printSteps prints the steps, and returns the first verdict that is not a pass.
-func printSteps(steps []backupStep) error {
-	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "command\ttime\tCPU\tpeak memory\trequests\tp99\tmax\tlate\tverdict")
-
-	var failed error
-	for _, s := range steps {
-		fmt.Fprintf(table, "%s\t%.1f s\t%.1f s\t%d MiB\t%d\t%v\t%v\t%d\t%s\n", s.name, s.elapsed.Seconds(), s.cpu.Seconds(),
-			s.peak>>20, s.budget.Requests, load.RoundDuration(s.p99), load.RoundDuration(s.budget.Max), s.budget.OverBudget,
-			s.verdict.Summary)
-		if s.verdict.Code != check.ExitPass && failed == nil {
-			failed = s.verdict
-		}
-	}
-	if err := table.Flush(); err != nil {
-		return err
-	}
-
-	for _, s := range steps {
-		for _, reason := range s.verdict.Reasons {
-			fmt.Printf("%s: %s\n", s.name, reason)
-		}
-	}
-
-	return failed
+	return check.Announce(verdicts)
 }
 
 const (
@@ -160,8 +137,6 @@ type backupStep struct {
 	name string
 	said string // its standard output
 	processCost
-	p99     time.Duration
-	budget  check.BudgetStats
 	verdict check.Verdict
 }
 
@@ -175,8 +150,7 @@ func measureStep(ctx context.Context, c backupCommand, own rig.Cluster, mayWrite
 		mix = "crud"
 	}
 
-	flags := load.BackgroundFlags
-	job := load.NewJob(flags, load.NewWorkload(flags, mix), target.Service{URL: own.URL}, c.Rate, 0)
+	job := load.BackgroundJob(mix, target.Service{URL: own.URL}, c.Rate)
 	job.Load, job.Check = mayWrite, false
 
 	command := exec.Command(proc.Binary(own.Plan.Bin, "gateway"), append(args, "--gateway", job.Target.URL)...)
@@ -184,26 +158,12 @@ func measureStep(ctx context.Context, c backupCommand, own rig.Cluster, mayWrite
 	command.Stdout, command.Stderr = io.MultiWriter(os.Stderr, &said), os.Stderr
 
 	s := backupStep{name: strings.Join(args[:len(args)-1], " ")}
-	job.Script = load.Meanwhile(func(ctx context.Context) (err error) {
+	_, v, err := report.Beside(ctx, s.name, job, func(ctx context.Context) (err error) {
 		s.processCost, err = runProcess(ctx, command)
 		return err
 	})
-	outcome, err := load.Run(ctx, job)
-	if err != nil {
-		return s, fmt.Errorf("%s: %w", s.name, err)
-	}
-	s.said = said.String()
-	s.p99 = report.RunP99(outcome)
-
-	var wrong []string
-	for _, sample := range outcome.Tally.Wrong {
-		wrong = append(wrong, sample.Wrong)
-	}
-	budget, generator := check.Budget(outcome)
-	s.budget = budget
-	s.verdict = check.Conclude(budget, generator, wrong, nil, flags.MaxStall)
-
-	return s, nil
+	s.said, s.verdict = said.String(), v
+	return s, err
 }
 
 // runProcess runs a command to its end, or until ctx ends. It polls /proc for the peak memory, because the peak that

@@ -18,7 +18,6 @@ import (
 	"tandem/bench/report"
 	"tandem/bench/rig"
 	"tandem/bench/target"
-	"tandem/bench/workload"
 	"tandem/cli/dev"
 	"tandem/wire/proc"
 )
@@ -180,30 +179,17 @@ func compareWithExport(ctx context.Context, c searchCommand, own rig.Cluster) (s
 
 // searchBesideLoad repeats the search while the cluster is under load, and returns the verdict of that load.
 func searchBesideLoad(ctx context.Context, c searchCommand, own rig.Cluster) (check.Verdict, error) {
-	flags := load.BackgroundFlags
-	job := load.NewJob(flags, load.NewWorkload(flags, "crud"), target.Service{URL: own.URL}, c.Rate, 0)
+	job := load.BackgroundJob("crud", target.Service{URL: own.URL}, c.Rate)
 	job.Check = false
 
-	searches := 0
-	job.Script = load.Meanwhile(func(ctx context.Context) (err error) {
-		for began := time.Now(); err == nil && (searches == 0 || time.Since(began) < c.Duration); searches++ {
-			_, err = searchAll(ctx, own.URL)
+	_, v, err := report.Beside(ctx, "searches", job, func(ctx context.Context) error {
+		for began := time.Now(); ; {
+			if _, err := searchAll(ctx, own.URL); err != nil || time.Since(began) >= c.Duration {
+				return err
+			}
 		}
-		return err
 	})
-
-	began := time.Now()
-	outcome, err := load.Run(ctx, job)
-	if err != nil {
-		return check.Verdict{}, err
-	}
-
-	r := report.Assess(ctx, outcome, job, flags, began)
-	p99 := report.RunP99(outcome)
-	fmt.Printf("beside load  %d searches in %.1f s; %d requests meanwhile: p99 %v, max %v, %d over %v or failed\n",
-		searches, outcome.Seconds[workload.PhaseRun], r.Budget.Requests, load.RoundDuration(p99),
-		load.RoundDuration(r.Budget.Max), r.Budget.OverBudget, r.Budget.Budget)
-	return r.Verdict, nil
+	return v, err
 }
 
 // searchAll follows the cursor of a search for absentText to its end, and returns the number of pages.

@@ -111,26 +111,5 @@ func AwaitTakeover(p dev.Plan, node string) bool {
 	return true
 }
 
-// CheckNotAlone returns an error if any running node has a view in which leader stores a shard's writes on its own disk
-// only (see View.Alone). The nodes leader and down are not running, and are not queried.
-func CheckNotAlone(p dev.Plan, leader, down string) error {
-	for i, addr := range p.Addrs {
-		if p.Names[i] == leader || p.Names[i] == down {
-			continue
-		}
-
-		views, err := AskViews(addr)
-		if err != nil {
-			return err
-		}
-		if s := slices.IndexFunc(views, func(v View) bool { return v.Leader == leader && v.Alone() }); s >= 0 {
-			return fmt.Errorf("%s reports a shard with neither a backup nor a witness, so its writes are on one disk (view %+v)",
-				p.Names[i], views[s])
-		}
-	}
-
-	return nil
-}
-
 // DeleteData deletes the data directory of a stopped node.
 func DeleteData(p dev.Plan, node string) error { return os.RemoveAll(dev.DataDir(p, node)) }

@@ -128,7 +128,7 @@ func stopThenLose(r trialRun, v cluster.View) error {
 	}
 	_ = rig.Sleep(r.ctx, t.Lasts)
 
-	views, err := witnessedViews(plan, v.Backup)
+	views, err := witnessedViews(plan, cluster.View.Alone, v.Backup)
 	if err != nil {
 		return err
 	}
@@ -152,18 +152,19 @@ func stopThenLose(r trialRun, v cluster.View) error {
 
 	// Check again, because the leader may have lost its witness between the last check and the kill. Other leaders may
 	// lose theirs from now on; that is safe, because their data is not deleted.
-	if err = cluster.CheckNotAlone(plan, v.Leader, v.Backup); err != nil {
-		return fmt.Errorf("%w: %w", errAlone, err)
+	leadsAlone := func(other cluster.View) bool { return other.Leader == v.Leader && other.Alone() }
+	if _, err = witnessedViews(plan, leadsAlone, v.Leader, v.Backup); err != nil {
+		return fmt.Errorf("%w: after the kill: %w", errAlone, err)
 	}
 
 	return cluster.DeleteData(plan, v.Leader)
 }
 
 // witnessedViews returns one running node's views of all shards. It returns errAlone if, according to any running node,
-// some shard has neither an in-sync backup nor a witness. down is the node that is not running.
-func witnessedViews(plan dev.Plan, down string) (views []cluster.View, err error) {
+// a view is risky. down lists the nodes that are not running.
+func witnessedViews(plan dev.Plan, risky func(cluster.View) bool, down ...string) (views []cluster.View, err error) {
 	for i, addr := range plan.Addrs {
-		if plan.Names[i] == down {
+		if slices.Contains(down, plan.Names[i]) {
 			continue
 		}
 
@@ -171,7 +172,7 @@ func witnessedViews(plan dev.Plan, down string) (views []cluster.View, err error
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", cluster.ErrFault, err)
 		}
-		if s := slices.IndexFunc(views, cluster.View.Alone); s >= 0 {
+		if s := slices.IndexFunc(views, risky); s >= 0 {
 			return nil, fmt.Errorf("%w: %+v", errAlone, views[s])
 		}
 	}

@@ -1,11 +1,11 @@
 package indexbench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"time"
 
@@ -14,7 +14,6 @@ import (
 	"tandem/bench/report"
 	"tandem/bench/rig"
 	"tandem/bench/target"
-	"tandem/bench/workload"
 	"tandem/gateway/api"
 	"tandem/shard"
 )
@@ -47,25 +46,11 @@ func measureBackfill(ctx context.Context, c queriesCommand, service target.Servi
 func measureUnderLoad(ctx context.Context, service target.Service, client target.Client, name string, rate float64,
 	work func(context.Context) error) (check.Verdict, error) {
 	// The load creates users separate from those that are queried.
-	flags := load.BackgroundFlags
-	flags.Out = os.TempDir() // where Assess writes its HTML page if a history is not linearizable
-	job := load.NewJob(flags, load.NewWorkload(flags, "crud"), service, rate, 0)
+	job := load.BackgroundJob("crud", service, rate)
 	job.Workload.Distinct = true
-	job.Script = load.Meanwhile(work)
 
-	began := time.Now()
-	outcome, err := load.Run(ctx, job)
-	if err != nil {
-		return check.Verdict{}, err
-	}
-
-	r := report.Assess(ctx, outcome, job, flags, began)
-	p99 := report.RunP99(outcome)
-	fmt.Printf("%-12s %.1f s; %d requests meanwhile: p99 %v, max %v, %d over %v or failed\n", name,
-		outcome.Seconds[workload.PhaseRun], r.Budget.Requests, load.RoundDuration(p99), load.RoundDuration(r.Budget.Max),
-		r.Budget.OverBudget, r.Budget.Budget)
-
-	return r.Verdict, deleteUsers(ctx, client, outcome.ReadBack.Users)
+	outcome, v, err := report.Beside(ctx, name, job, work)
+	return v, cmp.Or(err, deleteUsers(ctx, client, outcome.ReadBack.Users))
 }
 
 // createIndexes enables all indexes, and waits until they are ready or ctx ends.

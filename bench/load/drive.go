@@ -194,7 +194,7 @@ func sendBatch(g generator, p phase, keys []uint64) (retry []uint64) {
 
 	client := &http.Client{Timeout: c.Timeout, Transport: c.HTTP.Transport}
 	sent := time.Since(c.Start)
-	results, err := target.PostBatch(client, c.URL, users)
+	results, err := target.PostWrites(client, c.URL, workload.OpCreate, users)
 	done := time.Since(c.Start)
 
 	unsupported := c.Unsupported

@@ -232,7 +232,7 @@ func createUsers(client *http.Client, baseURL string, users []workload.User, use
 
 // createBatch creates users in one request, and returns the outcome for each.
 func createBatch(client *http.Client, baseURL string, users []workload.User) []string {
-	results, err := target.PostBatch(client, baseURL, users)
+	results, err := target.PostWrites(client, baseURL, workload.OpCreate, users)
 	if err != nil {
 		outcome := target.WithBlame(cluster.Blame(err), target.FailureReason(err))
 		return slices.Repeat([]string{outcome}, len(users))

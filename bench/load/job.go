@@ -216,6 +216,11 @@ var BackgroundFlags = Flags{Records: 1000, Seed: 1, Connections: 256, KeepAlive:
 	Budget: 250 * time.Millisecond, MaxStall: 100 * time.Millisecond, Settle: 30 * time.Second,
 	CheckTimeout: 20 * time.Second}
 
+// BackgroundJob returns a job with BackgroundFlags that runs until its script ends.
+func BackgroundJob(mix string, service target.Service, rate float64) Job {
+	return NewJob(BackgroundFlags, NewWorkload(BackgroundFlags, mix), service, rate, 0)
+}
+
 // CheckFlags validates the flags.
 func CheckFlags(f Flags) error {
 	const positive = time.Nanosecond

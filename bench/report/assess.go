@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -161,4 +162,23 @@ func describeReadBack(back load.ReadBack) string {
 	}
 
 	return text
+}
+
+// Beside runs a load.BackgroundJob for as long as some work takes. It prints the latencies, and returns their verdict.
+func Beside(ctx context.Context, name string, job load.Job, work func(context.Context) error) (
+	load.Outcome, check.Verdict, error) {
+	job.Script = load.Meanwhile(work)
+	began := time.Now()
+	o, err := load.Run(ctx, job)
+	if err != nil {
+		return o, check.Verdict{}, fmt.Errorf("%s: %w", name, err)
+	}
+
+	flags := load.BackgroundFlags
+	flags.Out = os.TempDir() // for ViolationFile
+	r := Assess(ctx, o, job, flags, began)
+	fmt.Printf("%-12s %.1f s; %d requests meanwhile: p99 %v, max %v, %d over %v or failed\n", name,
+		o.Seconds[workload.PhaseRun], r.Budget.Requests, load.RoundDuration(RunP99(o)), load.RoundDuration(r.Budget.Max),
+		r.Budget.OverBudget, r.Budget.Budget)
+	return o, r.Verdict, nil
 }

@@ -31,13 +31,9 @@ type BatchResult struct {
 // StatusLine formats a status code with its reason phrase, such as "409 Conflict".
 func StatusLine(code int) string { return fmt.Sprintf("%d %s", code, http.StatusText(code)) }
 
-// PostBatch creates users in one request and returns a result for each. If the whole batch is rejected, every result
-// has the status of the response. An error means that the connection failed or the response was truncated.
-func PostBatch(client *http.Client, baseURL string, users []workload.User) ([]BatchResult, error) {
-	return PostWrites(client, baseURL, "create", users)
-}
-
-// PostWrites is PostBatch for any kind of write: create, update or delete.
+// PostWrites creates, updates or deletes users in one request, and returns a result for each. If the whole batch is
+// rejected, every result has the status of the response. An error means that the connection failed or the response was
+// truncated.
 func PostWrites(client *http.Client, baseURL, op string, users []workload.User) ([]BatchResult, error) {
 	const typicalLineSize = 160
 	buffer := make([]byte, 0, typicalLineSize*len(users))
