@@ -25,7 +25,7 @@ import (
 type microCommand struct {
 	Nodes      []int `help:"Cluster sizes to measure." default:"3,5,9"`
 	Operations int   `help:"Number of operations per cluster." default:"600"`
-	Strict     bool  `help:"Fail if a read touches more than one node, a write more than two, or a count or list more than N/2+1."`
+	Strict     bool  `help:"Fail if a read or write touches more than two nodes, or a count or list more than N/2+1."`
 	rig.BinFlag
 }
 
@@ -79,9 +79,10 @@ func (c microCommand) Run(ctx context.Context) error {
 }
 
 // judgeTouched holds the most nodes that each operation touched against its bound. An unmeasured operation fails.
+// A read touches two nodes if the gateway cannot reach the leader, because the backup replica then forwards it.
 func judgeTouched(nodes int, touched map[string]map[int]uint64) (text string, v check.Verdict) {
 	half := nodes/2 + 1
-	bounds := map[string]int{workload.OpGet: 1, workload.OpCreate: 2, workload.OpUpdate: 2, workload.OpDelete: 2,
+	bounds := map[string]int{workload.OpGet: 2, workload.OpCreate: 2, workload.OpUpdate: 2, workload.OpDelete: 2,
 		workload.OpCount: half, workload.OpList: half}
 
 	var found []string

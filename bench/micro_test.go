@@ -7,7 +7,7 @@ import (
 )
 
 func TestEachOperationHasItsBoundOnNodes(t *testing.T) {
-	bounds := map[string]int{"get": 1, "create": 2, "update": 2, "delete": 2, "count": 5, "list": 5}
+	bounds := map[string]int{"get": 2, "create": 2, "update": 2, "delete": 2, "count": 5, "list": 5}
 	touched := map[string]map[int]uint64{}
 	for kind, bound := range bounds {
 		touched[kind] = map[int]uint64{bound: 100}

@@ -26,7 +26,8 @@ timed() {
     --assert 'max<=250ms' --assert 'errors<=0%'
   code=$?
   ((code != 5)) || code=$busy
-  figure 'budget .*: ([0-9]+ of [0-9]+) .* longest (.*)' '\1 requests failed or over 250 ms, slowest \2'
+  figure 'budget .* of ([0-9]+) .* longest (.*)' 'the slowest of \1 requests took \2 (limit 250ms)' &&
+    figure 'asserted +errors.*: (.*)' '\1 failed'
 }
 
 # Each check sets code to its command's exit code, and fails if a figure is missing.
@@ -87,11 +88,12 @@ for name in "${@:-${all[@]}}"; do
   out=$results/$name log=$results/$name.log figures=
   mkdir -p "$out"
   "check_$name" >"$log" 2>&1 9<&- || code=1
+  hint="load average $(cut -d ' ' -f 1 /proc/loadavg) on $(nproc) CPUs; see $log"
   case $code in
     0) printf '%-8s PASS  %s\n' "$name" "${figures%; }" ;;
-    "$busy") printf '%-8s BUSY  %s\n' "$name" "not judged, repeat on an idle machine: ${figures}see $log"
+    "$busy") printf '%-8s BUSY  %s\n' "$name" "not judged, repeat on an idle machine: ${figures}$hint"
       status=$((status ? status : busy)) ;;
-    *) printf '%-8s FAIL  %s\n' "$name" "${figures}see $log"
+    *) printf '%-8s FAIL  %s\n' "$name" "${figures}$hint"
       status=1 ;;
   esac
 done

@@ -32,8 +32,8 @@ func TestRequirementsAreMeasured(t *testing.T) {
 
 	code, out := verifyRequirements(t, binaries, "crud", "latency", "outage", "nodes", "space")
 	want := regexp.MustCompile(`^crud +PASS +300 creates.*; 0 of \d+ users.*
-latency .* \d+ of \d+ requests .* slowest \d.*
-outage .* slowest \d.*; caught up, all 24 shards equal.*
+latency .* of \d+ requests took \d.*% failed.*
+outage .* took \d.*% failed; caught up, all 24 shards equal.*
 nodes .* of 9 nodes .* count [1-9].*
 space +FAIL +100 users .* [\d.]+ times .*
 $`)
@@ -43,7 +43,7 @@ $`)
 }
 
 func TestRequirementsPassOnlyWithProof(t *testing.T) {
-	const onTime = "budget      250ms: 0 of 9 requests over budget (0 failed), longest 9ms\n"
+	const onTime = "budget      250ms: 0 of 9 requests over budget (0 failed), longest 9ms\nasserted    errors<=0% holds: 0%\n"
 	const equal = "digests     24 shards, 9 users: both replicas of each are equal (1ms)\n"
 
 	for name, c := range map[string]struct {
