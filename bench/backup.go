@@ -107,7 +107,8 @@ func (flags backupCommand) Run(ctx context.Context) error {
 		return err
 	}
 	indexes := load.EnabledIndexes(target.Service{URL: restored.URL})
-	fmt.Printf("\n%d users, %d nodes, %d shards, indexes: %s; the backup takes %.1f MiB\n", c.Records, c.Nodes, c.Shards,
+	fmt.Printf("\n%s, %d nodes, %d shards, indexes: %s; the backup takes %.1f MiB\n",
+		workload.UsersText(c.Records), c.Nodes, c.Shards,
 		indexes, float64(size)/(1<<20))
 
 	var verdicts []check.Verdict
@@ -244,7 +245,8 @@ func measureUndo(ctx context.Context, c backupCommand, own rig.Cluster, files st
 
 	// The counts also show whether every change was applied.
 	s.undo, err = measureStep(ctx, c, own, false, "restore", "--overwrite", "--prune", files)
-	want := fmt.Sprintf("%d users created, %d changed and %d deleted;", len(writes["delete"]), len(writes["update"]),
+	want := fmt.Sprintf("%s created, %d changed and %d deleted;",
+		workload.UsersText(len(writes["delete"])), len(writes["update"]),
 		len(writes["create"]))
 	if err == nil && !strings.HasPrefix(s.undo.said, want) {
 		err = fmt.Errorf("expected the undo to report %q, found %q", want, s.undo.said)

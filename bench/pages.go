@@ -17,6 +17,7 @@ import (
 	"tandem/bench/report"
 	"tandem/bench/rig"
 	"tandem/bench/target"
+	"tandem/bench/workload"
 )
 
 var errPages = errors.New("cannot measure LIST")
@@ -71,8 +72,8 @@ func (c pagesCommand) Run(ctx context.Context) error {
 		return err
 	}
 	if first.total < uint64(c.Limit) {
-		return fmt.Errorf("%w: %d users are stored, but one page needs %d; create them with bench fill",
-			errPages, first.total, c.Limit)
+		return fmt.Errorf("%w: the target has %s, but one page needs %d; create them with bench fill",
+			errPages, workload.UsersText(first.total), c.Limit)
 	}
 
 	cursorURL, err := seekNearEnd(ctx, client, users, c.Limit, first.total)
@@ -101,7 +102,8 @@ func (c pagesCommand) Run(ctx context.Context) error {
 		}
 	}
 
-	_, err = fmt.Printf("LIST of %d users, limit %d, %d samples (ms); indexes: %s\n%s", first.total, c.Limit,
+	_, err = fmt.Printf("LIST of %s, limit %d, %d samples (ms); indexes: %s\n%s",
+		workload.UsersText(first.total), c.Limit,
 		c.Samples, load.EnabledIndexes(service), pagesTable(kinds))
 	return err
 }

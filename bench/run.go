@@ -179,10 +179,11 @@ func amendVerdict(v check.Verdict, c runCommand, o load.Outcome, err error) chec
 	loadFailure := ""
 	switch {
 	case conflicts > creates.Failed && c.UsersSeed != 0:
-		loadFailure = fmt.Sprintf("%d users of --users-seed %d already existed; use another seed, or --phases run",
-			conflicts, c.UsersSeed)
+		loadFailure = fmt.Sprintf("%s of --users-seed %d already existed; use another seed, or --phases run",
+			workload.UsersText(conflicts), c.UsersSeed)
 	case o.Missing > 0:
-		loadFailure = fmt.Sprintf("%d users of the load phase could not be created within %v", o.Missing, c.Settle)
+		loadFailure = fmt.Sprintf("%s of the load phase could not be created within %v",
+			workload.UsersText(o.Missing), c.Settle)
 	}
 
 	starved := len(o.Tally.LocalFailures)+len(o.Shortages) > 0 || o.Suspended > 0

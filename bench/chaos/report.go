@@ -12,6 +12,7 @@ import (
 	"tandem/bench/fault"
 	"tandem/bench/load"
 	"tandem/bench/report"
+	"tandem/bench/workload"
 )
 
 // chaosReport holds the totals of all rounds of a run. It is written to chaos.json, upgrade.json or
@@ -163,12 +164,8 @@ func addFaults(r chaosReport, round report.Report, stalls []load.Stall) chaosRep
 // quantileCells formats the median, p99 and max of some durations as three table cells, in milliseconds.
 func quantileCells(times []time.Duration) string {
 	sorted := slices.Sorted(slices.Values(times))
-	if len(sorted) == 0 {
-		sorted = []time.Duration{0}
-	}
-
-	last := len(sorted) - 1
-	return report.Millis(sorted[last/2]) + "\t" + report.Millis(sorted[last*99/100]) + "\t" + report.Millis(sorted[last])
+	at := func(p float64) string { return report.Millis(report.Quantile(sorted, p)) }
+	return at(0.5) + "\t" + at(0.99) + "\t" + at(1)
 }
 
 // chaosText describes a run for a terminal.
@@ -200,10 +197,7 @@ func chaosText(r chaosReport) string {
 	}
 
 	fmt.Fprintf(&b, "indexes     %s\n", r.Indexes)
-
-	h := r.Histories
-	fmt.Fprintf(&b, "histories   %d users, %d operations, %d writes without a response: %d not linearizable, "+
-		"%d undecided; %d counts checked\n", h.Users, h.Operations, h.Open, h.Illegal, h.Unknown, r.Counts)
+	b.WriteString(report.HistoriesText(r.Histories, r.Counts))
 	if r.Replication != nil {
 		fmt.Fprintf(&b, "replicas    %v\n", r.Replication)
 	}
@@ -212,7 +206,7 @@ func chaosText(r chaosReport) string {
 	if len(r.Wrong) > 0 || r.Stopped {
 		writes = "not verified against all acknowledged writes"
 	}
-	fmt.Fprintf(&b, "final state %d users, %s\n%s", r.Users, writes, r.Digests)
+	fmt.Fprintf(&b, "final state %s, %s\n%s", workload.UsersText(r.Users), writes, r.Digests)
 	for _, reason := range r.Wrong {
 		fmt.Fprintf(&b, "  wrong: %s\n", reason)
 	}

@@ -12,6 +12,7 @@ import (
 	"tandem/bench/fault"
 	"tandem/bench/load"
 	"tandem/bench/rig"
+	"tandem/bench/workload"
 	"tandem/cli/dev"
 	"tandem/shard"
 	"tandem/wire/proc"
@@ -100,7 +101,8 @@ func (c UpgradeCommand) Run(ctx context.Context) error {
 	// A mixed-version cluster that rejects every write would still be linearizable, so also fail the run if users could
 	// not be created.
 	if total.uncreated > 0 && !total.Stopped && len(total.Shortages) == 0 {
-		total.Wrong = append(total.Wrong, fmt.Sprintf("%d users could not be created within %v", total.uncreated, c.Settle))
+		total.Wrong = append(total.Wrong, fmt.Sprintf("%s could not be created within %v",
+			workload.UsersText(total.uncreated), c.Settle))
 	}
 
 	v := chaosVerdict(total, false, len(trials))

@@ -10,6 +10,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/load"
+	"tandem/bench/workload"
 	"tandem/cli/dev"
 )
 
@@ -29,8 +30,8 @@ type ReplicaResult struct {
 // ReplicaText formats a result for a terminal.
 func ReplicaText(r ReplicaResult) string {
 	if len(r.Unequal) == 0 {
-		return fmt.Sprintf("digests     %d shards, %d users: both replicas of each are equal (%v)\n",
-			r.Shards, r.Users, load.RoundDuration(r.Took)) + indexesText(r.Indexes) + uniqueText(r.Unique)
+		return fmt.Sprintf("digests     %d shards, %s: both replicas of each are equal (%v)\n",
+			r.Shards, workload.UsersText(r.Users), load.RoundDuration(r.Took)) + indexesText(r.Indexes) + uniqueText(r.Unique)
 	}
 
 	return fmt.Sprintf("digests     %d of %d shards DIFFER:\n  %s\n",
@@ -147,7 +148,7 @@ func describeDigest(d cluster.Digest) string {
 		return "fails: " + d.Error
 	}
 
-	records := fmt.Sprintf("%d users", d.Users)
+	records := workload.UsersText(d.Users)
 	if d.Reservations > 0 {
 		records += fmt.Sprintf(" and %d reservations", d.Reservations)
 	}

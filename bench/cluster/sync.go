@@ -46,9 +46,9 @@ type replicaStatus struct {
 // AskSync returns a node's views of all shards, and a description of what is out of sync. The description is empty if
 // every backup is in sync and none of the node's replicas reports an error.
 func AskSync(addr string) (views []View, problem string) {
-	views, err := dev.QueryJSON[[]View](addr, "VIEW")
+	views, err := AskViews(addr)
 	if err != nil {
-		return nil, fmt.Sprintf("query VIEW on %s: %v", addr, err)
+		return nil, err.Error()
 	}
 	for _, v := range views {
 		if !v.InSync {

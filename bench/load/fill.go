@@ -114,8 +114,9 @@ func Fill(ctx context.Context, service target.Service, set FillSettings) error {
 	}
 
 	elapsed := time.Since(start)
-	fmt.Printf("%d users in %v: %.0f users/s, %d errors\n",
-		users.Count-failed, elapsed.Round(time.Millisecond), float64(users.Count)/elapsed.Seconds(), failed)
+	fmt.Printf("%s in %v: %.0f users/s, %d errors\n",
+		workload.UsersText(users.Count-failed), elapsed.Round(time.Millisecond),
+		float64(users.Count)/elapsed.Seconds(), failed)
 
 	if failed > 0 {
 		return fillError(failures, users.First+users.Count)

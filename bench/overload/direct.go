@@ -63,7 +63,7 @@ func runDirect(ctx context.Context, c Command) error {
 			break
 		}
 		steps = append(steps, step)
-		fmt.Printf("%4d callers in %3d clients: %6.0f creates/s, %d failed; p99 %.0f ms, max %.0f ms; %d view changes\n",
+		fmt.Printf("callers %4d, clients %3d: %6.0f creates/s, %d failed; p99 %.0f ms, max %.0f ms; %d view changes\n",
 			step.Callers, step.Clients, step.Result.Rate, step.Result.Failed, step.Result.P99, step.Result.Max,
 			step.ViewChanges)
 	}
@@ -113,7 +113,7 @@ func directVerdict(steps []directStep, died error) check.Verdict {
 
 	var missed []string
 	for _, s := range steps {
-		name := fmt.Sprintf("%d callers in %d clients: ", s.Callers, s.Clients)
+		name := fmt.Sprintf("callers %d, clients %d: ", s.Callers, s.Clients)
 		if s.ViewChanges > 0 {
 			missed = append(missed, fmt.Sprintf("%s%d view changes", name, s.ViewChanges))
 		}

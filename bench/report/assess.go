@@ -102,8 +102,8 @@ func findWrong(o load.Outcome, job load.Job, checked checks) []string {
 
 	if h := checked.histories; h.Illegal > 0 {
 		wrong = append(wrong,
-			fmt.Sprintf("the histories of %d users are not linearizable; the first, of user %s, is drawn in %s",
-				h.Illegal, h.First, h.Page))
+			fmt.Sprintf("the histories of %s are not linearizable; the first, of user %s, is drawn in %s",
+				workload.UsersText(h.Illegal), h.First, h.Page))
 	}
 	wrong = append(wrong, checked.badCounts...)
 	wrong = append(wrong, checked.badValues...)
@@ -130,11 +130,11 @@ func findUnproven(ctx context.Context, back load.ReadBack, job load.Job, histori
 	var unproven []string
 	if histories.Unknown > 0 {
 		unproven = append(unproven,
-			fmt.Sprintf("checking the histories of %d users timed out (--check-timeout)", histories.Unknown))
+			fmt.Sprintf("checking the histories of %s timed out (--check-timeout)", workload.UsersText(histories.Unknown)))
 	}
 	if back.Attempted && back.Unreadable > 0 && !job.Partial {
 		unproven = append(unproven,
-			fmt.Sprintf("%d users could not be read back within %v", back.Unreadable, job.Settle))
+			fmt.Sprintf("%s could not be read back within %v", workload.UsersText(back.Unreadable), job.Settle))
 	}
 	if back.Attempted && back.Unreadable == 0 && back.CountErr != nil {
 		unproven = append(unproven, "the final COUNT failed: "+back.CountErr.Error())
@@ -150,10 +150,10 @@ func describeReadBack(back load.ReadBack) string {
 	case !back.Attempted:
 		return ""
 	case back.ListMismatch != "" || back.Unreadable > 0:
-		return fmt.Sprintf("%d users could not be read back; %s", back.Unreadable, back.ListMismatch)
+		return fmt.Sprintf("%s could not be read back; %s", workload.UsersText(back.Unreadable), back.ListMismatch)
 	}
 
-	text := fmt.Sprintf("%d users of this run exist", back.Present)
+	text := workload.UsersText(back.Present) + " of this run"
 	if back.Counted {
 		text += fmt.Sprintf(", COUNT is %d", back.Count)
 	}

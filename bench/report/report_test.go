@@ -41,9 +41,9 @@ func TestReadBackOmitsChecksNotMade(t *testing.T) {
 		want string
 	}{
 		{load.ReadBack{}, ""},
-		{load.ReadBack{Attempted: true, Present: 7}, "7 users of this run exist"},
+		{load.ReadBack{Attempted: true, Present: 7}, "7 users of this run"},
 		{load.ReadBack{Attempted: true, Present: 7, Counted: true, Count: 9, Walked: true},
-			"7 users of this run exist, COUNT is 9, each is listed once"},
+			"7 users of this run, COUNT is 9, each is listed once"},
 		{load.ReadBack{Attempted: true, Present: 7, Unreadable: 2}, "2 users could not be read back; "},
 	} {
 		if got := describeReadBack(c.back); got != c.want {

@@ -11,6 +11,7 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/load"
+	"tandem/bench/workload"
 )
 
 // Millis formats a duration as a number of milliseconds.
@@ -109,9 +110,7 @@ func writeGenerator(w io.Writer, g check.GeneratorStats) {
 func writeChecks(w io.Writer, r Report) {
 	h := r.Histories
 	if h.Users > 0 {
-		fmt.Fprintf(w, "histories   %d users, %d operations, %d writes without a response: "+
-			"%d not linearizable, %d not checked in time; %d counts checked\n",
-			h.Users, h.Operations, h.Open, h.Illegal, h.Unknown, r.Counts)
+		fmt.Fprint(w, HistoriesText(h, r.Counts))
 	}
 	if r.ReadBack != "" {
 		fmt.Fprintf(w, "read back   %s\n", r.ReadBack)
@@ -123,4 +122,11 @@ func writeChecks(w io.Writer, r Report) {
 	if h.Page != "" {
 		fmt.Fprintf(w, "violation   user %s, drawn in %s\n", h.First, h.Page)
 	}
+}
+
+// HistoriesText summarizes the checks of the histories and of the counts in a line.
+func HistoriesText(h check.HistoryResult, counts int) string {
+	return fmt.Sprintf("histories   %s, %d operations, %d writes without a response: %d not linearizable, "+
+		"%d not checked in time; %d counts checked\n",
+		workload.UsersText(h.Users), h.Operations, h.Open, h.Illegal, h.Unknown, counts)
 }

@@ -90,3 +90,11 @@ func Merge(u, fields User) User {
 	u.Attributes = attributes.Merge(u.Attributes, fields.Attributes)
 	return u
 }
+
+// UsersText returns "1 user", "2 users" and so on.
+func UsersText[N int | uint64](n N) string {
+	if n == 1 {
+		return "1 user"
+	}
+	return fmt.Sprintf("%d users", n)
+}
