@@ -3,6 +3,7 @@ package measure
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -186,12 +187,13 @@ const timeoutsNote = "Failure timeouts: tandem 120 ms, etcd 1 s, etcd-fast 100 m
 // Text returns the report as tables.
 func Text(r Report) string {
 	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight) // a line without tabs ends a table
 	for _, s := range r.Setup.Systems {
-		fmt.Fprintf(&b, "%s: %s\n", s.Name, s.Version)
+		fmt.Fprintf(w, "%s: %s\n", s.Name, s.Version)
 	}
-	fmt.Fprintln(&b, "Three nodes each, with synced writes. Tandem keeps two replicas; the peers keep three.")
-	fmt.Fprintln(&b, transportsNote)
-	fmt.Fprintf(&b, "Servers and client share %d cores, so a client's CPU time lowers its system's rate too.\n",
+	fmt.Fprintln(w, "Three nodes each, with synced writes. Tandem keeps two replicas; the peers keep three.")
+	fmt.Fprintln(w, transportsNote)
+	fmt.Fprintf(w, "Servers and client share %d cores, so a client's CPU time lowers its system's rate too.\n",
 		r.Setup.Cores)
 
 	for _, callers := range r.Setup.CallerCounts {
@@ -199,28 +201,29 @@ func Text(r Report) string {
 		if len(rows) == 0 {
 			continue
 		}
-		fmt.Fprintf(&b, "\nThroughput: %d callers, %d users; medians of %d × %g s; CPU time in µs per request\n",
+		fmt.Fprintf(w, "\nThroughput: %d callers, %d users; medians of %d × %g s; CPU time in µs per request\n",
 			callers, r.Setup.Users, r.Setup.Rounds, r.Setup.Seconds)
-		b.WriteString(throughputTable(rows))
+		writeThroughput(w, rows)
 	}
 	if len(r.Targets) > 0 {
-		b.WriteString("\nTargets; of the direct transport unless they name REST\n" + targetsTable(r.Targets))
+		fmt.Fprint(w, "\nTargets; of the direct transport unless they name REST\n")
+		writeTargets(w, r.Targets)
 	}
 	if len(r.Failover) > 0 {
-		fmt.Fprintf(&b, "\nFailover: the longest time without a success after a fault of the leader, in ms; medians of %d\n",
+		fmt.Fprintf(w, "\nFailover: the longest time without a success after a fault of the leader, in ms; medians of %d\n",
 			r.Setup.Trials)
-		b.WriteString(failoverTable(r.Failover) + timeoutsNote + "\n")
+		writeFailover(w, r.Failover)
+		fmt.Fprintln(w, timeoutsNote)
 	}
 
 	if hasStaleReads(r) {
-		b.WriteString("\n" + staleNote + "\n")
+		fmt.Fprint(w, "\n"+staleNote+"\n")
 	}
+	_ = w.Flush() // writing to a string cannot fail
 	return b.String()
 }
 
-func throughputTable(rows []ThroughputSummary) string {
-	var b strings.Builder
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
+func writeThroughput(w io.Writer, rows []ThroughputSummary) {
 	fmt.Fprintln(w, "\tsystem\tper s\tmin–max\tp50 ms\tp99 ms\tmax ms\tserver CPU\tclient CPU\tfailed\t"+
 		"REST's ratio\tmin–max\tdirect ratio\tmin–max\t")
 
@@ -230,9 +233,6 @@ func throughputTable(rows []ThroughputSummary) string {
 			t.Operation, t.System.Name+mark(t.System, t.Operation == loop.Read), t.Rate.Median, t.Rate.Min, t.Rate.Max,
 			t.P50, t.P99, t.Max, t.ServerCPU, t.ClientCPU, t.Failed, ratio)
 	}
-
-	_ = w.Flush() // writing to a string cannot fail
-	return b.String()
 }
 
 // ratioCells returns two cells of a table, which are empty if there is no ratio.
@@ -243,18 +243,13 @@ func ratioCells(r Spread) string {
 	return fmt.Sprintf("%.2f\t%.2f–%.2f", r.Median, r.Min, r.Max)
 }
 
-func failoverTable(rows []FailoverSummary) string {
-	var b strings.Builder
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
+func writeFailover(w io.Writer, rows []FailoverSummary) {
 	fmt.Fprintln(w, "fault\tsystem\twrites\tmin–max\treads\tmin–max\t")
 
 	for _, f := range rows {
 		fmt.Fprintf(w, "%s\t%s\t%.0f\t%.0f–%.0f\t%.0f%s\t%.0f–%.0f\t\n", f.Fault, f.System.Name, f.WriteGap.Median,
 			f.WriteGap.Min, f.WriteGap.Max, f.ReadGap.Median, mark(f.System, true), f.ReadGap.Min, f.ReadGap.Max)
 	}
-
-	_ = w.Flush() // writing to a string cannot fail
-	return b.String()
 }
 
 // mark returns the asterisk that refers to staleNote if a figure is for reads that may be stale, and otherwise "".

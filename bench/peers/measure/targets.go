@@ -2,8 +2,7 @@ package measure
 
 import (
 	"fmt"
-	"strings"
-	"text/tabwriter"
+	"io"
 
 	"tandem/bench/peers/loop"
 )
@@ -63,16 +62,11 @@ func targetsOf(rows []ThroughputSummary) []Target {
 	return targets
 }
 
-func targetsTable(targets []Target) string {
-	var b strings.Builder
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
+func writeTargets(w io.Writer, targets []Target) {
 	fmt.Fprintln(w, "\tcallers\ttarget\tmeasured\t\t")
 
 	verdicts := map[bool]string{true: "met", false: "MISSED"}
 	for _, t := range targets {
 		fmt.Fprintf(w, "%s\t%d\t%g\t%.2f\t%s\t\n", t.Name, t.Callers, t.Goal, t.Measured, verdicts[t.Met])
 	}
-
-	_ = w.Flush() // writing to a string cannot fail
-	return b.String()
 }

@@ -103,10 +103,10 @@ type httpEndpoint struct {
 	url    string
 }
 
-func newHTTPEndpoint(ctx context.Context, addr string) httpEndpoint {
+func newHTTPEndpoint(ctx context.Context, url string) httpEndpoint {
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: idleConnections}}
 	context.AfterFunc(ctx, client.CloseIdleConnections)
-	return httpEndpoint{client, "http://" + addr + "/api/user/"}
+	return httpEndpoint{client, url}
 }
 
 func (e httpEndpoint) Create(ctx context.Context, _ string, value []byte) error {
@@ -141,23 +141,4 @@ func (e httpEndpoint) send(ctx context.Context, method, key string, value []byte
 		return nil, fmt.Errorf("unexpected response %q", response.Status)
 	}
 	return bytes.TrimSuffix(body, []byte("\n")), err
-}
-
-// checkHealth returns nil if a gateway can reach the leader of every shard.
-func checkHealth(ctx context.Context, addr string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/healthz", nil)
-	if err != nil {
-		return err
-	}
-
-	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("/healthz: %s", response.Status)
-	}
-	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -104,7 +105,8 @@ func checkTandemReady(ctx context.Context, at Site) error {
 		}
 	}
 
-	return checkHealth(ctx, at.Addr(Nodes))
+	_, err := newHTTPEndpoint(ctx, "http://"+at.Addr(Nodes)).send(ctx, http.MethodGet, "/healthz", nil)
+	return err
 }
 
 func queryReplicas(ctx context.Context, addr string) ([]replica, error) {
@@ -156,5 +158,5 @@ func (c tandemCluster) Callers(ctx context.Context, n int) ([]Client, error) {
 }
 
 func (c tandemCluster) Endpoints(ctx context.Context) ([]Client, error) {
-	return []Client{newHTTPEndpoint(ctx, c.at.Addr(Nodes))}, nil
+	return []Client{newHTTPEndpoint(ctx, "http://"+c.at.Addr(Nodes)+"/api/user/")}, nil
 }
