@@ -34,7 +34,11 @@ func TestHandshakeFailureIsReportedOnce(t *testing.T) {
 		uuid.UUID([16]byte{9}).String() + ", expected " + uuid.UUID([16]byte{1}).String()
 	// The two sides take turns at rejecting the handshake, so either reason may be the latest.
 	reasons := map[string]bool{"the node rejects this gateway: another incarnation": true, foreign: true}
+	// A dial that times out replaces the reason until the next handshake.
 	all, text := r.readyz()
+	for end := time.Now().Add(fake.Patience); !strings.Contains(text, "incarnation") && time.Now().Before(end); {
+		all, text = r.readyz()
+	}
 	peers := ""
 	for _, c := range all.Checks {
 		if c.Name == "peers" {

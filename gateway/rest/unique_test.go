@@ -141,11 +141,12 @@ func (r *rig) transcript(query string) (text string) {
 	r.T.Helper()
 	for query != "" {
 		got := r.Do("GET", "/api/user"+query, "")
-		if got.Body != "[]\n" || text == "" { // a scan may end with an empty page
+		links, _, more := strings.Cut(got.Header.Get("Link"), `>; rel="next"`)
+		onlyResult := text == "" && !more
+		if got.Body != "[]\n" || onlyResult { // any page of a scan may be empty
 			text += fmt.Sprintln(got.Status, got.Header["X-Total-Count"], strings.Split(got.Header.Get("Link"), ",")[0], got.Body)
 		}
 
-		links, _, more := strings.Cut(got.Header.Get("Link"), `>; rel="next"`)
 		if query = ""; more {
 			query = links[strings.LastIndex(links, "<")+1:]
 		}
