@@ -52,6 +52,33 @@ func issue(t testing.TB, key any, id string, method jwt.SigningMethod, other jwt
 	return text
 }
 
+func TestEachInvalidJWTHasItsReason(t *testing.T) {
+	key, set := signer(t, "k1")
+	stranger, _ := signer(t, "k1")
+	var log strings.Builder
+	find := openKeys(t, keyFile(t, set), slog.New(slog.NewTextHandler(&log, nil)))
+
+	hour, es := time.Hour, jwt.SigningMethodES256
+	for i, c := range []struct{ sent, reason string }{
+		{issue(t, key, "k1", es, jwt.MapClaims{"exp": time.Now().Add(-hour).Unix()}), "expired"},
+		{issue(t, key, "k1", es, jwt.MapClaims{"exp": nil}), "a claim is missing"},
+		{issue(t, key, "k1", es, jwt.MapClaims{"nbf": time.Now().Add(hour).Unix()}), "not valid yet"},
+		{issue(t, key, "k1", es, jwt.MapClaims{"aud": "shop"}), "wrong audience"},
+		{issue(t, key, "k1", es, jwt.MapClaims{"iss": "https://elsewhere"}), "wrong issuer"},
+		{issue(t, key, "k2", es, nil), "unknown key"},
+		{issue(t, stranger, "k1", es, nil), "wrong signature"},
+		{issue(t, []byte(set), "k1", jwt.SigningMethodHS256, nil), "wrong signature"},
+		{issue(t, jwt.UnsafeAllowNoneSignatureType, "k1", jwt.SigningMethodNone, nil), "wrong signature"},
+	} {
+		log.Reset()
+		_, err := find(c.sent)
+		isLogged := strings.Contains(log.String(), c.reason) && !strings.Contains(log.String(), c.sent)
+		if err == nil || !strings.Contains(err.Error(), c.reason) || !isLogged {
+			t.Errorf("%d: got %v, want %q; the log has %s", i, err, c.reason, &log)
+		}
+	}
+}
+
 // Open succeeds even if the key server fails.
 func TestKeysFromURL(t *testing.T) {
 	key, set := signer(t, "k1")

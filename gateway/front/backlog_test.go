@@ -13,8 +13,8 @@ import (
 )
 
 func TestEmptyBacklogAdmitsNoNewConnection(t *testing.T) {
-	socket := listenOnLoopback(t)
-	client := dialAndSend(t, socket, "a")
+	socket := fake.Listen(t)
+	client := fake.DialAndSend(t, socket, "a")
 	server, err := socket.Accept()
 	if err != nil {
 		t.Fatal(err)

@@ -6,10 +6,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"tandem/gateway/gatewaytest/fake"
 )
 
 func TestAClientThatAcceptsNothingIsDisconnected(t *testing.T) {
-	listener := listenOnLoopback(t)
+	listener := fake.Listen(t)
 	if err := DetectStalls(listener, 300*time.Millisecond); err != nil {
 		t.Fatal(err)
 	}

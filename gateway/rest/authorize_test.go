@@ -2,6 +2,8 @@ package rest
 
 import (
 	"bytes"
+	"crypto/ed25519"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,35 +24,42 @@ import (
 	"tandem/gateway/metrics"
 )
 
-// TestJWTs checks that each kind of invalid JWT gets a 401 and its own reason in the log.
+// The login service's key, and the JWK Set that publishes it.
+var (
+	loginPublic, loginKey, _ = ed25519.GenerateKey(nil)
+	loginKeys                = fmt.Sprintf(`{"keys":[{"kty":"OKP","crv":"Ed25519","x":%q}]}`,
+		base64.RawURLEncoding.EncodeToString(loginPublic))
+)
+
+// signJWT adds the required claims, and signs them all.
+func signJWT(t *testing.T, claims jwt.MapClaims) string {
+	claims["aud"], claims["iss"], claims["exp"] = "tandem", "https://login.example", time.Now().Add(time.Hour).Unix()
+	text, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(loginKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+// TestJWTs checks that a JWT's role applies, and that an invalid one gets a 401 with its reason. Package auth tests
+// the other reasons.
 func TestJWTs(t *testing.T) {
-	key, set := signer(t, "k1")
-	stranger, _ := signer(t, "k1")
 	file, log := filepath.Join(t.TempDir(), "jwks"), bytes.Buffer{}
-	if err := os.WriteFile(file, []byte(set), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(loginKeys), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	sources := auth.Config{JWTKeys: file, JWTAudience: "tandem", JWTIssuer: "https://login.example", JWTRoles: "roles"}
 	w := &Service{HasKeys: make(chan struct{}), Metrics: metrics.New(), Log: slog.New(slog.NewTextHandler(&log, nil))}
 	handler := guarded(t, w, sources, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(299) }))
-	hour, es := time.Hour, jwt.SigningMethodES256
 	for i, c := range []struct {
 		sent   string
 		want   int
 		reason string
 	}{
-		{issue(t, key, "k1", es, nil), 299, ""},
-		{issue(t, key, "k1", es, jwt.MapClaims{"roles": "read"}), 403, ""},
-		{issue(t, key, "k1", es, jwt.MapClaims{"roles": nil}), 403, ""},
-		{issue(t, key, "k1", es, jwt.MapClaims{"exp": time.Now().Add(-hour).Unix()}), 401, "expired"},
-		{issue(t, key, "k1", es, jwt.MapClaims{"exp": nil}), 401, "a claim is missing"},
-		{issue(t, key, "k1", es, jwt.MapClaims{"nbf": time.Now().Add(hour).Unix()}), 401, "not valid yet"},
-		{issue(t, key, "k1", es, jwt.MapClaims{"aud": "shop"}), 401, "wrong audience"},
-		{issue(t, key, "k1", es, jwt.MapClaims{"iss": "https://elsewhere"}), 401, "wrong issuer"},
-		{issue(t, key, "k2", es, nil), 401, "unknown key"},
-		{issue(t, stranger, "k1", es, nil), 401, "wrong signature"},
-		{issue(t, []byte(set), "k1", jwt.SigningMethodHS256, nil), 401, "wrong signature"},
-		{issue(t, jwt.UnsafeAllowNoneSignatureType, "k1", jwt.SigningMethodNone, nil), 401, "wrong signature"},
+		{signJWT(t, jwt.MapClaims{"roles": []string{"write"}}), 299, ""},
+		{signJWT(t, jwt.MapClaims{"roles": "read"}), 403, ""},
+		{signJWT(t, jwt.MapClaims{}), 403, ""},
+		{signJWT(t, jwt.MapClaims{"roles": "write", "nbf": time.Now().Add(time.Hour).Unix()}), 401, "not valid yet"},
 		{"a.b.c", 401, "malformed"},
 	} {
 		log.Reset()
@@ -71,14 +80,13 @@ func TestJWTs(t *testing.T) {
 // JWT.
 func TestNotReadyWithoutKeys(t *testing.T) {
 	t.Parallel()
-	_, set := signer(t, "k1")
 	available := atomic.Bool{}
 	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !available.Load() {
 			http.NotFound(w, r)
 			return
 		}
-		fmt.Fprint(w, set)
+		fmt.Fprint(w, loginKeys)
 	}))
 	defer login.Close()
 

@@ -80,13 +80,13 @@ func withLookup(t *testing.T, r *rig, lookup auth.Lookup) gatewaytest.Client {
 	return gatewaytest.Client{T: t, URL: server.URL}
 }
 
-// openLookup returns a Lookup for the tokens shop, shop-next and billing, and for the JWTs of a key set.
-func openLookup(t *testing.T, r *rig, keys string) auth.Lookup {
+// openLookup returns a Lookup for the tokens shop, shop-next and billing, and for the JWTs of signJWT.
+func openLookup(t *testing.T, r *rig) auth.Lookup {
 	c := auth.Config{Tokens: filepath.Join(t.TempDir(), "tokens"), JWTKeys: filepath.Join(t.TempDir(), "keys"),
 		JWTAudience: "tandem", JWTIssuer: "https://login.example", JWTRoles: "roles"}
 	tokens := fmt.Sprintf("%s write shop\n%s write shop\n%s write billing\n",
 		hashed("shop"), hashed("shop-next"), hashed("billing"))
-	for path, text := range map[string]string{c.Tokens: tokens, c.JWTKeys: keys} {
+	for path, text := range map[string]string{c.Tokens: tokens, c.JWTKeys: loginKeys} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -102,10 +102,9 @@ func openLookup(t *testing.T, r *rig, keys string) auth.Lookup {
 func TestIdempotencyKeysBelongToTheCaller(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
-	key, set := signer(t, "k1")
-	gateway := withLookup(t, r, openLookup(t, r, set))
+	gateway := withLookup(t, r, openLookup(t, r))
 	signed := func(subject, id string) string {
-		return issue(t, key, "k1", jwt.SigningMethodES256, jwt.MapClaims{"sub": subject, "jti": id})
+		return signJWT(t, jwt.MapClaims{"roles": "write", "sub": subject, "jti": id})
 	}
 
 	r.Must(201, "POST", "/api/user/", ada)
@@ -144,8 +143,7 @@ func TestIDsWithoutAuthenticationAreAsReleased(t *testing.T) {
 func TestWaitForAKeyIsNotPartOfTheDeadline(t *testing.T) {
 	const deadline = 2 * time.Second
 	r := newRig(t, deadline, deadline/2)
-	_, set := signer(t, "k1")
-	lookup := openLookup(t, r, set)
+	lookup := openLookup(t, r)
 
 	gateway := withLookup(t, r, func(sent string) (auth.Token, error) {
 		time.Sleep(deadline)

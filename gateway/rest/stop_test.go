@@ -34,29 +34,19 @@ func TestTheFrontStops(t *testing.T) {
 			return fake.Respond, nil
 		})
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := fake.Listen(t)
 	stopping := make(chan struct{})
 	_, over := front.New(Routes(r.service), listener, slog.New(slog.DiscardHandler), stopping)
-	open := [2]net.Conn{}
-	for i := range open {
-		if open[i], err = net.Dial("tcp", listener.Addr().String()); err != nil {
-			t.Fatal(err)
-		}
-		defer open[i].Close()
-		_ = open[i].SetDeadline(time.Now().Add(fake.Patience))
-	}
-	_, _ = io.WriteString(open[0], "GET /api/user/a HTTP/1.1\r\nHost: x\r\n\r\n")
+	idle := fake.DialAndSend(t, listener, "")
+	busy := fake.DialAndSend(t, listener, getNobody)
 	<-began
 	listener.Close()
 	close(stopping)
-	if all, err := io.ReadAll(open[1]); err != nil || len(all) > 0 {
+	if all, err := io.ReadAll(idle); err != nil || len(all) > 0 {
 		t.Errorf("the idle one: %q, %v", all, err)
 	}
 	close(goOn)
-	if all, err := io.ReadAll(open[0]); err != nil || !strings.HasPrefix(string(all), "HTTP/1.1 404 ") {
+	if all, err := io.ReadAll(busy); err != nil || !strings.HasPrefix(string(all), "HTTP/1.1 404 ") {
 		t.Errorf("the one under way: %q, %v", all, err)
 	}
 	select {
@@ -77,7 +67,7 @@ type stoppable struct {
 
 func newStoppable(t *testing.T, period time.Duration) stoppable {
 	r := newRig(t, ample, ample/2)
-	socket := listenOnLoopback(t)
+	socket := fake.Listen(t)
 
 	w := r.service
 	g := stoppable{r, socket, front.Serve(socket, Routes(w), Routes(w), w.Draining, w.Metrics, w.Log),
@@ -91,34 +81,6 @@ func newStoppable(t *testing.T, period time.Duration) stoppable {
 	}()
 
 	return g
-}
-
-func listenOnLoopback(t *testing.T) net.Listener {
-	socket, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { socket.Close() })
-
-	return socket
-}
-
-// dialAndSend opens a connection, sends text and leaves the connection open.
-func dialAndSend(t *testing.T, socket net.Listener, text string) net.Conn {
-	t.Helper()
-
-	conn, err := net.Dial("tcp", socket.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-
-	_ = conn.SetDeadline(time.Now().Add(fake.Patience))
-	if _, err = io.WriteString(conn, text); err != nil {
-		t.Fatal(err)
-	}
-
-	return conn
 }
 
 func awaitSignal(t *testing.T, signal <-chan struct{}, what string) {
@@ -164,12 +126,12 @@ func TestCtrlCSkipsTheDrainAndEndsIdleConnections(t *testing.T) {
 	g := newStoppable(t, time.Hour)
 
 	for _, path := range []string{"/api/user/nobody", "/livez", "/status/events"} {
-		conn := dialAndSend(t, g.socket, "GET "+path+" HTTP/1.1\r\nHost: x\r\n\r\n")
+		conn := fake.DialAndSend(t, g.socket, "GET "+path+" HTTP/1.1\r\nHost: x\r\n\r\n")
 		if _, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil {
 			t.Fatal(path, err)
 		}
 	}
-	dialAndSend(t, g.socket, "")
+	fake.DialAndSend(t, g.socket, "")
 
 	g.signals <- syscall.SIGINT
 	awaitSignal(t, g.stopped, "the stop")
@@ -183,7 +145,7 @@ func TestStopFinishesRequestsThatHaveBegun(t *testing.T) {
 	for _, cut := range []int{3, 20, 40, 100} {
 		body := fmt.Sprintf(`{"id":"u%d","name":"%s","email":"e","group":1}`, cut, strings.Repeat("n", 100))
 		request := fmt.Sprintf("POST /api/user HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
-		rests[dialAndSend(t, g.socket, request[:cut])] = request[cut:]
+		rests[fake.DialAndSend(t, g.socket, request[:cut])] = request[cut:]
 	}
 
 	g.signals <- syscall.SIGTERM

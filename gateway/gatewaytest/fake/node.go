@@ -3,12 +3,10 @@ package fake
 import (
 	"bufio"
 	"cmp"
-	"errors"
 	"net"
 	"slices"
 	"strconv"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -64,27 +62,6 @@ type Node struct {
 	deaf          bool
 	received      []*wire.Message
 	hello         *wire.Message
-}
-
-// reserveAddress returns a loopback address that nobody else is given until the test ends, even while nothing listens
-// there. Otherwise a gateway that redials a stopped node could reach a node of another test.
-func reserveAddress(t testing.TB) string {
-	t.Helper()
-	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { syscall.Close(fd) })
-
-	// With SO_REUSEADDR, a listener that asks for this very port can still have it.
-	err = errors.Join(syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1),
-		syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
-	bound, nameErr := syscall.Getsockname(fd)
-	if err := errors.Join(err, nameErr); err != nil {
-		t.Fatal(err)
-	}
-
-	return "127.0.0.1:" + strconv.Itoa(bound.(*syscall.SockaddrInet4).Port)
 }
 
 // Listen accepts connections on address in the background.

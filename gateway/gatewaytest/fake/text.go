@@ -35,11 +35,7 @@ type TextPort struct {
 
 // StartTextPort starts a node that responds only to STATUS, like one that waits to be added.
 func StartTextPort(t testing.TB, name string) TextPort {
-	listener, err := net.Listen("tcp", reserveAddress(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
+	listener := Listen(t)
 
 	n := TextPort{proc.Member{Name: name, Address: listener.Addr().String()}, listener, &atomic.Pointer[Script]{},
 		make(chan string, 100), &atomic.Int64{}}
