@@ -9,8 +9,12 @@ MODFILE := $(CURDIR)/bin/build.mod
 # Extra flags for every go command, such as -trimpath.
 BUILDFLAGS :=
 
+# With CHECK_SKIPS=1, which CI sets, every "go test" fails on a skip that .ci/allowed-skips does not list.
+TEST_RUNNER := $(if $(CHECK_SKIPS),'$(CURDIR)/.ci/check-skips')
+COMMON_FLAGS := -buildvcs=false $(if $(CHECK_SKIPS),"-exec=$(TEST_RUNNER)")
+
 # The caller's Go environment must not affect the build.
-export GOFLAGS := -buildvcs=false "-modfile=$(MODFILE)" $(BUILDFLAGS)
+export GOFLAGS := $(COMMON_FLAGS) "-modfile=$(MODFILE)" $(BUILDFLAGS)
 export GOWORK := off
 export CGO_ENABLED := 1
 unexport GOOS GOARCH
@@ -19,6 +23,8 @@ PROC := tandem/wire/proc
 COMMIT := $(shell git describe --always --dirty 2>/dev/null)
 SYFT := github.com/anchore/syft/cmd/syft@v1.57.2
 PACKAGES := g++ librocksdb-dev
+# What tests run, as PROGRAM or PROGRAM:PACKAGE.
+TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat curl jq python3 node:nodejs systemd-analyze:systemd
 SOURCES := bench cli client gateway node shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
 RACE := ./wire/... ./node/... ./gateway/... ./client/... ./cli/...
@@ -78,9 +84,9 @@ deps: ## install the build dependencies that are missing: g++ and librocksdb-dev
 	@node/store/binding.sh modfile "$(MODFILE)"
 
 # Debian starts a package's service when it installs the package, so this stops and disables each service that it adds.
-test-deps: deps ## install tshark, Prometheus, Chromium, nginx, HAProxy and kcat; a few tests are skipped without them
-	@missing=; for p in tshark prometheus chromium nginx haproxy kcat; do \
-	  PATH=$$PATH:/usr/sbin command -v $$p >/dev/null || missing="$$missing $$p"; done; \
+test-deps: deps ## install the programs that some tests need, such as tshark, Prometheus and Chromium
+	@missing=; for p in $(TEST_PROGRAMS); do \
+	  PATH=$$PATH:/usr/sbin command -v $${p%:*} >/dev/null || missing="$$missing $${p#*:}"; done; \
 	[ -n "$$missing" ] || exit 0; \
 	echo "installing:$$missing"; $(SUDO) apt-get update -qq; \
 	$(SUDO) env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing fonts-liberation >/dev/null; \
@@ -172,7 +178,7 @@ upgrade: build ## test a rolling upgrade from each supported release to this bui
 # - GOGC speeds up the compiler. It is removed from the environment of the tests.
 # - go vet is left to "make lint".
 # - Many tests wait for timeouts, so more packages and tests run at a time than there are CPUs.
-GOTEST = GOGC=400 go test -exec 'env -u GOGC' -vet=off -parallel 8 \
+GOTEST = GOGC=400 go test -exec "env -u GOGC $(TEST_RUNNER)" -vet=off -parallel 8 \
   $(if $(FULL),-tags nokubernetes,-tags 'nokubernetes noopenapi' -skip '^($(SLOW_TESTS))$$')
 # The packages whose tests take longest start first, so that the others compile meanwhile.
 SLOWEST := ./gateway/rest ./node ./node/store
@@ -191,12 +197,14 @@ storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=
 	@go test -timeout 20m $(TESTFLAGS) $(STORAGE)
 
 # -count=1 because go test's cache does not see the sources of the binaries that these tests build.
-e2e: deps ## run all end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
+# One test runs the last released gateway that knows no unique constraints.
+e2e: deps ## run the end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
+	@$(MAKE) build-release RELEASE=9d73a358
 	@go test -count=1 -timeout 20m $(TESTFLAGS) ./bench/e2e
 
 # These packages import the clients of etcd and NATS, but not their servers, which take minutes to compile.
 peers-test: ## run the unit tests of the comparison with etcd and NATS; TESTFLAGS=go test flags
-	@$(PEERS_GO) test $(TESTFLAGS) ./measure ./system
+	@$(PEERS_GO) test $(COMMON_FLAGS) $(TESTFLAGS) ./measure ./system
 
 # A test binary rejects unknown flags, so this selects the packages whose tests define -bylibrary.
 nethttp-test: deps ## run the gateway's tests with net/http serving every request, instead of the gateway's own HTTP front
@@ -256,7 +264,7 @@ fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or
 	done
 
 # These targets do not link RocksDB, so they run without MODFILE.
-sim planted sbom: GOFLAGS := -buildvcs=false
+sim planted sbom: GOFLAGS := $(COMMON_FLAGS)
 
 # A failing seed is printed with the command that replays it step by step.
 sim: ## run the simulator; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, RESIZE=1 to add, drain and replace nodes, WITNESS=1 with witnesses, FEED=1 with consumers of the change feed, INDEX=1 with indexes, ATTRIBUTES=1 with attributes, UNIQUE=1 with unique constraints, SECONDS=time limit

@@ -44,6 +44,8 @@ jobs:
     # the images have Debian 13's.
     runs-on: ubuntu-24.04
     timeout-minutes: 45
+    env:
+      CHECK_SKIPS: 1
     steps:
       - uses: actions/checkout@v4
         with:

@@ -96,9 +96,12 @@ func TestTranscripts(t *testing.T) {
 // tshark must find as many frames of each kind as the tap does in the same capture, and no malformed ones.
 func TestDissectorReadsARealRun(t *testing.T) {
 	t.Parallel()
+	if os.Getuid() != 0 {
+		t.Skip("capturing packets requires root")
+	}
 	for _, name := range []string{"tshark", "dumpcap"} {
-		if _, err := exec.LookPath(name); err != nil || os.Getuid() != 0 {
-			t.Skip("this test needs root and tshark: apt-get install tshark")
+		if _, err := exec.LookPath(name); err != nil {
+			t.Skip(name + " is not installed; run make test-deps")
 		}
 	}
 	plan, dir := planTest(t, 3), t.TempDir()
