@@ -31,8 +31,14 @@ RACE := ./wire/... ./node/... ./gateway/... ./client/... ./cli/...
 RACEFLAGS := -race -gcflags=all=-dwarf=false
 # The end-to-end tests that "make test" includes.
 SMOKE := TestUsersThroughREST|TestARunOnAClusterOfItsOwn|TestSettingsPage|TestARightServerPasses|TestWrongAnswersAreFound
-# Slow tests in other packages, which run external programs or simulate many power losses.
-SLOW_TESTS := TestPowerLoss|TestTheRecipesRun|TestTheFeedRecipeRuns|TestDissectorKnowsEveryField
+# Tests in other packages that take seconds of CPU time. Most run external programs, or repeat one check many times.
+SLOW_TESTS := TestPowerLoss.* TestFlippedBitInTheWALIsCorruption TestAGetNeverHidesAnUnreadableBlock \
+  TestReplayMatchesTheVerdict TestCopiesFromAnyMomentsOfAnOperation TestAPurgeRemovesStaleReservations \
+  TestAPurgeStartsByItselfAndWaitsForScans TestBothReplicasCompactAfterAMassDelete \
+  TestTheRecipesRun TestTheFeedRecipeRuns TestALookupRespondsLikeAnIndexOrAScan TestEveryWalkVisitsEachUserOnce \
+  TestLargestUsersWithAttributesAreRestored TestInterruptedUndoIsRepeated TestResumedRestoreKeepsItsState \
+  TestEndlessInputIsRefused TestSalvageAfterDamageAtEveryByte TestSimRepeats TestSimSameTrace \
+  TestServiceAfterAStallOfACandidate TestServiceLeaderKilled TestServiceRecordsRoundTrip
 # The packages that call RocksDB, or read its files or errors.
 STORAGE := ./node/store ./node/migrate ./node/offline ./node/startup ./node/disk
 FUZZTIME := 10s
@@ -172,23 +178,23 @@ upgrade: build ## test a rolling upgrade from each supported release to this bui
 	done
 
 # "make test" must be quick on a new machine:
-# - It omits the OpenAPI validator, which takes four minutes of CPU time to compile, and SLOW_TESTS. FULL=1 includes
-#   both, and .ci/run sets it.
+# - It omits the OpenAPI validator, which takes four minutes of CPU time to compile, SLOW_TESTS, most of TestSim's
+#   seeds, and the unit tests of bench, which take long to link. FULL=1 includes them all, and .ci/run sets it.
 # - It omits the Kubernetes API, which only a test of "make e2e" needs.
 # - GOGC speeds up the compiler. It is removed from the environment of the tests.
 # - go vet is left to "make lint".
 # - Many tests wait for timeouts, so more packages and tests run at a time than there are CPUs.
 GOTEST = GOGC=400 go test -exec "env -u GOGC $(TEST_RUNNER)" -vet=off -parallel 8 \
-  $(if $(FULL),-tags nokubernetes,-tags 'nokubernetes noopenapi' -skip '^($(SLOW_TESTS))$$')
+  $(if $(FULL),-tags nokubernetes,-tags 'nokubernetes noopenapi' -short -skip '^($(subst $() ,|,$(SLOW_TESTS)))$$')
 # The packages whose tests take longest start first, so that the others compile meanwhile.
-SLOWEST := ./gateway/rest ./node ./node/store
+SLOWEST := ./gateway/rest ./node ./cli ./node/store ./shard/sim ./shard/views
 
-test: deps ## run the unit tests and an end-to-end smoke test; FULL=1 adds the slow tests and validates responses against openapi.yaml, TESTFLAGS=go test flags
+test: deps ## run the unit tests and an end-to-end smoke test; FULL=1 adds the slow tests and those of bench, and validates responses against openapi.yaml, TESTFLAGS=go test flags
 	@$(MAKE) -j2 unit-test smoke-test
 
 # The two parts of "make test". They run side by side, because the smoke test mostly waits.
 unit-test:
-	@$(GOTEST) -p $$(($$(nproc) + 3)) -timeout 20m $(TESTFLAGS) $(SLOWEST) $$(go list ./... | grep -Ev '/bench/(lint|e2e)$$')
+	@$(GOTEST) -p $$(($$(nproc) + 3)) -timeout 20m $(TESTFLAGS) $(SLOWEST) $$(go list ./... | grep -Ev '^tandem/bench$(if $(FULL),/(lint|e2e)$$)')
 
 smoke-test:
 	@$(GOTEST) -count=1 -run '^($(SMOKE))$$' $(TESTFLAGS) ./bench/e2e
