@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -19,7 +20,6 @@ import (
 
 // checkIndexName returns an error unless name is an index or, with unique, a field that can be unique.
 func checkIndexName(name string, unique bool) error {
-	_, err := shard.ParseIndex(name)
 	switch {
 	case unique:
 		return shard.CheckField(name)
@@ -27,7 +27,7 @@ func checkIndexName(name string, unique bool) error {
 		return fmt.Errorf("%q cannot have an index, only a unique constraint: add --unique", name)
 	}
 
-	return err
+	return shard.CheckIndex(name)
 }
 
 // checkResult is the outcome of a constraint's check, as "tandem index create --unique" prints it.
@@ -44,10 +44,21 @@ type sharedValue struct {
 }
 
 // createConstraint runs "tandem index create --unique".
-func createConstraint(out printer, gateway httpapi.Client, field string, wait bool) error {
-	change, err := httpapi.CreateConstraint(gateway, field)
-	if err != nil {
+func createConstraint(out printer, gateway httpapi.Client, field string, dryRun, wait bool) error {
+	create := httpapi.CreateConstraint
+	if dryRun {
+		create = httpapi.ProjectConstraint
+	}
+	change, err := create(gateway, field)
+	warnOfSpace(out, change.Projection)
+
+	switch {
+	case dryRun && httpapi.StatusOf(err) == http.StatusBadRequest: // the field is valid, so the parameter is unknown
+		return requestFailure(errors.New("the gateway's release has no dry run for a constraint; upgrade it"))
+	case err != nil:
 		return requestFailure(explainOldGateway(gateway, err))
+	case dryRun:
+		return printResult(out, change, describeProjection("the constraint on "+field, change.Projection), "")
 	}
 
 	text := fmt.Sprintf("The unique constraint on %s is enabled. The nodes check the users, even if this command ends.\n",

@@ -14,6 +14,7 @@ import (
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/shard"
 )
 
 // indexCommands is the grammar of "tandem index".
@@ -85,15 +86,15 @@ func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
 type indexCreateFlags struct {
 	Name   string `arg:"" help:"The index: email or group. With --unique: email or attributes.KEY." complete:"email,group"`
 	Unique bool   `help:"Instead of an index, create a constraint that refuses duplicates, and list the existing ones." env:"-"`
-	Force  bool   `help:"Create it even if the cluster then takes more than twice the size of its users' JSON." env:"-"`
+	Force  bool   `help:"Create the index even if users and indexes then take more than twice the users' JSON." env:"-"`
 	DryRun bool   `help:"Show the projected space, and change nothing." xor:"mode" env:"-"`
 	waitFlags
 }
 
 // Validate is called by kong.
 func (flags indexCreateFlags) Validate() error {
-	if flags.Unique && (flags.Force || flags.DryRun) {
-		return errors.New("--force and --dry-run are about the space of an index, and cannot be used with --unique")
+	if flags.Unique && flags.Force {
+		return errors.New("--force cannot be used with --unique: a constraint is never refused for its space")
 	}
 
 	return checkIndexName(flags.Name, flags.Unique)
@@ -103,7 +104,7 @@ func (flags indexCreateFlags) Validate() error {
 // the last state of the indexes that it saw.
 func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
 	if flags.Unique {
-		return createConstraint(out, gateway, flags.Name, flags.waits(true))
+		return createConstraint(out, gateway, flags.Name, flags.DryRun, flags.waits(true))
 	}
 
 	change, err := httpapi.CreateIndex(gateway, flags.Name, true, false)
@@ -113,14 +114,16 @@ func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
 
 	refused := change.Projection.NeedsForce && !flags.Force
 	if flags.DryRun || refused || !out.isJSON {
-		if err = printResult(out, change, describeProjection(flags.Name, change.Projection), ""); err != nil {
+		if err = printResult(out, change, describeProjection("the index "+flags.Name, change.Projection), ""); err != nil {
 			return err
 		}
 	}
+	warnOfSpace(out, change.Projection)
+
 	switch {
 	case refused:
 		return exitError{exitConflict, fmt.Errorf("the cluster would take more than %d times the size of its users' "+
-			"JSON; pass --force to create the index anyway", api.MaxIndexRatio)}
+			"JSON; pass --force to create the index anyway", shard.MaxSpaceRatio)}
 	case flags.DryRun:
 		return nil
 	}
@@ -151,14 +154,21 @@ func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
 }
 
 // describeProjection returns the lines that show a projection.
-func describeProjection(name string, p *api.IndexProjection) string {
+func describeProjection(what string, p *api.IndexProjection) string {
 	if p.JSONBytes == 0 {
-		return fmt.Sprintf("With %d users, the size of the index cannot be estimated yet.\n", p.Users)
+		return fmt.Sprintf("With %s, the size of %s cannot be estimated yet.\n", quantity(p.Users, "user"), what)
 	}
 
-	return fmt.Sprintf("Projected for %d users, on both replicas: %s for the index %s, and %s in all.\n"+
-		"That is %.2f times the %s of their JSON.\n", p.Users, binarySize(p.IndexBytes), name,
-		binarySize(p.TotalBytes), p.Ratio, binarySize(p.JSONBytes))
+	return fmt.Sprintf("Projected for %s, on both replicas: %s for %s, and %s in all.\n"+
+		"That is %.2f times the %s of their JSON, after compaction.\n", quantity(p.Users, "user"),
+		binarySize(p.IndexBytes), what, binarySize(p.TotalBytes), p.Ratio, binarySize(p.JSONBytes))
+}
+
+// warnOfSpace logs the warning of a projection. A gateway of an earlier release sends none for a constraint.
+func warnOfSpace(out printer, p *api.IndexProjection) {
+	if p != nil && p.Warning != "" {
+		fmt.Fprintln(out.log, "warning:", printable(p.Warning))
+	}
 }
 
 // indexDropFlags are the flags of "tandem index drop".
@@ -260,8 +270,8 @@ func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait
 
 // describeStall returns a message with the progress of a stalled index, and the nodes that cannot be reached.
 func describeStall(all api.ClusterIndexes, index api.IndexStatus, name string) string {
-	text := fmt.Sprintf("the index %s makes no progress: it is ready on %d of %d replicas, in %d of %d shards", name,
-		index.ReadyReplicas, 2*all.Shards, index.ReadyShards, all.Shards)
+	text := fmt.Sprintf("the index %s makes no progress: it is ready on %d of %d replicas, in %d of %s", name,
+		index.ReadyReplicas, 2*all.Shards, index.ReadyShards, quantity(all.Shards, "shard"))
 	if index.ReadyShards > 0 && index.ReadyShards == all.Shards {
 		text += ", which is enough for queries"
 	}

@@ -38,6 +38,12 @@ func ParseIndex(name string) (Index, error) {
 	return Index(i), nil
 }
 
+// CheckIndex returns an ErrIndexName unless an index has the given name.
+func CheckIndex(name string) error {
+	_, err := ParseIndex(name)
+	return err
+}
+
 // IndexSet has one bit for each index.
 type IndexSet uint8
 

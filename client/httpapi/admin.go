@@ -94,10 +94,12 @@ func decodeIndexes(got reply, err error) (api.ClusterIndexes, error) {
 
 // CreateIndex enables an index, or with dryRun only estimates its size. In both cases, the result's Projection is set.
 func CreateIndex(c Client, name string, dryRun, force bool) (api.IndexChange, error) {
-	var change api.IndexChange
 	path := fmt.Sprintf("%s/%s?dryRun=%t&force=%t", indexesPath, url.PathEscape(name), dryRun, force)
+	return decodeProjection(send(c, request{method: http.MethodPut, path: path, changesNothing: dryRun}))
+}
 
-	got, err := send(c, request{method: http.MethodPut, path: path, changesNothing: dryRun})
+func decodeProjection(got reply, err error) (api.IndexChange, error) {
+	var change api.IndexChange
 	if err == nil && (json.Unmarshal(got.body, &change) != nil || change.Projection == nil) {
 		err = errNotIndexes
 	}

@@ -25,6 +25,12 @@ func CreateConstraint(c Client, field string) (api.IndexChange, error) {
 	return decodeChange(send(c, request{method: http.MethodPut, path: constraintsPath + url.PathEscape(field)}))
 }
 
+// ProjectConstraint is a dry run of CreateConstraint. A gateway of an earlier release rejects it.
+func ProjectConstraint(c Client, field string) (api.IndexChange, error) {
+	path := constraintsPath + url.PathEscape(field) + "?dryRun=true"
+	return decodeProjection(send(c, request{method: http.MethodPut, path: path, changesNothing: true}))
+}
+
 // DropConstraint begins to drop the constraint on a field.
 func DropConstraint(c Client, field string) (api.IndexChange, error) {
 	return decodeChange(send(c, request{method: http.MethodDelete, path: constraintsPath + url.PathEscape(field)}))

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -32,8 +31,8 @@ func overviewConstraints(reports []nodeReport, shards []api.ShardOverview) (all 
 		users += s.Users
 	}
 
-	for _, c := range latestList(lists).Constraints {
-		status := describeConstraint(mergeWalks(c, lists), len(shards), users)
+	for _, c := range mergeLists(lists).Constraints {
+		status := describeConstraint(c, len(shards), users)
 		status.Examples = nil
 		all = append(all, status)
 	}
@@ -65,9 +64,18 @@ func constraintFindings(all []api.ConstraintStatus) (findings []api.Finding) {
 	return findings
 }
 
-// latestList returns the most recent of the nodes' lists. There must be one.
-func latestList(lists []textapi.UniqueList) textapi.UniqueList {
-	return slices.MaxFunc(lists, func(a, b textapi.UniqueList) int { return cmp.Compare(a.Revision, b.Revision) })
+// mergeLists returns the most recent of the nodes' lists, with mergeWalks applied to each constraint.
+func mergeLists(lists []textapi.UniqueList) (latest textapi.UniqueList) {
+	for _, list := range lists {
+		if latest.Constraints == nil || list.Revision > latest.Revision {
+			latest = list
+		}
+	}
+	for i, c := range latest.Constraints {
+		latest.Constraints[i] = mergeWalks(c, lists)
+	}
+
+	return latest
 }
 
 // mergeWalks returns a constraint with what all nodes know of its current check: the shards that none of them has seen

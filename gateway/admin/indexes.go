@@ -34,7 +34,9 @@ type IndexSurvey struct {
 	Reports []IndexReport // one for each node that responded, those with the latest revision first
 	Silent  []api.NodeFailure
 	Shards  int
+	Unique  textapi.UniqueList // see mergeLists
 
+	adding  string
 	cluster Cluster
 	start   time.Time
 }
@@ -45,47 +47,53 @@ type IndexReport struct {
 	Unique textapi.UniqueList // empty if the node's release has no constraints
 	Sample textapi.IndexSample
 
-	slot shard.Slot
-	err  error
+	status nodeStatus
+	slot   shard.Slot
+	err    error
 }
 
 // SurveyIndexes queries all nodes concurrently. With sample, each node also measures the size of some of its users, for
-// ProjectIndex.
-func SurveyIndexes(cluster Cluster, sample bool) IndexSurvey {
+// ProjectSpace. That also counts adding: the name of a new index or constraint as in --indexes, or "".
+func SurveyIndexes(cluster Cluster, sample bool, adding string) IndexSurvey {
 	survey := IndexSurvey{Silent: []api.NodeFailure{}, Shards: cluster.Router.Layout.Shards, cluster: cluster,
-		start: time.Now()}
+		adding: adding, start: time.Now()}
 
 	slots := usedSlots(router.CurrentViews(cluster.Router.Views).Topology.Slots)
-	for _, r := range askEach(slots, func(slot shard.Slot) IndexReport { return queryIndexes(cluster, slot, sample) }) {
+	query := func(slot shard.Slot) IndexReport { return queryIndexes(cluster, slot, sample, adding) }
+	var lists []textapi.UniqueList
+	for _, r := range askEach(slots, query) {
 		if r.err == nil {
-			survey.Reports = append(survey.Reports, r)
+			survey.Reports, lists = append(survey.Reports, r), append(lists, r.Unique)
 		} else {
 			survey.Silent = append(survey.Silent, api.NodeFailure{Node: r.slot.Name, Reason: r.err.Error()})
 		}
 	}
 	slices.SortStableFunc(survey.Reports, func(a, b IndexReport) int { return cmp.Compare(b.Revision, a.Revision) })
+	survey.Unique = mergeLists(lists)
 
 	return survey
 }
 
-// queryIndexes returns the report of one node. If a different node responds at that address, the report has an
-// error.
-func queryIndexes(cluster Cluster, slot shard.Slot, sample bool) IndexReport {
-	r := IndexReport{slot: slot}
-	var status struct {
-		shard.Occupant
-		Node string
-	}
-
+// queryIndexes returns the report of one node. It has an error if a different node responds at that address.
+func queryIndexes(cluster Cluster, slot shard.Slot, sample bool, adding string) IndexReport {
 	commands := []string{"STATUS", "INDEX LIST", listConstraints}
 	if sample {
 		commands = append(commands, "INDEX SAMPLE")
 	}
-	r.err = exchangeIndexes(cluster, slot, indexTimeout, commands, &status, &r.IndexList, &r.Unique, &r.Sample)
+	field, isUnique := strings.CutSuffix(adding, shard.UniqueSuffix)
+	if sample && isUnique { // an earlier release rejects this, which leaves its first sample in place
+		commands = append(commands, "UNIQUE SAMPLE "+field)
+	}
 
-	status.Name = status.Node
-	expected := expectedOccupant(cluster, slot.Name)
-	if reason := shard.WrongOccupant(status.Occupant, expected); r.err == nil && reason != "" {
+	r := IndexReport{slot: slot}
+	r.err = exchangeIndexes(cluster, slot, indexTimeout, commands, &r.status, &r.IndexList, &r.Unique,
+		&r.Sample, &r.Sample)
+	if isUnique && (r.Unique.Constraints != nil || r.Sample.Indexes != nil) {
+		r.err = nil // at most a sample has failed, and a constraint needs that only for a warning
+	}
+
+	reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name))
+	if r.err == nil && reason != "" {
 		r.err = errors.New("another process is at the node's address: " + reason)
 	}
 
@@ -168,29 +176,19 @@ func SendIndexChange(survey IndexSurvey, command string) textapi.IndexResult {
 	return textapi.IndexResult{Code: code, Error: reasons + outcome}
 }
 
-// smallCluster is the projected size of a cluster, in bytes, up to which creating an index never needs --force. With so
-// little data, the ratio of stored size to JSON size is unreliable, and the space does not matter.
-const smallCluster = 64 << 20
-
 // DescribeIndexes combines the nodes' reports into the state of the cluster's indexes. The survey must have at least
 // one report.
 func DescribeIndexes(survey IndexSurvey) api.ClusterIndexes {
 	latest := survey.Reports[0]
 	all := api.ClusterIndexes{Revision: latest.Revision, Shards: survey.Shards, Users: countUsers(survey),
-		Indexes: []api.IndexStatus{}, Unreachable: survey.Silent}
+		Indexes: []api.IndexStatus{}, Unreachable: survey.Silent,
+		Unique: []api.ConstraintStatus{}, UniqueRevision: survey.Unique.Revision}
 
 	for _, index := range latest.Indexes {
 		all.Indexes = append(all.Indexes, describeIndex(survey, index))
 	}
-
-	var lists []textapi.UniqueList
-	for _, r := range survey.Reports {
-		lists = append(lists, r.Unique)
-	}
-	unique := latestList(lists)
-	all.Unique, all.UniqueRevision = []api.ConstraintStatus{}, unique.Revision
-	for _, c := range unique.Constraints {
-		all.Unique = append(all.Unique, describeConstraint(mergeWalks(c, lists), all.Shards, all.Users))
+	for _, c := range survey.Unique.Constraints {
+		all.Unique = append(all.Unique, describeConstraint(c, all.Shards, all.Users))
 	}
 
 	return all
@@ -262,41 +260,4 @@ func countUsers(survey IndexSurvey) (total uint64) {
 	}
 
 	return total * uint64(survey.Shards) / uint64(max(1, len(users)))
-}
-
-// ProjectIndex estimates the cluster's size with the named index enabled. It extrapolates from the users that the nodes
-// sampled for the survey.
-func ProjectIndex(survey IndexSurvey, name string) api.IndexProjection {
-	var sampled, asJSON, own, total uint64
-	exists := false
-
-	for _, report := range survey.Reports {
-		sample := report.Sample
-		sampled += sample.Users
-		asJSON += sample.JSON
-		own += sample.Indexes[name]
-		total += sample.Stored + sample.Indexes[name]
-
-		for _, index := range survey.Reports[0].Indexes {
-			exists = exists || index.Enabled && index.Name == name
-			if index.Enabled && index.Name != name {
-				total += sample.Indexes[index.Name]
-			}
-		}
-	}
-
-	p := api.IndexProjection{Users: countUsers(survey)}
-	if sampled == 0 || asJSON == 0 {
-		return p
-	}
-
-	const replicas = 2
-	scale := float64(p.Users) / float64(sampled)
-	p.JSONBytes = uint64(scale * float64(asJSON))
-	p.IndexBytes = uint64(scale * replicas * float64(own))
-	p.TotalBytes = uint64(scale * replicas * float64(total))
-	p.Ratio = replicas * float64(total) / float64(asJSON)
-	p.NeedsForce = !exists && p.Ratio > api.MaxIndexRatio && p.TotalBytes > smallCluster
-
-	return p
 }

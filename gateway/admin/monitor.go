@@ -16,8 +16,10 @@ import (
 	"tandem/wire/certs"
 )
 
-// refreshInterval is the time between two overviews.
-const refreshInterval = 500 * time.Millisecond
+const (
+	refreshInterval = 500 * time.Millisecond // between two overviews
+	spaceInterval   = 10 * time.Second       // between two estimates of the space, for which each node reads some users
+)
 
 // Monitor queries the nodes over their text ports.
 type Monitor struct {
@@ -65,6 +67,7 @@ func runMonitor(monitor *Monitor) {
 	var latest []byte // the last overview sent; nil if the current subscribers have had none
 	var unservedSince map[int]time.Time
 	var samples []sample
+	var space IndexSurvey
 
 	for {
 		tick := ticker.C
@@ -99,6 +102,16 @@ func runMonitor(monitor *Monitor) {
 		samples = addSample(samples, monitor.metrics, overview.At)
 		overview.Operations = operationRates(samples[0], samples[len(samples)-1])
 		overview.Health, overview.Findings = diagnose(&overview)
+
+		// A node in trouble would delay the survey, and with it the overview.
+		if !slices.ContainsFunc(overview.Nodes, func(n api.NodeOverview) bool { return n.State != stateLive }) {
+			if time.Since(space.start) > spaceInterval {
+				space = SurveyIndexes(Cluster{monitor.router, monitor.certs}, true, "")
+			}
+			if warning := ProjectSpace(space).Warning; warning != "" {
+				overview.Hints = append(overview.Hints, warning)
+			}
+		}
 
 		// Some clients read only one overview. Delay the first one while a shard may be changing leaders, so that such
 		// clients see each shard as either served or down.

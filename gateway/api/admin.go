@@ -152,14 +152,12 @@ type IndexChange struct {
 type IndexProjection struct {
 	Users      uint64  `json:"users"`
 	JSONBytes  uint64  `json:"jsonBytes"`  // the size of all users, encoded as JSON
-	IndexBytes uint64  `json:"indexBytes"` // the size of this index
-	TotalBytes uint64  `json:"totalBytes"` // the size of the users, this index and all other enabled indexes
+	IndexBytes uint64  `json:"indexBytes"` // the size of this index, or of this constraint's reservations
+	TotalBytes uint64  `json:"totalBytes"` // the size of the users, all indexes and reservations, and retained events
 	Ratio      float64 `json:"ratio"`      // TotalBytes / JSONBytes; 0 without users
 	NeedsForce bool    `json:"needsForce"`
+	Warning    string  `json:"warning,omitempty"` // see shard.JudgeSpace
 }
-
-// MaxIndexRatio is the IndexProjection.Ratio beyond which creating an index must be forced.
-const MaxIndexRatio = 2
 
 // ClusterPurge is the response to PUT /purge/{id}.
 type ClusterPurge struct {

@@ -120,7 +120,7 @@ var createIndexParameters = []string{"dryRun", "force"}
 
 // serveIndexes handles GET /admin/indexes.
 func serveIndexes(service *Service, _ *call) response {
-	survey := admin.SurveyIndexes(clusterOf(service), false)
+	survey := admin.SurveyIndexes(clusterOf(service), false, "")
 	if len(survey.Reports) == 0 {
 		return problem(api.CodeUnavailable, admin.IndexSilence(survey))
 	}
@@ -128,86 +128,66 @@ func serveIndexes(service *Service, _ *call) response {
 	return jsonResponse(admin.DescribeIndexes(survey))
 }
 
-// createIndex handles PUT /admin/indexes/{name}.
-func createIndex(service *Service, c *call) response {
-	if _, err := shard.ParseIndex(c.pathID); err != nil {
-		return problem(api.CodeInvalidParameter, err.Error())
-	}
-	for _, name := range createIndexParameters {
-		if value := c.query.Get(name); c.query.Has(name) && value != "true" && value != "false" {
-			return *parameterProblem([]api.FieldError{{Field: name, Detail: "expected true or false"}})
-		}
+// changeIndex returns the handler of PUT or DELETE /admin/indexes/{name} or /admin/unique/{field}, given the two words
+// of its text command.
+func changeIndex(noun, verb string) handler {
+	creates, isUnique := verb == "CREATE", noun == "UNIQUE"
+	check, suffix := shard.CheckIndex, ""
+	if isUnique {
+		check, suffix = shard.CheckField, shard.UniqueSuffix
 	}
 
-	dryRun := c.query.Get("dryRun") == "true"
-	force := c.query.Get("force") == "true"
-	if dryRun {
-		c.bodyID = "DRYRUN " + c.pathID
-	}
-
-	survey := admin.SurveyIndexes(clusterOf(service), true)
-	if len(survey.Reports) == 0 {
-		return problem(api.CodeUnavailable, admin.IndexSilence(survey))
-	}
-
-	latest := survey.Reports[0]
-	projection := admin.ProjectIndex(survey, c.pathID)
-	switch {
-	case latest.Unsupported != "":
-		return problem(api.CodeChangeRefused, latest.Unsupported)
-	case dryRun:
-		return jsonResponse(api.IndexChange{Revision: latest.Revision, Projection: &projection})
-	case projection.NeedsForce && !force:
-		return problem(api.CodeNeedsForce, fmt.Sprintf("with the index %s, the cluster would take %d MiB, which is %.2f "+
-			"times the users' size as JSON; to exceed %d times, pass force=true (--force on the command line)",
-			c.pathID, projection.TotalBytes>>20, projection.Ratio, api.MaxIndexRatio))
-	}
-
-	return indexChangeResponse(admin.SendIndexChange(survey, "INDEX CREATE "+c.pathID), &projection)
-}
-
-// dropIndex handles DELETE /admin/indexes/{name}.
-func dropIndex(service *Service, c *call) response {
-	if _, err := shard.ParseIndex(c.pathID); err != nil {
-		return problem(api.CodeInvalidParameter, err.Error())
-	}
-
-	survey := admin.SurveyIndexes(clusterOf(service), false)
-	if len(survey.Reports) == 0 {
-		return problem(api.CodeUnavailable, admin.IndexSilence(survey))
-	}
-
-	return indexChangeResponse(admin.SendIndexChange(survey, "INDEX DROP "+c.pathID), nil)
-}
-
-// changeConstraint returns the handler of PUT or DELETE /admin/unique/{field}, given the verb of its text command.
-func changeConstraint(verb string) handler {
 	return func(service *Service, c *call) response {
-		if err := shard.CheckField(c.pathID); err != nil {
+		if err := check(c.pathID); err != nil {
 			return problem(api.CodeInvalidParameter, err.Error())
 		}
-
-		all := admin.SurveyIndexes(clusterOf(service), false)
-		survey := admin.KnowingConstraints(all)
-		switch {
-		case len(all.Reports) == 0:
-			return problem(api.CodeUnavailable, admin.IndexSilence(all))
-		case len(survey.Reports) == 0:
-			return problem(api.CodeChangeRefused, "the nodes' release has no unique constraints; upgrade them")
+		for _, name := range createIndexParameters {
+			if value := c.query.Get(name); c.query.Has(name) && value != "true" && value != "false" {
+				return *parameterProblem([]api.FieldError{{Field: name, Detail: "expected true or false"}})
+			}
 		}
 
-		return indexChangeResponse(admin.SendIndexChange(survey, "UNIQUE "+verb+" "+c.pathID), nil)
-	}
-}
+		dryRun := c.query.Get("dryRun") == "true"
+		if dryRun {
+			c.bodyID = "DRYRUN " + c.pathID
+		}
 
-// indexChangeResponse returns the response for the result of creating or dropping an index or a constraint.
-func indexChangeResponse(result textapi.IndexResult, projection *api.IndexProjection) response {
-	if result.Code != "" {
-		return changeProblem(textapi.ChangeResult{Code: result.Code, Error: result.Error})
-	}
+		survey := admin.SurveyIndexes(clusterOf(service), creates, c.pathID+suffix)
+		if len(survey.Reports) == 0 {
+			return problem(api.CodeUnavailable, admin.IndexSilence(survey))
+		}
 
-	return jsonResponse(api.IndexChange{Applied: true, Changed: result.Changed, Revision: result.Revision,
-		Projection: projection})
+		var projection *api.IndexProjection
+		if creates {
+			projection = new(admin.ProjectSpace(survey))
+		}
+		revision, unsupported := survey.Reports[0].Revision, survey.Reports[0].Unsupported
+		if isUnique {
+			survey = admin.KnowingConstraints(survey)
+			revision, unsupported = survey.Unique.Revision, survey.Unique.Unsupported
+		}
+
+		switch {
+		case len(survey.Reports) == 0:
+			return problem(api.CodeChangeRefused, "the nodes' release has no unique constraints; upgrade them")
+		case creates && unsupported != "":
+			return problem(api.CodeChangeRefused, unsupported)
+		case dryRun:
+			return jsonResponse(api.IndexChange{Revision: revision, Projection: projection})
+		case creates && projection.NeedsForce && c.query.Get("force") != "true":
+			return problem(api.CodeNeedsForce, fmt.Sprintf("with the index %s, the cluster would take %d MiB, which is "+
+				"%.2f times the users' size as JSON; to exceed %d times, pass force=true (--force on the command line)",
+				c.pathID, projection.TotalBytes>>20, projection.Ratio, shard.MaxSpaceRatio))
+		}
+
+		result := admin.SendIndexChange(survey, noun+" "+verb+" "+c.pathID)
+		if result.Code != "" {
+			return changeProblem(textapi.ChangeResult{Code: result.Code, Error: result.Error})
+		}
+
+		return jsonResponse(api.IndexChange{Applied: true, Changed: result.Changed, Revision: result.Revision,
+			Projection: projection})
+	}
 }
 
 // servePurge handles PUT /purge/{id}. Each node starts a purge when it first sees the id, and responds to later

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tandem/node/bus"
+	"tandem/shard"
 )
 
 // maxLine is the max length of a command line in bytes.
@@ -73,15 +74,17 @@ var commands = map[string]command{
 	"INDEX SAMPLE": {usage: "INDEX SAMPLE", help: "the size of some local users as JSON, on disk, and in each index",
 		long: true, health: true, run: handleIndexSample},
 	"INDEX CREATE": {usage: "INDEX CREATE name", help: "enables an index; \"tandem index\" checks its size first",
-		args: 1, tool: "tandem index", run: indexChanger(true)},
+		args: 1, tool: "tandem index", run: changer(shard.CheckIndex, stepIndex, true)},
 	"INDEX DROP": {usage: "INDEX DROP name", help: "disables an index, and deletes its records",
-		args: 1, tool: "tandem index", run: indexChanger(false)},
+		args: 1, tool: "tandem index", run: changer(shard.CheckIndex, stepIndex, false)},
 	"UNIQUE LIST": {usage: "UNIQUE LIST", help: "each unique constraint, with this node's progress in checking it",
 		long: true, health: true, run: handleUniqueList},
+	"UNIQUE SAMPLE": {usage: "UNIQUE SAMPLE field", help: "like INDEX SAMPLE, and how many of those users lack the field",
+		args: 1, long: true, health: true, run: handleIndexSample},
 	"UNIQUE CREATE": {usage: "UNIQUE CREATE field", help: "makes email or attributes.KEY unique, or repeats its check",
-		args: 1, tool: "tandem index", run: constraintChanger(true)},
+		args: 1, tool: "tandem index", run: changer(shard.CheckField, stepConstraint, true)},
 	"UNIQUE DROP": {usage: "UNIQUE DROP field", help: "drops a unique constraint, and deletes its reservations",
-		args: 1, tool: "tandem index", run: constraintChanger(false)},
+		args: 1, tool: "tandem index", run: changer(shard.CheckField, stepConstraint, false)},
 	"WATCH": {usage: WatchUsage, help: "streams events, one per line: views, repairs, health and optionally writes",
 		args: anyArgs, run: handleWatch},
 }
@@ -172,7 +175,7 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 			"INDEX LIST, INDEX SAMPLE, INDEX CREATE name or INDEX DROP name"}, false
 	case name == "UNIQUE":
 		return ErrorResponse{fmt.Sprintf("UNIQUE needs an action, found %q", strings.Join(args, " ")),
-			"UNIQUE LIST, UNIQUE CREATE field or UNIQUE DROP field"}, false
+			"UNIQUE LIST, UNIQUE SAMPLE field, UNIQUE CREATE field or UNIQUE DROP field"}, false
 	case !known:
 		return ErrorResponse{fmt.Sprintf("unknown command %q", words[0]),
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"slices"
 	"time"
 
 	"tandem/node/bus"
@@ -8,6 +9,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/unique"
 	"tandem/shard/views"
 	"tandem/wire/textapi"
 )
@@ -46,8 +48,16 @@ func handleIndexList(wiring *bus.Wiring, _ []string) any {
 }
 
 // handleIndexSample measures the sizes of a sample of users. It takes the first users of each local replica in turn,
-// until the sample is large enough.
-func handleIndexSample(wiring *bus.Wiring, _ []string) any {
+// until the sample is large enough. The fields in args count as unique.
+func handleIndexSample(wiring *bus.Wiring, args []string) any {
+	constraints := slices.Clone(bus.InspectViews(&wiring.Peers).State.Constraints.List)
+	for _, field := range args {
+		if err := shard.CheckField(field); err != nil {
+			return ErrorResponse{Error: err.Error()}
+		}
+		constraints = append(constraints, shard.Constraint{Field: field})
+	}
+
 	var sample store.Sample
 	for _, info := range bus.InspectReplicas(&wiring.Replicas) {
 		if !replica.CanIndex(&info.State) || store.SampleIsFull(&sample) {
@@ -63,47 +73,65 @@ func handleIndexSample(wiring *bus.Wiring, _ []string) any {
 	}
 
 	response := textapi.IndexSample{Users: uint64(len(sample.Users)), JSON: sample.JSON,
-		Stored: store.TableBytes(sample.Users, 1), Indexes: map[string]uint64{}}
+		Stored: store.TableBytes(sample.Users, 1), Indexes: map[string]uint64{}, Exempt: map[string]uint64{}}
 	for i, name := range shard.IndexNames {
 		response.Indexes[name] = store.TableBytes(sample.Indexes[i], store.FilterEntries[i])
+	}
+	for i, c := range constraints {
+		response.Exempt[c.Field] = response.Users
+		for _, record := range sample.Users {
+			user, _ := store.DecodeValue(record.Value) // AddToSample has checked it
+			values := unique.Gained(constraints[i:i+1], &shard.Record{}, &user)
+			response.Exempt[c.Field] -= uint64(len(values))
+		}
 	}
 
 	return response
 }
 
-// indexChanger returns the handler that enables or disables an index. The handler proposes the change until a newer
-// cluster state shows it. It does so even if the index already seems to be in the requested state, because this node's
-// copy of the cluster state may be outdated.
-func indexChanger(enable bool) func(*bus.Wiring, []string) any {
+// changeStep returns the entry to propose for a change, or its result once there is one. first is the cluster state
+// when the command began.
+type changeStep func(first, now *views.State, name string, create bool) ([]byte, *textapi.IndexResult)
+
+// changer returns the handler that creates or drops an index or a constraint. The handler proposes the change until a
+// newer cluster state shows it. It does so even if nothing seems to need a change, because this node's copy of the
+// cluster state may be outdated.
+func changer(check func(name string) error, step changeStep, create bool) func(*bus.Wiring, []string) any {
 	return func(wiring *bus.Wiring, args []string) any {
-		i, err := shard.ParseIndex(args[0])
-		if err != nil {
+		if err := check(args[0]); err != nil {
 			return textapi.IndexResult{Code: textapi.Invalid, Error: err.Error()}
 		}
 
 		first := bus.InspectViews(&wiring.Peers)
-		switch {
-		case !first.Learnt || first.Lead == 0 || bus.Drained(&wiring.Node):
+		if !first.Learnt || first.Lead == 0 || bus.Drained(&wiring.Node) {
 			return textapi.IndexResult{Code: textapi.Unavailable,
 				Error: wiring.Config.Name + " is not in contact with a majority of the nodes"}
-		case !enable && first.State.IndexRevision == 0:
-			// No index has ever existed, so there is nothing to drop. Proposing the drop would needlessly convert the
-			// data directories to the format for indexes.
-			return textapi.IndexResult{}
-		case first.State.Version < shard.IndexesSince:
-			return textapi.IndexResult{Code: textapi.Refused, Error: noIndexesYet}
 		}
 
 		for deadline := time.Now().Add(textapi.ChangeTimeout); time.Now().Before(deadline); time.Sleep(proposeEvery) {
-			state := wiring.State.Load()
-			if state.IndexRevision > first.State.IndexRevision && shard.HasIndex(state.Indexes, i) == enable {
-				changed := shard.HasIndex(first.State.Indexes, i) != enable
-				return textapi.IndexResult{Revision: state.IndexRevision, Changed: changed}
+			entry, result := step(&first.State, wiring.State.Load(), args[0], create)
+			if result != nil {
+				return *result
 			}
-
-			bus.Offer(wiring.Views.Entries, views.IndexEntry(state.IndexRevision, i, enable))
+			bus.Offer(wiring.Views.Entries, entry)
 		}
 
 		return textapi.IndexResult{Code: textapi.Uncertain, Error: notAgreed()}
 	}
+}
+
+func stepIndex(first, now *views.State, name string, create bool) (_ []byte, result *textapi.IndexResult) {
+	i, _ := shard.ParseIndex(name) // the handler has checked it
+	switch {
+	case !create && first.IndexRevision == 0:
+		// No index has ever existed, so there is nothing to drop. Proposing the drop would needlessly convert the data
+		// directories to the format for indexes.
+		result = &textapi.IndexResult{}
+	case first.Version < shard.IndexesSince:
+		result = &textapi.IndexResult{Code: textapi.Refused, Error: noIndexesYet}
+	case now.IndexRevision > first.IndexRevision && shard.HasIndex(now.Indexes, i) == create:
+		result = &textapi.IndexResult{Revision: now.IndexRevision, Changed: shard.HasIndex(first.Indexes, i) != create}
+	}
+
+	return views.IndexEntry(now.IndexRevision, i, create), result
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"fmt"
-	"time"
 
 	"tandem/node/bus"
 	"tandem/shard"
@@ -40,46 +39,27 @@ func handleUniqueList(wiring *bus.Wiring, _ []string) any {
 	return list
 }
 
-// constraintChanger is like indexChanger, for a unique constraint. Creating one that is not verified repeats its check.
-func constraintChanger(create bool) func(*bus.Wiring, []string) any {
-	return func(wiring *bus.Wiring, args []string) any {
-		field := args[0]
-		if err := shard.CheckField(field); err != nil {
-			return textapi.IndexResult{Code: textapi.Invalid, Error: err.Error()}
-		}
+// stepConstraint is the changeStep of a constraint. Creating one that is not verified repeats its check.
+func stepConstraint(first, now *views.State, field string, create bool) (_ []byte, result *textapi.IndexResult) {
+	before, all := &first.Constraints, &now.Constraints
+	was, c := shard.ConstraintOn(before, field), shard.ConstraintOn(all, field)
+	begun := c.State != shard.Checking || c.Since > before.Revision
 
-		first := bus.InspectViews(&wiring.Peers)
-		before := &first.State.Constraints
-		switch {
-		case !first.Learnt || first.Lead == 0 || bus.Drained(&wiring.Node):
-			return textapi.IndexResult{Code: textapi.Unavailable,
-				Error: wiring.Config.Name + " is not in contact with a majority of the nodes"}
-		case !create && first.State.Version < shard.UniqueSince:
-			return textapi.IndexResult{}
-		case first.State.Version < shard.UniqueSince:
-			return textapi.IndexResult{Code: textapi.Refused, Error: noConstraintsYet}
-		}
-
-		for deadline := time.Now().Add(textapi.ChangeTimeout); time.Now().Before(deadline); time.Sleep(proposeEvery) {
-			all := &wiring.State.Load().Constraints
-			c := shard.ConstraintOn(all, field)
-			begun := c.State != shard.Checking || c.Since > before.Revision
-
-			switch {
-			case all.Revision > before.Revision && isEnabled(c) == create && begun:
-				return textapi.IndexResult{Revision: all.Revision, Changed: isEnabled(shard.ConstraintOn(before, field)) != create}
-			case create && c.State == 0 && len(all.List) == shard.MaxConstraints:
-				return textapi.IndexResult{Code: textapi.Refused,
-					Error: fmt.Sprintf("at most %d fields can be unique; drop a constraint first", shard.MaxConstraints)}
-			case create:
-				bus.Offer(wiring.Views.Entries, views.CreateEntry(all.Revision, field))
-			default:
-				bus.Offer(wiring.Views.Entries, views.DropEntry(all.Revision, field))
-			}
-		}
-
-		return textapi.IndexResult{Code: textapi.Uncertain, Error: notAgreed()}
+	switch {
+	case !create && first.Version < shard.UniqueSince:
+		result = &textapi.IndexResult{}
+	case first.Version < shard.UniqueSince:
+		result = &textapi.IndexResult{Code: textapi.Refused, Error: noConstraintsYet}
+	case all.Revision > before.Revision && isEnabled(c) == create && begun:
+		result = &textapi.IndexResult{Revision: all.Revision, Changed: isEnabled(was) != create}
+	case !create:
+		return views.DropEntry(all.Revision, field), nil
+	case c.State == 0 && len(all.List) == shard.MaxConstraints:
+		result = &textapi.IndexResult{Code: textapi.Refused,
+			Error: fmt.Sprintf("at most %d fields can be unique; drop a constraint first", shard.MaxConstraints)}
 	}
+
+	return views.CreateEntry(all.Revision, field), result
 }
 
 func isEnabled(c shard.Constraint) bool {

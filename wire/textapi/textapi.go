@@ -13,6 +13,7 @@
 //	INDEX CREATE name                             IndexResult
 //	INDEX DROP name                               IndexResult
 //	UNIQUE LIST                                   UniqueList
+//	UNIQUE SAMPLE field                           IndexSample, as if the field were unique
 //	UNIQUE CREATE field                           IndexResult, with UniqueList's revision
 //	UNIQUE DROP field                             IndexResult, likewise
 //
@@ -133,6 +134,9 @@ type IndexSample struct {
 	JSON    uint64            `json:"json"`
 	Stored  uint64            `json:"stored"`  // size of the users on disk, without indexes
 	Indexes map[string]uint64 `json:"indexes"` // size of each index on disk, by name
+
+	// Exempt counts the users that need no reservation, by unique field. Earlier releases report none.
+	Exempt map[string]uint64 `json:"exempt,omitempty"`
 }
 
 // IndexResult is the response to INDEX CREATE and INDEX DROP.

@@ -1,0 +1,63 @@
+package admin
+
+import (
+	"strings"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/wire/textapi"
+)
+
+// ProjectSpace estimates the cluster's size from the samples of a survey, with the part that the survey is to add.
+func ProjectSpace(survey IndexSurvey) api.IndexProjection {
+	p := api.IndexProjection{Users: countUsers(survey)}
+	space := shard.Space{Parts: map[string]uint64{}}
+	var sampled uint64
+	for _, r := range survey.Reports {
+		sampled += r.Sample.Users
+		space.Parts[shard.EventsPart] += r.status.Events.Bytes
+	}
+	if sampled == 0 {
+		return p
+	}
+
+	enabled := map[string]bool{survey.adding: false}
+	for _, index := range survey.Reports[0].Indexes {
+		enabled[index.Name] = index.Enabled
+	}
+	for _, c := range survey.Unique.Constraints {
+		enabled[c.Field+shard.UniqueSuffix] = c.State != api.ConstraintDropping
+		if c.Field == shard.EmailField {
+			space.EmailLookup = c.State == api.ConstraintVerified
+		}
+	}
+
+	const replicas = 2
+	for _, r := range survey.Reports {
+		space.JSON += r.Sample.JSON * p.Users / sampled
+		space.Users += replicas * r.Sample.Stored * p.Users / sampled
+		for name := range enabled {
+			if enabled[name] || name == survey.adding {
+				space.Parts[name] += replicas * sampledBytes(r.Sample, name) * p.Users / sampled
+			}
+		}
+	}
+
+	p.JSONBytes, p.IndexBytes = space.JSON, space.Parts[survey.adding]
+	p.TotalBytes, p.NeedsForce, p.Warning = shard.JudgeSpace(space)
+	p.Ratio = float64(p.TotalBytes) / float64(max(1, p.JSONBytes))
+	p.NeedsForce = p.NeedsForce && !enabled[survey.adding] && !strings.HasSuffix(survey.adding, shard.UniqueSuffix)
+
+	return p
+}
+
+// sampledBytes returns the size of an index or of a constraint's reservations, for the users of a sample.
+func sampledBytes(sample textapi.IndexSample, name string) uint64 {
+	field, isUnique := strings.CutSuffix(name, shard.UniqueSuffix)
+	if !isUnique || sample.Users == 0 {
+		return sample.Indexes[name]
+	}
+
+	all := sample.Indexes[shard.IndexNames[shard.GroupIndex]] + sample.Users*shard.ReservationExtra
+	return all - all*sample.Exempt[field]/sample.Users
+}

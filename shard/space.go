@@ -1,0 +1,88 @@
+package shard
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+const (
+	// MaxSpaceRatio is how many times the size of its users' JSON a cluster should take at most.
+	MaxSpaceRatio = 2
+
+	// smallCluster is the size in bytes up to which any ratio is accepted: it is unreliable, and does not matter.
+	smallCluster = 64 << 20
+
+	// uncompacted allows for the WAL and for files that await compaction. "bench space" finds 10 to 16 % more than the
+	// compacted size, for a million users with indexes or a constraint.
+	uncompacted = 1.125
+
+	// ReservationExtra is how many bytes a reservation takes beyond a record of the group index. Both have the user's
+	// id, but a reservation also has a hash and a version.
+	ReservationExtra = reservationHashBytes + 4
+
+	// EventsPart is the name of the retained events in Space.Parts.
+	EventsPart = "events"
+)
+
+// Space has a cluster's sizes in bytes. Those on disk are for both replicas, after compaction.
+type Space struct {
+	JSON, Users uint64            // the users as JSON, and on disk
+	Parts       map[string]uint64 // what an operator has added: EventsPart, and the names of ParseIndexList
+	EmailLookup bool              // the constraint on emails is verified, so queries do not need their index
+}
+
+// JudgeSpace returns a cluster's size after compaction, and a warning with advice if it needs more than MaxSpaceRatio.
+// needsForce is for a new index. It counts only users and indexes, so that no command fails that a release accepted.
+func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
+	// Keep each part that still fits, beginning with those that cannot simply be built again.
+	rest := []string{EventsPart, IndexNames[GroupIndex], IndexNames[EmailIndex]}
+	names := slices.Sorted(maps.Keys(s.Parts))
+	slices.SortStableFunc(names, func(a, b string) int { return slices.Index(rest, a) - slices.Index(rest, b) })
+
+	limit := uint64(MaxSpaceRatio * float64(s.JSON) / uncompacted)
+	total, kept := s.Users, s.Users
+	var excess []string
+	for _, name := range names {
+		total += s.Parts[name]
+		if kept+s.Parts[name] <= limit {
+			kept += s.Parts[name]
+		} else {
+			excess = append(excess, name)
+		}
+	}
+	if s.JSON == 0 || total <= max(limit, smallCluster) {
+		return total, false, ""
+	}
+
+	advice := "The users alone need more, because they compress poorly"
+	if kept <= limit {
+		advice = "To stay within that, " + spaceAdvice(excess, limit-kept, s.EmailLookup)
+	}
+	warning = fmt.Sprintf("with its WAL and uncompacted files, the cluster needs about %.2f times the size of its "+
+		"users' JSON, which is more than twice. %s", uncompacted*float64(total)/float64(s.JSON), advice)
+	indexed := s.Users + s.Parts[IndexNames[EmailIndex]] + s.Parts[IndexNames[GroupIndex]]
+
+	return total, indexed > max(MaxSpaceRatio*s.JSON, smallCluster), warning
+}
+
+// spaceAdvice says how to give up some parts, last one first, and at what price. room is what is left for events.
+func spaceAdvice(parts []string, room uint64, emailLookup bool) string {
+	var steps []string
+	for _, name := range slices.Backward(parts) {
+		switch field, isUnique := strings.CutSuffix(name, UniqueSuffix); {
+		case isUnique:
+			steps = append(steps, "run `tandem index drop "+field+" --unique` if you need neither uniqueness nor lookups")
+		case name == EventsPart:
+			steps = append(steps, fmt.Sprintf("share %d MiB among the nodes' --event-retention-mb, at least 1 each, if "+
+				"no consumer or aggregator needs older events", room>>20))
+		case name == EmailField && emailLookup && !slices.Contains(parts, EmailField+UniqueSuffix):
+			steps = append(steps, "run `tandem index drop email`, since the unique constraint also finds users by email")
+		default:
+			steps = append(steps, "run `tandem index drop "+name+"` if no client filters by "+name)
+		}
+	}
+
+	return strings.Join(steps, "; and ")
+}
