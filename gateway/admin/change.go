@@ -2,9 +2,8 @@ package admin
 
 import (
 	"cmp"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/netip"
 	"regexp"
@@ -15,7 +14,6 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
-	"tandem/wire/peer"
 	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
@@ -117,9 +115,9 @@ const uncertainAdvice = "; the change may still take effect, so list the nodes b
 // SendChange sends the CHANGE command to one node after another, until one is available to handle it. The result's
 // After is set on success, and its Code on failure.
 func SendChange(survey NodeSurvey, request Change, dryRun bool) textapi.ChangeResult {
-	line := "CHANGE " + request.Arguments + "\n"
+	line := "CHANGE " + request.Arguments
 	if dryRun {
-		line = "CHANGE DRYRUN " + request.Arguments + "\n"
+		line = "CHANGE DRYRUN " + request.Arguments
 	}
 
 	// A node with an outdated cluster state could reject a valid change, so try the nodes with the most recent state
@@ -133,7 +131,16 @@ func SendChange(survey NodeSurvey, request Change, dryRun bool) textapi.ChangeRe
 			continue
 		}
 
-		result := sendChangeTo(survey.cluster, r.route, line)
+		var result textapi.ChangeResult
+		switch _, err := exchange(survey.cluster, r.route, changeTimeout, []string{line}, &result); {
+		case errors.Is(err, errNotSent), errors.Is(err, errRejected):
+			result.Code, result.Error = textapi.Unavailable, err.Error()
+		case err != nil:
+			result.Code, result.Error = textapi.Uncertain, fmt.Sprintf("no response from %s: %v", r.route.Name, err)
+		case result.Error == "" && result.After == nil:
+			result.Code, result.Error = textapi.Uncertain, "empty response from "+r.route.Name
+		}
+
 		switch {
 		case result.Code == textapi.Unavailable, result.Code == textapi.Uncertain && dryRun:
 			reasons += "; " + r.route.Name + ": " + result.Error
@@ -146,34 +153,6 @@ func SendChange(survey NodeSurvey, request Change, dryRun bool) textapi.ChangeRe
 	}
 
 	return textapi.ChangeResult{Code: textapi.Unavailable, Error: reasons + "; nothing has changed"}
-}
-
-// sendChangeTo sends a command that changes something to one node.
-func sendChangeTo(cluster Cluster, route peer.Route, line string) textapi.ChangeResult {
-	conn := peer.Reach(route.Names, surveyTimeout, route.Name, cluster.Certs)
-	if conn.Err != nil {
-		return textapi.ChangeResult{Code: textapi.Unavailable, Error: conn.Err.Error()}
-	}
-	defer conn.Raw.Close()
-
-	var result textapi.ChangeResult
-	_ = conn.Raw.SetDeadline(time.Now().Add(textapi.ChangeTimeout + surveyTimeout))
-	_, err := io.WriteString(conn.Raw, line)
-	if err == nil {
-		err = json.NewDecoder(conn.In).Decode(&result)
-	}
-
-	switch {
-	case err != nil:
-		return textapi.ChangeResult{Code: textapi.Uncertain, Error: fmt.Sprintf("no response from %s: %v", route.Name, err)}
-	// The node rejected the command without running it, for example because it has just restarted.
-	case result.Error != "" && result.Code == "":
-		result.Code = textapi.Unavailable
-	case result.Error == "" && result.After == nil:
-		return textapi.ChangeResult{Code: textapi.Uncertain, Error: "empty response from " + route.Name}
-	}
-
-	return result
 }
 
 // CheckAddress returns why the address in a request cannot be used. It returns "" if the named node responds there, or

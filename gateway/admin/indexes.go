@@ -2,10 +2,8 @@ package admin
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -18,16 +16,12 @@ import (
 )
 
 const (
-	indexDialTimeout = time.Second
-	indexTimeout     = 2 * time.Second
+	indexTimeout = 2 * time.Second
 
 	// indexWindow limits how long SendIndexChange keeps trying further nodes, counted from the start of the survey. It
 	// is short enough for the last attempt to end before the gateway's timeout for writing its HTTP response.
 	indexWindow = 8 * time.Second
 )
-
-// errNotSent means that a node has certainly not received a command.
-var errNotSent = errors.New("cannot connect")
 
 // IndexSurvey is the result of querying all nodes once about their indexes and unique constraints.
 type IndexSurvey struct {
@@ -86,56 +80,22 @@ func queryIndexes(cluster Cluster, slot shard.Slot, sample bool, adding string) 
 	}
 
 	r := IndexReport{slot: slot}
-	r.err = exchangeIndexes(cluster, slot, indexTimeout, commands, &r.status, &r.IndexList, &r.Unique,
-		&r.Sample, &r.Sample)
-	if isUnique && (r.Unique.Constraints != nil || r.Sample.Indexes != nil) {
-		r.err = nil // at most a sample has failed, and a constraint needs that only for a warning
+	done, err := exchange(cluster, peer.RouteTo(cluster.Router.Book, slot), indexTimeout, commands, &r.status,
+		&r.IndexList, &r.Unique, &r.Sample, &r.Sample)
+	if isUnique && done > slices.Index(commands, listConstraints) {
+		err = nil // at most a sample has failed, and a constraint needs that only for a warning
 	}
 
-	reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name))
-	if r.err == nil && reason != "" {
+	switch reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name)); {
+	case err != nil && strings.Contains(err.Error(), unknownCommand):
+		r.err = errors.New("its release has no indexes; upgrade it")
+	case err != nil:
+		r.err = err
+	case reason != "":
 		r.err = errors.New("another process is at the node's address: " + reason)
 	}
 
 	return r
-}
-
-// exchangeIndexes sends commands to a node, and decodes the response to each into responses. If the node rejects a
-// command without giving an textapi.IndexResult.Code, it returns the rejection as an error. A rejection with a Code
-// stays in the response, for the caller to handle.
-func exchangeIndexes(cluster Cluster, slot shard.Slot, timeout time.Duration, commands []string,
-	responses ...any) error {
-	conn := peer.Reach(peer.RouteTo(cluster.Router.Book, slot).Names, indexDialTimeout, slot.Name, cluster.Certs)
-	if conn.Err != nil {
-		return fmt.Errorf("%w: %w", errNotSent, conn.Err)
-	}
-	defer conn.Raw.Close()
-
-	_ = conn.Raw.SetDeadline(time.Now().Add(timeout))
-	_, _ = io.WriteString(conn.Raw, strings.Join(commands, "\n")+"\n") // if this fails, so does the read
-	lines := json.NewDecoder(conn.In)
-
-	for i := range commands {
-		var line json.RawMessage
-		if err := lines.Decode(&line); err != nil {
-			return fmt.Errorf("read the node's response: %w", err)
-		}
-
-		var rejection textapi.IndexResult
-		err := cmp.Or(json.Unmarshal(line, &rejection), json.Unmarshal(line, responses[i]))
-		switch {
-		case err != nil:
-			return fmt.Errorf("decode the node's response: %w", err)
-		case strings.HasPrefix(rejection.Error, "unknown command") && commands[i] == listConstraints:
-			continue
-		case strings.HasPrefix(rejection.Error, "unknown command"):
-			return errors.New("its release has no indexes; upgrade it")
-		case rejection.Error != "" && rejection.Code == "":
-			return errors.New(rejection.Error)
-		}
-	}
-
-	return nil
 }
 
 // IndexSilence returns the error message for a survey without reports, with each node's reason.
@@ -160,7 +120,8 @@ func SendIndexChange(survey IndexSurvey, command string) textapi.IndexResult {
 		}
 
 		var result textapi.IndexResult
-		err := exchangeIndexes(survey.cluster, r.slot, textapi.ChangeTimeout+time.Second, []string{command}, &result)
+		route := peer.RouteTo(survey.cluster.Router.Book, r.slot)
+		_, err := exchange(survey.cluster, route, changeTimeout, []string{command}, &result)
 		switch {
 		case errors.Is(err, errNotSent):
 			result.Error = err.Error()

@@ -1,8 +1,7 @@
 package admin
 
 import (
-	"encoding/json"
-	"fmt"
+	"errors"
 	"time"
 
 	"tandem/gateway/api"
@@ -14,7 +13,7 @@ const (
 	// purgeUnreachable is the state of a node that did not respond.
 	purgeUnreachable = "unreachable"
 
-	// purgeTimeout is how long a node may take to accept a connection, and then to respond.
+	// purgeTimeout is how long a node may take to respond.
 	purgeTimeout = 2 * time.Second
 )
 
@@ -26,8 +25,6 @@ func Purge(cluster Cluster, id string) api.ClusterPurge {
 
 // purgeNode sends PURGE to one node, and returns the progress that the node reports.
 func purgeNode(cluster Cluster, slot shard.Slot, id string) api.NodePurge {
-	name := slot.Name
-
 	// The gateway cannot tell a joining node that has never run from one that stopped while it was receiving a replica.
 	// So an unreachable joining node never counts as purged, and the operator gets a hint instead.
 	var hint string
@@ -35,31 +32,17 @@ func purgeNode(cluster Cluster, slot shard.Slot, id string) api.NodePurge {
 		hint = "; the node is joining, and has nothing to purge if it has never received a replica"
 	}
 
-	conn := peer.Reach(peer.RouteTo(cluster.Router.Book, slot).Names, purgeTimeout, name, cluster.Certs)
-	if conn.Err != nil {
-		return api.NodePurge{Name: name, State: purgeUnreachable, Detail: conn.Err.Error() + hint}
-	}
-	defer conn.Raw.Close()
-
-	var line struct {
-		api.NodePurge
-		Error string
-	}
-
-	_ = conn.Raw.SetDeadline(time.Now().Add(purgeTimeout))
-	_, err := fmt.Fprintln(conn.Raw, "PURGE", id)
-	if err == nil {
-		err = json.NewDecoder(conn.In).Decode(&line)
-	}
-
+	var p api.NodePurge
+	_, err := exchange(cluster, peer.RouteTo(cluster.Router.Book, slot), purgeTimeout, []string{"PURGE " + id}, &p)
 	switch {
+	case errors.Is(err, errRejected): // the node has not opened its data yet, or its release has no PURGE
+		p.State, p.Detail = shard.PurgeFailed, err.Error()+hint
 	case err != nil:
-		return api.NodePurge{Name: name, State: purgeUnreachable, Detail: err.Error()}
-	case line.State == "": // the node has not opened its data yet, or its release has no PURGE
-		detail := "the node rejects the request: " + line.Error + hint
-		return api.NodePurge{Name: name, State: shard.PurgeFailed, Detail: detail}
-	default:
-		line.Name = name
-		return line.NodePurge
+		p.State, p.Detail = purgeUnreachable, err.Error()+hint
+	case p.State == "":
+		p.State, p.Detail = shard.PurgeFailed, errNotNode.Error()
 	}
+	p.Name = slot.Name
+
+	return p
 }

@@ -2,9 +2,11 @@ package admin
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,8 +20,18 @@ import (
 	"tandem/wire/textapi"
 )
 
-// queryTimeout is how long a node may take to accept a connection, and then to respond.
-const queryTimeout = 400 * time.Millisecond
+const (
+	queryTimeout  = 400 * time.Millisecond // how long a node may take to accept a connection, and then to respond
+	changeTimeout = textapi.ChangeTimeout + surveyTimeout
+
+	unknownCommand = "unknown command" // begins a node's rejection of a command that its release lacks
+)
+
+// The errors after which a node has certainly not run a command.
+var (
+	errNotSent  = errors.New("cannot connect")
+	errRejected = errors.New("the node rejects the request")
+)
 
 // Cluster is what is needed to reach the nodes' text ports.
 type Cluster struct {
@@ -48,6 +60,40 @@ func askEach[T any](slots []shard.Slot, ask func(shard.Slot) T) []T {
 	asking.Wait()
 
 	return results
+}
+
+// exchange sends commands to a node over a new connection, decodes the response to each into responses, and returns how
+// many succeeded. A rejection with a code is a response, for the caller to handle.
+func exchange(cluster Cluster, route peer.Route, timeout time.Duration, commands []string, responses ...any) (
+	int, error) {
+	conn := peer.Reach(route.Names, min(timeout, surveyTimeout), route.Name, cluster.Certs)
+	if conn.Err != nil {
+		return 0, fmt.Errorf("%w: %w", errNotSent, conn.Err)
+	}
+	defer conn.Raw.Close()
+
+	_ = conn.Raw.SetDeadline(time.Now().Add(timeout))
+	_, _ = io.WriteString(conn.Raw, strings.Join(commands, "\n")+"\n") // if this fails, so does the read
+	lines := json.NewDecoder(conn.In)
+
+	for i, command := range commands {
+		var line json.RawMessage
+		if err := lines.Decode(&line); err != nil {
+			return i, fmt.Errorf("read the node's response: %w", err)
+		}
+
+		var rejection struct{ Error, Code string }
+		_ = json.Unmarshal(line, &rejection) // fails for an array, which is no rejection
+		predatesConstraints := command == listConstraints && strings.HasPrefix(rejection.Error, unknownCommand)
+		if rejection.Error != "" && rejection.Code == "" && !predatesConstraints {
+			return i, fmt.Errorf("%w: %s", errRejected, rejection.Error)
+		}
+		if err := json.Unmarshal(line, responses[i]); err != nil {
+			return i, fmt.Errorf("decode the node's response: %w", err)
+		}
+	}
+
+	return len(commands), nil
 }
 
 // expectedOccupant returns the identity that the named node must report in STATUS if it belongs to this cluster.
@@ -143,30 +189,18 @@ func queryNode(monitor *Monitor, slot shard.Slot) nodeReport {
 		return nodeReport{}
 	}
 
-	conn := peer.Reach(peer.RouteTo(monitor.router.Book, slot).Names, queryTimeout, slot.Name, monitor.certs)
-	if conn.Err != nil {
-		return nodeReport{Err: conn.Err}
+	commands := []string{"STATUS", "SHARDS", "REPAIR"}
+	needed := len(commands) // the report is valid without the constraints
+	if len(monitor.router.Views.Load().Constraints.List) > 0 {
+		commands = append(commands, listConstraints)
 	}
-	defer conn.Raw.Close()
 
-	_ = conn.Raw.SetDeadline(time.Now().Add(queryTimeout))
-	if _, err := io.WriteString(conn.Raw, "STATUS\nSHARDS\nREPAIR\n"); err != nil {
+	var r nodeReport
+	done, err := exchange(Cluster{monitor.router, monitor.certs}, peer.RouteTo(monitor.router.Book, slot), queryTimeout,
+		commands, &r.Status, &r.Shards, &r.Repairs, &r.Unique)
+	if done < needed {
 		return nodeReport{Err: err}
 	}
 
-	var report nodeReport
-	decoder := json.NewDecoder(conn.In)
-	for _, response := range []any{&report.Status, &report.Shards, &report.Repairs} {
-		if err := decoder.Decode(response); err != nil {
-			return nodeReport{Err: fmt.Errorf("read the node's response: %w", err)}
-		}
-	}
-
-	// The rest of the report is valid without this response, and a rejection leaves the list empty.
-	if len(monitor.router.Views.Load().Constraints.List) > 0 {
-		_, _ = io.WriteString(conn.Raw, listConstraints+"\n")
-		_ = decoder.Decode(&report.Unique)
-	}
-
-	return report
+	return r
 }

@@ -25,6 +25,7 @@ func removedJoiner(survey NodeSurvey, state *textapi.Nodes) (textapi.Node, bool)
 // the operator gave: the gateway's own settings may name an earlier node of that name, which must stay out.
 func renewJoiner(cluster Cluster, r memberReport) {
 	if r.status.Removed && shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, r.route.Name)) == "" {
-		sendChangeTo(cluster, r.route, "REJOIN\n") // it may restart before it responds; the next poll shows the outcome
+		// It may restart before it responds. The next poll shows the outcome.
+		_, _ = exchange(cluster, r.route, changeTimeout, []string{"REJOIN"}, new(any))
 	}
 }

@@ -186,7 +186,7 @@ func NodeSilence(survey NodeSurvey) string {
 		if r.err != nil {
 			reason = r.err.Error()
 		}
-		if strings.HasPrefix(reason, "unknown command") {
+		if strings.HasPrefix(reason, unknownCommand) {
 			reason = "its release cannot add, drain or replace nodes; upgrade it"
 		}
 		text += "; " + r.route.Name + ": " + reason
