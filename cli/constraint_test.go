@@ -28,6 +28,7 @@ func TestConstraintCommands(t *testing.T) {
 	verified, off := withConstraint(3, api.ConstraintVerified), withConstraint(4, api.ConstraintOff)
 	conflicts := withConstraint(3, api.ConstraintConflicts, api.Conflict{ID: "b", Holders: []string{"a", "b"}},
 		api.Conflict{ID: "c", Holders: []string{"a", "c"}}, api.Conflict{ID: "n"})
+	large := &api.IndexProjection{Users: 1, JSONBytes: 100, Ratio: 2.5, Warning: "too large"}
 	stale := conflicts
 	stale.UniqueRevision = 2
 	users := []map[string]any{{"id": "a", "attributes": map[string]string{"login": "ada\x1b"}}}
@@ -39,6 +40,10 @@ func TestConstraintCommands(t *testing.T) {
 		want      string // text that must appear in the output or the log
 	}{
 		{"list", []any{conflicts}, 0, "attributes.login  conflicts  100 %  6\n\"tandem index " + create},
+		{create + " --dry-run", []any{api.IndexChange{Projection: large}}, 0, "Projected for 1 user,"},
+		{create + " --dry-run", []any{http.StatusBadRequest}, ExitUnreachable, "no dry run for a constraint"},
+		{create, []any{api.IndexChange{Applied: true, Projection: large}, verified}, 0, "warning: too large"},
+		{"create group --dry-run -o json", []any{api.IndexChange{Projection: large}}, 0, "warning: too large"},
 		{create + " --no-wait", []any{changed}, 0, "is enabled"},
 		{create, []any{changed, stale, withConstraint(3, api.ConstraintChecking), verified}, 0, "is verified"},
 		{create, []any{changed, conflicts, users}, exitConflict, "login:\n  \"ada\\x1b\": a b c\nUsers whose " +
@@ -72,7 +77,7 @@ func TestIndexNamesAreChecked(t *testing.T) {
 		{indexDropFlags{Name: "attributes.login"}.Validate(), "add --unique"},
 		{indexCreateFlags{Name: "group", Unique: true}.Validate(), "expected email or attributes.KEY"},
 		{indexCreateFlags{Name: "name"}.Validate(), "email or group"},
-		{indexCreateFlags{Name: "email", Unique: true, DryRun: true}.Validate(), "cannot be used with --unique"},
+		{indexCreateFlags{Name: "email", Unique: true, Force: true}.Validate(), "cannot be used with --unique"},
 	} {
 		if c.err == nil || !strings.Contains(c.err.Error(), c.want) {
 			t.Errorf("got %v, want %q", c.err, c.want)

@@ -100,3 +100,23 @@ func TestAPurgeRemovesStaleReservations(t *testing.T) {
 	}
 	writeEmail(t, wirings, wire.Create, "other", emails[2], wire.Exists)
 }
+
+func TestASampleCountsTheUsersWithoutAUniqueValue(t *testing.T) {
+	t.Parallel()
+	wirings := startUnique(t)
+	writeEmail(t, wirings, wire.Create, "ada", "ada@example.org", wire.Created)
+
+	for command, want := range map[string]string{
+		"INDEX SAMPLE":               `"exempt":{"email":0}`,
+		"UNIQUE SAMPLE email":        `"exempt":{"email":0}`,
+		"UNIQUE SAMPLE attributes.a": `"exempt":{"attributes.a":1,"email":0}`,
+	} {
+		eventually(t, command+" responds with "+want, func() bool {
+			got := line(t, wirings[leaderOf("ada")], command)
+			return strings.Contains(got, `"users":1,`) && strings.Contains(got, want)
+		})
+	}
+	if got := line(t, wirings[0], "UNIQUE SAMPLE name"); !strings.Contains(got, "cannot be unique") {
+		t.Errorf("an invalid field: got %s", got)
+	}
+}

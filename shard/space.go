@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,8 +39,9 @@ type Space struct {
 func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
 	// Keep each part that still fits, beginning with those that cannot simply be built again.
 	rest := []string{EventsPart, IndexNames[GroupIndex], IndexNames[EmailIndex]}
-	names := slices.Sorted(maps.Keys(s.Parts))
-	slices.SortStableFunc(names, func(a, b string) int { return slices.Index(rest, a) - slices.Index(rest, b) })
+	names := slices.SortedFunc(maps.Keys(s.Parts), func(a, b string) int {
+		return cmp.Or(slices.Index(rest, a)-slices.Index(rest, b), cmp.Compare(b, a)) // email before attributes
+	})
 
 	limit := uint64(MaxSpaceRatio * float64(s.JSON) / uncompacted)
 	total, kept := s.Users, s.Users

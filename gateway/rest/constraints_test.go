@@ -74,3 +74,45 @@ func TestConstraintChanges(t *testing.T) {
 	expect(400, "PUT", "group", "expected email or attributes.KEY")
 	expect(400, "DELETE", "attributes.a%0Ab", "without white space")
 }
+
+func TestConstraintsAndEventsBeyondTwiceTheDataGetAWarning(t *testing.T) {
+	t.Parallel()
+	r := newNodesRig(t)
+	r.setIndexes(1e6, false, textapi.IndexReplica{})
+	expect := func(path string, ratio float64, says string, sent ...string) {
+		t.Helper()
+		p := decodeAs[api.IndexChange](t, r.Must(200, "PUT", "/admin/"+path, "").Body).Projection
+		warns := strings.Contains(p.Warning, says) && (p.Warning == "") == (says == "")
+		if lines := r.realChanges(); p.Ratio != ratio || p.NeedsForce || !warns || !slices.Equal(lines, sent) {
+			t.Errorf("%s: got %+v after %q, want %v and %q after %q", path, p, lines, ratio, says, sent)
+		}
+	}
+	list := func(all ...textapi.Constraint) {
+		fake.SetScript(script{"UNIQUE LIST": textapi.UniqueList{Constraints: append([]textapi.Constraint{}, all...)},
+			"UNIQUE CREATE email": textapi.IndexResult{Changed: true}}, r.nodes...)
+	}
+
+	list() // these nodes reject UNIQUE SAMPLE, as released ones do
+	expect("unique/email?dryRun=true", 2.2, "drop email --unique")
+	expect("unique/email", 2.2, "drop email --unique", "db-0: UNIQUE CREATE email")
+	r.Must(400, "PUT", "/admin/unique/email?dryRun=1", "")
+	r.Must(400, "DELETE", "/admin/unique/email?dryRun=true", "")
+
+	fake.SetScript(script{"UNIQUE SAMPLE attributes.rare": textapi.IndexSample{Users: 10, JSON: 1000, Stored: 400,
+		Indexes: map[string]uint64{"group": 500}, Exempt: map[string]uint64{"attributes.rare": 9}}}, r.nodes...)
+	expect("unique/attributes.rare?dryRun=true", 0.94, "")
+
+	list(textapi.Constraint{Field: "email", State: api.ConstraintVerified})
+	expect("unique/email?dryRun=true", 2.2, "more than twice")
+	expect("indexes/email", 2.8, "more than twice", "db-0: INDEX CREATE email")
+
+	list(textapi.Constraint{Field: "email", State: api.ConstraintDropping})
+	expect("indexes/email?dryRun=true", 1.4, "")
+
+	fake.SetScript(script{"STATUS": map[string]any{"node": "db-0", "cluster": "tandem",
+		"events": map[string]int{"bytes": 600e6}}}, r.nodes[0])
+	expect("indexes/email", 2.4, "--event-retention-mb", "db-0: INDEX CREATE email")
+
+	fake.SetScript(script{"INDEX SAMPLE": fake.NoResponse}, r.nodes...)
+	expect("unique/email", 0, "", "db-0: UNIQUE CREATE email")
+}

@@ -46,7 +46,14 @@ func newNodesRig(t *testing.T) nodesRig {
 	fake.SetScript(fake.Accepting(after), nodes...)
 
 	members := []proc.Member{nodes[0].Member, nodes[1].Member, nodes[2].Member}
-	layout := shard.Layout{Nodes: len(members), Shards: fake.TextShards}
+	service := startService(t, members, fake.TextShards)
+
+	return nodesRig{gatewaytest.Client{T: t, Handler: Routes(service)}, service, nodes, added, after}
+}
+
+// startService starts a gateway in front of the given nodes.
+func startService(t *testing.T, members []proc.Member, shards int) *Service {
+	layout := shard.Layout{Nodes: len(members), Shards: shards}
 	log, m := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: ample}, m)
 	links := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 1, Deadline: ample, Try: ample,
@@ -54,9 +61,7 @@ func newNodesRig(t *testing.T) nodesRig {
 		metrics.ForRouter(m), log)
 	t.Cleanup(func() { router.Stop(links) })
 
-	service := Start(Service{Config: Config{UnreadMB: 64}, Router: links, Gate: gate, Metrics: m, Log: log})
-
-	return nodesRig{gatewaytest.Client{T: t, Handler: Routes(service)}, service, nodes, added, after}
+	return Start(Service{Config: Config{UnreadMB: 64}, Router: links, Gate: gate, Metrics: m, Log: log})
 }
 
 // add requests the addition of db-3, and returns the response's body.

@@ -26,11 +26,11 @@ func TestSampleProjectsTheTableFiles(t *testing.T) {
 	} {
 		db, err := openForTest(Options{Data: t.TempDir(), Shards: 24, CacheMB: 8})
 		mustDo(t, err)
-		db, err = AddFamilies(db, []int{0})
+		db, err = AddFamilies(db, []int{0, 1})
 		mustDo(t, err)
 		defer Close(db)
 
-		family := db.families[0].Load().handle
+		family, reservations := db.families[0].Load().handle, db.families[1].Load().handle
 		options := grocksdb.NewDefaultWriteOptions()
 		defer options.Destroy()
 		options.DisableWAL(true)
@@ -47,6 +47,9 @@ func TestSampleProjectsTheTableFiles(t *testing.T) {
 			mustDo(t, db.rocks.PutCF(options, family, key, encodeValue(nil, &user)))
 			mustDo(t, db.rocks.PutCF(options, family, append(AppendEmailPrefix(nil, shard.EmailHash(user.Email)), key[1:]...), nil))
 			mustDo(t, db.rocks.PutCF(options, family, append(AppendGroupPrefix(nil, user.Group), key[1:]...), nil))
+
+			reserved := shard.Record{Epoch: 1, LSN: user.LSN, ID: shard.ReservationID("email", user.Email), Name: user.ID, Group: 1}
+			mustDo(t, db.rocks.PutCF(options, reservations, shard.AppendKey(nil, 0, reserved.ID), encodeValue(nil, &reserved)))
 		}
 
 		// Compact twice, because the first compaction only moves the flushed file to the last level.
@@ -55,6 +58,7 @@ func TestSampleProjectsTheTableFiles(t *testing.T) {
 		compact.SetBottommostLevelCompaction(grocksdb.KForce)
 		for range 2 {
 			db.rocks.CompactRangeCFOpt(family, grocksdb.Range{}, compact)
+			db.rocks.CompactRangeCFOpt(reservations, grocksdb.Range{}, compact)
 		}
 
 		var sample Sample
@@ -65,6 +69,7 @@ func TestSampleProjectsTheTableFiles(t *testing.T) {
 		email := TableBytes(sample.Indexes[shard.EmailIndex], FilterEntries[shard.EmailIndex])
 		group := TableBytes(sample.Indexes[shard.GroupIndex], FilterEntries[shard.GroupIndex])
 		files, _ := db.rocks.GetIntPropertyCF("rocksdb.live-sst-files-size", family)
+		reserved, _ := db.rocks.GetIntPropertyCF("rocksdb.live-sst-files-size", reservations)
 
 		for what, c := range map[string]struct {
 			sampled, actual uint64
@@ -72,6 +77,7 @@ func TestSampleProjectsTheTableFiles(t *testing.T) {
 		}{
 			"the JSON":        {sample.JSON, uint64(asJSON), 0.02},
 			"everything":      {TableBytes(sample.Users, 1) + email + group, files, 0.15},
+			"reservations":    {group + sampleUsers*shard.ReservationExtra, reserved, 0.15},
 			"the email index": {email, IndexBytes(db, 0, shard.EmailIndex), 0.35}, // IndexBytes counts whole blocks
 			"the group index": {group, IndexBytes(db, 0, shard.GroupIndex), 0.35},
 		} {

@@ -533,7 +533,7 @@ paths:
         `noTakeover` says why a backup cannot take over although the shard has a witness.
         A node's `eventRetention` is `0` if it keeps no events, and absent if the node has not reported it.
         `unique` lists the unique constraints as `GET /admin/indexes` does, without `examples`.
-        `hints` lists next steps that do not affect `health`, such as adding a node that is waiting for it.
+        `hints` lists next steps that do not affect `health`, such as adding a waiting node, or saving space.
         `differentSettings` describes the settings that should be the same on every node but are not.
         `aggregators` lists the gateway's aggregators; the `state` of each is `up`, `starting`, `unreachable` or `mismatched`.
         One that is up has `stale` while some of its users are read from the shards instead.
@@ -699,9 +699,11 @@ paths:
         Responds once the constraint exists; the nodes then check the existing users while the cluster serves.
         `GET /admin/indexes` shows the result. Repeating the request checks the shards with conflicts again. It builds no
         index. Requires the `admin` role.
+      parameters:
+        - {name: dryRun, in: query, description: "Estimate the disk space, but do not create the constraint.", schema: {type: boolean}, example: true}
       responses:
         "200":
-          description: The constraint exists.
+          description: The constraint exists, unless this was a dry run.
           content: {application/json: {schema: {$ref: "#/components/schemas/IndexChange"}}}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
@@ -966,15 +968,16 @@ components:
         revision: {type: integer, description: "`GET /admin/indexes` shows the change from this `revision` on, or for a constraint this `uniqueRevision`."}
         projection:
           type: object
-          description: The disk space with the index, on both replicas and after compaction. Absent for a drop and for a constraint.
+          description: The disk space with the index or constraint, on both replicas and after compaction. Absent for a drop.
           required: [users, jsonBytes, indexBytes, totalBytes, ratio, needsForce]
           properties:
             users: {type: integer}
             jsonBytes: {type: integer, description: The size of all users as JSON.}
             indexBytes: {type: integer}
-            totalBytes: {type: integer, description: "The size of the users, this index and all other enabled indexes."}
+            totalBytes: {type: integer, description: "The size of the users, all indexes and reservations, and retained events."}
             ratio: {type: number, description: "`totalBytes` / `jsonBytes`; 0 without users."}
-            needsForce: {type: boolean, description: "True if the index is new, `ratio` exceeds 2, and `totalBytes` exceeds 64 MiB."}
+            needsForce: {type: boolean, description: "True for a new index if users and indexes alone exceed both 64 MiB and twice `jsonBytes`."}
+            warning: {type: string, description: "What to drop, if the cluster would need more than twice `jsonBytes`."}
     NodeChange:
       description: |
         `add` takes `name` and `address`; `drain` takes `node`; `replace` takes all three; `set-address` takes `node` and
