@@ -31,8 +31,8 @@ func overviewConstraints(reports []nodeReport, shards []api.ShardOverview) (all 
 		users += s.Users
 	}
 
-	for _, c := range mergeLists(lists).Constraints {
-		status := describeConstraint(c, len(shards), users)
+	for _, c := range latestList(lists).Constraints {
+		status := describeConstraint(mergeWalks(c, lists), len(shards), users)
 		status.Examples = nil
 		all = append(all, status)
 	}
@@ -64,15 +64,12 @@ func constraintFindings(all []api.ConstraintStatus) (findings []api.Finding) {
 	return findings
 }
 
-// mergeLists returns the most recent of the nodes' lists, with mergeWalks applied to each constraint.
-func mergeLists(lists []textapi.UniqueList) (latest textapi.UniqueList) {
+// latestList returns the most recent of the nodes' lists. That of a release without constraints comes last.
+func latestList(lists []textapi.UniqueList) (latest textapi.UniqueList) {
 	for _, list := range lists {
 		if latest.Constraints == nil || list.Revision > latest.Revision {
 			latest = list
 		}
-	}
-	for i, c := range latest.Constraints {
-		latest.Constraints[i] = mergeWalks(c, lists)
 	}
 
 	return latest

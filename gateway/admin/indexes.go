@@ -28,8 +28,9 @@ type IndexSurvey struct {
 	Reports []IndexReport // one for each node that responded, those with the latest revision first
 	Silent  []api.NodeFailure
 	Shards  int
-	Unique  textapi.UniqueList // see mergeLists
+	Unique  textapi.UniqueList // the most recent of lists
 
+	lists   []textapi.UniqueList
 	adding  string
 	cluster Cluster
 	start   time.Time
@@ -54,16 +55,15 @@ func SurveyIndexes(cluster Cluster, sample bool, adding string) IndexSurvey {
 
 	slots := usedSlots(router.CurrentViews(cluster.Router.Views).Topology.Slots)
 	query := func(slot shard.Slot) IndexReport { return queryIndexes(cluster, slot, sample, adding) }
-	var lists []textapi.UniqueList
 	for _, r := range askEach(slots, query) {
 		if r.err == nil {
-			survey.Reports, lists = append(survey.Reports, r), append(lists, r.Unique)
+			survey.Reports, survey.lists = append(survey.Reports, r), append(survey.lists, r.Unique)
 		} else {
 			survey.Silent = append(survey.Silent, api.NodeFailure{Node: r.slot.Name, Reason: r.err.Error()})
 		}
 	}
 	slices.SortStableFunc(survey.Reports, func(a, b IndexReport) int { return cmp.Compare(b.Revision, a.Revision) })
-	survey.Unique = mergeLists(lists)
+	survey.Unique = latestList(survey.lists)
 
 	return survey
 }
@@ -149,7 +149,7 @@ func DescribeIndexes(survey IndexSurvey) api.ClusterIndexes {
 		all.Indexes = append(all.Indexes, describeIndex(survey, index))
 	}
 	for _, c := range survey.Unique.Constraints {
-		all.Unique = append(all.Unique, describeConstraint(c, all.Shards, all.Users))
+		all.Unique = append(all.Unique, describeConstraint(mergeWalks(c, survey.lists), all.Shards, all.Users))
 	}
 
 	return all
