@@ -123,8 +123,8 @@ func publicError(ctx, life context.Context, err error) error {
 	}
 
 	problem := httpapi.ProblemOf(err)
-	e := Error{Class: statusClasses[httpapi.StatusOf(err)], Field: problem.Field, Detail: optionNames.Replace(err.Error()),
-		Code: problem.Code, Uncertain: errors.Is(err, httpapi.ErrUncertain)}
+	e := Error{Class: statusClasses[httpapi.StatusOf(err)], Field: problem.Field, Code: problem.Code,
+		Detail: inOwnTerms(err.Error(), err), Uncertain: errors.Is(err, httpapi.ErrUncertain)}
 	if len(problem.Errors) > 0 {
 		e.Field = problem.Errors[0].Field
 	}
@@ -146,9 +146,21 @@ func publicError(ctx, life context.Context, err error) error {
 	return e
 }
 
-// optionNames translates the flags, headers and parameters that the errors of package httpapi name.
+// optionNames translates the flags that the errors of package httpapi name.
 var optionNames = strings.NewReplacer(
 	" (--gateway)", "", " (or TANDEM_GATEWAY)", "", " (or TANDEM_TOKEN)", "", "--gateway", "the URL",
 	"--token-file", "Options.TokenFile", "--token", "Options.Token", "TANDEM_TOKEN", "Options.Token",
-	"--ca", "Options.CAFile", "--since", "Feed.Since", "on_gap=copy", "Feed.CopyOnGap",
-	"; expected the header Authorization: Bearer TOKEN", "")
+	"--ca", "Options.CAFile", "--since", "Feed.Since")
+
+// inOwnTerms returns a text that quotes err, with this package's options in place of flags, headers and parameters.
+func inOwnTerms(text string, err error) string {
+	text = httpapi.RenameFlags(text, err, optionNames)
+	switch {
+	case errors.Is(err, httpapi.ErrGap):
+		return strings.ReplaceAll(text, "on_gap=copy", "Feed.CopyOnGap")
+	case httpapi.IsDenied(err):
+		return strings.ReplaceAll(text, "; expected the header Authorization: Bearer TOKEN", "")
+	}
+
+	return text
+}

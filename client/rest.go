@@ -52,7 +52,7 @@ func connectREST(life context.Context, urls string, o Options) (transport, error
 		flags := httpapi.Flags{Gateway: scheme + "://" + gateway, Token: o.Token, TokenFile: o.TokenFile, CA: o.CAFile}
 		c, err := httpapi.New(flags, cmp.Or(o.AttemptTimeout, defaultAttemptTimeout))
 		if err != nil {
-			return nil, invalid("%s", optionNames.Replace(err.Error()))
+			return nil, invalid("%s", inOwnTerms(err.Error(), err))
 		}
 		t.gateways = append(t.gateways, c)
 	}
@@ -188,7 +188,7 @@ func (t restTransport) feed(ctx context.Context, q httpapi.FeedQuery) iter.Seq2[
 
 		for batch, err := range httpapi.Follow(call, t.gateways, q) {
 			if batch.Notice != "" {
-				t.log.Warn("the change feed was interrupted", "state", optionNames.Replace(batch.Notice))
+				t.log.Warn("the change feed was interrupted", "state", inOwnTerms(batch.Notice, batch.Broken))
 			}
 			if batch.Broken == nil && !yield(batch, err) {
 				return

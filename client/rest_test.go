@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -184,5 +186,26 @@ func TestAnErrorHasTheGatewaysCode(t *testing.T) {
 	_, err := c.GetByEmail(t.Context(), "a")
 	if e, _ := errors.AsType[Error](err); e.Class != ErrInvalid || e.Code != "no_index" {
 		t.Errorf("got %#v", err)
+	}
+}
+
+func TestErrorsQuoteDataThatLooksLikeFlags(t *testing.T) {
+	const data = "tom--cat.api--gateway.TANDEM_TOKEN"
+	for _, status := range []int{400, 403, 404, 409} {
+		detail := "user " + data + " has 100%s on_gap=copy"
+		c, _ := scripted(t, 1, Options{}, respond(status, "", `{"detail":"`+detail+`"}`))
+		if _, err := c.Get(t.Context(), data); !strings.HasSuffix(fmt.Sprint(err), detail) {
+			t.Errorf("%d: got %v, want %q", status, err, detail)
+		}
+	}
+
+	path := filepath.Join(t.TempDir(), data)
+	if err := os.WriteFile(path, []byte("two\nlines"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, options := range map[string]Options{"Options.TokenFile ": {TokenFile: path}, "Options.CAFile: ": {CAFile: path}} {
+		if _, err := Connect(t.Context(), "http://127.0.0.1:1", options); !strings.Contains(fmt.Sprint(err), name+path) {
+			t.Errorf("got %v, want %q", err, name+path)
+		}
 	}
 }

@@ -38,7 +38,7 @@ func Purge(c Client, id string) (api.ClusterPurge, error) {
 
 const nodesPath = "/admin/nodes"
 
-var errNotNodes = errors.New("the server is not a gateway (--gateway): its response lists no nodes")
+var errNotNodes = flagErrorf("the server is not a gateway (--gateway): its response lists no nodes")
 
 // Nodes returns the cluster's nodes and the running operation.
 func Nodes(c Client) (api.ClusterNodes, error) {
@@ -76,7 +76,7 @@ func ChangeNodes(c Client, change api.NodeChange) (api.NodeChangeResult, error) 
 
 const indexesPath = "/admin/indexes"
 
-var errNotIndexes = errors.New("the server is not a gateway (--gateway): its response describes no index")
+var errNotIndexes = flagErrorf("the server is not a gateway (--gateway): its response describes no index")
 
 // Indexes returns the state of the cluster's indexes and unique constraints.
 func Indexes(c Client) (api.ClusterIndexes, error) {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -114,7 +113,7 @@ func newClient(flags Flags, timeout time.Duration, template *http.Transport) (Cl
 	target, err := url.Parse(base)
 	isHTTP := err == nil && (target.Scheme == "http" || target.Scheme == "https") && target.Hostname() != ""
 	if !isHTTP || strings.Contains(target.Path+"/", "/api/user/") {
-		return Client{}, fmt.Errorf("--gateway (or TANDEM_GATEWAY) %q: expected http://host:port or "+
+		return Client{}, flagErrorf("--gateway (or TANDEM_GATEWAY) %q: expected http://host:port or "+
 			"https://host:port, such as %s", flags.Gateway, localGateway)
 	}
 
@@ -208,27 +207,29 @@ func isRegular(path string) bool {
 
 // readToken returns the token, or "" if there is none. Its errors never quote the token.
 func readToken(flags Flags) (string, error) {
-	token, source := strings.TrimSpace(flags.Token), "--token (or TANDEM_TOKEN)"
+	token := strings.TrimSpace(flags.Token)
+	source, path := "--token (or TANDEM_TOKEN)", ""
 
 	if flags.TokenFile != "" {
 		text, err := textfile.Read(flags.TokenFile)
 		if err != nil {
-			return "", fmt.Errorf("--token-file: %w", err)
+			return "", flagErrorf("--token-file: %w", err)
 		}
 		if token == "" {
-			token, source = strings.TrimSpace(string(text)), "--token-file "+flags.TokenFile
+			token = strings.TrimSpace(string(text))
+			source, path = "--token-file ", flags.TokenFile
 		}
 	}
 
 	if strings.ContainsFunc(token, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
-		return "", fmt.Errorf("%s: expected only the token, found several lines or a control character", source)
+		return "", flagErrorf(source+"%s: expected only the token, found several lines or a control character", path)
 	}
 
 	// Catch a resume token of the feed that was given as the API token. A gateway without authentication would ignore
 	// it, and the feed would start over with a copy of all users.
 	if _, err := feed.DecodeToken(token); err == nil {
-		return "", fmt.Errorf("%s: expected an API token, found a resume token of the change feed; give that with "+
-			"--since", source)
+		return "", flagErrorf(source+"%s: expected an API token, found a resume token of the change feed; give that "+
+			"with --since", path)
 	}
 
 	return token, nil
@@ -243,7 +244,7 @@ func readTrust(path string, template *http.Transport, known trust) (trust, error
 
 	text, err := textfile.Read(path)
 	if err != nil {
-		return trust{}, fmt.Errorf("--ca: %w", err)
+		return trust{}, flagErrorf("--ca: %w", err)
 	}
 	if known.pool != nil && bytes.Equal(text, known.pem) {
 		return known, nil
@@ -251,7 +252,7 @@ func readTrust(path string, template *http.Transport, known trust) (trust, error
 
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
-		return trust{}, fmt.Errorf("--ca: %s contains no PEM certificates", path)
+		return trust{}, flagErrorf("--ca: %s contains no PEM certificates", path)
 	}
 	pool := template.Clone()
 	pool.TLSClientConfig = &tls.Config{RootCAs: roots}

@@ -79,6 +79,28 @@ func (e uncertainError) Error() string {
 
 func (e uncertainError) Unwrap() []error { return []error{e.error, ErrUncertain} }
 
+// flagError is an error whose format names flags. Its arguments are data, which may only look like flags.
+type flagError struct {
+	format string
+	args   []any
+}
+
+func flagErrorf(format string, args ...any) error { return &flagError{format, args} }
+
+func (e flagError) Error() string { return fmt.Errorf(e.format, e.args...).Error() }
+
+func (e flagError) Unwrap() error { return fmt.Errorf(e.format, e.args...) }
+
+// RenameFlags returns a text that quotes err, with the caller's names for the flags that err recommends.
+func RenameFlags(text string, err error, names *strings.Replacer) string {
+	if e, ok := errors.AsType[*flagError](err); ok {
+		renamed := fmt.Errorf(names.Replace(e.format), e.args...)
+		return strings.Replace(text, e.Error(), renamed.Error(), 1)
+	}
+
+	return text
+}
+
 // Problem is a gateway's explanation of why it rejected a request, or a line of a batch.
 type Problem struct {
 	Detail string
@@ -181,7 +203,7 @@ func sendFailure(host string, err error) failure {
 		err = wrapper.Err // the URL can be very long, with a resume token or many ids
 	}
 	if network, ok := errors.AsType[*net.OpError](err); ok && (network.Op == "dial" || network.Op == "proxyconnect") {
-		return failure{error: fmt.Errorf("%w at %s (--gateway): %w", ErrUnreachable, host, network)}
+		return failure{error: flagErrorf("%w at %s (--gateway): %w", ErrUnreachable, host, network)}
 	}
 
 	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](err)
@@ -197,7 +219,7 @@ func sendFailure(host string, err error) failure {
 		advice = "; if this port serves plain HTTP, use http:// in --gateway"
 	}
 
-	return failure{error: fmt.Errorf("no response from %s (--gateway): %w%s", host, err, advice),
+	return failure{error: flagErrorf("no response from %s (--gateway): %w"+advice, host, err),
 		permanent: unknownCA || untrusted || notTLS}
 }
 
@@ -214,7 +236,7 @@ func refusal(response *http.Response) failure {
 
 	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // 0 if the header is absent or a date
 	f := failure{status: response.StatusCode, retryAfter: time.Duration(seconds) * time.Second, problem: problem,
-		byGateway: problem.Detail != "" || response.Header.Get(api.ShardsHeader) != ""}
+		byGateway: problem.Detail != "" || response.Header.Get(api.ShardsHeader) != "", error: errors.New(text)}
 
 	isAboutUser := problem.Code == api.CodeUserNotFound || problem.Code == "" && strings.HasPrefix(text, "user ")
 
@@ -225,14 +247,12 @@ func refusal(response *http.Response) failure {
 		if problem.Detail != "" {
 			text = response.Status + ": " + text
 		}
-		text = "a token with a sufficient role is required (--token-file or TANDEM_TOKEN): " + text
+		f.error = flagErrorf("a token with a sufficient role is required (--token-file or TANDEM_TOKEN): %s", text)
 	case f.status == http.StatusNotFound && !isAboutUser:
 		target := *response.Request.URL
 		target.RawQuery = ""
-		text = "no gateway at " + target.Redacted() + " (--gateway): " + text
-		f = failure{permanent: true}
+		f = failure{permanent: true, error: flagErrorf("no gateway at %s (--gateway): %s", target.Redacted(), text)}
 	}
-	f.error = errors.New(text)
 
 	return f
 }

@@ -118,7 +118,7 @@ func connect(ctx context.Context, c Client, q FeedQuery) (connection, error) {
 	conn.shards, _ = strconv.Atoi(response.Header.Get(api.ShardsHeader))
 	if conn.shards <= 0 {
 		conn.close()
-		return connection{}, failure{permanent: true, error: fmt.Errorf("%s is not a gateway with a change feed "+
+		return connection{}, failure{permanent: true, error: flagErrorf("%s is not a gateway with a change feed "+
 			"(--gateway): it returned %s without the header %s", response.Request.URL.Host, response.Status,
 			api.ShardsHeader)}
 	}

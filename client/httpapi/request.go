@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptrace"
@@ -125,10 +124,10 @@ func open(ctx context.Context, c Client, r request) (*http.Response, error) {
 	case response.StatusCode >= http.StatusBadRequest:
 		err = refusal(response)
 	case isAltered:
-		err = failure{permanent: true, error: fmt.Errorf("the request was redirected to %s; give the gateway's final "+
+		err = failure{permanent: true, error: flagErrorf("the request was redirected to %s; give the gateway's final "+
 			"URL (--gateway)", final.URL.Redacted())}
 	case response.StatusCode != cmp.Or(r.success, http.StatusOK):
-		err = failure{permanent: true, error: fmt.Errorf("the server is not a gateway (--gateway): it returned %s",
+		err = failure{permanent: true, error: flagErrorf("the server is not a gateway (--gateway): it returned %s",
 			response.Status)}
 	default:
 		return response, nil

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"errors"
 	"maps"
 	"net/http"
 	"net/url"
@@ -94,7 +93,7 @@ func decodePage(got reply, users any) (next string, err error) {
 
 const usersPath = "/api/user"
 
-var errNotGateway = errors.New("the server is not a gateway (--gateway): its response has an unexpected format")
+var errNotGateway = flagErrorf("the server is not a gateway (--gateway): its response has an unexpected format")
 
 // TaggedUser is a user with the ETag of that version.
 type TaggedUser struct {
