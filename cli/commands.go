@@ -134,7 +134,7 @@ func reportExit(std streams, err error) int {
 		exit = exitError{exitFailed, err}
 	}
 	if exit.cause != nil {
-		fmt.Fprintf(std.log, "%s: %v\n", proc.Program(), exit.cause)
+		fmt.Fprintf(std.log, "%s: %v\n", proc.Program(), printableLines(exit.cause.Error()))
 	}
 
 	if std.out.failed() && !errors.Is(exit.cause, errOutput) {

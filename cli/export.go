@@ -146,7 +146,7 @@ func (flags exportFlags) Run(std streams) error {
 		return nil
 	}
 
-	fmt.Fprintln(std.log, proc.Program()+": export incomplete:", err)
+	fmt.Fprintln(std.log, proc.Program()+": export incomplete:", printable(err.Error()))
 	if form.Format == userfile.XLSX {
 		at = checkpoint{}
 	}

@@ -8,9 +8,7 @@ import (
 	"net/http"
 	"os"
 	"strconv"
-	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
@@ -97,7 +95,7 @@ func collectResults(flags importFlags, size int64, pool senders, cancel func(), 
 			anyLines = anyLines || len(batch.lines) > 0
 		case note := <-pool.notes:
 			if !noted[note] {
-				fmt.Fprintln(log, "note:", note)
+				fmt.Fprintln(log, "note:", printable(note))
 			}
 			noted[note] = true
 		case <-tick.C:
@@ -259,12 +257,7 @@ func printExcerpts(messages []string, log io.Writer) {
 			short += "…"
 		}
 
-		fmt.Fprintln(log, strings.Map(func(r rune) rune {
-			if unicode.IsControl(r) && r != '\t' {
-				return unicode.ReplacementChar
-			}
-			return r
-		}, short))
+		fmt.Fprintln(log, printable(short))
 	}
 }
 

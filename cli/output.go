@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
-	"strings"
 	"time"
 )
 
@@ -81,21 +79,12 @@ type printer struct {
 // line of JSON, and advice to standard error.
 func printResult(p printer, value any, text, advice string) error {
 	if !p.isJSON {
-		_, err := io.WriteString(p.out, strings.Map(harmless, text+advice))
+		_, err := io.WriteString(p.out, printableLines(text+advice))
 		return err
 	}
 
 	err := json.NewEncoder(p.out).Encode(value)
-	_, _ = io.WriteString(p.log, strings.Map(harmless, advice)) // there is nowhere else to report a failure
+	_, _ = io.WriteString(p.log, printableLines(advice)) // there is nowhere else to report a failure
 
 	return err
-}
-
-// harmless replaces a character on which a terminal would act, because the output can quote text from a remote process.
-func harmless(r rune) rune {
-	if r == '\n' || strconv.IsGraphic(r) {
-		return r
-	}
-
-	return '\uFFFD'
 }

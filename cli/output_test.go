@@ -2,8 +2,10 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+
+	"tandem/cli/progress"
 )
 
 // grammar returns the tree of all commands.
@@ -116,5 +120,28 @@ func TestCommandsFailIfTheirOutputDoes(t *testing.T) {
 		if code := Run(args, nil, full, &log); code == 0 || strings.Count(log.String(), errOutput.Error()) != 1 {
 			t.Errorf("%s: exit code %d: %s", line, code, &log)
 		}
+	}
+}
+
+func TestMessagesEscapeWhatTheyQuote(t *testing.T) {
+	t.Parallel()
+	const raw, shown = "\x1b[2J\u202e", `\x1b[2J\u202e`
+
+	var log strings.Builder
+	display := progress.Start(&log)
+	progress.Note(display, raw)
+	fmt.Fprintln(progress.Notes(display), raw)
+	progress.Stop(display)
+	printExcerpts([]string{raw}, &log)
+	if want := strings.Repeat(shown+"\n", 3); log.String() != want {
+		t.Errorf("got %q, want %q", &log, want)
+	}
+
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"detail":"\u001b[2J\u202e"}`, http.StatusBadRequest)
+	}))
+	defer server.Close()
+	for command, code := range map[string]int{"export": ExitIncomplete, "changes": exitFailed, "status": ExitUnreachable} {
+		expectRun(t, code, shown, command, "--gateway", server.URL)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/mattn/go-runewidth"
 
+	"tandem/cli/progress"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
@@ -85,20 +86,16 @@ func userRow(cells [len(userTitles)]string, columns userColumns, created, update
 	return row
 }
 
-// printable replaces the characters that a terminal would act on or hide, such as ESC, line breaks and direction
-// overrides, with escapes. It keeps the zero-width joiner and non-joiner, which emoji and several scripts need.
-func printable(text string) string {
-	var shown strings.Builder
+func printable(text string) string { return progress.Printable(text) }
 
-	for _, r := range text {
-		if strconv.IsGraphic(r) || r == '\u200c' || r == '\u200d' {
-			shown.WriteRune(r)
-		} else {
-			shown.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
+// printableLines is progress.Printable for a text whose line breaks are meant.
+func printableLines(text string) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		lines[i] = progress.Printable(line)
 	}
 
-	return shown.String()
+	return strings.Join(lines, "\n")
 }
 
 // columnWidths returns a copy of the column widths, in terminal cells, widened to fit rows. widths is nil at first.

@@ -107,7 +107,7 @@ func undoWrites(ctx context.Context, job restoreJob, census backup.Census, sende
 		if job.flags.DryRun {
 			fields, _, err := httpapi.UniqueFields(job.gateway)
 			if err != nil {
-				progress.Note(display, "warning: unique values are not checked: "+printable(err.Error()))
+				progress.Note(display, "warning: unique values are not checked: "+err.Error())
 			}
 			allWait = len(fields) > 0
 		}

@@ -102,7 +102,7 @@ func countPlan(r undoResult, plan uniques.Plan, dryRun bool, display progress.Di
 
 	for _, b := range plan.Blocked {
 		r.blocked = r.blocked.with(b.ID)
-		why := printable(uniques.Describe(b.Value, b.Others))
+		why := uniques.Describe(b.Value, b.Others)
 		progress.Note(display, fmt.Sprintf("user %q %s left as it is: %s", b.ID, verb, why))
 	}
 

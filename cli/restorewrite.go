@@ -168,7 +168,7 @@ func countWrite(r undoResult, w undoWrite, display progress.Display) undoResult 
 		r.equal++
 	case !applied:
 		r.rejected = r.rejected.with(w.pair.ID)
-		progress.Note(display, fmt.Sprintf("user %q rejected: %s", w.pair.ID, printable(w.line.reason)))
+		progress.Note(display, fmt.Sprintf("user %q rejected: %s", w.pair.ID, w.line.reason))
 	default:
 		r = countWritten(r, w.pair)
 	}

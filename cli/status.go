@@ -65,7 +65,7 @@ func (flags statusFlags) Run(std streams) error {
 
 		switch {
 		case err != nil:
-			fmt.Fprintf(std.log, "%s: cannot query %s: %v\n", proc.Program(), flags.Gateway, err)
+			fmt.Fprintf(std.log, "%s: cannot query %s: %v\n", proc.Program(), flags.Gateway, printable(err.Error()))
 			code = ExitUnreachable
 		case flags.Output == "json":
 			fmt.Fprint(std.out, text)

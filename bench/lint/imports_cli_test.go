@@ -23,5 +23,5 @@ var cliRows = map[string]row{
 		"shard/attributes", "cli/uniques", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev")},
 	"cli/dev":    {tool: true, imports: []string{"shard", "wire/proc", "wire/textapi", "gateway/api", "client/httpapi"}},
 	"cli/tandem": {tool: true, imports: []string{"cli"}},
-	"cli/sink":   {tool: true, imports: []string{"wire/proc", "gateway/api", "client/httpapi", "gateway/kafka"}},
+	"cli/sink":   {tool: true, imports: []string{"wire/proc", "gateway/api", "client/httpapi", "gateway/kafka", "cli/progress"}},
 }

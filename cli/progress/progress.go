@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -54,14 +55,14 @@ func Start(log io.Writer) Display {
 // Set reports progress.
 func Set(d Display, u Update) { d.messages <- message{Update: u} }
 
-// Note prints a line.
-func Note(d Display, text string) { d.messages <- message{note: text} }
+// Note prints a line. It may quote a file or a server, so it is made Printable.
+func Note(d Display, text string) { d.messages <- message{note: Printable(text)} }
 
 // Notes adapts a Display to io.Writer. Each write must be one line, which is printed as by Note.
 type Notes Display
 
 func (n Notes) Write(line []byte) (int, error) {
-	n.messages <- message{note: strings.TrimSuffix(string(line), "\n")}
+	Note(Display(n), strings.TrimSuffix(string(line), "\n"))
 
 	return len(line), nil
 }
@@ -158,4 +159,20 @@ func TimeLeft(done, remaining int64, elapsed time.Duration) string {
 	left := time.Duration(float64(elapsed) * float64(max(remaining, 0)) / float64(done))
 
 	return left.Round(time.Second).String() + " left"
+}
+
+// Printable replaces the characters that a terminal would act on or hide, such as ESC, line breaks and direction
+// overrides, with escapes. It keeps the zero-width joiner and non-joiner, which emoji and several scripts need.
+func Printable(text string) string {
+	var shown strings.Builder
+
+	for _, r := range text {
+		if strconv.IsGraphic(r) || r == '\u200c' || r == '\u200d' {
+			shown.WriteRune(r)
+		} else {
+			shown.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+
+	return shown.String()
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	terminal "tandem/cli/progress"
 	"tandem/client/httpapi"
 	"tandem/gateway/kafka"
 )
@@ -208,7 +209,7 @@ func readAhead(ctx context.Context, s session, queue chan<- delivery, room *sema
 
 	for batch, err := range httpapi.Follow(ctx, []httpapi.Client{s.Gateway}, query) {
 		if batch.Notice != "" {
-			fmt.Fprintln(s.Log, batch.Notice)
+			fmt.Fprintln(s.Log, terminal.Printable(batch.Notice))
 		}
 		if batch.First {
 			fmt.Fprintf(s.Log, "publishing the feed to %s (%d partitions)\n", s.Topic, s.events.Partitions)
