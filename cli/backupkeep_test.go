@@ -88,7 +88,7 @@ func TestKeepLosesNoMomentThroughKills(t *testing.T) {
 		}
 		for i, at := range moments {
 			if at.After(covered.From) && at.Before(covered.Until) {
-				expectRun(t, 0, fmt.Sprintf("has %d users", i+1), "restore", dir, "--dry-run", "--at",
+				expectRun(t, 0, "has "+quantity(i+1, "user"), "restore", dir, "--dry-run", "--at",
 					manifest.FormatTime(at))
 			}
 		}

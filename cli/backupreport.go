@@ -56,8 +56,8 @@ func periodsOf(ranges []manifest.Range) []period {
 // reportBackup prints the result of a backup that has finished.
 func reportBackup(std streams, flags summaryFlags, summary backup.Summary, start time.Time) {
 	text := textOutput(std, flags)
-	fmt.Fprintf(text, "%d users copied and %d changes saved in %v\n", summary.Copied, summary.Changes,
-		time.Since(start).Round(time.Millisecond))
+	fmt.Fprintf(text, "%s copied and %s saved in %v\n", quantity(summary.Copied, "user"),
+		quantity(summary.Changes, "change"), time.Since(start).Round(time.Millisecond))
 	if len(summary.Recopied) > 0 {
 		fmt.Fprintf(text, "copied again after a gap: shards %v\n", summary.Recopied)
 	}
@@ -81,8 +81,9 @@ func reportBackup(std streams, flags summaryFlags, summary backup.Summary, start
 // reportVerified prints what the check of a backup has found.
 func reportVerified(std streams, flags summaryFlags, report backup.Report) {
 	text := textOutput(std, flags)
-	fmt.Fprintf(text, "cluster %s, %d shards\n%d intact files, %d lines, %d bytes\n", report.Manifest.Incarnation,
-		len(report.Manifest.Current), report.Files, report.Lines, report.Bytes)
+	fmt.Fprintf(text, "cluster %s, %s\n%s, %s, %d bytes\n", report.Manifest.Incarnation,
+		quantity(len(report.Manifest.Current), "shard"), quantity(report.Files, "intact file"),
+		quantity(report.Lines, "line"), report.Bytes)
 	printRanges(text, report.Intact)
 	if len(report.Problems) == 0 && len(report.Intact) > 0 && !report.Manifest.Open {
 		fmt.Fprintln(text, "later times cannot be restored yet, because the copy after a gap is not complete")

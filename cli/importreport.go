@@ -279,5 +279,6 @@ func printProgress(p importProgress, size int64, elapsed time.Duration, log io.W
 	}
 
 	total := p.created + p.changed + p.skipped + p.rejected
-	fmt.Fprintf(log, "%d users, %.0f/s, %d rejected%s\n", total, float64(total)/elapsed.Seconds(), p.rejected, estimate)
+	fmt.Fprintf(log, "%s, %.0f/s, %d rejected%s\n", quantity(total, "user"), float64(total)/elapsed.Seconds(),
+		p.rejected, estimate)
 }

@@ -145,3 +145,16 @@ func TestMessagesEscapeWhatTheyQuote(t *testing.T) {
 		expectRun(t, code, shown, command, "--gateway", server.URL)
 	}
 }
+
+func TestSummariesOfOneUser(t *testing.T) {
+	t.Parallel()
+	f, r := newMockFeed(t), newRig(t, ample, ample)
+	f.scripts <- f.line("copy", 0, "a", "old") + caughtUp(1)
+
+	expectRun(t, 0, "1 user copied and 0 changes", "backup", f.dir, "--gateway", f.url)
+	r.run(t, 0, "has 1 user\n", "restore", f.dir, "--dry-run")
+	r.run(t, 0, "1 user restored", "restore", f.dir)
+	r.run(t, exitFailed, "it has 1 user;", "restore", f.dir)
+	r.run(t, 0, "0 users created; 1 existed already and was left", "restore", f.dir, "--resume")
+	r.run(t, 0, "1 is as in the backup", "restore", f.dir, "--overwrite", "--dry-run")
+}

@@ -131,3 +131,12 @@ func alignRows(rows [][]string, widths []int) string {
 
 	return lines.String()
 }
+
+// agreeing returns a number and the words that agree with it: "1 was", "2 were".
+func agreeing(n int64, one, several string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+
+	return strconv.FormatInt(n, 10) + " " + several
+}

@@ -216,7 +216,7 @@ func countBackup(ctx context.Context, job restoreJob) error {
 			users += len(part.Users)
 		}
 	}
-	fmt.Fprintf(job.text, "dry run: the state at %s has %d users\n", stateTime(job.plan), users)
+	fmt.Fprintf(job.text, "dry run: the state at %s has %s\n", stateTime(job.plan), quantity(users, "user"))
 	restoreIndexes(job)
 	for _, field := range manifest.IndexesAt(job.plan.Manifest, job.plan.At).Unique {
 		fmt.Fprintf(job.text, "dry run: %s would be made unique\n", printable(field))

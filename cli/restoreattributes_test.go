@@ -114,7 +114,7 @@ func TestAttributesAndTimesSurviveRestoreAndUndo(t *testing.T) {
 	source.run(t, 5, "users with other values: 5", append(restore, "--resume")...)
 	source.applyLines(t, `{"op":"delete","user":{"id":"gone"}}`)
 
-	said := source.run(t, 0, "1 users would be created, 5 changed", append(restore, "--overwrite", "--dry-run")...)
+	said := source.run(t, 0, "1 user would be created, 5 changed", append(restore, "--overwrite", "--dry-run")...)
 	for _, listed := range []string{
 		"update odd\n  attributes.stray\\x1b: true -> (none)\n  attributes.z: (none) -> 1.50e+400\n",
 		"update again\n  created: 2020-01-01T00:00:00.000Z -> " + longAgo + "\n",
@@ -127,7 +127,7 @@ func TestAttributesAndTimesSurviveRestoreAndUndo(t *testing.T) {
 		}
 	}
 
-	source.run(t, 0, "1 users created, 5 changed and 0 deleted", append(restore, "--overwrite")...)
+	source.run(t, 0, "1 user created, 5 changed and 0 deleted", append(restore, "--overwrite")...)
 	source.expectWholeUsers(t, want)
 	source.run(t, 0, "6 were as in the backup", append(restore, "--overwrite")...)
 }
@@ -168,7 +168,7 @@ func TestTimesThatTheBackupDidNotRecord(t *testing.T) {
 	// A time that the cluster knows is no difference, and outlasts an undo.
 	target.applyLines(t, replaceLine("u2", `{"stray":1}`, `"`+longAgo+`"`), `{"op":"delete","user":{"id":"u4"}}`,
 		`{"op":"replace","user":{"id":"u3","name":"old","email":"u3@example.org","group":7},"created":"`+longAgo+`"}`)
-	target.run(t, 0, "1 users created, 1 changed and 0 deleted", "restore", f.dir, "--overwrite")
+	target.run(t, 0, "1 user created, 1 changed and 0 deleted", "restore", f.dir, "--overwrite")
 	want["u2"], want["u3"] = user("u2", longAgo), user("u3", longAgo)
 	target.expectWholeUsers(t, want)
 	target.run(t, 0, "verified", "restore", f.dir, "--resume")
@@ -211,11 +211,11 @@ func TestRestoreWithoutReplace(t *testing.T) {
 		expectRun(t, 1, refusal, append(restore, "--overwrite")...)
 		target.expectNames(t, map[string]int{})
 
-		expectRun(t, 0, "the creation times of 1 users cannot be restored", append(restore, atSecond(1))...)
+		expectRun(t, 0, "the creation time of 1 user cannot be restored", append(restore, atSecond(1))...)
 		target.applyLines(t, `{"op":"delete","user":{"id":"u3"}}`)
 		undo := append(restore, "--overwrite", "--id=u2,u3")
-		expectRun(t, 0, "1 users would be created, 1 changed", append(undo, "--dry-run")...)
-		expectRun(t, 0, "1 users created, 1 changed", undo...)
+		expectRun(t, 0, "1 user would be created, 1 changed", append(undo, "--dry-run")...)
+		expectRun(t, 0, "1 user created, 1 changed", undo...)
 		target.expectNames(t, map[string]int{"timed": 1, "old": 6, "new": 2})
 	}
 }

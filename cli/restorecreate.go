@@ -32,9 +32,9 @@ func runRestore(ctx context.Context, job restoreJob) error {
 	case err != nil:
 		return unusableGateway(err)
 	case users > 0 && !job.flags.Resume:
-		return fmt.Errorf("the cluster at %s is not empty: it has %d users; restore into an empty "+
+		return fmt.Errorf("the cluster at %s is not empty: it has %s; restore into an empty "+
 			"cluster, or use --resume to create only the missing users, or --overwrite to undo changes too",
-			job.flags.Gateway, users)
+			job.flags.Gateway, quantity(users, "user"))
 	}
 
 	job.plan.Plain, err = isPlainTarget(ctx, job)
@@ -109,13 +109,14 @@ func reportRestore(job restoreJob, result restoreResult, differences string) err
 	took := time.Since(job.start).Round(time.Millisecond)
 	exact := differences == "" && result.rejected.count+result.yielded.count == 0 && len(lostShards(job.plan)) == 0
 	if exact {
-		fmt.Fprintf(job.text, "%d users restored and verified in %v\n", result.users, took)
+		fmt.Fprintf(job.text, "%s restored and verified in %v\n", quantity(result.users, "user"), took)
 	} else {
 		fmt.Fprintf(job.text, "restore finished in %v\n", took)
 	}
 	if job.flags.Resume || !exact {
-		fmt.Fprintf(job.text, "%d users created; %d existed already and were left as they are\n", result.created,
-			result.users-result.created-result.rejected.count)
+		existed := result.users - result.created - result.rejected.count
+		fmt.Fprintf(job.text, "%s created; %s\n", quantity(result.created, "user"),
+			agreeing(existed, "existed already and was left as it is", "existed already and were left as they are"))
 	}
 	if result.users == 0 && exact {
 		fmt.Fprintln(job.text, "there were no users at that time; choose an earlier one with --at")
@@ -128,8 +129,8 @@ func reportRestore(job restoreJob, result restoreResult, differences string) err
 
 	switch {
 	case result.rejected.count > 0:
-		return exitError{exitDiffers, fmt.Errorf("the gateway rejected %d of %d users, which remain in the backup",
-			result.rejected.count, result.users)}
+		return exitError{exitDiffers, fmt.Errorf("the gateway rejected %d of %s, which the backup still has",
+			result.rejected.count, quantity(result.users, "user"))}
 	case differences != "":
 		return exitError{code: exitDiffers}
 	}

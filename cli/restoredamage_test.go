@@ -92,7 +92,7 @@ func TestUndoKeepsOutOfADamagedShard(t *testing.T) {
 	target.run(t, 4, "add --partial", undo...)
 	for i := 0; ; i++ {
 		if s, _ := shard.ShardOf(shard.Layout{Shards: mockShards}, fmt.Sprint("u", i)); s != 3 {
-			target.run(t, 0, "1 were as in the backup", append(undo, fmt.Sprint("--id=u", i))...)
+			target.run(t, 0, "1 was as in the backup", append(undo, fmt.Sprint("--id=u", i))...)
 			break
 		}
 	}

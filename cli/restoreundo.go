@@ -192,12 +192,12 @@ func pendingWrites(ctx context.Context, job restoreJob, census backup.Census, r 
 // describeUndo returns the line with the counts of an undo.
 func describeUndo(r undoResult, dryRun bool) string {
 	if dryRun {
-		return fmt.Sprintf("dry run: %d users would be created, %d changed and %d deleted; %d are as in the backup",
-			r.created, r.updated, r.deleted, r.equal)
+		return fmt.Sprintf("dry run: %s would be created, %d changed and %d deleted; %s as in the backup",
+			quantity(r.created, "user"), r.updated, r.deleted, agreeing(r.equal, "is", "are"))
 	}
 
-	return fmt.Sprintf("%d users created, %d changed and %d deleted; %d were as in the backup", r.created, r.updated,
-		r.deleted, r.equal)
+	return fmt.Sprintf("%s created, %d changed and %d deleted; %s as in the backup",
+		quantity(r.created, "user"), r.updated, r.deleted, agreeing(r.equal, "was", "were"))
 }
 
 // reportUndo prints the result of an undo that has finished. It fails unless every selected user equals the backup.
@@ -231,9 +231,9 @@ func reportUndo(job restoreJob, r undoResult, repeat string) error {
 	case job.flags.DryRun || left == 0:
 		return nil
 	case r.raced.count > 0:
-		return exitError{exitDiffers, fmt.Errorf("%d selected users differ from the backup; to overwrite those that "+
-			"were written meanwhile, %s", left, repeat)}
+		return exitError{exitDiffers, fmt.Errorf("the cluster differs from the backup in %s; to overwrite those that "+
+			"were written meanwhile, %s", quantity(left, "selected user"), repeat)}
 	}
 
-	return exitError{exitDiffers, fmt.Errorf("%d selected users differ from the backup", left)}
+	return exitError{exitDiffers, fmt.Errorf("the cluster differs from the backup in %s", quantity(left, "selected user"))}
 }

@@ -65,7 +65,7 @@ func TestUndoWritesOnlyWhatDiffers(t *testing.T) {
 	})
 	undo := []string{"restore", f.dir, "--overwrite", "--gateway", gateway}
 
-	said := expectRun(t, 0, "1 users created, 1 changed and 0 deleted; 2998 were as in the backup", undo...)
+	said := expectRun(t, 0, "1 user created, 1 changed and 0 deleted; 2998 were as in the backup", undo...)
 	if !strings.Contains(said, "only --prune deletes: 1 (newer)") {
 		t.Errorf("the newer user is not named: %s", said)
 	}
@@ -87,7 +87,7 @@ func TestUndoDryRunListsFieldsAsText(t *testing.T) {
 	const odd = "\x1b[2J\"Zoë\"\\n\n\u202e"
 	target.run(t, 0, "", "user", "update", "u3", "--name="+odd, "--group=8")
 
-	said := target.run(t, 0, "1 users would be created, 2 changed and 1 deleted", "restore", f.dir, "--overwrite",
+	said := target.run(t, 0, "1 user would be created, 2 changed and 1 deleted", "restore", f.dir, "--overwrite",
 		"--prune", "--dry-run")
 	for _, want := range []string{
 		"update u1\n  name: \"bad\" -> \"old\"\n",
@@ -109,7 +109,7 @@ func TestUndoOfSelectedUsers(t *testing.T) {
 	t.Parallel()
 	f, target := accident(t, 200)
 
-	target.run(t, 0, "1 users created, 0 changed and 0 deleted; 1 were", "restore", f.dir, "--overwrite", "--prune",
+	target.run(t, 0, "1 user created, 0 changed and 0 deleted; 1 was", "restore", f.dir, "--overwrite", "--prune",
 		"--id", "u2,u3", "--id", "u2")
 	target.run(t, 0, "neither the cluster nor the backup has: 1 (typo)", "restore", f.dir, "--overwrite", "--id", "typo")
 	target.run(t, 5, "only --prune deletes: 1 (newer)", "restore", f.dir, "--overwrite", "--id", "newer")
@@ -179,7 +179,7 @@ func TestUndoLeavesUsersThatChangeUnderIt(t *testing.T) {
 			})
 
 			undo := []string{"restore", f.dir, "--overwrite", "--prune", "--gateway", gateway}
-			said := expectRun(t, 5, "3 selected users differ", undo...)
+			said := expectRun(t, 5, "differs from the backup in 3 selected users", undo...)
 			for _, id := range []string{"u1", "u2", "newer"} {
 				if !strings.Contains(said, `"`+id+`" was written meanwhile`) {
 					t.Errorf("%s is not reported: %s", id, said)

@@ -55,8 +55,8 @@ func reportYielded(job restoreJob, r restoreResult, held uniques.Holders) error 
 	fmt.Fprintf(job.text, "Give these users other values. Or free the values, or drop the constraint, and run restore "+
 		"with\n  --overwrite %s\nWith --dry-run, that lists all of them.\n", backup.Selector(job.plan))
 
-	return exitError{exitDiffers, fmt.Errorf("%d users lack a value that the cluster's unique constraints refused",
-		r.yielded.count)}
+	return exitError{exitDiffers, fmt.Errorf("the cluster's unique constraints refused a value of %s",
+		quantity(r.yielded.count, "user"))}
 }
 
 // restoreConstraints creates the unique constraints that the backup has recorded for the restored time, and waits for
@@ -84,7 +84,8 @@ func restoreConstraints(ctx context.Context, job restoreJob, resume string) (fai
 			fmt.Fprintf(job.text, "All of them were restored, and new duplicates are refused. Change or delete users "+
 				"until each value has one, and then run\n  %s\n", command)
 			failure = cmp.Or[error](failure, exitError{exitDiffers,
-				fmt.Errorf("%d restored users violate the constraint on %s", status.Conflicts, printable(field))})
+				fmt.Errorf("the constraint on %s is violated by %s", printable(field),
+					quantity(status.Conflicts, "restored user"))})
 		}
 	}
 

@@ -53,7 +53,7 @@ func TestUndoBringsBackAttributesAndCreationTimes(t *testing.T) {
 	awaitBackup(t, dir)
 
 	said := c.mustTandem("restore", dir, "--at", at, "--overwrite")
-	if got := c.usersWithCreation(); !maps.Equal(got, want) || !strings.HasPrefix(said, "1 users created, 2 changed") {
+	if got := c.usersWithCreation(); !maps.Equal(got, want) || !strings.HasPrefix(said, "1 user created, 2 changed") {
 		t.Errorf("got %q, want %q: %s", got, want, said)
 	}
 }

@@ -226,7 +226,7 @@ func TestUndoGivesUniqueValuesBack(t *testing.T) {
 	c.tandemSays(0, undo("--id=a,g,h", "--dry-run"), `user "a" would be `+outside, `user "h" would be `+behind, " 0 changed")
 	c.tandemSays(5, undo("--id=a,g,h"), `user "a" is `+outside, `user "h" is `+behind, " 0 changed")
 	c.tandemSays(0, undo("--dry-run"), `user "k" would be left`, `user "newer"`, "0 users would be created, 10 changed")
-	c.tandemSays(0, undo("--dry-run", "--prune"), "1 users would be created, 10 changed and 1 deleted")
+	c.tandemSays(0, undo("--dry-run", "--prune"), "1 user would be created, 10 changed and 1 deleted")
 	c.expectAccounts(accident...)
 
 	// The proxy fails for good after the first batch in which a user gives up its email.
@@ -251,7 +251,7 @@ func TestUndoGivesUniqueValuesBack(t *testing.T) {
 	c.setAccounts(blank...)
 	c.mustTandem("user", "delete", "k")
 	c.setAccounts(accident...)
-	c.tandemSays(0, undo("--prune"), "1 users created, 10 changed and 1 deleted; 0 were")
+	c.tandemSays(0, undo("--prune"), "1 user created, 10 changed and 1 deleted; 0 were")
 	c.expectAccounts(want...)
 
 	// The backup has followed a log that is full of reservations.

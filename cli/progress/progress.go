@@ -147,6 +147,9 @@ func addBar(bars *mpb.Progress, u Update) *mpb.Bar {
 func Describe(u Update, elapsed time.Duration) string {
 	done := u.Done - u.Resumed
 	rate := float64(done) / max(elapsed.Seconds(), 0.001)
+	if u.Done == 1 && u.Total <= 1 {
+		u.Unit = strings.TrimSuffix(u.Unit, "s")
+	}
 	if u.Total < u.Done || done == 0 {
 		return fmt.Sprintf("%d %s, %.0f/s", u.Done, u.Unit, rate)
 	}

@@ -133,7 +133,7 @@ func compareExtent(at position, extent kafka.Extent) string {
 		return "it has been deleted and created again"
 	}
 	if len(extent.Ends) < len(at.Tails) {
-		return fmt.Sprintf("it has %d partitions instead of %d", len(extent.Ends), len(at.Tails))
+		return fmt.Sprintf("its number of partitions is %d instead of %d", len(extent.Ends), len(at.Tails))
 	}
 
 	for partition, t := range at.Tails {

@@ -212,7 +212,7 @@ func readAhead(ctx context.Context, s session, queue chan<- delivery, room *sema
 			fmt.Fprintln(s.Log, terminal.Printable(batch.Notice))
 		}
 		if batch.First {
-			fmt.Fprintf(s.Log, "publishing the feed to %s (%d partitions)\n", s.Topic, s.events.Partitions)
+			fmt.Fprintf(s.Log, "publishing the feed to %s (partitions: %d)\n", s.Topic, s.events.Partitions)
 		}
 		if err == nil {
 			reportFeed(s.monitor, batch)

@@ -114,7 +114,7 @@ func TestImpossibleSettingsAreRejected(t *testing.T) {
 		"--kafka-replicas":           {Replicas: -1},
 		"--kafka-compaction-lag":     {CompactionLag: -time.Hour},
 		"number of replicas, 2":      {Replicas: 2, MinInSync: 3},
-		"only 1 brokers":             {MinInSync: 2},
+		"number of brokers is 1":     {MinInSync: 2},
 		"INVALID_REPLICATION_FACTOR": {Replicas: 2},
 	} {
 		flags.Brokers = brokers.Brokers

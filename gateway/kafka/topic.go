@@ -58,7 +58,7 @@ func awaitTopic(ctx context.Context, admin *kadm.Client, name string, isNew bool
 // another process has just created the topic.
 func createTopic(ctx context.Context, admin *kadm.Client, topic Topic, wanted settings, flags Flags) error {
 	if wanted.minInSync > wanted.replicas {
-		return fmt.Errorf("--kafka-min-insync-replicas is %d, but there are only %d brokers", wanted.minInSync,
+		return fmt.Errorf("--kafka-min-insync-replicas is %d, but the number of brokers is %d", wanted.minInSync,
 			wanted.replicas)
 	}
 

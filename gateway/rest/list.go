@@ -205,7 +205,7 @@ func awaitListSlot(service *Service, deadline int64) *response {
 	case service.lists <- struct{}{}:
 		return nil
 	case <-timeout.C:
-		detail := fmt.Sprintf("%v: %d other lists are in flight (--lists)", router.ErrDeadline, cap(service.lists))
+		detail := fmt.Sprintf("%v: too many other lists are in flight (--lists %d)", router.ErrDeadline, cap(service.lists))
 		return newProblem(api.CodeOverloaded, detail)
 	}
 }
