@@ -27,7 +27,7 @@ type bodyLimits struct {
 // api.SmallBodyBytes, it allocates only for bytes that have arrived.
 func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 	if code, detail := checkBodyHeaders(limits, r); code != "" {
-		return nil, bodyProblem(limits, r, code, detail)
+		return nil, bodyProblem(r, code, detail)
 	}
 
 	// Read a small body of known length into a buffer of exactly that size.
@@ -57,19 +57,19 @@ func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 		default:
 			detail := fmt.Sprintf("too many large requests: already reading %d bodies of more than %d bytes",
 				cap(limits.large), api.SmallBodyBytes)
-			return nil, bodyProblem(limits, r, api.CodeOverloaded, detail)
+			return nil, bodyProblem(r, api.CodeOverloaded, detail)
 		}
 	}
 
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		detail := fmt.Sprintf("read request body: timeout after %d bytes", body.Len())
-		return nil, bodyProblem(limits, r, api.CodeBodyTimeout, detail)
+		return nil, bodyProblem(r, api.CodeBodyTimeout, detail)
 	case err != nil:
-		return nil, bodyProblem(limits, r, api.CodeMalformed, "read request body: "+err.Error())
+		return nil, bodyProblem(r, api.CodeMalformed, "read request body: "+err.Error())
 	case int64(body.Len()) > limits.maxBytes:
 		detail := fmt.Sprintf("expected a body of at most %d bytes", limits.maxBytes)
-		return nil, bodyProblem(limits, r, api.CodeBodyTooLarge, detail)
+		return nil, bodyProblem(r, api.CodeBodyTooLarge, detail)
 	}
 
 	text := body.Bytes()
@@ -110,11 +110,11 @@ func checkBodyHeaders(limits bodyLimits, r *http.Request) (code, detail string) 
 }
 
 // bodyProblem rejects a request whose body has not been read to its end.
-func bodyProblem(limits bodyLimits, r *http.Request, code, detail string) *response {
+func bodyProblem(r *http.Request, code, detail string) *response {
 	resp := newProblem(code, detail)
 	resp.closeConn = true
 	if r.Method == http.MethodPatch {
-		resp.acceptPatch = limits.mediaType
+		resp.acceptPatch = patchTypes
 	}
 	return resp
 }

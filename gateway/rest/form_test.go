@@ -15,6 +15,8 @@ import (
 	"tandem/gateway/gatewaytest"
 )
 
+const bothPatchTypes = "application/merge-patch+json, application/json"
+
 // TestMergePatch checks RFC 7396 for a resource whose fields are all mandatory.
 func TestMergePatch(t *testing.T) {
 	t.Parallel()
@@ -52,11 +54,11 @@ func TestMergePatch(t *testing.T) {
 		if k.fields != nil && !slices.Equal(gatewaytest.CheckProblem(t, got), k.fields) {
 			t.Errorf("%s %s names %q", k.path, k.body, gatewaytest.CheckProblem(t, got))
 		}
-		if (got.Header.Get("Accept-Patch") == "") == (k.status == 415) {
+		if (got.Header.Get("Accept-Patch") == bothPatchTypes) != (k.status == 415) {
 			t.Errorf("%s %s: %v", k.path, k.body, got.Header)
 		}
 	}
-	if got := r.Must(204, "OPTIONS", "/api/user/13AE742", ""); got.Header.Get("Accept-Patch") != mergePatchType {
+	if got := r.Must(204, "OPTIONS", "/api/user/13AE742", ""); got.Header.Get("Accept-Patch") != bothPatchTypes {
 		t.Errorf("OPTIONS: %v", got.Header)
 	}
 	if got := r.Must(200, "GET", "/api/user/13AE742", ""); got.Body != strings.Replace(ada, "7}", "8}", 1)+"\n" {

@@ -18,6 +18,7 @@ const (
 	jsonType       = "application/json"
 	problemType    = "application/problem+json"     // RFC 9457
 	mergePatchType = "application/merge-patch+json" // RFC 7396
+	patchTypes     = mergePatchType + ", " + jsonType
 )
 
 // retryAfter is the Retry-After header of every 429 and 503, in seconds. One second is enough for a rate limit, which

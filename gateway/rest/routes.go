@@ -226,7 +226,7 @@ func serveOptions(_ *Service, c *call) response {
 	if path == countPath {
 		resp.allow = countMethods
 	} else if strings.HasPrefix(path, usersPath+"/") {
-		resp.acceptPatch = mergePatchType
+		resp.acceptPatch = patchTypes
 	}
 
 	return resp
