@@ -37,7 +37,8 @@ type importProgress struct {
 // importSummary is the result of "tandem import".
 type importSummary struct {
 	DryRun       bool   `json:"dryRun"`
-	Created      int    `json:"created"` // in a dry run, the valid users
+	Created      int    `json:"created"`         // a dry run repeats Valid here, where released scripts read it
+	Valid        *int   `json:"valid,omitempty"` // only in a dry run
 	Changed      int    `json:"changed"`
 	Skipped      int    `json:"skipped"`
 	Rejected     int    `json:"rejected"`
@@ -116,6 +117,9 @@ func collectResults(flags importFlags, size int64, pool senders, cancel func(), 
 
 	summary := importSummary{DryRun: flags.DryRun, Created: p.created, Changed: p.changed, Skipped: p.skipped,
 		Rejected: p.rejected, outcome: outcome{Complete: failure == nil && reachedEOF, Seconds: secondsSince(start)}}
+	if flags.DryRun {
+		summary.Valid = &p.created
+	}
 	printTotals(p, flags.DryRun, time.Since(start), log)
 	if p.rejected > 0 && saveErr == nil && !flags.DryRun {
 		fmt.Fprintf(log, "rejected lines and the reasons were appended to %s\n", flags.Rejected)
