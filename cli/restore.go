@@ -41,7 +41,8 @@ func (restoreFlags) Help() string {
 		"Exit code: 0 every selected user equals the backup, 1 refused (such as a cluster with users, a " +
 		"token that may not write, or a time that the backup does not cover), 2 incomplete (the output shows how to " +
 		"continue), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing, 5 finished, but the " +
-		"cluster differs from the backup, or users share a unique value."
+		"cluster differs from the backup, neither has a selected id (except with --prune), or users share a " +
+		"unique value."
 }
 
 // Validate is called by kong.

@@ -222,12 +222,17 @@ func reportUndo(job restoreJob, r undoResult, repeat string) error {
 		left += r.newer.count
 	}
 
+	// With --prune, an earlier run may have deleted the user, and repeating an undo must succeed.
+	isMistyped := r.unknown.count > 0 && !job.flags.Prune
+
 	switch lost := lostShards(job.plan); {
 	case len(lost) > 0:
 		return exitError{exitCorrupt, fmt.Errorf("the users of the backup's shards %v (of %d) were left as they are, "+
 			"because their files are damaged", lost, len(job.plan.Sources))}
 	case r.unpruned.count > 0:
 		return exitError{code: exitCorrupt}
+	case isMistyped && left == 0 && !job.flags.DryRun:
+		return exitError{exitDiffers, fmt.Errorf("nothing was restored for %s", quantity(r.unknown.count, "unknown id"))}
 	case job.flags.DryRun || left == 0:
 		return nil
 	case r.raced.count > 0:

@@ -111,11 +111,12 @@ func TestUndoOfSelectedUsers(t *testing.T) {
 
 	target.run(t, 0, "1 user created, 0 changed and 0 deleted; 1 was", "restore", f.dir, "--overwrite", "--prune",
 		"--id", "u2,u3", "--id", "u2")
-	target.run(t, 0, "neither the cluster nor the backup has: 1 (typo)", "restore", f.dir, "--overwrite", "--id", "typo")
+	target.run(t, 5, "neither the cluster nor the backup has: 1 (typo)", "restore", f.dir, "--overwrite", "--id", "typo")
 	target.run(t, 5, "only --prune deletes: 1 (newer)", "restore", f.dir, "--overwrite", "--id", "newer")
 	target.expectNames(t, map[string]int{"old": 199, "bad": 1, "newer": 1})
 
 	target.run(t, 0, "1 deleted", "restore", f.dir, "--overwrite", "--id", "newer", "--prune")
+	target.run(t, 0, "has: 1 (newer)", "restore", f.dir, "--overwrite", "--id", "newer", "--prune")
 	target.expectNames(t, map[string]int{"old": 199, "bad": 1})
 }
 
