@@ -3,8 +3,11 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"tandem/cli/backup"
@@ -89,7 +92,11 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 		return err
 	}
 
-	ctx, std, cancel := untilStopped(std)
+	outputs := []*io.Writer{&std.log}
+	if flags.Follow { // a single run finishes even if nobody will read its summary
+		outputs = append(outputs, &std.out.to)
+	}
+	ctx, cancel := untilStopped(outputs...)
 	defer cancel()
 
 	warnIfInMemory(string(flags.Dir), std.log)
@@ -112,10 +119,11 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 		return err
 	}
 
-	reportBackup(std, parent.summaryFlags, summary, start)
 	if !flags.Follow {
-		warnWithoutRetention(gateway, std.log)
+		signal.Reset(syscall.SIGPIPE) // the work is saved
+		defer warnWithoutRetention(gateway, std.log)
 	}
+	reportBackup(std, parent.summaryFlags, summary, start)
 
 	return nil
 }

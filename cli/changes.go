@@ -56,7 +56,7 @@ func (flags changesFlags) Run(std streams) error {
 		return err
 	}
 
-	ctx, std, cancel := untilStopped(std)
+	ctx, cancel := untilStopped(&std.out.to, &std.log)
 	defer cancel()
 
 	marks, printed, err := printFeed(ctx, gateway, flags, std)

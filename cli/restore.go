@@ -81,7 +81,11 @@ func (flags restoreFlags) Run(std streams) error {
 		return unusableBackup(err)
 	}
 
-	ctx, std, cancel := untilStopped(std)
+	outputs := []*io.Writer{&std.out.to, &std.log}
+	if flags.DryRun { // it has no work to save, so SIGPIPE may end it
+		outputs = nil
+	}
+	ctx, cancel := untilStopped(outputs...)
 	defer cancel()
 	job.streams, job.text = std, textOutput(std, flags.summaryFlags)
 	job.summary = newRestoreSummary(flags, job.plan)

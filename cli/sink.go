@@ -78,7 +78,7 @@ func (flags sinkFlags) Run(std streams) error {
 		return err
 	}
 
-	ctx, std, cancel := untilStopped(std)
+	ctx, cancel := untilStopped(&std.out.to, &std.log)
 	defer cancel()
 
 	retention, _ := parseTopicRetention(flags.Retention) // Validate has checked it

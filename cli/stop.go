@@ -91,24 +91,23 @@ func noteOnSignal(log io.Writer, note string) (release func()) {
 }
 
 // untilStopped is cancelOnSignal for a command that must save its work however it is ended. The context also ends, with
-// errOutputClosed, when the reader of standard output or error has gone. The command must write to the returned
-// streams, where a closed or full pipe can neither kill it nor keep it from stopping.
-func untilStopped(std streams) (context.Context, streams, context.CancelFunc) {
+// errOutputClosed, when the reader of one of the outputs has gone. It replaces those with writers on which a closed or
+// full pipe can neither kill the command nor keep it from stopping.
+func untilStopped(outputs ...*io.Writer) (context.Context, context.CancelFunc) {
 	signalled, release := cancelOnSignal()
 	ctx, cancel := context.WithCancelCause(signalled)
 
-	// SIGPIPE cannot be the reason to stop, because a broken connection to the gateway raises it too.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-
-	for _, stream := range []*io.Writer{&std.out.to, &std.log} {
+	for _, stream := range outputs {
 		if file, isFile := (*stream).(*os.File); isFile && isPipe(file) {
+			// SIGPIPE cannot be the reason to stop, because a broken connection to the gateway raises it too.
+			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 			p := pipe{file, ctx, cancel}
 			*stream = p
 			go watchReader(p)
 		}
 	}
 
-	return ctx, std, func() {
+	return ctx, func() {
 		cancel(nil)
 		release()
 	}

@@ -172,3 +172,31 @@ func TestMarksReachBackAsFarAsAPipeHolds(t *testing.T) {
 		t.Errorf("got the token %q among %d marks, want 991 among 9", got, len(marks))
 	}
 }
+
+func TestAClosedPipeEndsACommandThatHasNothingLeftToSave(t *testing.T) {
+	t.Parallel()
+	f, target := newMockFeed(t), newRig(t, ample, ample)
+	f.scripts <- f.users("copy", 0, 0, 20, "old") + caughtUp(1)
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Close()
+	defer w.Close()
+
+	for _, args := range [][]string{
+		{"backup", f.dir, "--gateway", f.url},
+		{"backup", "verify", f.dir},
+		{"restore", f.dir, "--dry-run", "--gateway", target.URL},
+		{"restore", f.dir, "--dry-run", "--overwrite", "--gateway", target.URL},
+	} {
+		var log strings.Builder
+		run := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestCommandProcess$")
+		run.Env = append(os.Environ(), commandVariable+"="+strings.Join(args, "\n"))
+		run.Stdout, run.Stderr = w, &log
+		if err := run.Run(); fmt.Sprint(err) != "signal: broken pipe" {
+			t.Errorf("%q: got %v, want SIGPIPE: %s", args, err, &log)
+		}
+	}
+	expectRestored(t, map[string]int{"old": 20}, f.dir)
+}
