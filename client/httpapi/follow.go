@@ -132,7 +132,9 @@ func advance(f *follower, batch Batch, now time.Time) string {
 	// A feed that must finish makes no progress while a shard is unavailable, whatever the others deliver. For one that
 	// follows, a connection that lasts is enough.
 	moved := at.Token != f.query.Since
-	if at.CaughtUp || f.query.Follow && (moved || !batch.First) || moved && len(at.Unavailable) == 0 {
+	staysConnected := f.query.Follow && (moved || !batch.First)
+	nearsEnd := moved && len(at.Unavailable) == 0
+	if at.CaughtUp || staysConnected || nearsEnd {
 		f.failingSince, f.pause = time.Time{}, minPause
 	}
 	f.query.Since, f.connected = at.Token, true

@@ -80,7 +80,8 @@ func send(c Client, r request) (reply, error) {
 
 		notSent := errors.Is(err, ErrUnreachable)
 		wasRepeated := connections > 1 || connections == 1 && notSent
-		mayBeApplied = mayBeApplied || isWrite && (wasRepeated || connections > 0 && MayBeApplied(err))
+		isInDoubt := wasRepeated || (connections > 0 && MayBeApplied(err))
+		mayBeApplied = mayBeApplied || (isWrite && isInDoubt)
 
 		isMistyped := notSent && retries.failures == 0 && c.gateways == nil
 		if !r.once && !isMistyped && AwaitRetry(&retries, err) {

@@ -101,8 +101,7 @@ func isPlain(r *http.Request) bool {
 	return plain
 }
 
-// hasUnusualChar reports whether a host or header name has a character that such names rarely contain. The function
-// must stay small enough to inline, or it would count towards the linter's limit on call depth.
+// hasUnusualChar reports whether a host or header name has a character that such names rarely contain.
 func hasUnusualChar(name string) bool {
 	for i := range len(name) {
 		c := name[i]

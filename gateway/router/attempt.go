@@ -101,7 +101,8 @@ func acceptReply(open []attempt, got reply, write bool) (stillOpen []attempt, ac
 
 	stillOpen = open[:0]
 	for _, a := range open {
-		if a == got.attempt && (got.err == nil && got.message.Code != wire.AnswerLost || errors.Is(got.err, errNotSent)) {
+		answered := got.err == nil && got.message != nil && got.message.Code != wire.AnswerLost
+		if a == got.attempt && (answered || errors.Is(got.err, errNotSent)) {
 			continue
 		}
 
@@ -176,7 +177,8 @@ func isMoreInformative(kind, earlier failure) bool {
 // only if the operation has no better error to report.
 func isTimedOut(op *Operation, now, deadline int64) bool {
 	noBetterError := op.reported == none || op.reported == notLeader
-	return op.retry.waiting && (now >= op.retry.due || now >= deadline && noBetterError)
+	deadlineCounts := now >= deadline && noBetterError
+	return op.retry.waiting && (now >= op.retry.due || deadlineCounts)
 }
 
 // recordTimeout records that the current attempt has run out of time, and returns timedOut. If the gateway itself has

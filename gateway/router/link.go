@@ -160,5 +160,6 @@ func advanceHeartbeat(h *heartbeat, late, responseDue bool) (ping, dead bool) {
 		h.awaiting++
 		return false, false
 	}
-	return h.sincePing >= pingTicks || responseDue && h.sinceFrame >= quietTicks, false
+	isTooQuiet := responseDue && h.sinceFrame >= quietTicks
+	return h.sincePing >= pingTicks || isTooQuiet, false
 }

@@ -60,8 +60,9 @@ func checkRoster(roster shard.Roster) error {
 // the shards.
 func isNewTopology(set *ViewSet, incarnation [16]byte, frame *wire.Message) bool {
 	known := set.Topology.Revision
-	return incarnation == set.Cluster && incarnation != noCluster &&
-		(frame.Revision > known || frame.Revision == known && set.rosterOnly)
+	isServed := incarnation == set.Cluster && incarnation != noCluster
+	addsPlacement := frame.Revision == known && set.rosterOnly
+	return isServed && (frame.Revision > known || addsPlacement)
 }
 
 // publishNodes fills in set.Nodes from the set's topology, which may have changed, and publishes the set. It stops

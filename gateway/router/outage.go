@@ -55,7 +55,7 @@ func logOutages(router *Router, started time.Time) {
 	for o := range router.outages {
 		set := router.Views.Load()
 		node := shard.SlotOf(set.Topology.Slots, o.node)
-		expected := node == shard.NoNode || !isMismatch(o) && IsStandby(set, node)
+		expected := node == shard.NoNode || (!isMismatch(o) && IsStandby(set, node))
 
 		if !expected && shouldLog(o, lastLogged[o.node], started) {
 			router.log.Warn("no connection to a node; retrying", "peer", o.node, "error", o.err)

@@ -38,7 +38,7 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 
 	for {
 		batch := make([]*wire.Message, 0, 16)
-		for len(batch) == 0 || in.Buffered() >= wire.HeadSize && len(batch) < maxBatch {
+		for len(batch) == 0 || (in.Buffered() >= wire.HeadSize && len(batch) < maxBatch) {
 			body, err := wire.ReadFrame(in, buffer)
 			if err != nil {
 				failure <- readError(err)

@@ -112,7 +112,7 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 	if failed == none {
 		// After a view change, a pausing operation retries immediately. An operation with an attempt in flight does so
 		// only if that attempt went to a node other than the new view's leader.
-		if moved || newer && !retry.waiting {
+		if moved || (newer && !retry.waiting) {
 			retry.waiting = false
 			retry.node = view.Leader
 			retry.due = now
@@ -140,10 +140,11 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 
 	// Choose the node.
 	pause := min(time.Duration(retry.fastFailures)*pauseStep, maxPause)
+	isAlive := failed == busy || failed == overdue || failed == ambiguous
 	switch {
 	case moved:
 		retry.node = view.Leader
-	case retry.node == retry.view.Leader && (failed == busy || failed == overdue || failed == ambiguous):
+	case retry.node == retry.view.Leader && isAlive:
 		pause = unavailablePause // stay with the leader: it is alive, and the backup would only forward to it
 	case retry.node != retry.view.Leader:
 		retry.node = retry.view.Leader

@@ -40,7 +40,8 @@ func Search(router *Router, q *api.ListQuery, page SearchPage, c ShardCounts, un
 
 	for s < router.Layout.Shards {
 		room := q.Limit - uint64(len(page.Users))
-		if room == 0 || host.Clock() >= until && page.After != q.After {
+		isPageDue := host.Clock() >= until && page.After != q.After
+		if room == 0 || isPageDue {
 			return page, NodeFrame{}, nil
 		}
 
@@ -56,8 +57,8 @@ func Search(router *Router, q *api.ListQuery, page SearchPage, c ShardCounts, un
 
 		hits := responses[0]
 		advanced := len(hits.After) > 0
-		if hits.Kind != wire.Hits || hits.Shard != m.Shard || uint64(len(hits.Records)) > room ||
-			!advanced && (hits.More || len(hits.Records) > 0) {
+		lacksCursor := !advanced && (hits.More || len(hits.Records) > 0)
+		if hits.Kind != wire.Hits || hits.Shard != m.Shard || uint64(len(hits.Records)) > room || lacksCursor {
 			node := router.Views.Load().Nodes[frame.node].Name
 			return page, frame, fmt.Errorf("%s did not return the requested search results", node)
 		}

@@ -243,7 +243,8 @@ func mergeViews(l shard.Layout, set *ViewSet, reported []wire.View) (views []sha
 		}
 
 		leader, backup := shard.SlotAt(slots, int(v.Leader)), shard.SlotAt(slots, int(v.Backup))
-		if resized && (v.Leader == v.Backup || leader.Status == shard.SlotEmpty || backup.Status == shard.SlotEmpty) {
+		namesEmptySlot := leader.Status == shard.SlotEmpty || backup.Status == shard.SlotEmpty
+		if resized && (v.Leader == v.Backup || namesEmptySlot) {
 			return old, nil, fmt.Errorf("%w: shard %d: expected two of the cluster's nodes, found leader %d and backup %d",
 				errInvalidViews, s, v.Leader, v.Backup)
 		}
