@@ -99,6 +99,11 @@ func renderReference(root *kong.Node) string {
 
 		page.WriteString(renderSubcommands(command))
 		own := slices.DeleteFunc(tabulate([]*kong.Node{command}).options, isShared)
+		if command.Name == "sink" {
+			page.WriteString("\nIt also takes the [aggregator's `--kafka` flags](settings.md#gateway-aggregator), except `--kafka-topic`.\n")
+			i := slices.IndexFunc(visible, func(n *kong.Node) bool { return n.Name == "aggregator" })
+			own = slices.DeleteFunc(own, func(o option) bool { return slices.Contains(optionsOf(visible[i]), o) })
+		}
 		page.WriteString(renderOptions(own, tabulate(command.Children).commands))
 	}
 

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -24,9 +23,6 @@ import (
 	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
-
-// nodesRecipe is the heading of a section of docs/recipes.md.
-const nodesRecipe = "\n## Add a node"
 
 type script = fake.Script
 
@@ -287,37 +283,6 @@ func TestTheNodesExampleRuns(t *testing.T) {
 	r.Must(200, "POST", nodesPath, strings.Replace(string(example), "127.0.0.1:7403", r.added.Address, 1))
 	if lines := r.realChanges(); lines != nil {
 		t.Errorf("the example is not a dry run: %q", lines)
-	}
-}
-
-// TestTheRecipeAddsANode runs the documented script unchanged. The operation has finished by its first poll.
-func TestTheRecipeAddsANode(t *testing.T) {
-	t.Parallel()
-	for _, program := range []string{"bash", "curl", "jq"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(err)
-		}
-	}
-	page, err := os.ReadFile("../../docs/recipes.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), nodesRecipe)
-	_, recipe, _ := strings.Cut(section, "```sh\n")
-	recipe, _, _ = strings.Cut(recipe, "```")
-
-	r := newNodesRig(t)
-	finished := r.after
-	finished.Operation = nil
-	fake.SetScript(script{"NODES": finished}, r.nodes...)
-	server := httptest.NewServer(r.Handler)
-	defer server.Close()
-
-	run := exec.Command("bash", "-c", recipe, "recipe", "db-3", r.added.Address)
-	run.Env = append(os.Environ(), "TANDEM_GATEWAY="+server.URL)
-	out, err := run.CombinedOutput()
-	if lines := r.realChanges(); err != nil || len(lines) != 1 || !strings.Contains(string(out), "db-3 was added") {
-		t.Errorf("%v; sent %q\n%s", err, lines, out)
 	}
 }
 

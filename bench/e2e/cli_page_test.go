@@ -1,0 +1,27 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// TestCommandPageExample runs the example of docs/cli.md on a cluster that has the README's user.
+func TestCommandPageExample(t *testing.T) {
+	t.Parallel()
+	c := startPatient(t, 3)
+	c.must(201, "POST", "/api/user", `{"id":"13AE742","name":"Ada Lovelace","email":"ada@example.org","group":1}`)
+
+	_, example, _ := strings.Cut(readManual(t, "docs/cli.md"), "```sh\n")
+	example, _, _ = strings.Cut(example, "```")
+	const asInDev = "tandem index create email --force --wait\n"
+
+	run := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", asInDev+example)
+	run.Env = append(os.Environ(), "PATH="+binaries+":"+os.Getenv("PATH"), "TANDEM_GATEWAY=http://"+c.plan.HTTP)
+	output, err := run.CombinedOutput()
+	_, listed, _ := strings.Cut(string(output), "CREATED")
+	if err != nil || !containsAll(listed, []string{" 8 ", `{"role":"admin"}`}) {
+		t.Errorf("got %v, want a list with the updated user:\n%s", err, output)
+	}
+}
