@@ -106,7 +106,7 @@ func mergePurge(known, latest api.ClusterPurge, log io.Writer) api.ClusterPurge 
 		case before.State == shard.PurgeDone:
 			latest.Nodes[i] = before
 		case now.State == shard.PurgeRunning && now.Detail != before.Detail:
-			fmt.Fprintf(log, "%s: %s\n", now.Name, now.Detail)
+			fmt.Fprintf(log, "%s: %s\n", now.Name, printable(now.Detail))
 		}
 	}
 

@@ -240,5 +240,6 @@ func reportUndo(job restoreJob, r undoResult, repeat string) error {
 			"were written meanwhile, %s", quantity(left, "selected user"), repeat)}
 	}
 
-	return exitError{exitDiffers, fmt.Errorf("the cluster differs from the backup in %s", quantity(left, "selected user"))}
+	return exitError{exitDiffers, fmt.Errorf("the cluster differs from the backup in %s",
+		quantity(left, "selected user"))}
 }

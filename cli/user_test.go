@@ -80,7 +80,7 @@ func TestUserLifeCycle(t *testing.T) {
 func TestUserList(t *testing.T) {
 	t.Parallel()
 	url := newRig(t, ample, ample).URL
-	const total = maxListed + 50
+	const total = maxPageUsers + 50
 
 	var lines strings.Builder
 	for i := range total {

@@ -23,11 +23,8 @@ type listFlags struct {
 	searchFlags
 }
 
-// The API's limits on the users in one response: maxListed for a page, and maxNamed for a request that lists ids.
-const (
-	maxListed = 1000
-	maxNamed  = 100
-)
+// maxNamed is the API's limit on the ids in one request.
+const maxNamed = 100
 
 // Help returns the details that kong prints for the command.
 func (listFlags) Help() string {
@@ -106,7 +103,7 @@ func startOfList(flags listFlags) listPosition {
 // pageQuery returns the query for the next page.
 func pageQuery(filter searchFlags, at listPosition) url.Values {
 	query := searchQuery(filter)
-	limit := strconv.FormatInt(min(at.left, maxListed), 10)
+	limit := strconv.FormatInt(min(at.left, maxPageUsers), 10)
 
 	switch {
 	case len(at.ids) > 0:

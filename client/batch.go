@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -57,9 +58,7 @@ func (c Client) Batch(ctx context.Context, ops ...Op) ([]Result, error) {
 	var first error
 	for i := range results {
 		results[i].ID = ops[i].record.ID
-		if first == nil {
-			first = results[i].Err
-		}
+		first = cmp.Or(first, results[i].Err)
 	}
 
 	return results, first

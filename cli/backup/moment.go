@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -127,12 +128,8 @@ func parseAbsolute(text string, now time.Time) (Moment, error) {
 		now = now.In(time.FixedZone("", seconds))
 	}
 
-	if date == "" {
-		date = now.Format(time.DateOnly)
-	}
-	if clock == "" {
-		clock = "00:00"
-	}
+	date = cmp.Or(date, now.Format(time.DateOnly))
+	clock = cmp.Or(clock, "00:00")
 	if match[3] == "" {
 		clock += ":00"
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 
@@ -44,7 +45,7 @@ func saveNodes(p Plan) error {
 	addrs := slices.Clone(p.Addrs)
 	// Also ask the saved nodes, because all of the plan's nodes may have been replaced.
 	for _, node := range saved.Nodes {
-		if isLoopback(node.Address) {
+		if proc.OnLoopback(node.Address) {
 			addrs = append(addrs, node.Address)
 		}
 	}
@@ -88,12 +89,6 @@ func hasLeft(p Plan, name string) bool {
 		!slices.ContainsFunc(listed.Nodes, func(n textapi.Node) bool { return n.Name == name })
 }
 
-func isLoopback(addr string) bool {
-	host, _, _ := net.SplitHostPort(addr) // on failure the host is empty
-
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
-}
-
 // resume updates the nodes of a plan that Settle has completed, according to nodesFile. It omits the nodes that have
 // left the cluster. It includes a node that was added later if the node has a loopback address, has its data in the
 // plan's directory, and is not running already.
@@ -118,7 +113,7 @@ func resume(p Plan) Plan {
 
 		i := slices.Index(founders, node.Name)
 		own := i >= 0 && founding[i] == node.Address
-		if !own && (!node.Member || !isLoopback(node.Address) || !hasData(node) || CheckFree(node.Address) != nil) {
+		if !own && (!node.Member || !proc.OnLoopback(node.Address) || !hasData(node) || CheckFree(node.Address) != nil) {
 			continue
 		}
 

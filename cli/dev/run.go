@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"tandem/wire/proc"
 )
 
 // ErrSettings is wrapped by errors about invalid or conflicting settings.
@@ -85,7 +87,7 @@ func Run(ctx context.Context, set Settings) error {
 	// A node that was added by hand and outlives its cluster would draw the nodes of a new one into the old.
 	stopChildren(plan.Dir, StopGrace, func(Child) bool { return false })
 	for _, node := range savedNodes(plan).Nodes {
-		if isLoopback(node.Address) && CheckFree(node.Address) != nil {
+		if proc.OnLoopback(node.Address) && CheckFree(node.Address) != nil {
 			Warn("%s still runs at %s; stop it too before you delete %s\n", node.Name, node.Address, plan.Dir)
 		}
 	}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -229,10 +230,7 @@ func refusal(response *http.Response) failure {
 	body, _ := io.ReadAll(io.LimitReader(response.Body, MaxResponseBytes))   // the status is enough
 	_ = json.Unmarshal(body, &problem, json.MatchCaseInsensitiveNames(true)) // a proxy may send no JSON
 
-	text := problemText(problem)
-	if text == "" {
-		text = "the server returned " + response.Status
-	}
+	text := cmp.Or(problemText(problem), "the server returned "+response.Status)
 
 	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // 0 if the header is absent or a date
 	f := failure{status: response.StatusCode, retryAfter: time.Duration(seconds) * time.Second, problem: problem,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"net/http"
 	"time"
 )
@@ -188,11 +189,7 @@ func judge(f *follower, err error, now time.Time) error {
 
 // notice returns text, or "" if the user has recently been told so.
 func notice(f *follower, text string, now time.Time) string {
-	for old, at := range f.noticed {
-		if now.Sub(at) >= reminderEvery {
-			delete(f.noticed, old)
-		}
-	}
+	maps.DeleteFunc(f.noticed, func(_ string, at time.Time) bool { return now.Sub(at) >= reminderEvery })
 	if _, isRecent := f.noticed[text]; isRecent {
 		return ""
 	}

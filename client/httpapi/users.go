@@ -142,11 +142,7 @@ func DeleteUser(c Client, id, ifMatch string) error {
 
 // CountUsers returns the number of users that a filter selects. A nil filter selects all.
 func CountUsers(c Client, filter url.Values) (uint64, error) {
-	path := usersPath + "/count"
-	if len(filter) > 0 {
-		path += "?" + api.EncodeQuery(filter)
-	}
-
+	path := strings.TrimSuffix(usersPath+"/count?"+api.EncodeQuery(filter), "?")
 	answer, err := send(c, request{method: http.MethodGet, path: path})
 	if err != nil {
 		return 0, err

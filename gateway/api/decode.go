@@ -230,8 +230,7 @@ func AttributeFaults(err error, root jsontext.Pointer) []FieldError {
 
 // syntaxError wraps a decoder's error in errJSON, and adds the byte offset. size is the length of the body.
 func syntaxError(err error, size int) error {
-	var syntax *jsontext.SyntacticError
-	if errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		return fmt.Errorf("%w: byte %d: %w", errJSON, syntax.ByteOffset, syntax.Err)
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {

@@ -1,6 +1,7 @@
 package gatewaytest
 
 import (
+	"slices"
 	"testing"
 
 	"tandem/gateway/api"
@@ -17,12 +18,8 @@ func AwaitLinks(t testing.TB, r *router.Router, node int, up bool) {
 }
 
 func allLinksAre(links []*router.Link, up bool) bool {
-	for _, link := range links {
-		if LinkState(link).Up != up {
-			return false
-		}
-	}
-	return links != nil || !up
+	differs := func(link *router.Link) bool { return LinkState(link).Up != up }
+	return !slices.ContainsFunc(links, differs) && (links != nil || !up)
 }
 
 // LinkState returns the state of one connection to a node.

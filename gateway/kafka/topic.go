@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -83,11 +84,7 @@ func createTopic(ctx context.Context, admin *kadm.Client, topic Topic, wanted se
 				delete(configs, minInSync)
 			}
 		}
-		for name := range configs {
-			if name != cleanupPolicy && rejects(name) {
-				delete(configs, name)
-			}
-		}
+		maps.DeleteFunc(configs, func(name string, _ *string) bool { return name != cleanupPolicy && rejects(name) })
 		created, err = admin.CreateTopic(ctx, topic.Partitions, wanted.replicas, configs, topic.Name)
 	}
 

@@ -170,8 +170,7 @@ func parseLine(text []byte, parsed *lineJSON) (writeKind, *response) {
 			return writeKind{}, newProblem(api.CodeInvalidField, "the user has invalid fields", faults...)
 		}
 
-		var semantic *json.SemanticError
-		if errors.As(err, &semantic) && semantic.Err != nil {
+		if semantic, ok := errors.AsType[*json.SemanticError](err); ok && semantic.Err != nil {
 			err = semantic.Err // the outer error would show the client our Go type names
 		}
 

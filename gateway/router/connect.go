@@ -131,8 +131,7 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 	}()
 	c := rejectUntil(link, down.err, dialed, nil)
 
-	var mismatch peer.MisfitError
-	if errors.As(c.Err, &mismatch) && mismatch.Refused {
+	if mismatch, ok := errors.AsType[peer.MisfitError](c.Err); ok && mismatch.Refused {
 		mismatch.Text = "the node rejects this gateway: " + mismatch.Text
 		return session{}, mismatch
 	}
@@ -199,8 +198,7 @@ func discardFrames(s session, done chan<- struct{}) {
 // recordMismatch updates the gauge of links whose handshake was rejected. previous is the reason why the link's
 // previous dial was rejected, or "". recordMismatch returns the reason for the latest dial, whose error is dialErr.
 func recordMismatch(router *Router, node string, previous shard.Misfit, dialErr error) shard.Misfit {
-	var mismatch peer.MisfitError
-	errors.As(dialErr, &mismatch)
+	mismatch, _ := errors.AsType[peer.MisfitError](dialErr)
 	if mismatch.In == previous {
 		return previous
 	}
@@ -241,8 +239,8 @@ func rejectUntil[T any](link *Link, err error, done <-chan T, nudged <-chan stru
 
 		case response := <-link.State:
 			state := api.NodeHealth{Reason: err.Error()}
-			var mismatch peer.MisfitError
-			if errors.As(err, &mismatch) { // report only the mismatch, without the "cannot be reached" prefix
+			// Report only the mismatch, without the "cannot be reached" prefix.
+			if mismatch, ok := errors.AsType[peer.MisfitError](err); ok {
 				state = api.NodeHealth{Reason: mismatch.Text, Mismatch: mismatch.In}
 			}
 			response <- state

@@ -76,8 +76,7 @@ func FailureError(expired bool, cause error) error {
 // disconnectedError returns the error for requests to a node that has no connection. persistent says whether the node
 // has been disconnected for longer than unreachableAfter.
 func disconnectedError(route peer.Route, cause error, persistent bool) error {
-	var dial *net.OpError
-	if errors.As(cause, &dial) && dial.Addr != nil && dial.Addr.String() == route.Address {
+	if dial, ok := errors.AsType[*net.OpError](cause); ok && dial.Addr != nil && dial.Addr.String() == route.Address {
 		cause = dial.Err // do not repeat the address
 	}
 

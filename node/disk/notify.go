@@ -32,12 +32,8 @@ func storedPositions(group []store.Part) []bus.StoredPosition {
 
 // takeWritten removes and returns the positions that the RocksDB loop has published, if any.
 func takeWritten(storage *bus.Storage) []bus.StoredPosition {
-	select {
-	case written := <-storage.Written:
-		return written
-	default:
-		return nil
-	}
+	written, _ := bus.Poll(storage.Written)
+	return written
 }
 
 // notifyReplicas sends each replica loop the positions of its shards. The positions are appended to those still waiting

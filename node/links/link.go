@@ -156,13 +156,8 @@ func peerError(m *wire.Message) error {
 // ready; this node is stopping, in which case the others usually are too; or one of the two is being added and has no
 // replica yet. Such a node may not have been started, and it reconnects when it learns its number and its cluster.
 func lossLevel(node *bus.Node, other int, err error) slog.Level {
-	select {
-	case <-node.Stopping:
-		return slog.LevelInfo
-	default:
-	}
-
-	if errors.Is(err, errNotYet) || errors.Is(err, errRemoved) {
+	_, isStopping := bus.Poll(node.Stopping)
+	if isStopping || errors.Is(err, errNotYet) || errors.Is(err, errRemoved) {
 		return slog.LevelInfo
 	}
 

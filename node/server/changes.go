@@ -31,10 +31,7 @@ func serveChanges(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, 
 		bus.Deliver(conn, bus.Responses{Message: rejection})
 		return
 	}
-	defer func() {
-		<-clients.Pages
-		<-conn.Pages
-	}()
+	defer releasePage(clients, conn)
 
 	response := &wire.Message{Kind: wire.Events, ID: m.ID}
 	room := changesBytes

@@ -21,10 +21,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 		bus.Deliver(conn, bus.Responses{Message: rejection})
 		return
 	}
-	defer func() {
-		<-clients.Pages
-		<-conn.Pages
-	}()
+	defer releasePage(clients, conn)
 
 	s := int(m.Shard)
 	filter := bus.FilterOf(m)
@@ -142,6 +139,11 @@ func reservePage(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message 
 		<-conn.Pages
 		return rejection
 	}
+}
+
+func releasePage(clients *bus.Clients, conn *bus.Conn) {
+	<-clients.Pages
+	<-conn.Pages
 }
 
 // reserveScan takes a slot of clients.Scans, which limits concurrent reads from scans. It returns an error frame if no

@@ -29,10 +29,7 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 		bus.Deliver(conn, bus.Responses{Message: rejection})
 		return
 	}
-	defer func() {
-		<-clients.Pages
-		<-conn.Pages
-	}()
+	defer releasePage(clients, conn)
 
 	filter := bus.FilterOf(m)
 	request := requestScan(replicas, int(m.Shard), bus.ScanUsers, &filter)

@@ -1,6 +1,7 @@
 package startup
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"io"
@@ -43,9 +44,7 @@ func resolveRetention(wiring *bus.Wiring, joins bool) error {
 
 	case hasEvents(wiring): // they were stored by a release that did not save its flags
 		fallback = shard.LongestRetention(queryRetentions(wiring))
-		if fallback.For == 0 {
-			fallback.For = shard.Forever
-		}
+		fallback.For = cmp.Or(fallback.For, shard.Forever)
 		wiring.Log.Warn("keeping the stored events, although --event-retention was omitted; give 0 to delete them",
 			"retention", config.FormatRetention(fallback.For))
 	}

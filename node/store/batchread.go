@@ -16,9 +16,6 @@ type Logged struct {
 	Err      error // why the WAL could not be read further
 }
 
-// NextSequence returns the sequence number of the batch that follows b.
-func NextSequence(b []byte) uint64 { return binary.LittleEndian.Uint64(b) + 1 }
-
 // ReadBatch decodes the entries in a WAL batch. wanted selects shards by number; nil selects all. It returns ErrBatch
 // or ErrValue if the batch is malformed.
 //

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
@@ -20,7 +21,7 @@ func readAll(db DB) (last uint64, err error) {
 		if r, batch, err = NextBatch(r); batch == nil {
 			break
 		}
-		last = NextSequence(batch) - 1
+		last = binary.LittleEndian.Uint64(batch)
 	}
 	CloseLog(r)
 	return last, err
@@ -111,7 +112,7 @@ func firstFrom(t *testing.T, db DB, from uint64) uint64 {
 	if batch == nil {
 		return 0
 	}
-	return NextSequence(batch) - 1
+	return binary.LittleEndian.Uint64(batch)
 }
 
 // A repair opens the WAL once per shard. Reading a whole segment each time would stall a node just after it took over.

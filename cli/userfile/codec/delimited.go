@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -84,12 +85,7 @@ func fits(cells []Cell, dialect Dialect) bool {
 
 // IsBlank reports whether cells contain only white space.
 func IsBlank(cells []Cell) bool {
-	for _, cell := range cells {
-		if strings.TrimSpace(cell.Text) != "" {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(cells, func(cell Cell) bool { return strings.TrimSpace(cell.Text) != "" })
 }
 
 // SplitRow returns the cells of the first row in data, and its size with the line ending.
