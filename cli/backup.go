@@ -59,8 +59,7 @@ const backupExitHelp = "Exit code: 0 done, 1 refused (such as a directory that i
 
 // Help returns the details that kong prints for the command.
 func (backupCommands) Help() string {
-	return "\"backup DIR\" copies all users the first time, and later adds the changes since the last run. With " +
-		"--follow it keeps running. " + backupExitHelp
+	return backupExitHelp
 }
 
 // Help returns the details that kong prints for the command.

@@ -46,9 +46,8 @@ const (
 // Help returns the details that kong prints for the command.
 func (importFlags) Help() string {
 	return "Creates users through a gateway. The file is JSON, CSV, TSV or xlsx, optionally compressed with gzip, and " +
-		"has the fields name, email, group and optionally id and attributes. --on-conflict replace sets whole users, " +
-		"so a file without attributes removes those that they have. A line is rejected in every mode if another " +
-		"user has its value of a unique field. " +
+		"has the fields name, email, group and optionally id and attributes. A line is rejected in every mode if " +
+		"another user has its value of a unique field. " +
 		"Exit code: 0 all lines imported, 1 some lines rejected, 2 incomplete (the output shows how to resume)."
 }
 
