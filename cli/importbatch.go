@@ -11,6 +11,7 @@ import (
 	"tandem/cli/backup"
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
+	"tandem/wire/host"
 )
 
 // A batch is full when it reaches either limit.
@@ -141,14 +142,7 @@ func submit(ctx context.Context, batches chan<- importBatch, batch importBatch) 
 	}
 }
 
-func isBatchDone(batch importBatch) bool {
-	select {
-	case <-batch.done:
-		return true
-	default:
-		return false
-	}
-}
+func isBatchDone(batch importBatch) bool { return host.IsClosed(batch.done) }
 
 // awaitUser waits until every batch that contains id or one of the values is done. It returns false if the import is
 // canceled first.

@@ -10,6 +10,8 @@ import (
 	"runtime"
 	"runtime/debug"
 	"time"
+
+	"tandem/wire/host"
 )
 
 // resumedConn is a connection handed to net/http. Its Read first returns the bytes that the front has already read.
@@ -72,7 +74,7 @@ func serveClient(f front, conn net.Conn) {
 			_ = conn.SetReadDeadline(now.Add(timeout + deadlineSlack))
 			deadlineSetAt = now
 		}
-		if IsClosed(f.stopping) {
+		if host.IsClosed(f.stopping) {
 			limitWait(conn, state)
 		}
 

@@ -146,13 +146,3 @@ func limitWait(conn net.Conn, state clientState) {
 		_ = conn.SetReadDeadline(time.Now().Add(PartialTimeout))
 	}
 }
-
-// IsClosed reports whether a channel is closed. The channel must be one on which nothing is ever sent.
-func IsClosed(signal <-chan struct{}) bool {
-	select {
-	case <-signal:
-		return true
-	default:
-		return false
-	}
-}

@@ -13,6 +13,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/metrics"
+	"tandem/wire/host"
 )
 
 // ShutdownTimeout limits the wait for requests in flight after the drain period. It exceeds readTimeout, so that a
@@ -73,7 +74,7 @@ func countOpen(changes <-chan int, queries <-chan chan<- int) {
 // request was executed.
 func closeWhenDraining(draining <-chan struct{}, handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if IsClosed(draining) {
+		if host.IsClosed(draining) {
 			MarkLast(w.Header())
 		}
 

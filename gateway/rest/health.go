@@ -6,9 +6,9 @@ import (
 	"net/http"
 
 	"tandem/gateway/api"
-	"tandem/gateway/front"
 	"tandem/gateway/router"
 	"tandem/shard"
+	"tandem/wire/host"
 )
 
 // isHealthPath reports whether a path is a health check. Those need no token and are not rate-limited.
@@ -99,13 +99,13 @@ func serveHealth(service *Service, c *call) response {
 func processChecks(service *Service) (checks []shard.Check) {
 	if service.HasKeys != nil {
 		keys := shard.Check{Name: "keys"}
-		if !front.IsClosed(service.HasKeys) { // the reason omits the URL, because anyone may read this response
+		if !host.IsClosed(service.HasKeys) { // the reason omits the URL, because anyone may read this response
 			keys.Reason = "JWT keys not loaded from --jwt-jwks yet; see the gateway's log"
 		}
 		checks = append(checks, keys)
 	}
 
-	if front.IsClosed(service.Draining) {
+	if host.IsClosed(service.Draining) {
 		checks = append(checks, shard.Check{Name: "running", Reason: "this gateway is stopping"})
 	}
 

@@ -9,6 +9,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 
@@ -56,7 +57,7 @@ func runLink(router *Router, link *Link) {
 
 	for {
 		slots := router.Views.Load().Topology.Slots
-		if isClosed(link.retired) {
+		if host.IsClosed(link.retired) {
 			break
 		}
 
@@ -97,7 +98,7 @@ func runLink(router *Router, link *Link) {
 			lifetime = down.since.Sub(connected)
 		}
 
-		if !isClosed(link.retired) {
+		if !host.IsClosed(link.retired) {
 			down = awaitRedial(router, link, down, err, lifetime)
 		}
 	}
@@ -159,7 +160,7 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 
 	s.views = router.Views.Load()
 	// The node's roster may have retired this link, by showing that --nodes is outdated or in another order.
-	if isClosed(link.retired) {
+	if host.IsClosed(link.retired) {
 		s.conn.Close()
 		return session{}, errRetired
 	}

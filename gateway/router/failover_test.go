@@ -54,7 +54,7 @@ func newVirtualRig(t *testing.T, deadline, try, silence time.Duration) *virtualR
 		for _, link := range node.Links {
 			go func() {
 				down := downtime{since: time.Now(), pause: minRedialPause, err: errNotSent}
-				for !isClosed(quit) {
+				for !host.IsClosed(quit) {
 					down = r.serveOnce(i, link, down)
 				}
 				ended <- struct{}{}

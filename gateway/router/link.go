@@ -64,15 +64,6 @@ func newLink(node string, tick time.Duration, viewReports chan<- viewReport) *Li
 	}
 }
 
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
 // failRequest replies to a request with an error.
 func failRequest(r *request, err error) {
 	r.reply <- reply{err: err, attempt: r.attempt, to: r.to}

@@ -125,7 +125,7 @@ func serveLink(router *Router, link *Link, s session) error {
 		if err == nil && s.views.Cluster != s.incarnation {
 			err = errors.New("the gateway switched to another cluster")
 		}
-		if err == nil && isClosed(link.retired) {
+		if err == nil && host.IsClosed(link.retired) {
 			err = errRetired
 		}
 

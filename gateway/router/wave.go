@@ -195,7 +195,7 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 		got = awaitReply(w, changed)
 		set = router.Views.Load()
 		now = host.Clock()
-		if !isReply(got) && isClosed(w.Cancel) {
+		if !isReply(got) && host.IsClosed(w.Cancel) {
 			deadline = now
 		}
 

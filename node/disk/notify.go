@@ -30,12 +30,6 @@ func storedPositions(group []store.Part) []bus.StoredPosition {
 	return positions
 }
 
-// takeWritten removes and returns the positions that the RocksDB loop has published, if any.
-func takeWritten(storage *bus.Storage) []bus.StoredPosition {
-	written, _ := bus.Poll(storage.Written)
-	return written
-}
-
 // notifyReplicas sends each replica loop the positions of its shards. The positions are appended to those still waiting
 // in the replica loop's channel, so the WAL loop never blocks on a replica loop.
 func notifyReplicas(replicas *bus.Replicas, positions []bus.StoredPosition) {

@@ -155,7 +155,8 @@ func writeShard(storage *bus.Storage, writer store.Writer, merged []byte, last s
 	err := store.WriteWith(writer, merged)
 	if err == nil && !last.Raft {
 		position := bus.StoredPosition{Shard: last.Shard, LSN: last.Last, InRocksDB: true, AlreadyReported: true}
-		storage.Written <- append(takeWritten(storage), position)
+		unreported, _ := bus.Poll(storage.Written)
+		storage.Written <- append(unreported, position)
 	}
 
 	return err

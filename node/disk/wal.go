@@ -166,7 +166,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		// Tell the replica loops that the group is stored. The positions that the RocksDB loop published earlier go
 		// first: the group may have wiped a shard, and a position from before the wipe must not arrive after it.
 		positions := storedPositions(group)
-		notifyReplicas(replicas, append(takeWritten(storage), positions...))
+		unreported, _ := bus.Poll(storage.Written)
+		notifyReplicas(replicas, append(unreported, positions...))
 		storage.IndexUpdates <- bus.IndexUpdate{Sequence: after.Sequence, Positions: positions}
 		notifyWaiters(group)
 		publishSynced(storage, store.LastSynced(log, boot))

@@ -25,3 +25,13 @@ func LetOthersGo[T any](queue chan T) {
 		runtime.Gosched()
 	}
 }
+
+// IsClosed reports whether a channel is closed. The channel must be one on which nothing is ever sent.
+func IsClosed(signal <-chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	default:
+		return false
+	}
+}
