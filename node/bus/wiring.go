@@ -70,7 +70,8 @@ type Node struct {
 	Current *atomic.Pointer[Wiring]       // the wiring for new connections
 	Origin  *atomic.Pointer[Origin]       // this store's cluster; see RecordOrigin
 	Roster  *atomic.Pointer[shard.Roster] // the cluster's nodes; see AdoptRoster
-	// State is the cluster state. It may be outdated, so the protocol's safety must not depend on it.
+	// State is the cluster state. It may be outdated, but is never older than a view that a replica has been sent.
+	// Uniqueness depends on that; see replica.Cluster.
 	State         *atomic.Pointer[views.State]
 	FailingChecks *atomic.Pointer[string] // the readiness checks that failed at the last poll, or ""
 	StartError    *atomic.Pointer[string] // the disk error on which the last attempt to start failed, or ""

@@ -69,7 +69,8 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 			}
 		}
 
-		// Publish the nodes' names before any loop learns of views that refer to them.
+		// Publish the state before any loop learns of its views. They refer to its nodes' names, and no replica may lead
+		// in them without knowing its constraints (see replica.Cluster).
 		if old := node.State.Load(); service.State.Index != old.Index {
 			bus.AdoptRoster(node, service.State.Topology.Roster)
 			node.State.Store(new(service.State))

@@ -74,6 +74,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 			}
 		}
 
+		// Load the state only after taking the events, so that it is as new as any view in them (see replica.Cluster).
 		if state := node.State.Load(); state != cluster {
 			cluster, constrained = state, constrainedBy(node, state)
 		}

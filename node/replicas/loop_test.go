@@ -5,8 +5,11 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/nodetest"
+	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/shard/views"
 )
 
 // A replica that is known to be corrupt is not read, or every request would hit the corruption and log it. The state
@@ -63,5 +66,26 @@ func TestExpiredLeasesAreCounted(t *testing.T) {
 	alone := &replica.Event{Kind: replica.ViewLearnt, Learnt: &replica.NewView{View: shard.View{Epoch: 2}}}
 	if got := count(alone, 90); got.Changes[shard.WentAlone] != 1 {
 		t.Errorf("got counts %v, want one WentAlone change", got)
+	}
+}
+
+// Uniqueness depends on this; see replica.Cluster. Each state is published while the loop waits for events.
+func TestAnEventGetsTheStateThatWasPublishedBeforeIt(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	loop := bus.NewReplicaLoop()
+	loop.Leases = make(chan []*replica.Event)
+	r := New(replica.New(replica.Config{Peer: "db-1"}, 1), w.DB, store.Meta{}, index.Progress{})
+	w.State.Store(&views.State{})
+	go Run(&w.Node, &bus.Replicas{ByShard: []*bus.ReplicaLoop{loop}}, &w.Storage, &w.Peers, Share{loop, []Replica{r}})
+
+	for revision := uint64(1); revision <= 100; revision++ {
+		w.State.Store(&views.State{Constraints: shard.Constraints{Revision: revision}})
+		e := &replica.Event{Kind: replica.Ticked}
+		loop.Leases <- []*replica.Event{e}
+		bus.Query(loop.Inspect)
+
+		if e.Cluster == nil || e.Cluster.Constraints.Revision != revision {
+			t.Fatalf("got the cluster state %+v, want revision %d", e.Cluster, revision)
+		}
 	}
 }
