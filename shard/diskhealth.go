@@ -135,7 +135,8 @@ func JudgeWrites(p DiskHealth, write, outrunAt, now int64) DiskHealth {
 	// Requests that queued behind a slow write cannot afford to wait for another one, so the disk keeps counting as
 	// slow until the write for those requests is done too.
 	next := p.SlowAt + nextWriteWithin
-	unproven := outrun && p.State == DiskSlow && (now < next || write > 0 && write < next)
+	awaitsNext := now < next || (write > 0 && write < next)
+	unproven := outrun && p.State == DiskSlow && awaitsNext
 
 	switch {
 	case slow, unproven:

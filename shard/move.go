@@ -19,7 +19,8 @@ func NextMove(t *Topology, v View, s int) (m Move, ok bool) {
 	m = Move{Shard: s, From: NoNode, To: NoNode}
 	target := t.Targets[s]
 	for _, node := range [2]int{min(v.Leader, v.Backup), max(v.Leader, v.Backup)} {
-		if node != target[0] && node != target[1] && (m.From == NoNode || t.Slots[m.From].Status == SlotLeaving) {
+		misplaced := node != target[0] && node != target[1]
+		if misplaced && (m.From == NoNode || t.Slots[m.From].Status == SlotLeaving) {
 			m.From = node
 		}
 	}

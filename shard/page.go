@@ -85,7 +85,8 @@ var ErrUncovered = errors.New("no replica can be reached")
 // anyway, it assigns the shard to the leader.
 func Cover(_ Layout, views []View, down []bool, rejected map[[2]int]bool, turn int) ([]int, error) {
 	canServe := func(node, s int) bool {
-		return !down[node] && (views[s].Leader == node || views[s].InSync) && !rejected[[2]int{node, s}]
+		complete := views[s].Leader == node || views[s].InSync
+		return !down[node] && complete && !rejected[[2]int{node, s}]
 	}
 
 	// Sets of nodes are bit masks; MaxNodes is 64.

@@ -183,7 +183,8 @@ const (
 func Weigh(match, unless Condition, current Record) Unmet {
 	version := Position{Epoch: current.Epoch, LSN: current.LSN}
 	matches := func(c Condition) bool {
-		return current.ID != "" && (c.Kind == AnyVersion || c.Kind == OneOf && slices.Contains(c.Versions, version))
+		listed := c.Kind == OneOf && slices.Contains(c.Versions, version)
+		return current.ID != "" && (c.Kind == AnyVersion || listed)
 	}
 
 	if match.Kind != 0 && !matches(match) {

@@ -141,7 +141,9 @@ func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
 
 	synced := known.Synced
 	beforeSynced := last.Start < synced.Start || last.Start == synced.Start && last.Number < synced.Number
-	tailLost := synced.Number > 0 && beforeSynced || garbled && known.SameBoot || known.Broken
+	endsEarly := synced.Number > 0 && beforeSynced
+	corruptTail := garbled && known.SameBoot
+	tailLost := endsEarly || corruptTail || known.Broken
 
 	var verdict LogVerdict
 	for _, s := range all {
@@ -253,7 +255,8 @@ func PruneLog(segments []LogSegment, flushed uint64, now int64, inSync bool, kee
 	}
 
 	for _, s := range segments {
-		if s.Last > flushed || now-s.Closed < KeepLogFor || !inSync && total <= keep {
+		keptForRepair := !inSync && total <= keep
+		if s.Last > flushed || now-s.Closed < KeepLogFor || keptForRepair {
 			break
 		}
 		total -= s.Bytes

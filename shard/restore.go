@@ -108,7 +108,8 @@ func newestHolders(stores []ColdStore, s int) []int {
 
 	for i, store := range stores {
 		r, held := store.Replicas[s]
-		if !held || r.Defect != "" || r.At.LSN == 0 && !store.Joined {
+		neverUsed := r.At.LSN == 0 && !store.Joined
+		if !held || r.Defect != "" || neverUsed {
 			continue
 		}
 
@@ -219,7 +220,8 @@ func NeedsSuffix(s int, suffix *Suffix, v View, stores []ColdStore) bool {
 			return true
 		}
 		r := stores[node].Replicas[s]
-		return r.Defect != "" || r.Learner || r.At.LSN == 0 && !r.InSync
+		unfilled := r.At.LSN == 0 && !r.InSync
+		return r.Defect != "" || r.Learner || unfilled
 	})
 }
 

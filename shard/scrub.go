@@ -31,14 +31,17 @@ func NextScrub(candidates []ScrubCandidate, now, every int64) (s int, due bool) 
 
 	for _, c := range candidates {
 		retry := now-c.Tried >= scrubRetry || now < c.Tried
-		if c.Disputed && (c.NewView || c.Compared < c.Tried && retry) {
+		repeatsFailure := c.Compared < c.Tried && retry
+		if c.Disputed && (c.NewView || repeatsFailure) {
 			return c.Shard, true
 		}
 
 		// A time in the future means that the clock was set back.
 		last := max(c.Compared, c.Tried)
 		old := now-c.Compared >= every || now < c.Compared
-		if every > 0 && old && (retry || now-c.Tried >= every) && (!due || last < oldest) {
+		rested := retry || now-c.Tried >= every
+		first := !due || last < oldest
+		if every > 0 && old && rested && first {
 			s = c.Shard
 			due = true
 			oldest = last

@@ -191,7 +191,8 @@ func updateCaughtUp(f *State) (behind bool) {
 	for i, p := range f.token.Progress {
 		reply := &f.tracks[i].reply
 		found := reply.State == shard.ChangesFound
-		behind = behind || found && p.Phase >= Scanning && p.Position.LSN < reply.Horizon.LSN
+		hasMore := found && p.Phase >= Scanning && p.Position.LSN < reply.Horizon.LSN
+		behind = behind || hasMore
 		caughtUp = caughtUp && found && p.Phase == Live
 	}
 

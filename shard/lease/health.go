@@ -129,7 +129,8 @@ func compareDisks(p *Session, e *Event, out []Effect) (Comparison, []Effect) {
 	// A backup stays in sync as long as it responds to this node's pings, even if its own pings do not arrive. An
 	// overdue ack from such a backup must therefore start a comparison of the disks too.
 	responds := p.PeerThere || e.Now-p.LastHeard <= p.Timing.Silent/2+p.Slack
-	late := p.PeerThere && p.PeerStalled || responds && p.LateAt > 0 && e.Now-p.LateAt <= lateNoticeFor
+	ackOverdue := responds && p.LateAt > 0 && e.Now-p.LateAt <= lateNoticeFor
+	late := ackOverdue || (p.PeerThere && p.PeerStalled)
 	c.Since = shard.Since(c.Since, late, e.Now)
 	age := e.Now - c.Since
 

@@ -120,7 +120,9 @@ const readyFor = 60 * 1000 * 1000
 // process may have proposed the cutover.
 func withholds(s *Share, now int64) bool {
 	c := &s.Cutover
-	return c.Draining || c.Named && s.Restarted || c.ReadyAt > 0 && now-c.ReadyAt <= readyFor
+	mayHaveProposed := c.Named && s.Restarted
+	learnerReady := c.ReadyAt > 0 && now-c.ReadyAt <= readyFor
+	return c.Draining || mayHaveProposed || learnerReady
 }
 
 // onLearnerNotice handles a leader's notice about the learner of the current view.

@@ -41,7 +41,8 @@ func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 
 		readable := max(p.Unreadable, s.Unreadable) == 0
 		wanted := s.View.Leader == p.Self || s.View.InSync && readable
-		if wanted && s.Proposed.Epoch == 0 && !s.Restarted && (renews || shard.Alone(s.View)) {
+		due := renews || shard.Alone(s.View)
+		if wanted && s.Proposed.Epoch == 0 && !s.Restarted && due {
 			claims = append(claims, Claim{s.Shard, s.View.Epoch})
 		}
 	}
@@ -115,7 +116,8 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 
 		// Grant no lease after proposing a view change (rule R3). A healthy node also grants none to a suspended peer
 		// while the shard is in sync, so that its promise expires and it can lead without that peer (rule R12).
-		if s.Proposed.Epoch > 0 || e.Unhealthy && !p.Unhealthy && s.View.InSync {
+		replacesPeer := e.Unhealthy && !p.Unhealthy && s.View.InSync
+		if s.Proposed.Epoch > 0 || replacesPeer {
 			continue
 		}
 

@@ -46,8 +46,9 @@ func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 
 	// Extend the peer's timeout if either node's suspension has just ended, or if both disks are stalled. In those
 	// cases, missing responses do not mean that the peer has failed (rule R29).
-	resumed := wasSuspended && !p.Unhealthy || peerWasSuspended && !p.PeerUnhealthy
-	if p.PeerThere && (resumed || sharesStall(&p)) {
+	resumed := wasSuspended && !p.Unhealthy
+	peerResumed := peerWasSuspended && !p.PeerUnhealthy
+	if p.PeerThere && (resumed || peerResumed || sharesStall(&p)) {
 		p = extendTimeout(p, e.Now)
 		p.ExcusedAt = e.Now
 	}

@@ -18,26 +18,29 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 		}
 
 		leads := s.Known && s.View.Leader == p.Self
+		corruptBackup := s.Known && s.Damaged && !leads && !s.View.InSync
+		stillCounted := s.DamagedIn == s.View.Epoch || shard.Witnessed(s.View)
+		dropProposed := s.Proposed.Epoch > 0 && !s.Proposed.InSync
 		due := false // whether this node should now propose to lead the shard without the peer
 		cause := NoLease
 
 		switch {
-		case s.Known && s.Damaged && !leads && !s.View.InSync && s.Proposed.Epoch == 0 &&
-			(s.DamagedIn == s.View.Epoch || shard.Witnessed(s.View)):
+		case corruptBackup && stillCounted && s.Proposed.Epoch == 0:
 			// This node is a corrupt, out-of-sync backup, and is going to delete its data. The leader may already have
 			// proposed to readmit it. Propose a new epoch with the same roles, so that the leader's proposal can no
 			// longer be accepted. The new view also has no witness, whose writes are useless without this replica (rule
 			// R49).
 			s.Proposed = nextView(s, p.Peer, p.Self, false)
 			s.AskedAt = 0
-		case !s.Known || s.Damaged || s.Proposed.Epoch > 0 && !s.Proposed.InSync:
+		case !s.Known || s.Damaged || dropProposed:
 			// This node cannot lead the shard, or has already proposed a view without a backup.
 		case leads && s.Restarted:
 			// A restarted leader may serve only in a new epoch. Before it proposes one, it gives an in-sync backup time
 			// to take over (rules R8, R9). In a view with a witness the backup can take over too, so it gets the same
 			// time as long as it keeps pinging (rule R47). A backup that starts later gets that time from its start.
-			due = shard.Alone(s.View) || !s.View.InSync && now-max(s.Since, p.Pinged) > p.Timing.Silent ||
-				now-max(s.Since, p.PeerSince) > p.Timing.FreshFor
+			backupAway := !s.View.InSync && now-max(s.Since, p.Pinged) > p.Timing.Silent
+			waitedEnough := now-max(s.Since, p.PeerSince) > p.Timing.FreshFor
+			due = shard.Alone(s.View) || backupAway || waitedEnough
 			cause = Restart
 		case leads && s.BackupFailed && mayDropBackup(&p, s, now):
 			due = true
@@ -109,7 +112,8 @@ func shouldDropBackup(p *Session, s *Share, now int64) (bool, Cause) {
 	early := p.PeerThere && now < promiseEnds-p.Timing.AskEvery && silence < timeout+p.Timing.Grace/2
 
 	needsBackup := s.View.InSync || s.AckRequired
-	due := needsBackup && (timedOut && !early || isOverdue(p, s, now)) && !yields(p, s, now)
+	unresponsive := (timedOut && !early) || isOverdue(p, s, now)
+	due := needsBackup && unresponsive && !yields(p, s, now)
 
 	if timedOut {
 		return due, NoLease
@@ -123,8 +127,9 @@ func shouldDropBackup(p *Session, s *Share, now int64) (bool, Cause) {
 func yields(p *Session, s *Share, now int64) bool {
 	reported := p.PeerUnanswered > 0 && now-p.PeerUnanswered <= p.Timing.Silent
 	waited := now - max(s.Heard, s.Since) - p.Slack - p.Timing.Grace
+	isolated := p.Unheard && waited <= 2*p.Timing.Silent
 
-	return reported && waited <= p.Timing.Silent || p.Unheard && waited <= 2*p.Timing.Silent
+	return isolated || (reported && waited <= p.Timing.Silent)
 }
 
 // shouldTakeOver reports whether an in-sync backup should replace its leader: the leader has restarted (rule R9), or
@@ -144,7 +149,8 @@ func shouldTakeOver(p *Session, s *Share, now int64) bool {
 	// where the leader's log ends. The backup never takes over if its own log is shorter (rule R24).
 	if s.Unverified {
 		mayReport := now-p.Pinged <= p.Timing.Grace && now-s.Since <= p.Timing.FreshFor
-		return due && !s.Behind && (s.LeaderLastKnown || !mayReport)
+		awaitsReport := mayReport && !s.LeaderLastKnown
+		return due && !s.Behind && !awaitsReport
 	}
 
 	return due
@@ -164,8 +170,9 @@ func shouldHandOver(p *Session, s *Share, now int64) bool {
 	serves := !p.PeerUnhealthy && now-s.Asked < p.Timing.Silent
 	settled := now-max(s.Steady, s.PeerPreferred) > p.Timing.SteadyFor
 	preferred := unreadable == 0 && s.PeerPreferred > 0 && settled && serves
+	wanted := p.Leaving || onlyPeerReads || preferred
 
-	return s.Steady > 0 && !p.PeerLeaves && (p.Leaving || onlyPeerReads || preferred)
+	return s.Steady > 0 && !p.PeerLeaves && wanted
 }
 
 // Cause is the reason why a node proposes to lead a shard without its peer. It is only logged.

@@ -41,8 +41,10 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		// process and the view is the initial one. A leader must not serve in an inherited view, nor in later views for
 		// as long as they keep it as leader with an in-sync backup (rules R8, R9).
 		inherited := !s.Known && !(p.First && v.Epoch == shard.InitialEpoch)
-		s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)
-		s.Unverified = v.Backup == p.Self && v.InSync && (!s.Known || s.Unverified || s.Cutover.Inherited)
+		mustYield := inherited || (s.Restarted && v.InSync)
+		uncompared := !s.Known || s.Unverified || s.Cutover.Inherited
+		s.Restarted = v.Leader == p.Self && mustYield
+		s.Unverified = v.Backup == p.Self && v.InSync && uncompared
 
 		// A backup normally counts its leader's timeout from when it learns the new view. But a view that ends a move
 		// (a cutover, or the removal of the learner) may be decided well after the leader has failed, for example after
@@ -128,7 +130,8 @@ func nextView(s *Share, leader, backup int, inSync bool) shard.View {
 // serve the shard even if its proposal won. A node with a hung replica loop leaves an in-sync shard for the peer to
 // take over (rule R12).
 func abstains(p *Session, s *Share) bool {
-	return p.Disk == shard.DiskSlow || p.Unhealthy && (s.View.InSync || s.View.Witness.Named > 0)
+	peerCanLead := s.View.InSync || s.View.Witness.Named > 0
+	return p.Disk == shard.DiskSlow || (p.Unhealthy && peerCanLead)
 }
 
 // sendProposals sends the open proposals that are due, in one effect. Each is repeated until its outcome is known (rule

@@ -25,7 +25,8 @@ func withoutPeer(p *Session, s *Share, now int64) (v shard.View, ok bool) {
 	// backup, which stores first, would need a snapshot. So it names a node that does not respond. It then serves once
 	// the former leader is readmitted, as after any failure of a witness (rule R9).
 	thirds := p.Thirds
-	if thirds == 0 && p.PeerThere && (s.LeaderRestarted || s.LeaderLastKnown) {
+	leaderRestarted := s.LeaderRestarted || s.LeaderLastKnown
+	if thirds == 0 && p.PeerThere && leaderRestarted {
 		thirds = p.Others
 	}
 	if thirds != 0 {
@@ -50,19 +51,21 @@ func waitedOut(p *Session, since, now int64) bool {
 
 // onWitnessNotice handles a leader's notice about its witness, or about a backup that needs a snapshot.
 func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
-	if !shard.Witnessed(s.View) || s.Proposed.Epoch > 0 && !shard.Witnessed(s.Proposed) || abstains(p, s) {
+	releasing := s.Proposed.Epoch > 0 && !shard.Witnessed(s.Proposed)
+	if !shard.Witnessed(s.View) || releasing || abstains(p, s) {
 		return out
 	}
 
 	// If this node has a slow disk, it may itself be the reason why the witness seems late.
 	excused := p.Disk != shard.DiskHealthy
+	backupMayReturn := p.PeerThere && e.Now-s.Since <= p.Timing.Silent && s.Heard >= s.Since
 	next := shard.View{Epoch: s.View.Epoch + 1, Leader: p.Self, Backup: p.Peer}
 	cause := NoWitness
 
 	switch {
 	case e.Notice == shard.SnapshotNeeded: // the witness's writes do not continue the backup's log (rule R49)
 		cause = NeedsSnapshot
-	case e.Notice == shard.WitnessFailed && (!p.PeerThere || e.Now-s.Since > p.Timing.Silent || s.Heard < s.Since):
+	case e.Notice == shard.WitnessFailed && !backupMayReturn:
 	case e.Notice != shard.WitnessFailed && !excused && waitedOut(p, e.At, e.Now):
 	case e.Notice == shard.WitnessSilent && p.Thirds>>s.View.Witness.Node&1 == 1 && s.Proposed.Epoch == 0:
 		// A witness that responds but grants no lease has sealed this epoch: it accepts no more writes in it. Propose a
@@ -104,7 +107,8 @@ func watchLeader(p *Session, s *Share, now int64, out []Effect) []Effect {
 // the backup. A suspended or isolated leader requests none while the backup is healthy, so that the backup can take
 // over (rule R47).
 func needsWitnessLease(p *Session, s *Share) bool {
-	standsBack := (p.Unhealthy || p.Unheard) && p.PeerThere && !p.PeerUnhealthy
+	backupHealthy := p.PeerThere && !p.PeerUnhealthy
+	standsBack := (p.Unhealthy || p.Unheard) && backupHealthy
 
 	return s.Known && s.View.Leader == p.Self && !s.Restarted && !s.Damaged && s.Proposed.Epoch == 0 && !standsBack
 }

@@ -23,8 +23,9 @@ func onPositionRequest(r *State, e *Event) {
 	}
 	b.Newest = Question{Epoch: e.Epoch, Stream: e.Stream}
 
+	awaitsRole := e.Epoch == r.View.Epoch && !HasRole(r) && !keeps(r)
 	switch {
-	case !r.Known || e.Epoch > r.View.Epoch || e.Epoch == r.View.Epoch && !HasRole(r) && !keeps(r):
+	case !r.Known || e.Epoch > r.View.Epoch || awaitsRole:
 		// Defer the request until this replica learns the view of the request's epoch, and its role in it.
 		b.Later = e.Caller
 		b.LaterEpoch = e.Epoch
@@ -179,7 +180,8 @@ func advanceFetch(r *State, e *Event, out []Effect) []Effect {
 	stream := linkTo(r, node).Stream
 	hopeless := f.Fit == shard.LogLacks || f.Fit == shard.LogDiverged
 	due := f.AskedAt == 0 && !hopeless || e.Now-f.AskedAt >= AskEvery
-	if (asked || f.Wanted) && due && stream != 0 {
+	wanted := asked || f.Wanted
+	if wanted && due && stream != 0 {
 		f.AskedAt = e.Now
 		f.Wanted = false
 		out = append(out, Effect{Kind: SendFetch, To: node, Stream: stream, Epoch: r.View.Epoch, LSN: r.Log.Applied})

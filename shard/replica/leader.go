@@ -213,7 +213,8 @@ func watchBackup(r *State, now int64, out []Effect) []Effect {
 
 	appliedUnsent := stream.Agreed && stream.AppliedSent < r.Log.Applied
 	repairing := r.Repair.AckRequired || r.Repair.Compared || r.Learner != nil || r.Witness != nil
-	if !r.Alarm && (appliedUnsent || awaitsAck || needsPosition || repairing || leading.Draining) {
+	needsTick := appliedUnsent || awaitsAck || needsPosition || repairing || leading.Draining
+	if !r.Alarm && needsTick {
 		r.Alarm = true
 		out = append(out, Effect{Kind: SetAlarm})
 	}

@@ -242,7 +242,8 @@ func watchLearner(r *State, now int64, out []Effect) []Effect {
 	l := r.Learner
 	blocked := LearnerBlocked(r) != ""
 
-	inFlight := !blocked && (l.Busy || l.HoldsTurn && l.Compared && !hasStoredAll(l))
+	awaitsAck := l.HoldsTurn && l.Compared && !hasStoredAll(l)
+	inFlight := !blocked && (l.Busy || awaitsAck)
 	if l.HoldsTurn && !inFlight {
 		out = append(out, Effect{Kind: ReleaseTurn, To: l.Node})
 	}

@@ -68,8 +68,9 @@ func needsFileRead(r *State, e *Event, reason string) bool {
 
 	original, _ := findRequest(&r.Log.Window, e.Change.Request)
 	pending := slices.ContainsFunc(r.Leading.Pending, func(p Pending) bool { return p.Entry.ID == e.Change.ID })
+	executes := original == nil && e.Now <= e.Deadline
 
-	return !pending && (e.Change.Op >= shard.Reserve || original == nil && e.Now <= e.Deadline)
+	return !pending && (e.Change.Op >= shard.Reserve || executes)
 }
 
 // onFileRead starts a file read or handles its outcome. After a failure the replica asks the lease session to hand the
@@ -249,8 +250,8 @@ func lastVisible(r *State, emailHash uint32) uint64 {
 		for _, entries := range slices.Backward(batches) {
 			for i := len(entries) - 1; i >= 0; i-- {
 				e := &entries[i]
-				mayRemove := e.Result != shard.Created && !shard.IsReservation(e.ID) &&
-					(!e.Before.Known || e.Before.EmailHash == emailHash)
+				mayHaveHad := !e.Before.Known || e.Before.EmailHash == emailHash
+				mayRemove := e.Result != shard.Created && !shard.IsReservation(e.ID) && mayHaveHad
 				if last <= committed || mayRemove || shard.EmailHash(e.Email) == emailHash {
 					return last
 				}

@@ -66,7 +66,8 @@ func rejectOrRelay(r *State, e *Event, reason string) *Effect {
 	}
 
 	stuck := r.NotServingSince > 0 && e.Now-r.NotServingSince > shard.StuckFor
-	forLeader := r.Known && r.View.Leader != r.Self && (e.Kind == WriteAsked || e.Kind == GetAsked)
+	byID := e.Kind == WriteAsked || e.Kind == GetAsked
+	forLeader := r.Known && r.View.Leader != r.Self && byID
 
 	var refusal shard.Refusal
 	switch {

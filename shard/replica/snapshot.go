@@ -37,7 +37,8 @@ func isSnapshotEvent(kind EventKind) bool {
 
 // acceptsSnapshot reports whether a replica may handle an event of a snapshot.
 func acceptsSnapshot(r *State, e *Event) bool {
-	return fromLeader(r, e) && r.Known && !r.View.InSync && (e.Kind == SnapshotBegun || r.Backing.Filling)
+	inOrder := e.Kind == SnapshotBegun || r.Backing.Filling
+	return fromLeader(r, e) && r.Known && !r.View.InSync && inOrder
 }
 
 // beginSnapshot prepares the place for a snapshot, or postpones it if it would replace a disputed backup, or must be

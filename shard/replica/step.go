@@ -182,5 +182,6 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 
 // isOfOwnStream reports whether an event belongs to a stream that this node has opened, to Event.Node.
 func isOfOwnStream(e *Event) bool {
-	return StreamUp <= e.Kind && e.Kind <= SuffixCame || e.Kind == ScrubCame && e.Caller == nil
+	scrubResponse := e.Kind == ScrubCame && e.Caller == nil
+	return scrubResponse || (StreamUp <= e.Kind && e.Kind <= SuffixCame)
 }

@@ -156,7 +156,8 @@ func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 	}
 	s.Named = r.View.Witness.Named
 
-	if e.LSN < s.Base || e.LSN > s.End || e.LastEpoch > 0 && e.LastEpoch != shard.EpochAt(s.History, e.LSN) {
+	outside := e.LSN < s.Base || e.LSN > s.End
+	if outside || (e.LastEpoch > 0 && e.LastEpoch != shard.EpochAt(s.History, e.LSN)) {
 		reason := fmt.Sprintf("the writes that it stores as a witness, LSN %d to %d, do not include LSN %d of epoch %d",
 			s.Base, s.End, e.LSN, e.LastEpoch)
 		r.Backing.Upstream = nil

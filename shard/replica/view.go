@@ -21,7 +21,8 @@ func onView(r *State, e *Event, out []Effect) []Effect {
 // isNewView reports whether a view is later than the replica's. The view that makes this node the learner
 // also counts as new, although it has the same epoch.
 func isNewView(r *State, next *NewView) bool {
-	return !r.Known || next.View.Epoch > r.View.Epoch || next.View.Epoch == r.View.Epoch && next.Learning && !HasRole(r)
+	becomesLearner := next.View.Epoch == r.View.Epoch && next.Learning && !HasRole(r)
+	return !r.Known || next.View.Epoch > r.View.Epoch || becomesLearner
 }
 
 // applyView moves the replica to a later view. A leader that stays leader keeps its pending writes (invariant I5). A
@@ -31,11 +32,12 @@ func applyView(r *State, next *NewView, now int64, out []Effect) []Effect {
 	v := next.View
 	wasLeader := r.Known && r.View.Leader == r.Self
 	isLeader := v.Leader == r.Self
+	neededBackup := r.View.InSync || r.Repair.AckRequired
 
 	switch {
 	case v.InSync:
 		r.Backoff.SyncedAt = now
-	case r.Known && isLeader && (r.View.InSync || r.Repair.AckRequired):
+	case r.Known && isLeader && neededBackup:
 		backOff(&r.Backoff, r.Limits.BackoffLeast, r.View.InSync, now)
 	}
 
@@ -57,7 +59,8 @@ func applyView(r *State, next *NewView, now int64, out []Effect) []Effect {
 
 	// After a view with a witness, compare the logs again before serving. Since it caught up, the backup may have
 	// fetched a write from the witness that the leader has abandoned (rule R48).
-	r.Leading.Uncompared = isLeader && v.InSync && (shard.Witnessed(r.View) || r.Leading.Uncompared)
+	mayDiffer := shard.Witnessed(r.View) || r.Leading.Uncompared
+	r.Leading.Uncompared = isLeader && v.InSync && mayDiffer
 	if v.Witness != r.View.Witness {
 		r.Leading.WitnessLateFrom = 0
 	}
@@ -83,7 +86,8 @@ func applyView(r *State, next *NewView, now int64, out []Effect) []Effect {
 	r.Leading.Draining = false
 	r.Leading.BackupError = ""
 	r.Leading.LateFrom = 0
-	r.Verified = r.Verified && !next.Learning || isLeader && !next.Restarted
+	staysVerified := r.Verified && !next.Learning
+	r.Verified = staysVerified || (isLeader && !next.Restarted)
 
 	rejection := shard.Reply{Refusal: shard.Unavailable, Reason: "the shard's view (its replicas' roles) has changed"}
 	switch {
@@ -114,7 +118,8 @@ func applyView(r *State, next *NewView, now int64, out []Effect) []Effect {
 	if r.Inquiry.LaterEpoch == v.Epoch && (v.Backup == r.Self || keeps(r)) {
 		r.Backing.Asked = r.Inquiry.Later
 	}
-	if r.Inquiry.LaterEpoch < v.Epoch || r.Inquiry.LaterEpoch == v.Epoch && (HasRole(r) || keeps(r)) {
+	roleKnown := r.Inquiry.LaterEpoch == v.Epoch && (HasRole(r) || keeps(r))
+	if r.Inquiry.LaterEpoch < v.Epoch || roleKnown {
 		r.Inquiry.Later = nil
 		r.Inquiry.LaterEpoch = 0
 	}

@@ -170,7 +170,8 @@ func watchWitness(r *State, now int64, out []Effect) []Effect {
 
 	leased := now < w.LeaseUntil
 	owesAck := !w.Level || len(leading.Pending) > 0 && w.Stored < leading.Sequenced
-	if r.Restarted || r.Repair.AckRequired || leased && !owesAck {
+	keepsUp := leased && !owesAck
+	if r.Restarted || r.Repair.AckRequired || keepsUp {
 		leading.WitnessLateFrom = 0
 	} else if leading.WitnessLateFrom == 0 {
 		leading.WitnessLateFrom = now

@@ -165,9 +165,10 @@ func raiseVersion(c Service, now int64) Service {
 		c.upgradableTo = common
 		c.raiseAt = now + c.Timing.RaiseAfter
 		restarted := slices.ContainsFunc(c.State.Starts, func(s Start) bool { return s.Number > 1 })
-		needed := c.FirstIndexes != 0 && c.State.Version < shard.IndexesSince ||
-			c.FirstUnique && c.State.Version < shard.UniqueSince
-		if c.Timing.RaiseNew && !restarted || needed {
+		forIndexes := c.FirstIndexes != 0 && c.State.Version < shard.IndexesSince
+		forUnique := c.FirstUnique && c.State.Version < shard.UniqueSince
+		isNew := c.Timing.RaiseNew && !restarted
+		if isNew || forIndexes || forUnique {
 			c.raiseAt = now
 		}
 	case isLeader && now >= c.raiseAt:
@@ -367,6 +368,7 @@ func applyWitness(state State, numbers []uint64) (State, error) {
 func mayWitness(old, v shard.View) bool {
 	w := v.Witness
 	named := old.InSync && w.Named == v.Epoch && w.Node != v.Leader && w.Node != v.Backup
+	allowed := !v.InSync && (named || w == old.Witness)
 
-	return w.Named == 0 || !v.InSync && (named || w == old.Witness)
+	return w.Named == 0 || allowed
 }

@@ -31,8 +31,8 @@ func lastLedAlone(views []shard.View, node int) int {
 // acceptsStore reports whether a new store may become the member of a node: either as the first store of a joining
 // node, or in place of the node's current store.
 func acceptsStore(state *State, node int) bool {
-	return node >= 0 && node < len(state.Members) &&
-		(state.Members[node] != 0 || state.Topology.Slots[node].Status == shard.SlotJoining)
+	exists := node >= 0 && node < len(state.Members)
+	return exists && (state.Members[node] != 0 || state.Topology.Slots[node].Status == shard.SlotJoining)
 }
 
 // onJoin handles, on the Raft leader, a store that connects but is not a member. The store becomes a Raft learner, as
@@ -133,7 +133,9 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 		shard.SlotAt(c.State.Topology.Slots, shard.NodeOf(last)).Status == shard.SlotLeaving
 	mayLoseVote := lastLeaves && slices.Contains(c.Conf.Voters, last) && c.State.Version >= shard.SafeRepairSince
 	isLearner := slices.Contains(c.Conf.Learners, id)
-	mayVote := isLearner && (member == id || member == 0 && acceptsStore(&c.State, node))
+	joins := member == 0 && acceptsStore(&c.State, node)
+	mayVote := isLearner && (member == id || joins)
+	staysLearner := steps[0].GetType() == makeLearner && slices.Contains(c.Conf.Learners, member)
 
 	valid := false
 	switch kind := steps[0].GetType(); {
@@ -153,14 +155,15 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 		// The operation may have been cancelled since the removal of a drained node was proposed.
 		needsNode := func(v shard.View) bool { return shard.HasRole(v, node) || shard.IsWitness(v, node) }
 		inUse := slices.Contains(c.State.Topology.Learners, node) || slices.ContainsFunc(c.State.Views, needsNode)
-		valid = isLearner && member != id || lastLeaves && !inUse
+		drained := lastLeaves && !inUse
+		valid = drained || (isLearner && member != id)
 
-	case replacesStore(steps) && (kind == makeVoter || kind == makeLearner && slices.Contains(c.Conf.Learners, member)):
+	case replacesStore(steps) && (kind == makeVoter || staysLearner):
 		// Check again, as nextVoteChange did with mayInherit, that the replacement is allowed. The views may have
 		// changed since it was proposed.
 		inherits := shard.StoreOf(id) == shard.StoreOf(member) || shard.GenerationOf(id) == shard.Displaces
-		valid = isLearner && member != 0 && member != id && member == last &&
-			(inherits || lastLedAlone(c.State.Views, node) < 0)
+		succeeds := isLearner && member != 0 && member != id && member == last
+		valid = succeeds && (inherits || lastLedAlone(c.State.Views, node) < 0)
 	}
 	if !valid {
 		return nil

@@ -47,7 +47,8 @@ func watchPeers(c Service, now int64) Service {
 		p.askingSince = min(now, p.askingSince+unobserved)
 
 		// Followers send each other nothing, so a follower goes by its connection.
-		if !leads && c.greeted[node] || node >= len(c.State.Members) || c.State.Members[node] == 0 {
+		vacant := node >= len(c.State.Members) || c.State.Members[node] == 0
+		if vacant || (!leads && c.greeted[node]) {
 			p.silentSince = now
 		}
 		if !leads || !c.greeted[node] {
@@ -68,7 +69,8 @@ func watchPeers(c Service, now int64) Service {
 			h = &p.learner
 		}
 
-		if id != h.id || progress.Match != h.matched || progress.Match >= status.GetCommit() && progress.RecentActive {
+		upToDate := progress.Match >= status.GetCommit() && progress.RecentActive
+		if id != h.id || progress.Match != h.matched || upToDate {
 			*h = headway{id: id, matched: progress.Match, at: now}
 		}
 		if id == p.leftFor && h.at == now && h.matched > 0 {

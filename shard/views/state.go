@@ -93,9 +93,10 @@ func Decide(views []shard.View, proposals []shard.Proposal) []shard.View {
 
 		old := views[p.Shard]
 		same := p.View.Leader == old.Leader && p.View.Backup == old.Backup
-		swapped := p.View.Leader == old.Backup && p.View.Backup == old.Leader &&
-			(old.InSync || shard.Witnessed(p.View))
-		if old.Epoch == p.Epoch && p.View.Epoch == p.Epoch+1 && (same || swapped) && mayWitness(old, p.View) {
+		backupMayLead := old.InSync || shard.Witnessed(p.View)
+		swapped := p.View.Leader == old.Backup && p.View.Backup == old.Leader && backupMayLead
+		isNext := old.Epoch == p.Epoch && p.View.Epoch == p.Epoch+1
+		if isNext && (same || swapped) && mayWitness(old, p.View) {
 			views[p.Shard] = p.View
 		}
 	}

@@ -153,7 +153,8 @@ func publish(c Service, out []Effect) (Service, []Effect) {
 	// Publish to a drained store too, although it is no longer a member. It may learn of its own removal together with
 	// the view that moves its last replica away, and needs that view in order to drop its copy (rule R38).
 	drained := c.Node < len(c.State.Members) && c.State.Members[c.Node] == 0
-	if (active || drained) && !c.CatchingUp && c.State.Index > c.published {
+	hasNews := !c.CatchingUp && c.State.Index > c.published
+	if (active || drained) && hasNews {
 		c.published = c.State.Index
 		out = append(out, Effect{Kind: StateChanged, State: c.State})
 	}

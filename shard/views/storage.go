@@ -75,7 +75,8 @@ func drainReady(c Service, out []Effect) (Service, *raftpb.Message, []Effect) {
 			voter := &c.peers[node].voter
 			stalled := voter.id == m.GetTo() && c.watchedAt-voter.at >= c.Timing.Stalled &&
 				slices.Contains(c.Conf.Voters, voter.id)
-			if fromLeader && !c.inContact && c.Lead == c.Self || fromLeader && stalled {
+			lacksQuorum := !c.inContact && c.Lead == c.Self
+			if fromLeader && (lacksQuorum || stalled) {
 				m.Context = []byte(noQuorumContext)
 			}
 			data, _ := proto.Marshal(m) // Raft's own messages always encode
