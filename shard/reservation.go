@@ -6,13 +6,23 @@ import (
 	"strings"
 )
 
-// A reservation assigns a unique value to a user (rule R68). It is stored, replicated and repaired as a Record, in the
-// shard that its id hashes to, but no client ever sees it:
-//
-//   - ID comes from ReservationID.
-//   - Name lists its owners. There are several only while a check has found users that share the value.
-//   - Group is the last epoch of the first owner's shard in which that owner's tokens are valid.
-//   - Its version is the fencing token.
+// Reservation assigns a unique value to a user (rule R68). It is stored, replicated and repaired as a Record, in the
+// shard that its id hashes to, but no client ever sees it. Its owners are in the record's Name, and UpTo in its Group.
+type Reservation struct {
+	Owners []string // several only while a check has found users that share the value
+	Token  Token    // the first owner's, with the reservation's id and version
+}
+
+// ReservationOf returns the reservation that a record stores.
+func ReservationOf(r *Record) Reservation {
+	return Reservation{Owners(r), Token{Reservation: r.ID, Epoch: r.Epoch, LSN: r.LSN, UpTo: uint64(r.Group)}}
+}
+
+// ReserveFor returns the change that gives a reservation to some users, or deletes it if there are none. upTo is for
+// the first user's token.
+func ReserveFor(id string, owners []string, upTo uint64) Change {
+	return Change{Op: Reserve, ID: id, Name: strings.Join(owners, ","), Group: int64(upTo)}
+}
 
 const (
 	// ReservationMark begins the id of every reservation, and of no user. By itself, it stands for the write of a
@@ -74,6 +84,7 @@ const (
 func SweepDue(reserved, users uint64, constraints int, idle int64) bool {
 	needed := users * uint64(constraints)
 	tooMany := reserved > needed+needed/8+sweepSlack
+	due := idle > sweepMost || (idle > sweepLeast && tooMany)
 
-	return reserved > 0 && (constraints == 0 || idle > sweepMost || idle > sweepLeast && tooMany)
+	return reserved > 0 && (constraints == 0 || due)
 }

@@ -13,8 +13,9 @@ import (
 
 // work is the state of an operation that takes several requests (steps) because of a unique constraint.
 type work struct {
-	job     unique.Job
-	touched uint64 // one bit for each node that has taken part in a step
+	job      unique.Job
+	touched  uint64 // one bit for each node that has taken part in a step
+	bypassed uint64 // as for unique.FirstNode
 }
 
 // Lookup returns the operation that reads the user with a value of a unique field. Its result is wire.Found,
@@ -77,6 +78,8 @@ func takeStep(op *Operation, set *ViewSet, now int64) {
 	if response != nil {
 		reply = &shard.Reply{Result: response.Result, Record: shard.Record(response.Record)}
 		w.touched |= 1 << op.Outcome.node
+		w.bypassed |= 1 << op.retry.view.Leader
+		w.bypassed &^= 1 << op.Outcome.node
 		if other := shard.PeerIn(op.retry.view, op.Outcome.node); response.Touched > 1 && other != shard.NoNode {
 			w.touched |= 1 << other
 		}
@@ -102,7 +105,7 @@ func takeStep(op *Operation, set *ViewSet, now int64) {
 
 	// The previous step is settled. Its attempts that are still pending count only against maxPendingAttempts.
 	view := set.Views[next.Shard]
-	op.retry = retryState{view: view, node: view.Leader, due: now + next.Pause}
+	op.retry = retryState{view: view, node: unique.FirstNode(view, w.bypassed), due: now + next.Pause}
 	op.steps++
 	op.stepSent, op.byNode = 0, [shard.MaxNodes]nodeTally{}
 	op.open, op.uncertain = op.open[:0], false

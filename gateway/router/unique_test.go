@@ -265,3 +265,19 @@ func TestANewRouterWaitsForTheConstraints(t *testing.T) {
 		t.Errorf("got %+v, want the first report's revision 2", got)
 	}
 }
+
+func TestLaterStepsBypassASilentLeader(t *testing.T) {
+	view := shard.View{Epoch: 1, Leader: 0, Backup: 1, InSync: true}
+	set := &ViewSet{Views: []shard.View{view}, Constraints: shard.Constraints{Revision: 1, List: []shard.Constraint{uniqueEmail}}}
+
+	for _, answered := range []int{view.Leader, view.Backup} {
+		op := Lookup(shard.EmailField, "ada@example.org")
+		op.work = workFor(&op, set)
+		takeStep(&op, set, 0)
+
+		op.Outcome = Outcome{Message: &wire.Message{Result: wire.Found, Record: wire.Record{Name: "ada"}}, node: answered}
+		if takeStep(&op, set, 1); op.retry.node != answered {
+			t.Errorf("node %d answered the first step, but the second goes to node %d", answered, op.retry.node)
+		}
+	}
+}

@@ -2,7 +2,6 @@ package reserve
 
 import (
 	"errors"
-	"strings"
 	"time"
 
 	"tandem/node/bus"
@@ -46,7 +45,9 @@ func RunSweeper(wiring *bus.Wiring) {
 			idle := info.Now - max(sweptAt[s], started)
 			due := s == request.Shard || shard.SweepDue(info.Reserved, info.Users, len(all.List), idle)
 			leads := info.State.Known && info.State.View.Leader == wiring.Self
-			if s != request.Shard && (request.Done != nil || !leads || !due && prunedIn[s] == all.Revision) {
+			unpruned := prunedIn[s] != all.Revision
+			routine := request.Done == nil && leads && (due || unpruned)
+			if s != request.Shard && !routine {
 				continue
 			}
 
@@ -92,7 +93,7 @@ func sweep(wiring *bus.Wiring, s int, scan store.Scan, cursor store.Cursor, only
 
 		var jobs []unique.Job
 		for _, r := range reservations {
-			if shard.IsReservation(r.ID) && (!onlyShared || strings.Contains(r.Name, ",")) {
+			if shard.IsReservation(r.ID) && (!onlyShared || len(shard.ReservationOf(&r).Owners) > 1) {
 				jobs = append(jobs, unique.Sweep(r))
 			}
 		}

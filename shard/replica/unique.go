@@ -2,13 +2,14 @@ package replica
 
 import (
 	"encoding/binary"
-	"strings"
+	"slices"
 
 	"tandem/shard"
 	"tandem/shard/unique"
 )
 
-// Cluster is what the unique constraints need of the cluster state. That state is never older than the replica's view.
+// Cluster is what the unique constraints need of the cluster state. The caller must never pass one that is older than
+// the replica's view: a new leader would then accept writes without tokens in a shard that has already been walked.
 type Cluster struct {
 	Constraints shard.Constraints
 	Views       []shard.View
@@ -141,19 +142,18 @@ func onReserve(r *State, e *Event, reason string, out []Effect) []Effect {
 // A result from Missing on rejects the change.
 func decideReservation(c *shard.Change, current shard.Record) shard.Entry {
 	entry := shard.Entry{Result: shard.Updated, ID: c.ID, Name: c.Name, Group: c.Group}
-	before, _, _ := strings.Cut(current.Name, ",")
-	after, _, _ := strings.Cut(c.Name, ",")
+	before, after := shard.Owners(&current), shard.Owners(&shard.Record{Name: c.Name})
 
 	switch {
 	case shard.Weigh(c.Match, shard.Condition{}, current) != 0:
 		entry.Result = shard.Mismatch
 	case current.ID == "":
 		entry.Result = shard.Created
-	case c.Match.Kind == 0 && current.Name != c.Name:
+	case c.Match.Kind == 0 && !slices.Equal(before, after):
 		entry.Result = shard.Exists
 	case c.Name == "":
 		entry.Result = shard.Deleted
-	case before == after: // the owner's earlier tokens are not fenced
+	case before[0] == after[0]: // the owner's earlier tokens are not fenced
 		entry.Group = max(c.Group, current.Group)
 	}
 

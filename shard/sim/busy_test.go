@@ -44,7 +44,7 @@ func (w *simWorld) makeNoise(victim *simNode) {
 		}
 
 		// Requests that the last stall delayed may miss their budget.
-		w.stalled = max(w.stalled, w.now+w.plan.budget-attemptTimeout)
+		w.stalled = max(w.stalled, w.now+latencyBudget-attemptTimeout)
 		w.kill(victim, 1000*ms)
 	})
 }
@@ -105,5 +105,5 @@ func (w *simWorld) saturate() {
 			w.fail("got %d view changes while the CPUs were saturated, want none", len(w.epochs)-views)
 		}
 	})
-	w.stalled = w.now + 1800*ms + w.plan.budget
+	w.stalled = w.now + 1800*ms + latencyBudget
 }

@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 
@@ -29,7 +31,7 @@ type simOp struct {
 	unindexed   bool // a node refused it because the index was missing or incomplete
 	unsupported bool // a node refused it under rule R66
 	uninformed  bool // a leader refused it under rule R70
-	advancing   bool // its job exceeded the budget, although no single step did
+	lostRace    bool // see losesRace
 	givenUp     bool // its gateway died, and the client does not retry
 	client      int
 	kind        opKind
@@ -37,6 +39,7 @@ type simOp struct {
 	change      shard.Change
 	filter      shard.Filter // count and list only
 	invoked     int64
+	sentAt      int64 // of a step: when it was first sent
 	respondedAt int64 // when the final response arrived; 0 until then
 	reply       shard.Reply
 	offset      uint64 // list only
@@ -46,10 +49,12 @@ type simOp struct {
 	floor       uint64         // highest LSN in any response before the invocation
 	ceil        uint64         // highest LSN on any disk at the time of the response
 	attempts    int
-	outstanding [8]int  // by node: outstanding attempts, at most two
-	overdue     int64   // after this time, no leader can still execute an attempt that timed out
-	former      *simOp  // the earlier request whose id this one reuses, or nil
-	job         *simJob // set if this is not a client's request, but a step of that job
+	outstanding [8]int        // by node: outstanding attempts, at most two
+	overdue     int64         // after this time, no leader can still execute an attempt that timed out
+	open        []*simAttempt // of a timed step: those without a response
+	former      *simOp        // the earlier request whose id this one reuses, or nil
+	step        *simOp        // the current step, if a job runs this request
+	job         *simJob       // set if this is not a client's request, but a step of that job
 }
 
 // simAttempt is one attempt of a request, at one node.
@@ -136,22 +141,12 @@ func (w *simWorld) client(number, count int) {
 			w.client(number, count+1)
 			return
 		}
-		if op.respondedAt == 0 && w.now < op.invoked+w.plan.budget {
+		if op.respondedAt == 0 && w.now < op.invoked+w.budgetOf(op) {
 			w.after(2*ms, watch)
 			return
 		}
-		// In a single-fault run, every request must get a response within its budget, with three exceptions. The first
-		// is a request delayed by a stall of all disks. The second is a rejected write on a slow disk (rule R20): a
-		// real gateway accepts a rejection once all attempts have a response, but the simulated one waits until their
-		// deadlines have passed, and on a disk that stays slow it has to do so repeatedly. The third is a request that
-		// had already waited for a cutover when the fault began (rule R32).
-		excused := op.rejected && w.plan.single && w.plan.faults[0] == slowDisk || op.drained && op.invoked < w.injectedAt
-		excused = excused || op.advancing // a job that loses races for its value takes any number of steps
-
-		// A leader that is cut off from the Raft leader cannot learn that an operator has changed the constraints.
-		excused = excused || op.uninformed
-		if op.respondedAt == 0 && !excused && w.plan.single && w.now > w.stalled+attemptTimeout+10*ms {
-			w.fail("request %+v of client %d got no response within its latency budget", op.change, number)
+		if op.respondedAt == 0 {
+			w.checkUnanswered(op, cmp.Or(op.step, op))
 		}
 		w.client(number, count+1)
 	}
@@ -182,6 +177,9 @@ func (w *simWorld) attempt(op *simOp, gate *simGateway, node int) {
 		w.tracef("gateway %d: attempt %d of request %x (kind %d) at node %d", gate.number, op.attempts, op.change.Request[:3],
 			op.kind, node)
 	}
+	if w.isTimedStep(op) {
+		w.followView(t, gate.views[op.shard].Epoch)
+	}
 	if op.outstanding[node] == 2 {
 		return
 	}
@@ -192,6 +190,9 @@ func (w *simWorld) attempt(op *simOp, gate *simGateway, node int) {
 			w.free(t)
 		}
 	})
+	if n.up && w.isTimedStep(op) {
+		op.open = append(op.open, t)
+	}
 	if w.cut[g][node] {
 		return
 	}
@@ -212,6 +213,33 @@ func (w *simWorld) attempt(op *simOp, gate *simGateway, node int) {
 		w.on(n, w.delay(w.plan.stuck), func() { w.handleRequest(n, t, t, deadline) })
 	}
 	w.on(n, w.delay(late), func() { w.handleRequest(n, t, t, deadline) })
+}
+
+// isTimedStep reports whether a request is one of several that share a latency budget. The simulated gateway retries
+// those as promptly as a real one. It is simpler and slower with other requests, which can afford that.
+func (w *simWorld) isTimedStep(op *simOp) bool { return op.job != nil && w.plan.single }
+
+// mayStillExecute reports whether another attempt can execute a write after t was rejected (rule R20).
+func (w *simWorld) mayStillExecute(t *simAttempt) bool {
+	if w.isTimedStep(t.op) {
+		return slices.ContainsFunc(t.op.open, func(a *simAttempt) bool { return t.sent < a.sent+attemptTimeout })
+	}
+
+	return t.done || t.sent < t.op.overdue
+}
+
+// followView gives up an attempt as soon as its gateway learns of another leader.
+func (w *simWorld) followView(t *simAttempt, epoch uint64) {
+	w.later(t.op.job, 2*ms, func() {
+		switch view := t.gate.views[t.op.shard]; {
+		case t.done || t.op.respondedAt != 0:
+		case view.Epoch > epoch && view.Leader != t.node:
+			t.done = true
+			w.attempt(t.op, t.gate, view.Leader)
+		default:
+			w.followView(t, epoch)
+		}
+	})
 }
 
 // other returns the node that stores the other replica of op's shard, as far as the gateway knows.
@@ -389,13 +417,14 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 	w.after(w.delay(ms), func() {
 		op := t.op
 		w.free(t)
+		op.open = slices.DeleteFunc(op.open, func(a *simAttempt) bool { return a == t })
 		op.drained = op.drained || strings.Contains(reply.Reason, "backup is being replaced")
 		op.uninformed = op.uninformed || strings.Contains(reply.Reason, "has yet to learn the unique constraints")
-		switch {
+		switch view := t.gate.views[op.shard]; {
 		case op.respondedAt != 0:
 		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // ignore it: the client has retried since
 		case op.kind == opWrite && op.change.Op < shard.Reserve && reply.Result >= shard.Missing &&
-			(t.done || t.sent < op.overdue):
+			w.mayStillExecute(t):
 			// Do not accept the rejection yet: another attempt of this write may have been applied, or may still be
 			// (rule R20).
 			op.rejected = true
@@ -405,7 +434,7 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 			}
 		case reply.Refusal == 0 && op.job != nil:
 			t.done = true
-			w.onStepReply(op, reply)
+			w.onStepReply(t, reply)
 		case reply.Refusal == 0:
 			t.done = true
 			op.page, op.users = t.page, t.users
@@ -416,6 +445,9 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 			w.endUnsupported(op)
 		case !t.done && reply.Refusal == shard.NotLeader:
 			w.retry(t, ms)
+		case !t.done && w.isTimedStep(op) && !view.InSync && view.Leader == t.node: // only that node can serve
+			t.done = true
+			w.after(4*ms, func() { w.attempt(op, t.gate, t.node) })
 		case !t.done:
 			w.retry(t, 10*ms)
 		}

@@ -7,7 +7,7 @@
 //
 // Start reading at world_test.go, which plans and drives a run; run_test.go has the tests and their flags. The golden
 // tests compare three runs with testdata/traces. The planted tests (build tag "planted") insert bugs into the sources
-// and require the simulator to find them.
+// and require the simulator, or a named unit test, to find them.
 //
 // # Faults
 //
@@ -32,6 +32,6 @@
 //     request.
 //   - After healing, the replicas are equal, the preferred leaders lead, and nothing is waiting. Every constraint is
 //     verified or dropped, and every free value can be taken.
-//   - With a single fault, every request completes within 240 ms, unless a stall of all disks held it until the last
-//     60 ms. With constraints, a request has 500 ms, and a write longer if it keeps losing races for its value.
+//   - With a single fault, every request completes within 240 ms, including lookups and writes of unique values.
+//     budget_test.go has the exceptions.
 package sim

@@ -171,7 +171,7 @@ func (w *simWorld) stallWhileAway(n, other *simNode) {
 			w.after(5*ms, leave)
 			return
 		}
-		w.stalled = w.now + w.plan.budget - attemptTimeout
+		w.stalled = w.now + latencyBudget - attemptTimeout
 		stop(n, down)
 		for i := range int64(4) {
 			w.after((400+1000*i)*ms+w.delay(200*ms), func() { w.stallAll(60*ms + w.delay(140*ms)) })

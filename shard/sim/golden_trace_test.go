@@ -65,7 +65,7 @@ func newGoldenTrace(t *testing.T) *goldenTrace {
 		written: map[[3]uint64]shard.Entry{}, counters: map[string]int{},
 		versions: map[string]shard.Position{},
 		plan: plan{layout: shard.Layout{Nodes: 3, Shards: 1}, gateways: 1, slow: []int64{ms, ms, ms}, late: ms,
-			stuck: ms, read: ms / 5, tables: 100_000 * ms, budget: 240 * ms, single: true}}
+			stuck: ms, read: ms / 5, tables: 100_000 * ms, budget: latencyBudget, single: true}}
 	w.open()
 	return &goldenTrace{w: w, words: words, seen: map[string]bool{}}
 }

@@ -13,16 +13,18 @@ import (
 
 // simJob runs a unique.Job at a gateway or on a node. Each of its requests is a simOp that is not in the history.
 type simJob struct {
-	state   unique.Job
-	gate    *simGateway // nil on a node
-	node    *simNode
-	process int    // of node
-	write   *simOp // the client's request, if the job is a write
-	began   int64
-	step    *simOp // the current request
-	stepAt  int64  // when it was first sent
-	over    bool
-	done    func(unique.Next) // gets the result, or a refusal if the job exceeds its budget
+	state    unique.Job
+	gate     *simGateway // nil on a node
+	node     *simNode
+	process  int    // of node
+	write    *simOp // the client's request, if the job is a write
+	began    int64
+	step     *simOp   // the current request
+	steps    []*simOp // all so far
+	revision uint64   // of the constraints, when a write began
+	bypassed uint64   // as for unique.FirstNode
+	over     bool
+	done     func(unique.Next) // gets the result, or a refusal if the job exceeds its budget
 }
 
 // ended reports whether a job sends no more requests. j may be nil.
@@ -73,7 +75,11 @@ func (w *simWorld) startJob(j *simJob, first *unique.Next) {
 func (w *simWorld) advance(j *simJob, reply *shard.Reply) {
 	var next unique.Next
 	gate := j.sender()
-	j.state, next = unique.Step(j.state, unique.Known{Constraints: &gate.constraints, Views: gate.views}, reply)
+	known := unique.Known{Constraints: &gate.constraints, Views: gate.views}
+	if w.plan.single && reply != nil && j.step.attempts == 1 { // the router's pauses count towards the budget
+		known.Took = w.now - j.step.sentAt
+	}
+	j.state, next = unique.Step(j.state, known, reply)
 	if next.Kind == 0 {
 		j.over = true
 		j.done(next)
@@ -116,7 +122,7 @@ func (w *simWorld) sendAfterHandover(j *simJob, next unique.Next) {
 
 // sendStep sends a job's request, with the retries of any other.
 func (w *simWorld) sendStep(j *simJob, next unique.Next) {
-	step := &simOp{job: j, shard: next.Shard, change: next.Change, invoked: j.began}
+	step := &simOp{job: j, shard: next.Shard, change: next.Change, invoked: j.began, sentAt: w.now}
 	switch {
 	case next.Kind == unique.WriteUser:
 		step.change, step.overdue = j.write.change, j.write.overdue
@@ -135,11 +141,17 @@ func (w *simWorld) sendStep(j *simJob, next unique.Next) {
 			float64(j.began)/float64(ms), next.Shard, step.change)
 	}
 
-	node := gate.views[step.shard].Leader
+	node := unique.FirstNode(gate.views[step.shard], j.bypassed)
 	if w.chance(w.plan.misrouted) {
 		node = w.other(gate, step, node)
 	}
-	j.step, j.stepAt = step, w.now
+	j.step, j.steps = step, append(j.steps, step)
+	if j.write != nil {
+		j.write.step = step
+	}
+	if next.Kind == unique.Reserve && next.Change.Name != "" {
+		w.unique.claims[next.Change.ID] = append(w.unique.claims[next.Change.ID], step)
+	}
 	w.attempt(step, gate, node)
 
 	if j.write != nil && !w.loadEnded && w.chance(w.plan.unique.deaths) {
@@ -148,9 +160,10 @@ func (w *simWorld) sendStep(j *simJob, next unique.Next) {
 }
 
 // onStepReply handles the final response to a job's request.
-func (w *simWorld) onStepReply(step *simOp, reply shard.Reply) {
-	j := step.job
-	step.respondedAt = w.now
+func (w *simWorld) onStepReply(t *simAttempt, reply shard.Reply) {
+	step, j := t.op, t.op.job
+	j.bypassed = (j.bypassed | 1<<t.gate.views[step.shard].Leader) &^ (1 << t.node)
+	step.respondedAt, step.reply = w.now, reply
 	if w.trace != nil {
 		w.tracef("the job begun at %.3f gets %+v", float64(j.began)/float64(ms), reply)
 	}
@@ -160,20 +173,20 @@ func (w *simWorld) onStepReply(step *simOp, reply shard.Reply) {
 	} else if reply.Result == shard.Unreserved && len(step.change.Tokens) > 0 {
 		w.counters["unique: a write's tokens do not suffice"]++
 	}
+	if j.write != nil && !j.write.lostRace && w.losesRace(step, reply) {
+		w.counters["unique: a write loses a race"]++
+		j.write.lostRace = true
+	}
 	w.later(j, 0, func() { w.advance(j, &reply) })
 }
 
 // startWrite runs a client's write at a gateway. As in the router, only a create begins with its reservations.
 func (w *simWorld) startWrite(op *simOp, gate *simGateway) {
 	c := &op.change
-	j := &simJob{gate: gate, write: op, began: op.invoked}
+	j := &simJob{gate: gate, write: op, began: op.invoked, revision: gate.constraints.Revision}
 	j.done = func(next unique.Next) {
 		if next.Reply.Refusal == 0 {
 			w.complete(op, next.Reply)
-		} else if j.step != nil {
-			op.rejected, op.drained = j.step.rejected, j.step.drained
-			op.uninformed = j.step.uninformed
-			op.advancing = w.now < j.stepAt+stepBudget
 		}
 	}
 
@@ -220,6 +233,7 @@ func (w *simWorld) lookUpValues() {
 		}
 	}
 	w.startJob(j, nil)
+	w.later(j, latencyBudget, func() { w.checkUnanswered(j.step, j.step) })
 }
 
 // startOnNode starts a job on a node.

@@ -19,9 +19,7 @@ const (
 	handleKey   = "handle"
 	handleField = shard.AttributePrefix + handleKey
 
-	operatorClient = 90       // the client number of the writes that clean up and that probe values
-	jobBudget      = 500 * ms // the least latency budget of a request that takes several steps
-	stepBudget     = 240 * ms // the latency budget of each step, with a single fault
+	operatorClient = 90 // the client number of the writes that clean up and that probe values
 )
 
 // simHandles has the attributes that clients write. Case matters in a handle, and the last one is not a string.
@@ -49,6 +47,8 @@ type simUnique struct {
 	users   [][]string // by shard: ids that hash to it
 	writes  int        // how many the operator has made
 	lookups []simLookup
+
+	claims map[string][]*simOp // by reservation: the steps that have asked for it
 
 	since       int64                     // the checks begin at this time, which is after any accepted loss
 	committedAt map[[3]uint64]int64       // by shard, epoch and LSN: when a leader first could reveal the entry
@@ -89,7 +89,7 @@ func planUnique(seed uint64, p plan) plan {
 	if seed%32 == 16 { // lookups go on long after a drop has begun
 		p.unique.every, p.unique.drops, p.unique.learn, p.unique.resubscribe = 600*ms, 70, 250*ms, 500*ms
 	}
-	if p.command != "" { // the disaster needs a verified constraint
+	if p.command != "" || seed%4 == 1 { // a disaster needs a verified constraint, and the latency bound a stable one
 		p.unique.drops = 0
 	}
 
@@ -100,7 +100,7 @@ func planUnique(seed uint64, p plan) plan {
 	p.keys, p.reads = shard.MaxOwners/p.layout.Shards, min(p.reads, 0.3)
 
 	p.diverges, p.oldPeers, p.raise, p.outage = false, false, 0, 0
-	p.budget = min(max(p.budget, jobBudget), 1200*ms)
+	p.budget = min(max(p.budget, raceBudget), 1200*ms) // see budgetOf
 
 	return p
 }
@@ -114,7 +114,7 @@ func (w *simWorld) uniqueFields() []string {
 // newSimUnique returns the state with which a run begins.
 func newSimUnique(p *plan) simUnique {
 	u := simUnique{users: make([][]string, p.layout.Shards), committedAt: map[[3]uint64]int64{},
-		checks: map[string]*simFieldCheck{}}
+		checks: map[string]*simFieldCheck{}, claims: map[string][]*simOp{}}
 
 	for i := 0; slices.ContainsFunc(u.users, func(ids []string) bool { return len(ids) < p.keys }); i++ {
 		id := fmt.Sprint("u", i)

@@ -183,7 +183,7 @@ func drawPlan(rng *rand.Rand, single bool) plan {
 		keys:  1 + rng.IntN(4),
 		reads: 0.2 + 0.6*rng.Float64(), single: single,
 		every: (20 + rng.Int64N(120)) * ms, late: 60 * ms, stuck: 30 * ms, drift: 0.03, think: 8 * ms, read: ms / 5, tables: 60 * ms,
-		budget: 240 * ms, length: 1500 * ms}
+		budget: latencyBudget, length: 1500 * ms}
 	if rng.IntN(8) == 0 {
 		p.layout = shard.Layout{Nodes: 5, Shards: 5}
 	}

@@ -17,8 +17,10 @@ type Job struct {
 	goal     goal
 	asked    Kind   // the request that awaits its response; 0 before the first
 	revision uint64 // of the constraints, in all requests since the job last began
-	setbacks int    // how often the job has had to repeat a step
+	epoch    uint64 // of the user's shard, as last known; its tokens are valid up to it (rule R69)
+	setbacks int    // how often the job has had to repeat a step under this revision
 	slowest  int64  // the longest Known.Took so far, up to maxTook
+	delayed  bool   // it has paused, or one of its requests has needed a retry
 
 	user    shard.Record // only the id is set, unless the write is a create
 	wanted  []Value      // the values that remain to be reserved; the job works on the first
@@ -26,10 +28,10 @@ type Job struct {
 	written bool   // the user's leader has found that the write lacks only tokens
 	taken   string // the field whose value another user has
 
-	reservation shard.Record // as it was last read
-	unasked     []string     // the users that remain to be asked for its value, the current one first
-	holders     []string     // those that have it
-	vacant      bool         // a lookup has found that none has it
+	reservation shard.Reservation // as it was last read
+	unasked     []string          // the users that remain to be asked for its value, the current one first
+	holders     []string          // those that have it
+	vacant      bool              // a lookup has found that none has it
 }
 
 // Write returns the job that applies a change. The caller keeps the change, and sends it for each request of the kind
@@ -59,7 +61,7 @@ func Walk(id string, v Value) Job {
 
 // Sweep returns the job that deletes a reservation if it is stale.
 func Sweep(reservation shard.Record) Job {
-	return Job{goal: sweeping, wanted: []Value{{Reservation: reservation.ID}}, reservation: reservation}
+	return Job{goal: sweeping, wanted: []Value{{Reservation: reservation.ID}}, reservation: shard.ReservationOf(&reservation)}
 }
 
 // Known is what the caller of Step knows of the cluster. It may be outdated.

@@ -2,7 +2,6 @@ package unique
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -22,14 +21,19 @@ const (
 func Step(job Job, known Known, reply *shard.Reply) (Job, Next) {
 	var next Next
 	before := job
+	layout := shard.Layout{Shards: len(known.Views)}
+	own, _ := shard.ShardOf(layout, job.user.ID)
+	job.epoch = known.Views[own].Epoch
 	job.slowest = max(job.slowest, min(known.Took, maxTook))
+	job.delayed = job.delayed || (reply != nil && known.Took == 0)
+	outdated := reply != nil && reply.Result == shard.Unreserved && job.asked != WriteUser
 
 	switch {
 	case job.asked == 0:
 		next = begin(&job, known)
 	case job.asked == WriteUser:
 		next = onWritten(&job, known, reply)
-	case reply.Result == shard.Unreserved: // the constraints have changed (rule R70)
+	case outdated: // the constraints have changed (rule R70)
 		job.setbacks++
 		next = begin(&job, known)
 	case job.asked == Reserve:
@@ -40,37 +44,49 @@ func Step(job Job, known Known, reply *shard.Reply) (Job, Next) {
 		next = onRead(&job, reply)
 	}
 
+	if job.revision != before.revision { // the job has caught up, so it has nothing to wait for
+		job.setbacks = 0
+	}
 	job.asked = next.Kind
 	if next.Kind == 0 {
 		return job, next
 	}
 
-	layout := shard.Layout{Shards: len(known.Views)}
 	next.Shard, _ = shard.ShardOf(layout, next.Change.ID)
 	if next.Kind != ReadUser {
 		next.Change.Revision = job.revision
 	}
-	if next.Kind == Reserve && job.goal != sweeping && next.Change.Name == job.user.ID { // rule R69
-		s, _ := shard.ShardOf(layout, job.user.ID)
-		next.Change.Group = int64(known.Views[s].Epoch)
-	}
-	next.Pause = pauseBefore(&before, &job, known)
+	next.Pause = pauseBefore(&before, &job, outdated)
+	job.delayed = job.delayed || next.Pause > 0
 
 	return job, next
 }
 
+// FirstNode returns the node at which a job first tries a request. bypassed has a bit for each leader whose backup has
+// answered an earlier request of the job. If the caller cannot reach such a leader, each step would cost a timeout.
+func FirstNode(v shard.View, bypassed uint64) int {
+	if v.InSync && bypassed>>v.Leader&1 == 1 {
+		return v.Backup // it relays the request (rule R21)
+	}
+
+	return v.Leader
+}
+
 // pauseBefore returns the pause before a job's next request, given the job before and after a step. A writer that is
 // about to fence an owner, or has been fenced, first leaves its rival the time for a request. On a slow cluster the two
-// would otherwise void each other's tokens until their deadlines.
-func pauseBefore(before, job *Job, known Known) int64 {
-	s, _ := shard.ShardOf(shard.Layout{Shards: len(known.Views)}, job.user.ID)
-	hasRival := len(before.tokens) == 0 || before.tokens[0].UpTo >= known.Views[s].Epoch // or else a view change
+// would otherwise void each other's tokens until their deadlines. Most owners are no rivals, so a writer that has
+// been delayed once keeps the time that it has left, until it loses a race.
+func pauseBefore(before, job *Job, outdated bool) int64 {
+	setBack := job.setbacks > before.setbacks
+	meetsOwner := before.asked == Reserve && job.asked == Fence
+	hurries := job.delayed && job.setbacks == 0
+	yields := (setBack || meetsOwner) && !hurries
 
 	var pause int64
-	if job.setbacks > before.setbacks {
+	if setBack {
 		pause = min(int64(firstPause)<<min(before.setbacks, 8), maxPause)
 	}
-	if job.goal == writing && hasRival && (pause > 0 || before.asked == Reserve && job.asked == Fence) {
+	if job.goal == writing && yields && !outdated {
 		pause = max(pause, job.slowest)
 	}
 	if pause == 0 {
@@ -93,7 +109,7 @@ func begin(job *Job, known Known) Next {
 		}
 		return Next{Kind: ReadReservation, Change: shard.Change{ID: job.wanted[0].Reservation}}
 	case sweeping:
-		job.unasked = shard.Owners(&job.reservation)
+		job.unasked = job.reservation.Owners
 		return fenceNext(job)
 	case writing:
 		job.wanted = slices.DeleteFunc(Gained(known.Constraints.List, &shard.Record{}, &job.user),
@@ -109,7 +125,7 @@ func reserveNext(job *Job) Next {
 		return Next{Kind: WriteUser, Change: shard.Change{ID: job.user.ID, Tokens: slices.Clip(job.tokens)}}
 	}
 
-	return Next{Kind: Reserve, Change: shard.Change{Op: shard.Reserve, ID: job.wanted[0].Reservation, Name: job.user.ID}}
+	return Next{Kind: Reserve, Change: shard.ReserveFor(job.wanted[0].Reservation, []string{job.user.ID}, job.epoch)}
 }
 
 // onWritten handles the response of the user's leader, which names one value at a time that lacks a token.
@@ -124,7 +140,8 @@ func onWritten(job *Job, known Known, reply *shard.Reply) Next {
 	lacking := Value{Field: reply.Record.Name, Reservation: reply.Record.ID}
 	isVoid := func(t shard.Token) bool { return t.Reservation == lacking.Reservation }
 	kept := slices.DeleteFunc(slices.Clone(job.tokens), isVoid)
-	if len(kept) < len(job.tokens) {
+	isExpired := func(t shard.Token) bool { return t.UpTo < job.epoch }
+	if len(kept) < len(job.tokens) && !slices.ContainsFunc(job.tokens, isExpired) { // a view change is no lost race
 		job.setbacks++
 	}
 	if job.revision != known.Constraints.Revision {
@@ -138,7 +155,7 @@ func onWritten(job *Job, known Known, reply *shard.Reply) Next {
 
 // onReserved handles the response of the reservation's leader.
 func onReserved(job *Job, reply *shard.Reply) Next {
-	r := &reply.Record
+	r := shard.ReservationOf(&reply.Record)
 
 	switch {
 	case reply.Result == shard.Mismatch && job.goal != sweeping: // another job was faster
@@ -147,8 +164,8 @@ func onReserved(job *Job, reply *shard.Reply) Next {
 		return reserveNext(job)
 
 	case reply.Result == shard.Exists:
-		job.reservation, job.holders = *r, nil
-		job.unasked = shard.Owners(r)
+		job.reservation, job.holders = r, nil
+		job.unasked = slices.Clone(r.Owners)
 		if i := slices.Index(job.unasked, job.user.ID); i < 0 && job.goal == walking {
 			job.unasked = append(job.unasked, job.user.ID) // it may have lost the value since the scan
 		} else if i >= 0 && job.goal == writing {
@@ -160,7 +177,7 @@ func onReserved(job *Job, reply *shard.Reply) Next {
 		return Next{Holders: job.holders}
 	}
 
-	job.tokens = append(job.tokens, shard.Token{Reservation: r.ID, Epoch: r.Epoch, LSN: r.LSN, UpTo: uint64(r.Group)})
+	job.tokens = append(job.tokens, r.Token)
 	job.wanted = job.wanted[1:]
 
 	return reserveNext(job)
@@ -168,10 +185,9 @@ func onReserved(job *Job, reply *shard.Reply) Next {
 
 // fenceNext returns the request that fences the next of a reservation's owners. Only the first owner can have a token.
 func fenceNext(job *Job) Next {
-	r := &job.reservation
-	token := shard.Token{Reservation: r.ID, Epoch: r.Epoch, LSN: r.LSN}
-	if first, _, _ := strings.Cut(r.Name, ","); first == job.unasked[0] {
-		token.UpTo = uint64(r.Group)
+	token := job.reservation.Token
+	if job.unasked[0] != job.reservation.Owners[0] {
+		token.UpTo = 0
 	}
 
 	return Next{Kind: Fence, Change: shard.Change{Op: shard.Fence, ID: job.unasked[0], Tokens: []shard.Token{token}}}
@@ -198,17 +214,22 @@ func onFenced(job *Job, reply *shard.Reply) Next {
 		return fenceNext(job)
 	}
 
-	r := &job.reservation
-	owners := strings.Join(job.holders[:min(len(job.holders), shard.MaxOwners)], ",")
+	owners := job.holders[:min(len(job.holders), shard.MaxOwners)]
 	if job.goal == writing {
-		owners = job.user.ID
-	} else if owners == r.Name {
+		owners = []string{job.user.ID}
+	} else if slices.Equal(owners, job.reservation.Owners) {
 		return Next{Holders: job.holders}
 	}
 
-	unchanged := shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{Epoch: r.Epoch, LSN: r.LSN}}}
+	var upTo uint64
+	if slices.Equal(owners, []string{job.user.ID}) {
+		upTo = job.epoch
+	}
+	fenced := job.reservation.Token
+	change := shard.ReserveFor(fenced.Reservation, owners, upTo)
+	change.Match = shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{Epoch: fenced.Epoch, LSN: fenced.LSN}}}
 
-	return Next{Kind: Reserve, Change: shard.Change{Op: shard.Reserve, ID: r.ID, Name: owners, Match: unchanged}}
+	return Next{Kind: Reserve, Change: change}
 }
 
 // onRead continues a lookup. An owner without the value means that nobody had it at some moment since the reservation
@@ -225,7 +246,7 @@ func onRead(job *Job, reply *shard.Reply) Next {
 		}
 		job.unasked = job.unasked[1:]
 	case reply.Result == shard.Found && !job.vacant:
-		job.unasked = shard.Owners(&reply.Record)
+		job.unasked = shard.ReservationOf(&reply.Record).Owners
 	default:
 		return Next{Reply: shard.Reply{Result: shard.Missing}}
 	}

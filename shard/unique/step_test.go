@@ -26,7 +26,7 @@ func TestWriterLeavesItsRivalTheTimeForARequest(t *testing.T) {
 		t.Errorf("after meeting an owner: got %+v, want a fence in 10 to 20 ms", next)
 	}
 
-	for epoch, least := range map[uint64]int64{1: 10 * ms, 2: ms} { // a view change voids a token without any rival
+	for epoch, least := range map[uint64]int64{1: 10 * ms, 2: 0} { // a view change voids a token without any rival
 		job, next := signUp(shard.Created, "a")
 		if next.Kind != WriteUser || next.Pause != 0 {
 			t.Fatalf("after reserving: got %+v, want the write at once", next)
@@ -34,8 +34,25 @@ func TestWriterLeavesItsRivalTheTimeForARequest(t *testing.T) {
 
 		void := &shard.Reply{Result: shard.Unreserved,
 			Record: shard.Record{ID: next.Change.Tokens[0].Reservation, Name: "email"}}
-		if _, next = Step(job, knownIn(epoch), void); next.Kind != Reserve || next.Pause < least || next.Pause >= 2*least {
+		if _, next = Step(job, knownIn(epoch), void); next.Kind != Reserve || next.Pause < least || next.Pause > 2*least {
 			t.Errorf("with a void token in epoch %d: got %+v, want to reserve after %d ns or more", epoch, next, least)
 		}
+	}
+}
+
+func TestWriterDoesNotPauseWithoutARival(t *testing.T) {
+	job, _ := signUp(shard.Exists, "b")
+	later := knownIn(1)
+	later.Constraints.Revision++
+	if _, next := Step(job, later, &shard.Reply{Result: shard.Unreserved}); next.Kind != Reserve || next.Pause != 0 {
+		t.Errorf("after the constraints changed: got %+v, want to reserve at once", next)
+	}
+
+	job, _ = Step(Written("a"), knownIn(1), &shard.Reply{Result: shard.Unreserved, Record: shard.Record{ID: "#1"}})
+	retried := knownIn(2)
+	retried.Took = 0
+	owned := &shard.Reply{Result: shard.Exists, Record: shard.Record{ID: "#1", Name: "b"}}
+	if _, next := Step(job, retried, owned); next.Kind != Fence || next.Pause != 0 {
+		t.Errorf("after a failover: got %+v, want to fence at once", next)
 	}
 }

@@ -1,0 +1,96 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/shard"
+)
+
+const (
+	latencyBudget = 240 * ms // of every request in a single-fault run; it is a real gateway's deadline
+	raceBudget    = 500 * ms // of a write that mayBeLate
+)
+
+// budgetOf returns how long a client waits for a request.
+func (w *simWorld) budgetOf(op *simOp) int64 {
+	if w.plan.single && !w.mayBeLate(op) {
+		return latencyBudget
+	}
+
+	return w.plan.budget
+}
+
+// checkUnanswered fails a single-fault run for a request that is unanswered at the end of its budget, unless one of the
+// exceptions to the latency bound applies. Of a job, last is the unanswered step; otherwise it is op.
+func (w *simWorld) checkUnanswered(op, last *simOp) {
+	var steps []*simOp
+	if last.job != nil {
+		steps = last.job.steps
+	}
+
+	switch {
+	case !w.plan.single:
+	case w.now <= w.stalled+attemptTimeout+10*ms: // all disks have stalled
+	case last.rejected && last.job == nil && w.plan.faults[0] == slowDisk:
+		// A real gateway accepts a rejection once all attempts have a response (rule R20). The simulated one waits until
+		// their deadlines have passed, and on a disk that stays slow it has to do so repeatedly.
+	case last.drained && op.invoked < w.injectedAt: // it had waited for a cutover when the fault began (rule R32)
+	case waitedForCutoverToo(steps):
+	case slices.ContainsFunc(steps, func(s *simOp) bool { return s.uninformed }):
+		// The constraints have changed while its leader was cut off (rule R70).
+	case w.mayBeLate(op) && w.now < last.sentAt+latencyBudget: // it may take any number of steps, but no late one
+	default:
+		w.fail("request %+v of client %d got no response within its latency budget (%s)%s", op.change, op.client,
+			w.plan.faults[0], stepsOf(last.job))
+	}
+}
+
+// waitedForCutoverToo reports whether one step of a job has waited for a cutover, and another for a fault (rule R32).
+func waitedForCutoverToo(steps []*simOp) bool {
+	return slices.ContainsFunc(steps, func(s *simOp) bool { return s.drained }) &&
+		slices.ContainsFunc(steps, func(s *simOp) bool { return !s.drained && s.attempts > 1 })
+}
+
+// stepsOf describes where a job has spent its time. j may be nil.
+func stepsOf(j *simJob) (text string) {
+	if j == nil {
+		return ""
+	}
+
+	for _, s := range j.steps {
+		text += fmt.Sprintf("\n\tfrom %d to %d ms: operation %d on %.5s in shard %d, revision %d, %d attempts, result %d",
+			(s.sentAt-j.began)/ms, max(0, s.respondedAt-j.began)/ms, s.change.Op, s.change.ID, s.shard, s.change.Revision,
+			s.attempts, s.reply.Result)
+	}
+
+	return text
+}
+
+// mayBeLate reports whether a write of several steps is outside the latency bound. It has lost a race for its value; or
+// a fault has delayed it and a change of the constraints makes it start again (rule R70); or its steps wait for a disk
+// that is slow at every write.
+func (w *simWorld) mayBeLate(op *simOp) bool {
+	if op.step == nil || len(op.step.job.steps) == 1 {
+		return false
+	}
+	delayed := slices.ContainsFunc(op.step.job.steps, func(s *simOp) bool { return s.attempts > 1 })
+	restarts := w.newest().Constraints.Revision != op.step.job.revision
+
+	return op.lostRace || delayed && (restarts || w.plan.faults[0] == slowDisk)
+}
+
+// losesRace reports whether a reply makes a write repeat a step because of a rival: a job that has reserved the same
+// value for another user since this one began.
+func (w *simWorld) losesRace(step *simOp, reply shard.Reply) bool {
+	j := step.job
+	reservation := reply.Record.ID
+	voided := reply.Result == shard.Unreserved &&
+		slices.ContainsFunc(step.change.Tokens, func(t shard.Token) bool { return t.Reservation == reservation })
+	overtaken := reply.Result == shard.Mismatch && step.change.Op == shard.Reserve
+
+	return (voided || overtaken) && slices.ContainsFunc(w.unique.claims[reservation], func(rival *simOp) bool {
+		concurrent := !rival.job.ended() || rival.job.step.respondedAt > j.began
+		return concurrent && rival.change.Name != j.write.change.ID
+	})
+}
