@@ -422,3 +422,14 @@ func TestARestartedLeaderWaitsForABackupThatStartsLate(t *testing.T) {
 		}
 	}
 }
+
+// Rule R3.
+func TestLeasesAreOnlyForTheCurrentEpoch(t *testing.T) {
+	for epoch, want := range map[uint64]int{1: 1, 2: 0} {
+		_, out := stepAll(sessionAt(0, inSync, 1000*ms), Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Now: 1000 * ms},
+			Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, epoch}}, Now: 1001 * ms})
+		if _, pong := countEffects(out, SendPong); len(pong.Claims) != want {
+			t.Errorf("a claim for epoch %d got the leases %v, want %d", epoch, pong.Claims, want)
+		}
+	}
+}

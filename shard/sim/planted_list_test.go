@@ -2,7 +2,7 @@
 
 package sim
 
-// plantedBugs lists the bugs with the rule that each breaks. The simulator finds all except those marked unreached.
+// plantedBugs lists the bugs with the rule that each breaks. The simulator finds all except those that name a test.
 var plantedBugs = []planted{
 	{rule: "I1", name: "the leader responds before its disk has the write", seed: 2, edits: []edit{
 		{"../replica/serve.go", "r.Leading.Pending[n].Entry.LSN <= r.Log.Applied {", "r.Leading.Pending[n].Entry.LSN <= r.Log.Submitted {"}}},
@@ -36,7 +36,7 @@ var plantedBugs = []planted{
 		{"replica_test.go", "		w.respond(n, fx.Caller, fx.Reply)\n", "		reply := fx.Reply\n		attempt, direct := fx.Caller.(*simAttempt)\n		if !direct || attempt.op.kind != opGet || reply.Refusal != 0 {\n			w.respond(n, fx.Caller, reply)\n			break\n		}\n		w.on(n, w.delay(40*ms), func() {\n			reply.Result = shard.Missing\n			if current, exists := w.lookUp(n, s, attempt.op.change.ID); exists {\n				reply.Result, reply.Record = shard.Found, current\n			}\n			w.reply(n, attempt, reply)\n		})\n"}}},
 	{rule: "R1", name: "a get checks the lease against a stale clock reading", seed: 2574, slow: true, edits: []edit{
 		{"replica_test.go", "	var out []replica.Effect\n	*r, out = replica.Step(*r, e, nil)\n", "	if e.Kind == replica.GetAsked {\n		e.Now -= 50 * ms\n	}\n	var out []replica.Effect\n	*r, out = replica.Step(*r, e, nil)\n"}}},
-	{rule: "R1", name: "a read from before the replica had all acknowledged writes is served", unreached: "only one run in many thousands hits it; TestPageThatIsOlderThanThePart covers it", edits: []edit{
+	{rule: "R1", name: "a read from before the replica had all acknowledged writes is served", test: "TestPageThatIsOlderThanThePart", unreached: "only one run in many thousands hits it", edits: []edit{
 		{"../replica/serve.go", "e.Began > 0 && e.Began < r.CompleteSince", "e.Began > 0 && r.CompleteSince < 0"}}},
 	{rule: "R1", name: "a page is located by counts that are ahead of its scan", seed: 44, edits: []edit{
 		{"../replica/read.go", "if lsn > r.Log.Overlay.Written || r.Log.Wiping > 0 {", "if lsn == shard.Unsettled {"}}},
@@ -48,36 +48,36 @@ var plantedBugs = []planted{
 		{"../replica/serve.go", "if now < r.LeaseUntil {", "if now < r.LeaseUntil || !isLeader {"}}},
 	{rule: "R3", name: "an unresponsive neighbour is granted leases", seed: 207, single: true, edits: []edit{
 		{"../lease/ping.go", "covered && !unanswered && eligible", "covered && eligible"}}},
-	{rule: "R3", name: "a leader that is reported as unresponsive continues without its backup", unreached: "a leader waits for a backup that pings (R29), which mostly takes over first; TestLeaderReportedAsUnresponsiveYields covers it", edits: []edit{
-		{"../lease/tick.go", "return reported &&", "return reported && now < 0 &&"}}},
+	{rule: "R3", name: "a leader that is reported as unresponsive continues without its backup", test: "TestLeaderReportedAsUnresponsiveYields", unreached: "a leader waits for a backup that pings (R29), which mostly takes over first", edits: []edit{
+		{"../lease/tick.go", "(reported &&", "(reported && now < 0 &&"}}},
 	{rule: "R3", name: "an isolated leader continues without its backup", seed: 40532396646336245, single: true, edits: []edit{
 		{"../lease/step.go", "p.Unheard = isolated", "p.Unheard = isolated && e.Now < 0"}}},
 	{rule: "R3", name: "a lease starts at the pong instead of the ping", seed: 941252322120434660, edits: []edit{
 		{"../lease/ping.go", "claim.Epoch, Until: e.At + p.Timing.Lease", "claim.Epoch, Until: e.Now + p.Timing.Lease"}}},
 	{rule: "R3", name: "a promise is forgotten at a view change", seed: 382805968326492914, edits: []edit{
 		{"../lease/view.go", "s.Proposed = shard.View{}\n", "s.Proposed = shard.View{}\n\t\ts.Answered = e.Now - p.Timing.Grace\n"}}},
-	{rule: "R3", name: "a promise is forgotten at a restart", unreached: "not hit in thousands of seeds: the backup must restart, learn its view and win within 100 ms, just when its leader is cut off; TestStartCountsAsAPromise covers it", edits: []edit{
+	{rule: "R3", name: "a promise is forgotten at a restart", test: "TestStartCountsAsAPromise", unreached: "not hit in thousands of seeds: the backup must restart, learn its view and win within 100 ms, just when its leader is cut off", edits: []edit{
 		{"../lease/session.go", "Share{Shard: s, Answered: now}", "Share{Shard: s, Answered: now - c.Timing.Grace}"}}},
 	{rule: "R3", name: "the grace has no margin for clock drift", seed: 2918, slow: true, edits: []edit{
 		{"../lease/timing.go", "Grace:     120 * ms", "Grace: 92 * ms"},
 		{"../greeting.go", "grace >= lease && grace-lease >= lease/Drift", "lease < 1<<62"},
 		{"../lease/ping.go", "shard.Covers(p.Timing.Grace, e.Lease)", "e.Lease < 1<<62"}}},
-	{rule: "R24", name: "a leader does not tell its backup which write it is missing", unreached: "a log must lose its end just before the leader becomes unresponsive, which two in some 15,000 seeds do; TestLeaderReportsMissingWrite covers it", edits: []edit{
+	{rule: "R24", name: "a leader does not tell its backup which write it is missing", test: "TestLeaderReportsMissingWrite", unreached: "a log must lose its end just before the leader becomes unresponsive, which two in some 15,000 seeds do", edits: []edit{
 		{"../lease/ping.go", "&& s.Lacked.LSN > 0:", "&& s.Lacked.LSN > 0 && s.Restarted:"}}},
 	{rule: "R25", name: "a lease is granted that is longer than the granting node's grace", seed: 618, edits: []edit{
 		{"../lease/ping.go", "shard.Covers(p.Timing.Grace, e.Lease)", "e.Lease < 1<<62"}}},
-	{rule: "R25", name: "a node that restarts with a shorter grace forgets its earlier promises", unreached: "only one run in many thousands hits it; TestLongerPreviousGraceIsWaitedOut covers it", edits: []edit{
+	{rule: "R25", name: "a node that restarts with a shorter grace forgets its earlier promises", test: "TestLongerPreviousGraceIsWaitedOut", unreached: "only one run in many thousands hits it", edits: []edit{
 		{"../lease/timing.go", "\tif former > grace {\n\t\treturn former\n\t}\n\treturn 0\n", "\treturn 0\n"}}},
 	{rule: "R25", name: "handshakes accept incompatible lease times, and pings omit theirs", seed: 618, edits: []edit{
 		{"../greeting.go", "grace >= lease && grace-lease >= lease/Drift", "lease < 1<<62"},
 		{"../lease/ping.go", "Lease:       p.Timing.Lease,", "Lease: 1,"}}},
 	{rule: "R3", name: "leases are still granted after proposing a view change", seed: 3, single: true, slow: true, edits: []edit{
-		{"../lease/ping.go", "if s.Proposed.Epoch > 0 || e.Unhealthy", "if e.Unhealthy"}}},
-	{rule: "R3", name: "a lease for any epoch is accepted", unreached: "promises do not depend on epochs and outlast every lease, so a lease of an older epoch is still backed by one", edits: []edit{
+		{"../lease/ping.go", "s.Proposed.Epoch > 0 || replacesPeer", "replacesPeer"}}},
+	{rule: "R3", name: "a lease for any epoch is accepted", test: "TestLeasesAreOnlyForTheCurrentEpoch", unreached: "promises do not depend on epochs and outlast every lease, so a lease of an older epoch is still backed by one", edits: []edit{
 		{"../lease/ping.go", "if claim.Shard != s.Shard || claim.Epoch != s.View.Epoch {", "if claim.Shard != s.Shard {"},
 		{"../lease/ping.go", "if !s.Known || claim.Shard != s.Shard || claim.Epoch != s.View.Epoch {", "if !s.Known || claim.Shard != s.Shard {"},
 		{"../lease/ping.go", "Epoch: claim.Epoch, Until: e.At", "Epoch: s.View.Epoch, Until: e.At"}}},
-	{rule: "R3", name: "a lease survives a view change", unreached: "promises do not depend on epochs and outlast every lease, so a lease of an older view is still backed by one", edits: []edit{
+	{rule: "R3", name: "a lease survives a view change", test: "TestALeaseEndsWithItsView", unreached: "promises do not depend on epochs and outlast every lease, so a lease of an older view is still backed by one", edits: []edit{
 		{"../replica/view.go", "r.LeaseUntil = 0", "_ = r.LeaseUntil"}}},
 	{rule: "R4", name: "a leader in sync needs no lease", seed: 194, edits: []edit{
 		{"../replica/serve.go", "if now < r.LeaseUntil {", "if now < r.LeaseUntil || isLeader {"}}},
@@ -87,34 +87,34 @@ var plantedBugs = []planted{
 		{"../lease/tick.go", "max(s.Answered, s.SilentSince) + max(p.Timing.Grace, timeout)", "s.Answered + p.Timing.Grace/2 + 0*timeout"},
 		{"../lease/view.go", "FreeFrom:  promiseEnd(&p, s)", "FreeFrom: s.Answered"}}},
 	{rule: "R6", name: "a proposal wins regardless of its epoch", seed: 206, edits: []edit{
-		{"../views/state.go", "old.Epoch == p.Epoch && p.View.Epoch == p.Epoch+1 &&", "old.Epoch >= p.Epoch &&"},
+		{"../views/state.go", "old.Epoch == p.Epoch && p.View.Epoch == p.Epoch+1", "old.Epoch >= p.Epoch"},
 		{"../views/state.go", "views[p.Shard] = p.View", "views[p.Shard] = shard.View{old.Epoch + 1, p.View.Leader, p.View.Backup, p.View.InSync, p.View.Witness}"}}},
 	{rule: "R6", name: "a replica out of sync becomes leader", seed: 4, edits: []edit{
 		{"../lease/tick.go", "\t\tcase s.View.InSync && !p.Leaving:", "\t\tdefault:"},
-		{"../views/state.go", "(old.InSync || shard.Witnessed(p.View))", "true"}}},
+		{"../views/state.go", "old.InSync || shard.Witnessed(p.View)", "true"}}},
 	{rule: "R6", name: "an open proposal is not repeated", seed: 11, single: true, edits: []edit{
 		{"../lease/view.go", "s.AskedAt == 0 || now-s.AskedAt >= p.Timing.AskEvery", "s.AskedAt == 0"},
 		{"../lease/view.go", "\t\tp.Shares[i].AskedAt = 0\n", "\t\t_ = i\n"}}},
 	{rule: "R6", name: "a node that is out of contact still proposes", seed: 67553994410573565, single: true, edits: []edit{
 		{"../views/message.go", "if m.GetFrom() == c.Self && !c.inContact {", "if m.GetFrom() == 0 {"}}},
-	{rule: "R6", name: "a Raft leader without a quorum still resets election timers", unreached: "its connections break soon after, which also stops it from resetting timers; TestServiceLeaderThatHearsNobody covers it", edits: []edit{
-		{"../views/storage.go", "fromLeader && !c.inContact && c.Lead == c.Self", "fromLeader && c.tickedAt < 0"}}},
+	{rule: "R6", name: "a Raft leader without a quorum still resets election timers", test: "TestServiceLeaderThatHearsNobody", unreached: "its connections break soon after, which also stops it from resetting timers", edits: []edit{
+		{"../views/storage.go", "!c.inContact && c.Lead == c.Self", "false"}}},
 	{rule: "R6", name: "a Raft leader that cannot be sent to still resets election timers", seed: 12337, single: true, edits: []edit{
 		{"../views/message.go", "usable := !member || c.greeted[node]", "usable := true"}}},
 	{rule: "R7", name: "a leader that has set the re-admission barrier needs no lease", seed: 94575592174782870, edits: []edit{
 		{"../replica/serve.go", "\tcase r.View.InSync || r.Repair.AckRequired: // rule R4", "\tcase r.View.InSync:"}}},
 	{rule: "R7", name: "a leader that has set the re-admission barrier does not wait for acks", seed: 13510798882111524, edits: []edit{
 		{"../replica/leader.go", "until = min(max(acked, r.Repair.Barrier), r.Leading.Sequenced)", "until = r.Leading.Sequenced"}}},
-	{rule: "R7", name: "re-admission is proposed before the backup has caught up", unreached: "not hit in thousands of seeds: the leader must die, and lose what it had sent, in the few ms between the notice and the last ack; TestCaughtUpWaitsForTheBarrier covers it", edits: []edit{
+	{rule: "R7", name: "re-admission is proposed before the backup has caught up", test: "TestCaughtUpWaitsForTheBarrier", unreached: "not hit in thousands of seeds: the leader must die, and lose what it had sent, in the few ms between the notice and the last ack", edits: []edit{
 		{"../replica/repair.go", "r.Stream.Agreed && r.Stream.PeerStored >= repair.Barrier", "r.Stream.Agreed"}}},
 	{rule: "R7", name: "a broken stream undoes the re-admission barrier", seed: 31525197391593482, edits: []edit{
 		{"../replica/leader.go", "r.Repair = Repair{AckRequired: r.Repair.AckRequired, Barrier: max(r.Repair.Barrier, r.Log.Submitted)}", "r.Repair = Repair{}"}}},
 	{rule: "R7", name: "a suspended backup is readmitted", single: true, seed: 1798286518613143, edits: []edit{
 		{"../lease/notice.go", "p.PeerUnhealthy && !p.Unhealthy", "false"}}},
 	{rule: "R8", name: "a restarted leader keeps leading", seed: 92, edits: []edit{
-		{"../lease/view.go", "s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)", "s.Restarted = inherited && false"}}},
+		{"../lease/view.go", "inherited || (s.Restarted && v.InSync)", "inherited && false"}}},
 	{rule: "R8", name: "a restarted leader without a backup keeps its epoch", seed: 2234, slow: true, edits: []edit{
-		{"../lease/view.go", "s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)", "s.Restarted = v.Leader == p.Self && v.InSync && (inherited || s.Restarted)"}}},
+		{"../lease/view.go", "inherited || (s.Restarted && v.InSync)", "v.InSync && (inherited || s.Restarted)"}}},
 	{rule: "R8", name: "a restarted node trusts the views on its disk", seed: 4390, slow: true, edits: []edit{
 		{"../views/load.go", "CatchingUp:    true,", ""}}},
 	{rule: "R9", name: "a restarted leader requests leases, and its backup keeps granting them", seed: 99, single: true, edits: []edit{
@@ -122,7 +122,7 @@ var plantedBugs = []planted{
 		{"../lease/ping.go", "s.Proposed.Epoch == 0 && !s.Restarted &&", "s.Proposed.Epoch == 0 &&"}}},
 	{rule: "R9", name: "a restarted leader waits for its backup forever", seed: 112589990684262538, edits: []edit{
 		{"../lease/tick.go", "now-max(s.Since, p.PeerSince) > p.Timing.FreshFor", "false"}}},
-	{rule: "R10", name: "a new leader serves before its disk has every write", unreached: "a write that takes a whole grace period has suspended the node by then (R12), and a handover waits until everything is stored", edits: []edit{
+	{rule: "R10", name: "a new leader serves before its disk has every write", test: "TestANewLeaderStoresBeforeItServes", unreached: "a write that takes a whole grace period has suspended the node by then (R12), and a handover waits until everything is stored", edits: []edit{
 		{"../replica/view.go", "r.Leading.Takeover = r.Log.Submitted", "r.Leading.Takeover = 0"}}},
 	{rule: "R10", name: "a new leader forgets the request ids that it received as backup", seed: 63050394783186948, edits: []edit{
 		{"../replica/backup.go", "\t\tremember(&r.Log.Window, fresh, nodesNeeded(r))\n", ""}}},
@@ -130,26 +130,26 @@ var plantedBugs = []planted{
 		{"../replica/leader.go", "\treturn persist(", "\tfor lsn := r.Log.Submitted; lsn < until; lsn++ {\n\t\tentryRange(r.Leading.Newest, lsn, until)[0].Epoch = r.View.Epoch\n\t}\n\treturn persist("}}},
 	{rule: "R11", name: "a leader's history misses an epoch", seed: 1082, slow: true, edits: []edit{
 		{"../replica/leader.go", "\treturn persist(", "\thistory := r.Log.History\n\tdefer func() { r.Log.History = history }()\n\treturn persist("}}},
-	{rule: "R12", name: "a Raft leader that steps down in a stall waits a full timeout to campaign", unreached: "nodes stay in Raft while all disks stall (R29), so their leader seldom steps down; TestServiceLeaderThatStepsDownStandsAgain covers it", edits: []edit{
+	{rule: "R12", name: "a Raft leader that steps down in a stall waits a full timeout to campaign", test: "TestServiceLeaderThatStepsDownStandsAgain", unreached: "nodes stay in Raft while all disks stall (R29), so their leader seldom steps down", edits: []edit{
 		{"../views/election.go", "c.leaderHeardAt -= c.electionTimeout", "c.leaderHeardAt -= 0"}}},
 	{rule: "R12", name: "a node with a slow disk keeps granting leases", seed: 27, single: true, edits: []edit{
 		{"../lease/health.go", "p.Unhealthy = hangs || p.Disk == shard.DiskSlow", "p.Unhealthy = hangs"}}},
-	{rule: "R12", name: "a vote request delayed by a stall is dropped, and the deposed leader waits a full timeout", unreached: "one run in a thousand of those in which all disks stall shows it; TestServiceAfterAStallOfACandidate covers it", edits: []edit{
+	{rule: "R12", name: "a vote request delayed by a stall is dropped, and the deposed leader waits a full timeout", test: "TestServiceAfterAStallOfACandidate", unreached: "one run in a thousand of those in which all disks stall shows it", edits: []edit{
 		{"../views/message.go", "return m.GetType() == raftpb.MsgVote || ", "return "},
 		{"../views/message.go", "if deposed && status.GetVote() == 0 {", "if deposed && status.GetTerm() == 0 {"}}},
-	{rule: "R13", name: "a wiped store keeps its roles", unreached: "not hit in thousands of seeds: a store is ignored until its handshake is checked, and its peer takes over before it is replaced; TestServiceWipedNodeJoins covers it", edits: []edit{
+	{rule: "R13", name: "a wiped store keeps its roles", test: "TestServiceWipedNodeJoins", unreached: "not hit in thousands of seeds: a store is ignored until its handshake is checked, and its peer takes over before it is replaced", edits: []edit{
 		{"../views/membership.go", "if v.Leader == node && (v.InSync || !sameStore) {", "if v.Leader == node && !v.InSync && !sameStore {"},
 		{"../views/membership.go", "shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup}", "shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup, InSync: v.InSync}"}}},
-	{rule: "R13", name: "pings from another store are accepted", unreached: "not hit in thousands of seeds: a non-member knows no view and lists no shard, and a dead store's frames seldom outlive its membership; TestAnotherStoreIsIgnored covers it", edits: []edit{
+	{rule: "R13", name: "pings from another store are accepted", test: "TestAnotherStoreIsIgnored", unreached: "not hit in thousands of seeds: a non-member knows no view and lists no shard, and a dead store's frames seldom outlive its membership", edits: []edit{
 		{"../lease/ping.go", "if ignoresPing(&p, e) {\n\t\treturn p, out", "if e.Start < p.PeerStart || p.Stopped {\n\t\treturn p, out"},
 		{"../lease/ping.go", "if e.Store != p.Store || p.Stopped {", "if p.Stopped {"}}},
 	{rule: "R15", name: "a backup's log that is ahead of the leader's is accepted", seed: 470, slow: true, edits: []edit{
 		{"../replica/repair.go", "isPrefix := e.LSN <= r.Leading.Sequenced && (e.LSN == 0", "isPrefix := (e.LSN == 0"}}},
 	{rule: "R15", name: "the epoch of a position is not compared", seed: 1108, slow: true, edits: []edit{
 		{"../replica/repair.go", "(e.LSN == 0 || epochOf(r, e.LSN) == e.LastEpoch)", "(e.LSN == 0 || epochOf(r, e.LSN) < 1<<62)"}}},
-	{rule: "R15", name: "an ack from an older stream is accepted", unreached: "not hit in thousands of seeds: a backup keeps what it has stored, unless a snapshot wipes it in the same epoch; TestStoredOfAnotherStream covers it", edits: []edit{
+	{rule: "R15", name: "an ack from an older stream is accepted", test: "TestStoredOfAnotherStream", unreached: "not hit in thousands of seeds: a backup keeps what it has stored, unless a snapshot wipes it in the same epoch", edits: []edit{
 		{"../replica/leader.go", "if e.Stream != r.Stream.Number || r.View.Leader != r.Self || e.Epoch < r.Stream.AskedIn {", "if r.View.Leader != r.Self {"}}},
-	{rule: "R15", name: "entries from an older stream are accepted", unreached: "not hit in thousands of seeds: the checks of LSN and epoch reject them in almost every case; TestBackupRefusesGaps covers it", edits: []edit{
+	{rule: "R15", name: "entries from an older stream are accepted", test: "TestBackupRefusesGaps", unreached: "not hit in thousands of seeds: the checks of LSN and epoch reject them in almost every case", edits: []edit{
 		{"../replica/backup.go", "if !fromLeader(r, e) || !r.Known || r.Backing.Filling {", "if r.Backing.Upstream == nil || r.View.Leader == r.Self || !r.Known || r.Backing.Filling {"}}},
 	{rule: "R15", name: "a stream begins before its epoch is known", seed: 4, slow: true, edits: []edit{
 		{"../replica/backup.go", "	case !r.Known || e.Epoch > r.View.Epoch || ", "	case !r.Known || "},
@@ -158,11 +158,11 @@ var plantedBugs = []planted{
 	{rule: "R15", name: "a late position request from an older connection is accepted", seed: 60592, slow: true, edits: []edit{
 		{"../replica/backup.go", "e.Stream <= b.Newest.Stream {", "e.Stream == b.Newest.Stream {"},
 		{"../replica/backup.go", "if e.Epoch < b.Newest.Epoch || ", "if "}}},
-	{rule: "R15", name: "a snapshot is acknowledged before the wipe is stored", unreached: "not hit in thousands of seeds: both must crash within one sync of the backup's disk; TestNothingIsStoredBeforeTheWipe and TestSnapshotIsOwedUntilStored cover it", edits: []edit{
+	{rule: "R15", name: "a snapshot is acknowledged before the wipe is stored", test: "TestNothingIsStoredBeforeTheWipe|TestSnapshotIsOwedUntilStored", unreached: "not hit in thousands of seeds: both must crash within one sync of the backup's disk", edits: []edit{
 		{"../replica/disk.go", "} else if r.Log.Wiping > 0 {", "} else if false {"},
 		{"../replica/disk.go", "r.Backing.Upstream == nil || r.Log.Wiping != 0 {", "r.Backing.Upstream == nil {"},
 		{"../replica/repair.go", "if repair.Owed || r.Stream.PeerStored < repair.Sent {", "if r.Stream.PeerStored < repair.Sent {"}}},
-	{rule: "R15", name: "an interrupted snapshot is never wiped", unreached: "the WAL of a leader that had to send a snapshot is too short for a repair, so another snapshot follows and wipes the replica; TestABrokenOffSnapshotIsDropped covers it", edits: []edit{
+	{rule: "R15", name: "an interrupted snapshot is never wiped", test: "TestABrokenOffSnapshotIsDropped", unreached: "the WAL of a leader that had to send a snapshot is too short for a repair, so another snapshot follows and wipes the replica", edits: []edit{
 		{"../replica/snapshot.go", "case incoming.Filling:", "case false:"}}},
 	{rule: "R16", name: "entries are not checked against the history", seed: 588, slow: true, edits: []edit{
 		{"../replica/repair.go", "return entry.LSN == want && entry.Epoch == epoch", "return entry.LSN == want && epoch > 0"}}},
@@ -173,7 +173,7 @@ var plantedBugs = []planted{
 		{"../recovery.go", "return applied < sequence", "return applied+1 < sequence"}}},
 	{rule: "R17", name: "the WAL is pruned before it is flushed", seed: 2, edits: []edit{
 		{"../recovery.go", "s.Last > flushed || ", ""}}},
-	{rule: "R17", name: "an interrupted repair does not release its turn", unreached: "the next stream or the next repair of that shard releases it, so other repairs only wait longer; TestRepairsGiveTheirPlaceBack covers it", edits: []edit{
+	{rule: "R17", name: "an interrupted repair does not release its turn", test: "TestRepairsGiveTheirPlaceBack", unreached: "the next stream or the next repair of that shard releases it, so other repairs only wait longer", edits: []edit{
 		{"../replica/repair.go", "if r.Leading.HoldsTurn && !inFlight {", "if r.Leading.HoldsTurn && !inFlight && r.Repair.Compared {"}}},
 	{rule: "R18", name: "request ids are forgotten", seed: 2, edits: []edit{
 		{"../replica/write.go", "; done != nil {", "; done != nil && e.Now < 0 {"}}},
@@ -186,16 +186,16 @@ var plantedBugs = []planted{
 	{rule: "R18", name: "an overdue write is sequenced", seed: 360, edits: []edit{
 		{"../replica/write.go", "if e.Now > e.Deadline {", "if e.Deadline == 0 {"}}},
 	{rule: "R20", name: "a negative result is trusted while another attempt may still succeed", seed: 4, edits: []edit{
-		{"client_test.go", "(t.done || t.sent < op.overdue)", "t.done"}}},
-	{rule: "R21", name: "a relayed write whose response was lost counts as rejected", unreached: "only one run in many thousands hits it; TestRelayReportsLostResponse checks that the caller is told that the write may have succeeded", edits: []edit{
-		{"client_test.go", "			t.op.overdue = max(t.op.overdue, t.sent+attemptTimeout) // the leader may still execute it\n", ""}}},
+		{"client_test.go", "t.done || t.sent < t.op.overdue", "t.done"}}},
+	{rule: "R21", name: "a relayed write whose response was lost counts as rejected", test: "TestAcceptReply", unreached: "only one run in many thousands hits it", edits: []edit{
+		{"../../gateway/router/attempt.go", "wire.AnswerLost", "wire.BadRequest"}}},
 	{rule: "R21", name: "relayed requests are left with a hung leader", seed: 37, single: true, slow: true, edits: []edit{
 		{"../replica/view.go", "\t\tout = append(out, Effect{Kind: TakeBackRelayed, To: v.Backup})\n", ""},
 		{"client_test.go", "r.request.Kind == replica.WriteAsked {\n", "r.request.Kind == replica.WriteAsked && w.now < 0 {\n"}}},
 	{rule: "R21", name: "a relayed write has no deadline", seed: 4503599627371580, edits: []edit{
 		{"client_test.go", "w.clock(s.to) - w.clock(n) - w.delay(2*ms)", "w.clock(s.to) - w.clock(n) + 1000*ms"}}},
 	{rule: "R21", name: "the backup serves a get itself", seed: 14, slow: true, edits: []edit{
-		{"../replica/serve.go", "&& (e.Kind == WriteAsked || e.Kind == GetAsked)\n", "&& e.Kind == WriteAsked\n"}}},
+		{"../replica/serve.go", "byID := e.Kind == WriteAsked || e.Kind == GetAsked", "byID := e.Kind == WriteAsked"}}},
 	{rule: "R22", name: "a kind of entry is proposed before the cluster runs its version", seed: 22, edits: []edit{
 		{"../views/message.go", "if rule, ok := c.Mine.Rules[numbers[1]]; !ok || rule.Since > c.State.Version {", "if _, ok := c.Mine.Rules[numbers[1]]; !ok {"}}},
 	{rule: "R22", name: "an older node skips an entry that it cannot read", seed: 22, edits: []edit{
@@ -207,30 +207,30 @@ var plantedBugs = []planted{
 	{rule: "R23", name: "a stale copy is accepted once it has been started often enough", seed: 216, slow: true, edits: []edit{
 		{"../views/start.go", "return known.Number > 0 && !slices.Contains(remembered, known)", "return remembered[0].Number <= known.Number && !slices.Contains(remembered[:1], known)"},
 		{"../views/message.go", "m.Commit = proto.Uint64(stored)", "m.Commit, c.staleReason = proto.Uint64(stored), \"\""}}},
-	{rule: "R23", name: "a stale copy's short Raft log goes unnoticed if it does not know the leader", unreached: "only one run in many thousands hits it; TestServiceLostItsLogBeforeTheLeaderJoined covers it", edits: []edit{
+	{rule: "R23", name: "a stale copy's short Raft log goes unnoticed if it does not know the leader", test: "TestServiceLostItsLogBeforeTheLeaderJoined", unreached: "only one run in many thousands hits it", edits: []edit{
 		{"../views/message.go", "\t\tm.Commit = proto.Uint64(stored)\n", "\t\tm.Commit = proto.Uint64(stored)\n\t\tif !member {\n\t\t\tc.staleReason = \"\"\n\t\t}\n"}}},
-	{rule: "R23", name: "a start is recorded at the handshake, before it is checked", unreached: "not hit in thousands of seeds: a stale copy that was started several times must complete one handshake before the other; TestAGreetingAloneDoesNotCount covers it", edits: []edit{
+	{rule: "R23", name: "a start is recorded at the handshake, before it is checked", test: "TestAGreetingAloneDoesNotCount", unreached: "not hit in thousands of seeds: a stale copy that was started several times must complete one handshake before the other", edits: []edit{
 		{"../views/step.go", "onJoin(c, e, out)", "onJoin(onStartHeard(c, e), e, out)"}}},
 	{rule: "R23", name: "a stale copy votes", seed: 28, slow: true, edits: []edit{
 		{"../views/start.go", "if e.Kind == PeerGreeted && isStaleCopy(", "if e.Kind == PeerGreeted && e.To < 0 && isStaleCopy("}}},
-	{rule: "R24", name: "a leader forgets a failed backup that it cannot drop immediately", unreached: "no run in many thousands hits it; TestFailedBackupIsDroppedAfterSuspensionEnds covers it", edits: []edit{
+	{rule: "R24", name: "a leader forgets a failed backup that it cannot drop immediately", test: "TestFailedBackupIsDroppedAfterSuspensionEnds", unreached: "no run in many thousands hits it", edits: []edit{
 		{"../lease/notice.go", "s.BackupFailed = true", "s.BackupFailed = false"}}},
 	{rule: "R24", name: "a backup that is missing writes takes over", seed: 446, slow: true, edits: []edit{
-		{"../lease/tick.go", "return due && !s.Behind && (s.LeaderLastKnown || !mayReport)", "return due && (s.LeaderLastKnown || !mayReport)"},
+		{"../lease/tick.go", "return due && !s.Behind && !awaitsReport", "return due && !awaitsReport"},
 		{"../lease/view.go", "s.Proposed.Epoch == 0 || s.Behind ||", "s.Proposed.Epoch == 0 ||"}}},
-	{rule: "R24", name: "a restarted backup takes over before its leader has reported its position", unreached: "only one run in many thousands hits it; TestRestartedBackupWaitsForLeadersPosition covers it", edits: []edit{
-		{"../lease/tick.go", "return due && !s.Behind && (s.LeaderLastKnown || !mayReport)", "return due && !s.Behind && (s.LeaderLastKnown || !mayReport || s.Unverified)"}}},
+	{rule: "R24", name: "a restarted backup takes over before its leader has reported its position", test: "TestRestartedBackupWaitsForLeadersPosition", unreached: "only one run in many thousands hits it", edits: []edit{
+		{"../lease/tick.go", "return due && !s.Behind && !awaitsReport", "return due && !s.Behind && (!awaitsReport || s.Unverified)"}}},
 	{rule: "R24", name: "a leader's timeout starts before the views were learned", seed: 304, slow: true, edits: []edit{
 		{"../lease/tick.go", "max(s.Answered, s.SilentSince) + max(p.Timing.Grace, timeout)", "s.Answered + max(p.Timing.Grace, timeout)"}}},
 	{rule: "R24", name: "a restarted backup serves before the logs were compared", seed: 1870, slow: true, edits: []edit{
 		{"../replica/serve.go", "!r.Verified && now < r.LeaseUntil:", "!r.Verified && now < 0:"}}},
-	{rule: "R24", name: "a backup that returns with less than it has acked is accepted", unreached: "not hit in thousands of seeds: the leader must die within the ms that it takes to resend its applied entries; TestBackupThatComesBackWithLess covers it", edits: []edit{
+	{rule: "R24", name: "a backup that returns with less than it has acked is accepted", test: "TestBackupThatComesBackWithLess", unreached: "not hit in thousands of seeds: the leader must die within the ms that it takes to resend its applied entries", edits: []edit{
 		{"../replica/repair.go", "max(r.Log.Applied, r.Leading.Takeover, r.Stream.PeerStored)", "max(r.Log.Applied, r.Leading.Takeover)"}}},
-	{rule: "R24", name: "a leadership is handed to a backup that was not compared", unreached: "not hit in thousands of seeds: a stale copy of a backup must return just when its leader hands over, between the connection and the comparison; TestHandingOver covers it", edits: []edit{
+	{rule: "R24", name: "a leadership is handed to a backup that was not compared", test: "TestHandingOver", unreached: "not hit in thousands of seeds: a stale copy of a backup must return just when its leader hands over, between the connection and the comparison", edits: []edit{
 		{"../replica/leader.go", "idle && stream.Agreed && stream.PeerStored >= leading.Sequenced {", "idle {"}}},
 	{rule: "R26", name: "a write that waited for a file read ignores the writes made meanwhile", seed: 45035996273706638, edits: []edit{
 		{"../replica/write.go", "last == nil && e.Began > 0 {", "last == nil && e.Began < 0 {"}}},
-	{rule: "R26", name: "a file read from before the replica had all acknowledged writes decides a write", unreached: "not hit in thousands of seeds: a leadership must be lost and regained during a single read; TestWriteThatWaitedForAFileThroughAView covers it", edits: []edit{
+	{rule: "R26", name: "a file read from before the replica had all acknowledged writes decides a write", test: "TestWriteThatWaitedForAFileThroughAView", unreached: "not hit in thousands of seeds: a leadership must be lost and regained during a single read", edits: []edit{
 		{"../replica/serve.go", "e.Began < r.CompleteSince {", "e.Began < r.CompleteSince && e.Kind != WriteAsked {"}}},
 	{rule: "R26", name: "a leader whose reads hang keeps its shards", seed: 17, single: true, edits: []edit{
 		{"../lease/health.go", "shard.Since(p.Unreadable, e.Disk != shard.DiskHealthy, e.Now)", "0"}}},
@@ -238,10 +238,10 @@ var plantedBugs = []planted{
 		{"../lease/health.go", "hangs := p.Held > 0 && now-p.Held > shard.HeldFor+p.Slack", "hangs := p.Held < 0"}}},
 	{rule: "R26", name: "a leader whose reads fail keeps its shard", seed: 125, single: true, edits: []edit{
 		{"../lease/notice.go", "shard.Since(s.Unreadable, e.Notice == shard.ReadsFail, e.Now)", "0"}}},
-	{rule: "R26", name: "file reads are queued without a time limit", unreached: "while reads hang they would take the slots of connections, which are not simulated; TestWhichReadsWait covers it", edits: []edit{
+	{rule: "R26", name: "file reads are queued without a time limit", test: "TestWhichReadsWait", unreached: "while reads hang they would take the slots of connections, which are not simulated", edits: []edit{
 		{"../diskhealth.go", "return ahead <= 0 || p.Waiting < maxQueuedReads && takes*ahead/int64(p.Places) <= until-now", "return ahead < 1<<62 || takes < until-now"},
 		{"reads_test.go", "if one.until >= w.now {", "if one.until > 0 {"}}},
-	{rule: "pause", name: "a leader counts its own pause against its backup", unreached: "rarely hit, because an isolated node waits as well; TestPausedLeaderDoesNotBlameItsBackup covers it", edits: []edit{
+	{rule: "pause", name: "a leader counts its own pause against its backup", test: "TestPausedLeaderDoesNotBlameItsBackup", unreached: "rarely hit, because an isolated node waits as well", edits: []edit{
 		{"../replica/leader.go", "\tcase gap > shard.PauseGap:", "\tcase gap < 0:"}}},
 	{rule: "R29", name: "a disk counts as slow without a comparison", seed: 7, single: true, edits: []edit{
 		{"../lease/health.go", "(e.Faster || !e.Compares)", "(e.Faster || e.Now > 0)"},
@@ -249,7 +249,7 @@ var plantedBugs = []planted{
 	{rule: "R29", name: "a node whose own disk stalls replaces a suspended peer", seed: 327, single: true, edits: []edit{
 		{"../lease/health.go", "p.PeerStalled && !p.Comparison.Faster", "p.PeerStalled && p.Stopped"}}},
 	{rule: "R29", name: "a finished suspension counts towards a peer's timeout", seed: 7, single: true, edits: []edit{
-		{"../lease/step.go", "wasSuspended && !p.Unhealthy || peerWasSuspended && !p.PeerUnhealthy", "wasSuspended && peerWasSuspended && p.Stopped"}}},
+		{"../lease/step.go", "resumed || peerResumed", "resumed && peerResumed && p.Stopped"}}},
 	{rule: "R29", name: "a node waits for a peer of an earlier release to compare", seed: 279, single: true, edits: []edit{
 		{"../lease/health.go", "(e.Faster || !e.Compares)", "e.Faster"}}},
 	{rule: "R29", name: "a slow disk is trusted before the next write is done", seed: 151, single: true, edits: []edit{
@@ -268,20 +268,20 @@ var plantedBugs = []planted{
 		{"../lease/timing.go", "limit = maxSlack", "limit = briefSlack"}}},
 	{rule: "R30", name: "a single pause counts as sustained load", seed: 4503599627370543, single: true, edits: []edit{
 		{"../lease/timing.go", "p.Load.SlowShare >= sustainedLoad", "p.Load.SlowShare >= 0"}}},
-	{rule: "stop", name: "a node says goodbye while it still serves requests", unreached: "not hit in thousands of seeds: the stopping node's last lease ends within 20 ms of its peer continuing without it; the node, not the protocol, sets that order", edits: []edit{
-		{"node_faults_test.go", "			w.step(n, &replica.Event{Kind: replica.NodeStopping, Shard: s})\n", "			_ = s\n"}}},
+	{rule: "stop", name: "a node says goodbye while it still serves requests", test: "TestAStoppingNodeServesNothing", unreached: "not hit in thousands of seeds: the stopping node's last lease ends within 20 ms of its peer continuing without it", edits: []edit{
+		{"../replica/step.go", "r.Stopping = true", "r.Stopping = false"}}},
 	{rule: "stop", name: "a leader keeps serving during a handover", seed: 5956, slow: true, edits: []edit{
 		{"../replica/serve.go", "case isLeader && r.Leading.Draining:", "case isLeader && r.Leading.Draining && now < 0:"}}},
-	{rule: "stop", name: "a stopping leader keeps its backup's backoff", unreached: "only one run in many thousands hits it; TestLeaverLetsItsBackupInAtOnce covers it", edits: []edit{
+	{rule: "stop", name: "a stopping leader keeps its backup's backoff", test: "TestLeaverLetsItsBackupInAtOnce", unreached: "only one run in many thousands hits it", edits: []edit{
 		{"../replica/view.go", "\t\tr.Backoff.Until = 0\n", ""}}},
 	{rule: "preferred", name: "a node that stops being the preferred leader never becomes it again", seed: 18014398509482068, edits: []edit{
 		{"../lease/view.go", "preferred[s.Shard] == p.Peer, e.Now)", "preferred[s.Shard] == p.Peer || s.PeerPreferred > 0, e.Now)"}}},
-	{rule: "preferred", name: "a shard is handed to a suspended node", unreached: "it only delays a takeover, if a disk hangs just as a shard returns after an earlier fault; TestNoHandoverToASuspendedPeer covers it", edits: []edit{
+	{rule: "preferred", name: "a shard is handed to a suspended node", test: "TestNoHandoverToASuspendedPeer", unreached: "it only delays a takeover, if a disk hangs just as a shard returns after an earlier fault", edits: []edit{
 		{"../lease/tick.go", "serves := !p.PeerUnhealthy && ", "serves := "}}},
 	{rule: "stop", name: "a leadership is handed over with writes pending", seed: 100330, slow: true, edits: []edit{
 		{"../replica/leader.go", "if leading.Draining && idle && stream.Agreed && stream.PeerStored >= leading.Sequenced {", "if _ = idle; leading.Draining {"},
 		{"../replica/serve.go", "case isLeader && r.Leading.Draining:", "case isLeader && r.Leading.Draining && now < 0:"}}},
-	{rule: "pause", name: "a paused leader drops its backup as soon as it resumes", unreached: "only one run in many thousands hits it; TestPauseDoesNotTimeOutTheBackup covers it", edits: []edit{
+	{rule: "pause", name: "a paused leader drops its backup as soon as it resumes", test: "TestPauseDoesNotTimeOutTheBackup", unreached: "only one run in many thousands hits it", edits: []edit{
 		{"../lease/health.go", "if e.Now-p.LastTick > shard.PauseGap {", "if p.LastTick < 0 {"}}},
 	{rule: "damage", name: "a corrupt replica keeps serving", seed: 248, edits: []edit{
 		{"../replica/serve.go", "\tcase r.Damage.Reason != \"\":\n\t\treturn", "\tcase r.Damage.Reason != \"\" && now < 0:\n\t\treturn"}}},
@@ -293,17 +293,17 @@ var plantedBugs = []planted{
 		{"../recovery.go", "if lost[s] || uncertain[s] || begunAfterBad || tailLost {", "if s == RaftShard && (lost[s] || uncertain[s] || begunAfterBad || tailLost) {"}}},
 	{rule: "damage", name: "the end of the WAL is trusted although more was recorded as synced", seed: 76, slow: true, edits: []edit{
 		{"../recovery.go", "begunAfterBad || tailLost {", "begunAfterBad || tailLost && false {"}}},
-	{rule: "damage", name: "a corrupt backup reports its position and is repaired from the WAL", unreached: "it is readmitted, but grants no leases and drops its data once it is out of sync, so no write is lost; TestDamagedBackupIsNotFed covers it", edits: []edit{
+	{rule: "damage", name: "a corrupt backup reports its position and is repaired from the WAL", test: "TestDamagedBackupIsNotFed", unreached: "it is readmitted, but grants no leases and drops its data once it is out of sync, so no write is lost", edits: []edit{
 		{"../replica/backup.go", "if r.Damage.Reason != \"\" || r.Log.Applied != r.Log.Submitted || r.Log.Wiping != 0", "if r.Log.Applied != r.Log.Submitted || r.Log.Wiping != 0"}}},
-	{rule: "damage", name: "a corruption mark applies to later copies", unreached: "an intact copy is treated as corrupt, which costs a rebuild but loses no write; TestMarksSpeakOfOneCopy covers it", edits: []edit{
+	{rule: "damage", name: "a corruption mark applies to later copies", test: "TestMarksSpeakOfOneCopy", unreached: "an intact copy is treated as corrupt, which costs a rebuild but loses no write", edits: []edit{
 		{"../recovery.go", "(m.Copy == at || m.Accepting)", "(m.Copy <= at || m.Accepting)"}}},
 	{rule: "damage", name: "a corrupt backup drops its data in the same epoch", seed: 206, edits: []edit{
 		{"../replica/disk.go", "r.View.Epoch <= r.Damage.Epoch {", "r.View.Epoch < r.Damage.Epoch {"}}},
 	{rule: "damage", name: "a corrupt replica keeps granting leases", seed: 51, single: true, edits: []edit{
 		{"../lease/notice.go", "\t\t\ts.Damaged = e.Notice == shard.CopyDamaged\n\t\t\ts.DamagedIn = e.Epoch\n", ""}}},
-	{rule: "R1", name: "a get returns a write before the replica knows that it is stored", unreached: "RocksDB must get a write, and two gets must run, before the loop learns that it is stored; TestAGetThatIsAheadOfTheLogWaits covers it", edits: []edit{
+	{rule: "R1", name: "a get returns a write before the replica knows that it is stored", test: "TestAGetThatIsAheadOfTheLogWaits", unreached: "RocksDB must get a write, and two gets must run, before the loop learns that it is stored", edits: []edit{
 		{"../replica/read.go", "if shown > r.Log.Applied {", "if shown > r.Log.Submitted {"}}},
-	{rule: "R17", name: "a repair that does not gain on new writes never gets priority", unreached: "simulated clients write too little; TestARepairOvertakesAnyWriter covers it", edits: []edit{
+	{rule: "R17", name: "a repair that does not gain on new writes never gets priority", test: "TestARepairOvertakesAnyWriter", unreached: "simulated clients write too little", edits: []edit{
 		{"../replica/repair.go", "		c.Lost++\n", ""}}},
 	{rule: "R18", name: "the request id of a pending write ages", seed: 124, edits: []edit{
 		{"../replica/window.go", "	if committed <= w.Aging {", "	if committed = max(r.Leading.Sequenced, r.Log.Submitted); committed <= w.Aging {"}}},
@@ -344,7 +344,7 @@ var plantedBugs = []planted{
 	{rule: "R33", name: "the backup is promised leases during the drain", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
 		{"../lease/ping.go", "!withholds(s, e.Now)", "(!withholds(s, e.Now) || s.Cutover.Draining)"}}},
 	{rule: "R33", name: "a restarted leader promises leases while a learner is named", resize: true, seed: resizeSeeds + 4, slow: true, edits: []edit{
-		{"../lease/notice.go", " || c.Named && s.Restarted", ""}}},
+		{"../lease/notice.go", "c.Named && s.Restarted", "false"}}},
 	{rule: "R34", name: "a learner is removed without a new epoch", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
 		{"../operation.go", "\tt.Operation.Cancelled = true\n", "\tt.Operation.Cancelled = true\n\tt.Learners = slices.Repeat([]int{NoNode}, len(views))\n"}}},
 	{rule: "R34", name: "a learner's progress is kept across epochs", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
@@ -391,11 +391,11 @@ var plantedBugs = []planted{
 		{"../replica/view.go", "\tr.FreeFrom = next.FreeFrom\n", "\tif r.FreeFrom = 0; !shard.Witnessed(v) {\n\t\tr.FreeFrom = next.FreeFrom\n\t}\n"}}},
 	{rule: "R44", name: "a new leader starts the suffix at its own end", witness: true, seed: witnessSeeds + 14, slow: true, edits: []edit{
 		{"../replica/witnessed.go", "max(r.Log.Shared, r.Leading.Takeover-", "max(r.Log.Submitted, r.Leading.Takeover-"}}},
-	{rule: "R44", name: "a fetched write counts as being on two disks after its witness was released", witness: true, unreached: "only one run in thousands hits it; TestFetchedWriteGoesToTheNextWitness covers it", edits: []edit{
+	{rule: "R44", name: "a fetched write counts as being on two disks after its witness was released", test: "TestFetchedWriteGoesToTheNextWitness", unreached: "only one run in thousands hits it", edits: []edit{
 		{"../replica/view.go", "r.Log.Shared = 0", "_ = r.Log.Shared"}}},
 	{rule: "R44", name: "the suffix is trimmed past the backup's log", witness: true, seed: witnessSeeds + 20, slow: true, edits: []edit{
 		{"../replica/witnessed.go", "min(r.Stream.PeerStored, r.Log.Applied)", "r.Log.Applied"}}},
-	{rule: "R44", name: "the suffix is trimmed past the leader's log", witness: true, unreached: "not hit in a short search: the backup is ahead of the leader only during a readmission, when a write seldom goes to the witness; TestIdleLeaderTrimsWhatBothReplicasHave covers it", edits: []edit{
+	{rule: "R44", name: "the suffix is trimmed past the leader's log", test: "TestIdleLeaderTrimsWhatBothReplicasHave", unreached: "not hit in a short search: the backup is ahead of the leader only during a readmission, when a write seldom goes to the witness", edits: []edit{
 		{"../replica/witnessed.go", "min(r.Stream.PeerStored, r.Log.Applied)", "r.Stream.PeerStored"}}},
 	{rule: "R45", name: "a leader serves before its marker is stored", witness: true, seed: 25895697857380392, slow: true, edits: []edit{
 		{"../replica/serve.go", "!r.Witness.Level || now", "now"}}},
@@ -426,9 +426,9 @@ var plantedBugs = []planted{
 	{rule: "R48", name: "the leader goes on with the witness after proposing the readmission", witness: true, seed: witnessSeeds + 12, slow: true, edits: []edit{
 		{"../replica/serve.go", "r.Witness != nil && r.Repair.AckRequired, ", ""},
 		{"../replica/leader.go", "r.Witness.Level && !r.Repair.AckRequired", "r.Witness.Level"}}},
-	{rule: "R48", name: "the logs are not compared after the readmission", witness: true, unreached: "not hit in a short search: the backup must fetch an abandoned write between the proposal and the view; TestLogsAreComparedAfterAWitness covers it", edits: []edit{
+	{rule: "R48", name: "the logs are not compared after the readmission", test: "TestLogsAreComparedAfterAWitness", unreached: "not hit in a short search: the backup must fetch an abandoned write between the proposal and the view", edits: []edit{
 		{"../replica/view.go", " && !shard.Witnessed(r.View)\n", "\n"},
-		{"../replica/view.go", "isLeader && v.InSync && (shard.Witnessed(r.View) || r.Leading.Uncompared)", "false"}}},
+		{"../replica/view.go", "shard.Witnessed(r.View) || r.Leading.Uncompared", "false"}}},
 	{rule: "R48", name: "the readmission waits for the pending writes", witness: true, seed: 30399297484750872, slow: true, edits: []edit{
 		{"../replica/repair.go", "repair.Barrier = r.Log.Submitted", "repair.Barrier = r.Leading.Sequenced"}}},
 	{rule: "R49", name: "a view keeps its witness when the backup's store is replaced", witness: true, seed: witnessSeeds + 10, slow: true, edits: []edit{
@@ -440,7 +440,7 @@ var plantedBugs = []planted{
 		{"../replica/repair.go", "case r.Scrub.Dispute != \"\" || r.Witness != nil:", "case r.Scrub.Dispute != \"\":"}}},
 	{rule: "R50", name: "a leader goes on alone without waiting for its witness", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
 		{"../lease/witness.go", " && waitedOut(p, e.At, e.Now)", ""}}},
-	{rule: "R50", name: "a node with one neighbour has no session with a third", witness: true, single: true, unreached: "not hit in a short search: the one neighbour must fail during the few moves in which there is no other; TestNodeWithOneNeighbourGetsAThird covers it", edits: []edit{
+	{rule: "R50", name: "a node with one neighbour has no session with a third", test: "TestNodeWithOneNeighbourGetsAThird", unreached: "not hit in a short search: the one neighbour must fail during the few moves in which there is no other", edits: []edit{
 		{"../lease/assign.go", "if own.Timing.AloneAfter > 0 {", "if own.Timing.AloneAfter < 0 {"}}},
 	{rule: "R51", name: "a backup publishes beyond its leader's applied LSN", feed: true, seed: feedSeeds + 14, slow: true, edits: []edit{
 		{"../replica/serve.go", "case w.LSN <= committed && serving:", "case (w.LSN <= committed || w.Reply.Changes != nil && r.View.Leader != r.Self) && serving:"}}},
@@ -492,7 +492,7 @@ var plantedBugs = []planted{
 		{"../replica/snapshot.go", "case e.Snapshot.Occupied:", "case false:"}}},
 	{rule: "R57", name: "a postponed snapshot is never sent again", seed: 52, edits: []edit{
 		{"../replica/repair.go", "if now >= repair.RetryAt {", "if now < 0 {"}}},
-	{rule: "R57", name: "the chunks of an abandoned snapshot are acked as those of the next", unreached: "the next snapshot must begin within one sync of the backup's disk; TestAnAbandonedSnapshotIsNotAcked covers it", edits: []edit{
+	{rule: "R57", name: "the chunks of an abandoned snapshot are acked as those of the next", test: "TestAnAbandonedSnapshotIsNotAcked", unreached: "the next snapshot must begin within one sync of the backup's disk", edits: []edit{
 		{"../replica/disk.go", "(!r.Backing.Filling || r.Log.Unstaging > 0)", "!r.Backing.Filling"}}},
 	{rule: "R58", name: "a leader gives up the witness when its WAL is too short", witness: true, seed: witnessSeeds + 16, edits: []edit{
 		{"../replica/repair.go", "case r.Witness != nil && e.SafeRepair:", "case false:"}}},
@@ -515,7 +515,7 @@ var plantedBugs = []planted{
 	{rule: "R56", name: "a lookup does not wait for an uncommitted write that removes its email", index: true, seed: indexSeeds + 142, slow: true, edits: []edit{
 		{"../replica/read.go", "last <= committed || mayRemove ||", "last <= committed || mayRemove && false ||"}}},
 	{rule: "R62", name: "a follower that makes no progress is not told so", seed: 2251799813685400, resize: true, slow: true, edits: []edit{
-		{"../views/storage.go", "|| fromLeader && stalled {", "|| fromLeader && stalled && node < 0 {"}}},
+		{"../views/storage.go", "|| stalled)", "|| stalled && node < 0)"}}},
 	{rule: "R62", name: "no follower takes over for one that campaigns in vain", seed: 2251799813685444, resize: true, slow: true, edits: []edit{
 		{"../views/message.go", "c.peers[node].askedAt = now", "_ = now"}}},
 	{rule: "R62", name: "a leader does not yield to a learner that makes no progress", seed: 47287796087391230, resize: true, slow: true, edits: []edit{
@@ -542,7 +542,7 @@ var plantedBugs = []planted{
 		{"../replica/write.go", "	case result == shard.Created:\n", "	case current.Created == 0:\n"}}},
 	{rule: "R68", name: "a takeover does not compare the version", unique: true, seed: uniqueSeeds + 10, edits: []edit{
 		{"../replica/unique.go", "shard.Weigh(c.Match, shard.Condition{}, current) != 0", "shard.Weigh(c.Match, shard.Condition{}, current) != 0 && (c.Name == \"\" || current.ID == \"\")"}}},
-	{rule: "R68", name: "a rejected reservation does not wait for the pending write that caused it", unreached: "the pending write must then be lost, and the job only goes on to fence its owner; TestStepOfAJobWaitsForThePendingWriteThatDecidesIt covers it", edits: []edit{
+	{rule: "R68", name: "a rejected reservation does not wait for the pending write that caused it", test: "TestStepOfAJobWaitsForThePendingWriteThatDecidesIt", unreached: "the pending write must then be lost, and the job only goes on to fence its owner", edits: []edit{
 		{"../replica/unique.go", "holdBack(r, e, basedOn, shard.Reply{Result: entry", "holdBack(r, e, 0*basedOn, shard.Reply{Result: entry"}}},
 	{rule: "R69", name: "a fence does not raise the floor", unique: true, seed: uniqueSeeds + 20, edits: []edit{
 		{"../replica/unique.go", "if isAbove(token, r.Leading.Floors[s]) {", "if s < 0 {"}}},
@@ -550,28 +550,28 @@ var plantedBugs = []planted{
 		{"../replica/unique.go", "!isAbove(token, r.Leading.Floors[s])", "token.LSN == r.Leading.Floors[s].LSN"}}},
 	{rule: "R69", name: "a token is accepted in a later epoch", unique: true, seed: uniqueSeeds + 192, edits: []edit{
 		{"../replica/unique.go", "token.UpTo < r.View.Epoch", "token.UpTo == 0"}}},
-	{rule: "R69", name: "a fence is answered in an earlier epoch", unreached: "a leader must still serve when a gateway knows its successor; TestLeaderThatIsBehindServesNoStepOfAJob covers it", edits: []edit{
+	{rule: "R69", name: "a fence is answered in an earlier epoch", test: "TestLeaderThatIsBehindServesNoStepOfAJob", unreached: "a leader must still serve when a gateway knows its successor", edits: []edit{
 		{"../replica/unique.go", "r.View.Epoch < token.UpTo", "r.View.Epoch == 0"}}},
-	{rule: "R69", name: "a reservation keeps its owner's last epoch instead of the highest", unreached: "a gateway with an outdated view must reserve, and then a leader of that view must answer the fence; TestReservationChangesHandsOnlyWithItsVersion covers it", edits: []edit{
+	{rule: "R69", name: "a reservation keeps its owner's last epoch instead of the highest", test: "TestReservationChangesHandsOnlyWithItsVersion", unreached: "a gateway with an outdated view must reserve, and then a leader of that view must answer the fence", edits: []edit{
 		{"../replica/unique.go", "max(c.Group, current.Group)", "c.Group"}}},
 	{rule: "R69", name: "a fence ignores the pending writes", unique: true, seed: uniqueSeeds + 30, edits: []edit{
 		{"../replica/unique.go", "&shard.Record{}, &current)", "&shard.Record{}, &[]shard.Record{e.Current, current}[0])"}}},
 	{rule: "R69", name: "a fence does not wait for the pending write that it reports", unique: true, seed: uniqueSeeds + 20, edits: []edit{
 		{"../replica/unique.go", "holdBack(r, e, basedOn, reply)", "holdBack(r, e, 0*basedOn, reply)"}}},
-	{rule: "R69", name: "floors are compared by LSN only", unreached: "after a loss it only rejects valid tokens until the LSNs have passed the floor; TestNewValueNeedsAValidToken covers it", edits: []edit{
+	{rule: "R69", name: "floors are compared by LSN only", test: "TestNewValueNeedsAValidToken", unreached: "after a loss it only rejects valid tokens until the LSNs have passed the floor", edits: []edit{
 		{"../replica/unique.go", "t.Epoch > floor.Epoch || t.Epoch == floor.Epoch && t.LSN > floor.LSN", "t.LSN > floor.LSN"}}},
-	{rule: "R70", name: "a token of another revision is accepted", unreached: "a token must outlast both the loss of its reservation and the next check; TestNewValueNeedsAValidToken covers it", edits: []edit{
+	{rule: "R70", name: "a token of another revision is accepted", test: "TestNewValueNeedsAValidToken", unreached: "a token must outlast both the loss of its reservation and the next check", edits: []edit{
 		{"../replica/unique.go", "e.Change.Revision != e.Cluster.Constraints.Revision", "false"}}},
-	{rule: "R70", name: "a leader serves a step of a later revision", unreached: "a fence must reach a leader that lacks the constraint, and whose own walk does not repair the damage; TestLeaderThatIsBehindServesNoStepOfAJob covers it", edits: []edit{
+	{rule: "R70", name: "a leader serves a step of a later revision", test: "TestLeaderThatIsBehindServesNoStepOfAJob", unreached: "a fence must reach a leader that lacks the constraint, and whose own walk does not repair the damage", edits: []edit{
 		{"../replica/unique.go", "c.Constraints.Revision < e.Change.Revision", "false"}}},
-	{rule: "R70", name: "a leader serves a step of an earlier revision", unreached: "a lookup must span a drop, which one run in hundreds hits; TestStepOfAnEarlierRevisionMakesItsJobBeginAgain covers it", edits: []edit{
+	{rule: "R70", name: "a leader serves a step of an earlier revision", test: "TestStepOfAnEarlierRevisionMakesItsJobBeginAgain", unreached: "a lookup must span a drop, which one run in hundreds hits", edits: []edit{
 		{"../replica/unique.go", "c.Constraints.Revision > e.Change.Revision", "false"}}},
-	{rule: "R70", name: "a leader acts on a cluster state that is newer than its view", unreached: "a replica learns a view soon after its node does; TestLeaderThatIsBehindServesNoStepOfAJob covers it", edits: []edit{
+	{rule: "R70", name: "a leader acts on a cluster state that is newer than its view", test: "TestLeaderThatIsBehindServesNoStepOfAJob", unreached: "a replica learns a view soon after its node does", edits: []edit{
 		{"../replica/unique.go", "c.Views[r.Shard].Epoch != r.View.Epoch", "false"}}},
 	{rule: "R71", name: "a walk does not wait for the writes before its barrier", unique: true, seed: uniqueSeeds + 12, edits: []edit{
 		{"../replica/unique.go", "last := r.Leading.Sequenced", "last := r.Log.Applied"}}},
 	{rule: "R71", name: "a writer that is among the owners does not fence the others", unique: true, seed: uniqueSeeds + 56, edits: []edit{
-		{"../replica/unique.go", "current.Name != c.Name", "!strings.Contains(\",\"+current.Name+\",\", \",\"+c.Name+\",\")"}}},
+		{"../replica/unique.go", "!slices.Equal(before, after)", "!slices.Contains(before, after[0])"}}},
 	{rule: "R71", name: "the confirmation of an earlier check or drop counts", unique: true, seed: uniqueSeeds + 50, edits: []edit{
 		{"../views/constraints.go", "c.Since != revision", "false"}}},
 	{rule: "R71", name: "no check follows the replacement of a store that led alone", unique: true, seed: uniqueSeeds + 154, edits: []edit{
@@ -586,8 +586,22 @@ var plantedBugs = []planted{
 		{"../unique/step.go", "Includes(values, wanted.Reservation)", "len(values) >= 0"}}},
 	{rule: "R72", name: "a constraint is dropped in one step", unique: true, seed: uniqueSeeds + 6192, edits: []edit{
 		{"../views/constraints.go", "Field: field, State: shard.Dropping,", "Field: field, State: 0,"}}},
-	{rule: "R72", name: "a lookup that finds no holder does not check the revision again", unreached: "a lookup must span a whole drop, during which its value is never free; TestLookupFindsNobodyOnlyUnderItsRevision covers it", edits: []edit{
+	{rule: "R72", name: "a lookup that finds no holder does not check the revision again", test: "TestLookupFindsNobodyOnlyUnderItsRevision", unreached: "a lookup must span a whole drop, during which its value is never free", edits: []edit{
 		{"../unique/step.go", "job.vacant = true\n\t\treturn Next{Kind: ReadReservation, Change: shard.Change{ID: wanted.Reservation}}", "job.vacant = true\n\t\treturn Next{Reply: shard.Reply{Result: shard.Missing}}"}}},
 	{rule: "R73", name: "a sweep does not compare the version", unique: true, seed: uniqueSeeds + 4, edits: []edit{
 		{"../replica/unique.go", "shard.Weigh(c.Match, shard.Condition{}, current) != 0", "shard.Weigh(c.Match, shard.Condition{}, current) != 0 && (c.Name != \"\" || current.ID == \"\")"}}},
+	{rule: "R68", name: "a writer pauses after a change of the constraints as after a lost race", test: "TestWriterDoesNotPauseWithoutARival", unreached: "few runs hit it", edits: []edit{
+		{"../unique/step.go", "job.revision != before.revision", "false"}}},
+	{rule: "R68", name: "each step waits for a leader that the gateway cannot reach", test: "TestLaterStepsBypassASilentLeader", unreached: "few runs hit it", edits: []edit{
+		{"../../gateway/router/unique.go", "unique.FirstNode(view, w.bypassed)", "view.Leader"}}},
+	{rule: "I2", name: "a backup stores entries after a gap", test: "TestBackupRefusesGaps", unreached: "a stream delivers its entries in order", edits: []edit{
+		{"../replica/backup.go", "fresh[n].LSN == next {", "fresh[n].LSN >= next {"}}},
+	{rule: "I6", name: "any number of writes may be pending", test: "TestPendingWritesAreBounded", unreached: "there are too few simulated clients", edits: []edit{
+		{"../replica/write.go", "len(r.Leading.Pending) >= MaxPending, ", ""}}},
+	{rule: "R14", name: "any node chooses the founders", test: "TestDecideBootstrap", unreached: "simulated clusters begin founded", edits: []edit{
+		{"../views/bootstrap.go", "case members[0] != self:", "case false:"}}},
+	{rule: "R19", name: "a handshake ignores a later roster", test: "TestHandshakesWithRosters", unreached: "TCP is not simulated", edits: []edit{
+		{"../greeting.go", "theirs.Roster.Revision > roster.Revision", "false"}}},
+	{rule: "stuck", name: "a replica never reports that it is stuck", test: "TestStuckReplicasReportStuck", unreached: "the rule only makes a failure faster", edits: []edit{
+		{"../replica/serve.go", "e.Now-r.NotServingSince > shard.StuckFor", "false"}}},
 }

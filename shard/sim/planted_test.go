@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	plantedShort = flag.Bool("planted.short", false, "plant only the bugs that are caught within a second or two")
+	plantedShort = flag.Bool("planted.short", false, "leave out the slow bugs of rules that have another")
 	plantedOnly  = flag.String("planted.only", "", "plant only the bugs whose rule and name match this regular expression")
 	plantedFrom  = flag.Uint64("planted.from", 0, "first seed to try when searching for a bug")
 	plantedFor   = flag.Duration("planted.for", 40*time.Second, "time limit of each search for a bug")
@@ -37,18 +37,36 @@ type planted struct {
 	attributes bool   // search with runs in which clients write attributes
 	unique     bool   // search with runs that have unique constraints
 	slow       bool   // catching it takes more than a second or two
-	unreached  string // why the simulator cannot catch it; "" if it can
+	test       string // the unit tests that must catch it instead, in the package of its first edit
+	unreached  string // why the simulator cannot
 	edits      []edit
 }
 
 var plantedFailure = regexp.MustCompile(`(?m)seed (\d+) at ([\d.]+) ms: (.*)$`)
 
-// TestPlanted inserts each bug into a copy of the sources and runs the simulator until it fails. The test fails if a
-// bug is not caught, does not compile, or only causes a panic.
+// chosenBugs returns all bugs, or the quick ones and the first of each rule that has no quick one.
+func chosenBugs(short bool) (chosen []planted) {
+	covered := map[string]bool{}
+	for _, bug := range plantedBugs {
+		covered[bug.rule] = covered[bug.rule] || !bug.slow
+	}
+
+	for _, bug := range plantedBugs {
+		if !short || !bug.slow || !covered[bug.rule] {
+			chosen = append(chosen, bug)
+			covered[bug.rule] = true
+		}
+	}
+
+	return chosen
+}
+
+// TestPlanted inserts each bug into a copy of the sources, and runs its unit test, or the simulator until it fails. The
+// test fails if a bug is not caught, does not compile, or only causes a panic.
 func TestPlanted(t *testing.T) {
 	only := regexp.MustCompile(*plantedOnly)
-	for _, bug := range plantedBugs {
-		if *plantedShort && bug.slow || bug.unreached != "" || !only.MatchString(bug.rule+" "+bug.name) {
+	for _, bug := range chosenBugs(*plantedShort) {
+		if !only.MatchString(bug.rule + " " + bug.name) {
 			continue
 		}
 		t.Run(bug.rule+" "+bug.name, func(t *testing.T) {
@@ -58,7 +76,11 @@ func TestPlanted(t *testing.T) {
 			found := plantedFailure.FindStringSubmatch(output)
 			switch {
 			case strings.Contains(output, "panic:"):
-				t.Errorf("got a panic, want a failed simulator check:\n%.2000s", output)
+				t.Errorf("got a panic, want a failed check:\n%.2000s", output)
+			case bug.test != "" && strings.Contains(output, "--- FAIL: "):
+				t.Logf("caught by %s: %s %s", bug.test, bug.rule, bug.name)
+			case bug.test != "":
+				t.Errorf("%s did not catch the bug, and the simulator cannot: %s\n%.300s", bug.test, bug.unreached, output)
 			case found == nil:
 				t.Errorf("the simulator did not catch the bug %s %s\n%.300s", bug.rule, bug.name, output)
 			default:
@@ -86,7 +108,7 @@ func TestPlantedTexts(t *testing.T) {
 	}
 }
 
-// runWithBug builds the simulator with a bug, runs it, and returns what it printed.
+// runWithBug builds the simulator or the bug's unit test with the bug, runs it, and returns what it printed.
 func runWithBug(t *testing.T, bug planted) string {
 	t.Helper()
 	overlay, binary := map[string]string{}, filepath.Join(t.TempDir(), "sim.test")
@@ -110,10 +132,21 @@ func runWithBug(t *testing.T, bug planted) string {
 	if err := os.WriteFile(config, list, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	dir := "."
+	if bug.test != "" {
+		dir = filepath.Dir(bug.edits[0].file)
+	}
 	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay="+config, "-o", binary,
-		".").CombinedOutput(); err != nil {
+		dir).CombinedOutput(); err != nil {
 		t.Fatalf("the sources do not compile with the planted bug: %s", out)
 	}
+	if bug.test != "" {
+		test := exec.Command(binary, "-test.run=^("+bug.test+")$")
+		test.Dir = dir
+		out, _ := test.CombinedOutput()
+		return string(out)
+	}
+
 	run := func(seeds ...string) string {
 		out, _ := exec.Command(binary, append([]string{"-test.run=^TestSimMany$", "-test.v", "-sim.failures=1"},
 			seeds...)...).CombinedOutput()
@@ -141,25 +174,21 @@ func runWithBug(t *testing.T, bug planted) string {
 
 // The seeds that catch planted bugs pass on the unmodified sources.
 func TestPlantedSeeds(t *testing.T) {
+	tried := map[int64]bool{}
 	for _, bug := range plantedBugs {
+		if tried[bug.seed] {
+			continue
+		}
+		tried[bug.seed] = true
 		if w := runSim(uint64(bug.seed), nil, -1); w.failure != "" {
 			t.Errorf("seed %d fails without any planted bug: %s", bug.seed, w.failure)
 		}
 	}
 }
 
-// rulesWithoutBugs gives the reason for each rule that has no planted bug.
-var rulesWithoutBugs = map[string]string{
-	"I2":    "the simulated disk checks the order of every write, and unit tests cover gaps",
-	"I6":    "the simulator checks the bounds after every step",
-	"R14":   "unit tests in shard/views cover the bootstrap decision",
-	"R19":   "TCP is not simulated; the tests of node and gateway cover their connections",
-	"stuck": "the rule only makes a failure faster; unit tests in shard/replica and gateway cover it",
-}
-
 var ruleHeading = regexp.MustCompile(`(?m)^### (\w+): `)
 
-// Each rule has exactly one heading in docs/protocol.md, and either a planted bug or a reason for having none.
+// Each rule has exactly one heading in docs/protocol.md, and a planted bug even in the short run.
 func TestPlantedPage(t *testing.T) {
 	page, err := os.ReadFile("../../docs/protocol.md")
 	if err != nil {
@@ -172,6 +201,10 @@ func TestPlantedPage(t *testing.T) {
 	}
 
 	hasBug := map[string]bool{}
+	for _, bug := range chosenBugs(true) {
+		hasBug[bug.rule] = true
+	}
+
 	seen := map[string]bool{}
 	for _, bug := range plantedBugs {
 		name := bug.rule + " " + bug.name
@@ -182,20 +215,14 @@ func TestPlantedPage(t *testing.T) {
 			t.Errorf("docs/protocol.md has no heading for the rule of the planted bug %s", name)
 		}
 		seen[name] = true
-		hasBug[bug.rule] = true
 	}
 
 	for rule, n := range headings {
 		if n != 1 {
 			t.Errorf("docs/protocol.md has %d headings for %s, want 1", n, rule)
 		}
-		if !hasBug[rule] && rulesWithoutBugs[rule] == "" {
-			t.Errorf("%s has neither a planted bug nor an entry in rulesWithoutBugs", rule)
-		}
-	}
-	for rule := range rulesWithoutBugs {
-		if hasBug[rule] || headings[rule] == 0 {
-			t.Errorf("rulesWithoutBugs has an obsolete entry for %s", rule)
+		if !hasBug[rule] {
+			t.Errorf("%s has no planted bug", rule)
 		}
 	}
 }
