@@ -433,3 +433,16 @@ func TestLeasesAreOnlyForTheCurrentEpoch(t *testing.T) {
 		}
 	}
 }
+
+// Rule R46.
+func TestAWitnessSealsOnlyAfterItsPromise(t *testing.T) {
+	p := Session{Self: 2, Timing: DefaultTiming()}
+	s := Share{View: shard.View{Epoch: 2, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}, Answered: 1000 * ms}
+
+	if watchLeader(&p, &s, s.Answered+p.Timing.Grace, nil); s.Sealed {
+		t.Error("the witness has sealed while its promise holds")
+	}
+	if watchLeader(&p, &s, s.Answered+p.Timing.Grace+1, nil); !s.Sealed {
+		t.Error("the witness has not sealed after its promise")
+	}
+}

@@ -351,7 +351,11 @@ func TestCaughtUpWaitsForTheBarrier(t *testing.T) {
 		t.Fatalf("before the backup reaches the barrier: got effects %+v, want AckRequired, 2 SendRepair and no CaughtUp", effects)
 	}
 	r.LeaseUntil = 2 * CaughtUpEvery
-	if _, effects = drive(r, Event{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: 8, Now: CaughtUpEvery + 2},
+	r, effects = drive(r, Event{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: 8, Now: CaughtUpEvery + 2})
+	if notices(effects, shard.CaughtUp) != 0 {
+		t.Errorf("backup one write before the barrier: got effects %+v, want no CaughtUp", effects)
+	}
+	if _, effects = drive(r,
 		Event{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: 9, Now: CaughtUpEvery + 3}); notices(effects, shard.CaughtUp) != 1 {
 		t.Errorf("backup at the barrier: got effects %+v, want 1 CaughtUp", effects)
 	}
@@ -416,6 +420,20 @@ func TestOnlyAWitnessWithoutTheNextEntryBlocksTheRepair(t *testing.T) {
 		receiveFetched(&after, suffix, nil)
 		if got := after.Repair.Blocked; got != want {
 			t.Errorf("suffix %+v: got blocked %v, want %v", *suffix, got, want)
+		}
+	}
+}
+
+// Rule R49.
+func TestNoSnapshotIsSentWhileAWitnessIsNamed(t *testing.T) {
+	view := shard.View{Epoch: 2, Leader: 0, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}
+	for name, events := range map[string][]Event{
+		"the logs differ":      {position(9, 1)},
+		"the WAL is too short": {position(3, 1), {Kind: RepairFailed, Stream: 1, Epoch: 2}},
+	} {
+		r, _ := drive(replicaAt(0, view, 1000), Event{Kind: StreamUp, Stream: 1})
+		if r, _ = drive(r, events...); r.Repair.Snapshot || !r.Repair.Blocked {
+			t.Errorf("%s: got the repair %+v, want it blocked", name, r.Repair)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -83,12 +84,19 @@ func TestPlanted(t *testing.T) {
 				t.Errorf("%s did not catch the bug, and the simulator cannot: %s\n%.300s", bug.test, bug.unreached, output)
 			case found == nil:
 				t.Errorf("the simulator did not catch the bug %s %s\n%.300s", bug.rule, bug.name, output)
+			case found[1] != fmt.Sprint(bug.seed) && failsUnplanted(found[1]):
+				t.Errorf("seed %s fails without any planted bug: %s", found[1], found[3])
 			default:
 				t.Logf("caught after %.1f s by seed %s: %s %s: %.120s", time.Since(began).Seconds(), found[1], bug.rule,
 					bug.name, found[3])
 			}
 		})
 	}
+}
+
+func failsUnplanted(seed string) bool {
+	n, _ := strconv.ParseUint(seed, 10, 64)
+	return runSim(n, nil, -1).failure != ""
 }
 
 // The source text that each planted bug replaces must occur exactly once in its file.

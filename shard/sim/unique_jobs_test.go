@@ -233,7 +233,9 @@ func (w *simWorld) lookUpValues() {
 		}
 	}
 	w.startJob(j, nil)
-	w.later(j, latencyBudget, func() { w.checkUnanswered(j.step, j.step) })
+	if w.plan.single {
+		w.later(j, latencyBudget, func() { w.checkUnanswered(j.step, j.step) })
+	}
 }
 
 // startOnNode starts a job on a node.
