@@ -77,8 +77,11 @@ func spaceAdvice(parts []string, room uint64, emailLookup bool) string {
 		case isUnique:
 			steps = append(steps, "run `tandem index drop "+field+" --unique` if you need neither uniqueness nor lookups")
 		case name == EventsPart:
-			steps = append(steps, fmt.Sprintf("share %d MiB among the nodes' --event-retention-mb, at least 1 each, if "+
-				"no consumer or aggregator needs older events", room>>20))
+			step := fmt.Sprintf("share %d MiB among the nodes' --event-retention-mb", room>>20)
+			if room < smallCluster/2 { // too little to share, and 0 would mean no limit
+				step = "restart the nodes with --event-retention 0"
+			}
+			steps = append(steps, step+" if no consumer, aggregator or `restore --at` needs older events")
 		case name == EmailField && emailLookup && !slices.Contains(parts, EmailField+UniqueSuffix):
 			steps = append(steps, "run `tandem index drop email`, since the unique constraint also finds users by email")
 		default:

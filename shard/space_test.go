@@ -32,7 +32,7 @@ func TestTheEstimateOfSpaceMatchesMeasurements(t *testing.T) {
 }
 
 func TestFollowingTheAdviceOnSpaceEndsTheWarning(t *testing.T) {
-	step := regexp.MustCompile("drop ([^`]+)`|--event-retention-mb")
+	step := regexp.MustCompile("drop ([^`]+)`|--event-retention")
 
 	for names, want := range map[string]string{
 		"email email:unique":                     "email",
@@ -77,6 +77,7 @@ func TestSpaceAtTheEdges(t *testing.T) {
 		"no lookups later": {Space{JSON: 1e9, Users: 17e8, Parts: map[string]uint64{"email": 1e8, "email:unique": 2e8},
 			EmailLookup: true}, false, "if no client filters by email"},
 		"room for events":    {benchSpace(1e6, "email events"), false, "share 62 MiB"},
+		"no room for events": {benchSpace(1e6, "email group events"), false, "--event-retention 0"},
 		"random attributes":  {Space{JSON: 1e9, Users: 19e8}, false, "users alone"},
 		"exactly twice":      {Space{JSON: 1e9, Users: 1e9, Parts: map[string]uint64{"group": 1e9}}, false, "drop group"},
 		"one byte too large": {Space{JSON: 1e9, Users: 1e9, Parts: map[string]uint64{"group": 1e9 + 1}}, true, "drop group"},

@@ -54,7 +54,8 @@ func ProjectSpace(survey IndexSurvey) api.IndexProjection {
 // sampledBytes returns the size of an index or of a constraint's reservations, for the users of a sample.
 func sampledBytes(sample textapi.IndexSample, name string) uint64 {
 	field, isUnique := strings.CutSuffix(name, shard.UniqueSuffix)
-	if !isUnique || sample.Users == 0 {
+	_, counted := sample.Exempt[field] // an earlier release does not say how many users have an attribute
+	if !isUnique || sample.Users == 0 || (!counted && field != shard.EmailField) {
 		return sample.Indexes[name]
 	}
 

@@ -95,6 +95,7 @@ func TestConstraintsAndEventsBeyondTwiceTheDataGetAWarning(t *testing.T) {
 	list() // these nodes reject UNIQUE SAMPLE, as released ones do
 	expect("unique/email?dryRun=true", 2.2, "drop email --unique")
 	expect("unique/email", 2.2, "drop email --unique", "db-0: UNIQUE CREATE email")
+	expect("unique/attributes.rare?dryRun=true", 0.8, "")
 	r.Must(400, "PUT", "/admin/unique/email?dryRun=1", "")
 	r.Must(400, "DELETE", "/admin/unique/email?dryRun=true", "")
 
