@@ -16,6 +16,7 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/gateway/api"
 	"tandem/gateway/rest"
+	"tandem/shard"
 )
 
 // addUser creates a user, and returns a millisecond in which no write happened, after this one.
@@ -88,7 +89,7 @@ func TestKeepLosesNoMomentThroughKills(t *testing.T) {
 		}
 		for i, at := range moments {
 			if at.After(covered.From) && at.Before(covered.Until) {
-				expectRun(t, 0, "has "+quantity(i+1, "user"), "restore", dir, "--dry-run", "--at",
+				expectRun(t, 0, "has "+shard.Quantity(i+1, "user"), "restore", dir, "--dry-run", "--at",
 					manifest.FormatTime(at))
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/shard"
 )
 
 // backupSummary is the result of "tandem backup DIR".
@@ -56,8 +57,8 @@ func periodsOf(ranges []manifest.Range) []period {
 // reportBackup prints the result of a backup that has finished.
 func reportBackup(std streams, flags summaryFlags, summary backup.Summary, start time.Time) {
 	text := textOutput(std, flags)
-	fmt.Fprintf(text, "%s copied and %s saved in %v\n", quantity(summary.Copied, "user"),
-		quantity(summary.Changes, "change"), time.Since(start).Round(time.Millisecond))
+	fmt.Fprintf(text, "%s copied and %s saved in %v\n", shard.Quantity(summary.Copied, "user"),
+		shard.Quantity(summary.Changes, "change"), time.Since(start).Round(time.Millisecond))
 	if len(summary.Recopied) > 0 {
 		fmt.Fprintf(text, "copied again after a gap: shards %v\n", summary.Recopied)
 	}
@@ -82,8 +83,8 @@ func reportBackup(std streams, flags summaryFlags, summary backup.Summary, start
 func reportVerified(std streams, flags summaryFlags, report backup.Report) {
 	text := textOutput(std, flags)
 	fmt.Fprintf(text, "cluster %s, %s\n%s, %s, %d bytes\n", report.Manifest.Incarnation,
-		quantity(len(report.Manifest.Current), "shard"), quantity(report.Files, "intact file"),
-		quantity(report.Lines, "line"), report.Bytes)
+		shard.Quantity(len(report.Manifest.Current), "shard"), shard.Quantity(report.Files, "intact file"),
+		shard.Quantity(report.Lines, "line"), report.Bytes)
 	printRanges(text, report.Intact)
 	if len(report.Problems) == 0 && len(report.Intact) > 0 && !report.Manifest.Open {
 		fmt.Fprintln(text, "later times cannot be restored yet, because the copy after a gap is not complete")

@@ -283,6 +283,6 @@ func printProgress(p importProgress, size int64, elapsed time.Duration, log io.W
 	}
 
 	total := p.created + p.changed + p.skipped + p.rejected
-	fmt.Fprintf(log, "%s, %.0f/s, %d rejected%s\n", quantity(total, "user"), float64(total)/elapsed.Seconds(),
+	fmt.Fprintf(log, "%s, %.0f/s, %d rejected%s\n", shard.Quantity(total, "user"), float64(total)/elapsed.Seconds(),
 		p.rejected, estimate)
 }

@@ -156,11 +156,11 @@ func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
 // describeProjection returns the lines that show a projection.
 func describeProjection(what string, p *api.IndexProjection) string {
 	if p.JSONBytes == 0 {
-		return fmt.Sprintf("With %s, the size of %s cannot be estimated yet.\n", quantity(p.Users, "user"), what)
+		return fmt.Sprintf("With %s, the size of %s cannot be estimated yet.\n", shard.Quantity(p.Users, "user"), what)
 	}
 
 	return fmt.Sprintf("Projected for %s, on both replicas: %s for %s, and %s in all.\n"+
-		"That is %.2f times the %s of their JSON, after compaction.\n", quantity(p.Users, "user"),
+		"That is %.2f times the %s of their JSON, after compaction.\n", shard.Quantity(p.Users, "user"),
 		binarySize(p.IndexBytes), what, binarySize(p.TotalBytes), p.Ratio, binarySize(p.JSONBytes))
 }
 
@@ -271,7 +271,7 @@ func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait
 // describeStall returns a message with the progress of a stalled index, and the nodes that cannot be reached.
 func describeStall(all api.ClusterIndexes, index api.IndexStatus, name string) string {
 	text := fmt.Sprintf("the index %s makes no progress: it is ready on %d of %d replicas, in %d of %s", name,
-		index.ReadyReplicas, 2*all.Shards, index.ReadyShards, quantity(all.Shards, "shard"))
+		index.ReadyReplicas, 2*all.Shards, index.ReadyShards, shard.Quantity(all.Shards, "shard"))
 	if index.ReadyShards > 0 && index.ReadyShards == all.Shards {
 		text += ", which is enough for queries"
 	}

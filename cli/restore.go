@@ -14,6 +14,7 @@ import (
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
 	"tandem/client/httpapi"
+	"tandem/shard"
 	"tandem/wire/textfile"
 )
 
@@ -221,7 +222,7 @@ func countBackup(ctx context.Context, job restoreJob) error {
 			users += len(part.Users)
 		}
 	}
-	fmt.Fprintf(job.text, "dry run: the state at %s has %s\n", stateTime(job.plan), quantity(users, "user"))
+	fmt.Fprintf(job.text, "dry run: the state at %s has %s\n", stateTime(job.plan), shard.Quantity(users, "user"))
 	restoreIndexes(job)
 	for _, field := range manifest.IndexesAt(job.plan.Manifest, job.plan.At).Unique {
 		fmt.Fprintf(job.text, "dry run: %s would be made unique\n", printable(field))

@@ -17,6 +17,7 @@ import (
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/shard"
 	"tandem/wire/proc"
 )
 
@@ -34,7 +35,7 @@ func runRestore(ctx context.Context, job restoreJob) error {
 	case users > 0 && !job.flags.Resume:
 		return fmt.Errorf("the cluster at %s is not empty: it has %s; restore into an empty "+
 			"cluster, or use --resume to create only the missing users, or --overwrite to undo changes too",
-			job.flags.Gateway, quantity(users, "user"))
+			job.flags.Gateway, shard.Quantity(users, "user"))
 	}
 
 	job.plan.Plain, err = isPlainTarget(ctx, job)
@@ -109,13 +110,13 @@ func reportRestore(job restoreJob, result restoreResult, differences string) err
 	took := time.Since(job.start).Round(time.Millisecond)
 	exact := differences == "" && result.rejected.count+result.yielded.count == 0 && len(lostShards(job.plan)) == 0
 	if exact {
-		fmt.Fprintf(job.text, "%s restored and verified in %v\n", quantity(result.users, "user"), took)
+		fmt.Fprintf(job.text, "%s restored and verified in %v\n", shard.Quantity(result.users, "user"), took)
 	} else {
 		fmt.Fprintf(job.text, "restore finished in %v\n", took)
 	}
 	if job.flags.Resume || !exact {
 		existed := result.users - result.created - result.rejected.count
-		fmt.Fprintf(job.text, "%s created; %s\n", quantity(result.created, "user"),
+		fmt.Fprintf(job.text, "%s created; %s\n", shard.Quantity(result.created, "user"),
 			agreeing(existed, "existed already and was left as it is", "existed already and were left as they are"))
 	}
 	if result.users == 0 && exact {
@@ -130,7 +131,7 @@ func reportRestore(job restoreJob, result restoreResult, differences string) err
 	switch {
 	case result.rejected.count > 0:
 		return exitError{exitDiffers, fmt.Errorf("the gateway rejected %d of %s, which the backup still has",
-			result.rejected.count, quantity(result.users, "user"))}
+			result.rejected.count, shard.Quantity(result.users, "user"))}
 	case differences != "":
 		return exitError{code: exitDiffers}
 	}

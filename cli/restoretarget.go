@@ -64,7 +64,8 @@ func isPlainTarget(ctx context.Context, job restoreJob) (bool, error) {
 			listSample("users that have attributes in the backup", attributed), job.flags.Gateway, plainCause)
 	}
 	if timed > 0 {
-		fmt.Fprintf(job.log, "note: the creation time of %s cannot be restored: %s\n", quantity(timed, "user"), plainCause)
+		fmt.Fprintf(job.log, "note: the creation time of %s cannot be restored: %s\n", shard.Quantity(timed, "user"),
+			plainCause)
 	}
 
 	return true, nil

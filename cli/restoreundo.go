@@ -14,6 +14,7 @@ import (
 	"tandem/cli/backup"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
+	"tandem/shard"
 )
 
 // undoResult counts the selected users by what was done with them, or in a dry run would be.
@@ -193,11 +194,11 @@ func pendingWrites(ctx context.Context, job restoreJob, census backup.Census, r 
 func describeUndo(r undoResult, dryRun bool) string {
 	if dryRun {
 		return fmt.Sprintf("dry run: %s would be created, %d changed and %d deleted; %s as in the backup",
-			quantity(r.created, "user"), r.updated, r.deleted, agreeing(r.equal, "is", "are"))
+			shard.Quantity(r.created, "user"), r.updated, r.deleted, agreeing(r.equal, "is", "are"))
 	}
 
 	return fmt.Sprintf("%s created, %d changed and %d deleted; %s as in the backup",
-		quantity(r.created, "user"), r.updated, r.deleted, agreeing(r.equal, "was", "were"))
+		shard.Quantity(r.created, "user"), r.updated, r.deleted, agreeing(r.equal, "was", "were"))
 }
 
 // reportUndo prints the result of an undo that has finished. It fails unless every selected user equals the backup.
@@ -232,14 +233,15 @@ func reportUndo(job restoreJob, r undoResult, repeat string) error {
 	case r.unpruned.count > 0:
 		return exitError{code: exitCorrupt}
 	case isMistyped && left == 0 && !job.flags.DryRun:
-		return exitError{exitDiffers, fmt.Errorf("nothing was restored for %s", quantity(r.unknown.count, "unknown id"))}
+		return exitError{exitDiffers, fmt.Errorf("nothing was restored for %s",
+			shard.Quantity(r.unknown.count, "unknown id"))}
 	case job.flags.DryRun || left == 0:
 		return nil
 	case r.raced.count > 0:
 		return exitError{exitDiffers, fmt.Errorf("the cluster differs from the backup in %s; to overwrite those that "+
-			"were written meanwhile, %s", quantity(left, "selected user"), repeat)}
+			"were written meanwhile, %s", shard.Quantity(left, "selected user"), repeat)}
 	}
 
 	return exitError{exitDiffers, fmt.Errorf("the cluster differs from the backup in %s",
-		quantity(left, "selected user"))}
+		shard.Quantity(left, "selected user"))}
 }

@@ -14,6 +14,7 @@ import (
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/shard"
 	"tandem/wire/proc"
 )
 
@@ -56,7 +57,7 @@ func reportYielded(job restoreJob, r restoreResult, held uniques.Holders) error 
 		"with\n  --overwrite %s\nWith --dry-run, that lists all of them.\n", backup.Selector(job.plan))
 
 	return exitError{exitDiffers, fmt.Errorf("the cluster's unique constraints refused a value of %s",
-		quantity(r.yielded.count, "user"))}
+		shard.Quantity(r.yielded.count, "user"))}
 }
 
 // restoreConstraints creates the unique constraints that the backup has recorded for the restored time, and waits for
@@ -85,7 +86,7 @@ func restoreConstraints(ctx context.Context, job restoreJob, resume string) (fai
 				"until each value has one, and then run\n  %s\n", command)
 			failure = cmp.Or[error](failure, exitError{exitDiffers,
 				fmt.Errorf("the constraint on %s is violated by %s", printable(field),
-					quantity(status.Conflicts, "restored user"))})
+					shard.Quantity(status.Conflicts, "restored user"))})
 		}
 	}
 

@@ -137,10 +137,10 @@ func printNodes(out io.Writer, o api.Overview) {
 
 		repair := "-"
 		if n.Repair.Shards > 0 {
-			repair = fmt.Sprintf("%.0f %%, %s to go", 100*n.Repair.Done, quantity(n.Repair.ToGo, "write"))
+			repair = fmt.Sprintf("%.0f %%, %s to go", 100*n.Repair.Done, shard.Quantity(n.Repair.ToGo, "write"))
 		}
 		if n.Repair.Snapshots > 0 {
-			repair += fmt.Sprintf(", %d of %s by snapshot", n.Repair.Snapshots, quantity(n.Repair.Shards, "shard"))
+			repair += fmt.Sprintf(", %d of %s by snapshot", n.Repair.Snapshots, shard.Quantity(n.Repair.Shards, "shard"))
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%.1f GiB\t%s\t%s\n", n.Name, n.State, n.Leads, n.Backs, n.Disk.State,
 			float64(n.Disk.Free)/(1<<30), repair, n.Build)
@@ -179,7 +179,7 @@ func printChanges(out io.Writer, o api.Overview) {
 	}
 
 	for _, c := range o.Changes[:min(len(o.Changes), maxChangesShown)] {
-		shards := quantity(len(c.Shards), "shard")
+		shards := shard.Quantity(len(c.Shards), "shard")
 		format, known := changeFormats[c.Reason]
 		if !known { // a reason from another release
 			format = "%[1]s leads %[2]s with %[3]s"
@@ -214,21 +214,12 @@ func usersSummary(shards []api.ShardOverview) string {
 		}
 	}
 
-	text := quantity(users, "user") + " in " + quantity(len(shards), "shard")
+	text := shard.Quantity(users, "user") + " in " + shard.Quantity(len(shards), "shard")
 	if uncounted > 0 {
 		return fmt.Sprintf("at least %s (%d not counted)", text, uncounted)
 	}
 
 	return text
-}
-
-// quantity returns a number and a regular noun that agrees with it: "1 user", "2 users".
-func quantity[N int | int64 | uint64](n N, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-
-	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // scrubSummary reports how many shards had their replicas compared, and when.
@@ -248,7 +239,7 @@ func scrubSummary(shards []api.ShardOverview) string {
 		}
 	}
 
-	text := fmt.Sprintf("replicas equal in %s, different in %d, not compared yet in %d", quantity(equal, "shard"),
+	text := fmt.Sprintf("replicas equal in %s, different in %d, not compared yet in %d", shard.Quantity(equal, "shard"),
 		differ, len(shards)-equal-differ)
 	if equal > 0 {
 		text += "; oldest comparison " + oldest.Local().Format(time.DateTime)

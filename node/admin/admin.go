@@ -188,11 +188,8 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, REJOIN, INDEX, UNIQUE or PURGE, " +
 				"or a certificate of the role debug"}, false
 	case c.args != anyArgs && len(args) != c.args:
-		noun := "arguments"
-		if c.args == 1 {
-			noun = "argument"
-		}
-		return ErrorResponse{fmt.Sprintf("%s takes %d %s, found %d", name, c.args, noun, len(args)), c.usage}, false
+		takes := shard.Quantity(c.args, "argument")
+		return ErrorResponse{fmt.Sprintf("%s takes %s, found %d", name, takes, len(args)), c.usage}, false
 	case !wiring.Started && (!c.health && name != "CONNS" || needsViews): // the loops to query are not running yet
 		return ErrorResponse{
 			Error: "this node has not opened its data yet, or is waiting for the other nodes of a new cluster"}, false

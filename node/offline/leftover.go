@@ -63,7 +63,7 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 		fmt.Fprintf(table, "%d\t%d\tepoch %d, LSN %d\t%d of 256\t%s\n", s, len(left.Users), left.Epoch, left.Last,
 			left.Unread, reason)
 		if left.Beyond > 0 {
-			fmt.Fprintf(&warnings, "shard %d has %d more users than its stored counts record: some deleted users have "+
+			fmt.Fprintf(&warnings, "the users of shard %d exceed its stored counts by %d: some deleted users have "+
 				"reappeared\n", s, left.Beyond)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"tandem/node/migrate"
 	"tandem/node/store"
+	"tandem/shard"
 )
 
 // migrateHelp is the help text of "node migrate".
@@ -59,7 +60,7 @@ func migrateDirectory(flags Migrate, out io.Writer) error {
 		users += s.Users
 		verified++
 	}
-	fmt.Fprintf(out, "%s: verified %d users in %d shards\n", plan.Identity.Node, users, verified)
+	fmt.Fprintf(out, "%s: verified %s in %d shards\n", plan.Identity.Node, shard.Quantity(users, "user"), verified)
 
 	if flags.DryRun {
 		fmt.Fprintf(out, "dry run: %s can be migrated; nothing was changed\n", flags.Data)

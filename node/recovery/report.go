@@ -76,7 +76,8 @@ func Report(out io.Writer, p Plan) error {
 		fmt.Fprintln(table, note)
 	}
 	complete := len(p.Winners) - len(Incomplete(p))
-	fmt.Fprintf(table, "%d users in %d complete shards of %d\n", users, complete, len(p.Winners))
+	fmt.Fprintf(table, "%s in %s of %d\n", shard.Quantity(users, "user"), shard.Quantity(complete, "complete shard"),
+		len(p.Winners))
 
 	return table.Flush()
 }

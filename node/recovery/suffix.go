@@ -134,9 +134,9 @@ func suffixNotes(p Plan, s int) []string {
 		won = p.Stores[winner].Replicas[s].At
 	}
 	if c, completed := p.Completions[s]; completed {
-		notes = append(notes, fmt.Sprintf("shard %d gains %d writes, up to position %d-%d, from the witness's copy "+
-			"in %s; the user counts in this report do not include them", s, c.Suffix.End-won.LSN, c.Suffix.At.Epoch,
-			c.Suffix.End, c.From.Name))
+		notes = append(notes, fmt.Sprintf("shard %d gains %s, up to position %d-%d, from the witness's copy "+
+			"in %s; the user counts in this report do not include them", s,
+			shard.Quantity(c.Suffix.End-won.LSN, "write"), c.Suffix.At.Epoch, c.Suffix.End, c.From.Name))
 		won = c.Suffix.At
 	}
 
