@@ -21,7 +21,7 @@ var cliRows = map[string]row{
 	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
 		"shard/attributes", "cli/uniques", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev")},
-	"cli/dev":    {tool: true, imports: []string{"shard", "wire/proc", "wire/textapi", "gateway/api", "client/httpapi"}},
+	"cli/dev":    {tool: true, imports: []string{"shard", "wire/host", "wire/proc", "wire/textapi", "gateway/api", "client/httpapi"}},
 	"cli/tandem": {tool: true, imports: []string{"cli"}},
 	"cli/sink":   {tool: true, imports: []string{"wire/proc", "gateway/api", "client/httpapi", "gateway/kafka", "cli/progress"}},
 }

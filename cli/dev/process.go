@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"tandem/wire/host"
 )
 
 // ErrProcess marks errors about a child process that failed to start, never became ready, or died.
@@ -89,14 +91,7 @@ func Launch(dir, name string, argv []string) (Process, error) {
 }
 
 // HasExited reports whether a process has exited.
-func HasExited(p Process) bool {
-	select {
-	case <-p.Gone:
-		return true
-	default:
-		return false
-	}
-}
+func HasExited(p Process) bool { return host.IsClosed(p.Gone) }
 
 // AwaitNode waits until a node's STATUS reports that it has started.
 func AwaitNode(ctx context.Context, p Process, addr string) error {

@@ -60,8 +60,8 @@ func Walk(id string, v Value) Job {
 }
 
 // Sweep returns the job that deletes a reservation if it is stale.
-func Sweep(reservation shard.Record) Job {
-	return Job{goal: sweeping, wanted: []Value{{Reservation: reservation.ID}}, reservation: shard.ReservationOf(&reservation)}
+func Sweep(r shard.Record) Job {
+	return Job{goal: sweeping, wanted: []Value{{Reservation: r.ID}}, reservation: shard.ReservationOf(&r)}
 }
 
 // Known is what the caller of Step knows of the cluster. It may be outdated.

@@ -88,9 +88,7 @@ func Founders(state State) []uint64 {
 
 // InitialEntries is like FoundingEntries with Bootstrap.Tagged set to false.
 func InitialEntries(l shard.Layout, members []uint64) []SavedEntry {
-	state := initialState(l, members)
-
-	return snapshotEntries(state, members, 1)
+	return FoundingEntries(l, Bootstrap{Members: members})
 }
 
 // FoundingEntries returns the saved state that a new cluster starts from: a snapshot with the initial view of every
