@@ -88,7 +88,9 @@ func Founders(state State) []uint64 {
 
 // InitialEntries is like FoundingEntries with Bootstrap.Tagged set to false.
 func InitialEntries(l shard.Layout, members []uint64) []SavedEntry {
-	return FoundingEntries(l, Bootstrap{Members: members})
+	state := initialState(l, members)
+
+	return snapshotEntries(state, members, 1)
 }
 
 // FoundingEntries returns the saved state that a new cluster starts from: a snapshot with the initial view of every
