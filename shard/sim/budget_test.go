@@ -69,15 +69,16 @@ func stepsOf(j *simJob) (text string) {
 
 // mayBeLate reports whether a write of several steps is outside the latency bound. It has lost a race for its value; or
 // a fault has delayed it and a change of the constraints makes it start again (rule R70); or its steps wait for a disk
-// that is slow at every write.
+// that is slow at every write, or for slow reads on all disks.
 func (w *simWorld) mayBeLate(op *simOp) bool {
 	if op.step == nil || len(op.step.job.steps) == 1 {
 		return false
 	}
 	delayed := slices.ContainsFunc(op.step.job.steps, func(s *simOp) bool { return s.attempts > 1 })
 	restarts := w.newest().Constraints.Revision != op.step.job.revision
+	fault := w.plan.faults[0]
 
-	return op.lostRace || delayed && (restarts || w.plan.faults[0] == slowDisk)
+	return op.lostRace || fault == slowReads || delayed && (restarts || fault == slowDisk)
 }
 
 // losesRace reports whether a reply makes a write repeat a step because of a rival: a job that has reserved the same

@@ -138,7 +138,7 @@ func TestSim(t *testing.T) {
 	began := time.Now()
 	report := runSeeds(0, fixed, 1, 0, 1)
 	report.log(t, time.Since(began), false)
-	from := uint64(time.Now().UnixMilli()) * 1000
+	from := uint64(time.Now().UnixMilli()) * 1000 &^ uniqueSeeds // the date must not switch constraints on
 	t.Logf("new seeds, starting at %d", from)
 	began = time.Now()
 	report = runSeeds(from, 1000, 1, fresh, 1)

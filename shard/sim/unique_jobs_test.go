@@ -173,6 +173,9 @@ func (w *simWorld) onStepReply(t *simAttempt, reply shard.Reply) {
 	} else if reply.Result == shard.Unreserved && len(step.change.Tokens) > 0 {
 		w.counters["unique: a write's tokens do not suffice"]++
 	}
+	if leader := w.nodes[t.gate.views[step.shard].Leader].gate; reply.Result == shard.Unreserved && leader != nil {
+		step.uninformed = step.uninformed || leader.constraints.Revision < step.change.Revision // it accepts no token
+	}
 	if j.write != nil && !j.write.lostRace && w.losesRace(step, reply) {
 		w.counters["unique: a write loses a race"]++
 		j.write.lostRace = true
@@ -234,7 +237,11 @@ func (w *simWorld) lookUpValues() {
 	}
 	w.startJob(j, nil)
 	if w.plan.single {
-		w.later(j, latencyBudget, func() { w.checkUnanswered(j.step, j.step) })
+		budget := latencyBudget
+		if w.plan.faults[0] == slowReads { // it reads twice, and all disks are slow
+			budget *= 2
+		}
+		w.later(j, budget, func() { w.checkUnanswered(j.step, j.step) })
 	}
 }
 
