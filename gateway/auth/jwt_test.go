@@ -54,7 +54,7 @@ func issue(t testing.TB, key any, id string, method jwt.SigningMethod, other jwt
 
 func TestEachInvalidJWTHasItsReason(t *testing.T) {
 	key, set := signer(t, "k1")
-	stranger, _ := signer(t, "k1")
+	otherKey, _ := signer(t, "k1")
 	var log strings.Builder
 	find := openKeys(t, keyFile(t, set), slog.New(slog.NewTextHandler(&log, nil)))
 
@@ -66,7 +66,7 @@ func TestEachInvalidJWTHasItsReason(t *testing.T) {
 		{issue(t, key, "k1", es, jwt.MapClaims{"aud": "shop"}), "wrong audience"},
 		{issue(t, key, "k1", es, jwt.MapClaims{"iss": "https://elsewhere"}), "wrong issuer"},
 		{issue(t, key, "k2", es, nil), "unknown key"},
-		{issue(t, stranger, "k1", es, nil), "wrong signature"},
+		{issue(t, otherKey, "k1", es, nil), "wrong signature"},
 		{issue(t, []byte(set), "k1", jwt.SigningMethodHS256, nil), "wrong signature"},
 		{issue(t, jwt.UnsafeAllowNoneSignatureType, "k1", jwt.SigningMethodNone, nil), "wrong signature"},
 	} {

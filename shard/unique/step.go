@@ -74,7 +74,7 @@ func FirstNode(v shard.View, bypassed uint64) int {
 
 // pauseBefore returns the pause before a job's next request, given the job before and after a step. A writer that is
 // about to fence an owner, or has been fenced, first leaves its rival the time for a request. On a slow cluster the two
-// would otherwise void each other's tokens until their deadlines. Most owners are no rivals, so a writer that has
+// would otherwise void each other's tokens until their deadlines. Most owners are not rivals, so a writer that has
 // been delayed once keeps the time that it has left, until it loses a race.
 func pauseBefore(before, job *Job, outdated bool) int64 {
 	setBack := job.setbacks > before.setbacks
@@ -141,7 +141,7 @@ func onWritten(job *Job, known Known, reply *shard.Reply) Next {
 	isVoid := func(t shard.Token) bool { return t.Reservation == lacking.Reservation }
 	kept := slices.DeleteFunc(slices.Clone(job.tokens), isVoid)
 	isExpired := func(t shard.Token) bool { return t.UpTo < job.epoch }
-	if len(kept) < len(job.tokens) && !slices.ContainsFunc(job.tokens, isExpired) { // a view change is no lost race
+	if len(kept) < len(job.tokens) && !slices.ContainsFunc(job.tokens, isExpired) { // a view change is not a lost race
 		job.setbacks++
 	}
 	if job.revision != known.Constraints.Revision {
