@@ -86,6 +86,7 @@ func startLoops(loaded startup.Loaded) {
 	go reserve.RunSweeper(wiring)
 	go replicas.RunSuffixLimits(node, handles, storage)
 	go replicas.RunSuffixCleanup(node, handles)
+	go purge.RunAges(node, handles)
 	go purge.RunReclaim(node, handles)
 	go purge.Run(node, handles, storage)
 	go disk.RunPruning(node, storage, loaded.Segments, wiring.Views.States[bus.ForPruning])

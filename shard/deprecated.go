@@ -42,3 +42,17 @@ func GrantHold(hold LogHold, free, size uint64) LogHold {
 
 	return hold
 }
+
+// SuffixesToEnd is SuffixesOverLimit, for which a suffix is too old if it began before oldest, in Unix milliseconds.
+//
+// Deprecated: use SuffixesOverLimit, which trusts no wall clock.
+func SuffixesToEnd(suffixes []Suffix, maxBytes, oldest int64) []int {
+	overdue := make([]int64, len(suffixes))
+	for i, s := range suffixes {
+		if s.Wall > 0 && s.Wall < oldest {
+			overdue[i] = 1
+		}
+	}
+
+	return SuffixesOverLimit(suffixes, overdue, maxBytes, 1)
+}

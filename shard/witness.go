@@ -37,7 +37,7 @@ type Suffix struct {
 	History []Position
 
 	Bytes int64 // approximate size of the entries
-	Wall  int64 // when the first entry was sequenced, in Unix milliseconds; 0 if there has been none
+	Wall  int64 // when the first entry was sequenced, in Unix milliseconds, or 0; informational only
 }
 
 // SuffixOverhead is the approximate size in bytes of an entry in a suffix, without its id, name and email.
@@ -46,9 +46,10 @@ const SuffixOverhead = 56
 // SuffixOverLimit says, after a plural subject, why a witness has given up the writes that it stored.
 const SuffixOverLimit = "exceed --witness-mb or the room on its disk, or are older than half of --purge-within"
 
-// SuffixesToEnd returns the indexes of the suffixes that a witness must give up. It picks those that began before the
-// time oldest, in Unix milliseconds. It then adds the largest ones until the rest fit in maxBytes (rule R50).
-func SuffixesToEnd(suffixes []Suffix, maxBytes, oldest int64) (ending []int) {
+// SuffixesOverLimit returns the indexes of the suffixes that a witness must give up. It picks those whose age, from
+// AgeOf, exceeds half of purgeWithin, unless that is 0. It then adds the largest ones until the rest fit in maxBytes
+// (rules R50 and R80).
+func SuffixesOverLimit(suffixes []Suffix, ages []int64, maxBytes, purgeWithin int64) (ending []int) {
 	order := make([]int, len(suffixes))
 	for i := range order {
 		order[i] = i
@@ -56,7 +57,8 @@ func SuffixesToEnd(suffixes []Suffix, maxBytes, oldest int64) (ending []int) {
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(suffixes[a].Bytes, suffixes[b].Bytes) })
 
 	for _, i := range order {
-		if s := &suffixes[i]; s.Bytes > maxBytes || s.Wall > 0 && s.Wall < oldest {
+		old := purgeWithin > 0 && ages[i] > purgeWithin/2
+		if s := &suffixes[i]; s.Bytes > maxBytes || old {
 			ending = append(ending, i)
 		} else {
 			maxBytes -= s.Bytes

@@ -77,6 +77,7 @@ type Node struct {
 	StartError    *atomic.Pointer[string] // the disk error on which the last attempt to start failed, or ""
 	// EventLogs has the size and age of each replica's event log, as of its last trim.
 	EventLogs   *atomic.Pointer[[]EventLog]
+	Ages        *atomic.Pointer[shard.Ages]    // from purge.RunAges
 	SlowRequest *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
 	Walks       *atomic.Pointer[[]Walk]        // this node's part in the current checks of unique constraints
 }
@@ -130,6 +131,7 @@ func NewWiring(node Node) *Wiring {
 	hello.Build = proc.Build()
 	node.Handshake = hello
 	node.Retention = config.Retention(*c)
+	node.Ages = published(new(shard.Ages))
 	node.EventLogs = published(new([]EventLog))
 	node.Sweeps = make(chan SweepRequest)
 	node.Walks = published(new([]Walk))

@@ -1,5 +1,5 @@
 // Package purge removes deleted users from a node's files.
 //
 // [Run] erases them from all files, on a schedule or on request. [RunReclaim] compacts a replica sooner if its deleted
-// or overwritten users cost too much space or scan time.
+// or overwritten users cost too much space or scan time. [RunAges] counts how old the things are that expire.
 package purge

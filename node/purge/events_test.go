@@ -39,6 +39,7 @@ func storeEvents(t *testing.T) (*bus.Wiring, bus.ReplicaInfo) {
 
 	info := bus.ReplicaInfo{State: serving, DB: w.DB, Users: 1}
 	info.State.Log.Applied = 2000
+	info.State.Log.History = []shard.Position{{Epoch: 1, LSN: 1}}
 
 	return w, info
 }
@@ -50,8 +51,11 @@ func TestEventsAreTrimmedByAgeAndSize(t *testing.T) {
 	r := &reclaimState{}
 	full := store.TablesOf(w.DB, 0).Bytes
 
+	_, logs := listAging(&w.Node, []bus.ReplicaInfo{info}, shard.Ages{})
+	ages := shard.GrowOlder(shard.Ages{}, 0, nil, logs)
+
 	settle := func() (files uint64) {
-		front, err := store.FindExpired(w.DB, 0, shard.ExpiredBefore(w.Retention, time.Now().UnixMilli()))
+		front, err := store.FindExpired(w.DB, 0, shard.ExpiryOf(ages, 0, w.Retention))
 		err = errors.Join(err, expireEvents(&w.Node, &r.events, info, front), store.FlushShard(w.DB, 0))
 		for range 2 { // the first call does not compact, in case more deletes follow
 			_, reclaimErr := reclaim(&w.Node, r, info)

@@ -76,8 +76,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 			if node.Retention.For > 0 && hasEventLog(&info.State) && host.Clock() >= r.events.dueAt {
 				r.events.dueAt = host.Clock() + shard.TrimInterval(node.Retention)
 
-				cutoff := shard.ExpiredBefore(node.Retention, time.Now().UnixMilli())
-				front, err := store.FindExpired(info.DB, s, cutoff)
+				front, err := store.FindExpired(info.DB, s, shard.ExpiryOf(*node.Ages.Load(), s, node.Retention))
 				if err == nil {
 					err = expireEvents(node, &r.events, info, front)
 				}

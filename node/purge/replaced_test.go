@@ -24,7 +24,7 @@ func TestJobsSurviveTheReplacementOfAFamily(t *testing.T) {
 			_, sampleErr := store.SampleShard(db, 0, 1)
 			_, timeErr := store.SnapshotTime(db, 0)
 			_, eraseErr := store.EraseWindow(db, 0, 1)
-			_, expiredErr := store.FindExpired(db, 0, 1)
+			_, expiredErr := store.FindExpired(db, 0, shard.Expiry{})
 			_, spaceErr := store.EventSpaceOf(db, 0, 1)
 			store.TablesOf(db, 0)
 			store.ReadStats(db)

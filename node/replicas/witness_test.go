@@ -131,7 +131,7 @@ func TestVanishedSuffixIsLostWithinItsEpoch(t *testing.T) {
 }
 
 // Together the suffixes exceed --witness-mb, and shard 0's is the largest. Shard 2's is too old. Shard 3's has already
-// been given up.
+// been given up. The dates of the writes, which come from wrong clocks, make no difference.
 func TestLongAndOldSuffixesAreEnded(t *testing.T) {
 	w := nodetest.Unopened(2)
 	w.Config.WitnessMB = 1
@@ -143,12 +143,15 @@ func TestLongAndOldSuffixesAreEnded(t *testing.T) {
 	w.Loops = []*bus.ReplicaLoop{loop}
 	w.ByShard = slices.Repeat(w.Loops, w.Layout.Shards)
 
+	w.Ages.Store(&shard.Ages{Run: int64(31 * time.Minute), Since: map[string]int64{
+		shard.SuffixName(1, shard.Suffix{}): int64(6 * time.Minute), shard.SuffixName(2, shard.Suffix{}): 0}})
+
 	ago := func(d time.Duration) int64 { return time.Now().Add(-d).UnixMilli() }
 	var infos []bus.ReplicaInfo
 	for s, keeping := range []*replica.Keeping{
 		{Suffix: shard.Suffix{Bytes: 700 << 10, Wall: ago(0)}},
-		{Suffix: shard.Suffix{Bytes: 600 << 10, Wall: ago(25 * time.Minute)}},
-		{Suffix: shard.Suffix{Bytes: 100, Wall: ago(31 * time.Minute)}},
+		{Suffix: shard.Suffix{Bytes: 600 << 10, Wall: ago(13 * time.Hour)}},
+		{Suffix: shard.Suffix{Bytes: 100, Wall: ago(-13 * time.Hour)}},
 		{Suffix: shard.Suffix{Bytes: 500 << 10}, Full: true},
 		nil,
 	} {

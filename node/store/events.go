@@ -206,24 +206,15 @@ type EventFront struct {
 }
 
 // FindExpired finds the expired records at the start of the event log of shard s. A record is expired if all its events
-// are older than before, which is in ms since 1970. It reads the records in order and stops at the first that is not
-// expired. A binary search could delete unexpired events, because the clock can go backwards.
+// are. It reads the records in order and stops at the first that is not expired.
 //
 // It uses a plain iterator, which may silently skip records (see Scan). That only postpones their deletion.
-func FindExpired(db DB, s int, before int64) (EventFront, error) {
-	f := db.families[s].Load()
-	if f == nil {
+func FindExpired(db DB, s int, expiry shard.Expiry) (EventFront, error) {
+	it, release := plainIterator(db, s)
+	if it == nil {
 		return EventFront{}, nil
 	}
-
-	options := grocksdb.NewDefaultReadOptions()
-	defer options.Destroy()
-	options.SetTotalOrderSeek(true)
-	options.SetFillCache(false)
-
-	it := db.rocks.NewIteratorCF(options, f.handle)
-	defer runtime.KeepAlive(f)
-	defer it.Close()
+	defer release()
 
 	var front EventFront
 	for it.Seek([]byte{eventPrefix}); it.Valid() && it.Key().Data()[0] == eventPrefix; it.Next() {
@@ -232,7 +223,7 @@ func FindExpired(db DB, s int, before int64) (EventFront, error) {
 			return front, err
 		}
 
-		if slices.ContainsFunc(entries, func(e shard.Entry) bool { return e.Wall >= before }) {
+		if slices.ContainsFunc(entries, func(e shard.Entry) bool { return !shard.IsExpired(expiry, &e) }) {
 			front.First, front.Time = entries[0].LSN, entries[0].Wall
 			return front, nil
 		}
@@ -243,6 +234,45 @@ func FindExpired(db DB, s int, before int64) (EventFront, error) {
 	}
 
 	return front, nil
+}
+
+// NewestEventTime returns the time of the last event of shard s, in ms since 1970, or 0 if none can be read.
+func NewestEventTime(db DB, s int) int64 {
+	it, release := plainIterator(db, s)
+	if it == nil {
+		return 0
+	}
+	defer release()
+
+	it.SeekForPrev(lsnKey(eventPrefix, math.MaxUint64))
+	if !it.Valid() || it.Key().Data()[0] != eventPrefix {
+		return 0
+	}
+	entries, err := decodeEvents(it.Key().Data(), it.Value().Data())
+	if err != nil {
+		return 0
+	}
+
+	return entries[len(entries)-1].Wall
+}
+
+// plainIterator returns an iterator over shard s that bypasses the cache, or nil if the node does not have the shard.
+func plainIterator(db DB, s int) (it *grocksdb.Iterator, release func()) {
+	f := db.families[s].Load()
+	if f == nil {
+		return nil, nil
+	}
+
+	options := grocksdb.NewDefaultReadOptions()
+	options.SetTotalOrderSeek(true)
+	options.SetFillCache(false)
+	it = db.rocks.NewIteratorCF(options, f.handle)
+
+	return it, func() {
+		it.Close()
+		options.Destroy()
+		runtime.KeepAlive(f)
+	}
 }
 
 // TrimEvents deletes the records of shard s that end at or before an LSN. It bypasses the WAL, so it delays no write

@@ -120,7 +120,7 @@ func TestTrimKeepsEveryEventThatHasNotExpired(t *testing.T) {
 		applyParts(t, db, WithEvents(EntriesPart(c, all[i:i+1], i == 0, 1), c, all[i:i+1]))
 	}
 
-	front, err := FindExpired(db, 0, 11)
+	front, err := FindExpired(db, 0, shard.Expiry{Inherited: shard.Position{Epoch: 99, LSN: math.MaxUint64}, Before: 11})
 	if want := (EventFront{Expired: 10, First: 11, Time: 11}); front != want || err != nil {
 		t.Fatalf("got %+v, %v; want %+v", front, err, want)
 	}
@@ -132,7 +132,7 @@ func TestTrimKeepsEveryEventThatHasNotExpired(t *testing.T) {
 	}
 
 	applyParts(t, db, DiscardEventsPart(0, c.Family))
-	if front, err := FindExpired(db, 0, math.MinInt64); front != (EventFront{}) || err != nil {
+	if front, err := FindExpired(db, 0, shard.Expiry{}); front != (EventFront{}) || err != nil {
 		t.Errorf("after discarding the log: got %+v, %v; want no events", front, err)
 	}
 

@@ -102,6 +102,9 @@ func syncParents(dir string) error {
 	return nil
 }
 
+// AgesName is the file in the data directory that keeps shard.Ages across restarts.
+const AgesName = "ages.json"
+
 // ScrubsName is the file in the data directory that keeps the result of each shard's last scrub (a Verdict) across
 // restarts.
 const ScrubsName = "scrub.json"

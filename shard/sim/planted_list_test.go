@@ -443,6 +443,8 @@ var plantedBugs = []planted{
 		{"../lease/witness.go", " && waitedOut(p, e.At, e.Now)", ""}}},
 	{rule: "R50", name: "a node with one neighbour has no session with a third", test: "TestNodeWithOneNeighbourGetsAThird", unreached: "not hit in a short search: the one neighbour must fail during the few moves in which there is no other", edits: []edit{
 		{"../lease/assign.go", "if own.Timing.AloneAfter > 0 {", "if own.Timing.AloneAfter < 0 {"}}},
+	{rule: "R80", name: "an event expires by its date alone", test: "TestEventsExpireWhateverTheirDates", unreached: "the simulator trims event logs at random, not by age", edits: []edit{
+		{"../age.go", "(inherited && e.Wall < x.Before)", "(inherited || true) && e.Wall < x.Before"}}},
 	{rule: "R51", name: "a backup publishes beyond its leader's applied LSN", feed: true, seed: 18295873486192654, slow: true, edits: []edit{
 		{"../replica/serve.go", "case w.LSN <= committed && serving:", "case (w.LSN <= committed || w.Reply.Changes != nil && r.View.Leader != r.Self) && serving:"}}},
 	{rule: "R51", name: "a leader publishes pending writes", feed: true, seed: feedSeeds + 18, slow: true, edits: []edit{
