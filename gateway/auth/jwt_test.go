@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"tandem/gateway/gatewaytest"
 )
 
 // signer returns a new key and a JWK Set that contains it.
@@ -55,8 +57,8 @@ func issue(t testing.TB, key any, id string, method jwt.SigningMethod, other jwt
 func TestEachInvalidJWTHasItsReason(t *testing.T) {
 	key, set := signer(t, "k1")
 	otherKey, _ := signer(t, "k1")
-	var log strings.Builder
-	find := openKeys(t, keyFile(t, set), slog.New(slog.NewTextHandler(&log, nil)))
+	logger, logged := gatewaytest.Log(t)
+	find := openKeys(t, keyFile(t, set), logger)
 
 	hour, es := time.Hour, jwt.SigningMethodES256
 	for i, c := range []struct{ sent, reason string }{
@@ -70,11 +72,11 @@ func TestEachInvalidJWTHasItsReason(t *testing.T) {
 		{issue(t, []byte(set), "k1", jwt.SigningMethodHS256, nil), "wrong signature"},
 		{issue(t, jwt.UnsafeAllowNoneSignatureType, "k1", jwt.SigningMethodNone, nil), "wrong signature"},
 	} {
-		log.Reset()
 		_, err := find(c.sent)
-		isLogged := strings.Contains(log.String(), c.reason) && !strings.Contains(log.String(), c.sent)
+		log := logged()
+		isLogged := strings.Contains(log, c.reason) && !strings.Contains(log, c.sent)
 		if err == nil || !strings.Contains(err.Error(), c.reason) || !isLogged {
-			t.Errorf("%d: got %v, want %q; the log has %s", i, err, c.reason, &log)
+			t.Errorf("%d: got %v, want %q; the log has %s", i, err, c.reason, log)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"bytes"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha1"
@@ -20,6 +19,8 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"tandem/gateway/gatewaytest"
 )
 
 // openKeys returns a Lookup for the JWTs that issue makes.
@@ -80,16 +81,17 @@ func TestKeysAsProvidersPublishThem(t *testing.T) {
 func TestSkippedKeysAreLoggedOnce(t *testing.T) {
 	private, set := signer(t, "k1")
 	unusable := `[{"kty":"AKP","kid":"future"},{"kty":"RSA","kid":"sealing","use":"enc"},{"kty":"RSA","kid":"broken"},`
-	var log bytes.Buffer
-	find := openKeys(t, keyFile(t, strings.Replace(set, "[", unusable, 1)), slog.New(slog.NewTextHandler(&log, nil)))
+	logger, logged := gatewaytest.Log(t)
+	find := openKeys(t, keyFile(t, strings.Replace(set, "[", unusable, 1)), logger)
 
 	// The unknown key k2 triggers a reload.
 	if _, err := find(issue(t, private, "k2", jwt.SigningMethodES256, nil)); err == nil {
 		t.Error("a JWT with an unknown key id was accepted")
 	}
+	log := logged()
 	for _, id := range []string{"future", "sealing", "broken"} {
-		if strings.Count(log.String(), id) != 1 {
-			t.Errorf("expected %s once in:\n%s", id, &log)
+		if strings.Count(log, id) != 1 {
+			t.Errorf("expected %s once in:\n%s", id, log)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"bytes"
 	"crypto/ed25519"
 	"encoding/base64"
 	"errors"
@@ -21,6 +20,7 @@ import (
 
 	"tandem/gateway/auth"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/gateway/gatewaytest"
 	"tandem/gateway/metrics"
 )
 
@@ -44,12 +44,13 @@ func signJWT(t *testing.T, claims jwt.MapClaims) string {
 // TestJWTs checks that a JWT's role applies, and that an invalid one gets a 401 with its reason. Package auth tests
 // the other reasons.
 func TestJWTs(t *testing.T) {
-	file, log := filepath.Join(t.TempDir(), "jwks"), bytes.Buffer{}
+	file := filepath.Join(t.TempDir(), "jwks")
+	logger, logged := gatewaytest.Log(t)
 	if err := os.WriteFile(file, []byte(loginKeys), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	sources := auth.Config{JWTKeys: file, JWTAudience: "tandem", JWTIssuer: "https://login.example", JWTRoles: "roles"}
-	w := &Service{HasKeys: make(chan struct{}), Metrics: metrics.New(), Log: slog.New(slog.NewTextHandler(&log, nil))}
+	w := &Service{HasKeys: make(chan struct{}), Metrics: metrics.New(), Log: logger}
 	handler := guarded(t, w, sources, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(299) }))
 	for i, c := range []struct {
 		sent   string
@@ -62,16 +63,15 @@ func TestJWTs(t *testing.T) {
 		{signJWT(t, jwt.MapClaims{"roles": "write", "nbf": time.Now().Add(time.Hour).Unix()}), 401, "not valid yet"},
 		{"a.b.c", 401, "malformed"},
 	} {
-		log.Reset()
 		request, answer := httptest.NewRequest("POST", "/api/user", nil), httptest.NewRecorder()
 		request.RemoteAddr = fmt.Sprintf("10.0.0.%d:1", i) // to avoid the throttling of failed attempts
 		request.Header.Set("Authorization", "Bearer "+c.sent)
 		handler.ServeHTTP(answer, request)
-		isNamed := c.reason == "" && log.Len() == 0 || c.reason != "" && strings.Contains(log.String(), "reason=") &&
-			strings.Contains(log.String(), c.reason) && strings.Contains(answer.Body.String(), c.reason)
-		if answer.Code != c.want || !isNamed || strings.Contains(log.String(), c.sent) {
-			t.Errorf("%d: %d %s, expected %d for %q; the log has %s", i, answer.Code, answer.Body, c.want, c.reason,
-				&log)
+		log := logged()
+		isNamed := c.reason == "" && log == "" || c.reason != "" && strings.Contains(log, "reason=") &&
+			strings.Contains(log, c.reason) && strings.Contains(answer.Body.String(), c.reason)
+		if answer.Code != c.want || !isNamed || strings.Contains(log, c.sent) {
+			t.Errorf("%d: %d %s, expected %d for %q; the log has %s", i, answer.Code, answer.Body, c.want, c.reason, log)
 		}
 	}
 }
