@@ -25,17 +25,28 @@ func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
 		ErrRefused, name, s, AskOperator)
 }
 
-// Cancel returns the topology that undoes the running operation: the replicas move back, a node that was joining is
-// removed, and one that was leaving stays. members and up are indexed by node. The only error is ErrRefused.
+// Cancel is like Undo, for a cluster below RecoverySince. That cannot extend an operation, so Cancel also refuses to
+// move replicas back to a dead node. up is indexed by node.
 func Cancel(t Topology, views []View, members []uint64, up []bool) (Topology, error) {
-	joining := SlotWith(t.Slots, SlotJoining)
-	leaving := NoNode // a joining node that was superseded is leaving too, but does not return
-	for _, node := range t.Operation.FormerRing {
-		if t.Slots[node].Status == SlotLeaving {
-			leaving = node
-		}
+	undone, err := Undo(t, views, members)
+	joining, leaving := SlotWith(t.Slots, SlotJoining), SlotWith(undone.Slots, SlotJoining)
+
+	switch {
+	case err != nil || leaving == NoNode || up[leaving]:
+		return undone, err
+	case joining != NoNode && !up[joining]:
+		return t, fmt.Errorf("%w: %s is dead, so its replicas cannot move back; start %s, with an empty data "+
+			`directory if necessary, or name another new node with "tandem nodes replace %[3]s NAME=HOST:PORT"`,
+			ErrRefused, t.Slots[leaving].Name, t.Slots[joining].Name)
 	}
 
+	return t, fmt.Errorf("%w: %s is dead, so its replicas cannot move back; start it first", ErrRefused,
+		t.Slots[leaving].Name)
+}
+
+// Undo returns the topology that undoes the running operation: the replicas move back, the nodes that were joining are
+// removed, and those that were leaving stay. members is indexed by node. The only error is ErrRefused.
+func Undo(t Topology, views []View, members []uint64) (Topology, error) {
 	switch {
 	case t.Operation.Kind == NoOperation:
 		return t, fmt.Errorf("%w: no operation is running", ErrRefused)
@@ -43,33 +54,27 @@ func Cancel(t Topology, views []View, members []uint64, up []bool) (Topology, er
 		return t, fmt.Errorf("%w: the rebalancing after a recovery cannot be cancelled", ErrRefused)
 	case t.Operation.Cancelled:
 		return t, fmt.Errorf("%w: the operation is already being undone", ErrRefused)
-	case leaving != NoNode && members[leaving] == 0:
-		return t, fmt.Errorf("%w: %s has already been removed, so the operation can no longer be cancelled",
-			ErrRefused, t.Slots[leaving].Name)
-	case leaving != NoNode && !up[leaving] && joining != NoNode && !up[joining]:
-		return t, fmt.Errorf("%w: %s is dead, so its replicas cannot move back; start %s, with an empty data "+
-			`directory if necessary, or name another new node with "tandem nodes replace %[3]s NAME=HOST:PORT"`,
-			ErrRefused, t.Slots[leaving].Name, t.Slots[joining].Name)
-	case leaving != NoNode && !up[leaving]:
-		return t, fmt.Errorf("%w: %s is dead, so its replicas cannot move back; start it first", ErrRefused,
-			t.Slots[leaving].Name)
 	}
 
-	t.Slots = slices.Clone(t.Slots)
-	if joining != NoNode {
-		t.Slots[joining].Status = SlotLeaving
-	}
-	if leaving != NoNode {
-		t.Slots[leaving].Status = SlotJoining
+	slots := slices.Clone(t.Slots)
+	for node, slot := range slots {
+		stays := slices.Contains(t.Operation.FormerRing, node)
+		switch {
+		case stays && slot.Status == SlotLeaving && members[node] == 0:
+			return t, fmt.Errorf("%w: %s has already been removed, so the operation can no longer be cancelled",
+				ErrRefused, slot.Name)
+		case stays && slot.Status == SlotLeaving:
+			slots[node].Status = SlotJoining
+		case !stays && slot.Status == SlotJoining:
+			slots[node].Status = SlotLeaving
+		}
 	}
 
+	t.Slots = slots
 	t.Ring = t.Operation.FormerRing
 	t.Targets = t.Operation.FormerTargets
 	t.Operation.Cancelled = true
-	t.Operation.Replicas = 0
-	for s, v := range views {
-		t.Operation.Replicas += copiesFor([2]int{v.Leader, v.Backup}, t.Targets[s])
-	}
+	t.Operation.Replicas = copiesLeft(&t, views)
 
 	return t, nil
 }

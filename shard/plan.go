@@ -42,7 +42,34 @@ func Redirect(t *Topology, in Intent, up []bool) Intent {
 
 // CheckIntent returns an ErrRefused if an operation cannot begin. While another one runs, only its joining node can be
 // replaced (rule R65). The slices of t must be filled in, even if the nodes have never changed.
-func CheckIntent(t *Topology, in Intent) error {
+func CheckIntent(t *Topology, in Intent) error { return checkIntent(t, in, false) }
+
+// Begin returns the topology in which an intent is being carried out, or an ErrRefused. up is indexed by node, and
+// version is the cluster's. A running operation is extended if the intent removes a node that may be blocking it, or if
+// the operation cannot be cancelled (rule R76).
+func Begin(t Topology, in Intent, views []View, up []bool, version uint64) (Topology, error) {
+	in = Redirect(&t, in, up)
+	node := SlotOf(t.Slots, in.Leaving)
+	running := t.Operation
+
+	extends := running.Kind != NoOperation && version >= RecoverySince && slices.Contains(t.Ring, node)
+	if extends {
+		lags := slices.ContainsFunc(views, func(v View) bool { return v.Backup == node && !v.InSync })
+		extends = !up[node] || lags || running.Cancelled || running.Kind == Rebalance
+	}
+	if err := cmp.Or(checkIntent(&t, in, extends), CheckDeparture(&t, views, up, in.Leaving)); err != nil {
+		return t, err
+	}
+
+	t = Plan(t, in)
+	if extends {
+		t.Operation.Replicas = copiesLeft(&t, views)
+	}
+
+	return t, nil
+}
+
+func checkIntent(t *Topology, in Intent, extends bool) error {
 	nodes := len(t.Ring)
 	adds := in.Kind != DrainNode
 	sameAddress := slices.IndexFunc(t.Slots, func(s Slot) bool {
@@ -54,7 +81,7 @@ func CheckIntent(t *Topology, in Intent) error {
 
 	reason := ""
 	switch {
-	case t.Operation.Kind != NoOperation && !supersedes:
+	case t.Operation.Kind != NoOperation && !supersedes && !extends:
 		reason = fmt.Sprintf("another operation (%s) is running; wait for it or cancel it", OperationNames[t.Operation.Kind])
 	case in.Kind != AddNode && named == NoNode:
 		reason = fmt.Sprintf(noSuchNode, in.Leaving, strings.Join(NamesOf(t.Slots), ", "))
@@ -85,7 +112,7 @@ func CheckIntent(t *Topology, in Intent) error {
 // draining one joins two edges, and replacing one substitutes the new node. Plan tries every place for a new node, and
 // every rotation of an even spread of the shards over the edges. It keeps the result that copies the fewest replicas.
 func Plan(t Topology, in Intent) Topology {
-	running := t.Operation
+	running, pairs := t.Operation, t.Targets
 	t.Operation = Operation{Kind: in.Kind, FormerRing: t.Ring, FormerTargets: t.Targets}
 	t.Slots = slices.Clone(t.Slots)
 
@@ -129,7 +156,7 @@ func Plan(t Topology, in Intent) Topology {
 
 	for i, ring := range rings {
 		for rotation := range ring {
-			targets, copies := assignShards(ring, t.Operation.FormerTargets, rotation)
+			targets, copies := assignShards(ring, pairs, rotation)
 			if i+rotation == 0 || copies < t.Operation.Replicas {
 				t.Ring = ring
 				t.Targets = targets
@@ -184,6 +211,15 @@ func assignShards(ring []int, pairs [][2]int, rotation int) (targets [][2]int, c
 	}
 
 	return targets, copies
+}
+
+// copiesLeft returns how many replicas must be copied until every shard is on its target pair.
+func copiesLeft(t *Topology, views []View) (copies int) {
+	for s, v := range views {
+		copies += copiesFor([2]int{v.Leader, v.Backup}, t.Targets[s])
+	}
+
+	return copies
 }
 
 // copiesFor returns how many nodes of the target pair are not in the current pair.

@@ -52,7 +52,7 @@ var OperationNames = [...]string{NoOperation: "", AddNode: "add", DrainNode: "dr
 	Rebalance: "rebalance"}
 
 // Operation is a change of the cluster's nodes that has begun and not finished. The slots show which node joins and
-// which one leaves. Several leave if a joining node was superseded (rule R65).
+// which one leaves. There are several if the operation was extended (rules R65, R76).
 type Operation struct {
 	Kind      OperationKind
 	Cancelled bool // the operation is being undone, so the joining and the leaving node have swapped statuses

@@ -59,7 +59,7 @@
 //     the peer's versions yet. An older receiver skips the elements that it does not know. Version 4 appends
 //     revision and slots.
 //
-// Version 5 adds attributes and times to each record, and the kinds from 39 on.
+// Version 5 adds attributes and times to each record, and the kinds from 39 on. Version 6 has the same frames.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the

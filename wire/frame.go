@@ -12,7 +12,7 @@ import (
 // The lowest and highest protocol version that this build supports.
 const (
 	Least = 3
-	Most  = 5
+	Most  = 6
 )
 
 // Verifies is the first protocol version with the kinds Ages, SnapSum and Scrub.

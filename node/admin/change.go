@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -53,6 +52,8 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 
 		up := connectedNodes(wiring)
 		switch {
+		case c.cancel && state.Version >= shard.RecoverySince:
+			t, err = shard.Undo(t, state.Views, state.Members)
 		case c.cancel:
 			t, err = shard.Cancel(t, state.Views, state.Members, up)
 		case c.Kind == shard.NoOperation:
@@ -61,11 +62,7 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 			err = fmt.Errorf("another operation (%s) is running, and its joining node cannot be replaced before protocol "+
 				"version %d is active; wait for it or cancel it", shard.OperationNames[t.Operation.Kind], shard.SafeRepairSince)
 		default:
-			in := shard.Redirect(&t, c.Intent, up)
-			err = cmp.Or(shard.CheckIntent(&t, in), shard.CheckDeparture(&t, state.Views, up, in.Leaving))
-			if err == nil {
-				t = shard.Plan(t, in)
-			}
+			t, err = shard.Begin(t, c.Intent, state.Views, up, state.Version)
 		}
 		if err == nil && t.Revision == 0 {
 			err = checkReleases(wiring, &state)

@@ -69,6 +69,7 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: kind}})
 		case state := <-peers.Views.States[bus.ForLeases]:
 			members = state.Members
+			sessions[node.Self].Version = state.Version
 			lease.Assign(sessions, node.Self, state.Views, &state.Topology, host.Clock())
 			learnt := lease.Event{Kind: lease.ViewsLearnt, Views: state.Views, Topology: state.Topology,
 				Version: state.Version}

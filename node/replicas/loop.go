@@ -92,6 +92,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 				countEvent(node, r, event, now)
 				now = lookUp(node, r, event, now)
 				event.SafeRepair = cluster.Version >= shard.SafeRepairSince
+				event.Recovery = cluster.Version >= shard.RecoverySince
 				event.Attributes = cluster.Version >= shard.AttributesSince
 				event.Cluster = constrained
 

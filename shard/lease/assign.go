@@ -53,7 +53,7 @@ func Assign(sessions Sessions, self int, views []shard.View, t *shard.Topology, 
 	}
 
 	if own.Timing.AloneAfter > 0 {
-		needThirds(&needed, self, views, t)
+		needThirds(&needed, own, views, t)
 	}
 
 	var moving []Share

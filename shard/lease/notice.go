@@ -148,16 +148,19 @@ func onLearnerNotice(p *Session, s *Share, e *Event) {
 	case shard.LearnerFailed:
 		// Propose a new epoch with the same roles, which removes the learner. The planner then names a learner again,
 		// and a corrupt learner first drops its copy.
-		s.Proposed = nextView(s, p.Self, p.Peer, true)
+		s.Proposed = s.View
+		s.Proposed.Epoch++
 		s.AskedAt = 0
 	}
 }
 
 // shouldCutOver reports whether a leader should drain a shard for a cutover, which it may do once its last promise to
-// the backup has ended (rule R33). It does not drain if the backup has stopped granting leases, because that backup may
+// the backup has ended (rule R33). It does not drain if an in-sync backup has stopped granting leases, because it may
 // be about to take over.
 func shouldCutOver(p *Session, s *Share, now int64) bool {
-	return withholds(s, now) && now >= promiseEnd(p, s) && now-s.Heard <= p.Timing.Silent/2+p.Slack
+	mayTakeOver := s.View.InSync && now-s.Heard > p.Timing.Silent/2+p.Slack
+
+	return withholds(s, now) && now >= promiseEnd(p, s) && !mayTakeOver
 }
 
 // promiseEnd returns when this node's last promise for a shard ends, including promises to a node that held the shard's

@@ -67,6 +67,7 @@ type Session struct {
 	Slack      int64 // ns added to the timeouts while ping round trips are slow; at most maxSlack (rule R30)
 
 	// Witnesses.
+	Version     uint64  // in a node's own session: the cluster's protocol version, which the caller of Assign sets
 	Witnesses   bool    // a witness may be named: the cluster's version and Timing.AloneAfter allow it
 	Thirds      uint64  // bit mask of the other neighbours that could serve as a witness
 	Others      uint64  // bit mask of all other neighbours

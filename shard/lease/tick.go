@@ -67,7 +67,7 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 
 		drain := false
 		switch {
-		case !s.View.InSync:
+		case !s.View.InSync && !s.Cutover.Draining && (p.Leaving || !s.Cutover.Named):
 			// If this node is about to stop, ask the replica for a handover. The replica then readmits its backup
 			// without the usual backoff, so that the backup can take over.
 			drain = p.Leaving && s.Drain == 0
@@ -172,7 +172,7 @@ func shouldHandOver(p *Session, s *Share, now int64) bool {
 	preferred := unreadable == 0 && s.PeerPreferred > 0 && settled && serves
 	wanted := p.Leaving || onlyPeerReads || preferred
 
-	return s.Steady > 0 && !p.PeerLeaves && wanted
+	return s.View.InSync && s.Steady > 0 && !p.PeerLeaves && wanted
 }
 
 // Cause is the reason why a node proposes to lead a shard without its peer. It is only logged.

@@ -127,27 +127,39 @@ func adoptWitnessed(p Session, e *Event) Session {
 	return p
 }
 
-// needThirds marks extra sessions in needed, so that a node with a single neighbour pings a second node, which it can
-// name as a witness. That case arises only while replicas are being moved. All nodes compute the same pairs, so both
-// ends open the session.
-func needThirds(needed *[shard.MaxNodes]bool, self int, views []shard.View, t *shard.Topology) {
+// needThirds marks extra sessions in needed, so that each node pings two others, and has one to name as a witness. A
+// node can have fewer neighbours while replicas are being moved, or while its neighbours are away (rule R50). All nodes
+// compute the same pairs, so both ends open the session.
+func needThirds(needed *[shard.MaxNodes]bool, own *Session, views []shard.View, t *shard.Topology) {
 	var neighbours [shard.MaxNodes]uint64
+	var away uint64
 	for s, v := range views {
 		neighbours[v.Leader] |= 1 << v.Backup
 		neighbours[v.Backup] |= 1 << v.Leader
 		if learner := shard.LearnerOf(t, s); learner != shard.NoNode {
 			neighbours[learner] |= 1 << v.Leader
 		}
+		if !v.InSync && own.Version >= shard.RecoverySince {
+			away |= 1 << v.Backup
+		}
 	}
 
+	ring := t.Ring
+	if ring == nil {
+		ring = shard.FoundingTopology(shard.Layout{Nodes: own.Nodes}, nil).Ring
+	}
 	for node, mask := range neighbours {
-		if bits.OnesCount64(mask) != 1 {
-			continue
-		}
-
-		i := slices.IndexFunc(t.Ring, func(third int) bool { return third != node && mask != 1<<third })
-		if i >= 0 && (node == self || t.Ring[i] == self) {
-			needed[node+t.Ring[i]-self] = true
+		for _, third := range ring {
+			if mask == 0 || bits.OnesCount64(mask&^away) >= 2 {
+				break
+			}
+			if third == node || away>>third&1 == 1 || mask>>third&1 == 1 {
+				continue
+			}
+			mask |= 1 << third
+			if node == own.Self || third == own.Self {
+				needed[node+third-own.Self] = true
+			}
 		}
 	}
 }

@@ -137,6 +137,10 @@ func receiveSuffix(r *State, e *Event, out []Effect) []Effect {
 		return out
 	}
 
+	if r.Backing.Filling { // the snapshot could end before the suffix does (rule R77)
+		return append(abandonSnapshot(r, out), postpone(r, takingOver))
+	}
+
 	f.AskedAt = 0
 	f.Fit = shard.FitSuffix(e.Suffix, r.Log.History, r.Log.Submitted)
 	f.Wanted = f.Fit == shard.LogShorter

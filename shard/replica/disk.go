@@ -107,46 +107,6 @@ func onCorruption(r *State, e *Event, out []Effect) []Effect {
 	return out
 }
 
-// dropCorruptCopy deletes a corrupt replica's data, so that the leader can rebuild it. It waits until nothing depends
-// on the data: the replica must be an out-of-sync backup without a witness, in a later epoch than the one in which the
-// corruption was found.
-func dropCorruptCopy(r *State, out []Effect) []Effect {
-	if !HasRole(r) {
-		return out
-	}
-
-	if r.Damage.Epoch == 0 {
-		r.Damage.Epoch = r.View.Epoch
-		out = append(out, Effect{Kind: Notify, Notice: shard.CopyDamaged, Epoch: r.Damage.Epoch})
-	}
-	if r.View.Leader == r.Self || !shard.Alone(r.View) || r.View.Epoch <= r.Damage.Epoch {
-		return out
-	}
-
-	// Keep the data if a scrub has found that the two replicas differ (a dispute), because this replica may hold the
-	// only copy of some users. Also keep it if the replicas were never compared and the peer runs a release without
-	// scrubs. Such a release could lose users in a rebuild, so the peer's replica may be incomplete (rule R28).
-	unverified := r.Scrub.Compared == 0 && r.Damage.Reason != shard.Discarded
-	if unverified && r.Scrub.OldPeer && r.Scrub.Dispute == "" {
-		r.Scrub.Dispute = "the replica on " + r.Name + " is corrupt, and the one on " + r.Peer +
-			" cannot be verified because that node ran an earlier release"
-	}
-	if r.Scrub.Dispute != "" {
-		return out
-	}
-
-	// Wait until the peer connects, because only then is it known whether the peer's release supports scrubs.
-	if unverified && r.Stream.Number == 0 {
-		return out
-	}
-
-	r.Damage = Damage{At: r.Damage.At}
-	clearLog(&r.Log)
-	r.Backing = Backing{Asked: r.Backing.Asked}
-
-	return append(out, Effect{Kind: Drop}, notify(r, shard.CopyRestored))
-}
-
 // Unwritten looks a user up among the writes that are stored in the WAL but may not be in RocksDB yet. If known is
 // false, RocksDB has the user's current state. Call Unwritten before reading RocksDB (rule R1).
 func Unwritten(r *State, id string) (current shard.Record, exists, known bool) {

@@ -129,6 +129,7 @@ type Event struct {
 	Indexed    bool   // the cluster has an index
 	SafeRepair bool   // the cluster's protocol version has staged snapshots, and repairs from a witness
 	Attributes bool   // the cluster's protocol version has attributes and times
+	Recovery   bool   // the cluster's protocol version is at least shard.RecoverySince
 
 	Cluster *Cluster // nil if the cluster has never had a unique constraint
 
@@ -305,6 +306,7 @@ type Effect struct {
 	AtOnce bool // SendRepair: do not wait for this shard's turn, because new writes wait for these entries
 	Urgent bool // SendRepair: the repair has priority, because it is not catching up with new writes
 	Staged bool // PersistRecords, PersistWindow, PersistHistory: write to the staged copy
+	Aside  bool // Drop, Swap: set the old files aside; see shard.SetAside
 	Phase  Phase
 	Notice shard.Notice
 

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+
+	"tandem/shard"
 )
 
 // CheckStep checks the invariants that are documented at the fields of State, and returns the first violation. before
@@ -36,8 +38,8 @@ func checkView(before, after *State) error {
 		return errors.New("the replica resumed after it began to stop: Stopping changed from true to false")
 	case after.Known && v.Leader == v.Backup:
 		return fmt.Errorf("view %+v is invalid on node %d: it must name two different nodes", v, after.Self)
-	case after.Learner != nil && (v.Leader != after.Self || !v.InSync):
-		return fmt.Errorf("R31: node %d fills a learner in view %+v, but only a leader with a backup in sync may", after.Self, v)
+	case after.Learner != nil && (v.Leader != after.Self || shard.IsWitness(v, after.Learner.Node)):
+		return fmt.Errorf("R31: node %d fills a learner in view %+v, but only a leader may, and not on its witness", after.Self, v)
 	case changed && v.Epoch <= before.View.Epoch && (before.Learning || !after.Learning):
 		return fmt.Errorf("the view changed from %+v to %+v, but a new view must have a higher epoch", before.View, v)
 	case changed && after.LeaseUntil != 0:

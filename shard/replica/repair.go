@@ -116,6 +116,10 @@ func onRepairSent(r *State, e *Event, out []Effect) []Effect {
 		r.Repair.Snapshot = false
 		r.Repair.Sent = e.LSN
 
+	case e.Recovery && r.Scrub.Dispute == "" && isWitnessAway(r, e.Now):
+		// The backup's log is a prefix of the snapshot's, so the suffix stays useful, and the naming goes on (rule R77).
+		out = startSnapshot(r, e.Now, out)
+
 	case r.Witness != nil && e.SafeRepair:
 		r.Repair.Busy = false
 		r.Repair.FromWitness = true
@@ -131,6 +135,11 @@ func onRepairSent(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	return out
+}
+
+// isWitnessAway reports whether a leader has waited so long for its witness that a repair should do without it.
+func isWitnessAway(r *State, now int64) bool {
+	return r.Witness != nil && r.Leading.WitnessLateFrom > 0 && now-r.Leading.WitnessLateFrom > second
 }
 
 // sendRepair asks the node to send the backup its next entries, up to the LSN until. While they come from the witness,

@@ -9,6 +9,9 @@ import (
 // Disputed is the reason that a backup gives for postponing a snapshot until an operator ends a dispute.
 const Disputed = "the two replicas differ; first remove the wrong one with node discard"
 
+// takingOver is the reason that a backup gives for postponing a snapshot while it uses the witness's writes.
+const takingOver = "it is taking over with the witness's writes"
+
 // Incoming is the state of the snapshot that a backup or a learner is receiving.
 type Incoming struct {
 	// Filling means that a snapshot is being received, and Staged that it goes into a staged copy (rule R57).
@@ -52,6 +55,9 @@ func beginSnapshot(r *State, e *Event, out []Effect) []Effect {
 	case r.Scrub.Dispute != "" && !r.Learning && r.Log.Submitted > 0:
 		// The leader may not know of the dispute, since a view change can end a scrub between the results (rule R28).
 		return append(out, postpone(r, Disputed))
+	case r.Backing.Fetch.Fit == shard.LogComplete:
+		return append(out, postpone(r, takingOver))
+
 	case !MustStage(r, e):
 		clearLog(&r.Log)
 		r.Backing.Incoming = Incoming{Filling: true}

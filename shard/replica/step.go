@@ -157,9 +157,12 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	if r.Learner != nil {
 		out = watchLearner(&r, e.Now, out)
 	}
+	if e.Kind == StreamUp && r.Known {
+		out = adjustCopy(&r, e, out)
+	}
 	if r.Damage.Reason != "" && r.Known {
-		out = adjustCopy(&r, out)
-		out = dropCorruptCopy(&r, out)
+		out = adjustCopy(&r, e, out)
+		out = dropCorruptCopy(&r, e, out)
 	}
 
 	switch {

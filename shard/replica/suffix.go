@@ -27,6 +27,7 @@ type Keeping struct {
 	// EndedAt is when this node learned that it is no longer the witness, or 0. The unused suffix stays on disk until
 	// the event SuffixDropDue.
 	EndedAt int64
+	Aside   bool // it may be the last copy of its writes, and is then set aside
 
 	Full    bool         // the suffix is too large or too old, so the leader must continue without it
 	Fetcher shard.Caller // the backup's fetch request, which waits until Sealed; nil if there is none
@@ -78,13 +79,14 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 		return out
 	}
 
+	aside := k.Aside
 	*k = Keeping{Named: r.View.Witness.Named, Submitted: k.Submitted, Stored: k.Stored, Closed: first}
 	switch {
 	case !stored:
 		return out
 	case nothingElse && !keeps(r):
 		r.Copy = CopyEmpty
-		return dropCopy(r, out)
+		return dropCopy(r, aside, out)
 	}
 	k.Submitted++
 
@@ -99,7 +101,7 @@ func prepareSuffix(r *State, out []Effect) []Effect {
 	}
 	r.Copy = CopyEmpty
 
-	return dropCopy(r, out)
+	return dropCopy(r, false, out)
 }
 
 // onSuffixEvent handles an event that only a witness gets.
@@ -113,9 +115,10 @@ func onSuffixEvent(r *State, e *Event, out []Effect) []Effect {
 		k.Stored = e.Serial
 	}
 	if e.Kind == SuffixDropDue && k.EndedAt > 0 {
+		out = dropCopy(r, k.Aside, out)
 		*k = Keeping{Submitted: k.Submitted, Stored: k.Stored}
 		r.Copy = CopyEmpty
-		return dropCopy(r, out)
+		return out
 	}
 	if e.Epoch != r.View.Epoch || !keeps(r) {
 		return out

@@ -9,10 +9,16 @@ func onView(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	first := !r.Known
+	if HasRole(r) {
+		r.Superseded = r.View.InSync || r.Learning
+	}
+	if k := r.Keeping; k != nil && (first || keeps(r)) {
+		k.Aside = e.Recovery && suffixFate(r, e.Learnt.View) == shard.SetAside
+	}
 	out = leaveView(r, e.Learnt, out)
 	out = applyView(r, e.Learnt, e.Now, out)
 	out = adjustSuffix(r, first, e.Now, out)
-	out = adjustCopy(r, out)
+	out = adjustCopy(r, e, out)
 	forgetAfter(&r.Log.Window, max(r.Log.Submitted, r.Leading.Sequenced))
 
 	return out
@@ -154,7 +160,7 @@ func onLeaseEvent(r *State, e *Event) {
 		r.Witness.LeaseUntil = max(r.Witness.LeaseUntil, e.Until)
 	case e.Kind == LeaseCame:
 		r.LeaseUntil = max(r.LeaseUntil, e.Until)
-	case e.Kind == DrainAsked && !r.View.InSync:
+	case e.Kind == DrainAsked && !r.View.InSync && !e.Cutover:
 		// A handover needs a backup in sync, so cancel the backoff that delays the backup's readmission.
 		r.Backoff.Until = 0
 	default:
@@ -244,43 +250,6 @@ func leaveView(r *State, next *NewView, out []Effect) []Effect {
 
 	// The readmission backoff was for the previous backup, so the new backup starts without one.
 	r.Backoff = Backoff{}
-
-	return out
-}
-
-// adjustCopy creates the shard's column family if this node is a replica or the witness in the view, and otherwise
-// deletes the node's copy. A copy is deleted only while the view shows two other replicas in sync (rule R38), and never
-// while a scrub's finding that the replicas differ is unresolved (rule R28).
-func adjustCopy(r *State, out []Effect) []Effect {
-	switch {
-	case r.View.Leader == r.Self || r.View.Backup == r.Self || keeps(r):
-		missing := r.Copy == CopyMissing
-		r.Copy = CopyInUse
-		if !missing {
-			return out
-		}
-
-	case r.Copy == CopyInUse && r.View.InSync && r.Scrub.Dispute == "" && !HasUnusedSuffix(r):
-		r.Copy = CopyEmpty
-		r.Scrub = Scrub{}
-
-	default:
-		return out
-	}
-
-	return dropCopy(r, out)
-}
-
-// dropCopy deletes whatever this node has stored of the shard, by replacing its column family with an empty one.
-func dropCopy(r *State, out []Effect) []Effect {
-	clearLog(&r.Log)
-	r.Verified = false
-	out = append(out, Effect{Kind: Drop})
-
-	if r.Damage.Reason != "" {
-		r.Damage = Damage{At: r.Damage.At}
-		out = append(out, notify(r, shard.CopyRestored))
-	}
 
 	return out
 }

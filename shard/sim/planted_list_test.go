@@ -299,7 +299,7 @@ var plantedBugs = []planted{
 	{rule: "damage", name: "a corruption mark applies to later copies", test: "TestMarksSpeakOfOneCopy", unreached: "an intact copy is treated as corrupt, which costs a rebuild but loses no write", edits: []edit{
 		{"../recovery.go", "(m.Copy == at || m.Accepting)", "(m.Copy <= at || m.Accepting)"}}},
 	{rule: "damage", name: "a corrupt backup drops its data in the same epoch", seed: 22517998136852686, edits: []edit{
-		{"../replica/disk.go", "r.View.Epoch <= r.Damage.Epoch {", "r.View.Epoch < r.Damage.Epoch {"}}},
+		{"../replica/copy.go", "r.View.Epoch <= r.Damage.Epoch {", "r.View.Epoch < r.Damage.Epoch {"}}},
 	{rule: "damage", name: "a corrupt replica keeps granting leases", seed: 51, single: true, edits: []edit{
 		{"../lease/notice.go", "\t\t\ts.Damaged = e.Notice == shard.CopyDamaged\n\t\t\ts.DamagedIn = e.Epoch\n", ""}}},
 	{rule: "R1", name: "a get returns a write before the replica knows that it is stored", test: "TestAGetThatIsAheadOfTheLogWaits", unreached: "RocksDB must get a write, and two gets must run, before the loop learns that it is stored", edits: []edit{
@@ -324,9 +324,9 @@ var plantedBugs = []planted{
 	{rule: "R28", name: "a backup accepts a snapshot although only it knows of a dispute", seed: 10350, edits: []edit{
 		{"../replica/snapshot.go", "case r.Scrub.Dispute != \"\" &&", "case false &&"}}},
 	{rule: "R28", name: "a disputed replica that is corrupt is dropped", seed: 46, edits: []edit{
-		{"../replica/disk.go", "if r.Scrub.Dispute != \"\" {", "if false {"}}},
+		{"../replica/copy.go", "repairs, Disputed: r.Scrub.Dispute != \"\",", "repairs,"}}},
 	{rule: "R28", name: "a corrupt replica is dropped in favour of one from an earlier release", seed: 62, edits: []edit{
-		{"../replica/disk.go", "unverified && r.Scrub.OldPeer &&", "unverified && false &&"}}},
+		{"../replica/copy.go", "unverified && r.Scrub.OldPeer &&", "unverified && false &&"}}},
 
 	{rule: "R31", name: "a learner takes over", resize: true, seed: 38280596832649218, slow: true, edits: []edit{
 		{"../views/topology.go", "\t\tcutover := shard.View{Epoch: p.Epoch + 1,", "\t\tif learner != shard.NoNode && old == p.View && !old.InSync {\n\t\t\tstate.Views[p.Shard].Leader = learner\n\t\t}\n\t\tcutover := shard.View{Epoch: p.Epoch + 1,"}}},
@@ -370,17 +370,17 @@ var plantedBugs = []planted{
 	{rule: "R38", name: "a learner drops its copy", resize: true, seed: resizeSeeds + 4, edits: []edit{
 		{"../lease/view.go", "if learner != p.Self {", "if true {"}}},
 	{rule: "R38", name: "a copy is dropped while the shard is out of sync", resize: true, seed: 42784196460019714, slow: true, edits: []edit{
-		{"../replica/view.go", " && r.View.InSync && ", " && "}}},
+		{"../replica/copy.go", "if r.View.InSync && ", "if "}}},
 	{rule: "R39", name: "a learner is named while the shard is out of sync", resize: true, seed: resizeSeeds + 2, slow: true, edits: []edit{
 		{"../views/planner.go", "return !v.InSync }); s >= 0 {", "return false }); s >= 0 {"},
-		{"../views/topology.go", "case v.InSync && move.From", "case move.From"}}},
+		{"../views/topology.go", ":= v.InSync && move.From", ":= move.From"}}},
 
 	{rule: "R42", name: "a leader that is alone names a witness", witness: true, seed: 949133621468332102, slow: true, edits: []edit{
 		{"../lease/witness.go", "if !s.View.InSync || !p.Witnesses", "if shard.Witnessed(s.View) || !p.Witnesses"},
 		{"../views/entry.go", "old.InSync && w.Named == v.Epoch", "w.Named == v.Epoch"}}},
 	{rule: "R42", name: "a suffix is kept after its witness was released", witness: true, seed: witnessSeeds + 24, slow: true, edits: []edit{
 		{"../replica/suffix.go", "if keeps(r) && k.Named == r.View.Witness.Named {", "if k.Suffix.Named > 0 {"},
-		{"../replica/view.go", "r.View.Backup == r.Self || keeps(r):", "r.View.Backup == r.Self || r.Keeping != nil:"}}},
+		{"../replica/copy.go", "r.View.Backup == r.Self || keeps(r) {", "r.View.Backup == r.Self || r.Keeping != nil {"}}},
 	{rule: "R42", name: "the suffix is dropped in each epoch", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{
 		{"../replica/suffix.go", "keeps(r) && k.Named == r.View.Witness.Named {", "keeps(r) && k.Named == r.View.Epoch && k.Suffix.Named == 0 {"}}},
 	{rule: "R43", name: "the leader stores a write before the witness has", witness: true, seed: witnessSeeds + 16, slow: true, edits: []edit{

@@ -70,6 +70,7 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	if e.Kind == replica.ScrubDue || e.Kind == replica.ScrubCame {
 		e.Users = uint64(n.users[e.Shard])
 	}
+	e.Recovery = n.service.State.Version >= shard.RecoverySince
 	if e.SafeRepair = w.repairsSafely(n); e.Kind == replica.SnapshotBegun || e.Kind == replica.SnapshotCame {
 		w.describeRoom(n, e)
 	}

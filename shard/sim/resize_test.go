@@ -273,6 +273,7 @@ func (w *simWorld) learnTopology(n *simNode, b views.State) {
 		}
 		n.learnt[n.number] = b
 
+		n.sessions[n.number].Version = b.Version
 		lease.Assign(n.sessions, n.number, b.Views, &b.Topology, w.clock(n))
 		for peer := range w.nodes {
 			w.stepSession(n, peer, &lease.Event{Kind: lease.ViewsLearnt, Views: b.Views, Topology: b.Topology,

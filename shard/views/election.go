@@ -143,14 +143,19 @@ func hasContact(c Service, now int64) bool {
 		return now-c.leaderHeardAt < c.Timing.Forget
 	}
 
-	reachable := 0
-	for _, id := range c.Conf.Voters {
-		if id == c.Self || now-c.lastContact[shard.NodeOf(id)] < c.Timing.Forget {
-			reachable++
+	for _, voters := range [...][]uint64{c.Conf.Voters, c.Conf.VotersOutgoing} { // a joint configuration needs both
+		reachable := 0
+		for _, id := range voters {
+			if id == c.Self || now-c.lastContact[shard.NodeOf(id)] < c.Timing.Forget {
+				reachable++
+			}
+		}
+		if len(voters) > 0 && 2*reachable <= len(voters) {
+			return false
 		}
 	}
 
-	return 2*reachable > len(c.Conf.Voters)
+	return true
 }
 
 // onDiskChanged takes this node out of Raft when its disk becomes unhealthy, and brings it back when the disk recovers.

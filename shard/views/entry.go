@@ -55,6 +55,9 @@ const (
 
 	// EntrySalvagedStart is an EntryStart of a store on which an operator has just accepted the loss of some users.
 	EntrySalvagedStart
+
+	// EntryLoss accepts a loss of writes; see LossEntry.
+	EntryLoss
 )
 
 // EntryRule defines a kind of entry.
@@ -81,6 +84,8 @@ var EntryRules = map[uint64]EntryRule{
 
 	EntryConstraint:    {Since: shard.UniqueSince, Apply: applyConstraint},
 	EntrySalvagedStart: {Since: shard.UniqueSince, Apply: applySalvagedStart},
+
+	EntryLoss: {Since: shard.RecoverySince, Apply: applyLoss},
 }
 
 func applyViews(state State, numbers []uint64) (State, error) {

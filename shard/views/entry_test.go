@@ -46,6 +46,7 @@ func TestGoldenBytes(t *testing.T) {
 		"entry-constraint":      CreateEntry(7, "email"),
 		"entry-salvaged-start":  packNumbers(entryNumbers(EntrySalvagedStart, members[1], 7, 1<<60, shard.UniqueSince)),
 		"state-constrained":     packNumbers(stateNumbers(withConstraints(withIndexes(resized)))),
+		"entry-loss":            LossEntry(2, 9, 1),
 		"entry-raft":            entry,
 		"state":                 packNumbers(stateNumbers(someState())),
 		"initial-snapshot":      initial[0].Value,
@@ -63,8 +64,8 @@ func TestGoldenBytes(t *testing.T) {
 		}
 	}
 	list, err := filepath.Glob("testdata/golden/*.hex")
-	if err != nil || len(list) != len(files) || len(EntryRules) != 9 {
-		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 9 kinds", len(list), len(files), len(EntryRules))
+	if err != nil || len(list) != len(files) || len(EntryRules) != 10 {
+		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 10 kinds", len(list), len(files), len(EntryRules))
 	}
 	if b, err := readState(files["state"], shard.Layout{Nodes: 3, Shards: 6}); err != nil ||
 		fmt.Sprint(b) != fmt.Sprint(someState()) {

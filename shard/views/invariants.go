@@ -15,13 +15,14 @@ import (
 // was violated, if there is one.
 //
 // Only the simulator calls CheckStep, after every step. Production nodes do not.
-func CheckStep(before, after *Service) error {
+// accepted lists the shards and epochs for which an operator has proposed a LossEntry.
+func CheckStep(before, after *Service, accepted ...shard.Proposal) error {
 	// Check the lengths of the state's slices first, because the other checks index them.
 	if err := checkShape(&after.State, after.Layout); err != nil {
 		return err
 	}
 
-	return cmp.Or(checkStateChange(&before.State, &after.State), checkService(before, after))
+	return cmp.Or(checkStateChange(&before.State, &after.State, accepted), checkService(before, after))
 }
 
 // checkShape checks that a cluster state fits the cluster's layout.
@@ -45,10 +46,11 @@ func checkShape(state *State, l shard.Layout) error {
 		first, second := shard.Pair(l, s)
 		inPair := v.Leader == first && v.Backup == second || v.Leader == second && v.Backup == first
 		learner := shard.LearnerOf(t, s)
+		mayMove := v.InSync || (state.Version >= shard.RecoverySince && !shard.IsWitness(v, learner))
 		switch {
 		case v.Leader == v.Backup || state.Members[v.Leader] == 0 || state.Members[v.Backup] == 0:
 			return fmt.Errorf("shard %d has view %+v, but needs two nodes that have members", s, v)
-		case learner != shard.NoNode && (!v.InSync || shard.HasRole(v, learner) || state.Members[learner] == 0):
+		case learner != shard.NoNode && (!mayMove || shard.HasRole(v, learner) || state.Members[learner] == 0):
 			return fmt.Errorf("R39: shard %d has view %+v and learner %d, but a learner must be a third member, and the backup in sync", s, v, learner)
 		case shard.Witnessed(v) && (v.InSync || shard.HasRole(v, v.Witness.Node) || state.Members[v.Witness.Node] == 0):
 			return fmt.Errorf("R42: shard %d has view %+v, but a witness must be a third member, and the backup out of sync", s, v)
@@ -73,7 +75,7 @@ func checkShape(state *State, l shard.Layout) error {
 }
 
 // checkStateChange checks that a cluster state only moves forward. One step may apply many entries, or a snapshot.
-func checkStateChange(old, state *State) error {
+func checkStateChange(old, state *State, accepted []shard.Proposal) error {
 	if old.Index == 0 {
 		return nil
 	}
@@ -120,7 +122,8 @@ func checkStateChange(old, state *State) error {
 		}
 
 		leaderReplaced := state.Members[was.Leader] != old.Members[was.Leader]
-		if v.Epoch == was.Epoch+1 && v.Leader != was.Leader && !was.InSync && !leaderReplaced &&
+		isLoss := slices.Contains(accepted, shard.Proposal{Shard: s, Epoch: was.Epoch})
+		if v.Epoch == was.Epoch+1 && v.Leader != was.Leader && !was.InSync && !leaderReplaced && !isLoss &&
 			(!shard.Witnessed(v) || v.Witness != was.Witness) {
 			return fmt.Errorf("R6: shard %d: the out-of-sync backup became leader in epoch %d", s, v.Epoch)
 		}

@@ -236,6 +236,12 @@ func replaceMember(state State, member uint64) (State, string) {
 		if v.Leader == node || v.Backup == node || shard.IsWitness(v, node) { // the new view has no witness (rule R49)
 			state.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup}
 		}
+
+		// A store that rejoins with its data leaves the suffix as useful as it was.
+		suffix := shard.Stake{Better: 1, InTheWay: !sameStore || state.Version < shard.RecoverySince}
+		if shard.FateOf(suffix) == shard.Keep {
+			state.Views[s].Witness = v.Witness
+		}
 		// If the node was the shard's learner, what it had copied is lost. A new epoch removes the learner (rule R34).
 		if shard.LearnerOf(&state.Topology, s) == node {
 			state.Views[s].Epoch++

@@ -14,10 +14,11 @@ import (
 // timers they must survive pauses and elections, which on an overloaded machine recur more often than that.
 type peer struct {
 	silentSince int64 // when its member was last known to run
+	absentAt    int64 // when it had last been silent for Timing.Absent, or when this process started
 
 	// On the Raft leader.
 	voter, learner headway // of the node's stores in these roles; a member without a vote is a learner
-	leftFor        uint64  // the learner for which this node has given up the leadership, until that makes progress
+	leftFor        uint64  // the store for which this node has given up the leadership, until that makes progress
 
 	// On a follower.
 	askedAt     int64 // when its latest pre-vote request arrived
@@ -35,6 +36,7 @@ type headway struct {
 // messages may be waiting to be read.
 func watchPeers(c Service, now int64) Service {
 	unobserved := max(0, now-c.watchedAt-c.Timing.Gap)
+	started := c.watchedAt == 0
 	c.watchedAt = now
 	status := c.Raft.BasicStatus()
 	leads := status.RaftState == raft.StateLeader && !c.Unhealthy
@@ -50,6 +52,9 @@ func watchPeers(c Service, now int64) Service {
 		vacant := node >= len(c.State.Members) || c.State.Members[node] == 0
 		if vacant || (!leads && c.greeted[node]) {
 			p.silentSince = now
+		}
+		if started || (node != c.Node && now-p.silentSince >= c.Timing.Absent) {
+			p.absentAt = now
 		}
 		if !leads || !c.greeted[node] {
 			p.voter.at, p.learner.at = now, now
@@ -91,9 +96,19 @@ func isGone(c *Service, node int, now int64) bool {
 	return node != c.Node && now-c.peers[node].silentSince >= c.Timing.Gone
 }
 
-// yieldToLearner makes the Raft leader hand over if a learner makes no progress, because a learner cannot campaign
-// (rule R62). It does so only once for a learner, whose disk may be the cause.
-func yieldToLearner(c Service, now int64) Service {
+// yieldToStalled makes the Raft leader hand over if a store makes no progress, and relieveLeader cannot help it
+// (rule R62). A learner cannot campaign, and a voter that has missed a change of the nodes may ask only former voters.
+// The leader does so only once for a store, whose disk may be the cause.
+func yieldToStalled(c Service, now int64) Service {
+	for _, id := range c.Conf.Voters {
+		p := &c.peers[shard.NodeOf(id)]
+		stalled := id != c.Self && p.voter.id == id && now-p.voter.at >= 3*c.Timing.Stalled
+		if stalled && p.leftFor != id && c.State.Topology.Revision > 0 {
+			p.leftFor = id
+			return transferLeadership(c, now)
+		}
+	}
+
 	for _, id := range c.Conf.Learners {
 		p := &c.peers[shard.NodeOf(id)]
 		if p.learner.id == id && p.leftFor != id && now-p.learner.at >= c.Timing.Stalled &&

@@ -36,15 +36,13 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 	name := func(node int) string { return t.Slots[node].Name }
 	receives := func(node int) bool { return state.Members[node] != 0 && presence[node] == Present }
 
-	// If an out-of-sync backup is on a leaving node that is Gone, its shard has only one replica. Replace that backup
-	// first, and without a learner (rule R37). A backup that still responds is kept, because it catches up sooner than
-	// a new replica can be filled.
+	// A shard with only one replica in sync moves first (rule R37).
 	for i, m := range moves {
-		v := state.Views[m.Shard]
-		first := i == 0 || moves[i-1].Shard != m.Shard
-		lost := !v.InSync && t.Slots[v.Backup].Status == shard.SlotLeaving && presence[v.Backup] == Gone
-		if first && lost && receives(m.To) {
-			return PlannerStep{Entry: entryNumbers(EntryLearner, uint64(m.Shard), v.Epoch, uint64(m.To))}
+		if first := i == 0 || moves[i-1].Shard != m.Shard; !first || !receives(m.To) {
+			continue
+		}
+		if entry := urgentEntry(state, m, presence); entry != nil {
+			return PlannerStep{Entry: entry}
 		}
 	}
 
@@ -58,28 +56,34 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 			continue
 		case slices.Contains(t.Targets[s][:], learner) && presence[learner] == Gone:
 			return PlannerStep{Waiting: fmt.Sprintf("%s, which is receiving shard %d, does not respond", name(learner), s)}
-		case slices.Contains(t.Targets[s][:], learner) || presence[v.Leader] != Present || presence[v.Backup] != Present:
+		case slices.Contains(t.Targets[s][:], learner) || presence[v.Leader] != Present:
+			return PlannerStep{}
+		case v.InSync && presence[v.Backup] != Present:
 			return PlannerStep{}
 		}
 
-		renewed := shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup, InSync: true}
-		return PlannerStep{Entry: appendView(entryNumbers(EntryViews, uint64(s), v.Epoch), renewed)}
+		return PlannerStep{Entry: renewalEntry(s, v)}
 	}
 
-	if joining := shard.SlotWith(t.Slots, shard.SlotJoining); joining != shard.NoNode && state.Members[joining] == 0 {
-		return PlannerStep{Waiting: fmt.Sprintf("%s has not joined yet; it must run at %s with --join and an empty "+
-			"data directory", name(joining), t.Slots[joining].Address)}
+	for node, slot := range t.Slots {
+		if slot.Status == shard.SlotJoining && state.Members[node] == 0 {
+			return PlannerStep{Waiting: fmt.Sprintf("%s has not joined yet; it must run at %s with --join and an empty "+
+				"data directory", slot.Name, slot.Address)}
+		}
 	}
 
-	// Finish even if some shard is out of sync. If that is because a node has died for good, only the next operation
-	// can replace the node, and it cannot begin before this one ends.
+	// Finish even if some shard is out of sync, because its node may have died for good.
 	leaving := slices.IndexFunc(state.Members, func(id uint64) bool { return isLeaving(state, id) })
 	if len(moves) == 0 && leaving < 0 {
 		finished := shard.Finish(*t)
 		return PlannerStep{Entry: appendTopology(entryNumbers(EntryTopology), &finished)}
 	}
 
-	// Repairs come before moves (rule R39), and a node is removed only when every shard has two replicas without it.
+	if len(moves) == 0 && isDispensable(state, leaving, presence) {
+		return PlannerStep{Remove: state.Members[leaving]}
+	}
+
+	// Repairs come before moves (rule R39).
 	if s := slices.IndexFunc(state.Views, func(v shard.View) bool { return !v.InSync }); s >= 0 {
 		v := state.Views[s]
 		if presence[v.Leader] == Gone {
@@ -107,6 +111,67 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 	}
 
 	return PlannerStep{Remove: state.Members[leaving]}
+}
+
+// isUrgent reports whether the backup of shard s is out of sync, and has to move anyway.
+func isUrgent(t *shard.Topology, v shard.View, s int) bool {
+	return !v.InSync && v.Backup != t.Targets[s][0] && v.Backup != t.Targets[s][1]
+}
+
+// urgentEntry returns the entry that begins to replace an out-of-sync backup, or nil if the move m has to wait.
+func urgentEntry(state *State, m shard.Move, presence []Presence) []uint64 {
+	t, v := &state.Topology, state.Views[m.Shard]
+	gone := presence[v.Backup] == Gone
+
+	switch {
+	case !isUrgent(t, v, m.Shard):
+		return nil
+	case state.Version < shard.RecoverySince:
+		if !gone || t.Slots[v.Backup].Status != shard.SlotLeaving {
+			return nil
+		}
+	case slices.Max(t.Learners) != shard.NoNode || presence[v.Leader] != Present:
+		return nil
+	case shard.Witnessed(v) && !gone: // the backup catches up sooner than a new replica can be filled
+		return nil
+	case shard.Witnessed(v):
+		// No node can be both witness and learner, and a silent witness keeps the leader from draining.
+		suffix := shard.Stake{Better: 1, InTheWay: v.Witness.Node == m.To || presence[v.Witness.Node] == Gone}
+		if shard.FateOf(suffix) != shard.Keep {
+			v.Witness = shard.Witness{}
+			return renewalEntry(m.Shard, v)
+		}
+	}
+
+	return entryNumbers(EntryLearner, uint64(m.Shard), v.Epoch, uint64(m.To))
+}
+
+// renewalEntry returns the entry that gives shard s the view v in its next epoch.
+func renewalEntry(s int, v shard.View) []uint64 {
+	v.Epoch++
+	numbers := appendView(entryNumbers(EntryWitness, uint64(s), v.Epoch-1), v)
+
+	return append(numbers, uint64(v.Witness.Node), v.Witness.Named)
+}
+
+// isDispensable reports whether a leaving node without replicas can go even while other nodes are dead: it is no
+// witness, and a majority of the nodes that stay responds (rule R76).
+func isDispensable(state *State, leaving int, presence []Presence) bool {
+	staying, present := 0, 0
+	for node, member := range state.Members {
+		if member != 0 && state.Topology.Slots[node].Status != shard.SlotLeaving {
+			staying++
+			if presence[node] == Present {
+				present++
+			}
+		}
+	}
+	witnesses := slices.ContainsFunc(state.Views, func(v shard.View) bool { return shard.IsWitness(v, leaving) })
+
+	// While a leader is dead, a copy that the leaving node has not dropped may be the best one.
+	leaderless := slices.ContainsFunc(state.Views, func(v shard.View) bool { return presence[v.Leader] != Present })
+
+	return state.Version >= shard.RecoverySince && !witnesses && !leaderless && 2*present > staying
 }
 
 // plans reports whether this node, as the Raft leader, must take the next step of an operation now.

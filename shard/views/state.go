@@ -25,8 +25,8 @@ type State struct {
 	// Views holds the view of each shard.
 	//
 	// Invariant: a view's leader and backup are two nodes that have members. A view changes only to a later epoch. An
-	// out-of-sync backup becomes leader in the next epoch only if the view keeps its witness, or if the leader's store
-	// is replaced (rules R6, R13).
+	// out-of-sync backup becomes leader in the next epoch only if the view keeps its witness, if the leader's store
+	// is replaced, or if a loss is accepted (rules R6, R13, R75).
 	Views []shard.View
 
 	// Members holds the member id of each node's store, or 0 for an empty slot or a node that has not joined. A member
@@ -47,8 +47,8 @@ type State struct {
 
 	// Topology is zero until an operator first changes the nodes.
 	//
-	// Invariant: its revision grows whenever it changes. It has a slot for each node. A shard has a learner only while
-	// its backup is in sync, and loses it only in a new epoch (rule R34).
+	// Invariant: its revision grows whenever it changes. It has a slot for each node. A shard loses its learner only
+	// in a new epoch (rule R34).
 	Topology shard.Topology
 
 	// Indexes is the set of enabled secondary indexes, which every replica builds and maintains.

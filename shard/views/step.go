@@ -34,8 +34,9 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 			c, out = changeVotes(c, steps, e.Now, out)
 		}
 		if mayChangeConf(&c, e.Now) {
-			c = yieldToLearner(c, e.Now)
+			c = yieldToStalled(c, e.Now)
 		}
+		c = leaveJoint(c, e.Now)
 		c = raiseVersion(c, e.Now)
 		c = enableFirstIndexes(c, e.Now)
 		if plans(&c, e.Now) {

@@ -40,9 +40,9 @@ func applyTopology(state State, numbers []uint64) (State, error) {
 	return state, nil
 }
 
-// applyLearner begins the next move of a shard, if the shard's epoch is unchanged. If the backup is in sync, the
-// receiving node becomes the shard's learner. If the backup is out of sync and leaving, the receiving node replaces it
-// immediately, and is then repaired like any backup (rule R37).
+// applyLearner begins the next move of a shard, if the shard's epoch is unchanged. The receiving node becomes the
+// shard's learner. Before shard.RecoverySince, it instead replaces a backup that is out of sync and leaving immediately,
+// and is then repaired like any backup (rule R37).
 func applyLearner(state State, numbers []uint64) (State, error) {
 	if len(numbers) != 3 || numbers[0] >= uint64(len(state.Views)) {
 		return state, fmt.Errorf("%w: the Raft entry that names a learner is %v, expected a shard, an epoch and a node",
@@ -57,13 +57,17 @@ func applyLearner(state State, numbers []uint64) (State, error) {
 		return state, nil
 	}
 
+	keepsBackup := state.Version >= shard.RecoverySince
+	ordinary := v.InSync && move.From == v.Backup
+	urgent := keepsBackup && isUrgent(t, v, s) && !shard.IsWitness(v, move.To)
+
 	switch {
-	case v.InSync && move.From == v.Backup && slices.Max(t.Learners) == shard.NoNode: // one move at a time (rule R39)
+	case (ordinary || urgent) && slices.Max(t.Learners) == shard.NoNode: // one move at a time (rule R39)
 		t.Revision++
 		t.Learners = slices.Clone(t.Learners)
 		t.Learners[s] = move.To
 
-	case !v.InSync && t.Slots[v.Backup].Status == shard.SlotLeaving:
+	case !keepsBackup && !v.InSync && t.Slots[v.Backup].Status == shard.SlotLeaving:
 		state.Views = slices.Clone(state.Views)
 		state.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: move.To}
 	}

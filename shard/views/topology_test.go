@@ -199,7 +199,7 @@ func TestNextStep(t *testing.T) {
 		{"a learner is being filled", func(*State) {}, [5]Presence{}, PlannerStep{}},
 		{"the learner is gone", func(*State) {}, [5]Presence{3: Gone}, PlannerStep{Waiting: "d, which is receiving shard 2"}},
 		{"a cancelled move", cancelled, [5]Presence{},
-			PlannerStep{Entry: appendView(entryNumbers(EntryViews, 2, 9), shard.View{Epoch: 10, Leader: 2, InSync: true})}},
+			PlannerStep{Entry: entryNumbers(EntryWitness, 2, 9, 10, 2, 0, 1, 0, 0)}},
 		{"a cancelled move while a takeover may be under way", cancelled, [5]Presence{2: Late}, PlannerStep{}},
 		{"the leader must move", noLearner, [5]Presence{}, PlannerStep{Waiting: "a is handing shard 0 over to b"}},
 		{"the backup must move", handedOver(true), [5]Presence{}, PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},

@@ -73,7 +73,7 @@ func nextVoteChange(c *Service, now int64) []*raftpb.ConfChangeSingle {
 			return []*raftpb.ConfChangeSingle{confStep(makeVoter, id)}
 
 		// A new store replaces its node's previous one (rule R13), and votes unless that had lost its vote.
-		case losesWrites || responds(c, node, now):
+		case losesWrites || responds(c, node, now) || awaitsTakeover(c, id, now):
 		case slices.Contains(c.Conf.Learners, previous):
 			return []*raftpb.ConfChangeSingle{confStep(makeLearner, id), confStep(removeStore, previous)}
 		default:
@@ -87,6 +87,31 @@ func nextVoteChange(c *Service, now int64) []*raftpb.ConfChangeSingle {
 	}
 
 	return nil
+}
+
+// awaitsTakeover reports whether a new store must wait although "node accept-loss" was run on it. The backup of a shard
+// that its node led has had no chance yet to save the witness's writes (rule R74).
+func awaitsTakeover(c *Service, id uint64, now int64) bool {
+	if shard.GenerationOf(id) != shard.Displaces || c.State.Version < shard.RecoverySince {
+		return false
+	}
+
+	return slices.ContainsFunc(c.State.Views, func(v shard.View) bool {
+		suffix := shard.Stake{Empty: !shard.Witnessed(v), InTheWay: now-c.peers[v.Backup].absentAt >= c.Timing.Gone}
+		return v.Leader == shard.NodeOf(id) && shard.FateOf(suffix) == shard.Keep
+	})
+}
+
+// leaveJoint makes the Raft leader end a joint configuration that has lasted too long. Raft drops its own proposal
+// during a transfer of the leadership, and repeats it only when it next applies an entry.
+func leaveJoint(c Service, now int64) Service {
+	overdue := len(c.Conf.GetVotersOutgoing()) > 0 && now-max(c.nextConfChange, c.electedAt) >= c.Timing.Stalled
+	if overdue && !c.Unhealthy && c.Raft.BasicStatus().RaftState == raft.StateLeader {
+		c.nextConfChange = now
+		_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{})
+	}
+
+	return c
 }
 
 // changeVotes makes the Raft leader propose a membership change. A leader that would lose its vote transfers its

@@ -1,0 +1,127 @@
+package replica
+
+import "tandem/shard"
+
+// Describe returns what a node has of a shard, given its number of users. Of a corrupt or discarded copy it knows only
+// the health, so the caller must measure what can be read.
+func Describe(r *State, users uint64) shard.KnownCopy {
+	switch {
+	case r.Damage.Reason == shard.Discarded:
+		return shard.KnownCopy{Health: shard.CopyDiscarded}
+	case r.Damage.Reason != "":
+		return shard.KnownCopy{Health: shard.CopyCorrupt}
+	}
+
+	c := shard.KnownCopy{Health: shard.CopyIntact, Stranded: shard.WhyNoTakeover(r.Backing.Fetch.Fit) != ""}
+	if last := r.Log.Submitted; last > 0 { // otherwise any users are those of an unfinished snapshot
+		c.At, c.Users = shard.Position{Epoch: shard.EpochAt(r.Log.History, last), LSN: last}, users
+	}
+	if shard.IsSalvaged(r.Log.History, c.At.LSN) {
+		c.Health = shard.CopySalvaged
+	}
+	if k := r.Keeping; k != nil {
+		c.Suffix = shard.Position{Epoch: shard.EpochAt(k.Suffix.History, k.Suffix.End), LSN: k.Suffix.End}
+	}
+
+	return c
+}
+
+// adjustCopy creates the shard's column family if this node is a replica or the witness in the view. Otherwise it
+// gives up the node's former copy, once two other replicas are in sync (rule R38). A view also stays in sync if both
+// its nodes die, so they must be connected.
+func adjustCopy(r *State, e *Event, out []Effect) []Effect {
+	if r.View.Leader == r.Self || r.View.Backup == r.Self || keeps(r) {
+		missing := r.Copy == CopyMissing
+		r.Copy = CopyInUse
+		if missing {
+			return dropCopy(r, false, out)
+		}
+		return out
+	}
+	if r.Copy != CopyInUse || HasUnusedSuffix(r) {
+		return out
+	}
+
+	former := shard.Stake{Disputed: r.Scrub.Dispute != "", Unmatched: e.Recovery && !r.Superseded && r.Log.Submitted > 0}
+	for _, node := range [...]int{r.View.Leader, r.View.Backup} {
+		if r.View.InSync && (linkTo(r, node).Stream != 0 || !e.Recovery) {
+			former.Better++
+		}
+	}
+	fate := shard.FateOf(former)
+	if fate == shard.Keep {
+		return out
+	}
+
+	r.Copy = CopyEmpty
+	r.Scrub = Scrub{}
+
+	return dropCopy(r, fate == shard.SetAside, out)
+}
+
+// suffixFate returns what becomes of a witness's suffix if the view next ends its naming. The node may be named again
+// at any time, so it cannot keep the suffix.
+func suffixFate(r *State, next shard.View) shard.Fate {
+	leaderRemains := r.Known && next.Leader == r.View.Leader && linkTo(r, next.Leader).Stream != 0
+
+	return shard.FateOf(shard.Stake{InTheWay: true, Better: shard.Copies(next.InSync || leaderRemains, next.InSync)})
+}
+
+// dropCopy deletes whatever this node has stored of the shard, by replacing its column family with an empty one.
+func dropCopy(r *State, aside bool, out []Effect) []Effect {
+	clearLog(&r.Log)
+	r.Verified = false
+	out = append(out, Effect{Kind: Drop, Aside: aside})
+
+	if r.Damage.Reason != "" {
+		r.Damage = Damage{At: r.Damage.At}
+		out = append(out, notify(r, shard.CopyRestored))
+	}
+
+	return out
+}
+
+// dropCorruptCopy deletes a corrupt replica's data, so that the leader can rebuild it. It waits until nothing depends
+// on the data: the replica must be an out-of-sync backup without a witness, in a later epoch than the one in which the
+// corruption was found.
+func dropCorruptCopy(r *State, e *Event, out []Effect) []Effect {
+	if !HasRole(r) {
+		return out
+	}
+
+	if r.Damage.Epoch == 0 {
+		r.Damage.Epoch = r.View.Epoch
+		out = append(out, Effect{Kind: Notify, Notice: shard.CopyDamaged, Epoch: r.Damage.Epoch})
+	}
+	if r.View.Leader == r.Self || !shard.Alone(r.View) || r.View.Epoch <= r.Damage.Epoch {
+		return out
+	}
+
+	// Keep the data if a scrub has found that the two replicas differ (a dispute), because this replica may hold the
+	// only copy of some users. Also keep it if the replicas were never compared and the peer runs a release without
+	// scrubs. Such a release could lose users in a rebuild, so the peer's replica may be incomplete (rule R28).
+	unverified := r.Scrub.Compared == 0 && r.Damage.Reason != shard.Discarded
+	if unverified && r.Scrub.OldPeer && r.Scrub.Dispute == "" {
+		r.Scrub.Dispute = "the replica on " + r.Name + " is corrupt, and the one on " + r.Peer +
+			" cannot be verified because that node ran an earlier release"
+	}
+
+	// The view does not show that the leader still has its data. Its request to begin the repair does.
+	repairs := r.Inquiry.Newest.Epoch == r.View.Epoch || !e.Recovery
+	fate := shard.FateOf(shard.Stake{Better: shard.Copies(repairs), InTheWay: repairs, Disputed: r.Scrub.Dispute != "",
+		Unmatched: e.Recovery && !r.Learning})
+	if fate == shard.Keep {
+		return out
+	}
+
+	// Wait until the peer connects, because only then is it known whether the peer's release supports scrubs.
+	if unverified && r.Stream.Number == 0 {
+		return out
+	}
+
+	r.Damage = Damage{At: r.Damage.At}
+	clearLog(&r.Log)
+	r.Backing = Backing{Asked: r.Backing.Asked}
+
+	return append(out, Effect{Kind: Drop, Aside: fate == shard.SetAside}, notify(r, shard.CopyRestored))
+}

@@ -1,0 +1,43 @@
+package views
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/shard"
+)
+
+// LossEntry returns the Raft log entry with which an operator lets the copy on the node keep lead shard s, although it
+// may lack acknowledged writes (rule R75). It applies only in the epoch in which the copies were compared.
+func LossEntry(s int, epoch uint64, keep int) []byte {
+	return packNumbers(entryNumbers(EntryLoss, uint64(s), epoch, uint64(keep)))
+}
+
+func applyLoss(state State, numbers []uint64) (State, error) {
+	if len(numbers) != 3 || numbers[0] >= uint64(len(state.Views)) || numbers[2] >= uint64(len(state.Members)) {
+		return state, fmt.Errorf("%w: the Raft entry that accepts a loss is %v, expected a shard, an epoch and a node",
+			ErrState, numbers)
+	}
+
+	before := state.Views
+	v, keep := before[numbers[0]], int(numbers[2])
+	outside := !shard.HasRole(v, keep)
+	if v.Epoch != numbers[1] || state.Members[keep] == 0 || (outside && state.Topology.Revision == 0) {
+		return state, nil
+	}
+
+	pair := shard.RecoveredPair([2]int{v.Leader, v.Backup}, shard.Winner{Node: keep})
+	state.Views = slices.Clone(before)
+	state.Views[numbers[0]] = shard.View{Epoch: v.Epoch + 1, Leader: pair[0], Backup: pair[1]}
+	state.Constraints = recheck(&state, state.Constraints.Revision)
+	state.Topology = clearLearners(state.Topology, before, state.Views)
+
+	if t := &state.Topology; outside { // the shard has to move back
+		t.Revision++ // invalidates a proposal to finish the running operation
+		if t.Operation.Kind == shard.NoOperation {
+			t.Operation = shard.Operation{Kind: shard.Rebalance, Replicas: 1, FormerRing: t.Ring, FormerTargets: t.Targets}
+		}
+	}
+
+	return state, nil
+}
