@@ -139,7 +139,12 @@ func (w *simWorld) operate() {
 	switch {
 	case state.Version < w.nodes[0].maxVersion: // so that one version's rules hold for a whole operation
 	case t.Operation.Kind == shard.NoOperation && (!w.loadEnded || dead >= 0):
-		w.propose(shard.Plan(t, w.drawIntent(&t, dead)))
+		in := w.drawIntent(&t, dead)
+		if state.Version >= shard.RecoverySince {
+			w.begin(t, in, up)
+		} else {
+			w.propose(shard.Plan(t, in))
+		}
 	case dead >= 0 && (dead != joining || w.chance(20)):
 		w.counters["resize: a lost node gets a new machine during an operation"]++
 		n := w.nodes[dead]
@@ -148,16 +153,42 @@ func (w *simWorld) operate() {
 		w.boot(dead)
 	case changesMind && canSupersede && w.chance(40):
 		in := shard.Intent{Kind: shard.ReplaceNode, Leaving: t.Slots[joining].Name, Name: fmt.Sprint("new-", t.Revision)}
-		if shard.CheckDeparture(&t, state.Views, up, in.Leaving) == nil {
+		if w.begin(t, in, up) {
 			w.counters["resize: a joining node is superseded"]++
-			w.propose(shard.Plan(t, in))
 		}
 	case changesMind:
-		if undone, err := shard.Cancel(t, state.Views, state.Members, up); err == nil {
-			w.counters["resize: a cancellation is requested"]++
-			w.propose(undone)
-		}
+		w.cancel(t, up)
 	}
+}
+
+// begin asks for an operation as a node's command does, and reports whether it was accepted.
+func (w *simWorld) begin(t shard.Topology, in shard.Intent, up []bool) bool {
+	in.Address = in.Name
+	t, err := shard.Begin(t, in, w.newest().Views, up, w.newest().Version)
+	if err != nil {
+		w.tracef("%+v: %v", in, err)
+		return false
+	}
+
+	w.propose(t)
+	return true
+}
+
+// cancel is like begin, but undoes the running operation.
+func (w *simWorld) cancel(t shard.Topology, up []bool) bool {
+	state := w.newest()
+	undone, err := shard.Undo(t, state.Views, state.Members)
+	if state.Version < shard.RecoverySince {
+		undone, err = shard.Cancel(t, state.Views, state.Members, up)
+	}
+	if err != nil {
+		w.tracef("cancel: %v", err)
+		return false
+	}
+
+	w.counters["resize: a cancellation is requested"]++
+	w.propose(undone)
+	return true
 }
 
 // drawIntent draws an operation that is possible. If a node is dead, the operation drains or replaces it.

@@ -32,6 +32,7 @@ var (
 	simIndex       = flag.Bool("sim.index", false, "run the seeds in which indexes are created, queried and dropped")
 	simAttributes  = flag.Bool("sim.attributes", false, "run the seeds in which clients write attributes and replace users")
 	simConstraints = flag.Bool("sim.unique", false, "run the seeds in which clients race for unique values")
+	simLatest      = flag.Bool("sim.latest", false, "run the seeds that activate the latest protocol version")
 	simStride      = flag.Uint64("sim.stride", 0, "the distance between seeds; 32 from seed 26 selects the runs with an operator's command")
 	simVariants    = flag.Bool("sim.variants", false, "run the variants of the first seed: the same plan with different random draws")
 	simFault       = flag.String("sim.fault", "", "run only single-fault seeds that inject the fault with this name")
@@ -76,6 +77,7 @@ func matchesFault(seed uint64, f fault) bool {
 	if f == "" {
 		return true
 	}
+	seed &^= latestSeeds
 	p := planOf(seed, rand.New(rand.NewPCG(seed, 17)), rand.New(rand.NewPCG(seed, 23)))
 	return p.single && p.faults[0] == f
 }
@@ -138,7 +140,7 @@ func TestSim(t *testing.T) {
 	began := time.Now()
 	report := runSeeds(0, fixed, 1, 0, 1)
 	report.log(t, time.Since(began), false)
-	from := uint64(time.Now().UnixMilli()) * 1000 &^ uniqueSeeds // the date must not switch constraints on
+	from := uint64(time.Now().UnixMilli())*1000&^uniqueSeeds | latestSeeds // the date must not switch constraints on
 	t.Logf("new seeds, starting at %d", from)
 	began = time.Now()
 	report = runSeeds(from, 1000, 1, fresh, 1)
@@ -249,6 +251,9 @@ func TestSimUnique(t *testing.T) {
 // TestSimMany is the test that "make sim" runs. Without flags it runs only a few seeds.
 func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)
+	if *simLatest {
+		from |= latestSeeds
+	}
 	if *simResize {
 		from |= resizeSeeds
 	}
@@ -326,7 +331,7 @@ func TestSimSameTrace(t *testing.T) {
 
 // TestSimCommands runs each of the operator's commands, with and without witnesses.
 func TestSimCommands(t *testing.T) {
-	for _, first := range []uint64{26, witnessSeeds + 26} {
+	for _, first := range []uint64{26, latestSeeds + witnessSeeds + 26} {
 		began := time.Now()
 		report := runSeeds(first, uint64(len(commands)), 32, 0, 1)
 		report.log(t, time.Since(began), false)

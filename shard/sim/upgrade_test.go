@@ -10,6 +10,10 @@ import (
 	"tandem/shard/views"
 )
 
+// latestSeeds is a bit in a seed. Runs that have it activate the latest protocol version, unless they are about an
+// upgrade. It combines with the other kinds of seeds, and does not alter their plans.
+const latestSeeds = 1 << 42
+
 // entryRenew is an entry kind of the next protocol version, which exists only in the simulator. It increments a shard's
 // epoch if the epoch still has the given value.
 const entryRenew = 50
@@ -42,6 +46,10 @@ func (w *simWorld) load(n *simNode) {
 	}
 	if w.hasUnique() {
 		n.maxVersion = shard.UniqueSince
+	}
+	upgrading := w.plan.raise > 0 || w.plan.oldPeers || w.seed%16 == 6
+	if w.seed&latestSeeds != 0 && (n.maxVersion >= shard.SafeRepairSince || !w.plan.resizes && !upgrading) {
+		n.maxVersion = shard.RecoverySince
 	}
 	timing.RaiseAfter = max(w.plan.raise, ms)
 	for {

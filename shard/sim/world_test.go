@@ -282,11 +282,11 @@ const variantStride = 1 << 52
 
 // newSim makes a cluster that is about to be bootstrapped.
 func newSim(seed uint64, trace io.Writer, only int) *simWorld {
-	base := seed % variantStride
+	base := seed % variantStride &^ latestSeeds
 	rng, times := rand.New(rand.NewPCG(base, 17)), rand.New(rand.NewPCG(base, 23))
 	plan := planOf(base, rng, times)
-	if seed != base {
-		rng = rand.New(rand.NewPCG(seed, 17))
+	if seed >= variantStride {
+		rng = rand.New(rand.NewPCG(seed&^latestSeeds, 17))
 	}
 
 	w := &simWorld{seed: seed, rng: rng, times: times, files: rand.New(rand.NewPCG(seed, 37)), plan: plan, trace: trace, only: only,
