@@ -80,6 +80,7 @@ func startLoops(loaded startup.Loaded) {
 	go disk.RunWALIndex(storage, loaded.IndexPoints)
 	go leadership.RunBroadcast(node, &wiring.Clients, wiring.Views.States[bus.ForGateways])
 	go status.RunRepairProgress(node, handles)
+	go status.RunMeasuring(node, handles, storage)
 	go walk.RunScrub(node, handles, verdicts)
 	go walk.RunIndexer(node, handles, storage)
 	go reserve.RunWalks(wiring)

@@ -24,6 +24,9 @@ type Storage struct {
 	Disk       chan []store.Part // writes for the WAL; a part is one shard's share of a WAL batch
 	Fetches    chan []Fetch      // users to read from files
 
+	Measure  chan int                                    // shards whose corrupt copy status.RunMeasuring should read
+	Measured *atomic.Pointer[map[uint32]shard.KnownCopy] // its results, by column family id
+
 	RocksDB       chan RocksDBWork      // WAL batches to apply to RocksDB
 	Priority      chan int              // shards whose queued writes RocksDB should apply first
 	Written       chan []StoredPosition // one slot: each shard's last position written to RocksDB

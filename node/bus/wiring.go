@@ -166,6 +166,8 @@ func NewWiring(node Node) *Wiring {
 			Corruption:     make(chan CorruptionReport, l.Shards+1),
 			Disk:           make(chan []store.Part, 2*replica.MaxPending*l.Shards),
 			Fetches:        make(chan []Fetch, 64),
+			Measure:        make(chan int, l.Shards),
+			Measured:       published(&map[uint32]shard.KnownCopy{}),
 			RocksDB:        make(chan RocksDBWork, RocksDBQueueSize),
 			Priority:       make(chan int, 1<<10),
 			Written:        make(chan []StoredPosition, 1),

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -33,7 +32,7 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 	}
 
 	for _, s := range shards {
-		path := filepath.Join(d.path, fmt.Sprintf("left-of-%02d.json", s))
+		path := store.LeftoverPath(d.path, s)
 		reason := d.marks[s].Reason
 		source := d.db
 		if unreadable[s] != "" {
@@ -86,7 +85,7 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 // shows as a replica without an epoch history. Without either sign, a file at path is from an earlier corruption, and
 // is ignored.
 func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftover, error) {
-	text, err := os.ReadFile(path)
+	_, err := os.Stat(path)
 	saved := !errors.Is(err, fs.ErrNotExist)
 
 	switch {
@@ -98,16 +97,13 @@ func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftove
 	case !store.HasShard(source, s): // none of the shard's files is readable
 		return store.Leftover{Unread: 256}, nil
 	default:
-		left, hasHistory, metaErr := store.ReadLeftover(source, s)
+		left, hasHistory, metaErr := store.ReadLeftover(source, s, true)
 		if !saved || metaErr != nil || hasHistory {
 			return left, nil
 		}
 	}
 
-	left := store.Leftover{Kept: true}
-	if err == nil {
-		err = store.Unseal(text, &left)
-	}
+	left, err := store.LoadLeftover(path)
 	if err != nil {
 		return left, fmt.Errorf("%w: cannot read the data of shard %d that an interrupted run saved: %w",
 			store.ErrDataDir, s, err)

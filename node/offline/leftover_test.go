@@ -108,7 +108,7 @@ func TestBothNodesAcceptALossAtDifferentPositions(t *testing.T) {
 		db := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2).DB
 		identity := store.Identity{Node: name, Ring: "db-0,db-1,db-2", Shards: nodetest.Layout.Shards}
 		writeErr := writeReplica(dataDir{db: db, identity: identity}, 2, store.Leftover{Epoch: 3, Last: 9})
-		stored, _, err := store.ReadLeftover(db, 2)
+		stored, _, err := store.ReadLeftover(db, 2, true)
 		if err = errors.Join(writeErr, err); err != nil {
 			t.Fatal(err)
 		}

@@ -31,6 +31,9 @@ func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]sh
 	if err = store.InUse(dir); err != nil {
 		return nil, nil, err
 	}
+	if err := store.RemoveExtracts(dir); err != nil {
+		log.Warn("cannot remove temporary files", "error", err)
+	}
 	if freed, err := store.YieldWAL(dir); err != nil {
 		log.Warn("the disk is short of room, but no WAL could be removed", "error", err)
 	} else if freed > 0 {

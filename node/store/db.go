@@ -24,6 +24,7 @@ type DB struct {
 	raft       *family                  // the column family of Raft's saved state
 	raftID     uint32
 	options    *grocksdb.Options
+	uncached   *grocksdb.Options // for extracts: without a block cache, and tolerating unreadable files
 	read       *grocksdb.ReadOptions
 	cachedRead *grocksdb.ReadOptions // reads from memory only
 	rawRead    *grocksdb.ReadOptions // ignores range deletions, so that no read error is lost (see UnreadableShards)

@@ -152,6 +152,7 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 		families:   make([]atomic.Pointer[family], c.Shards),
 		staged:     make([]atomic.Pointer[family], c.Shards),
 		options:    o,
+		uncached:   databaseOptions(Options{}),
 		read:       grocksdb.NewDefaultReadOptions(),
 		cachedRead: grocksdb.NewDefaultReadOptions(),
 		rawRead:    grocksdb.NewDefaultReadOptions(),
@@ -159,6 +160,7 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 		probeRead:  grocksdb.NewDefaultReadOptions(),
 		write:      grocksdb.NewDefaultWriteOptions(),
 	}
+	db.uncached.SetParanoidChecks(false)
 	db.write.DisableWAL(true)                     // the node has its own WAL
 	db.write.SetIgnoreMissingColumnFamilies(true) // a batch may refer to a replica that was dropped since
 	db.cachedRead.SetReadTier(grocksdb.BlockCacheTier)

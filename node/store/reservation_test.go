@@ -80,7 +80,7 @@ func TestReservationsOfASnapshotAreCountedAndOutliveTheIndexes(t *testing.T) {
 	if got, cursor, err := readRecords(db); err != nil || !slices.Equal(got, want) || Total(cursor.Counts) != 0 {
 		t.Errorf("got %+v, %v; want %+v and no users", got, err, want)
 	}
-	if left, _, err := ReadLeftover(db, 0); err != nil || !slices.Equal(left.Reservations, want) || left.Last != 5 {
+	if left, _, err := ReadLeftover(db, 0, true); err != nil || !slices.Equal(left.Reservations, want) || left.Last != 5 {
 		t.Errorf("leftover: got %+v, %v; want the reservations, up to LSN 5", left, err)
 	}
 

@@ -153,7 +153,7 @@ func flipIn(t *testing.T, path string, at int) {
 func corruptCopy(t *testing.T, db DB, name string, at int) DB {
 	t.Helper()
 	dir := t.TempDir()
-	if err := linkFiles(db.dir, dir); err != nil {
+	if err := linkFiles(db.dir, dir, ""); err != nil {
 		t.Fatal(err)
 	}
 
@@ -337,7 +337,7 @@ func TestSalvageKeepsTheOrderOfLevels(t *testing.T) {
 		if err != nil {
 			t.Fatalf("level %d: %v", level, err)
 		}
-		left, _, err := ReadLeftover(db, 0)
+		left, _, err := ReadLeftover(db, 0, true)
 		if err != nil {
 			t.Fatalf("level %d: %v", level, err)
 		}
@@ -354,7 +354,7 @@ func TestSalvageKeepsTheOrderOfLevels(t *testing.T) {
 			}
 		}
 
-		tables, _, err := listTables(corrupt.dir, corrupt.options)
+		tables, _, err := listTables(corrupt.dir, corrupt.options, []string{"default", familyName(0)})
 		if err != nil || len(tables) != len(db.rocks.GetLiveFilesMetaData())+1 {
 			t.Errorf("level %d: the store has %d files, want one more than its copy: %v", level, len(tables), err)
 		}

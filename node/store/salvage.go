@@ -14,8 +14,6 @@ import (
 	"strings"
 
 	"github.com/linxGnu/grocksdb"
-
-	"tandem/shard"
 )
 
 // Salvage copies the store in directory from to directory to, leaving out the unreadable table files. The copy
@@ -24,29 +22,33 @@ import (
 // RocksDB's own repair is no substitute. It puts all files on level 0, where files are ordered by their sequence
 // numbers. The sequence number ranges of compacted files overlap, so the repair fails, or older values hide newer ones.
 func Salvage(from, to string) error {
-	if err := linkFiles(from, to); err != nil {
+	if err := linkFiles(from, to, ""); err != nil {
 		return err
 	}
 
 	options := databaseOptions(Options{Data: to, CacheMB: 8})
 	options.SetParanoidChecks(false)
-	tables, families, err := listTables(to, options)
+	names, err := grocksdb.ListColumnFamilies(options, to)
 	if err != nil {
-		return fmt.Errorf("%w: listing the table files: %w", ErrStore, err)
+		return fmt.Errorf("%w: listing the column families: %w", ErrStore, err)
 	}
 
-	current, err := os.ReadFile(filepath.Join(to, "CURRENT"))
+	return omitUnreadable(to, options, names)
+}
+
+// omitUnreadable removes the unreadable table files of the named column families from the manifest in dir.
+func omitUnreadable(dir string, options *grocksdb.Options, names []string) error {
+	tables, families, err := listTables(dir, options, names)
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(to, strings.TrimSpace(string(current)))
-	manifest, err := os.ReadFile(path)
+	name, manifest, err := readManifest(dir)
 	if err != nil {
 		return err
 	}
 
 	for _, table := range tables {
-		readable, err := isReadable(to, table.Name, options)
+		readable, err := isReadable(dir, table.Name, options)
 		if err != nil {
 			return fmt.Errorf("%w: checking %s: %w", ErrStore, table.Name, err)
 		}
@@ -61,19 +63,29 @@ func Salvage(from, to string) error {
 		manifest = appendDeletion(manifest, families[table.ColumnFamilyName], table.Level, number)
 	}
 
-	return WriteFileAtomic(path, manifest) // a new file replaces the hard link, so the original is unchanged
+	// A new file replaces the hard link, so the original is unchanged.
+	return WriteFileAtomic(filepath.Join(dir, name), manifest)
 }
 
-// listTables returns the table files of a store and the ids of its column families by name, without changing the store.
-func listTables(dir string, options *grocksdb.Options) ([]grocksdb.LiveFileMetadata, map[string]uint32, error) {
-	names, err := grocksdb.ListColumnFamilies(options, dir)
+// readManifest returns the name and the contents of a store's current manifest.
+func readManifest(dir string) (name string, manifest []byte, err error) {
+	current, err := os.ReadFile(filepath.Join(dir, "CURRENT"))
 	if err != nil {
-		return nil, nil, err
+		return "", nil, err
 	}
+	name = strings.TrimSpace(string(current))
+	manifest, err = os.ReadFile(filepath.Join(dir, name))
+
+	return name, manifest, err
+}
+
+// listTables returns the table files and the ids of the named column families, without changing the store.
+func listTables(dir string, options *grocksdb.Options,
+	names []string) ([]grocksdb.LiveFileMetadata, map[string]uint32, error) {
 	perFamily := slices.Repeat([]*grocksdb.Options{options}, len(names))
 	db, handles, err := grocksdb.OpenDbForReadOnlyColumnFamilies(options, dir, names, perFamily, false)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, fmt.Errorf("%w: listing the table files: %w", ErrStore, err)
 	}
 	defer db.Close()
 
@@ -151,126 +163,25 @@ func LinkedCopy(dir string) (string, error) {
 		return "", err
 	}
 
-	return linked, linkFiles(dir, linked)
+	return linked, linkFiles(dir, linked, "")
 }
 
-// linkFiles hard-links the regular files of one directory into another, except RocksDB's lock.
-func linkFiles(from, to string) error {
+// linkFiles hard-links the regular files of one directory whose names end in suffix into another, except RocksDB's
+// lock and those that are there already.
+func linkFiles(from, to, suffix string) error {
 	entries, err := os.ReadDir(from)
 
 	errs := []error{err}
 	for _, entry := range entries {
-		if !entry.Type().IsRegular() || entry.Name() == "LOCK" {
+		if !entry.Type().IsRegular() || entry.Name() == "LOCK" || !strings.HasSuffix(entry.Name(), suffix) {
 			continue
 		}
 
 		err := os.Link(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name()))
-		if !errors.Is(err, fs.ErrNotExist) { // RocksDB may have removed a log file after a flush
+		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) { // RocksDB may have just removed it
 			errs = append(errs, err)
 		}
 	}
 
 	return errors.Join(errs...)
-}
-
-// Leftover is the data that can still be read from a corrupt shard. It is saved as JSON under these field names.
-type Leftover struct {
-	Users       []shard.Record
-	Epoch, Last uint64 // epoch and LSN of the last known write
-	Unread      int    // number of buckets with a read error, or with fewer users than their stored count
-	Beyond      uint64 // number of users in excess of their buckets' counts, a sign that deleted users reappeared
-
-	Reservations []shard.Record `json:",omitempty"` // the check after the loss rebuilds the unreadable ones
-
-	Kept bool `json:"-"` // the data was loaded from a file that an earlier "node accept-loss" saved
-}
-
-// ReadLeftover reads as much of corrupt shard s as possible. hasHistory reports whether the shard's metadata records
-// any epoch.
-//
-// An error means that the metadata is unreadable. left is still usable then, with two caveats: Epoch and Last may
-// reflect only the newest user found, and the users have not been checked against the bucket counts.
-func ReadLeftover(db DB, s int) (left Leftover, hasHistory bool, err error) {
-	scan := OpenScan(db, s)
-	defer func() { CloseScan(scan) }()
-
-	var found Buckets
-	var failed [len(found)]bool
-	for bucket := range len(found) {
-		err := WalkScan(scan, []byte{shard.UserPrefix, byte(bucket)}, func(key, value []byte) bool {
-			id, isUser := shard.KeyID(key)
-			if !isUser || key[1] != byte(bucket) {
-				return false
-			}
-
-			user, err := DecodeValue(value)
-			if err != nil {
-				return true
-			}
-			user.ID = id
-			left.Users = append(left.Users, user)
-			found[bucket]++
-
-			return true
-		})
-
-		// An iterator's error is permanent, so the next bucket needs a new scan.
-		if err != nil {
-			failed[bucket] = true
-			CloseScan(scan)
-			scan = OpenScan(db, s)
-		}
-	}
-
-	left.Reservations = readableReservations(db, s)
-	for _, records := range [][]shard.Record{left.Users, left.Reservations} {
-		for _, r := range records {
-			if r.Epoch > left.Epoch || r.Epoch == left.Epoch && r.LSN > left.Last {
-				left.Epoch, left.Last = r.Epoch, r.LSN
-			}
-		}
-	}
-
-	var meta Meta
-	err = WalkScan(scan, []byte{MetaPrefix}, func(key, value []byte) bool {
-		AddMeta(&meta, key, value)
-		return key[0] == MetaPrefix
-	})
-	left.Last = max(left.Last, meta.Last)
-	for _, first := range meta.History {
-		left.Epoch = max(left.Epoch, first.Epoch)
-	}
-
-	haveCounts := err == nil
-	for bucket := range len(found) {
-		if failed[bucket] || haveCounts && found[bucket] < meta.Counts[bucket] {
-			left.Unread++
-		}
-		if haveCounts && found[bucket] > meta.Counts[bucket] {
-			left.Beyond += found[bucket] - meta.Counts[bucket]
-		}
-	}
-
-	return left, len(meta.History) > 0, err
-}
-
-// readableReservations returns the reservations of shard s that can be read. A read error loses at most those whose
-// hash has the same first byte.
-func readableReservations(db DB, s int) (found []shard.Record) {
-	for first := range 256 {
-		scan := OpenScan(db, s)
-		for w := NewWalk(scan, []byte{shard.ReservationPrefix, byte(first)}); Advance(&w); {
-			id, ok := shard.ReservationKeyID(w.Key)
-			if !ok || w.Key[1] != byte(first) {
-				break
-			}
-			if r, err := DecodeValue(w.Value); err == nil {
-				r.ID = id
-				found = append(found, r)
-			}
-		}
-		CloseScan(scan)
-	}
-
-	return found
 }

@@ -102,10 +102,23 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			left, _, err := ReadLeftover(salvaged, 2)
+			left, _, err := ReadLeftover(salvaged, 2, true)
 			if err != nil {
 				t.Fatal(err)
 			}
+			dir, err := Extract(db, 2, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			extract, err := SalvageExtract(db, dir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer Close(extract)
+			if got, _, _ := ReadLeftover(extract, 2, false); got.Found != left.Found || got.Last != left.Last {
+				t.Errorf("an extract has %+v, want %d users up to LSN %d", got, left.Found, left.Last)
+			}
+
 			least, most := 1500, 1500
 			if below {
 				least, most = 500, 1500

@@ -1,0 +1,88 @@
+package status
+
+import (
+	"maps"
+	"os"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// measureAgainAfter is the least time between two attempts to measure a copy.
+const measureAgainAfter = 10 * time.Second
+
+// Copies returns what this node has of each shard, indexed by shard. It never waits for the disk: a corrupt or
+// discarded copy is shard.CopyUnmeasured until RunMeasuring has read it.
+func Copies(handles *bus.Replicas, storage *bus.Storage) []shard.KnownCopy {
+	copies := make([]shard.KnownCopy, len(handles.ByShard))
+	for s := range copies {
+		copies[s].Health = shard.CopyIntact
+	}
+
+	for _, info := range bus.InspectReplicas(handles) {
+		s := info.State.Shard
+		c := replica.Describe(&info.State, info.Users)
+		if info.State.Damage.Reason != "" {
+			bus.Offer(storage.Measure, s)
+			readable, measured := (*storage.Measured.Load())[store.FamilyID(storage.DB, s)]
+			c.At, c.Users = readable.At, readable.Users
+			if !measured {
+				c.Health = shard.CopyUnmeasured
+			}
+		}
+		copies[s] = c
+	}
+
+	return copies
+}
+
+// RunMeasuring finds out what "node accept-loss" would keep of the corrupt copies that Copies asks about. Such a copy
+// takes no writes, so once is enough. After a failure, it counts as empty until a later attempt succeeds.
+func RunMeasuring(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
+	failedAt := map[uint32]time.Time{}
+
+	for s := range storage.Measure {
+		id := store.FamilyID(storage.DB, s)
+		_, measured := (*storage.Measured.Load())[id]
+		if at, failed := failedAt[id]; measured && (!failed || time.Since(at) < measureAgainAfter) {
+			continue
+		}
+
+		// If RocksDB rejects writes, its files still have all but the latest.
+		bus.PrioritizeShard(storage, s)
+		for began := time.Now(); time.Since(began) < measureAgainAfter; time.Sleep(bus.DiskRetryInterval) {
+			if info, _ := bus.InspectReplica(handles, s); info.Unwritten == 0 {
+				break
+			}
+		}
+		_ = store.FlushShard(storage.DB, s)
+
+		var extract store.DB
+		var left store.Leftover
+		dir, err := store.Extract(storage.DB, s, false)
+		if err == nil {
+			extract, err = store.SalvageExtract(storage.DB, dir)
+		}
+		if err == nil {
+			left, _, _ = store.ReadLeftover(extract, s, false) // the result is usable without the metadata
+			store.Close(extract)
+		}
+		_ = os.RemoveAll(dir) // the next start tries again
+		if mark := storage.Marks[s]; mark.Accepting && mark.Copy == id {
+			left, err = store.LoadLeftover(store.LeftoverPath(node.Config.Data, s))
+		}
+
+		delete(failedAt, id)
+		if err != nil {
+			failedAt[id] = time.Now()
+			node.Log.Error("cannot find out how much of a corrupt replica is readable", "shard", s, "error", err)
+		}
+
+		results := maps.Clone(*storage.Measured.Load())
+		results[id] = shard.KnownCopy{At: shard.Position{Epoch: left.Epoch, LSN: left.Last}, Users: left.Found}
+		storage.Measured.Store(&results)
+	}
+}

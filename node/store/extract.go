@@ -1,0 +1,132 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/linxGnu/grocksdb"
+
+	"tandem/shard"
+)
+
+// An extract is a subdirectory with one copy of one shard: hard links to its table files, and a copy of the manifest.
+// It is opened as a database of its own, without a cache, so it shows what the files hold, and a read error in it does
+// not affect the store.
+const (
+	extractPrefix = "extract-" // starts the name of one that is temporary
+	extractNote   = "FAMILY"   // the file that names its column family
+)
+
+// Extract makes a temporary extract of what shard s, or its staged copy, has flushed. The store may be in use. The
+// caller must remove the directory, whose path may be set even if there is an error.
+func Extract(db DB, s int, staged bool) (dir string, err error) {
+	f := db.families[s].Load()
+	if staged {
+		f = db.staged[s].Load()
+	}
+	if f == nil {
+		return "", fmt.Errorf("%w: there is no such copy of shard %d", ErrStore, s)
+	}
+
+	dir, err = os.MkdirTemp(db.dir, extractPrefix)
+	if err != nil {
+		return "", err
+	}
+
+	// Link before and after reading the manifest, because a compaction may replace files meanwhile.
+	before := linkFiles(db.dir, dir, tableSuffix)
+	name, manifest, err := readManifest(db.dir)
+	if err := errors.Join(before, err, linkFiles(db.dir, dir, tableSuffix)); err != nil {
+		return dir, err
+	}
+
+	files := map[string][]byte{name: manifest, "CURRENT": []byte(name + "\n"), extractNote: []byte(f.name)}
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o644); err != nil {
+			return dir, err
+		}
+	}
+
+	// Only that manifest says which of the files belong to the copy.
+	tables, _, err := listTables(dir, db.uncached, []string{"default", f.name})
+	if err != nil {
+		return dir, err
+	}
+	names, err := ListDir(dir)
+	for _, name := range names {
+		isIt := func(table grocksdb.LiveFileMetadata) bool { return filepath.Base(table.Name) == name }
+		if strings.HasSuffix(name, tableSuffix) && !slices.ContainsFunc(tables, isIt) {
+			err = errors.Join(err, os.Remove(filepath.Join(dir, name)))
+		}
+	}
+
+	return dir, err
+}
+
+// openExtract opens an extract for reading, with the options of db. Its files may be unreadable; see UnreadableShards.
+func openExtract(db DB, dir string) (DB, error) {
+	note, err := os.ReadFile(filepath.Join(dir, extractNote))
+	if err != nil {
+		return DB{}, err
+	}
+	name := string(note)
+	s, isShard := parseFamilyName(name)
+	if !isShard || s < 0 || s >= shard.MaxShards {
+		return DB{}, fmt.Errorf("%w: the file %s in %s names no shard", ErrStore, extractNote, dir)
+	}
+
+	rocks, handles, err := grocksdb.OpenDbForReadOnlyColumnFamilies(db.uncached, dir, []string{"default", name},
+		[]*grocksdb.Options{db.uncached, db.uncached}, false)
+	if err != nil {
+		return DB{}, fmt.Errorf("%w: opening %s: %w", ErrStore, dir, err)
+	}
+	handles[0].Destroy()
+
+	db.dir, db.rocks = dir, rocks
+	db.raft = nil
+	db.families, db.staged = make([]atomic.Pointer[family], s+1), make([]atomic.Pointer[family], s+1)
+	db.families[s].Store(&family{handle: handles[1], id: handles[1].ID(), name: name})
+
+	return db, nil
+}
+
+// SalvageExtract opens an extract of db for ReadLeftover. If one of its files cannot be opened, it first leaves out the
+// unreadable ones, as Salvage does.
+func SalvageExtract(db DB, dir string) (DB, error) {
+	extract, err := openExtract(db, dir)
+	if err != nil {
+		return DB{}, err
+	}
+	unreadable, err := UnreadableShards(extract)
+	if err == nil && len(unreadable) == 0 {
+		return extract, nil
+	}
+
+	name := nameOf(extract, len(extract.families)-1)
+	Close(extract)
+	if err == nil {
+		err = omitUnreadable(dir, db.uncached, []string{"default", name})
+	}
+	if err != nil {
+		return DB{}, err
+	}
+
+	return openExtract(db, dir)
+}
+
+// RemoveExtracts removes the temporary extracts that an earlier process has left in a data directory.
+func RemoveExtracts(dir string) error {
+	names, err := ListDir(dir)
+	for _, name := range names {
+		if strings.HasPrefix(name, extractPrefix) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
+		}
+	}
+
+	return err
+}
