@@ -77,6 +77,10 @@ func (w *simWorld) checkBounds(n *simNode, r *replica.State) {
 // orphaned reports whether a shard's only complete copy is corrupt, or both copies are. That is one fault more than the
 // protocol tolerates.
 func (w *simWorld) orphaned(s int) bool {
+	if w.recovery != nil { // the operator must find a way out
+		return false
+	}
+
 	lost := 0
 	for _, n := range w.nodes {
 		r := n.replicas[s]

@@ -33,6 +33,7 @@ type simOp struct {
 	uninformed  bool // a leader refused it under rule R70
 	lostRace    bool // see losesRace
 	givenUp     bool // its gateway died, and the client does not retry
+	forgotten   bool // an accepted loss has removed it from the history, so it must not take effect any more
 	client      int
 	kind        opKind
 	shard       int
@@ -105,6 +106,9 @@ func (w *simWorld) client(number, count int) {
 	}
 	if w.rng.Float64() < w.plan.reads {
 		op.kind, op.offset, op.limit = opGet+opKind(w.rng.IntN(3)), uint64(count%3), uint64(1+count/3%5)
+	}
+	if w.recovery != nil && count%4 > 0 { // the load is light, so most writes must succeed
+		op.change.Op = shard.Replace
 	}
 	if w.hasIndexes() {
 		w.drawIndexed(op)
@@ -365,6 +369,9 @@ func (w *simWorld) respond(n *simNode, caller shard.Caller, reply shard.Reply) {
 // delivered, so the clock is sampled after the data is read.
 func (w *simWorld) handleRequest(n *simNode, t *simAttempt, caller shard.Caller, deadline int64) {
 	op := t.op
+	if op.forgotten || op.job != nil && op.job.write != nil && op.job.write.forgotten {
+		return
+	}
 	disk := n.disk.shards[op.shard]
 	if disk.corrupt && op.kind != opWrite { // the read hits the corruption
 		w.detectCorruption(n, op.shard)

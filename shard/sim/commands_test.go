@@ -153,17 +153,24 @@ func (w *simWorld) acceptCorrupt() {
 	w.until(w.now + 100*ms + w.delay(300*ms))
 	w.kill(p, untilHealed)
 
-	users := maps.Clone(d.records)
-	maps.DeleteFunc(users, func(id string, _ shard.Record) bool { return id == "u0" || shard.IsReservation(id) })
-	at := shard.AcceptedPosition(shard.Position{Epoch: shard.EpochAt(d.history, d.last), LSN: d.last}, p.number)
-	d.wipe()
-	d.records, d.last, d.history, d.wal, d.purged = maps.Clone(users), at.LSN, []shard.Position{at}, nil, 0
-	d.copied++
-	p.disk.begin()
+	delete(d.records, "u0")
+	users, at := w.salvage(p, 0)
 
 	w.bootNow(p)
 	w.resumeChecks()
 	w.bases[0].salvaged, w.ledgers[0].served = users, at
+}
+
+// salvage runs "node accept-loss" on a stopped node's corrupt copy of shard s, and returns the new copy's contents.
+func (w *simWorld) salvage(n *simNode, s int) (users map[string]shard.Record, at shard.Position) {
+	d := n.disk.shards[s]
+	users, at = usersOf(d.records), shard.AcceptedPosition(d.end(), n.number)
+	d.wipe()
+	d.records, d.last, d.history, d.wal, d.purged = maps.Clone(users), at.LSN, []shard.Position{at}, nil, 0
+	d.copied++
+	n.disk.begin()
+
+	return users, at
 }
 
 // discard makes the replicas of shard 0 differ, and discards the one with the extra user once a scrub has noticed.
@@ -241,7 +248,7 @@ func coldStore(n *simNode, last []shard.View) shard.ColdStore {
 	store := shard.ColdStore{Node: n.number, Joined: true, Replicas: map[int]shard.ColdReplica{}}
 	for s, d := range n.disk.shards {
 		if v := last[s]; shard.HasRole(v, n.number) {
-			store.Replicas[s] = shard.ColdReplica{At: shard.Position{Epoch: shard.EpochAt(d.history, d.last), LSN: d.last},
+			store.Replicas[s] = shard.ColdReplica{At: d.end(),
 				Users: uint64(len(d.records)), InSync: v.InSync || v.Leader == n.number}
 		}
 	}

@@ -144,7 +144,7 @@ func (w *simWorld) checkServers(s int) {
 // in sync must have every acknowledged write, unless its disk has failed since it stored them.
 func (w *simWorld) checkNewView(s int, v shard.View) {
 	before, known := w.epochs[[2]uint64{uint64(s), v.Epoch - 1}]
-	if known && !shard.HasRole(before, v.Leader) {
+	if known && !shard.HasRole(before, v.Leader) && !w.isLost(s) {
 		w.fail("R31: node %d leads shard %d after the view %+v, in which it was neither leader nor backup", v.Leader, s, before)
 	}
 	if !known || shard.HasRole(before, v.Backup) {

@@ -114,6 +114,9 @@ func (w *simWorld) injectRandom(when string) {
 // atTrigger is called when the protocol reaches step a between nodes n and peer. If the plan targets that step, a fault
 // may be injected into one of the two nodes shortly afterwards.
 func (w *simWorld) atTrigger(a trigger, n, peer int) {
+	if w.recovery != nil && w.chance(35) {
+		w.recovery.triggered = true
+	}
 	if w.loadEnded || len(w.plan.faults) == 0 || !slices.Contains(w.plan.triggers, a) || !w.chance(35) {
 		return
 	}

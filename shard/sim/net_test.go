@@ -52,7 +52,11 @@ func (w *simWorld) dial(n *simNode, peer int, control bool) {
 	case s != nil && (cut || !p.up || p.paused) && w.chance(25): // the connection times out, after about 60 ms
 		w.disconnect(s)
 	}
-	w.on(n, 5*ms+w.delay(15*ms), func() { w.dial(n, peer, control) })
+	every := 5*ms + w.delay(15*ms)
+	if w.recovery != nil && (p.spare || s != nil && !cut && !p.paused) { // saves time
+		every *= 4
+	}
+	w.on(n, every, func() { w.dial(n, peer, control) })
 }
 
 // connTo returns the slot for a node's data or control connection to a peer.

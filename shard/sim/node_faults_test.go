@@ -25,7 +25,9 @@ func (w *simWorld) kill(n *simNode, down int64) {
 	if w.chance(50) {
 		n.lost = n.process
 	}
-	w.tear(n)
+	if w.recovery == nil { // too slow for those runs
+		w.tear(n)
+	}
 	for _, m := range w.nodes {
 		for _, s := range [...]*simStream{m.links[n.number], m.controls[n.number]} {
 			if s != nil {

@@ -70,6 +70,8 @@ type simNode struct {
 	cluster         *replica.Cluster // that state for its replicas; nil before the first constraint
 	gate            *simGateway      // that state for its jobs; nil before the process has learned one
 	walks           map[walkKey]*simWalk
+
+	ailment
 }
 
 func newSimNode(w *simWorld, number int) *simNode {
@@ -264,7 +266,10 @@ func (w *simWorld) stepService(n *simNode, e *views.Event) {
 	before := n.service
 	var out []views.Effect
 	n.service, out = views.Step(n.service, e, nil)
-	if err := views.CheckStep(&before, &n.service); err != nil {
+	if w.recovery != nil && n.service.State.Index > w.newest().Index {
+		w.recovery.latest = n.service
+	}
+	if err := views.CheckStep(&before, &n.service, w.acceptedLosses()...); err != nil {
 		w.fail("node %d view service: invariant violated: %v", n.number, err)
 	}
 	if w.observer != nil {
@@ -304,7 +309,7 @@ func (w *simWorld) actService(n *simNode, out []views.Effect) {
 		case views.Outdated:
 			w.discardStaleStore(n, fx.Text)
 		case views.Note:
-			if strings.Contains(fx.Text, "may not join") &&
+			if strings.Contains(fx.Text, "may not join") && w.recovery == nil &&
 				!w.beyondTolerance { // the node was wiped while its proposal to lead without a backup was being committed
 				w.beyondTolerance = true
 				w.counters["wipe: the only complete replica"]++

@@ -55,7 +55,7 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 		return
 	}
 	e.Now, e.Indexed, e.Cluster = w.clock(n), n.enabled != 0, n.cluster
-	e.Wall, e.Attributes = wallStart+e.Now/ms, w.includesAttributes(n.service.State.Version)
+	e.Wall, e.Attributes = wallStart+n.wall+e.Now/ms, w.includesAttributes(n.service.State.Version)
 	if e.Kind == replica.WriteAsked && e.Began == 0 {
 		if n.disk.shards[e.Shard].corrupt {
 			w.detectCorruption(n, e.Shard)
@@ -88,6 +88,9 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	}
 	w.dispute = cmp.Or(w.dispute, r.Scrub.Dispute)
 	w.noteBase(n, r)
+	if w.recovery != nil {
+		w.checkRecoveryStep(n, &before, r, out)
+	}
 	if w.hasUnique() {
 		w.noteCommit(&before, r, e.Now)
 	}

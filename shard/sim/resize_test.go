@@ -81,6 +81,9 @@ func (w *simWorld) newest() *views.State { return &w.newestService().State }
 
 // newestService returns the view service that has applied the most.
 func (w *simWorld) newestService() *views.Service {
+	if w.recovery != nil {
+		return &w.recovery.latest
+	}
 	return &slices.MaxFunc(w.nodes, func(a, b *simNode) int {
 		return cmp.Compare(a.service.State.Index, b.service.State.Index)
 	}).service
@@ -107,26 +110,8 @@ func (w *simWorld) pairOf(s int) (first, second int) {
 // left. Once the load has ended, it only finishes the running operation and removes a dead node.
 func (w *simWorld) operate() {
 	w.after(10*ms+w.delay(60*ms), w.operate)
-	state := w.newest()
-	t := state.Topology
-	if t.Revision == 0 {
-		t = shard.FoundingTopology(w.plan.layout, nil)
-		for node := range w.plan.layout.Nodes {
-			t.Slots = append(t.Slots, shard.Slot{Name: fmt.Sprint("db-", node), Status: shard.SlotActive})
-		}
-	}
-
-	up := make([]bool, len(w.nodes))
-	for _, n := range w.nodes {
-		switch slot := shard.SlotAt(t.Slots, n.number); {
-		case n.spare && !n.dead && slot.Status == shard.SlotJoining && slot.Name != n.name:
-			n.spare, n.name = false, slot.Name
-			w.boot(n.number)
-		case (!n.spare || n.dead) && slot.Name != n.name:
-			w.retire(n)
-		}
-		up[n.number] = n.up
-	}
+	state, t := w.newest(), w.topology()
+	up := w.tendMachines(t)
 
 	// A dead node that is leaving needs nothing more from the operator.
 	dead := slices.IndexFunc(w.nodes, func(n *simNode) bool {
@@ -147,10 +132,7 @@ func (w *simWorld) operate() {
 		}
 	case dead >= 0 && (dead != joining || w.chance(20)):
 		w.counters["resize: a lost node gets a new machine during an operation"]++
-		n := w.nodes[dead]
-		w.wipe(n, 0)
-		n.spare, n.dead = false, false
-		w.boot(dead)
+		w.startEmpty(w.nodes[dead])
 	case changesMind && canSupersede && w.chance(40):
 		in := shard.Intent{Kind: shard.ReplaceNode, Leaving: t.Slots[joining].Name, Name: fmt.Sprint("new-", t.Revision)}
 		if w.begin(t, in, up) {
@@ -159,6 +141,43 @@ func (w *simWorld) operate() {
 	case changesMind:
 		w.cancel(t, up)
 	}
+}
+
+// topology returns the latest topology, filled in even if the nodes have never changed.
+func (w *simWorld) topology() shard.Topology {
+	t := w.newest().Topology
+	if t.Revision == 0 {
+		t = shard.FoundingTopology(w.plan.layout, nil)
+		for node := range w.plan.layout.Nodes {
+			t.Slots = append(t.Slots, shard.Slot{Name: fmt.Sprint("db-", node), Status: shard.SlotActive})
+		}
+	}
+
+	return t
+}
+
+// tendMachines starts joining nodes and retires those that have left. It returns which nodes run.
+func (w *simWorld) tendMachines(t shard.Topology) []bool {
+	up := make([]bool, len(w.nodes))
+	for _, n := range w.nodes {
+		switch slot := shard.SlotAt(t.Slots, n.number); {
+		case n.spare && !n.dead && slot.Status == shard.SlotJoining && slot.Name != n.name:
+			n.spare, n.name = false, slot.Name
+			w.boot(n.number)
+		case (!n.spare || n.dead) && slot.Name != n.name:
+			w.retire(n)
+		}
+		up[n.number] = n.up
+	}
+
+	return up
+}
+
+// startEmpty gives a lost node a new machine.
+func (w *simWorld) startEmpty(n *simNode) {
+	w.wipe(n, 0)
+	n.spare, n.dead, n.ailment = false, false, ailment{}
+	w.boot(n.number)
 }
 
 // begin asks for an operation as a node's command does, and reports whether it was accepted.
@@ -216,6 +235,9 @@ func (w *simWorld) drawIntent(t *shard.Topology, dead int) shard.Intent {
 // propose asks a random node to propose a topology.
 func (w *simWorld) propose(t shard.Topology) {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
+	for tries := 0; w.recovery != nil && !w.works(n) && tries < 10; tries++ {
+		n = drawOne(w.rng, w.nodes...)
+	}
 	w.on(n, 1, func() {
 		w.tracef("node %d proposes the topology %+v", n.number, t)
 		w.stepService(n, &views.Event{Kind: views.ProposalAsked, Entry: views.TopologyEntry(&t)})
@@ -228,7 +250,7 @@ func (w *simWorld) retire(n *simNode) {
 	w.counters["resize: a node has left"]++
 	w.wipe(n, 0)
 	n.spare, n.dead, n.name, n.copies = true, false, "", nil
-	n.service, n.sessions = views.Service{}, nil
+	n.service, n.sessions, n.ailment = views.Service{}, nil, ailment{}
 	clear(n.replicas)
 }
 

@@ -33,6 +33,7 @@ var (
 	simAttributes  = flag.Bool("sim.attributes", false, "run the seeds in which clients write attributes and replace users")
 	simConstraints = flag.Bool("sim.unique", false, "run the seeds in which clients race for unique values")
 	simLatest      = flag.Bool("sim.latest", false, "run the seeds that activate the latest protocol version")
+	simRecover     = flag.Bool("sim.recovery", false, "run the seeds in which an operator recovers from lasting faults")
 	simStride      = flag.Uint64("sim.stride", 0, "the distance between seeds; 32 from seed 26 selects the runs with an operator's command")
 	simVariants    = flag.Bool("sim.variants", false, "run the variants of the first seed: the same plan with different random draws")
 	simFault       = flag.String("sim.fault", "", "run only single-fault seeds that inject the fault with this name")
@@ -147,7 +148,7 @@ func TestSim(t *testing.T) {
 	report.log(t, time.Since(began), false)
 	for _, first := range []uint64{resizeSeeds, witnessSeeds} {
 		began = time.Now()
-		report = runSeeds(first+from%(witnessSeeds-resizeSeeds), 1000, 1, fresh/2, 1)
+		report = runSeeds(first+from%(recoverySeeds-witnessSeeds), 1000, 1, fresh/2, 1)
 		report.log(t, time.Since(began), false)
 	}
 	for _, kind := range []uint64{indexSeeds, indexSeeds | resizeSeeds, indexSeeds | witnessSeeds} {
@@ -253,6 +254,9 @@ func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)
 	if *simLatest {
 		from |= latestSeeds
+	}
+	if *simRecover {
+		from |= recoverySeeds
 	}
 	if *simResize {
 		from |= resizeSeeds

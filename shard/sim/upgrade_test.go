@@ -48,7 +48,7 @@ func (w *simWorld) load(n *simNode) {
 		n.maxVersion = shard.UniqueSince
 	}
 	upgrading := w.plan.raise > 0 || w.plan.oldPeers || w.seed%16 == 6
-	if w.seed&latestSeeds != 0 && (n.maxVersion >= shard.SafeRepairSince || !w.plan.resizes && !upgrading) {
+	if w.plan.activity != "" || w.seed&latestSeeds != 0 && (n.maxVersion >= shard.SafeRepairSince || !w.plan.resizes && !upgrading) {
 		n.maxVersion = shard.RecoverySince
 	}
 	timing.RaiseAfter = max(w.plan.raise, ms)

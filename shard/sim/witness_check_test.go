@@ -101,7 +101,7 @@ func (w *simWorld) checkWitnessStep(n *simNode, before, r *replica.State, out []
 			w.atTrigger(suffixFetched, n.number, []int{r.View.Leader, r.View.Witness.Node}[w.rng.IntN(2)])
 		}
 	}
-	if !w.trustsDisks() {
+	if !w.trustsDisks() || w.isLost(r.Shard) {
 		return
 	}
 
@@ -159,7 +159,7 @@ func (w *simWorld) checkWitnessEffect(n *simNode, fx *lease.Effect) {
 	}
 
 	for _, p := range fx.Proposals {
-		if l := &w.ledgers[p.Shard]; !slices.Contains(l.proposed, p.View) {
+		if l := &w.ledgers[p.Shard]; !slices.Contains(l.proposed, p.View) && !w.isLost(p.Shard) {
 			l.proposed = append(l.proposed, p.View)
 			w.checkCopies(p.Shard)
 		}
@@ -283,7 +283,7 @@ func (w *simWorld) checkRefusal(n *simNode, r *replica.State) {
 			n.number, r.Shard, r.View)
 	}
 
-	if w.copyOn(r.View.Leader, r.Shard) == nil {
+	if w.copyOn(r.View.Leader, r.Shard) == nil && w.recovery == nil {
 		w.beyondTolerance = true
 		w.counters["witness: the only usable copy is lost"]++
 	}

@@ -87,6 +87,7 @@ type plan struct {
 	steady          bool      // no node is added or removed, even if resizes is set
 	script          script    // the sequence of faults to play instead of random ones; "" for none
 	command         command   // the operator's command with which the run begins; "" for none
+	activity        activity  // set only from recoverySeeds on
 	cancels         int       // roughly the percentage of operations that are cancelled
 	lateStates      int64     // max delay of cluster states to the lease sessions, and of the sessions' proposals
 	retention       retention // what the replicas keep in their event logs
@@ -145,7 +146,8 @@ type simWorld struct {
 
 	enabled shard.IndexSet // the indexes that the operator has created
 
-	unique simUnique
+	unique   simUnique
+	recovery *simRecovery // nil below recoverySeeds
 
 	activatedAttributes bool // some node has learned that attributes and times are active
 
@@ -239,6 +241,10 @@ func drawPlan(rng *rand.Rand, single bool) plan {
 // planOf draws a seed's plan. Options beyond those of drawPlan use separate random generators, so that they do not
 // alter the runs that do not use them.
 func planOf(seed uint64, rng, times *rand.Rand) plan {
+	if seed >= recoverySeeds {
+		return planRecovery(seed, rng)
+	}
+
 	p := drawPlan(rng, seed%2 == 1)
 	if p.single && rand.New(rand.NewPCG(seed, 29)).IntN(16) == 0 {
 		p.faults, p.length = []fault{awayStalls}, 7000*ms
@@ -293,6 +299,9 @@ func newSim(seed uint64, trace io.Writer, only int) *simWorld {
 		epochs: map[[2]uint64]shard.View{}, states: map[uint64]string{}, written: map[[3]uint64]shard.Entry{},
 		counters: map[string]int{}, versions: map[string]shard.Position{}}
 	w.open()
+	if plan.activity != "" {
+		w.recovery = &simRecovery{latest: w.nodes[0].service, shards: make([]simStake, plan.layout.Shards)}
+	}
 	return w
 }
 
@@ -334,6 +343,11 @@ func runSim(seed uint64, trace io.Writer, only int) *simWorld {
 
 func (w *simWorld) run() *simWorld {
 	w.tracef("plan %+v", w.plan)
+	if w.recovery != nil {
+		w.runRecovery()
+		return w
+	}
+
 	w.until(400 * ms) // wait for the cluster to start serving
 	w.leaveConsumersBehind()
 	for c := range w.plan.clients {

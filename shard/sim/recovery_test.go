@@ -1,0 +1,264 @@
+package sim
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/shard/views"
+)
+
+// recoverySeeds is the first seed of the runs whose faults may exceed what the protocol tolerates, and do not all end
+// by themselves. operator_test.go has the operator who deals with them, and recovery_check_test.go judges the result.
+const recoverySeeds = 7 << 49
+
+const (
+	stopped    fault = "a node stops until an operator starts it"
+	nearlyFull fault = "a disk has no room for optional data"
+	wrongClock fault = "a wall clock is wrong by up to a day"
+)
+
+// recoveryFaults repeats the faults that are to be more frequent.
+var recoveryFaults = []fault{crash, crash, stopped, stopped, pause, isolate, cutPair, wrongClock, fullDisk, nearlyFull,
+	lostNode, lostNode, lostNode, wipe, wipe, corruptData, corruptData, corruptData}
+
+// activity is what a cluster is doing when its faults begin.
+type activity string
+
+const (
+	serving    activity = "serving"
+	founding   activity = "founding"
+	moving     activity = "moving replicas"
+	rebuilding activity = "rebuilding a node"
+	checking   activity = "checking a constraint"
+)
+
+// simRecovery is the state of a run from recoverySeeds on.
+type simRecovery struct {
+	latest   views.Service // the one that has applied the most; its node may have lost it since
+	shards   []simStake
+	accepted []shard.Proposal // the shards and epochs for which a loss was proposed
+
+	triggered bool  // the protocol has just reached a trigger
+	struckAt  int64 // when a fault last destroyed data
+	cancels   int   // how many more operations the operator may cancel
+	patient   bool  // the operator leaves the nodes alone while a shard should recover by itself
+}
+
+// ailment is what lasting faults have done to a node.
+type ailment struct {
+	stopped  bool
+	cramped  bool  // see nearlyFull
+	unwanted bool  // the operator would rather remove the node than free space on it
+	wall     int64 // the error of its wall clock, in ms
+}
+
+func drawOne[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
+
+// planRecovery returns the plan of a seed of at least recoverySeeds. Its load is light, to keep the run short.
+func planRecovery(seed uint64, rng *rand.Rand) plan {
+	nodes := drawOne(rng, 3, 3, 4, 5, 5)
+	p := plan{layout: shard.Layout{Nodes: nodes, Shards: nodes}, slots: nodes + 3, resizes: true,
+		gateways: 1, clients: 2, keys: 6, reads: 0.15, think: 24 * ms, budget: 60 * ms,
+		late: 10 * ms, stuck: ms, read: ms / 5, tables: 60 * ms, drift: 0.03,
+		slow:       slices.Repeat([]int64{2 * ms}, nodes+3),
+		near:       drawOne[uint64](rng, 1, replica.NearEnd),
+		shortLog:   rng.IntN(2) == 0,
+		aloneAfter: drawOne(rng, 0, 1000*ms, math.MaxInt64),
+		activity:   drawOne(rng, serving, serving, founding, moving, moving, moving, rebuilding, rebuilding, checking),
+	}
+	for range drawOne(rng, 2, 3, 3) {
+		p.faults = append(p.faults, drawOne(rng, recoveryFaults...))
+	}
+	if p.activity == checking {
+		p = planUnique(seed|uniqueSeeds, p)
+		p.clients, p.unique.drops, p.unique.handsOver, p.unique.sweep = 2, 0, false, 2000*ms
+	}
+
+	return p
+}
+
+// runRecovery starts the activity, injects the faults, and lets the operator work until the cluster is healthy.
+func (w *simWorld) runRecovery() {
+	r := w.recovery
+	r.cancels, r.patient = drawOne(w.rng, 0, 0, 1, 2), w.chance(50)
+	w.watchShards()
+	w.startActivity()
+
+	alert := w.chance(50)
+	if alert {
+		w.followAdvice()
+	}
+	for i, f := range w.plan.faults {
+		longest := drawOne(w.rng, 30*ms, 300*ms, 300*ms, 800*ms)
+		if i == 0 {
+			longest = min(longest, 300*ms)
+		}
+		end, aimed := w.now+w.delay(longest), w.chance(30)
+		for r.triggered = false; w.now < end && !(aimed && r.triggered); {
+			w.until(w.now + 2*ms)
+		}
+		w.strike(f, w.drawVictim())
+	}
+	if !alert {
+		w.after(w.delay(500*ms), w.followAdvice)
+	}
+
+	w.plan.think *= 4
+	w.awaitHealth()
+	w.loadEnded = true
+	w.settle()
+	w.probeValues()
+	if w.failure == "" {
+		w.verify()
+	}
+}
+
+// startActivity starts the clients, and what the cluster is to be doing.
+func (w *simWorld) startActivity() {
+	w.after(150*ms, func() {
+		for c := range w.plan.clients {
+			w.client(c, 0)
+		}
+	})
+	if w.plan.activity == founding {
+		return
+	}
+	w.until(350 * ms)
+
+	switch w.plan.activity {
+	case moving:
+		t := w.topology()
+		planned := shard.Plan(t, w.drawIntent(&t, -1))
+		w.proposeEntry(1, views.TopologyEntry(&planned))
+		w.until(w.now + w.delay(300*ms))
+	case rebuilding:
+		away := 150*ms + w.delay(200*ms)
+		drawOne(w.rng, w.kill, w.kill, w.wipe)(w.nodes[w.rng.IntN(2)], away)
+		w.until(w.now + away - 50*ms)
+	case checking:
+		w.startUnique()
+	}
+}
+
+// drawVictim draws a node, usually one that has a part in the busiest shard.
+func (w *simWorld) drawVictim() *simNode {
+	state := w.newest()
+	v := state.Views[w.moving]
+	for {
+		n := drawOne(w.rng, w.nodes...)
+		involved := shard.HasRole(v, n.number) || shard.IsWitness(v, n.number) ||
+			shard.LearnerOf(&state.Topology, w.moving) == n.number
+		if !n.spare && (involved && n.up || w.chance(25)) {
+			return n
+		}
+	}
+}
+
+// strike injects a fault into a node. It spares Raft's majority, without which only "node recover" helps.
+func (w *simWorld) strike(f fault, n *simNode) {
+	survives := func(m *simNode) bool { return m != n && !m.dead && m.member == memberOf(w.newest(), m.number) }
+	destroys := f == lostNode || f == wipe
+	if destroys && !w.hasMajority(survives) || (destroys || f == corruptData) && w.newest().Version < n.maxVersion {
+		f = stopped
+	}
+
+	lasts := 100*ms + w.delay(700*ms)
+	w.counters["recovery: "+string(f)]++
+	w.tracef("FAULT %s: node %d", f, n.number)
+
+	switch f {
+	case crash:
+		w.kill(n, lasts)
+	case stopped:
+		w.kill(n, untilHealed)
+		n.stopped = true
+	case pause:
+		w.pause(n, lasts)
+	case isolate, cutPair:
+		other := w.drawVictim()
+		for _, m := range w.nodes {
+			if m != n && (f == isolate || m == other) {
+				w.cut[n.number][m.number], w.cut[m.number][n.number] = true, true
+			}
+		}
+		w.after(lasts, w.endPartitions)
+	case wrongClock:
+		n.wall = w.rng.Int64N(48*3600_000) - 24*3600_000
+		w.after(lasts, func() { n.wall = 0 })
+	case fullDisk:
+		w.fillDisk(n, untilHealed)
+		n.unwanted = w.chance(50)
+	case nearlyFull:
+		n.cramped, n.unwanted = true, w.chance(75)
+	case lostNode:
+		w.kill(n, 0)
+		n.spare, n.dead = true, true
+		w.noteDestruction()
+	case wipe:
+		w.wipe(n, drawOne(w.rng, lasts, untilHealed))
+		n.ailment = ailment{stopped: true}
+		w.noteDestruction()
+	case corruptData:
+		w.corruptFiles(n)
+		w.noteDestruction()
+	}
+}
+
+// hasMajority reports whether the selected nodes are a majority of the voters, and of those that are to vote.
+func (w *simWorld) hasMajority(selected func(*simNode) bool) bool {
+	c := w.newestService()
+	groups := [][]int{c.State.Topology.Ring, c.State.Topology.Operation.FormerRing}
+	for _, voters := range [][]uint64{c.Conf.Voters, c.Conf.VotersOutgoing} {
+		var group []int
+		for _, id := range voters {
+			if node := shard.NodeOf(id); w.nodes[node].member == id {
+				group = append(group, node)
+			} else {
+				group = append(group, shard.NoNode)
+			}
+		}
+		groups = append(groups, group)
+	}
+
+	return !slices.ContainsFunc(groups, func(group []int) bool {
+		count := 0
+		for _, node := range group {
+			if node != shard.NoNode && selected(w.nodes[node]) {
+				count++
+			}
+		}
+		return len(group) > 0 && 2*count <= len(group)
+	})
+}
+
+// corruptFiles corrupts some of a node's copies and suffixes. Each keeps the records that can still be read.
+func (w *simWorld) corruptFiles(n *simNode) {
+	unreadable := drawOne(w.rng, 10, 50, 100)
+	for s, d := range n.disk.shards {
+		if d.last+d.suffix.End == 0 || s != w.moving && w.chance(50) {
+			continue
+		}
+
+		w.tracef("shard %d of node %d is now corrupt", s, n.number)
+		d.corrupt = true
+		for _, id := range sortedKeys(d.records) {
+			if w.chance(unreadable) {
+				delete(d.records, id)
+			}
+		}
+		w.on(n, w.delay(20*ms), func() { w.detectCorruption(n, s) })
+	}
+}
+
+// yieldRoom makes a nearly full node give up its WAL and its suffixes.
+func (w *simWorld) yieldRoom(n *simNode) {
+	for s, d := range n.disk.shards {
+		d.purged = len(d.wal)
+		if v := n.replicas[s].View; shard.IsWitness(v, n.number) && len(d.kept) > 0 {
+			w.step(n, &replica.Event{Kind: replica.SuffixFull, Shard: s, Epoch: v.Epoch})
+		}
+	}
+}
