@@ -56,6 +56,11 @@ func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
 		return out
 	}
 
+	// A corrupt leader leaves the view alone, because its backup needs the suffix, and a sealed epoch, to take over.
+	if shard.FateOf(shard.Stake{Better: shard.Copies(!s.Damaged), InTheWay: !s.Damaged}) == shard.Keep {
+		return out
+	}
+
 	// If this node has a slow disk, it may itself be the reason why the witness seems late.
 	excused := p.Disk != shard.DiskHealthy
 	backupMayReturn := p.PeerThere && e.Now-s.Since <= p.Timing.Silent && s.Heard >= s.Since
