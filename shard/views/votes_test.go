@@ -167,3 +167,49 @@ func TestSnapshotDuringASwap(t *testing.T) {
 		}
 	}
 }
+
+func TestContactNeedsBothMajoritiesOfAJointConfiguration(t *testing.T) {
+	n, lead := newNetOfVersion(t, 5, 1, shard.RecoverySince)
+	c := n.nodes[lead].service
+	member := func(i int) uint64 { return c.State.Members[(lead+i)%5] }
+	c.Conf = &raftpb.ConfState{Voters: []uint64{member(0), member(1), member(2)},
+		VotersOutgoing: []uint64{member(0), member(2), member(3)}}
+
+	later := n.now + 1000*msec
+	c.lastContact[(lead+1)%5] = later
+	if hasContact(c, later) {
+		t.Error("the leader has contact without the outgoing majority")
+	}
+	c.lastContact[(lead+3)%5] = later
+	if !hasContact(c, later) {
+		t.Error("the leader has no contact with both majorities")
+	}
+}
+
+// Raft drops its proposal to end a joint configuration while a transfer of the leadership is pending.
+func TestJointConfigurationEndsAfterAFailedTransfer(t *testing.T) {
+	n, lead := newNetOfVersion(t, 5, 1, shard.RecoverySince)
+	c := &n.nodes[lead].service
+	dead, wiped := (lead+1)%5, (lead+2)%5
+	n.kill(dead)
+	n.wipe(wiped)
+	n.start(wiped)
+	n.run(1000*msec, nil)
+	n.hello(wiped)
+
+	if !n.run(5000*msec, func() bool { return len(c.Conf.Learners) > 0 }) {
+		t.Fatal("the new store did not become a learner")
+	}
+	proposed := c.nextConfChange
+	n.run(5000*msec, func() bool { return c.nextConfChange > proposed })
+	c.Raft.TransferLeader(c.State.Members[dead])
+	n.kill(wiped) // its start would be another entry, after which Raft tries again
+
+	isJoint := func() bool { return len(c.Conf.VotersOutgoing) > 0 }
+	if n.run(500*msec, nil); !isJoint() {
+		t.Fatal("the configuration is not joint after the transfer")
+	}
+	if n.run(2*DefaultTiming.Stalled, nil); isJoint() {
+		t.Error("the configuration is still joint")
+	}
+}
