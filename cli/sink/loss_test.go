@@ -275,6 +275,36 @@ func TestHarmlessChangesAreNoLoss(t *testing.T) {
 	}
 }
 
+// A broker that has just started does not know the topics yet. The controller does, but tells only those who may create
+// them.
+func TestStaleMetadataIsNoLoss(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []string{"Events", "Events.position"} {
+		for _, mayCreate := range []bool{true, false} {
+			t.Run(fmt.Sprint(topic, " ", mayCreate), func(t *testing.T) {
+				t.Parallel()
+				r := newLossRig(t, "")
+				r.start()
+				r.awaitPosition(34)
+
+				refusal := map[bool]*kerr.Error{true: kerr.TopicAlreadyExists, false: kerr.TopicAuthorizationFailed}[mayCreate]
+				asked := r.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Err: refusal, Count: -1})
+				stale := r.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata, kmsg.Produce}, Topic: topic,
+					Err: kerr.UnknownTopicOrPartition, Count: -1})
+				r.releaseAll()
+				r.await("a failed write, and the next session", func() bool { return asked.Hits() >= 2 })
+				stale.Remove()
+
+				r.awaitPosition(len(r.feed.lines))
+				checkUpdates(t, r.feed, r.events())
+				if log := fmt.Sprint(r.config.Log); strings.Contains(log, kafka.ErrLost.Error()) {
+					t.Errorf("a loss was reported:\n%s", log)
+				}
+			})
+		}
+	}
+}
+
 // Without resets, the users that were deleted since the lost position would stay in the topic.
 func TestLostPositionResetsTheShards(t *testing.T) {
 	t.Parallel()

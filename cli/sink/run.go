@@ -105,7 +105,7 @@ type session struct {
 func connect(ctx context.Context, s session) (_ session, err error) {
 	s.events, s.isStale = kafka.Writer{}, false
 	s.positions, err = openWriter(ctx, s.Config, kafka.Topic{Name: s.Topic + PositionSuffix, Partitions: 1,
-		Compacted: true})
+		Compacted: true, Existed: s.hasRead})
 	if err != nil {
 		return s, err
 	}
@@ -144,7 +144,7 @@ func resume(ctx context.Context, s session) (session, error) {
 		s.start, s.Since = position{}, ""
 	}
 
-	topic := kafka.Topic{Name: s.Topic, Partitions: s.Partitions, Retention: s.Retention}
+	topic := kafka.Topic{Name: s.Topic, Partitions: s.Partitions, Retention: s.Retention, Existed: s.start.Token != ""}
 	s.events, err = openWriter(ctx, s.Config, topic)
 	if err != nil {
 		return s, err

@@ -112,11 +112,8 @@ func inspect(ctx context.Context, admin *kadm.Client, topic string) (Extent, err
 func requestExtent(ctx context.Context, admin *kadm.Client, topic string) (extent Extent, err error) {
 	metadata, err := admin.Metadata(ctx, topic)
 	detail := metadata.Topics[topic]
-	if errors.Is(detail.Err, kerr.UnknownTopicOrPartition) {
-		return Extent{}, fmt.Errorf("%w: the topic %s does not exist", ErrLost, topic)
-	}
 	if err := cmp.Or(err, detail.Err); err != nil {
-		return Extent{}, err
+		return Extent{}, confirmDeletion(ctx, admin, topic, err)
 	}
 
 	if detail.ID != (kadm.TopicID{}) {

@@ -25,6 +25,7 @@ type Topic struct {
 	Partitions int32 // number of partitions, or BrokerDefault
 	Compacted  bool
 	Retention  time.Duration // how long a topic that is not compacted keeps its records; 0 for no limit
+	Existed    bool          // the caller has used it before, so it is worth waiting for if it may not be created
 }
 
 // maxTopicName is Kafka's limit for the length of a topic's name.
@@ -47,12 +48,31 @@ func awaitTopic(ctx context.Context, admin *kadm.Client, name string, isNew bool
 		metadata, err := admin.Metadata(ctx, name)
 		err = cmp.Or(err, metadata.Topics[name].Err)
 
-		isMissing := errors.Is(err, kerr.UnknownTopicOrPartition) && !isNew
+		isMissing := IsUnknownTopic(err) && !isNew
 		if err == nil || !IsTemporary(err) || isMissing || ctx.Err() != nil {
 			return metadata, err
 		}
 		time.Sleep(topicPoll)
 	}
+}
+
+// IsUnknownTopic reports whether a broker did not know a topic. That proves no deletion: a broker that has just started
+// says the same until it has the cluster's metadata.
+func IsUnknownTopic(err error) bool { return errors.Is(err, kerr.UnknownTopicOrPartition) }
+
+// confirmDeletion turns an error about an unknown topic into ErrLost if the controller does not know the topic either.
+// A dry run of creating the topic reaches the controller, which checks the name before the settings.
+func confirmDeletion(ctx context.Context, admin *kadm.Client, topic string, cause error) error {
+	if !IsUnknownTopic(cause) {
+		return cause
+	}
+
+	results, _ := admin.ValidateCreateTopics(ctx, 1, BrokerDefault, nil, topic) // a failure leaves no result
+	if result, found := results[topic]; found && (result.Err == nil || isRejection(result.Err)) {
+		return fmt.Errorf("%w: the topic %s does not exist", ErrLost, topic)
+	}
+
+	return cause
 }
 
 // createTopic creates a topic, without those of the wanted settings that the brokers reject. It also succeeds if
@@ -91,6 +111,8 @@ func createTopic(ctx context.Context, admin *kadm.Client, topic Topic, wanted se
 	switch {
 	case err == nil || errors.Is(err, kerr.TopicAlreadyExists):
 		return nil
+	case topic.Existed && errors.Is(err, kerr.TopicAuthorizationFailed):
+		return fmt.Errorf("not permitted, after %w", kerr.UnknownTopicOrPartition)
 	case created.ErrMessage != "":
 		return fmt.Errorf("%w (%s)", err, created.ErrMessage)
 	}

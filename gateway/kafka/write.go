@@ -25,9 +25,9 @@ const (
 // ErrLost marks a sign that Kafka no longer has records that it acknowledged.
 var ErrLost = errors.New("the broker has lost records")
 
-// lossErrors are the responses of a broker that lacks the topic, or the producer's previous batch.
+// lossErrors are the responses of a broker that lacks the producer's previous batch, or has replaced the topic.
 var lossErrors = []error{kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidProducerEpoch,
-	kerr.InvalidProducerIDMapping, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID}
+	kerr.InvalidProducerIDMapping, kerr.UnknownTopicID}
 
 // producer is an idempotent client that waits for all in-sync replicas. franz-go cannot change a client's limit for
 // batches, nor continue after a loss, so a Writer replaces its producer in both cases.
@@ -73,7 +73,7 @@ func Write(ctx context.Context, w Writer, records []*kgo.Record) error {
 		isTooLarge := errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
 		if !isTooLarge || p.limit <= largestBatch(failed) {
 			resetProducer(w, p.limit)
-			return explainWrite(w.Topic, err)
+			return explainWrite(w.Topic, confirmDeletion(ctx, w.admin, w.Topic, err))
 		}
 
 		resetProducer(w, p.limit/2)

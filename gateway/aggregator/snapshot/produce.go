@@ -29,7 +29,9 @@ func runTopic(ctx context.Context, t topic, snapshots <-chan *fold.Snapshot, res
 			t, err = produceSnapshot(ctx, t, users, markOf(snapshot))
 		}
 
-		wantsAll := errors.Is(err, kafka.ErrLost) || err != nil && snapshot.All != nil
+		// An unknown topic may have been created again, and other aggregators' records can hide that from the offsets.
+		mayHaveLost := errors.Is(err, kafka.ErrLost) || kafka.IsUnknownTopic(err)
+		wantsAll := mayHaveLost || (err != nil && snapshot.All != nil)
 		results <- Result{snapshot, err, wantsAll}
 	}
 
