@@ -16,8 +16,9 @@ var cliRows = map[string]row{
 
 	"client": {tool: true, imports: []string{"client/httpapi", "gateway/api", "gateway/router", "shard", "shard/attributes",
 		"wire", "wire/certs", "wire/host", "wire/textapi"}},
-	"client/example": {tool: true, imports: []string{"client"}},
-	"client/httpapi": {tool: true, imports: []string{"wire/textfile", "shard/feed", "gateway/api"}},
+	"client/clienttest": {tool: true, imports: []string{"client"}},
+	"client/example":    {tool: true, imports: []string{"client"}},
+	"client/httpapi":    {tool: true, imports: []string{"wire/textfile", "shard/feed", "gateway/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
 		"shard/attributes", "cli/uniques", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev")},
