@@ -234,6 +234,9 @@ spec:
               - key: app
                 operator: In
                 values: [tandem-db, tandem-gateway]
+        - podSelector: # applications that use the Go client's direct transport
+            matchLabels:
+              tandem-client: "true"
       ports:
         - port: 7400
     - ports:
