@@ -22,6 +22,7 @@ unexport GOOS GOARCH
 PROC := tandem/wire/proc
 COMMIT := $(shell git describe --always --dirty 2>/dev/null)
 SYFT := github.com/anchore/syft/cmd/syft@v1.57.2
+CHROMEDP := github.com/chromedp/chromedp@v0.15.1
 PACKAGES := g++ librocksdb-dev
 # What tests run, as PROGRAM or PROGRAM:PACKAGE.
 TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat curl jq python3 node:nodejs systemd-analyze:systemd
@@ -67,7 +68,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build install uninstall deb run verify bench compare overload chaos soak resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test nethttp-test openapi-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
+.PHONY: help deps test-deps build install uninstall deb run verify bench compare overload chaos soak resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -137,8 +138,9 @@ verify: build ## check the six requirements on local clusters, in about five min
 bench: build ## run a minute of CRUD load with a node kill and restart, and check it; RATE=operations per second, ARGS=extra flags
 	@bin/bench run --cluster --rate $(RATE) --duration 60s --fault 'kill db-1 at 15s; start db-1 at 35s' --out $(RESULTS)/bench $(ARGS)
 
-# bench/peers is a Go module of its own, so it must be built without MODFILE.
+# bench/peers and bench/tools are Go modules of their own, so they must be built without MODFILE.
 PEERS_GO := GOFLAGS='-buildvcs=false $(BUILDFLAGS)' go -C bench/peers
+TOOLS_GO := GOFLAGS='-buildvcs=false $(BUILDFLAGS)' go -C bench/tools
 
 compare: build ## compare throughput and failover with etcd and NATS, in about 13 minutes; ARGS=extra flags
 	@echo "building bin/peers (the first time takes a few minutes)"
@@ -180,12 +182,11 @@ upgrade: build ## test a rolling upgrade from each supported release to this bui
 # "make test" must be quick on a new machine:
 # - It omits the OpenAPI validator, which takes four minutes of CPU time to compile, SLOW_TESTS, most of TestSim's
 #   seeds, and the unit tests of bench, which take long to link. FULL=1 includes them all, and .ci/run sets it.
-# - It omits the Kubernetes API, which only a test of "make e2e" needs.
 # - GOGC speeds up the compiler. It is removed from the environment of the tests.
 # - go vet is left to "make lint".
 # - Many tests wait for timeouts, so more packages and tests run at a time than there are CPUs.
 GOTEST = GOGC=400 go test -exec "env -u GOGC $(TEST_RUNNER)" -vet=off -parallel 8 \
-  $(if $(FULL),-tags nokubernetes,-tags 'nokubernetes noopenapi' -short -skip '^($(subst $() ,|,$(SLOW_TESTS)))$$')
+  $(if $(FULL),,-tags noopenapi -short -skip '^($(subst $() ,|,$(SLOW_TESTS)))$$')
 # The packages whose tests take longest start first, so that the others compile meanwhile.
 SLOWEST := ./gateway/rest ./node ./cli ./node/store ./shard/sim ./shard/views
 
@@ -212,6 +213,9 @@ e2e: deps ## run the end-to-end tests, which start real processes and take minut
 peers-test: ## run the unit tests of the comparison with etcd and NATS; TESTFLAGS=go test flags
 	@$(PEERS_GO) test $(COMMON_FLAGS) $(TESTFLAGS) ./measure ./system
 
+manifest-test: ## check the Kubernetes manifest against the API's types
+	@$(TOOLS_GO) test $(COMMON_FLAGS) -count=1 -vet=off .
+
 # A test binary rejects unknown flags, so this selects the packages whose tests define -bylibrary.
 nethttp-test: deps ## run the gateway's tests with net/http serving every request, instead of the gateway's own HTTP front
 	@packages=$$(grep -rl --include='*_test.go' '"bylibrary"' ./gateway ./cli | xargs dirname | sort -u); \
@@ -220,8 +224,11 @@ nethttp-test: deps ## run the gateway's tests with net/http serving every reques
 openapi-test: deps ## generate clients from the OpenAPI description with ogen and oapi-codegen, and run them against a cluster
 	@go test -count=1 -vet=off -tags generators ./bench/e2e -run 'TestGeneratedClients$$'
 
+# "go mod tidy" skips files with the constraint "ignore", and "go test" compiles them if they are named.
 console-test: test-deps ## test the gateway's console and an HTML report in headless Chromium; SHOTS=directory for screenshots
-	@go test -count=1 -tags console ./bench/e2e -run 'TestConsole$$|InBrowser$$' $(if $(SHOTS),-console.shots $(abspath $(SHOTS)))
+	@node/store/binding.sh modfile bin/console.mod
+	@go get -modfile=bin/console.mod $(CHROMEDP)
+	@go test -modfile=bin/console.mod -count=1 bench/e2e/*.go -run 'TestConsole$$|InBrowser$$' $(if $(SHOTS),-console.shots $(abspath $(SHOTS)))
 
 # -vet=off saves time: "make lint" already runs go vet, and the race build would repeat it for every dependency.
 race: deps ## run the tests under the race detector; RACE=packages
@@ -238,9 +245,10 @@ lint: deps ## run gofmt, go vet, staticcheck and the project's own rules (bench/
 	@go vet ./...
 	@go vet -tags noopenapi ./gateway/gatewaytest
 	@echo '{"Replace": {"go.mod": "bin/build.mod", "go.sum": "bin/build.sum"}}' >bin/overlay.json
-	@GOFLAGS='-buildvcs=false -overlay=bin/overlay.json $(BUILDFLAGS)' go tool staticcheck ./...
-	@$(PEERS_GO) vet ./...
-	@staticcheck=$$(go tool -n staticcheck); cd bench/peers; GOFLAGS='-buildvcs=false $(BUILDFLAGS)' "$$staticcheck" ./...
+	@staticcheck=$$($(TOOLS_GO) tool -n staticcheck); \
+	GOFLAGS='-buildvcs=false -overlay=bin/overlay.json $(BUILDFLAGS)' "$$staticcheck" ./...; \
+	export GOFLAGS='-buildvcs=false $(BUILDFLAGS)'; \
+	for module in bench/peers bench/tools; do (cd $$module; go vet ./...; "$$staticcheck" ./...); done
 	@go test -count=1 ./bench/lint
 	@echo "lint: no findings"
 

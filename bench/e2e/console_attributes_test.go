@@ -1,4 +1,4 @@
-//go:build console
+//go:build ignore
 
 package e2e
 

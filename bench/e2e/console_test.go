@@ -1,4 +1,4 @@
-//go:build console
+//go:build ignore
 
 package e2e
 
@@ -18,6 +18,8 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 )
+
+// "make console-test" runs the tests in console_*. Their build constraint keeps chromedp out of go.mod.
 
 // consoleShots is the directory for screenshots.
 var consoleShots = flag.String("console.shots", "", "directory for the screenshots (default: discard them)")

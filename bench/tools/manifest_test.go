@@ -1,0 +1,173 @@
+package tools
+
+import (
+	"bytes"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/yaml"
+)
+
+// find returns the first group of a pattern in a file of the repository.
+func find(t *testing.T, file, pattern string) []byte {
+	t.Helper()
+	text, err := os.ReadFile("../../" + file)
+	found := regexp.MustCompile("(?s)" + pattern).FindSubmatch(text)
+	if found == nil {
+		t.Fatalf("%s lacks %q (error: %v)", file, pattern, err)
+	}
+	return found[1]
+}
+
+// TestManifest decodes the manifest strictly into the Kubernetes API types. It checks that the programs accept every
+// setting that the manifest passes, and that everything it refers to exists.
+func TestManifest(t *testing.T) {
+	text := find(t, "deploy/kubernetes/tandem.yaml", "(.+)")
+	var policy networkingv1.NetworkPolicy
+	var nodes appsv1.StatefulSet
+	var gateways appsv1.Deployment
+	var settings corev1.ConfigMap
+	var budgets []policyv1.PodDisruptionBudget
+	var services []corev1.Service
+	for _, part := range bytes.Split(text, []byte("\n---\n")) {
+		var head struct{ Kind string }
+		if err := yaml.Unmarshal(part, &head); err != nil {
+			t.Fatal(err)
+		}
+		var err error
+		switch head.Kind {
+		case "StatefulSet":
+			err = yaml.UnmarshalStrict(part, &nodes)
+		case "Deployment":
+			err = yaml.UnmarshalStrict(part, &gateways)
+		case "ConfigMap":
+			err = yaml.UnmarshalStrict(part, &settings)
+		case "Service":
+			services = append(services, corev1.Service{})
+			err = yaml.UnmarshalStrict(part, &services[len(services)-1])
+		case "PodDisruptionBudget":
+			budgets = append(budgets, policyv1.PodDisruptionBudget{})
+			err = yaml.UnmarshalStrict(part, &budgets[len(budgets)-1])
+		case "NetworkPolicy":
+			err = yaml.UnmarshalStrict(part, &policy)
+		default:
+			t.Errorf("unexpected Kubernetes kind %q", head.Kind)
+		}
+		if err != nil {
+			t.Errorf("%s: %v", head.Kind, err)
+		}
+	}
+	for program, pod := range map[string]corev1.PodTemplateSpec{"node": nodes.Spec.Template, "gateway": gateways.Spec.Template} {
+		// TestSettingsPage keeps this page equal to the programs' help.
+		known := string(find(t, "docs/settings.md", "\n## `"+program+"`\n(.*?)\n## "))
+		told := []string{}
+		for _, one := range pod.Spec.Containers[0].Env {
+			told = append(told, one.Name)
+		}
+		for name := range settings.Data {
+			told = append(told, name)
+		}
+		for _, name := range told {
+			if !strings.Contains(known, "| `"+name+"` |") {
+				t.Errorf("%s has no setting %s", program, name)
+			}
+		}
+		fits := func(b policyv1.PodDisruptionBudget) bool {
+			return b.Spec.Selector.MatchLabels["app"] == pod.Labels["app"] && b.Spec.MaxUnavailable.IntValue() == 1
+		}
+		serves := func(s corev1.Service) bool { return s.Spec.Selector["app"] == pod.Labels["app"] }
+		if !slices.ContainsFunc(budgets, fits) || !slices.ContainsFunc(services, serves) {
+			t.Errorf("%s has no Service, or no PodDisruptionBudget with maxUnavailable 1", program)
+		}
+	}
+	for i := range int(*nodes.Spec.Replicas) { // a pod's name is its StatefulSet's name plus its ordinal
+		name := nodes.Name + "-" + string(rune('0'+i))
+		if !strings.Contains(settings.Data["TANDEM_NODES"], name+"="+name+"."+nodes.Spec.ServiceName+":7400") {
+			t.Errorf("%s is missing from TANDEM_NODES: %s", name, settings.Data["TANDEM_NODES"])
+		}
+	}
+	joins := func(v corev1.EnvVar) bool {
+		return v.Name == "TANDEM_JOIN" && v.ValueFrom.ConfigMapKeyRef.Key == "TANDEM_NODES"
+	}
+	if !slices.ContainsFunc(nodes.Spec.Template.Spec.Containers[0].Env, joins) {
+		t.Error("a further pod cannot join: TANDEM_JOIN is not set to TANDEM_NODES")
+	}
+	if nodes.Spec.VolumeClaimTemplates[0].Name != nodes.Spec.Template.Spec.Containers[0].VolumeMounts[0].Name {
+		t.Error("the claimed volume is not the one that is mounted")
+	}
+	if url := find(t, "docs/deploy.md", "## Kubernetes.*?`tandem://(.*?)`"); string(url) != settings.Data["TANDEM_NODES"] {
+		t.Errorf("the manual's direct client has the nodes %s, want those of TANDEM_NODES", url)
+	}
+	checkAdmission(t, policy, nodes.Spec.Template.Labels, gateways.Spec.Template.Labels)
+	checkPlannedStops(t, nodes.Spec.Template.Spec, gateways.Spec.Template.Spec)
+}
+
+// checkPlannedStops checks that Kubernetes waits for repairs, and kills no process that is still stopping.
+func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
+	t.Helper()
+
+	grace := func(pod corev1.PodSpec) time.Duration {
+		return time.Duration(*pod.TerminationGracePeriodSeconds) * time.Second
+	}
+
+	if probe := node.Containers[0].ReadinessProbe.Exec.Command; !slices.Equal(probe, []string{"node", "--caught-up"}) {
+		t.Errorf("the readiness probe %v does not wait for repairs", probe)
+	}
+
+	leaveFor := time.Duration(0)
+	for _, variable := range node.Containers[0].Env {
+		if variable.Name == "TANDEM_HANDOVER_TIMEOUT" {
+			leaveFor, _ = time.ParseDuration(variable.Value)
+		}
+	}
+	if leaveFor == 0 || leaveFor >= grace(node) {
+		t.Errorf("got a handover timeout of %v, want more than 0 and less than the node's termination grace period of %v",
+			leaveFor, grace(node))
+	}
+
+	// how long a stopping gateway drains, then finishes requests; see docs/deploy.md
+	const drain, finish = 5 * time.Second, 16 * time.Second
+	preStop := time.Duration(gateway.Containers[0].Lifecycle.PreStop.Sleep.Seconds) * time.Second
+	if preStop == 0 || preStop+drain+finish >= grace(gateway) {
+		t.Errorf("got a preStop sleep of %v, want more than 0, with time left to drain within the gateway's termination grace period of %v",
+			preStop, grace(gateway))
+	}
+}
+
+// checkAdmission checks which pods of the namespace can reach the nodes' port. The manual's direct client must.
+func checkAdmission(t *testing.T, policy networkingv1.NetworkPolicy, node, gateway labels.Set) {
+	admits := func(pod labels.Set) bool {
+		selects := func(peer networkingv1.NetworkPolicyPeer) bool {
+			selector, err := metav1.LabelSelectorAsSelector(peer.PodSelector)
+			return err == nil && selector.Matches(pod)
+		}
+		isFrames := func(p networkingv1.NetworkPolicyPort) bool { return p.Port.IntValue() == 7400 }
+		return slices.ContainsFunc(policy.Spec.Ingress, func(rule networkingv1.NetworkPolicyIngressRule) bool {
+			opensPort := len(rule.Ports) == 0 || slices.ContainsFunc(rule.Ports, isFrames)
+			return opensPort && (len(rule.From) == 0 || slices.ContainsFunc(rule.From, selects))
+		})
+	}
+
+	var client labels.Set
+	if err := yaml.UnmarshalStrict(find(t, "docs/deploy.md", `the\s+label\s+.(\S+ "\w+")`), &client); err != nil {
+		t.Fatal(err)
+	}
+	for _, pod := range []labels.Set{node, gateway, client} {
+		if !admits(pod) {
+			t.Errorf("a pod with the labels %v cannot reach the nodes", pod)
+		}
+	}
+	if admits(labels.Set{"app": "other"}) {
+		t.Error("any pod can reach the nodes")
+	}
+}
