@@ -68,7 +68,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build install uninstall deb run verify bench compare overload chaos soak resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
+.PHONY: help deps test-deps build install uninstall deb run verify bench compare overload chaos soak drill resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -158,6 +158,9 @@ chaos: build ## kill, pause and partition nodes under load 200 times each, then 
 
 soak: build ## use all features at once while nodes fail and change, and check all data; SOAK=duration, ARGS=extra flags
 	@bin/bench soak $(if $(SOAK),--duration $(SOAK)) --out $(RESULTS)/soak $(ARGS)
+
+drill: build ## combine faults, follow the advice of the status, and check what is left; DRILL=duration, ARGS=extra flags
+	@bin/bench drill $(if $(DRILL),--duration $(DRILL)) --out $(RESULTS)/drill $(ARGS)
 
 resize: build ## add, drain and replace nodes under load, and check it; TLS=1 for TLS between processes, ARGS=extra flags
 	@$(if $(TLS),bin/node certs init --if-missing --clients client --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench resize --out $(RESULTS)/resize $(ARGS)

@@ -27,6 +27,7 @@ type settings struct {
 	Compare    compareCommand       `cmd:"" help:"Load two services alternately and compare their latencies."`
 	Chaos      chaos.Command        `cmd:"" help:"Start a cluster, kill, pause and partition its nodes under load, and check its responses."`
 	Soak       soak.Command         `cmd:"" help:"Start a cluster, use all its features at once while its nodes fail and change, and check all data."`
+	Drill      soak.DrillCommand    `cmd:"" help:"Hit clusters with several faults at once, follow the advice of their status, and check what is left."`
 	Overload   overload.Command     `cmd:"" help:"Measure successful requests per second at several connection counts, then latency and recovery under twice the peak rate."`
 	Upgrade    chaos.UpgradeCommand `cmd:"" help:"Start a cluster, upgrade it under load one process at a time, and check its responses."`
 	Resize     chaos.ResizeCommand  `cmd:"" help:"Start a cluster, add, drain and replace nodes under load, and check its responses."`

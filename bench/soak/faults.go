@@ -11,7 +11,8 @@ import (
 // step is a step of a fault, and the pause that follows it.
 type step struct {
 	cluster.Step
-	then time.Duration
+	then    time.Duration
+	command string // for stepType
 }
 
 // The kinds of step that only this package executes.
@@ -42,7 +43,7 @@ var faults = []struct {
 const didOverlap = "of these began while a shard was out of sync"
 
 func do(kind, node string, then time.Duration) step {
-	return step{cluster.Step{Kind: kind, Node: node}, then}
+	return step{Step: cluster.Step{Kind: kind, Node: node}, then: then}
 }
 
 func planKill(nodes []string, random *rand.Rand) []step {

@@ -1,0 +1,97 @@
+package soak
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/api"
+)
+
+func TestStoriesRepeatAndCoverEveryFault(t *testing.T) {
+	seen := map[string]bool{}
+	for seed := range uint64(1000) {
+		s := makeStory(seed)
+		if !reflect.DeepEqual(s, makeStory(seed)) {
+			t.Fatalf("seed %d gives two stories", seed)
+		}
+		for _, kind := range s.faults {
+			seen[s.activity+kind] = true
+			if kind == stepScrap && 2*s.ruins >= s.nodes {
+				t.Errorf("seed %d leaves no majority: %v", seed, s)
+			}
+		}
+	}
+
+	for _, activity := range activities {
+		for _, kind := range append(passing, ruinous...) {
+			if want := activity != whileFounding || kind != stepScrap; seen[activity+kind] != want {
+				t.Errorf("%s while %s: want %t", kind, activity, want)
+			}
+		}
+	}
+}
+
+func TestNeedlessLossesAreFound(t *testing.T) {
+	left := users{}
+	for n := range 5 {
+		left[nthUser(0, n).ID] = nthUser(0, n)
+	}
+
+	for _, c := range []struct {
+		intact       int
+		keepAll      bool
+		dryRun, want string
+	}{
+		{5, false, "0  5  epoch 2, LSN 9", "<nil>"},
+		{5, true, "0  5  epoch 2, LSN 9", "should have been on a disk"},
+		{6, false, "0  5  epoch 2, LSN 9", "db-1 had 6"},
+		{5, false, "1  5  epoch 2, LSN 9", "no dry run"},
+		{5, false, "0  6  epoch 2, LSN 9", "promised 6"},
+		{5, false, "0  db-1  2-9  6  db-0  missing  -", "promised 6"},
+		{5, false, "would lose their last writes", "promised 7"},
+	} {
+		l := &ledger{before: 7, copies: map[string][shards]int{"db-1": {c.intact}}, announced: map[int]int{}}
+		for s := range shards {
+			l.acknowledged[s].Store(new(0))
+		}
+		l.acknowledged[0].Store(new(9))
+		announce(l, c.dryRun)
+
+		if lost, err := judge(l, left, c.keepAll); lost != 4 || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: %d lost: %v", c, lost, err)
+		}
+	}
+}
+
+func TestOperatorFollowsLastingAdvice(t *testing.T) {
+	const offline = "stop db-0, run `node accept-loss --data DIR --shards N,... --dry-run`, and start it"
+	for _, c := range []struct {
+		peer         machine
+		advice, want string
+	}{
+		{machine{}, offline, "kill;node accept-loss --data DIR --shards 1,4 --dry-run;" +
+			"node accept-loss --data DIR --shards 1,4;launch;"},
+		{machine{stopped: true}, "If that is lost, " + offline, ""},
+		{machine{stopped: true, gone: true}, "run `tandem accept-loss --dry-run`",
+			"tandem accept-loss --dry-run --force;tandem accept-loss --force;"},
+	} {
+		remedies := readStatus(&drill{machines: map[string]machine{"db-1": c.peer}}, api.Overview{
+			Nodes:    []api.NodeOverview{{Name: "db-0"}, {Name: "db-1"}},
+			Findings: []api.Finding{{What: "db-0: shards [1 4] are corrupt", Action: c.advice}}})
+
+		m, now := memory{tries: counts{}}, time.Now()
+		if r := choose(&m, remedies, now); r.steps != nil {
+			t.Errorf("%s: followed at first sight", c.advice)
+		}
+		got := ""
+		for _, s := range choose(&m, remedies, now.Add(beforeLoss)).steps {
+			got += strings.TrimPrefix(s.Kind, stepType) + s.command + ";"
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", c.advice, got, c.want)
+		}
+	}
+}
