@@ -31,6 +31,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 	started := time.Now()
 	ticks := time.NewTicker(scheduleInterval)
 	record, recorded := LoadRecord(node, storage.DB)
+	last := started.Add(record.Since.Sub(started)) // on the monotonic clock, so that no jump moves the next purge
 
 	var requested []requestedPurge
 	var status bus.PurgeStatus
@@ -69,7 +70,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 			failed = time.Now()
 			if p.err == nil {
 				record = store.PurgeRecord{Since: began.Round(0), Purged: true}
-				recorded = true
+				recorded, last = true, began
 			}
 
 		case <-ticks.C:
@@ -80,7 +81,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 			}
 
 			due = !running && shard.PurgeDue(shard.PurgeSchedule{Within: int64(node.Config.PurgeWithin),
-				SinceLast: int64(time.Since(record.Since)), Failed: status.Error != "",
+				SinceLast: int64(time.Since(last)), Failed: status.Error != "",
 				SinceFailed: int64(time.Since(failed)), InSync: allInSync(handles)})
 		}
 

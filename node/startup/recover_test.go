@@ -31,7 +31,7 @@ func replayAndBegin(t *testing.T, wiring *bus.Wiring, found walContents, shards 
 		t.Fatal(err)
 	}
 
-	log, segments, err := beginWAL(wiring, found.recovery, shards)
+	log, segments, err := beginWAL(wiring, found, shards)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,9 +88,6 @@ func TestSegmentsFromBeforeARestartArePruned(t *testing.T) {
 	}
 	before := store.StateOf(log)
 	bus.NotifySegmentClosed(&wiring.Storage, before, store.StateOf(nodetest.Store(t, wiring, log, part)), host.Clock())
-	for i := range segments {
-		segments[i].ClosedAt = -2 * shard.KeepLogFor
-	}
 	node := &bus.Node{Config: wiring.Config, Log: wiring.Log}
 	pruning := disk.Pruning{Flushed: (<-wiring.ClosedSegments).Flushed, InSync: true}
 	if left := disk.Prune(node, segments, pruning); len(left) > 0 {

@@ -78,7 +78,7 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 		return Recovered{}, err
 	}
 	found.recovery.Pieces = nil // the batches are replayed, so release their memory
-	log, segments, err := beginWAL(wiring, found.recovery, shards)
+	log, segments, err := beginWAL(wiring, found, shards)
 	if err = orStopped(err, stop); err != nil {
 		return Recovered{}, err
 	}

@@ -2,8 +2,7 @@ package startup
 
 import (
 	"cmp"
-	"os"
-	"time"
+	"math"
 
 	"tandem/node/bus"
 	"tandem/node/disk"
@@ -62,20 +61,20 @@ func replayWAL(wiring *bus.Wiring, recovery wal.Recovery) error {
 }
 
 // beginWAL opens the WAL for writing after the replayed segments, and returns those segments for later pruning.
-func beginWAL(wiring *bus.Wiring, recovery wal.Recovery, shards []int) (store.Log, []bus.Segment, error) {
-	log, err := store.BeginLog(wiring.DB, recovery, wiring.Start.Number, shards)
+func beginWAL(wiring *bus.Wiring, found walContents, shards []int) (store.Log, []bus.Segment, error) {
+	log, err := store.BeginLog(wiring.DB, found.recovery, wiring.Start.Number, shards)
 	if err != nil {
 		return log, nil, err
 	}
 
 	var segments []bus.Segment
-	for _, found := range recovery.Segments {
-		segment := bus.Segment{Number: found.Number, Last: found.Last, Bytes: found.Bytes, ClosedAt: host.Clock()}
+	for _, s := range found.recovery.Segments {
+		segment := bus.Segment{Number: s.Number, Last: s.Last, Bytes: s.Bytes, ClosedAt: host.Clock()}
 
-		// Date the segment by its file's modification time. If its age were counted from start-up, a node that keeps
-		// restarting would never prune it.
-		if info, err := os.Stat(store.SegmentPath(wiring.Config.Data, found.Number)); err == nil {
-			segment.ClosedAt -= max(0, int64(time.Since(info.ModTime())))
+		// A segment is old if its request ids have expired. If its age were counted from start-up, a node that keeps
+		// restarting would never prune it, and its file's time depends on the wall clock.
+		if s.Last < found.summary.firstRecent {
+			segment.ClosedAt -= shard.KeepLogFor
 		}
 		segments = append(segments, segment)
 	}
@@ -84,14 +83,16 @@ func beginWAL(wiring *bus.Wiring, recovery wal.Recovery, shards []int) (store.Lo
 
 // walSummary is what the loops need to know about the WAL's entries.
 type walSummary struct {
-	now        int64               // when the WAL was read, in ns on the node's clock
-	recent     [][]shard.Entry     // by shard: entries in the request-id window, oldest first
-	points     [][]disk.IndexPoint // by shard: where its entries are in the WAL
-	unreadable []error             // one for each batch that could not be decoded
+	now         int64               // when the WAL was read, in ns on the node's clock
+	recent      [][]shard.Entry     // by shard: entries in the request-id window, oldest first
+	firstRecent uint64              // sequence number of the first batch with such an entry
+	points      [][]disk.IndexPoint // by shard: where its entries are in the WAL
+	unreadable  []error             // one for each batch that could not be decoded
 }
 
 func newWALSummary(shards int, now int64) walSummary {
-	return walSummary{now: now, recent: make([][]shard.Entry, shards), points: make([][]disk.IndexPoint, shards)}
+	return walSummary{now: now, recent: make([][]shard.Entry, shards), firstRecent: math.MaxUint64,
+		points: make([][]disk.IndexPoint, shards)}
 }
 
 // summarizeBatch adds one batch to the summary.
@@ -108,6 +109,7 @@ func summarizeBatch(summary walSummary, batch []byte) walSummary {
 
 		if bus.InRequestWindow(p.Stamp, summary.now) {
 			summary.recent[p.Shard] = append(summary.recent[p.Shard], p.Entries...)
+			summary.firstRecent = min(summary.firstRecent, p.Sequence)
 		}
 
 		last := []bus.StoredPosition{{Shard: p.Shard, LSN: p.Entries[len(p.Entries)-1].LSN}}
