@@ -112,6 +112,8 @@ var alertCases = []alertCase{
 	{"TandemScrubOverdue", "one shard is not compared for three days", 24*60 + 5, seriesValues{
 		`^tandem_scrub_timestamp_seconds.*shard="3"`: "-172800x1500", // two days before promtool's clock starts at 0
 		`^tandem_scrub_timestamp_seconds.*shard="4"`: "0+60x1500"}, nil, 1},
+	{"TandemClockSkew", "a node is ahead, and a gateway behind", 5, seriesValues{
+		`^tandem_clock_seconds.*"db-2"`: "5+60x9", `^tandem_clock_seconds.*"gateway-0"`: "-5+60x9"}, nil, 2},
 	{"TandemAnswersUnread", "a client does not read", 4, seriesValues{
 		`^tandem_answers_bytes.*"db-2"`: "0 90x9", `^tandem_answers_most_bytes.*"db-2"`: "100x9"}, nil, 1},
 	{"TandemRefused", "a node has another ring", 4, nil, seriesValues{
@@ -139,6 +141,9 @@ func scrapeSeries(c *testCluster, job, instance, address string) seriesValues {
 			c.t.Fatal(m[0], err)
 		}
 		all[m[1]+"{"+target+","+m[2]+"}"] = strconv.FormatFloat(value, 'f', -1, 64) + "x20"
+		if m[1] == "tandem_clock_seconds" { // promtool's clock starts at 0
+			all[m[1]+"{"+target+",}"] = "0+60x20"
+		}
 	}
 
 	return all

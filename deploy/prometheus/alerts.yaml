@@ -160,6 +160,13 @@ groups:
         annotations:
           summary: "the replicas of shard {{ $labels.shard }} have not been compared for days"
           action: "Check that the backup replica is in sync, and look for read errors in the nodes' logs. For large shards, raise --scrub-mb."
+      - alert: TandemClockSkew
+        expr: abs(tandem_clock_seconds - timestamp(tandem_clock_seconds)) > 2
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "the clock of {{ $labels.instance }} differs from Prometheus's by {{ $value | humanizeDuration }}"
+          action: "Synchronize the machines' clocks, as with NTP. Until then, writes or backups get wrong times, which restore --at needs."
       - alert: TandemAnswersUnread
         expr: tandem_answers_bytes > 0.8 * tandem_answers_most_bytes
         for: 1m

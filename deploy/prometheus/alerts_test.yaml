@@ -141,6 +141,7 @@ tests:
       - {series: 'tandem_answers_most_bytes{instance="db-0"}', values: 100x5100}
       - {series: 'tandem_rocksdb_errors_total{instance="db-0"}', values: 0x59 1+1x4319 4320x720}
       - {series: 'tandem_view_changes_total{job="tandem-gateway",reason="takeover"}', values: 0x59 24+24x4319 103680x720}
+      - {series: 'tandem_clock_seconds{instance="db-0"}', values: 0+60x59 3000+60x4319 262800+60x720}
       - {series: 'tandem_panics_total', values: 0x59 1+1x4319 4320x720}
     promql_expr_test:
       - expr: *hours
@@ -152,3 +153,4 @@ tests:
           - {labels: '{alertname="TandemStorageErrors"}', value: 72}
           - {labels: '{alertname="TandemLeadersUnsteady"}', value: 72}
           - {labels: '{alertname="TandemBug"}', value: 72}
+          - {labels: '{alertname="TandemClockSkew"}', value: 72}

@@ -64,6 +64,7 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 			findings = append(findings, degraded(what, "free up space: writes stop while the disk is full"))
 		}
 		findings = append(findings, eventFindings(n)...)
+		findings = append(findings, clockFindings(n.Name, n.ClockSkew)...)
 		if n.Repair.NoRoom != "" {
 			findings = append(findings, degraded("the repair of "+n.Name+" is waiting, because "+n.Repair.NoRoom,
 				"free up space on "+n.Name+"; the repair then continues by itself"))
@@ -78,6 +79,7 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 		findings = append(findings, degraded(what, "finish the upgrade, one node at a time"))
 	}
 
+	findings = append(findings, clockFindings("this gateway", o.ClockSkew)...)
 	findings = append(findings, constraintFindings(o.Unique)...)
 
 	// Shards with one replica are listed last, because they are usually a consequence of another finding.

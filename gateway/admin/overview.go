@@ -41,6 +41,7 @@ func buildOverview(monitor *Monitor) api.Overview {
 	o.Hints = waitingNodeHints(set.Topology.Slots, reports)
 	o.Differences = settingDifferences(set.Topology.Slots, reports)
 	o.Nodes = describeNodes(set, links, reports)
+	addClockSkews(&o, reports)
 	o.OneReplica = clusterOneReplica(o.Nodes)
 	o.Shards = describeShards(set, links, reports)
 	o.BuildingIndexes = buildingIndexes(reports, len(o.Shards))

@@ -113,6 +113,8 @@ type nodeReport struct {
 	Repairs []repairStatus
 	Unique  textapi.UniqueList
 	Err     error
+
+	ClockOffset *int64 // from clockOffset
 }
 
 // nodeStatus is the part of the STATUS response that this package uses.
@@ -122,6 +124,7 @@ type nodeStatus struct {
 	FreeBytes                  *uint64
 	Removed, Opening           bool
 
+	Time         time.Time // the node's wall clock
 	Started      bool
 	Ready        bool
 	Build        string
@@ -196,11 +199,13 @@ func queryNode(monitor *Monitor, slot shard.Slot) nodeReport {
 	}
 
 	var r nodeReport
+	asked := time.Now()
 	done, err := exchange(Cluster{monitor.router, monitor.certs}, peer.RouteTo(monitor.router.Book, slot), queryTimeout,
 		commands, &r.Status, &r.Shards, &r.Repairs, &r.Unique)
 	if done < needed {
 		return nodeReport{Err: err}
 	}
+	r.ClockOffset = clockOffset(r.Status.Time, asked)
 
 	return r
 }

@@ -46,6 +46,9 @@ type Overview struct {
 
 	OneReplica *OneReplicaOverview `json:"oneReplica,omitempty"` // nil if no node reports this measurement
 
+	// ClockSkew is how many seconds the gateway's wall clock is ahead of the median of the nodes', or 0 if it is close.
+	ClockSkew int64 `json:"clockSkewSeconds,omitempty"`
+
 	// Hints has next steps for the operator that are not faults, such as adding a node that is waiting for it.
 	Hints []string `json:"hints,omitempty"`
 
@@ -85,6 +88,8 @@ type NodeOverview struct {
 
 	// EventRetention is the node's --event-retention: NoRetention if it keeps no events, and "" if that is unknown.
 	EventRetention string `json:"eventRetention,omitempty"`
+
+	ClockSkew int64 `json:"clockSkewSeconds,omitempty"` // as in Overview
 
 	Events EventSpace `json:"-"` // only the findings use it
 }

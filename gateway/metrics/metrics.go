@@ -4,6 +4,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+	"time"
 
 	"tandem/gateway/router"
 	"tandem/shard"
@@ -149,7 +150,9 @@ func New() Metrics {
 		Help:        "Always 1. The labels describe the build.",
 		ConstLabels: proc.BuildLabels("gateway"),
 	}
+	clock := prometheus.GaugeOpts{Name: "tandem_clock_seconds", Help: "Unix time on the gateway's wall clock."}
 	registry.MustRegister(
+		prometheus.NewGaugeFunc(clock, func() float64 { return float64(time.Now().UnixMilli()) / 1000 }),
 		prometheus.NewGaugeFunc(build, func() float64 { return 1 }),
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),

@@ -63,6 +63,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 		"shards":          wiring.Layout.Shards,
 		"ring":            ring,
 		"freeBytes":       free,
+		"time":            time.Now().UTC(),
 		"build":           wiring.Handshake.Build,
 		"lease":           wiring.Config.Lease.String(),
 		"grace":           wiring.Config.Grace.String(),

@@ -2,6 +2,7 @@ package status
 
 import (
 	"strconv"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -28,6 +29,9 @@ var nodeMetrics = [...]metric{
 		}},
 	{"tandem_node_ready", "1 while the node is ready.", gauge, nil, func(s *scrape) []sample {
 		return []sample{{value: oneIf(shard.Ready(s.checks))}}
+	}},
+	{"tandem_clock_seconds", "Unix time on the node's wall clock.", gauge, nil, func(*scrape) []sample {
+		return []sample{{value: float64(time.Now().UnixMilli()) / 1000}}
 	}},
 	{"tandem_operations_total", "Requests to this node's replicas; a count or list adds 1 per shard.", counter,
 		[]string{"operation"}, func(s *scrape) []sample {

@@ -534,6 +534,7 @@ paths:
         A node's `eventRetention` is `0` if it keeps no events, and absent if the node has not reported it.
         `unique` lists the unique constraints as `GET /admin/indexes` does, without `examples`.
         `hints` lists next steps that do not affect `health`, such as adding a waiting node, or saving space.
+        `clockSkewSeconds`, of the gateway or of a node, says how far a wrong clock is ahead of the median of the nodes.
         `differentSettings` describes the settings that should be the same on every node but are not.
         `aggregators` lists the gateway's aggregators; the `state` of each is `up`, `starting`, `unreachable` or `mismatched`.
         One that is up has `stale` while some of its users are read from the shards instead.
