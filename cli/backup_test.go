@@ -44,8 +44,8 @@ func TestRestoreStopsAtTheFirstLaterEvent(t *testing.T) {
 	t.Parallel()
 	f := newMockFeed(t)
 	f.backUp(caughtUp(1))
-	f.backUp(f.line("create", 5, "a", "first") + f.line("update", 20, "a", "second") +
-		f.line("update", 8, "a", "after the clock went back") + caughtUp(30))
+	f.backUp(f.line("create", 5, "a", "first") + f.line("update", 11, "a", "second") +
+		f.line("update", 10, "a", "after the clock went back a little") + caughtUp(30))
 
 	expectRestored(t, map[string]int{"first": 1}, f.dir, atSecond(10))
 }

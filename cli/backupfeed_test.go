@@ -38,6 +38,7 @@ func atSecond(second int) string { return "--at=" + manifest.FormatTime(mockTime
 type mockFeed struct {
 	t       *testing.T
 	url     string
+	handler http.Handler
 	dir     string // the backup directory
 	scripts chan string
 	shards  int
@@ -88,7 +89,7 @@ func newMockFeed(t *testing.T) *mockFeed {
 		}
 	}))
 	t.Cleanup(server.Close)
-	f.url = server.URL
+	f.url, f.handler = server.URL, server.Config.Handler
 
 	return f
 }

@@ -31,6 +31,8 @@ type restoreFlags struct {
 	Prune     bool     `help:"With --overwrite, also delete the selected users that did not exist at that time." env:"-"`
 	Partial   bool     `help:"Restore what is intact, although files of the backup are damaged." env:"-"`
 	DryRun    bool     `name:"dry-run" help:"Check the backup and count the users at that time, without contacting the gateway. With --overwrite, list what would be written, field by field." env:"-"`
+
+	Lines map[int]int64 `help:"With --at, use so many lines of a shard's file, whatever their times: for a time that a wrong clock has made ambiguous." mapsep:"," placeholder:"SHARD=N" env:"-"`
 	summaryFlags
 }
 
@@ -40,7 +42,7 @@ func (restoreFlags) Help() string {
 		"number of nodes and shards, and then compares the cluster with the backup. Only --overwrite changes users, " +
 		"and only --prune deletes any. " +
 		"Exit code: 0 every selected user equals the backup, 1 refused (such as a cluster with users, a " +
-		"token that may not write, or a time that the backup does not cover), 2 incomplete (the output shows how to " +
+		"token that may not write, or a time that is not covered or ambiguous), 2 incomplete (the output shows how to " +
 		"continue), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing, 5 finished, but the " +
 		"cluster differs from the backup, neither has a selected id (except with --prune), or users share a " +
 		"unique value."
@@ -53,6 +55,8 @@ func (flags restoreFlags) Validate() error {
 		return errors.New("--id, --ids-from and --prune need --overwrite")
 	case flags.Pin != "" && flags.At == nil:
 		return errors.New("--pin needs the --at that was printed with it")
+	case len(flags.Lines) > 0 && flags.At == nil:
+		return errors.New("--lines needs --at, which applies to the other shards")
 	}
 
 	return nil
@@ -75,6 +79,12 @@ func (flags restoreFlags) Run(std streams) error {
 		return unusableBackup(err)
 	}
 	defer dir.Close()
+
+	if flags.Overwrite && flags.At != nil {
+		if err := checkOwnClock(gateway, *flags.At); err != nil {
+			return err
+		}
+	}
 
 	job := restoreJob{flags: flags, gateway: gateway, start: time.Now()}
 	job.plan, err = planRestore(dir.Root, flags, ids, std.log)
@@ -134,7 +144,8 @@ func planRestore(dir *os.Root, flags restoreFlags, ids []string, log io.Writer) 
 			"interrupted restore printed", *flags.At)
 	}
 
-	plan, err := backup.Prepare(dir, backup.Choice{At: at.Time, Pin: flags.Pin, IDs: ids}, backup.PartBytes)
+	choice := backup.Choice{At: at.Time, Pin: flags.Pin, IDs: ids, Lines: flags.Lines}
+	plan, err := backup.Prepare(dir, choice, backup.PartBytes)
 	if err != nil {
 		return plan, err
 	}
@@ -155,6 +166,26 @@ func planRestore(dir *os.Root, flags restoreFlags, ids []string, log io.Writer) 
 	}
 
 	return plan, nil
+}
+
+// checkOwnClock fails if a time such as "10m ago" means something else by the cluster's clocks than by this machine's.
+// Later steps report an invalid time, and an unusable gateway.
+func checkOwnClock(gateway httpapi.Client, at string) error {
+	asked := time.Now()
+	ours, _ := backup.ParseMoment(at, asked)
+	if later, _ := backup.ParseMoment(at, asked.AddDate(0, 0, 1)); later.Time.Equal(ours.Time) {
+		return nil
+	}
+
+	_, status, err := httpapi.Status(gateway)
+	now := status.At.Add(-time.Duration(status.ClockSkew) * time.Second)
+	theirs, _ := backup.ParseMoment(at, now.Local())
+	if err != nil || theirs.Time.Sub(ours.Time).Abs() <= manifest.DateSlack+time.Since(asked) {
+		return nil
+	}
+
+	return fmt.Errorf("%q is ambiguous: give --at %s to go by this machine's clock, or --at %s to go by the cluster's",
+		at, manifest.FormatTime(ours.Time), manifest.FormatTime(theirs.Time))
 }
 
 func stateTime(plan backup.Plan) string { return manifest.FormatTime(backup.TimeOf(plan)) }

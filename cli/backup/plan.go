@@ -31,6 +31,8 @@ type Choice struct {
 	At  time.Time // zero for the latest state
 	Pin string    // from Selector, with its At
 	IDs []string  // sorted; nil for all users
+
+	Lines map[int]int64 // by shard: how many lines to replay, whatever their dates
 }
 
 // Plan specifies which lines of a backup must be replayed to get the state to restore.
@@ -38,10 +40,11 @@ type Plan struct {
 	Dir      *os.Root
 	Manifest manifest.Manifest
 	Range    manifest.Range
-	At       time.Time // later events are left out; zero for the end of Range
-	IDs      []string  // the selected users, sorted; nil for all
-	Running  bool      // a backup is running in Dir
-	Sources  []Source  // by shard
+	At       time.Time     // later events are left out; zero for the end of Range
+	IDs      []string      // the selected users, sorted; nil for all
+	Lines    map[int]int64 // as in Choice
+	Running  bool          // a backup is running in Dir
+	Sources  []Source      // by shard
 
 	// Plain is for a cluster that takes neither attributes nor creation times. The backup's times then count as not
 	// recorded.
@@ -63,7 +66,7 @@ type PartID struct{ Shard, Part int }
 
 // Prepare chooses a state, and checks every file that it needs. A corrupt file is no error: its Source has a Damage.
 func Prepare(dir *os.Root, choice Choice, partBytes int64) (plan Plan, err error) {
-	plan = Plan{Dir: dir, At: choice.At, IDs: choice.IDs, Running: directory.IsLocked(dir)}
+	plan = Plan{Dir: dir, At: choice.At, IDs: choice.IDs, Lines: choice.Lines, Running: directory.IsLocked(dir)}
 	plan.Manifest, err = directory.Read(dir)
 	if err != nil {
 		return Plan{}, err
@@ -96,13 +99,21 @@ func Prepare(dir *os.Root, choice Choice, partBytes int64) (plan Plan, err error
 		if errors.Is(err, manifest.ErrCorrupt) {
 			damage := assess(dir, f, plan.Range, err)
 			damage.Affects = !damage.Whole && (plan.At.IsZero() || plan.At.Truncate(time.Millisecond).After(damage.Until))
+			if lines, chosen := plan.Lines[s]; chosen {
+				damage.Affects = lines > damage.Head.Lines
+			}
 			plan.Sources[s].Damage = &damage
 		} else if err != nil {
 			return Plan{}, err
 		}
 	}
 
-	return plan, nil
+	err = checkChosenLines(plan)
+	if err == nil && !plan.At.IsZero() && choice.Pin == "" { // a pinned state was checked when it was first chosen
+		err = checkDates(plan)
+	}
+
+	return plan, err
 }
 
 // TimeOf returns the time of a plan's state.
@@ -145,6 +156,9 @@ var errPin = errors.New("--pin names no state of this backup; give the --at and 
 // Selector returns the flags that select a plan's state again, even after the backup has grown.
 func Selector(plan Plan) string {
 	flags := "--at " + manifest.FormatTime(TimeOf(plan))
+	if len(plan.Lines) > 0 {
+		flags += " " + linesFlag(plan.Lines)
+	}
 	if plan.Range.Until.Sub(TimeOf(plan)) > settleTime {
 		return flags
 	}
@@ -192,6 +206,9 @@ func pinned(plan Plan, text string) (Plan, error) {
 // checksum covers everything that determines a plan's state.
 func checksum(plan Plan) uint32 {
 	state := fmt.Appendln(nil, plan.Manifest.Incarnation, TimeOf(plan).UnixMilli(), plan.At.IsZero(), plan.Range.Spans)
+	if len(plan.Lines) > 0 {
+		state = fmt.Append(state, plan.Lines)
+	}
 
 	return crc32.ChecksumIEEE(state)
 }

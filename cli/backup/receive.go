@@ -48,7 +48,8 @@ func read(ctx context.Context, r *run, done func() bool) (err error) {
 				err = fail(r, begin(r, batch, cutoff(r)))
 			}
 			if err == nil {
-				err = fail(r, store(r, batch))
+				at.Time = checkpointTime(r, at)
+				err = fail(r, store(r, batch.Lines, at))
 			}
 			if err == nil {
 				count(&r.Summary, batch.Lines)
@@ -124,10 +125,10 @@ func begin(r *run, batch httpapi.Batch, cutoff time.Time) error {
 	return directory.Commit(&r.writer)
 }
 
-// store adds a batch to the backup.
-func store(r *run, batch httpapi.Batch) error {
-	at, wasOpen := batch.Checkpoint.FeedLine, r.writer.Manifest.Open
-	for _, line := range batch.Lines {
+// store adds lines to the backup, and the checkpoint after them.
+func store(r *run, lines []httpapi.Line, at api.FeedLine) error {
+	wasOpen := r.writer.Manifest.Open
+	for _, line := range lines {
 		if err := directory.Add(&r.writer, line.FeedLine, line.Raw, at.Time); err != nil {
 			return err
 		}

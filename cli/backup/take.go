@@ -54,6 +54,8 @@ type run struct {
 	committedAt         time.Time
 	unavailableSince    time.Time
 
+	clock gatewayClock
+
 	renewing bool // another run is taking a new copy for this one
 	isNext   bool // this is that other run
 

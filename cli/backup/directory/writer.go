@@ -55,6 +55,9 @@ func Add(w *Writer, line api.FeedLine, text []byte, at time.Time) error {
 	if line.Op != api.OpCopy && f.Changed.IsZero() {
 		f.Changed = at
 	}
+	if line.Op != api.OpCopy {
+		w.Manifest = manifest.CheckDate(w.Manifest, s, line.Time, at)
+	}
 
 	w.buffers[s] = append(w.buffers[s], text...)
 	if len(w.buffers[s]) < min(maxFrameBytes, maxBufferedBytes/len(w.buffers)) {

@@ -43,6 +43,8 @@ type File struct {
 	TextBytes int64  `json:"text_bytes"` // the size of the lines before compression
 
 	Changed time.Time `json:"changed,omitzero"` // when the file got its first event, if that is known
+
+	Misdated []Misdated `json:"misdated,omitempty"` // in the order of the lines
 }
 
 // Range is a period in which every shard can be restored to any moment. Both ends are included.
