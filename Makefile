@@ -284,8 +284,8 @@ fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or
 sim planted sbom: GOFLAGS := $(COMMON_FLAGS)
 
 # A failing seed is printed with the command that replays it step by step.
-sim: ## run the simulator; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, RESIZE=1 to add, drain and replace nodes, WITNESS=1 with witnesses, FEED=1 with consumers of the change feed, INDEX=1 with indexes, ATTRIBUTES=1 with attributes, UNIQUE=1 with unique constraints, PREVIOUS=1 on earlier protocol versions, SECONDS=time limit
-	@go test ./shard/sim -count=1 -timeout 12h -v -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) $(if $(PREVIOUS),,-sim.latest) $(if $(SINGLE),-sim.single) $(if $(RESIZE),-sim.resize) $(if $(WITNESS),-sim.witness) $(if $(FEED),-sim.feed) $(if $(INDEX),-sim.index) $(if $(ATTRIBUTES),-sim.attributes) $(if $(UNIQUE),-sim.unique) $(if $(SECONDS),-sim.seconds=$(SECONDS)) | grep -v '^=== '
+sim: ## run the simulator; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, RESIZE=1 to add, drain and replace nodes, WITNESS=1 with witnesses, FEED=1 with consumers of the change feed, INDEX=1 with indexes, ATTRIBUTES=1 with attributes, UNIQUE=1 with unique constraints, RECOVERY=1 with lasting faults and an operator, PREVIOUS=1 on earlier protocol versions, SECONDS=time limit
+	@go test ./shard/sim -count=1 -timeout 12h -v -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) $(if $(PREVIOUS),,-sim.latest) $(if $(RECOVERY),-sim.recovery) $(if $(SINGLE),-sim.single) $(if $(RESIZE),-sim.resize) $(if $(WITNESS),-sim.witness) $(if $(FEED),-sim.feed) $(if $(INDEX),-sim.index) $(if $(ATTRIBUTES),-sim.attributes) $(if $(UNIQUE),-sim.unique) $(if $(SECONDS),-sim.seconds=$(SECONDS)) | grep -v '^=== '
 
 planted: ## plant bugs in copies of the protocol and check that the simulator or a unit test finds each; PLANTED=short for the quick ones, at least one for each rule, ARGS=extra flags
 	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) $(ARGS) | grep -E 'caught|FAIL|^ok|fails without'

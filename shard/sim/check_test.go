@@ -167,7 +167,8 @@ func (w *simWorld) replay(s int) ([]map[string]shard.Record, map[shard.RequestID
 	}
 	byRequest, states := map[shard.RequestID]uint64{}, []map[string]shard.Record{{}}
 	if base := w.bases[s]; base.salvaged != nil {
-		states = slices.Repeat([]map[string]shard.Record{base.salvaged}, int(base.lsn)+1)
+		states = make([]map[string]shard.Record, base.lsn+1, max(base.lsn, a.last)+1)
+		states[base.lsn] = base.salvaged
 	}
 	for lsn := uint64(len(states)); lsn <= a.last; lsn++ {
 		epoch := uint64(0)

@@ -256,7 +256,7 @@ func TestSimMany(t *testing.T) {
 		from |= latestSeeds
 	}
 	if *simRecover {
-		from |= recoverySeeds
+		from = from&^latestSeeds | recoverySeeds // they always run the latest version
 	}
 	if *simResize {
 		from |= resizeSeeds

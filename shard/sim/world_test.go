@@ -25,17 +25,17 @@ type task struct {
 	run func()
 }
 
-type tasks []task
+type tasks []*task
 
 func (t tasks) Len() int { return len(t) }
 func (t tasks) Less(i, j int) bool {
 	return t[i].at < t[j].at || t[i].at == t[j].at && t[i].seq < t[j].seq
 }
 func (t tasks) Swap(i, j int) { t[i], t[j] = t[j], t[i] }
-func (t *tasks) Push(x any)   { *t = append(*t, x.(task)) }
+func (t *tasks) Push(x any)   { *t = append(*t, x.(*task)) }
 func (t *tasks) Pop() any {
 	last := (*t)[len(*t)-1]
-	(*t)[len(*t)-1] = task{}
+	(*t)[len(*t)-1] = nil
 	*t = (*t)[:len(*t)-1]
 	return last
 }
@@ -157,7 +157,7 @@ type simWorld struct {
 
 func (w *simWorld) after(d int64, run func()) {
 	w.seq++
-	heap.Push(&w.queue, task{w.now + d, w.seq, run})
+	heap.Push(&w.queue, &task{w.now + d, w.seq, run})
 }
 
 // delay returns a random duration from 1 ns to limit.
@@ -413,7 +413,7 @@ const maxEvents = 200_000
 // until runs all tasks that are due by end, or until the run fails.
 func (w *simWorld) until(end int64) {
 	for w.failure == "" && len(w.queue) > 0 && w.queue[0].at <= end {
-		next := heap.Pop(&w.queue).(task)
+		next := heap.Pop(&w.queue).(*task)
 		if next.at/(100*ms) != w.now/(100*ms) {
 			w.events = 0
 		}
