@@ -21,6 +21,7 @@ func compareLogs(r *State, e *Event, out []Effect) []Effect {
 	switch {
 	case r.View.InSync && isPrefix && e.LSN >= required:
 		r.Leading.Uncompared = false
+		r.Leading.BackupError = "" // a backup that has restarted does not report that its disk works again
 		r.Stream.Agreed = true
 		r.Stream.Sent = e.LSN
 		r.Stream.PeerStored = e.LSN

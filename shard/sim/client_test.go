@@ -259,6 +259,9 @@ func (w *simWorld) other(gate *simGateway, op *simOp, node int) int {
 // the node at which attempt t failed; in that case it goes to the other replica.
 func (w *simWorld) retry(t *simAttempt, pause int64) {
 	t.done = true
+	if w.recovery != nil { // outages are long there, so prompt retries would take most of the time
+		pause += int64(min(t.op.attempts, 10)) * 8 * ms
+	}
 	w.after(w.delay(pause), func() {
 		next := t.gate.views[t.op.shard].Leader
 		if next == t.node {
@@ -299,7 +302,7 @@ func (w *simWorld) reclaim(n *simNode, peer, s int) {
 		return
 	}
 	for _, r := range n.links[peer].relays {
-		if !r.over && r.request.Shard == s {
+		if !r.over && r.request.Shard == s && !r.attempt.op.isForgotten() {
 			r.over = true
 			w.counters["request: reclaimed by the new leader after forwarding"]++
 			again := *r.request
@@ -369,7 +372,7 @@ func (w *simWorld) respond(n *simNode, caller shard.Caller, reply shard.Reply) {
 // delivered, so the clock is sampled after the data is read.
 func (w *simWorld) handleRequest(n *simNode, t *simAttempt, caller shard.Caller, deadline int64) {
 	op := t.op
-	if op.forgotten || op.job != nil && op.job.write != nil && op.job.write.forgotten {
+	if op.isForgotten() {
 		return
 	}
 	disk := n.disk.shards[op.shard]

@@ -106,6 +106,10 @@ func (w *simWorld) announce(s, node int, c shard.KnownCopy) {
 	})
 }
 
+func (op *simOp) isForgotten() bool {
+	return op.forgotten || op.job != nil && op.job.write != nil && op.job.write.forgotten
+}
+
 // isLost reports whether shard s has yet to serve again after an accepted loss.
 func (w *simWorld) isLost(s int) bool {
 	return w.recovery != nil && w.recovery.shards[s].announced != nil
@@ -164,7 +168,7 @@ func (w *simWorld) checkLoss(n *simNode, s int) {
 	w.counters["recovery: a shard serves again after a loss"]++
 	kept := slices.DeleteFunc(k.acks, func(at shard.Position) bool { return !holds(d.history, d.last, at) })
 	*k = simStake{acks: kept}
-	w.bases[s], w.ledgers[s] = simBase{lsn: d.last, salvaged: maps.Clone(d.records)}, simLedger{}
+	w.bases[s], w.ledgers[s] = simBase{lsn: d.last, salvaged: maps.Clone(d.records)}, simLedger{served: d.end()}
 	w.unique.since = w.now
 }
 

@@ -21,8 +21,8 @@ const (
 )
 
 // recoveryFaults repeats the faults that are to be more frequent.
-var recoveryFaults = []fault{crash, crash, stopped, stopped, pause, isolate, cutPair, wrongClock, fullDisk, nearlyFull,
-	lostNode, lostNode, lostNode, wipe, wipe, corruptData, corruptData, corruptData}
+var recoveryFaults = []fault{crash, crash, stopped, stopped, pause, isolate, cutPair, fullDisk, nearlyFull, nearlyFull,
+	lostNode, lostNode, lostNode, lostNode, lostNode, wipe, wipe, corruptData, corruptData, corruptData}
 
 // activity is what a cluster is doing when its faults begin.
 type activity string
@@ -71,6 +71,9 @@ func planRecovery(seed uint64, rng *rand.Rand) plan {
 	}
 	for range drawOne(rng, 2, 3, 3) {
 		p.faults = append(p.faults, drawOne(rng, recoveryFaults...))
+	}
+	if rng.IntN(8) == 0 {
+		p.faults = slices.Insert(p.faults, rng.IntN(2), wrongClock)
 	}
 	if p.activity == checking {
 		p = planUnique(seed|uniqueSeeds, p)
@@ -151,7 +154,7 @@ func (w *simWorld) drawVictim() *simNode {
 		n := drawOne(w.rng, w.nodes...)
 		involved := shard.HasRole(v, n.number) || shard.IsWitness(v, n.number) ||
 			shard.LearnerOf(&state.Topology, w.moving) == n.number
-		if !n.spare && (involved && n.up || w.chance(25)) {
+		if !n.spare && (involved && n.up || w.chance(15)) {
 			return n
 		}
 	}

@@ -339,7 +339,8 @@ func (w *simWorld) learnTopology(n *simNode, b views.State) {
 func (w *simWorld) checkVoters(c *views.Service) {
 	t := &c.State.Topology
 	replaces := t.Operation.Kind == shard.ReplaceNode && !t.Operation.Cancelled
-	if replaces && c.State.Version >= shard.SafeRepairSince && len(c.Conf.Voters) > len(t.Ring) {
+	nodes := max(len(t.Ring), len(t.Operation.FormerRing)) // they differ if the operation was extended
+	if replaces && c.State.Version >= shard.SafeRepairSince && len(c.Conf.Voters) > nodes {
 		w.fail("R63: got the voters %x during a replacement in a ring of %d nodes", c.Conf.Voters, len(t.Ring))
 	}
 }

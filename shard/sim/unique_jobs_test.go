@@ -222,7 +222,7 @@ func (w *simWorld) lookUpValues() {
 	if w.loadEnded {
 		return
 	}
-	w.after(w.delay(10*ms), w.lookUpValues)
+	w.after(w.delay(max(10*ms, w.plan.think)), w.lookUpValues)
 
 	l := simLookup{field: shard.EmailField, value: simEmails[1+w.rng.IntN(w.plan.unique.emails-1)], invoked: w.now}
 	if w.plan.unique.fields > 1 && w.chance(40) {
