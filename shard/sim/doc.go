@@ -1,4 +1,4 @@
-// Package sim is a deterministic simulator, and consists only of tests. Each run simulates a cluster of 3 to 6 nodes,
+// Package sim is a deterministic simulator, and consists only of tests. Each run simulates a cluster of 3 to 8 nodes,
 // in virtual time and on one goroutine, and injects network, disk and clock faults. A seed determines the run
 // completely.
 //
@@ -17,6 +17,9 @@
 // such as a barrier or a snapshot. One in 32 begins with a disaster and an operator's accept-loss, discard or recover;
 // the checks then forget the writes that the command gave up. Flags add changes of the nodes, witnesses, consumers of
 // the feed, indexes, attributes and unique values. TCP is not simulated.
+//
+// The runs of recovery_test.go instead have two or three faults that may last or destroy data, and an operator who
+// follows the status's advice. recovery_check_test.go lists their further checks.
 //
 // # Checks
 //

@@ -267,6 +267,7 @@ func (w *simWorld) stepService(n *simNode, e *views.Event) {
 	var out []views.Effect
 	n.service, out = views.Step(n.service, e, nil)
 	if w.recovery != nil && n.service.State.Index > w.newest().Index {
+		w.checkVoters(&n.service, len(w.recovery.latest.Conf.Voters))
 		w.recovery.latest = n.service
 	}
 	if err := views.CheckStep(&before, &n.service, w.acceptedLosses()...); err != nil {

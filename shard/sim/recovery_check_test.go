@@ -208,7 +208,8 @@ func (w *simWorld) watchShards() {
 func (w *simWorld) unhealthy() string {
 	for _, n := range w.nodes {
 		if n.dead || !n.spare && (!w.works(n) || n.cramped) {
-			return fmt.Sprintf("node %d does not work", n.number)
+			return fmt.Sprintf("node %d does not work (lost %v, full %v, nearly full %v)", n.number, n.dead, n.disk.full,
+				n.cramped)
 		}
 	}
 	if w.newest().Topology.Operation.Kind != shard.NoOperation || !w.healthy() {

@@ -313,7 +313,9 @@ func (w *simWorld) tolerates(f fault, n *simNode) bool {
 // learnTopology passes a cluster state to all lease sessions of a node at once, as the lease loop of a real node does.
 func (w *simWorld) learnTopology(n *simNode, b views.State) {
 	w.checkPlacement(&b)
-	w.checkVoters(&n.service)
+	if w.recovery == nil {
+		w.checkVoters(&n.service, 0)
+	}
 	w.recordMoves(&b)
 	late := ms / 5
 	if w.plan.lateStates > 0 && w.chance(10) {
@@ -335,12 +337,12 @@ func (w *simWorld) learnTopology(n *simNode, b views.State) {
 	})
 }
 
-// checkVoters checks that replacing a node never raises the number of voters (rule R63).
-func (w *simWorld) checkVoters(c *views.Service) {
+// checkVoters checks that replacing a node never raises the number of voters (rule R63). One that extends another
+// operation may have inherited more voters than its ring has nodes.
+func (w *simWorld) checkVoters(c *views.Service, inherited int) {
 	t := &c.State.Topology
 	replaces := t.Operation.Kind == shard.ReplaceNode && !t.Operation.Cancelled
-	nodes := max(len(t.Ring), len(t.Operation.FormerRing)) // they differ if the operation was extended
-	if replaces && c.State.Version >= shard.SafeRepairSince && len(c.Conf.Voters) > nodes {
+	if replaces && c.State.Version >= shard.SafeRepairSince && len(c.Conf.Voters) > max(len(t.Ring), inherited) {
 		w.fail("R63: got the voters %x during a replacement in a ring of %d nodes", c.Conf.Voters, len(t.Ring))
 	}
 }

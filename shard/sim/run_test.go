@@ -249,6 +249,19 @@ func TestSimUnique(t *testing.T) {
 	}
 }
 
+// TestSimRecovery checks that a few fixed seeds make the operator use each remedy.
+func TestSimRecovery(t *testing.T) {
+	began := time.Now()
+	report := runSeeds(recoverySeeds, 60, 1, 0, 1)
+	report.log(t, time.Since(began), false)
+
+	for _, what := range []string{string(shard.Promote), string(shard.Salvage), "extends an operation"} {
+		if report.counters["operator: "+what] == 0 {
+			t.Errorf("no run counted %q", what)
+		}
+	}
+}
+
 // TestSimMany is the test that "make sim" runs. Without flags it runs only a few seeds.
 func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)
@@ -306,7 +319,7 @@ func TestSimReplay(t *testing.T) {
 // A seed produces the same trace twice in this process, and once more in another process.
 func TestSimSameTrace(t *testing.T) {
 	for _, seed := range []uint64{2, 3, 4, 14, resizeSeeds + 2, feedSeeds + 4, indexSeeds + 4, attributeSeeds + 4,
-		uniqueSeeds + 4} {
+		uniqueSeeds + 4, recoverySeeds + 4} {
 		first, second := fnv.New64a(), fnv.New64a()
 		runSim(seed, first, -1)
 		runSim(seed, second, -1)
