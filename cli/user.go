@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/alecthomas/kong"
 	"github.com/go-json-experiment/json/jsontext"
+	"github.com/google/uuid"
 
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
@@ -128,8 +130,12 @@ type createFlags struct {
 
 // Run runs "tandem user create".
 func (flags createFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
-	created, err := httpapi.CreateUser(gateway, httpapi.Fields{ID: (*string)(flags.ID), Name: (*string)(&flags.Name),
+	id := cmp.Or((*string)(flags.ID), new(uuid.NewString()))
+	created, err := httpapi.CreateUser(gateway, httpapi.Fields{ID: id, Name: (*string)(&flags.Name),
 		Email: (*string)(&flags.Email), Group: (*int64)(&flags.Group), Attributes: flags.Attributes.value()})
+	if errors.Is(err, httpapi.ErrUncertain) && flags.ID == nil {
+		err = fmt.Errorf("%w; look for the id %s", err, *id)
+	}
 	if err != nil {
 		return requestFailure(err)
 	}

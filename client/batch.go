@@ -27,9 +27,6 @@ type Result struct {
 //
 // A batch is not a transaction: each write succeeds or fails on its own. Writes of the same user run in order. Once the
 // cluster has been unavailable for a whole part of the batch, the remaining writes fail without being tried.
-//
-// A gateway cannot recognise a repeated batch. So through a gateway, a write that may have been applied is not retried,
-// and fails with [ErrUncertain].
 func (c Client) Batch(ctx context.Context, ops ...Op) ([]Result, error) {
 	results := make([]Result, len(ops))
 	var outage error

@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"log/slog"
+	"net/http"
 	"net/url"
 	"strings"
 	"sync"
@@ -22,14 +23,31 @@ type Options struct {
 
 	Token          string        // the bearer token
 	TokenFile      string        // a file with the token, which is read again when it changes
+	TokenSource    TokenSource   // supplies a token that changes
 	CAFile         string        // a PEM file with the CAs to trust for HTTPS, instead of the system's
-	AttemptTimeout time.Duration // how long to wait for one gateway before trying the next; the default is 2 s
+	AttemptTimeout time.Duration // the longest wait for one response; the default is 2 s
+
+	// Transport sends the HTTP requests instead of the client's own connections. It must end a request when its context
+	// ends, and must not repeat one itself, except as net/http does. Close leaves it open.
+	Transport http.RoundTripper
 
 	// For the direct transport.
 
 	CertDir     string // a directory with ca.crt, tls.crt and tls.key for mutual TLS, which are reloaded when they change
 	MaxInFlight int    // how many gets and writes are sent at a time while the others wait; the default is 512
 }
+
+// TokenSource supplies bearer tokens. It is asked once for each call, concurrently, so it should cache them. If it
+// fails, the call fails with [ErrUnavailable], and has had no effect.
+type TokenSource interface {
+	Token(ctx context.Context) (string, error)
+}
+
+// TokenFunc makes a function a [TokenSource].
+type TokenFunc func(ctx context.Context) (string, error)
+
+// Token calls f.
+func (f TokenFunc) Token(ctx context.Context) (string, error) { return f(ctx) }
 
 // Client is a connection to a cluster. Get one from [Connect]. It is safe for concurrent use.
 type Client struct {

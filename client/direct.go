@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -55,9 +57,10 @@ var routerConfig = router.Config{
 
 // directTransport sends requests to the nodes, through a router of its own.
 type directTransport struct {
-	router *router.Router
-	certs  certs.Source
-	life   context.Context
+	router     *atomic.Pointer[router.Router] // only rediscover replaces it
+	background *sync.WaitGroup
+	certs      certs.Source
+	life       context.Context
 
 	// Each request in flight has taken a wave from one of these pools, so they limit the requests too. A wave is nil
 	// until it is first needed.
@@ -66,9 +69,10 @@ type directTransport struct {
 
 // connectDirect starts a router for the nodes in a URL, and waits until one of them has told it the views.
 func connectDirect(ctx, life context.Context, nodes string, o Options) (transport, error) {
-	if o.Token != "" || o.TokenFile != "" || o.CAFile != "" || o.AttemptTimeout != 0 {
+	hasToken := o.Token != "" || o.TokenFile != "" || o.TokenSource != nil
+	if hasToken || o.CAFile != "" || o.AttemptTimeout != 0 || o.Transport != nil {
 		return nil, Error{Class: ErrNeedsGateway,
-			Detail: "Options.Token, TokenFile, CAFile and AttemptTimeout do not apply to a URL with " + directScheme}
+			Detail: "tokens, Options.CAFile, AttemptTimeout and Transport do not apply to a URL with " + directScheme}
 	}
 	if o.MaxInFlight < 0 || o.MaxInFlight > maxMaxInFlight {
 		return nil, invalid("Options.MaxInFlight: expected 1 to %d, found %d", maxMaxInFlight, o.MaxInFlight)
@@ -81,6 +85,7 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 	if err != nil {
 		return nil, err
 	}
+	seeds := cluster.members
 	if o.CertDir == "" {
 		cluster, err = discover(limited, cluster)
 	} else {
@@ -105,16 +110,26 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 	}
 
 	t := directTransport{certs: source, life: life, light: newPool(cmp.Or(o.MaxInFlight, defaultMaxInFlight)),
-		heavy: newPool(maxHeavy)}
+		heavy: newPool(maxHeavy), router: new(atomic.Pointer[router.Router]), background: new(sync.WaitGroup)}
 	gate := router.Gate{
 		InFlight:   func() int { return cap(t.light) - len(t.light) },
 		AllowRetry: rate.NewLimiter(retriesPerSecond, retryBurst).Allow,
 	}
-	t.router = router.Start(config, cluster.members, layout, source, gate, router.NoMetrics(), o.Logger)
+	start := func(members []host.Member) *router.Router {
+		layout.Nodes = len(members)
+		return router.Start(config, members, layout, source, gate, router.NoMetrics(), o.Logger)
+	}
+	t.router.Store(start(cluster.members))
 
-	if err := awaitViews(limited, t.router); err != nil {
+	if err := awaitViews(limited, t.router.Load()); err != nil {
 		t.close()
 		return nil, setupError(ctx, err)
+	}
+
+	if o.CertDir == "" { // otherwise the URL lists all nodes, and the router keeps dialing those addresses
+		cluster.members = seeds
+		t.background.Add(1)
+		go rediscover(t, cluster, start)
 	}
 
 	return t, nil
@@ -137,7 +152,8 @@ func (t directTransport) close() {
 		}
 	}
 
-	router.Stop(t.router)
+	t.background.Wait()
+	router.Stop(t.router.Load())
 	certs.Stop(t.certs)
 }
 
@@ -186,8 +202,8 @@ func (t directTransport) do(ctx context.Context, op Op) (user User, err error) {
 
 	w = router.NextWave(w, 1)
 	w.Cancel = ctx.Done()
-	setOperation(&w.Operations[0], t.router.Layout, &op)
-	outcome := &router.Do(t.router, w, began)[0].Outcome
+	setOperation(&w.Operations[0], t.router.Load().Layout, &op)
+	outcome := &router.Do(t.router.Load(), w, began)[0].Outcome
 
 	if err = errorOf(ctx, &op, outcome); err == nil && op.kind != wire.Delete {
 		user = userFromRecord(&outcome.Message.Record, outcome.TagSuffix)
@@ -214,9 +230,9 @@ func (t directTransport) writeAll(ctx context.Context, ops []Op, results []Resul
 	w = router.NextWave(w, len(ops))
 	w.Cancel = ctx.Done()
 	for i := range ops {
-		setOperation(&w.Operations[i], t.router.Layout, &ops[i])
+		setOperation(&w.Operations[i], t.router.Load().Layout, &ops[i])
 	}
-	router.Do(t.router, w, began)
+	router.Do(t.router.Load(), w, began)
 
 	for i := range ops {
 		outcome := &w.Operations[i].Outcome

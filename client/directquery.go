@@ -35,7 +35,7 @@ func (t directTransport) count(ctx context.Context, values url.Values) (int, err
 
 	var counts router.ShardCounts
 	err = inRounds(ctx, t, values, func(excluded router.Exclusions, deadline int64) (err error) {
-		counts, err = router.CountAll(t.router, filter, excluded, rand.IntN(shard.MaxNodes), deadline)
+		counts, err = router.CountAll(t.router.Load(), filter, excluded, rand.IntN(shard.MaxNodes), deadline)
 		return err
 	})
 
@@ -56,9 +56,9 @@ func (t directTransport) page(ctx context.Context, values url.Values) ([]User, s
 	if err == nil && !page.Done {
 		err = inRounds(ctx, t, values, func(excluded router.Exclusions, deadline int64) (err error) {
 			if isSearch {
-				page, err = searchPage(t.router, &q, excluded, deadline)
+				page, err = searchPage(t.router.Load(), &q, excluded, deadline)
 			} else {
-				page, err = listPage(t.router, q, excluded, deadline)
+				page, err = listPage(t.router.Load(), q, excluded, deadline)
 			}
 			return err
 		})
@@ -67,7 +67,7 @@ func (t directTransport) page(ctx context.Context, values url.Values) ([]User, s
 		return nil, "", err
 	}
 
-	suffix := shard.TagSuffix(t.router.Views.Load().Cluster)
+	suffix := shard.TagSuffix(t.router.Load().Views.Load().Cluster)
 	users := make([]User, len(page.Users))
 	for i := range users {
 		users[i] = userFromRecord(&page.Users[i], suffix)
@@ -83,7 +83,7 @@ func (t directTransport) page(ctx context.Context, values url.Values) ([]User, s
 // done. q is the parsed form of values.
 func findUnique(ctx context.Context, t directTransport, values url.Values, q *api.ListQuery) (
 	router.SearchPage, error) {
-	constraint, value := router.UniqueFilter(&t.router.Views.Load().Constraints, values)
+	constraint, value := router.UniqueFilter(&t.router.Load().Views.Load().Constraints, values)
 	if constraint.State != shard.Verified {
 		return router.SearchPage{}, nil
 	}
@@ -99,14 +99,14 @@ func findUnique(ctx context.Context, t directTransport, values url.Values, q *ap
 	w.Cancel = ctx.Done()
 	w.Operations[0] = router.Lookup(constraint.Field, value)
 
-	outcome := &router.Do(t.router, w, began)[0].Outcome
+	outcome := &router.Do(t.router.Load(), w, began)[0].Outcome
 	if outcome.Err != nil {
 		return router.SearchPage{}, Error{Class: failureClass(ctx, t.life), Detail: outcome.Err.Error()}
 	}
 
 	page := router.SearchPage{Done: outcome.Message.Result != wire.Unreserved}
 	user := &outcome.Message.Record
-	if outcome.Message.Result == wire.Found && router.IsAfter(t.router.Layout, user.ID, q.After) &&
+	if outcome.Message.Result == wire.Found && router.IsAfter(t.router.Load().Layout, user.ID, q.After) &&
 		router.MatchesRest(q, api.SearchParametersIn(values), constraint.Field, user) {
 		page.Users = []wire.Record{*user}
 	}
@@ -117,7 +117,7 @@ func findUnique(ctx context.Context, t directTransport, values url.Values, q *ap
 // inRounds repeats a query, which has the parameters values, until it succeeds, cannot succeed, or has run out of time.
 func inRounds(ctx context.Context, t directTransport, values url.Values,
 	query func(router.Exclusions, int64) error) error {
-	end := host.Clock() + int64(t.router.Config.Deadline)
+	end := host.Clock() + int64(t.router.Load().Config.Deadline)
 	w, err := take(ctx, t.life, t.heavy)
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func inRounds(ctx context.Context, t directTransport, values url.Values,
 
 	for excluded := router.NewExclusions(); ; {
 		err := query(excluded, min(end, host.Clock()+roundTime))
-		constraint, _ := router.UniqueFilter(&t.router.Views.Load().Constraints, values)
+		constraint, _ := router.UniqueFilter(&t.router.Load().Views.Load().Constraints, values)
 
 		switch {
 		case err == nil:

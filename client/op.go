@@ -43,6 +43,14 @@ type Op struct {
 	err error // why the write is invalid
 }
 
+func opGet(id string) Op {
+	if err := shard.CheckID(id); err != nil {
+		return Op{err: invalidFields(api.FieldError{Field: "id", Detail: err.Error()})}
+	}
+
+	return Op{record: wire.Record{ID: id}}
+}
+
 // OpCreate is [Client.Create] for a batch.
 func OpCreate(user User) Op {
 	if user.ID == "" {

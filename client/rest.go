@@ -1,14 +1,12 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"iter"
 	"log/slog"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -18,15 +16,14 @@ import (
 	"tandem/wire"
 )
 
-// defaultAttemptTimeout leaves time to try a second gateway when the first hangs.
+// defaultAttemptTimeout leaves time to try again after a request that hangs.
 const defaultAttemptTimeout = httpapi.RetryWindow / 2
 
 // restTransport sends requests through gateways.
 type restTransport struct {
-	gateways []httpapi.Client
-	any      httpapi.Client // fails over between the gateways
-	life     context.Context
-	log      *slog.Logger
+	any  httpapi.Client // fails over between the gateways
+	life context.Context
+	log  *slog.Logger
 }
 
 // connectREST returns the transport for a list of gateways. One without a scheme has that of the one before it.
@@ -38,7 +35,19 @@ func connectREST(life context.Context, urls string, o Options) (transport, error
 		return nil, invalid("Options.AttemptTimeout: expected a positive duration, found %v", o.AttemptTimeout)
 	}
 
-	t := restTransport{life: life, log: o.Logger}
+	if o.Transport != nil && o.CAFile != "" {
+		return nil, invalid("Options.CAFile does not apply to Options.Transport; give that transport the CAs")
+	}
+
+	hooks := httpapi.Hooks{Transport: o.Transport}
+	if o.TokenSource != nil {
+		if o.Token != "" || o.TokenFile != "" {
+			return nil, invalid("expected either Options.TokenSource, or Options.Token or TokenFile")
+		}
+		hooks.Token = o.TokenSource.Token
+	}
+
+	var gateways []httpapi.Client
 	scheme := ""
 	for gateway := range strings.SplitSeq(urls, ",") {
 		gateway = strings.TrimSpace(gateway)
@@ -50,22 +59,17 @@ func connectREST(life context.Context, urls string, o Options) (transport, error
 		}
 
 		flags := httpapi.Flags{Gateway: scheme + "://" + gateway, Token: o.Token, TokenFile: o.TokenFile, CA: o.CAFile}
-		c, err := httpapi.New(flags, cmp.Or(o.AttemptTimeout, defaultAttemptTimeout))
+		c, err := httpapi.NewWithHooks(flags, cmp.Or(o.AttemptTimeout, defaultAttemptTimeout), hooks)
 		if err != nil {
 			return nil, invalid("%s", inOwnTerms(err.Error(), err))
 		}
-		t.gateways = append(t.gateways, c)
+		gateways = append(gateways, c)
 	}
-	t.any = httpapi.WithMeta(httpapi.Failover(t.gateways))
 
-	return t, nil
+	return restTransport{any: httpapi.WithMeta(httpapi.Failover(gateways)), life: life, log: o.Logger}, nil
 }
 
-func (t restTransport) close() {
-	for _, gateway := range t.gateways {
-		httpapi.Close(gateway)
-	}
-}
+func (t restTransport) close() { httpapi.Close(t.any) }
 
 // untilClosed returns a context that ends with ctx, with the client, or by a call of release.
 func untilClosed(ctx context.Context, t restTransport) (_ context.Context, release func()) {
@@ -106,55 +110,19 @@ func (t restTransport) do(ctx context.Context, op Op) (User, error) {
 	return userFromJSON(user.User, user.Meta), err
 }
 
-// writeAll retries only the writes that were certainly not applied, because a batch has no idempotency key.
 func (t restTransport) writeAll(ctx context.Context, ops []Op, results []Result) {
 	call, release := untilClosed(ctx, t)
 	defer release()
 
-	retries := httpapi.Retries{Client: httpapi.WithContext(call, t.any), Start: time.Now()}
-	pending := make([]int, len(ops))
-	for i := range pending {
-		pending[i] = i
+	writes := make([]httpapi.Write, len(ops))
+	for i := range ops {
+		line, _ := json.Marshal(lineOf(&ops[i])) // cannot fail for a valid write
+		writes[i] = httpapi.Write{Line: line, IfMatch: ops[i].ifMatch}
 	}
 
-	for {
-		var body bytes.Buffer
-		for _, i := range pending {
-			_ = json.MarshalWrite(&body, lineOf(&ops[i])) // cannot fail for a valid write
-			body.WriteByte('\n')
-		}
-		lines, batchErr := httpapi.PostBatch(httpapi.NextGateway(&retries), &body, len(pending))
-
-		var again []int
-		var temporary error
-		for n, i := range pending {
-			err := batchErr
-			if n < len(lines) {
-				err = httpapi.LineError(lines[n])
-			}
-			if err == nil {
-				results[i] = Result{ETag: lines[n].ETag}
-				continue
-			}
-
-			results[i].Err = err
-			if httpapi.IsTemporary(err) {
-				temporary = err
-			}
-			if httpapi.MayBeApplied(err) {
-				results[i].Err = httpapi.Uncertain(err)
-			} else if httpapi.IsTemporary(err) {
-				again = append(again, i)
-			}
-		}
-
-		pending = again
-		if len(pending) == 0 && temporary != nil {
-			httpapi.LeaveGateway(&retries)
-		}
-		if len(pending) == 0 || !httpapi.AwaitRetry(&retries, temporary) {
-			return
-		}
+	httpapi.WriteAll(httpapi.WithContext(call, t.any), writes)
+	for i, w := range writes {
+		results[i] = Result{ETag: w.ETag, Err: w.Err}
 	}
 }
 
@@ -186,7 +154,7 @@ func (t restTransport) feed(ctx context.Context, q httpapi.FeedQuery) iter.Seq2[
 		call, release := untilClosed(ctx, t)
 		defer release()
 
-		for batch, err := range httpapi.Follow(call, t.gateways, q) {
+		for batch, err := range httpapi.Follow(call, []httpapi.Client{t.any}, q) {
 			if batch.Notice != "" {
 				t.log.Warn("the change feed was interrupted", "state", inOwnTerms(batch.Notice, batch.Broken))
 			}

@@ -16,6 +16,7 @@ import (
 // arrival is a request that a scripted gateway has received.
 type arrival struct {
 	host, key, body string
+	header          http.Header
 	at              time.Time
 }
 
@@ -29,10 +30,14 @@ func scripted(t *testing.T, n int, options Options, responses ...http.HandlerFun
 	var urls []string
 	for range n {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !strings.HasPrefix(r.URL.Path, "/api/") { // a probe
+				w.WriteHeader(http.StatusServiceUnavailable)
+				return
+			}
 			select {
 			case respond := <-script:
 				body, _ := io.ReadAll(r.Body)
-				arrivals <- arrival{r.Host, r.Header.Get("Idempotency-Key"), string(body), time.Now()}
+				arrivals <- arrival{r.Host, r.Header.Get("Idempotency-Key"), string(body), r.Header, time.Now()}
 				respond(w, r)
 			default:
 				t.Error("one request too many")
@@ -82,7 +87,6 @@ func TestRetriesKeepTheKeyAndHonourRetryAfter(t *testing.T) {
 }
 
 func TestASilentGatewayIsLeft(t *testing.T) {
-	hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 	deleted := respond(204, "", "")
 	c, arrivals := scripted(t, 2, Options{}, hang, deleted, deleted)
 	if err := errors.Join(c.Delete(t.Context(), "a"), c.Delete(t.Context(), "b")); err != nil {

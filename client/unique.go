@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"time"
 
 	"tandem/client/httpapi"
 )
@@ -21,14 +20,10 @@ func (c Client) UniqueFields(ctx context.Context) ([]string, error) {
 	call, release := untilClosed(ctx, t)
 	defer release()
 
-	retries := httpapi.Retries{Client: httpapi.WithContext(call, t.any), Start: time.Now()}
-	for {
-		fields, known, err := httpapi.UniqueFields(httpapi.NextGateway(&retries))
-		if err == nil && !known {
-			return nil, invalid("the gateway does not list the unique fields; upgrade it")
-		}
-		if err == nil || !httpapi.AwaitRetry(&retries, err) {
-			return fields, publicError(ctx, c.life, err)
-		}
+	fields, known, err := httpapi.ReadUniqueFields(httpapi.WithContext(call, t.any))
+	if err == nil && !known {
+		return nil, invalid("the gateway does not list the unique fields; upgrade it")
 	}
+
+	return fields, publicError(ctx, c.life, err)
 }

@@ -3,11 +3,8 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
-
-	"tandem/gateway/api"
-	"tandem/shard"
-	"tandem/wire"
 )
 
 // User is a user's record. Name, Email and Attributes together may have 16 KiB.
@@ -27,21 +24,21 @@ type User struct {
 
 // Get returns a user, or [ErrNotFound]. It sees every write that finished before it began.
 func (c Client) Get(ctx context.Context, id string) (User, error) {
-	if err := shard.CheckID(id); err != nil {
-		return User{}, invalidFields(api.FieldError{Field: "id", Detail: err.Error()})
-	}
-
-	user, err := c.transport.do(ctx, Op{record: wire.Record{ID: id}})
+	user, err := c.transport.do(ctx, opGet(id))
 
 	return user, publicError(ctx, c.life, err)
 }
 
 // Create stores a new user and returns it, or fails with [ErrExists] or [ErrNotUnique]. An empty id is replaced by a
-// random UUID.
+// random UUID. With [ErrUncertain], it returns a user that has only the id, so that the caller can look for it.
 func (c Client) Create(ctx context.Context, user User) (User, error) {
-	created, err := c.transport.do(ctx, OpCreate(user))
+	op := OpCreate(user)
+	created, err := c.transport.do(ctx, op)
+	if err = publicError(ctx, c.life, err); errors.Is(err, ErrUncertain) {
+		created.ID = op.record.ID
+	}
 
-	return created, publicError(ctx, c.life, err)
+	return created, err
 }
 
 // Update changes some fields of a user and returns the whole user, or fails with [ErrNotFound] or [ErrNotUnique].
@@ -52,7 +49,7 @@ func (c Client) Update(ctx context.Context, id string, patch Patch, condition ..
 }
 
 // Replace stores a whole user, whether it exists or not, and returns its new ETag. If user.Created is set, it becomes
-// the creation time. Through a gateway, Replace is a [Client.Batch] of one, and is retried like that.
+// the creation time.
 func (c Client) Replace(ctx context.Context, user User, condition ...Precondition) (etag string, err error) {
 	op := OpReplace(user, condition...)
 	if op.err != nil {

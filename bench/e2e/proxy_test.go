@@ -6,11 +6,13 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -109,24 +111,49 @@ func startProxy(t *testing.T, program, config, gateway string) string {
 	}
 }
 
+func documentedProxy(t *testing.T, name string) string {
+	text, err := os.ReadFile(filepath.Join(deployDir, "proxies", name))
+	succeed(t, err)
+	return string(text)
+}
+
+func TestProxiesDoNotRepeatWrites(t *testing.T) {
+	var writes atomic.Int64
+	dying := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			writes.Add(1)
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	defer dying.Close()
+	gateway := dying.Listener.Addr().String()
+
+	for program, file := range map[string]string{"nginx": "nginx.conf", "haproxy": "haproxy.cfg"} {
+		for _, method := range []string{"PUT", "DELETE", "POST", "PATCH"} {
+			config := strings.ReplaceAll(documentedProxy(t, file), "10.0.0.2:8080", gateway)
+			r, _ := http.NewRequest(method, "http://"+startProxy(t, program, config, gateway)+"/api/user/a", nil)
+			response, err := http.DefaultClient.Do(r)
+			succeed(t, err)
+			response.Body.Close()
+
+			if n := writes.Swap(0); n != 1 || response.StatusCode != http.StatusBadGateway {
+				t.Errorf("%s sent a %s %d times, and returned %s", program, method, n, response.Status)
+			}
+		}
+	}
+}
+
 // TestProxies runs the documented configurations, and the proxies' defaults with compression.
 func TestProxies(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit")
 	c := startGuarded(t, "TANDEM_AUDIT_LOG="+audit)
-	documented := func(name string) string {
-		text, err := os.ReadFile(filepath.Join(deployDir, "proxies", name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
-	}
 
 	for _, p := range []struct {
 		name, program, config string
 		isDocumented          bool
 	}{
-		{"nginx", "nginx", documented("nginx.conf"), true},
-		{"haproxy", "haproxy", documented("haproxy.cfg"), true},
+		{"nginx", "nginx", documentedProxy(t, "nginx.conf"), true},
+		{"haproxy", "haproxy", documentedProxy(t, "haproxy.cfg"), true},
 		{"plain-nginx", "nginx", plainNginx, false},
 		{"plain-haproxy", "haproxy", plainHAProxy, false},
 	} {

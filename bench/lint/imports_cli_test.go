@@ -18,7 +18,7 @@ var cliRows = map[string]row{
 		"wire", "wire/certs", "wire/host", "wire/textapi"}},
 	"client/clienttest": {tool: true, imports: []string{"client"}},
 	"client/example":    {tool: true, imports: []string{"client"}},
-	"client/httpapi":    {tool: true, imports: []string{"wire/textfile", "shard/feed", "gateway/api"}},
+	"client/httpapi":    {tool: true, imports: []string{"wire/textfile", "shard", "shard/feed", "gateway/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
 		"shard/attributes", "cli/uniques", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev")},

@@ -1,12 +1,13 @@
 package httpapi
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -14,6 +15,8 @@ import (
 
 	"tandem/gateway/api"
 )
+
+const batchPath = usersPath + "/batch"
 
 // LineResult is the response to one line of a batch.
 type LineResult struct {
@@ -34,22 +37,26 @@ func LineError(result LineResult) error {
 
 // PostBatch sends a batch of n lines. On an error, it also returns the results that it has read so far.
 func PostBatch(c Client, body io.Reader, n int) ([]LineResult, error) {
-	batch := request{method: http.MethodPost, path: usersPath + "/batch", lines: body}
-	response, err := open(c.ctx, c, batch)
+	lines, err := io.ReadAll(body)
 	if err != nil {
-		return nil, err
+		return nil, failure{error: err, unsent: true}
 	}
-	defer response.Body.Close()
+	got, err := send(c, request{method: http.MethodPost, path: batchPath, lines: lines, once: true})
 
-	in := jsontext.NewDecoder(response.Body)
+	return decodeResults(got, err, n)
+}
+
+// decodeResults decodes up to n results from a reply, which may have ended early with an error.
+func decodeResults(got reply, cause error, n int) ([]LineResult, error) {
+	in := jsontext.NewDecoder(bytes.NewBuffer(got.body))
 	results := make([]LineResult, n)
 	for i := range results {
-		if err = json.UnmarshalDecode(in, &results[i], json.MatchCaseInsensitiveNames(true)); err != nil {
-			return results[:i], err
+		if err := json.UnmarshalDecode(in, &results[i], json.MatchCaseInsensitiveNames(true)); err != nil {
+			return results[:i], cmp.Or(cause, err)
 		}
 	}
 
-	return results, nil
+	return results, cause
 }
 
 // CreatedValue returns the JSON with which a replace keeps a creation time, given as in api.Meta. An unknown time
@@ -80,7 +87,9 @@ const replaceProbe = `{"op":"replace","user":{"id":%q,"name":"","email":"","grou
 // It needs a token that may write, and the shard of id, which is any valid id. It changes nothing.
 func CanReplace(c Client, id string) (bool, error) {
 	for start := time.Now(); ; time.Sleep(retryPause) {
-		results, err := PostBatch(c, strings.NewReader(fmt.Sprintf(replaceProbe, id)), 1)
+		got, err := send(c, request{method: http.MethodPost, path: batchPath, lines: fmt.Appendf(nil, replaceProbe, id),
+			once: true, changesNothing: true})
+		results, err := decodeResults(got, err, 1)
 		if err == nil {
 			result := results[0]
 			if result.Status == http.StatusPreconditionFailed || LacksReplace(result) {

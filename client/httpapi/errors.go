@@ -61,7 +61,7 @@ func hasCode(p Problem, code string) bool {
 
 // temporaryStatuses are the HTTP statuses after which the same request may succeed a moment later.
 var temporaryStatuses = []int{http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway,
-	http.StatusServiceUnavailable, http.StatusGatewayTimeout}
+	http.StatusServiceUnavailable, http.StatusGatewayTimeout, http.StatusPreconditionRequired}
 
 // uncertainError is the failure of a write that may have been applied.
 type uncertainError struct{ error }
@@ -123,12 +123,14 @@ func problemText(p Problem) string {
 // failure is why a request failed.
 type failure struct {
 	error
-	status     int  // of a response that rejected the request; 0 for any other failure
-	permanent  bool // for a failure without a status
-	unsent     bool // the context had ended before the request was sent
-	byGateway  bool // the response has the form of a gateway's, and so is probably not from a proxy
-	retryAfter time.Duration
-	problem    Problem
+	status      int  // of a response that rejected the request; 0 for any other failure
+	permanent   bool // for a failure without a status
+	unsent      bool // the request failed before any gateway was involved
+	unconnected bool // dialing or the TLS handshake failed
+	byGateway   bool // the response has the form of a gateway's, and so is probably not from a proxy
+	retryAfter  time.Duration
+	problem     Problem
+	stamp       string // from the response
 }
 
 func (f failure) Unwrap() error { return f.error }
@@ -137,9 +139,8 @@ func (f failure) Unwrap() error { return f.error }
 func (f failure) Is(class error) bool {
 	switch class {
 	case ErrPermanent:
-		isClientError := f.status/100 == 4 && f.status != http.StatusRequestTimeout
-		return f.permanent || f.status == http.StatusNotImplemented ||
-			isClientError && f.status != http.StatusTooManyRequests
+		isClientError := f.status/100 == 4 && !slices.Contains(temporaryStatuses, f.status)
+		return f.permanent || f.status == http.StatusNotImplemented || isClientError
 	case ErrTooLarge:
 		return f.status == http.StatusRequestEntityTooLarge
 	case ErrBusy:
@@ -170,12 +171,34 @@ func IsTemporary(err error) bool {
 	return !errors.Is(err, ErrPermanent) && (failed.status == 0 || slices.Contains(temporaryStatuses, failed.status))
 }
 
+// severityOf returns what the result of an attempt says about its gateway. A healthy one has given the response that
+// any other would give.
+func severityOf(err error) severity {
+	failed, _ := errors.AsType[failure](err)
+	switch {
+	case err == nil:
+		return healthy
+	case !failed.byGateway:
+		return broken
+	case failed.status >= http.StatusInternalServerError, slices.Contains(temporaryStatuses, failed.status):
+		return refusing
+	case failed.status == http.StatusUnauthorized: // this gateway may not have loaded the token or its key
+		return refusing
+	}
+
+	return healthy
+}
+
+func isOverload(f failure) bool { return f.problem.Code == api.CodeOverloaded }
+
 // MayBeApplied reports whether one attempt at a write may have taken effect although it failed with err. Of the server
 // errors, only a gateway's own 503 without a warning rules that out.
 func MayBeApplied(err error) bool {
 	failed, _ := errors.AsType[failure](err)
 	switch {
-	case failed.unsent, failed.status == http.StatusTooManyRequests:
+	case errors.Is(err, ErrUncertain):
+		return true
+	case failed.unsent, failed.status == http.StatusTooManyRequests, failed.problem.Code == api.CodeStaleStamp:
 		return false
 	case errors.Is(err, ErrPermanent), errors.Is(err, ErrUnreachable):
 		return false
@@ -204,7 +227,7 @@ func sendFailure(host string, err error) failure {
 		err = wrapper.Err // the URL can be very long, with a resume token or many ids
 	}
 	if network, ok := errors.AsType[*net.OpError](err); ok && (network.Op == "dial" || network.Op == "proxyconnect") {
-		return failure{error: flagErrorf("%w at %s (--gateway): %w", ErrUnreachable, host, network)}
+		return failure{error: flagErrorf("%w at %s (--gateway): %w", ErrUnreachable, host, network), unconnected: true}
 	}
 
 	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](err)
@@ -221,7 +244,7 @@ func sendFailure(host string, err error) failure {
 	}
 
 	return failure{error: flagErrorf("no response from %s (--gateway): %w"+advice, host, err),
-		permanent: unknownCA || untrusted || notTLS}
+		permanent: unknownCA || untrusted || notTLS, unconnected: unknownCA || untrusted || notTLS}
 }
 
 // refusal describes a response with an error status.
@@ -234,7 +257,8 @@ func refusal(response *http.Response) failure {
 
 	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // 0 if the header is absent or a date
 	f := failure{status: response.StatusCode, retryAfter: time.Duration(seconds) * time.Second, problem: problem,
-		byGateway: problem.Detail != "" || response.Header.Get(api.ShardsHeader) != "", error: errors.New(text)}
+		byGateway: problem.Detail != "" || response.Header.Get(api.ShardsHeader) != "", error: errors.New(text),
+		stamp: response.Header.Get(api.StampHeader)}
 
 	isAboutUser := problem.Code == api.CodeUserNotFound || problem.Code == "" && strings.HasPrefix(text, "user ")
 

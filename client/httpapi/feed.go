@@ -99,7 +99,15 @@ func connect(ctx context.Context, c Client, q FeedQuery) (connection, error) {
 		query.Set("follow", "true")
 	}
 
+	ctx, err := withToken(ctx, c.gateway)
+	if err != nil {
+		return connection{}, err
+	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
+	if len(c.gateways) > 1 {
+		startWatch(ctx, cancel, c, quietStream)
+	}
 	stall := cmp.Or(q.Stall, defaultStall)
 	watchdog := time.AfterFunc(stall, func() { cancel(fmt.Errorf("%w: nothing received for %v", ErrStalled, stall)) })
 	defer watchdog.Stop()
@@ -127,7 +135,7 @@ func connect(ctx context.Context, c Client, q FeedQuery) (connection, error) {
 		return connection{}, failure{status: http.StatusGone, byGateway: true,
 			error: fmt.Errorf("the gateway serves the cluster %s", conn.incarnation)}
 	}
-	conn.in = bufio.NewReaderSize(watchedReader{ctx, response.Body, watchdog, stall}, api.MaxFeedLineBytes)
+	conn.in = bufio.NewReaderSize(watchedReader{ctx, c.gateway, response.Body, watchdog, stall}, api.MaxFeedLineBytes)
 
 	return conn, nil
 }
@@ -170,6 +178,7 @@ func readBatch(conn connection, expected int) (Batch, error) {
 // say that a feed is complete.
 type watchedReader struct {
 	ctx      context.Context // the watchdog cancels it
+	from     gateway
 	body     io.Reader
 	watchdog *time.Timer
 	limit    time.Duration
@@ -179,6 +188,9 @@ func (r watchedReader) Read(p []byte) (int, error) {
 	r.watchdog.Reset(r.limit)
 	n, err := r.body.Read(p)
 	r.watchdog.Stop()
+	if n > 0 {
+		hear(r.from)
+	}
 
 	if network, ok := errors.AsType[*net.OpError](err); ok {
 		err = network.Err // without the local port, a repeated failure has the same text

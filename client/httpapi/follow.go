@@ -51,7 +51,7 @@ type FeedQuery struct {
 //
 //   - ctx has ended, or q.Patience has run out;
 //   - the feed has a gap (ErrGap);
-//   - before the first batch, a failure is permanent (ErrPermanent), since the settings are then probably wrong;
+//   - before the first batch, a failure is permanent (ErrPermanent) and no other gateway helps;
 //   - later, the gateway itself has kept rejecting the request for a minute. Whatever a proxy responds is retried.
 func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch, error] {
 	return func(yield func(Batch, error) bool) {
@@ -59,18 +59,30 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 		var conn connection
 		defer func() { hangUp(&conn) }()
 
-		for turn, expected := 0, 0; ctx.Err() == nil; {
+		c := join(gateways)
+		var tried []*health   // since the last pause
+		var movedAt time.Time // when the connection was made, or last had news from a node
+
+		for expected := 0; ctx.Err() == nil; {
 			var batch Batch
 			var err error
 			isFirst := conn.in == nil
 			if isFirst {
-				conn, err = connect(ctx, gateways[turn%len(gateways)], f.query)
+				c.gateway = choose(c.gateways, tried)
+				conn, err = connect(ctx, c, f.query)
 			}
 			if err == nil {
 				batch, err = readBatch(conn, expected)
 			}
 
+			if isFirst || !isHeartbeat(batch, f.query.Since) {
+				movedAt = time.Now()
+			} else if len(c.gateways) > 1 && time.Since(movedAt) > quietOutage {
+				err = errCutOff
+			}
+
 			if err == nil {
+				acquit(c.gateway)
 				batch.First, expected = isFirst, len(batch.Lines)
 				batch.Notice = advance(&f, batch, time.Now())
 				if !yield(batch, nil) || batch.Checkpoint.CaughtUp && !q.Follow {
@@ -83,6 +95,11 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 			if ctx.Err() != nil {
 				break
 			}
+			tried = append(tried, c.health)
+			if s := severityOf(err); s != healthy {
+				blame(c.gateway, s)
+			}
+			f.mayBeLocal = severityOf(err) != healthy && len(tried) < len(c.gateways)
 			if final := judge(&f, err, time.Now()); final != nil {
 				yield(Batch{}, final)
 				return
@@ -91,8 +108,8 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 				return
 			}
 
-			turn++
-			if turn%len(gateways) == 0 {
+			if len(tried) >= len(c.gateways) {
+				tried = nil
 				select {
 				case <-time.After(f.pause):
 				case <-ctx.Done():
@@ -105,6 +122,15 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 	}
 }
 
+var errCutOff = failure{error: errors.New("the gateway reaches none of the feed's shards"),
+	status: http.StatusServiceUnavailable, byGateway: true}
+
+// isHeartbeat reports whether a batch that follows the token since shows no contact with any node.
+func isHeartbeat(batch Batch, since string) bool {
+	at := batch.Checkpoint
+	return len(at.Unavailable) > 0 && len(at.Current) == 0 && at.Token == since
+}
+
 // hangUp closes a connection, if it is open.
 func hangUp(conn *connection) {
 	if conn.in != nil {
@@ -115,9 +141,10 @@ func hangUp(conn *connection) {
 
 // follower is what Follow remembers across connections. A time is zero unless its trouble lasts.
 type follower struct {
-	query     FeedQuery // Since is the last batch's token
-	connected bool      // a batch has arrived
-	pause     time.Duration
+	query      FeedQuery // Since is the last batch's token
+	connected  bool      // a batch has arrived
+	mayBeLocal bool      // a gateway that has not been tried yet may not have the last failure
+	pause      time.Duration
 
 	failingSince     time.Time // the first failure since the last progress
 	rejectedSince    time.Time // the first of the gateway's consecutive rejections
@@ -178,7 +205,7 @@ func judge(f *follower, err error, now time.Time) error {
 		return fmt.Errorf("giving up after %v: %w", q.Patience, err)
 	case q.Persist:
 		return nil
-	case isPermanent && !f.connected && !q.Proven:
+	case isPermanent && !f.connected && !q.Proven && !f.mayBeLocal:
 		return err
 	case isRejection && now.Sub(f.rejectedSince) > rejectionGrace:
 		return fmt.Errorf("giving up after %v: %w", rejectionGrace, err)

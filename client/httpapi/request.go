@@ -4,21 +4,17 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"net/http"
-	"net/http/httptrace"
 	"time"
 
 	"github.com/go-json-experiment/json"
-	"github.com/google/uuid"
 
 	"tandem/gateway/api"
 )
 
 const (
-	// RetryWindow is how long after a request's first attempt a retry may still start. The nodes remember an
-	// Idempotency-Key for 10 s, so a retry within this window cannot apply a write twice.
+	// RetryWindow is how long after a request's first attempt a retry may still start.
 	RetryWindow = 4 * time.Second
 
 	retryPause = 250 * time.Millisecond // wait before a retry, unless Retry-After asks for longer
@@ -34,16 +30,17 @@ const (
 // request describes a REST request.
 type request struct {
 	method, path string
-	body         any       // sent as JSON, unless it is nil
-	lines        io.Reader // sent as NDJSON, unless it is nil
-	ifMatch      string    // value of the If-Match header; "" for none
-	success      int       // the expected status; 0 means 200
+	body         any    // sent as JSON, unless it is nil
+	lines        []byte // sent as NDJSON, unless it is nil
+	ifMatch      string // value of the If-Match header; "" for none
+	success      int    // the expected status; 0 means 200
 
 	changesNothing bool   // the request is a dry run
 	noLookup       bool   // sets api.NoLookupHeader
-	once           bool   // send must not repeat the request
+	once           bool   // send tries each gateway at most once
 	endless        bool   // the response is a stream without a time limit
-	key            string // value of the Idempotency-Key header, which send chooses
+	key            string // value of the Idempotency-Key header, which newCall chooses
+	stamp          string // likewise for api.StampHeader
 }
 
 // reply is a successful response.
@@ -52,46 +49,39 @@ type reply struct {
 	body   []byte
 }
 
-// send sends a request, and repeats it after temporary failures. All attempts at a write have the same Idempotency-Key,
-// so it is applied at most once. If the first attempt cannot connect, the URL is probably wrong, so send gives up,
-// unless the client is from Failover.
+// send sends a request, and repeats it after failures that time or another gateway may cure. All attempts at a write
+// have the same Idempotency-Key, and expire before the nodes forget it, so the write is applied at most once.
 func send(c Client, r request) (reply, error) {
-	if r.method != http.MethodGet && !r.once { // given a key, net/http repeats a request on a broken connection
-		r.key = uuid.NewString()
+	k, err := newCall(c, r)
+	if err != nil {
+		return reply{}, err
 	}
-	isWrite := r.method != http.MethodGet && !r.changesNothing && !r.once
-	retries := Retries{Client: c, Start: time.Now()}
-	mayBeApplied := false
+	isWrite := r.method != http.MethodGet && !r.changesNothing
 
 	for {
-		// net/http takes a second connection if the first one breaks, and then reports only how the second fared.
-		connections := 0
-		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connections++ }}
-
-		var body []byte
-		response, err := open(httptrace.WithClientTrace(c.ctx, trace), NextGateway(&retries), r)
+		a := begin(&k)
+		response, err := open(a.ctx, k.Client, k.request)
+		got, err := finish(&k, a, response, err)
+		learn(k.Client, a, err)
+		releaseSlot(&k, err)
 		if err == nil {
-			body, err = io.ReadAll(io.LimitReader(response.Body, maxPageBytes))
-			response.Body.Close()
-		}
-		if err == nil {
-			return reply{response.Header, body}, nil
+			return got, nil
 		}
 
-		notSent := errors.Is(err, ErrUnreachable)
-		wasRepeated := connections > 1 || connections == 1 && notSent
-		isInDoubt := wasRepeated || (connections > 0 && MayBeApplied(err))
-		mayBeApplied = mayBeApplied || (isWrite && isInDoubt)
-
-		isMistyped := notSent && retries.failures == 0 && c.gateways == nil
-		if !r.once && !isMistyped && AwaitRetry(&retries, err) {
+		mayBeApplied := wasRepeated(a, err) || (wasSent(k.Client, a) && MayBeApplied(err))
+		if isWrite && mayBeApplied {
+			doubt(&k)
+		}
+		if amend(&k, err) {
 			continue
 		}
-		if mayBeApplied {
-			err = Uncertain(err)
-		}
 
-		return reply{}, err
+		isSafe := !k.inDoubt || isRepeatable(&k.request)
+		if !isSafe || !AwaitRetry(&k.Retries, err) || !awaitSlot(&k, err) {
+			// The caller of a request that is sent once judges its last attempt itself.
+			wasRetried := !r.once || !mayBeApplied
+			return got, finalError(&k, err, k.inDoubt && wasRetried, r.ifMatch)
+		}
 	}
 }
 
@@ -103,23 +93,21 @@ func open(ctx context.Context, c Client, r request) (*http.Response, error) {
 	}
 	prepared, err := prepare(ctx, c, r)
 	if err != nil {
-		return nil, failure{error: err, permanent: true}
+		return nil, failure{error: err, permanent: true, unsent: true}
 	}
 
-	sender := *c.http
-	if r.endless {
-		sender.Timeout = 0
-	}
-	response, err := sender.Do(prepared)
+	response, err := c.http.Do(prepared)
 	if err != nil {
-		return nil, sendFailure(prepared.URL.Host, err)
+		return nil, sendFailure(prepared.URL.Host, cmp.Or(context.Cause(ctx), err))
 	}
+	hear(c.gateway)
 
 	// http.Client follows a 301 or 302 redirect of a write with a GET, which may succeed although nothing was written.
 	// A redirect that drops the resume token would restart the feed, and so skip deletions.
+	response.Request = cmp.Or(response.Request, prepared) // an application's transport may leave it out
 	final := response.Request
 	isAltered := final.Method != prepared.Method ||
-		final.URL.Query().Get("since") != prepared.URL.Query().Get("since")
+		(r.endless && final.URL.Query().Get("since") != prepared.URL.Query().Get("since"))
 
 	switch {
 	case response.StatusCode >= http.StatusBadRequest:
@@ -140,8 +128,10 @@ func open(ctx context.Context, c Client, r request) (*http.Response, error) {
 
 // prepare returns the HTTP request for one attempt.
 func prepare(ctx context.Context, c Client, r request) (*http.Request, error) {
-	body, header := r.lines, http.Header{}
+	var body io.Reader
+	header := http.Header{}
 	if r.lines != nil {
+		body = bytes.NewReader(r.lines)
 		header.Set("Content-Type", api.NDJSON)
 	}
 	if r.body != nil {
@@ -158,6 +148,9 @@ func prepare(ctx context.Context, c Client, r request) (*http.Request, error) {
 	}
 	if r.key != "" {
 		header.Set("Idempotency-Key", r.key)
+	}
+	if r.stamp != "" {
+		header.Set(api.StampHeader, r.stamp)
 	}
 	if r.noLookup {
 		header.Set(api.NoLookupHeader, "true")

@@ -49,7 +49,7 @@ func check(s Settings) (fold.Partition, error) {
 		return partition, fmt.Errorf("--kafka-topic: %w", err)
 	}
 
-	isEncrypted := strings.HasPrefix(strings.ToLower(s.Feed.Gateway), "https:")
+	isEncrypted := strings.Contains(strings.ToLower(s.Feed.Gateway), "https:")
 	isProtected := isEncrypted || s.Feed.Token != "" || s.Feed.TokenFile != ""
 	if isProtected && s.TLS == (certs.Settings{}) {
 		return partition, errExposed

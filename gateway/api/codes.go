@@ -29,6 +29,7 @@ const (
 	CodeKeyReused            = "key_reused"
 	CodeTooManyMatches       = "too_many_matches"
 	CodeNeedsUpgrade         = "needs_upgrade"
+	CodeStaleStamp           = "stale_stamp"
 	CodeClientLimit          = "client_limit"
 	CodeHeadersTooLarge      = "headers_too_large"
 	CodeInternal             = "internal"
@@ -68,6 +69,7 @@ var CodeStatuses = map[string]int{
 	CodeKeyReused:            http.StatusUnprocessableEntity,
 	CodeTooManyMatches:       http.StatusUnprocessableEntity,
 	CodeNeedsUpgrade:         http.StatusUnprocessableEntity,
+	CodeStaleStamp:           http.StatusPreconditionRequired,
 	CodeClientLimit:          http.StatusTooManyRequests,
 	CodeHeadersTooLarge:      http.StatusRequestHeaderFieldsTooLarge,
 	CodeInternal:             http.StatusInternalServerError,

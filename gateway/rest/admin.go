@@ -40,6 +40,9 @@ func changeNodes(service *Service, c *call) response {
 	if rejected != nil {
 		return *rejected
 	}
+	if stale := stampProblem(c); stale != nil {
+		return *stale
+	}
 
 	// Unknown JSON fields are rejected, so that a misspelt "dryRun" does not start an operation.
 	var change api.NodeChange

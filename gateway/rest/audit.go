@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
+	"tandem/gateway/api"
 	"tandem/wire"
 	"tandem/wire/proc"
 )
@@ -201,7 +202,8 @@ var opNames = map[wire.Op]string{wire.Create: "create", wire.Update: "update", w
 
 // auditWrite records the result of a write in the audit log, with one entry for each line of a batch. It ignores reads.
 func auditWrite(log *AuditLog, c *call, requestID string, resp *response) {
-	if isRead(c.req.Method) || c.req.Method == http.MethodOptions {
+	onlyAsked := resp.code == api.CodeStaleStamp && c.req.Header.Get(api.StampHeader) == api.NoStamp
+	if isRead(c.req.Method) || c.req.Method == http.MethodOptions || onlyAsked {
 		return
 	}
 

@@ -19,8 +19,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"tandem/gateway/auth"
-	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/gatewaytest"
+	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
 )
 

@@ -59,8 +59,12 @@ func writeBatch(service *Service, c *call) response {
 	if invalid != nil {
 		return *invalid
 	}
-	if invalid := batchKeyProblem(c.req.Header); invalid != nil {
+	key, invalid := parseIdempotencyKey(c.req)
+	if invalid != nil {
 		return *invalid
+	}
+	if stale := stampProblem(c); stale != nil {
+		return *stale
 	}
 
 	c.start = admission.ArrivalTime(c.peer, c.intakeWait, host.Clock())
@@ -113,13 +117,20 @@ func writeBatch(service *Service, c *call) response {
 		}
 
 		if present&api.HasID == 0 {
-			user.ID = uuid.NewString()
+			user.ID, line.hasRandomID = uuid.NewString(), true
 		}
 		line.valid = true
 		line.kind = kind
 		line.user = user
 		line.conditions = conditions
 		line.shard, _ = shard.ShardOf(service.Router.Layout, user.ID)
+	}
+
+	if key != "" {
+		if invalid := applyBatchKey(key, lines); invalid != nil {
+			invalid.reservation = reserved
+			return *invalid
+		}
 	}
 
 	hasRivals := deferRivals(service.Router.Views.Load().Constraints.List, lines)

@@ -31,7 +31,8 @@ type call struct {
 	pass       admission.Pass
 	// start is the time from which the deadline is counted, in ns on the boot-time clock. It is 0 until the body, if
 	// any, has been read.
-	start int64
+	start   int64
+	expires int64 // when the request's stamp expires, on the same clock; 0 without one
 
 	// Set by handlers, for the logs.
 	bodyID string         // the id of the user in the body

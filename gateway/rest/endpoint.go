@@ -20,7 +20,7 @@ const quickRequest = 10 * time.Millisecond
 
 // handlerStatuses must list every status that a handler can return, because newEndpoint creates the request counters
 // for these statuses in advance.
-var handlerStatuses = [...]int{200, 201, 204, 304, 400, 404, 405, 408, 409, 412, 413, 415, 422, 500, 503}
+var handlerStatuses = [...]int{200, 201, 204, 304, 400, 404, 405, 408, 409, 412, 413, 415, 422, 428, 500, 503}
 
 // newEndpoint wraps a handler in the steps that all routes share: it validates the query, evaluates the preconditions
 // of reads, writes the response, and records the request in logs, traces and metrics.
@@ -45,8 +45,11 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 			c.start = startClock
 		}
 
-		var invalid *response
-		if hasResource && r.URL.RawQuery != "" {
+		stamp, invalid := readStamp(service, c, startClock)
+		if invalid == nil && hasResource && !readsBody {
+			invalid = stampProblem(c)
+		}
+		if invalid == nil && hasResource && r.URL.RawQuery != "" {
 			c.query, c.badParams, invalid = parseQuery(r.URL.RawQuery, parameters)
 		}
 		if includesMeta && c.query != nil {
@@ -87,6 +90,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		}
 
 		id := publicRequestID(r, c.requestID)
+		resp.stamp = stamp
 		writeResponse(w, id, &resp)
 
 		if resp.timing != nil || resp.status >= http.StatusInternalServerError {

@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"net/http"
 	"time"
 
 	"github.com/google/uuid"
@@ -39,6 +38,9 @@ type batchLine struct {
 	meta       bool  // a get returns the user with its meta
 	shard      int
 	conditions api.Preconditions
+
+	hasRandomID bool
+	request     wire.RequestID // zero unless the batch has an Idempotency-Key
 
 	round   round
 	chained bool       // an earlier line of the round has the same user
@@ -115,7 +117,7 @@ func executeLines(service *Service, c *call, lines []batchLine, current round) {
 	margin := min(time.Duration(len(lines))*timePerLine, service.Config.Deadline/4)
 	done := make(chan struct{}, len(byShard))
 	for _, queue := range byShard {
-		go executeShard(service, c.req, queue, c.start-int64(margin), done)
+		go executeShard(service, c, queue, c.start-int64(margin), done)
 	}
 	for range byShard {
 		<-done
@@ -124,14 +126,14 @@ func executeLines(service *Service, c *call, lines []batchLine, current round) {
 
 // executeShard executes the lines of one shard, wave by wave, and signals done. A line joins the queue only when the
 // previous line for the same user has finished. start is the time from which the deadline is counted.
-func executeShard(service *Service, r *http.Request, queue []*batchLine, start int64, done chan<- struct{}) {
+func executeShard(service *Service, c *call, queue []*batchLine, start int64, done chan<- struct{}) {
 	for len(queue) > 0 {
 		n, cost := nextWaveSize(queue)
 		leader := service.Router.Views.Load().Views[queue[0].shard].Leader
 		ticket := admit.Ticket{Class: admit.Lines, Node: leader, Cost: cost, Deadline: start + int64(service.Config.Deadline)}
 
 		var pass admission.Pass
-		if !admission.Enter(service.Gate, &pass, ticket, r) {
+		if !admission.Enter(service.Gate, &pass, ticket, c.req) {
 			rejectLines(queue, rejectionFor(&pass))
 			break
 		}
@@ -142,6 +144,9 @@ func executeShard(service *Service, r *http.Request, queue []*batchLine, start i
 		default:
 		}
 		wave = router.NextWave(wave, n)
+		if !isRead(c.req.Method) {
+			wave.Expires = c.expires
+		}
 		for i, line := range queue[:n] {
 			wave.Operations[i].Message = lineMessage(line)
 			wave.Operations[i].Conditions = line.conditions
@@ -199,7 +204,10 @@ func lineMessage(line *batchLine) wire.Message {
 	if line.kind.op == 0 {
 		return wire.Message{Kind: wire.Get, Shard: uint64(line.shard), Record: line.user}
 	}
-	return wire.Message{Kind: wire.Write, Shard: uint64(line.shard), Request: uuid.New(), Op: line.kind.op,
+	if line.request == (wire.RequestID{}) {
+		line.request = uuid.New()
+	}
+	return wire.Message{Kind: wire.Write, Shard: uint64(line.shard), Request: line.request, Op: line.kind.op,
 		Fields: line.fields, Record: line.user}
 }
 

@@ -49,6 +49,7 @@ type response struct {
 	readFrom        string // Tandem-Read-From
 	disconnected    string // Tandem-Disconnected
 	unique          string // Tandem-Unique
+	stamp           string // Tandem-Stamp
 
 	version      api.EntityTag // version of the user in the body; zero for other resources
 	nodesTouched int
@@ -81,7 +82,7 @@ var headerNames = [...]string{
 	"Link", "X-Total-Count", "Allow", "Content-Type", "Connection",
 	"Retry-After", "Cache-Control", "Content-Length", "Content-Encoding", "Accept-Patch",
 	"Preference-Applied", "Www-Authenticate", "Www-Authenticate", "Vary", api.ReadFromHeader,
-	api.DisconnectedHeader, api.UniqueHeader,
+	api.DisconnectedHeader, api.UniqueHeader, api.StampHeader,
 }
 
 // writeResponse sends a response. If it has a reservation, the caller must send the body with writePaced.
@@ -138,7 +139,7 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 		resp.link, resp.totalCount, allow, cmp.Or(resp.contentType, contentType), connection,
 		retry, cache, length, encoding, resp.acceptPatch,
 		preference, resp.challenge, basic, vary, resp.readFrom,
-		resp.disconnected, resp.unique,
+		resp.disconnected, resp.unique, resp.stamp,
 	}
 	front.WriteResponse(w, resp.status, headerNames[:], values[:], resp.body, resp.reservation != nil)
 }

@@ -102,12 +102,16 @@ func writeUser(service *Service, c *call) response {
 	c.bodyID = user.ID
 
 	// Execute the write.
+	if stale := stampProblem(c); stale != nil {
+		return *stale
+	}
 	s, _ := shard.ShardOf(service.Router.Layout, user.ID)
 	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.Write, s, len(body)), c.req) {
 		return *rejectionFor(&c.pass)
 	}
 
 	c.wave = router.NextWave(c.wave, 1)
+	c.wave.Expires = c.expires
 	op := &c.wave.Operations[0]
 	op.Message = wire.Message{Kind: wire.Write, Shard: uint64(s), Request: c.requestID, Op: kind.op, Fields: fields,
 		Record: user}
@@ -237,13 +241,22 @@ func idempotentRequestID(userID, key string) (id wire.RequestID) {
 	return id
 }
 
-// batchKeyProblem rejects a batch that has an Idempotency-Key, and returns nil for any other. The key could not be
-// honoured: nodes do not remember a line that they rejected, so a retry could apply that line out of order, after later
-// lines of the batch.
-func batchKeyProblem(header http.Header) *response {
-	if header["Idempotency-Key"] == nil {
-		return nil
+// applyBatchKey gives a batch's lines the request ids for its Idempotency-Key, or rejects the batch. Nodes do not
+// remember a line that they rejected, so a retry could apply it after a later line of the same user.
+func applyBatchKey(key string, lines []batchLine) *response {
+	seen := make(map[string]bool, len(lines))
+	for i := range lines {
+		line, id := &lines[i], lines[i].user.ID
+		if !line.valid {
+			continue
+		}
+		if line.hasRandomID || seen[id] {
+			return newProblem(api.CodeInvalidParameter,
+				"Idempotency-Key: expected a different id in each line of the batch; no line was applied")
+		}
+		seen[id] = true
+		line.request = idempotentRequestID(id, key)
 	}
-	return newProblem(api.CodeInvalidParameter, "Idempotency-Key is not supported for batches; no line was applied. "+
-		"To retry lines safely, give each create an id, and each update and delete an if_match")
+
+	return nil
 }

@@ -125,6 +125,7 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 		return g
 	}
 
+	began := host.Clock()
 	dialed := make(chan peer.Conn, 1)
 	go func() {
 		timeout := cmp.Or(router.Config.DialTimeout, defaultDialTimeout)
@@ -150,8 +151,10 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 		codec:       c.Codec.WithBuffers(),
 		incarnation: c.Theirs.Incarnation,
 		tagSuffix:   shard.TagSuffix(c.Theirs.Incarnation),
+		process:     uint32(c.Theirs.Nonce),
 		clockOffset: c.Offset,
 	}
+	sampleClock(link, &s, began, host.Clock())
 
 	merged := make(chan struct{}, 1)
 	router.clusterReports <- clusterReport{node: link.name, incarnation: s.incarnation, roster: c.Theirs.Roster,

@@ -1,9 +1,11 @@
 package router
 
 import (
+	"sync/atomic"
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -22,6 +24,7 @@ type Link struct {
 	requests    chan request
 	retired     chan struct{} // closed when the router stops, or the node loses the number that the link was started for
 	viewReports chan<- viewReport
+	clock       atomic.Pointer[shard.ClockSample] // of the node; nil before the first connection
 }
 
 // request is a message for a link to send. The link delivers exactly one reply for each request.

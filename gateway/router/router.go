@@ -3,6 +3,7 @@ package router
 import (
 	"cmp"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,6 +41,7 @@ type Router struct {
 	Book    peer.Book                // chooses the address at which to dial a node
 	Views   *atomic.Pointer[ViewSet] // written only by mergeReports
 
+	process        uint32         // identifies this process's clock in stamps
 	greeting       shard.Greeting // what the gateway sends in handshakes; connect adds the incarnation and the roster
 	viewReports    chan viewReport
 	clusterReports chan clusterReport
@@ -66,6 +68,7 @@ func Start(c Config, members []host.Member, layout shard.Layout, source certs.So
 		Members:        members,
 		Book:           peer.OpenBook(members, host.AskNameServer),
 		Views:          NewViews(ViewSet{Changed: make(chan struct{})}),
+		process:        rand.Uint32(),
 		endedLinks:     make(chan string),
 		greeting:       peer.FirstGreeting(cmp.Or(c.Role, shard.RoleGateway), c.Cluster, c.Listen, members, layout.Shards),
 		viewReports:    make(chan viewReport, len(members)),

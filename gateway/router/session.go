@@ -22,11 +22,13 @@ type session struct {
 	codec       wire.Codec // for the negotiated protocol version; only serveLink may use its buffers
 	incarnation [16]byte   // the UUID of the node's cluster
 	tagSuffix   string     // identifies the node's cluster in entity tags (ETags)
+	process     uint32     // identifies the node's clock in stamps
 	views       *ViewSet   // reloaded before each socket write, to check that the node's cluster is still served
 
 	// Each pong from the node updates the following fields.
 	clockOffset   int64 // a lower bound on the node's clock minus the gateway's, in nanoseconds
 	failingChecks string
+	pings         []int64 // when each unanswered ping was sent, oldest first
 }
 
 // serveLink sends a link's requests over a session and delivers the responses, until the connection fails. It then
@@ -84,7 +86,7 @@ func serveLink(router *Router, link *Link, s session) error {
 			}
 			beat.sinceFrame = 0
 			beat.awaiting = 0
-			deliverResponses(out.pending, batch, &s)
+			deliverResponses(link, out.pending, batch, &s)
 
 		case response := <-link.State:
 			response <- api.NodeHealth{Up: true, FailingChecks: s.failingChecks}
@@ -112,6 +114,7 @@ func serveLink(router *Router, link *Link, s session) error {
 
 		if ping {
 			frames = s.codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping})
+			s.pings = append(s.pings, host.Clock())
 			beat.sincePing = 0
 			beat.awaiting = 1
 		}
@@ -143,11 +146,15 @@ func serveLink(router *Router, link *Link, s session) error {
 }
 
 // deliverResponses replies to the pending requests that a batch completes, and updates the session from any pongs.
-func deliverResponses(pending map[uint64]request, batch []*wire.Message, s *session) {
+func deliverResponses(link *Link, pending map[uint64]request, batch []*wire.Message, s *session) {
 	for _, m := range batch {
 		if m.Kind == wire.Pong {
 			s.clockOffset = m.Clock // readLink has already converted the node's time to an offset
 			s.failingChecks = m.Text
+			if len(s.pings) > 0 {
+				sampleClock(link, s, s.pings[0], host.Clock())
+				s.pings = s.pings[1:]
+			}
 		}
 
 		r, ok := pending[m.ID]

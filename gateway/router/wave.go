@@ -13,6 +13,7 @@ import (
 type Wave struct {
 	Operations []Operation
 	Cancel     <-chan struct{} // if it is closed, Do acts as if the deadline had passed; may be nil
+	Expires    int64           // if not 0, the deadline is no later than this
 
 	replies chan reply // has room for a reply to every attempt that can be pending, so links never block
 	timer   *time.Timer
@@ -71,7 +72,7 @@ type Outcome struct {
 // reused if it is large enough and nothing else refers to it.
 func NextWave(last *Wave, n int) *Wave {
 	if last != nil && !last.shared && n <= cap(last.Operations) {
-		last.Operations = last.Operations[:n]
+		last.Operations, last.Expires = last.Operations[:n], 0
 		return last
 	}
 
@@ -95,6 +96,9 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 	set := router.Views.Load()
 	now := host.Clock()
 	deadline := began + int64(router.Config.Deadline)
+	if w.Expires != 0 {
+		deadline = min(deadline, w.Expires)
+	}
 
 	unfinished := 0
 	for i := range w.Operations {

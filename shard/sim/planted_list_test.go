@@ -186,6 +186,8 @@ var plantedBugs = []planted{
 		{"repair_test.go", "window: d.window()}", "window: nil}"}}},
 	{rule: "R18", name: "an overdue write is sequenced", seed: 360, edits: []edit{
 		{"../replica/write.go", "if e.Now > e.Deadline {", "if e.Deadline == 0 {"}}},
+	{rule: "R83", name: "a stamp's age ignores that a pong was delayed", test: "TestStampAge", unreached: "it has no HTTP clients", edits: []edit{
+		{"../stamp.go", "now + s.Most + drift(s, now) - then", "now + s.Least + drift(s, now) - then"}}},
 	{rule: "R20", name: "a negative result is trusted while another attempt may still succeed", seed: 4, edits: []edit{
 		{"client_test.go", "t.done || t.sent < t.op.overdue", "t.done"}}},
 	{rule: "R21", name: "a relayed write whose response was lost counts as rejected", test: "TestAcceptReply", unreached: "only one run in many thousands hits it", edits: []edit{

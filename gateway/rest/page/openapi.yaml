@@ -51,6 +51,7 @@ paths:
         - {$ref: "#/components/parameters/Include"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/Stamp"}
       requestBody:
         required: true
         content:
@@ -74,6 +75,7 @@ paths:
         "413": {$ref: "#/components/responses/TooLarge"}
         "415": {$ref: "#/components/responses/NotJSON"}
         "422": {$ref: "#/components/responses/Unfit"}
+        "428": {$ref: "#/components/responses/Stale"}
         "429": {$ref: "#/components/responses/TooMany"}
         "500": {$ref: "#/components/responses/Bug"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -88,6 +90,7 @@ paths:
         - {$ref: "#/components/parameters/Include"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/Stamp"}
       requestBody:
         required: true
         content:
@@ -107,6 +110,7 @@ paths:
         "413": {$ref: "#/components/responses/TooLarge"}
         "415": {$ref: "#/components/responses/NotJSON"}
         "422": {$ref: "#/components/responses/Unfit"}
+        "428": {$ref: "#/components/responses/Stale"}
         "429": {$ref: "#/components/responses/TooMany"}
         "500": {$ref: "#/components/responses/Bug"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -308,7 +312,10 @@ paths:
         protocol 5 is active, it gets 422.
 
         The response has one line per write, in the same order, with `status`, `id`, `etag` and, on failure, `problem`.
-        Retry only the lines with status 503. A batch with an `Idempotency-Key` is rejected with 400.
+        Retry only the lines with status 503. With an `Idempotency-Key`, each line must have an id, and a different one.
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/Stamp"}
       requestBody:
         required: true
         content:
@@ -328,6 +335,7 @@ paths:
         "408": {$ref: "#/components/responses/Slow"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "415": {$ref: "#/components/responses/NotJSON"}
+        "428": {$ref: "#/components/responses/Stale"}
         "429": {$ref: "#/components/responses/TooMany"}
         "500": {$ref: "#/components/responses/Bug"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -385,6 +393,7 @@ paths:
         - {$ref: "#/components/parameters/Include"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/Stamp"}
       requestBody:
         required: true
         content:
@@ -404,6 +413,7 @@ paths:
         "413": {$ref: "#/components/responses/TooLarge"}
         "415": {$ref: "#/components/responses/NotJSON"}
         "422": {$ref: "#/components/responses/Unfit"}
+        "428": {$ref: "#/components/responses/Stale"}
         "429": {$ref: "#/components/responses/TooMany"}
         "500": {$ref: "#/components/responses/Bug"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -418,6 +428,7 @@ paths:
         - {$ref: "#/components/parameters/Include"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/Stamp"}
       requestBody:
         required: true
         content:
@@ -440,6 +451,7 @@ paths:
         "413": {$ref: "#/components/responses/TooLarge"}
         "415": {$ref: "#/components/responses/NotJSON"}
         "422": {$ref: "#/components/responses/Unfit"}
+        "428": {$ref: "#/components/responses/Stale"}
         "429": {$ref: "#/components/responses/TooMany"}
         "500": {$ref: "#/components/responses/Bug"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -449,6 +461,7 @@ paths:
       summary: Delete a user
       parameters:
         - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/Stamp"}
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
@@ -459,6 +472,7 @@ paths:
         "404": {$ref: "#/components/responses/Missing"}
         "412": {$ref: "#/components/responses/Unmet"}
         "422": {$ref: "#/components/responses/Unfit"}
+        "428": {$ref: "#/components/responses/Stale"}
         "429": {$ref: "#/components/responses/TooMany"}
         "500": {$ref: "#/components/responses/Bug"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -1107,8 +1121,15 @@ components:
       description: |
         A unique value of your choice, such as a UUID. For 10 s, repeating a write with the same key returns the original
         response without applying it again. A different write of that user with the same key is rejected with 422.
-        Each authenticated caller has its own keys.
+        Each authenticated caller has its own keys. Add `Tandem-Stamp`, or an attempt that is delayed longer executes again.
       schema: {type: string, minLength: 1, maxLength: 257}
+    Stamp:
+      name: Tandem-Stamp
+      in: header
+      description: |
+        A stamp from any gateway of the cluster. The write starts within 8 s of that stamp, or never. Send the same one
+        with every attempt. To get one, send `new` with a request such as `GET /livez`; the response then has this header.
+      schema: {type: string}
     Prefer:
       name: Prefer
       in: header
@@ -1168,6 +1189,11 @@ components:
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     TooCommon:
       description: More than 1,000 users of one shard have this email.
+      content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+    Stale:
+      description: The stamp is `new`, too old, or unknown to this gateway. This attempt was not executed.
+      headers:
+        Tandem-Stamp: {description: "A fresh stamp, for a write of which no attempt may have been executed.", schema: {type: string}}
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     TooMany:
       description: |

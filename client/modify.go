@@ -1,0 +1,46 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+)
+
+// After a conflict, Modify pauses for a random time below a limit that doubles between these values.
+const (
+	minConflictPause = 2 * time.Millisecond
+	maxConflictPause = 250 * time.Millisecond
+)
+
+// Modify reads a user, and applies the patch that change returns for it, unless the user has changed meanwhile. In that
+// case it starts over, until ctx ends. So change may run several times, but at most one of its patches is applied.
+//
+// Modify returns the resulting user. An empty patch writes nothing. An error from change is returned as it is.
+func (c Client) Modify(ctx context.Context, id string, change func(User) (Patch, error)) (User, error) {
+	for pause := minConflictPause; ; pause = min(2*pause, maxConflictPause) {
+		user, err := c.transport.do(ctx, opGet(id))
+		if err != nil {
+			return User{}, publicError(ctx, c.life, err)
+		}
+
+		patch, err := change(user)
+		if err != nil {
+			return User{}, err
+		}
+		if patch.Name == nil && patch.Email == nil && patch.Group == nil && len(patch.Attributes) == 0 {
+			return user, nil
+		}
+
+		user, err = c.transport.do(ctx, OpUpdate(id, patch, IfMatch(user.ETag)))
+		err = publicError(ctx, c.life, err)
+		if !errors.Is(err, ErrPreconditionFailed) || errors.Is(err, ErrUncertain) {
+			return user, err
+		}
+
+		select {
+		case <-time.After(rand.N(pause)):
+		case <-ctx.Done(): // the next read reports it
+		}
+	}
+}

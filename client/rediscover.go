@@ -1,0 +1,47 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/wire/host"
+)
+
+const rediscoverEvery = time.Second
+
+// rediscover asks the nodes of the URL again whenever the router reaches no node, and so cannot learn where they have
+// moved. It then replaces the router, because the nodes may have new names too. It runs until the client is closed.
+func rediscover(t directTransport, given cluster, start func([]host.Member) *router.Router) {
+	defer t.background.Done()
+	var found cluster // used a turn later, so that the router first gets the time to reconnect after a mere outage
+
+	for {
+		select {
+		case <-time.After(rediscoverEvery):
+		case <-t.life.Done():
+			return
+		}
+
+		current := t.router.Load()
+		states := router.NodeStates(current, current.Views.Load())
+		ctx, cancel := context.WithTimeout(t.life, rediscoverEvery)
+
+		switch {
+		case slices.ContainsFunc(states, func(node api.NodeHealth) bool { return node.Up }):
+			found = cluster{}
+		case found.members == nil:
+			found, _ = discover(ctx, given) // the router logs the outage
+		default:
+			spare := start(found.members)
+			if awaitViews(ctx, spare) == nil {
+				spare = t.router.Swap(spare)
+			}
+			router.Stop(spare)
+			found = cluster{}
+		}
+		cancel()
+	}
+}

@@ -1,0 +1,48 @@
+package rest
+
+import (
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/wire/host"
+)
+
+// renewAfter is the age from which a request's stamp is answered with a fresh one. A busy client thus always has a
+// recent stamp, and few responses need to carry one.
+const renewAfter = int64(500 * time.Millisecond)
+
+// readStamp sets c.expires from the request's stamp, if it has one (rule R83). It returns the stamp for the response.
+func readStamp(service *Service, c *call, now int64) (fresh string, invalid *response) {
+	values := c.req.Header[api.StampHeader]
+	if values == nil {
+		return "", nil
+	}
+
+	var buffer [8]shard.ClockSample
+	clocks := router.AppendClocks(buffer[:0], service.Router, now)
+	age, ok := shard.StampAge(values[0], clocks, now)
+	if len(values) > 1 || (!ok && values[0] != api.NoStamp) {
+		return "", newProblem(api.CodeInvalidParameter,
+			api.StampHeader+": expected "+api.NoStamp+", or this header's value from a response")
+	}
+
+	c.expires = now + shard.StampLife - age
+	if age < renewAfter {
+		return "", nil
+	}
+
+	return shard.NewStamp(clocks, now), nil
+}
+
+// stampProblem rejects a write whose stamp has expired, and returns nil for any other request. Call it after reading
+// the body, which may have been delayed too.
+func stampProblem(c *call) *response {
+	if c.expires == 0 || isRead(c.req.Method) || host.Clock() < c.expires {
+		return nil
+	}
+
+	return newProblem(api.CodeStaleStamp,
+		"this attempt was not executed: expected a stamp from the last 8 s, and from nodes that this gateway reaches")
+}

@@ -1,0 +1,58 @@
+package rest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/wire/host"
+)
+
+// foreignStamp returns a stamp that another gateway of a rig's nodes issued some time ago.
+func foreignStamp(r *rig, age time.Duration) string {
+	now := host.Clock()
+	return shard.NewStamp(router.AppendClocks(nil, r.service.Router, now)[1:], now-int64(age))
+}
+
+func TestAWriteExpiresWithItsStamp(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+	own := r.Must(200, "GET", "/livez", "", api.StampHeader, api.NoStamp).Header.Get(api.StampHeader)
+	made := r.Must(201, "POST", "/api/user", ada, api.StampHeader, own)
+
+	const path, line = "/api/user/13AE742", `{"op":"delete","user":{"id":"13AE742"}}`
+	for _, stale := range []string{api.NoStamp, foreignStamp(r, shard.StampLife), strings.Repeat("x", 16)} {
+		r.Must(428, "PATCH", path, `{"group":8}`, api.StampHeader, stale)
+		r.Must(428, "POST", "/api/user/batch", line, api.StampHeader, stale)
+		if r.Must(428, "DELETE", path, "", api.StampHeader, stale).Header.Get(api.StampHeader) == "" {
+			t.Errorf("%s: got no fresh stamp", stale)
+		}
+		r.Must(304, "GET", path, "", api.StampHeader, stale, "If-None-Match", made.Header.Get("ETag"))
+	}
+
+	r.Must(400, "DELETE", path, "", api.StampHeader, "yesterday")
+	if r.Must(204, "DELETE", path, "", api.StampHeader, foreignStamp(r, time.Second)).Header.Get(api.StampHeader) == "" {
+		t.Error("an ageing stamp was not renewed")
+	}
+}
+
+func TestABatchWithAKeyIsAppliedOnce(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+	post := func(status int, ids ...string) []string {
+		body := ""
+		for _, id := range ids {
+			body += `{"op":"create","user":{"id":"` + id + `","name":"n","email":"e","group":1}}` + "\n"
+		}
+		return strings.Fields(r.Must(status, "POST", "/api/user/batch", body, "Idempotency-Key", "k").Body)
+	}
+
+	post(400, "a", "b", "a")
+	if first, again := post(200, "a", "b"), post(200, "b"); !slices.Equal(first[1:], again) {
+		t.Errorf("got %q, and then %q", first, again)
+	}
+}

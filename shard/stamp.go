@@ -1,0 +1,70 @@
+package shard
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/binary"
+	"slices"
+)
+
+// A stamp names a moment in a way that every gateway of a cluster understands, without a wall clock: it lists what
+// the boot-time clocks of a gateway and of some nodes showed then (rule R83).
+
+const (
+	// driftDivisor bounds how much the rates of two clocks differ: by one sixth, as for the default leases.
+	driftDivisor = 6
+
+	// StampLife is how long after its stamp a write may start, in ns. Even on the slowest clock, that ends before a
+	// node forgets the request id of a write that followed the stamp.
+	StampLife = RememberFor / 10 * 8
+
+	maxReadings  = 4  // a gateway and three nodes, so that a stamp outlasts the restart of any three of them
+	readingBytes = 12 // a process's id, and its clock
+)
+
+// ClockSample relates the clock of a process to the local one. At the local time At, it was ahead by Least to Most ns.
+type ClockSample struct {
+	Process         uint32 // random for each run, because a reboot resets the clock
+	At, Least, Most int64
+}
+
+// drift returns how far a clock may have moved against the local one since its sample.
+func drift(s ClockSample, now int64) int64 { return max(now-s.At, 0) / driftDivisor }
+
+// ClockError returns the width of the range in which a sample places its clock now.
+func ClockError(s ClockSample, now int64) int64 { return s.Most - s.Least + 2*drift(s, now) }
+
+// NewStamp returns a stamp for a moment no later than now, from the most precise samples. It reorders them.
+func NewStamp(samples []ClockSample, now int64) string {
+	slices.SortFunc(samples, func(a, b ClockSample) int { return cmp.Compare(ClockError(a, now), ClockError(b, now)) })
+
+	var raw []byte
+	for _, s := range samples[:min(len(samples), maxReadings)] {
+		raw = binary.BigEndian.AppendUint32(raw, s.Process)
+		raw = binary.BigEndian.AppendUint64(raw, uint64(now+s.Least-drift(s, now)))
+	}
+
+	return base64.RawURLEncoding.EncodeToString(raw)
+}
+
+// StampAge returns an upper bound on a stamp's age. It returns StampLife for an older stamp, and for one that has none
+// of the sampled clocks. ok is false if the text is not a stamp.
+func StampAge(stamp string, samples []ClockSample, now int64) (age int64, ok bool) {
+	var buffer [maxReadings * readingBytes]byte
+	raw, err := base64.RawURLEncoding.AppendDecode(buffer[:0], []byte(stamp))
+	if err != nil || len(raw) == 0 || len(raw)%readingBytes != 0 {
+		return StampLife, false
+	}
+
+	age = StampLife
+	for ; len(raw) > 0; raw = raw[readingBytes:] {
+		process, then := binary.BigEndian.Uint32(raw), int64(binary.BigEndian.Uint64(raw[4:]))
+		for _, s := range samples {
+			if bound := now + s.Most + drift(s, now) - then; s.Process == process && bound >= 0 {
+				age = min(age, bound)
+			}
+		}
+	}
+
+	return age, true
+}

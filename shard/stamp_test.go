@@ -1,0 +1,33 @@
+package shard
+
+import "testing"
+
+func TestStampAge(t *testing.T) {
+	const s = int64(1e9)
+
+	// The issuer is process 1. When its clock shows 100 s, that of the node, process 2, shows 500 s.
+	stamp := NewStamp([]ClockSample{{1, 100 * s, 0, 0}, {2, 100 * s, 400 * s, 401 * s}}, 100*s)
+
+	for name, c := range map[string]struct {
+		sample    ClockSample
+		now, want int64
+	}{
+		"the issuer":       {ClockSample{1, 103 * s, 0, 0}, 103 * s, 3 * s},
+		"too old":          {ClockSample{1, 130 * s, 0, 0}, 130 * s, StampLife},
+		"another gateway":  {ClockSample{2, 9 * s, 494 * s, 494 * s}, 9 * s, 3 * s},
+		"an old sample":    {ClockSample{2, 3 * s, 494 * s, 494 * s}, 9 * s, 4 * s},
+		"a delayed pong":   {ClockSample{2, 29 * s, 474 * s, 494 * s}, 29 * s, StampLife},
+		"a restarted node": {ClockSample{3, 9 * s, 494 * s, 494 * s}, 9 * s, StampLife},
+		"from the future":  {ClockSample{1, 50 * s, 0, 0}, 50 * s, StampLife},
+	} {
+		if got, ok := StampAge(stamp, []ClockSample{c.sample}, c.now); got != c.want || !ok {
+			t.Errorf("%s: got %d, %t, want %d", name, got, ok, c.want)
+		}
+	}
+
+	for _, text := range []string{"", "new", "a b", stamp[:20]} {
+		if _, ok := StampAge(text, nil, 0); ok {
+			t.Errorf("%q counts as a stamp", text)
+		}
+	}
+}
