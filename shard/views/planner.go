@@ -196,6 +196,23 @@ func presenceOf(c *Service, now int64) []Presence {
 	return presence
 }
 
+// needsVote reports whether too few voters would remain, or respond, without a store. After a cancellation, a node that
+// stays may have yet to get its vote back (rule R76).
+func needsVote(c *Service, store uint64, now int64) bool {
+	others, present := 0, 0
+	for _, id := range c.Conf.Voters {
+		if id == store {
+			continue
+		}
+		others++
+		if id == c.Self || now-c.lastContact[shard.NodeOf(id)] < c.Timing.Forget {
+			present++
+		}
+	}
+
+	return others < len(c.Conf.Voters) && (others < shard.MinNodes || 2*present <= others)
+}
+
 // takeStep makes the Raft leader propose a step of the planner.
 func takeStep(c Service, step PlannerStep, now int64) Service {
 	if step.Entry != nil {
@@ -203,6 +220,9 @@ func takeStep(c Service, step PlannerStep, now int64) Service {
 		_ = c.Raft.Propose(packNumbers(step.Entry))
 	}
 	if step.Remove == 0 || !mayChangeConf(&c, now) {
+		return c
+	}
+	if c.State.Version >= shard.RecoverySince && needsVote(&c, step.Remove, now) {
 		return c
 	}
 	if step.Remove == c.Self {
