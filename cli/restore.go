@@ -146,6 +146,9 @@ func planRestore(dir *os.Root, flags restoreFlags, ids []string, log io.Writer) 
 
 	choice := backup.Choice{At: at.Time, Pin: flags.Pin, IDs: ids, Lines: flags.Lines}
 	plan, err := backup.Prepare(dir, choice, backup.PartBytes)
+	if err == nil && !plan.At.IsZero() && flags.Pin == "" { // a pinned state was checked when it was first chosen
+		err = backup.CheckDates(plan)
+	}
 	if err != nil {
 		return plan, err
 	}

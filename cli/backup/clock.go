@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/cli/backup/manifest"
+	"tandem/cli/progress"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -46,8 +47,8 @@ func checkpointTime(r *run, checkpoint api.FeedLine) time.Time {
 	// A range must not grow into the future, where it would claim writes that it lacks. Nor may it begin too early.
 	if ahead := time.Until(at); ahead > shard.MaxSkew {
 		if !c.warned {
-			note(r, fmt.Sprintf("warning: the cluster's clock is %v ahead of this machine's, which limits the times "+
-				"that can be restored; synchronize them", ahead.Round(time.Second)))
+			progress.Note(r.display, fmt.Sprintf("warning: the cluster's clock is %v ahead of this machine's, which "+
+				"limits the times that can be restored; synchronize them", ahead.Round(time.Second)))
 		}
 		c.warned = true
 		if r.writer.Manifest.Open || r.isNext {

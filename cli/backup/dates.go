@@ -35,8 +35,8 @@ type dating struct {
 	ifAhead, ifBehind int64
 }
 
-// checkDates fails if a plan's time does not identify a state. The error says what can be restored instead.
-func checkDates(plan Plan) error {
+// CheckDates fails if a plan's time does not identify a state. The error says what can be restored instead.
+func CheckDates(plan Plan) error {
 	at := plan.At.UnixMilli()
 	ifAhead, ifBehind := map[int]int64{}, map[int]int64{}
 	var doubts []period

@@ -67,7 +67,7 @@ func Fold(ctx context.Context, plan Plan, shard int) iter.Seq2[Part, error] {
 // replay passes each write to a shard's selected users to visit, up to the plan's time. The user's JSON is empty for
 // a delete, and valid only during the call. Of a damaged file, it replays the intact lines.
 //
-// replay stops at the first event after that time, even if later events have slightly earlier times (see checkDates).
+// replay stops at the first event after that time, even if later events have slightly earlier times (see CheckDates).
 // The result is therefore always a prefix of the shard's log.
 func replay(ctx context.Context, plan Plan, shard int, visit func(User) error) error {
 	source, span := plan.Sources[shard], plan.Range.Spans[shard]

@@ -108,12 +108,7 @@ func Prepare(dir *os.Root, choice Choice, partBytes int64) (plan Plan, err error
 		}
 	}
 
-	err = checkChosenLines(plan)
-	if err == nil && !plan.At.IsZero() && choice.Pin == "" { // a pinned state was checked when it was first chosen
-		err = checkDates(plan)
-	}
-
-	return plan, err
+	return plan, checkChosenLines(plan)
 }
 
 // TimeOf returns the time of a plan's state.

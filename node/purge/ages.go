@@ -41,7 +41,15 @@ func RunAges(node *bus.Node, handles *bus.Replicas) {
 	counted, saveAt := started, started+minSaveInterval
 
 	for ; ; time.Sleep(agingInterval) {
-		names, logs := listAging(node, bus.InspectReplicas(handles), ages)
+		infos := bus.InspectReplicas(handles)
+		names, logs := listAging(node, infos)
+		for s, tail := range logs {
+			if _, known := ages.Logs[s]; !known {
+				tail.Date = min(time.Now().UnixMilli(), store.NewestEventTime(infos[0].DB, s))
+				logs[s] = tail
+			}
+		}
+
 		now := host.Clock() // after the list, so that nothing counts from before it existed
 		ages, counted = shard.GrowOlder(ages, now-counted, names, logs), now
 		node.Ages.Store(new(ages))
@@ -56,7 +64,7 @@ func RunAges(node *bus.Node, handles *bus.Replicas) {
 }
 
 // listAging returns the things whose age the node counts. If one cannot be read, it is only kept longer.
-func listAging(node *bus.Node, infos []bus.ReplicaInfo, ages shard.Ages) (names []string, logs map[int]shard.LogTail) {
+func listAging(node *bus.Node, infos []bus.ReplicaInfo) (names []string, logs map[int]shard.LogTail) {
 	dirs, _ := store.ForeignDirs(node.Config.Data)
 	for _, dir := range dirs {
 		names = append(names, filepath.Base(dir))
@@ -72,12 +80,8 @@ func listAging(node *bus.Node, infos []bus.ReplicaInfo, ages shard.Ages) (names 
 			continue
 		}
 
-		var end shard.LogTail
-		end.Epoch, end.LSN = shard.EpochAt(r.Log.History, r.Log.Applied), r.Log.Applied
-		if _, known := ages.Logs[r.Shard]; !known {
-			end.Date = min(time.Now().UnixMilli(), store.NewestEventTime(infos[i].DB, r.Shard))
-		}
-		logs[r.Shard] = end
+		epoch := shard.EpochAt(r.Log.History, r.Log.Applied)
+		logs[r.Shard] = shard.LogTail{Position: shard.Position{Epoch: epoch, LSN: r.Log.Applied}}
 	}
 
 	return names, logs

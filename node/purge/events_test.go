@@ -51,7 +51,8 @@ func TestEventsAreTrimmedByAgeAndSize(t *testing.T) {
 	r := &reclaimState{}
 	full := store.TablesOf(w.DB, 0).Bytes
 
-	_, logs := listAging(&w.Node, []bus.ReplicaInfo{info}, shard.Ages{})
+	_, logs := listAging(&w.Node, []bus.ReplicaInfo{info})
+	logs[0] = shard.LogTail{Position: logs[0].Position, Date: store.NewestEventTime(w.DB, 0)}
 	ages := shard.GrowOlder(shard.Ages{}, 0, nil, logs)
 
 	settle := func() (files uint64) {
