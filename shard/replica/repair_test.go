@@ -437,3 +437,13 @@ func TestNoSnapshotIsSentWhileAWitnessIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestABackupsDiskErrorEndsWithItsConnection(t *testing.T) {
+	r := State{Known: true, View: shard.View{Epoch: 1, Backup: 1, InSync: true}}
+	r.Leading.BackupError = "its disk was full before it restarted"
+
+	compareLogs(&r, &Event{Kind: PeerPosition, Epoch: 1}, nil)
+	if refusal, reason := checkCapacity(&r, false); refusal != 0 {
+		t.Errorf("the leader still refuses writes: %s", reason)
+	}
+}

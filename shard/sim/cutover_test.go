@@ -151,6 +151,9 @@ func (w *simWorld) checkNewView(s int, v shard.View) {
 		return
 	}
 	if !v.InSync {
+		if w.newest().Version >= shard.RecoverySince {
+			w.fail("R37: shard %d has forgotten its backup on node %d before node %d has a copy", s, before.Backup, v.Backup)
+		}
 		w.counters["resize: a backup is replaced without a learner"]++
 		return
 	}

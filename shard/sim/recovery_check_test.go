@@ -192,6 +192,9 @@ func (w *simWorld) watchShards() {
 	for s, v := range w.newest().Views {
 		has := func(node int) bool { return w.works(w.nodes[node]) && w.copyOn(node, s) != nil }
 		able := has(v.Leader) || v.InSync && has(v.Backup)
+		if v.InSync && w.plan.aloneAfter > serveWithin && has(v.Leader) != has(v.Backup) { // it needs a witness (rule R50)
+			able = slices.ContainsFunc(w.topology().Ring, func(node int) bool { return !shard.HasRole(v, node) && has(node) })
+		}
 		if shard.Witnessed(v) {
 			able = able && (has(v.Witness.Node) || has(v.Backup) && !w.nodes[v.Backup].cramped)
 		}
