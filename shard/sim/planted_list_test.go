@@ -603,6 +603,38 @@ var plantedBugs = []planted{
 		{"../replica/backup.go", "fresh[n].LSN == next {", "fresh[n].LSN >= next {"}}},
 	{rule: "I6", name: "any number of writes may be pending", test: "TestPendingWritesAreBounded", unreached: "there are too few simulated clients", edits: []edit{
 		{"../replica/write.go", "len(r.Leading.Pending) >= MaxPending, ", ""}}},
+	{rule: "R37", name: "a backup that is out of sync is forgotten before its successor is filled", seed: recoverySeeds + 751, recovery: true, edits: []edit{
+		{"../views/topology.go", "state.Version >= shard.RecoverySince", "t.Slots[v.Backup].Status != shard.SlotLeaving"}}},
+	{rule: "R37", name: "a backup that responds but cannot catch up is never replaced", seed: recoverySeeds + 194, recovery: true, slow: true, edits: []edit{
+		{"../views/planner.go", "shard.Witnessed(v) && !gone", "!gone"}}},
+	{rule: "R46", name: "a corrupt leader renews its epoch, so that its witness never seals", seed: recoverySeeds + 838, recovery: true, slow: true, edits: []edit{
+		{"../lease/witness.go", "InTheWay: !s.Damaged", "InTheWay: true"}}},
+	{rule: "R50", name: "a node between dead neighbours pings no third node", seed: recoverySeeds + 854, recovery: true, edits: []edit{
+		{"../lease/witness.go", "own.Version >= shard.RecoverySince", "false"}}},
+	{rule: "R74", name: "a copy goes although no better one exists", seed: recoverySeeds + 11, recovery: true, edits: []edit{
+		{"../fate.go", "s.Better < 2 && !s.InTheWay", "false"}}},
+	{rule: "R74", name: "a corrupt copy goes before its leader has shown that it has the data", seed: recoverySeeds + 104, recovery: true, edits: []edit{
+		{"../replica/copy.go", "r.Inquiry.Newest.Epoch == r.View.Epoch", "true"}}},
+	{rule: "R74", name: "a former copy counts on replicas that are not connected", seed: recoverySeeds + 238, recovery: true, slow: true, edits: []edit{
+		{"../replica/copy.go", "linkTo(r, node).Stream != 0", "node >= 0"}}},
+	{rule: "R75", name: "a corrupt copy is preferred to an intact one", seed: recoverySeeds + 9, recovery: true, edits: []edit{
+		{"../loss.go", "c.Health == CopyIntact && (inPair || c.At.LSN > 0)", "c.Health == CopyIntact && inPair && copies[v.Leader].Health != CopyCorrupt"}}},
+	{rule: "R75", name: "a loss is advised while a replica is merely stopped", seed: recoverySeeds + 9, recovery: true, edits: []edit{
+		{"../loss.go", "c.Health == CopyUnreachable && (inPair || IsWitness(v, node) || node == learner)", "false"}}},
+	{rule: "R75", name: "a copy outside the pair is overlooked", seed: recoverySeeds + 238, recovery: true, slow: true, edits: []edit{
+		{"../loss.go", "c.At.LSN > 0", "false"}}},
+	{rule: "R75", name: "a backup is expected to take over without its witness", seed: recoverySeeds + 257, recovery: true, slow: true, edits: []edit{
+		{"../loss.go", "copies[v.Witness.Node].Health == CopyIntact", "true"}}},
+	{rule: "R75", name: "a loss cannot be accepted for a copy outside the pair", seed: recoverySeeds + 238, recovery: true, slow: true, edits: []edit{
+		{"../views/loss.go", "state.Topology.Revision == 0", "true"}}},
+	{rule: "R76", name: "an operation that waits for a dead node cannot be extended", seed: recoverySeeds + 13, recovery: true, edits: []edit{
+		{"../plan.go", "version >= RecoverySince", "false"}}},
+	{rule: "R76", name: "a cancellation removes only one of the joining nodes", seed: recoverySeeds + 1374, recovery: true, slow: true, edits: []edit{
+		{"../operation.go", "!stays && slot.Status == SlotJoining", "!stays && node == SlotWith(t.Slots, SlotJoining)"}}},
+	{rule: "R76", name: "a voter is removed although the majority needs it", seed: recoverySeeds + 749, recovery: true, slow: true, edits: []edit{
+		{"../views/planner.go", "needsVote(&c, step.Remove, now)", "false"}}},
+	{rule: "R77", name: "a repair waits for a dead witness", seed: recoverySeeds + 15, recovery: true, edits: []edit{
+		{"../replica/repair.go", "isWitnessAway(r, e.Now)", "false"}}},
 	{rule: "R14", name: "any node chooses the founders", test: "TestDecideBootstrap", unreached: "simulated clusters begin founded", edits: []edit{
 		{"../views/bootstrap.go", "case members[0] != self:", "case false:"}}},
 	{rule: "R19", name: "a handshake ignores a later roster", test: "TestHandshakesWithRosters", unreached: "TCP is not simulated", edits: []edit{
