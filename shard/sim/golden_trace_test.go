@@ -209,7 +209,7 @@ func (g *goldenTrace) play(t *testing.T, script []scene) []byte {
 			if w.failure != "" || w.now > end {
 				t.Fatalf("the scene did not end: want a trace line containing %q; simulator failure: %q; trace so far:\n%s", s.until, w.failure, g.out.Bytes())
 			}
-			next := heap.Pop(&w.queue).(task)
+			next := heap.Pop(&w.queue).(*task)
 			w.now = next.at
 			next.run()
 		}
