@@ -3,6 +3,7 @@ package bus
 import (
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -50,7 +51,7 @@ type Node struct {
 	Witnesses    bool            // this node may use a witness for the shards that it leads; false with --alone-after=0
 	Retention    shard.Retention // --event-retention and --event-retention-mb; once Started, also remembered ones
 	Founded      bool            // this process founded the cluster, with --indexes in effect
-	FirstUnique  []string        // if Founded, the fields that --indexes makes unique
+	FirstUnique  []string        // the fields that --indexes made unique when this store founded the cluster
 	Log          *slog.Logger
 	Output       proc.Output // where the log goes
 	Certs        certs.Source
@@ -96,9 +97,9 @@ type SweepRequest struct {
 }
 
 // IsFounding reports whether a new cluster has yet to create the constraints that it starts with. Each raises the
-// revision, so dropping one later does not make this true again.
+// revision, so dropping one later does not make this true again. Nor does the old state that a restart loads.
 func IsFounding(node *Node, state *views.State) bool {
-	return state.Constraints.Revision < uint64(len(node.FirstUnique))
+	return state.Constraints.Revision < uint64(len(node.FirstUnique)) && slices.Contains(state.Starts, node.Start)
 }
 
 // EventLog describes the event log of a replica.

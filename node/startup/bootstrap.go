@@ -78,6 +78,10 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, founder bool, handshakes 
 			return nil, log, nil
 
 		case decision.Members != nil:
+			if err := saveFounding(wiring, decision); err != nil {
+				return nil, log, err
+			}
+
 			entries := views.FoundingEntries(layout, decision)
 			part := store.RaftPart(store.RaftFamilyID(wiring.DB), entries, nil)
 			wiring.Log.Info("the cluster is bootstrapped", "nodes", layout.Nodes, "shards", layout.Shards)

@@ -163,16 +163,11 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 		return Loaded{}, err
 	}
 
-	// --indexes applies only if this process has just founded the cluster, and no founding node runs an earlier release
-	// without indexes. Such a release shows in the format of the incarnation (the cluster's id), which shard.IsTagged
-	// tests.
-	if founds := len(recovered.raft) == 0 && len(raft) > 0; founds && shard.IsTagged(service.State.Incarnation) {
-		// config.Check has rejected an invalid value.
-		service.FirstIndexes, wiring.FirstUnique, _ = shard.ParseIndexList(wiring.Config.Indexes)
-		service.FirstUnique = len(wiring.FirstUnique) > 0
-		wiring.Founded = true
+	if err = resumeFounding(&wiring, &service); err != nil {
+		return Loaded{}, err
 	}
 
+	wiring.Founded = len(recovered.raft) == 0 && len(raft) > 0 && service.FirstVersion > 0
 	wiring.Started = true
 	bus.RecordOrigin(wiring.Origin, service.State)
 	bus.AdoptRoster(&wiring.Node, service.State.Topology.Roster)

@@ -140,6 +140,9 @@ const GraceKey = "grace"
 // size limit in bytes, each in 8 bytes.
 const RetentionKey = "retention"
 
+// FoundingKey is the local key that stores, as JSON, the settings with which the store founded its cluster, if it did.
+const FoundingKey = "founding"
+
 // GetLocal returns the value of a local key, or nil if it is not set.
 func GetLocal(db DB, key string) ([]byte, error) {
 	value, err := db.rocks.GetBytes(db.read, []byte(key))

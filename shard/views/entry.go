@@ -163,6 +163,11 @@ func raiseVersion(c Service, now int64) Service {
 	common := CommonVersion(&c.State)
 	isLeader := c.Raft.BasicStatus().RaftState == raft.StateLeader
 
+	if common > 0 { // another founder may run an earlier release
+		c.FirstVersion = min(c.FirstVersion, common)
+	}
+	founding := common == c.FirstVersion // this node then proposes too, because the leader may not be a founder
+
 	switch {
 	case c.Unhealthy || common <= c.State.Version:
 		c.upgradableTo = 0
@@ -173,10 +178,10 @@ func raiseVersion(c Service, now int64) Service {
 		forIndexes := c.FirstIndexes != 0 && c.State.Version < shard.IndexesSince
 		forUnique := c.FirstUnique && c.State.Version < shard.UniqueSince
 		isNew := c.Timing.RaiseNew && !restarted
-		if isNew || forIndexes || forUnique {
+		if isNew || founding || forIndexes || forUnique {
 			c.raiseAt = now
 		}
-	case isLeader && now >= c.raiseAt:
+	case (isLeader || founding) && now >= c.raiseAt:
 		c.raiseAt = now + confChangeEvery // a proposal may get lost
 		for version := c.State.Version + 1; version <= common; version++ {
 			_ = c.Raft.Propose(packNumbers(entryNumbers(EntryVersion, version)))
@@ -303,7 +308,7 @@ func applyIndex(state State, numbers []uint64) (State, error) {
 	return state, nil
 }
 
-// enableFirstIndexes makes the Raft leader propose the indexes in Service.FirstIndexes, one at a time. It must not
+// enableFirstIndexes makes a founder propose the indexes in Service.FirstIndexes, one at a time. It must not
 // bring back an index that an operator has dropped. So it acts only while IndexRevision, which counts all changes,
 // equals the number of enabled indexes. After a drop that is never true again.
 func enableFirstIndexes(c Service, now int64) Service {
@@ -311,7 +316,7 @@ func enableFirstIndexes(c Service, now int64) Service {
 	missing := c.FirstIndexes &^ state.Indexes
 	onlyEnabled := state.IndexRevision == uint64(bits.OnesCount8(uint8(state.Indexes)))
 	if missing == 0 || !onlyEnabled || state.Version < shard.IndexesSince || now < c.nextIndexProposal ||
-		c.Unhealthy || c.Raft.BasicStatus().RaftState != raft.StateLeader {
+		c.Unhealthy || c.CatchingUp {
 		return c
 	}
 

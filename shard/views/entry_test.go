@@ -529,3 +529,27 @@ func TestOnlyNewClustersRaiseAtOnce(t *testing.T) {
 		}
 	}
 }
+
+// One founder suffices, whether or not it leads. The later upgrade of a founder with an earlier release still waits.
+func TestARestartedFounderRaisesToItsFirstVersion(t *testing.T) {
+	for founder := range 2 {
+		n := newServiceNet(t, 3, 25)
+		n.most = []uint64{InitialVersion + 2, InitialVersion + 2, InitialVersion + 1}
+		for i := range n.nodes {
+			n.kill(i)
+			n.start(i)
+		}
+		n.nodes[founder].service.FirstVersion = InitialVersion + 2
+
+		for _, when := range []string{"before", "after"} {
+			n.run(3000*msec, nil)
+			if got := n.nodes[1].state.Version; got != InitialVersion+1 {
+				t.Errorf("founder %d, %s the upgrade: got version %d, want %d", founder, when, got, InitialVersion+1)
+			}
+
+			n.most[2] = InitialVersion + 2
+			n.kill(2)
+			n.start(2)
+		}
+	}
+}

@@ -93,11 +93,15 @@ type Service struct {
 	// Invariant: once it is set, it stays set and State does not change.
 	Over bool
 
-	// FirstIndexes are the indexes that a new cluster starts with. The node sets the field after Load, and only in the
-	// process that bootstrapped the cluster. If it is not empty, the protocol version that indexes need is activated
+	// FirstIndexes are the indexes that a new cluster starts with. The node sets the field after Load, and only on a
+	// store that bootstrapped the cluster. If it is not empty, the protocol version that indexes need is activated
 	// without the wait of Timing.RaiseAfter.
 	FirstIndexes shard.IndexSet
 	FirstUnique  bool // likewise, the new cluster starts with a unique constraint
+
+	// FirstVersion is the highest protocol version that the founders are known to have supported, and is set like
+	// FirstIndexes. Activating it is no upgrade, so that does not wait, however often the nodes have restarted.
+	FirstVersion uint64
 
 	// Salvaged means that shard.IsSalvaged holds for a replica of this store. The node sets the field after Load.
 	Salvaged bool
@@ -127,7 +131,7 @@ type Service struct {
 	nextConfChange    int64  // earliest time at which the leader may propose another membership change
 	nextPlannerStep   int64  // earliest time at which the leader may take another step of an operation
 	nextSnapshotRetry int64  // time at which the leader next checks for snapshots that were lost in transit
-	nextIndexProposal int64  // earliest time at which the leader may propose one of FirstIndexes again
+	nextIndexProposal int64  // earliest time at which this node may propose one of FirstIndexes again
 	upgradableTo      uint64 // the protocol version that all members support, if it is above the active one; else 0
 	raiseAt           int64  // when to propose upgradableTo
 	rejectedJoiner    uint64 // member id of the last store that was refused, so that each refusal is logged once
