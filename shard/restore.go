@@ -267,6 +267,9 @@ func RecoveredTopology(t Topology, views []View, epoch uint64) Topology {
 // earliestRecovery is 2025-01-01 in ms since 1970. A clock that shows an earlier time is assumed not to be set.
 const earliestRecovery = 1_735_689_600_000
 
+// FollowsRecovery reports whether an epoch is so high that its cluster must have been recovered at some time.
+func FollowsRecovery(epoch uint64) bool { return epoch >= earliestRecovery }
+
 // RecoveryEpoch returns the epoch in which a recovered cluster continues, given the highest epoch that its stores know
 // and the wall time in ms since 1970.
 //

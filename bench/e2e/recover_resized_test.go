@@ -61,3 +61,35 @@ func TestRecoverDuringAReplacement(t *testing.T) {
 	t.Log(nodeCommand(t, recoverArgs(c.dataDirs()), 0, `"rebalance"`, "start db-1 too"))
 	startAndVerify()
 }
+
+// TestAGatewayForgetsWhatARecoveryUndid recovers from copies that predate the first constraint, and then from copies
+// that predate the first change of the nodes. Neither has a revision that could exceed the one that the gateway knows.
+func TestAGatewayForgetsWhatARecoveryUndid(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	plan.Shards = 8
+	c := startPlan(t, plan)
+	users := createMany(t, c, 0, 20)
+
+	for _, change := range []func(){
+		func() { c.mustTandem("index", "create", "attributes.nick", "--unique") },
+		func() {
+			addr := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+			c.change(cluster.Change{Action: "replace", Node: "db-1", Name: "db-3", Address: addr})
+			join := cluster.JoinCommand(plan, "db-3", addr, "db-0="+plan.Addrs[0])
+			c.processes = append(c.processes, c.launch("db-3", join))
+			c.awaitNodes([]string{"db-0", "db-2", "db-3"})
+			c.kill(len(c.processes) - 1)
+		},
+	} {
+		copies := []string{c.coldCopy(0), c.coldCopy(1), c.coldCopy(2)}
+		change()
+		c.restore(copies)
+		nodeCommand(t, recoverArgs(c.dataDirs()), 0)
+		c.launchNodes()
+		c.settle()
+
+		c.eventually(200, "GET", "/api/user?attributes.nick=ada&after=", "")
+		c.awaitHealthyWith(users)
+	}
+}

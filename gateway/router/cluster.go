@@ -50,8 +50,7 @@ func chooseCluster(router *Router, reports map[string]clusterReport, late bool) 
 	}
 
 	if chosen != set.Cluster { // start over, because the old cluster's views and nodes do not apply to the new one
-		set = ViewSet{Cluster: chosen, Late: late, Views: initialViews(router.Layout)}
-		set.Topology = shard.FoundingTopology(router.Layout, peer.FoundingRoster(router.Members).Slots)
+		set = unheardSet(router, chosen, late)
 	}
 
 	for _, report := range reports {
@@ -63,6 +62,13 @@ func chooseCluster(router *Router, reports map[string]clusterReport, late bool) 
 
 	set.Reported = formatIncarnations(set.Topology.Slots, reports)
 	return set
+}
+
+// unheardSet returns what the settings say about a cluster whose nodes have reported nothing.
+func unheardSet(router *Router, cluster [16]byte, late bool) ViewSet {
+	topology := shard.FoundingTopology(router.Layout, peer.FoundingRoster(router.Members).Slots)
+
+	return ViewSet{Cluster: cluster, Late: late, Views: initialViews(router.Layout), Topology: topology}
 }
 
 // isChoiceChanged reports whether the result of chooseCluster differs from the old set.

@@ -84,7 +84,7 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 		switch {
 		case slot.Status == shard.SlotEmpty:
 			set.Nodes[node].Name = "node " + strconv.Itoa(node)
-		case before.Links != nil && before.Name == slot.Name:
+		case before.Links != nil && before.Name == slot.Name && set.forgotAt <= old.forgotAt:
 			set.Nodes[node] = before
 			continue
 		default:

@@ -36,6 +36,7 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 	codec := s.codec.WithBuffers()
 	var buffer []byte
 
+	var revision uint64 // of the last topology
 	for {
 		batch := make([]*wire.Message, 0, 16)
 		for len(batch) == 0 || (in.Buffered() >= wire.HeadSize && len(batch) < maxBatch) {
@@ -59,9 +60,9 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 				m.Clock -= host.Clock()
 			// Views and topology share one channel, so that views never overtake the topology that they refer to.
 			case wire.Views, wire.Cluster:
-				report := viewReport{node: link.name, incarnation: s.incarnation, views: m.Views}
+				report := viewReport{node: link.name, incarnation: s.incarnation, views: m.Views, revision: revision}
 				if m.Kind == wire.Cluster {
-					report.topology = m
+					report.topology, revision = m, m.Revision
 				} else {
 					report.constraints = constraintsOf(m)
 				}

@@ -24,12 +24,13 @@ type ViewSet struct {
 	Heard   bool         // whether a node has reported views; until then, Views are those of a new cluster
 	History []ViewChange // the view changes since the first report, oldest first
 
-	Constraints shard.Constraints // the highest revision that a node has reported
+	Constraints shard.Constraints // the latest that a node has reported
 
 	// Topology lists the nodes and the placement of the shards. It is derived from --nodes until a node reports a
 	// higher revision, so it is never empty.
 	Topology   shard.Topology
-	rosterOnly bool // Topology.Roster came from a handshake, and the rest of that revision has not arrived
+	rosterOnly bool   // Topology.Roster came from a handshake, and the rest of that revision has not arrived
+	forgotAt   uint64 // the epoch of shard 0 in the last report that undid the topology; see withoutTopology
 
 	// Nodes has an element for every possible node number. For a moment, Views can still name a number that is no
 	// longer in use, because a node sends its topology before its views.
@@ -49,6 +50,7 @@ type viewReport struct {
 	views       []wire.View
 	constraints shard.Constraints
 	topology    *wire.Message // a wire.Cluster frame; nil in a report of views
+	revision    uint64        // that of the last topology on the same connection, to which the views belong
 }
 
 // NewViews returns a value for Router.Views that starts with the given set.
@@ -124,9 +126,13 @@ func mergeReports(router *Router, running map[string]int) {
 		case report := <-router.viewReports:
 			var changes []ViewChange
 			var err error
-			if report.topology == nil {
+			switch {
+			case undoesTopology(&report, old):
+				clear(handshakes)
+				publishNodes(router, withoutTopology(router, old, &report), running)
+			case report.topology == nil:
 				changes, err = updateViews(router, report)
-			} else if isNewTopology(old, report.incarnation, report.topology) {
+			case isNewTopology(old, report.incarnation, report.topology):
 				set := *old
 				set.rosterOnly = false
 				set.Topology, err = peer.TopologyOf(report.topology, router.Layout.Shards)
@@ -193,7 +199,7 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 	set := *old
 	set.Views = views
 	set.Heard = true
-	if report.constraints.Revision > set.Constraints.Revision {
+	if report.constraints.Revision > set.Constraints.Revision || supersedes(report.views, old) {
 		set.Constraints = report.constraints
 	}
 	set.History = extendHistory(old.History, changes)

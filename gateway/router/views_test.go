@@ -33,9 +33,9 @@ func TestViewsOfAnotherClusterAreIgnored(t *testing.T) {
 		foreign[s].Epoch = 99
 	}
 	own[0].Epoch = 2
-	router.viewReports <- viewReport{"db-1", [16]byte{9}, foreign, shard.Constraints{}, nil}
-	router.viewReports <- viewReport{"db-1", [16]byte{}, foreign, shard.Constraints{}, nil}
-	router.viewReports <- viewReport{"db-0", [16]byte{1}, own, shard.Constraints{}, nil}
+	router.viewReports <- viewReport{"db-1", [16]byte{9}, foreign, shard.Constraints{}, nil, 0}
+	router.viewReports <- viewReport{"db-1", [16]byte{}, foreign, shard.Constraints{}, nil, 0}
+	router.viewReports <- viewReport{"db-0", [16]byte{1}, own, shard.Constraints{}, nil, 0}
 	if !fake.Eventually(func() bool { return CurrentViews(router.Views).Views[0].Epoch >= 2 }) {
 		t.Fatal("the views of the served cluster were not merged")
 	}
@@ -82,6 +82,28 @@ func TestMergeViews(t *testing.T) {
 		same(what, views, changed, err)
 		if !errors.Is(err, errInvalidViews) {
 			t.Errorf("%s: got error %v, want errInvalidViews", what, err)
+		}
+	}
+}
+
+func TestOnlyARecoveryUndoesTheTopology(t *testing.T) {
+	const recovered = 1_800_000_000_000
+	for name, c := range map[string]struct {
+		known, reported, revision, forgotAt uint64
+		want                                bool
+	}{
+		"a recovery":                      {known: 5, reported: recovered, want: true},
+		"a second recovery":               {known: recovered, reported: 2 * recovered, forgotAt: recovered, want: true},
+		"a recovery that kept the nodes":  {known: 5, reported: recovered, revision: recovered},
+		"a lagging node":                  {known: 1, reported: 5},
+		"a lagging node after a recovery": {known: recovered, reported: recovered},
+		"the same report again":           {known: 1, reported: recovered, forgotAt: recovered},
+	} {
+		set := ViewSet{Views: []shard.View{{Epoch: c.known}}, forgotAt: c.forgotAt}
+		set.Topology.Revision = 3
+		report := viewReport{views: []wire.View{{Epoch: c.reported}}, revision: c.revision}
+		if got := undoesTopology(&report, &set); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
 	}
 }
