@@ -9,6 +9,7 @@ import (
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/admit"
+	"tandem/shard/unique"
 	"tandem/wire"
 )
 
@@ -18,6 +19,7 @@ type lookup struct {
 	searching []string // the names of the query's search parameters
 
 	field, value string
+	verified     bool // the state of the constraint on field
 }
 
 // preferLookup wraps the handler of a list, a search or a count. If the query has a value of a field with a verified
@@ -26,7 +28,7 @@ func preferLookup(respond func(*Service, *call, *lookup, []wire.Record) response
 	return func(service *Service, c *call) response {
 		// A gateway that has just started must not report a missing index for a field that is unique.
 		l, ok := planLookup(c, router.AwaitConstraints(service.Router, c.start))
-		if !ok {
+		if !ok || !l.verified {
 			return fromShards(service, c)
 		}
 
@@ -60,7 +62,7 @@ func preferLookup(respond func(*Service, *call, *lookup, []wire.Record) response
 }
 
 // planLookup returns the lookup for a request. It reports false if the query is invalid, or has no value of a field
-// with a verified constraint.
+// with a constraint.
 func planLookup(c *call, constraints *shard.Constraints) (l lookup, ok bool) {
 	if len(constraints.List) == 0 || len(c.badParams) > 0 || c.req.Header.Get(api.NoLookupHeader) != "" {
 		return lookup{}, false
@@ -76,8 +78,9 @@ func planLookup(c *call, constraints *shard.Constraints) (l lookup, ok bool) {
 
 	constraint, value := router.UniqueFilter(constraints, c.query)
 	l.field, l.value = constraint.Field, value
+	l.verified = constraint.State == shard.Verified
 
-	return l, constraint.State == shard.Verified
+	return l, constraint.State != 0
 }
 
 // lookupPage returns the page of a lookup's matches that listUsers or searchUsers would.
@@ -115,17 +118,34 @@ func lookupCount(_ *Service, _ *call, _ *lookup, matches []wire.Record) response
 	return countResponse(uint64(len(matches)), 0)
 }
 
-// unverifiedOr returns the response to a request that only a lookup could serve. That is a 503 if the lookup waits for
-// the check of a constraint, and otherwise the given one.
+// unverifiedOr returns the response to a request that only a lookup could serve. That is a 503 if the field has a
+// constraint, and otherwise the given one. Its state does not matter: the nodes may know of a check before the gateway.
 func unverifiedOr(service *Service, c *call, otherwise response) response {
-	if c.req.Header.Get(api.NoLookupHeader) != "" {
-		return otherwise
-	}
-
-	constraint, _ := router.UniqueFilter(&service.Router.Views.Load().Constraints, c.query)
-	if constraint.State == shard.Checking {
-		return problem(api.CodeNotVerified, router.NotVerifiedText(constraint.Field))
+	if l, ok := planLookup(c, &service.Router.Views.Load().Constraints); ok {
+		return problem(api.CodeNotVerified, router.NotVerifiedText(l.field))
 	}
 
 	return otherwise
+}
+
+// settleLookup gives the page of a search that stands in for a lookup the meaning of one: only the exact value matches,
+// and an empty page means that nobody has it. If the scan has not got far enough to tell, it returns a 503. A caller
+// that sends a cursor, even an empty one, follows the pages to their end, and so needs no 503.
+func settleLookup(l *lookup, c *call, page *router.SearchPage) *response {
+	constraints := []shard.Constraint{{Field: l.field}}
+	reservation := shard.ReservationID(l.field, l.value)
+
+	var holders []wire.Record
+	for _, user := range page.Users {
+		if unique.Includes(unique.Gained(constraints, &shard.Record{}, (*shard.Record)(&user)), reservation) {
+			holders = append(holders, user)
+		}
+	}
+	page.Users = holders
+
+	if len(holders) > 0 || page.Done || l.query.Limit == 0 || c.query.Has("after") {
+		return nil
+	}
+
+	return new(problem(api.CodeNotVerified, router.NotVerifiedText(l.field)))
 }

@@ -75,6 +75,12 @@ func searchUsers(service *Service, c *call) response {
 		router.Exclude(excluded, failed, err)
 	}
 
+	if l, ok := planLookup(c, &service.Router.Views.Load().Constraints); ok {
+		if failed := settleLookup(&l, c, &page); failed != nil {
+			return *failed
+		}
+	}
+
 	body, _ := api.EncodePage(page.Users, includeOf(service, c))
 	reserved, failed := reserve(service, len(body), deadline)
 	if failed != nil {

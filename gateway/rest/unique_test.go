@@ -12,6 +12,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/shard"
+	"tandem/wire"
 )
 
 const username = "attributes.username"
@@ -238,6 +239,36 @@ func TestALookupNeedsAVerifiedConstraint(t *testing.T) {
 	r.constrain(shard.Dropping, "email", username)
 	for _, query := range queries {
 		r.Must(400, "GET", query, "")
+	}
+}
+
+func TestAScanDuringACheckNeverMisleadsALogin(t *testing.T) {
+	t.Parallel()
+	r := newUniqueRig(t)
+	r.Must(201, "POST", "/api/user", account("a", "a@x", "a b"))
+	r.constrain(shard.Checking, username)
+
+	const path = "/api/user?" + username + "="
+	for value, want := range map[string]int{"a%20b": 1, "a+b": 0, "nobody": 0} {
+		if got := r.Must(200, "GET", path+value, "").Body; strings.Count(got, `"id"`) != want {
+			t.Errorf("%s: got %s, want %d users", value, got, want)
+		}
+	}
+
+	// From now on, a scan ends right after the user's shard.
+	last, _ := shard.ShardOf(r.store.Layout, "a")
+	for _, node := range r.nodes {
+		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			if m.Kind == wire.Search && m.Shard > uint64(last) {
+				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Disk, Text: "read error"}
+			}
+			return fake.Respond, nil
+		})
+	}
+	r.Must(200, "GET", path+"a%20b", "")
+	r.Must(200, "GET", path+"later&after=", "")
+	if got := r.Must(503, "GET", path+"later", "").Body; !strings.Contains(got, "not_verified") {
+		t.Errorf("got %s, want the code not_verified", got)
 	}
 }
 

@@ -537,7 +537,7 @@ const scopes = {q: 'with “$” in the name or email', email: 'with the email $
 const searchWith = (filters, more) => {
   const scope = filters.map(([name, value]) => ' ' + (scopes[name]?.replace('$', () => value) ?? `with ${name} = ${value}`)).join(',');
   const isList = filters.every(([name]) => name === 'email' || name === 'group');
-  return {filters, scope, ...more, ...!isList && {found: [], next: queryOf([...filters, ['limit', scanLimit]])}};
+  return {filters, scope, ...more, ...!isList && {found: [], next: queryOf([...filters, ['limit', scanLimit], ['after', '']])}};
 };
 
 // searchFor interprets the text in the search box. Whatever is not a filter is searched for in names and emails. On its
