@@ -199,3 +199,13 @@ func TestWaitExcludesItsOpposites(t *testing.T) {
 		expectUsageError(t, "can't be used together", append(strings.Fields(line), "--wait", "--gateway", gateway)...)
 	}
 }
+
+func TestAMovedNodeIsListedWhereItResponds(t *testing.T) {
+	moved := api.ClusterNode{Name: "db-0", Address: "old:1", ReachedAt: "new:1", Up: true}
+	got := nodesTable(api.ClusterNodes{Nodes: []api.ClusterNode{moved}})
+	for _, want := range []string{"db-0  new:1", "recorded at old:1", "nodes set-address db-0 new:1\n"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s, want %q", got, want)
+		}
+	}
+}

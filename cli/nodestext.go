@@ -17,7 +17,7 @@ import (
 // nodesTable returns a table of the nodes, followed by the ring and the running operation.
 func nodesTable(cluster api.ClusterNodes) string {
 	var text strings.Builder
-	var dead string
+	var notes string
 
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NODE\tADDRESS\tSTATUS\tSTATE\tLEADS\tBACKS\tTARGET\tDATA\tFREE")
@@ -26,19 +26,26 @@ func nodesTable(cluster api.ClusterNodes) string {
 		if n.Up {
 			state, data = "live", binarySize(n.Bytes)
 		} else {
-			dead += fmt.Sprintf("%s is dead: %s\n", n.Name, n.Reason)
+			notes += fmt.Sprintf("%s is dead: %s\n", n.Name, n.Reason)
+		}
+
+		address := n.Address
+		if n.ReachedAt != "" {
+			address = n.ReachedAt
+			notes += fmt.Sprintf("%s is recorded at %s. If it has moved, run: %s nodes set-address %[1]s %[4]s\n",
+				n.Name, n.Address, proc.Program(), address)
 		}
 
 		free := "-"
 		if n.FreeBytes != nil {
 			free = binarySize(*n.FreeBytes)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", n.Name, n.Address, n.Status, state, n.Leads, n.Backs,
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", n.Name, address, n.Status, state, n.Leads, n.Backs,
 			n.Target, data, free)
 	}
 	_ = table.Flush() // writing to a strings.Builder cannot fail
 
-	text.WriteString("\n" + dead)
+	text.WriteString("\n" + notes)
 	if cluster.Operation == nil {
 		return text.String() + "Ring: " + strings.Join(cluster.Ring, ", ") + "\nNo operation is running.\n"
 	}

@@ -73,6 +73,9 @@ func describeNode(survey NodeSurvey, n textapi.Node) api.ClusterNode {
 		default:
 			node.Up = true
 			node.Reason = ""
+			if r.route.Address != n.Address {
+				node.ReachedAt = r.route.Address
+			}
 			node.FreeBytes = r.status.FreeBytes
 			for _, replica := range r.replicas {
 				node.Bytes += replica.Bytes

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"tandem/gateway/api"
+	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )
 
@@ -34,6 +35,16 @@ func TestShardSizeIsThatOfItsSmallerCompleteReplica(t *testing.T) {
 		survey := NodeSurvey{reports: []memberReport{{replicas: replicas[:1]}, {replicas: replicas[1:]}}}
 		if got := gatherFacts(survey)[0]; !got.sized || got.bytes != 50 {
 			t.Errorf("%s: got %+v, want 50 bytes", name, got)
+		}
+	}
+}
+
+func TestANodeIsLiveWhereItResponded(t *testing.T) {
+	survey := NodeSurvey{reports: []memberReport{{route: peer.Route{Name: "db-0", Address: "new:1"}}}}
+	for recorded, want := range map[string]string{"old:1": "new:1", "new:1": ""} {
+		got := describeNode(survey, textapi.Node{Name: "db-0", Address: recorded})
+		if !got.Up || got.Address != recorded || got.ReachedAt != want {
+			t.Errorf("recorded at %s: got %+v, want it reached at %q", recorded, got, want)
 		}
 	}
 }

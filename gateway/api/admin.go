@@ -24,6 +24,9 @@ type ClusterNode struct {
 	Target    int     `json:"target"` // how many replicas it will hold after the operation
 	Bytes     uint64  `json:"bytes"`  // the size of its replicas; 0 if it is not up
 	FreeBytes *uint64 `json:"freeBytes,omitempty"`
+
+	// ReachedAt is where the node responded, if that is not Address, which the cluster has recorded.
+	ReachedAt string `json:"reachedAt,omitempty"`
 }
 
 // NodeOperation is an unfinished change of the cluster's nodes, such as adding one. Its sizes and times are estimates.

@@ -135,7 +135,8 @@ paths:
 
         With a value of a unique field (`email` or `attributes.KEY`) whose constraint is verified, the request is a
         **lookup**. It has the same parameters and response, but needs no index and no scan, and is linearizable. While the
-        constraint is being checked, `email` without an index gets 503.
+        constraint is being checked, `email` without an index gets 503. So does an attribute that one page's scan neither
+        finds nor rules out, unless the request has `after`.
       parameters:
         - {$ref: "#/components/parameters/Email"}
         - {$ref: "#/components/parameters/Group"}
@@ -1043,6 +1044,7 @@ components:
             properties:
               name: {$ref: "#/components/schemas/NodeName"}
               address: {type: string}
+              reachedAt: {type: string, description: "Where the node responded, if not at its recorded `address`."}
               status: {type: string, enum: [joining, active, leaving]}
               up: {type: boolean}
               reason: {type: string, description: Why the node is not up.}
