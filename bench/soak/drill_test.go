@@ -51,6 +51,7 @@ func TestNeedlessLossesAreFound(t *testing.T) {
 		{5, false, "1  5  epoch 2, LSN 9", "no dry run"},
 		{5, false, "0  6  epoch 2, LSN 9", "promised 6"},
 		{5, false, "0  db-1  2-9  6  db-0  missing  -", "promised 6"},
+		{5, false, "Shard 0 would continue from the copy on db-1, with exactly 6 users.", "promised 6"},
 		{5, false, "would lose their last writes", "promised 7"},
 	} {
 		l := &ledger{before: 7, copies: map[string][shards]int{"db-1": {c.intact}}, announced: map[int]int{}}
@@ -67,6 +68,7 @@ func TestNeedlessLossesAreFound(t *testing.T) {
 }
 
 func TestOperatorFollowsLastingAdvice(t *testing.T) {
+	const online = "start db-1; only if that is gone for good, run `tandem accept-loss --force --dry-run`"
 	const offline = "stop db-0, run `node accept-loss --data DIR --shards N,... --dry-run`, and start it"
 	for _, c := range []struct {
 		peer         machine
@@ -75,8 +77,8 @@ func TestOperatorFollowsLastingAdvice(t *testing.T) {
 		{machine{}, offline, "kill;node accept-loss --data DIR --shards 1,4 --dry-run;" +
 			"node accept-loss --data DIR --shards 1,4;launch;"},
 		{machine{stopped: true}, "If that is lost, " + offline, ""},
-		{machine{stopped: true, gone: true}, "run `tandem accept-loss --dry-run`",
-			"tandem accept-loss --dry-run --force;tandem accept-loss --force;"},
+		{machine{}, online, ""},
+		{machine{stopped: true, gone: true}, online, "tandem accept-loss --force --dry-run;tandem accept-loss --force;"},
 	} {
 		remedies := readStatus(&drill{machines: map[string]machine{"db-1": c.peer}}, api.Overview{
 			Nodes:    []api.NodeOverview{{Name: "db-0"}, {Name: "db-1"}},

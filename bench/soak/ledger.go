@@ -107,8 +107,9 @@ func takeCensus(d *drill) {
 
 // announcements match a shard, and the number of its users that a dry run promises to keep. No number means none.
 var announcements = []*regexp.Regexp{
-	regexp.MustCompile(`(?m)^(\d+) +(\d+) +epoch`),                // node accept-loss
-	regexp.MustCompile(`(?m)^(\d+) +(?:db-\d+|none) +\S+ +(\d*)`), // node recover
+	regexp.MustCompile(`Shard (\d+) would continue .* exactly (\d+) user`), // tandem accept-loss
+	regexp.MustCompile(`(?m)^(\d+) +(\d+) +epoch`),                         // node accept-loss
+	regexp.MustCompile(`(?m)^(\d+) +(?:db-\d+|none) +\S+ +(\d*)`),          // node recover
 }
 
 // announce records what a dry run has printed.

@@ -26,8 +26,6 @@ const (
 	beforeLastResort = 20 * time.Second
 )
 
-const onlineAccept = "tandem accept-loss"
-
 // What the operator looks for in the text of the status.
 var (
 	nodeName     = regexp.MustCompile(`db-\d+`)
@@ -40,59 +38,60 @@ var (
 // readStatus returns what the status tells an operator to do. The operator knows the state of the machines, but nothing
 // about their data.
 func readStatus(d *drill, o api.Overview) (remedies []remedy) {
+	beforeStart := beforeHarmless
+	if d.story.hasty {
+		beforeStart += 3 * beforeLoss / 2
+	}
+
 	findings := o.Findings
 	if op := o.NodeOperation; op != nil {
 		findings = append(findings, api.Finding{What: "the " + op.Kind, Action: op.Stalled + " " + op.Waiting})
 	}
-	if d.refusal != "" && o.Health != api.HealthOK {
-		findings = append(findings, api.Finding{What: "a command was refused", Action: d.refusal})
-	}
 
 	for _, f := range findings {
 		why := f.What + "\n\tto do: " + f.Action
-		for _, steps := range readCommands(d, o, f) {
-			remedies = append(remedies, remedy{why, beforeLoss, steps})
+		if conditionsHold(d, o, f.Action) {
+			for _, steps := range readCommands(d, o, f) {
+				remedies = append(remedies, remedy{why, beforeLoss, steps})
+			}
 		}
 
-		name := nodeName.FindString(f.What + f.Action)
-		m := d.machines[name]
-		// A full disk may be the very reason for replacing a node.
-		tooSmall := o.NodeOperation != nil && o.NodeOperation.Leaving == name && d.story.ruins == 0
-		switch {
-		case strings.Contains(f.Action, "was drained"):
-			for _, peer := range nodeName.FindAllString(f.What, -1) {
-				listed := slices.ContainsFunc(o.Nodes, func(n api.NodeOverview) bool { return n.Name == peer })
-				if !listed && !d.machines[peer].stopped {
-					remedies = append(remedies, remedy{why, beforeHarmless, []step{do(cluster.FaultKill, peer, 0)}})
-				}
+		for _, name := range nodeName.FindAllString(why, -1) {
+			m := d.machines[name]
+			listed := slices.ContainsFunc(o.Nodes, func(n api.NodeOverview) bool { return n.Name == name })
+			// A full disk may be the very reason for replacing a node.
+			tooSmall := o.NodeOperation != nil && o.NodeOperation.Leaving == name && d.story.ruins == 0
+
+			switch {
+			case !listed && !m.stopped && name != d.spare && strings.Contains(f.Action, "was drained"):
+				remedies = append(remedies, remedy{why, beforeHarmless, []step{do(cluster.FaultKill, name, 0)}})
+			case m.full && !tooSmall && asksForSpace.MatchString(f.Action):
+				remedies = append(remedies, remedy{why, beforeHarmless, []step{do(stepFree, name, 0)}})
+			case listed && m.stopped && !m.gone && strings.Contains(f.Action, "start "):
+				remedies = append(remedies, remedy{why, beforeStart, []step{do(cluster.FaultLaunch, name, 0)}})
 			}
-		case m.full && !tooSmall && asksForSpace.MatchString(f.Action):
-			remedies = append(remedies, remedy{why, beforeHarmless, []step{do(stepFree, name, 0)}})
-		case m.stopped && !m.gone && strings.Contains(f.Action, "start it"):
-			patience := beforeHarmless
-			if d.story.hasty {
-				patience += 3 * beforeLoss / 2
-			}
-			remedies = append(remedies, remedy{why, patience, []step{do(cluster.FaultLaunch, name, 0)}})
 		}
 	}
 	return append(remedies, retire(d, o)...)
 }
 
-// readCommands returns the steps for each command that a finding quotes. A dry run is followed by the real one.
-func readCommands(d *drill, o api.Overview, f api.Finding) (procedures [][]step) {
-	var present []string
-	allRun := true
-	for _, n := range o.Nodes {
-		if m := d.machines[n.Name]; !m.gone {
-			present = append(present, n.Name)
-			allRun = allRun && !m.stopped
-		}
+// conditionsHold reports whether the machines are as lost as some advice presumes for its commands.
+func conditionsHold(d *drill, o api.Overview, advice string) bool {
+	if strings.Contains(advice, "if half of the data directories") && 2*d.story.ruins < len(o.Nodes) {
+		return false
 	}
-	if !allRun && conditional.MatchString(f.Action) {
-		return nil
+	if first, _, found := strings.Cut(advice, "only if that is gone for good"); found {
+		names := nodeName.FindAllString(first, -1)
+		return !slices.ContainsFunc(names, func(name string) bool { return !d.machines[name].gone })
 	}
 
+	return !conditional.MatchString(advice) || !slices.ContainsFunc(o.Nodes, func(n api.NodeOverview) bool {
+		return d.machines[n.Name].stopped && !d.machines[n.Name].gone
+	})
+}
+
+// readCommands returns the steps for each command that a finding quotes. A dry run is followed by the real one.
+func readCommands(d *drill, o api.Overview, f api.Finding) (procedures [][]step) {
 	for _, match := range quoted.FindAllStringSubmatch(f.Action, -1) {
 		node, command := match[1], match[2]
 		stop := strings.Fields(node)
@@ -102,16 +101,18 @@ func readCommands(d *drill, o api.Overview, f api.Finding) (procedures [][]step)
 		case node == "all nodes" && strings.Contains(f.Action, "If you restored it from a copy"):
 			continue
 		case node == "all nodes":
-			stop = present
-			command = strings.Replace(command, "DIR...", strings.Join(present, " "), 1)
-			if strings.Contains(d.refusal, "--allow-loss") {
+			stop = nil
+			for _, n := range o.Nodes {
+				if !d.machines[n.Name].gone {
+					stop = append(stop, n.Name)
+				}
+			}
+			command = strings.Replace(command, "DIR...", strings.Join(stop, " "), 1)
+			if strings.Contains(f.Action+d.refusal, "--allow-loss") {
 				command += " --allow-loss"
 			}
 		case list != nil:
 			command = strings.Replace(command, "N,...", strings.ReplaceAll(list[1], " ", ","), 1)
-		}
-		if strings.HasPrefix(command, onlineAccept) && allRun && len(present) < len(o.Nodes) {
-			command += " --force"
 		}
 
 		steps := []step{typed(command, node, 0), typed(strings.Replace(command, " --dry-run", "", 1), node, 0)}
@@ -134,7 +135,7 @@ func retire(d *drill, o api.Overview) (remedies []remedy) {
 		why := n.Name + " is lost for good"
 
 		// Without the online command, a loss can be accepted only on a new machine under the old name.
-		if o.Health == api.HealthDown && !strings.Contains(fmt.Sprint(o.Findings), onlineAccept) {
+		if o.Health == api.HealthDown && !strings.Contains(fmt.Sprint(o.Findings), "tandem accept-loss") {
 			steps := []step{do(stepErase, n.Name, 0), do(cluster.FaultLaunch, n.Name, 0)}
 			remedies = append(remedies, remedy{why + ", and shards are not served", beforeLastResort, steps})
 		}
