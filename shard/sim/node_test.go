@@ -34,8 +34,8 @@ type simNode struct {
 	skew     int64            // offset of its clock, in ns
 	replicas []*replica.State // by shard
 	repairs  []shard.Repairs  // by peer
-	// by shard: the repair being sent to its backup
-	repairing       []simRepair
+	// by peer and shard: the repair being sent
+	repairing       map[[2]int]simRepair
 	users           []int // by shard: user count, including writes submitted to the disk
 	counts          []simCounts
 	staged          []stagedCounts   // by shard
@@ -143,7 +143,7 @@ func (w *simWorld) boot(number int) {
 	n.replicas, n.users, n.counts, n.sessions = make([]*replica.State, w.plan.layout.Shards), make([]int,
 		w.plan.layout.Shards), make([]simCounts, w.plan.layout.Shards), make([]*lease.Session, w.plan.slots)
 	n.tickAt, n.repairs = make([]int64, w.plan.slots), make([]shard.Repairs, w.plan.slots)
-	n.repairing, n.learnt = make([]simRepair, w.plan.layout.Shards), make([]views.State, w.plan.slots)
+	n.repairing, n.learnt = map[[2]int]simRepair{}, make([]views.State, w.plan.slots)
 	n.tables, n.reported = make([]simTables, w.plan.layout.Shards), w.now
 	n.indexes, n.staged = make([]index.State, w.plan.layout.Shards), make([]stagedCounts, w.plan.layout.Shards)
 	shared, ends := make([][]int, w.plan.slots), make([]shard.Position, w.plan.layout.Shards)

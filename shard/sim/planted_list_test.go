@@ -635,6 +635,8 @@ var plantedBugs = []planted{
 		{"../views/planner.go", "needsVote(&c, step.Remove, now)", "false"}}},
 	{rule: "R77", name: "a repair waits for a dead witness", seed: recoverySeeds + 15, recovery: true, edits: []edit{
 		{"../replica/repair.go", "isWitnessAway(r, e.Now)", "false"}}},
+	{rule: "R37", name: "a move waits for a witness that died after it began", seed: recoverySeeds + 2050, recovery: true, slow: true, edits: []edit{
+		{"../views/planner.go", "case shard.Witnessed(v) && presence[v.Witness.Node] == Gone &&", "case false &&"}}},
 	{rule: "R14", name: "any node chooses the founders", test: "TestDecideBootstrap", unreached: "simulated clusters begin founded", edits: []edit{
 		{"../views/bootstrap.go", "case members[0] != self:", "case false:"}}},
 	{rule: "R19", name: "a handshake ignores a later roster", test: "TestHandshakesWithRosters", unreached: "TCP is not simulated", edits: []edit{

@@ -41,7 +41,7 @@ func (w *simWorld) openSnapshot(n *simNode, s int, fx *replica.Effect) simRepair
 
 // addRepair queues a repair with those of the other shards that have the same backup.
 func (w *simWorld) addRepair(n *simNode, peer int, r simRepair) {
-	n.repairing[r.shard] = r
+	n.repairing[[2]int{peer, r.shard}] = r
 	n.repairs[peer] = shard.AddRepair(n.repairs[peer], shard.Repair{Shard: r.shard, Stream: r.effect.Stream,
 		Whole: r.effect.Kind == replica.SendSnapshot, AtOnce: r.effect.AtOnce, Urgent: r.effect.Urgent})
 	w.runRepairs(n, peer)
@@ -54,7 +54,7 @@ func (w *simWorld) runRepairs(n *simNode, peer int) {
 		if n.repairs[peer] = all; !due {
 			return
 		}
-		r := n.repairing[next.Shard]
+		r := n.repairing[[2]int{peer, next.Shard}]
 		w.on(n, w.delay(ms), func() {
 			if r.effect.Kind == replica.SendRepair {
 				w.sendCatchUp(n, r.shard, peer, &r.effect, r.ages)
@@ -91,6 +91,8 @@ func (w *simWorld) sendCatchUp(n *simNode, s, peer int, fx *replica.Effect, ages
 // the metadata that complete it.
 func (w *simWorld) sendSnapshotChunk(n *simNode, peer int, r simRepair) {
 	fx, s := &r.effect, r.shard
+	key := [2]int{peer, s}
+	current := n.repairing[key].effect.Stream == fx.Stream && n.repairing[key].effect.Epoch == fx.Epoch
 	if n.disk.shards[s].corrupt {
 		w.detectCorruption(n, s)
 		return
@@ -117,8 +119,8 @@ func (w *simWorld) sendSnapshotChunk(n *simNode, peer int, r simRepair) {
 			some := min(len(r.events), chunkEvents)
 			chunk.Entries, r.events = r.events[:some], r.events[some:]
 		}
-		if n.repairing[s].effect.Stream == fx.Stream && n.repairing[s].effect.Epoch == fx.Epoch {
-			n.repairing[s] = r
+		if current {
+			n.repairing[key] = r
 		}
 		send(chunk)
 		return
@@ -135,8 +137,8 @@ func (w *simWorld) sendSnapshotChunk(n *simNode, peer int, r simRepair) {
 	}
 	if some := len(r.window) / 2; some > 0 {
 		chunk := r.window[:some]
-		if r.window = r.window[some:]; n.repairing[s].effect.Stream == fx.Stream && n.repairing[s].effect.Epoch == fx.Epoch {
-			n.repairing[s] = r
+		if r.window = r.window[some:]; current {
+			n.repairing[key] = r
 		}
 		end(replica.Event{Entries: chunk}, nil)
 		return

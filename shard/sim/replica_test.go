@@ -164,7 +164,7 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 		w.atTrigger(snapshotQueued, n.number, peer)
 		w.addRepair(n, peer, simRepair{shard: s, effect: *fx})
 	case replica.SendNextChunk:
-		w.addRepair(n, peer, n.repairing[s])
+		w.addRepair(n, peer, n.repairing[[2]int{peer, s}])
 	case replica.ReleaseTurn:
 		n.repairs[peer] = shard.EndRepair(n.repairs[peer], s)
 		w.runRepairs(n, peer)

@@ -56,6 +56,8 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 			continue
 		case slices.Contains(t.Targets[s][:], learner) && presence[learner] == Gone:
 			return PlannerStep{Waiting: fmt.Sprintf("%s, which is receiving shard %d, does not respond", name(learner), s)}
+		case shard.Witnessed(v) && presence[v.Witness.Node] == Gone && presence[v.Leader] == Present:
+			// The leader cannot drain without its witness. Begin the move again, so that urgentEntry releases that.
 		case slices.Contains(t.Targets[s][:], learner) || presence[v.Leader] != Present:
 			return PlannerStep{}
 		case v.InSync && presence[v.Backup] != Present:
