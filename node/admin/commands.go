@@ -110,6 +110,9 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	fields["repairs"] = len(status.Repairs(&wiring.Node, replicas))
 	fields["disk"] = status.QueryDisk(&wiring.Storage)
 	fields["oneReplica"] = bus.QueryOneReplica(&wiring.Node)
+	if aside := *wiring.Aside.Load(); len(aside) > 0 {
+		fields["setAside"] = aside
+	}
 	fields["purge"] = bus.QueryPurgeStatus(&wiring.Storage)
 
 	settings := config.Shared(wiring.Config)

@@ -24,7 +24,9 @@ func handleRejoin(wiring *bus.Wiring, _ []string) any {
 
 	reason := store.ErrEmptiedStore
 	for _, info := range bus.InspectReplicas(&wiring.Replicas) {
-		if info.State.Log.Submitted > 0 || info.Users > 0 || info.State.Damage.Reason != "" {
+		k := info.State.Keeping
+		witnessed := k != nil && k.Suffix.Bytes > 0 && (k.EndedAt == 0 || k.Aside)
+		if witnessed || info.State.Log.Submitted > 0 || info.Users > 0 || info.State.Damage.Reason != "" {
 			reason = store.ErrRemovedStore
 		}
 	}

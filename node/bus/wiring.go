@@ -186,6 +186,7 @@ func NewWiring(node Node) *Wiring {
 			Purges:         NewPurges(),
 			WALHolds:       make(chan WALHold, shard.MaxNodes),
 			FlushWanted:    make(chan struct{}, 1),
+			Aside:          published(new([]store.AsideCopy)),
 			OptionalWAL:    published(new(uint64)),
 		},
 		Peers: Peers{

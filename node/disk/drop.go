@@ -7,6 +7,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard"
 )
 
 // forceGCAfter is how long to wait before forcing a garbage collection after a replica is dropped. The replica's
@@ -63,25 +64,40 @@ func resumeParts(d drop) []store.Part {
 	return d.deferred
 }
 
-// changeFamily changes the column families of shard s, and sends the result to done. A change of 0 creates a missing
+// changeFamily makes the change that a part needs, and sends the result to done. A change of 0 creates a missing
 // column family. If the shard's data is replaced, changeFamily removes its corruption mark, and finally waits until the
 // old column family is released. It runs as a goroutine.
-func changeFamily(node *bus.Node, storage *bus.Storage, s int, change store.FamilyChange, done chan<- error) {
-	if change == store.SwapCopy { // before the pause, which delays other shards' scans
-		if err := store.FlushStaged(storage.DB, s); err != nil {
-			done <- err
-			return
+func changeFamily(node *bus.Node, storage *bus.Storage, part store.Part, done chan<- error) {
+	s, change := part.Shard, part.Change
+
+	// The slow steps come before the pause, which delays other shards' scans.
+	var err error
+	switch {
+	case change == store.FlushCopy && !part.Staged:
+		err = store.FlushShard(storage.DB, s)
+	case change == store.FlushCopy, change == store.SwapCopy:
+		err = store.FlushStaged(storage.DB, s)
+	}
+	if err != nil || change == store.FlushCopy {
+		done <- err
+		return
+	}
+
+	if part.Aside {
+		resume, _ := pauseRocksDB(storage, s) // the second pause returns the same error
+		close(resume)
+		_ = store.FlushShard(storage.DB, s) // the earlier files are worth keeping anyway
+
+		if path, err := store.SetCopyAside(storage.DB, s, bus.Room(storage)); err != nil {
+			node.Log.Warn("a copy of a shard is dropped, and cannot be set aside", "shard", s, "error", err)
+		} else {
+			node.Log.Warn("a dropped copy of a shard is set aside; \"node export\" reads its users", "shard", s,
+				"path", path, "for", time.Duration(shard.AsideFor(int64(node.Config.PurgeWithin))))
 		}
 	}
 
-	// Pause the RocksDB loop, so that it keeps queueing work. Otherwise it would block in its next write until the
-	// column family is replaced, and the WAL loop would soon block on its full queue.
-	paused := make(chan error, 1)
-	resume := make(chan struct{})
-	storage.RocksDB <- bus.RocksDBWork{Pause: &bus.RocksDBPause{Shard: s, Paused: paused, Resume: resume}}
-
 	var released <-chan struct{}
-	err := <-paused
+	resume, err := pauseRocksDB(storage, s)
 	if err == nil {
 		released, err = store.ChangeFamily(storage.DB, s, cmp.Or(change, store.RenewCopy))
 	}
@@ -95,4 +111,15 @@ func changeFamily(node *bus.Node, storage *bus.Storage, s int, change store.Fami
 	if released != nil {
 		store.AwaitRelease(released, forceGCAfter)
 	}
+}
+
+// pauseRocksDB has the RocksDB loop apply the writes of shard s, and then only queue work until resume is closed.
+// Otherwise it would block in its next write while a column family is replaced, and the WAL loop would soon block on
+// its full queue.
+func pauseRocksDB(storage *bus.Storage, s int) (resume chan struct{}, err error) {
+	paused := make(chan error, 1)
+	resume = make(chan struct{})
+	storage.RocksDB <- bus.RocksDBWork{Pause: &bus.RocksDBPause{Shard: s, Paused: paused, Resume: resume}}
+
+	return resume, <-paused
 }

@@ -50,7 +50,7 @@ func notifyReplicas(replicas *bus.Replicas, positions []bus.StoredPosition) {
 // notifyWaiters signals the Done channel of each part in a committed group.
 func notifyWaiters(group []store.Part) {
 	for i := range group {
-		bus.Offer(group[i].Done, struct{}{}) // Done is mostly nil: only Raft's writes and disk probes have a waiter
+		bus.Offer(group[i].Done, struct{}{}) // Done is mostly nil: few parts have a waiter
 	}
 }
 

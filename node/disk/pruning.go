@@ -79,6 +79,8 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 			tick = true
 		}
 
+		pruneAside(node, storage)
+
 		room := shard.Room(store.DiskSpace(storage.DB))
 		keepSpare := room >= 0 && (!tick || host.Clock()-lastRotation < keepSpareFor)
 		segments = Prune(node, segments, Pruning{Flushed: flushed, InSync: inSync, KeepSpare: keepSpare, Holds: holds,
@@ -97,6 +99,22 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 		if purge != nil {
 			purge <- dropErr
 		}
+	}
+}
+
+// pruneAside removes the copies that have been set aside for long enough, or whose room is needed, and publishes the
+// others.
+func pruneAside(node *bus.Node, storage *bus.Storage) {
+	keepFor := shard.AsideFor(int64(node.Config.PurgeWithin))
+	shortfall := store.SegmentBytes - shard.Room(store.DiskSpace(storage.DB))
+
+	kept, removed, err := store.PruneAsideCopies(node.Config.Data, *node.Ages.Load(), keepFor, shortfall)
+	storage.Aside.Store(&kept)
+	if len(removed) > 0 {
+		node.Log.Info("removed copies that were set aside", "paths", removed, "shortOfRoom", shortfall > 0)
+	}
+	if err != nil {
+		node.Log.Warn("removing copies that were set aside failed", "error", err)
 	}
 }
 

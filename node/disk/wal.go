@@ -53,9 +53,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		// If a shard is waiting for a change to its column families, start it. Doing so here ensures that the shard's
 		// earlier writes have already been passed to the RocksDB loop.
 		if len(dropping.deferred) > 0 && dropping.done == nil {
-			first := &dropping.deferred[0]
 			dropping.done = make(chan error, 1)
-			go changeFamily(node, storage, first.Shard, first.Change, dropping.done)
+			go changeFamily(node, storage, dropping.deferred[0], dropping.done)
 		}
 
 		work = awaitWork(storage, ticker.C, dropping.done, report, work.group[:0], full)

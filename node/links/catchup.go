@@ -131,6 +131,15 @@ func handleCatchUp(node *bus.Node, storage *bus.Storage, c catchUpSession, reque
 	s := request.Shard
 	fx := &request.Effect
 
+	// The peer is reading a snapshot back, which may take longer than a hold lasts.
+	ends := c.snapshots[s].ends
+	allSent := ends != nil && len(ends) == 0
+	if fx.Kind == replica.HoldWAL || (allSent && fx.Kind == replica.SendNextChunk) {
+		renewHold(storage, c, fx.To, host.Clock())
+		c.repairs = shard.EndRepair(c.repairs, s)
+		return c
+	}
+
 	// SendNextChunk continues a snapshot; any other kind replaces the shard's previous request.
 	if fx.Kind != replica.SendNextChunk {
 		if scan := c.snapshots[s].scan; scan != nil {

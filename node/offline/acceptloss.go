@@ -22,14 +22,18 @@ type AcceptLoss struct {
 	DryRun bool   `name:"dry-run" help:"Print what would be done and how much data is readable, and change nothing."`
 }
 
-const acceptLossHelp = "Accepts the loss of data that has no other replica. Stop the node, and try --dry-run first. " +
-	"There are two cases.\n\n" +
+// compareFirst warns that another node may have a better copy.
+const compareFirst = "This command sees only this node's copy. First run `tandem accept-loss --dry-run` while the " +
+	"nodes are running: it compares all copies, and names the one that loses least."
+
+const acceptLossHelp = "Accepts the loss of data that has no other replica. " + compareFirst + "\n\n" +
+	"Then stop the node, and try --dry-run. There are two cases.\n\n" +
 	"A shard is corrupt (see STATUS or the log), and this node led it without a backup. The shard then keeps the " +
 	"data that is still readable, which is sent to its other node. A corrupt shard with an in-sync replica or a " +
 	"witness repairs itself, so it is skipped unless --shards names it.\n\n" +
 	"This node lost its data directory while it led shards without a backup, so the cluster refuses its new, empty " +
-	"store. The store is then allowed to join, and those shards continue from their other replicas, without their " +
-	"last writes.\n\n" +
+	"store. The store is then allowed to join, and those shards continue from their other replicas, which may lack " +
+	"any number of writes.\n\n" +
 	"For data directories that were restored from copies, use \"node recover\" instead."
 
 // recoverHint tells the operator when to use "node recover" instead of "node accept-loss".
@@ -246,9 +250,11 @@ func reportSkipped(out io.Writer, shards []int, viewsKnown bool) {
 // previous store had the only copy of some writes.
 func acceptStore(d dataDir, dryRun bool, out io.Writer) error {
 	id := d.identity
+	fmt.Fprintln(out, compareFirst)
 	if dryRun {
 		fmt.Fprintf(out, "dry run: store %s of %s has not joined the cluster. It would be allowed to replace the "+
-			"node's previous store; shards that had no backup would lose their last writes\n", id.Store, id.Node)
+			"node's previous store; shards that had no backup may lose any number of writes, up to all their users\n",
+			id.Store, id.Node)
 		fmt.Fprintln(out, recoverHint)
 		return nil
 	}
@@ -262,7 +268,7 @@ func acceptStore(d dataDir, dryRun bool, out io.Writer) error {
 	}
 
 	fmt.Fprintf(out, "store %s of %s takes the place of the node's previous store at the next start; shards that "+
-		"had no backup lose their last writes\n", id.Store, id.Node)
+		"had no backup may lose any number of writes\n", id.Store, id.Node)
 	fmt.Fprintln(out, recoverHint)
 	return nil
 }

@@ -21,6 +21,7 @@ import (
 // files.
 func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged store.DB, dryRun bool,
 	out io.Writer) error {
+	fmt.Fprintln(out, compareFirst)
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "shard\tusers\tlast write\tunreadable buckets\tcorruption")
 
@@ -44,6 +45,19 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 			return finish(err)
 		}
 
+		if unreadable[s] != "" && left.Counted == 0 { // the counts went with the file, so no bucket is known to be whole
+			left.Unread = len(store.Buckets{})
+		}
+		fmt.Fprintln(&warnings, describeLoss(s, left))
+
+		if !dryRun && !left.Kept {
+			room := shard.Room(store.DiskSpace(d.db))
+			if aside, err := store.SetCopyAside(d.db, s, room); err != nil {
+				fmt.Fprintf(&warnings, "the old files of shard %d cannot be set aside: %v\n", s, err)
+			} else {
+				fmt.Fprintf(&warnings, "the old files of shard %d are set aside in %s; STATUS shows for how long\n", s, aside)
+			}
+		}
 		if !dryRun {
 			if err = saveLeftover(d, s, left, path, out); err != nil {
 				return finish(err)
@@ -76,6 +90,18 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 		fmt.Fprintln(out, "the loss is accepted: these shards now contain only the users that could be read")
 	}
 	return nil
+}
+
+// describeLoss compares a shard's readable users with its stored counts. That gives only a lower bound, because the
+// latest counts may be unreadable too.
+func describeLoss(s int, left store.Leftover) string {
+	if left.Counted == 0 {
+		return fmt.Sprintf("shard %d has no readable count of its users, so any number of them may be lost", s)
+	}
+
+	return fmt.Sprintf("the readable counts of shard %d have %d users, of which at least %d are lost; so is any number "+
+		"of writes in its unreadable part, which may have had later counts", s, left.Counted,
+		left.Counted-min(left.Counted, left.Found-left.Beyond))
 }
 
 // readLeftover returns the data of shard s that is still readable in source.

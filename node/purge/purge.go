@@ -32,7 +32,7 @@ type purgeProgress struct {
 
 // purge removes from this node's files all data that was deleted or overwritten before the purge's start time, began.
 // It runs as a goroutine. A failure on one replica does not stop the others from being purged.
-func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began time.Time,
+func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began time.Time, requested bool,
 	progress chan<- purgeProgress) {
 	var errs []error
 	var behind error
@@ -102,6 +102,10 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		break
 	}
 
+	if requested { // otherwise they expire in time; see shard.AsideFor
+		_, _, err := store.PruneAsideCopies(node.Config.Data, shard.Ages{}, 0, 0)
+		errs = append(errs, err)
+	}
 	for _, dir := range store.StoreDirs(node.Config.Data) { // otherwise a power loss could bring removed files back
 		errs = append(errs, store.SyncDir(dir))
 	}

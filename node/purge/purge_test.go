@@ -91,7 +91,7 @@ func TestPurgeCoversReplicasThatMove(t *testing.T) {
 	fakeLoops(t, w, &states)
 
 	progress := make(chan purgeProgress)
-	go purge(&w.Node, &w.Replicas, &w.Storage, time.Now(), progress)
+	go purge(&w.Node, &w.Replicas, &w.Storage, time.Now(), true, progress)
 
 	<-progress
 	select {
@@ -133,7 +133,7 @@ func TestPurgeSkipsAReplicaThatLeavesBeforeItsTurn(t *testing.T) {
 	fakeLoops(t, w, &states)
 
 	progress := make(chan purgeProgress)
-	go purge(&w.Node, &w.Replicas, &w.Storage, time.Now(), progress)
+	go purge(&w.Node, &w.Replicas, &w.Storage, time.Now(), true, progress)
 
 	p := <-progress
 	for ; !p.ended; p = <-progress {

@@ -91,7 +91,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 			running = true
 			began = time.Now()
 			node.Log.Info("purging deleted users", "requested", wanted)
-			go purge(node, handles, storage, began, progress)
+			go purge(node, handles, storage, began, wanted, progress)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 	case replica.TryReading:
 		go retryRead(loops, fx.Asked)
 
-	case replica.SendRepair, replica.SendSnapshot, replica.SendNextChunk, replica.ReleaseTurn:
+	case replica.SendRepair, replica.SendSnapshot, replica.SendNextChunk, replica.HoldWAL, replica.ReleaseTurn:
 		catchUp := bus.CatchUp{Shard: s, Effect: *fx, Version: uint64(r.versions[fx.To])}
 		if fx.Kind == replica.SendRepair {
 			catchUp.Ages = replica.AgesOf(r.state.Log.Window.Chunks, r.state.Log.Applied, host.Clock())
@@ -50,6 +50,12 @@ func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 
 	case replica.ScanShard:
 		go walk.DigestShard(node, loops, s, store.OpenScan(r.db, s), r.indexes, *fx)
+
+	case replica.ReadBack:
+		flushed := make(chan struct{}, 1)
+		box.parts = append(box.parts,
+			store.Part{Shard: s, Change: store.FlushCopy, Staged: fx.Staged, AtOnce: true, Done: flushed})
+		go readBack(node, loops, r.db, s, *fx, flushed)
 
 	case replica.SendSuffix:
 		go SendSuffix(node, loops, storage, s, *fx)

@@ -85,11 +85,12 @@ func serializeWipe(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Ef
 }
 
 // serializeDrop appends the part that drops the shard's column family with its files.
-func serializeDrop(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
+func serializeDrop(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
 	resetContents(r)
 	r.indexes = index.Emptied(r.indexes, 0)
 
-	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Change: store.RenewCopy, AtOnce: true})
+	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Change: store.RenewCopy, AtOnce: true,
+		Aside: fx.Aside})
 }
 
 // serializeSuffix appends the part that changes the writes that this node stores as the shard's witness.

@@ -68,7 +68,8 @@ func serializeSwap(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.E
 	r.staged.indexes = index.Emptied(r.indexes, built)
 	r.contents, r.staged = *r.staged, nil
 
-	return append(parts, store.Part{Shard: r.state.Shard, Last: fx.LSN, Change: store.SwapCopy, Wiped: true, AtOnce: true})
+	return append(parts, store.Part{Shard: r.state.Shard, Last: fx.LSN, Change: store.SwapCopy, Wiped: true, AtOnce: true,
+		Aside: fx.Aside})
 }
 
 // serializeSnapshotUsers appends the part for a chunk of a snapshot's users or events. A node that keeps no event log

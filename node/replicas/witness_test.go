@@ -33,7 +33,8 @@ func newWitness(t *testing.T, epoch uint64, entries []shard.Entry) (*bus.Wiring,
 		for {
 			select {
 			case reply := <-loop.Inspect:
-				reply <- []bus.ReplicaInfo{{State: replica.State{View: shard.View{Epoch: epoch}}}}
+				reply <- []bus.ReplicaInfo{{State: replica.State{Self: 2, View: shard.View{Epoch: epoch},
+					Backing: replica.Backing{Incoming: replica.Incoming{End: &replica.Event{}}}}}} // for readBack
 			case work := <-w.RocksDB:
 				work.Done <- nil
 			case <-t.Context().Done():

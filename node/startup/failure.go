@@ -7,11 +7,11 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire/proc"
 )
@@ -50,16 +50,16 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 		return fmt.Errorf("%w; cannot start a new store: %w", cause, err)
 	}
 
-	reason := cause.Error() // it was read from a file, so errors.Is fails
+	fate := shard.FateOf(shard.Stake{InTheWay: true, Empty: errors.Is(cause, store.ErrEmptiedStore)})
 	switch {
-	case strings.Contains(reason, store.ErrEmptiedStore.Error()) && store.DeleteAside(aside) == nil:
+	case fate == shard.Erase && store.DeleteAside(aside) == nil:
 		node.Log.Info("the node is being added again; its drained store is deleted, and a new one begins")
-	case strings.Contains(reason, store.ErrRemovedStore.Error()):
+	case errors.Is(cause, store.ErrRemovedStore):
 		node.Log.Warn("the node is being added again; delete its old files once you no longer need them", "aside", aside)
 	default:
 		node.Log.Error("the store cannot be used; it is set aside, and a new one begins", "reason", cause, "aside", aside)
 	}
-	if strings.Contains(reason, store.ErrStaleStore.Error()) {
+	if errors.Is(cause, store.ErrStaleStore) {
 		node.Log.Warn("if all data directories were restored from copies, stop all nodes and run node recover")
 	}
 

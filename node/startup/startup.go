@@ -48,11 +48,13 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 		return Recovered{}, err
 	}
 
-	mode, err := openStore(wiring, !store.ContainsStore(names), len(marks) > 0)
+	// A staged copy is not verified, and a compaction that found it damaged would keep it from being dropped.
+	staged := store.HasStaged(dir)
+	mode, err := openStore(wiring, !store.ContainsStore(names), len(marks) > 0 || staged)
 	if err = orStopped(err, stop); err != nil {
 		return Recovered{}, err
 	}
-	if err = orStopped(asUnusable(claimStore(wiring)), stop); err != nil {
+	if err = orStopped(asUnusable(wiring, claimStore(wiring)), stop); err != nil {
 		return Recovered{}, err
 	}
 	if err = checkSizeLimit(wiring); err != nil {
@@ -70,7 +72,7 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 	if err = orStopped(err, stop); err != nil {
 		return Recovered{}, err
 	}
-	if err = orStopped(asUnusable(recordStart(wiring)), stop); err != nil {
+	if err = orStopped(asUnusable(wiring, recordStart(wiring)), stop); err != nil {
 		return Recovered{}, err
 	}
 
@@ -92,6 +94,9 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 
 	if err = orStopped(reconcileMarks(wiring, names, marks, mode), stop); err != nil {
 		return Recovered{}, err
+	}
+	if staged && mode.lenient && len(wiring.Marks) == 0 {
+		bus.Offer(wiring.Restart, "a damaged snapshot is gone; reopening the store with RocksDB's integrity checks")
 	}
 	raft, err := loadRaft(wiring)
 	if err != nil {

@@ -2,12 +2,9 @@ package startup
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -68,14 +65,7 @@ func checkUsable(dir string, names []string) error {
 			"directory", store.ErrUnreadable)
 	}
 
-	reason, err := os.ReadFile(filepath.Join(dir, store.UnusableName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	return fmt.Errorf("%w: %s", store.ErrUnreadable, reason)
+	return store.CheckUsable(dir)
 }
 
 // openMode is how RocksDB was opened.
@@ -84,9 +74,9 @@ type openMode struct {
 	compactions bool // automatic compactions are on; false if corruption is known or suspected
 }
 
-// openStore opens wiring.DB, trying the modes of shard.NextOpen in turn. marked tells whether any shard is marked as
+// openStore opens wiring.DB, trying the modes of shard.NextOpen in turn. suspect tells whether any copy may be
 // corrupt, which disables compactions. It returns store.ErrUnreadable if every mode fails because of corruption.
-func openStore(wiring *bus.Wiring, create, marked bool) (openMode, error) {
+func openStore(wiring *bus.Wiring, create, suspect bool) (openMode, error) {
 	var err error
 	for failed := 0; ; failed++ {
 		lenient, ok := shard.NextOpen(failed)
@@ -94,7 +84,7 @@ func openStore(wiring *bus.Wiring, create, marked bool) (openMode, error) {
 			return openMode{}, fmt.Errorf("%w: %w", store.ErrUnreadable, err)
 		}
 
-		mode := openMode{lenient: lenient, compactions: !marked && !lenient}
+		mode := openMode{lenient: lenient, compactions: !suspect && !lenient}
 		wiring.DB, err = store.Open(config.StoreOptions(wiring.Config), mode.lenient, mode.compactions, create)
 		if !store.IsCorruption(err) {
 			return mode, err
@@ -152,9 +142,10 @@ func recordStart(wiring *bus.Wiring) error {
 }
 
 // asUnusable wraps an error in store.ErrUnreadable if the error means corruption. It is used for keys that only this
-// store has, such as its identity. Those cannot be restored from another node, so the whole store is unusable.
-func asUnusable(err error) error {
-	if store.IsCorruption(err) {
+// store has, such as its identity. Those cannot be restored from another node, so the whole store is unusable. Their
+// writes also fail once a compaction has found corruption in a shard, which must cost only that shard.
+func asUnusable(wiring *bus.Wiring, err error) error {
+	if store.IsCorruption(err) && len(store.Suspects(wiring.DB, wiring.Member, err)) == 0 {
 		return fmt.Errorf("%w: %w", store.ErrUnreadable, err)
 	}
 	return err

@@ -62,7 +62,7 @@ func RunMeasuring(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 
 		var extract store.DB
 		var left store.Leftover
-		dir, err := store.Extract(storage.DB, s, false)
+		dir, err := store.Extract(storage.DB, s)
 		if err == nil {
 			extract, err = store.SalvageExtract(storage.DB, dir)
 		}

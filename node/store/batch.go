@@ -46,12 +46,13 @@ type Part struct {
 	Bytes   []byte
 	Wiped   bool            // the part deletes or replaces all data of the shard
 	Change  FamilyChange    // must be made first; 0 for none
+	Aside   bool            // the data that Change deletes is first set aside, if possible
 	Staged  bool            // the part writes to the shard's staged copy
 	Dropped bool            // the part only reports that the staged copy was dropped
 	AtOnce  bool            // report the part as stored only once it is in both the WAL and RocksDB
 	Raft    bool            // the part belongs to Raft's saved state, not to a shard
 	Suffix  SuffixWrite     // set if the part changes the log suffix that a witness stores
-	Done    chan<- struct{} // notified when a Raft part is stored; needs a buffer of one; nil for a shard's part
+	Done    chan<- struct{} // notified when the part is stored; needs a buffer of one; may be nil
 }
 
 // Size estimates, in bytes, for allocating buffers that seldom need to grow.

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,12 +26,11 @@ var (
 	ErrUnreadable = errors.New("the data directory is unreadable")
 
 	// ErrStaleStore reports a store that was rolled back to an earlier state, so it may be missing writes and votes
-	// that were acknowledged under its id. The error's text must not change: it is saved in the file UnusableName and
-	// matched at the next start.
+	// that were acknowledged under its id.
 	ErrStaleStore = errors.New("the store is an old copy of itself")
 
 	// ErrRemovedStore reports a store that has left the cluster, and whose node is being added again. ErrEmptiedStore
-	// adds that it has given up all its replicas. Their texts are saved and matched like that of ErrStaleStore.
+	// adds that it has given up all its replicas.
 	ErrRemovedStore = errors.New("the store has left the cluster")
 	ErrEmptiedStore = fmt.Errorf("%w and holds no replica", ErrRemovedStore)
 )
@@ -88,14 +88,51 @@ func RepairCurrent(dir string, names []string) bool {
 	return SyncDir(dir) == nil
 }
 
+// unusable is the content of the file UnusableName. As an error, it wraps the one that its code stands for.
+type unusable struct {
+	Code   int    `json:"code"` // an index into unusableCauses
+	Reason string `json:"reason"`
+}
+
+// unusableCauses may only be appended to. A cause comes after any that it wraps.
+var unusableCauses = [...]error{ErrUnreadable, ErrStaleStore, ErrRemovedStore, ErrEmptiedStore}
+
+func (u unusable) Error() string { return u.Reason }
+func (u unusable) Unwrap() error { return unusableCauses[u.Code] }
+
 // MarkUnusable durably records why the store in dir must not be used again.
 func MarkUnusable(dir string, reason error) error {
-	err := WriteFileAtomic(filepath.Join(dir, UnusableName), []byte(reason.Error()))
-	if err := errors.Join(err, SyncDir(dir)); err != nil {
+	u := unusable{Reason: reason.Error()}
+	for code, cause := range unusableCauses {
+		if errors.Is(reason, cause) {
+			u.Code = code
+		}
+	}
+
+	if err := WriteSealed(filepath.Join(dir, UnusableName), u); err != nil {
 		return fmt.Errorf("marking the store as unusable: %w", err)
 	}
 
 	return nil
+}
+
+// CheckUsable returns ErrUnreadable, with the reason, if MarkUnusable was called. A file that is damaged, or in which
+// an earlier release has left only a text, wraps no other error.
+func CheckUsable(dir string) error {
+	text, err := os.ReadFile(filepath.Join(dir, UnusableName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	var u unusable
+	if Unseal(text, &u) != nil || u.Code < 0 || u.Code >= len(unusableCauses) {
+		u = unusable{Reason: string(text)}
+	}
+
+	return fmt.Errorf("%w: %w", ErrUnreadable, u)
 }
 
 // InUse returns ErrDataDir if another process has the database in dir open. It tests the record lock that RocksDB takes
@@ -212,7 +249,7 @@ func moveInto(to, from string, names []string) error {
 	}
 
 	for _, name := range names {
-		if name == "lost+found" { // this directory belongs to the file system, not to the store
+		if name == "lost+found" || isDropped(name) { // neither belongs to the store
 			continue
 		}
 		if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {

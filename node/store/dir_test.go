@@ -121,3 +121,18 @@ func TestDeleteAsideKeepsWhatIsNotTheStores(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyACodeSaysThatAStoreIsEmptied(t *testing.T) {
+	dir := t.TempDir()
+	for _, reason := range []error{ErrEmptiedStore, ErrRemovedStore, errors.New(ErrEmptiedStore.Error()), nil} {
+		err := os.WriteFile(filepath.Join(dir, UnusableName), []byte(ErrEmptiedStore.Error()), 0o600) // as released
+		if reason != nil {
+			err = MarkUnusable(dir, reason)
+		}
+
+		got := CheckUsable(dir)
+		if err != nil || !errors.Is(got, ErrUnreadable) || errors.Is(got, ErrEmptiedStore) != (reason == ErrEmptiedStore) {
+			t.Errorf("marked with %#v, error %v: got %#v", reason, err, got)
+		}
+	}
+}

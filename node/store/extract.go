@@ -22,15 +22,12 @@ const (
 	extractNote   = "FAMILY"   // the file that names its column family
 )
 
-// Extract makes a temporary extract of what shard s, or its staged copy, has flushed. The store may be in use. The
-// caller must remove the directory, whose path may be set even if there is an error.
-func Extract(db DB, s int, staged bool) (dir string, err error) {
+// Extract makes a temporary extract of what shard s has flushed. The store may be in use. The caller must remove the
+// directory, whose path may be set even if there is an error.
+func Extract(db DB, s int) (dir string, err error) {
 	f := db.families[s].Load()
-	if staged {
-		f = db.staged[s].Load()
-	}
 	if f == nil {
-		return "", fmt.Errorf("%w: there is no such copy of shard %d", ErrStore, s)
+		return "", fmt.Errorf("%w: there is no copy of shard %d", ErrStore, s)
 	}
 
 	dir, err = os.MkdirTemp(db.dir, extractPrefix)
@@ -68,16 +65,12 @@ func Extract(db DB, s int, staged bool) (dir string, err error) {
 	return dir, err
 }
 
-// openExtract opens an extract for reading, with the options of db. Its files may be unreadable; see UnreadableShards.
-func openExtract(db DB, dir string) (DB, error) {
-	note, err := os.ReadFile(filepath.Join(dir, extractNote))
-	if err != nil {
-		return DB{}, err
-	}
-	name := string(note)
+// openFamily opens one shard's column family in dir for reading, with the options of db. Its files may be unreadable;
+// see UnreadableShards.
+func openFamily(db DB, dir, name string) (DB, error) {
 	s, isShard := parseFamilyName(name)
 	if !isShard || s < 0 || s >= shard.MaxShards {
-		return DB{}, fmt.Errorf("%w: the file %s in %s names no shard", ErrStore, extractNote, dir)
+		return DB{}, fmt.Errorf("%w: opening %s: %q names no shard", ErrStore, dir, name)
 	}
 
 	rocks, handles, err := grocksdb.OpenDbForReadOnlyColumnFamilies(db.uncached, dir, []string{"default", name},
@@ -98,7 +91,13 @@ func openExtract(db DB, dir string) (DB, error) {
 // SalvageExtract opens an extract of db for ReadLeftover. If one of its files cannot be opened, it first leaves out the
 // unreadable ones, as Salvage does.
 func SalvageExtract(db DB, dir string) (DB, error) {
-	extract, err := openExtract(db, dir)
+	note, err := os.ReadFile(filepath.Join(dir, extractNote))
+	if err != nil {
+		return DB{}, err
+	}
+	name := string(note)
+
+	extract, err := openFamily(db, dir, name)
 	if err != nil {
 		return DB{}, err
 	}
@@ -107,7 +106,6 @@ func SalvageExtract(db DB, dir string) (DB, error) {
 		return extract, nil
 	}
 
-	name := nameOf(extract, len(extract.families)-1)
 	Close(extract)
 	if err == nil {
 		err = omitUnreadable(dir, db.uncached, []string{"default", name})
@@ -116,7 +114,7 @@ func SalvageExtract(db DB, dir string) (DB, error) {
 		return DB{}, err
 	}
 
-	return openExtract(db, dir)
+	return openFamily(db, dir, name)
 }
 
 // RemoveExtracts removes the temporary extracts that an earlier process has left in a data directory.

@@ -25,6 +25,7 @@ const (
 	StageCopy                           // create an empty staged copy beside the column family
 	UnstageCopy                         // drop the staged copy, if any
 	SwapCopy                            // replace the column family with the staged copy; see FlushStaged
+	FlushCopy                           // only flush, while no change can destroy the handle; not for ChangeFamily
 )
 
 // ChangeFamily changes the column families of shard s, in all copies of db. The files of a dropped one are deleted
@@ -67,7 +68,7 @@ func ChangeFamily(db DB, s int, change FamilyChange) (released <-chan struct{}, 
 		db.staged[s].Store(next)
 	case change == UnstageCopy && staged != nil:
 		db.staged[s].Store(nil)
-		staged.handle.Destroy() // nothing reads a staged copy
+		staged.handle.Destroy() // nothing reads through this handle
 	case change != UnstageCopy:
 		db.families[s].Store(next)
 		db.staged[s].Store(nil)

@@ -124,3 +124,13 @@ func HasReplica(dir string, s int) (bool, error) {
 
 	return slices.Contains(families, name) || slices.Contains(families, name+alternateSuffix), err
 }
+
+// HasStaged reports whether a data directory has a staged copy, without opening the database.
+func HasStaged(dir string) bool {
+	options := grocksdb.NewDefaultOptions()
+	defer options.Destroy()
+
+	families, _ := grocksdb.ListColumnFamilies(options, dir) // Open reports the error
+
+	return slices.ContainsFunc(families, func(name string) bool { return slices.Contains(families, name+alternateSuffix) })
+}

@@ -276,7 +276,10 @@ func YieldWAL(dir string) (int64, error) {
 		return 0, err
 	}
 
-	return yieldSegments(dir, -room)
+	// Copies that were set aside yield first. The running node reports those that cannot be removed.
+	_, _, _ = PruneAsideCopies(dir, shard.Ages{}, shard.Forever, -room)
+
+	return yieldSegments(dir, -shard.Room(DiskSpace(DB{dir: dir})))
 }
 
 // yieldSegments deletes the spare file, and as many optional segments as it takes to free the given bytes. The newest

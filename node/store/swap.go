@@ -123,7 +123,7 @@ func moveStore(from, to string) error {
 	}
 
 	for _, name := range names {
-		if strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, recoveryName) || name == "lost+found" {
+		if isAside(name) || isDropped(name) || strings.HasPrefix(name, recoveryName) || name == "lost+found" {
 			continue
 		}
 		if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {

@@ -54,7 +54,7 @@ func onDiskStored(r *State, e *Event, out []Effect) []Effect {
 
 	ack := SendStored
 	if r.Backing.Filling {
-		if e.Kind == DiskWiped { // send no ack: the leader would take it for the ack of a snapshot chunk
+		if e.Kind == DiskWiped || r.Backing.End != nil { // the leader would take an ack for that of a snapshot chunk
 			return out
 		}
 		ack = SendStoredPiece

@@ -111,6 +111,10 @@ const (
 	// Unique constraints.
 
 	BarrierAsked // leader: respond once the writes are applied that were accepted before Change.Revision was known
+
+	// SnapshotRead is the result of ReadBack number Serial: the Digest of the records, or an error in Reason. With
+	// Partial, it only says that the read advances.
+	SnapshotRead
 )
 
 // Event is the input of Step. Step never modifies it, but keeps references to it and to its slices. Times are in ns on
@@ -235,7 +239,7 @@ const (
 	// Messages to the leader, through Caller.
 
 	SendStored      // the backup has stored up to LSN (an ack)
-	SendStoredPiece // the backup has stored a snapshot chunk
+	SendStoredPiece // the backup has stored a snapshot chunk, or is still reading the snapshot back
 	SendPosition    // the backup's log ends at LSN, with an entry of epoch LastEpoch
 
 	// SendStreamError says that the backup cannot store what was sent, because of Reply.Reason. Reply.Refusal is
@@ -298,6 +302,11 @@ const (
 	Stage   // create an empty staged copy
 	Unstage // delete the staged copy; report DiskUnstaged
 	Swap    // atomically replace the shard's data with the staged copy, which ends at LSN; report DiskWiped
+
+	// Verifying a received snapshot.
+
+	ReadBack // after the earlier disk effects, flush the copy and read it from its files; report SnapshotRead
+	HoldWAL  // leader: To is still reading its snapshot back, so keep the WAL after it, and let other shards send
 )
 
 // Effect is an action that Step asks of the node. Effects must be carried out in order.
@@ -305,7 +314,7 @@ type Effect struct {
 	Kind   EffectKind
 	AtOnce bool // SendRepair: do not wait for this shard's turn, because new writes wait for these entries
 	Urgent bool // SendRepair: the repair has priority, because it is not catching up with new writes
-	Staged bool // PersistRecords, PersistWindow, PersistHistory: write to the staged copy
+	Staged bool // PersistRecords, PersistWindow, PersistHistory, ReadBack: use the staged copy
 	Aside  bool // Drop, Swap: set the old files aside; see shard.SetAside
 	Phase  Phase
 	Notice shard.Notice

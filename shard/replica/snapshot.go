@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 
 	"tandem/shard"
@@ -23,11 +24,20 @@ type Incoming struct {
 	ProgressAt     int64         // when its last chunk arrived
 	Filled         []shard.Entry // the part of its request-id window that has arrived
 	Received, Sent shard.Digest  // digests of its users: as received here, and as sent by the leader
+	End            *Event        // its last SnapshotEnded, while the node reads it back
 }
 
-// MustStage reports whether the snapshot that e begins must be received beside the replica's data, which is the case
-// if that data could be the last copy of the shard. A learner's never is: both replicas are in sync while it has one.
-func MustStage(r *State, e *Event) bool { return e.SafeRepair && r.Log.Submitted > 0 && !r.Learning }
+// oldCopy describes the data that a snapshot would replace, given the number of better copies.
+func oldCopy(r *State, better int) shard.Stake {
+	return shard.Stake{Better: better, Empty: r.Log.Submitted == 0, Disputed: r.Scrub.Dispute != "" && !r.Learning}
+}
+
+// MustStage reports whether the snapshot that e begins must be received beside the replica's data. The leader has a
+// better copy. A learner could also count on an in-sync backup, until learners began to replace other backups too.
+func MustStage(r *State, e *Event) bool {
+	better := shard.Copies(true, r.Learning && !e.Recovery)
+	return e.SafeRepair && shard.FateOf(oldCopy(r, better)) == shard.Keep
+}
 
 // clearLog empties the log of a replica whose data is about to be deleted or replaced.
 func clearLog(l *Log) {
@@ -40,7 +50,7 @@ func isSnapshotEvent(kind EventKind) bool {
 
 // acceptsSnapshot reports whether a replica may handle an event of a snapshot.
 func acceptsSnapshot(r *State, e *Event) bool {
-	inOrder := e.Kind == SnapshotBegun || r.Backing.Filling
+	inOrder := e.Kind == SnapshotBegun || (r.Backing.Filling && r.Backing.End == nil)
 	return fromLeader(r, e) && r.Known && !r.View.InSync && inOrder
 }
 
@@ -52,7 +62,7 @@ func beginSnapshot(r *State, e *Event, out []Effect) []Effect {
 	r.Backing.Matched = false
 
 	switch {
-	case r.Scrub.Dispute != "" && !r.Learning && r.Log.Submitted > 0:
+	case shard.FateOf(oldCopy(r, 2)) == shard.Keep:
 		// The leader may not know of the dispute, since a view change can end a scrub between the results (rule R28).
 		return append(out, postpone(r, Disputed))
 	case r.Backing.Fetch.Fit == shard.LogComplete:
@@ -113,44 +123,105 @@ func receiveChunk(r *State, e *Event, out []Effect) []Effect {
 	return append(out, Effect{Kind: PersistRecords, Staged: b.Staged, Records: e.Snapshot.Records, Entries: e.Entries})
 }
 
-// endSnapshot completes a snapshot if its users match the leader's count and checksum (rule R27). The log position is
-// written last, so that an interrupted snapshot can be recognized, and only then does a staged copy replace the old
-// one.
-func endSnapshot(r *State, e *Event, out []Effect) []Effect {
+// endSnapshot checks a snapshot's users against the leader's count and checksum, and then has the node read them back
+// from its disk (rule R27). It also returns the fate of the data that the snapshot replaces.
+func endSnapshot(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
 	b := &r.Backing
-	history := e.Snapshot.History
 	if got, want := b.Received, b.Sent; e.Snapshot.Summed && got != want {
-		b.Upstream = nil // the error makes the leader open a new stream
-		reason := fmt.Sprintf("snapshot rejected: received %d records with checksum %x, expected %d with checksum %x",
-			got.Users, got.Checksum, want.Users, want.Checksum)
-
-		return append(abandonSnapshot(r, out), streamError(r, e.Caller, shard.Unavailable, reason))
+		return rejectSnapshot(r, fmt.Sprintf("received %d records with checksum %x, expected %d with checksum %x",
+			got.Users, got.Checksum, want.Users, want.Checksum), out), shard.Keep
 	}
 
 	// A large request-id window arrives in several SnapshotEnded events. Only the last of them has an LSN.
 	b.ProgressAt = e.Now
 	b.Filled = append(b.Filled, e.Entries...)
 	if e.LSN == 0 && len(e.Entries) > 0 {
-		return append(out, Effect{Kind: PersistWindow, Staged: b.Staged, Entries: e.Entries})
+		return append(out, Effect{Kind: PersistWindow, Staged: b.Staged, Entries: e.Entries}), shard.Keep
 	}
 
-	done := b.Incoming
+	if b.Staged { // it counts only after the swap, so its position can be read back with the rest
+		out = persistPosition(e, true, out)
+	}
+	b.End = e
+	if !e.Recovery {
+		return out, shard.Erase
+	}
+	r.ReadBacks++
+
+	return append(out, Effect{Kind: ReadBack, Staged: b.Staged, Serial: r.ReadBacks}), shard.Keep
+}
+
+// AwaitsReadBack reports whether a replica still needs the result of the ReadBack effect with the given serial.
+func AwaitsReadBack(r *State, serial uint64) bool {
+	return r.Backing.End != nil && r.ReadBacks == serial && fromLeader(r, r.Backing.End)
+}
+
+// onSnapshotRead accepts a snapshot if the disk has returned what was received. That also matters if this node has
+// no old copy, because the ack lets another node give up its own.
+func onSnapshotRead(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
+	b := &r.Backing
+	if !AwaitsReadBack(r, e.Serial) {
+		return out, shard.Keep
+	}
+	if e.Partial { // neither side may take a long read for a stall
+		b.ProgressAt = e.Now
+		return append(out, Effect{Kind: SendStoredPiece, Caller: b.Upstream, Epoch: r.View.Epoch}), shard.Keep
+	}
+
+	verified := e.Reason == "" && e.Digest == b.Received
+	last := r.Log.Submitted
+	isPrefix := last <= b.End.LSN && shard.EpochAt(b.End.Snapshot.History, last) == shard.EpochAt(r.Log.History, last)
+	fate := shard.FateOf(shard.Stake{Better: shard.Copies(true, verified), Unmatched: !isPrefix})
+	if fate != shard.Keep {
+		return out, fate
+	}
+
+	if !b.Staged { // a wipe would leave the damaged files in use
+		b.Incoming = Incoming{}
+		out = dropCopy(r, false, out)
+	}
+
+	return rejectSnapshot(r, "reading it back from the disk: "+cmp.Or(e.Reason, "its users differ"), out), fate
+}
+
+// rejectSnapshot abandons a snapshot with an error that makes the leader open a new stream.
+func rejectSnapshot(r *State, reason string, out []Effect) []Effect {
+	rejection := streamError(r, r.Backing.Upstream, shard.Unavailable, "snapshot rejected: "+reason)
+	r.Backing.Upstream = nil
+
+	return append(abandonSnapshot(r, out), rejection)
+}
+
+// persistPosition stores the log position of the snapshot that e ends. An empty shard has none.
+func persistPosition(e *Event, staged bool, out []Effect) []Effect {
+	if e.LSN == 0 {
+		return out
+	}
+	history := e.Snapshot.History
+
+	return append(out, Effect{Kind: PersistHistory, Staged: staged, LSN: e.LSN,
+		LastEpoch: history[len(history)-1].Epoch, History: history, Entries: e.Entries})
+}
+
+// completeSnapshot makes the received snapshot the replica's data. In place, the log position is written last, so
+// that an interrupted snapshot can be recognized.
+func completeSnapshot(r *State, aside bool, out []Effect) []Effect {
+	b := &r.Backing
+	done, e := b.Incoming, b.End
 	b.Incoming = Incoming{}
 
-	if e.LSN > 0 { // an empty shard has no position to store
-		out = append(out, Effect{Kind: PersistHistory, Staged: done.Staged, LSN: e.LSN,
-			LastEpoch: history[len(history)-1].Epoch, History: history, Entries: e.Entries})
-	}
 	if done.Staged {
 		clearLog(&r.Log)
-		out = append(out, Effect{Kind: Swap, LSN: e.LSN})
+		out = append(out, Effect{Kind: Swap, LSN: e.LSN, Aside: aside})
+	} else {
+		out = persistPosition(e, false, out)
 	}
 	if e.LSN == 0 && r.Log.Wiping == 0 { // no event from the disk is left to trigger the ack
 		out = append(out, Effect{Kind: SendStored, Caller: b.Upstream, Epoch: r.View.Epoch})
 	}
 
 	r.Log.Submitted = e.LSN
-	r.Log.History = history
+	r.Log.History = e.Snapshot.History
 	remember(&r.Log.Window, done.Filled, nodesNeeded(r))
 
 	return out

@@ -147,3 +147,38 @@ func TestAPromotedBackupKeepsNothingOfItsRole(t *testing.T) {
 		t.Errorf("got effects %+v, want a write and its retry to be executed once", effects)
 	}
 }
+
+func TestASnapshotIsReadBackBeforeItCounts(t *testing.T) {
+	last := end
+	last.Recovery = true
+	read := Event{Kind: SnapshotRead, Serial: 1, Digest: shard.DigestOf(someUsers.Snapshot.Records)}
+	advances := Event{Kind: SnapshotRead, Serial: 1, Partial: true, Now: StallFor}
+
+	for name, c := range map[string]struct {
+		events         []Event
+		swaps, unstage int
+	}{
+		"it is being read":    {[]Event{{Kind: DiskStored}}, 0, 0},
+		"it is intact":        {[]Event{read}, 1, 0},
+		"it takes long":       {[]Event{advances, {Kind: Ticked, Now: StallFor + 1}, read}, 1, 0},
+		"it is unreadable":    {[]Event{{Kind: SnapshotRead, Serial: 1, Digest: read.Digest, Reason: "a block"}}, 0, 1},
+		"a user is missing":   {[]Event{{Kind: SnapshotRead, Serial: 1}}, 0, 1},
+		"another has arrived": {[]Event{begin, someUsers, last, read}, 0, 1},
+	} {
+		r, effects := drive(askedBackup(), append([]Event{begin, someUsers, last}, c.events...)...)
+		if count(effects, Swap) != c.swaps || count(effects, Unstage) != c.unstage || count(effects, SendStored) > 0 {
+			t.Errorf("%s: got effects %+v, want %d swaps and %d deletions", name, effects, c.swaps, c.unstage)
+		}
+		if c.swaps == 0 && r.Log.Applied != 7 || c.swaps == 1 && !effects[len(effects)-1].Aside {
+			t.Errorf("%s: got effects %+v, want the longer old log kept or set aside", name, effects)
+		}
+	}
+
+	empty := askedBackup()
+	empty.Log = Log{}
+	_, effects := drive(empty, begin, Event{Kind: DiskWiped}, someUsers, last, Event{Kind: SnapshotRead, Serial: 1},
+		Event{Kind: DiskWiped})
+	if count(effects, Drop) != 1 || count(effects, PersistHistory)+count(effects, SendStored) > 0 {
+		t.Errorf("in place: got effects %+v, want the files dropped and no ack", effects)
+	}
+}

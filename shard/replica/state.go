@@ -40,6 +40,7 @@ type State struct {
 	ReadError string // why a file of this replica cannot be read; "" if no such file is known
 	Verified  bool   // since start-up, this replica has led, or its leader has found that both logs match (rule R24)
 	Alarm     bool   // a Ticked event was requested with SetAlarm and has not arrived yet
+	ReadBacks uint64 // the serial of the last ReadBack effect
 	Limits    Limits
 	Backoff   Backoff
 	Inquiry   Inquiry

@@ -44,6 +44,7 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		}
 	}
 
+	replaced := shard.Keep // the fate of the data that a snapshot replaces
 	switch kind {
 	case WriteAsked:
 		switch e.Change.Op {
@@ -106,7 +107,9 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	case SnapshotSummed:
 		r.Backing.Sent = e.Digest
 	case SnapshotEnded:
-		out = endSnapshot(&r, e, out)
+		out, replaced = endSnapshot(&r, e, out)
+	case SnapshotRead:
+		out, replaced = onSnapshotRead(&r, e, out)
 	case AgesCame:
 		receiveAges(&r, e)
 	case ScrubDue:
@@ -118,6 +121,9 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		out = onTick(&r, out)
 	case ReadFailed, ReadDue, ReadsWell:
 		out = onFileRead(&r, e, out)
+	}
+	if replaced != shard.Keep {
+		out = completeSnapshot(&r, replaced == shard.SetAside, out)
 	}
 
 	// Bring the request-id window, the row cache and the overlay up to date with the log.

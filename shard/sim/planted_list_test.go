@@ -314,6 +314,8 @@ var plantedBugs = []planted{
 		{"../replica/window.go", "min(c.Writes[i].LSN-1, applied)", "applied"}}},
 	{rule: "R27", name: "a snapshot is accepted regardless of its count and checksum", seed: 52, edits: []edit{
 		{"../replica/snapshot.go", "e.Snapshot.Summed && got != want {", "e.Snapshot.Summed && got != got {"}}},
+	{rule: "R27", name: "a snapshot that cannot be read back is accepted", seed: 4507997673881652, edits: []edit{
+		{"../replica/snapshot.go", "shard.Copies(true, verified)", "shard.Copies(true, true, verified)"}}},
 	{rule: "R27", name: "only the count of a snapshot is checked", seed: 116, edits: []edit{
 		{"../replica/snapshot.go", "e.Snapshot.Summed && got != want {", "e.Snapshot.Summed && got.Users != want.Users {"}}},
 	{rule: "R28", name: "a scrub leaves out the writes that the backup has and the leader has not stored", seed: 52, edits: []edit{
@@ -322,9 +324,9 @@ var plantedBugs = []planted{
 		{"../replica/scrub.go", "if *round.Mine != *round.Theirs {", "if round.Mine.Users != round.Theirs.Users {"}}},
 	{rule: "R28", name: "a snapshot overwrites a disputed replica", seed: 238, edits: []edit{
 		{"../replica/repair.go", "&& r.Repair.First > 1 ", "&& r.Repair.First == 0 "},
-		{"../replica/snapshot.go", "case r.Scrub.Dispute != \"\" &&", "case false &&"}}},
+		{"../replica/snapshot.go", "case shard.FateOf(oldCopy(r, 2)) == shard.Keep:", "case false:"}}},
 	{rule: "R28", name: "a backup accepts a snapshot although only it knows of a dispute", seed: 10350, edits: []edit{
-		{"../replica/snapshot.go", "case r.Scrub.Dispute != \"\" &&", "case false &&"}}},
+		{"../replica/snapshot.go", "case shard.FateOf(oldCopy(r, 2)) == shard.Keep:", "case false:"}}},
 	{rule: "R28", name: "a disputed replica that is corrupt is dropped", seed: 46, edits: []edit{
 		{"../replica/copy.go", "repairs, Disputed: r.Scrub.Dispute != \"\",", "repairs,"}}},
 	{rule: "R28", name: "a corrupt replica is dropped in favour of one from an earlier release", seed: 62, edits: []edit{
@@ -492,7 +494,7 @@ var plantedBugs = []planted{
 	{rule: "R9", name: "the backup of a restarted leader waits for a third node", witness: true, seed: witnessSeeds + 12, edits: []edit{
 		{"../lease/witness.go", "thirds = p.Others", "thirds = 0"}}},
 	{rule: "R57", name: "a copy is wiped before its snapshot arrives", seed: 52, edits: []edit{
-		{"../replica/snapshot.go", "r.Log.Submitted > 0 && !r.Learning", "r.Log.Submitted > 0 && r.Learning"}}},
+		{"../replica/snapshot.go", "r.Learning && !e.Recovery", "!r.Learning"}}},
 	{rule: "R57", name: "two shards are staged at once", seed: 288, edits: []edit{
 		{"../replica/snapshot.go", "case e.Snapshot.Occupied:", "case false:"}}},
 	{rule: "R57", name: "a postponed snapshot is never sent again", seed: 52, edits: []edit{

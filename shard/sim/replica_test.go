@@ -98,7 +98,12 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	w.checkTimes(n, e, &before, r)
 	w.checkActivation(n, e, out)
 	w.checkStaging(n, &before, r, out)
-	if e.Kind == replica.SnapshotEnded && e.LSN > 0 && before.Backing.Filling && r.Log.Submitted == e.LSN &&
+	w.checkReadBack(n, e, out)
+	end := e
+	if e.Kind == replica.SnapshotRead {
+		end = cmp.Or(before.Backing.End, e)
+	}
+	if end.Kind == replica.SnapshotEnded && end.LSN > 0 && before.Backing.Filling && r.Log.Submitted == end.LSN &&
 		r.Log.Applied == 0 {
 		w.checkSnapshotWindow(n, e.Shard)
 	}
@@ -127,6 +132,8 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 		w.persist(n, s, fx)
 	case replica.SendToWitness, replica.PersistSuffix, replica.SendFetch, replica.SendSuffix, replica.ShareSuffix:
 		w.actForWitness(n, s, peer, fx)
+	case replica.ReadBack:
+		w.readBack(n, s, *fx)
 	case replica.ReadUser:
 		w.readUser(n, fx)
 	case replica.TryReading:

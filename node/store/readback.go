@@ -1,0 +1,52 @@
+package store
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// OpenFlushed opens the table files of shard s, or of its staged copy, as a second database, whose reads come from the
+// device and not from a cache. It fails unless every file opens.
+func OpenFlushed(db DB, s int, staged bool) (flushed DB, err error) {
+	f := db.families[s].Load()
+	if staged {
+		f = db.staged[s].Load()
+	}
+	if f == nil {
+		return DB{}, fmt.Errorf("%w: the copy of shard %d is gone", ErrStore, s)
+	}
+
+	for _, table := range db.rocks.GetLiveFilesMetaData() {
+		if table.ColumnFamilyName != f.name {
+			continue
+		}
+		if file, err := os.Open(filepath.Join(db.dir, table.Name)); err == nil {
+			_ = unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED) // the kernel may ignore it anyway
+			file.Close()
+		}
+	}
+
+	// A compaction may remove a file after the manifest was read. Once open, the files stay readable.
+	for try := range 4 {
+		time.Sleep(time.Duration(try) * 50 * time.Millisecond)
+		if flushed, err = openFamily(db, db.dir, f.name); err != nil {
+			continue
+		}
+
+		var unreadable map[int]string
+		unreadable, err = UnreadableShards(flushed)
+		if reason, found := unreadable[s]; found {
+			err = fmt.Errorf("%w: %s", ErrStore, reason)
+		}
+		if err == nil {
+			return flushed, nil
+		}
+		Close(flushed)
+	}
+
+	return DB{}, err
+}
