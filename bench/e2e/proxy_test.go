@@ -68,6 +68,13 @@ func startGuarded(t *testing.T, more ...string) *testCluster {
 // configuration lists a second gateway, that one is down.
 func startProxy(t *testing.T, program, config, gateway string) string {
 	t.Helper()
+	address, _ := launchProxy(t, program, config, gateway)
+	return address
+}
+
+// launchProxy is like startProxy, and also returns the proxy's process id.
+func launchProxy(t *testing.T, program, config, gateway string) (string, int) {
+	t.Helper()
 	path, err := exec.LookPath(program)
 	if err != nil {
 		path, err = exec.LookPath("/usr/sbin/" + program)
@@ -103,7 +110,7 @@ func startProxy(t *testing.T, program, config, gateway string) string {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {
 			conn.Close()
-			return address
+			return address, proxy.Process.Pid
 		}
 		if time.Now().After(end) {
 			t.Fatal(err)

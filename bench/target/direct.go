@@ -151,6 +151,7 @@ func withDirectError(s Sample, err error) Sample {
 		s.Status = refusalStatuses[e.Class]
 	}
 	s.Failed = s.Status == 0
+	s.NoEffect = s.Failed && !e.Uncertain
 
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):

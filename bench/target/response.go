@@ -32,6 +32,8 @@ type Sample struct {
 	Err     string        // the reason for a failure; equal failures have equal text
 	Detail  string        // the start of a failure's response body, prefixed with ": "
 
+	NoEffect bool // the request failed, and package client promises that it had no effect
+
 	Read      workload.User   // the user in the response
 	Items     []workload.User // the first users of a list, or the user that a lookup found
 	Taken     string          // the unique field for whose value a write was refused
