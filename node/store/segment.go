@@ -307,7 +307,8 @@ func yieldSegments(dir string, bytes int64) (int64, error) {
 			continue
 		}
 
-		segments[i] = shard.LogSegment{Last: last, Bytes: info.Size(), Closed: -int64(time.Since(info.ModTime()))}
+		age := time.Since(info.ModTime()).Abs() // a clock that was set back must not keep the disk full
+		segments[i] = shard.LogSegment{Last: last, Bytes: info.Size(), Closed: -int64(age)}
 		if first := wal.SequenceOf(head[wal.BlockSize:], header.LogID, number); first > 0 {
 			last = first - 1
 		}

@@ -173,6 +173,12 @@ func isDispensable(state *State, leaving int, presence []Presence) bool {
 	// While a leader is dead, a copy that the leaving node has not dropped may be the best one.
 	leaderless := slices.ContainsFunc(state.Views, func(v shard.View) bool { return presence[v.Leader] != Present })
 
+	// In the smallest cluster, a silent node that stays after all must first get its vote back; see needsVote.
+	returning := shard.SlotWith(state.Topology.Slots, shard.SlotJoining)
+	if returning != shard.NoNode && presence[returning] != Present && staying <= shard.MinNodes {
+		return false
+	}
+
 	return state.Version >= shard.RecoverySince && !witnesses && !leaderless && 2*present > staying
 }
 
