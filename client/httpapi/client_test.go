@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -241,5 +242,41 @@ func TestCodeOfAProblemOverridesItsDetail(t *testing.T) {
 		if MayBeApplied(failure{status: http.StatusServiceUnavailable, byGateway: true, problem: *problem}) != want {
 			t.Errorf("%+v: want %v", *problem, want)
 		}
+	}
+}
+
+func TestAListOfGatewaysIsTriedInOrder(t *testing.T) {
+	wrong, right := httptest.NewServer(http.NotFoundHandler()), httptest.NewServer(http.HandlerFunc(echoToken))
+	defer wrong.Close()
+	defer right.Close()
+
+	c, err := New(Flags{Gateway: wrong.URL + ", " + right.URL + "/a,b", Token: "t"}, fake.Patience)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectToken(t, c, "t")
+}
+
+func TestASilentHTTP2ConnectionIsNotUsedAgain(t *testing.T) {
+	var first atomic.Value
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		first.CompareAndSwap(nil, r.RemoteAddr)
+		if first.Load() == r.RemoteAddr || r.ProtoMajor != 2 {
+			<-r.Context().Done()
+		}
+		echoToken(w, r)
+	}))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+
+	path := filepath.Join(t.TempDir(), "ca.pem")
+	save(t, path, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+	c, err := New(Flags{Gateway: server.URL, CA: path}, time.Second)
+	if err != nil || !fake.Eventually(func() bool {
+		_, _, err = Status(c)
+		return err == nil
+	}) {
+		t.Error(err)
 	}
 }

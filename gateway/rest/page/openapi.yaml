@@ -313,10 +313,9 @@ paths:
         protocol 5 is active, it gets 422.
 
         The response has one line per write, in the same order, with `status`, `id`, `etag` and, on failure, `problem`.
-        Retry only the lines with status 503. With an `Idempotency-Key`, each line must have an id, and a different one.
-      parameters:
-        - {$ref: "#/components/parameters/IdempotencyKey"}
-        - {$ref: "#/components/parameters/Stamp"}
+        Retry only the lines with status 503. A batch takes `Tandem-Stamp` like a single write, and `Idempotency-Key` if
+        each line has an id, and a different one.
+      # The two headers are not listed, because a first parameter would change the signature of generated methods.
       requestBody:
         required: true
         content:
