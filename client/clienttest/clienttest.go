@@ -19,7 +19,7 @@ import (
 
 // Options are the settings of a cluster. All are optional.
 type Options struct {
-	// Indexes lists indexes and unique fields, as in "group,email:unique,attributes.nick:unique". The default is "email".
+	// Indexes lists indexes and unique fields, as in "group,email:unique". The default is "email".
 	Indexes string
 
 	// Env has settings of the nodes and the gateway, such as "TANDEM_EVENT_RETENTION=forever". The test's own TANDEM_*

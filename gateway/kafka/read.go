@@ -95,6 +95,7 @@ func inspect(ctx context.Context, admin *kadm.Client, topic string) (Extent, err
 
 	for previous := error(nil); ; time.Sleep(topicPoll) {
 		extent, err := requestExtent(ctx, admin, topic)
+		err = confirmDeletion(ctx, admin, topic, err)
 		switch {
 		case err == nil || errors.Is(err, ErrLost):
 			return extent, err
@@ -113,7 +114,7 @@ func requestExtent(ctx context.Context, admin *kadm.Client, topic string) (exten
 	metadata, err := admin.Metadata(ctx, topic)
 	detail := metadata.Topics[topic]
 	if err := cmp.Or(err, detail.Err); err != nil {
-		return Extent{}, confirmDeletion(ctx, admin, topic, err)
+		return Extent{}, err
 	}
 
 	if detail.ID != (kadm.TopicID{}) {

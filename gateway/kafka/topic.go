@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -68,7 +69,9 @@ func confirmDeletion(ctx context.Context, admin *kadm.Client, topic string, caus
 	}
 
 	results, _ := admin.ValidateCreateTopics(ctx, 1, BrokerDefault, nil, topic) // a failure leaves no result
-	if result, found := results[topic]; found && (result.Err == nil || isRejection(result.Err)) {
+	result, found := results[topic]
+	code, _ := errors.AsType[*kerr.Error](result.Err)
+	if found && (result.Err == nil || slices.Contains(rejections, code)) {
 		return fmt.Errorf("%w: the topic %s does not exist", ErrLost, topic)
 	}
 
@@ -120,8 +123,12 @@ func createTopic(ctx context.Context, admin *kadm.Client, topic Topic, wanted se
 	return err
 }
 
-// isRejection reports whether the brokers refused to create a topic because of its settings.
+// rejections are the errors with which brokers refuse to create a topic because of its settings.
+var rejections = []*kerr.Error{kerr.InvalidConfig, kerr.PolicyViolation, kerr.InvalidRequest,
+	kerr.InvalidReplicationFactor}
+
 func isRejection(err error) bool {
-	return errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.PolicyViolation) ||
-		errors.Is(err, kerr.InvalidRequest) || errors.Is(err, kerr.InvalidReplicationFactor)
+	code, _ := errors.AsType[*kerr.Error](err)
+
+	return slices.Contains(rejections, code)
 }
