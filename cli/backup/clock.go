@@ -26,10 +26,12 @@ type gatewayClock struct {
 func checkpointTime(r *run, checkpoint api.FeedLine) time.Time {
 	c, at := &r.clock, checkpoint.Time
 
-	jumped := at.Sub(c.shown.Add(time.Since(c.asked))).Abs() > manifest.DateSlack
+	expected := c.shown.Add(time.Since(c.asked))
+	jumped := at.Sub(expected).Abs() > manifest.DateSlack
 	outdated := c.skew != 0 && time.Since(c.asked) > recheckSkewAfter
 	if c.asked.IsZero() || (checkpoint.CaughtUp && (jumped || outdated)) {
-		c.shown, c.asked, c.skew = at, time.Now(), 0
+		c.asked = time.Now()
+		c.shown, c.skew = at, 0
 		if _, status, err := httpapi.Status(r.gateway); err == nil { // a backup must also work without it
 			c.shown, c.skew = status.At, time.Duration(status.ClockSkew)*time.Second
 		}

@@ -75,7 +75,8 @@ func CheckDates(plan Plan) error {
 
 // readDates examines the intact lines of a shard in a plan's range.
 func readDates(plan Plan, s int) (dating, error) {
-	source, span, at := plan.Sources[s], plan.Range.Spans[s], plan.At.UnixMilli()
+	source, span := plan.Sources[s], plan.Range.Spans[s]
+	at := plan.At.UnixMilli()
 	d := dating{ifAhead: span.First, ifBehind: span.First}
 	if span.First == span.Last {
 		return d, nil
@@ -93,7 +94,8 @@ func readDates(plan Plan, s int) (dating, error) {
 		if err != nil {
 			return d, err
 		}
-		if read++; read <= span.First {
+		read++
+		if read <= span.First {
 			continue
 		}
 		for len(misdated) > 0 && misdated[0].Last < read {

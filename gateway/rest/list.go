@@ -31,7 +31,8 @@ const uncountable = "a search has no count, because one request cannot scan all 
 func countUsers(service *Service, c *call) response {
 	filter, badParams := api.ParseFilter(c.query)
 	if searching := rejectSearch(c.query, uncountable); searching != nil {
-		return unverifiedOr(service, c, problem(api.CodeInvalidParameter, uncountable, searching...))
+		l, _ := planLookup(c, &service.Router.Views.Load().Constraints)
+		return unverifiedOr(&l, problem(api.CodeInvalidParameter, uncountable, searching...))
 	}
 	if invalid := parameterProblem(append(c.badParams, badParams...)); invalid != nil {
 		return *invalid
@@ -47,7 +48,8 @@ func countUsers(service *Service, c *call) response {
 	counts, err := router.CountAll(service.Router, filter, excluded, int(c.requestID[0]), deadline)
 	endPhase(c, phaseCounts)
 	if errors.Is(err, router.ErrNoIndex) {
-		return unverifiedOr(service, c, queryProblem(filter, err))
+		l, _ := planLookup(c, &service.Router.Views.Load().Constraints)
+		return unverifiedOr(&l, queryProblem(filter, err))
 	}
 	if err != nil {
 		return queryProblem(filter, err)
@@ -116,7 +118,8 @@ func listUsers(service *Service, c *call) response {
 		counts, err := router.CountAll(service.Router, query.Filter, excluded, int(c.requestID[0]), deadline)
 		endPhase(c, phaseCounts)
 		if errors.Is(err, router.ErrNoIndex) {
-			return unverifiedOr(service, c, queryProblem(query.Filter, err))
+			l, _ := planLookup(c, &service.Router.Views.Load().Constraints)
+			return unverifiedOr(&l, queryProblem(query.Filter, err))
 		}
 		if err != nil {
 			return queryProblem(query.Filter, withEarlier(err, lastErr))

@@ -120,8 +120,8 @@ func lookupCount(_ *Service, _ *call, _ *lookup, matches []wire.Record) response
 
 // unverifiedOr returns the response to a request that only a lookup could serve. That is a 503 if the field has a
 // constraint, and otherwise the given one. Its state does not matter: the nodes may know of a check before the gateway.
-func unverifiedOr(service *Service, c *call, otherwise response) response {
-	if l, ok := planLookup(c, &service.Router.Views.Load().Constraints); ok {
+func unverifiedOr(l *lookup, otherwise response) response {
+	if l.field != "" {
 		return problem(api.CodeNotVerified, router.NotVerifiedText(l.field))
 	}
 

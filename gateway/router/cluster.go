@@ -67,8 +67,12 @@ func chooseCluster(router *Router, reports map[string]clusterReport, late bool) 
 // unheardSet returns what the settings say about a cluster whose nodes have reported nothing.
 func unheardSet(router *Router, cluster [16]byte, late bool) ViewSet {
 	topology := shard.FoundingTopology(router.Layout, peer.FoundingRoster(router.Members).Slots)
+	views := make([]shard.View, router.Layout.Shards)
+	for s := range views {
+		views[s] = shard.InitialView(router.Layout, s)
+	}
 
-	return ViewSet{Cluster: cluster, Late: late, Views: initialViews(router.Layout), Topology: topology}
+	return ViewSet{Cluster: cluster, Late: late, Views: views, Topology: topology}
 }
 
 // isChoiceChanged reports whether the result of chooseCluster differs from the old set.

@@ -85,8 +85,7 @@ func Start(c Config, members []host.Member, layout shard.Layout, source certs.So
 	router.greeting.Build = c.Build
 
 	running := map[string]int{}
-	topology := shard.FoundingTopology(layout, peer.FoundingRoster(members).Slots)
-	publishNodes(router, ViewSet{Views: initialViews(layout), Topology: topology}, running)
+	publishNodes(router, unheardSet(router, noCluster, false), running)
 
 	router.loops.Go(func() { mergeReports(router, running) })
 	router.loops.Go(func() { logOutages(router, time.Now()) })

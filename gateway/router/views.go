@@ -76,15 +76,6 @@ func publishViews(router *Router, set ViewSet, changed bool) {
 	}
 }
 
-// initialViews returns the views of a new cluster.
-func initialViews(l shard.Layout) []shard.View {
-	views := make([]shard.View, l.Shards)
-	for s := range views {
-		views[s] = shard.InitialView(l, s)
-	}
-	return views
-}
-
 // mergeReports is the loop that merges the incarnations, topologies and views that nodes report into the ViewSet. It
 // takes ownership of running, the number of running links by node name (see publishNodes).
 func mergeReports(router *Router, running map[string]int) {

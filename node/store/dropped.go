@@ -38,7 +38,8 @@ func SetCopyAside(db DB, s int, room int64) (string, error) {
 		}
 	}
 
-	path := filepath.Join(db.dir, droppedPrefix+time.Now().UTC().Format(asideTimeFormat)+"-"+familyName(s))
+	stamp := time.Now().UTC().Format(asideTimeFormat)
+	path := filepath.Join(db.dir, droppedPrefix+stamp+"-"+familyName(s))
 	if err == nil {
 		err = os.Rename(temp, path)
 	}

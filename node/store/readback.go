@@ -33,7 +33,8 @@ func OpenFlushed(db DB, s int, staged bool) (flushed DB, err error) {
 	// A compaction may remove a file after the manifest was read. Once open, the files stay readable.
 	for try := range 4 {
 		time.Sleep(time.Duration(try) * 50 * time.Millisecond)
-		if flushed, err = openFamily(db, db.dir, f.name); err != nil {
+		flushed, err = openFamily(db, db.dir, f.name)
+		if err != nil {
 			continue
 		}
 

@@ -41,7 +41,7 @@ func applyTopology(state State, numbers []uint64) (State, error) {
 }
 
 // applyLearner begins the next move of a shard, if the shard's epoch is unchanged. The receiving node becomes the
-// shard's learner. Before shard.RecoverySince, it instead replaces a backup that is out of sync and leaving immediately,
+// shard's learner. Before shard.RecoverySince, it instead replaces a backup that is out of sync and leaving at once,
 // and is then repaired like any backup (rule R37).
 func applyLearner(state State, numbers []uint64) (State, error) {
 	if len(numbers) != 3 || numbers[0] >= uint64(len(state.Views)) {
