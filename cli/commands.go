@@ -98,6 +98,7 @@ type commands struct {
 	Sink       sinkFlags        `cmd:"" help:"Publish the change feed to Kafka."`
 	Purge      purgeFlags       `cmd:"" help:"Erase deleted data from the files of all nodes."`
 	Nodes      nodesCommands    `cmd:"" help:"List, add, drain and replace nodes."`
+	AcceptLoss acceptLossFlags  `cmd:"" help:"Let shards that have lost writes continue from their best copies."`
 	Index      indexCommands    `cmd:"" help:"List, create and drop indexes and unique constraints."`
 	Aggregator aggregatorFlags  `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`
 	Version    versionFlags     `cmd:"" help:"Print the version."`

@@ -21,6 +21,7 @@ var NodeCheckNames = [...]string{"data", "views", "disk", "shards", "copies", "p
 type NodeStatus struct {
 	Founding   bool              // the new cluster has yet to create the unique constraints that it starts with
 	Waiting    string            // why the node's loops are not running yet; "" once they are
+	DiskError  bool              // a disk error is the reason for Waiting
 	Learnt     bool              // the node is a Raft member, and has learned the views since it started
 	Leader     bool              // the node knows a Raft leader
 	Silent     string            // why the node has suspended its leases, or that its disk hangs; "" if neither
@@ -33,7 +34,38 @@ type NodeStatus struct {
 	Stranded   []StrandedBackup  // the node's backups that cannot take over, although their shards have a witness
 }
 
-// Phrases in Check.Reason by which a gateway selects its advice. Released nodes send them, so they must not change.
+// Cause is the code of what keeps a node out of its cluster. The values appear in JSON.
+type Cause string
+
+// The causes.
+const (
+	CauseDiskError Cause = "disk_error" // a disk error keeps the node from starting
+	CauseReplaced  Cause = "replaced"   // another store has taken the place of the node's
+	CauseNoMember  Cause = "no_member"  // the node's store has yet to join
+)
+
+// CauseOf returns the code that a node sends beside its checks, or "" if none applies.
+func CauseOf(p NodeStatus) Cause {
+	switch {
+	case p.DiskError:
+		return CauseDiskError
+	case p.Drained:
+	case p.Replaced != "":
+		return CauseReplaced
+	case p.Joins:
+		return CauseNoMember
+	}
+
+	return ""
+}
+
+// A node cannot know which copy of a shard is the best, so its messages refer to the command that compares them.
+const (
+	CompareCopies  = `an operator must decide ("tandem status" says how)`
+	AfterComparing = `, but only as "tandem status" advises` // follows AskOperator
+)
+
+// Phrases in Check.Reason by which released gateways select their advice, so they must not change.
 const (
 	AskOperator    = "an operator must decide (node accept-loss)"
 	NoMember       = "its store is no member of the cluster yet"
@@ -61,7 +93,7 @@ type StrandedBackup struct {
 }
 
 // describeStranded describes the backups that cannot take over. The text must not contain AskOperator: gateways of
-// earlier releases react to that phrase by advising accept-loss on this node, but it must be run on the leader.
+// earlier releases react to that phrase by advising accept-loss on this node, whose copy is not corrupt.
 func describeStranded(backups []StrandedBackup) (reasons []string) {
 	shards := map[StrandedBackup][]int{}
 	for _, b := range backups {
@@ -71,7 +103,7 @@ func describeStranded(backups []StrandedBackup) (reasons []string) {
 
 	for b, list := range shards {
 		reasons = append(reasons, fmt.Sprintf("this backup %s %v from %s: %s; if the data of %[3]s is lost or corrupt, "+
-			"an operator must run node accept-loss there", CannotTakeOver, list, b.Leader, b.Reason))
+			"%[5]s", CannotTakeOver, list, b.Leader, b.Reason, CompareCopies))
 	}
 	slices.Sort(reasons)
 
@@ -102,15 +134,15 @@ func describeUnrepairable(copies []DamagedCopy) (reasons []string) {
 
 	if len(onlyCopy) > 0 {
 		reasons = append(reasons, fmt.Sprintf("%s of shards %v is on this node and is corrupt; %s",
-			OnlyCopy, onlyCopy, AskOperator))
+			OnlyCopy, onlyCopy, AskOperator+AfterComparing))
 	}
 	for _, peer := range slices.Sorted(maps.Keys(peerDown)) {
 		reasons = append(reasons, fmt.Sprintf("shards %v are corrupt on this node, and %s, which has the other replica, "+
-			"cannot be reached; if it is lost, %s", peerDown[peer], peer, AskOperator))
+			"cannot be reached; if it is lost, %s", peerDown[peer], peer, AskOperator+AfterComparing))
 	}
 	for _, peer := range slices.Sorted(maps.Keys(peerStuck)) {
 		reasons = append(reasons, fmt.Sprintf("shards %v are corrupt on this node, and %s does not serve them either; "+
-			"if its replicas are corrupt too, %s", peerStuck[peer], peer, AskOperator))
+			"if its replicas are corrupt too, %s", peerStuck[peer], peer, AskOperator+AfterComparing))
 	}
 
 	return reasons
@@ -129,7 +161,7 @@ func NodeChecks(p NodeStatus) []Check {
 		views = p.Replaced
 	case p.Joins:
 		views = NoMember + "; if its previous store led shards without a backup or witness, " + AskOperator +
-			"; if the data directories were restored from copies, use the command node recover"
+			AfterComparing + "; if the data directories were restored from copies, use the command node recover"
 	case !p.Learnt && !p.Leader:
 		views = "it has not learned who leads the shards since it started, and knows no Raft leader"
 	case !p.Learnt:

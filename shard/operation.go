@@ -22,7 +22,7 @@ func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
 	}
 
 	return fmt.Errorf("%w: %s is dead and has the only complete replica of shard %d; start it again, or else %s",
-		ErrRefused, name, s, AskOperator)
+		ErrRefused, name, s, CompareCopies)
 }
 
 // Cancel is like Undo, for a cluster below RecoverySince. That cannot extend an operation, so Cancel also refuses to

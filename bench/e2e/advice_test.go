@@ -47,11 +47,9 @@ func TestAdviceForALostLeaderWithoutBackup(t *testing.T) {
 	c.awaitAdvice("start the nodes that are dead", "an empty directory only if the data is lost")
 	c.relaunch(0)
 	c.relaunch(1)
-	c.awaitAdvice("only its former data directory had all writes", "stop db-0, run `node accept-loss")
+	c.awaitAdvice("DOWN", "if you still have the former data directory of db-0", "`tandem accept-loss --shards 0,3 --dry-run`")
 
-	c.stop(0)
-	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0]}, 0, "takes the place")
-	c.relaunch(0)
+	c.acceptLoss(0, "", "Shard 0 continues from the copy on db-1")
 	c.awaitHealthyWith(users)
 
 	if again := c.retag(lone); again == lost {
@@ -79,10 +77,8 @@ func TestAdviceForTwoLostDirectories(t *testing.T) {
 		nodeCommand(t, recoverArgs(c.dataDirs(nodes...), "--allow-loss"), 0, "shard 0 has no copy")
 		c.launchNodes()
 		if len(nodes) == 1 { // two shards have lost the data directories of both their nodes
-			c.awaitAdvice("stop db-0, run `node accept-loss")
-			c.stop(0)
-			nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0]}, 0, "takes the place")
-			c.relaunch(0)
+			c.awaitAdvice("`tandem accept-loss --shards 0,3 --dry-run`")
+			c.acceptLoss(0, "", "with exactly 0 users")
 		}
 		c.awaitHealthyWith(users)
 	}
@@ -113,7 +109,7 @@ func TestAdviceWhenEveryRaftStateIsCorrupt(t *testing.T) {
 	c.killNodes()
 	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "a new incarnation", "node accept-loss --data")
 	c.launchNodes()
-	c.awaitAdvice("the only whole copy", "To continue with what can be read")
+	c.awaitAdvice("the only whole copy", "run `node accept-loss --data DIR --shards ")
 
 	c.killNodes()
 	for _, dir := range c.dataDirs() {
@@ -134,7 +130,7 @@ func TestAdviceWhenBothCopiesAreCorrupt(t *testing.T) {
 		corruptTables(t, dir, func(int64) int64 { return 20 })
 	}
 	c.launchNodes()
-	c.awaitAdvice("does not serve them either", "--shards N,...")
+	c.awaitAdvice("does not serve them either", "run `node accept-loss --data DIR --shards ")
 
 	c.stop(1)
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[1], "--shards", "0,3"}, 0, "the loss is accepted")
@@ -154,7 +150,8 @@ func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
 	c.wipe(1)
 	c.relaunch(0)
 	c.relaunch(2)
-	c.awaitAdvice("shards [0 3] are corrupt on this node", "If that is lost", "--shards N,...")
+	c.awaitAdvice("shards [0 3] are corrupt on this node",
+		"start db-1 with its data; only if that is gone for good, stop db-0, run `node accept-loss --data DIR --shards 0,3")
 
 	c.stop(0)
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0], "--shards", "0,3"}, 0, "the loss is accepted")

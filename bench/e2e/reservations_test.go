@@ -159,9 +159,9 @@ func TestReservationsAreCheckedAfterALostStore(t *testing.T) {
 	c.wipe(0)
 	c.relaunch(0)
 	c.relaunch(1)
-	c.awaitAdvice("stop db-0, run `node accept-loss")
+	c.awaitAdvice("`tandem accept-loss --shards 0,3 --dry-run`")
 
-	c.stop(0)
+	c.stop(0) // the offline command of earlier releases works too
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0]}, 0, "takes the place")
 	c.relaunch(0)
 	c.resolveAfterLoss(append(c.usersOf(users[20:], 1, 2), users[:20]...), heir)

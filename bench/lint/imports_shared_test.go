@@ -4,7 +4,7 @@ package lint
 var sharedRows = map[string]row{
 	"wire":          {},
 	"wire/textfile": {},
-	"wire/textapi":  {},
+	"wire/textapi":  {imports: []string{"shard"}},
 	"wire/host":     {},
 	"wire/proc":     {imports: []string{"wire/host", "wire/textfile"}},
 	"wire/certs":    {imports: []string{"wire/host", "wire/textfile", "shard"}},

@@ -141,3 +141,19 @@ func EnabledIndexes(c Client) (names []string, err error) {
 
 	return names, nil
 }
+
+// AcceptLoss compares the copies of the shards that have lost writes, and lets them continue from the best ones. It
+// never retries, because a second response would not report what the first request gave up.
+func AcceptLoss(c Client, loss api.LossRequest) (api.LossResult, error) {
+	var result api.LossResult
+
+	got, err := send(c, request{method: http.MethodPost, path: api.LossPath, body: loss, once: true})
+	switch {
+	case StatusOf(err) == http.StatusNotFound:
+		err = errors.New("the gateway's release cannot compare copies; upgrade it")
+	case err == nil && (json.Unmarshal(got.body, &result) != nil || result.Shards == nil):
+		err = errors.New("the response is not a comparison of copies; check the gateway's URL")
+	}
+
+	return result, err
+}

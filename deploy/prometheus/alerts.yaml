@@ -44,7 +44,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "shard {{ $labels.shard }} is not served"
-          action: "Run tandem status. If two nodes are dead, start one. If a replica is corrupt, see node accept-loss."
+          action: "Run tandem status. If two nodes are dead, start one. If data is lost, see tandem accept-loss."
       - alert: TandemUnderReplicated
         expr: max by (node) (tandem_shards_under_replicated) > 0
         for: 5m

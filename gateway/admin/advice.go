@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,11 +21,6 @@ const (
 	replacedAdvice = "stop the node whose store (data directory) was replaced, move its data directory away, and " +
 		"start it with an empty one; if that node was drained, just stop it"
 
-	// notListed is the text with which shard.Fits rejects a node that was drained or has not been added. Only nodes of
-	// earlier releases fail a check because a new node is waiting.
-	notListed       = "is not one of the cluster's nodes"
-	notListedAdvice = "if that node was drained, stop it; if it is new, add it with `tandem nodes add`"
-
 	layoutAdvice = "use the same --nodes, --shards and --cluster on both sides; a data directory keeps the values of " +
 		"its first start, so a node that started with wrong ones also needs an empty directory"
 )
@@ -36,7 +32,7 @@ var checkActions = map[string]string{
 	"views":  "make sure that more than half of the nodes run and can reach each other",
 	"disk":   "check how full the disk is and what else uses it; replace it if it is failing",
 	"shards": "fix the other problems listed here, then wait for the node to catch up",
-	"copies": "bring back the node with the other replica",
+	"copies": "start any dead node with its data; if a shard stays unserved, follow the advice for it",
 	"peers":  "check the logs of both sides, which name the mismatch",
 }
 
@@ -53,7 +49,8 @@ var mismatchActions = []struct {
 	{shard.OtherIncarnation, "restart the node that has another cluster's data, using its own directory or an empty " +
 		"one; for a gateway, check --incarnation"},
 	{shard.OtherLease, "restart the node whose --lease or --grace differs, using the values of the others"},
-	{shard.OtherName, "check --name, and the addresses in --nodes, on both sides"},
+	{shard.OtherName, "check --name, and the addresses in --nodes, on both sides; stop a node that was drained, " +
+		"and add a new one with `tandem nodes add`"},
 	{shard.OtherCertificate, "give each side a valid certificate for this cluster and its role and name " +
 		"(see `node certs`)"},
 	{shard.OtherStore, replacedAdvice},
@@ -89,11 +86,8 @@ func isMajorityLost(nodes []api.NodeOverview) bool {
 		}
 
 		voters++
-		for _, c := range n.FailingChecks {
-			nonMember := strings.Contains(c.Reason, shard.NoMember) || strings.Contains(c.Reason, shard.StoreReplaced)
-			if c.Name == "views" && nonMember {
-				nonMembers++
-			}
+		if n.Cause == shard.CauseNoMember || n.Cause == shard.CauseReplaced {
+			nonMembers++
 		}
 	}
 
@@ -101,67 +95,57 @@ func isMajorityLost(nodes []api.NodeOverview) bool {
 }
 
 // checkAction returns the advice for a failing check of a node. down says whether any shard is unserved.
-func checkAction(o *api.Overview, node string, c api.CheckResult, majorityLost, down bool) string {
-	nonMember := strings.Contains(c.Reason, shard.NoMember) || strings.Contains(c.Reason, shard.StoreReplaced)
-	ledWithoutBackup := slices.ContainsFunc(o.Shards, func(s api.ShardOverview) bool {
-		return s.Leader == node && !s.InSync && (s.Witness == "" || s.NoTakeover != "")
-	})
-	ledWithWitness := slices.ContainsFunc(o.Shards, func(s api.ShardOverview) bool {
-		return s.Leader == node && s.Witness != ""
-	})
-	acceptLoss := "stop " + node + ", run `node accept-loss --data DIR --dry-run` on its directory, run it again " +
-		"without --dry-run, and start it"
+func checkAction(n api.NodeOverview, check string, majorityLost, down bool) string {
+	nonMember := check == "views" && (n.Cause == shard.CauseNoMember || n.Cause == shard.CauseReplaced)
+	rejectsStore := check == "peers" && slices.Contains(n.Mismatches, shard.OtherStore)
 
 	switch {
-	case strings.Contains(c.Reason, shard.StartRetried):
-		return "free up space on the disk of " + node + ", or repair it, and keep the data directory as it is; the " +
+	case n.Cause == shard.CauseDiskError:
+		return "free up space on the disk of " + n.Name + ", or repair it, and keep the data directory as it is; the " +
 			"node retries by itself"
-	case majorityLost && down && (nonMember || c.Name == "views" || c.Name == "shards"):
+	case majorityLost && down && (check == "views" || check == "shards" || rejectsStore):
 		return "recover the cluster as described above"
-	case majorityLost && nonMember:
+	case majorityLost && (nonMember || rejectsStore):
 		return lostMajorityAdvice
-	case strings.Contains(c.Reason, shard.StoreReplaced):
+	case nonMember && n.Cause == shard.CauseReplaced:
 		return replacedAdvice
-	case nonMember && ledWithoutBackup:
-		return "only its former data directory had all writes of some shards. If you still have that directory, " +
-			"start the node with it. If you restored it from a copy and the node has set it aside, " + recoverAdvice +
-			". To give up those writes, " + acceptLoss
-	case nonMember && ledWithWitness:
-		return "wait: it joins once the backup replicas have taken over its shards; they and their witnesses must be running"
+	case nonMember && down:
+		return "follow the advice above; it joins once other nodes lead its shards"
 	case nonMember:
 		return "wait: it joins once more than half of the nodes run with their data and can reach each other"
-	case strings.Contains(c.Reason, shard.OnlyCopy):
-		return "the other replica is missing writes, so it cannot help. To continue with what can be read, " + acceptLoss
-	case strings.Contains(c.Reason, shard.CannotTakeOver) && !strings.Contains(c.Reason, shard.AskOperator):
-		return "bring back the leader named here, with its data; do not accept a loss on " + node
-	case strings.Contains(c.Reason, shard.AskOperator):
-		return "bring back the node with the other replica. If that is lost, or is corrupt too and has less data, " +
-			"stop " + node + ", run `node accept-loss --data DIR --shards N,... --dry-run` with the shards named here, " +
-			"run it again without --dry-run, and start it"
 	}
 
 	var actions []string
-	unlisted := strings.Count(c.Reason, notListed)
-	if unlisted > 0 {
-		actions = append(actions, notListedAdvice)
-	}
 	for _, m := range mismatchActions {
-		if m.mismatch == shard.OtherName && strings.Count(c.Reason, ": "+string(m.mismatch)+": ") <= unlisted {
-			continue
-		}
-		if strings.Contains(c.Reason, ": "+string(m.mismatch)+": ") && !slices.Contains(actions, m.action) {
+		if check == "peers" && slices.Contains(n.Mismatches, m.mismatch) && !slices.Contains(actions, m.action) {
 			actions = append(actions, m.action)
 		}
 	}
-	if c.Name == "peers" && len(actions) > 0 {
-		return strings.Join(actions, "; ")
+
+	return cmp.Or(strings.Join(actions, "; "), checkActions[check])
+}
+
+// removalAction says how to do without a node. ring has the nodes that remain after any running operation.
+func removalAction(node string, ring []string) string {
+	const replace = "`tandem nodes replace %[1]s NAME=HOST:PORT` with a new node"
+
+	switch {
+	case !slices.Contains(ring, node):
+		return "wait until its replicas have been rebuilt on other nodes"
+	case len(ring) > shard.MinNodes:
+		return fmt.Sprintf("run `tandem nodes drain %[1]s`, or "+replace, node)
 	}
 
-	return checkActions[c.Name]
+	return fmt.Sprintf("run "+replace, node)
+}
+
+// noRoomAction returns the advice for a node that is too full to be repaired.
+func noRoomAction(node string, ring []string) string {
+	return "free up space on " + node + ", and the repair continues by itself; if you cannot, " + removalAction(node, ring)
 }
 
 // nodeAction returns the advice for a node that is not live. down says whether any shard is unserved.
-func nodeAction(n api.NodeOverview, down bool) string {
+func nodeAction(n api.NodeOverview, ring []string, down bool) string {
 	const restart = "see its log for the cause, and start it again with its data; use an empty directory only if the " +
 		"data is lost"
 
@@ -175,20 +159,24 @@ func nodeAction(n api.NodeOverview, down bool) string {
 	case n.Membership == shard.SlotStatusNames[shard.SlotLeaving]:
 		return "it is being drained, so wait until its replicas have been rebuilt on other nodes, or start it again"
 	}
-	return restart + "; its shards lack a replica until then"
+	return restart + ". If its machine is gone for good, " + removalAction(n.Name, ring)
 }
 
 // unservedAction returns the advice for shards that no node serves.
-func unservedAction(nodes []api.NodeOverview, majorityLost bool) string {
-	const noRecovery = "; a failover would have finished by now, so this will not resolve itself"
-
-	switch {
-	case majorityLost:
+func unservedAction(nodes []api.NodeOverview, copies CopySurvey, majorityLost bool) string {
+	if majorityLost {
 		return lostMajorityAdvice
-	case slices.ContainsFunc(nodes, func(n api.NodeOverview) bool { return n.State == stateDead }):
-		return "start the nodes that are dead" + noRecovery
 	}
-	return "follow the advice for the nodes below" + noRecovery
+
+	action := "follow the advice below"
+	if slices.ContainsFunc(nodes, func(n api.NodeOverview) bool { return n.State == stateDead }) {
+		action = "start the nodes that are dead"
+	}
+	if copies.Latest == nil {
+		return action + "; " + CopySilence(copies)
+	}
+
+	return action + "; a failover would have finished by now, so this will not resolve itself"
 }
 
 // divergenceAction returns the advice for a shard whose replicas differ. While the cluster runs, the operator may

@@ -24,7 +24,7 @@ func TestConstraintsInTheOverview(t *testing.T) {
 	} {
 		reports := []nodeReport{{}, {Unique: textapi.UniqueList{Revision: 1, Constraints: []textapi.Constraint{c.Constraint}}}}
 		o := api.Overview{Unique: overviewConstraints(reports, make([]api.ShardOverview, 2))}
-		health, findings := diagnose(&o)
+		health, findings := diagnose(&o, CopySurvey{}, nil)
 
 		if (health == api.HealthOK) != (c.finding == "") || c.finding != "" && !strings.Contains(findings[0].What, c.finding) {
 			t.Errorf("%+v: got %s and %+v, want %q", c.Constraint, health, findings, c.finding)

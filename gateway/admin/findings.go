@@ -13,17 +13,22 @@ import (
 // minFreeDisk is the fraction of a node's disk that must be free; less is reported as a problem.
 const minFreeDisk = 0.1
 
-// diagnose returns the health of the cluster and its problems, most severe first.
-func diagnose(o *api.Overview) (health string, findings []api.Finding) {
+// diagnose returns the health of the cluster and its problems, most severe first. The survey and its verdicts are
+// needed only while a shard is down.
+func diagnose(o *api.Overview, copies CopySurvey, verdicts []Verdict) (health string, findings []api.Finding) {
 	health = api.HealthOK
 	findings = []api.Finding{}
 	majorityLost := isMajorityLost(o.Nodes)
 
-	var unserved []string
+	var unserved []int
+	var complete []api.ShardOverview    // the unserved shards that are not known to lack writes
 	oneReplica := map[string][]string{} // shards with neither a backup in sync nor a witness, by leader
 	for _, s := range o.Shards {
-		if !s.Served && !s.Moving {
-			unserved = append(unserved, strconv.Itoa(s.Shard))
+		if isDown(s) {
+			unserved = append(unserved, s.Shard)
+			if !slices.ContainsFunc(verdicts, func(v Verdict) bool { return v.Shard == s.Shard }) {
+				complete = append(complete, s)
+			}
 		} else if s.Served && !s.InSync && s.Witness == "" {
 			oneReplica[s.Leader] = append(oneReplica[s.Leader], strconv.Itoa(s.Shard))
 		}
@@ -33,10 +38,11 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 		health = api.HealthDown
 		findings = append(findings, api.Finding{
 			Severity: api.HealthDown,
-			What:     "no node serves shards " + strings.Join(unserved, " "),
-			Action:   unservedAction(o.Nodes, majorityLost),
+			What:     "no node serves shards " + strings.Trim(fmt.Sprint(unserved), "[]"),
+			Action:   unservedAction(o.Nodes, copies, majorityLost),
 		})
-		findings = append(findings, unservedWitnessFindings(groupWitnessed(o.Shards, false))...)
+		findings = append(findings, lossFindings(copies, verdicts, unserved)...)
+		findings = append(findings, unservedWitnessFindings(groupWitnessed(complete, false))...)
 	}
 
 	for _, s := range o.Shards {
@@ -53,10 +59,10 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 		}
 
 		if n.State != stateLive && n.State != stateStandby {
-			findings = append(findings, degraded(n.Name+" is "+n.State+": "+n.Reason, nodeAction(n, down)))
+			findings = append(findings, degraded(n.Name+" is "+n.State+": "+n.Reason, nodeAction(n, o.Ring, down)))
 		}
 		for _, check := range n.FailingChecks {
-			action := checkAction(o, n.Name, check, majorityLost, down)
+			action := checkAction(n, check.Name, majorityLost, down)
 			findings = append(findings, degraded(n.Name+": "+check.Name+": "+check.Reason, action))
 		}
 		if n.Disk.Size > 0 && float64(n.Disk.Free) < minFreeDisk*float64(n.Disk.Size) {
@@ -67,7 +73,7 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 		findings = append(findings, clockFindings(n.Name, n.ClockSkew)...)
 		if n.Repair.NoRoom != "" {
 			findings = append(findings, degraded("the repair of "+n.Name+" is waiting, because "+n.Repair.NoRoom,
-				"free up space on "+n.Name+"; the repair then continues by itself"))
+				noRoomAction(n.Name, o.Ring)))
 		}
 
 		if n.Build != "" && !slices.Contains(builds, n.Build) {
@@ -97,6 +103,8 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 	}
 	return health, findings
 }
+
+func isDown(s api.ShardOverview) bool { return !s.Served && !s.Moving }
 
 func degraded(what, action string) api.Finding {
 	return api.Finding{Severity: api.HealthDegraded, What: what, Action: action}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"tandem/cli"
 	"tandem/gateway/api"
 	"tandem/gateway/metrics"
+	"tandem/gateway/router"
 	"tandem/shard"
 )
 
@@ -20,6 +22,7 @@ func TestDiagnose(t *testing.T) {
 	wiped, replaced := live("db-1"), live("db-1")
 	wiped.FailingChecks = []api.CheckResult{{Name: "views", Reason: shard.NoMember + "; " + shard.AskOperator}}
 	replaced.FailingChecks = []api.CheckResult{{Name: "peers", Reason: "node db-2: store: " + shard.StoreReplaced + " of store 1"}}
+	wiped.Cause, replaced.Mismatches = shard.CauseNoMember, []shard.Misfit{shard.OtherStore}
 	dead, newer, full := api.NodeOverview{Name: "db-1", State: "dead", Reason: "refused"}, live("db-1"), live("db-1")
 	newer.Build, full.Disk = "v2", api.DiskStatus{Free: 1 << 20, Size: 1 << 30}
 	cramped := live("db-1")
@@ -37,16 +40,17 @@ func TestDiagnose(t *testing.T) {
 		{dead, alone, api.HealthDegraded, []string{"db-1 is dead: refused", "start it again", "one replica, on db-0: 3",
 			"db-1  dead   0      0      -  "}},
 		{dead, unserved, api.HealthDown, []string{"no node serves shards 3", "start the nodes that are dead"}},
-		{wiped, unserved, api.HealthDown, []string{"no node serves shards 3", "advice for the nodes below", "wait: it joins"}},
+		{wiped, unserved, api.HealthDown, []string{"no node serves shards 3", "advice below", "it joins once"}},
 		{replaced, served, api.HealthDegraded, []string{"move its data directory away"}},
-		{corrupt, served, api.HealthDegraded, []string{"only whole copy", "accept-loss"}},
+		{corrupt, served, api.HealthDegraded, []string{"only whole copy", "start any dead node"}},
 		{newer, served, api.HealthDegraded, []string{"v1; v2", "upgrade"}},
 		{full, served, api.HealthDegraded, []string{"1 MiB left"}},
-		{cramped, alone, api.HealthDegraded, []string{"repair of db-1 is waiting", "7 MiB more", "free up space on db-1"}},
+		{cramped, alone, api.HealthDegraded, []string{"repair of db-1 is waiting", "7 MiB more", "free up space on db-1",
+			"tandem nodes replace db-1 "}},
 	} {
 		o := api.Overview{Nodes: []api.NodeOverview{live("db-0"), c.node, live("db-2")},
-			Shards: []api.ShardOverview{c.shard}}
-		o.Health, o.Findings = diagnose(&o)
+			Shards: []api.ShardOverview{c.shard}, Ring: []string{"db-0", "db-1", "db-2"}}
+		o.Health, o.Findings = diagnose(&o, CopySurvey{}, nil)
 
 		text := strings.Builder{}
 		cli.PrintStatus(&text, o)
@@ -73,7 +77,7 @@ func TestLeaderChangeIsNotAFinding(t *testing.T) {
 		{3 * time.Second, false, api.HealthOK}} {
 		o := api.Overview{At: began.Add(c.after), Shards: []api.ShardOverview{{Shard: 3, InSync: true, Served: c.served}}}
 		unservedSince = markMoving(&o, unservedSince)
-		o.Health, _ = diagnose(&o)
+		o.Health, _ = diagnose(&o, CopySurvey{}, nil)
 		if o.Health != c.health {
 			t.Errorf("after %v: got health %s, want %s", c.after, o.Health, c.health)
 		}
@@ -119,55 +123,72 @@ func TestEventsThatMayFillTheDiskAreReported(t *testing.T) {
 
 		node := api.NodeOverview{Name: "db-0", State: stateLive, Disk: api.DiskStatus{Free: 500, Size: 1000},
 			Events: status.Events.EventSpace}
-		_, findings := diagnose(&api.Overview{Nodes: []api.NodeOverview{node}})
+		_, findings := diagnose(&api.Overview{Nodes: []api.NodeOverview{node}}, CopySurvey{}, nil)
 		if got := len(findings) == 1 && strings.Contains(findings[0].What, "retained events"); got != want {
 			t.Errorf("%s: got findings %v, want a warning: %v", events, findings, want)
 		}
 	}
 }
 
-// The test takes its reasons from shard.NodeChecks, so it fails if the advice no longer recognizes the wording that
-// nodes use.
+// A node gets the same advice for its codes as one of an earlier release does for its phrases.
 func TestAdviceMatchesReason(t *testing.T) {
 	rejected := func(in shard.Misfit) shard.NodeStatus {
 		return shard.NodeStatus{Learnt: true, Refused: map[string]string{"node db-2": string(in) + ": details"}}
 	}
-	corrupt := func(c shard.DamagedCopy) shard.NodeStatus {
-		return shard.NodeStatus{Learnt: true, Damaged: []shard.DamagedCopy{c}}
-	}
 
 	for want, c := range map[string]struct {
 		status shard.NodeStatus
-		leader string // leader of the only shard, which has one replica
-		nodes  int    // how many of the three nodes have this status
+		nodes  int // how many of the three nodes have this status
 	}{
-		"wait: it joins":                  {shard.NodeStatus{Joins: true}, "db-2", 1},
-		"only its former data directory":  {shard.NodeStatus{Joins: true}, "db-0", 1},
-		"half of the nodes or more":       {shard.NodeStatus{Joins: true}, "db-2", 2},
-		"so it cannot help":               {corrupt(shard.DamagedCopy{Leads: true}), "db-0", 1},
-		"--shards N,...":                  {corrupt(shard.DamagedCopy{InSync: true}), "db-2", 1},
-		"do not accept a loss on db-0":    {shard.NodeStatus{Learnt: true, Stranded: []shard.StrandedBackup{{}}}, "db-2", 1},
-		"upgrade the older side":          {rejected(shard.OtherVersion), "db-2", 1},
-		"also needs an empty directory":   {rejected(shard.OtherRing), "db-2", 1},
-		"another cluster's data":          {rejected(shard.OtherIncarnation), "db-2", 1},
-		"--lease or --grace":              {rejected(shard.OtherLease), "db-2", 1},
-		"check --name":                    {rejected(shard.OtherName), "db-2", 1},
-		"a valid certificate":             {rejected(shard.OtherCertificate), "db-2", 1},
-		"more than half of the nodes run": {shard.NodeStatus{}, "db-2", 3},
+		"wait: it joins":                  {shard.NodeStatus{Joins: true}, 1},
+		"keep the data directory":         {shard.NodeStatus{Waiting: shard.StartRetried, DiskError: true}, 1},
+		"move its data directory away":    {shard.NodeStatus{Replaced: shard.StoreReplaced}, 1},
+		"half of the nodes or more":       {shard.NodeStatus{Joins: true}, 2},
+		"start any dead node":             {shard.NodeStatus{Learnt: true, Damaged: []shard.DamagedCopy{{Leads: true}}}, 1},
+		"upgrade the older side":          {rejected(shard.OtherVersion), 1},
+		"also needs an empty directory":   {rejected(shard.OtherRing), 1},
+		"another cluster's data":          {rejected(shard.OtherIncarnation), 1},
+		"--lease or --grace":              {rejected(shard.OtherLease), 1},
+		"stop a node that was drained":    {rejected(shard.OtherName), 1},
+		"check --name":                    {rejected(shard.OtherName), 1},
+		"a valid certificate":             {rejected(shard.OtherCertificate), 1},
+		"more than half of the nodes run": {shard.NodeStatus{}, 3},
 	} {
-		o := api.Overview{Nodes: []api.NodeOverview{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}},
-			Shards: []api.ShardOverview{{Leader: c.leader}}}
-		for i := range c.nodes {
-			for _, check := range shard.NodeChecks(c.status) {
-				if check.Reason != "" {
-					o.Nodes[i].FailingChecks = append(o.Nodes[i].FailingChecks, api.CheckResult{Name: check.Name, Reason: check.Reason})
-				}
+		released := nodeStatus{Refused: c.status.Refused}
+		coded := nodeStatus{Refused: c.status.Refused, Cause: new(shard.CauseOf(c.status))}
+		for _, check := range shard.NodeChecks(c.status) {
+			if check.Reason != "" {
+				released.Checks = append(released.Checks, api.CheckResult{Name: check.Name, Reason: check.Reason})
+				coded.Checks = append(coded.Checks, api.CheckResult{Name: check.Name, Reason: "reworded"})
 			}
 		}
 
-		got := checkAction(&o, "db-0", o.Nodes[0].FailingChecks[0], isMajorityLost(o.Nodes), false)
-		if !strings.Contains(got, want) {
-			t.Errorf("%+v: got advice %q, want it to contain %q", c, got, want)
+		for _, status := range []nodeStatus{released, coded} {
+			set, reports := &router.ViewSet{}, make([]nodeReport, 3)
+			set.Topology.Slots = slices.Repeat([]shard.Slot{{Status: shard.SlotActive}}, 3)
+			for i := range c.nodes {
+				reports[i].Status = status
+			}
+
+			nodes := describeNodes(set, make([]api.NodeHealth, 3), reports)
+			check := nodes[0].FailingChecks[0]
+			got := checkAction(nodes[0], check.Name, isMajorityLost(nodes), false)
+			if !strings.Contains(got, want) || strings.Contains(check.Reason+got, "accept-loss") {
+				t.Errorf("%q: got advice %q, want %q and no loss", check.Reason, got, want)
+			}
+		}
+	}
+}
+
+func TestAConnectedLeaderNeedNotServe(t *testing.T) {
+	set := &router.ViewSet{Nodes: make([]router.Node, 2), Views: []shard.View{{Backup: 1, InSync: true}}}
+	for name, leader := range map[string]nodeReport{
+		"no replica":    {},
+		"a new store":   {Status: nodeStatus{Cause: new(shard.CauseNoMember)}, Shards: []replicaStatus{{Role: "leader"}}},
+		"a former role": {Shards: []replicaStatus{{Role: "backup", Stalled: true}}},
+	} {
+		if describeShards(set, []api.NodeHealth{{Up: true}}, []nodeReport{leader, {}})[0].Served {
+			t.Errorf("%s: the shard counts as served", name)
 		}
 	}
 }

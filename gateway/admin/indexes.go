@@ -87,7 +87,7 @@ func queryIndexes(cluster Cluster, slot shard.Slot, sample bool, adding string) 
 	}
 
 	switch reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name)); {
-	case err != nil && strings.Contains(err.Error(), unknownCommand):
+	case errors.Is(err, errUnknownCommand):
 		r.err = errors.New("its release has no indexes; upgrade it")
 	case err != nil:
 		r.err = err

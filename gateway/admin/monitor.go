@@ -101,7 +101,12 @@ func runMonitor(monitor *Monitor) {
 		unservedSince = markMoving(&overview, unservedSince)
 		samples = addSample(samples, monitor.metrics, overview.At)
 		overview.Operations = operationRates(samples[0], samples[len(samples)-1])
-		overview.Health, overview.Findings = diagnose(&overview)
+
+		var copies CopySurvey
+		if slices.ContainsFunc(overview.Shards, isDown) {
+			copies = SurveyCopies(Cluster{monitor.router, monitor.certs})
+		}
+		overview.Health, overview.Findings = diagnose(&overview, copies, JudgeCopies(copies))
 
 		// A node in trouble would delay the survey, and with it the overview.
 		if !slices.ContainsFunc(overview.Nodes, func(n api.NodeOverview) bool { return n.State != stateLive }) {

@@ -97,6 +97,7 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 			Events:        report.Status.Events.EventSpace,
 			FailingChecks: []api.CheckResult{},
 			OneReplica:    report.Status.OneReplica,
+			Cause:         causeOf(report.Status),
 		}
 		if slot.Status != shard.SlotActive {
 			n.Membership = shard.SlotStatusNames[slot.Status]
@@ -104,8 +105,14 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 		if report.Status.Started {
 			n.EventRetention = cmp.Or(report.Status.Events.Retention, api.NoRetention)
 		}
+		for _, rejection := range report.Status.Refused {
+			if code, _, _ := strings.Cut(rejection, ":"); !shard.AwaitsAdd(rejection) {
+				n.Mismatches = append(n.Mismatches, shard.Misfit(code))
+			}
+		}
 		for _, check := range report.Status.Checks {
 			if !check.OK {
+				check.Reason = withoutOfflineAdvice(check.Reason)
 				n.FailingChecks = append(n.FailingChecks, check)
 			}
 			if !check.OK && check.Name == "data" {
@@ -141,7 +148,7 @@ func markStandby(n *api.NodeOverview, link api.NodeHealth) {
 	leaving := n.Membership == shard.SlotStatusNames[shard.SlotLeaving]
 	n.FailingChecks = slices.DeleteFunc(n.FailingChecks, func(c api.CheckResult) bool {
 		expected := c.Name == "data" || c.Name == "views" || c.Name == "shards"
-		return leaving || expected && !strings.Contains(c.Reason, shard.StartRetried)
+		return leaving || (expected && n.Cause != shard.CauseDiskError)
 	})
 
 	switch {
@@ -194,23 +201,21 @@ func describeShards(set *router.ViewSet, links []api.NodeHealth, reports []nodeR
 			s.Learner = set.Nodes[learner].Name
 		}
 
-		for _, replica := range reports[v.Leader].Shards {
-			if replica.Shard != i {
-				continue
+		leader := reports[v.Leader]
+		at := slices.IndexFunc(leader.Shards, func(r replicaStatus) bool { return r.Shard == i && r.Role != "learner" })
+		switch cause := causeOf(leader.Status); {
+		case cause == shard.CauseNoMember, cause == shard.CauseReplaced:
+			s.Served, s.Reason = false, "the store of "+s.Leader+" is not a member of the cluster"
+		case at >= 0: // if the view is outdated and this is the backup by now, it relays requests
+			replica := leader.Shards[at]
+			s.Served = s.Served && !replica.Stalled && replica.Role != "unknown"
+			s.Reason = replica.Error
+			if replica.Role == "leader" {
+				s.LSN, s.Lag = replica.LSN, replica.Lag
+				s.Users, s.UsersUnknown = replica.Users, false
 			}
-
-			switch replica.Role {
-			case "leader":
-				s.LSN = replica.LSN
-				s.Lag = replica.Lag
-				s.Users = replica.Users
-				s.UsersUnknown = false
-				s.Served = s.Served && !replica.Stalled
-				s.Reason = replica.Error
-			case "unknown": // the node has not learned the views since it started
-				s.Served = false
-				s.Reason = replica.Error
-			}
+		case leader.Err == nil && s.Served:
+			s.Served, s.Reason = false, s.Leader+" has no replica of the shard"
 		}
 
 		// Either replica may have the result of the last scrub, which compares the two.
@@ -254,7 +259,7 @@ func addRepairProgress(n *api.NodeOverview, shards []api.ShardOverview, reports 
 					n.Repair.Snapshots++
 					toGo = repair.ToGo
 				}
-				if strings.HasPrefix(repair.Waits, shard.NoRoomToStage) {
+				if lacksRoom(repair) {
 					n.Repair.NoRoom = repair.Waits
 				}
 			}

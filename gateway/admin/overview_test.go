@@ -131,7 +131,7 @@ func TestNodesWithoutReplicasRaiseOnlyRealAlarms(t *testing.T) {
 		n := api.NodeOverview{Name: "db-3", Membership: c.membership, State: c.state, FailingChecks: c.checks}
 		markStandby(&n, api.NodeHealth{Mismatch: c.mismatch})
 
-		health, findings := diagnose(&api.Overview{Nodes: []api.NodeOverview{{Name: "db-0", State: stateLive}, n}})
+		health, findings := diagnose(&api.Overview{Nodes: []api.NodeOverview{{Name: "db-0", State: stateLive}, n}}, CopySurvey{}, nil)
 		if health != c.want || n.State == stateStandby != (c.want == api.HealthOK) {
 			t.Errorf("%s: got state %s and findings %+v, want health %s", name, n.State, findings, c.want)
 		}
@@ -169,19 +169,5 @@ func TestEachWaitingNodeGetsOneHint(t *testing.T) {
 	got := waitingNodeHints([]shard.Slot{{Name: "added", Status: shard.SlotJoining}}, []nodeReport{report, report})
 	if len(got) != 1 || !strings.Contains(got[0], "tandem nodes add db-3=") {
 		t.Errorf("got %q, want only the command that adds db-3", got)
-	}
-}
-
-func TestAdviceForANodeThatIsNotListed(t *testing.T) {
-	mine := shard.Greeting{Role: shard.RoleNode, Name: "db-0"}
-	mismatch, text := shard.Fits(mine, shard.Greeting{Role: shard.RoleNode, Name: "db-3", Ring: shard.JoiningRing}, "")
-	check := api.CheckResult{Name: "peers", Reason: "node db-3: " + string(mismatch) + ": " + text}
-	if got := checkAction(&api.Overview{}, "db-0", check, false, false); got != notListedAdvice {
-		t.Errorf("got the advice %q for %q", got, check.Reason)
-	}
-
-	check.Reason += "; node db-1: name: expected the node db-1 at that address"
-	if got := checkAction(&api.Overview{}, "db-0", check, false, false); !strings.Contains(got, "check --name") {
-		t.Errorf("got the advice %q for %q", got, check.Reason)
 	}
 }

@@ -23,14 +23,14 @@ import (
 const (
 	queryTimeout  = 400 * time.Millisecond // how long a node may take to accept a connection, and then to respond
 	changeTimeout = textapi.ChangeTimeout + surveyTimeout
-
-	unknownCommand = "unknown command" // begins a node's rejection of a command that its release lacks
 )
 
 // The errors after which a node has certainly not run a command.
 var (
 	errNotSent  = errors.New("cannot connect")
 	errRejected = errors.New("the node rejects the request")
+
+	errUnknownCommand = fmt.Errorf("%w: unknown command", errRejected)
 )
 
 // Cluster is what is needed to reach the nodes' text ports.
@@ -84,8 +84,11 @@ func exchange(cluster Cluster, route peer.Route, timeout time.Duration, commands
 
 		var rejection struct{ Error, Code string }
 		_ = json.Unmarshal(line, &rejection) // fails for an array, which is no rejection
-		predatesConstraints := command == listConstraints && strings.HasPrefix(rejection.Error, unknownCommand)
-		if rejection.Error != "" && rejection.Code == "" && !predatesConstraints {
+		switch unknown := lacksCommand(rejection.Error); {
+		case unknown && command == listConstraints: // such a release has no constraints
+		case unknown:
+			return i, fmt.Errorf("%w %q", errUnknownCommand, strings.Fields(command)[0])
+		case rejection.Error != "" && rejection.Code == "":
 			return i, fmt.Errorf("%w: %s", errRejected, rejection.Error)
 		}
 		if err := json.Unmarshal(line, responses[i]); err != nil {
@@ -129,12 +132,13 @@ type nodeStatus struct {
 	Ready        bool
 	Build        string
 	Leads, Backs int
+	Cause        *shard.Cause // nil if the node runs a release that does not report it
 	Checks       []api.CheckResult
 	Disk         api.DiskStatus
 	TLS          struct{ Open string } // what unauthenticated clients could do to the node
 	OneReplica   *api.OneReplicaStatus // nil if the node runs a release that does not report it
 	Witness      struct{ Shards []suffixStatus }
-	Refused      map[string]string // by the peer's role and name: why its handshake is being rejected
+	Refused      map[string]string // by the peer's role and name: the mismatch's code, a colon, and a text
 	Settings     map[string]string // by flag: those that should be the same on every node
 	Events       struct {          // absent if the node keeps no events, or is still starting
 		Retention string

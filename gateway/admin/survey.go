@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"time"
 
 	"tandem/gateway/router"
@@ -186,7 +185,7 @@ func NodeSilence(survey NodeSurvey) string {
 		if r.err != nil {
 			reason = r.err.Error()
 		}
-		if strings.HasPrefix(reason, unknownCommand) {
+		if lacksCommand(reason) {
 			reason = "its release cannot add, drain or replace nodes; upgrade it"
 		}
 		text += "; " + r.route.Name + ": " + reason

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"tandem/gateway/api"
 	"tandem/gateway/router"
@@ -104,18 +103,15 @@ func unservedWitnessFindings(groups []witnessGroup) (findings []api.Finding) {
 		switch {
 		case g.NoTakeover != "":
 			f.What = fmt.Sprintf("%s cannot take over shards %s from %s: %s", g.Backup, g.numbers, g.Leader, g.NoTakeover)
-			f.Action = fmt.Sprintf("start %s with its data. If the data is lost or corrupt, stop %[1]s, run "+
-				"`node accept-loss --data DIR --dry-run` on its directory, run it again without --dry-run, and start it",
-				g.Leader)
-		case strings.Contains(g.Reason, "the witness "+g.Witness+" is not ready"): // see replica.NotServing
+			f.Action = "start " + g.Leader + " with its data"
+		case !g.UsersUnknown: // the leader responds
 			f.What = fmt.Sprintf("%s does not serve shards %s: %s", g.Leader, g.numbers, g.Reason)
-			f.Action = fmt.Sprintf("bring back %s or %s. %s continues on one replica only after --alone-after, and only "+
-				"while more than half of the nodes run", g.Witness, g.Backup, g.Leader)
+			f.Action = fmt.Sprintf("make sure that %s or %s runs. %s continues on one replica only after "+
+				"--alone-after, and only while more than half of the nodes run", g.Witness, g.Backup, g.Leader)
 		default:
 			f.What = fmt.Sprintf("shards %s wait for their leader %s, or for %s to take over with the writes on the "+
 				"witness %s", g.numbers, g.Leader, g.Backup, g.Witness)
-			f.Action = fmt.Sprintf("make sure that two of %s, %s and %s run with their data; no loss needs to be accepted",
-				g.Leader, g.Backup, g.Witness)
+			f.Action = fmt.Sprintf("make sure that two of %s, %s and %s run with their data", g.Leader, g.Backup, g.Witness)
 		}
 		findings = append(findings, f)
 	}

@@ -43,11 +43,11 @@ func TestStatusShowsWitnesses(t *testing.T) {
 			api.HealthDegraded, []string{"alone: a replica runs a release without witnesses", "one replica, on db-0"}},
 		"the witness is not ready": {[3]nodeReport{report(waiting)}, "witnessed", api.HealthDown, []string{
 			"db-0 does not serve shards 0: the backup db-1 is out of sync, and the witness db-2 is not ready",
-			"bring back db-2 or db-1"}},
+			"make sure that db-2 or db-1 runs"}},
 		"the leader is down": {[3]nodeReport{1: report(backup)}, "witnessed", api.HealthDown, []string{
 			"for db-1 to take over with the writes on the witness db-2"}},
 		"the backup cannot take over": {[3]nodeReport{1: report(stranded)}, "witnessed", api.HealthDown, []string{
-			"db-1 cannot take over shards 0 from db-0: it has a write", "stop db-0, run `node accept-loss"}},
+			"db-1 cannot take over shards 0 from db-0: it has a write", "start db-0 with its data"}},
 		"only the witness reports": {[3]nodeReport{2: witness}, "witnessed", api.HealthDown, []string{
 			"03:04:05  witnessed by db-2"}},
 		"a report on an earlier view": {[3]nodeReport{1: report(outdated)}, "unknown", api.HealthDown, []string{
@@ -58,7 +58,7 @@ func TestStatusShowsWitnesses(t *testing.T) {
 		o := api.Overview{Nodes: []api.NodeOverview{{Name: "db-0", State: stateLive}},
 			Shards: describeShards(set, []api.NodeHealth{{Up: c.reports[0].Shards != nil}}, c.reports[:])}
 		addReplication(&o.Shards[0], set.Views[0], set.Nodes, c.reports[:])
-		o.Health, o.Findings = diagnose(&o)
+		o.Health, o.Findings = diagnose(&o, CopySurvey{}, nil)
 		if got := o.Shards[0].Replication; got != c.replication || o.Health != c.health {
 			t.Errorf("%s: got %s and %s, want %s and %s", name, got, o.Health, c.replication, c.health)
 		}
@@ -69,18 +69,6 @@ func TestStatusShowsWitnesses(t *testing.T) {
 			if !strings.Contains(text.String(), w) {
 				t.Errorf("%s: got status\n%s\nwant it to contain %q", name, text.String(), w)
 			}
-		}
-	}
-}
-
-// A leader that had a witness restarts with an empty data directory. The operator must act only if the backup cannot
-// take over.
-func TestAdviceForALostLeaderWithAWitness(t *testing.T) {
-	check := api.CheckResult{Name: "views", Reason: shard.NoMember + "; " + shard.AskOperator}
-	for noTakeover, want := range map[string]string{"": "once the backup replicas have taken over", "it lacks writes": "accept-loss"} {
-		o := api.Overview{Shards: []api.ShardOverview{{Leader: "db-0", Witness: "db-2", NoTakeover: noTakeover}}}
-		if got := checkAction(&o, "db-0", check, false, true); !strings.Contains(got, want) {
-			t.Errorf("%q: got advice %q, want it to contain %q", noTakeover, got, want)
 		}
 	}
 }

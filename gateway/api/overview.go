@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"tandem/shard"
+)
 
 // Finding is a fault in the cluster, and the action that an operator should take.
 type Finding struct {
@@ -91,7 +95,10 @@ type NodeOverview struct {
 
 	ClockSkew int64 `json:"clockSkewSeconds,omitempty"` // as in Overview
 
-	Events EventSpace `json:"-"` // only the findings use it
+	// Only the findings use these.
+	Events     EventSpace     `json:"-"`
+	Cause      shard.Cause    `json:"-"`
+	Mismatches []shard.Misfit `json:"-"` // of the handshakes that are being rejected
 }
 
 // EventSpace is a node's report on the size of its retained events, in bytes.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 
 	strictjson "github.com/go-json-experiment/json"
 
@@ -15,7 +16,7 @@ import (
 
 const nodesPath = "/admin/nodes"
 
-// maxChangeBytes limits the body of POST /admin/nodes.
+// maxChangeBytes limits the body of POST /admin/nodes and /admin/loss.
 const maxChangeBytes = api.SmallBodyBytes
 
 // clusterOf returns what package admin needs to reach the nodes.
@@ -87,6 +88,36 @@ func changeNodes(service *Service, c *call) response {
 	after := admin.DescribeNodes(survey, result.After)
 
 	return jsonResponse(api.NodeChangeResult{Applied: result.Applied, Plan: plan, After: after})
+}
+
+// acceptLoss handles POST /admin/loss.
+func acceptLoss(service *Service, c *call) response {
+	body, rejected := readBody(bodyLimits{jsonType, maxChangeBytes, service.bodies}, c.req)
+	if rejected != nil {
+		return *rejected
+	}
+
+	const expected = "expected a JSON object with the numbers shards, and the booleans dryRun and force"
+	var request *api.LossRequest
+	switch err := strictjson.Unmarshal(body, &request, strictjson.RejectUnknownMembers(true)); {
+	case err != nil:
+		return problem(api.CodeMalformed, expected+": "+err.Error())
+	case request == nil:
+		return problem(api.CodeMalformed, expected)
+	}
+
+	shards := service.Router.Layout.Shards
+	if list := request.Shards; list != nil && (len(list) == 0 || slices.Min(list) < 0 || slices.Max(list) >= shards) {
+		return problem(api.CodeInvalidParameter, fmt.Sprintf("expected shards from 0 to %d, found %v", shards-1, list))
+	}
+	c.bodyID = fmt.Sprintf("dryRun=%t force=%t shards=%v", request.DryRun, request.Force, request.Shards)
+
+	survey := admin.SurveyCopies(clusterOf(service))
+	if survey.Latest == nil {
+		return problem(api.CodeUnavailable, admin.CopySilence(survey))
+	}
+
+	return jsonResponse(admin.AcceptLoss(survey, admin.JudgeCopies(survey), *request))
 }
 
 // changeProblem returns the response for a change of nodes or indexes that failed.

@@ -132,7 +132,7 @@ var minRoles = map[string]string{
 	"HEAD /api/user/{id}": "read", "GET /console.css": "read", "GET /icon.svg": "read",
 	"POST /api/user": "write", "PUT /api/user": "write", "POST /api/user/batch": "write", "PATCH /api/user/{id}": "write",
 	"PUT /api/user/{id}": "write", "DELETE /api/user/{id}": "write",
-	"PUT /purge/{id}": "admin", "GET /admin/nodes": "admin", "POST /admin/nodes": "admin",
+	"PUT /purge/{id}": "admin", "GET /admin/nodes": "admin", "POST /admin/nodes": "admin", "POST /admin/loss": "admin",
 	"GET /admin/indexes": "admin", "PUT /admin/indexes/{name}": "admin", "DELETE /admin/indexes/{name}": "admin",
 	"PUT /admin/unique/{field}": "admin", "DELETE /admin/unique/{field}": "admin",
 	"GET /anything": "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",

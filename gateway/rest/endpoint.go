@@ -25,7 +25,8 @@ var handlerStatuses = [...]int{200, 201, 204, 304, 400, 404, 405, 408, 409, 412,
 // newEndpoint wraps a handler in the steps that all routes share: it validates the query, evaluates the preconditions
 // of reads, writes the response, and records the request in logs, traces and metrics.
 func newEndpoint(service *Service, operation string, h handler, parameters []string) httprouter.Handle {
-	readsBody := operation == "create" || operation == "update" || operation == "batch" || operation == "change_nodes"
+	readsBody := operation == "create" || operation == "update" || operation == "batch" || operation == "change_nodes" ||
+		operation == "accept_loss"
 	hasResource := operation != "none" && operation != "options"
 	spansShards := operation == "list" || operation == "count"
 	includesMeta := slices.Contains(parameters, "include")

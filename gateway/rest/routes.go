@@ -62,6 +62,7 @@ var routes = []route{
 	{http.MethodPut, "/purge/:id", "purge", servePurge, nil},
 	{http.MethodGet, nodesPath, "nodes", serveNodes, nil},
 	{http.MethodPost, nodesPath, "change_nodes", changeNodes, nil},
+	{http.MethodPost, api.LossPath, "accept_loss", acceptLoss, nil},
 	{http.MethodGet, indexesPath, "indexes", serveIndexes, nil},
 	{http.MethodPut, indexPath, "change_index", changeIndex("INDEX", "CREATE"), createIndexParameters},
 	{http.MethodDelete, indexPath, "change_index", changeIndex("INDEX", "DROP"), nil},

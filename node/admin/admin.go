@@ -26,7 +26,7 @@ type command struct {
 	args        int  // number of arguments, or anyArgs
 	long        bool // the response may be large, so it occupies a slot of Wiring.LongResponses until it is written
 	// health is set for a read-only command that exposes no user data. Gateways may run such commands. These commands,
-	// except NODES, INDEX and UNIQUE, also work before the node has started.
+	// except NODES, COPIES, INDEX and UNIQUE, also work before the node has started.
 	health bool
 	// tool is set if the command changes something. With TLS only gateways may run such a command, so tool names the
 	// command line that an operator should use instead.
@@ -69,6 +69,11 @@ var commands = map[string]command{
 	"REJOIN": {usage: "REJOIN", help: "restarts a node that has left the cluster with a new store, so that it can be " +
 		"added again",
 		tool: "tandem nodes add", run: handleRejoin},
+	"COPIES": {usage: "COPIES", help: "the position, users and health of whatever this node has of each shard",
+		long: true, health: true, run: handleCopies},
+	"PROMOTE": {usage: promoteUsage, help: "lets a copy lead although it lacks writes; \"tandem accept-loss\" finds " +
+		"the best one first",
+		args: 3, tool: "tandem accept-loss", run: handlePromote},
 	"INDEX LIST": {usage: "INDEX LIST", help: "each index, with its progress and size on the local replicas",
 		long: true, health: true, run: handleIndexList},
 	"INDEX SAMPLE": {usage: "INDEX SAMPLE", help: "the size of some local users as JSON, on disk, and in each index",
@@ -168,7 +173,8 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 	}
 
 	c, known := commands[name]
-	needsViews := name == "NODES" || strings.HasPrefix(name, "INDEX ") || strings.HasPrefix(name, "UNIQUE ")
+	needsViews := name == "NODES" || name == "COPIES" || strings.HasPrefix(name, "INDEX ") ||
+		strings.HasPrefix(name, "UNIQUE ")
 	switch {
 	case name == "INDEX":
 		return ErrorResponse{fmt.Sprintf("INDEX needs an action, found %q", strings.Join(args, " ")),
@@ -179,13 +185,13 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 	case !known:
 		return ErrorResponse{fmt.Sprintf("unknown command %q", words[0]),
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
-				"NODES, MOVES, CHANGE, REJOIN, INDEX, UNIQUE, VERIFY, HELP"}, false
+				"NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, INDEX, UNIQUE, VERIFY, HELP"}, false
 	case c.tool != "" && wiring.Certs.On() && !isGateway:
 		return ErrorResponse{"only a certificate of the role gateway allows " + name,
 			"the command \"" + c.tool + "\" instead"}, false
 	case isGateway && !c.health && c.tool == "":
 		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
-			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, REJOIN, INDEX, UNIQUE or PURGE, " +
+			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, INDEX, UNIQUE or PURGE, " +
 				"or a certificate of the role debug"}, false
 	case c.args != anyArgs && len(args) != c.args:
 		takes := shard.Quantity(c.args, "argument")

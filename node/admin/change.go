@@ -45,9 +45,8 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 			result.After = describeNodes(&state, shard.Moves(&t, state.Views))
 			return result
 		}
-		if proposed == nil && (!report.Learnt || report.Lead == 0 || bus.Drained(&wiring.Node)) {
-			return textapi.ChangeResult{Code: textapi.Unavailable,
-				Error: wiring.Config.Name + " is not in contact with a majority of the nodes"}
+		if proposed == nil && !hasMajority(wiring, &report) {
+			return textapi.ChangeResult{Code: textapi.Unavailable, Error: wiring.Config.Name + noMajority}
 		}
 
 		up := connectedNodes(wiring)
@@ -94,6 +93,13 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 	}
 
 	return textapi.ChangeResult{Code: textapi.Uncertain, Error: notAgreed()}
+}
+
+const noMajority = " is not in contact with a majority of the nodes"
+
+// hasMajority reports whether this node knows the cluster state, and can propose a change to it.
+func hasMajority(wiring *bus.Wiring, report *bus.ViewsReport) bool {
+	return report.Learnt && report.Lead != 0 && !bus.Drained(&wiring.Node)
 }
 
 // notAgreed returns the error of a change that was proposed, but has not appeared in the cluster state in time.

@@ -93,8 +93,10 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 		}
 	}
 	if !wiring.Started {
+		health := status.Starting(&wiring.Node)
 		fields["ready"] = false
-		fields["checks"] = status.CheckResults(shard.NodeChecks(status.Starting(&wiring.Node)))
+		fields["cause"] = shard.CauseOf(health)
+		fields["checks"] = status.CheckResults(shard.NodeChecks(health))
 		return fields
 	}
 
@@ -103,6 +105,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	checks := shard.NodeChecks(health)
 
 	fields["ready"] = shard.Ready(checks)
+	fields["cause"] = shard.CauseOf(health)
 	fields["removed"] = hasLeft(wiring)
 	fields["checks"] = status.CheckResults(checks)
 	fields["raft"] = map[string]any{"leader": bus.NodeName(&wiring.Node, shard.NodeOf(raft.Lead)), "term": raft.Term,

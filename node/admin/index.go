@@ -104,8 +104,7 @@ func changer(check func(name string) error, step changeStep, create bool) func(*
 
 		first := bus.InspectViews(&wiring.Peers)
 		if !first.Learnt || first.Lead == 0 || bus.Drained(&wiring.Node) {
-			return textapi.IndexResult{Code: textapi.Unavailable,
-				Error: wiring.Config.Name + " is not in contact with a majority of the nodes"}
+			return textapi.IndexResult{Code: textapi.Unavailable, Error: wiring.Config.Name + noMajority}
 		}
 
 		for deadline := time.Now().Add(textapi.ChangeTimeout); time.Now().Before(deadline); time.Sleep(proposeEvery) {

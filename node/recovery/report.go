@@ -174,13 +174,12 @@ func shardNotes(p Plan, s, leader, other int) []string {
 		note = "has no copy; with --allow-loss it starts empty"
 	case p.Winners[s].Node < 0:
 		// No store has the shard, and a new, empty store may lead it only after accept-loss (rule R13).
-		note = "has no copy; with --allow-loss it starts empty once you run `node accept-loss` on the new data " +
-			"directory of the first of its two nodes"
+		note = "has no copy; with --allow-loss it starts empty once you run `tandem accept-loss`"
 	case source == shard.FromNothing:
 		note = "has no copy; with --allow-loss it starts empty"
 	case source == shard.FromCorrupt:
-		note = fmt.Sprintf("has no complete copy; with --allow-loss it is not served until you run `node accept-loss "+
-			"--data %s`", p.Stores[leader].Dir)
+		note = fmt.Sprintf("has no complete copy; with --allow-loss it is not served until you accept the loss as "+
+			"`tandem status` advises, usually with `node accept-loss --data %s`", p.Stores[leader].Dir)
 	case hasLater:
 		at := later.Replicas[s].At
 		note = fmt.Sprintf("loses the writes up to position %d-%d, which only the corrupt copy has", at.Epoch, at.LSN)

@@ -44,6 +44,7 @@ func Starting(node *bus.Node) shard.NodeStatus {
 	health := shard.NodeStatus{Waiting: "waiting for its data to open, or for the other nodes of a new cluster"}
 	if cause := *node.StartError.Load(); cause != "" {
 		health.Waiting = shard.StartRetried + ": " + cause
+		health.DiskError = true
 	}
 
 	return health

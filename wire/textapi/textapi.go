@@ -8,6 +8,8 @@
 //	CHANGE [DRYRUN] REPLACE old name host:port    ChangeResult
 //	CHANGE [DRYRUN] ADDRESS name host:port        ChangeResult
 //	CHANGE [DRYRUN] CANCEL                        ChangeResult
+//	COPIES                                        Copies
+//	PROMOTE shard epoch name                      ChangeResult, without After
 //	INDEX LIST                                    IndexList
 //	INDEX SAMPLE                                  IndexSample
 //	INDEX CREATE name                             IndexResult

@@ -647,6 +647,30 @@ paths:
         "415": {$ref: "#/components/responses/NotJSON"}
         "429": {$ref: "#/components/responses/TooMany"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /admin/loss:
+    post:
+      tags: [operators]
+      operationId: acceptLoss
+      summary: Let shards that have lost writes continue from their best copies
+      description: Gives up acknowledged writes, so try `dryRun` first. Requires the `admin` role.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/LossRequest"}
+            example: {dryRun: true}
+      responses:
+        "200":
+          description: The shards of which no complete copy is reachable. Check `accepted` for each.
+          content: {application/json: {schema: {$ref: "#/components/schemas/LossResult"}}}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Slow"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "415": {$ref: "#/components/responses/NotJSON"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
   /admin/indexes:
     get:
       tags: [operators]
@@ -1006,6 +1030,44 @@ components:
         address: {type: string, description: "`host:port`, as nodes and gateways dial it."}
         dryRun: {type: boolean, description: "Check the change and return its plan, but do not make it."}
       additionalProperties: false
+    LossRequest:
+      type: object
+      properties:
+        shards: {type: array, minItems: 1, items: {type: integer, minimum: 0}, description: The default is all shards.}
+        dryRun: {type: boolean, description: "Compare the copies, but change nothing."}
+        force: {type: boolean, description: The nodes that do not respond are gone for good.}
+      additionalProperties: false
+    LossResult:
+      type: object
+      required: [shards, next, notes]
+      properties:
+        shards:
+          type: array
+          items:
+            type: object
+            required: [shard, copies, remedy, minLostWrites, acceptable, accepted]
+            properties:
+              shard: {type: integer}
+              copies: {type: array, items: {$ref: "#/components/schemas/ShardCopy"}}
+              remedy: {type: string, enum: [wait, promote, salvage]}
+              absent: {type: array, items: {type: string}, description: "Nodes that do not respond, and may have a better copy."}
+              keep: {$ref: "#/components/schemas/ShardCopy"}
+              minLostWrites: {type: integer, description: "All writes after `keep` are lost, and other copies show this many."}
+              acceptable: {type: boolean, description: No other step is needed before `keep` can lead.}
+              accepted: {type: boolean}
+        next: {type: array, items: {type: string}, description: What to do about the shards that need another step.}
+        notes: {type: array, items: {type: string}}
+    ShardCopy:
+      type: object
+      required: [node, role, health, epoch, lsn, users]
+      properties:
+        node: {type: string}
+        role: {type: string, enum: [leader, backup, witness, learner, former]}
+        health: {type: string, enum: [intact, salvaged, corrupt, unmeasured, discarded, lost, unreachable]}
+        epoch: {type: integer, format: int64}
+        lsn: {type: integer, format: int64}
+        users: {type: integer}
+        witnessedLsn: {type: integer, format: int64, description: The last write that the node stores as a witness.}
     NodePlan:
       type: object
       required: [replicas, bytes, seconds, space, endsDowngrade, notes]

@@ -1,0 +1,194 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/wire/peer"
+	"tandem/wire/textapi"
+)
+
+// CopySurvey is the result of asking all nodes once what they have of each shard.
+type CopySurvey struct {
+	Latest *textapi.Copies // the response with the most recent cluster state; nil without a majority
+
+	cluster Cluster
+	start   time.Time
+	source  peer.Route   // to the node that sent Latest
+	reports []copyReport // by node number
+}
+
+// copyReport is a node's response to COPIES, which is empty if the node gave none.
+type copyReport struct {
+	textapi.Copies
+	route    peer.Route
+	outdated bool // the node's release lacks the command
+}
+
+// Verdict is the judgement of a shard of which no complete copy is reachable.
+type Verdict struct {
+	api.LostShard
+	view     shard.View
+	leader   api.ShardCopy
+	outdated bool // one of the absent nodes runs, but cannot report its copy
+}
+
+// SurveyCopies queries all nodes concurrently.
+func SurveyCopies(cluster Cluster) CopySurvey {
+	survey := CopySurvey{cluster: cluster, start: time.Now(), reports: make([]copyReport, shard.MaxNodes)}
+	slots := cluster.Router.Views.Load().Topology.Slots
+	copy(survey.reports, askEach(slots, func(slot shard.Slot) copyReport { return queryCopies(cluster, slot) }))
+
+	for _, r := range survey.reports {
+		if r.Current && (survey.Latest == nil || r.Index > survey.Latest.Index) {
+			survey.Latest, survey.source = &r.Copies, r.route
+		}
+	}
+
+	return survey
+}
+
+func queryCopies(cluster Cluster, slot shard.Slot) copyReport {
+	if slot.Status == shard.SlotEmpty {
+		return copyReport{}
+	}
+
+	var status nodeStatus
+	r := copyReport{route: peer.RouteTo(cluster.Router.Book, slot)}
+	_, err := exchange(cluster, r.route, surveyTimeout, []string{"STATUS", "COPIES"}, &status, &r.Copies)
+	if err != nil || shard.WrongOccupant(occupant(status), expectedOccupant(cluster, slot.Name)) != "" {
+		return copyReport{route: r.route, outdated: errors.Is(err, errUnknownCommand)}
+	}
+
+	return r
+}
+
+// JudgeCopies returns the verdicts on the shards of which no complete copy is reachable. Without a majority there are
+// none, because the views may be outdated.
+func JudgeCopies(survey CopySurvey) (verdicts []Verdict) {
+	state := survey.Latest
+	if state == nil {
+		return nil
+	}
+
+	for s, view := range state.Views {
+		copies := make([]shard.KnownCopy, len(state.Members))
+		for node, member := range state.Members {
+			switch r := survey.reports[node]; {
+			case s >= len(r.Copies.Copies):
+				copies[node].Health = shard.CopyUnreachable
+			case shard.StoreOf(r.Member) != shard.StoreOf(member):
+				copies[node].Health = shard.CopyLost
+			default:
+				copies[node] = r.Copies.Copies[s]
+			}
+		}
+
+		learner := shard.LearnerOf(&shard.Topology{Learners: state.Learners}, s)
+		if loss := shard.JudgeLoss(view, learner, copies); loss.Remedy != shard.NoLoss {
+			verdicts = append(verdicts, describeLoss(survey, s, learner, copies, loss))
+		}
+	}
+
+	return verdicts
+}
+
+func describeLoss(survey CopySurvey, s, learner int, copies []shard.KnownCopy, loss shard.Loss) Verdict {
+	v := Verdict{LostShard: api.LostShard{Shard: s, Remedy: string(loss.Remedy)}, view: survey.Latest.Views[s]}
+
+	var newest uint64
+	for node, c := range copies {
+		described := api.ShardCopy{Node: survey.reports[node].route.Name, Role: "former", Health: string(c.Health),
+			Epoch: c.At.Epoch, LSN: c.At.LSN, Users: c.Users, WitnessedLSN: c.Suffix.LSN}
+		switch {
+		case node == v.view.Leader:
+			described.Role = "leader"
+			v.leader = described
+		case node == v.view.Backup:
+			described.Role = "backup"
+		case shard.IsWitness(v.view, node):
+			described.Role = "witness"
+		case node == learner:
+			described.Role = "learner"
+		case c.At.LSN == 0 && c.Suffix.LSN == 0 && !slices.Contains(loss.Absent, node):
+			continue
+		}
+
+		v.Copies = append(v.Copies, described)
+		if node == loss.Keep {
+			v.Keep = &described
+		}
+		if slices.Contains(loss.Absent, node) {
+			v.Absent = append(v.Absent, described.Node)
+			v.outdated = v.outdated || survey.reports[node].outdated
+		}
+		if c.Health != shard.CopySalvaged { // salvaging advances the LSN without any write
+			newest = max(newest, c.At.LSN, c.Suffix.LSN)
+		}
+	}
+	if v.Keep != nil {
+		v.MinLostWrites = newest - min(newest, v.Keep.LSN)
+	}
+
+	return v
+}
+
+// AcceptLoss lets each requested shard continue from the copy that loses least, where that is possible online, and
+// says what to do about the others. survey.Latest must be set.
+func AcceptLoss(survey CopySurvey, verdicts []Verdict, request api.LossRequest) api.LossResult {
+	result := api.LossResult{Shards: []api.LostShard{}, Next: []string{}, Notes: []string{}}
+
+	var unresolved []int
+	for _, v := range verdicts {
+		if len(request.Shards) > 0 && !slices.Contains(request.Shards, v.Shard) {
+			continue
+		}
+
+		online := v.Remedy == string(shard.Promote) && survey.Latest.Version >= shard.RecoverySince
+		v.Acceptable = online && (len(v.Absent) == 0 || request.Force)
+		if !v.Acceptable {
+			unresolved = append(unresolved, v.Shard)
+		} else if !request.DryRun {
+			err := promote(survey, v)
+			v.Accepted = err == nil
+			if err != nil {
+				result.Next = append(result.Next, fmt.Sprintf("shard %d: %v; repeat the dry run", v.Shard, err))
+			}
+		}
+		result.Shards = append(result.Shards, v.LostShard)
+	}
+
+	for _, f := range lossFindings(survey, verdicts, unresolved) {
+		result.Next = append(result.Next, f.What+": "+f.Action)
+	}
+	for _, r := range survey.reports {
+		if r.SetAside > 0 && len(result.Shards) > 0 {
+			result.Notes = append(result.Notes, fmt.Sprintf("%s has set aside %s, which may have later writes; only "+
+				"`node recover` compares and uses those", r.route.Name, shard.Quantity(r.SetAside, "store")))
+		}
+	}
+
+	return result
+}
+
+// promote makes the chosen copy the leader, unless the shard's view has changed since the survey.
+func promote(survey CopySurvey, v Verdict) error {
+	if time.Since(survey.start) > changeWindow {
+		return errors.New("the request ran out of time")
+	}
+
+	var result textapi.ChangeResult
+	line := fmt.Sprintf("PROMOTE %d %d %s", v.Shard, v.view.Epoch, v.Keep.Node)
+	if _, err := exchange(survey.cluster, survey.source, changeTimeout, []string{line}, &result); err != nil {
+		return fmt.Errorf("the outcome is unknown: %w", err)
+	}
+	if !result.Applied {
+		return errors.New(result.Error)
+	}
+
+	return nil
+}

@@ -1,0 +1,107 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+const (
+	// theShards stands for the numbers of the shards that share some advice.
+	theShards = "{shards}"
+
+	noMajorityAdvice = "make sure that more than half of the nodes run with their data and can reach each other. Only " +
+		"if half of the data directories or more are gone for good, " + recoverAdvice
+
+	outdatedAdvice = "start every stopped node with its data. Nodes of an earlier release cannot report their copies, " +
+		`so upgrade them before you accept a loss, or follow "Accept data loss" in docs/troubleshooting.md`
+)
+
+// CopySilence returns why a survey allows no verdict, and what to do.
+func CopySilence(survey CopySurvey) string {
+	if slices.ContainsFunc(survey.reports, func(r copyReport) bool { return r.outdated }) {
+		return "the copies cannot be compared: " + outdatedAdvice
+	}
+
+	return "no node is in contact with a majority: " + noMajorityAdvice
+}
+
+// lossFindings returns the advice for those of the shards that have a verdict. Nothing else advises accepting a loss.
+func lossFindings(survey CopySurvey, verdicts []Verdict, shards []int) (findings []api.Finding) {
+	groups := map[api.Finding][]string{}
+	for _, v := range verdicts {
+		if !slices.Contains(shards, v.Shard) {
+			continue
+		}
+
+		var copies []string
+		for _, c := range v.Copies {
+			copies = append(copies, c.Role+" "+c.Node+": "+c.Health)
+		}
+		f := api.Finding{Severity: api.HealthDown, Action: lossAction(v, verdicts, survey.Latest.Version),
+			What: "no reachable copy of shards " + theShards + " is known to have all writes (" +
+				strings.Join(copies, ", ") + ")"}
+
+		if groups[f] == nil {
+			findings = append(findings, f)
+		}
+		groups[f] = append(groups[f], strconv.Itoa(v.Shard))
+	}
+
+	for i, f := range findings {
+		findings[i].What = strings.ReplaceAll(f.What, theShards, strings.Join(groups[f], " "))
+		findings[i].Action = strings.ReplaceAll(f.Action, theShards, strings.Join(groups[f], ","))
+	}
+
+	return findings
+}
+
+// lossAction returns the advice for the verdict v, which is one of all. version is the active protocol version.
+func lossAction(v Verdict, all []Verdict, version uint64) string {
+	const offline = "stop %s, run `node accept-loss --data DIR %s--dry-run` on its directory, run it again without " +
+		"--dry-run, and start it"
+
+	condition, force := "to continue from the best copy, ", ""
+	if len(v.Absent) > 0 {
+		condition = "start " + strings.Join(v.Absent, " with its data, and ") + " with its data; only if that is gone " +
+			"for good, "
+		force = "--force "
+	} else if v.leader.Health == string(shard.CopyLost) {
+		condition = "if you still have the former data directory of " + v.leader.Node + ", start it with that; otherwise "
+	}
+
+	// On a new store, the offline command gives all shards of its node to their backups, so it must suit them all.
+	suitsAll, measuring := v.leader.Health == string(shard.CopyLost), false
+	for _, other := range all {
+		keepsBackup := other.Remedy == string(shard.Promote) && other.Keep.Role == "backup" && len(other.Absent) == 0
+		suitsAll = suitsAll && (keepsBackup || other.view.Leader != v.view.Leader)
+	}
+	for _, c := range v.Copies {
+		measuring = measuring || c.Health == string(shard.CopyUnmeasured)
+	}
+
+	switch remedy := shard.Remedy(v.Remedy); {
+	case v.outdated:
+		return outdatedAdvice
+	case remedy == shard.Salvage:
+		return condition + fmt.Sprintf(offline, v.Keep.Node, "--shards "+theShards+" ") + "; then check the status again"
+	case remedy == shard.Promote && version >= shard.RecoverySince:
+		return condition + "run `tandem accept-loss --shards " + theShards + " " + force + "--dry-run`, which shows " +
+			"what is lost, and run it again without --dry-run"
+	case measuring:
+		return "wait while the nodes find out how much of their corrupt copies can be read"
+	case len(v.Absent) > 0:
+		return condition + "use an empty directory, and check the status again"
+	case remedy == shard.Await:
+		return condition + "wait until one of the new stores has joined, and check the status again"
+	case suitsAll:
+		return condition + fmt.Sprintf(offline, v.leader.Node, "")
+	}
+
+	return fmt.Sprintf("%s%s. That needs --allow-loss; a running cluster can choose a copy only from protocol "+
+		"version %d on", condition, recoverAdvice, shard.RecoverySince)
+}

@@ -1,0 +1,46 @@
+package admin
+
+import (
+	"strings"
+
+	"tandem/shard"
+)
+
+// releasedPhrases has the phrases that stand for causes in the reports of releases that send no codes.
+var releasedPhrases = []struct {
+	check, phrase string
+	cause         shard.Cause
+}{
+	{"data", shard.StartRetried, shard.CauseDiskError},
+	{"views", shard.NoMember, shard.CauseNoMember},
+	{"views", shard.StoreReplaced, shard.CauseReplaced},
+}
+
+// causeOf returns the cause that a node reports, or else the one that an earlier release's phrases stand for.
+func causeOf(status nodeStatus) shard.Cause {
+	if status.Cause != nil {
+		return *status.Cause
+	}
+
+	for _, c := range status.Checks {
+		for _, p := range releasedPhrases {
+			if c.Name == p.check && strings.Contains(c.Reason, p.phrase) {
+				return p.cause
+			}
+		}
+	}
+
+	return ""
+}
+
+// withoutOfflineAdvice removes the command that a node names for the sake of released gateways. A node cannot know
+// whether its copy is the best one.
+func withoutOfflineAdvice(reason string) string {
+	return strings.NewReplacer(shard.AskOperator, "an operator must decide", shard.AfterComparing, "").Replace(reason)
+}
+
+// lacksCommand reports whether a node's rejection says that its release does not have a command.
+func lacksCommand(rejection string) bool { return strings.HasPrefix(rejection, "unknown command") }
+
+// lacksRoom reports whether a repair waits for disk space. The backup's frame has only the text, which is frozen.
+func lacksRoom(repair repairStatus) bool { return strings.HasPrefix(repair.Waits, shard.NoRoomToStage) }

@@ -1,0 +1,44 @@
+package api
+
+// LossPath is the route that accepts a loss.
+const LossPath = "/admin/loss"
+
+// LossRequest is the body of POST /admin/loss.
+type LossRequest struct {
+	Shards []int `json:"shards,omitempty"` // none means all
+	DryRun bool  `json:"dryRun,omitzero"`
+	Force  bool  `json:"force,omitzero"` // the nodes that do not respond are gone for good
+}
+
+// LossResult is the response to POST /admin/loss.
+type LossResult struct {
+	Shards []LostShard `json:"shards"`
+	Next   []string    `json:"next"` // what to do about the shards that the request cannot resolve
+	Notes  []string    `json:"notes"`
+}
+
+// LostShard is a shard of which no complete copy is reachable.
+type LostShard struct {
+	Shard  int         `json:"shard"`
+	Copies []ShardCopy `json:"copies"`
+	Remedy string      `json:"remedy"`           // wait, promote or salvage
+	Absent []string    `json:"absent,omitempty"` // the nodes that do not respond, and may have a better copy
+	Keep   *ShardCopy  `json:"keep,omitempty"`   // the copy that loses least; nil if none can be chosen yet
+
+	// MinLostWrites counts the writes after Keep that other copies show. Any number of later ones may be lost too.
+	MinLostWrites uint64 `json:"minLostWrites"`
+
+	Acceptable bool `json:"acceptable"` // the request, unless it is a dry run, tries to let Keep lead
+	Accepted   bool `json:"accepted"`
+}
+
+// ShardCopy is what one node has of a shard.
+type ShardCopy struct {
+	Node         string `json:"node"`
+	Role         string `json:"role"`   // leader, backup, witness, learner or former
+	Health       string `json:"health"` // see shard.CopyHealth
+	Epoch        uint64 `json:"epoch"`
+	LSN          uint64 `json:"lsn"`
+	Users        uint64 `json:"users"`
+	WitnessedLSN uint64 `json:"witnessedLsn,omitempty"` // the last write that the node stores as a witness
+}

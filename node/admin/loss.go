@@ -1,0 +1,67 @@
+package admin
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/status"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/views"
+	"tandem/wire/textapi"
+)
+
+const promoteUsage = "PROMOTE shard epoch name"
+
+// handleCopies reads the state before the copies, so that a verdict on outdated copies names an outdated epoch.
+func handleCopies(wiring *bus.Wiring, _ []string) any {
+	report := bus.InspectViews(&wiring.Peers)
+	state := &report.State
+	aside, _ := store.AsideStores(wiring.Config.Data) // they only lead to a note
+
+	return textapi.Copies{Member: wiring.Member, Copies: status.Copies(&wiring.Replicas, &wiring.Storage),
+		SetAside: len(aside), Current: hasMajority(wiring, &report), Index: state.Index, Version: state.Version,
+		Members: state.Members, Views: state.Views, Learners: state.Topology.Learners}
+}
+
+// handlePromote lets a node's copy lead a shard, provided that the shard is still in the given epoch (rule R75).
+func handlePromote(wiring *bus.Wiring, args []string) any {
+	report := bus.InspectViews(&wiring.Peers)
+	if !hasMajority(wiring, &report) {
+		return textapi.ChangeResult{Code: textapi.Unavailable, Error: wiring.Config.Name + noMajority}
+	}
+
+	state := withTopology(&wiring.Node, report.State)
+	s, shardErr := strconv.Atoi(args[0])
+	epoch, epochErr := strconv.ParseUint(args[1], 10, 64)
+	keep := shard.SlotOf(state.Topology.Slots, args[2])
+
+	switch {
+	case shardErr != nil, s < 0, s >= len(state.Views), epochErr != nil, keep == shard.NoNode:
+		return textapi.ChangeResult{Code: textapi.Invalid, Error: fmt.Sprintf("expected %s, with a shard below %d and "+
+			"one of the cluster's nodes, found %q", promoteUsage, len(state.Views), strings.Join(args, " "))}
+	case state.Version < shard.RecoverySince:
+		return textapi.ChangeResult{Code: textapi.Refused,
+			Error: fmt.Sprintf("protocol version %d is not active yet", shard.RecoverySince)}
+	}
+
+	v := state.Views[s]
+	for deadline := time.Now().Add(textapi.ChangeTimeout); v.Epoch == epoch; {
+		if time.Now().After(deadline) {
+			return textapi.ChangeResult{Code: textapi.Uncertain, Error: notAgreed()}
+		}
+
+		bus.Offer(wiring.Views.Entries, views.LossEntry(s, epoch, keep))
+		time.Sleep(proposeEvery)
+		v = bus.InspectViews(&wiring.Peers).State.Views[s]
+		if v.Epoch > epoch && v.Leader == keep {
+			return textapi.ChangeResult{Applied: true}
+		}
+	}
+
+	return textapi.ChangeResult{Code: textapi.Refused,
+		Error: fmt.Sprintf("shard %d is in epoch %d, but its copies were compared in epoch %d", s, v.Epoch, epoch)}
+}
