@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -213,7 +214,7 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 		cluster = latest
 
 		o := cluster.Operation
-		if o == nil || o.Kind != watched.Kind || !involvesSameNodes(o, watched) {
+		if o == nil || !continues(o, watched) {
 			advice, reached := operationOutcome(watched, cluster)
 			if err := printResult(out, cluster, "", advice); err != nil {
 				return err
@@ -235,8 +236,11 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 	}
 }
 
-// involvesSameNodes reports whether two operations concern the same nodes. The joining and the leaving node may be
-// swapped, because cancelling an operation swaps them.
-func involvesSameNodes(a, b *api.NodeOperation) bool {
-	return a.Joining+a.Leaving == b.Joining+b.Leaving || a.Joining+a.Leaving == b.Leaving+b.Joining
+// continues reports whether o is the watched operation, which may have been extended or cancelled since. Either way
+// its nodes are still joining or leaving.
+func continues(o, watched *api.NodeOperation) bool {
+	changing := append(joiners(o), leavers(o)...)
+	isDone := func(name string) bool { return !slices.Contains(changing, name) }
+
+	return !slices.ContainsFunc(append(joiners(watched), leavers(watched)...), isDone)
 }

@@ -80,6 +80,8 @@ func TestNodesCommands(t *testing.T) {
 	draining := clusterOf(1, &api.NodeOperation{Kind: "drain", Leaving: "db-3"}, four...)
 	undoing := clusterOf(2, &api.NodeOperation{Kind: "add", Cancelled: true, Leaving: "db-3"}, four...)
 	stalled := clusterOf(1, &api.NodeOperation{Kind: "add", Joining: "db-3", Stalled: "the disk is full"}, four...)
+	extended := clusterOf(2, &api.NodeOperation{Kind: "replace", Joining: "db-4", Leaving: "db-1",
+		AlsoLeaving: []string{"db-3"}, Stalled: "why", Action: "this"}, append(four, "db-4")...)
 	unusual := adding
 	unusual.Cluster, unusual.Shards, unusual.TLS = "blue", 48, true
 	plan := api.NodePlan{Replicas: 12, Bytes: 3 << 29, Seconds: 90, EndsDowngrade: true,
@@ -108,6 +110,9 @@ func TestNodesCommands(t *testing.T) {
 
 		"watch a drain": {"drain db-3 --watch", []any{applied(draining), clusterOf(2, nil, three...)}, 0,
 			[]string{"db-3 can be stopped and its data directory deleted"}},
+		"watch past an extension": {"drain db-3 --wait",
+			[]any{applied(draining), extended, clusterOf(3, nil, "db-0", "db-2", "db-4")}, 0,
+			[]string{"replace db-1 and db-3 with db-4", "stalled: why\n  to do: this", "Finished: drain db-3"}},
 		"no wait": {add + " --no-wait", []any{applied(adding)}, 0, []string{"Follow the operation"}},
 		"watch past an outdated state": {add + " --wait",
 			[]any{applied(adding), clusterOf(0, nil, three...), stalled, clusterOf(2, nil, four...)}, 0,

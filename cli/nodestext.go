@@ -103,20 +103,22 @@ func planText(change api.NodeChange, result api.NodeChangeResult) string {
 	return text.String()
 }
 
-// progressLine describes a running operation in one line.
+// progressLine describes a running operation in one line, and in another what to do if it has stalled.
 func progressLine(o *api.NodeOperation) string {
 	line := fmt.Sprintf("%s: %d of %d replicas moved, %s of %s", operationTitle(o), o.MovesDone, o.MovesDone+o.MovesLeft,
 		binarySize(o.BytesDone), binarySize(o.BytesDone+o.BytesLeft))
 	if o.Repairs > 0 {
 		line += fmt.Sprintf(", %d under repair", o.Repairs)
 	}
+	if o.Action != "" {
+		return line + "; stalled: " + o.Stalled + "\n  to do: " + o.Action + "\n"
+	}
 	if o.Stalled != "" {
 		return line + "; stalled: " + o.Stalled + "\n"
 	}
 
 	line += ", about " + roundedDuration(o.SecondsLeft) + " left"
-	if len(o.Moves) > 0 && o.Moves[0].Phase != "" {
-		m := o.Moves[0]
+	if m := api.NextMove(o); m.Phase != "" {
 		line += fmt.Sprintf("; shard %d from %s to %s: %s, %d %%", m.Shard, m.From, m.To, m.Phase, int(100*m.Done))
 	}
 	if o.Waiting != "" {
@@ -129,7 +131,7 @@ func progressLine(o *api.NodeOperation) string {
 // operationTitle names an operation as the operator requested it, such as "replace db-1 with db-3".
 func operationTitle(o *api.NodeOperation) string {
 	undo := ""
-	joining, leaving := o.Joining, o.Leaving
+	joining, leaving := strings.Join(joiners(o), " and "), strings.Join(leavers(o), " and ")
 	if o.Cancelled {
 		undo = "undo "
 		joining, leaving = leaving, joining
@@ -138,10 +140,18 @@ func operationTitle(o *api.NodeOperation) string {
 		return o.Kind
 	}
 	if joining != "" && leaving != "" {
-		return undo + o.Kind + " " + leaving + " with " + joining
+		return undo + "replace " + leaving + " with " + joining
 	}
 
 	return undo + o.Kind + " " + leaving + joining
+}
+
+func joiners(o *api.NodeOperation) []string {
+	return append(strings.Fields(o.Joining), o.AlsoJoining...)
+}
+
+func leavers(o *api.NodeOperation) []string {
+	return append(strings.Fields(o.Leaving), o.AlsoLeaving...)
 }
 
 // setsAddress reports whether a change only gives a node another address.
@@ -200,22 +210,25 @@ func adviceWhileRunning(cluster api.ClusterNodes, watches bool) string {
 	}
 
 	text := ""
-	switch joining, exists := findNode(cluster, o.Joining); {
-	case !exists || joining.Up:
-	case joining.Member:
-		text = fmt.Sprintf("Start %s again with its data directory. If that is lost, start it with an empty one, or "+
-			"replace it too.\n", joining.Name)
-	default:
-		text = fmt.Sprintf("Start %s with an empty data directory:\n  %s\n", joining.Name, joinCommand(cluster, joining))
+	for _, name := range joiners(o) {
+		switch joining, exists := findNode(cluster, name); {
+		case !exists || joining.Up:
+		case joining.Member:
+			text += fmt.Sprintf("Start %s again with its data directory. If that is lost, start it with an empty one, or "+
+				"replace it too.\n", joining.Name)
+		default:
+			text += fmt.Sprintf("Start %s with an empty data directory:\n  %s\n", joining.Name,
+				joinCommand(cluster, joining))
+		}
 	}
 	if watches {
 		return text
 	}
 
 	text += fmt.Sprintf("Follow the operation with \"%s nodes list --watch\".\n", proc.Program())
-	if o.Leaving != "" {
+	for _, name := range leavers(o) {
 		text += fmt.Sprintf("Only when the operation has finished can %s be stopped and its data directory deleted.\n",
-			o.Leaving)
+			name)
 	}
 
 	return text
@@ -225,21 +238,26 @@ func adviceWhileRunning(cluster api.ClusterNodes, watches bool) string {
 // was cancelled. Outcome infers a cancellation from which nodes the cluster now has, because o.Cancelled is not set if
 // the cancellation began and ended between two polls.
 func operationOutcome(o *api.NodeOperation, cluster api.ClusterNodes) (text string, reached bool) {
-	_, joined := findNode(cluster, o.Joining)
-	_, stayed := findNode(cluster, o.Leaving)
-	reached = !stayed && (joined || o.Joining == "")
+	remains := func(name string) bool {
+		_, found := findNode(cluster, name)
+		return found
+	}
+	missing := slices.DeleteFunc(joiners(o), remains)
+	reached = len(missing) == 0 && !slices.ContainsFunc(leavers(o), remains)
 
-	text, removed := "Finished: "+operationTitle(o)+".", o.Leaving
+	text = "Finished: "
 	if !reached {
-		text, removed = "Cancelled: "+operationTitle(o)+".", o.Joining
+		text = "Cancelled: "
 	}
-	text += " Ring: " + strings.Join(cluster.Ring, ", ") + "\n"
+	text += operationTitle(o) + ". Ring: " + strings.Join(cluster.Ring, ", ") + "\n"
 
-	if _, remains := findNode(cluster, removed); removed != "" && !remains {
-		text += removed + " can be stopped and its data directory deleted.\n"
+	for _, name := range append(slices.DeleteFunc(leavers(o), remains), missing...) {
+		text += name + " can be stopped and its data directory deleted.\n"
 	}
-	if reached && joined && !o.Cancelled {
-		text += o.Joining + " is in service. Nothing needs a restart; add it to your monitoring.\n"
+	if reached && !o.Cancelled {
+		for _, name := range joiners(o) {
+			text += name + " is in service. Nothing needs a restart; add it to your monitoring.\n"
+		}
 	}
 
 	return text, reached

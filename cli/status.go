@@ -107,6 +107,10 @@ func PrintStatus(out io.Writer, o api.Overview) {
 	fmt.Fprint(out, constraintTable(o.Unique))
 	printChanges(out, o)
 
+	if o.NodeOperation != nil {
+		fmt.Fprint(out, "\nOPERATION  ", progressLine(o.NodeOperation))
+	}
+
 	if len(o.Findings) > 0 {
 		fmt.Fprint(out, "\nPROBLEMS\n")
 	}

@@ -203,7 +203,12 @@ func ReviewChange(survey NodeSurvey, request Change, dryRun textapi.ChangeResult
 	var receivers []shard.Receiver
 	for _, n := range dryRun.After.Nodes {
 		receiver := shard.Receiver{Name: n.Name}
-		if free := describeNode(survey, n).FreeBytes; free != nil {
+		node := describeNode(survey, n)
+		if ring := dryRun.After.Ring; !node.Up && n.Member && slices.Contains(ring, n.Name) {
+			plan.Notes = append(plan.Notes, n.Name+" does not respond, so the operation may have to wait for it. Next, "+
+				deadNodeAction(n.Name, ring))
+		}
+		if free := node.FreeBytes; free != nil {
 			receiver = shard.Receiver{Name: n.Name, Free: *free, Measured: true}
 		}
 		receivers = append(receivers, receiver)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"math"
 	"sync/atomic"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tandem/gateway/api"
+	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/wire/host"
 )
@@ -39,8 +41,7 @@ func FollowOperation(cluster Cluster, registry prometheus.Registerer, published 
 	go followOperation(cluster, g, published)
 }
 
-// followOperation polls the nodes while the topology has a joining or a leaving node. Otherwise it only waits for the
-// topology to change.
+// followOperation polls the nodes while an operation runs. Otherwise it only waits for the topology to change.
 func followOperation(cluster Cluster, g operationGauges, published *atomic.Pointer[api.NodeOperation]) {
 	var headway shard.Headway
 	var polled chan *api.NodeOperation // nil unless a poll is in flight
@@ -52,7 +53,8 @@ func followOperation(cluster Cluster, g operationGauges, published *atomic.Point
 
 		joining := shard.SlotAt(slots, shard.SlotWith(slots, shard.SlotJoining)).Name
 		leaving := shard.SlotAt(slots, shard.SlotWith(slots, shard.SlotLeaving)).Name
-		observed := shard.Headway{Operation: joining + "/" + leaving, Left: math.Inf(1), At: host.Clock()}
+		running := joining != "" || leaving != "" || isRebalancing(set)
+		observed := shard.Headway{Operation: fmt.Sprint(running, slots), Left: math.Inf(1), At: host.Clock()}
 		if observed.Operation != headway.Operation {
 			headway = observed
 			published.Store(nil)
@@ -60,7 +62,6 @@ func followOperation(cluster Cluster, g operationGauges, published *atomic.Point
 			g.idle.Set(0)
 		}
 
-		running := joining != "" || leaving != ""
 		if running {
 			g.running.Set(1)
 		} else {
@@ -80,13 +81,26 @@ func followOperation(cluster Cluster, g operationGauges, published *atomic.Point
 			// A report on another operation, or no report, does not count as progress.
 			if o != nil && o.Joining == joining && o.Leaving == leaving {
 				observed.Left = o.ReplicasLeft
+				headway = shard.NoteHeadway(headway, observed)
+				o.Idle = time.Duration(observed.At - headway.At)
+				MarkIdle(o, o)
 				published.Store(o)
 				g.remaining.Set(float64(o.MovesLeft + o.Repairs))
 			}
-			headway = shard.NoteHeadway(headway, observed)
 			g.idle.Set(time.Duration(observed.At - headway.At).Seconds())
 		}
 	}
+}
+
+// isRebalancing reports whether some shard is not on its target pair. The gateway's topology omits the operation.
+func isRebalancing(set *router.ViewSet) bool {
+	for s, pair := range set.Topology.Targets {
+		if !shard.HasRole(set.Views[s], pair[0]) || !shard.HasRole(set.Views[s], pair[1]) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // pollOperation pauses, and then sends the running operation to result, or nil if no node reports one. It also

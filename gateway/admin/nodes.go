@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"tandem/gateway/api"
@@ -42,13 +41,24 @@ func DescribeNodes(survey NodeSurvey, state *textapi.Nodes) api.ClusterNodes {
 
 	if state.Operation != nil {
 		facts := gatherFacts(survey)
-		described.Operation = describeOperation(state.Operation, facts)
-		described.Operation.Stalled = stallReason(described, facts)
-		if slices.ContainsFunc(described.Nodes, isStarting) { // the nodes' own reason says to start it
-			described.Operation.Waiting = state.Operation.Joining + " is running, but has not joined yet"
+		o := describeOperation(state.Operation, facts)
+		described.Operation = o
+		o.Stalled, o.Action = findStall(described, facts)
+		o.Action = withCancel(o, o.Action)
+
+		for _, n := range described.Nodes {
+			switch {
+			case n.Status == shard.SlotStatusNames[shard.SlotJoining] && n.Name != o.Joining:
+				o.AlsoJoining = append(o.AlsoJoining, n.Name)
+			case n.Status == shard.SlotStatusNames[shard.SlotLeaving] && n.Name != o.Leaving:
+				o.AlsoLeaving = append(o.AlsoLeaving, n.Name)
+			}
+			if isStarting(n) { // the nodes' own reason says to start it
+				o.Waiting = n.Name + " is running, but has not joined yet"
+			}
 		}
 		if joiner, ok := removedJoiner(survey, state); ok {
-			described.Operation.Waiting = joiner.Name + " is about to replace its old store; if that takes over a " +
+			o.Waiting = joiner.Name + " is about to replace its old store; if that takes over a " +
 				"minute, start it with an empty directory"
 		}
 	}
@@ -154,12 +164,12 @@ func describeOperation(o *textapi.Operation, facts map[int]shardFacts) *api.Node
 		left += (1 - move.Done) * float64(f.bytes)
 	}
 
-	// Count repairs as remaining work too. The replicas of a dead node cannot be moved, so each is assigned to its new
-	// node immediately and then rebuilt by a repair.
+	// Count repairs as remaining work too, except those of replicas that a move replaces.
 	var sizes []uint64
 	for s := range len(facts) {
 		f := facts[s]
-		if f.lagging != "" && f.lagging != o.Leaving {
+		replaces := func(m textapi.Move) bool { return m.Shard == s && m.From == f.lagging }
+		if f.lagging != "" && !slices.ContainsFunc(o.Moves, replaces) {
 			remaining := 1 - float64(f.repair.Done)/float64(f.repair.Done+f.repair.ToGo+1)
 			described.Repairs++
 			described.ReplicasLeft += remaining
@@ -195,29 +205,4 @@ func fractionDone(p *textapi.Progress) float64 {
 	}
 
 	return 0
-}
-
-// stallReason returns why an operation makes no progress, or "" if no reason is known.
-func stallReason(cluster api.ClusterNodes, facts map[int]shardFacts) string {
-	o := cluster.Operation
-
-	var next api.ReplicaMove
-	if len(o.Moves) > 0 {
-		next = o.Moves[0]
-	}
-	f := facts[next.Shard]
-	if next.Phase != "" && f.move != nil && f.move.Stalled != "" {
-		return fmt.Sprintf("shard %d: %s", next.Shard, f.move.Stalled)
-	}
-
-	for _, n := range cluster.Nodes {
-		if !n.Up && !isStarting(n) && (n.Name == o.Joining || n.Name == next.To) {
-			return fmt.Sprintf("%s is not reachable at %s: %s", n.Name, n.Address, n.Reason)
-		}
-	}
-	if len(o.Moves) > 0 && f.leader == "" {
-		return fmt.Sprintf("the leader of shard %d is not reachable", next.Shard)
-	}
-
-	return ""
 }

@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"strings"
 	"testing"
 
 	"tandem/gateway/api"
+	"tandem/shard"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )
@@ -19,7 +21,7 @@ func TestAStartingNodeIsNoStall(t *testing.T) {
 	for reason, want := range map[string]bool{errOpening.Error(): false, "connection refused": true} {
 		cluster := api.ClusterNodes{Nodes: []api.ClusterNode{{Name: "db-3", Status: "joining", Reason: reason}},
 			Operation: &api.NodeOperation{Joining: "db-3"}}
-		if got := stallReason(cluster, nil); (got != "") != want {
+		if got, _ := findStall(cluster, nil); (got != "") != want {
 			t.Errorf("%s: got the stall %q, want one: %t", reason, got, want)
 		}
 	}
@@ -45,6 +47,27 @@ func TestANodeIsLiveWhereItResponded(t *testing.T) {
 		got := describeNode(survey, textapi.Node{Name: "db-0", Address: recorded})
 		if !got.Up || got.Address != recorded || got.ReachedAt != want {
 			t.Errorf("recorded at %s: got %+v, want it reached at %q", recorded, got, want)
+		}
+	}
+}
+
+func TestAWaitingOperationSaysWhatToDo(t *testing.T) {
+	for want, c := range map[string]struct {
+		up    bool
+		waits string
+	}{
+		"start db-1; if it is gone for good, run `tandem nodes drain db-1`": {false, ""},
+		"free up space on db-1":                          {true, shard.NoRoomToStage},
+		"no progress for 15s: shard 0 is being repaired": {true, "any other cause"},
+	} {
+		o := &api.NodeOperation{Waiting: "shard 0 is being repaired"}
+		cluster := api.ClusterNodes{Shards: 1, Nodes: []api.ClusterNode{{Name: "db-1", Up: c.up}}, Operation: o,
+			Ring: []string{"db-0", "db-1", "db-2", "db-3"}}
+
+		o.Stalled, o.Action = findStall(cluster, map[int]shardFacts{0: {lagging: "db-1", repair: repairStatus{Waits: c.waits}}})
+		MarkIdle(o, &api.NodeOperation{Idle: stalledAfter})
+		if !strings.Contains(o.Stalled+o.Action, want) || o.Action == "" {
+			t.Errorf("got the stall %q with the advice %q, want %q", o.Stalled, o.Action, want)
 		}
 	}
 }

@@ -1,5 +1,10 @@
 package api
 
+import (
+	"slices"
+	"time"
+)
+
 // ClusterNodes is the response to GET /admin/nodes.
 type ClusterNodes struct {
 	Cluster   string         `json:"cluster"`
@@ -37,6 +42,10 @@ type NodeOperation struct {
 	Joining   string `json:"joining,omitempty"`
 	Leaving   string `json:"leaving,omitempty"`
 
+	// An operation that was extended, for example because another node died, has further nodes.
+	AlsoJoining []string `json:"alsoJoining,omitempty"`
+	AlsoLeaving []string `json:"alsoLeaving,omitempty"`
+
 	MovesDone   int     `json:"movesDone"`
 	MovesLeft   int     `json:"movesLeft"`
 	Repairs     int     `json:"repairs"` // replicas that have moved but are not in sync yet
@@ -47,8 +56,19 @@ type NodeOperation struct {
 	Moves   []ReplicaMove `json:"moves"`             // the remaining moves, in order
 	Waiting string        `json:"waiting,omitempty"` // what the next step waits for; short waits are normal
 	Stalled string        `json:"stalled,omitempty"` // why the operation makes no progress
+	Action  string        `json:"action,omitempty"`  // what to do about Stalled
 
-	ReplicasLeft float64 `json:"-"` // MovesLeft plus Repairs, minus the fraction of each that is already copied
+	ReplicasLeft float64       `json:"-"` // MovesLeft plus Repairs, minus the fraction of each that is already copied
+	Idle         time.Duration `json:"-"` // since the gateway last saw progress
+}
+
+// NextMove returns the move that is running, or else the first one, or else the zero value.
+func NextMove(o *NodeOperation) ReplicaMove {
+	if len(o.Moves) == 0 {
+		return ReplicaMove{}
+	}
+
+	return o.Moves[max(0, slices.IndexFunc(o.Moves, func(m ReplicaMove) bool { return m.Phase != "" }))]
 }
 
 // ReplicaMove is the transfer of one replica.

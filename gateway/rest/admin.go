@@ -31,7 +31,10 @@ func serveNodes(service *Service, _ *call) response {
 		return problem(api.CodeUnavailable, admin.NodeSilence(survey))
 	}
 
-	return jsonResponse(admin.DescribeNodes(survey, survey.Latest))
+	nodes := admin.DescribeNodes(survey, survey.Latest)
+	admin.MarkIdle(nodes.Operation, service.Monitor.NodeOperation.Load())
+
+	return jsonResponse(nodes)
 }
 
 // changeNodes handles POST /admin/nodes. It always sends the change to the cluster as a dry run first, and checks the

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/gateway/admin"
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
@@ -57,7 +58,8 @@ func startService(t *testing.T, members []proc.Member, shards int) *Service {
 		metrics.ForRouter(m), log)
 	t.Cleanup(func() { router.Stop(links) })
 
-	return Start(Service{Config: Config{UnreadMB: 64}, Router: links, Gate: gate, Metrics: m, Log: log})
+	return Start(Service{Config: Config{UnreadMB: 64}, Router: links, Gate: gate, Metrics: m, Log: log,
+		Monitor: &admin.Monitor{}})
 }
 
 // add requests the addition of db-3, and returns the response's body.

@@ -102,8 +102,10 @@ func operationNote(p Plan) string {
 
 	note := fmt.Sprintf("the operation %q runs once the cluster has started; replicas left to move: %d",
 		shard.OperationNames[t.Operation.Kind], len(shard.Moves(&t, views)))
-	if leaving := shard.SlotWith(t.Slots, shard.SlotLeaving); leaving != shard.NoNode && p.Stores[leaving].Dir != "" {
-		note += fmt.Sprintf("; start %s too, and stop it once it has left", t.Slots[leaving].Name)
+	for node, slot := range t.Slots {
+		if slot.Status == shard.SlotLeaving && p.Stores[node].Dir != "" {
+			note += fmt.Sprintf("; start %s too, and stop it once it has left", slot.Name)
+		}
 	}
 
 	return note

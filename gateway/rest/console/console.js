@@ -180,14 +180,16 @@ const showResize = ({nodeOperation: op}) => {
   $('resize').hidden = !op;
   fill('resize', op ?? null, () => {
     if (!op) return [];
-    const what = [op.joining && `${op.joining} is joining`, op.leaving && `${op.leaving} is leaving`].filter(Boolean).join(', ');
+    const each = (verb, ...names) => names.flat().filter(Boolean).map(name => `${name} is ${verb}`);
+    const what = [...each('joining', op.joining, op.alsoJoining), ...each('leaving', op.leaving, op.alsoLeaving)].join(', ') || 'Rebalancing';
     const total = op.movesDone + op.movesLeft, move = op.moves.find(m => m.phase);
     const repairs = op.repairs > 0 ? `, ${op.repairs} under repair` : '', left = op.stalled ? '' : `, about ${timeLeft(op.secondsLeft)} left`;
     const notes = [move && `Shard ${move.shard} from ${move.from} to ${move.to}: ${move.phase}, ${percent.format(move.done)}`,
       op.waiting && `Waiting: ${op.waiting}`].filter(Boolean);
     return [bar(`${op.cancelled ? 'Cancelled: ' : ''}${what} · ${op.movesDone} of ${count(total, 'replica')} moved${repairs}${left}`,
       {value: Math.max(0, op.movesDone - op.repairs + (move?.done ?? 0)) / Math.max(1, total)}),
-    ...notes.map(note => make('p', {}, note)), ...op.stalled ? [make('p', {class: 'stalled'}, `Stalled: ${op.stalled}`)] : []];
+    ...notes.map(note => make('p', {}, note)), ...op.stalled ? [make('p', {class: 'stalled'}, `Stalled: ${op.stalled}`)] : [],
+    ...op.action ? [make('p', {}, `To do: ${op.action}`)] : []];
   });
 };
 

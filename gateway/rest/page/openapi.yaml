@@ -1126,6 +1126,8 @@ components:
         cancelled: {type: boolean, description: "The operation is being undone, so `joining` and `leaving` are swapped."}
         joining: {$ref: "#/components/schemas/NodeName"}
         leaving: {$ref: "#/components/schemas/NodeName"}
+        alsoJoining: {type: array, items: {type: string}, description: Further nodes of an operation that was extended.}
+        alsoLeaving: {type: array, items: {type: string}}
         movesDone: {type: integer}
         movesLeft: {type: integer}
         repairs: {type: integer, description: Replicas that have moved but are not in sync yet.}
@@ -1146,6 +1148,7 @@ components:
               phase: {type: string, enum: [connecting, snapshot, log, cutover], description: Absent until the move begins.}
               done: {type: number, minimum: 0, maximum: 1}
         waiting: {type: string, description: What the next step waits for. Short waits are normal.}
+        action: {type: string, description: What to do about `stalled`.}
         stalled: {type: string, description: Why the operation makes no progress.}
   headers:
     ETag: {description: The user's version. It is opaque. Neither a later version nor a cluster that is created later reuses it., schema: {type: string}}

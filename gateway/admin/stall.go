@@ -1,0 +1,77 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+// stalledAfter is how long an operation may make no progress before it counts as stalled, whatever the cause.
+const stalledAfter = 15 * time.Second
+
+// findStall returns why an operation makes no progress and what to do, or "" if no reason is known.
+func findStall(cluster api.ClusterNodes, facts map[int]shardFacts) (reason, action string) {
+	o := cluster.Operation
+	next := api.NextMove(o)
+	f := facts[next.Shard]
+	blocked := next.Phase == "" && o.Waiting != "" // moves wait for all repairs (rule R39)
+
+	for _, n := range cluster.Nodes {
+		joins := n.Status == shard.SlotStatusNames[shard.SlotJoining]
+		needed := joins || n.Name == next.To || (blocked && slices.Contains(cluster.Ring, n.Name))
+		if needed && !n.Up && !isStarting(n) {
+			return fmt.Sprintf("%s is not reachable at %s: %s", n.Name, n.Address, n.Reason),
+				deadNodeAction(n.Name, cluster.Ring)
+		}
+	}
+	if next.Phase != "" && f.move != nil && f.move.Stalled != "" {
+		return fmt.Sprintf("shard %d: %s", next.Shard, f.move.Stalled), "remove that cause, and the move continues"
+	}
+	if len(o.Moves) > 0 && f.leader == "" {
+		return fmt.Sprintf("the leader of shard %d is not reachable", next.Shard), "follow the advice of `tandem status`"
+	}
+
+	for s := range cluster.Shards {
+		if f := facts[s]; blocked && lacksRoom(f.repair) {
+			return fmt.Sprintf("the repair of shard %d on %s is waiting, because %s", s, f.lagging, f.repair.Waits),
+				noRoomAction(f.lagging, cluster.Ring)
+		}
+	}
+
+	return "", ""
+}
+
+// deadNodeAction returns the advice for a node that an operation needs, but that does not respond.
+func deadNodeAction(node string, ring []string) string {
+	return "start " + node + "; if it is gone for good, " + removalAction(node, ring)
+}
+
+// MarkIdle marks an operation as stalled if followed, as published by FollowOperation, is the same one and has made no
+// progress for long. Either may be nil.
+func MarkIdle(o, followed *api.NodeOperation) {
+	if o == nil || followed == nil || o.Stalled != "" || followed.Idle < stalledAfter {
+		return
+	}
+
+	if o.Joining == followed.Joining && o.Leaving == followed.Leaving {
+		next, cause := api.NextMove(o), "the nodes have not agreed on the next step"
+		if next.Phase != "" {
+			cause = fmt.Sprintf("the move of shard %d to %s is in the phase %s", next.Shard, next.To, next.Phase)
+		}
+		o.Stalled = fmt.Sprintf("no progress for %v: %s", followed.Idle.Truncate(stalledAfter), cmp.Or(o.Waiting, cause))
+		o.Action = withCancel(o, "fix the problems that `tandem status` lists, or else see the nodes' logs")
+	}
+}
+
+// withCancel adds cancelling to the advice for a stalled operation, if that is possible.
+func withCancel(o *api.NodeOperation, action string) string {
+	if action == "" || o.Cancelled || o.Kind == shard.OperationNames[shard.Rebalance] {
+		return action
+	}
+
+	return action + "; `tandem nodes cancel` undoes the operation"
+}
