@@ -12,14 +12,14 @@ import (
 // Both nodes are stopped, and db-0 has the early users in table files.
 func afterLeadingAlone(t *testing.T) (c *testCluster, early, late []workload.User) {
 	c = startWithoutWitnesses(t, planSmall(t, 3))
-	early = createMany(t, c, 0, 60)
+	early = createMany(t, c, 0, 160)
 	c.settle()
 	c.flushAndStop(0)
 	c.start(0)
 	c.settle()
 
 	c.kill(1)
-	late = createMany(t, c, 60, 80)
+	late = createMany(t, c, 160, 30)
 	c.kill(0)
 
 	return c, early, late

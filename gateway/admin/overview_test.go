@@ -129,6 +129,7 @@ func TestNodesWithoutReplicasRaiseOnlyRealAlarms(t *testing.T) {
 		"leaves a bad disk":   {"leaving", stateSuspect, check("disk", "hangs"), "", api.HealthOK},
 	} {
 		n := api.NodeOverview{Name: "db-3", Membership: c.membership, State: c.state, FailingChecks: c.checks}
+		n.Cause = causeOf(nodeStatus{Checks: c.checks})
 		markStandby(&n, api.NodeHealth{Mismatch: c.mismatch})
 
 		health, findings := diagnose(&api.Overview{Nodes: []api.NodeOverview{{Name: "db-0", State: stateLive}, n}}, CopySurvey{}, nil)
