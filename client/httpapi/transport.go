@@ -178,6 +178,7 @@ func withToken(ctx context.Context, g gateway) (context.Context, error) {
 	if source != nil {
 		var err error
 		fixed.token, err = source(ctx)
+		fixed.token = strings.TrimSpace(fixed.token) // it may come from a file
 		if err != nil {
 			return ctx, failure{error: fmt.Errorf("cannot get a token: %w", err), unsent: true}
 		}

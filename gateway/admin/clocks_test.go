@@ -27,7 +27,7 @@ func TestWrongClocksAreNamed(t *testing.T) {
 		addClockSkews(&o, reports)
 
 		got := ""
-		_, findings := diagnose(&o)
+		_, findings := diagnose(&o, CopySurvey{}, nil)
 		for _, f := range findings {
 			got += f.What
 		}

@@ -105,3 +105,16 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 	return fmt.Sprintf("%s%s. That needs --allow-loss; a running cluster can choose a copy only from protocol "+
 		"version %d on", condition, recoverAdvice, shard.RecoverySince)
 }
+
+// droppedCopyHints points to the copies that nodes have set aside, because they expire unnoticed.
+func droppedCopyHints(reports []nodeReport) (hints []string) {
+	for _, r := range reports {
+		if copies := r.Status.SetAside; len(copies) > 0 {
+			hints = append(hints, fmt.Sprintf("%s keeps dropped copies (%d), the oldest in %s for %d more minutes: if "+
+				"users are missing, `node export` reads them", r.Status.Node, len(copies), copies[0].Path,
+				copies[0].SecondsLeft/60))
+		}
+	}
+
+	return hints
+}

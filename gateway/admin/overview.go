@@ -38,7 +38,7 @@ func buildOverview(monitor *Monitor) api.Overview {
 	reports := queryNodes(monitor, set.Topology.Slots)
 
 	o.Exposures = listExposures(monitor, set.Topology.Slots, reports)
-	o.Hints = waitingNodeHints(set.Topology.Slots, reports)
+	o.Hints = append(waitingNodeHints(set.Topology.Slots, reports), droppedCopyHints(reports)...)
 	o.Differences = settingDifferences(set.Topology.Slots, reports)
 	o.Nodes = describeNodes(set, links, reports)
 	addClockSkews(&o, reports)

@@ -137,6 +137,7 @@ type nodeStatus struct {
 	Disk         api.DiskStatus
 	TLS          struct{ Open string } // what unauthenticated clients could do to the node
 	OneReplica   *api.OneReplicaStatus // nil if the node runs a release that does not report it
+	SetAside     []droppedCopy
 	Witness      struct{ Shards []suffixStatus }
 	Refused      map[string]string // by the peer's role and name: the mismatch's code, a colon, and a text
 	Settings     map[string]string // by flag: those that should be the same on every node
@@ -144,6 +145,12 @@ type nodeStatus struct {
 		Retention string
 		api.EventSpace
 	}
+}
+
+// droppedCopy is a copy of a shard that a node has set aside.
+type droppedCopy struct {
+	Path        string
+	SecondsLeft int64
 }
 
 // replicaStatus is an element of the SHARDS response.

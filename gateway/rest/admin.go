@@ -120,7 +120,14 @@ func acceptLoss(service *Service, c *call) response {
 		return problem(api.CodeUnavailable, admin.CopySilence(survey))
 	}
 
-	return jsonResponse(admin.AcceptLoss(survey, admin.JudgeCopies(survey), *request))
+	result := admin.AcceptLoss(survey, admin.JudgeCopies(survey), *request)
+	for _, s := range result.Shards {
+		if s.Accepted {
+			c.bodyID += fmt.Sprintf(" accepted=%d", s.Shard)
+		}
+	}
+
+	return jsonResponse(result)
 }
 
 // changeProblem returns the response for a change of nodes or indexes that failed.

@@ -50,6 +50,11 @@ func TestStatusSaysWhatToDropAndStaysHealthy(t *testing.T) {
 	ports, _ := fake.StartTextCluster(t)
 	nodesRig{nodes: ports}.setIndexes(1e6, true, textapi.IndexReplica{})
 	for i, port := range ports {
+		var led []map[string]any
+		for s := i; s < 24; s += len(ports) {
+			led = append(led, map[string]any{"shard": s, "role": "leader", "inSync": true})
+		}
+		fake.SetScript(script{"SHARDS": led}, port)
 		members[i].Address = joinPorts(t, members[i].Address, port.Address)
 		fake.SetScript(script{"STATUS": map[string]any{"node": port.Name, "cluster": "tandem", "ready": true},
 			"INDEX SAMPLE": textapi.IndexSample{Users: 10, JSON: 1230, Stored: 510,

@@ -44,6 +44,10 @@ type exportedUser struct {
 
 // Run runs the command and writes its report to out.
 func (c Export) Run(out io.Writer) error {
+	if c.File == "-" {
+		return errors.New("expected the name of a file to create, found -")
+	}
+
 	aside, err := store.OpenAsideCopy(c.Dir)
 	defer store.CloseStopped(aside)
 	if err != nil {

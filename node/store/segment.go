@@ -307,7 +307,10 @@ func yieldSegments(dir string, bytes int64) (int64, error) {
 			continue
 		}
 
-		age := time.Since(info.ModTime()).Abs() // a clock that was set back must not keep the disk full
+		age := time.Since(info.ModTime())
+		if age < 0 { // the clock was set back; count from now, or the disk would stay full until it has caught up
+			_ = os.Chtimes(SegmentPath(dir, number), time.Time{}, time.Now())
+		}
 		segments[i] = shard.LogSegment{Last: last, Bytes: info.Size(), Closed: -int64(age)}
 		if first := wal.SequenceOf(head[wal.BlockSize:], header.LogID, number); first > 0 {
 			last = first - 1

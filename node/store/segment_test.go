@@ -169,6 +169,9 @@ func TestYieldSegmentsKeepsWhatAStartNeeds(t *testing.T) {
 		}
 
 		_, yieldErr := yieldSegments(dir, c.bytes)
+		if info, err := os.Stat(SegmentPath(dir, 6)); c.garbled == 0 && (err != nil || time.Until(info.ModTime()) > 0) {
+			t.Errorf("%s: a segment is still dated in the future, so it would not age: %v", name, err)
+		}
 		left, _, listErr := listSegments(dir)
 		found, _, recoverErr := RecoverLog(db, dir, 0, nil)
 		Close(db)
