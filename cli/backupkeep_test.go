@@ -73,7 +73,8 @@ func TestKeepLosesNoMomentThroughKills(t *testing.T) {
 				more--
 			}
 			if time.Now().After(end) {
-				t.Fatal("no new copy was taken")
+				_ = follower.Process.Kill()
+				t.Fatalf("round %d: no new copy was taken: %v: %s", round, follower.Wait(), said)
 			}
 		}
 		_ = follower.Process.Kill()

@@ -37,11 +37,11 @@ type Verdict struct {
 	outdated bool // one of the absent nodes runs, but cannot report its copy
 }
 
-// SurveyCopies queries all nodes concurrently.
-func SurveyCopies(cluster Cluster) CopySurvey {
+// SurveyCopies queries all nodes concurrently. It does not wait once more for those that have just been seen dead.
+func SurveyCopies(cluster Cluster, seen []api.NodeOverview) CopySurvey {
 	survey := CopySurvey{cluster: cluster, start: time.Now(), reports: make([]copyReport, shard.MaxNodes)}
 	slots := cluster.Router.Views.Load().Topology.Slots
-	copy(survey.reports, askEach(slots, func(slot shard.Slot) copyReport { return queryCopies(cluster, slot) }))
+	copy(survey.reports, askEach(slots, func(slot shard.Slot) copyReport { return queryCopies(cluster, slot, seen) }))
 
 	for _, r := range survey.reports {
 		if r.Current && (survey.Latest == nil || r.Index > survey.Latest.Index) {
@@ -52,13 +52,17 @@ func SurveyCopies(cluster Cluster) CopySurvey {
 	return survey
 }
 
-func queryCopies(cluster Cluster, slot shard.Slot) copyReport {
+func queryCopies(cluster Cluster, slot shard.Slot, seen []api.NodeOverview) copyReport {
 	if slot.Status == shard.SlotEmpty {
 		return copyReport{}
 	}
 
 	var status nodeStatus
 	r := copyReport{route: peer.RouteTo(cluster.Router.Book, slot)}
+	if slices.ContainsFunc(seen, func(n api.NodeOverview) bool { return n.Name == slot.Name && n.State == stateDead }) {
+		return r
+	}
+
 	_, err := exchange(cluster, r.route, surveyTimeout, []string{"STATUS", "COPIES"}, &status, &r.Copies)
 	if err != nil || shard.WrongOccupant(occupant(status), expectedOccupant(cluster, slot.Name)) != "" {
 		return copyReport{route: r.route, outdated: errors.Is(err, errUnknownCommand)}

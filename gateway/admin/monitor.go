@@ -102,9 +102,15 @@ func runMonitor(monitor *Monitor) {
 		samples = addSample(samples, monitor.metrics, overview.At)
 		overview.Operations = operationRates(samples[0], samples[len(samples)-1])
 
+		// Some clients read only one overview. Delay the first one while a shard may be changing leaders, so that such
+		// clients see each shard as either served or down.
+		if latest == nil && slices.ContainsFunc(overview.Shards, func(s api.ShardOverview) bool { return s.Moving }) {
+			continue
+		}
+
 		var copies CopySurvey
 		if slices.ContainsFunc(overview.Shards, isDown) {
-			copies = SurveyCopies(Cluster{monitor.router, monitor.certs})
+			copies = SurveyCopies(Cluster{monitor.router, monitor.certs}, overview.Nodes)
 		}
 		overview.Health, overview.Findings = diagnose(&overview, copies, JudgeCopies(copies))
 
@@ -116,12 +122,6 @@ func runMonitor(monitor *Monitor) {
 			if warning := ProjectSpace(space).Warning; warning != "" {
 				overview.Hints = append(overview.Hints, warning)
 			}
-		}
-
-		// Some clients read only one overview. Delay the first one while a shard may be changing leaders, so that such
-		// clients see each shard as either served or down.
-		if latest == nil && slices.ContainsFunc(overview.Shards, func(s api.ShardOverview) bool { return s.Moving }) {
-			continue
 		}
 
 		var encoded bytes.Buffer

@@ -115,7 +115,7 @@ func acceptLoss(service *Service, c *call) response {
 	}
 	c.bodyID = fmt.Sprintf("dryRun=%t force=%t shards=%v", request.DryRun, request.Force, request.Shards)
 
-	survey := admin.SurveyCopies(clusterOf(service))
+	survey := admin.SurveyCopies(clusterOf(service), nil)
 	if survey.Latest == nil {
 		return problem(api.CodeUnavailable, admin.CopySilence(survey))
 	}
