@@ -125,23 +125,26 @@ func checkAction(n api.NodeOverview, check string, majorityLost, down bool) stri
 	return cmp.Or(strings.Join(actions, "; "), checkActions[check])
 }
 
-// removalAction says how to do without a node. ring has the nodes that remain after any running operation.
-func removalAction(node string, ring []string) string {
-	const replace = "`tandem nodes replace %[1]s NAME=HOST:PORT` with a new node"
+// What to try before doing without a node, as formats for its name.
+const (
+	tryStarting = "start %s; if it is gone for good, "
+	tryFreeing  = "free up space on %s, and the repair continues by itself; if you cannot, "
+)
+
+// removalAction says what to try first, and then how to do without a node. ring has the nodes that remain after any
+// running operation.
+func removalAction(first, node string, ring []string) string {
+	removal := "`tandem nodes replace " + node + " NAME=HOST:PORT` with a new node"
+	first = fmt.Sprintf(first, node)
 
 	switch {
 	case !slices.Contains(ring, node):
-		return "wait until its replicas have been rebuilt on other nodes"
+		return first + "wait until its replicas have been rebuilt on other nodes"
 	case len(ring) > shard.MinNodes:
-		return fmt.Sprintf("run `tandem nodes drain %[1]s`, or "+replace, node)
+		return first + "run `tandem nodes drain " + node + "`, or " + removal
 	}
 
-	return fmt.Sprintf("run "+replace, node)
-}
-
-// noRoomAction returns the advice for a node that is too full to be repaired.
-func noRoomAction(node string, ring []string) string {
-	return "free up space on " + node + ", and the repair continues by itself; if you cannot, " + removalAction(node, ring)
+	return first + "run " + removal
 }
 
 // nodeAction returns the advice for a node that is not live. down says whether any shard is unserved.
@@ -159,7 +162,7 @@ func nodeAction(n api.NodeOverview, ring []string, down bool) string {
 	case n.Membership == shard.SlotStatusNames[shard.SlotLeaving]:
 		return "it is being drained, so wait until its replicas have been rebuilt on other nodes, or start it again"
 	}
-	return restart + ". If its machine is gone for good, " + removalAction(n.Name, ring)
+	return restart + removalAction(". If the machine of %s is gone for good, ", n.Name, ring)
 }
 
 // unservedAction returns the advice for shards that no node serves.

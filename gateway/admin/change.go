@@ -206,7 +206,7 @@ func ReviewChange(survey NodeSurvey, request Change, dryRun textapi.ChangeResult
 		node := describeNode(survey, n)
 		if ring := dryRun.After.Ring; !node.Up && n.Member && slices.Contains(ring, n.Name) {
 			plan.Notes = append(plan.Notes, n.Name+" does not respond, so the operation may have to wait for it. Next, "+
-				deadNodeAction(n.Name, ring))
+				removalAction(tryStarting, n.Name, ring))
 		}
 		if free := node.FreeBytes; free != nil {
 			receiver = shard.Receiver{Name: n.Name, Free: *free, Measured: true}

@@ -73,7 +73,7 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []Verdict) (health st
 		findings = append(findings, clockFindings(n.Name, n.ClockSkew)...)
 		if n.Repair.NoRoom != "" {
 			findings = append(findings, degraded("the repair of "+n.Name+" is waiting, because "+n.Repair.NoRoom,
-				noRoomAction(n.Name, o.Ring)))
+				removalAction(tryFreeing, n.Name, o.Ring)))
 		}
 
 		if n.Build != "" && !slices.Contains(builds, n.Build) {

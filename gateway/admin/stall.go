@@ -25,7 +25,7 @@ func findStall(cluster api.ClusterNodes, facts map[int]shardFacts) (reason, acti
 		needed := joins || n.Name == next.To || (blocked && slices.Contains(cluster.Ring, n.Name))
 		if needed && !n.Up && !isStarting(n) {
 			return fmt.Sprintf("%s is not reachable at %s: %s", n.Name, n.Address, n.Reason),
-				deadNodeAction(n.Name, cluster.Ring)
+				removalAction(tryStarting, n.Name, cluster.Ring)
 		}
 	}
 	if next.Phase != "" && f.move != nil && f.move.Stalled != "" {
@@ -38,16 +38,11 @@ func findStall(cluster api.ClusterNodes, facts map[int]shardFacts) (reason, acti
 	for s := range cluster.Shards {
 		if f := facts[s]; blocked && lacksRoom(f.repair) {
 			return fmt.Sprintf("the repair of shard %d on %s is waiting, because %s", s, f.lagging, f.repair.Waits),
-				noRoomAction(f.lagging, cluster.Ring)
+				removalAction(tryFreeing, f.lagging, cluster.Ring)
 		}
 	}
 
 	return "", ""
-}
-
-// deadNodeAction returns the advice for a node that an operation needs, but that does not respond.
-func deadNodeAction(node string, ring []string) string {
-	return "start " + node + "; if it is gone for good, " + removalAction(node, ring)
 }
 
 // MarkIdle marks an operation as stalled if followed, as published by FollowOperation, is the same one and has made no
