@@ -87,6 +87,7 @@ func TestAcceptLossGivesUpAStoppedLeaderOnlyByForce(t *testing.T) {
 	c.relaunch(0) // it returns after all
 	c.awaitHealthyWith(append(early, c.usersOf(late, 1, 2)...))
 	c.awaitAdvice("db-0 keeps dropped copies (2)")
+	c.acceptLoss(0, "--dry-run", "db-0 keeps dropped copies")
 }
 
 func TestAcceptLossNamesTheOfflineCommandIfSalvagingLosesLeast(t *testing.T) {

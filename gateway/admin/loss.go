@@ -26,6 +26,7 @@ type CopySurvey struct {
 type copyReport struct {
 	textapi.Copies
 	route    peer.Route
+	status   nodeStatus
 	outdated bool // the node's release lacks the command
 }
 
@@ -57,14 +58,13 @@ func queryCopies(cluster Cluster, slot shard.Slot, seen []api.NodeOverview) copy
 		return copyReport{}
 	}
 
-	var status nodeStatus
 	r := copyReport{route: peer.RouteTo(cluster.Router.Book, slot)}
 	if slices.ContainsFunc(seen, func(n api.NodeOverview) bool { return n.Name == slot.Name && n.State == stateDead }) {
 		return r
 	}
 
-	_, err := exchange(cluster, r.route, surveyTimeout, []string{"STATUS", "COPIES"}, &status, &r.Copies)
-	if err != nil || shard.WrongOccupant(occupant(status), expectedOccupant(cluster, slot.Name)) != "" {
+	_, err := exchange(cluster, r.route, surveyTimeout, []string{"STATUS", "COPIES"}, &r.status, &r.Copies)
+	if err != nil || shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name)) != "" {
 		return copyReport{route: r.route, outdated: errors.Is(err, errUnknownCommand)}
 	}
 
@@ -170,6 +170,7 @@ func AcceptLoss(survey CopySurvey, verdicts []Verdict, request api.LossRequest) 
 		result.Next = append(result.Next, f.What+": "+f.Action)
 	}
 	for _, r := range survey.reports {
+		result.Notes = append(result.Notes, droppedCopyHints(r.status)...)
 		if r.SetAside > 0 && len(result.Shards) > 0 {
 			result.Notes = append(result.Notes, fmt.Sprintf("%s has set aside %s, which may have later writes; only "+
 				"`node recover` compares and uses those", r.route.Name, shard.Quantity(r.SetAside, "store")))

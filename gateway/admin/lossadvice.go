@@ -106,15 +106,14 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 		"version %d on", condition, recoverAdvice, shard.RecoverySince)
 }
 
-// droppedCopyHints points to the copies that nodes have set aside, because they expire unnoticed.
-func droppedCopyHints(reports []nodeReport) (hints []string) {
-	for _, r := range reports {
-		if copies := r.Status.SetAside; len(copies) > 0 {
-			hints = append(hints, fmt.Sprintf("%s keeps dropped copies (%d), the oldest in %s for %d more minutes: if "+
-				"users are missing, `node export` reads them", r.Status.Node, len(copies), copies[0].Path,
-				copies[0].SecondsLeft/60))
-		}
+// droppedCopyHints points to the copies that a node has set aside. They cannot lead, but may have lost users.
+func droppedCopyHints(status nodeStatus) []string {
+	copies := status.SetAside
+	if len(copies) == 0 {
+		return nil
 	}
 
-	return hints
+	return []string{fmt.Sprintf("%s keeps dropped copies (%d), the oldest in %s for %d more minutes: after a loss, "+
+		"bring their users back with `node export DIR FILE` and `tandem import FILE --on-conflict skip`", status.Node,
+		len(copies), copies[0].Path, copies[0].SecondsLeft/60)}
 }

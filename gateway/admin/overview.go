@@ -38,7 +38,10 @@ func buildOverview(monitor *Monitor) api.Overview {
 	reports := queryNodes(monitor, set.Topology.Slots)
 
 	o.Exposures = listExposures(monitor, set.Topology.Slots, reports)
-	o.Hints = append(waitingNodeHints(set.Topology.Slots, reports), droppedCopyHints(reports)...)
+	o.Hints = waitingNodeHints(set.Topology.Slots, reports)
+	for i := range reports {
+		o.Hints = append(o.Hints, droppedCopyHints(reports[i].Status)...)
+	}
 	o.Differences = settingDifferences(set.Topology.Slots, reports)
 	o.Nodes = describeNodes(set, links, reports)
 	addClockSkews(&o, reports)

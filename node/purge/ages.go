@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"tandem/node/bus"
@@ -68,6 +69,13 @@ func listAging(node *bus.Node, infos []bus.ReplicaInfo) (names []string, logs ma
 	dirs, _ := store.ForeignDirs(node.Config.Data)
 	for _, dir := range dirs {
 		names = append(names, filepath.Base(dir))
+	}
+
+	// Until its shard is on two disks again, a dropped copy may turn out to be the best one (rule R74).
+	for s, v := range node.State.Load().Views {
+		if shard.Alone(v) {
+			names = slices.DeleteFunc(names, func(name string) bool { return store.IsDroppedCopyOf(name, s) })
+		}
 	}
 
 	logs = map[int]shard.LogTail{}

@@ -18,6 +18,11 @@ const droppedPrefix = "dropped-"
 
 func isDropped(name string) bool { return strings.HasPrefix(name, droppedPrefix) }
 
+// IsDroppedCopyOf reports whether a directory's name is that of a dropped copy of shard s.
+func IsDroppedCopyOf(name string, s int) bool {
+	return isDropped(name) && strings.HasSuffix(name, familyName(s))
+}
+
 // SetCopyAside makes a lasting extract of shard s, and returns its path. It fails if the disk is short of room. The
 // shard must have been flushed.
 func SetCopyAside(db DB, s int, room int64) (string, error) {

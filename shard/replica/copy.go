@@ -62,7 +62,9 @@ func adjustCopy(r *State, e *Event, out []Effect) []Effect {
 // suffixFate returns what becomes of a witness's suffix if the view next ends its naming. The node may be named again
 // at any time, so it cannot keep the suffix.
 func suffixFate(r *State, next shard.View) shard.Fate {
-	leaderRemains := r.Known && next.Leader == r.View.Leader && linkTo(r, next.Leader).Stream != 0
+	// A connected leader may have a new, empty store. So it counts only if the suffix is over its limits, and must not
+	// stay on the disk.
+	leaderRemains := r.Keeping.Full && next.Leader == r.View.Leader && linkTo(r, next.Leader).Stream != 0
 
 	return shard.FateOf(shard.Stake{InTheWay: true, Better: shard.Copies(next.InSync || leaderRemains, next.InSync)})
 }

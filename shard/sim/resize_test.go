@@ -288,6 +288,9 @@ func (w *simWorld) checkLostVote(member uint64) {
 	}
 
 	check := func() {
+		if shard.SlotAt(w.newest().Topology.Slots, node).Status != shard.SlotLeaving { // the operation was cancelled
+			return
+		}
 		if voters := w.newestService().Conf.Voters; slices.Contains(voters, member) && len(voters) > shard.MinNodes {
 			w.fail("R64: node %d is lost and leaving, but still votes", node)
 		}
