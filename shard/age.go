@@ -102,7 +102,7 @@ type Expiry struct {
 	Kept Position // the node itself has kept the events up to here for the whole retention
 
 	// The events up to Inherited were there before the node counted. Otherwise each move would begin their retention
-	// anew, so they also expire if they are dated before Before, in ms since 1970.
+	// again, so they also expire if they are dated before Before, in ms since 1970.
 	Inherited Position
 	Before    int64
 }

@@ -34,7 +34,7 @@ func RunAges(node *bus.Node, handles *bus.Replicas) {
 		err = store.Unseal(text, &ages)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		node.Log.Warn("cannot read how old events and witnessed writes are; counting anew", "path", path, "error", err)
+		node.Log.Warn("cannot read how old events and witnessed writes are; counting from now", "path", path, "error", err)
 		ages = shard.Ages{}
 	}
 
