@@ -521,9 +521,9 @@ var plantedBugs = []planted{
 		{"../replica/read.go", "len(other) == len(email) &&", "len(other) < 0 &&"}}},
 	{rule: "R56", name: "a lookup does not wait for an uncommitted write that removes its email", index: true, seed: 31665934879948942, slow: true, edits: []edit{
 		{"../replica/read.go", "last <= committed || mayRemove ||", "last <= committed || mayRemove && false ||"}}},
-	{rule: "R62", name: "a follower that makes no progress is not told so", seed: 74309393851613336, resize: true, slow: true, edits: []edit{
+	{rule: "R62", name: "a follower that makes no progress is not told so", test: "TestUnheardFollowerCatchesUp", unreached: "once the nodes have changed, the leader also yields by itself", edits: []edit{
 		{"../views/storage.go", "|| stalled)", "|| stalled && node < 0)"}}},
-	{rule: "R62", name: "no follower takes over for one that campaigns in vain", seed: 2251799813685444, resize: true, slow: true, edits: []edit{
+	{rule: "R62", name: "no follower takes over for one that campaigns in vain", test: "TestUnheardFollowerCatchesUp", unreached: "once the nodes have changed, the leader also yields by itself", edits: []edit{
 		{"../views/message.go", "c.peers[node].askedAt = now", "_ = now"}}},
 	{rule: "R62", name: "a leader does not yield to a learner that makes no progress", seed: 92323792361096190, resize: true, slow: true, edits: []edit{
 		{"../views/peers.go", "p.learner.id == id && p.leftFor != id", "p.learner.id == 0 && p.leftFor != id"}}},
@@ -631,7 +631,7 @@ var plantedBugs = []planted{
 		{"../views/loss.go", "state.Topology.Revision == 0", "true"}}},
 	{rule: "R76", name: "an operation that waits for a dead node cannot be extended", seed: recoverySeeds + 13, recovery: true, edits: []edit{
 		{"../plan.go", "version >= RecoverySince", "false"}}},
-	{rule: "R76", name: "a cancellation removes only one of the joining nodes", seed: recoverySeeds + 1374, recovery: true, slow: true, edits: []edit{
+	{rule: "R76", name: "a cancellation removes only one of the joining nodes", seed: 215609832160363870, recovery: true, slow: true, edits: []edit{
 		{"../operation.go", "!stays && slot.Status == SlotJoining", "!stays && node == SlotWith(t.Slots, SlotJoining)"}}},
 	{rule: "R76", name: "a voter is removed although the majority needs it", seed: recoverySeeds + 749, recovery: true, slow: true, edits: []edit{
 		{"../views/planner.go", "needsVote(&c, step.Remove, now)", "false"}}},
