@@ -25,7 +25,7 @@ SYFT := github.com/anchore/syft/cmd/syft@v1.57.2
 CHROMEDP := github.com/chromedp/chromedp@v0.15.1
 PACKAGES := g++ librocksdb-dev
 # What tests run, as PROGRAM or PROGRAM:PACKAGE.
-TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat curl jq python3 node:nodejs systemd-analyze:systemd
+TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat restic curl jq python3 node:nodejs systemd-analyze:systemd pg_createcluster:postgresql
 SOURCES := bench cli client gateway node shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
 RACE := ./wire/... ./node/... ./gateway/... ./client/... ./cli/...
@@ -142,7 +142,7 @@ bench: build ## run a minute of CRUD load with a node kill and restart, and chec
 PEERS_GO := GOFLAGS='-buildvcs=false $(BUILDFLAGS)' go -C bench/peers
 TOOLS_GO := GOFLAGS='-buildvcs=false $(BUILDFLAGS)' go -C bench/tools
 
-compare: build ## compare throughput and failover with etcd and NATS, in about 13 minutes; ARGS=extra flags
+compare: build ## compare with PostgreSQL, etcd and NATS, in about 16 minutes; ARGS=extra flags
 	@echo "building bin/peers (the first time takes a few minutes)"
 	@$(PEERS_GO) build -o ../../bin/peers/ . github.com/nats-io/nats-server/v2
 	@$(PEERS_GO) build -o ../../bin/peers/etcd go.etcd.io/etcd/server/v3
@@ -207,13 +207,14 @@ storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=
 	@go test -timeout 20m $(TESTFLAGS) $(STORAGE)
 
 # -count=1 because go test's cache does not see the sources of the binaries that these tests build.
-# One test runs the last released gateway that knows no unique constraints.
+# Two tests run released gateways, which know no unique constraints, or no options for them.
 e2e: deps ## run the end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
 	@$(MAKE) build-release RELEASE=9d73a358
-	@go test -count=1 -timeout 20m $(TESTFLAGS) ./bench/e2e
+	@$(MAKE) build-release RELEASE=fc060840
+	@go test -count=1 -timeout 30m $(TESTFLAGS) ./bench/e2e
 
 # These packages import the clients of etcd and NATS, but not their servers, which take minutes to compile.
-peers-test: ## run the unit tests of the comparison with etcd and NATS; TESTFLAGS=go test flags
+peers-test: ## run the unit tests of the comparison with PostgreSQL, etcd and NATS; TESTFLAGS=go test flags
 	@$(PEERS_GO) test $(COMMON_FLAGS) $(TESTFLAGS) ./measure ./system
 
 manifest-test: ## check the Kubernetes manifest against the API's types
@@ -284,8 +285,8 @@ fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or
 sim planted sbom: GOFLAGS := $(COMMON_FLAGS)
 
 # A failing seed is printed with the command that replays it step by step.
-sim: ## run the simulator; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, RESIZE=1 to add, drain and replace nodes, WITNESS=1 with witnesses, FEED=1 with consumers of the change feed, INDEX=1 with indexes, ATTRIBUTES=1 with attributes, UNIQUE=1 with unique constraints, RECOVERY=1 with lasting faults and an operator, PREVIOUS=1 on earlier protocol versions, SECONDS=time limit
-	@go test ./shard/sim -count=1 -timeout 12h -v -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) $(if $(PREVIOUS),,-sim.latest) $(if $(RECOVERY),-sim.recovery) $(if $(SINGLE),-sim.single) $(if $(RESIZE),-sim.resize) $(if $(WITNESS),-sim.witness) $(if $(FEED),-sim.feed) $(if $(INDEX),-sim.index) $(if $(ATTRIBUTES),-sim.attributes) $(if $(UNIQUE),-sim.unique) $(if $(SECONDS),-sim.seconds=$(SECONDS)) | grep -v '^=== '
+sim: ## run the simulator; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, RESIZE=1 to add, drain and replace nodes, WITNESS=1 with witnesses, FEED=1 with consumers of the change feed, INDEX=1 with indexes, ATTRIBUTES=1 with attributes, UNIQUE=1 with unique constraints, OPTIONS=1 with their options, RECOVERY=1 with lasting faults and an operator, ZONES=1 with the loss of a zone, PREVIOUS=1 on earlier protocol versions, SECONDS=time limit
+	@go test ./shard/sim -count=1 -timeout 12h -v -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) $(if $(PREVIOUS),,-sim.latest) $(if $(RECOVERY),-sim.recovery) $(if $(ZONES),-sim.zones) $(if $(SINGLE),-sim.single) $(if $(RESIZE),-sim.resize) $(if $(WITNESS),-sim.witness) $(if $(FEED),-sim.feed) $(if $(INDEX),-sim.index) $(if $(ATTRIBUTES),-sim.attributes) $(if $(UNIQUE),-sim.unique) $(if $(OPTIONS),-sim.options) $(if $(SECONDS),-sim.seconds=$(SECONDS)) | grep -v '^=== '
 
 planted: ## plant bugs in copies of the protocol and check that the simulator or a unit test finds each; PLANTED=short for the quick ones, at least one for each rule, ARGS=extra flags
 	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) $(ARGS) | grep -E 'caught|FAIL|^ok|fails without'

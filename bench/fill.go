@@ -14,6 +14,7 @@ type fillCommand struct {
 	target.AccessFlags
 	Target      string `help:"URL of the gateway." default:"${gateway}"`
 	Users       uint64 `help:"Number of users to create." default:"1000000"`
+	Accounts    bool   `help:"Use realistic accounts of about 720 bytes, which do not compress well."`
 	Connections int    `help:"Number of concurrent requests." default:"64"`
 	Batch       int    `help:"Users per request; 1 sends single creates instead of batches." default:"250"`
 	First       uint64 `help:"Index of the first user." default:"0"`
@@ -34,6 +35,6 @@ func (c fillCommand) Run(ctx context.Context) error {
 		return err
 	}
 
-	return load.Fill(ctx, service,
-		load.FillSettings{Seed: c.Seed, First: c.First, Count: c.Users, Connections: connections, BatchSize: c.Batch})
+	return load.Fill(ctx, service, load.FillSettings{Seed: c.Seed, First: c.First, Count: c.Users, Accounts: c.Accounts,
+		Connections: connections, BatchSize: c.Batch})
 }

@@ -35,6 +35,7 @@ type settings struct {
 	Backup     backupCommand        `cmd:"" help:"Start and fill a cluster, then measure a backup and a restore under load."`
 	Index      indexbench.Commands  `cmd:"" help:"Measure the indexes: their backfill, their queries, and how much they slow down writes."`
 	Attributes attributesCommand    `cmd:"" help:"Compare the rate of updating one among 1 KiB of attributes with that of updating a 1 KiB name."`
+	Private    privateCommand       `cmd:"" help:"Compare the rate of reads with and without private attributes."`
 	Search     searchCommand        `cmd:"" help:"Fill a cluster, and measure a search of all users: against an export, in memory, and beside other requests."`
 	Verify     verifyCommand        `cmd:"" help:"Compare the digests of both replicas of every shard, and their indexes with their users."`
 	Space      spaceCommand         `cmd:"" help:"Measure disk usage relative to the size of the users' JSON."`

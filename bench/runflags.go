@@ -229,6 +229,7 @@ func reportedSettings(c runCommand, job load.Job) map[string]string {
 		"records":       strconv.FormatUint(w.Records, 10),
 		"keys":          w.Keys,
 		"size":          strconv.Itoa(w.Size),
+		"accounts":      strconv.FormatBool(w.Accounts),
 		"seed":          strconv.FormatUint(w.Seed, 10),
 		"users-seed":    strconv.FormatUint(w.Users, 10),
 		"connections":   strconv.Itoa(c.Connections),

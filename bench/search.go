@@ -32,6 +32,8 @@ type searchCommand struct {
 	rig.BinFlag
 	Dir   string `help:"Directory for the clusters (default: tandem-search in the temporary directory)." type:"path"`
 	Reuse bool   `help:"Start the clusters with the users that an earlier run left in --dir."`
+
+	Postgres string `help:"Instead, compare a count and an ordered page with this PostgreSQL database, through psql. It keeps a table tandem_bench_N for each number of users." placeholder:"URL"`
 }
 
 const (
@@ -75,7 +77,13 @@ func (c searchCommand) Run(ctx context.Context) error {
 		}
 		var speedup float64
 		var beside check.Verdict
-		seconds[i], speedup, err = compareWithExport(ctx, c, own)
+		rival, wanted := "the export", float64(minSearchSpeedup)
+		if c.Postgres == "" {
+			seconds[i], speedup, err = compareWithExport(ctx, c, own)
+		} else {
+			rival, wanted = "PostgreSQL", minPostgresSpeedup
+			seconds[i], speedup, err = compareWithPostgres(ctx, c, own, records)
+		}
 		if err == nil {
 			beside, err = searchBesideLoad(ctx, c, own)
 		}
@@ -85,8 +93,8 @@ func (c searchCommand) Run(ctx context.Context) error {
 		}
 
 		verdicts = append(verdicts, beside)
-		if speedup < minSearchSpeedup {
-			reason := fmt.Sprintf("%d users: the search is not %d times as fast as the export", records, minSearchSpeedup)
+		if speedup < wanted {
+			reason := fmt.Sprintf("%d users: the search is not %g times as fast as %s", records, wanted, rival)
 			verdicts = append(verdicts, check.Verdict{Code: check.ExitAssert, Reasons: []string{reason}})
 		}
 		if i == 0 {
@@ -115,7 +123,11 @@ func startFilled(ctx context.Context, c searchCommand, records uint64) (rig.Clus
 	if err != nil {
 		return own, err
 	}
-	err = load.FillOnce(ctx, target.Service{URL: own.URL}, records)
+	if c.Postgres == "" {
+		err = load.FillOnce(ctx, target.Service{URL: own.URL}, records)
+	} else if !c.Reuse {
+		err = fillWithAccounts(ctx, c, own, records)
+	}
 	own.End()
 	if err != nil {
 		return own, err
@@ -157,9 +169,7 @@ func compareWithExport(ctx context.Context, c searchCommand, own rig.Cluster) (s
 			if k == 0 {
 				_, err = searchAll(ctx, own.URL)
 			} else {
-				export := exec.CommandContext(ctx, proc.Binary(own.Plan.Bin, "tandem"), "export", "--gateway", own.URL)
-				export.Stderr = os.Stderr // its standard output is the null device
-				err = export.Run()
+				err = exportCommand(ctx, own).Run() // to the null device
 			}
 			if err != nil {
 				return 0, 0, cmp.Or(rig.Interrupted(ctx), fmt.Errorf("%s: %w", [...]string{"search", "export"}[k], err))
@@ -177,14 +187,26 @@ func compareWithExport(ctx context.Context, c searchCommand, own rig.Cluster) (s
 	return report.Median(searches), speedup, nil
 }
 
+func exportCommand(ctx context.Context, own rig.Cluster, flags ...string) *exec.Cmd {
+	export := exec.CommandContext(ctx, proc.Binary(own.Plan.Bin, "tandem"), "export", "--gateway", own.URL)
+	export.Args, export.Stderr = append(export.Args, flags...), os.Stderr
+	return export
+}
+
 // searchBesideLoad repeats the search while the cluster is under load, and returns the verdict of that load.
 func searchBesideLoad(ctx context.Context, c searchCommand, own rig.Cluster) (check.Verdict, error) {
 	job := load.BackgroundJob("crud", target.Service{URL: own.URL}, c.Rate)
 	job.Check = false
 
 	_, v, err := report.Beside(ctx, "searches", job, func(ctx context.Context) error {
-		for began := time.Now(); ; {
-			if _, err := searchAll(ctx, own.URL); err != nil || time.Since(began) >= c.Duration {
+		for began, i := time.Now(), 0; ; i++ {
+			var err error
+			if c.Postgres == "" {
+				_, err = searchAll(ctx, own.URL)
+			} else {
+				_, err = firstValue(ctx, own.URL, comparedQueries[i%len(comparedQueries)].query)
+			}
+			if err != nil || time.Since(began) >= c.Duration {
 				return err
 			}
 		}

@@ -21,9 +21,10 @@ import (
 // spaceCommand is "bench space": it measures the disk usage per user.
 type spaceCommand struct {
 	target.AccessFlags
-	Users   uint64 `help:"Start a cluster and create this many users; 0 measures the running cluster at --target." default:"0"`
-	Nodes   int    `help:"Number of nodes, with --users; 0 means 3." default:"0"`
-	Indexes string `help:"Indexes that the cluster starts with: email, group, email:unique and others as for the nodes, comma-separated; needs --users." placeholder:"email,group"`
+	Users    uint64 `help:"Start a cluster and create this many users; 0 measures the running cluster at --target." default:"0"`
+	Accounts bool   `help:"Use realistic accounts of about 720 bytes, which do not compress well; needs --users."`
+	Nodes    int    `help:"Number of nodes, with --users; 0 means 3." default:"0"`
+	Indexes  string `help:"Indexes that the cluster starts with: email, group, email:unique and others as for the nodes, comma-separated; needs --users." placeholder:"email,group"`
 	rig.BinFlag
 	Baseline string        `help:"Directory of other binaries, such as an earlier release's, to measure first and compare with; needs --users." type:"path" placeholder:"BIN"`
 	Dir      string        `help:"The cluster's data directory (default: data; with --users, tandem-space in the temporary directory)." type:"path"`
@@ -85,9 +86,10 @@ func measureSpace(ctx context.Context, c spaceCommand) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if ownCluster && c.Target != "" || !ownCluster && (c.Nodes != 0 || c.Bin+c.Indexes != "") {
-		return 0, fmt.Errorf("%w: use either --users (with --nodes, --indexes and --bin) to measure a new cluster, "+
-			"or --target to measure a running one", rig.ErrSettings)
+	describesCluster := c.Nodes != 0 || c.Accounts || c.Bin+c.Indexes != ""
+	if (ownCluster && c.Target != "") || (!ownCluster && describesCluster) {
+		return 0, fmt.Errorf("%w: use either --users (with --accounts, --nodes, --indexes and --bin) to measure "+
+			"a new cluster, or --target to measure a running one", rig.ErrSettings)
 	}
 
 	if ownCluster {
@@ -98,7 +100,8 @@ func measureSpace(ctx context.Context, c spaceCommand) (float64, error) {
 		defer own.End()
 
 		service = target.Service{URL: own.URL}
-		if err = load.Fill(ctx, service, load.FillSettings{Seed: load.DefaultSeed, Count: c.Users}); err != nil {
+		err = load.Fill(ctx, service, load.FillSettings{Seed: load.DefaultSeed, Count: c.Users, Accounts: c.Accounts})
+		if err != nil {
 			return 0, err
 		}
 		if err = rig.Sleep(ctx, c.Rest); err != nil {

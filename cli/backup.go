@@ -13,8 +13,10 @@ import (
 	"tandem/cli/backup"
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
+	"tandem/cli/moment"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
+	"tandem/wire/proc"
 )
 
 // backupCommands is the grammar of "tandem backup".
@@ -33,19 +35,22 @@ type backupFlags struct {
 	Interval time.Duration `help:"With --follow, how often the received changes are committed to disk." default:"10s" env:"-"`
 	Wait     time.Duration `help:"How long to wait for an unavailable gateway or shard before giving up. With --follow there is no limit." default:"30s" env:"-"`
 	Keep     keepPeriod    `help:"Keep this much of the past restorable, such as 36h or 7d, and prune what is older. That takes a new copy about once in each such period. By default nothing is pruned." placeholder:"DURATION" env:"-"`
+
+	MetricsListen string `name:"metrics-listen" help:"With --follow, the address that serves /metrics with the newest restorable time, without TLS." placeholder:"HOST:PORT" env:"-"`
 }
 
 // keepPeriod is the value of --keep.
 type keepPeriod time.Duration
 
 func parseKeepPeriod(text string) (keepPeriod, error) {
-	period, err := backup.ParsePeriod(text)
+	period, err := moment.ParsePeriod(text)
 	return keepPeriod(period), err
 }
 
 // verifyFlags are the flags of "tandem backup verify".
 type verifyFlags struct {
-	Dir string `arg:"" help:"Directory of the backup."`
+	Dir    string  `arg:"" help:"Directory of the backup."`
+	CopyTo *string `name:"copy-to" help:"First copy the backup to this new directory, and check that copy. A running backup does not disturb it." placeholder:"DIR" env:"-"`
 }
 
 // The exit codes of backups and restores, beside 0, exitFailed, ExitIncomplete and ExitUnreachable.
@@ -80,6 +85,18 @@ func (flags backupFlags) Validate() error {
 	if flags.Interval <= 0 || flags.Wait <= 0 {
 		return errors.New("--interval and --wait must be positive")
 	}
+	if flags.MetricsListen != "" && !flags.Follow {
+		return errors.New("--metrics-listen needs --follow")
+	}
+
+	return proc.CheckListen("--metrics-listen", flags.MetricsListen)
+}
+
+// Validate is called by kong.
+func (flags verifyFlags) Validate() error {
+	if flags.CopyTo != nil && *flags.CopyTo == "" { // as from an unset shell variable
+		return errors.New("--copy-to needs a directory")
+	}
 
 	return nil
 }
@@ -99,6 +116,13 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 	defer cancel()
 
 	warnIfInMemory(string(flags.Dir), std.log)
+	if flags.MetricsListen != "" {
+		server, err := serveBackupMetrics(flags.MetricsListen, string(flags.Dir))
+		if err != nil {
+			return err
+		}
+		defer server.Close()
+	}
 
 	options := backup.Options{Dir: string(flags.Dir), Follow: flags.Follow, Interval: flags.Interval, Wait: flags.Wait,
 		Keep: time.Duration(flags.Keep)}
@@ -134,6 +158,15 @@ func (flags verifyFlags) Run(std streams, parent *backupCommands) error {
 		return unusableBackup(err)
 	}
 	defer dir.Close()
+
+	if flags.CopyTo != nil {
+		copied, err := directory.Copy(dir, *flags.CopyTo)
+		if err != nil {
+			return unusableBackup(err)
+		}
+		defer copied.Close()
+		dir = copied
+	}
 
 	display := progress.Start(std.log)
 	report, err := backup.Verify(dir.Root, display)

@@ -107,7 +107,7 @@ func (f *mockFeed) line(op string, second int, id, name string) string {
 	f.lsn++
 	s, _ := shard.ShardOf(shard.Layout{Shards: f.shards}, id)
 	user := wire.Record{ID: id, Name: name, Email: id + "@example.org", Group: 7, Epoch: 1, LSN: f.lsn}
-	return string(api.AppendFeedUser(nil, op, s, &user, mockTime(second).UnixMilli(), ""))
+	return string(api.AppendFeedUser(nil, op, s, &user, mockTime(second).UnixMilli(), api.Include{}))
 }
 
 func resetAll() (lines string) {

@@ -71,8 +71,7 @@ func TestKeepLosesNoMomentThroughKills(t *testing.T) {
 			}
 			if manifestIn(dir).Current[0].Copy > copies {
 				more--
-			}
-			if time.Now().After(end) {
+			} else if time.Now().After(end) {
 				_ = follower.Process.Kill()
 				t.Fatalf("round %d: no new copy was taken: %v: %s", round, follower.Wait(), said)
 			}

@@ -55,13 +55,22 @@ func TestSavedBackupsRestore(t *testing.T) {
 			slices.Sort(want)
 
 			target := newRig(t, ample, ample)
+			marks := make(chan string, 1)
 			gateway := target.behind(func(q *http.Request) int {
+				if key, isMark := strings.CutPrefix(q.URL.Path, "/admin/private/"); isMark { // the fake nodes cannot mark one
+					marks <- key
+					q.Method, q.URL.Path = http.MethodGet, "/admin/private"
+					return 0
+				}
 				if strings.HasPrefix(q.URL.Path, "/admin/") { // the fake nodes never answer a request for an index
 					return http.StatusForbidden
 				}
 				return 0
 			})
 			expectRun(t, 0, "restored and verified", "restore", dir, "--at", state.At, "--gateway", gateway)
+			if marked := len(marks) > 0 && <-marks == "pin"; marked != strings.HasSuffix(dir, "-3") {
+				t.Errorf("%s: the attribute pin was made private: %t", dir, marked)
+			}
 
 			var exported, log bytes.Buffer
 			code := runCommand("export", []string{"--gateway", target.URL}, nil, &exported, &log)

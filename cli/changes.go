@@ -22,6 +22,7 @@ type changesFlags struct {
 	Partition   string        `help:"Print only one of N partitions: the shards whose number modulo N is I." placeholder:"I/N" env:"-"`
 	OnGap       string        `name:"on-gap" help:"What to do if a shard no longer has the next change: fail, or print a reset line and copy the shard again." enum:"fail,copy" default:"fail" env:"-"`
 	Checkpoints bool          `help:"Also print the checkpoint lines, which have the resume tokens for --since." env:"-"`
+	Private     bool          `help:"Include the private attributes. The token needs the permission private." env:"-"`
 	RetryFor    time.Duration `name:"retry-for" help:"How long to keep reconnecting without progress before giving up. 0 means forever." default:"1m" env:"-"`
 	Output      string        `help:"Output format: always json." default:"json" enum:"json" short:"o" env:"-"`
 }
@@ -54,6 +55,9 @@ func (flags changesFlags) Run(std streams) error {
 	gateway, err := httpapi.New(flags.Flags, requestTimeout)
 	if err != nil {
 		return err
+	}
+	if flags.Private {
+		gateway = httpapi.WithPrivate(gateway)
 	}
 
 	ctx, cancel := untilStopped(&std.out.to, &std.log)
@@ -111,6 +115,9 @@ func printFeed(ctx context.Context, gateway httpapi.Client, flags changesFlags, 
 		}
 		if batch.Broken != nil {
 			continue
+		}
+		if batch.First {
+			fmt.Fprint(std.log, printableLines(httpapi.LeftOut(gateway, batch.Private)))
 		}
 
 		text = text[:0]

@@ -100,6 +100,7 @@ type commands struct {
 	Nodes      nodesCommands    `cmd:"" help:"List, add, drain and replace nodes."`
 	AcceptLoss acceptLossFlags  `cmd:"" help:"Let shards that have lost writes continue from their best copies."`
 	Index      indexCommands    `cmd:"" help:"List, create and drop indexes and unique constraints."`
+	Private    privateCommands  `cmd:"" help:"List, add and remove private attributes, which responses leave out."`
 	Aggregator aggregatorFlags  `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`
 	Version    versionFlags     `cmd:"" help:"Print the version."`
 	Completion completionFlags  `cmd:"" help:"Print a script that completes commands in a shell."`

@@ -140,7 +140,7 @@ func TestCompletion(t *testing.T) {
 		"user get ":               ":4",
 		"status --watch --ca ":    ":0",
 		"import ":                 ":0",
-		"import --on-conflict=sk": "fail skip replace :4",
+		"import --on-conflict=sk": "fail skip merge replace :4",
 		"dev --dir ":              ":16",
 		"completion ":             "bash zsh fish :4",
 	} {

@@ -22,7 +22,7 @@ import (
 func checkIndexName(name string, unique bool) error {
 	switch {
 	case unique:
-		return shard.CheckField(name)
+		return shard.CheckConstraint(name)
 	case strings.HasPrefix(name, shard.AttributePrefix):
 		return fmt.Errorf("%q cannot have an index, only a unique constraint: add --unique", name)
 	}
@@ -44,20 +44,26 @@ type sharedValue struct {
 }
 
 // createConstraint runs "tandem index create --unique".
-func createConstraint(out printer, gateway httpapi.Client, field string, dryRun, wait bool) error {
+func createConstraint(out printer, gateway httpapi.Client, flags indexCreateFlags) error {
+	field := shard.WithOptions(flags.Name, flags.IgnoreCase, flags.PerGroup)
 	create := httpapi.CreateConstraint
-	if dryRun {
+	if flags.DryRun {
 		create = httpapi.ProjectConstraint
+	} else if flags.Force {
+		create = httpapi.ForceConstraint
 	}
 	change, err := create(gateway, field)
 	warnOfSpace(out, change.Projection)
 
+	isUnknown := httpapi.StatusOf(err) == http.StatusBadRequest // the request is valid in this release
 	switch {
-	case dryRun && httpapi.StatusOf(err) == http.StatusBadRequest: // the field is valid, so the parameter is unknown
+	case isUnknown && (flags.Force || field != shard.FieldOf(field)):
+		return requestFailure(errors.New("the gateway or a node has a release without options for a constraint; upgrade it"))
+	case isUnknown && flags.DryRun:
 		return requestFailure(errors.New("the gateway's release has no dry run for a constraint; upgrade it"))
 	case err != nil:
 		return requestFailure(explainOldGateway(gateway, err))
-	case dryRun:
+	case flags.DryRun:
 		return printResult(out, change, describeProjection("the constraint on "+field, change.Projection), "")
 	}
 
@@ -66,7 +72,7 @@ func createConstraint(out printer, gateway httpapi.Client, field string, dryRun,
 	if !change.Changed {
 		text = fmt.Sprintf("The unique constraint on %s was enabled already.\n", field)
 	}
-	if err = printResult(out, change, text, ""); err != nil || !wait {
+	if err = printResult(out, change, text, ""); err != nil || !flags.waits(true) {
 		return err
 	}
 
@@ -169,7 +175,7 @@ func readSharedValues(gateway httpapi.Client, field string, groups [][]string) [
 		users, _, _ := httpapi.ReadUsers(gateway, query)
 		values := map[string]string{} // by id
 		for _, user := range users {
-			values[user.ID] = uniqueValue(user, field)
+			values[user.ID] = uniqueValue(user, shard.FieldOf(field))
 		}
 		for _, ids := range chunk {
 			shared = append(shared, sharedValue{values[ids[0]], ids})
@@ -196,7 +202,11 @@ func uniqueValue(user api.User, field string) (value string) {
 // describeCheck returns the lines that show the outcome of a check.
 func describeCheck(r checkResult) string {
 	if r.State == api.ConstraintVerified {
-		return fmt.Sprintf("The unique constraint on %s is verified: no two users have the same value.\n", r.Field)
+		who := "users"
+		if shard.HasOption(r.Field, shard.PerGroup) {
+			who = "users of a group"
+		}
+		return fmt.Sprintf("The unique constraint on %s is verified: no two %s have the same value.\n", r.Field, who)
 	}
 
 	var text strings.Builder

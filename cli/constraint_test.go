@@ -77,7 +77,7 @@ func TestIndexNamesAreChecked(t *testing.T) {
 		{indexDropFlags{Name: "attributes.login"}.Validate(), "add --unique"},
 		{indexCreateFlags{Name: "group", Unique: true}.Validate(), "expected email or attributes.KEY"},
 		{indexCreateFlags{Name: "name"}.Validate(), "email or group"},
-		{indexCreateFlags{Name: "email", Unique: true, Force: true}.Validate(), "cannot be used with --unique"},
+		{indexCreateFlags{Name: "email", PerGroup: true}.Validate(), "need --unique"},
 	} {
 		if c.err == nil || !strings.Contains(c.err.Error(), c.want) {
 			t.Errorf("got %v, want %q", c.err, c.want)

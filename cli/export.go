@@ -29,6 +29,8 @@ type exportFlags struct {
 	Raw        bool   `help:"Write CSV and TSV without the apostrophes that keep a spreadsheet from running values as formulas."`
 	Attributes bool   `help:"Add a column with the attributes as JSON to CSV, TSV and xlsx. JSON always has them."`
 	Meta       bool   `help:"Add the times when each user was created and updated, which import --keep-created reads."`
+	Private    bool   `help:"Include the private attributes. The token needs the permission private." env:"-"`
+	Editable   bool   `help:"Write a table with attributes and checksums, from which import applies only what was edited." env:"-"`
 	After      string `help:"Checkpoint to resume at, as printed by an interrupted export." placeholder:"CHECKPOINT"`
 	searchFlags
 	summaryFlags
@@ -40,6 +42,8 @@ type exportSummary struct {
 	Format            string `json:"format"`
 	Exported          int    `json:"exported"`          // includes the users before --after
 	AttributesLeftOut int    `json:"attributesLeftOut"` // how many users of this run lost their attributes
+
+	PrivateLeftOut []string `json:"privateLeftOut,omitempty"` // keys
 	outcome
 }
 
@@ -59,6 +63,11 @@ func (flags exportFlags) Validate(parsed *kong.Context) error {
 	if flags.Output == "json" && stdoutPath.MatchString(flags.File) {
 		return errors.New("-o json prints a summary to standard output, so the users need a FILE; to print them as " +
 			"a JSON array, use --format json")
+	}
+
+	format := userfile.FormOf(flags.File, flags.Format, false).Format
+	if flags.Editable && (format == userfile.NDJSON || format == userfile.JSON || flags.Private) {
+		return errors.New("--editable needs the format xlsx, csv or tsv, and cannot be used with --private")
 	}
 
 	return flags.searchFlags.Validate(parsed)
@@ -88,13 +97,20 @@ func (flags exportFlags) Run(std streams) error {
 	if flags.Attributes || flags.Meta {
 		settings += fmt.Sprint(" ", flags.Attributes, flags.Meta)
 	}
+	if flags.Private {
+		gateway, settings = httpapi.WithPrivate(gateway), settings+" private"
+	}
+	if flags.Editable {
+		settings += " editable"
+	}
 	filterSum := crc32.ChecksumIEEE([]byte(settings))
 	if at.cursor != "" {
 		at.crc ^= filterSum
 	}
 
 	form := userfile.FormOf(flags.File, flags.Format, flags.Raw)
-	form.Attributes, form.Meta = flags.Attributes, flags.Meta
+	form.Attributes, form.Meta = flags.Attributes || flags.Private || flags.Editable, flags.Meta
+	form.Editable = flags.Editable
 	if flags.Meta {
 		gateway = httpapi.WithMeta(gateway)
 	}
@@ -134,6 +150,9 @@ func (flags exportFlags) Run(std streams) error {
 	if summary.AttributesLeftOut > 0 {
 		fmt.Fprintf(std.log, "warning: left out the attributes of %d of the users; to keep them, use --attributes\n",
 			summary.AttributesLeftOut)
+	}
+	if err == nil && !flags.Private { // asked last, because an attribute may become private during the export
+		summary.PrivateLeftOut = notePrivate(gateway, std.log)
 	}
 	if err == nil && isPart {
 		err = publishExport(file)

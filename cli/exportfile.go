@@ -62,13 +62,9 @@ func openExport(path string, at checkpoint) (*os.File, error) {
 	}
 
 	_ = os.Remove(path) // remove an earlier export's .part file; if this fails, so does the exclusive create below
-	if !exists {
-		return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	}
-
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return nil, err
+	if err != nil || !exists {
+		return file, err
 	}
 
 	// Copy the old file's group, mode and owner as far as permitted. If the group cannot be copied, the mode stays

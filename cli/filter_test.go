@@ -56,12 +56,17 @@ func TestInvalidFilterFlags(t *testing.T) {
 		}
 	}
 
-	grouped := searchFlags{filterFlags: filterFlags{Group: new(decimal)}}
+	grouped := searchFlags{Group: new(decimal)}
 	searched := searchFlags{Search: new(exactText)}
 	for _, flags := range []listFlags{
 		{IDs: []userID{"a"}, searchFlags: grouped},
 		{IDs: []userID{"a"}, searchFlags: searched},
 		{Offset: 1, searchFlags: searched},
+		{Offset: 1, OrderBy: "name"},
+		{IDs: []userID{"a"}, OrderBy: "name"},
+		{Fields: "id,plan"},
+		{Fields: "id", Attributes: true},
+		{searchFlags: searchFlags{Filter: new(exactText)}},
 		{searchFlags: searchFlags{Where: []exactText{"role"}}},
 	} {
 		if flags.Validate(&kong.Context{}) == nil {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"tandem/cli/userfile"
@@ -17,25 +19,34 @@ import (
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
+	"tandem/wire/proc"
 )
 
 // importFlags are the flags of "tandem import".
 type importFlags struct {
 	httpapi.Flags
 	File        string   `arg:"" help:"File to read, or - for standard input."`
+	From        string   `help:"System that exported the file: auth0, firebase, keycloak, cognito, supabase, clerk, kratos, django or pocketbase. Keeps ids, names, times and all other fields, and makes credentials private." enum:",auth0,firebase,keycloak,cognito,supabase,clerk,kratos,django,pocketbase" default:"" placeholder:"SYSTEM" env:"-"`
 	Format      string   `help:"ndjson, json, csv, tsv or xlsx. The default is detected from the content." enum:",ndjson,json,csv,tsv,xlsx" default:"" placeholder:"FORMAT"`
 	Encoding    string   `help:"Encoding of the file, such as windows-1251. UTF-8, UTF-16 and Windows-1252 are detected." placeholder:"NAME"`
-	Map         []string `help:"Column or JSON field that has the id, name, email, group, attributes or time created, such as 'name=Full name'. 'id=' gives the users new ids. Repeatable." placeholder:"FIELD=COLUMN"`
+	Map         []string `help:"Where the id, name, email, group, attributes or time created is: a column as in 'name=Full name', a path as in email=contact.mail, or several as in name=first+last. 'id=' ignores the file's ids. Repeatable." placeholder:"FIELD=COLUMN"`
+	Columns     []string `help:"Titles for a table that has no header, such as id,name,email." placeholder:"TITLE" env:"-"`
+	Array       string   `help:"Path of the users in a JSON object, such as data.people. The default is detected." placeholder:"PATH" env:"-"`
+	Omit        []string `help:"Column, top-level JSON field or attribute to leave out. Repeatable." placeholder:"NAME"`
 	Attributes  bool     `help:"Keep all other columns or JSON fields as attributes. One named attributes is always read."`
 	Group       *decimal `help:"Group for the users whose group is missing, empty or null." placeholder:"N" env:"-"`
 	KeepCreated bool     `help:"Give the users the creation times that export --meta wrote, or those in --map created=COLUMN."`
+	TimeZone    string   `help:"Zone of the times that have none, such as UTC, Europe/Berlin or +01:00." placeholder:"ZONE"`
+	DateOrder   string   `help:"dmy or mdy. Needed if a date is ambiguous, such as 05/04/2023." enum:",dmy,mdy" default:"" placeholder:"ORDER"`
 	Decimal     string   `help:"Decimal mark in the file: point or comma. Needed if a group value is ambiguous, such as 1,200." enum:",point,comma" default:"" placeholder:"MARK"`
 	Sheet       string   `help:"Sheet to read from an xlsx file. Needed if several sheets have the columns name, email and group." placeholder:"NAME"`
-	DryRun      bool     `name:"dry-run" help:"Check the file and show its first users, without contacting the gateway."`
-	OnConflict  string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, replace overwrites all of it, also its attributes." enum:"fail,skip,replace" default:"fail"`
+	DryRun      bool     `name:"dry-run" help:"Check the file and show its first users, without contacting the gateway. For edits, --on-conflict merge, or replace with --from, read the stored users and show the differences."`
+	OnConflict  string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, merge changes only what the file has, replace overwrites all of it but its private attributes and, with --from, its group. The default is fail, or merge with --from. By default, a file from export --editable has its edits applied." enum:",fail,skip,merge,replace" default:"" placeholder:"MODE"`
 	First       int      `help:"Line number to start at. An interrupted import prints the value to resume with." default:"1"`
 	Rejected    string   `help:"File to which rejected lines are appended, with the reasons." default:"rejected.ndjson"`
 	summaryFlags
+
+	isImplied bool // --on-conflict was not given
 }
 
 const (
@@ -52,10 +63,19 @@ func (importFlags) Help() string {
 }
 
 // Run runs "tandem import".
-func (flags importFlags) Run(std streams) error {
+func (given importFlags) Run(std streams) error {
+	flags := withDefaults(given)
 	gateway, err := httpapi.NewBulk(flags.Flags, requestTimeout)
 	if err != nil {
 		return exitError{ExitIncomplete, err}
+	}
+
+	if flags.OnConflict == "replace" {
+		warning := "warning: replacing users undoes their changes and deletions since the file was written"
+		if flags.From == "" {
+			warning += "; to apply only your edits, start from export --editable"
+		}
+		fmt.Fprintln(std.log, warning)
 	}
 
 	in := std.in
@@ -81,14 +101,26 @@ func (flags importFlags) Run(std streams) error {
 	ctx, cancel := cancelOnSignal()
 	defer cancel()
 
+	defer runtime.KeepAlive(proc.Ballast())
 	pool := startSenders(ctx, importSenders, gateway, flags)
 	askUnique := func() ([]string, bool, error) { return httpapi.UniqueFields(httpapi.WithContext(ctx, gateway)) }
-	go cutBatches(ctx, readInput(ctx, in, flags, tempDir, pool.notes), askUnique, flags, pool.batches)
+	go cutBatches(ctx, readInput(ctx, in, gateway, flags, tempDir, pool.notes), askUnique, flags, pool.batches)
 
 	summary, err := collectResults(flags, size, pool, cancel, std.log)
 	printSummary(std.out, flags.summaryFlags, summary)
 
 	return err
+}
+
+// withDefaults fills in the flags whose defaults depend on --from.
+func withDefaults(flags importFlags) importFlags {
+	flags.isImplied = flags.OnConflict == ""
+	if flags.From != "" {
+		flags.OnConflict, flags.KeepCreated = cmp.Or(flags.OnConflict, "merge"), true
+	}
+	flags.OnConflict = cmp.Or(flags.OnConflict, "fail")
+
+	return flags
 }
 
 // checkInput returns the size of the input, or 0 if it is not a regular file. It fails if the input is also the
@@ -120,16 +152,22 @@ type fileUser struct {
 	// offset is roughly how many input bytes have been read, for estimating the remaining time. It stays 0 until more
 	// has been read than userfile.Open consumed. For a workbook it is always 0, because Open consumes the whole file.
 	offset int64
+
+	mayBeKnown bool // it has no id of its own, and the cluster may have had users before the import
 }
 
 // userReader returns the next user, or io.EOF at the end. Any error is final.
 type userReader func() (fileUser, error)
 
-// readInput returns a reader of the users from --first on. It opens the input at the first call, which may block.
-func readInput(ctx context.Context, in io.Reader, flags importFlags, tempDir string, notes chan<- string) userReader {
+// readInput returns a reader of the users from --first on. It opens the input at the first call, which may block. It
+// makes credentials private before it returns the first valid user, and so not for a file that is refused.
+func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags importFlags, tempDir string,
+	notes chan<- string) userReader {
 	options := userfile.Options{Format: flags.Format, Encoding: flags.Encoding, Decimal: flags.Decimal,
 		Sheet: flags.Sheet, Map: flags.Map, TempDir: tempDir, Group: (*int64)(flags.Group),
-		Attributes: flags.Attributes, KeepCreated: flags.KeepCreated, Replaces: flags.OnConflict == "replace"}
+		Attributes: flags.Attributes, KeepCreated: flags.KeepCreated, Replaces: flags.OnConflict == "replace",
+		Merges: flags.OnConflict == "merge" && !flags.isImplied, From: flags.From, Columns: flags.Columns,
+		Array: flags.Array, Omit: flags.Omit, TimeZone: flags.TimeZone, DateOrder: flags.DateOrder}
 	options.Note = func(note string) {
 		select {
 		case notes <- note:
@@ -151,6 +189,7 @@ func readInput(ctx context.Context, in io.Reader, flags importFlags, tempDir str
 	// does not apply there.
 	anyValid := flags.First > 1
 	invalid := 0
+	isPrepared, wasEmpty := false, false
 
 	return func() (user fileUser, err error) {
 		if next == nil {
@@ -174,21 +213,30 @@ func readInput(ctx context.Context, in io.Reader, flags importFlags, tempDir str
 			user.offset = offset
 		}
 
-		if user.Malformed == nil && user.Invalid == nil && (flags.DryRun || !anyValid) {
+		if user.Malformed == nil && user.Invalid == nil && (flags.DryRun || !anyValid || user.OnlyChanges) {
 			user.Invalid = validateUser(&decoder, user.Text)
 		}
-		anyValid = anyValid || user.Malformed == nil && user.Invalid == nil
+		isValid := user.Malformed == nil && user.Invalid == nil
+		anyValid = anyValid || isValid
 		if !anyValid {
 			invalid++
 		}
 
-		return user, nil
+		if anyValid && !isPrepared {
+			isPrepared = true
+			isOnline := !flags.DryRun || options.Merges
+			wasEmpty = user.FormerID != "" && isOnline && isEmptyCluster(ctx, gateway)
+			err = markPrivate(httpapi.WithContext(ctx, gateway), flags, options.Note)
+		}
+		user.mayBeKnown = isValid && user.FormerID != "" && !wasEmpty
+
+		return user, err
 	}
 }
 
-// validateUser applies a gateway's rules for a new user.
+// validateUser applies a gateway's rules for a new user. The file's reader knows whether that needs a group.
 func validateUser(decoder *api.UserDecoder, text []byte) error {
-	user, _, bad, err := api.DecodeUser(decoder, text, wire.HasName|wire.HasEmail|wire.HasGroup)
+	user, _, bad, err := api.DecodeUser(decoder, text, wire.HasName|wire.HasEmail)
 	if user.Attributes != "" && shard.RecordText((*shard.Record)(&user)) > shard.MaxText {
 		bad = append(bad, api.FieldError{Field: "attributes", Detail: attributes.TooLarge})
 	}

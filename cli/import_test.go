@@ -85,7 +85,7 @@ func TestLinesThatAreRejected(t *testing.T) {
 		code, output, rejected := r.runImport(text, "--on-conflict", k.policy)
 		lines := strings.Split(strings.TrimSpace(rejected), "\n")
 		same := slices.EqualFunc(lines, k.lines, strings.HasPrefix)
-		if code != exitRejected || !strings.Contains(output, k.output) || !same || !strings.Contains(rejected, "name: required") {
+		if code != exitRejected || !strings.Contains(output, k.output) || !same || !strings.Contains(rejected, "group: required") {
 			t.Errorf("%s: %d %s%s", k.policy, code, output, rejected)
 		}
 		if got := r.Must(200, "GET", "/api/user/13AE742", "").Body; !strings.Contains(got, k.group) {

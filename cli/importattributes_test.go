@@ -130,7 +130,7 @@ func TestImportSaysWhatToDo(t *testing.T) {
 		plain:                            "already exists; use --on-conflict",
 		"id,name,email,group\na|1,n,e,1": "--map id=",
 		full + "{“role”:1}":              "straight quotes",
-		"[{\n  \"nick\": \"a  b\"\n}]\n": `    {"nick":"a  b"}`,
+		"[{\n  \"nick\": \"a  b\"\n}]\n": `ignoring the fields ["nick"]`,
 	} {
 		if _, output, _ := r.runImport(text); !strings.Contains(output, want) || strings.Contains(output, " lose ") {
 			t.Errorf("%q: want %s in %s", text, want, output)

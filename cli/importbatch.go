@@ -10,6 +10,7 @@ import (
 
 	"tandem/cli/backup"
 	"tandem/cli/uniques"
+	"tandem/cli/userfile/merge"
 	"tandem/client/httpapi"
 	"tandem/wire/host"
 )
@@ -33,7 +34,13 @@ type importLine struct {
 	lacksReplace bool   // the last attempt was a replace, which the gateway or the cluster does not have
 	status       int    // the final HTTP status; 0 while pending
 	reason       string // why the line was rejected
+	warning      string // what may be wrong, if the line is not rejected
 	taken        string // the unique field whose value another user had in the last attempt
+
+	merges  bool          // the line is still to be merged into its user, if that exists
+	merged  []byte        // the user to send in place of Text
+	preview *plannedWrite // what a dry run found that the merge would write
+	private []string      // the cluster's private attributes, once the user has been read
 
 	restored backup.User // set by a restore, which sends a user again without a value that is taken
 	yielded  []string    // the fields that were left out
@@ -77,12 +84,16 @@ func cutBatches(ctx context.Context, next userReader, askUnique func() ([]string
 				return
 			}
 			inFlight = append(slices.DeleteFunc(inFlight, isBatchDone), batch)
+			expected := len(batch.lines)
 			batch = newImportBatch(batch.number + 1)
+			batch.lines = make([]importLine, 0, expected)
 		}
 
 		if err != nil {
 			batch.last = err == io.EOF
-			if !batch.last {
+			if errors.Is(err, errNotPrivate) {
+				batch.err = err
+			} else if !batch.last {
 				batch.err = fmt.Errorf("%w: %w", errInput, err)
 			}
 			submit(ctx, batches, batch)
@@ -108,13 +119,13 @@ func cutBatches(ctx context.Context, next userReader, askUnique func() ([]string
 	}
 }
 
-// newImportLine returns the write that imports a user.
-func newImportLine(user fileUser, flags importFlags) importLine {
+// createUser returns the write that imports a whole user.
+func createUser(user fileUser, flags importFlags) importLine {
 	// When resuming, users from line --first on may exist already, because the interrupted import finished its batches
 	// out of order.
 	line := importLine{fileUser: user, op: "create", maybeCreated: flags.First > 1 && flags.OnConflict == "fail"}
 
-	if flags.OnConflict == "replace" {
+	if flags.OnConflict == "replace" && !user.Change.Replaces {
 		line.op = "replace"
 	} else if flags.KeepCreated { // only a replace takes a time, so this one stands in for a create
 		line.op, line.condition = "replace", `,"if_none_match":"*"`
@@ -123,13 +134,39 @@ func newImportLine(user fileUser, flags importFlags) importLine {
 		line.created = httpapi.CreatedValue(user.Created)
 	}
 
-	if user.Malformed != nil {
+	return line
+}
+
+// newImportLine returns the first step of importing a user, or the final status if there is nothing to send.
+func newImportLine(user fileUser, flags importFlags) importLine {
+	line := createUser(user, flags)
+	readsFirst := user.OnlyChanges || user.Change.Replaces
+	merges := readsFirst || flags.OnConflict == "merge" || (user.IsAdded && flags.isImplied)
+	mustKeep := !flags.isImplied && (flags.OnConflict == "fail" || flags.OnConflict == "skip")
+	isOffline := flags.DryRun && (!merges || flags.From != "" && flags.isImplied)
+
+	switch {
+	case user.Malformed != nil:
 		line.status, line.reason = http.StatusBadRequest, user.Malformed.Error()
-	} else if user.Invalid != nil {
+	case user.Invalid != nil:
 		line.status, line.reason = http.StatusUnprocessableEntity, user.Invalid.Error()
+	case user.OnlyChanges && mustKeep && !merge.IsUntouched(user.Change):
+		line.status, line.reason = http.StatusUnprocessableEntity, "the line changes a user, so omit --on-conflict"
+	case isOffline:
+		line.status = http.StatusCreated
+	case readsFirst || flags.DryRun:
+		line.status, line.merges = statusUnread, true
+	default:
+		line.merges = merges
 	}
 
 	return line
+}
+
+// reject gives a line its final status.
+func reject(line *importLine, status int, reason string) {
+	line.status, line.reason = status, reason
+	line.merges = false
 }
 
 // submit hands a batch to a sender. It returns false if the import is canceled first.

@@ -52,7 +52,7 @@ func TestLinesWithOneUniqueValueKeepTheirOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		text := strings.Repeat(`{"email":""}`+"\n", maxBatchLines-1) + `{"email":"a@x"}` + "\n" + `{"email":"A@x"}`
 		batches := make(chan importBatch, 10)
-		next := readInput(t.Context(), strings.NewReader(text), importFlags{}, "", make(chan string, 2*maxBatchLines))
+		next := readInput(t.Context(), strings.NewReader(text), httpapi.Client{}, importFlags{}, "", make(chan string, 2*maxBatchLines))
 		go cutBatches(t.Context(), next, uniqueEmail, importFlags{}, batches)
 		first := <-batches
 		if synctest.Wait(); len(first.lines) != maxBatchLines || len(batches) > 0 {
@@ -69,7 +69,7 @@ func TestLinesForOneUserKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		text, batches := `{"id":"a"}`+"\n"+`{"id":"b"}`+"\n"+`{"id":"\u0061"}`, make(chan importBatch, 10)
-		next := readInput(t.Context(), strings.NewReader(text), importFlags{}, "", nil)
+		next := readInput(t.Context(), strings.NewReader(text), httpapi.Client{}, importFlags{}, "", nil)
 		go cutBatches(t.Context(), next, uniqueEmail, importFlags{}, batches)
 		first := <-batches
 		if synctest.Wait(); len(first.lines) != 2 || len(batches) > 0 {

@@ -127,7 +127,7 @@ func TestImportStopsWhenNothingIsValid(t *testing.T) {
 
 	code, output, _ := r.runImport(text)
 	if code != ExitIncomplete || strings.Count(output, "rejected: ") != linesShown ||
-		!strings.Contains(output, `{"title":"x"}`) || !strings.Contains(output, "--first 1001") {
+		!strings.Contains(output, `["title"]`) || !strings.Contains(output, "--first 1001") {
 		t.Errorf("%d %s", code, output)
 	}
 	if code, output, _ = r.runImport(text, "--first", "1001"); code != exitRejected || !strings.Contains(output, "1 created") {

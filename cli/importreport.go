@@ -16,12 +16,14 @@ import (
 
 	"tandem/cli/progress"
 	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
 	"tandem/gateway/api"
 	"tandem/shard"
 )
 
 const (
 	linesShown    = 5   // max rejected lines to print, and max users that a dry run prints
+	warningsShown = 20  // max warnings about lines, except in a dry run
 	excerptLength = 250 // max characters to print of a message that quotes the input
 )
 
@@ -37,11 +39,12 @@ type importProgress struct {
 // importSummary is the result of "tandem import".
 type importSummary struct {
 	DryRun       bool   `json:"dryRun"`
-	Created      int    `json:"created"`         // a dry run repeats Valid here, where released scripts read it
+	Created      int    `json:"created"`         // an offline dry run repeats Valid here, where released scripts read it
 	Valid        *int   `json:"valid,omitempty"` // only in a dry run
 	Changed      int    `json:"changed"`
 	Skipped      int    `json:"skipped"`
 	Rejected     int    `json:"rejected"`
+	Warnings     int    `json:"warnings,omitzero"`
 	RejectedFile string `json:"rejectedFile,omitempty"`
 	outcome
 }
@@ -62,6 +65,9 @@ type rejectedLine struct {
 	User   jsontext.Value `json:"user"`
 	File   string         `json:"file"`             // the input file
 	Bytes  []byte         `json:"base64,omitempty"` // the raw line, if it is not UTF-8 and so does not fit in JSON
+
+	excerpt string // what a message may show of the user
+	isEdit  bool
 }
 
 // collectResults counts finished batches, prints progress and saves rejected lines until all senders have ended. It
@@ -71,7 +77,7 @@ func collectResults(flags importFlags, size int64, pool senders, cancel func(), 
 	p := importProgress{done: position{line: flags.First - 1}, finished: map[int]position{}}
 	var failure, saveErr error
 	reachedEOF, anyLines := false, false
-	noted := map[string]bool{}
+	noted, warnings := map[string]bool{}, 0
 
 	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()
@@ -88,15 +94,19 @@ func collectResults(flags importFlags, size int64, pool senders, cancel func(), 
 			}
 			p, rejected = countBatch(p, batch, flags)
 			printExcerpts(describeRejected(rejected, p.rejected-len(rejected)), log)
+			warnings = printWarnings(batch.lines, warnings, flags.DryRun, log)
 			if flags.DryRun && batch.number == 0 {
 				printExcerpts(describeAccepted(batch.lines), log)
+			}
+			if flags.DryRun {
+				fmt.Fprint(log, describeWrites(previewWrites(batch.lines)))
 			}
 			failure = cmp.Or(failure, batch.err)
 			reachedEOF = reachedEOF || batch.last
 			anyLines = anyLines || len(batch.lines) > 0
 		case note := <-pool.notes:
 			if !noted[note] {
-				fmt.Fprintln(log, "note:", printable(note))
+				fmt.Fprintln(log, "note:", printable(members.HideHashes(note)))
 			}
 			noted[note] = true
 		case <-tick.C:
@@ -116,9 +126,13 @@ func collectResults(flags importFlags, size int64, pool senders, cancel func(), 
 	}
 
 	summary := importSummary{DryRun: flags.DryRun, Created: p.created, Changed: p.changed, Skipped: p.skipped,
-		Rejected: p.rejected, outcome: outcome{Complete: failure == nil && reachedEOF, Seconds: secondsSince(start)}}
+		Rejected: p.rejected, Warnings: warnings,
+		outcome: outcome{Complete: failure == nil && reachedEOF, Seconds: secondsSince(start)}}
 	if flags.DryRun {
-		summary.Valid = &p.created
+		summary.Valid = new(p.created + p.changed + p.skipped)
+	}
+	if warnings > warningsShown && !flags.DryRun {
+		fmt.Fprintf(log, "warning: %d lines have warnings, of which %d were shown\n", warnings, warningsShown)
 	}
 	printTotals(p, flags.DryRun, time.Since(start), log)
 	if p.rejected > 0 && saveErr == nil && !flags.DryRun {
@@ -159,7 +173,7 @@ func countBatch(p importProgress, batch importBatch, flags importFlags) (importP
 			p.created++
 		case line.status == http.StatusOK:
 			p.changed++
-		case isExisting(&line) && flags.OnConflict == "skip":
+		case line.status == http.StatusNotModified, isExisting(&line) && flags.OnConflict == "skip":
 			p.skipped++
 		case line.status != 0:
 			p.rejected++
@@ -169,7 +183,11 @@ func countBatch(p importProgress, batch importBatch, flags importFlags) (importP
 			} else if line.status == http.StatusConflict {
 				entry.Code, entry.Field = api.CodeNotUnique, line.taken
 			}
-			if line.LacksGroup {
+			entry.isEdit = line.Change.Base != ""
+			if len(rejected) < linesShown {
+				entry.excerpt = members.Excerpt(line.Text)
+			}
+			if line.LacksGroup && !line.OnlyChanges {
 				entry.Reason += "; " + fields.GroupAdvice
 			}
 			if line.ID != "" && shard.CheckID(line.ID) != nil {
@@ -219,7 +237,7 @@ func saveRejected(path string, lines []rejectedLine) error {
 		text = append(append(text, one...), '\n')
 	}
 
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
@@ -229,25 +247,47 @@ func saveRejected(path string, lines []rejectedLine) error {
 }
 
 // describeRejected returns the messages for a batch's rejected lines, up to a total of linesShown lines for the whole
-// import. earlier is the number of rejections in previous batches.
+// import, and for every edited row. earlier is the number of rejections in previous batches.
 func describeRejected(lines []rejectedLine, earlier int) (messages []string) {
-	for _, line := range lines[:min(len(lines), max(linesShown-earlier, 0))] {
+	for i, line := range lines {
+		if earlier+i >= linesShown && !line.isEdit {
+			continue
+		}
 		if line.Code == api.CodeExists {
-			line.Reason += "; use --on-conflict skip or replace"
+			line.Reason += "; use --on-conflict skip, merge or replace"
 		}
 
-		user := line.User.Clone()
-		_ = user.Compact() // puts indented JSON on one line, and leaves any other text as it is
-		messages = append(messages, fmt.Sprintf("line %d rejected: %s", line.Line, line.Reason), "    "+string(user))
+		messages = append(messages, fmt.Sprintf("line %d rejected: %s", line.Line, line.Reason))
+		if line.excerpt != "" {
+			messages = append(messages, "    "+line.excerpt)
+		}
 	}
 	return messages
+}
+
+// printWarnings prints the warnings of the lines that were imported or skipped, and adds their number to count.
+func printWarnings(lines []importLine, count int, showsAll bool, log io.Writer) int {
+	for i := range lines {
+		line := &lines[i]
+		isAccepted := line.status >= http.StatusOK && line.status <= http.StatusNotModified || isExisting(line)
+		if line.warning == "" || !isAccepted {
+			continue
+		}
+
+		count++
+		if count <= warningsShown || showsAll {
+			fmt.Fprintf(log, "warning: line %d: %s\n", line.Line, line.warning)
+		}
+	}
+
+	return count
 }
 
 // describeAccepted returns messages that show how the valid users among the first linesShown lines were parsed.
 func describeAccepted(lines []importLine) (messages []string) {
 	for _, line := range lines[:min(len(lines), linesShown)] {
-		if line.status == http.StatusCreated {
-			messages = append(messages, fmt.Sprintf("line %d: %s", line.Line, line.Text))
+		if line.status == http.StatusCreated && line.preview == nil {
+			messages = append(messages, fmt.Sprintf("line %d: %s", line.Line, members.Excerpt(line.Text)))
 		}
 	}
 	return messages
@@ -256,6 +296,7 @@ func describeAccepted(lines []importLine) (messages []string) {
 // printExcerpts prints messages that quote a file, shortened and without characters that would control a terminal.
 func printExcerpts(messages []string, log io.Writer) {
 	for _, message := range messages {
+		message = members.HideHashes(message)
 		short := fmt.Sprintf("%.*s", excerptLength, message)
 		if len(short) < len(message) {
 			short += "…"
@@ -266,6 +307,11 @@ func printExcerpts(messages []string, log io.Writer) {
 }
 
 func printTotals(p importProgress, isDryRun bool, elapsed time.Duration, log io.Writer) {
+	if isDryRun && p.changed+p.skipped > 0 {
+		fmt.Fprintf(log, "dry run: %d to create, %d to change, %d unchanged, %d rejected; unique values were not checked\n",
+			p.created, p.changed, p.skipped, p.rejected)
+		return
+	}
 	if isDryRun {
 		fmt.Fprintf(log, "dry run: %d valid, %d rejected; conflicts were not checked\n", p.created, p.rejected)
 		return

@@ -7,13 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
@@ -84,10 +81,27 @@ func sendBatches(ctx context.Context, gateway httpapi.Client, flags importFlags,
 			return
 		}
 
-		if flags.DryRun {
-			acceptLines(batch.lines)
-		} else if err := sendLines(gateway, batch.lines, flags, &size, pool.notes); err != nil {
+		err := identify(gateway, batch.lines, flags)
+		writer := gateway
+		for round := 0; err == nil; round++ {
+			if flags.DryRun {
+				acceptLines(batch.lines)
+			} else {
+				err = sendLines(writer, batch.lines, flags, &size, pool.notes)
+			}
+
+			open := unreadLines(batch.lines, flags)
+			if err != nil || len(open) == 0 || round == maxMergeRounds {
+				break
+			}
+			writer, err = planMerges(gateway, open, flags)
+		}
+
+		if err != nil {
 			batch.err = err
+			for _, line := range unreadLines(batch.lines, flags) {
+				line.status = 0 // unfinished, not rejected
+			}
 		}
 		if batch.err == nil {
 			close(batch.done)
@@ -96,10 +110,13 @@ func sendBatches(ctx context.Context, gateway httpapi.Client, flags importFlags,
 	}
 }
 
-// acceptLines counts the valid lines of a dry run as created.
+// acceptLines counts the pending lines of a dry run as written.
 func acceptLines(lines []importLine) {
-	for i := range lines {
-		lines[i].status = cmp.Or(lines[i].status, http.StatusCreated)
+	for _, line := range pendingLines(lines) {
+		line.status = http.StatusCreated
+		if line.merged != nil {
+			line.status = http.StatusOK
+		}
 	}
 }
 
@@ -123,7 +140,7 @@ func sendLines(gateway httpapi.Client, lines []importLine, flags importFlags, si
 
 		pending, sent := takeLines(pending, size.current)
 		start := time.Now()
-		err := postLines(gateway, pending)
+		err := postLines(gateway, pending, sent)
 		*size = resize(*size, sent, time.Since(start), err)
 
 		switch {
@@ -150,14 +167,9 @@ func sendLines(gateway httpapi.Client, lines []importLine, flags importFlags, si
 			time.Sleep(retryDelay)
 		}
 
-		var conflicts []*importLine
 		for _, line := range pending {
 			planRetry(line, flags)
-			if isExisting(line) && line.maybeCreated && flags.OnConflict == "fail" {
-				conflicts = append(conflicts, line)
-			}
 		}
-		resolveConflicts(gateway, conflicts, flags.KeepCreated)
 
 		if flags.KeepCreated && slices.ContainsFunc(pending, func(line *importLine) bool { return line.lacksReplace }) {
 			return errNoTimes // a create in place of the replace would give the user a wrong time
@@ -182,13 +194,21 @@ func pendingLines(lines []importLine) (pending []*importLine) {
 	return pending
 }
 
+// bodyOf returns the user that a line sends.
+func bodyOf(line *importLine) []byte {
+	if line.merged != nil {
+		return line.merged
+	}
+	return line.Text
+}
+
 // takeLines returns the first lines that fit in limit bytes, but at least one, and their size.
 func takeLines(lines []*importLine, limit int) (taken []*importLine, size int) {
 	for i, line := range lines {
-		if i > 0 && size+len(line.Text) > limit {
+		if i > 0 && size+len(bodyOf(line)) > limit {
 			return lines[:i], size
 		}
-		size += len(line.Text)
+		size += len(bodyOf(line))
 	}
 
 	return lines, size
@@ -217,11 +237,14 @@ func isUncertain(line *importLine) bool {
 // isExisting reports whether a line was refused because a user has its id.
 func isExisting(line *importLine) bool { return line.status == http.StatusConflict && line.taken == "" }
 
-// postLines sends lines as one batch request and records the response to each.
-func postLines(gateway httpapi.Client, lines []*importLine) error {
+// postLines sends lines as one batch request and records the response to each. size is that of their users.
+func postLines(gateway httpapi.Client, lines []*importLine, size int) error {
+	const envelope = 64 // about the bytes around a user
+
 	var body bytes.Buffer
+	body.Grow(size + envelope*len(lines))
 	for _, line := range lines {
-		fmt.Fprintf(&body, `{"op":%q,"user":%s`, line.op, line.Text)
+		fmt.Fprintf(&body, `{"op":%q,"user":%s`, line.op, bodyOf(line))
 		if line.op == "replace" && line.created != "" {
 			body.WriteString(`,"created":` + line.created)
 		}
@@ -255,7 +278,7 @@ func planRetry(line *importLine, flags importFlags) {
 		line.op = "update"
 	case line.lacksReplace:
 		line.op = "create"
-	case line.status == http.StatusPreconditionFailed && flags.KeepCreated: // report it as a create would
+	case line.status == http.StatusPreconditionFailed && flags.KeepCreated && !line.merges: // report it as a create would
 		line.status, line.reason = http.StatusConflict, "user "+line.ID+" already exists"
 		return
 	case line.taken != "" && line.restored.Exists():
@@ -269,41 +292,4 @@ func planRetry(line *importLine, flags importFlags) {
 	}
 
 	line.status = 0
-}
-
-// resolveConflicts rechecks lines that got HTTP 409, because the existing user may be one that an earlier attempt at
-// the same line created. A line counts as created if the stored user equals it, and stays rejected if not. If the user
-// cannot be read, the line is sent again. With keepCreated, the creation times must be equal too.
-func resolveConflicts(gateway httpapi.Client, lines []*importLine, keepCreated bool) {
-	if keepCreated {
-		gateway = httpapi.WithMeta(gateway)
-	}
-
-	for chunk := range slices.Chunk(lines, maxLookup) {
-		wanted := make([]api.User, len(chunk))
-		query := url.Values{}
-		for i, line := range chunk {
-			_ = json.Unmarshal(line.Text, &wanted[i]) // the gateway has already validated it
-			query.Add("id", wanted[i].ID)
-		}
-
-		page, err := httpapi.ListUsers(gateway, query)
-		stored := map[string]api.User{}
-		for _, text := range page.Users {
-			var user api.User
-			err = cmp.Or(err, json.Unmarshal(text, &user))
-			stored[user.ID] = user
-		}
-
-		for i, line := range chunk {
-			user, found := stored[wanted[i].ID]
-			switch {
-			case err != nil || !found:
-				line.status = 0
-			case api.SameUser(&user, &wanted[i]) && user.Meta.Created == line.Created:
-				line.status = http.StatusCreated
-				line.reason = ""
-			}
-		}
-	}
 }

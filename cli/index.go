@@ -86,15 +86,18 @@ func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
 type indexCreateFlags struct {
 	Name   string `arg:"" help:"The index: email or group. With --unique: email or attributes.KEY." complete:"email,group"`
 	Unique bool   `help:"Instead of an index, create a constraint that refuses duplicates, and list the existing ones." env:"-"`
-	Force  bool   `help:"Create the index even if users and indexes then take more than twice the users' JSON." env:"-"`
+	Force  bool   `help:"Create the index even if users and indexes then take more than twice the users' JSON. With --unique: remove the field's options." env:"-"`
 	DryRun bool   `help:"Show the projected space, and change nothing." xor:"mode" env:"-"`
+
+	IgnoreCase bool `help:"With --unique: values are the same if they differ only in case or Unicode composition." env:"-"`
+	PerGroup   bool `help:"With --unique: only users of the same group must differ. A lookup then needs the group." env:"-"`
 	waitFlags
 }
 
 // Validate is called by kong.
 func (flags indexCreateFlags) Validate() error {
-	if flags.Unique && flags.Force {
-		return errors.New("--force cannot be used with --unique: a constraint is never refused for its space")
+	if !flags.Unique && (flags.IgnoreCase || flags.PerGroup) {
+		return errors.New("--ignore-case and --per-group need --unique")
 	}
 
 	return checkIndexName(flags.Name, flags.Unique)
@@ -104,7 +107,7 @@ func (flags indexCreateFlags) Validate() error {
 // the last state of the indexes that it saw.
 func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
 	if flags.Unique {
-		return createConstraint(out, gateway, flags.Name, flags.DryRun, flags.waits(true))
+		return createConstraint(out, gateway, flags)
 	}
 
 	change, err := httpapi.CreateIndex(gateway, flags.Name, true, false)

@@ -23,7 +23,8 @@ type nodesCommands struct {
 	Add        addFlags        `cmd:"" help:"Add a node, and move its share of the replicas to it."`
 	Drain      drainFlags      `cmd:"" help:"Move all replicas off a node, and remove it."`
 	Replace    replaceFlags    `cmd:"" help:"Give the replicas of a node, running or dead, to a new node."`
-	Cancel     cancelFlags     `cmd:"" help:"Undo the running operation."`
+	Rebalance  changeFlags     `cmd:"" help:"Move replicas so that each shard is in two zones."`
+	Cancel     changeFlags     `cmd:"" help:"Undo the running operation."`
 	SetAddress setAddressFlags `cmd:"" help:"Change the address at which a node is dialled."`
 }
 
@@ -108,9 +109,6 @@ type replaceFlags struct {
 	changeFlags
 }
 
-// cancelFlags are the flags of "tandem nodes cancel".
-type cancelFlags struct{ changeFlags }
-
 // setAddressFlags are the flags of "tandem nodes set-address".
 type setAddressFlags struct {
 	Name    string `arg:"" help:"The node whose address changes."`
@@ -165,8 +163,10 @@ func requestedChange(nodes nodesCommands, name string) (_ api.NodeChange, _ chan
 		c := nodes.Replace
 		return api.NodeChange{Action: api.ActionReplace, Node: c.Old, Name: c.New.name, Address: c.New.address},
 			c.changeFlags, true
+	case "rebalance":
+		return api.NodeChange{Action: api.ActionRebalance}, nodes.Rebalance, true
 	case "cancel":
-		return api.NodeChange{Action: api.ActionCancel}, nodes.Cancel.changeFlags, true
+		return api.NodeChange{Action: api.ActionCancel}, nodes.Cancel, true
 	case "set-address":
 		c := nodes.SetAddress
 		return api.NodeChange{Action: api.ActionSetAddress, Node: c.Name, Address: c.Address}, c.changeFlags, true
@@ -188,7 +188,7 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 	next := fmt.Sprintf(`"%s nodes list --watch" follows it, and "%[1]s nodes cancel" undoes it`, proc.Program())
 	defer noteOnSignal(out.log, stoppedWatching+"; "+next)()
 
-	watched := cluster.Operation
+	watched, ring := cluster.Operation, cluster.Ring
 	shown := ""
 	var shownAt, failingSince time.Time
 
@@ -215,7 +215,7 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 
 		o := cluster.Operation
 		if o == nil || !continues(o, watched) {
-			advice, reached := operationOutcome(watched, cluster)
+			advice, reached := operationOutcome(watched, ring, cluster)
 			if err := printResult(out, cluster, "", advice); err != nil {
 				return err
 			}
@@ -237,10 +237,10 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 }
 
 // continues reports whether o is the watched operation, which may have been extended or cancelled since. Either way
-// its nodes are still joining or leaving.
+// its nodes are still joining or leaving. A rebalancing counts as the last part of the operation that it follows.
 func continues(o, watched *api.NodeOperation) bool {
 	changing := append(joiners(o), leavers(o)...)
 	isDone := func(name string) bool { return !slices.Contains(changing, name) }
 
-	return !slices.ContainsFunc(append(joiners(watched), leavers(watched)...), isDone)
+	return o.Kind == api.ActionRebalance || !slices.ContainsFunc(append(joiners(watched), leavers(watched)...), isDone)
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net"
@@ -47,10 +48,22 @@ func nodesTable(cluster api.ClusterNodes) string {
 
 	text.WriteString("\n" + notes)
 	if cluster.Operation == nil {
-		return text.String() + "Ring: " + strings.Join(cluster.Ring, ", ") + "\nNo operation is running.\n"
+		return text.String() + "Ring: " + ringText(cluster) + "\nNo operation is running.\n"
 	}
 
-	return text.String() + "Ring afterwards: " + strings.Join(cluster.Ring, ", ") + "\n" + progressLine(cluster.Operation)
+	return text.String() + "Ring afterwards: " + ringText(cluster) + "\n" + progressLine(cluster.Operation)
+}
+
+// ringText lists the nodes in ring order, with their zones.
+func ringText(cluster api.ClusterNodes) string {
+	names := slices.Clone(cluster.Ring)
+	for i, name := range names {
+		if n, _ := findNode(cluster, name); n.Zone != "" {
+			names[i] += " (" + n.Zone + ")"
+		}
+	}
+
+	return strings.Join(names, ", ")
 }
 
 // planText describes a change that has been started, or its dry run.
@@ -75,7 +88,7 @@ func planText(change api.NodeChange, result api.NodeChangeResult) string {
 		fmt.Fprintf(&text, "%s%s\n", heading, operationTitle(result.After.Operation))
 		fmt.Fprintf(&text, "Replicas to move: %d (%s), in about %s\n", plan.Replicas, binarySize(plan.Bytes),
 			roundedDuration(plan.Seconds))
-		fmt.Fprintf(&text, "Ring afterwards: %s\n", strings.Join(result.After.Ring, ", "))
+		fmt.Fprintf(&text, "Ring afterwards: %s\n", ringText(result.After))
 	}
 
 	if len(plan.Space) > 0 {
@@ -136,8 +149,8 @@ func operationTitle(o *api.NodeOperation) string {
 		undo = "undo "
 		joining, leaving = leaving, joining
 	}
-	if o.Kind == "rebalance" { // "node recover" starts this kind, which has no joining or leaving node
-		return o.Kind
+	if o.Kind == api.ActionRebalance { // it has no joining or leaving node
+		return undo + o.Kind
 	}
 	if joining != "" && leaving != "" {
 		return undo + "replace " + leaving + " with " + joining
@@ -186,6 +199,8 @@ func adviceAfterChange(change api.NodeChange, result api.NodeChangeResult, watch
 	node, _ := findNode(cluster, change.Node)
 
 	switch {
+	case change.Action == api.ActionRebalance && cluster.Operation == nil:
+		return "No replica needs to move.\n"
 	case !result.Applied:
 		return "Nothing has changed. To make the change, repeat the command without --dry-run.\n"
 	case !setsAddress(change) && cluster.Operation == nil:
@@ -236,20 +251,23 @@ func adviceWhileRunning(cluster api.ClusterNodes, watches bool) string {
 
 // operationOutcome describes the end of an operation, and the operator's next step. reached is false if the operation
 // was cancelled. Outcome infers a cancellation from which nodes the cluster now has, because o.Cancelled is not set if
-// the cancellation began and ended between two polls.
-func operationOutcome(o *api.NodeOperation, cluster api.ClusterNodes) (text string, reached bool) {
+// the cancellation began and ended between two polls. For a rebalancing it goes by ring, which o was to lead to.
+func operationOutcome(o *api.NodeOperation, ring []string, cluster api.ClusterNodes) (text string, reached bool) {
 	remains := func(name string) bool {
 		_, found := findNode(cluster, name)
 		return found
 	}
 	missing := slices.DeleteFunc(joiners(o), remains)
 	reached = len(missing) == 0 && !slices.ContainsFunc(leavers(o), remains)
+	if o.Kind == api.ActionRebalance && cluster.Nodes[0].Zone != "" {
+		reached = slices.Equal(ring, cluster.Ring)
+	}
 
 	text = "Finished: "
 	if !reached {
 		text = "Cancelled: "
 	}
-	text += operationTitle(o) + ". Ring: " + strings.Join(cluster.Ring, ", ") + "\n"
+	text += operationTitle(o) + ". Ring: " + ringText(cluster) + "\n"
 
 	for _, name := range append(slices.DeleteFunc(leavers(o), remains), missing...) {
 		text += name + " can be stopped and its data directory deleted.\n"
@@ -286,6 +304,9 @@ func joinCommand(cluster api.ClusterNodes, node api.ClusterNode) string {
 	}
 	if cluster.Shards != defaultShards {
 		command += fmt.Sprintf(" --shards %d", cluster.Shards)
+	}
+	if slices.ContainsFunc(cluster.Nodes, func(n api.ClusterNode) bool { return n.Zone != "" }) {
+		command += " --zone " + cmp.Or(node.Zone, "ZONE")
 	}
 	if cluster.TLS {
 		command += " --certs DIR"

@@ -30,60 +30,102 @@ func printUser(out io.Writer, flags *userCommands, user httpapi.TaggedUser) erro
 		return encoder.Encode(user)
 	}
 
-	rows := userRows([]api.User{user.User}, userColumns{times: flags.Meta, attributes: user.Attributes != nil}, true)
-	rows[0] = slices.Insert(rows[0], len(userTitles), "ETAG")
-	rows[1] = slices.Insert(rows[1], len(userTitles), printable(user.ETag))
+	const etagColumn = 4 // after the group
+	rows := userRows([]api.User{user.User}, userColumns("", flags.Meta, user.Attributes != nil), true)
+	rows[0] = slices.Insert(rows[0], etagColumn, "ETAG")
+	rows[1] = slices.Insert(rows[1], etagColumn, printable(user.ETag))
 	_, err := io.WriteString(out, alignRows(rows, columnWidths(nil, rows)))
 
 	return err
 }
 
-// encodeUsers returns the JSON of each user.
-func encodeUsers(users []api.User) []jsontext.Value {
+// encodeUsers returns the JSON of each user. Of the four fields, it has only those that are among the columns.
+func encodeUsers(users []api.User, columns []api.Column) []jsontext.Value {
 	texts := make([]jsontext.Value, len(users))
-	for i := range users {
-		texts[i], _ = jsonv2.Marshal(&users[i]) // it was decoded from valid JSON
+	for i, u := range users {
+		shown := struct {
+			httpapi.Fields
+			Meta api.Meta `json:"meta,omitzero"`
+		}{httpapi.Fields{Attributes: u.Attributes}, u.Meta}
+
+		for _, column := range columns {
+			switch column.Name {
+			case "id":
+				shown.ID = &u.ID
+			case "name":
+				shown.Name = &u.Name
+			case "email":
+				shown.Email = &u.Email
+			case "group":
+				shown.Group = &u.Group
+			}
+		}
+		texts[i], _ = jsonv2.Marshal(&shown) // it was decoded from valid JSON
 	}
 
 	return texts
 }
 
-// userTitles are the columns that every table of users starts with.
-var userTitles = [...]string{"ID", "NAME", "EMAIL", "GROUP"}
-
-// userColumns are the optional columns of a table of users.
-type userColumns struct{ times, attributes bool }
-
-// userRows returns the cells of a table of users.
-func userRows(users []api.User, columns userColumns, withHeader bool) [][]string {
-	var rows [][]string
-	if withHeader {
-		rows = append(rows, userRow(userTitles, columns, "CREATED", "UPDATED", "ATTRIBUTES"))
+// userColumns returns the columns of a table of users, for a list of fields that may be empty.
+func userColumns(fields string, times, attributes bool) []api.Column {
+	fields = cmp.Or(fields, "id,name,email,group")
+	if times {
+		fields += ",created,updated"
+	}
+	if attributes {
+		fields += ",attributes"
 	}
 
-	for _, u := range users {
-		cells := [...]string{u.ID, u.Name, u.Email, strconv.FormatInt(u.Group, 10)}
-		row := userRow(cells, columns, u.Meta.Created, u.Meta.Updated, string(u.Attributes))
-		for i, cell := range row {
-			row[i] = printable(cell)
-		}
-		rows = append(rows, row)
-	}
-
-	return rows
+	return api.ColumnsOf(fields)
 }
 
-// userRow returns the cells of a row. A dash stands for an optional value that is absent.
-func userRow(cells [len(userTitles)]string, columns userColumns, created, updated, attributes string) []string {
-	row := cells[:]
-	if columns.times {
-		row = append(row, cmp.Or(created, "-"), cmp.Or(updated, "-"))
-	}
-	if columns.attributes {
-		row = append(row, cmp.Or(attributes, "-"))
+// userRows returns the cells of a table of users.
+func userRows(users []api.User, columns []api.Column, withHeader bool) [][]string {
+	rows := make([][]string, 1+len(users))
+	for _, column := range columns {
+		title := strings.ToUpper(strings.TrimPrefix(column.Name, "attributes."))
+		rows[0] = append(rows[0], printable(title))
+		for i := range users {
+			rows[1+i] = append(rows[1+i], printable(userCell(&users[i], column)))
+		}
 	}
 
-	return row
+	if withHeader {
+		return rows
+	}
+	return rows[1:]
+}
+
+// userCell returns a user's value in a column. A dash stands for an optional value that is absent.
+func userCell(u *api.User, column api.Column) string {
+	value := u.Attributes
+	switch column.Name {
+	case "id":
+		return u.ID
+	case "name":
+		return u.Name
+	case "email":
+		return u.Email
+	case "group":
+		return strconv.FormatInt(u.Group, 10)
+	case "created":
+		return cmp.Or(u.Meta.Created, "-")
+	case "updated":
+		return cmp.Or(u.Meta.Updated, "-")
+	case "meta":
+		value, _ = jsonv2.Marshal(u.Meta) // strings cannot fail
+	}
+
+	for _, key := range column.Keys {
+		var members map[string]jsontext.Value
+		_ = jsonv2.Unmarshal(value, &members) // anything but an object has no members
+		value = members[key]
+	}
+	if text, err := jsontext.AppendUnquote(nil, value); err == nil {
+		return string(text)
+	}
+
+	return cmp.Or(string(value), "-")
 }
 
 func printable(text string) string { return progress.Printable(text) }

@@ -7,15 +7,14 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/cli/backup"
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
+	"tandem/cli/moment"
 	"tandem/client/httpapi"
 	"tandem/shard"
-	"tandem/wire/textfile"
 )
 
 // restoreFlags are the flags of "tandem restore".
@@ -31,6 +30,8 @@ type restoreFlags struct {
 	Prune     bool     `help:"With --overwrite, also delete the selected users that did not exist at that time." env:"-"`
 	Partial   bool     `help:"Restore what is intact, although files of the backup are damaged." env:"-"`
 	DryRun    bool     `name:"dry-run" help:"Check the backup and count the users at that time, without contacting the gateway. With --overwrite, list what would be written, field by field." env:"-"`
+
+	ExceptIDsFrom []string `name:"except-ids-from" help:"Never create, change or delete the users in this file, such as those erased on request. It has the format of --ids-from." sep:"none" placeholder:"FILE" env:"-"`
 
 	Lines map[int]int64 `help:"With --at, use so many lines of a shard's file, whatever their times: for a time that a wrong clock has made ambiguous." mapsep:"," placeholder:"SHARD=N" env:"-"`
 	summaryFlags
@@ -53,6 +54,8 @@ func (flags restoreFlags) Validate() error {
 	switch {
 	case !flags.Overwrite && (flags.Prune || len(flags.ID)+len(flags.IDsFrom) > 0):
 		return errors.New("--id, --ids-from and --prune need --overwrite")
+	case slices.Contains(flags.IDsFrom, "-") && slices.Contains(flags.ExceptIDsFrom, "-"):
+		return errors.New("--ids-from and --except-ids-from cannot both read standard input")
 	case flags.Pin != "" && flags.At == nil:
 		return errors.New("--pin needs the --at that was printed with it")
 	case len(flags.Lines) > 0 && flags.At == nil:
@@ -73,6 +76,10 @@ func (flags restoreFlags) Run(std streams) error {
 	if err != nil {
 		return err
 	}
+	except, err := exceptedIDs(flags, std)
+	if err != nil {
+		return err
+	}
 
 	dir, err := directory.OpenToRead(flags.Dir)
 	if err != nil {
@@ -87,7 +94,7 @@ func (flags restoreFlags) Run(std streams) error {
 	}
 
 	job := restoreJob{flags: flags, gateway: gateway, start: time.Now()}
-	job.plan, err = planRestore(dir.Root, flags, ids, std.log)
+	job.plan, err = planRestore(dir.Root, flags, ids, except, std.log)
 	if err != nil {
 		return unusableBackup(err)
 	}
@@ -119,16 +126,17 @@ type restoreJob struct {
 	gateway httpapi.Client
 	plan    backup.Plan
 	start   time.Time
+	private []string // the attributes that are private in the cluster or the backup, whose values are never printed
 
 	text    io.Writer       // for the result in words
 	summary *restoreSummary // each step adds what it has done
 }
 
 // planRestore interprets the flags that choose a state, and checks the files that the restore needs.
-func planRestore(dir *os.Root, flags restoreFlags, ids []string, log io.Writer) (backup.Plan, error) {
-	var at backup.Moment
+func planRestore(dir *os.Root, flags restoreFlags, ids, except []string, log io.Writer) (backup.Plan, error) {
+	var at moment.Moment
 	if flags.At != nil { // an empty value, as from an unset shell variable, must not mean the latest state
-		parsed, err := backup.ParseMoment(*flags.At, time.Now())
+		parsed, err := moment.Parse(*flags.At, time.Now())
 		if err != nil {
 			return backup.Plan{}, fmt.Errorf("--at %w", err)
 		}
@@ -144,7 +152,7 @@ func planRestore(dir *os.Root, flags restoreFlags, ids []string, log io.Writer) 
 			"interrupted restore printed", *flags.At)
 	}
 
-	choice := backup.Choice{At: at.Time, Pin: flags.Pin, IDs: ids, Lines: flags.Lines}
+	choice := backup.Choice{At: at.Time, Pin: flags.Pin, IDs: ids, Except: except, Lines: flags.Lines}
 	plan, err := backup.Prepare(dir, choice, backup.PartBytes)
 	if err == nil && !plan.At.IsZero() && flags.Pin == "" { // a pinned state was checked when it was first chosen
 		err = backup.CheckDates(plan)
@@ -175,14 +183,14 @@ func planRestore(dir *os.Root, flags restoreFlags, ids []string, log io.Writer) 
 // Later steps report an invalid time, and an unusable gateway.
 func checkOwnClock(gateway httpapi.Client, at string) error {
 	asked := time.Now()
-	ours, _ := backup.ParseMoment(at, asked)
-	if later, _ := backup.ParseMoment(at, asked.AddDate(0, 0, 1)); later.Time.Equal(ours.Time) {
+	ours, _ := moment.Parse(at, asked)
+	if later, _ := moment.Parse(at, asked.AddDate(0, 0, 1)); later.Time.Equal(ours.Time) {
 		return nil
 	}
 
 	_, status, err := httpapi.Status(gateway)
 	now := status.At.Add(-time.Duration(status.ClockSkew) * time.Second)
-	theirs, _ := backup.ParseMoment(at, now.Local())
+	theirs, _ := moment.Parse(at, now.Local())
 	if err != nil || theirs.Time.Sub(ours.Time).Abs() <= manifest.DateSlack+time.Since(asked) {
 		return nil
 	}
@@ -257,6 +265,9 @@ func countBackup(ctx context.Context, job restoreJob) error {
 		}
 	}
 	fmt.Fprintf(job.text, "dry run: the state at %s has %s\n", stateTime(job.plan), shard.Quantity(users, "user"))
+	for _, key := range manifest.PrivateAt(job.plan.Manifest, job.plan.At) {
+		reportPrivate(job, key)
+	}
 	restoreIndexes(job)
 	for _, field := range manifest.IndexesAt(job.plan.Manifest, job.plan.At).Unique {
 		fmt.Fprintf(job.text, "dry run: %s would be made unique\n", printable(field))
@@ -265,64 +276,4 @@ func countBackup(ctx context.Context, job restoreJob) error {
 	job.summary.Created, job.summary.Complete = int64(users), true
 
 	return partialFailure(job.plan)
-}
-
-// selectedIDs returns the ids of --id and --ids-from, sorted and without repeats, or nil if neither flag is given. A
-// flag that names nobody is an error: it may be an unset variable or a failed query, and must not select everyone.
-func selectedIDs(flags restoreFlags, stdin io.Reader) ([]string, error) {
-	var ids []string
-
-	for _, list := range flags.ID {
-		for text := range strings.SplitSeq(list, ",") {
-			id, err := parseUserID(strings.TrimSpace(text))
-			if err != nil {
-				return nil, fmt.Errorf("--id %.80q: %w", text, err)
-			}
-			ids = append(ids, string(id))
-		}
-	}
-
-	for _, path := range flags.IDsFrom {
-		listed, err := readIDs(path, stdin)
-		if err != nil {
-			return nil, fmt.Errorf("--ids-from %q: %w", path, err)
-		}
-		ids = append(ids, listed...)
-	}
-	slices.Sort(ids)
-
-	return slices.Compact(ids), nil
-}
-
-// readIDs returns the ids in a file with one to a line. It skips blank lines and comments, and removes the quotes and
-// the empty columns that spreadsheets and jq add. None of those characters can be part of an id.
-func readIDs(path string, stdin io.Reader) (ids []string, err error) {
-	var text []byte
-	if path == "-" { // opening /dev/stdin would read a redirected file from its start again
-		text, err = textfile.ReadFrom(stdin, "standard input")
-	} else {
-		text, err = textfile.Read(path)
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	number := 0
-	for line := range strings.Lines(string(text)) {
-		number++
-		line = strings.Trim(strings.TrimSpace(line), "\"',; \t")
-		if line == "" || line[0] == '#' {
-			continue
-		}
-
-		if _, err := parseUserID(line); err != nil {
-			return nil, fmt.Errorf("line %d: expected one id, found %.80q: %w", number, line, err)
-		}
-		ids = append(ids, line)
-	}
-	if len(ids) == 0 {
-		return nil, errors.New("the file names no user, so nothing was done")
-	}
-
-	return ids, nil
 }

@@ -82,7 +82,7 @@ func (f *mockFeed) timedLine(op string, second int, attributes string) string {
 	s, _ := shard.ShardOf(shard.Layout{Shards: f.shards}, "u1")
 	user := wire.Record{ID: "u1", Name: "timed", Epoch: 1, LSN: f.lsn, Attributes: attributes,
 		Created: mockTime(second).UnixMilli()}
-	return string(api.AppendFeedUser(nil, op, s, &user, user.Created, ""))
+	return string(api.AppendFeedUser(nil, op, s, &user, user.Created, api.Include{}))
 }
 
 // withoutMeta returns feed lines as a gateway of release 9d73a358 sends them.

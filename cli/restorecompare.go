@@ -43,7 +43,7 @@ func (s sample) with(id string) sample {
 	return sample{s.count + 1, s.ids}
 }
 
-// clusterUsers yields the users of the cluster that the plan selects. An error ends the sequence.
+// clusterUsers yields the users of the cluster that the plan selects or excepts. An error ends the sequence.
 func clusterUsers(ctx context.Context, job restoreJob, display progress.Display) iter.Seq2[api.User, error] {
 	return func(yield func(api.User, error) bool) {
 		ids, query := job.plan.IDs, metaQuery(job.plan)
@@ -96,8 +96,10 @@ func digestCluster(ctx context.Context, job restoreJob, display progress.Display
 		if err != nil {
 			return nil, err
 		}
-		id := backup.PartOf(job.plan, user.ID)
-		found[id] = found[id].With(backup.FingerprintOf(&user))
+		if backup.IsSelected(job.plan, user.ID) {
+			id := backup.PartOf(job.plan, user.ID)
+			found[id] = found[id].With(backup.FingerprintOf(&user))
+		}
 	}
 
 	return found, nil

@@ -39,6 +39,9 @@ func runRestore(ctx context.Context, job restoreJob) error {
 	}
 
 	job.plan.Plain, err = isPlainTarget(ctx, job)
+	if err == nil {
+		job, err = restorePrivate(ctx, job)
+	}
 	if err != nil {
 		return err
 	}
@@ -60,7 +63,10 @@ func runRestore(ctx context.Context, job restoreJob) error {
 		arguments += " --partial"
 	}
 	job.summary.Resume = strings.Fields(arguments)
-	resume := "continue with " + arguments
+	for _, path := range job.flags.ExceptIDsFrom {
+		job.summary.Resume = append(job.summary.Resume, "--except-ids-from", path)
+	}
+	resume := "continue with " + arguments + exceptFlags(job.flags)
 	progress.Note(display, fmt.Sprintf("restoring the state at %s; if interrupted, %s", stateTime(job.plan), resume))
 
 	var present, found digests
@@ -82,6 +88,9 @@ func runRestore(ctx context.Context, job restoreJob) error {
 	differences := ""
 	if err == nil && !same {
 		differences, err = describeDifferences(ctx, job, display)
+	}
+	if err == nil && len(result.values) > 0 {
+		result.values, err = withOptions(httpapi.WithContext(ctx, job.gateway), result.values)
 	}
 	var held uniques.Holders
 	if err == nil {
@@ -125,7 +134,8 @@ func reportRestore(job restoreJob, result restoreResult, differences string) err
 	if differences != "" {
 		fmt.Fprintf(job.text, "the cluster differs from the backup:\n%sThat is expected if clients have written since, or "+
 			"an earlier restore used another time. To list the differences, run restore with\n"+
-			"  --overwrite --prune --dry-run %s\nand to undo them, omit --dry-run.\n", differences, backup.Selector(job.plan))
+			"  --overwrite --prune --dry-run %s\nand to undo them, omit --dry-run.\n", differences,
+			backup.Selector(job.plan)+exceptFlags(job.flags))
 	}
 
 	switch {
@@ -185,6 +195,14 @@ func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", 
 // node, so mixing several shards spreads the load. Each reader holds one backup.Part in memory.
 const restoreReaders = 3
 
+// A batch has users of one shard, and a gateway writes those a few dozen at a time. So a restore needs more and smaller
+// batches than an import to keep the nodes busy.
+const (
+	restoreSenders    = 12
+	restoreBatchLines = 128
+	restoreBatchBytes = 512 << 10
+)
+
 // rejectionsShown limits how many rejected users a restore prints.
 const rejectionsShown = 100
 
@@ -218,7 +236,7 @@ func createUsers(parent context.Context, gateway httpapi.Client, plan backup.Pla
 
 	// Skip existing users, because an earlier attempt may have created them. If an existing user differs from the
 	// backup, the final comparison with the backup reports a difference.
-	pool := startSenders(ctx, importSenders, gateway, importFlags{OnConflict: "skip"})
+	pool := startSenders(ctx, restoreSenders, gateway, importFlags{OnConflict: "skip"})
 	folded := make(chan foldedPart)
 	go func() {
 		defer close(folded)
@@ -298,8 +316,8 @@ func readShards(ctx context.Context, plan backup.Plan, present digests, parts ch
 // submitUsers hands users to the senders. It returns false if the restore is canceled first.
 func submitUsers(ctx context.Context, plan backup.Plan, users []backup.User, batches chan<- importBatch) bool {
 	for len(users) > 0 {
-		batch := importBatch{lines: make([]importLine, 0, maxBatchLines), done: make(chan struct{})}
-		for len(users) > 0 && len(batch.lines) < maxBatchLines && batch.bytes < maxBatchBytes {
+		batch := importBatch{lines: make([]importLine, 0, restoreBatchLines), done: make(chan struct{})}
+		for len(users) > 0 && len(batch.lines) < restoreBatchLines && batch.bytes < restoreBatchBytes {
 			line := createLine(plan, users[0])
 			line.restored = users[0]
 			batch.lines = append(batch.lines, line)

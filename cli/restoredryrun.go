@@ -24,8 +24,8 @@ const (
 	unknownTime = "(unknown)"
 )
 
-// planWrites returns what the pending lines would do.
-func planWrites(pairs []backup.Pair, current []version, lines []importLine) (writes []plannedWrite) {
+// planWrites returns what the pending lines would do, without the values of private attributes.
+func planWrites(pairs []backup.Pair, current []version, lines []importLine, private []string) (writes []plannedWrite) {
 	for i, pair := range pairs {
 		if lines[i].status != 0 {
 			continue
@@ -37,7 +37,8 @@ func planWrites(pairs []backup.Pair, current []version, lines []importLine) (wri
 			wanted.Meta.Created = wire.FormatTime(pair.Seen.Created)
 		}
 
-		write := plannedWrite{Op: "update", ID: pair.ID, Before: current[i].user, After: &wanted}
+		write := plannedWrite{Op: "update", ID: pair.ID, Before: masked(current[i].user, nil, private),
+			After: masked(&wanted, current[i].user, private)}
 		switch {
 		case !pair.Seen.Exists():
 			write.Op, write.Before = "create", nil

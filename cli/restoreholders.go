@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/url"
 	"slices"
+	"strconv"
 
 	"golang.org/x/sync/errgroup"
 
@@ -13,6 +14,7 @@ import (
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/shard"
 )
 
 // maxValueLookups is for how many unique values a restore looks up the users. For more, it reads all users.
@@ -27,8 +29,8 @@ func findHolders(ctx context.Context, job restoreJob, values []uniques.Value,
 	var fields []string
 	for _, v := range values {
 		found[v.Key] = nil
-		if !slices.Contains(fields, v.Field) {
-			fields = append(fields, v.Field)
+		if !slices.Contains(fields, v.Constraint) {
+			fields = append(fields, v.Constraint)
 		}
 	}
 
@@ -54,6 +56,16 @@ func findHolders(ctx context.Context, job restoreJob, values []uniques.Value,
 	return found, nil
 }
 
+// withOptions returns refused values as the cluster's constraints compare them. A refusal names only the field.
+func withOptions(gateway httpapi.Client, values []uniques.Value) (compared []uniques.Value, err error) {
+	names, _, err := httpapi.ReadUniqueFields(gateway)
+	for _, v := range values {
+		compared = append(compared, uniques.Under(names, v))
+	}
+
+	return compared, err
+}
+
 // everyUser returns the job without its selection.
 func everyUser(job restoreJob) restoreJob {
 	job.plan.IDs = nil
@@ -68,15 +80,28 @@ func lookUp(ctx context.Context, gateway httpapi.Client, values []uniques.Value)
 		return nil, false
 	}
 
+	constraints := map[string]string{} // by field
+	for _, v := range values {
+		if cmp.Or(constraints[v.Field], v.Constraint) != v.Constraint { // a filter follows only one set of options
+			return nil, false
+		}
+		constraints[v.Field] = v.Constraint
+	}
+
 	pages := make([][]api.User, len(values))
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(undoReaders)
 
 	for i, v := range values {
 		group.Go(func() (err error) {
+			query := url.Values{v.Field: {v.Text}}
+			if shard.HasOption(v.Constraint, shard.PerGroup) {
+				query.Set("group", strconv.FormatInt(v.Group, 10))
+			}
+
 			var next string
 			if running.Err() == nil {
-				pages[i], next, err = httpapi.ReadUsers(gateway, url.Values{v.Field: {v.Text}})
+				pages[i], next, err = httpapi.ReadUsers(gateway, query)
 			}
 			if next != "" {
 				return errMorePages

@@ -16,9 +16,10 @@ type restoreSummary struct {
 
 	Differences map[string]difference `json:"differences"` // by cause
 	LostShards  []int                 `json:"lostShards"`
-	Indexes     []string              `json:"indexes"`         // those that were enabled
-	Unique      []string              `json:"unique"`          // the constraints that were verified
-	Writes      []plannedWrite        `json:"writes,omitzero"` // with --overwrite --dry-run
+	Indexes     []string              `json:"indexes"`          // those that were enabled
+	Unique      []string              `json:"unique"`           // the constraints that were verified
+	Private     []string              `json:"private,omitzero"` // the attributes that were made private
+	Writes      []plannedWrite        `json:"writes,omitzero"`  // with --overwrite --dry-run
 	outcome
 }
 

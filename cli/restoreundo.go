@@ -41,6 +41,9 @@ func runUndo(ctx context.Context, job restoreJob) error {
 		return unusableGateway(err)
 	}
 	job.plan.Plain, err = isPlainTarget(ctx, job)
+	if err == nil {
+		job, err = restorePrivate(ctx, job)
+	}
 	if err != nil {
 		return err
 	}
@@ -180,7 +183,7 @@ func pendingWrites(ctx context.Context, job restoreJob, census backup.Census, r 
 		}
 
 		for i, id := range job.plan.IDs {
-			if !known[i] && !job.plan.Sources[backup.ShardOf(job.plan, id)].IsLost() {
+			if !known[i] && backup.IsSelected(job.plan, id) && !job.plan.Sources[backup.ShardOf(job.plan, id)].IsLost() {
 				r.unknown = r.unknown.with(id)
 			}
 		}

@@ -51,10 +51,10 @@ func reportYielded(job restoreJob, r restoreResult, held uniques.Holders) error 
 
 	for i, v := range r.values {
 		fmt.Fprintf(job.text, "user %q was restored without its %s: %s\n", r.owners[i], printable(v.Field),
-			printable(uniques.Describe(v, held[v.Key])))
+			printable(uniques.Describe(v, held[v.Key], job.private)))
 	}
 	fmt.Fprintf(job.text, "Give these users other values. Or free the values, or drop the constraint, and run restore "+
-		"with\n  --overwrite %s\nWith --dry-run, that lists all of them.\n", backup.Selector(job.plan))
+		"with\n  --overwrite %s\nWith --dry-run, that lists all of them.\n", backup.Selector(job.plan)+exceptFlags(job.flags))
 
 	return exitError{exitDiffers, fmt.Errorf("the cluster's unique constraints refused a value of %s",
 		shard.Quantity(r.yielded.count, "user"))}

@@ -26,7 +26,7 @@ func swapWrites(ctx context.Context, job restoreJob, sender senders, r *undoResu
 			return
 		}
 
-		*r = countPlan(*r, plan, job.flags.DryRun, display)
+		*r = countPlan(*r, plan, job, display)
 		if job.flags.DryRun {
 			return
 		}
@@ -89,9 +89,9 @@ func planSwaps(ctx context.Context, job restoreJob, pairs []backup.Pair, display
 }
 
 // countPlan adds the blocked users of a plan to the result, and prints them. In a dry run it adds the others too.
-func countPlan(r undoResult, plan uniques.Plan, dryRun bool, display progress.Display) undoResult {
+func countPlan(r undoResult, plan uniques.Plan, job restoreJob, display progress.Display) undoResult {
 	verb := "is"
-	if dryRun {
+	if job.flags.DryRun {
 		verb = "would be"
 		for _, step := range plan.Steps {
 			if !step.Interim {
@@ -102,7 +102,7 @@ func countPlan(r undoResult, plan uniques.Plan, dryRun bool, display progress.Di
 
 	for _, b := range plan.Blocked {
 		r.blocked = r.blocked.with(b.ID)
-		why := uniques.Describe(b.Value, b.Others)
+		why := uniques.Describe(b.Value, b.Others, job.private)
 		progress.Note(display, fmt.Sprintf("user %q %s left as it is: %s", b.ID, verb, why))
 	}
 

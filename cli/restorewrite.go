@@ -111,7 +111,7 @@ func writeUsers(ctx context.Context, job restoreJob, sender senders, pairs []bac
 
 	lines := linesFor(job.plan, pairs, before)
 	if job.flags.DryRun {
-		planned := planWrites(pairs, before, lines)
+		planned := planWrites(pairs, before, lines, job.private)
 		if job.flags.Output == "json" {
 			job.summary.Writes = append(job.summary.Writes, planned...)
 		} else {

@@ -24,6 +24,7 @@ type sinkFlags struct {
 	Partitions int32  `help:"Number of partitions if the topic must be created; 0 for the broker's default." default:"0"`
 	Since      string `help:"Where to start if no position is saved: now, oldest, or a token of the feed. The default is a copy of all users, then their changes." placeholder:"START"`
 	OnGap      string `name:"on-gap" help:"What to do if the cluster no longer has the next events, or the topic has lost records: fail, or copy the affected shards again." enum:"fail,copy" default:"fail"`
+	Private    bool   `help:"Include the private attributes. The token needs the permission private." env:"-"`
 
 	Retention string `name:"kafka-retention" help:"How long the topic keeps its records if it must be created: a duration, such as 168h, or forever." default:"forever"`
 
@@ -76,6 +77,9 @@ func (flags sinkFlags) Run(std streams) error {
 	gateway, err := httpapi.New(flags.Flags, requestTimeout)
 	if err != nil {
 		return err
+	}
+	if flags.Private {
+		gateway = httpapi.WithPrivate(gateway)
 	}
 
 	ctx, cancel := untilStopped(&std.out.to, &std.log)

@@ -97,6 +97,9 @@ func PrintStatus(out io.Writer, o api.Overview) {
 	fmt.Fprintf(out, "%s  %s: %s\n\n", healthLabels[o.Health], usersSummary(o.Shards), replicasSummary(o.Shards))
 
 	printNodes(out, o)
+	for _, zone := range o.Zones {
+		fmt.Fprintf(out, "zone %s: %s\n", cmp.Or(zone.Name, "unknown"), strings.Join(zone.Nodes, ", "))
+	}
 	printAggregators(out, o.Aggregators)
 	printOutOfSync(out, o.Shards)
 	fmt.Fprintf(out, "\nSCRUB  %s\n", scrubSummary(o.Shards))

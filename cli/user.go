@@ -26,7 +26,8 @@ import (
 type userCommands struct {
 	httpapi.Flags
 	outputFlags
-	Meta bool `help:"Also show when each user was created and last updated." env:"-"`
+	Meta    bool `help:"Also show when each user was created and last updated." env:"-"`
+	Private bool `help:"Include the private attributes. The token needs the permission private." env:"-"`
 
 	Get    getFlags    `cmd:"" help:"Show a user, its attributes and its ETag."`
 	Create createFlags `cmd:"" help:"Create a user."`
@@ -55,6 +56,9 @@ func (user userCommands) ProvideClient() (httpapi.Client, error) {
 	gateway, err := newClient(user.Flags, requestTimeout)
 	if user.Meta {
 		gateway = httpapi.WithMeta(gateway)
+	}
+	if user.Private {
+		gateway = httpapi.WithPrivate(gateway)
 	}
 
 	return gateway, err
@@ -191,11 +195,11 @@ func (flags deleteFlags) Run(std streams, user *userCommands, gateway httpapi.Cl
 }
 
 // countFlags are the flags of "tandem user count".
-type countFlags struct{ filterFlags }
+type countFlags struct{ searchFlags }
 
 // Run runs "tandem user count".
 func (flags countFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
-	count, err := httpapi.CountUsers(gateway, filterQuery(flags.filterFlags))
+	count, err := httpapi.CountUsers(gateway, searchQuery(flags.searchFlags))
 	if err != nil {
 		return requestFailure(err)
 	}

@@ -122,7 +122,7 @@ func TestUserTable(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", maxAlignedWidth+1)
 	rows := userRows([]api.User{{ID: "a", Name: "山田太郎", Email: "e\u0301", Group: -1},
-		{ID: "b", Name: "\t\u009b", Email: long}}, userColumns{}, true)
+		{ID: "b", Name: "\t\u009b", Email: long}}, userColumns("", false, false), true)
 
 	want := "ID  NAME      EMAIL  GROUP\n" +
 		"a   山田太郎  e\u0301      -1\n" +

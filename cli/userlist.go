@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/alecthomas/kong"
 
@@ -16,10 +17,12 @@ import (
 
 // listFlags are the flags of "tandem user list".
 type listFlags struct {
-	IDs        []userID `arg:"" name:"id" optional:"" help:"List only these users, in this order. Missing ones are omitted."`
-	Limit      *decimal `help:"Stop after this many users. The default is to list all." placeholder:"N" env:"-"`
-	Offset     decimal  `help:"Skip this many users." placeholder:"N" env:"-"`
-	Attributes bool     `help:"Add a column with the attributes to the table. JSON always has them." env:"-"`
+	IDs        []userID  `arg:"" name:"id" optional:"" help:"List only these users, in this order. Missing ones are omitted."`
+	Limit      *decimal  `help:"Stop after this many users. The default is to list all." placeholder:"N" env:"-"`
+	Offset     decimal   `help:"Skip this many users." placeholder:"N" env:"-"`
+	Attributes bool      `help:"Add a column with the attributes to the table. JSON always has them." env:"-"`
+	OrderBy    exactText `help:"Sort by one field, such as name, 'created desc' or attributes.address.city." placeholder:"FIELD" env:"-"`
+	Fields     exactText `help:"Show only these fields, such as id,created,attributes.plan. Each is a column of the table." placeholder:"LIST" env:"-"`
 	searchFlags
 }
 
@@ -28,7 +31,8 @@ const maxNamed = 100
 
 // Help returns the details that kong prints for the command.
 func (listFlags) Help() string {
-	return "Prints users as they arrive, in the cluster's order. The result is not a point-in-time snapshot."
+	return "Prints users as they arrive, in the cluster's order. The result is not a point-in-time snapshot. " +
+		"With --order-by, every 1,000 users take a scan, so give a --limit on a large cluster."
 }
 
 // Validate rejects a limit or offset that is out of range or combined with ids, and a repeated filter.
@@ -43,7 +47,18 @@ func (flags listFlags) Validate(parsed *kong.Context) error {
 	case len(flags.IDs) > 0 && len(searchQuery(flags.searchFlags)) > 0:
 		return errors.New("ids cannot be combined with --email, --group or another filter")
 	case flags.Offset > 0 && flags.scans():
-		return errors.New("--offset cannot be combined with --search, --where or a filter by time")
+		return errors.New("--offset cannot be combined with --filter, --search, --where or a filter by time")
+	case flags.OrderBy != "" && (flags.Offset > 0 || len(flags.IDs) > 0):
+		return errors.New("--order-by cannot be combined with ids or --offset; quote a direction, as in 'created desc'")
+	case flags.Fields != "" && flags.Attributes:
+		return errors.New("--attributes cannot be combined with --fields; add attributes to that list")
+	}
+
+	if _, bad := api.ParseFields(string(flags.Fields)); flags.Fields != "" && bad != nil {
+		return errors.New("--fields: " + bad[0].Detail)
+	}
+	if err := refuseRepeats(parsed, "order-by", "fields"); err != nil {
+		return err
 	}
 
 	return flags.searchFlags.Validate(parsed)
@@ -54,11 +69,13 @@ func (flags listFlags) Validate(parsed *kong.Context) error {
 func (flags listFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
 	var widths []int
 	listed := 0
+	columns := userColumns(string(flags.Fields), user.Meta, flags.Attributes)
 
 	for at := startOfList(flags); at.left > 0; {
-		users, next, err := httpapi.ReadUsers(gateway, pageQuery(flags.searchFlags, at))
+		users, next, err := httpapi.ReadUsers(gateway, pageQuery(flags, at))
 		if err != nil {
-			return requestFailure(err)
+			text := strings.Replace(err.Error(), api.AddPrivate, "add --private", 1)
+			return exitError{failureCode(err), errors.New(printable(text))}
 		}
 		at = advance(at, users, next)
 		if len(users) == 0 && at.left > 0 { // a search goes on; the header waits for the widths of the first users
@@ -67,9 +84,9 @@ func (flags listFlags) Run(std streams, user *userCommands, gateway httpapi.Clie
 
 		page := ""
 		if user.Output == "json" {
-			page = string(userfile.ArrayPage(encodeUsers(users), listed, at.left <= 0))
+			page = string(userfile.ArrayPage(encodeUsers(users, columns), listed, at.left <= 0))
 		} else {
-			rows := userRows(users, userColumns{times: user.Meta, attributes: flags.Attributes}, widths == nil)
+			rows := userRows(users, columns, widths == nil)
 			widths = columnWidths(widths, rows)
 			page = alignRows(rows, widths)
 		}
@@ -101,8 +118,14 @@ func startOfList(flags listFlags) listPosition {
 }
 
 // pageQuery returns the query for the next page.
-func pageQuery(filter searchFlags, at listPosition) url.Values {
-	query := searchQuery(filter)
+func pageQuery(flags listFlags, at listPosition) url.Values {
+	query := searchQuery(flags.searchFlags)
+	if flags.OrderBy != "" {
+		query.Set("order_by", string(flags.OrderBy))
+	}
+	if flags.Fields != "" {
+		query.Set("fields", string(flags.Fields)+",id") // advance needs the id
+	}
 	limit := strconv.FormatInt(min(at.left, maxPageUsers), 10)
 
 	switch {

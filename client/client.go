@@ -69,6 +69,7 @@ type transport interface {
 	page(ctx context.Context, query url.Values) (users []User, next string, err error)
 
 	feed(ctx context.Context, q httpapi.FeedQuery) iter.Seq2[httpapi.Batch, error]
+	withPrivate() transport
 	close()
 }
 
@@ -107,6 +108,13 @@ func Connect(ctx context.Context, url string, options Options) (*Client, error) 
 		end()
 		t.close()
 	})}, nil
+}
+
+// WithPrivate returns a client whose users include their private attributes. Its Replace, or a patch that removes all
+// attributes, also removes those. Through gateways, its token needs the permission private. The two clients share their
+// connections, so closing either closes both.
+func (c Client) WithPrivate() *Client {
+	return &Client{transport: c.transport.withPrivate(), life: c.life, close: c.close}
 }
 
 // Close closes the client's connections and ends its goroutines. A call that is in progress either finishes or fails

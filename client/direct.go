@@ -35,6 +35,8 @@ const (
 	maxHeavy   = 4
 	largeBytes = 1 << 10
 
+	maxScans = 2 // as in a gateway
+
 	// The budget for retries at a slow or busy node, which keeps them from adding to an overload. It is small because
 	// each of many clients has its own. Failover is exempt.
 	retriesPerSecond = 2
@@ -46,6 +48,7 @@ const (
 // redirects the waiting requests. The deadline is long enough to leave all retries to the router.
 var routerConfig = router.Config{
 	Role:        shard.RoleClient,
+	Paced:       true,
 	Links:       2,
 	DialTimeout: 500 * time.Millisecond,
 	Silence:     500 * time.Millisecond,
@@ -61,10 +64,9 @@ type directTransport struct {
 	background *sync.WaitGroup
 	certs      certs.Source
 	life       context.Context
+	private    bool // see Client.WithPrivate
 
-	// Each request in flight has taken a wave from one of these pools, so they limit the requests too. A wave is nil
-	// until it is first needed.
-	light, heavy chan *router.Wave
+	light, heavy, scans wavePool
 }
 
 // connectDirect starts a router for the nodes in a URL, and waits until one of them has told it the views.
@@ -110,9 +112,10 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 	}
 
 	t := directTransport{certs: source, life: life, light: newPool(cmp.Or(o.MaxInFlight, defaultMaxInFlight)),
-		heavy: newPool(maxHeavy), router: new(atomic.Pointer[router.Router]), background: new(sync.WaitGroup)}
+		heavy: newPool(maxHeavy), scans: newPool(maxScans),
+		router: new(atomic.Pointer[router.Router]), background: new(sync.WaitGroup)}
 	gate := router.Gate{
-		InFlight:   func() int { return cap(t.light) - len(t.light) },
+		InFlight:   func() int { return len(t.light.slots) },
 		AllowRetry: rate.NewLimiter(retriesPerSecond, retryBurst).Allow,
 	}
 	start := func(members []host.Member) *router.Router {
@@ -135,20 +138,11 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 	return t, nil
 }
 
-func newPool(size int) chan *router.Wave {
-	pool := make(chan *router.Wave, size)
-	for range size {
-		pool <- nil
-	}
-
-	return pool
-}
-
-// close waits for the requests in flight, by emptying the pools.
+// close waits for the requests in flight, by taking all slots.
 func (t directTransport) close() {
-	for _, pool := range []chan *router.Wave{t.light, t.heavy} {
-		for range cap(pool) {
-			<-pool
+	for _, pool := range []wavePool{t.light, t.heavy} {
+		for range cap(pool.slots) {
+			pool.slots <- struct{}{}
 		}
 	}
 
@@ -157,29 +151,20 @@ func (t directTransport) close() {
 	certs.Stop(t.certs)
 }
 
-// take waits for a wave from a pool, to which the caller must return it. The wait needs no timeout: callers are served
-// in order, and those ahead reach their deadline first.
-func take(ctx, life context.Context, pool chan *router.Wave) (*router.Wave, error) {
-	for life.Err() == nil {
-		if ctx.Err() != nil {
-			return nil, Error{Class: ctx.Err()}
-		}
+func (t directTransport) withPrivate() transport {
+	whole := t
+	whole.private = true
 
-		select {
-		case w := <-pool: // the usual case, which is much cheaper than the select below
-			return w, nil
-		default:
-		}
+	return whole
+}
 
-		select {
-		case w := <-pool:
-			return w, nil
-		case <-ctx.Done():
-		case <-life.Done():
-		}
+// hiddenBy returns the attributes to leave out of the users that a router has already read (rule R86).
+func hiddenBy(t *directTransport, r *router.Router) []string {
+	if t.private {
+		return nil
 	}
 
-	return nil, Error{Class: ErrClosed}
+	return r.Views.Load().Private.Keys
 }
 
 func isLarge(op *Op) bool { return shard.RecordText((*shard.Record)(&op.record)) > largeBytes }
@@ -202,14 +187,15 @@ func (t directTransport) do(ctx context.Context, op Op) (user User, err error) {
 
 	w = router.NextWave(w, 1)
 	w.Cancel = ctx.Done()
-	setOperation(&w.Operations[0], t.router.Load().Layout, &op)
-	outcome := &router.Do(t.router.Load(), w, began)[0].Outcome
+	r := t.router.Load()
+	setOperation(&w.Operations[0], r.Layout, &op, t.private)
+	outcome := &router.Do(r, w, began)[0].Outcome
 
 	if err = errorOf(ctx, &op, outcome); err == nil && op.kind != wire.Delete {
-		user = userFromRecord(&outcome.Message.Record, outcome.TagSuffix)
+		user = userFromRecord(&outcome.Message.Record, api.Include{TagSuffix: outcome.TagSuffix, Hidden: hiddenBy(&t, r)})
 		user.ID = op.record.ID
 	}
-	pool <- w
+	giveBack(pool, w)
 
 	return user, err
 }
@@ -230,7 +216,7 @@ func (t directTransport) writeAll(ctx context.Context, ops []Op, results []Resul
 	w = router.NextWave(w, len(ops))
 	w.Cancel = ctx.Done()
 	for i := range ops {
-		setOperation(&w.Operations[i], t.router.Load().Layout, &ops[i])
+		setOperation(&w.Operations[i], t.router.Load().Layout, &ops[i], t.private)
 	}
 	router.Do(t.router.Load(), w, began)
 
@@ -238,10 +224,10 @@ func (t directTransport) writeAll(ctx context.Context, ops []Op, results []Resul
 		outcome := &w.Operations[i].Outcome
 		results[i].Err = errorOf(ctx, &ops[i], outcome)
 		if results[i].Err == nil && ops[i].kind != wire.Delete {
-			results[i].ETag = userFromRecord(&outcome.Message.Record, outcome.TagSuffix).ETag
+			results[i].ETag = userFromRecord(&outcome.Message.Record, api.Include{TagSuffix: outcome.TagSuffix}).ETag
 		}
 	}
-	pool <- w
+	giveBack(pool, w)
 }
 
 func (directTransport) feed(context.Context, httpapi.FeedQuery) iter.Seq2[httpapi.Batch, error] {
@@ -251,12 +237,15 @@ func (directTransport) feed(context.Context, httpapi.FeedQuery) iter.Seq2[httpap
 }
 
 // setOperation fills in the router's operation for a get or a write.
-func setOperation(to *router.Operation, layout shard.Layout, op *Op) {
+func setOperation(to *router.Operation, layout shard.Layout, op *Op, private bool) {
 	s, _ := shard.ShardOf(layout, op.record.ID)
 	to.Message = wire.Message{Kind: wire.Write, Shard: uint64(s), Op: op.kind, Fields: op.fields, Record: op.record}
 	to.Conditions = api.Preconditions{IfMatch: op.tags}
 	if op.kind == 0 {
 		to.Message.Kind = wire.Get
+	}
+	if private {
+		to.Message.Fields |= wire.ErasesPrivate
 	}
 
 	// This generator is seeded by the operating system, and needs neither a lock nor a system call.
@@ -299,14 +288,27 @@ func errorOf(ctx context.Context, op *Op, outcome *router.Outcome) error {
 	return invalid("a node rejected the write with result %d", outcome.Message.Result)
 }
 
-func userFromRecord(r *wire.Record, tagSuffix string) User {
+func userFromRecord(r *wire.Record, include api.Include) User {
 	var buffer [api.MaxTagBytes]byte
-	tag := api.EntityTag{Position: shard.Position{Epoch: r.Epoch, LSN: r.LSN}, Suffix: tagSuffix}
+	tag := api.EntityTag{Position: shard.Position{Epoch: r.Epoch, LSN: r.LSN}, Suffix: include.TagSuffix}
 
 	user := User{ID: r.ID, Name: r.Name, Email: r.Email, Group: r.Group, ETag: string(api.AppendTag(buffer[:0], tag)),
 		Created: timeOf(r.Created), Updated: timeOf(r.Updated)}
-	if r.Attributes != "" {
-		user.Attributes = []byte(r.Attributes)
+	kept := attributes.AppendSelected(make([]byte, 0, len(r.Attributes)), "", r.Attributes, include.Paths, include.Hidden)
+	if len(kept) > 0 {
+		user.Attributes = kept
+	}
+	if include.Omit&api.HasID != 0 {
+		user.ID = ""
+	}
+	if include.Omit&wire.HasName != 0 {
+		user.Name = ""
+	}
+	if include.Omit&wire.HasEmail != 0 {
+		user.Email = ""
+	}
+	if include.Omit&wire.HasGroup != 0 {
+		user.Group = 0
 	}
 
 	return user

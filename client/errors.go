@@ -55,6 +55,7 @@ type Error struct {
 	Field     string // for ErrNotUnique and ErrInvalid, the field at fault if there is one: "email", "attributes.nick"
 	Detail    string // for people; its wording may change
 	Uncertain bool   // see ErrUncertain
+	Position  int    // the character, from 1, at which Query.Filter is invalid once its arguments are bound; or 0
 }
 
 // Error implements error.
@@ -126,7 +127,7 @@ func publicError(ctx, life context.Context, err error) error {
 	e := Error{Class: statusClasses[httpapi.StatusOf(err)], Field: problem.Field, Code: problem.Code,
 		Detail: inOwnTerms(err.Error(), err), Uncertain: errors.Is(err, httpapi.ErrUncertain)}
 	if len(problem.Errors) > 0 {
-		e.Field = problem.Errors[0].Field
+		e.Field, e.Position = problem.Errors[0].Field, problem.Position
 	}
 
 	switch {

@@ -23,7 +23,7 @@ type Query struct {
 
 	// Any of the following makes the query a search, for which the nodes scan all users.
 
-	Text          string            // a part of the name or the email, ignoring case and accents
+	Text          string            // words of the name or the email, in any order and ignoring case and accents
 	Attributes    map[string]string // top-level attributes, by key: each has this text, or is an array with it
 	CreatedAfter  time.Time
 	CreatedBefore time.Time
@@ -33,26 +33,74 @@ type Query struct {
 
 	After    string // the id of the last user of an earlier list, to continue after it
 	PageSize int    // how many users are fetched at a time, up to 1,000; the default is 100
+
+	OrderBy string   // one field, such as "created desc" or "attributes.address.city"; the id decides ties
+	Fields  []string // only these, such as "name" or "attributes.plan"; the id is always included
+	Cursor  string   // Page.Next of an earlier page in the same order, instead of After
+
+	// Filter is a condition for a list or a count, such as `attributes.plan != ? AND created > ?`. It needs no index.
+	// Each ? stands for the next of Args: a string, a number, a boolean or a time. Never paste input into a filter.
+	Filter string
+	Args   []any
+}
+
+// Page is a part of a list.
+type Page struct {
+	Users []User
+	Next  string // the Query.Cursor of the next page; "" after the last
 }
 
 // List iterates over the users that a query selects, fetching them page by page. An error is the last element.
 //
-// The order is arbitrary but never changes. A user that exists throughout is returned exactly once, whatever else is
-// written meanwhile.
+// Without OrderBy, the order is arbitrary but never changes. A user that exists throughout is returned exactly once,
+// unless the value by which it is ordered changes meanwhile.
 func (c Client) List(ctx context.Context, q Query) iter.Seq2[User, error] {
-	values := filterOf(q)
+	values, err := pageOf(q)
+	if err != nil {
+		return func(yield func(User, error) bool) { yield(User{}, err) }
+	}
+
+	return walk(ctx, c, values)
+}
+
+// Page returns one page of [Client.List]. With Filter or OrderBy, every page but the last is full.
+func (c Client) Page(ctx context.Context, q Query) (Page, error) {
+	values, err := pageOf(q)
+	if err != nil {
+		return Page{}, err
+	}
+	users, next, err := c.transport.page(ctx, values)
+
+	return Page{users, next}, publicError(ctx, c.life, err)
+}
+
+// pageOf returns the REST parameters of a query's first page.
+func pageOf(q Query) (url.Values, error) {
+	values, err := filterOf(q)
+	if err != nil {
+		return nil, err
+	}
+
+	values.Set("after", q.Cursor)
 	if q.After != "" {
 		if err := shard.CheckID(q.After); err != nil && !shard.IsLegacyID(q.After) {
-			bad := invalidFields(api.FieldError{Field: "after", Detail: err.Error()})
-			return func(yield func(User, error) bool) { yield(User{}, bad) }
+			return nil, invalidFields(api.FieldError{Field: "after", Detail: err.Error()})
+		} else if q.Cursor != "" || q.OrderBy != "" {
+			return nil, invalid("Query.After goes with neither Cursor nor OrderBy; continue with Page.Next as the Cursor")
 		}
 		values.Set("after", api.EncodeCursor(q.After))
 	}
 	if q.PageSize != 0 {
 		values.Set("limit", strconv.Itoa(q.PageSize))
 	}
+	if q.OrderBy != "" {
+		values.Set("order_by", q.OrderBy)
+	}
+	if len(q.Fields) > 0 {
+		values.Set("fields", "id,"+strings.Join(q.Fields, ","))
+	}
 
-	return walk(ctx, c, values)
+	return values, nil
 }
 
 // walk iterates over the users that some REST parameters select.
@@ -87,11 +135,11 @@ func (c Client) Search(ctx context.Context, text string) iter.Seq2[User, error] 
 	return walk(ctx, c, url.Values{"q": {text}})
 }
 
-// Count returns the number of users that a query selects. A search cannot be counted.
+// Count returns the number of users that a query selects.
 func (c Client) Count(ctx context.Context, q Query) (int, error) {
-	filter := filterOf(q)
-	if names := api.SearchParametersIn(filter); len(names) > 0 {
-		return 0, invalidFields(api.FieldError{Field: names[0], Detail: "a search cannot be counted; list it instead"})
+	filter, err := filterOf(q)
+	if err != nil {
+		return 0, err
 	}
 
 	n, err := c.transport.count(ctx, filter)
@@ -102,7 +150,7 @@ func (c Client) Count(ctx context.Context, q Query) (int, error) {
 // GetByEmail returns the user with an email. It fails with [ErrNotFound] if there is none, and with [ErrNotUnique] if
 // there are several. Emails must be unique or indexed.
 func (c Client) GetByEmail(ctx context.Context, email string) (User, error) {
-	return lookUp(ctx, c, "email", email)
+	return lookUp(ctx, c, "email", email, url.Values{})
 }
 
 // GetByAttribute is [Client.GetByEmail] for a top-level attribute. Unless the attribute is unique, the nodes scan all
@@ -112,13 +160,26 @@ func (c Client) GetByAttribute(ctx context.Context, key, value string) (User, er
 		return User{}, invalid("expected the attribute's key %q, found %q", short, key)
 	}
 
-	return lookUp(ctx, c, api.AttributePrefix+key, value)
+	return lookUp(ctx, c, api.AttributePrefix+key, value, url.Values{})
 }
 
-// lookUp returns the only user with a value in a field.
-func lookUp(ctx context.Context, c Client, field, value string) (User, error) {
+// GetInGroup is [Client.GetByEmail] among the users of one group, for a field that is unique per group. The field is
+// "email" or "attributes.KEY".
+func (c Client) GetInGroup(ctx context.Context, group int64, field, value string) (User, error) {
+	if field != "email" && !strings.HasPrefix(field, api.AttributePrefix) {
+		return User{}, invalid("expected the field email or attributes.KEY, found %q", field)
+	}
+
+	return lookUp(ctx, c, field, value, url.Values{"group": {strconv.FormatInt(group, 10)}})
+}
+
+// lookUp returns the only user of a query with a value in a field.
+func lookUp(ctx context.Context, c Client, field, value string, query url.Values) (User, error) {
+	query.Set(field, value)
+	query.Set("limit", "2")
+
 	var found User
-	for user, err := range walk(ctx, c, url.Values{field: {value}, "limit": {"2"}}) {
+	for user, err := range walk(ctx, c, query) {
 		switch {
 		case err != nil:
 			return User{}, err
@@ -136,8 +197,8 @@ func lookUp(ctx context.Context, c Client, field, value string) (User, error) {
 	return found, nil
 }
 
-// hasOtherString reports whether field is an attribute in which a user has a string other than value. A search can find
-// such a user, because it takes a plus for a space too.
+// hasOtherString reports whether field is an attribute in which a user has a string other than value. A gateway of an
+// earlier release can find such a user, because it takes an escaped plus for a space too.
 func hasOtherString(user User, field, value string) bool {
 	key, isAttribute := strings.CutPrefix(field, api.AttributePrefix)
 	if !isAttribute || !strings.Contains(value, "+") {
@@ -148,12 +209,19 @@ func hasOtherString(user User, field, value string) bool {
 	_ = json.Unmarshal(user.Attributes, &attributes) // the nodes store only valid objects
 	text, isString := attributes[key].(string)
 
-	return isString && text != value
+	return isString && strings.Count(text, "+") != strings.Count(value, "+") // a constraint may ignore case
 }
 
 // filterOf returns the REST parameters that select a query's users.
-func filterOf(q Query) url.Values {
+func filterOf(q Query) (url.Values, error) {
 	values := url.Values{}
+	if q.Filter != "" || len(q.Args) > 0 {
+		filter, err := api.BindFilter(q.Filter, q.Args)
+		if err != nil {
+			return nil, invalidFields(api.FieldError{Field: "filter", Detail: err.Error()})
+		}
+		values.Set("filter", filter)
+	}
 	if q.Email != "" {
 		values.Set("email", q.Email)
 	}
@@ -175,5 +243,5 @@ func filterOf(q Query) url.Values {
 		}
 	}
 
-	return values
+	return values, nil
 }

@@ -71,6 +71,13 @@ func connectREST(life context.Context, urls string, o Options) (transport, error
 
 func (t restTransport) close() { httpapi.Close(t.any) }
 
+func (t restTransport) withPrivate() transport {
+	whole := t
+	whole.any = httpapi.WithPrivate(t.any)
+
+	return whole
+}
+
 // untilClosed returns a context that ends with ctx, with the client, or by a call of release.
 func untilClosed(ctx context.Context, t restTransport) (_ context.Context, release func()) {
 	ctx, cancel := context.WithCancel(ctx)

@@ -8,7 +8,8 @@ import (
 
 // UniqueFields returns the fields that have a unique constraint, such as "email" and "attributes.username". A program
 // that relies on one can check for it at its start. A constraint is listed from its creation, so also while the nodes
-// are still checking the existing users, or have found duplicates among them.
+// are still checking the existing users, or have found duplicates among them. Options follow the field, as in
+// "email+ignore-case+per-group".
 //
 // The direct transport fails with [ErrNeedsGateway].
 func (c Client) UniqueFields(ctx context.Context) ([]string, error) {

@@ -37,6 +37,8 @@ type config struct {
 	MaxConnections    int              `name:"max-connections" help:"Maximum number of open client connections; further ones wait to be accepted." default:"16384"`
 	MaxRequests       int              `name:"max-requests" help:"Maximum number of requests to read or write users that run at once. Further ones wait, and get 503 if they cannot meet their deadline. 0 means 1000 per available CPU." default:"0"`
 	Lists             int              `help:"Maximum number of lists read from the nodes concurrently. Each takes memory for up to 1,000 users." default:"32"`
+	Scans             int              `help:"Maximum number of concurrent scans for a filter, an order or a count. Each keeps up to two cores of a node busy." default:"2"`
+	ScanDeadline      time.Duration    `help:"Deadline of such a scan, of which it may wait a quarter for its turn." default:"30s"`
 	BufferedMB        int              `name:"buffered-mb" aliases:"unread-mb" help:"Memory for list responses that clients have not read yet, in MiB. A quarter is reserved for lists of at most 256 KiB." default:"64"`
 	SlowKB            int              `name:"slow-kb" help:"Disconnect a client that reads a list at less than this many KiB per second, after the first second." default:"1024"`
 	CorsOrigins       []string         `name:"cors-origins" help:"Comma-separated origins allowed to call the API from a browser (CORS), or * for all. The default is none." placeholder:"ORIGIN"`
@@ -55,7 +57,7 @@ type config struct {
 	JWTKeys     string            `name:"jwt-jwks" help:"File or URL of a JWK Set. JWTs signed with its keys are accepted as tokens." placeholder:"FILE|URL"`
 	JWTAudience string            `name:"jwt-audience" help:"Required JWT audience (aud)." placeholder:"TEXT"`
 	JWTIssuer   string            `name:"jwt-issuer" help:"Required JWT issuer (iss)." placeholder:"TEXT"`
-	JWTRoles    string            `name:"jwt-roles" help:"JWT claim that contains the role: read, write or admin." default:"roles"`
+	JWTRoles    string            `name:"jwt-roles" help:"JWT claim that contains the role (monitor, read, write or admin) and the permission private." default:"roles"`
 	JWTRoleMap  map[string]string `name:"jwt-role-map" help:"Maps values of the --jwt-roles claim to roles, as comma-separated pairs such as read:users=read. If set, unlisted values grant no role." placeholder:"VALUE=ROLE" mapsep:","`
 	AuditLog    string            `name:"audit-log" help:"File that receives a JSON line for each write and each rejected request. Reopened on SIGHUP." placeholder:"FILE"`
 	OpenMetrics bool              `name:"open-metrics" help:"Serve /metrics without a token."`
@@ -119,6 +121,8 @@ func check(c config) ([]proc.Member, shard.Layout, error) {
 		proc.Within("--client-rate", c.ClientRate, 0, maxRate),
 		proc.Within("--client-burst", c.ClientBurst, 0, maxRate),
 		proc.Within("--lists", c.Lists, 1, maxLists),
+		proc.Within("--scans", c.Scans, 1, maxLists),
+		proc.Within("--scan-deadline", c.ScanDeadline, time.Millisecond, time.Hour),
 		proc.Within("--buffered-mb", c.BufferedMB, minBufferedMB, maxBufferedMB),
 		proc.Within("--slow-kb", c.SlowKB, 1, maxSlowKB),
 		proc.Within("--deadline", c.Deadline, minTime, maxDeadline),
@@ -177,12 +181,13 @@ func parserOptions(out, log io.Writer, exit func(int)) []kong.Option {
 func routerConfigOf(c config, traced bool) router.Config {
 	return router.Config{Cluster: c.Cluster, Incarnation: c.Incarnation, Listen: c.Listen, Links: c.Links,
 		Silence: c.NodeTimeout, Deadline: c.Deadline, Try: c.AttemptTimeout, SlowRequest: c.SlowRequest, Traced: traced,
-		Build: proc.Build()}
+		Leased: len(c.Aggregators) > 0, Build: proc.Build()}
 }
 
 // restConfigOf returns the settings that the REST service needs.
 func restConfigOf(c config) rest.Config {
 	return rest.Config{Deadline: c.Deadline, SlowRequest: c.SlowRequest, SlowKB: c.SlowKB, Lists: c.Lists,
+		Scans: c.Scans, ScanDeadline: c.ScanDeadline,
 		UnreadMB: c.BufferedMB, ClientConnections: c.ClientConnections, ClientRate: c.ClientRate,
 		ClientBurst: c.ClientBurst, OpenMetrics: c.OpenMetrics, OpenConsole: c.OpenConsole}
 }

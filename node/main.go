@@ -158,9 +158,9 @@ const (
 	// heapBase is the part of the heap limit, in bytes, for everything except response buffers and per-shard state.
 	heapBase = 256 << 20
 
-	// rocksOverhead is RocksDB's memory besides its block cache: 64 MiB of memtables, and 32 MiB for compactions and
-	// table readers.
-	rocksOverhead = 96 << 20
+	// rocksOverhead is RocksDB's memory besides its block cache: 64 MiB of memtables, 32 MiB for compactions and table
+	// readers, and as much for memtables that await their flush and for fragmentation.
+	rocksOverhead = 128 << 20
 )
 
 // heapLimit returns the soft heap limit in bytes for a node with the given number of replicas. The limit exceeds the

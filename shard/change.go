@@ -11,12 +11,12 @@ var ErrChange = errors.New("invalid write")
 // CheckChange returns an ErrChange unless a write of a user has a form that a gateway can produce. CheckID, CheckText
 // and package attributes check its values, and the leader checks the size of the resulting user.
 func CheckChange(c *Change) error {
-	var allowed uint8
+	var allowed uint8 = ErasesPrivate
 	switch c.Op {
 	case Update:
-		allowed = HasName | HasEmail | HasGroup | HasAttributes
+		allowed |= HasName | HasEmail | HasGroup | HasAttributes
 	case Replace:
-		allowed = HasCreated
+		allowed |= HasCreated
 	}
 
 	switch {

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,7 +14,45 @@ import (
 const UniqueSince = 5
 
 // MaxConstraints is how many fields can be unique. Each adds a write to a create.
-const MaxConstraints = 4
+const MaxConstraints = 8
+
+// OptionsSince is the first protocol version in which constraints can have options, or exceed earlyMaxConstraints.
+const OptionsSince = 6
+
+const earlyMaxConstraints = 4
+
+// The options of a constraint. Its name is its field, followed by its options in this order.
+const (
+	IgnoreCase = "+ignore-case"
+	PerGroup   = "+per-group"
+)
+
+// FieldOf returns the field in a constraint's name.
+func FieldOf(name string) string {
+	for i := range len(name) {
+		if name[i] == '+' {
+			return name[:i]
+		}
+	}
+
+	return name
+}
+
+// HasOption reports whether a constraint's name has an option.
+func HasOption(name, option string) bool { return strings.Contains(name, option) }
+
+// WithOptions returns a constraint's name with further options.
+func WithOptions(name string, ignoreCase, perGroup bool) string {
+	full := FieldOf(name)
+	if ignoreCase || HasOption(name, IgnoreCase) {
+		full += IgnoreCase
+	}
+	if perGroup || HasOption(name, PerGroup) {
+		full += PerGroup
+	}
+
+	return full
+}
 
 // The names of the fields that can be unique.
 const (
@@ -46,6 +85,18 @@ func CheckField(field string) error {
 	return nil
 }
 
+// CheckConstraint is like CheckField, for a constraint's name.
+func CheckConstraint(name string) error { return cmp.Or(checkOptions(name), CheckField(FieldOf(name))) }
+
+func checkOptions(name string) error {
+	if strings.TrimSuffix(strings.TrimSuffix(name, PerGroup), IgnoreCase) != FieldOf(name) {
+		return fmt.Errorf("%q %w: expected only %s, %s or both, in this order, after the field", name, ErrField,
+			IgnoreCase, PerGroup)
+	}
+
+	return nil
+}
+
 // ConstraintState says how far a constraint can be relied on. Writes need tokens in every state.
 type ConstraintState = uint8
 
@@ -61,7 +112,7 @@ var ConstraintStateNames = [...]string{Checking: "checking", Verified: "verified
 
 // Constraint makes the values of a field unique. A gateway knows only Field and State.
 type Constraint struct {
-	Field string
+	Field string // its name: the field and any options
 	State ConstraintState
 
 	Since     uint64 // the revision in which the current check or drop began
@@ -72,12 +123,13 @@ type Constraint struct {
 // Constraints are a cluster's unique constraints. The value is immutable.
 //
 // Invariant: Revision grows whenever anything but a Waiting changes. It is 0 until the first constraint is created.
+// List is sorted by field. A field has several constraints while its options change, the oldest first (rule R89).
 type Constraints struct {
 	Revision uint64
 	List     []Constraint
 }
 
-// ConstraintOn returns the constraint on a field, or the zero value.
+// ConstraintOn returns the constraint with a name, or the zero value.
 func ConstraintOn(c *Constraints, field string) Constraint {
 	for i := range c.List {
 		if c.List[i].Field == field {
@@ -88,7 +140,21 @@ func ConstraintOn(c *Constraints, field string) Constraint {
 	return Constraint{}
 }
 
-// UniqueSuffix follows the name of a field in a list of indexes, to ask for a constraint instead of an index.
+// VersionToAdd returns the protocol version that a cluster needs to create a constraint. ok is false if too many other
+// fields are unique.
+func VersionToAdd(all *Constraints, name string) (version uint64, ok bool) {
+	fields := map[string]bool{FieldOf(name): true}
+	for _, c := range all.List {
+		fields[FieldOf(c.Field)] = true
+	}
+	if name == FieldOf(name) && len(fields) <= earlyMaxConstraints {
+		return UniqueSince, true
+	}
+
+	return OptionsSince, len(fields) <= MaxConstraints
+}
+
+// UniqueSuffix follows the name of a constraint in a list of indexes, to ask for a constraint instead of an index.
 const UniqueSuffix = ":unique"
 
 // ParseIndexList is like ParseIndexes, but also accepts names with UniqueSuffix, and returns those fields in order.
@@ -101,8 +167,12 @@ func ParseIndexList(list string) (set IndexSet, unique []string, err error) {
 			continue
 		}
 
-		if err := CheckField(field); err != nil {
+		if err := cmp.Or(checkOptions(field), CheckField(FieldOf(field))); err != nil {
 			return 0, nil, err
+		}
+		differs := func(other string) bool { return other != field && FieldOf(other) == FieldOf(field) }
+		if slices.ContainsFunc(unique, differs) {
+			return 0, nil, fmt.Errorf("%q %w with two sets of options", FieldOf(field), ErrField)
 		}
 		unique = append(unique, field)
 	}
@@ -115,7 +185,8 @@ func ParseIndexList(list string) (set IndexSet, unique []string, err error) {
 
 	set, err = ParseIndexes(strings.Join(plain, ","))
 	if err != nil {
-		return 0, nil, fmt.Errorf("%w, email:unique or attributes.KEY:unique", err)
+		return 0, nil, fmt.Errorf("%w, email:unique or attributes.KEY:unique (with options: email%s%s:unique)", err,
+			IgnoreCase, PerGroup)
 	}
 
 	return set, unique, nil

@@ -50,7 +50,7 @@ func Undo(t Topology, views []View, members []uint64) (Topology, error) {
 	switch {
 	case t.Operation.Kind == NoOperation:
 		return t, fmt.Errorf("%w: no operation is running", ErrRefused)
-	case t.Operation.Kind == Rebalance:
+	case t.Operation.Kind == Rebalance && !t.Operation.Cancelled && slices.Equal(t.Ring, t.Operation.FormerRing):
 		return t, fmt.Errorf("%w: the rebalancing after a recovery cannot be cancelled", ErrRefused)
 	case t.Operation.Cancelled:
 		return t, fmt.Errorf("%w: the operation is already being undone", ErrRefused)
@@ -116,6 +116,11 @@ func SetAddress(t Topology, name, address string) (Topology, error) {
 
 // Reflects reports whether the slots of t show that the operation in planned has begun, or has already finished.
 func Reflects(t, planned *Topology) bool {
+	// A reordering and its cancellation change no slot.
+	if planned.Operation.Kind == Rebalance && !slices.Equal(t.Ring, planned.Ring) {
+		return false
+	}
+
 	for node, want := range planned.Slots {
 		got := SlotAt(t.Slots, node)
 		if want.Status == SlotJoining && got.Status == SlotActive {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 )
 
 // Unsettled takes the place of the LSN of a bucket's last write while a snapshot is being received. It means that the
@@ -164,4 +165,25 @@ func Cover(_ Layout, views []View, down []bool, rejected map[[2]int]bool, turn i
 	}
 
 	return nodes, nil
+}
+
+// Spread returns a result of Cover with the shards shared more evenly among the same nodes. A scan of all users takes
+// as long as its busiest node.
+func Spread(cover []int, views []View, rejected map[[2]int]bool) []int {
+	var load [MaxNodes]int
+	for _, node := range cover {
+		load[node]++
+	}
+
+	spread := slices.Clone(cover)
+	for s, node := range cover {
+		other := views[s].Backup
+		if views[s].InSync && !rejected[[2]int{other, s}] && load[other] > 0 && load[other]+1 < load[node] {
+			spread[s] = other
+			load[other]++
+			load[node]--
+		}
+	}
+
+	return spread
 }

@@ -284,3 +284,13 @@ func TestChangeOf(t *testing.T) {
 		}
 	}
 }
+
+func TestSpreadUsesOnlyTheCoverAndReplicasThatCanServe(t *testing.T) {
+	shared, outside := View{Leader: 0, Backup: 1, InSync: true}, View{Leader: 0, Backup: 2, InSync: true}
+	views := []View{outside, {Leader: 0, Backup: 1}, shared, shared, shared, shared, {Leader: 1, Backup: 2}}
+
+	got := Spread([]int{0, 0, 0, 0, 0, 0, 1}, views, map[[2]int]bool{{1, 2}: true})
+	if want := []int{0, 0, 0, 1, 1, 0, 1}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

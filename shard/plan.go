@@ -19,6 +19,8 @@ var ErrRefused = errors.New("refused")
 const (
 	noSuchNode   = "the cluster has no node %s; its nodes are %s"
 	addressTaken = "%s is the address of %s"
+
+	anotherOperation = "another operation (%s) is running; wait for it or cancel it"
 )
 
 // Intent is an operator's request for an operation.
@@ -26,6 +28,7 @@ type Intent struct {
 	Kind          OperationKind
 	Leaving       string // DrainNode, ReplaceNode: the name of the node to remove
 	Name, Address string // AddNode, ReplaceNode: the new node
+	Zone          string // of the new node, if known
 }
 
 // Redirect returns the intent to carry out. To replace a leaving node once more, while the node that was to replace it
@@ -55,7 +58,8 @@ func Begin(t Topology, in Intent, views []View, up []bool, version uint64) (Topo
 	extends := running.Kind != NoOperation && version >= RecoverySince && slices.Contains(t.Ring, node)
 	if extends {
 		lags := slices.ContainsFunc(views, func(v View) bool { return v.Backup == node && !v.InSync })
-		extends = !up[node] || lags || running.Cancelled || running.Kind == Rebalance
+		joins := t.Slots[node].Status == SlotJoining // it may be full, and have no replica that could lag
+		extends = !up[node] || lags || joins || running.Cancelled || running.Kind == Rebalance
 	}
 	if err := cmp.Or(checkIntent(&t, in, extends), CheckDeparture(&t, views, up, in.Leaving)); err != nil {
 		return t, err
@@ -82,7 +86,7 @@ func checkIntent(t *Topology, in Intent, extends bool) error {
 	reason := ""
 	switch {
 	case t.Operation.Kind != NoOperation && !supersedes && !extends:
-		reason = fmt.Sprintf("another operation (%s) is running; wait for it or cancel it", OperationNames[t.Operation.Kind])
+		reason = fmt.Sprintf(anotherOperation, OperationNames[t.Operation.Kind])
 	case in.Kind != AddNode && named == NoNode:
 		reason = fmt.Sprintf(noSuchNode, in.Leaving, strings.Join(NamesOf(t.Slots), ", "))
 	case adds && SlotOf(t.Slots, in.Name) != NoNode:
@@ -110,7 +114,8 @@ func checkIntent(t *Topology, in Intent, extends bool) error {
 //
 // Each shard is stored on two neighbouring nodes, that is, on an edge of the ring. Adding a node splits an edge,
 // draining one joins two edges, and replacing one substitutes the new node. Plan tries every place for a new node, and
-// every rotation of an even spread of the shards over the edges. It keeps the result that copies the fewest replicas.
+// every rotation of an even spread of the shards over the edges. Of the rings that suit the zones best, it keeps the
+// one that copies the fewest replicas.
 func Plan(t Topology, in Intent) Topology {
 	running, pairs := t.Operation, t.Targets
 	t.Operation = Operation{Kind: in.Kind, FormerRing: t.Ring, FormerTargets: t.Targets}
@@ -128,6 +133,7 @@ func Plan(t Topology, in Intent) Topology {
 			t.Slots = append(t.Slots, Slot{})
 		}
 		t.Slots[joining] = Slot{Name: in.Name, Address: in.Address, Status: SlotJoining}
+		t.Zones = WithZone(t.Zones, joining, in.Zone)
 	}
 
 	var rings [][]int
@@ -157,7 +163,8 @@ func Plan(t Topology, in Intent) Topology {
 	for i, ring := range rings {
 		for rotation := range ring {
 			targets, copies := assignShards(ring, pairs, rotation)
-			if i+rotation == 0 || copies < t.Operation.Replicas {
+			rank := cmp.Or(ringFlaws(ring, t.Zones)-ringFlaws(t.Ring, t.Zones), copies-t.Operation.Replicas)
+			if i+rotation == 0 || rank < 0 {
 				t.Ring = ring
 				t.Targets = targets
 				t.Operation.Replicas = copies

@@ -228,20 +228,3 @@ func CheckPurgeID(id string) error {
 
 	return nil
 }
-
-// UsualFlushes is RocksDB's default for how many flushes of a shard start a compaction.
-const UsualFlushes = 4
-
-// FlushesPerCompaction returns how many flushes of a shard should start a compaction, which rewrites nearly all of it.
-// The shard's files have total bytes, of which flushed are in the given number of files that await that compaction.
-//
-// Flushes that are small for their shard may pile up for twice as long, which halves the compactions. The old versions
-// that they replace then take at most a third of the shard, less than the usual number of large flushes can.
-func FlushesPerCompaction(files, flushed, total uint64) int {
-	const patient = 2 * UsualFlushes
-	if 3*patient*flushed <= files*(total-min(flushed, total)) {
-		return patient
-	}
-
-	return UsualFlushes
-}

@@ -169,14 +169,3 @@ func TestPurgeDue(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlySmallFlushesPileUp(t *testing.T) {
-	for _, c := range []struct {
-		files, flushed, total uint64
-		want                  int
-	}{{1, 10, 250, 8}, {1, 11, 251, 4}, {6, 60, 300, 8}, {6, 150, 390, 4}, {2, 10, 10, 4}} {
-		if got := FlushesPerCompaction(c.files, c.flushed, c.total); got != c.want {
-			t.Errorf("%+v: got %d", c, got)
-		}
-	}
-}

@@ -32,6 +32,9 @@ const (
 	HasAttributes
 	HasCreated // a Replace sets the creation time, even to "unknown"
 	OldClient  // the client cannot read attributes, so it may not update a user that has some
+
+	NoPrivate     // the caller may not write private attributes
+	ErasesPrivate // setting or removing all attributes includes the private ones
 )
 
 // Result is the outcome of a get or a write.
@@ -54,6 +57,7 @@ const (
 	Unreserved
 	NotString // the unique attribute Record.Name would not be a string
 	Taken     // another user has the value, of the field Record.Name; for a Fence, the user has it
+	Forbidden // the change has NoPrivate, and names the private attribute Record.Name
 )
 
 // Refusal is the reason why a request was rejected without a result. The zero value means no rejection.

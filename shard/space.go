@@ -15,7 +15,7 @@ const (
 	// smallCluster is the size in bytes up to which any ratio is accepted: it is unreliable, and does not matter.
 	smallCluster = 64 << 20
 
-	// uncompacted allows for the WAL and for files that await compaction. "bench space" finds 10 to 16 % more than the
+	// uncompacted allows for the WAL and for files that await compaction. After writes, they add 10 to 16 % to the
 	// compacted size, for a million users with indexes or a constraint.
 	uncompacted = 1.125
 
@@ -71,6 +71,8 @@ func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
 
 // spaceAdvice says how to give up some parts, last one first, and at what price. room is what is left for events.
 func spaceAdvice(parts []string, room uint64, emailLookup bool) string {
+	findsEmails := func(part string) bool { return strings.Replace(part, IgnoreCase, "", 1) == EmailField+UniqueSuffix }
+
 	var steps []string
 	for _, name := range slices.Backward(parts) {
 		switch field, isUnique := strings.CutSuffix(name, UniqueSuffix); {
@@ -82,7 +84,7 @@ func spaceAdvice(parts []string, room uint64, emailLookup bool) string {
 				step = "restart the nodes with --event-retention 0"
 			}
 			steps = append(steps, step+" if no consumer, aggregator or `restore --at` needs older events")
-		case name == EmailField && emailLookup && !slices.Contains(parts, EmailField+UniqueSuffix):
+		case name == EmailField && emailLookup && !slices.ContainsFunc(parts, findsEmails):
 			steps = append(steps, "run `tandem index drop email`, since the unique constraint also finds users by email")
 		default:
 			steps = append(steps, "run `tandem index drop "+name+"` if no client filters by "+name)

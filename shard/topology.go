@@ -44,7 +44,7 @@ const (
 	AddNode
 	DrainNode
 	ReplaceNode
-	Rebalance // "node recover" has left replicas outside their target pairs
+	Rebalance // "node recover" has left replicas outside their target pairs, or the ring is reordered
 )
 
 // OperationNames holds the name of each OperationKind in status output. The table never changes.
@@ -72,6 +72,9 @@ type Topology struct {
 	Targets   [][2]int // by shard: the neighbours in Ring that should hold it, the preferred leader first
 	Learners  []int    // by shard: the node whose replica is being filled to replace the backup, or NoNode
 	Operation Operation
+
+	// Zones is what the nodes have reported. It changes without the revision, also while that is 0.
+	Zones Zones
 }
 
 // FoundingTopology returns the topology of a cluster whose nodes have never changed, with all slices filled in.

@@ -59,7 +59,8 @@
 //     the peer's versions yet. An older receiver skips the elements that it does not know. Version 4 appends
 //     revision and slots.
 //
-// Version 5 adds attributes and times to each record, and the kinds from 39 on. Version 6 has the same frames.
+// Version 5 adds attributes and times to each record, and the kinds from 39 on. Version 6 adds those from 41 on,
+// and the selection of a search.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
@@ -123,8 +124,9 @@
 //	36    countby      -    gw → replica       shards fields email group
 //	37    listby       -    gw → replica       shard offset after limit fields email group
 //	38    matches      crc  replica → gw       counts records
-//	39    search       -    gw → replica       shard after limit fields email group query
-//	40    hits         crc  replica → gw       shard more after records
+//	39    search       -    gw → replica       shard after limit fields email group query selection
+//	40    hits         crc  replica → gw       shard more after records users
+//	41    private      crc  node → dialer      revision text
 //
 // The purpose of each kind:
 //
@@ -188,7 +190,10 @@
 //	search       scans one shard in list order, for at most limit users that match query and, as fields says, the email
 //	             and the group. It needs no index. The replica stops after about 20 ms or 512 KiB
 //	hits         response to search. after is the last user that was examined, and empty if there was none. If more is
-//	             true, the shard may have further users, and the next search continues after that one
+//	             true, the shard may have further users, and the next search continues after that one. From
+//	             version 6, users is the number of matches if the selection asks for a count, and otherwise 0
+//	private      the keys of the private attributes, separated by spaces; the highest revision counts. It precedes the
+//	             first response that follows a change. The users in frames are whole, so the receiver hides these keys
 //
 // # Fields
 //
@@ -234,12 +239,15 @@
 //	query                   [text createdafter createdbefore updatedafter attributes]; attributes is [key text …], at
 //	                        most 8 pairs. Each string has at most 256 bytes, and the times are Unix milliseconds. An
 //	                        empty text or a time of 0 matches every user
+//	selection               [order descending count above below terms], from version 6; terms is
+//	                        [field value op then else …], at most 1024 groups, which replace fields and query. With an
+//	                        order, only ranks between above and below match. Package shard/search defines terms and ranks
 //	match unless            preconditions. [] is none, [1] matches a user of any version, and
 //	                        [2 epoch lsn epoch lsn …], at most 16 pairs, matches a user with one of these versions.
 //	                        The write is applied only if the user satisfies match and does not satisfy unless
-//	tokens                  from version 5: [reservation epoch lsn upto …], at most 4; see Token
-//	constraints             from version 5: [field state …], at most 4; see Constraint. With it, and in get and write,
-//	                        revision is that of the constraints, and also exists only from version 5
+//	tokens                  from version 5: [reservation epoch lsn upto …], at most 32; see Token
+//	constraints             from version 5: [field state …], at most 32 (4 in version 5); see Constraint. With it, and in
+//	                        get and write, revision is that of the constraints, and also exists only from version 5
 //	shards                  [shard shard …], at most 4096
 //	times                   [queue read backup disk]: microseconds that the request spent at the node waiting in the
 //	                        queue, reading a file, waiting for the backup, and writing to disk. [] unless the request

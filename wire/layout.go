@@ -47,14 +47,16 @@ var layouts = [][]field{
 	ListBy:  {shard, offset, after, limit, fields, email, group},
 	Matches: {counts, plainRecords, records},
 
-	Search: {shard, after, limit, fields, email, group, query},
-	Hits:   {shard, more, after, records},
+	Search: {shard, after, limit, fields, email, group, query, selection},
+	Hits:   {shard, more, after, records, addedIn(Selections, users)},
+
+	Private: {revision, text},
 }
 
 // hasChecksum marks the kinds whose last element is a CRC32C.
 var hasChecksum = [kindEnd]bool{Write: true, Outcome: true, Page: true, Append: true, SnapData: true, SnapEnd: true,
 	Raft: true, Views: true, Ages: true, SnapSum: true, Scrub: true, Cluster: true, Witness: true,
-	Suffix: true, Events: true, SnapEvents: true, Matches: true, Hits: true}
+	Suffix: true, Events: true, SnapEvents: true, Matches: true, Hits: true, Private: true}
 
 // kindCount returns the number of kinds in a protocol version.
 func kindCount(version uint64) Kind {
@@ -63,6 +65,8 @@ func kindCount(version uint64) Kind {
 		return Ages
 	case version < SafeRepair:
 		return Matches + 1
+	case version == SafeRepair:
+		return Hits + 1
 	}
 	return kindEnd
 }

@@ -46,6 +46,7 @@ const (
 	Matches                 // response to CountBy: the counts, and also the users if few have the email
 	Search                  // scans a part of one shard for the users that a query selects
 	Hits                    // response to Search
+	Private                 // node to any dialer: the keys of the private attributes
 	kindEnd
 )
 
@@ -101,6 +102,9 @@ const (
 
 	HasCreated // Replace sets the creation time to the record's
 	OldClient  // the write is relayed for a client whose protocol version has no attributes
+
+	NoPrivate     // the caller may not write private attributes
+	ErasesPrivate // Replace, or a patch that removes all attributes, does not keep the private ones
 )
 
 // Bits of Message.State: the health of the node that sends a lease ping or pong.
@@ -135,6 +139,8 @@ const (
 	Unreserved // the write lacks a valid token for the reservation with the record's id; without one, see Revision
 	NotString  // the field would not be a string
 	Taken      // the user of a Fence has the value, or another user has the value of a write
+
+	Forbidden // the write has NoPrivate, and the record's name is a private attribute in it
 )
 
 // Indexes into Message.Times.
@@ -316,7 +322,8 @@ type Message struct {
 	Tokens      []Token
 	Constraints []Constraint
 
-	Query *Query // in Search; a pointer, because other frames should not pay for its size
+	Query     *Query     // in Search; a pointer, because other frames should not pay for its size
+	Selection *Selection // likewise
 
 	Cursors []Cursor // in Changes
 	Runs    []Run    // in Events: one for each cursor, in the same order

@@ -55,7 +55,7 @@ var (
 	kindNames = strings.Fields(`error hello welcome ping pong get write outcome count counts list page ask position
 		append stored applied streamerror snapbegin snapdata snapend leaseping leasepong raft views storedpiece
 		ages snapsum scrub cluster witness fetch suffix changes events snapevents countby listby matches
-		search hits`)
+		search hits private`)
 	codeNames = append([]string{""}, strings.Fields(`badframe wrongversion wrongcluster wrongincarnation wrongring
 		wrongshards wronglease wrongname wrongstore badrequest notleader nothere unavailable overdue busy disk stuck
 		answerlost wrongcertificate noindex backfilling toomany unsupported`)...)
@@ -63,7 +63,7 @@ var (
 	statusNames = []string{"empty", "joining", "active", "leaving"}
 	opNames     = []string{"", "create", "update", "delete", "replace", "reserve", "fence"}
 	resultNames = []string{"", "found", "created", "updated", "deleted", "missing", "exists", "mismatch", "oversized",
-		"reused", "unreserved", "notstring", "taken"}
+		"reused", "unreserved", "notstring", "taken", "forbidden"}
 )
 
 // The elements of composite fields, in order.

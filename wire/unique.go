@@ -18,14 +18,18 @@ type Token = struct {
 	UpTo        uint64
 }
 
-// Constraint names a unique field. State is 1 while it is being checked, 2 once it is verified, and 3 while it is being
-// dropped.
+// Constraint names a unique field, followed by any options. State is 1 while it is being checked, 2 once it is
+// verified, and 3 while it is being dropped.
 type Constraint struct {
 	Field string
 	State uint8
 }
 
-const maxConstraints = 4
+// MaxConstraintsIn5 is how many constraints a peer with protocol version 5 can decode.
+const MaxConstraintsIn5 = 4
+
+// maxConstraints allows for eight fields, each with every set of options.
+const maxConstraints = 8 * 4
 
 var (
 	tokenElements      = append([]Shape{{Name: "reservation", Type: String}}, uintElements("epoch", "lsn", "upto")...)

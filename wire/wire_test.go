@@ -93,8 +93,11 @@ func samples() []*Message {
 		{Kind: Matches, ID: 10, Counts: []ShardCount{{0, 1}, {7, 0}}, Records: []Record{r}},
 		{Kind: Search, ID: 12, Shard: 2, After: []byte("k"), Limit: 100, Fields: HasGroup, Record: Record{Group: 7},
 			Query: &Query{Text: "love", CreatedAfter: 1, CreatedBefore: 2, UpdatedAfter: 3,
-				Attributes: []struct{ Key, Text string }{{"role", "admin"}}}},
+				Attributes: []struct{ Key, Text string }{{"role", "admin"}}},
+			Selection: &Selection{Terms: []Term{{Field: "group", Op: 2, Value: "7", Then: 1}}, Order: "name",
+				Descending: true, Above: []byte("a"), Below: []byte("b")}},
 		{Kind: Hits, ID: 12, Shard: 2, More: true, After: []byte("m"), Records: []Record{r}},
+		{Kind: Private, Revision: 31, Text: "password totp"},
 	}
 }
 
@@ -109,6 +112,9 @@ func sentBy(version uint64, m Message) *Message {
 		for i := range m.Entries {
 			m.Entries[i].Attributes, m.Entries[i].Created, m.Entries[i].Updated = "", 0, 0
 		}
+	}
+	if version < Selections {
+		m.Selection = nil
 	}
 	if version < Indexes {
 		for i := range m.Entries {

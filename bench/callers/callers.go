@@ -4,7 +4,6 @@ package callers
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"tandem/bench/callers/loop"
@@ -18,6 +17,7 @@ type Load struct {
 	Callers    int           `help:"Number of goroutines, each with one request in flight." default:"64"`
 	Clients    int           `help:"Number of separate clients, among which the callers are divided." default:"1"`
 	Users      int           `help:"Number of users that are created first, to be updated and read." default:"20000"`
+	Accounts   bool          `help:"Use realistic accounts of about 720 bytes, which do not compress well."`
 	Operations []string      `help:"Operations to measure, in order." enum:"update,read,create" default:"update,read,create"`
 	Duration   time.Duration `help:"How long each operation is measured. The warm-up takes half as long." default:"3s"`
 	Servers    []int         `help:"Process ids of the servers, to measure their CPU time." placeholder:"PID"`
@@ -38,30 +38,33 @@ func Run(ctx context.Context, load Load) ([]loop.Sample, error) {
 		defer c.Close()
 
 		for i := first; i < len(callers); i += load.Clients {
-			callers[i] = func(ctx context.Context, operation, id string, group int64) error {
-				return send(ctx, c, operation, client.User{ID: id, Name: loop.Name, Email: loop.Email, Group: group})
+			callers[i] = func(ctx context.Context, operation string, u loop.User) error {
+				return send(ctx, c, operation, u)
 			}
 		}
 	}
 
 	return loop.Run(ctx, loop.Round{Callers: callers, Users: load.Users, Operations: load.Operations,
-		Duration: load.Duration, Servers: load.Servers})
+		Duration: load.Duration, Servers: load.Servers, Accounts: load.Accounts})
 }
 
 // send performs an operation, and checks that it returns the user want. An update sends all fields, as over REST.
-func send(ctx context.Context, c *client.Client, operation string, want client.User) (err error) {
+func send(ctx context.Context, c *client.Client, operation string, want loop.User) (err error) {
 	var got client.User
 	switch operation {
 	case loop.Create:
-		got, err = c.Create(ctx, want)
+		got, err = c.Create(ctx, client.User{ID: want.ID, Name: want.Name, Email: want.Email, Group: want.Group,
+			Attributes: want.Attributes})
 	case loop.Update:
-		got, err = c.Update(ctx, want.ID, client.Patch{Name: &want.Name, Email: &want.Email, Group: &want.Group})
+		got, err = c.Update(ctx, want.ID, client.Patch{Name: &want.Name, Email: &want.Email, Group: &want.Group,
+			Attributes: want.Patch})
 	case loop.Read:
 		got, err = c.Get(ctx, want.ID)
 	}
-
-	if err == nil && (got.ID != want.ID || got.Name != want.Name || got.Email != want.Email || got.Group != want.Group) {
-		return fmt.Errorf("got %+v, want %+v", got, want)
+	if err != nil {
+		return err
 	}
-	return err
+
+	u := loop.User{ID: got.ID, Name: got.Name, Email: got.Email, Group: got.Group, Attributes: got.Attributes}
+	return loop.Check(u, want)
 }

@@ -24,14 +24,15 @@ import (
 // Command is "bench chaos": it makes nodes and their disks fail at random moments under load.
 type Command struct {
 	load.Flags
-	Rate       float64  `help:"Operations per second." default:"300"`
-	Each       int      `help:"Number of faults of each kind." default:"200"`
-	Kinds      []string `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), halfway (kill -9 of the gateway while writes wait for a paused node), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see above). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
-	Round      int      `help:"Faults per round. After each round, all users are read back and their histories checked." default:"20"`
-	Nodes      int      `help:"Number of nodes." default:"3"`
-	AloneAfter string   `name:"alone-after" help:"Value of --alone-after to pass to the nodes; 0 turns witnesses off (default: the nodes' own default)."`
-	Indexes    string   `help:"Indexes that the cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
-	Unique     bool     `help:"Make emails and the attribute username unique, and race for their values."`
+	Rate          float64  `help:"Operations per second." default:"300"`
+	Each          int      `help:"Number of faults of each kind." default:"200"`
+	Kinds         []string `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), halfway (kill -9 of the gateway while writes wait for a paused node), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see above). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
+	Round         int      `help:"Faults per round. After each round, all users are read back and their histories checked." default:"20"`
+	Nodes         int      `help:"Number of nodes." default:"3"`
+	AloneAfter    string   `name:"alone-after" help:"Value of --alone-after to pass to the nodes; 0 turns witnesses off (default: the nodes' own default)."`
+	Indexes       string   `help:"Indexes that the cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
+	Unique        bool     `help:"Make emails and the attribute username unique, and race for their values."`
+	UniqueOptions bool     `help:"Like --unique, with emails that are unique per group, and usernames that ignore case."`
 	rig.BinFlag
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a fault for all shards to be in sync." default:"60s"`
 	Strict      bool          `help:"Also fail if a request exceeds the latency budget, except in a double fault or while the gateway is down. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of the time that the disks are slow."`
@@ -97,7 +98,9 @@ func (flags Command) Run(ctx context.Context) error {
 		return err
 	}
 	c.Connections = connections
-	if c.Unique {
+	if c.UniqueOptions {
+		c.Indexes = strings.TrimPrefix(c.Indexes+","+workload.ConstraintsWithOptions, ",")
+	} else if c.Unique {
 		c.Indexes = strings.TrimPrefix(c.Indexes+","+workload.Constraints, ",")
 	}
 

@@ -82,8 +82,8 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, prepare pre
 			}
 			break
 		}
-		if c.Unique {
-			w.Mix = workload.Mixes["unique"]
+		if c.Unique || c.UniqueOptions {
+			w.Mix, w.Options = workload.Mixes["unique"], c.UniqueOptions
 		} else if hasAttributes(own) {
 			w.Mix = workload.Mixes["attributes"]
 		}

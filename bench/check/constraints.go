@@ -30,6 +30,7 @@ type UniqueResult struct {
 // listedUser is a user in a node's response to LIST or GET.
 type listedUser struct {
 	ID, Email  string
+	Group      int64
 	Attributes json.RawMessage
 	Epoch, LSN uint64
 	Error      string
@@ -110,7 +111,7 @@ func sharedValues(addrs, fields []string) (shared []string, err error) {
 			offset += len(users)
 
 			for _, u := range users {
-				record := shard.Record{Email: u.Email, Attributes: string(u.Attributes)}
+				record := shard.Record{Email: u.Email, Group: u.Group, Attributes: string(u.Attributes)}
 				for _, v := range unique.Gained(constraints, &shard.Record{}, &record) {
 					first, seen := holders[v.Reservation]
 					switch {

@@ -190,10 +190,10 @@ func Contested(ctx context.Context, job load.Job, o load.Outcome) error {
 	c := target.NewClient(job.Target, 1, true, job.Timeout, time.Now())
 	defer c.Close()
 
-	holders := map[workload.User]workload.User{} // by what a lookup sends
+	holders := map[[2]string]workload.User{} // by field and value
 	for _, u := range o.ReadBack.Users {
 		for _, field := range workload.UniqueFields {
-			holders[workload.WithValue(workload.User{}, field, workload.ValueOf(u, field))] = u
+			holders[[2]string{field, workload.ValueOf(u, field)}] = u
 		}
 	}
 
@@ -204,8 +204,8 @@ func Contested(ctx context.Context, job load.Job, o load.Outcome) error {
 		}
 		checked[s.Op.User] = true
 
-		if err := checkValue(ctx, c, s.Op, holders[s.Op.User], job.Settle); err != nil && ctx.Err() == nil {
-			field, value := workload.Sought(s.Op)
+		field, value := workload.Sought(s.Op)
+		if err := checkValue(ctx, c, s.Op, holders[[2]string{field, value}], job.Settle); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("at rest, %s %q: %w", field, value, err)
 		}
 	}

@@ -33,6 +33,10 @@ const vanishes = "1 1 stale"
 
 // alertCases run against five nodes with 24 shards, and two gateways.
 var alertCases = []alertCase{
+	{"TandemBackupStale", "the backup hangs", 20, nil, seriesValues{backupMetric: "0 60x20"}, 1},
+	{"TandemBackupStale", "the backup follows", 20, nil, seriesValues{backupMetric: "0+60x20"}, 0},
+	{"TandemNoBackup", "the backup is gone", 20, nil, seriesValues{backupMetric: vanishes}, 1},
+
 	{"TandemDown", "a node is down", 5, seriesValues{`^up.*"db-0"`: "1 1 0x9"}, nil, 1},
 	{"TandemDown", "a node restarts", 3, seriesValues{`^up.*"db-0"`: "1 1 0 1x9"}, nil, 0},
 	{"TandemNoGateway", "all gateways are down", 5, seriesValues{`^up.*"gateway-`: "1 1 0x9"}, nil, 1},

@@ -20,8 +20,9 @@ func TestCommandPageExample(t *testing.T) {
 	run := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", asInDev+example)
 	run.Env = append(os.Environ(), "PATH="+binaries+":"+os.Getenv("PATH"), "TANDEM_GATEWAY=http://"+c.plan.HTTP)
 	output, err := run.CombinedOutput()
-	_, listed, _ := strings.Cut(string(output), "CREATED")
-	if err != nil || !containsAll(listed, []string{" 8 ", `{"role":"admin"}`}) {
-		t.Errorf("got %v, want a list with the updated user:\n%s", err, output)
+	const want = "alan  Alan Turing  admin\n1\n"
+	updated, listed, _ := strings.Cut(string(output), "ROLE\n")
+	if err != nil || !containsAll(updated, []string{" 8 ", `{"role":"admin"}`}) || listed != want {
+		t.Errorf("got %v, want the updated user, listed and counted:\n%s", err, output)
 	}
 }

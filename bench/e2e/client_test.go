@@ -141,7 +141,7 @@ func clientRejectsInvalidInput(t *testing.T, c *client.Client) {
 	wantClass(t, errOf(c.GetByEmail(ctx, "")), client.ErrInvalid, "email")
 	wantClass(t, errOf(idsOf(c.List(ctx, client.Query{PageSize: 1001}))), client.ErrInvalid, "limit")
 	wantClass(t, errOf(idsOf(c.Search(ctx, ""))), client.ErrInvalid, "q")
-	wantClass(t, errOf(c.Count(ctx, client.Query{Text: "a"})), client.ErrInvalid, "q")
+	wantClass(t, errOf(c.Count(ctx, client.Query{Filter: "name=?"})), client.ErrInvalid, "filter")
 
 	// Only the node knows that the next update is too large. An empty ETag must not mean "any".
 	large, err := c.Create(ctx, client.User{Name: half})
@@ -197,7 +197,7 @@ func clientQueries(t *testing.T, c *client.Client) {
 		total: {},
 		250:   {Group: group, PageSize: 7},
 		125:   {Attributes: map[string]string{"odd": "true"}, PageSize: 7},
-		61:    {Text: "jose 2", CreatedAfter: time.Now().Add(-time.Hour), Group: group},
+		88:    {Text: "jose 2", CreatedAfter: time.Now().Add(-time.Hour), Group: group},
 		2:     {Email: "Q+0@example.org", PageSize: 1},
 		0:     {UpdatedAfter: time.Now().Add(time.Hour)},
 	} {

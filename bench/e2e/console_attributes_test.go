@@ -46,9 +46,14 @@ func TestAttributesInBrowser(t *testing.T) {
 	b.submit(map[string]string{"id": "ada", "name": "Ada", "attributes": "{" + first + "}"})
 	b.says("said", "ada saved")
 	expect(first)
-	b.says("list", first)
+	b.press("#choose")
+	b.press("#choices [value$=big]")
+	b.press("#choices [value*='<b>']")
+	b.press("#choose")
+	b.says("list", "12345678901234567890")
+	b.says("list", "<img src=x>")
 	b.says("writes", first)
-	b.becomes("!document.querySelector('main img, #list b')")
+	b.becomes("!document.querySelector('main img, #table b, #choices b')")
 
 	meta := c.must(200, "GET", "/api/user/ada?include=meta", "").body
 	_, created, _ := strings.Cut(meta, `"created":"`)
@@ -94,7 +99,17 @@ func TestAttributesInBrowser(t *testing.T) {
 	b.says("said", "ada saved")
 	expect(`"address":{"city":"Paris","floor":3.0},` + untouched + `,"price":2.50`)
 
-	b.edit("ada", map[string]string{"attributes": " "})
+	// A private attribute is not shown, and survives the removal of all others.
+	c.eventually(200, "PUT", "/admin/private/password", "")
+	c.must(200, "PUT", "/api/user", `{"id":"ada","attributes":{"password":"hash","seen":"later"}}`)
+	b.says("writes", "later")
+	b.press("[aria-label='Change ada']")
+	b.rewrite("later", "later")
+	b.becomes("!(document.body.innerHTML + " + attributesField + ".value).includes('hash')")
+	b.submit(map[string]string{"attributes": " "})
 	b.becomes("!document.getElementById('edit').open")
 	expect("")
+	if got := c.must(200, "GET", "/api/user/ada?include=private", "").body; !strings.Contains(got, "hash") {
+		t.Errorf("the password is gone: %s", got)
+	}
 }

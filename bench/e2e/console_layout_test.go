@@ -36,7 +36,7 @@ func TestLayoutInBrowser(t *testing.T) {
 	const change, remove = "#list [aria-label^=Change]", "#list [aria-label^=Delete]"
 
 	b := openBrowser(t, "http://"+c.plan.HTTP+"/")
-	b.becomes("[...document.querySelectorAll('#operations td:first-child')].map(e => e.textContent).join() === 'create,list'")
+	b.becomes("[...document.querySelectorAll('#operations td:first-child')].map(e => e.textContent).sort().join() === 'count,create,list'")
 
 	c.launchJoiner("db-3")
 	b.says("hints", "tandem nodes add db-3=")
@@ -44,7 +44,7 @@ func TestLayoutInBrowser(t *testing.T) {
 
 	for _, width := range []int64{1280, 768, 390} {
 		b.run(chromedp.EmulateViewport(width, 844))
-		for _, selector := range []string{"#health", "#id", change, remove} {
+		for _, selector := range []string{"#health", "#filter", change, remove} {
 			b.inView(selector)
 		}
 		b.keep(fmt.Sprint("long-", width), chromedp.CaptureScreenshot)

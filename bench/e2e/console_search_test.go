@@ -7,147 +7,204 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 )
 
 // lists waits until the table has exactly the users with the given ids, which must be sorted.
 func (b browser) lists(ids ...string) {
 	b.t.Helper()
-	b.becomes(fmt.Sprintf("[...document.querySelectorAll('#list tr')].map(row => row.dataset.id).sort().join() === %q",
-		strings.Join(ids, ",")))
+	b.becomes(fmt.Sprintf(`document.getElementById('table').ariaBusy === 'false' &&
+	  [...document.querySelectorAll('#list tr')].map(row => row.dataset.id).sort().join() === %q`, strings.Join(ids, ",")))
 }
 
-// TestSearchInBrowser tries each kind of filter on a cluster without indexes.
-func TestSearchInBrowser(t *testing.T) {
-	c := startPatient(t, 3)
-	users := []string{
-		`{"id":"ada","name":"Ada Lovelace","email":"ada+news@example.org","group":7,` +
-			`"attributes":{"role":"admin","home town":"New \"York\" & Co"}},"created":"2019-05-01T09:30:00Z"`,
-		`{"id":"jose","name":"José Glover","email":"jose@example.org","group":8,"attributes":{"role":["admin"]}}`,
-		`{"id":"love","name":"Count","email":"love@example.org","group":7},"created":null`,
-	}
-	for i := range 65 {
-		users = append(users, fmt.Sprintf(`{"id":"0b6e5c1a-7d42-4f0e-9a31-5c8d2e7f40%02d","name":"Member %[1]d",`+
-			`"email":"member.%[1]d@example.org","group":1,"attributes":{"role":"member","locale":"en-GB"}}`, i))
-	}
-	batch := ""
-	for _, user := range users {
-		batch += `{"op":"replace","user":` + user + "}\n"
-	}
-	c.must(200, "POST", "/api/user/batch", batch, "Content-Type", "application/x-ndjson")
-
-	b := openBrowser(t, "http://"+c.plan.HTTP+"/")
-	for text, want := range map[string]string{
-		"love":                          "ada jose love",
-		"count":                         "love",
-		"ada love":                      "ada",
-		"JOSE g":                        "jose",
-		"ada+news@example.org":          "ada",
-		"se@example.or":                 "jose",
-		"attributes.role=admin":         "ada jose",
-		"group=7 love":                  "ada love",
-		"created_before=2020-01-01":     "ada",
-		"love created_after=2020-01-01": "jose",
-		"love updated_after=2020-01-01T00:00:00+02:00": "ada jose love",
-		`attributes."home town"="New ""York"" & Co"`:   "ada",
-	} {
-		b.find(text)
-		b.says("scan-state", "Search finished")
-		b.lists(strings.Fields(want)...)
-	}
-
-	b.find("role=admin")
-	b.says("said", "write attributes.role=admin")
-	b.says("page", "no users")
-	b.find("created_after=yesterday")
-	b.says("scan-state", "failed")
-	b.says("said", "created_after: ")
-
-	// A filter's button selects its example, so that typing replaces it.
-	b.find("member")
-	b.run(chromedp.Click("[data-filter='attributes.']"), chromedp.KeyEvent("locale=en-GB\r"))
-	b.says("page", "with attributes.locale = en-GB")
-	b.says("scan-state", "More users match")
-	b.shoot("console-found")
-	for first := 11; first <= 61; first += 10 {
-		b.becomes("!document.getElementById('after').disabled")
-		b.press("#after")
-		b.says("page", fmt.Sprint(first, " to "))
-	}
-	b.says("page", "61 to 65 of 65")
-	b.says("scan-state", "Search finished")
-
-	b.press("#list button[aria-label^=Delete]")
-	b.press("#remove .danger")
-	b.says("page", "61 to 64 of 64")
-	b.run(chromedp.EmulateViewport(390, 844))
-	b.becomes("document.documentElement.scrollWidth <= 390")
-	b.shoot("console-found-phone")
-
-	t.Run("cursor", func(t *testing.T) { checkCursor(browser{t, b.ctx, nil}) })
-}
-
-// holdSearches is a script that holds back each request of a search, until the test calls respond.
-const holdSearches = `const send = fetch, held = [];
-  window.fetch = (url, options) => !url.includes('?q=') ? send(url, options)
-    : new Promise(resolve => held.push({url, signal: options.signal, resolve}));
-  window.respond = (query, body, init) =>
-    held[0]?.url.includes(query) && !held.shift().resolve(new Response(body, init)); 0`
-
-// respond waits for the next held request, which must contain query, and responds with the users that have the given
-// ids. The response has a cursor unless next is empty.
-func (b browser) respond(query, next string, ids ...string) {
+// showsPage waits for the pager's text, and the id in the first row.
+func (b browser) showsPage(text, first string) {
 	b.t.Helper()
-	link := `<?q=x&after=>; rel="first"`
-	if next != "" {
-		link += `, <?q=x&after=` + next + `>; rel="next"`
-	}
-	var users []string
-	for _, id := range ids {
-		users = append(users, `{"id":"`+id+`"}`)
-	}
-	b.becomes(fmt.Sprintf("respond(%q, '[%s]', {headers: {Link: %q}}) === true", query, strings.Join(users, ","), link))
+	b.becomes(fmt.Sprintf("document.querySelector('#list tr')?.dataset.id === %q", first))
+	b.says("page", text)
 }
 
-// checkCursor plays the gateway's part in a long search, with empty pages, errors and late responses.
-func checkCursor(b browser) {
-	b.run(chromedp.Evaluate(holdSearches, nil))
-	b.find("q=x")
-	b.respond("q=x", "1")
-	b.respond("after=1", "2", "a")
-	b.respond("after=2", "3")
-	b.lists("a")
-	b.says("scan-state", "Searching")
-	b.says("page", "1 to 1 of at least 1")
+// focuses waits until an element has the focus.
+func (b browser) focuses(selector string) {
+	b.t.Helper()
+	b.becomes(fmt.Sprintf("document.activeElement.matches(%q)", selector))
+}
+
+// tabTo presses Tab until an element has the focus, and then types keys.
+func (b browser) tabTo(selector, keys string, modifiers ...input.Modifier) {
+	b.t.Helper()
+	for range 20 {
+		found := false
+		b.run(chromedp.KeyEvent(kb.Tab, chromedp.KeyModifiers(modifiers...)),
+			chromedp.Evaluate(fmt.Sprintf("document.activeElement.matches(%q)", selector), &found))
+		if found {
+			b.run(chromedp.KeyEvent(keys))
+			return
+		}
+	}
+	b.t.Fatalf("Tab does not reach %s", selector)
+}
+
+// TestTableInBrowser filters, sorts and pages on a cluster without indexes.
+func TestTableInBrowser(t *testing.T) {
+	c := startPatient(t, 3)
+	c.addAccounts(180)
+	c.must(201, "POST", "/api/user", `{"id":"777","name":"Ada <b>Lovelace</b>","email":"ada+news@example.org","group":7,
+		"attributes":{"plan":"free","town, home":"New \"York\" & Co"}}`)
+	address := "http://" + c.plan.HTTP + "/"
+	b := openBrowser(t, address)
+	b.run(chromedp.EmulateViewport(1280, 900))
+	b.says("page", "1–50 of 181 users")
+	b.says("head", "plan")
+	b.becomes("!document.getElementById('table').innerHTML.includes('cus_')") // values that do not repeat may be secrets
+
+	checkFilters(b)
+	checkKeyboard(b)
+
+	// A link restores everything, also in a browser that remembers nothing.
+	link := ""
+	b.run(chromedp.Location(&link), chromedp.Evaluate("localStorage.clear()", nil))
+	b.run(chromedp.Navigate(address), chromedp.Navigate(link))
+	b.showsPage("51–100 of 119 users", "user-104")
+	b.says("head", "logins")
+	b.press("#before")
+	b.showsPage("1–50 of 119 users", "user-179")
+	b.run(chromedp.Evaluate("history.back()", nil))
+	b.showsPage("51–100 of 119 users", "user-104")
+
+	b.run(chromedp.Navigate(address + "?order_by=id&page=99"))
+	b.showsPage("151–180 of 180 users", "user-150")
+	b.becomes("location.search.includes('page=4') && document.getElementById('after').ariaDisabled === 'true'")
+	b.run(chromedp.Navigate(address + "?order_by=height"))
+	b.says("said", "order_by: ")
+	b.press("[aria-label='Sort by created']")
+	b.showsPage("1–50 of 180 users", "777")
+
+	// A key that needs quotes survives the URL, and sorts.
+	b.press("#choose")
+	b.press("#choices [value*=town]")
+	b.press("#head [title*=town]")
+	b.run(chromedp.Reload())
+	b.showsPage("1–50 of 180 users", "777")
+	b.says("list", `New "York" & Co`)
+
+	b.run(chromedp.EmulateViewport(390, 844))
+	b.fitsWidth()
+	b.shoot("table-phone")
+	checkSlowResponses(b)
+	for len(b.errors) > 0 {
+		if text := <-b.errors; !strings.Contains(text, "status of 400") {
+			t.Errorf("the browser's console has an error: %s", text)
+		}
+	}
+}
+
+func checkFilters(b browser) {
+	for text, want := range map[string]string{
+		"777":                            "777",
+		" user-007 ":                     "user-007",
+		"LOVEL":                          "777",
+		"lovelace ada ":                  "777",
+		"ada+news@example.org":           "777",
+		"muller zoe attributes.logins<9": "user-000",
+		"NOT attributes.address:*":       "777",
+		`attributes."town, home"="New \"York\" & Co"`: "777",
+		"group=7 OR attributes.logins>=178":           "777 user-178 user-179",
+	} {
+		ids := strings.Fields(want)
+		b.find(text)
+		b.lists(ids...)
+		b.says("page", fmt.Sprintf("1–%d of %[1]d user", len(ids)))
+		b.becomes("!document.querySelector('#list b')")
+	}
+	b.find("nobody")
+	b.says("page", "No users match")
+
+	// The examples are valid, also together.
+	b.press("#all")
+	b.run(chromedp.Click("[popovertarget=examples]"))
+	b.shoot("table-examples")
+	b.run(chromedp.Evaluate("document.querySelectorAll('#examples button').forEach(e => e.click())", nil),
+		chromedp.KeyEvent(kb.Enter))
+	b.says("page", "No users match")
+
+	// The gateway counts an emoji as one character, and a browser as two.
+	b.find(`name="😀" AND plan="pro" AND group=7`)
+	b.becomes(`document.querySelector('#filter-error mark')?.textContent === 'plan="pro"'`)
+	b.becomes("document.activeElement.matches('#filter[aria-invalid]') && document.activeElement.selectionStart === 14")
+	b.lists()
+	b.shoot("table-error")
+}
+
+// checkKeyboard asks for the paying users, newest first, and works on their second page without a mouse.
+func checkKeyboard(b browser) {
+	slash := input.DispatchKeyEvent(input.KeyDown).WithKey("/").WithText("/") // KeyEvent would type it regardless
+	b.run(chromedp.KeyEvent(kb.Tab), slash, chromedp.KeyEvent(`attributes.plan!="free"`+kb.Enter))
+	b.says("page", "1–50 of 120 users")
+	b.becomes("!document.querySelector('[aria-invalid], mark')")
+
+	b.tabTo("#choose", kb.Enter)
+	b.tabTo("[value='attributes.logins']", " ")
+	b.says("head", "logins")
+	b.shoot("table-columns")
+	b.run(chromedp.KeyEvent(kb.Escape))
+	b.focuses("#choose")
+
+	b.tabTo("[aria-label='Sort by logins']", kb.Enter)
+	b.showsPage("1–50 of 120 users", "user-001")
+	b.focuses("[aria-sort=ascending] button")
+	b.tabTo("[aria-label='Sort by created']", kb.Enter)
+	b.showsPage("1–50 of 120 users", "user-179")
+	b.focuses("[aria-sort=descending] button")
+	b.shoot("console-light")
+	b.press("#theme")
+	b.shoot("console-dark")
+
+	b.tabTo("#after", kb.Enter, input.ModifierShift)
+	b.showsPage("51–100 of 120 users", "user-104")
+	b.tabTo("[aria-label='Change user-104']", kb.ArrowDown+kb.Enter)
+	b.focuses("#user [name=name]")
+	b.run(chromedp.KeyEvent(kb.End + " Jr" + kb.Enter))
+	b.says("list", " Jr")
+	b.focuses("[aria-label='Change user-103']")
+
+	b.tabTo("[aria-label='Delete user-103']", kb.Enter)
+	b.tabTo("#remove .danger", kb.Enter)
+	b.says("said", "user-103 deleted")
+	b.showsPage("51–100 of 119 users", "user-104")
+	b.focuses("[aria-label='Change user-101']")
+	b.tabTo("#feed summary", "")
+}
+
+// holdQueries is a script that holds back each request with a filter, until the test calls respond.
+const holdQueries = `const send = fetch, held = [];
+  window.fetch = (url, options) => !url.includes('?filter=') ? send(url, options)
+    : new Promise(resolve => held.push({url, signal: options.signal, resolve}));
+  window.respond = (query, body, init) => {
+    const i = held.findIndex(request => request.url.includes(query));
+    return i >= 0 && !held.splice(i, 1)[0].resolve(new Response(body, init));
+  }; 0`
+
+// checkSlowResponses plays the gateway's part in long scans, with short pages, errors and late responses.
+func checkSlowResponses(b browser) {
+	b.run(chromedp.Evaluate(holdQueries, nil))
+	b.find("group=1")
+	b.says("page", "Loading")
+	b.find("group=2")
+	b.becomes("held.map(request => request.signal.aborted).join() === 'true,true,false,false'")
+
+	b.becomes(`respond('/?filter=group%3D2', '[{"id":"a"}]', {headers: {Link: '<?after=1>; rel="next"'}})`)
+	b.becomes(`respond('limit=49&after=1', '[{"id":"b"}]')`)
+	b.becomes(`respond('/?filter=group%3D1', '[{"id":"late"}]') && respond('count?filter=group%3D1', '{"count":9}')`)
+	b.says("page", "1–2 of …")
 
 	// A rejected request is repeated, but not for ever.
-	for range 4 {
-		b.becomes(`respond('after=3', '{"status":503,"detail":"shard 5 is unavailable"}',
-		  {status: 503, headers: {'Content-Type': 'application/problem+json', 'Retry-After': '0'}}) === true`)
+	for range 3 {
+		b.becomes(`respond('count', '{"status":503,"detail":"too many scans"}',
+		  {status: 503, headers: {'Content-Type': 'application/problem+json', 'Retry-After': '0'}})`)
 	}
-	b.says("scan-state", "failed")
-	b.says("said", "Shard 5 is unavailable")
-	b.says("page", "at least")
-	b.shoot("console-failed-phone")
-
-	b.press("#scan-action")
-	b.respond("after=3", "4", "b")
+	b.says("page", "1–2; no total: too many scans")
 	b.lists("a", "b")
-	b.press("#scan-action")
-	b.says("scan-state", "stopped")
-	b.becomes("held[0].signal.aborted")
-	b.respond("after=4", "", "late")
-
-	b.press("#scan-action")
-	b.says("scan-state", "Searching")
-	b.lists("a", "b")
-
-	// A new search cancels the old one.
-	b.find("q=y")
-	b.becomes("held[0].signal.aborted")
-	b.respond("after=4", "5", "late")
-	b.respond("q=y", "", "c")
-	b.says("scan-state", "Search finished")
-	b.lists("c")
-	b.becomes("held.length === 0")
 }

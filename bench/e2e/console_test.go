@@ -34,7 +34,8 @@ const accessible = `(() => {
     if (c.length < 4 || c[3] === 1) return c; } return [255, 255, 255]; };
   const reachable = document.querySelector('dialog:modal') ?? document; // nothing behind a dialog has a name
   for (const e of reachable.querySelectorAll('button, a, input, textarea, progress, [tabindex], [role]'))
-    if (e.checkVisibility() && !e.computedName && e.computedRole !== 'status' && e.computedRole !== 'alert')
+    if (e.checkVisibility() && !e.ariaLabel?.trim() && // computing a name is slow
+      !e.computedName && e.computedRole !== 'status' && e.computedRole !== 'alert')
       faults.push('no name: ' + e.outerHTML.slice(0, 100));
   for (const e of document.querySelectorAll('progress'))
     if (!e.labels[0]?.innerText.trim()) faults.push('no visible label: ' + e.outerHTML.slice(0, 100));
@@ -186,8 +187,8 @@ func lostTime(end <-chan struct{}, lost chan<- time.Duration) {
 // which the page must show within a second, then restarts it and watches the repair until it completes.
 func TestConsole(t *testing.T) {
 	plan := planTest(t, 3)
-	// slow repairs down, so that the page has time to show them
-	plan.Wraps = slices.Repeat([][]string{{"env", "TANDEM_REPAIR_MB=1"}}, 4)
+	// Slow repairs give the page time to show them. The browser competes for the CPU, hence the deadline.
+	plan.Wraps = slices.Repeat([][]string{{"env", "TANDEM_REPAIR_MB=1", "TANDEM_DEADLINE=8s"}}, 4)
 	c := startPlan(t, plan)
 	b := openBrowser(t, "http://"+plan.HTTP+"/")
 	b.says("health", "Healthy")
@@ -203,28 +204,17 @@ func TestConsole(t *testing.T) {
 	if body := c.must(200, "GET", "/api/user/13AE742", "").body; !strings.Contains(body, `"group":9007199254740993`) {
 		t.Errorf("the group was changed to something else: %s", body)
 	}
-	// Test paging before the load starts, because concurrent deletes can make a page shorter than requested.
-	for i := range 24 {
-		c.must(201, "POST", "/api/user/", fmt.Sprintf(`{"id":"page-%d","name":"n","email":"e","group":1}`, i))
-	}
-	b.run(chromedp.Click("#all"))
-	b.says("page", "1 to 10 of 25")
-	b.run(chromedp.Click("#after"))
-	b.says("page", "11 to 20 of 25")
-	for i, name := range []string{"Grace Hopper", "Alan Turing", "Barbara Liskov", "Leslie Lamport"} { // for the screenshots
-		id := strings.ToLower(strings.Fields(name)[0])
-		c.must(201, "POST", "/api/user/", fmt.Sprintf(
-			`{"id":%q,"name":%q,"email":"%[1]s@example.org","group":%[3]d,"attributes":{"role":"admin"}}`, id, name, i+1))
-	}
+	c.addAccounts(10) // for the screenshots
 	load := startLoad(c, 1, 6)
 	load.more(t, 60)
-	b.run(chromedp.SendKeys("#id", "13AE742\r"))
+	b.run(chromedp.SendKeys("#filter", "13AE742\r"))
 	b.lists("13AE742")
 	b.run(chromedp.Click("[aria-label='Delete 13AE742']"), chromedp.Click("#remove .danger"))
 	b.says("said", "13AE742 deleted")
 	c.must(404, "GET", "/api/user/13AE742", "")
-	b.find("attributes.role=admin")
-	b.says("page", "1 to 4 of 4")
+	b.find(`attributes.plan!="free" AND attributes.verified=true`)
+	b.press("[aria-label='Sort by created']")
+	b.showsPage("1–5 of 5 users", "user-008")
 	b.becomes("document.querySelectorAll('#operations tr:not(.idle)').length >= 3")
 
 	// If a slow backup had left db-1 as the only replica of a shard, killing db-1 would stall that shard.
@@ -252,7 +242,7 @@ func TestConsole(t *testing.T) {
 	}
 	b.says("findings", "db-1 is dead")
 	b.run(chromedp.Click("#theme"), chromedp.Click("#worst"))
-	b.shoot("console-dark")
+	b.shoot("console-degraded")
 
 	b.run(chromedp.Evaluate(`window.bars = []; setInterval(() => { const bar = document.querySelector('progress.repairing');
 	  if (bar) bars.push(bar.value); }, 20); 0`, nil))
@@ -266,12 +256,12 @@ func TestConsole(t *testing.T) {
 	}
 	load.finish(t)
 	b.run(chromedp.Click("#theme"))
-	b.shoot("console-light")
+	b.shoot("console-repaired")
 	b.run(chromedp.EmulateViewport(390, 844))
 	b.becomes("document.documentElement.scrollWidth <= 390")
 	b.shoot("console-phone")
 	b.press("#all")
-	b.says("page", "1 to 10 of")
+	b.says("page", "1–50 of")
 	b.run(chromedp.EmulateViewport(1280, 1100), chromedp.Click("#docs"), chromedp.WaitVisible(".opblock"))
 	b.keep("docs", chromedp.CaptureScreenshot)
 	for len(b.errors) > 0 {

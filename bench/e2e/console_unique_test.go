@@ -13,8 +13,10 @@ func TestUniqueValuesInBrowser(t *testing.T) {
 
 	b := openBrowser(t, "http://"+plan.HTTP+"/")
 	b.says("unique", "attributes.login (verified), email (verified)")
-	b.find("ADA@example.org") // a scan would find both users
-	b.says("page", "1 to 1 of 1 with the email")
+	b.find("da@example.org")
+	b.lists("a", "b")
+	b.find("ADA@example.org") // a scan for the text would find both users
+	b.says("page", "1–1 of 1 user")
 	b.lists("a")
 
 	b.press("#new")

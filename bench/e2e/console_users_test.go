@@ -14,7 +14,6 @@ import (
 
 	"tandem/cli/dev"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -33,7 +32,7 @@ func (b browser) press(selector string) {
 // find types a text into the search box, and submits it.
 func (b browser) find(text string) {
 	b.t.Helper()
-	b.run(chromedp.Evaluate(fmt.Sprintf("document.getElementById('id').value = %q", text), nil))
+	b.run(chromedp.Evaluate(fmt.Sprintf("document.getElementById('filter').value = %q", text), nil))
 	b.press("#find [type=submit]")
 }
 
@@ -98,13 +97,13 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 	}
 
 	b := openBrowser(t, "http://"+plan.HTTP+"/")
-	b.says("page", "no users yet")
+	b.says("page", "No users yet")
 	b.run(chromedp.Evaluate(`const send = fetch;
 	  window.fetch = (url, options) => { window.sent = options.body ?? window.sent; return send(url, options); }; 0`, nil))
 
 	for _, u := range users {
 		put(u)
-		b.find(u.ID)
+		b.press("#all")
 		b.edit(u.ID, nil)
 		b.says("said", u.ID+" is unchanged")
 
@@ -125,7 +124,7 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 	// change.
 	u := users[0]
 	put(u)
-	b.find(u.ID)
+	b.press("#all")
 	b.press("[aria-label='Change breaks']")
 	b.becomes("document.getElementById('edit').open")
 	u.Group = 5
@@ -143,38 +142,6 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 	b.submit(map[string]string{"id": "blank", "group": "9223372036854775807"})
 	b.says("said", "blank saved")
 	expect(wire.Record{ID: "blank", Group: math.MaxInt64})
-
-	// A search for a number looks for both an id and a group. Without the group index, it still finds the id.
-	store.Put(wire.Record{ID: "77", Name: "Named by a number"}, wire.Record{ID: "plus", Email: "<b>a+b</b>@example.org"},
-		wire.Record{ID: "space", Email: "<b>a b</b>@example.org"})
-	for i := range 12 {
-		store.Put(wire.Record{ID: fmt.Sprint("member-", i), Name: "Member", Email: "shared", Group: 77})
-	}
-	b.find("77")
-	b.says("list", "Named by a number")
-	b.becomes("document.querySelector('#said code')?.textContent === 'tandem index create group'")
-	b.shoot("console-search")
-
-	store.AddIndexes(shard.EmailIndex, shard.GroupIndex)
-	b.find(" 77 ")
-	b.says("page", "1 to 10 of 12 in group 77")
-	b.becomes("document.querySelectorAll('#list tr').length === 11 && document.querySelector('#list tr').dataset.id === '77'")
-	b.press("#after")
-	b.says("page", "11 to 12 of 12 in group 77")
-	b.becomes("document.querySelectorAll('#list tr').length === 2")
-
-	for id, email := range map[string]string{"plus": "<B>A+B</B>@example.org", "space": "<b>a b</b>@example.org"} {
-		b.find(email)
-		b.says("page", "1 to 1 of 1 with the email "+email)
-		b.says("list", id)
-		b.becomes("!document.querySelector('#users b')")
-	}
-	b.find("email:shared")
-	b.says("page", "1 to 10 of 12 with the email shared")
-	b.find("email:nobody@example.org")
-	b.says("page", "no users with the email")
-	b.press("#all")
-	b.says("page", "1 to 10 of 17")
 
 	// The list of live writes shows markup as text, and large groups exactly.
 	b.press("#feed summary")

@@ -21,8 +21,8 @@ func TestUnits(t *testing.T) {
 		t.Fatal(err)
 	}
 	units, err := filepath.Glob(filepath.Join(deployDir, "systemd", "*.service"))
-	if err != nil || len(units) != 2 {
-		t.Fatalf("got units %v, error %v; want 2 units", units, err)
+	if err != nil || len(units) != 4 {
+		t.Fatalf("got units %v, error %v; want 4 units", units, err)
 	}
 	for _, unit := range units {
 		text, err := os.ReadFile(unit)
@@ -30,6 +30,8 @@ func TestUnits(t *testing.T) {
 			t.Fatal(err)
 		}
 		at := filepath.Join(t.TempDir(), filepath.Base(unit))
+		text = bytes.ReplaceAll(text, []byte("/usr/local/bin/tandem "), []byte(binaries+"/tandem "))
+		text = bytes.ReplaceAll(text, []byte("=restic "), []byte("=true ")) // it need not be installed
 		if err = os.WriteFile(at, bytes.ReplaceAll(text, []byte("/usr/local/bin/tandem-"), []byte(binaries+"/")), 0o644); err != nil {
 			t.Fatal(err)
 		}

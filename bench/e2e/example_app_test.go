@@ -34,6 +34,11 @@ func TestExampleApplication(t *testing.T) {
 		t.Errorf("without the constraint: got error %v, want a failure that names %q:\n%s", err, setup, out)
 	}
 
+	withoutPrivate := strings.Replace(page[1], "private add", "private remove", 1)
+	if out, err := run(withoutPrivate); err == nil || !strings.Contains(out, "tandem private add password") {
+		t.Errorf("with public hashes: got error %v:\n%s", err, out)
+	}
+
 	random := regexp.MustCompile(`[0-9a-f]{8}@`)
 	for range 2 {
 		out, err := run(page[1])

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tandem/cli/dev"
 )
 
 // deployDir is the directory with the files for systemd, Kubernetes, proxies, Prometheus and Grafana.
@@ -140,7 +143,7 @@ func TestObservability(t *testing.T) {
 	}
 	// These metrics exist only while they have something to report.
 	metrics["tandem_repair_writes_to_go"], metrics["tandem_repair_seconds_left"] = true, true
-	metrics["tandem_links_refused"] = true
+	metrics["tandem_links_refused"], metrics[backupMetric] = true, true
 	metrics["tandem_event_log_bytes"], metrics["tandem_event_log_oldest_timestamp_seconds"] = true, true
 	for _, query := range queries {
 		for _, word := range metricWord.FindAllString(query, -1) {
@@ -195,8 +198,23 @@ func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
 	if err = errors.Join(err, bad); err != nil {
 		t.Fatal(err)
 	}
-	settings := strings.NewReplacer("alerts.yaml", rules, ": 5s", ": 500ms", "gateway:8080", c.plan.HTTP, "db-0:7500",
-		nodes[0], "db-1:7500", nodes[1], "db-2:7500", nodes[2]).Replace(string(text))
+	// Scrape a second gateway too, which accepts only a token with the role monitor.
+	token, tokens := filepath.Join(dir, "token"), filepath.Join(dir, "tokens")
+	err = errors.Join(os.WriteFile(token, []byte("secret\n"), 0o600),
+		os.WriteFile(tokens, fmt.Appendf(nil, "%x monitor prometheus", sha256.Sum256([]byte("secret"))), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	guarded := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+	gateway, err := dev.Launch(dir, "guarded", append(dev.Commands(c.plan)[3], "--listen", guarded, "--tokens", tokens))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dev.StopProcesses([]dev.Process{gateway}, dev.StopGrace)
+
+	settings := strings.NewReplacer("alerts.yaml", rules, ": 5s", ": 500ms", "gateway:8080", c.plan.HTTP+`","`+guarded,
+		"/run/secrets/tandem-monitor-token", token,
+		"db-0:7500", nodes[0], "db-1:7500", nodes[1], "db-2:7500", nodes[2]).Replace(string(text))
 	file := filepath.Join(dir, "prometheus.yaml")
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err = errors.Join(err, os.WriteFile(file, []byte(settings), 0o644)); err != nil {
@@ -211,7 +229,7 @@ func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
 	ask := func(query string) string {
 		return fetchText(c.client, "http://"+listen+"/api/v1/query?query="+url.QueryEscape(query))
 	}
-	const twice = `count(rate(process_cpu_seconds_total[30s])) == 4` // each process was scraped at least twice
+	const twice = `count(rate(process_cpu_seconds_total[30s])) == 5` // each process was scraped at least twice
 	for end := time.Now().Add(patience); !strings.Contains(ask(twice), `"value"`); time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(end) {
 			output, _ := os.ReadFile(log.Name())

@@ -68,20 +68,19 @@ func TestREADMEExamples(t *testing.T) {
 	}
 	var auth0 strings.Builder
 	zipper := gzip.NewWriter(&auth0)
-	_, err := io.WriteString(zipper, `{"name":"Kim","email":"kim@example.org","created_at":"2020-01-02T03:04:05.678Z"}`)
+	_, err := io.WriteString(zipper, `{"user_id":"auth0|1","name":"Kim","email":"kim@example.org","created_at":"2020-01-02T03:04:05.678Z"}`)
 	if err = errors.Join(err, zipper.Close()); err != nil {
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{
-		"staff.csv":          "Full name;E-Mail;Group\r\nZoë Müller;zoe@example.org;3\r\n",
-		"users.json.gz":      auth0.String(),
-		"staff-users-0.json": `{"realm":"staff","users":[{"username":"lee","email":"","createdTimestamp":1577934245678}]}`,
+		"staff.csv":     "Full name;E-Mail;Group\r\nZoë Müller;zoe@example.org;3\r\n",
+		"users.json.gz": auth0.String(),
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	pages := readManual(t, "docs/rest.md", "docs/import-export.md", "docs/operations.md")
+	pages := readManual(t, "docs/rest.md", "docs/import-export.md", "docs/move-in.md", "docs/operations.md")
 	examples := regexp.MustCompile(`(?m)^(curl|bin/tandem (ex|im)port) (.*\\\n)*.*`).FindAllString(pages, -1)
 	if len(examples) < 10 {
 		t.Fatalf("got examples %q, want at least 10", examples)

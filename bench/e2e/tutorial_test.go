@@ -49,7 +49,8 @@ func TestTutorial(t *testing.T) {
 			steps = append(steps, block[3])
 		}
 	}
-	steps = slices.Insert(steps, len(steps)-1, fmt.Sprintf("go -C %q run ./client/example", root))
+	steps = slices.Insert(steps, len(steps)-1, "tandem private add password",
+		fmt.Sprintf("go -C %q run ./client/example", root))
 	here := strings.NewReplacer("127.0.0.1:8080", gateway, "127.0.0.1:7400", fmt.Sprint("127.0.0.1:", port),
 		"127.0.0.1:7403", fmt.Sprint("127.0.0.1:", port+3), "docker compose", *tutorialCompose,
 		"; tandem status\n", "; tandem status || [ $? = 1 ]\n") // the one command that is meant to fail

@@ -24,8 +24,9 @@ import (
 // startWithIndexes starts a new cluster with a value of --indexes.
 func startWithIndexes(t *testing.T, indexes string) *testCluster {
 	t.Helper()
-	plan := planTest(t, 3)
-	plan.Flags = []string{"--event-retention", "1h", "--indexes", indexes}
+	plan := planPatient(t, 3)
+	plan.Indexes = indexes
+	plan.Flags = []string{"--event-retention", "1h"}
 
 	return startPlan(t, plan)
 }

@@ -13,8 +13,7 @@ var benchRows = map[string]row{
 	"bench/lint":     {},
 
 	"bench/peers":         {imports: []string{"bench/peers/..."}},
-	"bench/peers/pgrest":  {},
-	"bench/peers/system":  {},
+	"bench/peers/system":  {imports: []string{"bench/peers/loop"}},
 	"bench/peers/measure": {imports: []string{"bench/peers/system", "bench/peers/loop"}},
 	"bench/peers/loop":    {},
 
@@ -27,7 +26,7 @@ var benchRows = map[string]row{
 	"bench":          {imports: with(benchBase, "bench/...", "client/httpapi", "gateway/api")},
 	"bench/e2e":      {},
 	"bench/rig":      {imports: benchBase},
-	"bench/workload": {imports: []string{"shard/attributes"}},
+	"bench/workload": {imports: []string{"shard/attributes", "bench/callers/loop"}},
 	"bench/target": {imports: with(benchBase, "wire/textfile", "gateway/api", "client", "bench/rig",
 		"bench/workload", "client/httpapi")},
 	"bench/load":   {imports: with(benchBase, "gateway/api", "bench/rig", "bench/workload", "bench/target")},

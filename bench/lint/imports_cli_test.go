@@ -2,9 +2,15 @@ package lint
 
 // cliRows describes the client and the command line.
 var cliRows = map[string]row{
-	"cli/userfile":        {tool: true, imports: []string{"gateway/api", "cli/userfile/..."}},
-	"cli/userfile/codec":  {tool: true},
-	"cli/userfile/fields": {tool: true, imports: []string{"wire", "shard/attributes", "gateway/api"}},
+	"cli/userfile":       {tool: true, imports: []string{"gateway/api", "cli/moment", "cli/userfile/..."}},
+	"cli/userfile/codec": {tool: true},
+	"cli/userfile/fields": {tool: true, imports: []string{"wire", "shard", "shard/attributes", "cli/moment",
+		"cli/userfile/members", "cli/userfile/systems"}},
+	"cli/userfile/members": {tool: true},
+	"cli/userfile/systems": {tool: true, imports: []string{"cli/userfile/members"}},
+	"cli/userfile/merge": {tool: true, imports: []string{"shard/attributes", "gateway/api", "cli/userfile/fields",
+		"cli/userfile/members"}},
+	"cli/moment": {tool: true},
 
 	"cli/backup": {tool: true, imports: []string{"wire", "shard", "gateway/api", "client/httpapi", "cli/progress",
 		"cli/backup/..."}},
@@ -19,7 +25,7 @@ var cliRows = map[string]row{
 	"client/clienttest": {tool: true, imports: []string{"client"}},
 	"client/example":    {tool: true, imports: []string{"client"}},
 	"client/httpapi":    {tool: true, imports: []string{"wire/textfile", "shard", "shard/feed", "gateway/api"}},
-	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...",
+	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...", "cli/moment",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
 		"shard/attributes", "cli/uniques", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev")},
 	"cli/dev":    {tool: true, imports: []string{"shard", "wire/host", "wire/proc", "wire/textapi", "gateway/api", "client/httpapi"}},

@@ -12,7 +12,7 @@ var gatewayRows = map[string]row{
 	"gateway/admission": {imports: with(gatewayBase, "gateway/metrics", "gateway/router")},
 	"gateway/front":     {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
 	"gateway/router": {imports: []string{"wire", "wire/host", "wire/certs", "wire/peer", "shard", "shard/feed", "shard/unique",
-		"shard/search", "gateway/api"}},
+		"shard/search", "shard/admit", "gateway/api"}},
 	"gateway/admin": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward")},
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/auth", "gateway/admission",
 		"gateway/front", "gateway/router", "gateway/admin", "gateway/forward")},

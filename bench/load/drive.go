@@ -164,7 +164,7 @@ func loadPhase(j Job) phase {
 // createInBatches makes one attempt to create the users with the given keys, and returns the keys that failed or were
 // not sent.
 func createInBatches(ctx context.Context, g generator, p phase, keys []uint64) []uint64 {
-	size := min(DefaultBatchSize, 1+batchBytes/max(1, p.Workload.Size))
+	size := min(DefaultBatchSize, 1+batchBytes/max(1, workload.AddedBytes(p.Workload)))
 	batches := slices.Collect(slices.Chunk(keys, size))
 
 	var senders errgroup.Group

@@ -60,6 +60,7 @@ type FillSettings struct {
 	First, Count uint64 // a range of the users that Seed generates
 	Connections  int    // 0 for Workers
 	BatchSize    int    // users per request; 0 for DefaultBatchSize
+	Accounts     bool   // see workload.AsAccount
 
 	Change func(workload.User) workload.User // if set, it is applied to each generated user
 }
@@ -187,6 +188,9 @@ func fillWorker(client *http.Client, baseURL string, set FillSettings, batches <
 		pending := make([]workload.User, batch.Count)
 		for i := range pending {
 			pending[i] = workload.MakeUser(set.Seed, batch.First+uint64(i))
+			if set.Accounts {
+				pending[i] = workload.AsAccount(pending[i])
+			}
 			if set.Change != nil {
 				pending[i] = set.Change(pending[i])
 			}

@@ -195,6 +195,7 @@ type Flags struct {
 	Records      uint64        `help:"Number of users to create before the mix of operations starts." default:"10000"`
 	Keys         string        `help:"Key distribution: uniform, zipfian or latest (default: that of the mix)." enum:",uniform,zipfian,latest" default:""`
 	Size         int           `help:"Minimum length of a user's name in bytes." default:"0"`
+	Accounts     bool          `help:"Use realistic accounts of about 720 bytes, which do not compress well."`
 	Seed         uint64        `help:"Seed of the sequence of operations." default:"1"`
 	UsersSeed    uint64        `name:"users-seed" help:"Seed of the generated users. 0 picks a random one, so that runs do not share users." default:"0"`
 	Connections  int           `help:"Maximum number of connections and of requests in flight. 0 means 4096, or fewer if the open-file limit is lower." default:"0"`
@@ -254,12 +255,13 @@ func NewWorkload(f Flags, mixName string) workload.Workload {
 	}
 
 	return workload.Prepare(workload.Workload{
-		Seed:    f.Seed,
-		Users:   usersSeed,
-		Records: max(1, f.Records),
-		Mix:     workload.Mixes[mixName],
-		Keys:    f.Keys,
-		Size:    f.Size,
+		Seed:     f.Seed,
+		Users:    usersSeed,
+		Records:  max(1, f.Records),
+		Mix:      workload.Mixes[mixName],
+		Keys:     f.Keys,
+		Size:     f.Size,
+		Accounts: f.Accounts,
 	})
 }
 

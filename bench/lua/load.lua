@@ -1,4 +1,4 @@
--- The wrk script that generates the requests of compare.sh. Its arguments are:
+-- A wrk script that generates requests for small users. Its arguments are:
 --
 --   1. the name of the target, which is ignored: all targets have the same REST API
 --   2. the operation: create, update or read; or signup or lookup, for which each user has its own email

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"tandem/bench/callers/loop"
 	"tandem/bench/check"
 	"tandem/bench/cluster"
+	"tandem/bench/httpload"
 	"tandem/bench/load"
 	"tandem/bench/report"
 	"tandem/bench/rig"
@@ -29,15 +31,17 @@ type directStep struct {
 	ViewChanges uint64      `json:"viewChanges"`
 }
 
-// directSteps starts with the baseline. Separate clients have a lower target, because their requests cannot share
+const manyCallers = 4000
+
+// directSteps starts with the baseline. Separate clients have a lower target, because their requests share fewer
 // system calls.
 var directSteps = []directStep{
 	{Callers: 256, Clients: 1},
-	{Callers: 4000, Clients: 1, MinShare: 0.8},
-	{Callers: 4000, Clients: 200, MinShare: 0.25},
+	{Callers: manyCallers, Clients: 1, MinShare: 0.8},
+	{Callers: manyCallers, Clients: 200, MinShare: 0.4},
 }
 
-// runDirect is "bench overload --direct". It uses the cluster's gateway only to count view changes.
+// runDirect is "bench overload --direct". It ends with as many callers at the gateway, for comparison.
 func runDirect(ctx context.Context, c Command) error {
 	if c.Target+c.Token != "" || len(c.Header) > 0 {
 		return fmt.Errorf("%w: --direct starts its own cluster, and takes no --target, --token or --header", rig.ErrSettings)
@@ -68,12 +72,25 @@ func runDirect(ctx context.Context, c Command) error {
 			step.ViewChanges)
 	}
 
-	v := directVerdict(steps, own.Died())
+	var rest load.Throughput
+	if err == nil {
+		rest, err = load.ClosedLoop(ctx, own.Plan, manyCallers, c.Duration, func(b []byte, n uint64) []byte {
+			u := loop.SmallUser(int(n), 0)
+			u.ID = "rest-" + u.ID
+			return httpload.AppendWrite(b, http.MethodPost, string(loop.AppendJSON(nil, u)))
+		})
+	}
+	if err == nil {
+		fmt.Printf("callers %4d, one gateway: %6.0f creates/s, %d rejected\n", manyCallers, rest.Rate, rest.Rejected)
+	}
+
+	v := directVerdict(steps, rest.Rate, own.Died())
 	if err != nil && v.Code != check.ExitWrong {
 		return cmp.Or(rig.Interrupted(ctx), err)
 	}
 
-	err = report.WriteJSON(filepath.Join(c.Out, "overload-direct.json"), map[string]any{"steps": steps, "verdict": v})
+	err = report.WriteJSON(filepath.Join(c.Out, "overload-direct.json"),
+		map[string]any{"steps": steps, "gatewayPerSecond": rest.Rate, "verdict": v})
 	for _, reason := range v.Reasons {
 		fmt.Println(reason)
 	}
@@ -105,8 +122,9 @@ func runDirectStep(ctx context.Context, gateway target.Client, url string, d tim
 	return step, nil
 }
 
-// directVerdict judges the steps. died is the error for a process that has exited, or nil.
-func directVerdict(steps []directStep, died error) check.Verdict {
+// directVerdict judges the steps, each of which must reach the gateway's rate. died is the error for a process that has
+// exited, or nil.
+func directVerdict(steps []directStep, gatewayRate float64, died error) check.Verdict {
 	if died != nil {
 		return check.Verdict{Code: check.ExitWrong, Summary: "FAIL: a process died", Reasons: []string{died.Error()}}
 	}
@@ -120,7 +138,7 @@ func directVerdict(steps []directStep, died error) check.Verdict {
 		if s.Result.Failure != "" {
 			missed = append(missed, name+"requests failed: "+s.Result.Failure)
 		}
-		if least := s.MinShare * steps[0].Result.Rate; s.Result.Rate < least {
+		if least := max(s.MinShare*steps[0].Result.Rate, gatewayRate); s.Result.Rate < least {
 			missed = append(missed, fmt.Sprintf("%s%.0f creates/s, expected at least %.0f", name, s.Result.Rate, least))
 		}
 	}

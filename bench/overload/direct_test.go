@@ -21,9 +21,13 @@ func TestDirectVerdict(t *testing.T) {
 		"crash":       {directStep{Result: loop.Sample{Rate: 80}}, errors.New("db-0 exited"), check.ExitWrong},
 	} {
 		test.step.MinShare = 0.8
-		got := directVerdict([]directStep{{Result: loop.Sample{Rate: 100}}, test.step}, test.died)
+		got := directVerdict([]directStep{{Result: loop.Sample{Rate: 100}}, test.step}, 50, test.died)
 		if got.Code != test.want {
 			t.Errorf("%s: got %+v, want code %d", name, got, test.want)
 		}
+	}
+
+	if got := directVerdict([]directStep{{Result: loop.Sample{Rate: 100}}}, 101, nil); got.Code != check.ExitAssert {
+		t.Errorf("slower than the gateway: got %+v", got)
 	}
 }

@@ -1,7 +1,7 @@
-// Peers compares Tandem's throughput and failover with those of etcd and NATS. Run it with "make compare";
+// Peers compares Tandem's throughput and failover with those of PostgreSQL, etcd and NATS. Run it with "make compare";
 // docs/bench.md describes the method.
 //
-// It is a separate module, so that the dependencies of etcd and NATS stay out of Tandem's go.mod. Their servers are
+// It is a separate module, so that the peers' dependencies stay out of Tandem's go.mod. etcd and NATS are
 // built from the tool directives in this module's go.mod. It imports no Tandem package, because Tandem's newer
 // libraries would then replace the versions that etcd and NATS were released with. For that reason a separate
 // program, bench/callers/direct, calls Tandem's Go client.
@@ -44,7 +44,7 @@ const (
 )
 
 type flags struct {
-	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and takes part only in the throughput. etcd-fast has a shorter election timeout, and takes part only in the failover." enum:"tandem,tandem-direct,etcd,etcd-fast,nats" default:"tandem,tandem-direct,etcd,etcd-fast,nats"`
+	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and like postgres takes part only in the throughput. etcd-fast has a shorter election timeout, and takes part only in the failover." enum:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats" default:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats"`
 	Only    string   `help:"Run only one part: throughput or failover." enum:",throughput,failover" default:"" placeholder:"PART"`
 	Strict  bool     `help:"Also fail if a target for the throughput or the memory is missed."`
 
@@ -52,13 +52,16 @@ type flags struct {
 	Duration time.Duration `help:"How long each operation (update, read, create) is measured in a round." default:"3s"`
 	Callers  []int         `help:"Numbers of concurrent callers, each with one request in flight. Each number gets its own rounds." default:"64,256"`
 	Users    int           `help:"Number of users that are updated and read." default:"20000"`
+	Accounts bool          `help:"Use realistic accounts of about 720 bytes, which do not compress well."`
 	Trials   int           `help:"Number of failover trials for each fault." default:"3"`
 
-	Bin      string `help:"Directory of Tandem's binaries." default:"bin" type:"path"`
-	PeersBin string `help:"Directory of etcd, nats-server and direct." default:"bin/peers" type:"path"`
-	Dir      string `help:"Directory on a disk, for the clusters' temporary data." default:"/var/tmp" type:"existingdir"`
-	Out      string `help:"Directory for comparison.txt, comparison.json and comparison.svg." default:"results/compare" type:"path"`
-	Port     int    `help:"First of the nine loopback ports that a cluster may use." default:"7700"`
+	Bin         string `help:"Directory of Tandem's binaries." default:"bin" type:"path"`
+	PeersBin    string `help:"Directory of etcd, nats-server and direct." default:"bin/peers" type:"path"`
+	PostgresBin string `help:"Directory of PostgreSQL's programs (default: the newest in /usr/lib/postgresql)." type:"path"`
+	Other       string `help:"Directory of another build's binaries, which adds the systems other and other-direct. The latter uses this build's Go client." type:"existingdir" placeholder:"BIN"`
+	Dir         string `help:"Directory on a disk, for the clusters' temporary data." default:"/var/tmp" type:"existingdir"`
+	Out         string `help:"Directory for comparison.txt, comparison.json and comparison.svg." default:"results/compare" type:"path"`
+	Port        int    `help:"First of the nine loopback ports that a cluster may use." default:"7700"`
 }
 
 // Validate is called by kong.
@@ -78,7 +81,7 @@ func (f flags) Validate() error {
 
 func main() {
 	var f flags
-	parsed := kong.Parse(&f, kong.Description("Compare Tandem's throughput and failover with those of etcd and NATS."))
+	parsed := kong.Parse(&f, kong.Description("Compare Tandem with PostgreSQL, etcd and NATS."))
 	parsed.FatalIfErrorf(system.CoarsenTimers())
 	debug.SetGCPercent(gcPercent)
 	runtime.GOMAXPROCS(max(1, runtime.NumCPU()/coresPerThread))
@@ -100,18 +103,21 @@ func compare(ctx context.Context, f flags) error {
 	p := plan{Site: system.Site{Dir: f.Dir, Port: f.Port}, Progress: os.Stderr,
 		ClientEnv: []string{fmt.Sprint("GOGC=", gcPercent), fmt.Sprint("GOMAXPROCS=", runtime.GOMAXPROCS(0))}}
 	setup := measure.Setup{Cores: runtime.NumCPU(), Callers: f.Callers[0], CallerCounts: f.Callers, Users: f.Users,
-		Rounds: f.Rounds, Seconds: f.Duration.Seconds(), Trials: f.Trials}
+		Rounds: f.Rounds, Seconds: f.Duration.Seconds(), Trials: f.Trials, Accounts: f.Accounts}
 	known := []system.System{system.Tandem(f.Bin), system.DirectTandem(f.Bin, f.PeersBin), system.Etcd(f.PeersBin),
-		system.FastEtcd(f.PeersBin), system.NATS(f.PeersBin)}
+		system.FastEtcd(f.PeersBin), system.NATS(f.PeersBin), system.Postgres(f.PostgresBin)}
+	known = slices.DeleteFunc(known, func(s system.System) bool { return !slices.Contains(f.Systems, s.Name) })
+	if f.Other != "" {
+		known = append(known, system.Other(system.Tandem(f.Other)), system.Other(system.DirectTandem(f.Other, f.PeersBin)))
+	}
 	for _, s := range known {
-		idle := s.FailoverOnly && f.Only == "throughput" || s.Program != "" && f.Only == "failover"
-		if idle || !slices.Contains(f.Systems, s.Name) {
+		if (s.FailoverOnly && f.Only == "throughput") || (s.ThroughputOnly && f.Only == "failover") {
 			continue
 		}
 
 		version, err := versionOf(s)
 		if err != nil {
-			return fmt.Errorf("%w; \"make compare\" builds the programs", err)
+			return fmt.Errorf("%w; %s", err, cmp.Or(s.Remedy, `"make compare" builds the programs`))
 		}
 		p.Systems = append(p.Systems, s)
 		setup.Systems = append(setup.Systems, measure.SystemInfo{Name: s.Name, Version: version, StaleReads: s.StaleReads})
@@ -126,7 +132,8 @@ func compare(ctx context.Context, f flags) error {
 			break
 		}
 
-		more, err := runRounds(ctx, p, measure.Load{Callers: callers, Users: f.Users, Duration: f.Duration}, f.Rounds)
+		load := measure.Load{Callers: callers, Users: f.Users, Duration: f.Duration, Accounts: f.Accounts}
+		more, err := runRounds(ctx, p, load, f.Rounds)
 		if err != nil {
 			return err
 		}
@@ -158,11 +165,11 @@ func compare(ctx context.Context, f flags) error {
 	return nil
 }
 
-// versionOf returns the version that Tandem prints, or that of a peer's module.
+// versionOf returns the version that Tandem or PostgreSQL prints, or that of a peer's module.
 func versionOf(s system.System) (string, error) {
-	if s.Name == measure.Baseline || s.Name == measure.Direct {
+	if program := filepath.Base(s.Binary); program == "bench" || program == "postgres" {
 		out, err := exec.Command(s.Binary, "--version").Output()
-		return strings.TrimPrefix(strings.TrimSpace(string(out)), "bench "), err
+		return strings.TrimPrefix(strings.TrimSpace(string(out)), program+" "), err
 	}
 
 	info, err := buildinfo.ReadFile(s.Binary)

@@ -65,7 +65,7 @@ func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]lo
 // runTrials applies each fault to every system several times.
 func runTrials(ctx context.Context, p plan, trials int) ([]measure.Trial, error) {
 	faults := []string{measure.Kill, measure.Pause}
-	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool { return s.Program != "" })
+	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool { return s.ThroughputOnly })
 
 	var all []measure.Trial
 	for n := range trials * len(faults) {
@@ -74,7 +74,7 @@ func runTrials(ctx context.Context, p plan, trials int) ([]measure.Trial, error)
 		for _, s := range rotate(systems, n) {
 			var trial measure.Trial
 			err := withCluster(ctx, s, p.Site, allowance, func(ctx context.Context, c system.Cluster) (err error) {
-				trial, err = measure.Failover(ctx, c, fault)
+				trial, err = measure.Failover(ctx, c.(system.Electing), fault)
 				return err
 			})
 			if err != nil {

@@ -138,6 +138,9 @@ func newRequest(ctx context.Context, baseURL string, op workload.Operation, matc
 	case workload.OpLookup:
 		field, value := workload.Sought(op)
 		path = "/api/user?" + field + "=" + url.QueryEscape(value)
+		if u.Group != 0 {
+			path = fmt.Sprintf("/api/user?email=%s&group=%d", url.QueryEscape(u.Email), u.Group)
+		}
 	case workload.OpList:
 		offset, _ := bits.Mul64(op.Offset, users)
 		path = fmt.Sprintf("/api/user?offset=%d&limit=%d", offset, op.Limit)

@@ -103,6 +103,8 @@ func lookUpDirect(ctx context.Context, c *client.Client, op workload.Operation) 
 	field, value := workload.Sought(op)
 	if key, isAttribute := strings.CutPrefix(field, api.AttributePrefix); isAttribute {
 		user, err = c.GetByAttribute(ctx, key, value)
+	} else if op.User.Group != 0 {
+		user, err = c.GetInGroup(ctx, op.User.Group, field, op.User.Email)
 	} else {
 		user, err = c.GetByEmail(ctx, value)
 	}

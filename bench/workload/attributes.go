@@ -2,8 +2,10 @@ package workload
 
 import (
 	"fmt"
+	"hash/fnv"
 	"strings"
 
+	"tandem/bench/callers/loop"
 	"tandem/shard/attributes"
 )
 
@@ -18,6 +20,25 @@ func MakeAttributes(number uint64) string {
 	}
 	return fmt.Sprintf(`{"role":"r%d","score":1.50,"big":9007199254740993,"note":"<Zoë> \"#%d\"","gone":null}`,
 		hash(number)%roles, number)
+}
+
+// AsAccount gives a user the attributes of a realistic account, which depend only on its id.
+func AsAccount(u User) User {
+	id := fnv.New64a()
+	_, _ = id.Write([]byte(u.ID))
+	seed := id.Sum64()
+
+	account := loop.AppendAccount(make([]byte, 0, loop.AccountBytes), seed, int(seed%500))
+	u.Attributes = attributes.Merge(string(account), u.Attributes)
+	return u
+}
+
+// AddedBytes estimates by how much a workload's users exceed the smallest ones.
+func AddedBytes(w Workload) int {
+	if w.Accounts {
+		return w.Size + loop.AccountBytes
+	}
+	return w.Size
 }
 
 // patchedKeys are the places that patches change, as formats for a value. Two share an object.

@@ -13,7 +13,13 @@ const (
 
 	// Constraints is the value of --indexes that makes them so.
 	Constraints = EmailField + ":unique," + UsernameField + ":unique"
+
+	// ConstraintsWithOptions replaces it for Workload.Options.
+	ConstraintsWithOptions = EmailField + "+per-group:unique," + UsernameField + "+ignore-case:unique"
 )
+
+// tenantDomain marks the emails that users of different groups share, so that a sample says how it is compared.
+const tenantDomain = "@tenants.example.org"
 
 // UniqueFields lists these fields. It is read-only.
 var UniqueFields = [...]string{EmailField, UsernameField}
@@ -29,7 +35,11 @@ const (
 // ValueOf returns a user's value of a unique field as the cluster compares it, or "".
 func ValueOf(u User, field string) string {
 	if field == EmailField {
-		return strings.ToLower(u.Email)
+		email := strings.ToLower(u.Email)
+		if strings.HasSuffix(email, tenantDomain) {
+			return fmt.Sprint(email, " in group ", u.Group)
+		}
+		return email
 	}
 	if !strings.Contains(u.Attributes, "username") {
 		return ""
@@ -37,7 +47,9 @@ func ValueOf(u User, field string) string {
 
 	var attributes struct{ Username string }
 	_ = json.Unmarshal([]byte(u.Attributes), &attributes) // anything but a string counts as no value
-	return attributes.Username
+
+	// Usernames differ in case or composition only where the cluster ignores that.
+	return strings.ReplaceAll(strings.ToLower(attributes.Username), "e\u0301", "é")
 }
 
 // WithValue returns u with a value of a unique field. A username replaces all attributes.
@@ -71,19 +83,35 @@ func Racers(w Workload, race Operation) []Operation {
 
 	fields := [][]string{{EmailField}, {UsernameField}, UniqueFields[:]}[draw(0, 3)]
 	value := fmt.Sprintf("%d.%d.%d@race.example.org", w.Users, heat, draw(1, heatValues))
+	usernames := []string{value, value}
+	if w.Options { // with fewer values, an update often changes only the group
+		value = fmt.Sprintf("%d.%d.%d%s", w.Users, heat, draw(1, heatValues/2), tenantDomain)
+		usernames = []string{"é" + value, "E\u0301" + strings.ToUpper(value)}
+	}
+	emails := []string{value, strings.ToUpper(value)}
+	spelled := func(u User, field string, n uint64) User {
+		if field == UsernameField {
+			return WithValue(u, field, usernames[n])
+		}
+		if w.Options {
+			u.Group = int64(1 + draw(9+n, 2))
+		}
+		return WithValue(u, field, emails[n])
+	}
+
 	ops := []Operation{
-		{Number: race.Number, Kind: OpLookup, User: WithValue(User{}, fields[draw(2, uint64(len(fields)))], value)},
+		{Number: race.Number, Kind: OpLookup, User: spelled(User{}, fields[draw(2, uint64(len(fields)))], 0)},
 		racer(3, []string{OpDelete, OpGet}[draw(4, 2)]),
 	}
 
-	for n, email := range []string{value, strings.ToUpper(value)} {
-		op := racer(uint64(5+n), []string{OpCreate, OpUpdate}[draw(uint64(7+n), 2)])
+	for n := range uint64(2) {
+		op := racer(5+n, []string{OpCreate, OpUpdate}[draw(7+n, 2)])
 		if op.Kind == OpCreate {
 			op.User = userOf(w, op.Key)
 		}
 		op.User.Name = uniqueName(w, fmt.Sprint("Racer ", n), race.Number)
 		for _, field := range fields {
-			op.User = WithValue(op.User, field, map[string]string{EmailField: email, UsernameField: value}[field])
+			op.User = spelled(op.User, field, n)
 		}
 		ops = append(ops, op)
 	}

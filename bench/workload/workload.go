@@ -57,7 +57,9 @@ type Workload struct {
 	Numbers uint64 // an offset to Operation.Number in the run phase, so that runs sharing users write distinct values
 	Fresh   bool   // never create a user that may already exist
 
+	Accounts bool // see AsAccount
 	Distinct bool // share no email with the users of other seeds; a mix with OpRace implies it
+	Options  bool // races expect ConstraintsWithOptions
 }
 
 // Prepare completes a workload. If no key distribution is set, it uses that of the mix. It also precomputes the Zipf
@@ -140,6 +142,9 @@ func toCreate(w Workload, u User, number uint64) User {
 	if Has(w.Mix, OpPatch) {
 		u.Attributes = MakeAttributes(number)
 	}
+	if w.Accounts {
+		return AsAccount(u)
+	}
 	return u
 }
 
@@ -176,7 +181,7 @@ type Mix struct {
 }
 
 // Mixes are the available mixes by name: general CRUD traffic and the YCSB core workloads. Only in a mix with OpPatch
-// do users have attributes. The map is read-only.
+// do small users have attributes. The map is read-only.
 var Mixes = map[string]Mix{
 	"crud": {"all operations", "uniform", []share{
 		{OpGet, 55}, {OpUpdate, 20}, {OpCreate, 10}, {OpDelete, 8}, {OpCount, 3}, {OpList, 4},

@@ -116,3 +116,16 @@ func TestOnlyMixesWithPatchesHaveAttributes(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryCreatedUserIsAnAccount(t *testing.T) {
+	for _, mix := range []string{"crud", "attributes"} {
+		w := Prepare(Workload{Seed: 1, Users: 1, Records: 100, Mix: Mixes[mix], Accounts: true})
+		for i := range w.Records {
+			loaded, _ := LoadOperation(w, i, 0)
+			op, _ := RunOperation(w, i, 0)
+			if len(loaded.User.Attributes) < 600 || (len(op.User.Attributes) >= 600) != (op.Kind == OpCreate) {
+				t.Fatalf("%s: got %+v and %+v", mix, loaded, op)
+			}
+		}
+	}
+}

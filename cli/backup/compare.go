@@ -32,7 +32,7 @@ func TakeCensus(plan Plan, users iter.Seq2[api.User, error]) (Census, error) {
 	var hash []byte
 
 	for user, err := range users {
-		if err == nil && isSelected(plan, user.ID) {
+		if err == nil && IsSelected(plan, user.ID) {
 			seen := FingerprintOf(&user)
 			hash = strconv.AppendUint(hash[:0], seen.Fields, 16)
 			err = writeSpill(&census[ShardOf(plan, user.ID)], User{user.ID, hash, seen.Created})

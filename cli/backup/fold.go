@@ -101,7 +101,7 @@ func replay(ctx context.Context, plan Plan, shard int, visit func(User) error) e
 			if read > span.First && !plan.At.IsZero() && line.Time.After(plan.At) {
 				return nil
 			}
-			if !isSelected(plan, line.User.ID) {
+			if !IsSelected(plan, line.User.ID) {
 				continue
 			}
 

@@ -38,7 +38,7 @@ func writeRandomLog(t *testing.T, dir *os.Root) map[string]User {
 			op = api.OpDelete
 			delete(users, user.ID)
 		}
-		line := api.AppendFeedUser(nil, op, 0, &user, 0, "")
+		line := api.AppendFeedUser(nil, op, 0, &user, 0, api.Include{})
 		if err := directory.Add(&w, api.FeedLine{Op: op}, line, time.Time{}); err != nil {
 			t.Fatal(err)
 		}

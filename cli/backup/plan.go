@@ -32,7 +32,8 @@ type Choice struct {
 	Pin string    // from Selector, with its At
 	IDs []string  // sorted; nil for all users
 
-	Lines map[int]int64 // by shard: how many lines to replay, whatever their dates
+	Except []string      // sorted: users to leave out, even if IDs has them
+	Lines  map[int]int64 // by shard: how many lines to replay, whatever their dates
 }
 
 // Plan specifies which lines of a backup must be replayed to get the state to restore.
@@ -42,6 +43,7 @@ type Plan struct {
 	Range    manifest.Range
 	At       time.Time     // later events are left out; zero for the end of Range
 	IDs      []string      // the selected users, sorted; nil for all
+	Except   []string      // as in Choice
 	Lines    map[int]int64 // as in Choice
 	Running  bool          // a backup is running in Dir
 	Sources  []Source      // by shard
@@ -66,7 +68,8 @@ type PartID struct{ Shard, Part int }
 
 // Prepare chooses a state, and checks every file that it needs. A corrupt file is no error: its Source has a Damage.
 func Prepare(dir *os.Root, choice Choice, partBytes int64) (plan Plan, err error) {
-	plan = Plan{Dir: dir, At: choice.At, IDs: choice.IDs, Lines: choice.Lines, Running: directory.IsLocked(dir)}
+	plan = Plan{Dir: dir, At: choice.At, IDs: choice.IDs, Except: choice.Except, Lines: choice.Lines,
+		Running: directory.IsLocked(dir)}
 	plan.Manifest, err = directory.Read(dir)
 	if err != nil {
 		return Plan{}, err
@@ -130,11 +133,12 @@ func PartOf(plan Plan, id string) PartID {
 	return PartID{s, int(xxhash.Sum64String(id) % uint64(plan.Sources[s].Parts))}
 }
 
-// isSelected reports whether a plan covers a user.
-func isSelected(plan Plan, id string) bool {
+// IsSelected reports whether a plan covers a user.
+func IsSelected(plan Plan, id string) bool {
 	_, found := slices.BinarySearch(plan.IDs, id)
+	_, excepted := slices.BinarySearch(plan.Except, id)
 
-	return found || plan.IDs == nil
+	return (found || plan.IDs == nil) && !excepted
 }
 
 // A time alone does not always identify a state. The nodes' clocks stamp the events and the gateway's clock ends a

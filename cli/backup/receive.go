@@ -30,7 +30,7 @@ func read(ctx context.Context, r *run, done func() bool) (err error) {
 	query := httpapi.FeedQuery{Since: r.writer.Manifest.Token, Follow: done != nil || r.Follow, OnGap: "copy",
 		Cluster: r.writer.Manifest.Incarnation, Patience: r.Wait, Proven: r.connected}
 
-	for batch, failure := range httpapi.Follow(ctx, []httpapi.Client{r.gateway}, query) {
+	for batch, failure := range httpapi.Follow(ctx, []httpapi.Client{httpapi.WithPrivate(r.gateway)}, query) {
 		if batch.Notice != "" {
 			note(r, batch.Notice)
 		}
@@ -49,7 +49,7 @@ func read(ctx context.Context, r *run, done func() bool) (err error) {
 			}
 			if err == nil {
 				at.Time = checkpointTime(r, at)
-				err = fail(r, store(r, batch.Lines, at))
+				err = fail(r, store(r, batch, at))
 			}
 			if err == nil {
 				count(&r.Summary, batch.Lines)
@@ -125,10 +125,16 @@ func begin(r *run, batch httpapi.Batch, cutoff time.Time) error {
 	return directory.Commit(&r.writer)
 }
 
-// store adds lines to the backup, and the checkpoint after them.
-func store(r *run, lines []httpapi.Line, at api.FeedLine) error {
+// store adds a batch's lines to the backup, and the checkpoint after them.
+func store(r *run, batch httpapi.Batch, at api.FeedLine) error {
+	var complete time.Time // only a gateway that has heard from every shard is sure to know all private attributes
+	if at.CaughtUp {
+		complete = at.Time
+	}
+	r.writer.Manifest = manifest.RecordPrivate(r.writer.Manifest, batch.Private, complete)
+
 	wasOpen := r.writer.Manifest.Open
-	for _, line := range lines {
+	for _, line := range batch.Lines {
 		if err := directory.Add(&r.writer, line.FeedLine, line.Raw, at.Time); err != nil {
 			return err
 		}
@@ -165,14 +171,15 @@ func count(s *Summary, lines []httpapi.Line) {
 	}
 }
 
-// isCommitDue reports whether the time between commits has passed.
+// isCommitDue reports whether the time between commits has passed. A slow disk lengthens it: a commit after every batch
+// would leave the backup ever further behind its feed.
 func isCommitDue(r *run) bool {
 	interval := r.Interval
 	if !r.writer.Manifest.Open || !r.caughtUp {
 		interval = min(interval, copyCommitInterval)
 	}
 
-	return time.Since(r.committedAt) >= interval
+	return time.Since(r.committedAt) >= max(interval, r.commitTook)
 }
 
 // commit makes the run's progress durable, if there is any, and prunes the times before the cutoff.
@@ -180,10 +187,14 @@ func commit(r *run, cutoff time.Time) error {
 	if !r.uncommitted || r.failed {
 		return nil
 	}
-	r.uncommitted, r.committedAt = false, time.Now()
+	r.uncommitted = false
 	r.Pruned = directory.Prune(&r.writer, cutoff) || r.Pruned
 
-	return directory.Commit(&r.writer)
+	began := time.Now()
+	err := directory.Commit(&r.writer)
+	r.committedAt, r.commitTook = time.Now(), time.Since(began)
+
+	return err
 }
 
 // fail records the error of a write, if there is one, and returns it as an ErrIncomplete.

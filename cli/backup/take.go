@@ -51,7 +51,8 @@ type run struct {
 	failed              bool // a write has failed, so nothing more may be committed
 	untimed             bool // the gateway has sent a user without its times
 	uncommitted         bool
-	committedAt         time.Time
+	committedAt         time.Time // when the last commit ended
+	commitTook          time.Duration
 	unavailableSince    time.Time
 
 	clock gatewayClock

@@ -79,7 +79,7 @@ func Settle(p Plan) (Plan, error) {
 		}
 	}
 
-	if err := os.MkdirAll(p.Dir, 0o755); err != nil {
+	if err := os.MkdirAll(p.Dir, 0o700); err != nil {
 		return p, fmt.Errorf("%w: create data directory: %w", ErrPlan, err)
 	}
 	resolved, err := filepath.EvalSymlinks(p.Dir)

@@ -125,15 +125,24 @@ func ignoredIndexesNote(flag, enabled string) string {
 
 	// Drops come first, because the number of constraints is limited.
 	for _, field := range haveUnique {
-		if !slices.Contains(wantUnique, field) {
+		if !hasField(wantUnique, field) {
 			note += "  tandem index drop " + field + " --unique\n"
 		}
 	}
 	for _, field := range wantUnique {
-		if !slices.Contains(haveUnique, field) {
+		switch {
+		case slices.Contains(haveUnique, field):
+		case hasField(haveUnique, field):
+			note += "  tandem index create " + field + " --unique --force\n"
+		default:
 			note += "  tandem index create " + field + " --unique\n"
 		}
 	}
 
 	return note
+}
+
+// hasField reports whether one of the named constraints is on the same field as another.
+func hasField(names []string, other string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return shard.FieldOf(name) == shard.FieldOf(other) })
 }

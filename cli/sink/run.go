@@ -213,6 +213,7 @@ func readAhead(ctx context.Context, s session, queue chan<- delivery, room *sema
 		}
 		if batch.First {
 			fmt.Fprintf(s.Log, "publishing the feed to %s (partitions: %d)\n", s.Topic, s.events.Partitions)
+			fmt.Fprint(s.Log, httpapi.LeftOut(s.Gateway, batch.Private))
 		}
 		if err == nil {
 			reportFeed(s.monitor, batch)

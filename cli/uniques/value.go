@@ -4,9 +4,11 @@ package uniques
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -18,45 +20,67 @@ import (
 type Value struct {
 	Field, Text string
 	Key         string // equal for the values that a constraint takes for equal
+
+	Constraint string // its name
+	Group      int64  // the user's
 }
 
 // Holders has the ids of a cluster's users by Value.Key. A value has several only if its constraint is not verified.
 type Holders = map[string][]string
 
-// Describe returns the end of a message, which names a value and the users that have it.
-func Describe(v Value, holders []string) string {
+// Describe returns the end of a message, which names a value and the users that have it. It masks the value of a
+// private attribute.
+func Describe(v Value, holders, private []string) string {
 	who := "another user"
 	if len(holders) > 0 {
 		who = `user "` + strings.Join(holders, `" and user "`) + `"`
 	}
 
+	key, isAttribute := strings.CutPrefix(v.Field, shard.AttributePrefix)
+	if isAttribute && slices.Contains(private, key) {
+		v.Text = "(private)"
+	}
+
 	return fmt.Sprintf("the %s %q belongs to %s", v.Field, v.Text, who)
 }
 
-// Values returns the values that a user, given as JSON, has in some unique fields. It leaves out those that are
+// Values returns the values that a user, given as JSON, has under the named constraints. It leaves out those that are
 // exempt or invalid.
-func Values(fields []string, userJSON []byte) (values []Value) {
-	if len(fields) == 0 {
+func Values(names []string, userJSON []byte) (values []Value) {
+	if len(names) == 0 {
 		return nil
 	}
 
+	// The gateway rejects an invalid user, whatever its values, so save the check for repeated names.
 	var user api.User
-	_ = json.Unmarshal(userJSON, &user) // the gateway rejects an invalid user, whatever its values
-	record := shard.Record{Email: user.Email, Attributes: string(user.Attributes)}
+	_ = json.Unmarshal(userJSON, &user, jsontext.AllowDuplicateNames(true))
+	record := shard.Record{Email: user.Email, Group: user.Group, Attributes: string(user.Attributes)}
 
-	for _, field := range fields {
-		text := user.Email
+	for _, name := range names {
+		field, text := shard.FieldOf(name), user.Email
 		if key, isAttribute := strings.CutPrefix(field, shard.AttributePrefix); isAttribute {
 			text, _ = attributes.Text(record.Attributes, key)
 		}
-		for _, v := range unique.Gained([]shard.Constraint{{Field: field}}, &shard.Record{}, &record) {
+		for _, v := range unique.Gained([]shard.Constraint{{Field: name}}, &shard.Record{}, &record) {
 			if v.Reservation != "" {
-				values = append(values, Value{field, text, v.Reservation})
+				values = append(values, Value{field, text, v.Reservation, name, user.Group})
 			}
 		}
 	}
 
 	return values
+}
+
+// Under returns a value as the oldest of the named constraints on its field compares it.
+func Under(names []string, v Value) Value {
+	for _, name := range names {
+		if shard.FieldOf(name) == v.Field {
+			v.Constraint, v.Key = name, shard.ReservationID(name, unique.Canonical(name, v.Text, v.Group))
+			break
+		}
+	}
+
+	return v
 }
 
 // Without returns the JSON of a backup's user with an empty email, or without one attribute.

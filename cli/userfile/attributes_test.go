@@ -6,10 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
 	"tandem/gateway/api"
 	"tandem/shard"
 )
@@ -20,7 +19,7 @@ func TestAttributesAndTimesAreReadBackExactly(t *testing.T) {
 		user := &users[i]
 		if i%3 > 0 {
 			user.Attributes = fmt.Appendf(nil, `{"z":[1.0,-0,1E400,12345678901234567890123,null],"a":null,"k%s:{"":%s}}`,
-				fields.Quote(user.Name)[1:], fields.Quote(user.Email))
+				members.Quote(user.Name)[1:], members.Quote(user.Email))
 		}
 		if i%2 > 0 {
 			user.Meta = api.Meta{ETag: `"1-2"`, Created: "2026-01-31T09:30:00.120Z", Updated: "2026-02-01T00:00:00.000Z"}
@@ -130,17 +129,12 @@ func TestFilesOfOtherPrograms(t *testing.T) {
 		"retyped times": {"id,name,email,group,META.CREATED,META.UPDATED\na,n,e,1,2026-01-31 10:30:00+01:00,x\n", keepTime(),
 			start + `1,"meta":{"created":"2026-01-31T09:30:00.000Z"}}`},
 		"no time column": {titles, keepTime(), "export --meta"},
-		"no time field":  {start + "1}", keepTime(), "rejected 1: created: found no field"},
-		"seconds":        {start + `1,"t":1700000000}`, keepTime("created=t"), "rejected 1: created: expected a time"},
+		"no time field":  {start + "1}", keepTime(), "error: no user at the start of the file has a creation time"},
+		"microseconds":   {start + `1,"t":1700000000000000}`, keepTime("created=t"), "rejected 1: created: expected a time"},
 		"only mapped":    {titles, Options{Map: []string{"created=t"}}, "needs --keep-created"},
 	} {
-		got, text := readText(t, c.text, c.options), ""
-		for _, user := range got.users {
-			line, _ := json.Marshal(user)
-			text += string(line) + "\n"
-		}
-		if !strings.Contains(text+got.said, c.want) {
-			t.Errorf("%s: want %s in\n%s%s", name, c.want, text, got.said)
+		if got := transcript(t, c.text, c.options); !strings.Contains(got, c.want) {
+			t.Errorf("%s: want %s in\n%s", name, c.want, got)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
@@ -19,8 +20,11 @@ const dosEndOfFile = "\x1a"
 
 // openDelimited finds the header of a CSV or TSV file, and returns a reader of the rows below it. If it fails, it has
 // consumed no input.
-func openDelimited(r reading, text codec.Text) (Reader, error) {
+func openDelimited(r reading, text codec.Text) (entryReader, error) {
 	candidates, starts := headerCandidates(text, 1+maxTitleRows)
+	if len(r.Columns) > 0 {
+		candidates, starts = []candidate{{titles: r.Columns}}, []rowsStart{{0, guessSeparator(candidates, starts, r.Columns)}}
+	}
 	h, i, err := findHeader(candidates, r.rules)
 	if err != nil {
 		return nil, err
@@ -32,6 +36,19 @@ func openDelimited(r reading, text codec.Text) (Reader, error) {
 	_, _ = text.Reader.Discard(start.offset)
 
 	return readDelimited(r, text, dialectOf(text, h, start), table{header: h, decimal: r.Decimal}, line), nil
+}
+
+// guessSeparator returns the separator that splits some line into a number of cells closest to that of titles.
+func guessSeparator(candidates []candidate, starts []rowsStart, titles []string) byte {
+	separator, least := separators[0], math.MaxInt
+	for i, row := range candidates {
+		distance := max(len(row.titles)-len(titles), len(titles)-len(row.titles))
+		if len(row.titles) > 1 && distance < least {
+			separator, least = starts[i].separator, distance
+		}
+	}
+
+	return separator
 }
 
 // dialectOf returns the dialect of the rows below a header.
@@ -77,11 +94,11 @@ func headerCandidates(text codec.Text, lines int) (candidates []candidate, start
 }
 
 // readDelimited returns a reader of the rows below the header. next is the line number of the first of them.
-func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, next int) Reader {
+func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, next int) entryReader {
 	isEmpty := true
 	width := 0 // number of cells in the previous user's row
 
-	return func() (Record, error) {
+	return func() (entry, error) {
 		for range maxEmptyLines + 1 {
 			line := next
 			row, err := codec.ReadRow(text, dialect)
@@ -92,7 +109,7 @@ func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, n
 				err = fmt.Errorf("line %d: %w", line, err)
 			}
 			if err != nil {
-				return Record{}, err
+				return entry{}, err
 			}
 
 			next += codec.CountLines(row.Raw, text.CREndings)
@@ -103,14 +120,14 @@ func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, n
 
 			// A row that does not look like a user may be another header. Concatenated files each have one, and their
 			// columns may differ.
-			if len(raw) <= codec.SampleSize && (row.Malformed != nil || !isUser(r, t, row.Cells)) {
+			if len(raw) <= codec.SampleSize && (row.Malformed != nil || !isUser(t, row.Cells)) {
 				part := text
 				part.Sample = bytes.TrimPrefix(row.Raw, []byte(codec.ByteOrderMark))
 				candidates, starts := headerCandidates(part, 1)
 
-				h, i, err := findHeader(candidates, r.rules)
-				if i >= 0 && err != nil {
-					return Record{}, fmt.Errorf("line %d: %w", line, err)
+				h, i, err := findLaterHeader(t.header, candidates, r.rules)
+				if err != nil {
+					return entry{}, fmt.Errorf("line %d: %w", line, err)
 				}
 				if i >= 0 {
 					noteLaterHeader(r, t.header, h, line)
@@ -129,18 +146,18 @@ func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, n
 				row.Cells, row.Malformed = decodeRow(r, text, dialect, line, row)
 			}
 			if row.Malformed != nil {
-				return Record{Line: line, Text: bytes.Clone(raw), Malformed: row.Malformed}, nil
+				return entry{Record: Record{Line: line, Text: bytes.Clone(raw), Malformed: row.Malformed}}, nil
 			}
 
 			noteSyntax(r, dialect, line, raw)
-			cells := readCells(r, t.header, line, row.Cells)
-			noteDumpedValues(r, line, cells.values[:fields.Group])
+			e := rowEntry(r, &t, line, row.Cells, readCells(r, &t, line, row.Cells))
+			noteDumpedValues(r, line, e.user.Text[:])
 			width = len(row.Cells)
 
-			return rowRecord(r, &t, line, row.Cells, cells), nil
+			return e, nil
 		}
 
-		return Record{}, errEmptyLines
+		return entry{}, errEmptyLines
 	}
 }
 
@@ -152,7 +169,7 @@ func decodeRow(r reading, text codec.Text, dialect codec.Dialect, line int, row 
 		return row.Cells, err
 	}
 
-	note(r, noteWindows1252, line, bytes.TrimSpace(decoded))
+	note(r, noteWindows1252, line, accented.Find(decoded))
 	cells, _, err := codec.SplitRow(decoded, dialect, true)
 
 	return cells, err
@@ -177,8 +194,8 @@ func checkWidth(r reading, h header, line, width, previous int) error {
 	switch {
 	case width <= len(h.titles):
 	// No check is needed if the group is the last column that is read. Shifted values would put text in the group
-	// column, and rowRecord rejects such a row.
-	case h.columns[fields.Group] == slices.Max(h.columns[:]) && (!r.Attributes || h.columns[fields.Group] == h.named-1):
+	// column, and such a row is rejected.
+	case h.Columns[fields.Group] == slices.Max(h.Columns[:]) && (!r.Attributes || h.Columns[fields.Group] == h.named-1):
 	case previous == len(h.titles):
 		return fmt.Errorf("expected %d values, found %d: wrong number of fields", len(h.titles), width)
 	default:

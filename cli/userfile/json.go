@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
+	"tandem/cli/userfile/systems"
 	"tandem/gateway/api"
 )
 
@@ -17,75 +20,27 @@ import (
 // that one bad user does not stop the reading of a whole document.
 var lenient = []jsontext.Options{jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)}
 
-// inspectJSON reports whether a file must be parsed as one stream of JSON (see readDocument), because it does not have
-// one user per line. If the users are wrapped, as in {"users": […]}, list is the name of their array.
-func inspectJSON(sample []byte, mapping fields.Mapping) (isDocument bool, list string) {
-	decoder := jsontext.NewDecoder(bytes.NewReader(sample), lenient...)
-	first, err := decoder.ReadToken()
-	if err != nil || first.Kind() != '{' {
-		return startsAsJSON.Match(sample) && bytes.TrimSpace(sample)[0] == '[', ""
-	}
+// maxLayouts bounds the memory for a file whose users have ever new members.
+const maxLayouts = 1024
 
-	var names []string
-	for err == nil && decoder.PeekKind() == '"' {
-		name, _ := decoder.ReadToken()
-		names = append(names, name.String())
-
-		value := bytes.TrimLeft(sample[decoder.InputOffset():], ": \t\r\n")
-		if list == "" && bytes.HasPrefix(value, []byte("[")) && hasEmail(value, mapping) {
-			list = names[len(names)-1]
-		}
-		err = decoder.SkipValue()
-	}
-
-	if columns, _ := fields.Match(names, mapping); list != "" && columns[fields.Email] < 0 {
-		return true, list
-	}
-	if _, err = decoder.ReadToken(); err != nil || decoder.StackDepth() > 0 {
-		firstLine, _, _ := bytes.Cut(bytes.TrimSpace(sample), []byte("\n"))
-		return string(bytes.TrimSpace(firstLine)) == "{", ""
-	}
-
-	end := decoder.InputOffset()
-	spansLines := bytes.ContainsAny(bytes.TrimSpace(sample[:end]), "\r\n")
-	sharesLine := bytes.HasPrefix(bytes.TrimLeft(sample[end:], " \t"), []byte("{"))
-
-	return spansLines || sharesLine, ""
+// objects is the state of reading JSON objects.
+type objects struct {
+	system  systems.System
+	decoder jsontext.Decoder
+	layouts map[string]*fields.Layout // by the members' names
 }
 
-// hasEmail reports whether an array starts with objects, of which one has an email. The first need not: in an export
-// from Keycloak it is often an administrator without one.
-func hasEmail(array []byte, mapping fields.Mapping) bool {
-	decoder := jsontext.NewDecoder(bytes.NewReader(array), lenient...)
-	_, err := decoder.ReadToken()
-
-	for err == nil && decoder.PeekKind() == '{' {
-		_, err = decoder.ReadToken()
-
-		var names []string
-		for err == nil && decoder.PeekKind() == '"' {
-			name, _ := decoder.ReadToken()
-			names = append(names, name.String())
-			err = decoder.SkipValue()
-		}
-		if columns, _ := fields.Match(names, mapping); columns[fields.Email] >= 0 {
-			return true
-		}
-		if err == nil {
-			_, err = decoder.ReadToken()
-		}
-	}
-
-	return false
+func newObjects(r reading) *objects {
+	return &objects{system: systems.Choose(r.From, nil), layouts: map[string]*fields.Layout{}}
 }
 
 // readLines reads one JSON value per line. A malformed line does not affect the others.
-func readLines(r reading, text codec.Text) Reader {
-	var scratch fields.Scratch
+func readLines(r reading, text codec.Text) entryReader {
+	o := newObjects(r)
 	line := 0
 	isEmpty := true
 
-	return func() (Record, error) {
+	return func() (entry, error) {
 		for range maxEmptyLines + 1 {
 			raw, err := codec.ReadLine(text)
 			line++
@@ -96,7 +51,7 @@ func readLines(r reading, text codec.Text) Reader {
 				err = fmt.Errorf("line %d: %w", line, err)
 			}
 			if err != nil {
-				return Record{}, err
+				return entry{}, err
 			}
 
 			raw = bytes.TrimSpace(bytes.TrimPrefix(raw, []byte(codec.ByteOrderMark)))
@@ -107,40 +62,40 @@ func readLines(r reading, text codec.Text) Reader {
 
 			if len(raw) > 0 {
 				isEmpty = false
-				return objectRecord(r, text, &scratch, line, raw), nil
+				return objectEntry(r, text, o, line, raw), nil
 			}
 		}
 
-		return Record{}, errEmptyLines
+		return entry{}, errEmptyLines
 	}
 }
 
-// readDocument reads a sequence of objects and arrays of objects, however it is indented. If list is set, each object
-// wraps an array of that name. A syntax error ends the reading, because nothing marks the start of the next user.
-func readDocument(r reading, text codec.Text, list string) Reader {
-	var scratch fields.Scratch
+// readDocument reads a sequence of objects and arrays of objects, however it is indented. A syntax error ends the
+// reading, because nothing marks the start of the next user.
+func readDocument(r reading, text codec.Text, s shape) entryReader {
+	o := newObjects(r)
 	var unread bytes.Buffer // a copy of the input that the decoder has read beyond offset, for counting lines
 	decoder := jsontext.NewDecoder(io.TeeReader(text.Reader, &unread), lenient...)
 	var offset int64
 	line, previous := 1, 0
 
-	return func() (Record, error) {
-		value, err := nextElement(decoder, list)
+	return func() (entry, error) {
+		value, err := nextElement(r, text, decoder, &s)
 		if errors.Is(err, codec.ErrGap) {
-			return Record{}, fmt.Errorf("after line %d: %w", line, codec.ErrGap)
+			return entry{}, fmt.Errorf("after line %d: %w", line, codec.ErrGap)
 		}
 		if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 			line += codec.CountLines(unread.Next(int(max(syntax.ByteOffset-offset, 0))), text.CREndings)
-			return Record{}, fmt.Errorf("line %d: malformed JSON: %w", line, syntax.Err)
+			return entry{}, fmt.Errorf("line %d: malformed JSON: %w", line, syntax.Err)
+		}
+		if err == io.EOF && s.isWrapped && !r.noted[topic{kind: noteList}] {
+			err = errors.New("found no array of users; give its path with --array, as in --array data.people")
 		}
 		if err == io.EOF && previous == 0 {
 			note(r, noteEmpty)
 		}
 		if err != nil {
-			return Record{}, err
-		}
-		if list != "" {
-			note(r, "reading the users in the array %.40q, and ignoring the rest of the file", list)
+			return entry{}, err
 		}
 
 		start := decoder.InputOffset() - int64(len(value))
@@ -151,78 +106,80 @@ func readDocument(r reading, text codec.Text, list string) Reader {
 		// resume between them with --first.
 		previous = max(line, previous+1)
 
-		return objectRecord(r, text, &scratch, previous, value), nil
+		return objectEntry(r, text, o, previous, value), nil
 	}
 }
 
-// nextElement returns the next JSON value that should be a user. It skips enclosing brackets and, in a wrapping object,
-// all members except the array named list.
-func nextElement(decoder *jsontext.Decoder, list string) (jsontext.Value, error) {
-	for {
-		kind := decoder.PeekKind()
-		depth := decoder.StackDepth()
-		container, _ := decoder.StackIndex(depth)
-
-		switch {
-		case kind == '"' && container == '{':
-			name, err := decoder.ReadToken()
-			if err == nil && name.String() == list && decoder.PeekKind() == '[' {
-				_, err = decoder.ReadToken()
-			} else if err == nil {
-				err = decoder.SkipValue()
-			}
-			if err != nil {
-				return nil, err
-			}
-		case kind == ']', kind == '}', depth == 0 && (kind == '[' || kind == '{' && list != ""):
-			if _, err := decoder.ReadToken(); err != nil {
-				return nil, err
-			}
-		default:
-			return decoder.ReadValue()
-		}
-	}
-}
-
-// objectRecord converts a JSON value to a record.
-func objectRecord(r reading, text codec.Text, scratch *fields.Scratch, line int, raw []byte) Record {
+// objectEntry converts a JSON value.
+func objectEntry(r reading, text codec.Text, o *objects, line int, raw []byte) (e entry) {
 	codec.ResetGap(text)
+	e.Line, e.Text = line, bytes.Clone(raw)
 	if len(raw) > codec.MaxRecord {
-		err := fmt.Errorf("expected at most %d bytes of JSON for one user, found %d", codec.MaxRecord, len(raw))
-		return Record{Line: line, Text: bytes.Clone(raw), Malformed: err}
+		e.Malformed = fmt.Errorf("expected at most %d bytes of JSON for one user, found %d", codec.MaxRecord, len(raw))
+		return e
 	}
 
-	decoded, err := codec.Decode(text.Charset, raw)
+	decoded, err := codec.Decode(text.Charset, e.Text)
 	if err != nil {
-		return Record{Line: line, Text: bytes.Clone(raw), Malformed: err}
+		e.Malformed = err
+		return e
 	}
 	if len(decoded) != len(raw) {
-		note(r, noteWindows1252, line, decoded)
+		note(r, noteWindows1252, line, accented.Find(decoded))
 	}
 
-	user, err := fields.ConvertObject(scratch, decoded, r.rules)
+	all, err := members.Read(&o.decoder, decoded)
 	if faults := api.AttributeFaults(err, "/attributes"); faults != nil {
-		return Record{Line: line, Text: bytes.Clone(raw), Invalid: errors.New(faults[0].Field + ": " + faults[0].Detail)}
+		e.Invalid = errors.New(faults[0].Field + ": " + faults[0].Detail)
+	} else if err != nil {
+		e.Malformed = fmt.Errorf("expected a JSON object: %w", err)
 	}
-	if err != nil {
-		return Record{Line: line, Text: bytes.Clone(raw), Malformed: fmt.Errorf("expected a JSON object: %w", err)}
+	if all == nil {
+		return e
 	}
 
-	if len(user.Ignored) > 0 {
-		note(r, "line %d: ignoring the fields %.40q, and any other unknown ones; to keep them, use --attributes; to "+
-			"import one as a field, use --map FIELD=NAME", line, user.Ignored[:min(len(user.Ignored), maxNamesShown)])
+	all, isAccount := systems.Lift(o.system, all)
+	if !isAccount {
+		note(r, "line %d: skipped a record that is not an account, and any later ones", line)
+		return entry{isSkipped: true}
 	}
-	if name := user.Padded[fields.Name]; name != "" {
+
+	layout := layoutOf(r, o, all)
+	e.Text, e.Invalid = decoded, layout.Err
+	if e.Invalid != nil {
+		return e
+	}
+
+	e.all, e.layout = all, layout
+	e.user, e.Original = fields.Convert(all, layout, r.rules, false), decoded
+	if name := e.user.Text[fields.Name]; strings.Trim(name, " ") != name {
 		note(r, noteSpacesKept, line, name)
 	}
-	if email := user.Padded[fields.Email]; email != "" {
+	if email := e.user.Text[fields.Email]; strings.Trim(email, " ") != email {
 		note(r, noteEmailSpaces, line, email)
 	}
-	if user.NeedsID {
-		note(r, noteDerivedID, line)
-		user.ID = deriveID(line, decoded)
-		user.Values[fields.ID] = fields.Quote(user.ID)
+	if hadDerivedID(&e.user) {
+		e.FormerID = hashID(line, decoded)
 	}
 
-	return recordOf(line, user, decoded)
+	return e
+}
+
+// layoutOf matches each list of names only once.
+func layoutOf(r reading, o *objects, all []members.Member) *fields.Layout {
+	key := make([]byte, 0, 512)
+	for _, member := range all {
+		key = append(append(key, member.Name...), 0xff) // no UTF-8 has that byte
+	}
+
+	layout := o.layouts[string(key)]
+	if layout == nil {
+		if len(o.layouts) == maxLayouts {
+			clear(o.layouts)
+		}
+		layout = fields.Match(members.Names(all), r.rules)
+		o.layouts[string(key)] = layout
+	}
+
+	return layout
 }

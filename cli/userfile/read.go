@@ -6,18 +6,16 @@ package userfile
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
+	"strings"
 
-	"github.com/go-json-experiment/json/jsontext"
-	"github.com/google/uuid"
-
+	"tandem/cli/moment"
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"
-	"tandem/gateway/api"
+	"tandem/cli/userfile/systems"
 )
 
 // The formats, as --format names them.
@@ -37,35 +35,25 @@ var errEmptyLines = fmt.Errorf("the file has more than %d consecutive empty line
 
 // Options control how a file is read. An empty Format, Encoding, Decimal or Sheet is detected from the file.
 type Options struct {
-	Format   string
-	Encoding string
-	Decimal  string   // fields.Point or fields.Comma
-	Sheet    string   // name of the sheet to read, if the file is a workbook
-	Map      []string // the values of --map, each FIELD=COLUMN
-	TempDir  string   // a directory that Open may create, and that the caller removes
-	Note     func(string)
+	Format    string
+	Encoding  string
+	Decimal   string   // fields.Point or fields.Comma
+	Sheet     string   // name of the sheet to read, if the file is a workbook
+	Map       []string // the values of --map, each FIELD=COLUMN
+	Array     string   // the path of the users' array, if the file is a JSON object
+	Columns   []string // the titles of a table that has no header
+	Omit      []string
+	From      string // the system that wrote the file; implies Attributes and KeepCreated
+	TimeZone  string
+	DateOrder string
+	TempDir   string // a directory that Open may create, and that the caller removes
+	Note      func(string)
 
 	Group       *int64 // if not nil, the group of the users that have none
 	Attributes  bool   // columns and members that are not fields of a user become attributes
 	KeepCreated bool   // read the users' creation times
 	Replaces    bool   // the users will replace stored ones, so note if the file cannot have attributes
-}
-
-// Record is one user of a file.
-type Record struct {
-	// Line is the line on which the record begins. If records share a line, the later ones get higher numbers, so that
-	// Line always increases.
-	Line int
-	Text jsontext.Value // the user for the API, or the raw input if Malformed is set
-	ID   string         // the user's id; empty if the record has no usable id
-
-	Created    string // with Options.KeepCreated, the creation time as in api.Meta
-	LacksGroup bool   // the group is missing, empty or null, so the user will be rejected
-
-	Original jsontext.Value // the object in the file, if Text leaves out some of its fields
-
-	Malformed error // the input is not a user at all
-	Invalid   error // a field is ambiguous or cannot be converted; all other validation is left to the gateway
+	Merges      bool   // the users will be merged into stored ones, and so may lack fields
 }
 
 // Reader returns the next record, or io.EOF at the end. Any error is final.
@@ -75,7 +63,8 @@ type Reader func() (Record, error)
 type reading struct {
 	Options
 	rules fields.Rules
-	noted map[string]bool // the notes that have been given, by their format strings
+	noted map[topic]bool
+	seen  map[uint64]int32 // for deriveID
 }
 
 var (
@@ -85,81 +74,68 @@ var (
 
 // Open detects the format of a file and returns a reader of its users. For an empty file it may return io.EOF.
 func Open(in io.Reader, options Options) (Reader, error) {
-	mapping, err := fields.ParseMapping(options.Map)
+	r, err := newReading(options)
 	if err != nil {
 		return nil, err
 	}
-	if mapping[fields.Created] != fields.CreatedTitle && !options.KeepCreated {
-		return nil, errors.New("--map created=COLUMN needs --keep-created")
-	}
-	rules := fields.Rules{Mapping: mapping, Decimal: options.Decimal, Group: options.Group,
-		KeepOthers: options.Attributes, KeepCreated: options.KeepCreated}
-	r := reading{options, rules, map[string]bool{}}
-
 	text, err := codec.OpenText(in, options.Encoding)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case text.IsZip:
-		return openWorkbook(r, text.Reader)
-	case options.Format == XLSX:
-		return nil, fmt.Errorf("--format %s: the file is not a workbook", XLSX)
-	case len(bytes.TrimSpace(text.Sample)) == 0 && options.Format != JSON:
-		return readLines(r, text), nil
 	}
 
-	isJSON := options.Format == NDJSON || options.Format == JSON
-	if !isJSON && (options.Format != "" || !startsAsJSON.Match(text.Sample)) {
-		next, err := openDelimited(r, text)
-		if err == nil || options.Format != "" || !hasJSONLine.Match(text.Sample) {
-			return next, err
+	var next entryReader
+	switch {
+	case text.IsZip:
+		next, err = openWorkbook(r, text.Reader)
+	case r.Format == XLSX:
+		err = fmt.Errorf("--format %s: the file is not a workbook", XLSX)
+	case len(bytes.TrimSpace(text.Sample)) == 0:
+	case r.Format == CSV, r.Format == TSV, r.Format == "" && !startsAsJSON.Match(text.Sample):
+		next, err = openDelimited(r, text)
+		if r.Format == "" && hasJSONLine.Match(text.Sample) {
+			err = nil
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	if next == nil {
+		if s := inspectJSON(r, text); r.Format == JSON || r.Format == "" && s.isDocument {
+			next = readDocument(r, text, s)
+		} else {
+			next = readLines(r, text)
 		}
 	}
 
-	isDocument, list := inspectJSON(text.Sample, mapping)
-	if options.Format == JSON || options.Format == "" && isDocument {
-		return readDocument(r, text, list), nil
-	}
-	return readLines(r, text), nil
+	return readRecords(r, next), nil
 }
 
-// recordOf returns the record of a user. input is the JSON that the user was converted from, if any.
-func recordOf(line int, user fields.Object, input []byte) Record {
-	record := Record{Line: line, Text: fields.EncodeObject(user, input), ID: user.ID, Created: user.Created,
-		LacksGroup: user.LacksGroup, Invalid: user.Invalid}
-	if user.IsPartial {
-		record.Original = bytes.Clone(input)
+// newReading checks the options, and adds what they imply.
+func newReading(o Options) (reading, error) {
+	if o.From != "" {
+		o.Attributes, o.KeepCreated = true, true
+	}
+	if titles := systems.Choose(o.From, nil).Columns; titles != "" && len(o.Columns) == 0 {
+		o.Columns = strings.Split(titles, ",")
 	}
 
-	return record
-}
-
-// note passes a message for the user to r.Note, unless a message with the same format string was passed before.
-func note(r reading, format string, args ...any) {
-	if !r.noted[format] {
-		r.noted[format] = true
-		r.Note(fmt.Sprintf(format, args...))
+	mapping, err := fields.ParseMapping(o.Map)
+	if err != nil {
+		return reading{}, err
 	}
-}
+	rules := fields.Rules{Mapping: mapping, From: o.From, Omit: o.Omit, Decimal: o.Decimal, DateOrder: o.DateOrder,
+		Group: o.Group, KeepOthers: o.Attributes, KeepCreated: o.KeepCreated, Merges: o.Merges, Replaces: o.Replaces}
+	if fields.IsMapped(rules, fields.Created) && !o.KeepCreated {
+		return reading{}, errors.New("--map created=COLUMN needs --keep-created")
+	}
 
-// Notes for the user that the readers of several file formats share.
-const (
-	noteEmpty       = "the file has no users"
-	noteSpacesKept  = "line %d: kept the spaces around %.60q, and around any later values like it"
-	noteEmailSpaces = "line %d: kept the spaces around the email %.60q, and around any later ones; a lookup by email " +
-		"finds such users only with the same spaces"
-	noteDerivedID = "line %d has no id: missing ids are derived from the line number and text, so importing an " +
-		"edited file can duplicate users; --map id=COLUMN names a column of ids"
-	noteWindows1252 = "line %d is not UTF-8, so the file is read as Windows-1252: %.80q; " +
-		"if that looks wrong, use --encoding"
-)
+	if o.TimeZone != "" {
+		rules.Zone, err = moment.ParseZone(o.TimeZone)
+	}
+	if err != nil {
+		return reading{}, fmt.Errorf("--time-zone %w", err)
+	}
 
-// deriveID returns a deterministic id for a user that has none, so that retries and repeated imports create the user
-// only once. For a given file, callers must pass the same line and text as earlier releases did, or an import after an
-// upgrade would duplicate users.
-func deriveID(line int, text []byte) string {
-	// A gateway derives ids from Idempotency-Keys in the same namespace. Such a key cannot contain a space, so the
-	// space here prevents collisions.
-	seed := fmt.Appendf(nil, "%d %s", line, text)
-	return uuid.NewHash(sha256.New(), api.IDNamespace, seed, 8).String()
+	return reading{o, rules, map[topic]bool{}, map[uint64]int32{}}, nil
 }

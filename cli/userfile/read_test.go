@@ -40,9 +40,10 @@ func sameUsers(a, b []api.User) bool {
 
 // result is everything that reading a file yields.
 type result struct {
-	users []api.User
-	lines []int
-	said  string // notes, rejections and the final error, one to a line
+	users    []api.User
+	lines    []int
+	formerID string // of the last user
+	said     string // notes, rejections and the final error, one to a line
 }
 
 func readAll(t testing.TB, in io.Reader, options Options) (got result) {
@@ -63,6 +64,7 @@ func readAll(t testing.TB, in io.Reader, options Options) (got result) {
 			continue
 		}
 		got.users = append(got.users, user)
+		got.formerID = record.FormerID
 		got.lines = append(got.lines, record.Line)
 	}
 	if err != io.EOF {
@@ -186,7 +188,7 @@ func TestNothingIsMisreadSilently(t *testing.T) {
 		"rounded":                {titles + "a,n,e,1.23457E+11\nb,n,e,9007199254740992.0", 0, "rounded"},
 		"totals":                 {"Name,Email,Group\nn,e,1\nn,e,2\nTotal,,3\n", 2, "rejected 4: this is a row of totals"},
 		"totals in an export":    {titles + good + "Total,,,1\n", 2, "row of totals"},
-		"no ids":                 {"name,email,group\nn,e,1\n", 1, "line number"},
+		"no ids":                 {"name,email,group\nn,e,1\n", 1, "has no id"},
 		"two candidates":         {"name,E-Mail,Email,group\nn,a,b,1\n", 0, "--map email="},
 		"unknown titles":         {"id;Nom;email;group\n", 0, `lacks ["name"]`},
 		"untitled column":        {"id,name,email,group,\na,n,e,1,x\n", 1, "without a title"},
@@ -257,13 +259,13 @@ func TestLineNumbers(t *testing.T) {
 }
 
 // The expected ids are those that an earlier release (commit ad09b6c) derives for the same lines.
-func TestDerivedIDsStayTheSame(t *testing.T) {
+func TestFormerIDsStayTheSame(t *testing.T) {
 	for text, want := range map[string]string{
 		"\uFEFFgroup,name,email\r\n\r\n+07,\" é\r\n\"\"\", e \r\n":    "9f6edfdc-827e-88a1-bc5f-da958ac9cc2b",
 		"\n" + ` { "name":"\u00e9", "group":7,"email":"e" }` + "\r\n": "78ad51e7-5893-842d-88b8-022f056c5adf",
 		"group,id,name,email\n\n7,,\" é\r\n\"\"\", e \n":              "9f6edfdc-827e-88a1-bc5f-da958ac9cc2b",
 	} {
-		if got := readText(t, text, Options{}); len(got.users) != 1 || got.users[0].ID != want {
+		if got := readText(t, text, Options{}); len(got.users) != 1 || got.formerID != want {
 			t.Errorf("%q: %+v", text, got)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 // openWorkbook returns a reader of the sheet that --sheet names, or else of the only visible sheet whose header has the
 // columns of a user.
-func openWorkbook(r reading, in io.Reader) (Reader, error) {
+func openWorkbook(r reading, in io.Reader) (entryReader, error) {
 	book, err := codec.OpenWorkbook(in, r.TempDir)
 	if err != nil {
 		return nil, err
@@ -31,6 +31,10 @@ func openWorkbook(r reading, in io.Reader) (Reader, error) {
 		candidates, err := firstRows(book, sheet)
 		if err != nil {
 			return nil, fmt.Errorf("%w; the workbook has the sheets %.40q", err, book.Sheets)
+		}
+
+		if len(r.Columns) > 0 {
+			candidates = []candidate{{titles: r.Columns}}
 		}
 
 		found, i, err := findHeader(candidates, r.rules)
@@ -55,7 +59,7 @@ func openWorkbook(r reading, in io.Reader) (Reader, error) {
 	noteHeader(r, h)
 
 	rows, err := codec.SheetRows(book, chosen)
-	return readSheet(r, h, rows), err
+	return readSheet(r, book, h, rows), err
 }
 
 // firstRows returns the rows of a sheet that may be its header.
@@ -80,20 +84,20 @@ func firstRows(book codec.Workbook, sheet string) ([]candidate, error) {
 	return candidates, nil
 }
 
-// readSheet reads the rows below the header. It takes the group as stored, without its number format, and all other
-// cells as a spreadsheet displays them.
-func readSheet(r reading, h header, next func() (codec.SheetRow, error)) Reader {
+// readSheet reads the rows below the header. It takes the group and the time as stored, without their formats, and
+// all other cells as a spreadsheet displays them.
+func readSheet(r reading, book codec.Workbook, h header, next func() (codec.SheetRow, error)) entryReader {
 	t := table{header: h}
 	isEmpty := true
 
-	return func() (Record, error) {
+	return func() (entry, error) {
 		for {
 			row, err := next()
 			if err == io.EOF && isEmpty {
 				note(r, noteEmpty)
 			}
 			if err != nil {
-				return Record{}, err
+				return entry{}, err
 			}
 
 			cells := slices.Repeat([]codec.Cell{{Quoted: true}}, max(len(row.Shown), t.named))
@@ -104,10 +108,10 @@ func readSheet(r reading, h header, next func() (codec.SheetRow, error)) Reader 
 				continue
 			}
 
-			if !isUser(r, t, cells) {
-				later, i, err := findHeader([]candidate{{row.Number, row.Shown}}, r.rules)
-				if i >= 0 && err != nil {
-					return Record{}, fmt.Errorf("line %d: %w", row.Number, err)
+			if !isUser(t, cells) {
+				later, i, err := findLaterHeader(t.header, []candidate{{row.Number, row.Shown}}, r.rules)
+				if err != nil {
+					return entry{}, fmt.Errorf("line %d: %w", row.Number, err)
 				}
 				if i >= 0 {
 					noteLaterHeader(r, t.header, later, row.Number)
@@ -117,7 +121,7 @@ func readSheet(r reading, h header, next func() (codec.SheetRow, error)) Reader 
 			}
 			isEmpty = false
 
-			if column := t.columns[fields.Group]; column >= 0 && column < len(row.Values) {
+			if column := t.Columns[fields.Group]; column >= 0 && column < len(row.Values) {
 				t.decimal = r.Decimal
 				// If the displayed text differs from the stored value, the cell is numeric. A stored number always uses
 				// a point as its decimal mark, whatever --decimal says.
@@ -127,8 +131,11 @@ func readSheet(r reading, h header, next func() (codec.SheetRow, error)) Reader 
 				cells[column].Text = row.Values[column]
 			}
 
-			text := readCells(r, t.header, row.Number, cells)
-			return rowRecord(r, &t, row.Number, cells, text), nil
+			if column := t.Columns[fields.Created]; column >= 0 && column < min(len(row.Values), len(row.Shown)) {
+				cells[column].Text = codec.TimeText(book, row, column)
+			}
+
+			return rowEntry(r, &t, row.Number, cells, readCells(r, &t, row.Number, cells)), nil
 		}
 	}
 }

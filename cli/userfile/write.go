@@ -10,7 +10,6 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -20,6 +19,7 @@ import (
 
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/merge"
 	"tandem/gateway/api"
 )
 
@@ -41,7 +41,7 @@ type Form struct {
 	Raw    bool // write CSV and TSV without the apostrophes that keep spreadsheets from running formulas
 
 	// The optional columns of a table. JSON and NDJSON have the users as they come.
-	Attributes, Meta bool
+	Attributes, Meta, Editable bool
 }
 
 // FormOf returns the Form that a file name's extensions indicate. A format that is not empty overrides the extension.
@@ -143,6 +143,9 @@ func exportTitles(form Form) []string {
 	if form.Meta {
 		titles = append(titles, fields.CreatedTitle, fields.UpdatedTitle)
 	}
+	if form.Editable {
+		titles = append(titles, fields.BaseTitle)
+	}
 
 	return titles
 }
@@ -159,7 +162,7 @@ func toRows(form Form, users []jsontext.Value, isFirst bool) (rows [][]string, l
 			return nil, 0, err
 		}
 
-		row := []string{user.ID, user.Name, user.Email, strconv.FormatInt(user.Group, 10)}
+		row := merge.Cells(user)[:fields.Attributes]
 		if form.Attributes {
 			row = append(row, string(user.Attributes)) // it starts with a brace, so it is never a formula
 		} else if user.Attributes != nil {
@@ -167,6 +170,9 @@ func toRows(form Form, users []jsontext.Value, isFirst bool) (rows [][]string, l
 		}
 		if form.Meta {
 			row = append(row, user.Meta.Created, user.Meta.Updated)
+		}
+		if form.Editable {
+			row = append(row, merge.BaseOf(user))
 		}
 		rows = append(rows, row)
 	}
@@ -192,7 +198,7 @@ func encodeDelimited(form Form, rows [][]string) ([]byte, error) {
 	for _, row := range rows {
 		if slices.ContainsFunc(row[:fields.Group], needsGuard) {
 			for field, value := range row {
-				if field == fields.Group || needsGuard(value) || strings.HasPrefix(value, guard) {
+				if field == fields.Group || isEscaped(value) {
 					row[field] = guard + value
 				}
 			}
@@ -202,6 +208,9 @@ func encodeDelimited(form Form, rows [][]string) ([]byte, error) {
 
 	return page, nil
 }
+
+// isEscaped reports whether a value gets a guard in a marked row.
+func isEscaped(value string) bool { return needsGuard(value) || strings.HasPrefix(value, guard) }
 
 // needsGuard reports whether a spreadsheet might run a value as a formula: the value starts with a sign such as =, or
 // with a space or control character that the spreadsheet may skip.

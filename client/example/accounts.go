@@ -18,6 +18,14 @@ type profile struct {
 	Theme string `json:"theme,omitempty"`
 }
 
+// account is all of a new user's attributes.
+type account struct {
+	profile
+	Password string `json:"password"` // a hash
+}
+
+var errPublicHashes = errors.New("this cluster shows password hashes to every reader; run `tandem private add password`")
+
 const missingConstraint = `this cluster accepts duplicate emails. Make them unique, then run the example again:
   bin/tandem index create email --unique --gateway %s
 or, with docker compose:
@@ -33,7 +41,7 @@ func requireUniqueEmails(ctx context.Context, c *client.Client, gateway string) 
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(fields, "email") {
+	if !slices.Contains(fields, "email") && !slices.Contains(fields, "email+ignore-case") {
 		return fmt.Errorf(missingConstraint, gateway)
 	}
 
@@ -42,14 +50,19 @@ func requireUniqueEmails(ctx context.Context, c *client.Client, gateway string) 
 
 // signUp creates an account, or fails with client.ErrNotUnique. It does not look for the email first: two concurrent
 // sign-ups could both find it free, so only the cluster can decide.
-func signUp(ctx context.Context, c *client.Client, name, email string, p profile) error {
-	attributes, err := json.Marshal(p)
+func signUp(ctx context.Context, c *client.Client, name, email, password string, p profile) error {
+	attributes, err := json.Marshal(account{p, hashPassword(password)})
 	if err != nil {
 		return err
 	}
 
 	// The cluster ignores an email's case, but not the spaces around it.
-	_, err = c.Create(ctx, client.User{Name: name, Email: strings.TrimSpace(email), Attributes: attributes})
+	user, err := c.Create(ctx, client.User{Name: name, Email: strings.TrimSpace(email), Attributes: attributes})
+
+	var shown account
+	if err == nil && json.Unmarshal(user.Attributes, &shown) == nil && shown.Password != "" {
+		return errors.Join(errPublicHashes, c.Delete(ctx, user.ID))
+	}
 
 	return err
 }

@@ -41,7 +41,9 @@ func begin(k *call) *attempt {
 	// Probes do not find a single dead connection, or a hung gateway behind a proxy. So leave time for a second try.
 	limit, quiet := c.timeout, quietStream
 	isFirst := k.rounds == 0 && len(k.tried) == 0
-	if deadline, ok := c.ctx.Deadline(); ok && isFirst && isRepeatable(&k.request) && !k.once {
+	if k.mayScan && limit > 0 {
+		limit += ScanTimeout(c.ctx)
+	} else if deadline, ok := c.ctx.Deadline(); ok && isFirst && isRepeatable(&k.request) && !k.once {
 		limit = min(limit, max(deadline.Sub(a.began)/2, minPatience))
 	}
 	if limit > 0 {

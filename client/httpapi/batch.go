@@ -18,6 +18,15 @@ import (
 
 const batchPath = usersPath + "/batch"
 
+// batchURL returns the path and query of a batch.
+func batchURL(c Client) string {
+	if c.private {
+		return batchPath + "?include=private"
+	}
+
+	return batchPath
+}
+
 // LineResult is the response to one line of a batch.
 type LineResult struct {
 	Status  int
@@ -41,7 +50,7 @@ func PostBatch(c Client, body io.Reader, n int) ([]LineResult, error) {
 	if err != nil {
 		return nil, failure{error: err, unsent: true}
 	}
-	got, err := send(c, request{method: http.MethodPost, path: batchPath, lines: lines, once: true})
+	got, err := send(c, request{method: http.MethodPost, path: batchURL(c), lines: lines, once: true})
 
 	return decodeResults(got, err, n)
 }

@@ -36,6 +36,7 @@ type Client struct {
 	gateway            // that of the current attempt
 	gateways []gateway // in order of preference
 	meta     bool      // users come with their meta
+	private  bool      // see WithPrivate
 	patient  bool      // retry even if no gateway accepts a connection, which otherwise suggests a wrong URL
 	ctx      context.Context
 

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/shard"
 )
 
 const constraintsPath = "/admin/unique/"
@@ -20,9 +20,15 @@ const constraintPoll = 100 * time.Millisecond
 var ErrNoProgress = errors.New("makes no progress")
 
 // CreateConstraint makes a field unique, or repeats the check of a constraint that is not verified. Indexes lists the
-// constraints.
+// constraints. Options follow the field, as in "email+ignore-case+per-group".
 func CreateConstraint(c Client, field string) (api.IndexChange, error) {
 	return decodeChange(send(c, request{method: http.MethodPut, path: constraintsPath + url.PathEscape(field)}))
+}
+
+// ForceConstraint is like CreateConstraint, but may remove all options that the field has.
+func ForceConstraint(c Client, field string) (api.IndexChange, error) {
+	path := constraintsPath + url.PathEscape(field) + "?force=true"
+	return decodeChange(send(c, request{method: http.MethodPut, path: path}))
 }
 
 // ProjectConstraint is a dry run of CreateConstraint. A gateway of an earlier release rejects it.
@@ -49,8 +55,15 @@ func AwaitConstraint(c Client, field string, revision uint64, patience time.Dura
 		all, err := decodeIndexes(send(c, request{method: http.MethodGet, path: indexesPath}))
 		if err == nil && all.UniqueRevision >= revision {
 			next := api.ConstraintStatus{Field: field, State: api.ConstraintOff}
-			if i := slices.IndexFunc(all.Unique, func(s api.ConstraintStatus) bool { return s.Field == field }); i >= 0 {
-				next = all.Unique[i]
+			for _, s := range all.Unique {
+				// A constraint with other options refuses writes until its drop has ended.
+				if s.State == api.ConstraintDropping && shard.FieldOf(s.Field) == shard.FieldOf(field) {
+					next = s
+					break
+				}
+				if s.Field == field {
+					next = s
+				}
 			}
 			if next.Done != status.Done || next.State != status.State {
 				changed = time.Now()

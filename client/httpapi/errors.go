@@ -108,6 +108,8 @@ type Problem struct {
 	Errors []api.FieldError
 	Code   string // tells the causes of one status apart
 	Field  string // the field that Code refers to
+
+	Position int // the character, from 1, at which the parameter filter is invalid
 }
 
 // problemText returns a problem's detail and its invalid fields.
@@ -128,6 +130,7 @@ type failure struct {
 	unsent      bool // the request failed before any gateway was involved
 	unconnected bool // dialing or the TLS handshake failed
 	byGateway   bool // the response has the form of a gateway's, and so is probably not from a proxy
+	noRoute     bool // a 404 about the URL
 	retryAfter  time.Duration
 	problem     Problem
 	stamp       string // from the response
@@ -157,6 +160,12 @@ func (f failure) Is(class error) bool {
 func StatusOf(err error) int {
 	failed, _ := errors.AsType[failure](err)
 	return failed.status
+}
+
+// lacksRoute reports whether the server does not know a request's path, as with a gateway of an earlier release.
+func lacksRoute(err error) bool {
+	failed, _ := errors.AsType[failure](err)
+	return failed.noRoute
 }
 
 // ProblemOf returns the problem with which a request was rejected, if there is one.
@@ -274,6 +283,7 @@ func refusal(response *http.Response) failure {
 		target := *response.Request.URL
 		target.RawQuery = ""
 		f = failure{permanent: true, error: flagErrorf("no gateway at %s (--gateway): %s", target.Redacted(), text)}
+		f.noRoute = true
 	}
 
 	return f

@@ -28,6 +28,10 @@ var ErrTruncated = errors.New("the feed was cut off")
 // ErrStalled means that a feed sent nothing for too long.
 var ErrStalled = errors.New("the feed stalled")
 
+// errReopen means that a batch must be read again on a new connection, so that the same attributes are private in all
+// its lines.
+var errReopen = errors.New("the private attributes have changed")
+
 // Line is a line of the feed.
 type Line struct {
 	api.FeedLine
@@ -43,6 +47,8 @@ type Batch struct {
 	Shards      int    // the cluster's number of shards
 	Incarnation string // the cluster's permanent id
 	First       bool   // the batch is the first of its connection
+
+	Private []string // the keys of the private attributes, which the users lack unless the client is WithPrivate
 
 	// Broken is why a connection broke or could not be made. Follow will try again. If Broken is set, no other field is
 	// but Notice.
@@ -84,6 +90,10 @@ type connection struct {
 	shards      int
 	incarnation string
 	close       func()
+
+	begun    bool     // a line has been read
+	private  []string // see Batch.Private
+	included bool     // the users have those attributes
 }
 
 // connect requests the feed. The client's timeout does not apply, and only the time spent waiting for the gateway
@@ -97,6 +107,9 @@ func connect(ctx context.Context, c Client, q FeedQuery) (connection, error) {
 	}
 	if q.Follow {
 		query.Set("follow", "true")
+	}
+	if c.private {
+		query.Set("include", "private")
 	}
 
 	ctx, err := withToken(ctx, c.gateway)
@@ -141,7 +154,7 @@ func connect(ctx context.Context, c Client, q FeedQuery) (connection, error) {
 }
 
 // readBatch reads up to the next checkpoint. It reserves room for the expected number of lines.
-func readBatch(conn connection, expected int) (Batch, error) {
+func readBatch(conn *connection, expected int) (Batch, error) {
 	batch := Batch{Lines: make([]Line, 0, expected), Shards: conn.shards, Incarnation: conn.incarnation}
 
 	for size := 0; size < maxPageBytes; {
@@ -154,16 +167,24 @@ func readBatch(conn connection, expected int) (Batch, error) {
 		}
 
 		line, err := api.DecodeFeedLine(raw)
+		isFirst := !conn.begun
+		conn.begun = true
+
 		switch {
 		case err != nil:
 			return Batch{}, err
+		case line.Op == api.OpPrivate && isFirst:
+			conn.private, conn.included = line.Keys, line.Included
+			continue
+		case line.Op == api.OpPrivate:
+			return Batch{}, errReopen
 		case line.Op == api.OpError:
 			return Batch{}, failure{error: errors.New(line.Problem.Detail), status: line.Problem.Status, byGateway: true,
 				problem: Problem{Detail: line.Problem.Detail, Code: line.Problem.Code}}
 		case line.Shard < 0 || line.Shard >= conn.shards, line.Op == api.OpCheckpoint && line.Token == "":
 			return Batch{}, fmt.Errorf("malformed line in the feed: %.80q", raw)
 		case line.Op == api.OpCheckpoint:
-			batch.Checkpoint = Line{line, bytes.Clone(raw)}
+			batch.Checkpoint, batch.Private = Line{line, bytes.Clone(raw)}, conn.private
 			return batch, nil
 		}
 

@@ -59,7 +59,11 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 		var conn connection
 		defer func() { hangUp(&conn) }()
 
+		// Ask for private attributes only once there are some. Until then, any token and any gateway's release will do.
 		c := join(gateways)
+		wantsPrivate := c.private
+		c.private = false
+
 		var tried []*health   // since the last pause
 		var movedAt time.Time // when the connection was made, or last had news from a node
 
@@ -72,7 +76,16 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 				conn, err = connect(ctx, c, f.query)
 			}
 			if err == nil {
-				batch, err = readBatch(conn, expected)
+				batch, err = readBatch(&conn, expected)
+			}
+
+			switch lacksPrivate := wantsPrivate && len(batch.Private) > 0 && !conn.included; {
+			case lacksPrivate && c.private:
+				err = failure{permanent: true, error: errors.New("include=private does not reach the gateway")}
+			case lacksPrivate, errors.Is(err, errReopen):
+				c.private = c.private || lacksPrivate
+				hangUp(&conn)
+				continue
 			}
 
 			if isFirst || !isHeartbeat(batch, f.query.Since) {

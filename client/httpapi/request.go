@@ -37,6 +37,7 @@ type request struct {
 
 	changesNothing bool   // the request is a dry run
 	noLookup       bool   // sets api.NoLookupHeader
+	mayScan        bool   // the response may have to wait for a scan of all users
 	once           bool   // send tries each gateway at most once
 	endless        bool   // the response is a stream without a time limit
 	key            string // value of the Idempotency-Key header, which newCall chooses

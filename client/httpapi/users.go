@@ -1,12 +1,14 @@
 package httpapi
 
 import (
+	"context"
 	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -40,13 +42,27 @@ func usersURL(c Client, suffix string, query url.Values) string {
 	if c.meta {
 		all.Set("include", "meta")
 	}
+	if c.private {
+		all.Set("include", strings.TrimPrefix(all.Get("include")+",private", ","))
+	}
 
 	return strings.TrimSuffix(usersPath+suffix+"?"+api.EncodeQuery(all), "?")
 }
 
+// ScanTimeout returns how long a client waits for a scan of all users: as long as a gateway does by default, or until
+// the deadline of ctx if that is later.
+func ScanTimeout(ctx context.Context) time.Duration {
+	deadline, _ := ctx.Deadline()
+
+	return max(api.ScanTimeout, time.Until(deadline))
+}
+
+func isGeneral(query url.Values) bool { return query.Has("filter") || query.Has("order_by") }
+
 // ListUsers returns one page of users. It does not retry, so that the caller can ask for a smaller page.
 func ListUsers(c Client, query url.Values) (page Page, err error) {
-	got, err := send(c, request{method: http.MethodGet, path: usersURL(c, "", query), once: true})
+	got, err := send(c, request{method: http.MethodGet, path: usersURL(c, "", query), mayScan: isGeneral(query),
+		once: true})
 	if err != nil {
 		return page, err
 	}
@@ -60,7 +76,7 @@ func ListUsers(c Client, query url.Values) (page Page, err error) {
 // ReadUsers returns the users that a query selects, and the cursor of the next page if there is one. Unlike ListUsers,
 // it decodes the users and retries after temporary failures.
 func ReadUsers(c Client, query url.Values) (users []api.User, next string, err error) {
-	got, err := send(c, request{method: http.MethodGet, path: usersURL(c, "", query)})
+	got, err := send(c, request{method: http.MethodGet, path: usersURL(c, "", query), mayScan: isGeneral(query)})
 	if err == nil {
 		next, err = decodePage(got, &users)
 	}
@@ -143,7 +159,7 @@ func DeleteUser(c Client, id, ifMatch string) error {
 // CountUsers returns the number of users that a filter selects. A nil filter selects all.
 func CountUsers(c Client, filter url.Values) (uint64, error) {
 	path := strings.TrimSuffix(usersPath+"/count?"+api.EncodeQuery(filter), "?")
-	answer, err := send(c, request{method: http.MethodGet, path: path})
+	answer, err := send(c, request{method: http.MethodGet, path: path, mayScan: api.SearchParametersIn(filter) != nil})
 	if err != nil {
 		return 0, err
 	}

@@ -20,7 +20,7 @@ type Write struct {
 // WriteAll sends writes of different users as a batch, and retries each like a request of its own. With a gateway of an
 // earlier release, which takes no key for a batch, it retries only those that were certainly not applied.
 func WriteAll(c Client, writes []Write) {
-	k, err := newCall(c, request{method: http.MethodPost, path: batchPath, lines: []byte{}})
+	k, err := newCall(c, request{method: http.MethodPost, path: batchURL(c), lines: []byte{}})
 	pending := make([]*Write, len(writes))
 	for i := range writes {
 		writes[i].Err, pending[i] = err, &writes[i]

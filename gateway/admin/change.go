@@ -30,6 +30,7 @@ var actions = map[string]action{
 	api.ActionAdd:        {verb: "ADD", name: true, address: true},
 	api.ActionDrain:      {verb: "DRAIN", node: true},
 	api.ActionReplace:    {verb: "REPLACE", node: true, name: true, address: true},
+	api.ActionRebalance:  {verb: "REBALANCE"},
 	api.ActionCancel:     {verb: "CANCEL"},
 	api.ActionSetAddress: {verb: "ADDRESS", node: true, address: true},
 }
@@ -53,7 +54,7 @@ type Change struct {
 func ValidateChange(change api.NodeChange) (Change, []api.FieldError) {
 	wanted, known := actions[change.Action]
 	if !known {
-		detail := fmt.Sprintf("expected add, drain, replace, cancel or set-address, found %.80q", change.Action)
+		detail := fmt.Sprintf("expected add, drain, replace, rebalance, cancel or set-address, found %.80q", change.Action)
 		return Change{}, []api.FieldError{{Field: "action", Detail: detail}}
 	}
 
@@ -120,6 +121,12 @@ func SendChange(survey NodeSurvey, request Change, dryRun bool) textapi.ChangeRe
 		line = "CHANGE DRYRUN " + request.Arguments
 	}
 
+	// Only a cluster with zones is known to understand the argument.
+	zone := survey.newcomer.status.Zone
+	if request.Name != "" && survey.Latest.Zones != nil && namePattern.MatchString(zone) {
+		line += " " + zone
+	}
+
 	// A node with an outdated cluster state could reject a valid change, so try the nodes with the most recent state
 	// first.
 	reports := slices.Clone(survey.reports)
@@ -183,6 +190,9 @@ func ReviewChange(survey NodeSurvey, request Change, dryRun textapi.ChangeResult
 	plan = api.NodePlan{EndsDowngrade: dryRun.Upgrades, Space: []api.NodeSpace{}, Notes: []string{}}
 	if request.Action == api.ActionSetAddress && survey.newcomer.err != nil {
 		plan.Notes = append(plan.Notes, request.Node+" is not reachable at "+request.Address+" yet")
+	}
+	for _, line := range zoneAdvice(textapi.Placement{Zones: dryRun.After.Zones}) {
+		plan.Notes = append(plan.Notes, "afterwards, "+line)
 	}
 	if request.Action == api.ActionSetAddress || dryRun.After.Operation == nil {
 		return plan, ""

@@ -54,7 +54,8 @@ func followOperation(cluster Cluster, g operationGauges, published *atomic.Point
 		joining := shard.SlotAt(slots, shard.SlotWith(slots, shard.SlotJoining)).Name
 		leaving := shard.SlotAt(slots, shard.SlotWith(slots, shard.SlotLeaving)).Name
 		running := joining != "" || leaving != "" || isRebalancing(set)
-		observed := shard.Headway{Operation: fmt.Sprint(running, slots), Left: math.Inf(1), At: host.Clock()}
+		observed := shard.Headway{Operation: fmt.Sprint(running, slots, set.Topology.Ring), Left: math.Inf(1),
+			At: host.Clock()}
 		if observed.Operation != headway.Operation {
 			headway = observed
 			published.Store(nil)

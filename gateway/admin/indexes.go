@@ -100,8 +100,11 @@ func queryIndexes(cluster Cluster, slot shard.Slot, sample bool, adding string) 
 
 // IndexSilence returns the error message for a survey without reports, with each node's reason.
 func IndexSilence(survey IndexSurvey) string {
-	text := "no node reports the cluster's indexes"
-	for _, failure := range survey.Silent {
+	return withFailures("no node reports the cluster's indexes", survey.Silent)
+}
+
+func withFailures(text string, silent []api.NodeFailure) string {
+	for _, failure := range silent {
 		text += "; " + failure.Node + ": " + failure.Reason
 	}
 

@@ -73,7 +73,7 @@ func isStarting(n api.ClusterNode) bool {
 
 func describeNode(survey NodeSurvey, n textapi.Node) api.ClusterNode {
 	node := api.ClusterNode{Name: n.Name, Address: n.Address, Status: n.Status, Member: n.Member, Leads: n.Leads,
-		Backs: n.Backs, Target: n.Target, Reason: "this gateway has not learned of the node yet"}
+		Backs: n.Backs, Target: n.Target, Zone: n.Zone, Reason: "this gateway has not learned of the node yet"}
 
 	for _, r := range append(slices.Clone(survey.reports), survey.newcomer) {
 		switch {

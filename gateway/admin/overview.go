@@ -42,6 +42,8 @@ func buildOverview(monitor *Monitor) api.Overview {
 	for i := range reports {
 		o.Hints = append(o.Hints, droppedCopyHints(reports[i].Status)...)
 	}
+	placement := latestZones(reports)
+	o.Zones, o.Hints = placement.Zones, append(o.Hints, zoneAdvice(placement)...)
 	o.Differences = settingDifferences(set.Topology.Slots, reports)
 	o.Nodes = describeNodes(set, links, reports)
 	addClockSkews(&o, reports)

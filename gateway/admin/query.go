@@ -126,6 +126,8 @@ type nodeStatus struct {
 	Shards                     int
 	FreeBytes                  *uint64
 	Removed, Opening           bool
+	Zone                       string
+	Placement                  textapi.Placement
 
 	Time         time.Time // the node's wall clock
 	Started      bool

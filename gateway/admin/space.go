@@ -27,8 +27,8 @@ func ProjectSpace(survey IndexSurvey) api.IndexProjection {
 	}
 	for _, c := range survey.Unique.Constraints {
 		enabled[c.Field+shard.UniqueSuffix] = c.State != api.ConstraintDropping
-		if c.Field == shard.EmailField {
-			space.EmailLookup = c.State == api.ConstraintVerified
+		if strings.TrimSuffix(c.Field, shard.IgnoreCase) == shard.EmailField && c.State == api.ConstraintVerified {
+			space.EmailLookup = true
 		}
 	}
 

@@ -15,7 +15,7 @@ var extended = wire.Record{ID: "a", Name: "n", Email: "e", Group: 1, Epoch: 1, L
 	Attributes: `{"z":1.50,"big":12345678901234567890e-0,"a":{"text":"<é` + "\u2028" + `\"\u0000>","none":null}}`}
 
 func copyOf(user wire.Record) string {
-	return string(api.AppendFeedUser(nil, api.OpCopy, 0, &user, 0, suffixA))
+	return string(api.AppendFeedUser(nil, api.OpCopy, 0, &user, 0, api.Include{TagSuffix: suffixA}))
 }
 
 // awaitUser waits until the aggregator serves the same bytes as a shard, with and without meta.

@@ -36,6 +36,14 @@ func follow(ctx context.Context, l loop, gateway httpapi.Client, at fold.Positio
 				l.log.Log(ctx, levelOf(batch), "change feed: "+batch.Notice)
 			}
 
+			// Without news from a node, the gateway may not know the private attributes.
+			hasNews := len(batch.Lines) > 0 || batch.Checkpoint.CaughtUp || len(batch.Checkpoint.Current) > 0
+			if hasNews && at.Token != "" && api.JoinKeys(batch.Private) != at.Private {
+				l.log.Info("the private attributes have changed; copying all users again", "keys", batch.Private)
+				at.Token = ""
+				break
+			}
+
 			switch {
 			case err != nil && ctx.Err() != nil:
 				return nil
@@ -86,9 +94,10 @@ var eventKinds = map[string]fold.Kind{api.OpCopy: fold.Copy, api.OpCreate: fold.
 func deliveryOf(batch httpapi.Batch, from fold.Position) delivery {
 	d := delivery{caughtUp: batch.Checkpoint.CaughtUp}
 	d.batch.Position = fold.Position{Incarnation: batch.Incarnation, Shards: batch.Shards, Partition: from.Partition,
-		Token: batch.Checkpoint.Token, Copying: batch.Checkpoint.Copying}
+		Token: batch.Checkpoint.Token, Copying: batch.Checkpoint.Copying, Private: from.Private}
 
 	if from.Token == "" {
+		d.batch.Position.Private = api.JoinKeys(batch.Private)
 		d.batch.Events = append(d.batch.Events, fold.Event{Kind: fold.ResetAll})
 	}
 

@@ -20,6 +20,7 @@ type ClusterNodes struct {
 type ClusterNode struct {
 	Name      string  `json:"name"`
 	Address   string  `json:"address"`
+	Zone      string  `json:"zone,omitempty"`
 	Status    string  `json:"status"` // joining, active or leaving
 	Up        bool    `json:"up"`
 	Reason    string  `json:"reason,omitempty"` // why the node is not up
@@ -86,6 +87,7 @@ const (
 	ActionAdd        = "add"
 	ActionDrain      = "drain"
 	ActionReplace    = "replace"
+	ActionRebalance  = "rebalance"
 	ActionCancel     = "cancel"
 	ActionSetAddress = "set-address"
 )

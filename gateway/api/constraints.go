@@ -8,7 +8,7 @@ import (
 
 // ConstraintStatus describes one unique constraint.
 type ConstraintStatus struct {
-	Field     string `json:"field"`
+	Field     string `json:"field"` // followed by any options
 	State     string `json:"state"`
 	AfterLoss bool   `json:"afterLoss"` // the check began because writes were lost
 

@@ -8,6 +8,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"tandem/shard/attributes"
 	"tandem/wire"
 )
 
@@ -32,6 +33,10 @@ const (
 	OpReset      = "reset"      // the consumer must discard this shard's users; a new copy follows
 	OpCheckpoint = "checkpoint" // carries a token that resumes the feed after this line
 	OpError      = "error"      // the last line of a feed that cannot continue
+
+	// OpPrivate names the private attributes. It is the first line if there are any, and comes again when they change.
+	// A backup of an earlier release stops at this unknown kind, instead of storing users without their secrets.
+	OpPrivate = "private"
 )
 
 // MaxFeedLineBytes limits a line of the feed. It fits the largest user, even if every byte is escaped.
@@ -61,6 +66,9 @@ type FeedLine struct {
 	Copying     []int  `json:"copying"`     // the shards whose copy is not complete
 	Unavailable []int  `json:"unavailable"` // the shards that were skipped, because no replica responded
 	Current     []int  `json:"current"`     // without CaughtUp: the shards for which it holds nevertheless
+
+	Keys     []string `json:"keys"`     // of the private attributes
+	Included bool     `json:"included"` // the following users have them
 
 	Problem FeedProblem `json:"problem"`
 }
@@ -92,8 +100,8 @@ func DecodeFeedLine(text []byte) (FeedLine, error) {
 }
 
 // AppendFeedUser appends a copy, create, update or delete line. wall is the time of the write, in ms since 1970; a copy
-// line has no time.
-func AppendFeedUser(b []byte, op string, shard int, r *wire.Record, wall int64, tagSuffix string) []byte {
+// line has no time. The user always has its id.
+func AppendFeedUser(b []byte, op string, shard int, r *wire.Record, wall int64, include Include) []byte {
 	b = append(append(b, `{"op":"`...), op...)
 	b = strconv.AppendInt(append(b, `","shard":`...), int64(shard), 10)
 	b = strconv.AppendUint(append(b, `,"epoch":`...), r.Epoch, 10)
@@ -109,8 +117,11 @@ func AppendFeedUser(b []byte, op string, shard int, r *wire.Record, wall int64, 
 		return append(b, "}}\n"...)
 	}
 
-	b = append(appendFields(b, r), "},"...)
-	return append(appendMeta(b, r, tagSuffix), "}\n"...)
+	start := len(b)
+	b = attributes.AppendSelected(appendFields(b, r, include.Omit&^HasID), attributesName, r.Attributes, include.Paths,
+		include.Hidden)
+	b = append(closeObject(b, start), ',')
+	return append(appendMeta(b, r, include.TagSuffix), "}\n"...)
 }
 
 // AppendFeedReset appends a reset line.

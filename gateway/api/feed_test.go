@@ -27,7 +27,7 @@ func ordinaryLines() [][]byte {
 	lines := [][]byte{[]byte(releasedLine)}
 	for _, op := range []string{OpCopy, OpCreate, OpDelete} {
 		for _, user := range []wire.Record{feedUser, extendedUser, {ID: "a", Updated: 1}} {
-			lines = append(lines, AppendFeedUser(nil, op, 3, &user, 1790000000123, "-0123abcd"))
+			lines = append(lines, AppendFeedUser(nil, op, 3, &user, 1790000000123, Include{TagSuffix: "-0123abcd"}))
 		}
 	}
 	return lines
@@ -45,17 +45,17 @@ func TestFeedLinesRoundTrip(t *testing.T) {
 		text []byte
 		want FeedLine
 	}{
-		{AppendFeedUser(nil, OpCopy, 3, &feedUser, 0, ""),
+		{AppendFeedUser(nil, OpCopy, 3, &feedUser, 0, Include{}),
 			FeedLine{Op: OpCopy, Shard: 3, Epoch: 7, LSN: 1042, User: user, Meta: meta}},
-		{AppendFeedUser(nil, OpCopy, 3, &extendedUser, 0, "-0123abcd"),
+		{AppendFeedUser(nil, OpCopy, 3, &extendedUser, 0, Include{TagSuffix: "-0123abcd"}),
 			FeedLine{Op: OpCopy, Shard: 3, Epoch: 7, LSN: 1042, User: extended,
 				Meta: Meta{`"7-1042-0123abcd"`, "1970-01-01T00:00:00.001Z", "2026-09-21T14:13:20.123Z"}}},
 		{[]byte(releasedLine), FeedLine{Op: OpCopy, Shard: 3, Epoch: 7, LSN: 9, User: User{ID: "a", Name: "n", Group: 1}}},
-		{AppendFeedUser(nil, OpUpdate, 0, &feedUser, at.UnixMilli(), ""),
+		{AppendFeedUser(nil, OpUpdate, 0, &feedUser, at.UnixMilli(), Include{}),
 			FeedLine{Op: OpUpdate, Epoch: 7, LSN: 1042, Time: at, User: user, Meta: meta}},
-		{AppendFeedUser(nil, OpDelete, 0, &feedUser, at.UnixMilli(), ""),
+		{AppendFeedUser(nil, OpDelete, 0, &feedUser, at.UnixMilli(), Include{}),
 			FeedLine{Op: OpDelete, Epoch: 7, LSN: 1042, Time: at, User: User{ID: user.ID}}},
-		{AppendFeedUser(nil, OpCopy, 0, &wire.Record{Name: "\"\\\n\x00"}, 0, ""),
+		{AppendFeedUser(nil, OpCopy, 0, &wire.Record{Name: "\"\\\n\x00"}, 0, Include{}),
 			FeedLine{Op: OpCopy, User: User{Name: "\"\\\n\x00"}, Meta: Meta{ETag: `"0-0"`}}},
 		{AppendFeedReset(nil, 5), FeedLine{Op: OpReset, Shard: 5}},
 		{AppendFeedCheckpoint(nil, checkpoint), checkpoint},
@@ -99,10 +99,10 @@ func FuzzScanUserLine(f *testing.F) {
 }
 
 func BenchmarkFeedLine(b *testing.B) {
-	text := AppendFeedUser(nil, OpUpdate, 3, &feedUser, 1790000000123, "")
+	text := AppendFeedUser(nil, OpUpdate, 3, &feedUser, 1790000000123, Include{})
 	b.Run("encode", func(b *testing.B) {
 		for b.Loop() {
-			text = AppendFeedUser(text[:0], OpUpdate, 3, &feedUser, 1790000000123, "")
+			text = AppendFeedUser(text[:0], OpUpdate, 3, &feedUser, 1790000000123, Include{})
 		}
 	})
 	b.Run("decode", func(b *testing.B) {

@@ -2,7 +2,6 @@ package api
 
 import (
 	"errors"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -18,23 +17,8 @@ type Meta struct {
 	Updated string `json:"updated,omitzero"`
 }
 
-// Include says what a response adds to each user.
-type Include struct {
-	Meta      bool
-	TagSuffix string // of the cluster that the users come from; see EntityTag
-}
-
 // metaBytes is the usual size of a user's meta as JSON.
 const metaBytes = 120
-
-// ParseInclude parses the parameter include, and returns an entry if it is invalid.
-func ParseInclude(values url.Values) (meta bool, bad []FieldError) {
-	if values.Has("include") && values.Get("include") != "meta" {
-		return false, []FieldError{{"include", "expected meta"}}
-	}
-
-	return values.Has("include"), nil
-}
 
 // appendMeta appends the members of a user's Meta, without braces.
 func appendMeta(b []byte, r *wire.Record, tagSuffix string) []byte {

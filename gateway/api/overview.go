@@ -53,6 +53,9 @@ type Overview struct {
 	// ClockSkew is how many seconds the gateway's wall clock is ahead of the median of the nodes', or 0 if it is close.
 	ClockSkew int64 `json:"clockSkewSeconds,omitempty"`
 
+	// Zones says what the loss of each zone would do. Hints has the same in words.
+	Zones []shard.ZoneRisk `json:"zones,omitempty"`
+
 	// Hints has next steps for the operator that are not faults, such as adding a node that is waiting for it.
 	Hints []string `json:"hints,omitempty"`
 

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"bytes"
+	"fmt"
 	"net/http"
 	"strconv"
 
@@ -39,4 +41,9 @@ func EncodeProblem(code, detail string, fields []FieldError) []byte {
 	}
 
 	return append(b, "}\n"...)
+}
+
+// WithPosition adds ListQuery.Position to an encoded problem.
+func WithPosition(problem []byte, position int) []byte {
+	return fmt.Appendf(bytes.TrimSuffix(problem, []byte("}\n")), `,"position":%d}`+"\n", position)
 }

@@ -4,23 +4,44 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"tandem/shard"
 	"tandem/shard/search"
 )
 
-// ListQuery selects a page of up to Limit users, either by offset or by cursor.
+// ListQuery asks for the count of some users, or for a page of up to Limit of them, either by offset or by cursor.
 type ListQuery struct {
 	Offset, Limit uint64
 	Walk          bool   // page by cursor instead of by offset
 	After         string // when paging by cursor, the last id of the previous page; "" for the first page
-	Filter        shard.Filter
-	Search        search.Query
-	Meta          bool // the users include their meta
+
+	Search search.Query // all conditions, and the order
+
+	// Some of the conditions, in the forms that the frames of protocol version 5 carry.
+	Filter shard.Filter
+	Simple search.Parameters
+
+	IsSearch  bool // it has one of the SearchParameters
+	IsGeneral bool // it has the parameter filter or order_by
+	Position  int  // the character, from 1, at which the parameter filter is invalid; 0 if it is not
+
+	parameters url.Values
+	loose      []string // see DecodeQuery
 }
+
+// MayScanAll reports whether the response to a query may have to wait for a scan of all users.
+func MayScanAll(q *ListQuery) bool { return q.IsGeneral || (q.IsSearch && q.Search.Count) }
+
+// ScanTimeout is the default deadline of such a query.
+const ScanTimeout = 30 * time.Second
+
+// SourceHeader says where the users of a list or a count came from.
+const SourceHeader = "Tandem-Source"
 
 const (
 	maxLimit      = 1000
@@ -28,15 +49,35 @@ const (
 	cursorVersion = 'c' // the first byte of a cursor, which identifies its format
 )
 
-// ParseListQuery parses the parameters of a list, and returns an entry for each invalid one.
-func ParseListQuery(values url.Values) (q ListQuery, bad []FieldError) {
+// ParseListQuery parses the parameters of a list, and returns an entry for each invalid one. Its arguments are the
+// results of DecodeQuery.
+func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []FieldError) {
+	q.parameters, q.loose = values, loose
 	q.Filter, bad = ParseFilter(values)
+	names := SearchParametersIn(values)
+	q.IsSearch, q.IsGeneral = names != nil, values.Has("filter") || values.Has("order_by")
+	bad = append(bad, parseSimple(&q.Simple, values, names)...)
 
-	q.Meta, _ = ParseInclude(values) // every route with that parameter reports an invalid one
+	exact := slices.DeleteFunc(names, func(name string) bool { return slices.Contains(loose, name) })
+	q.Search.Terms = search.Compile(q.Filter, &q.Simple, exact)
+
+	if text := values.Get("filter"); strings.TrimSpace(text) != "" {
+		terms, f := compileFilter(text)
+		q.Search.Terms = append(q.Search.Terms, terms...)
+		if f != nil {
+			q.Position = utf8.RuneCountInString(text[:f.offset]) + 1
+			bad = append(bad, FieldError{"filter", fmt.Sprintf("at character %d: expected %s", q.Position, f.expected)})
+		}
+	}
+	if text := strings.TrimSpace(values.Get("order_by")); text != "" && !parseOrder(&q.Search, text) {
+		bad = append(bad, FieldError{"order_by", "expected one field, and then asc, desc or nothing: " + expectedField})
+	}
 
 	if values.Has("offset") {
 		offset, err := strconv.ParseUint(values.Get("offset"), 10, 63)
-		if err != nil {
+		if q.IsSearch {
+			bad = append(bad, FieldError{"offset", `a search cannot begin at an offset; follow the Link header's rel="next"`})
+		} else if err != nil {
 			bad = append(bad, FieldError{"offset", "expected a non-negative integer"})
 		}
 		q.Offset = offset
@@ -56,7 +97,15 @@ func ParseListQuery(values url.Values) (q ListQuery, bad []FieldError) {
 		bad = append(bad, FieldError{"after", "offset and after are mutually exclusive"})
 	}
 
-	if cursor := values.Get("after"); cursor != "" {
+	q.Walk = q.Walk || q.IsGeneral
+
+	if cursor := values.Get("after"); cursor != "" && q.Search.Order != "" {
+		decoded, _ := base64.RawURLEncoding.DecodeString(cursor)
+		q.Search.Above = decoded[min(rankOffset, len(decoded)):]
+		if EncodeRank(&q.Search, q.Search.Above) != cursor {
+			bad = append(bad, FieldError{"after", "expected a cursor from the Link header of a list in this order"})
+		}
+	} else if cursor != "" {
 		decoded, err := base64.RawURLEncoding.DecodeString(cursor)
 		if err == nil && len(decoded) > 0 {
 			q.After = string(decoded[1:])
@@ -78,20 +127,19 @@ func EncodeCursor(id string) string {
 	return base64.RawURLEncoding.EncodeToString(append([]byte{cursorVersion}, id...))
 }
 
-// LinkHeader returns the Link header (RFC 8288) for a page. The page has count users and ends with the user lastID; the
-// whole list has total users. When paging by cursor, more says that non-empty shards follow the page, in which case
-// even a short page gets a "next" link.
+// LinkHeader returns the Link header (RFC 8288) for a page. The page has count users, and the whole list has total.
+// next is the cursor of the following page, or "".
 //
 // Each link consists of only a query string, so it resolves to whatever path the client requested (RFC 3986, section
 // 5.2.2).
-func LinkHeader(q ListQuery, total, count uint64, lastID string, more bool) string {
+func LinkHeader(q *ListQuery, total, count uint64, next string) string {
 	limit := strconv.FormatUint(q.Limit, 10)
 	start := linkStart(q)
 
-	if q.Walk {
+	if q.Walk || q.IsSearch {
 		links := start + "after=&limit=" + limit + `>; rel="first"`
-		if count == q.Limit || count > 0 && more {
-			links += ", " + start + "after=" + EncodeCursor(lastID) + "&limit=" + limit + `>; rel="next"`
+		if next != "" {
+			links += ", " + start + "after=" + next + "&limit=" + limit + `>; rel="next"`
 		}
 		return links
 	}
@@ -150,22 +198,51 @@ func ParseFilter(values url.Values) (f shard.Filter, bad []FieldError) {
 	return f, bad
 }
 
+// DecodeQuery parses a query string. People type addresses such as ada+news@example.org without escaping them, so a +
+// is a plus, as in RFC 3986. loose names the search parameters with one, where it may also be a space, as in a form.
+// It certainly is a space in filter and order_by, and in a search parameter that also has an escaped plus.
+func DecodeQuery(raw string) (values url.Values, loose []string, err error) {
+	if strings.Contains(raw, "+") {
+		pairs := strings.Split(raw, "&")
+		for i, pair := range pairs {
+			name, _, _ := strings.Cut(pair, "=")
+			name, _ = url.PathUnescape(name) // ParseQuery reports an error
+			isText := name == "q" || strings.HasPrefix(name, AttributePrefix)
+			if name == "filter" || name == "order_by" || (isText && strings.Contains(strings.ToUpper(pair), "%2B")) {
+				continue
+			}
+
+			pairs[i] = strings.ReplaceAll(pair, "+", "%2B")
+			if isText && pairs[i] != pair {
+				loose = append(loose, name)
+			}
+		}
+		raw = strings.Join(pairs, "&")
+	}
+	values, err = url.ParseQuery(raw)
+
+	return values, loose, err
+}
+
 // EncodeQuery is like url.Values.Encode, but encodes a space as %20, because a gateway reads + as a literal plus sign.
 func EncodeQuery(values url.Values) string { return strings.ReplaceAll(values.Encode(), "+", "%20") }
 
-// linkStart returns how each link to another page of a list begins: with the filter and include, each followed by an
-// ampersand.
-func linkStart(q ListQuery) string {
-	text := "<?"
-	if q.Filter.Fields&shard.HasEmail != 0 {
-		text += "email=" + strings.ReplaceAll(url.QueryEscape(q.Filter.Email), "+", "%20") + "&"
-	}
-	if q.Filter.Fields&shard.HasGroup != 0 {
-		text += "group=" + strconv.FormatInt(q.Filter.Group, 10) + "&"
-	}
-	if q.Meta {
-		text += "include=meta&"
-	}
+// linkStart returns how each link to another page of a list begins: with the parameters that all pages share, each
+// followed by an ampersand.
+func linkStart(q *ListQuery) string {
+	pairs := make([]string, 0, 4)
+	for name, given := range q.parameters {
+		if name == "offset" || name == "after" || name == "limit" {
+			continue
+		}
 
-	return text
+		pair := strings.ReplaceAll(url.QueryEscape(name)+"="+url.QueryEscape(given[0])+"&", "+", "%20")
+		if slices.Contains(q.loose, name) {
+			pair = strings.ReplaceAll(pair, "%2B", "+")
+		}
+		pairs = append(pairs, pair)
+	}
+	slices.Sort(pairs)
+
+	return "<?" + strings.Join(pairs, "")
 }

@@ -4,20 +4,19 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"tandem/shard"
 	"tandem/shard/search"
-	"tandem/wire"
 )
 
 // AttributePrefix begins the name of each parameter that filters by an attribute. The attribute's key follows.
 const AttributePrefix = "attributes."
 
 // SearchParameters are the parameters that make a list a search. A name that ends in * stands for all with that prefix.
-var SearchParameters = []string{"q", AttributePrefix + "*", "created_after", "created_before", "updated_after"}
+var SearchParameters = []string{"q", AttributePrefix + "*", "created_after", "created_before", "updated_after",
+	"filter", "order_by"}
 
 // SearchParametersIn returns the names of the search parameters in a query, sorted.
 func SearchParametersIn(values url.Values) (names []string) {
@@ -31,17 +30,19 @@ func SearchParametersIn(values url.Values) (names []string) {
 	return names
 }
 
-// ParseSearch parses the search parameters, and returns an entry for each invalid one. No entry quotes a value, which
-// may be personal data.
-func ParseSearch(values url.Values) (q search.Query, bad []FieldError) {
-	for _, name := range SearchParametersIn(values) {
+// parseSimple parses the search parameters with the given names, other than filter and order_by. It returns an entry
+// for each invalid one. No entry quotes a value, which may be personal data.
+func parseSimple(q *search.Parameters, values url.Values, names []string) (bad []FieldError) {
+	for _, name := range names {
 		text := values.Get(name)
 		detail := search.CheckText(text)
 
 		switch name {
+		case "filter", "order_by":
+			continue
 		case "q":
 			q.Text = text
-			if text == "" {
+			if len(search.AppendFolded(nil, text)) == 0 {
 				detail = "expected a text to search for"
 			}
 		case "created_after":
@@ -55,6 +56,9 @@ func ParseSearch(values url.Values) (q search.Query, bad []FieldError) {
 			q.Attributes = append(q.Attributes, search.Attribute{Key: key, Text: text})
 			if why := search.CheckText(key); why != "" {
 				name, detail = "attributes", "invalid key: "+why
+			} else if isComparison(key, text) {
+				name, detail = "attributes", "this parameter tests only equality; write other conditions, and keys "+
+					`that look like one, in the parameter filter: attributes.plan!="free"`
 			} else if len(q.Attributes) == search.MaxAttributes+1 {
 				detail = fmt.Sprintf("expected at most %d filters on attributes", search.MaxAttributes)
 			}
@@ -65,18 +69,23 @@ func ParseSearch(values url.Values) (q search.Query, bad []FieldError) {
 		}
 	}
 
-	return q, bad
+	return bad
 }
 
-// parseBound parses a time filter, and returns it in ms since 1970, or why it is invalid. A date stands for its start
-// in UTC. rounding is added before further digits are dropped.
+// isComparison reports whether the key and the text of an attribute are what a query string makes of plan!=free,
+// logins>100 or phone:*.
+func isComparison(key, text string) bool {
+	lacksEquals := text == "" && (strings.ContainsAny(key, "<>=") || strings.HasSuffix(key, ":*"))
+
+	return lacksEquals || strings.TrimRight(key, "!<>") != key
+}
+
+// parseBound parses a time filter, and returns it in ms since 1970, or why it is invalid.
+// rounding is added before further digits are dropped.
 func parseBound(text string, rounding time.Duration) (ms int64, detail string) {
-	t, err := time.Parse(time.RFC3339, strings.ToUpper(text))
+	t, err := time.Parse(layoutOf(text), strings.ToUpper(text))
 	if err != nil {
-		t, err = time.Parse(time.DateOnly, text)
-	}
-	if err != nil {
-		return 0, "expected a time in RFC 3339, such as 2026-01-31T09:30:00Z, or a date such as 2026-01-31"
+		return 0, "expected " + expectedTime
 	}
 
 	ms = min(t.Add(rounding).UnixMilli(), shard.MaxTime)
@@ -87,30 +96,16 @@ func parseBound(text string, rounding time.Duration) (ms int64, detail string) {
 	return ms, ""
 }
 
-// SearchLinkHeader returns the Link header for a page of a search. Unless the search is done, the next page continues
-// after the user with the given id.
-func SearchLinkHeader(q ListQuery, after string, done bool) string {
-	values := url.Values{"limit": {strconv.FormatUint(q.Limit, 10)}, "after": {""}}
-	for name, text := range map[string]string{
-		"q":              q.Search.Text,
-		"created_after":  wire.FormatTime(q.Search.CreatedAfter),
-		"created_before": wire.FormatTime(q.Search.CreatedBefore),
-		"updated_after":  wire.FormatTime(q.Search.UpdatedAfter),
-	} {
-		if text != "" {
-			values.Set(name, text)
+// AttributeKeys returns the top-level attributes on which the result of a query depends.
+func AttributeKeys(q *ListQuery) (keys []string) {
+	if key, isAttribute := search.TopKey(q.Search.Order); isAttribute {
+		keys = append(keys, key)
+	}
+	for _, t := range q.Search.Terms {
+		if key, isAttribute := search.TopKey(t.Field); isAttribute {
+			keys = append(keys, key, strings.ReplaceAll(key, "+", " "))
 		}
 	}
-	for _, a := range q.Search.Attributes {
-		values.Set(AttributePrefix+a.Key, a.Text)
-	}
 
-	start := linkStart(q)
-	links := start + EncodeQuery(values) + `>; rel="first"`
-	if done {
-		return links
-	}
-
-	values.Set("after", EncodeCursor(after))
-	return links + ", " + start + EncodeQuery(values) + `>; rel="next"`
+	return keys
 }

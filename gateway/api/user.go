@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/shard"
+	"tandem/shard/attributes"
 	"tandem/wire"
 )
 
@@ -36,26 +37,40 @@ func RecordOf(u *User) *wire.Record {
 
 // AppendUser appends a user as JSON.
 func AppendUser(b []byte, r *wire.Record, include Include) []byte {
-	b = appendFields(b, r)
+	start := len(b)
+	b = attributes.AppendSelected(appendFields(b, r, include.Omit), attributesName, r.Attributes, include.Paths,
+		include.Hidden)
 	if include.Meta {
 		b = append(appendMeta(append(b, `,"meta":{`...), r, include.TagSuffix), '}')
 	}
+	return closeObject(b, start)
+}
+
+const attributesName = `,"attributes":`
+
+// closeObject makes an object of the members in b[start:], each of which has a comma before it.
+func closeObject(b []byte, start int) []byte {
+	if len(b) == start {
+		return append(b, "{}"...)
+	}
+	b[start] = '{'
 	return append(b, '}')
 }
 
-// appendFields appends a user without the closing brace. Stored text is always valid UTF-8; any invalid byte would be
-// replaced.
-func appendFields(b []byte, r *wire.Record) []byte {
-	b = append(b, `{"id":`...)
-	b, _ = jsontext.AppendQuote(b, r.ID)
-	b = append(b, `,"name":`...)
-	b, _ = jsontext.AppendQuote(b, r.Name)
-	b = append(b, `,"email":`...)
-	b, _ = jsontext.AppendQuote(b, r.Email)
-	b = append(b, `,"group":`...)
-	b = strconv.AppendInt(b, r.Group, 10)
-	if r.Attributes != "" {
-		b = append(append(b, `,"attributes":`...), r.Attributes...)
+// appendFields appends those of a user's four fields that are not omitted, for closeObject. Stored text is always valid
+// UTF-8; any invalid byte would be replaced.
+func appendFields(b []byte, r *wire.Record, omit uint8) []byte {
+	if omit&HasID == 0 {
+		b, _ = jsontext.AppendQuote(append(b, `,"id":`...), r.ID)
+	}
+	if omit&wire.HasName == 0 {
+		b, _ = jsontext.AppendQuote(append(b, `,"name":`...), r.Name)
+	}
+	if omit&wire.HasEmail == 0 {
+		b, _ = jsontext.AppendQuote(append(b, `,"email":`...), r.Email)
+	}
+	if omit&wire.HasGroup == 0 {
+		b = strconv.AppendInt(append(b, `,"group":`...), r.Group, 10)
 	}
 	return b
 }

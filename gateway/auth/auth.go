@@ -12,12 +12,9 @@ import (
 	"time"
 )
 
-// Roles lists the roles in ascending order: each includes those before it.
-var Roles = []string{"read", "write", "admin"}
-
 // Token is an authenticated identity, from the token file or a JWT.
 type Token struct {
-	role    int // index into Roles, or -1 for none
+	grant
 	Name    string
 	Caller  string    // identifies the holder; the same for all of the holder's tokens and at every gateway
 	Waited  bool      // whether the lookup of this token waited for the JWT keys to be fetched
@@ -114,7 +111,7 @@ func Decide(t Token, lookupErr error, needed int) Decision {
 	}
 
 	has := "no role (see the gateway's --jwt-roles and --jwt-role-map)" // only a JWT can lack a role
-	if t.role >= 0 {
+	if t.role != None {
 		has = "the role " + Roles[t.role]
 	}
 
@@ -128,8 +125,9 @@ func Decide(t Token, lookupErr error, needed int) Decision {
 // recheckInterval is how often the token of an event stream is checked again.
 const recheckInterval = time.Second
 
-// CancelWhenInvalid cancels a stream once its token expires, is revoked or loses the needed role.
-func CancelWhenInvalid(stream context.Context, cancel func(), lookup Lookup, sent string, needed int) {
+// CancelWhenInvalid cancels a stream once its token expires, is revoked or loses the needed role. If private is
+// set, losing that permission cancels it too.
+func CancelWhenInvalid(stream context.Context, cancel func(), lookup Lookup, sent string, needed int, private bool) {
 	defer cancel()
 
 	for {
@@ -139,7 +137,9 @@ func CancelWhenInvalid(stream context.Context, cancel func(), lookup Lookup, sen
 		case <-time.After(recheckInterval):
 		}
 
-		if token, err := lookup(sent); err != nil || token.role < needed {
+		token, err := lookup(sent)
+		lostPrivate := private && !token.Private
+		if err != nil || token.role < needed || lostPrivate {
 			return
 		}
 	}

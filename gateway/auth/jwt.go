@@ -68,8 +68,8 @@ func newJWTLookup(c Config, keys keySource, log *slog.Logger) Lookup {
 			if err == nil {
 				subject, _ := claims.GetSubject()
 				name := subject[:min(len(subject), maxSubjectBytes)]
-				role := roleOf(claims, c.JWTRoles, c.JWTRoleMap)
-				return Token{role: role, Name: name, Caller: callerOf(claims), Waited: waited}, nil
+				granted := grantOf(claims, c.JWTRoles, c.JWTRoleMap)
+				return Token{grant: granted, Name: name, Caller: callerOf(claims), Waited: waited}, nil
 			}
 
 			// Do not fetch the keys again for a JWT that has expired or is meant for another service, because no new
@@ -154,10 +154,10 @@ func callerOf(claims map[string]any) string {
 	return "jwt " + string(text)
 }
 
-// roleOf returns the highest role in a claim, or -1 for none. The claim is a list or a space-separated string. name is
+// grantOf returns all that the words of a claim grant. The claim is a list or a space-separated string. name is
 // the claim's name, or a dotted path to a nested claim. If roleMap has entries, only the values that it lists grant
 // roles, because a provider's "admin" may be meant for another service.
-func roleOf(claims map[string]any, name string, roleMap map[string]string) int {
+func grantOf(claims map[string]any, name string, roleMap map[string]string) grant {
 	value, found := claims[name]
 	if !found {
 		value = claims
@@ -178,23 +178,24 @@ func roleOf(claims map[string]any, name string, roleMap map[string]string) int {
 		}
 	}
 
-	role := -1
+	all := noGrant
 	for _, word := range words {
 		if len(roleMap) > 0 {
 			word = roleMap[word]
 		}
-		role = max(role, slices.Index(Roles, word))
+		one := parseGrant(word)
+		all = grant{max(all.role, one.role), all.Private || one.Private}
 	}
 
-	return role
+	return all
 }
 
 // CheckRoleMap validates the value of --jwt-role-map. The error wraps proc.ErrSettings.
 func CheckRoleMap(roleMap map[string]string) error {
 	for value, role := range roleMap {
-		if value == "" || !slices.Contains(Roles, role) {
-			return fmt.Errorf("%w: --jwt-role-map: expected VALUE=ROLE with the role read, write or admin, found %q",
-				proc.ErrSettings, value+"="+role)
+		if value == "" || parseGrant(role) == noGrant {
+			return fmt.Errorf("%w: --jwt-role-map: expected VALUE=ROLE with private or the role %s, found %q",
+				proc.ErrSettings, grantNames, value+"="+role)
 		}
 	}
 	return nil

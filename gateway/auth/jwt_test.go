@@ -151,10 +151,10 @@ func TestNoRedirectFromHTTPSToHTTP(t *testing.T) {
 func TestRolesOfClaims(t *testing.T) {
 	claims := map[string]any{"scope": "openid read write", "https://x.y/roles": []any{"admin", 7}, "odd": 7.0,
 		"realm_access": map[string]any{"roles": []any{"other", "read"}}}
-	for name, want := range map[string]int{"scope": 1, "https://x.y/roles": 2, "realm_access.roles": 0, "odd": -1,
+	for name, want := range map[string]int{"scope": Write, "https://x.y/roles": Admin, "realm_access.roles": Read, "odd": -1,
 		"none":    -1,
 		"scope.x": -1, "realm_access": -1} {
-		if got := roleOf(claims, name, nil); got != want {
+		if got := grantOf(claims, name, nil).role; got != want {
 			t.Errorf("%s: role %d, expected %d", name, got, want)
 		}
 	}
@@ -193,7 +193,7 @@ func FuzzAuthorization(f *testing.F) {
 			t.Errorf("%q: %+v, %v", header, got, err)
 		}
 		got, err = byJWT(sent)
-		if err == nil && (got.Name != "ada" || got.role != 1 || !strings.HasPrefix(sent, good[:len(good)-1])) {
+		if err == nil && (got.Name != "ada" || got.role != Write || !strings.HasPrefix(sent, good[:len(good)-1])) {
 			t.Errorf("%q: %+v", header, got)
 		}
 	})

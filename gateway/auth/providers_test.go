@@ -173,8 +173,8 @@ func TestScopesMapToRoles(t *testing.T) {
 	roleMap := map[string]string{"read:users": "read", "write:users": "write", "User Admins": "admin"}
 	claims := map[string]any{"scope": "openid write:users read:users", "permissions": []any{"read:users", "read:orders"},
 		"groups": []any{"User Admins"}, "roles": []any{"admin", 7.0}}
-	for name, want := range map[string]int{"scope": 1, "permissions": 0, "groups": 2, "roles": -1} {
-		if got := roleOf(claims, name, roleMap); got != want {
+	for name, want := range map[string]int{"scope": Write, "permissions": Read, "groups": Admin, "roles": -1} {
+		if got := grantOf(claims, name, roleMap).role; got != want {
 			t.Errorf("%s: role %d, expected %d", name, got, want)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -79,9 +78,9 @@ func parseTokens(text string) (tokens, error) {
 			return nil, invalid("duplicate token")
 		}
 
-		token := Token{role: slices.Index(Roles, fields[1]), Name: fields[2], Caller: "token " + fields[2]}
-		if token.role < 0 {
-			return nil, invalid("expected the role read, write or admin after the hash")
+		token := Token{grant: parseGrant(fields[1]), Name: fields[2], Caller: "token " + fields[2]}
+		if token.role == None {
+			return nil, invalid("expected the role " + grantNames + " after the hash")
 		}
 
 		if len(fields) == 4 {

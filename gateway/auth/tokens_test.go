@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // hashed returns a token as the token file stores it.
@@ -81,7 +84,42 @@ func TestTokenFileAsWindowsSavesIt(t *testing.T) {
 }
 
 func TestMissingRoleNamesTheSettings(t *testing.T) {
-	if got := Decide(Token{Name: "ada", role: -1}, nil, 0); !strings.Contains(got.Detail, "--jwt-role-map") {
+	if got := Decide(Token{Name: "ada", grant: noGrant}, nil, 0); !strings.Contains(got.Detail, "--jwt-role-map") {
 		t.Errorf("got %+v", got)
 	}
+}
+
+func TestPrivatePermission(t *testing.T) {
+	for word, want := range map[string]grant{"monitor": {Monitor, false}, "write": {Write, false},
+		"read+private": {Read, true}, "write+private": {Write, true}, "admin": {Admin, true}, "private": {None, true},
+		"monitor+private": noGrant, "+private": noGrant, "other+private": noGrant, "write+": noGrant} {
+		all, err := parseTokens(hashed("t") + " " + word + " shop")
+		token, _ := findToken(all, "t", time.Now())
+		if (err != nil) != (want.role == None) || err == nil && token.grant != want {
+			t.Errorf("%s in a token file: %+v, %v", word, token, err)
+		}
+		if got := grantOf(map[string]any{"roles": word}, "roles", nil); got != want {
+			t.Errorf("%s in a JWT: %+v", word, got)
+		}
+	}
+
+	roleMap := map[string]string{"users": "write", "secrets": "private"}
+	for scope, want := range map[string]grant{"secrets users": {Write, true}, "users private": {Write, false}} {
+		if got := grantOf(map[string]any{"scope": scope}, "scope", roleMap); got != want || CheckRoleMap(roleMap) != nil {
+			t.Errorf("%s: %+v", scope, got)
+		}
+	}
+}
+
+func TestAStreamEndsWithItsPrivatePermission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lookup := func(sent string) (Token, error) { return Token{grant: parseGrant(sent)}, nil }
+		for now, want := range map[string]error{"read+private": context.DeadlineExceeded, "write": context.Canceled} {
+			stream, cancel := context.WithTimeout(t.Context(), time.Minute)
+			CancelWhenInvalid(stream, cancel, lookup, now, Read, true)
+			if stream.Err() != want {
+				t.Errorf("%s: %v", now, stream.Err())
+			}
+		}
+	})
 }

@@ -31,6 +31,8 @@ type Reply struct {
 	// Disconnected is set if the aggregator has no news of the user's shard, or is far behind it. For a probe, any shard
 	// counts.
 	Disconnected bool
+
+	private []string // the values of api.PrivateHeader
 }
 
 // Usable reports whether the reply has the user, or says that there is none.
@@ -122,5 +124,5 @@ func get(a *Aggregator, path string, timeout time.Duration) (Reply, error) {
 	}
 
 	return Reply{response.StatusCode, response.Header.Get("Etag"), body,
-		response.Header.Get(api.DisconnectedHeader) != ""}, nil
+		response.Header.Get(api.DisconnectedHeader) != "", response.Header[api.PrivateHeader]}, nil
 }

@@ -27,7 +27,7 @@ func (c resumedConn) Read(b []byte) (int, error) { return c.in.Read(b) }
 func serveClient(f front, conn net.Conn) {
 	in := bufio.NewReaderSize(conn, readBufferSize)
 	heads := &headCache{}
-	connState := &ConnState{}
+	connState := &ConnState{in: in}
 	w := http.ResponseWriter(Writer{conn, http.Header{}, make([]byte, 0, writeBufferSize), &dateCache{}, connState})
 	remoteAddr := conn.RemoteAddr().String()
 
@@ -96,7 +96,9 @@ func serveClient(f front, conn net.Conn) {
 		afterPost = request.Method == http.MethodPost
 
 		f.handler.ServeHTTP(w, request)
-		_, _ = in.Discard(in.Buffered() - pipelined) // skip any part of the body that the handler did not read
+		if request.ContentLength > 0 { // otherwise Prolong may have buffered the next request
+			_, _ = in.Discard(in.Buffered() - pipelined) // skip any part of the body that the handler did not read
+		}
 
 		if IsLast(w.Header()) { // after "Connection: close", execute no more requests (RFC 9112, section 9.6)
 			discardPipelined(conn, in)

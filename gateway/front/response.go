@@ -1,6 +1,7 @@
 package front
 
 import (
+	"bufio"
 	"net"
 	"net/http"
 	"slices"
@@ -77,6 +78,8 @@ type Writer struct {
 type ConnState struct {
 	Workspace any  // memory that the handler reuses between requests; nil at the first request
 	Quick     bool // set by the handler if the last request was served quickly; see yieldIfQuick
+
+	in *bufio.Reader
 }
 
 // dateCache holds a connection's last Date header. WriteResponse renews the write deadline only when the date changes,

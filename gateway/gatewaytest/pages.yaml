@@ -43,6 +43,13 @@
     responses:
       "200": {description: The content., content: {text/javascript: {schema: {type: string}}}}
       <<: *guarded
+/modules/{file}:
+  get:
+    parameters: [{name: file, in: path, required: true, schema: {type: string}}]
+    responses:
+      "200": {description: The content., content: {text/javascript: {schema: {type: string}}}}
+      "404": {$ref: "#/components/responses/Missing"}
+      <<: *guarded
 /icon.svg:
   get:
     responses:

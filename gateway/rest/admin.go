@@ -178,7 +178,7 @@ func changeIndex(noun, verb string) handler {
 	creates, isUnique := verb == "CREATE", noun == "UNIQUE"
 	check, suffix := shard.CheckIndex, ""
 	if isUnique {
-		check, suffix = shard.CheckField, shard.UniqueSuffix
+		check, suffix = shard.CheckConstraint, shard.UniqueSuffix
 	}
 
 	return func(service *Service, c *call) response {
@@ -224,7 +224,13 @@ func changeIndex(noun, verb string) handler {
 				c.pathID, projection.TotalBytes>>20, projection.Ratio, shard.MaxSpaceRatio))
 		}
 
-		result := admin.SendIndexChange(survey, noun+" "+verb+" "+c.pathID)
+		command := noun + " " + verb
+		hasOptions := func(other textapi.Constraint) bool { return other.Field != shard.FieldOf(other.Field) }
+		if isUnique && c.query.Get("force") == "true" && slices.ContainsFunc(survey.Unique.Constraints, hasOptions) {
+			command = "UNIQUE FORCE" // which released nodes lack
+		}
+
+		result := admin.SendIndexChange(survey, command+" "+c.pathID)
 		if result.Code != "" {
 			return changeProblem(textapi.ChangeResult{Code: result.Code, Error: result.Error})
 		}

@@ -7,13 +7,14 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/forward"
+	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/wire/host"
 )
 
 // preferAggregator wraps the handler that reads a user from its shard. If the gateway has aggregators, it first asks
-// the user's aggregator and waits up to --attempt-timeout. If the aggregator takes longer or its copy of the shard
-// is stale, the user is read from the shard, and the aggregator's response is used only if that read fails.
+// the user's aggregator and waits up to --attempt-timeout. Unless judgeReply prefers its reply, the user is read from
+// the shard.
 func preferAggregator(fromShard handler) handler {
 	return func(service *Service, c *call) response {
 		if service.Aggregators == nil || shard.CheckID(c.pathID) != nil {
@@ -23,16 +24,17 @@ func preferAggregator(fromShard handler) handler {
 		s, _ := shard.ShardOf(service.Router.Layout, c.pathID)
 		aggregator := &service.Aggregators[s%len(service.Aggregators)]
 		deadline := c.start + int64(service.Config.Deadline)
-		mayForward := !wantsCurrent(c.req.Header)
+		mayForward := !wantsCurrent(c.req.Header) && !c.include.Private && !c.query.Has("fields")
 
+		asked := host.Clock() // c.start is an estimate, and an early one would extend the lease
 		var pending <-chan forward.Reply
 		if mayForward {
-			pending = forward.Read(aggregator, c.pathID, c.meta, service.Config.Deadline)
+			pending = forward.Read(aggregator, c.pathID, c.include.Meta, service.Config.Deadline)
 		}
-		attemptEnd := min(host.Clock()+int64(service.Router.Config.Try), deadline)
+		attemptEnd := min(asked+int64(service.Router.Config.Try), deadline)
 		reply, pending := awaitReply(pending, attemptEnd)
 
-		if !reply.Usable() || reply.Disconnected {
+		if preferred, _ := judgeReply(service, reply, asked); !preferred {
 			resp := fromShard(service, c)
 			failed := resp.status >= http.StatusInternalServerError
 			if failed && pending != nil {
@@ -45,7 +47,8 @@ func preferAggregator(fromShard handler) handler {
 			if !failed {
 				resp.readFrom = api.ReadFromShard
 			}
-			if !failed || !reply.Usable() {
+			// Even a failed read may have brought new private attributes.
+			if _, allowed := judgeReply(service, reply, asked); !failed || !allowed {
 				return resp
 			}
 		}
@@ -54,6 +57,20 @@ func preferAggregator(fromShard handler) handler {
 
 		return replyResponse(c.pathID, reply, aggregator.ReadFrom)
 	}
+}
+
+// judgeReply reports whether an aggregator's reply is preferred to a read from the shard, and whether it is at least
+// allowed if that read fails. Without a lease at the time of asking, the gateway and the aggregator may both have
+// missed a new private attribute (rule R86). A cluster that had none takes that risk, so that reads outlast all nodes.
+func judgeReply(service *Service, reply forward.Reply, asked int64) (preferred, allowed bool) {
+	leased := router.HasLease(service.Router, asked)
+	set := service.Router.Views.Load()
+	if !reply.Usable() || !forward.Hides(reply, set.Private) {
+		return false, false
+	}
+	allPublic := set.Heard && len(set.Private.Keys) == 0
+
+	return leased && !reply.Disconnected, leased || allPublic
 }
 
 // wantsCurrent reports whether a request forbids a stale response (RFC 9111, sections 5.2.1 and 5.4). Any max-age
@@ -77,14 +94,16 @@ func awaitReply(pending <-chan forward.Reply, until int64) (forward.Reply, <-cha
 	if pending == nil {
 		return forward.Reply{}, nil
 	}
-	if len(pending) > 0 { // prefer a reply that has arrived, even if the time is up too
-		return <-pending, nil
+
+	var timeout <-chan time.Time
+	if len(pending) == 0 { // prefer a reply that has arrived, even if the time is up too
+		timeout = time.After(time.Duration(until - host.Clock()))
 	}
 
 	select {
 	case reply := <-pending:
 		return reply, nil
-	case <-time.After(time.Duration(until - host.Clock())):
+	case <-timeout:
 		return forward.Reply{}, pending
 	}
 }

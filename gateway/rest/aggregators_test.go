@@ -14,8 +14,10 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/forward"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
+	"tandem/wire/host"
 )
 
 const (
@@ -40,7 +42,7 @@ type aggregatorRig struct {
 }
 
 func newAggregatorRig(t *testing.T, deadline time.Duration) *aggregatorRig {
-	r := &aggregatorRig{rig: newRig(t, deadline, 50*time.Millisecond)}
+	r := &aggregatorRig{rig: startRig(t, deadline, 50*time.Millisecond, ample, true)}
 	cluster := uuid.New()
 
 	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
@@ -102,6 +104,14 @@ func (r *aggregatorRig) awaitAggregator(status int, headers ...string) string {
 	r.T.Fatal("no read was served by the aggregator")
 
 	return ""
+}
+
+// endLease silences the nodes, and waits until not even a delayed pong can give the gateway a lease.
+func (r *aggregatorRig) endLease() {
+	for _, node := range r.nodes {
+		node.SetDeaf(true)
+	}
+	time.Sleep(shard.PrivateLease)
 }
 
 func TestReadsGoToTheAggregatorUnlessTheClientForbidsIt(t *testing.T) {
@@ -176,4 +186,54 @@ func TestLateOrDisconnectedAggregatorServesIfTheShardFails(t *testing.T) {
 	r.awaitAggregator(200)
 	r.set(mockReply{status: 200, header: http.Header{api.DisconnectedHeader: {"true"}}})
 	r.awaitAggregator(200)
+}
+
+func TestGatewayWithoutALeaseDistrustsItsAggregator(t *testing.T) {
+	t.Parallel()
+	for _, keys := range []string{"", "pin"} {
+		r := newAggregatorRig(t, 300*time.Millisecond)
+		r.nodes[0].Send(&wire.Message{Kind: wire.Private, Revision: 1, Text: keys})
+		r.set(mockReply{status: 200, header: http.Header{api.PrivateHeader: {keys}}})
+		r.awaitAggregator(200)
+
+		r.endLease()
+		if keys == "" {
+			r.awaitAggregator(200)
+		} else {
+			r.Must(503, "GET", "/api/user/13AE742", "")
+		}
+	}
+}
+
+func TestEarlyArrivalTimeDoesNotExtendTheLease(t *testing.T) {
+	t.Parallel()
+	r := newAggregatorRig(t, ample)
+	r.nodes[0].Send(&wire.Message{Kind: wire.Private, Revision: 1, Text: "pin"})
+	r.set(mockReply{status: 200, header: http.Header{api.PrivateHeader: {"pin"}}})
+	c := &call{req: &http.Request{}, pathID: "13AE742", start: host.Clock()}
+	r.awaitAggregator(200)
+
+	r.endLease()
+	failedRead := func(*Service, *call) response { return problem(api.CodeUnavailable, "") }
+	if got := preferAggregator(failedRead)(r.service, c); got.status != http.StatusServiceUnavailable {
+		t.Errorf("got %d %s, want the shard's failure", got.status, got.body)
+	}
+}
+
+func TestKeysThatArriveWithAFailedReadDiscardTheAggregatorsReply(t *testing.T) {
+	t.Parallel()
+	r := newAggregatorRig(t, ample)
+	r.set(mockReply{status: 200})
+	r.awaitAggregator(200)
+
+	r.set(mockReply{status: 200, header: http.Header{api.DisconnectedHeader: {"true"}}})
+	failedRead := func(*Service, *call) response {
+		r.nodes[0].Send(&wire.Message{Kind: wire.Private, Revision: 1, Text: "pin"})
+		fake.Eventually(func() bool { return r.service.Router.Views.Load().Private.Revision == 1 })
+		return problem(api.CodeUnavailable, "")
+	}
+	c := &call{req: &http.Request{}, pathID: "13AE742", start: host.Clock()}
+	if got := preferAggregator(failedRead)(r.service, c); got.status != http.StatusServiceUnavailable {
+		t.Errorf("got %d %s, want the shard's failure", got.status, got.body)
+	}
 }

@@ -247,7 +247,7 @@ func TestUnsupportedWriteWithAnOpenAttemptCanBeRetried(t *testing.T) {
 		op.Outcome.Err = fmt.Errorf("%w: %w", router.ErrRejected, router.ErrUnsupported)
 		op.Outcome.UncertainAttempts = uncertain
 
-		if got := outcomeResponse("a", &op, 200, false, nil).status; got != want {
+		if got := outcomeResponse("a", &op, 200, api.Include{}, nil).status; got != want {
 			t.Errorf("with %d uncertain attempts: got %d, want %d", uncertain, got, want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -50,15 +51,16 @@ func newAuditLog() *AuditLog {
 	}
 }
 
-// auditEntry records a write or a rejected request. It contains no user data except the id.
+// auditEntry records a write, a read of private attributes, or a rejected request. Of a user, it has only the id.
 type auditEntry struct {
 	Time    time.Time     `json:"time"`
 	By      string        `json:"by,omitempty"` // the name of the token
 	From    string        `json:"from"`
 	Method  string        `json:"method"`
 	Path    string        `json:"path"`
-	Op      string        `json:"op,omitempty"` // the operation, if the entry is for a line of a batch
-	ID      string        `json:"id,omitempty"` // the user's id
+	Op      string        `json:"op,omitempty"`      // the operation, if the entry is for a line of a batch
+	ID      string        `json:"id,omitempty"`      // the user's id
+	Private bool          `json:"private,omitempty"` // see call.private
 	Status  int           `json:"status"`
 	Code    string        `json:"code,omitempty"` // the problem's, if it has one
 	Request string        `json:"request"`
@@ -193,24 +195,28 @@ func FlushAuditLog(ctx context.Context, a *AuditLog) {
 	}
 }
 
-// tokenNameKey is the context key for the name of the token that authorized a request.
-type tokenNameKey struct{}
-
 // opNames maps each kind of write to its name in the audit log, which is also its "op" in a batch request.
 var opNames = map[wire.Op]string{wire.Create: "create", wire.Update: "update", wire.Delete: "delete",
 	wire.Replace: "replace"}
 
-// auditWrite records the result of a write in the audit log, with one entry for each line of a batch. It ignores reads.
-func auditWrite(log *AuditLog, c *call, requestID string, resp *response) {
+// auditCall records the result of a write or of a read of private attributes, with one entry for each line of a batch.
+func auditCall(log *AuditLog, c *call, requestID string, resp *response) {
 	onlyAsked := resp.code == api.CodeStaleStamp && c.req.Header.Get(api.StampHeader) == api.NoStamp
-	if isRead(c.req.Method) || c.req.Method == http.MethodOptions || onlyAsked {
+	if (isRead(c.req.Method) && !c.private) || c.req.Method == http.MethodOptions || onlyAsked {
 		return
 	}
 
-	tokenName, _ := c.req.Context().Value(tokenNameKey{}).(string)
-	entry := newAuditEntry(c.req, tokenName, requestID, resp)
+	token, _ := tokenOf(c.req)
+	entry := newAuditEntry(c.req, token.Name, requestID, resp)
+	entry.Private = c.private
+	if resp.status == http.StatusForbidden {
+		auditRejected(log, entry)
+		return
+	}
 	if len(c.lines) == 0 {
-		entry.ID = truncateID(cmp.Or(c.bodyID, c.pathID))
+		if strings.TrimSuffix(c.req.URL.Path, "/") != countPath { // which is routed like a user's path
+			entry.ID = truncateID(cmp.Or(c.bodyID, c.pathID))
+		}
 		recordAudit(log, entry)
 		return
 	}

@@ -16,13 +16,14 @@ import (
 	"tandem/wire/host"
 )
 
-// Roles, as indexes into auth.Roles. Each includes the ones before it.
-const (
-	roleNone = iota - 1
-	roleRead
-	roleWrite
-	roleAdmin
-)
+// tokenKey is the context key for the token that authorized a request.
+type tokenKey struct{}
+
+// tokenOf returns the token that authorized a request. found is false if the request needed none.
+func tokenOf(r *http.Request) (token auth.Token, found bool) {
+	token, found = r.Context().Value(tokenKey{}).(auth.Token)
+	return token, found
+}
 
 // basicChallenge makes a browser prompt for credentials. The password is the token; the name is ignored (RFC 7617).
 const basicChallenge = `Basic realm="tandem", charset="UTF-8"`
@@ -44,13 +45,15 @@ func requiredRole(config Config, method, path string) int {
 
 	switch {
 	case method == http.MethodOptions, isHealthPath(path), isRead(method) && isOpen:
-		return roleNone
-	case isRead(method) && (isConsole || path == metricsPath || strings.HasPrefix(path, usersPath)):
-		return roleRead
+		return auth.None
+	case isRead(method) && (isConsole || path == metricsPath):
+		return auth.Monitor
+	case isRead(method) && (strings.HasPrefix(path, usersPath) || path == api.PrivatePath):
+		return auth.Read
 	case strings.HasPrefix(path, usersPath):
-		return roleWrite
+		return auth.Write
 	}
-	return roleAdmin
+	return auth.Admin
 }
 
 // Authorize is middleware that rejects requests without a token of the required role. If lookup is nil, it returns next
@@ -66,7 +69,7 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		role := requiredRole(service.Config, r.Method, r.URL.Path)
-		if role == roleNone {
+		if role == auth.None {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -86,18 +89,13 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 		}
 
 		if decision.Status == 0 {
-			if service.Audit != nil {
-				r = r.WithContext(context.WithValue(r.Context(), tokenNameKey{}, token.Name))
-			}
-			if r.Header["Idempotency-Key"] != nil {
-				r = r.WithContext(context.WithValue(r.Context(), callerKey{}, token.Caller))
-			}
+			r = r.WithContext(context.WithValue(r.Context(), tokenKey{}, token))
 			if token.Waited {
 				restartDeadline(w, r)
 			}
 			if r.URL.Path == eventsPath || api.IsFeedPath(r.URL.Path) { // end a stream if its token becomes invalid
 				ctx, cancel := context.WithCancel(r.Context())
-				go auth.CancelWhenInvalid(ctx, cancel, lookup, secret, role)
+				go auth.CancelWhenInvalid(ctx, cancel, lookup, secret, role, token.Private)
 				r = r.WithContext(ctx)
 			}
 

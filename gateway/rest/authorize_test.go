@@ -127,21 +127,22 @@ func guarded(t *testing.T, w *Service, c auth.Config, handler http.Handler) http
 var minRoles = map[string]string{
 	"GET /livez": "", "GET /readyz": "", "GET /healthz": "", "GET /docs": "", "GET /docs/{file}": "",
 	"GET /openapi.yaml": "", "GET /openapi.json": "", "OPTIONS /api/user": "",
-	"GET /metrics": "read", "GET /status": "read", "GET /api/user": "read", "GET /api/user/count": "read", "GET /api/user/changes": "read",
-	"GET /api/user/{id}": "read", "GET /": "read", "GET /console.js": "read", "GET /status/events": "read",
-	"HEAD /api/user/{id}": "read", "GET /console.css": "read", "GET /icon.svg": "read",
+	"GET /metrics": "monitor", "GET /status": "monitor", "GET /api/user": "read", "GET /api/user/count": "read", "GET /api/user/changes": "read",
+	"GET /api/user/{id}": "read", "GET /": "monitor", "GET /console.js": "monitor", "GET /status/events": "monitor",
+	"HEAD /api/user/{id}": "read", "GET /console.css": "monitor", "GET /icon.svg": "monitor", "GET /modules/{file}": "monitor",
 	"POST /api/user": "write", "PUT /api/user": "write", "POST /api/user/batch": "write", "PATCH /api/user/{id}": "write",
 	"PUT /api/user/{id}": "write", "DELETE /api/user/{id}": "write",
 	"PUT /purge/{id}": "admin", "GET /admin/nodes": "admin", "POST /admin/nodes": "admin", "POST /admin/loss": "admin",
 	"GET /admin/indexes": "admin", "PUT /admin/indexes/{name}": "admin", "DELETE /admin/indexes/{name}": "admin",
 	"PUT /admin/unique/{field}": "admin", "DELETE /admin/unique/{field}": "admin",
+	"GET /admin/private": "read", "PUT /admin/private/{key}": "admin", "DELETE /admin/private/{key}": "admin",
 	"GET /anything": "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",
 }
 
 // opened maps routes to the setting that makes them public.
 var opened = map[string]Config{"GET /metrics": {OpenMetrics: true}, "GET /status": {OpenConsole: true},
 	"GET /status/events": {OpenConsole: true}, "GET /": {OpenConsole: true}, "GET /console.js": {OpenConsole: true},
-	"GET /console.css": {OpenConsole: true}, "GET /icon.svg": {OpenConsole: true}}
+	"GET /console.css": {OpenConsole: true}, "GET /icon.svg": {OpenConsole: true}, "GET /modules/{file}": {OpenConsole: true}}
 
 // TestSettingsOpenOnlyDocumentedRoutes compares the routes that settings make public with SECURITY.md.
 func TestSettingsOpenOnlyDocumentedRoutes(t *testing.T) {
@@ -165,7 +166,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "tokens")
 	text := hashed("r") + " read reader\n" + hashed("w") + " write shop 9999-12-31\n" + hashed("a") + " admin ada\n" +
-		hashed("old") + " admin bob 2020-01-01\n"
+		hashed("old") + " admin bob 2020-01-01\n" + hashed("m") + " monitor prometheus\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +178,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 			least, there := minRoles[route]
 			_, has401 := operation.Responses["401"]
 			_, has403 := operation.Responses["403"]
-			if !there || has401 != (least != "") || has403 != (least == "write" || least == "admin") {
+			if !there || has401 != (least != "") || has403 != (least != "" && least != "monitor") {
 				t.Errorf("%s needs %q, and is described with 401 %t, with 403 %t", route, least, has401, has403)
 			}
 		}
@@ -185,7 +186,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 	asked := 0
 	for route, least := range minRoles {
 		method, path, _ := strings.Cut(route, " ")
-		for token, has := range map[string]int{"": -1, "wrong": -1, "old": -1, "r": 0, "w": 1, "a": 2} {
+		for token, has := range map[string]int{"": -1, "wrong": -1, "old": -1, "m": 0, "r": 1, "w": 2, "a": 3} {
 			for _, scheme := range []string{"Bearer", "Basic"} {
 				request, answer := httptest.NewRequest(method, path, nil), httptest.NewRecorder()
 				asked++ // a new address each time, to avoid the throttling of failed attempts

@@ -87,6 +87,7 @@ func writeBatch(service *Service, c *call) response {
 
 	var decoder api.UserDecoder
 	var parsed lineJSON
+	bits, private := privateBits(c), service.Router.Views.Load().Private.Keys
 	for i := range lines {
 		line := &lines[i]
 
@@ -107,6 +108,12 @@ func writeBatch(service *Service, c *call) response {
 		}
 		if invalid := userProblem(parsed.Op, badFields, err); invalid != nil {
 			line.result = *invalid
+			continue
+		}
+
+		line.fields |= bits
+		if denied := forbiddenWrite(line.fields, &user, private); denied != nil {
+			line.user.ID, line.result = user.ID, *denied
 			continue
 		}
 

@@ -249,7 +249,8 @@ func TestStalledUserDoesNotBlockOtherLines(t *testing.T) {
 
 // TestLinesThatAreNotAdmitted checks that lines still queued at the deadline fail without being sent.
 func TestLinesThatAreNotAdmitted(t *testing.T) {
-	r := newRig(t, 100*time.Millisecond, ample)
+	t.Parallel()
+	r := newRig(t, 2*time.Second, ample) // long enough for the batch itself to be admitted on a busy machine
 	r.occupy(admit.Lines)
 	line := `{"op":"create","user":{"id":"a","name":"a","email":"a","group":1}}`
 	for _, a := range r.batch(line, strings.Replace(line, `"a"`, `"b"`, 1)) {

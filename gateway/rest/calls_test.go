@@ -252,7 +252,7 @@ func TestUncertaintyNote(t *testing.T) {
 	} {
 		var op router.Operation
 		op.Outcome = router.Outcome{UncertainAttempts: attempts, Err: errors.New("db-1 is silent")}
-		resp := outcomeResponse("x", &op, http.StatusOK, false, nil)
+		resp := outcomeResponse("x", &op, http.StatusOK, api.Include{}, nil)
 
 		got := httptest.NewRecorder()
 		writeResponse(got, "id", &resp)

@@ -31,6 +31,8 @@ func TestConsoleIsSelfContained(t *testing.T) {
 			t.Errorf("%s: status %d", m[1], got.Status)
 		}
 	}
+	r.Must(200, "GET", "/modules/users.js", "")
+	r.Must(404, "GET", "/modules/none.js", "")
 	if len(named) < 3 {
 		t.Errorf("the page names %v", named)
 	}

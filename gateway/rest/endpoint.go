@@ -20,7 +20,7 @@ const quickRequest = 10 * time.Millisecond
 
 // handlerStatuses must list every status that a handler can return, because newEndpoint creates the request counters
 // for these statuses in advance.
-var handlerStatuses = [...]int{200, 201, 204, 304, 400, 404, 405, 408, 409, 412, 413, 415, 422, 428, 500, 503}
+var handlerStatuses = [...]int{200, 201, 204, 304, 400, 403, 404, 405, 408, 409, 412, 413, 415, 422, 428, 500, 503}
 
 // newEndpoint wraps a handler in the steps that all routes share: it validates the query, evaluates the preconditions
 // of reads, writes the response, and records the request in logs, traces and metrics.
@@ -29,7 +29,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		operation == "accept_loss"
 	hasResource := operation != "none" && operation != "options"
 	spansShards := operation == "list" || operation == "count"
-	includesMeta := slices.Contains(parameters, "include")
+	takesInclude := slices.Contains(parameters, "include")
 
 	durations := service.Metrics.Durations.WithLabelValues(operation)
 	nodesTouched := service.Metrics.NodesTouched.WithLabelValues(operation)
@@ -53,9 +53,13 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		if invalid == nil && hasResource && r.URL.RawQuery != "" {
 			c.query, c.badParams, invalid = parseQuery(r.URL.RawQuery, parameters)
 		}
-		if includesMeta && c.query != nil {
-			meta, bad := api.ParseInclude(c.query)
-			c.meta, c.badParams = meta, append(c.badParams, bad...)
+		if takesInclude && c.query != nil {
+			include, bad := api.ParseInclude(c.query)
+			c.include, c.badParams = include, append(c.badParams, bad...)
+			c.private = include.Private
+		}
+		if c.private && !mayUsePrivate(r) {
+			invalid = newProblem(api.CodeForbidden, "include=private"+needsPrivate)
 		}
 		if invalid == nil && !spansShards {
 			invalid = parameterProblem(c.badParams)
@@ -91,14 +95,14 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		}
 
 		id := publicRequestID(r, c.requestID)
-		resp.stamp = stamp
+		resp.stamp, resp.private = stamp, c.private
 		writeResponse(w, id, &resp)
 
 		if resp.timing != nil || resp.status >= http.StatusInternalServerError {
 			logRequest(service, r, id, &resp)
 		}
 		if service.Audit != nil {
-			auditWrite(service.Audit, c, id, &resp)
+			auditCall(service.Audit, c, id, &resp)
 		}
 		if service.Traces != nil {
 			recordTrace(service.Traces, r, tracedRequest{Operation: operation, ID: id, Start: start,

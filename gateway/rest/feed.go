@@ -17,13 +17,9 @@ import (
 	"tandem/wire/host"
 )
 
-const (
-	maxFeeds = 64 // the most feeds that a gateway serves at a time
-
-	// maxFeedReads limits how many feeds wait for the nodes at a time. A node serves only a limited number of list
-	// pages at once on a connection, and counts a feed's read as such a page, so feeds could otherwise crowd out lists.
-	maxFeedReads = 12
-)
+// maxFeedReads limits how many feeds wait for the nodes at a time. A node serves only a limited number of list pages at
+// once on a connection, and counts a feed's read as such a page, so feeds could otherwise crowd out lists.
+const maxFeedReads = 12
 
 // endingCodes maps the reason for which a feed fails to the code of its problem.
 var endingCodes = map[feed.Ending]string{feed.Gap: api.CodeFeedGap, feed.Unavailable: api.CodeUnavailable,
@@ -37,11 +33,17 @@ var endingCodes = map[feed.Ending]string{feed.Gap: api.CodeFeedGap, feed.Unavail
 func feedHandler(service *Service) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		set := service.Router.Views.Load()
-		out := feedWriter{w: w, service: service, tagSuffix: shard.TagSuffix(set.Cluster)}
+		include, badInclude := api.ParseInclude(r.URL.Query())
+		include.TagSuffix = shard.TagSuffix(set.Cluster)
+		out := feedWriter{w: w, service: service, include: include}
 
 		token, options, bad := parseFeedQuery(r.URL.Query(), set)
-		if bad != nil {
-			failFeed(&out, api.CodeInvalidParameter, "invalid query parameters", bad)
+		if bad != nil || badInclude != nil {
+			failFeed(&out, api.CodeInvalidParameter, "invalid query parameters", append(bad, badInclude...))
+			return
+		}
+		if include.Private && !admitPrivateFeed(service, w, r) {
+			failFeed(&out, api.CodeForbidden, "include=private"+needsPrivate, nil)
 			return
 		}
 		if set.Cluster == [16]byte{} {
@@ -52,14 +54,14 @@ func feedHandler(service *Service) http.HandlerFunc {
 		w.Header().Set(api.ShardsHeader, strconv.Itoa(len(set.Views)))
 		w.Header().Set(api.IncarnationHeader, uuid.UUID(set.Cluster).String())
 
-		select {
-		case service.feeds <- struct{}{}:
-			defer func() { <-service.feeds }()
-		default:
-			detail := fmt.Sprintf("too many change feeds: this gateway already serves its maximum of %d", maxFeeds)
+		caller := feedCaller(r)
+		if !acquireFeed(service.feeds, caller) {
+			detail := fmt.Sprintf("too many change feeds: this gateway serves %d, and %d more for callers with fewer "+
+				"than %d", sharedFeeds, maxFeeds-sharedFeeds, fewFeeds)
 			failFeed(&out, api.CodeOverloaded, detail, nil)
 			return
 		}
+		defer releaseFeed(service.feeds, caller)
 		service.Metrics.Feeds.Inc()
 		defer service.Metrics.Feeds.Dec()
 

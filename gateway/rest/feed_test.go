@@ -308,7 +308,7 @@ func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
 
 	r.followFeed("")(hasOp(api.OpCopy)) // this client reads one line and then stalls
 	next := r.followFeed("since=now")
-	for range maxFeeds - 2 {
+	for range sharedFeeds - 2 {
 		r.followFeed("since=now&partition=0/24")
 	}
 	r.Must(503, "GET", api.FeedPath, "")
@@ -318,9 +318,9 @@ func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
 	if got := next(hasOp(api.OpError)); got.Problem.Status != 503 {
 		t.Errorf("got %+v, want status 503", got)
 	}
-	for end := time.Now().Add(fake.Patience); len(r.service.feeds) > 0; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(fake.Patience); openFeeds(r.service) > 0; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d feeds are still open", len(r.service.feeds))
+			t.Fatalf("%d feeds are still open", openFeeds(r.service))
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // feedParameters are the query parameters of the feed.
-var feedParameters = []string{"since", "follow", "partition", "on_gap"}
+var feedParameters = []string{"since", "follow", "partition", "on_gap", "include", "fields"}
 
 // parseFeedQuery returns a feed's starting position and options, or its invalid parameters. A resume token of another
 // cluster is accepted here; feed.Step then ends the feed as if the next writes were no longer available.

@@ -30,11 +30,12 @@ var writeOps = [256]string{shard.Created: api.OpCreate, shard.Updated: api.OpUpd
 // feedWriter writes the response of a feed. It delays the HTTP status until the first line, so that a feed that cannot
 // begin gets an error status.
 type feedWriter struct {
-	w         http.ResponseWriter
-	service   *Service
-	tagSuffix string // identifies the cluster in the lines' ETags
-	started   bool
-	buffer    []byte // encoded lines that wait for a write
+	w       http.ResponseWriter
+	service *Service
+	include api.Include // as requested, with the TagSuffix
+	private []string    // the private attributes that the client was last told of
+	started bool
+	buffer  []byte // encoded lines that wait for a write
 
 	// The write in progress, if written is not nil.
 	written chan error
@@ -43,6 +44,15 @@ type feedWriter struct {
 
 // writeFeedLines encodes lines and sends them to the client.
 func writeFeedLines(out *feedWriter, runs []feed.Lines) error {
+	include := includeOf(out.service, out.include)
+	private := include.Hidden
+	if include.Private {
+		private = out.service.Router.Views.Load().Private.Keys
+	}
+	if len(runs) > 0 && !slices.Equal(private, out.private) {
+		out.buffer, out.private = api.AppendFeedPrivate(out.buffer, private, include.Private), private
+	}
+
 	var copies, writes int
 	for _, run := range runs {
 		switch c := run.Checkpoint; {
@@ -57,12 +67,11 @@ func writeFeedLines(out *feedWriter, runs []feed.Lines) error {
 
 		for i := range len(run.Copies) + len(run.Writes) {
 			if run.Copies != nil {
-				out.buffer = api.AppendFeedUser(out.buffer, api.OpCopy, run.Shard, (*wire.Record)(&run.Copies[i]), 0,
-					out.tagSuffix)
+				out.buffer = api.AppendFeedUser(out.buffer, api.OpCopy, run.Shard, (*wire.Record)(&run.Copies[i]), 0, include)
 			} else {
 				e := &run.Writes[i]
 				user := wire.Record(shard.RecordOf(e))
-				out.buffer = api.AppendFeedUser(out.buffer, writeOps[e.Result], run.Shard, &user, e.Wall, out.tagSuffix)
+				out.buffer = api.AppendFeedUser(out.buffer, writeOps[e.Result], run.Shard, &user, e.Wall, include)
 			}
 
 			if len(out.buffer) < writeChunkBytes {
@@ -160,7 +169,7 @@ func failFeed(out *feedWriter, code, detail string, fields []api.FieldError) {
 	body := api.EncodeProblem(code, detail, fields)
 
 	switch status {
-	case http.StatusBadRequest:
+	case http.StatusBadRequest, http.StatusForbidden:
 	case http.StatusGone:
 		out.service.Metrics.FeedEnds.WithLabelValues("gap").Inc()
 	default:

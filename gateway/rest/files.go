@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
+	"strings"
 
 	"github.com/julienschmidt/httprouter"
 	"github.com/klauspost/compress/gzip"
@@ -31,7 +32,19 @@ func isConsolePath(path string) bool {
 			return r.operation == "console" || r.operation == "status"
 		}
 	}
-	return false
+	return strings.HasPrefix(path, modulesPath)
+}
+
+// modulesPath is the directory of the scripts that console.js imports.
+const modulesPath = "/modules/"
+
+// serveModule handles GET /modules/{file}.
+func serveModule(_ *Service, c *call) response {
+	body, err := consoleFiles.ReadFile("console" + modulesPath + c.pathID)
+	if err != nil {
+		return problem(api.CodePathNotFound, "file "+c.pathID+" not found")
+	}
+	return response{status: http.StatusOK, body: body, contentType: contentTypes[".js"]}
 }
 
 // withConsolePolicy adds security headers to a file of the console. It also drops the query instead of rejecting it,

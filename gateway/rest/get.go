@@ -30,7 +30,7 @@ func getUser(service *Service, c *call) response {
 	op.Conditions = api.Preconditions{}
 	router.Do(service.Router, c.wave, c.start)
 
-	return outcomeResponse(c.pathID, op, http.StatusOK, c.meta, c.body[:0])
+	return outcomeResponse(c.pathID, op, http.StatusOK, includeOf(service, c.include), c.body[:0])
 }
 
 // getUsers handles GET /api/user?id=…. It reads each user independently, and returns those that exist in the order of
@@ -48,10 +48,10 @@ func getUsers(service *Service, c *call) response {
 	lines := make([]batchLine, len(ids))
 	for i, id := range ids {
 		s, _ := shard.ShardOf(service.Router.Layout, id)
-		lines[i] = batchLine{valid: true, kind: writeKind{success: http.StatusOK}, user: wire.Record{ID: id}, shard: s,
-			meta: c.meta}
+		lines[i] = batchLine{valid: true, kind: writeKind{success: http.StatusOK}, user: wire.Record{ID: id}, shard: s}
 	}
 	executeLines(service, c, lines, firstRound)
+	c.lines = lines
 
 	body := []byte{'['}
 	for i := range lines {
@@ -81,8 +81,8 @@ func getUsers(service *Service, c *call) response {
 
 // checkIDQuery returns all invalid parameters of a query that selects users by id.
 func checkIDQuery(c *call, ids []string) []api.FieldError {
-	bad := append(c.badParams, rejectSearch(c.query, "id and a search are mutually exclusive")...)
-	for _, name := range [...]string{"offset", "limit", "after", "email", "group"} {
+	bad := c.badParams
+	for _, name := range append(api.SearchParametersIn(c.query), "offset", "limit", "after", "email", "group") {
 		if c.query.Has(name) {
 			bad = append(bad, api.FieldError{Field: name, Detail: "id and " + name + " are mutually exclusive"})
 		}

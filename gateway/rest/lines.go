@@ -19,7 +19,7 @@ import (
 // plus 1 for every bytesPerCost bytes, because a long line delays other requests more.
 const (
 	maxWaveCost  = 32
-	bytesPerCost = 512
+	bytesPerCost = 1024
 	maxFreeWaves = 64 // most finished waves kept for reuse
 )
 
@@ -35,7 +35,6 @@ type batchLine struct {
 	kind       writeKind // kind.op is 0 for a get
 	user       wire.Record
 	fields     uint8 // see wire.Message.Fields
-	meta       bool  // a get returns the user with its meta
 	shard      int
 	conditions api.Preconditions
 
@@ -155,12 +154,13 @@ func executeShard(service *Service, c *call, queue []*batchLine, start int64, do
 		router.Do(service.Router, wave, start) // sends nothing once the deadline has passed
 		admission.Leave(service.Gate, &pass)
 
+		include := includeOf(service, c.include)
 		for i, line := range queue[:n] {
 			var buffer []byte // stays nil for a write, whose result does not include the user
 			if line.kind.op == 0 {
 				buffer = make([]byte, 0, 256)
 			}
-			line.result = outcomeResponse(line.user.ID, &wave.Operations[i], line.kind.success, line.meta, buffer)
+			line.result = outcomeResponse(line.user.ID, &wave.Operations[i], line.kind.success, include, buffer)
 
 			if line.next != nil {
 				queue = append(queue, line.next)

@@ -1,69 +1,105 @@
 package rest
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
+	"tandem/gateway/front"
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire/host"
 )
 
-var errShardsEmptied = errors.New("concurrent deletes kept emptying the shards that this page was read from; retry")
-
 // listParameters are the query parameters of GET /api/user.
-var listParameters = append([]string{"offset", "limit", "after", "id", "email", "group", "include"},
+var listParameters = append([]string{"offset", "limit", "after", "id", "email", "group", "include", "fields"},
 	api.SearchParameters...)
 
-// countParameters are the query parameters of GET /api/user/count. Only a lookup can count a search.
-var countParameters = append([]string{"email", "group"}, api.SearchParameters...)
+// countParameters are the query parameters of GET /api/user/count.
+var countParameters = slices.DeleteFunc(append([]string{"email", "group"}, api.SearchParameters...),
+	func(name string) bool { return name == "order_by" })
 
-const uncountable = "a search has no count, because one request cannot scan all users; list its pages and count those"
+var (
+	errNotAdmitted = errors.New("rejected by the gate")
+	errNoSlot      = errors.New("too many other lists are in flight")
+)
 
-// countUsers handles GET /api/user/count.
-func countUsers(service *Service, c *call) response {
-	filter, badParams := api.ParseFilter(c.query)
-	if searching := rejectSearch(c.query, uncountable); searching != nil {
-		l, _ := planLookup(c, &service.Router.Views.Load().Constraints)
-		return unverifiedOr(&l, problem(api.CodeInvalidParameter, uncountable, searching...))
+// queryClasses has the gate's queue for each kind of work.
+var queryClasses = map[router.Cost]admit.Class{
+	router.CostRead: admit.Read, router.CostLookup: admit.Lookup, router.CostList: admit.List,
+}
+
+// queryUsers handles GET /api/user and GET /api/user/count.
+func queryUsers(service *Service, c *call) response {
+	var loose []string
+	if strings.Contains(c.req.URL.RawQuery, "+") {
+		_, loose, _ = api.DecodeQuery(c.req.URL.RawQuery)
 	}
-	if invalid := parameterProblem(append(c.badParams, badParams...)); invalid != nil {
+	q, bad := api.ParseListQuery(c.query, loose...)
+	q.Search.Count = c.pathID == "count"
+	if invalid := parameterProblem(append(c.badParams, bad...)); invalid != nil {
+		if q.Position > 0 {
+			invalid.body = api.WithPosition(api.EncodeProblem(invalid.code, invalid.detail, invalid.fields), q.Position)
+		}
 		return *invalid
 	}
 
-	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, classOf(filter), noShard, 0), c.req) {
-		return *rejectionFor(&c.pass)
-	}
-	endPhase(c, router.PhaseGateway)
-
-	deadline := c.start + int64(service.Config.Deadline)
-	excluded := router.NewExclusions()
-	counts, err := router.CountAll(service.Router, filter, excluded, int(c.requestID[0]), deadline)
-	endPhase(c, phaseCounts)
-	if errors.Is(err, router.ErrNoIndex) {
-		l, _ := planLookup(c, &service.Router.Views.Load().Constraints)
-		return unverifiedOr(&l, queryProblem(filter, err))
-	}
-	if err != nil {
-		return queryProblem(filter, err)
+	if denied := forbiddenQuery(service, c, &q); denied != nil {
+		return *denied
 	}
 
-	resp := countResponse(counts.Total, counts.NodesTouched)
-	resp.unique = uniqueFields(service)
+	timeout := service.Config.Deadline
+	deadline := c.start + int64(timeout)
+	caller := router.Caller{Began: c.start, Timeout: timeout, Round: timeout, Wave: c.wave,
+		ScanTimeout: service.Config.ScanDeadline, NoLookup: c.req.Header.Get(api.NoLookupHeader) != ""}
+	caller.Admit = func(cost router.Cost, s int) error { return admitQuery(service, c, cost, s, caller.Cancel) }
+	defer releaseSlot(c)
+
+	if api.MayScanAll(&q) {
+		gone, stop := front.Prolong(c.writer, c.req, caller.ScanTimeout)
+		defer stop()
+		caller.Cancel, deadline = gone, c.start+int64(caller.ScanTimeout)
+	}
+
+	result, err := router.Query(service.Router, &q, &caller)
+	c.wave, c.phases = caller.Wave, result.Phases
+	if denied := forbiddenQuery(service, c, &q); denied != nil {
+		return *denied
+	}
+
+	resp := response{status: http.StatusOK, nodesTouched: result.NodesTouched, source: string(result.Source)}
+	switch {
+	case err != nil:
+		resp = queryProblem(c, &q, err)
+	case q.Search.Count:
+		resp.body = append(strconv.AppendUint([]byte(`{"count":`), result.Total, 10), "}\n"...)
+		resp.unique = uniqueFields(service)
+	default:
+		resp.body, _ = api.EncodePage(result.Users, includeOf(service, c.include))
+		resp.link = api.LinkHeader(&q, result.Total, uint64(len(result.Users)), result.Next)
+		if !q.IsSearch {
+			resp.totalCount = strconv.FormatUint(result.Total, 10)
+		}
+
+		// Like a GET by id, a lookup needs no buffer reservation if its response is small.
+		var failed *response
+		if c.slot != nil || len(resp.body) > api.SmallBodyBytes {
+			resp.reservation, failed = reserve(service, len(resp.body), min(deadline, host.Clock()+int64(timeout)))
+		}
+		if failed != nil {
+			return *failed
+		}
+	}
+	resp.timing = result.Timing
 
 	return resp
-}
-
-func countResponse(count uint64, nodesTouched int) response {
-	body := strconv.AppendUint([]byte(`{"count":`), count, 10)
-	return response{status: http.StatusOK, body: append(body, "}\n"...), nodesTouched: nodesTouched}
 }
 
 // uniqueFields returns the value of api.UniqueHeader.
@@ -78,156 +114,84 @@ func uniqueFields(service *Service) string {
 	return api.FormatUniqueFields(fields)
 }
 
-// listUsers handles GET /api/user. It counts the users of each shard, plans the page from those counts, and reads it
-// from the nodes that supplied the counts. If a read fails, it starts over without the replica that failed.
-func listUsers(service *Service, c *call) response {
-	query, badParams := api.ParseListQuery(c.query)
-	if invalid := parameterProblem(append(c.badParams, badParams...)); invalid != nil {
-		return *invalid
+// admitQuery implements router.Caller.Admit.
+func admitQuery(service *Service, c *call, cost router.Cost, s int, gone <-chan struct{}) error {
+	if class, isQueued := queryClasses[cost]; isQueued {
+		if cost != router.CostRead {
+			s = noShard
+		}
+		admission.Leave(service.Gate, &c.pass) // in case another source has failed
+		if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, class, s, 0), c.req) {
+			return errNotAdmitted
+		}
+		return nil
 	}
 
-	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, classOf(query.Filter), noShard, 0), c.req) {
-		return *rejectionFor(&c.pass)
+	slots, flag := service.lists, "--lists"
+	patience := service.Config.Deadline
+	if cost == router.CostScan {
+		// The gate would take the duration of a scan for a sign of overload.
+		admission.Leave(service.Gate, &c.pass)
+		releaseSlot(c)
+		slots, flag = service.scans, "--scans"
+		patience = service.Config.ScanDeadline / 4
 	}
-
-	deadline := c.start + int64(service.Config.Deadline)
-
-	// Take one of the --lists slots, which limit the memory for pages. A lookup by email needs one only if it turns out
-	// to have many matches.
-	hasSlot := !router.IsLookup(query.Filter)
-	if hasSlot {
-		if failed := awaitListSlot(service, deadline); failed != nil {
-			return *failed
-		}
-	}
-	defer func() {
-		if hasSlot {
-			<-service.lists
-		}
-	}()
-	endPhase(c, router.PhaseGateway)
-
-	firstShard := 0
-	if query.After != "" {
-		firstShard, _ = shard.ShardOf(service.Router.Layout, query.After)
-	}
-
-	excluded := router.NewExclusions()
-	var lastErr error
-	for host.Clock() < deadline {
-		counts, err := router.CountAll(service.Router, query.Filter, excluded, int(c.requestID[0]), deadline)
-		endPhase(c, phaseCounts)
-		if errors.Is(err, router.ErrNoIndex) {
-			l, _ := planLookup(c, &service.Router.Views.Load().Constraints)
-			return unverifiedOr(&l, queryProblem(query.Filter, err))
-		}
-		if err != nil {
-			return queryProblem(query.Filter, withEarlier(err, lastErr))
-		}
-
-		if !hasSlot && !router.IsSmallLookup(counts) {
-			if failed := awaitListSlot(service, deadline); failed != nil {
-				return *failed
-			}
-			hasSlot = true
-			endPhase(c, router.PhaseGateway)
-		}
-
-		frames, nextShard := router.PlanPage(service.Router.Layout, query, firstShard, counts)
-		users, total, failedFrame, err := router.ReadPage(service.Router, frames, counts, query.Limit, deadline)
-		endPhase(c, phasePages)
-		if router.IsFinal(err) {
-			return queryProblem(query.Filter, err)
-		}
-		if err != nil {
-			service.Metrics.Retries.WithLabelValues(string(router.RetryCover)).Inc()
-			router.Exclude(excluded, frames[failedFrame], err)
-			lastErr = err
-			continue
-		}
-
-		// An empty page would end paging by cursor early. If the page's shards were emptied after the count, skip them.
-		more := nextShard < service.Router.Layout.Shards
-		if query.Walk && len(users) == 0 && more {
-			firstShard = nextShard
-			continue
-		}
-
-		body, lastID := api.EncodePage(users, includeOf(service, c))
-		resp := response{status: http.StatusOK, body: body, nodesTouched: counts.NodesTouched,
-			totalCount: strconv.FormatUint(total, 10), link: api.LinkHeader(query, total, uint64(len(users)), lastID, more)}
-		// Like a GET by id, a lookup by email needs no buffer reservation if its response is small.
-		if !hasSlot && len(body) <= api.SmallBodyBytes {
-			return resp
-		}
-
-		reserved, failed := reserve(service, len(body), deadline)
-		if failed != nil {
-			return *failed
-		}
-		resp.reservation = reserved
-
-		return resp
-	}
-
-	lastErr = cmp.Or(lastErr, errShardsEmptied)
-	return queryProblem(query.Filter, router.FailureError(true, lastErr))
-}
-
-// withEarlier adds to the error of a count why reading the page failed before it, if it did. The count may fail only
-// because that failure has excluded a replica.
-func withEarlier(err, earlier error) error {
-	if earlier == nil {
-		return err
-	}
-	return fmt.Errorf("%w; %w", err, earlier)
-}
-
-// includeOf returns what a list adds to its users.
-func includeOf(service *Service, c *call) api.Include {
-	if !c.meta {
-		return api.Include{}
-	}
-	return api.Include{Meta: true, TagSuffix: shard.TagSuffix(service.Router.Views.Load().Cluster)}
-}
-
-// classOf returns the admission class of a count or a list.
-func classOf(filter shard.Filter) admit.Class {
-	if router.IsLookup(filter) {
-		return admit.Lookup
-	}
-	return admit.List
-}
-
-// awaitListSlot takes a slot of service.lists, or returns an error response at the deadline.
-func awaitListSlot(service *Service, deadline int64) *response {
-	timeout := time.NewTimer(time.Duration(deadline - host.Clock()))
-	defer timeout.Stop()
 
 	select {
-	case service.lists <- struct{}{}:
+	case slots <- struct{}{}: // a free slot wins, even if the time is up too
+		c.slot = slots
 		return nil
-	case <-timeout.C:
-		detail := fmt.Sprintf("%v: too many other lists are in flight (--lists %d)", router.ErrDeadline, cap(service.lists))
-		return newProblem(api.CodeOverloaded, detail)
+	default:
 	}
+
+	select {
+	case slots <- struct{}{}:
+		c.slot = slots
+		return nil
+	case <-time.After(time.Duration(c.start-host.Clock()) + patience):
+	case <-gone:
+	}
+
+	return fmt.Errorf("%v: %w (%s %d)", router.ErrDeadline, errNoSlot, flag, cap(slots))
+}
+
+func releaseSlot(c *call) {
+	if c.slot != nil {
+		<-c.slot
+		c.slot = nil
+	}
+}
+
+// queryCodes has the problems that an error's own text explains.
+var queryCodes = map[error]string{
+	errNoSlot: api.CodeOverloaded, router.ErrBackfilling: api.CodeIndexBuilding, router.ErrNoSearch: api.CodeNoSearch,
+	router.ErrNotVerified: api.CodeNotVerified, router.ErrRejected: api.CodeInternal,
 }
 
 // queryProblem returns the response to a count or a list that failed. Its detail goes into logs and traces, so it must
 // not quote the email.
-func queryProblem(filter shard.Filter, err error) response {
+func queryProblem(c *call, q *api.ListQuery, err error) response {
 	switch {
+	case errors.Is(err, errNotAdmitted):
+		return *rejectionFor(&c.pass)
+
+	case errors.Is(err, router.ErrEmptyValue):
+		return *parameterProblem([]api.FieldError{{Field: "filter", Detail: err.Error()}})
+
 	case errors.Is(err, router.ErrNoIndex):
-		name := shard.IndexNames[shard.IndexFor(&filter)]
+		name := shard.IndexNames[shard.IndexFor(&q.Filter)]
 		return problem(api.CodeNoIndex,
 			fmt.Sprintf("finding users by %s needs an index; create it with `tandem index create %[1]s` (%v)", name, err))
 
 	case errors.Is(err, router.ErrTooMany):
 		return problem(api.CodeTooManyMatches, fmt.Sprintf("too many users have this email: more than %d in one "+
 			"shard; list without the email parameter, and filter in the client", shard.MaxEmailMatches))
+	}
 
-	case errors.Is(err, router.ErrBackfilling):
-		return problem(api.CodeIndexBuilding, err.Error())
+	for class, code := range queryCodes {
+		if errors.Is(err, class) {
+			return problem(code, err.Error())
+		}
 	}
 
 	return problem(api.CodeUnavailable, err.Error())

@@ -77,7 +77,8 @@ func TestTheExamplesRun(t *testing.T) {
 			if !there || strings.HasPrefix(path, "/admin/") {
 				continue
 			}
-			asked := strings.NewReplacer("{id}", "13AE742", "{file}", "swagger-ui.css").Replace(path)
+			asked := strings.NewReplacer("{id}", "13AE742", "modules/{file}", "modules/api.js",
+				"{file}", "swagger-ui.css").Replace(path)
 			if path == eventsPath { // its body is endless; TestStatusEvents reads it
 				r.Must(200, "HEAD", asked, "")
 			} else if len(operation.RequestBody.Content) == 0 {

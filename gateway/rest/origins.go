@@ -22,7 +22,7 @@ func AllowOrigins(origins []string, next http.Handler) http.Handler {
 		AllowedHeaders: []string{"*"},
 		ExposedHeaders: []string{"Content-Location", "ETag", "Link", "Location", "Preference-Applied", "Retry-After",
 			"Tandem-Disconnected", "Tandem-Incarnation", "Tandem-Nodes-Touched", "Tandem-Read-From", "Tandem-Shards",
-			"Tandem-Stamp", "X-Request-Id", "X-Total-Count"},
+			"Tandem-Source", "Tandem-Stamp", "X-Request-Id", "X-Total-Count"},
 		MaxAge:             int(time.Hour / time.Second),
 		OptionsPassthrough: true, // pass preflight requests on to serveOptions
 	}).Handler(next)

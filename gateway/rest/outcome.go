@@ -14,8 +14,8 @@ import (
 
 // outcomeResponse returns the response to a finished get or write of the user with the given id. success is the HTTP
 // status to use if the operation succeeded. The body is then the user, appended to buffer. There is no body if buffer
-// is nil or success is 204. meta says whether the user includes its meta.
-func outcomeResponse(id string, op *router.Operation, success int, meta bool, buffer []byte) (resp response) {
+// is nil or success is 204. include is a result of includeOf.
+func outcomeResponse(id string, op *router.Operation, success int, include api.Include, buffer []byte) (resp response) {
 	outcome := &op.Outcome
 	unsupported := errors.Is(outcome.Err, router.ErrUnsupported)
 	if unsupported && outcome.UncertainAttempts == 0 {
@@ -54,7 +54,14 @@ func outcomeResponse(id string, op *router.Operation, success int, meta bool, bu
 	case wire.Exists:
 		resp = problem(api.CodeExists, "user "+id+" already exists")
 
+	case wire.Forbidden:
+		resp = problem(api.CodeForbidden, writesPrivate+record.Name+needsPrivate)
+
 	case wire.Taken:
+		// The attribute may have become private since the write was checked.
+		if denied := forbiddenWrite(op.Message.Fields, &op.Message.Record, include.Hidden); denied != nil {
+			return *denied
+		}
 		resp = problem(api.CodeNotUnique, "another user has this value of "+record.Name,
 			api.FieldError{Field: record.Name, Detail: "expected a value that no other user has"})
 
@@ -93,9 +100,9 @@ func outcomeResponse(id string, op *router.Operation, success int, meta bool, bu
 		resp.version = tag
 		resp.etag = string(api.AppendTag(make([]byte, 0, api.MaxTagBytes), tag))
 
-		record.ID = id
+		record.ID, include.TagSuffix = id, tag.Suffix
 		if buffer != nil && success != http.StatusNoContent {
-			resp.body = append(api.AppendUser(buffer, record, api.Include{Meta: meta, TagSuffix: tag.Suffix}), '\n')
+			resp.body = append(api.AppendUser(buffer, record, include), '\n')
 		}
 	}
 

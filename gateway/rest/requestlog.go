@@ -15,17 +15,6 @@ import (
 	"tandem/wire/host"
 )
 
-// The phases of a count or a list, in addition to router.PhaseGateway.
-const (
-	phaseCounts = "counts"
-	phasePages  = "pages"
-)
-
-// endPhase attributes the time since the end of the previous phase of a count or a list to the phase called name.
-func endPhase(c *call, name string) {
-	c.phases = append(c.phases, router.Phase{Name: name, Duration: host.Clock() - c.start - router.TotalTime(c.phases)})
-}
-
 // timingIfSlow returns the timing of a count or a list, or nil if it was not slow.
 func timingIfSlow(service *Service, c *call) *router.Timing {
 	elapsed := host.Clock() - c.start

@@ -83,7 +83,7 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 	if lines = logOf(t, r, 0, httptest.NewRequest("GET", "/api/user", nil)); len(lines) != 1 || lines[0]["took"] == nil {
 		t.Fatalf("of a list found %v", lines)
 	}
-	if spent, _ = lines[0]["spent"].(map[string]any); spent[phaseCounts] == nil || spent[phasePages] == nil {
+	if spent, _ = lines[0]["spent"].(map[string]any); spent["counts"] == nil || spent["pages"] == nil {
 		t.Errorf("of a list found %v", spent)
 	}
 }

@@ -49,6 +49,7 @@ type response struct {
 	readFrom        string // Tandem-Read-From
 	disconnected    string // Tandem-Disconnected
 	unique          string // Tandem-Unique
+	source          string // Tandem-Source
 	stamp           string // Tandem-Stamp
 
 	version      api.EntityTag // version of the user in the body; zero for other resources
@@ -58,6 +59,7 @@ type response struct {
 
 	gzipped   bool
 	minimal   bool // the body was omitted because the client sent Prefer: return=minimal
+	private   bool // see call.private; no cache may keep the response
 	closeConn bool // close the connection afterwards, instead of waiting for the rest of an unread request body
 }
 
@@ -82,7 +84,7 @@ var headerNames = [...]string{
 	"Link", "X-Total-Count", "Allow", "Content-Type", "Connection",
 	"Retry-After", "Cache-Control", "Content-Length", "Content-Encoding", "Accept-Patch",
 	"Preference-Applied", "Www-Authenticate", "Www-Authenticate", "Vary", api.ReadFromHeader,
-	api.DisconnectedHeader, api.UniqueHeader, api.StampHeader,
+	api.DisconnectedHeader, api.UniqueHeader, api.SourceHeader, api.StampHeader,
 }
 
 // writeResponse sends a response. If it has a reservation, the caller must send the body with writePaced.
@@ -118,6 +120,9 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 	if resp.etag != "" { // no-transform stops a proxy from compressing the body, which would weaken the ETag
 		cache = "no-cache, no-transform"
 	}
+	if resp.private {
+		cache = "no-store, no-transform"
+	}
 
 	var connection string
 	if resp.closeConn {
@@ -139,7 +144,7 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 		resp.link, resp.totalCount, allow, cmp.Or(resp.contentType, contentType), connection,
 		retry, cache, length, encoding, resp.acceptPatch,
 		preference, resp.challenge, basic, vary, resp.readFrom,
-		resp.disconnected, resp.unique, resp.stamp,
+		resp.disconnected, resp.unique, resp.source, resp.stamp,
 	}
 	front.WriteResponse(w, resp.status, headerNames[:], values[:], resp.body, resp.reservation != nil)
 }

@@ -9,7 +9,6 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
-	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -187,10 +186,10 @@ func TestRequestIDs(t *testing.T) {
 func TestAPanicIsAProblem(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
-	// Empty views make the next request panic.
-	broken := router.CurrentViews(r.service.Router.Views)
-	broken.Views = nil
-	r.service.Router.Views.Store(&broken)
+	// A layout with more shards than views makes the next request panic. The router's own goroutines keep the original.
+	broken := *r.service.Router
+	broken.Layout.Shards = shard.MaxShards
+	r.service.Router = &broken
 	got := r.Must(http.StatusInternalServerError, "GET", "/api/user/13AE742", "")
 	if strings.Contains(got.Body, "goroutine") || strings.Contains(got.Body, "index out of range") {
 		t.Errorf("the answer tells of the inside: %s", got.Body)

@@ -46,6 +46,11 @@ func newRig(t testing.TB, deadline, try time.Duration) *rig {
 // newRigWithNodeTimeout is like newRig, but the gateway closes unresponsive connections.
 func newRigWithNodeTimeout(t testing.TB, deadline, try, silence time.Duration) *rig {
 	t.Helper()
+	return startRig(t, deadline, try, silence, false)
+}
+
+func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool) *rig {
+	t.Helper()
 	r := &rig{Client: gatewaytest.Client{T: t}}
 	var members []proc.Member
 	r.store, r.nodes, members = fake.StartCluster(t)
@@ -53,7 +58,7 @@ func newRigWithNodeTimeout(t testing.TB, deadline, try, silence time.Duration) *
 	log, m := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: deadline}, m)
 	nodes := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 2, Deadline: deadline, Try: try,
-		Silence: silence, SlowRequest: time.Hour}, members, r.store.Layout, certs.Source{}, admission.ForRouter(gate),
+		Silence: silence, Leased: leased, SlowRequest: time.Hour}, members, r.store.Layout, certs.Source{}, admission.ForRouter(gate),
 		metrics.ForRouter(m), log)
 
 	intake, err := admission.StartIntake(0)
@@ -63,7 +68,7 @@ func newRigWithNodeTimeout(t testing.TB, deadline, try, silence time.Duration) *
 	t.Cleanup(func() { admission.StopIntake(intake) })
 
 	r.service = Start(Service{
-		Config: Config{Deadline: deadline, SlowRequest: time.Hour, Lists: 32, UnreadMB: 64, SlowKB: 1024},
+		Config: Config{Deadline: deadline, SlowRequest: time.Hour, Lists: 32, Scans: 2, ScanDeadline: time.Hour, UnreadMB: 64, SlowKB: 1024},
 		Router: nodes, Monitor: admin.StartMonitor(nodes, nil, certs.Source{}, "", m, log), Gate: gate, Intake: intake,
 		Draining: make(chan struct{}), Metrics: m, Log: log})
 	handler, stopping := Routes(r.service), make(chan struct{})

@@ -35,7 +35,7 @@ const (
 const countMethods = "GET, HEAD, OPTIONS"
 
 // userParameters are the query parameters of the calls that return one user.
-var userParameters = []string{"include"}
+var userParameters = []string{"include", "fields"}
 
 // routes lists everything that the gateway serves. Each GET route also serves HEAD, and paths under usersPath accept a
 // trailing slash. countPath and api.FeedPath must come before userPath, because Routes passes their handlers to
@@ -43,10 +43,9 @@ var userParameters = []string{"include"}
 var routes = []route{
 	{http.MethodPost, usersPath, "create", writeUser, userParameters},
 	{http.MethodPut, usersPath, "update", writeUser, userParameters},
-	{http.MethodGet, usersPath, "list", listBy(getUsers, preferLookup(lookupPage, searchUsers),
-		preferLookup(lookupPage, listUsers)), listParameters},
-	{http.MethodPost, "/api/user/batch", "batch", writeBatch, nil},
-	{http.MethodGet, countPath, "count", preferLookup(lookupCount, countUsers), countParameters},
+	{http.MethodGet, usersPath, "list", listBy(getUsers, queryUsers), listParameters},
+	{http.MethodPost, "/api/user/batch", "batch", writeBatch, []string{"include"}},
+	{http.MethodGet, countPath, "count", queryUsers, countParameters},
 	{http.MethodGet, api.FeedPath, "changes", nil, feedParameters},
 	{http.MethodGet, userPath, "get", preferAggregator(getUser), userParameters},
 	{http.MethodPut, userPath, "update", writeUser, userParameters},
@@ -66,12 +65,16 @@ var routes = []route{
 	{http.MethodGet, indexesPath, "indexes", serveIndexes, nil},
 	{http.MethodPut, indexPath, "change_index", changeIndex("INDEX", "CREATE"), createIndexParameters},
 	{http.MethodDelete, indexPath, "change_index", changeIndex("INDEX", "DROP"), nil},
-	{http.MethodPut, constraintPath, "change_index", changeIndex("UNIQUE", "CREATE"), []string{"dryRun"}},
+	{http.MethodPut, constraintPath, "change_index", changeIndex("UNIQUE", "CREATE"), createIndexParameters},
 	{http.MethodDelete, constraintPath, "change_index", changeIndex("UNIQUE", "DROP"), nil},
+	{http.MethodGet, api.PrivatePath, "private", servePrivate, nil},
+	{http.MethodPut, api.PrivatePath + "/:id", "change_private", changePrivate, nil},
+	{http.MethodDelete, api.PrivatePath + "/:id", "change_private", changePrivate, nil},
 
 	{http.MethodGet, "/", "console", serveFile(consoleFiles, "console/index.html"), nil},
 	{http.MethodGet, "/console.css", "console", serveFile(consoleFiles, "console/console.css"), nil},
 	{http.MethodGet, "/console.js", "console", serveFile(consoleFiles, "console/console.js"), nil},
+	{http.MethodGet, modulesPath + ":id", "console", serveModule, nil},
 	{http.MethodGet, "/icon.svg", "console", serveFile(consoleFiles, "console/icon.svg"), nil},
 
 	{http.MethodGet, "/openapi.yaml", "docs", serveFile(pageFiles, "page/openapi.yaml"), nil},
@@ -170,13 +173,11 @@ func reservedOrUser(count, changes, user httprouter.Handle) httprouter.Handle {
 }
 
 // listBy routes GET /api/user by its query parameters.
-func listBy(ids, search, list handler) handler {
+func listBy(ids, list handler) handler {
 	return func(service *Service, c *call) response {
 		chosen := list
 		if c.query.Has("id") {
 			chosen = ids
-		} else if isSearch(c.query) {
-			chosen = search
 		}
 		return chosen(service, c)
 	}

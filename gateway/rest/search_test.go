@@ -119,9 +119,12 @@ func TestInvalidSearches(t *testing.T) {
 	}
 	for path, want := range map[string]string{
 		"/api/user?q=secret&offset=0":                     "cannot begin at an offset",
-		"/api/user/count?q=secret":                        "a search has no count",
-		"/api/user/count?attributes.role=secret":          "a search has no count",
-		"/api/user/count?updated_after=2026-01-01":        "a search has no count",
+		"/api/user/count?order_by=name":                   "unknown parameter",
+		"/api/user/count?filter=group=secret":             `"position":7`,
+		"/api/user?order_by=name,secret":                  "expected one field",
+		"/api/user?attributes.plan!=secret":               "only equality",
+		"/api/user?attributes.plan%3Esecret":              "only equality",
+		"/api/user?q=%CC%81":                              "expected a text",
 		"/api/user?id=a&q=secret":                         "mutually exclusive",
 		"/api/user?q=":                                    "expected a text",
 		"/api/user?q=secret%ff":                           "expected UTF-8",

@@ -3,6 +3,7 @@ package rest
 import (
 	"log/slog"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -31,6 +32,9 @@ type Config struct {
 	Lists    int // max concurrent lists
 	UnreadMB int // max size of the responses buffered for clients, in MiB
 
+	Scans        int // max concurrent scans of all users
+	ScanDeadline time.Duration
+
 	ClientConnections int
 	ClientRate        int
 	ClientBurst       int
@@ -58,19 +62,21 @@ type Service struct {
 
 	Aggregators forward.Pool // nil if all reads go to the shards
 
-	// Semaphores for the lists, large bodies and batches in flight.
+	// Semaphores for the lists, scans, large bodies and batches in flight.
 	lists   chan struct{}
+	scans   chan struct{}
 	bodies  chan struct{}
 	batches chan struct{}
 
-	// Semaphores for the open feeds, and for those that are waiting for the nodes.
-	feeds     chan struct{}
-	feedReads chan struct{}
+	feeds     chan []string // a one-slot channel with the caller of each open feed
+	feedReads chan struct{} // a semaphore for the feeds that are waiting for the nodes
 
 	smallBuffers, longBuffers *bufferBudget
 
 	waves   chan *router.Wave // finished waves for reuse, shared by all batches
 	clients chan clientTable  // a one-slot channel that locks the table; nil without per-client limits
+
+	fenced *atomic.Pointer[uint64] // a revision of the private attributes that is in force everywhere, or nil
 
 	failureLog *rate.Limiter
 	slowLog    *rate.Limiter
@@ -79,12 +85,15 @@ type Service struct {
 // Start fills in the unexported fields of a service, such as its semaphores.
 func Start(s Service) *Service {
 	s.lists = make(chan struct{}, s.Config.Lists)
+	s.scans = make(chan struct{}, s.Config.Scans)
 	s.bodies = make(chan struct{}, maxLargeBodies)
 	s.batches = make(chan struct{}, maxBatches)
-	s.feeds = make(chan struct{}, maxFeeds)
+	s.feeds = make(chan []string, 1)
+	s.feeds <- nil
 	s.feedReads = make(chan struct{}, maxFeedReads)
 	s.waves = make(chan *router.Wave, maxFreeWaves)
 	s.clients = newClientTable(s.Config)
+	s.fenced = new(atomic.Pointer[uint64])
 	s.failureLog = rate.NewLimiter(1, logBurst)
 	s.slowLog = rate.NewLimiter(1, logBurst)
 

@@ -33,6 +33,13 @@ func readStamp(service *Service, c *call, now int64) (fresh string, invalid *res
 		return "", nil
 	}
 
+	// Other gateways would reject a stamp without the nodes' clocks. Behind a proxy that alternates, it would replace
+	// the client's good stamp before every attempt that could succeed.
+	c.cutOff = router.IsCutOff(clocks, service.Router, now)
+	if c.cutOff {
+		return "", nil
+	}
+
 	return shard.NewStamp(clocks, now), nil
 }
 
@@ -41,6 +48,9 @@ func readStamp(service *Service, c *call, now int64) (fresh string, invalid *res
 func stampProblem(c *call) *response {
 	if c.expires == 0 || isRead(c.req.Method) || host.Clock() < c.expires {
 		return nil
+	}
+	if c.cutOff {
+		return newProblem(api.CodeUnavailable, "this attempt was not executed: this gateway reaches no node")
 	}
 
 	return newProblem(api.CodeStaleStamp,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/gateway/gatewaytest"
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/wire/host"
@@ -37,6 +38,21 @@ func TestAWriteExpiresWithItsStamp(t *testing.T) {
 	r.Must(400, "DELETE", path, "", api.StampHeader, "yesterday")
 	if r.Must(204, "DELETE", path, "", api.StampHeader, foreignStamp(r, time.Second)).Header.Get(api.StampHeader) == "" {
 		t.Error("an ageing stamp was not renewed")
+	}
+}
+
+func TestAGatewayWithoutNodesIssuesNoStamp(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+	good := foreignStamp(r, 0)
+	for _, n := range r.nodes {
+		n.Stop()
+	}
+
+	cutOff := r.another(r.service.Router.Config, r.service.Router.Members)
+	cutOff.Client = gatewaytest.Client{T: t, Handler: Routes(cutOff.service)}
+	if got := cutOff.Must(503, "POST", "/api/user", ada, api.StampHeader, good).Header.Get(api.StampHeader); got != "" {
+		t.Errorf("got the stamp %s, which no other gateway accepts", got)
 	}
 }
 

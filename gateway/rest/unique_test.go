@@ -189,7 +189,7 @@ func TestALookupRespondsLikeAnIndexOrAScan(t *testing.T) {
 	}
 	lookups = append(lookups, "?email=ada@x&offset=1", "?email=ada@x&limit=0", "?email=", "?email=a&email=b",
 		"?email=ada@x&colour=red", "?"+username+"=ada&offset=0", "?email=ada@x&q=")
-	scans := []string{"?" + username + "=", "?attributes.role=x"}
+	scans := []string{"?attributes.role=x"}
 
 	responses := map[string]string{}
 	r.requestsOfLists()
@@ -228,6 +228,8 @@ func TestALookupNeedsAVerifiedConstraint(t *testing.T) {
 	}
 
 	r.constrain(shard.Checking, "email", username)
+	r.Must(200, "GET", queries[2], "") // by a scan
+	queries = queries[:2]
 	for _, query := range queries {
 		if got := r.Must(503, "GET", query, "").Body; !strings.Contains(got, "checking") {
 			t.Errorf("%s: got %s, want the constraint's state", query, got)

@@ -102,6 +102,10 @@ func writeUser(service *Service, c *call) response {
 	c.bodyID = user.ID
 
 	// Execute the write.
+	fields |= privateBits(c)
+	if denied := forbiddenWrite(fields, &user, service.Router.Views.Load().Private.Keys); denied != nil {
+		return *denied
+	}
 	if stale := stampProblem(c); stale != nil {
 		return *stale
 	}
@@ -122,7 +126,7 @@ func writeUser(service *Service, c *call) response {
 	router.Do(service.Router, c.wave, c.start)
 
 	// Build the response.
-	resp := outcomeResponse(user.ID, op, kind.success, c.meta, c.body[:0])
+	resp := outcomeResponse(user.ID, op, kind.success, includeOf(service, c.include), c.body[:0])
 	if resp.status == kind.success && kind.op != wire.Delete {
 		finishWriteResponse(c.req, kind, user.ID, &resp)
 	}
@@ -198,9 +202,6 @@ func prefersMinimal(values []string) bool {
 
 const maxKeyBytes = 255
 
-// callerKey is the context key for the auth.Token.Caller of a request with an Idempotency-Key.
-type callerKey struct{}
-
 // parseIdempotencyKey returns the Idempotency-Key without its optional quotes, or "" if the header is absent. If the
 // request is authenticated, the caller is appended, so that the keys of different callers never collide.
 func parseIdempotencyKey(r *http.Request) (string, *response) {
@@ -219,8 +220,8 @@ func parseIdempotencyKey(r *http.Request) (string, *response) {
 		return "", newProblem(api.CodeInvalidParameter, detail)
 	}
 
-	if caller, ok := r.Context().Value(callerKey{}).(string); ok {
-		key += "\x00" + caller // unambiguous, because no key contains a NUL
+	if token, ok := tokenOf(r); ok {
+		key += "\x00" + token.Caller // unambiguous, because no key contains a NUL
 	}
 	return key, nil
 }

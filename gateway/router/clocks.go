@@ -1,6 +1,10 @@
 package router
 
-import "tandem/shard"
+import (
+	"slices"
+
+	"tandem/shard"
+)
 
 // AppendClocks appends a sample of this process's own clock, and one of each node that has ever been connected.
 func AppendClocks(samples []shard.ClockSample, router *Router, now int64) []shard.ClockSample {
@@ -18,6 +22,28 @@ func AppendClocks(samples []shard.ClockSample, router *Router, now int64) []shar
 	}
 
 	return samples
+}
+
+// IsCutOff reports whether no node has answered a ping for so long that the samples from AppendClocks make a poor
+// stamp.
+func IsCutOff(samples []shard.ClockSample, router *Router, now int64) bool {
+	limit := shard.StampLife/2 + int64(router.Config.Silence)/silenceTicks*pingTicks
+
+	return !slices.ContainsFunc(samples[1:], func(s shard.ClockSample) bool { return now-s.At < limit })
+}
+
+// HasLease reports whether a node has answered a ping that was sent less than shard.PrivateLease before a time, or
+// later. A ViewSet that is loaded afterwards has the private attributes that the node knew then (rule R86).
+func HasLease(router *Router, at int64) bool {
+	for _, node := range router.Views.Load().Nodes {
+		for _, link := range node.Links {
+			if sent := link.confirmed.Load(); sent != nil && at-*sent < shard.PrivateLease {
+				return true
+			}
+		}
+	}
+
+	return false
 }
 
 // sampleClock publishes a session's clockOffset, which the node reported between the times asked and now.

@@ -6,6 +6,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire"
 )
 
@@ -25,6 +26,8 @@ type Link struct {
 	retired     chan struct{} // closed when the router stops, or the node loses the number that the link was started for
 	viewReports chan<- viewReport
 	clock       atomic.Pointer[shard.ClockSample] // of the node; nil before the first connection
+	confirmed   atomic.Pointer[int64]             // when the last answered ping was sent
+	pace        atomic.Pointer[admit.Pace]        // nil until the node first refuses a request, and without Config.Paced
 }
 
 // request is a message for a link to send. The link delivers exactly one reply for each request.

@@ -10,6 +10,55 @@ import (
 	"tandem/wire/host"
 )
 
+// readList serves a query from the shards' stored counts or from an index. It counts the users of each shard, plans the
+// page from those counts, and reads it from the nodes that supplied them.
+func readList(router *Router, j *job) error {
+	q, cost := j.query, CostList
+	if IsLookup(j.indexed) {
+		cost = CostLookup
+	}
+	err := admitQuery(j, cost)
+	if err == nil && cost == CostList && !q.Search.Count {
+		err = admitQuery(j, CostPage)
+	}
+	if err != nil {
+		return err
+	}
+
+	counts, err := CountAll(router, j.indexed, j.excluded, j.turn, j.deadline)
+	endQueryPhase(j, PhaseCounts)
+	j.Total, j.NodesTouched = counts.Total, counts.NodesTouched
+	if err == nil && !q.Search.Count && !IsSmallLookup(counts) {
+		err = admitQuery(j, CostPage)
+	}
+	if err != nil || q.Search.Count {
+		return err
+	}
+	defer endQueryPhase(j, PhasePages)
+
+	next := 0
+	if q.After != "" {
+		next, _ = shard.ShardOf(router.Layout, q.After)
+	}
+
+	// An empty page would end paging by cursor early. So skip shards that were emptied after the count.
+	for again := true; again; again = q.Walk && len(j.Users) == 0 && next < router.Layout.Shards {
+		var frames []NodeFrame
+		var failed int
+		frames, next = PlanPage(router.Layout, *q, next, counts)
+		j.Users, j.Total, failed, err = ReadPage(router, frames, counts, q.Limit, j.deadline)
+		if err != nil {
+			return retryWithout(router, j, frames[failed], err)
+		}
+	}
+
+	if n := len(j.Users); q.Walk && (n == int(q.Limit) || next < router.Layout.Shards) {
+		j.Next = api.EncodeCursor(j.Users[n-1].ID)
+	}
+
+	return nil
+}
+
 // PlanPage returns the frames that read one page of a list from the nodes that produced the counts. When paging by
 // cursor, the page starts in the shard numbered first. next is the first non-empty shard after the page, or l.Shards if
 // there is none.

@@ -2,9 +2,7 @@ package router
 
 import (
 	"bytes"
-	"cmp"
-	"net/url"
-	"slices"
+	"errors"
 
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -12,46 +10,75 @@ import (
 	"tandem/wire"
 )
 
-// UniqueFilter returns a constraint on whose field a list, a search or a count filters, and the filter's value. It
-// prefers one that is verified, which allows a Lookup. An empty value has no reservation, so it does not count.
-//
-// The value is exact: unlike in a search, a plus must not find the user who has a space.
-func UniqueFilter(constraints *shard.Constraints, query url.Values) (found shard.Constraint, value string) {
-	for _, c := range constraints.List {
-		if text := query.Get(c.Field); text != "" && c.State != shard.Dropping && found.State != shard.Verified {
-			found, value = c, text
+// readUnique serves a query from the one user who can have the plan's id or unique value.
+func readUnique(router *Router, j *job) error {
+	first := j.id
+	if first == "" {
+		first = shard.ReservationID(j.field, j.value)
+	}
+	s, _ := shard.ShardOf(router.Layout, first)
+	if err := j.Admit(CostRead, s); err != nil {
+		return err
+	}
+
+	j.Wave = NextWave(j.Wave, 1)
+	j.Wave.Cancel = j.Cancel
+	op := &j.Wave.Operations[0]
+	if j.id == "" {
+		*op = Lookup(j.field, j.value)
+	} else {
+		*op = Operation{Message: wire.Message{Kind: wire.Get, Record: wire.Record{ID: j.id}}}
+	}
+	op.Message.Shard = uint64(s)
+	Do(router, j.Wave, j.Began)
+	j.Wave.Cancel = nil // later requests reuse the wave
+
+	q, got := j.query, op.Outcome.Message
+	j.Timing = op.Outcome.Timing
+	if op.Outcome.Err != nil {
+		return op.Outcome.Err
+	}
+	if got.Result == wire.Unreserved {
+		return errUnsuitable
+	}
+
+	j.NodesTouched = int(got.Touched)
+	if got.Result != wire.Found {
+		return nil
+	}
+	if len(j.terms) > 0 || q.Search.Order != "" { // a login needs no matcher
+		rest := q.Search
+		rest.Terms = j.terms
+		if !search.Matches(search.NewMatcher(&rest), (*shard.Record)(&got.Record)) {
+			return nil
 		}
 	}
 
-	return found, value
-}
-
-// NotVerifiedText explains why a request that only a Lookup could serve fails while its constraint is being checked.
-func NotVerifiedText(field string) string {
-	return "the unique constraint on " + field + " finds users only once it is verified; `tandem index list` shows " +
-		"whether it is still checking, or has found conflicts"
-}
-
-// MatchesRest reports whether the user that a Lookup of a field has found also matches the rest of a query. searching
-// has the names of the query's search parameters.
-func MatchesRest(q *api.ListQuery, searching []string, field string, user *wire.Record) bool {
-	// A matcher is costly, and needless if the search has only the value that was looked up.
-	if slices.ContainsFunc(searching, func(name string) bool { return name != field }) {
-		return search.Matches(search.NewMatcher(q.Search, q.Filter), (*shard.Record)(user))
+	j.Total = 1
+	cursor := storedRank(router.Layout, q.After)
+	if q.Offset == 0 && (cursor == nil || bytes.Compare(storedRank(router.Layout, got.Record.ID), cursor) > 0) {
+		j.Users = []wire.Record{got.Record}
+	}
+	if len(j.Users) == int(q.Limit) && !q.IsSearch { // as after any full page of a list
+		j.Next = api.EncodeCursor(got.Record.ID)
 	}
 
-	return shard.Matches(&q.Filter, user.Email, user.Group)
+	return nil
 }
 
-// IsAfter reports whether a list that starts after the id cursor, or at the beginning if that is empty, includes an id.
-func IsAfter(layout shard.Layout, id, cursor string) bool {
-	if cursor == "" {
-		return true
+// readUnverified refuses a query that only a verified constraint could serve.
+func readUnverified(_ *Router, j *job) error { return notVerifiedError(j.field) }
+
+// ErrEmptyValue means that a filter requires a unique field to be empty.
+var ErrEmptyValue = errors.New("an empty value of a unique field identifies nobody; NOT FIELD:* finds the users " +
+	"without one")
+
+// readEmptyValue serves a query for an empty value of a unique field. Any number of users may have that, and an empty
+// token must not open their accounts. A filter is refused, because its result would otherwise be wrong.
+func readEmptyValue(_ *Router, j *job) error {
+	if j.query.IsGeneral {
+		return ErrEmptyValue
 	}
 
-	s, bucket := shard.ShardOf(layout, id)
-	cursorShard, cursorBucket := shard.ShardOf(layout, cursor)
-
-	return cmp.Or(cmp.Compare(s, cursorShard),
-		bytes.Compare(shard.AppendKey(nil, bucket, id), shard.AppendKey(nil, cursorBucket, cursor))) > 0
+	return nil
 }

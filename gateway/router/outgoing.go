@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -35,6 +36,9 @@ func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message 
 	*m = *r.message
 	m.ID = out.lastID
 	m.Deadline = r.attempt.startBy + s.clockOffset // on the node's clock; only write frames carry this field
+	if s.codec.Version() < shard.PrivateSince {    // nothing is private yet, and the node may reject the bit
+		m.Fields &^= wire.ErasesPrivate
+	}
 	if r.conditions != nil {
 		m.Match = wireCondition(r.conditions.IfMatch, s.tagSuffix)
 		m.Unless = wireCondition(r.conditions.IfNoneMatch, s.tagSuffix)

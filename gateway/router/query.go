@@ -3,226 +3,166 @@ package router
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
-	"tandem/shard"
+	"tandem/gateway/api"
 	"tandem/wire"
+	"tandem/wire/host"
 )
 
-// NodeFrame is one node's part of a count or a list.
-type NodeFrame struct {
-	node    int
-	message *wire.Message
-	// roles is the leader and backup that all the frame's shards have in common. It is set only for a node that gets a
-	// separate frame for each such pair (see Exclusions.split).
-	roles [2]int
-	small bool // the frame belongs to a lookup by email, and its response is small
+// Cost is a kind of work that the caller of Query may want to limit.
+type Cost uint8
+
+// The costs.
+const (
+	CostRead   Cost = 1 << iota // two reads by id
+	CostLookup                  // a request to all shards, for few users
+	CostList                    // any other request to all shards
+	CostPage                    // memory for a page, in addition to one of those two
+	CostScan                    // a scan that may examine all users, instead of the others
+)
+
+// The phases of a query, in addition to PhaseGateway.
+const (
+	PhaseCounts = "counts"
+	PhasePages  = "pages"
+)
+
+// Caller has what differs between the queries of a gateway and those of a direct client.
+type Caller struct {
+	Began       int64
+	Timeout     time.Duration
+	ScanTimeout time.Duration   // replaces Timeout if api.MayScanAll
+	Round       time.Duration   // the timeout of one attempt
+	Cancel      <-chan struct{} // checked between frames; may be nil
+	NoLookup    bool            // do not use unique constraints
+	Wave        *Wave           // a lookup reuses or replaces it; may be nil
+
+	// Admit waits until work may begin, or returns the error that ends the query. It is called at most once for each
+	// cost. s is the first shard of a CostRead.
+	Admit func(cost Cost, s int) error
 }
 
-// submit queues a request at one of a node's links. If it cannot, it replies to the request with the error.
-//
-// Counts and pages use the last link, so that they do not delay gets and writes, whose first attempts use the first
-// link. A small lookup uses the first link too, so that it does not wait behind pages.
-func submit(node Node, small bool, r request) {
-	if node.Links == nil {
-		r.reply <- reply{to: r.to, err: notMemberError(node.Name)}
-		return
-	}
+// Result is the result of a query. After an error, only Timing and Phases are meaningful.
+type Result struct {
+	Source Source
+	Users  []wire.Record
+	Next   string // the cursor of the next page; "" on the last one
+	Total  uint64 // of all pages; unknown for the page of a search
 
-	link := node.Links[len(node.Links)-1]
-	if small {
-		link = node.Links[0]
-	}
-
-	select {
-	case link.requests <- r:
-	default:
-		r.reply <- reply{to: r.to, err: queueFullError(node.Name)}
-	}
+	NodesTouched int
+	Timing       *Timing // of a lookup; see Outcome
+	Phases       []Phase // of the other sources
 }
 
-// queryNodes sends all frames concurrently and returns their responses in order. On an error, failed is the index of
-// the frame that caused it; otherwise it is -1.
-//
-// remaining is the time until the deadline. queryNodes gives up if no response or partial response arrives for a third
-// of that time, so that the caller can try other nodes twice.
-func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
-	responses []*wire.Message, failed int, err error) {
-	nodes := router.Views.Load().Nodes
-	replies := make([]chan reply, len(frames))
-	progress := make(chan struct{}, 1)
-	for i, f := range frames {
-		replies[i] = make(chan reply, 1)
-		submit(nodes[f.node], f.small, request{message: f.message, reply: replies[i], progress: progress})
-	}
+// job is the state of one query.
+type job struct {
+	*Caller
+	plan
+	scan
+	Result
 
-	idleTimeout := min(remaining, max(remaining/3, router.Config.Try))
-	idle := time.NewTimer(idleTimeout)
-	defer idle.Stop()
-	deadline := time.NewTimer(remaining)
-	defer deadline.Stop()
-
-	for i, f := range frames {
-		node := nodes[f.node].Name
-
-		var got reply
-		for !isReply(got) {
-			select {
-			case got = <-replies[i]:
-			case <-progress:
-				idle.Reset(idleTimeout)
-			case <-idle.C:
-				got.err = timeoutError(node)
-			case <-deadline.C:
-				got.err = timeoutError(node)
-			}
-		}
-		if got.err != nil {
-			return nil, i, got.err
-		}
-
-		if got.message.Kind == wire.Error {
-			err = fmt.Errorf("%s: %s", node, got.message.Text)
-			return nil, i, classified{err, rejectionClasses[got.message.Code]}
-		}
-		responses = append(responses, got.message)
-	}
-	return responses, -1, nil
+	query    *api.ListQuery
+	admitted Cost
+	excluded Exclusions
+	turn     int   // chooses among the covers
+	end      int64 // the deadline of the query
+	deadline int64 // of the current attempt
+	failure  error // why the latest read of users failed
 }
 
-// queryEach sends all frames concurrently, and returns each frame's response or error. Unlike queryNodes, it keeps
-// waiting for the remaining frames when one fails.
-func queryEach(nodes []Node, frames []NodeFrame, timeout time.Duration) []reply {
-	arrivals := make(chan reply, len(frames))
-	for i, f := range frames {
-		submit(nodes[f.node], f.small, request{message: f.message, reply: arrivals, to: replyTo{operation: i, node: f.node}})
-	}
-
-	expired := time.NewTimer(timeout)
-	defer expired.Stop()
-
-	results := make([]reply, len(frames))
-	for pending := len(frames); pending > 0; pending-- {
-		select {
-		case got := <-arrivals:
-			results[got.to.operation] = got
-		case <-expired.C:
-			pending = 0
-		}
-	}
-
-	for i, got := range results {
-		name := nodes[frames[i].node].Name
-		switch {
-		case got.err != nil:
-		case got.message == nil:
-			results[i].err = timeoutError(name)
-		case got.message.Kind == wire.Error:
-			results[i].err = fmt.Errorf("%s: %s", name, got.message.Text)
-		}
-	}
-
-	return results
-}
-
-// Exclusions records the failures of one count or list, so that its next attempt avoids them. Copies share their state.
-type Exclusions struct {
-	// The slices are indexed by node.
-	unresponsive []bool
-	unreachable  []bool // the node has been disconnected for so long that waiting for it is pointless
-	split        []bool // the node rejected a count of several shards, so now gets one frame per (leader, backup) pair
-
-	// The maps are keyed by {node, shard}.
-	rejected map[[2]int]bool
-	stuck    map[[2]int]bool // the node has been rejecting the shard for so long that waiting for it is pointless
-}
-
-// NewExclusions returns an empty set of exclusions.
-func NewExclusions() Exclusions {
-	return Exclusions{
-		unresponsive: make([]bool, shard.MaxNodes),
-		unreachable:  make([]bool, shard.MaxNodes),
-		split:        make([]bool, shard.MaxNodes),
-		rejected:     map[[2]int]bool{},
-		stuck:        map[[2]int]bool{},
-	}
-}
-
-// Exclude records that a frame failed with err. A node that did not respond is excluded for all shards. A node that
-// rejected the frame is excluded only for the frame's shards.
-//
-// The first time that a node rejects a frame of several shards, the node is not excluded. Instead, later counts query
-// it for smaller groups of shards, some of which it may still serve: for example, the shards that it leads but not
-// those that it backs up.
-func Exclude(excluded Exclusions, f NodeFrame, err error) {
-	persistent := errors.Is(err, errPersistent)
-	shards := f.message.Set
-	if f.message.Kind == wire.List || f.message.Kind == wire.ListBy || f.message.Kind == wire.Search {
-		shards = []uint64{f.message.Shard}
-	}
-
-	switch {
-	case errors.Is(err, errLink):
-		excluded.unresponsive[f.node] = true
-		excluded.unreachable[f.node] = persistent
-	case len(shards) > 1 && !excluded.split[f.node]:
-		excluded.split[f.node] = true
-	default:
-		for _, s := range shards {
-			replica := [2]int{f.node, int(s)}
-			excluded.rejected[replica] = true
-			excluded.stuck[replica] = persistent
-		}
-	}
-}
-
-// The classes of errors that end a filtered count or list immediately, because every replica would return the same
-// error.
 var (
-	// ErrNoIndex means that the cluster lacks the index that a filter needs.
-	ErrNoIndex = errors.New("no index")
+	// ErrNotVerified means that only a lookup could serve a query, and that its constraint is not verified.
+	ErrNotVerified = errors.New("not verified")
 
-	// ErrTooMany means that more than shard.MaxEmailMatches users of one shard have the filter's email.
-	ErrTooMany = errors.New("too many matches")
+	errUnsuitable = errors.New("another source must serve the query")
+	errRetry      = errors.New("another replica may succeed")
 )
 
-// ErrBackfilling is the class of errors from a replica that is still building a filter's index.
-var ErrBackfilling = errors.New("backfilling")
-
-// rejectionClasses maps the error codes with which a node can reject a count or a list to their error classes. Building
-// an index (a backfill) counts as a persistent failure, since it takes far longer than a request's deadline.
-var rejectionClasses = map[wire.Code][]error{
-	wire.Stuck:       {errPersistent},
-	wire.NoIndex:     {ErrNoIndex},
-	wire.Backfilling: {ErrBackfilling, errPersistent},
-	wire.TooMany:     {ErrTooMany},
-}
-
-// maxLookupUsers is the number of matches up to which a lookup by email is about as cheap as a few reads by id.
-const maxLookupUsers = 8
-
-// IsLookup reports whether a filter is a lookup by email, which usually selects at most one user.
-func IsLookup(f shard.Filter) bool { return f.Fields&shard.HasEmail != 0 }
-
-// IsSmallLookup reports whether the counts are those of a lookup with few matches.
-func IsSmallLookup(c ShardCounts) bool { return IsLookup(c.filter) && c.Total <= maxLookupUsers }
-
-// IsFinal reports whether err, from a count or a list, is an error that every replica would return, so that a retry is
-// pointless.
-func IsFinal(err error) bool { return errors.Is(err, ErrNoIndex) || errors.Is(err, ErrTooMany) }
-
-// newQuery returns the message for a count or a list. The message has the kind plain if the filter f is empty, and the
-// kind filtered otherwise.
-func newQuery(plain, filtered wire.Kind, f shard.Filter) *wire.Message {
-	if f.Fields == 0 {
-		return &wire.Message{Kind: plain}
+// Query returns a page or the count of the users that a query selects. If a replica fails, it continues without it.
+func Query(router *Router, q *api.ListQuery, caller *Caller) (Result, error) {
+	j := &job{Caller: caller, query: q, turn: rand.IntN(1 << 16)}
+	j.end = j.Began + int64(j.Timeout)
+	if api.MayScanAll(q) {
+		j.end = j.Began + int64(j.ScanTimeout)
+		j.turn = 0 // scans of the same replicas need half as much cache, and leave the others' alone
 	}
-	return &wire.Message{Kind: filtered, Fields: f.Fields, Record: wire.Record{Email: f.Email, Group: f.Group}}
+
+	for failed := []Source(nil); ; {
+		j.deadline = min(j.end, host.Clock()+int64(j.Round))
+
+		// A router that has just started must not report a missing index for a field that is unique.
+		constraints := AwaitConstraints(router, j.deadline-int64(router.Config.Deadline))
+		known := constraints.List
+		if j.NoLookup {
+			known = nil
+		}
+		j.plan = planQuery(q, known, failed)
+		j.Source = j.source
+		if j.source != FromUnique && j.excluded.rejected == nil {
+			j.excluded = NewExclusions()
+		}
+
+		err := j.read(router, j)
+		if err == nil {
+			return j.Result, nil
+		}
+		hasTime := host.Clock() < j.end && !host.IsClosed(j.Cancel) && !host.IsClosed(router.stopping)
+		lacksIndex := j.source == FromIndex && (IsFinal(err) || errors.Is(err, ErrBackfilling))
+		changed := constraints.Revision != router.Views.Load().Constraints.Revision
+
+		switch {
+		case changed && err == errUnsuitable && j.source == FromUnique: // one with other options may have taken over
+		case err == errUnsuitable, lacksIndex && api.MayScanAll(q):
+			failed = append(failed, j.source)
+			j.excluded, j.failure = Exclusions{}, nil
+		case lacksIndex && changed:
+		case j.source == FromUnique: // Do has retried
+			return j.Result, err
+		case hasTime && (err == errRetry || errors.Is(err, ErrDeadline)):
+		case err == errRetry:
+			return j.Result, FailureError(true, j.failure)
+		case j.field != "" && errors.Is(err, ErrNoIndex):
+			return j.Result, notVerifiedError(j.field)
+		case j.failure != nil: // a count may fail only because that failure has excluded a replica
+			return j.Result, fmt.Errorf("%w; %w", err, j.failure)
+		default:
+			return j.Result, err
+		}
+	}
 }
 
-// withoutIndexesError reports that a node's protocol version has no indexes. The error matches ErrNoIndex, because no
-// index can be created while such a node is in the cluster.
-func withoutIndexesError(node string) error {
-	return classified{fmt.Errorf("%s runs a release without indexes, so the nodes must be upgraded first", node),
-		[]error{ErrNoIndex}}
+// admitQuery calls j.Admit, unless an earlier attempt has done so for this cost.
+func admitQuery(j *job, cost Cost) error {
+	if j.admitted&cost != 0 {
+		return nil
+	}
+	j.admitted |= cost
+	defer endQueryPhase(j, PhaseGateway)
+
+	return j.Admit(cost, 0)
+}
+
+// endQueryPhase attributes the time since the end of the previous phase to the phase called name.
+func endQueryPhase(j *job, name string) {
+	j.Phases = append(j.Phases, Phase{Name: name, Duration: host.Clock() - j.Began - TotalTime(j.Phases)})
+}
+
+// retryWithout records that a frame failed with err, and returns the error of the attempt.
+func retryWithout(router *Router, j *job, f NodeFrame, err error) error {
+	if IsFinal(err) {
+		return err
+	}
+
+	router.metrics.Retried(string(RetryCover))
+	Exclude(j.excluded, f, err)
+	j.failure = err
+
+	return errRetry
+}
+
+func notVerifiedError(field string) error {
+	return classified{errors.New("the unique constraint on " + field + " finds users only once it is verified; " +
+		"`tandem index list` shows whether it is still checking, or has found conflicts"), []error{ErrNotVerified}}
 }

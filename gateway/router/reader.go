@@ -7,8 +7,10 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"time"
 
+	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/host"
 )
@@ -58,6 +60,10 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 				// Replace the node's clock reading by its offset from the gateway's clock. Network delay can only make
 				// the offset too small, so a deadline converted to the node's clock errs on the early side (rule R18).
 				m.Clock -= host.Clock()
+			case wire.Private:
+				if !adoptPrivate(link, s.incarnation, m, quit) {
+					return
+				}
 			// Views and topology share one channel, so that views never overtake the topology that they refer to.
 			case wire.Views, wire.Cluster:
 				report := viewReport{node: link.name, incarnation: s.incarnation, views: m.Views, revision: revision}
@@ -80,6 +86,23 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 		case out <- batch:
 		case <-quit:
 			return
+		}
+	}
+}
+
+// adoptPrivate waits until the keys in a wire.Private frame are published, so that no later response overtakes them
+// (rule R86). It reports false if quit is closed first.
+func adoptPrivate(link *Link, incarnation [16]byte, m *wire.Message, quit <-chan struct{}) bool {
+	report := viewReport{incarnation: incarnation, adopted: make(chan struct{}),
+		private: shard.Private{Revision: m.Revision, Keys: strings.Fields(m.Text)}}
+
+	for reports := link.viewReports; ; reports = nil {
+		select {
+		case reports <- report:
+		case <-report.adopted:
+			return true
+		case <-quit:
+			return false
 		}
 	}
 }

@@ -30,7 +30,7 @@ func withoutTopology(router *Router, old *ViewSet, report *viewReport) ViewSet {
 	router.log.Warn("a recovery has undone changes of the nodes; returning to the configured ones", "peer", report.node)
 
 	set := unheardSet(router, old.Cluster, old.Late)
-	set.forgotAt = report.views[0].Epoch
+	set.forgotAt, set.Private = report.views[0].Epoch, old.Private
 
 	return set
 }

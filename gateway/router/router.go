@@ -24,6 +24,8 @@ type Config struct {
 	Links       int           // connections per node
 	DialTimeout time.Duration // for each step of connecting; 0 means defaultDialTimeout
 	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
+	Leased      bool          // ping often enough for HasLease, however long Silence is
+	Paced       bool          // slow down for an overloaded node (see admit.Pace); for an owner without admission control
 
 	// The following fields are read on each request, so a copy of a Router may override them.
 	Deadline    time.Duration // timeout of a whole request, including retries

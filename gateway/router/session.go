@@ -9,6 +9,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire"
 	"tandem/wire/host"
 )
@@ -42,9 +43,16 @@ func serveLink(router *Router, link *Link, s session) error {
 	ticker := time.NewTicker(link.tick)
 	defer ticker.Stop()
 
+	var renewals <-chan time.Time // nil if the heartbeat pings often enough
+	if router.Config.Leased && link.tick*pingTicks > shard.PrivateLease/2 {
+		renewals = time.Tick(shard.PrivateLease / 2)
+	}
+
 	out := outgoing{pending: map[uint64]request{}, scratch: &wire.Message{}, holdTimer: time.NewTimer(maxHold)}
 	var frames []byte
 	var beat heartbeat
+	var pace admit.Pace
+	defer link.pace.Store(nil)
 	var wakeDue <-chan time.Time // fires when wakeReader is due; nil while few requests are pending
 	var err error
 
@@ -65,7 +73,8 @@ func serveLink(router *Router, link *Link, s session) error {
 					failRequest(&r, outdatedError(link.name))
 				case (r.message.Kind == wire.CountBy || r.message.Kind == wire.ListBy) && s.codec.Version() < wire.Indexes:
 					failRequest(&r, withoutIndexesError(link.name))
-				case r.message.Kind == wire.Search && s.codec.Version() < wire.Attributes:
+				case r.message.Kind == wire.Search && s.codec.Version() < wire.Attributes,
+					r.message.Kind == wire.Search && s.codec.Version() < wire.Selections && r.message.Query == nil:
 					failRequest(&r, withoutSearchError(link.name))
 				case s.codec.Version() < wire.Attributes && shard.NeedsAttributes(r.message.Op, r.message.Record.Attributes):
 					r.reply <- reply{message: withoutAttributes(), attempt: r.attempt, to: r.to}
@@ -86,6 +95,9 @@ func serveLink(router *Router, link *Link, s session) error {
 			}
 			beat.sinceFrame = 0
 			beat.awaiting = 0
+			if router.Config.Paced {
+				pace = adjustPace(link, pace, out.pending, batch)
+			}
 			deliverResponses(link, out.pending, batch, &s)
 
 		case response := <-link.State:
@@ -94,6 +106,9 @@ func serveLink(router *Router, link *Link, s session) error {
 		case <-s.views.Changed: // the checks after this select handle a new ViewSet
 
 		case <-link.Nudge:
+			ping = beat.awaiting == 0
+
+		case <-renewals:
 			ping = beat.awaiting == 0
 
 		case <-wakeDue:
@@ -118,7 +133,7 @@ func serveLink(router *Router, link *Link, s session) error {
 			beat.sincePing = 0
 			beat.awaiting = 1
 		}
-		if wakeDue == nil && len(out.pending) >= wakeMinPending {
+		if wakeDue == nil && len(out.pending) >= wakeMinPending && pace == (admit.Pace{}) { // bursts are in no hurry
 			wakeDue = time.After(wakeInterval)
 		}
 
@@ -153,6 +168,7 @@ func deliverResponses(link *Link, pending map[uint64]request, batch []*wire.Mess
 			s.failingChecks = m.Text
 			if len(s.pings) > 0 {
 				sampleClock(link, s, s.pings[0], host.Clock())
+				link.confirmed.Store(new(s.pings[0]))
 				s.pings = s.pings[1:]
 			}
 		}

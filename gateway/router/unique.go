@@ -18,8 +18,8 @@ type work struct {
 	bypassed uint64 // as for unique.FirstNode
 }
 
-// Lookup returns the operation that reads the user with a value of a unique field. Its result is wire.Found,
-// wire.Missing, or wire.Unreserved if the field has no verified constraint.
+// Lookup returns the operation that reads the user with a value, as unique.Find does. Its result is wire.Found,
+// wire.Missing, or wire.Unreserved if the constraint is not verified.
 func Lookup(field, value string) Operation {
 	return Operation{Message: wire.Message{Kind: wire.Get}, lookup: &work{job: unique.Find(field, value)}}
 }
@@ -83,8 +83,6 @@ func takeStep(op *Operation, set *ViewSet, now int64) {
 		if other := shard.PeerIn(op.retry.view, op.Outcome.node); response.Touched > 1 && other != shard.NoNode {
 			w.touched |= 1 << other
 		}
-	} else {
-		response = &wire.Message{Kind: wire.Outcome}
 	}
 
 	var next unique.Next
@@ -92,6 +90,9 @@ func takeStep(op *Operation, set *ViewSet, now int64) {
 
 	switch next.Kind {
 	case 0:
+		if response == nil {
+			response = &wire.Message{Kind: wire.Outcome}
+		}
 		response.Result, response.Record = next.Reply.Result, wire.Record(next.Reply.Record)
 		response.Touched = uint64(bits.OnesCount64(w.touched))
 		op.Outcome.Message = response

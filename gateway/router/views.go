@@ -26,6 +26,10 @@ type ViewSet struct {
 
 	Constraints shard.Constraints // the latest that a node has reported
 
+	// Private is at least as recent as every response that was delivered before this set was loaded (rule R86). So load
+	// the set after reading the users that it is meant for.
+	Private shard.Private
+
 	// Topology lists the nodes and the placement of the shards. It is derived from --nodes until a node reports a
 	// higher revision, so it is never empty.
 	Topology   shard.Topology
@@ -51,6 +55,9 @@ type viewReport struct {
 	constraints shard.Constraints
 	topology    *wire.Message // a wire.Cluster frame; nil in a report of views
 	revision    uint64        // that of the last topology on the same connection, to which the views belong
+
+	private shard.Private
+	adopted chan struct{} // set in a report of private attributes, and closed once they are published
 }
 
 // NewViews returns a value for Router.Views that starts with the given set.
@@ -118,6 +125,12 @@ func mergeReports(router *Router, running map[string]int) {
 			var changes []ViewChange
 			var err error
 			switch {
+			case report.adopted != nil:
+				if set := *old; report.incarnation == set.Cluster && report.private.Revision > set.Private.Revision {
+					set.Private = report.private
+					publishViews(router, set, false)
+				}
+				close(report.adopted)
 			case undoesTopology(&report, old):
 				clear(handshakes)
 				publishNodes(router, withoutTopology(router, old, &report), running)

@@ -33,9 +33,9 @@ func TestViewsOfAnotherClusterAreIgnored(t *testing.T) {
 		foreign[s].Epoch = 99
 	}
 	own[0].Epoch = 2
-	router.viewReports <- viewReport{"db-1", [16]byte{9}, foreign, shard.Constraints{}, nil, 0}
-	router.viewReports <- viewReport{"db-1", [16]byte{}, foreign, shard.Constraints{}, nil, 0}
-	router.viewReports <- viewReport{"db-0", [16]byte{1}, own, shard.Constraints{}, nil, 0}
+	router.viewReports <- viewReport{node: "db-1", incarnation: [16]byte{9}, views: foreign}
+	router.viewReports <- viewReport{node: "db-1", incarnation: [16]byte{}, views: foreign}
+	router.viewReports <- viewReport{node: "db-0", incarnation: [16]byte{1}, views: own}
 	if !fake.Eventually(func() bool { return CurrentViews(router.Views).Views[0].Epoch >= 2 }) {
 		t.Fatal("the views of the served cluster were not merged")
 	}

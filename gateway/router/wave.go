@@ -5,6 +5,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire"
 	"tandem/wire/host"
 )
@@ -162,6 +163,9 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 			if !isFinished(op) {
 				op.retry = planRetry(op.retry, set.Views[op.step.Shard], failed, now)
 			}
+			if failed == overdue {
+				op.retry.due = admit.NextBurst(paceOf(&set.Nodes[op.retry.node]), op.retry.due)
+			}
 			if failed == busy && !router.gate.AllowRetry() {
 				op.retry.due += int64(busyBackoff)
 			}
@@ -213,15 +217,18 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 	}
 }
 
-// resetOperation clears the state left by an earlier use of the wave, and schedules an operation's first attempt for
-// now, at the leader of its shard.
+// resetOperation clears the state left by an earlier use of the wave, and schedules an operation's first attempt at
+// the leader of its shard. A new view ends the wait for a burst, like any pause, so pacing does not delay failover.
 func resetOperation(op *Operation, set *ViewSet, began, now int64) {
 	view := set.Views[op.Message.Shard]
 	op.progress = progress{
 		step:   &op.Message,
-		retry:  retryState{view: view, node: view.Leader, due: now},
+		retry:  retryState{view: view, node: view.Leader, due: admit.NextBurst(paceOf(&set.Nodes[view.Leader]), now)},
 		open:   op.open[:0],
 		timing: Timing{Message: &op.Message, Start: began, LastError: ErrNotAttempted},
+	}
+	if op.retry.due > now {
+		op.overdue = 1 // allow more time from the start, since a refusal costs the node nearly as much as a write
 	}
 }
 

@@ -26,7 +26,7 @@ type command struct {
 	args        int  // number of arguments, or anyArgs
 	long        bool // the response may be large, so it occupies a slot of Wiring.LongResponses until it is written
 	// health is set for a read-only command that exposes no user data. Gateways may run such commands. These commands,
-	// except NODES, COPIES, INDEX and UNIQUE, also work before the node has started.
+	// except NODES, COPIES, INDEX, UNIQUE and PRIVATE, also work before the node has started.
 	health bool
 	// tool is set if the command changes something. With TLS only gateways may run such a command, so tool names the
 	// command line that an operator should use instead.
@@ -87,9 +87,17 @@ var commands = map[string]command{
 	"UNIQUE SAMPLE": {usage: "UNIQUE SAMPLE field", help: "like INDEX SAMPLE, and how many of those users lack the field",
 		args: 1, long: true, health: true, run: handleIndexSample},
 	"UNIQUE CREATE": {usage: "UNIQUE CREATE field", help: "makes email or attributes.KEY unique, or repeats its check",
-		args: 1, tool: "tandem index", run: changer(shard.CheckField, stepConstraint, true)},
+		args: 1, tool: "tandem index", run: changer(shard.CheckConstraint, stepKeepingOptions, true)},
+	"UNIQUE FORCE": {usage: "UNIQUE FORCE field", help: "like UNIQUE CREATE, even if that removes all options",
+		args: 1, tool: "tandem index", run: changer(shard.CheckConstraint, stepConstraint, true)},
 	"UNIQUE DROP": {usage: "UNIQUE DROP field", help: "drops a unique constraint, and deletes its reservations",
-		args: 1, tool: "tandem index", run: changer(shard.CheckField, stepConstraint, false)},
+		args: 1, tool: "tandem index", run: changer(shard.CheckConstraint, stepConstraint, false)},
+	"PRIVATE LIST": {usage: "PRIVATE LIST", help: "the private attributes, and the shards that this node serves as leader",
+		long: true, health: true, run: handlePrivateList},
+	"PRIVATE ADD": {usage: "PRIVATE ADD key", help: "makes an attribute private; \"tandem private\" waits for its effect",
+		args: 1, tool: "tandem private", run: changer(shard.CheckPrivate, stepPrivate, true)},
+	"PRIVATE REMOVE": {usage: "PRIVATE REMOVE key", help: "makes a private attribute public again",
+		args: 1, tool: "tandem private", run: changer(shard.CheckPrivate, stepPrivate, false)},
 	"WATCH": {usage: WatchUsage, help: "streams events, one per line: views, repairs, health and optionally writes",
 		args: anyArgs, run: handleWatch},
 }
@@ -174,25 +182,28 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 
 	c, known := commands[name]
 	needsViews := name == "NODES" || name == "COPIES" || strings.HasPrefix(name, "INDEX ") ||
-		strings.HasPrefix(name, "UNIQUE ")
+		strings.HasPrefix(name, "UNIQUE ") || strings.HasPrefix(name, "PRIVATE ")
 	switch {
 	case name == "INDEX":
 		return ErrorResponse{fmt.Sprintf("INDEX needs an action, found %q", strings.Join(args, " ")),
 			"INDEX LIST, INDEX SAMPLE, INDEX CREATE name or INDEX DROP name"}, false
 	case name == "UNIQUE":
 		return ErrorResponse{fmt.Sprintf("UNIQUE needs an action, found %q", strings.Join(args, " ")),
-			"UNIQUE LIST, UNIQUE SAMPLE field, UNIQUE CREATE field or UNIQUE DROP field"}, false
+			"UNIQUE LIST, UNIQUE SAMPLE field, UNIQUE CREATE field, UNIQUE FORCE field or UNIQUE DROP field"}, false
+	case name == "PRIVATE":
+		return ErrorResponse{fmt.Sprintf("PRIVATE needs an action, found %q", strings.Join(args, " ")),
+			"PRIVATE LIST, PRIVATE ADD key or PRIVATE REMOVE key"}, false
 	case !known:
 		return ErrorResponse{fmt.Sprintf("unknown command %q", words[0]),
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
-				"NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, INDEX, UNIQUE, VERIFY, HELP"}, false
+				"NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, INDEX, UNIQUE, PRIVATE, VERIFY, HELP"}, false
 	case c.tool != "" && wiring.Certs.On() && !isGateway:
 		return ErrorResponse{"only a certificate of the role gateway allows " + name,
 			"the command \"" + c.tool + "\" instead"}, false
 	case isGateway && !c.health && c.tool == "":
 		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
-			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, INDEX, UNIQUE or PURGE, " +
-				"or a certificate of the role debug"}, false
+			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, INDEX, UNIQUE, " +
+				"PRIVATE or PURGE, or a certificate of the role debug"}, false
 	case c.args != anyArgs && len(args) != c.args:
 		takes := shard.Quantity(c.args, "argument")
 		return ErrorResponse{fmt.Sprintf("%s takes %s, found %d", name, takes, len(args)), c.usage}, false

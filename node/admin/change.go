@@ -13,8 +13,8 @@ import (
 	"tandem/wire/textapi"
 )
 
-const changeUsage = "CHANGE [DRYRUN] ADD name host:port | DRAIN name | REPLACE old name host:port | " +
-	"ADDRESS name host:port | CANCEL"
+const changeUsage = "CHANGE [DRYRUN] ADD name host:port [zone] | DRAIN name | REPLACE old name host:port [zone] | " +
+	"ADDRESS name host:port | REBALANCE | CANCEL"
 
 // proposeEvery is how often a pending change is proposed again, and how often the cluster state is checked for it.
 const proposeEvery = 20 * time.Millisecond
@@ -33,6 +33,10 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 		return textapi.ChangeResult{Code: textapi.Invalid, Error: err.Error()}
 	}
 
+	if _, ok := awaitMajority(wiring); !ok {
+		return textapi.ChangeResult{Code: textapi.Unavailable, Error: wiring.Config.Name + noMajority}
+	}
+
 	var result textapi.ChangeResult
 	var proposed *shard.Topology
 	for deadline := time.Now().Add(textapi.ChangeTimeout); time.Now().Before(deadline); time.Sleep(proposeEvery) {
@@ -42,11 +46,9 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 
 		if proposed != nil && t.Revision > proposed.Revision && shard.Reflects(&t, proposed) {
 			result.Applied = true
-			result.After = describeNodes(&state, shard.Moves(&t, state.Views))
+			state.Topology.Zones = proposed.Zones // a joining node has yet to report its own
+			result.After = describeNodes(&state, shard.Outcome(state.Topology))
 			return result
-		}
-		if proposed == nil && !hasMajority(wiring, &report) {
-			return textapi.ChangeResult{Code: textapi.Unavailable, Error: wiring.Config.Name + noMajority}
 		}
 
 		up := connectedNodes(wiring)
@@ -55,6 +57,8 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 			t, err = shard.Undo(t, state.Views, state.Members)
 		case c.cancel:
 			t, err = shard.Cancel(t, state.Views, state.Members, up)
+		case c.Kind == shard.Rebalance:
+			t, err = shard.BeginRebalance(t)
 		case c.Kind == shard.NoOperation:
 			t, err = shard.SetAddress(t, c.Name, c.Address)
 		case c.Kind == shard.ReplaceNode && t.Operation.Kind != shard.NoOperation && state.Version < shard.SafeRepairSince:
@@ -78,9 +82,10 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 
 		upgrades := state.Version < shard.ResizesSince
 		result.Upgrades = result.Upgrades || upgrades
-		if c.dryRun {
+		if balanced := c.Kind == shard.Rebalance && t.Operation.Kind == shard.NoOperation; c.dryRun || balanced {
+			result.Applied = !c.dryRun
 			state.Topology = t
-			result.After = describeNodes(&state, shard.Moves(&t, state.Views))
+			result.After = describeNodes(&state, shard.Outcome(state.Topology))
 			return result
 		}
 
@@ -102,6 +107,20 @@ func hasMajority(wiring *bus.Wiring, report *bus.ViewsReport) bool {
 	return report.Learnt && report.Lead != 0 && !bus.Drained(&wiring.Node)
 }
 
+// electionWait outlasts a Raft election. A gateway waits longer than this and textapi.ChangeTimeout together.
+const electionWait = 500 * time.Millisecond
+
+// awaitMajority is like hasMajority, but waits for an election, which a brief stall of the Raft leader can cause.
+func awaitMajority(wiring *bus.Wiring) (bus.ViewsReport, bool) {
+	for deadline := time.Now().Add(electionWait); ; time.Sleep(proposeEvery) {
+		isLate := time.Now().After(deadline)
+		report := bus.InspectViews(&wiring.Peers)
+		if ok := hasMajority(wiring, &report); ok || isLate {
+			return report, ok
+		}
+	}
+}
+
 // notAgreed returns the error of a change that was proposed, but has not appeared in the cluster state in time.
 func notAgreed() string {
 	return fmt.Sprintf("the nodes did not agree on the change within %v; it may still take effect", textapi.ChangeTimeout)
@@ -118,7 +137,15 @@ func parseChange(args []string) (change, error) {
 		return c, fmt.Errorf("expected %s", changeUsage)
 	}
 
-	switch action := strings.ToUpper(args[0]); {
+	action := strings.ToUpper(args[0])
+	if (action == "ADD" && len(args) == 4) || (action == "REPLACE" && len(args) == 5) {
+		c.Zone, args = args[len(args)-1], args[:len(args)-1]
+	}
+
+	switch {
+	case action == "REBALANCE" && len(args) == 1:
+		c.Kind = shard.Rebalance
+		return c, nil
 	case action == "CANCEL" && len(args) == 1:
 		c.cancel = true
 		return c, nil
@@ -128,7 +155,7 @@ func parseChange(args []string) (change, error) {
 	case action == "ADD" && len(args) == 3:
 		c.Kind = shard.AddNode
 	case action == "REPLACE" && len(args) == 4:
-		c.Intent = shard.Intent{Kind: shard.ReplaceNode, Leaving: args[1]}
+		c.Kind, c.Leaving = shard.ReplaceNode, args[1]
 	case action != "ADDRESS" || len(args) != 3:
 		return c, fmt.Errorf("expected %s, found %q", changeUsage, strings.Join(args, " "))
 	}

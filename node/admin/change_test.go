@@ -4,10 +4,42 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/shard"
+	"tandem/shard/views"
 )
+
+func TestCommandsOutlastAnElection(t *testing.T) {
+	for name, handle := range map[string]func(*bus.Wiring) any{
+		"CHANGE":  func(w *bus.Wiring) any { return handleChange(w, []string{"CANCEL"}) },
+		"PROMOTE": func(w *bus.Wiring) any { return handlePromote(w, []string{"0", "1", "db-0"}) },
+		"INDEX": func(w *bus.Wiring) any {
+			return changer(func(string) error { return nil }, stepIndex, true)(w, []string{"email"})
+		},
+	} {
+		for election, wantRefusal := range map[time.Duration]bool{300 * time.Millisecond: false, time.Second: true} {
+			synctest.Test(t, func(t *testing.T) {
+				wiring, began := nodetest.Unopened(0), time.Now()
+				wiring.State.Store(&views.State{})
+				wiring.Views = &bus.ViewService{Inspect: make(chan chan<- bus.ViewsReport)}
+				defer close(wiring.Views.Inspect)
+				go func() {
+					for reply := range wiring.Views.Inspect {
+						reply <- bus.ViewsReport{Learnt: true, Lead: uint64(min(time.Since(began)/election, 1))}
+					}
+				}()
+
+				if got := fmt.Sprint(handle(wiring)); strings.Contains(got, noMajority) != wantRefusal {
+					t.Errorf("%s without a Raft leader for %v: got %s", name, election, got)
+				}
+			})
+		}
+	}
+}
 
 func TestParseChange(t *testing.T) {
 	for text, want := range map[string]change{

@@ -86,6 +86,9 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	if handshake := bus.Handshake(&wiring.Node); handshake.Incarnation != [16]byte{} {
 		fields["incarnation"] = uuid.UUID(handshake.Incarnation)
 	}
+	if wiring.Config.Zone != "" {
+		fields["zone"] = wiring.Config.Zone
+	}
 	if wiring.Opening { // these fields come from the store
 		fields["opening"] = true
 		for _, unknown := range []string{"store", "member", "freeBytes"} {
@@ -115,6 +118,9 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	fields["oneReplica"] = bus.QueryOneReplica(&wiring.Node)
 	if aside := *wiring.Aside.Load(); len(aside) > 0 {
 		fields["setAside"] = aside
+	}
+	if state := raft.State; state.Topology.Zones != nil && raft.Learnt {
+		fields["placement"] = describePlacement(withTopology(&wiring.Node, state))
 	}
 	fields["purge"] = bus.QueryPurgeStatus(&wiring.Storage)
 

@@ -17,6 +17,7 @@ import (
 	"tandem/node/store"
 	"tandem/node/walk"
 	"tandem/shard"
+	"tandem/shard/attributes"
 	"tandem/shard/index"
 	"tandem/wire"
 )
@@ -37,8 +38,10 @@ type userResponse struct {
 	Updated    string          `json:"updated,omitempty"`
 }
 
-func newUserResponse(r *shard.Record, s int, role string) userResponse {
-	return userResponse{r.ID, r.Name, r.Email, r.Group, s, role, r.Epoch, r.LSN, json.RawMessage(r.Attributes),
+func newUserResponse(wiring *bus.Wiring, r *shard.Record, s int, role string) userResponse {
+	public := attributes.AppendSelected(nil, "", r.Attributes, nil, wiring.Private.Load().Keys)
+
+	return userResponse{r.ID, r.Name, r.Email, r.Group, s, role, r.Epoch, r.LSN, public,
 		wire.FormatTime(r.Created), wire.FormatTime(r.Updated)}
 }
 
@@ -84,7 +87,7 @@ func handleGet(wiring *bus.Wiring, args []string) any {
 
 	r.ID = id
 
-	return newUserResponse(&r, s, role)
+	return newUserResponse(wiring, &r, s, role)
 }
 
 func handleCount(wiring *bus.Wiring, _ []string) any {
@@ -134,7 +137,7 @@ func handleList(wiring *bus.Wiring, args []string) any {
 
 		for _, r := range records {
 			size += bus.EntryOverhead + len(r.ID) + shard.RecordText((*shard.Record)(&r))
-			users = append(users, newUserResponse((*shard.Record)(&r), part.Shard, ""))
+			users = append(users, newUserResponse(wiring, (*shard.Record)(&r), part.Shard, ""))
 		}
 		if at.Remaining > 0 || size > wire.MaxFrame {
 			return ErrorResponse{fmt.Sprintf("response exceeds %d bytes", wire.PageBytes), "a smaller limit"}

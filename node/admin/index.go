@@ -52,7 +52,7 @@ func handleIndexList(wiring *bus.Wiring, _ []string) any {
 func handleIndexSample(wiring *bus.Wiring, args []string) any {
 	constraints := slices.Clone(bus.InspectViews(&wiring.Peers).State.Constraints.List)
 	for _, field := range args {
-		if err := shard.CheckField(field); err != nil {
+		if err := shard.CheckConstraint(field); err != nil {
 			return ErrorResponse{Error: err.Error()}
 		}
 		constraints = append(constraints, shard.Constraint{Field: field})
@@ -102,13 +102,19 @@ func changer(check func(name string) error, step changeStep, create bool) func(*
 			return textapi.IndexResult{Code: textapi.Invalid, Error: err.Error()}
 		}
 
-		first := bus.InspectViews(&wiring.Peers)
-		if !first.Learnt || first.Lead == 0 || bus.Drained(&wiring.Node) {
+		first, ok := awaitMajority(wiring)
+		if !ok {
 			return textapi.IndexResult{Code: textapi.Unavailable, Error: wiring.Config.Name + noMajority}
 		}
 
 		for deadline := time.Now().Add(textapi.ChangeTimeout); time.Now().Before(deadline); time.Sleep(proposeEvery) {
-			entry, result := step(&first.State, wiring.State.Load(), args[0], create)
+			now := wiring.State.Load()
+			if bus.IsFounding(&wiring.Node, &first.State) { // the change would take the place of one from --indexes
+				first.State = *now
+				continue
+			}
+
+			entry, result := step(&first.State, now, args[0], create)
 			if result != nil {
 				return *result
 			}

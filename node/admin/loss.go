@@ -29,8 +29,8 @@ func handleCopies(wiring *bus.Wiring, _ []string) any {
 
 // handlePromote lets a node's copy lead a shard, provided that the shard is still in the given epoch (rule R75).
 func handlePromote(wiring *bus.Wiring, args []string) any {
-	report := bus.InspectViews(&wiring.Peers)
-	if !hasMajority(wiring, &report) {
+	report, ok := awaitMajority(wiring)
+	if !ok {
 		return textapi.ChangeResult{Code: textapi.Unavailable, Error: wiring.Config.Name + noMajority}
 	}
 

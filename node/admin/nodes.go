@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"slices"
+
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/replica"
@@ -25,7 +27,7 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 
 	state := withTopology(&wiring.Node, report.State)
 	moves := shard.Moves(&state.Topology, state.Views)
-	nodes := describeNodes(&state, moves)
+	nodes := describeNodes(&state, shard.Outcome(state.Topology))
 	if nodes.Operation == nil {
 		return nodes
 	}
@@ -45,7 +47,9 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 // so in that case it is derived from this node's settings.
 func withTopology(node *bus.Node, state views.State) views.State {
 	if state.Topology.Revision == 0 {
+		zones := state.Topology.Zones
 		state.Topology = shard.FoundingTopology(node.Layout, node.Founders)
+		state.Topology.Zones = zones
 	}
 
 	return state
@@ -63,11 +67,12 @@ func connectedNodes(wiring *bus.Wiring) []bool {
 }
 
 // describeNodes builds the response to NODES from a cluster state: the nodes, and any running operation that adds,
-// drains or replaces one. moves is the result of shard.Moves.
-func describeNodes(state *views.State, moves []shard.Move) *textapi.Nodes {
+// drains or replaces one. final is the result of shard.Outcome.
+func describeNodes(state *views.State, final shard.Ending) *textapi.Nodes {
 	t := &state.Topology
 	nodes := &textapi.Nodes{Revision: t.Revision, Index: state.Index}
-	for _, node := range t.Ring {
+	nodes.Zones = shard.JudgeZones(&final.Topology, final.Targets)
+	for _, node := range final.Ring {
 		nodes.Ring = append(nodes.Ring, t.Slots[node].Name)
 	}
 
@@ -75,8 +80,8 @@ func describeNodes(state *views.State, moves []shard.Move) *textapi.Nodes {
 	for s, v := range state.Views {
 		counts[v.Leader].Leads++
 		counts[v.Backup].Backs++
-		counts[t.Targets[s][0]].Target++
-		counts[t.Targets[s][1]].Target++
+		counts[final.Targets[s][0]].Target++
+		counts[final.Targets[s][1]].Target++
 	}
 	for node, slot := range t.Slots {
 		if slot.Status == shard.SlotEmpty {
@@ -86,6 +91,7 @@ func describeNodes(state *views.State, moves []shard.Move) *textapi.Nodes {
 		entry := counts[node]
 		entry.Name = slot.Name
 		entry.Address = slot.Address
+		entry.Zone = shard.ZoneOf(t.Zones, node)
 		entry.Status = shard.SlotStatusNames[slot.Status]
 		entry.Member = node < len(state.Members) && state.Members[node] != 0
 		nodes.Nodes = append(nodes.Nodes, entry)
@@ -100,15 +106,30 @@ func describeNodes(state *views.State, moves []shard.Move) *textapi.Nodes {
 		Cancelled: t.Operation.Cancelled,
 		Joining:   shard.SlotAt(t.Slots, shard.SlotWith(t.Slots, shard.SlotJoining)).Name,
 		Leaving:   shard.SlotAt(t.Slots, shard.SlotWith(t.Slots, shard.SlotLeaving)).Name,
-		Replicas:  t.Operation.Replicas,
+		Replicas:  t.Operation.Replicas + len(final.Later),
 		Moves:     []textapi.Move{},
 	}
-	for _, m := range moves {
+	for _, m := range slices.Concat(shard.Moves(t, state.Views), final.Later) {
 		nodes.Operation.Moves = append(nodes.Operation.Moves, textapi.Move{Shard: m.Shard, From: t.Slots[m.From].Name,
 			To: t.Slots[m.To].Name, Active: t.Learners[m.Shard] == m.To})
 	}
 
 	return nodes
+}
+
+// describePlacement judges the zones by where the replicas are now.
+func describePlacement(state views.State) textapi.Placement {
+	var pairs [][2]int
+	for _, v := range state.Views {
+		pairs = append(pairs, [2]int{v.Leader, v.Backup})
+	}
+
+	p := textapi.Placement{Index: state.Index, Zones: shard.JudgeZones(&state.Topology, pairs)}
+	if state.Topology.Operation.Kind == shard.NoOperation {
+		_, p.Improvable = shard.Reorder(state.Topology)
+	}
+
+	return p
 }
 
 func handleMoves(wiring *bus.Wiring, _ []string) any {

@@ -9,9 +9,12 @@ import (
 	"tandem/wire/textapi"
 )
 
-// noConstraintsYet is the error for creating a constraint while the cluster's protocol version is too old.
-const noConstraintsYet = "unique constraints need protocol 5, which becomes active ten minutes after the last node " +
-	"was upgraded or started"
+// The errors for creating a constraint while the cluster's protocol version is too old.
+const (
+	noConstraintsYet = "unique constraints need protocol 5" + becomesActive
+	noOptionsYet     = "options, and more than four unique fields, need protocol 6" + becomesActive
+	becomesActive    = ", which becomes active ten minutes after the last node was upgraded or started"
+)
 
 func handleUniqueList(wiring *bus.Wiring, _ []string) any {
 	report := bus.InspectViews(&wiring.Peers)
@@ -39,29 +42,55 @@ func handleUniqueList(wiring *bus.Wiring, _ []string) any {
 	return list
 }
 
+// stepKeepingOptions is like stepConstraint, but refuses to remove all options of a field. A script or a tool that does
+// not know of options would otherwise undo them.
+func stepKeepingOptions(first, now *views.State, name string, create bool) ([]byte, *textapi.IndexResult) {
+	if latest := latestEnabled(&now.Constraints, name); latest != "" && latest != name {
+		return nil, &textapi.IndexResult{Code: textapi.Refused, Error: "the field has the constraint " + latest +
+			"; name its options, or remove them with force=true (--force on the command line)"}
+	}
+
+	return stepConstraint(first, now, name, create)
+}
+
 // stepConstraint is the changeStep of a constraint. Creating one that is not verified repeats its check.
-func stepConstraint(first, now *views.State, field string, create bool) (_ []byte, result *textapi.IndexResult) {
+func stepConstraint(first, now *views.State, name string, create bool) (_ []byte, result *textapi.IndexResult) {
 	before, all := &first.Constraints, &now.Constraints
-	was, c := shard.ConstraintOn(before, field), shard.ConstraintOn(all, field)
+	c := shard.ConstraintOn(all, name)
 	begun := c.State != shard.Checking || c.Since > before.Revision
+	needs, fits := shard.VersionToAdd(all, name)
+
+	scope, goal := name, ""
+	if create {
+		scope, goal = shard.FieldOf(name), name
+	}
 
 	switch {
 	case !create && first.Version < shard.UniqueSince:
 		result = &textapi.IndexResult{}
 	case first.Version < shard.UniqueSince:
 		result = &textapi.IndexResult{Code: textapi.Refused, Error: noConstraintsYet}
-	case all.Revision > before.Revision && isEnabled(c) == create && begun:
-		result = &textapi.IndexResult{Revision: all.Revision, Changed: isEnabled(was) != create}
+	case all.Revision > before.Revision && latestEnabled(all, scope) == goal && begun:
+		result = &textapi.IndexResult{Revision: all.Revision, Changed: latestEnabled(before, scope) != goal}
 	case !create:
-		return views.DropEntry(all.Revision, field), nil
-	case c.State == 0 && len(all.List) == shard.MaxConstraints:
+		return views.DropEntry(all.Revision, name), nil
+	case !fits:
 		result = &textapi.IndexResult{Code: textapi.Refused,
 			Error: fmt.Sprintf("at most %d fields can be unique; drop a constraint first", shard.MaxConstraints)}
+	case now.Version < needs:
+		result = &textapi.IndexResult{Code: textapi.Refused, Error: noOptionsYet}
 	}
 
-	return views.CreateEntry(all.Revision, field), result
+	return views.CreateEntry(all.Revision, name), result
 }
 
-func isEnabled(c shard.Constraint) bool {
-	return c.State == shard.Checking || c.State == shard.Verified
+// latestEnabled returns the name of the latest constraint that has a name or field and is not being dropped, or "".
+func latestEnabled(all *shard.Constraints, nameOrField string) (latest string) {
+	for _, c := range all.List {
+		if c.State != shard.Dropping && (c.Field == nameOrField || shard.FieldOf(c.Field) == nameOrField) {
+			latest = c.Field
+		}
+	}
+
+	return latest
 }

@@ -68,9 +68,10 @@ type Node struct {
 	FeaturesChanged chan struct{} // one slot: State has a new protocol version, or a new revision of the indexes
 
 	// Values that change while the node runs. Each is immutable, and is replaced as a whole.
-	Current *atomic.Pointer[Wiring]       // the wiring for new connections
-	Origin  *atomic.Pointer[Origin]       // this store's cluster; see RecordOrigin
-	Roster  *atomic.Pointer[shard.Roster] // the cluster's nodes; see AdoptRoster
+	Current *atomic.Pointer[Wiring]        // the wiring for new connections
+	Origin  *atomic.Pointer[Origin]        // this store's cluster; see RecordOrigin
+	Roster  *atomic.Pointer[shard.Roster]  // the cluster's nodes; see AdoptRoster
+	Private *atomic.Pointer[shard.Private] // as in State, or later if a relayed response needs that; see AdoptPrivate
 	// State is the cluster state. It may be outdated, but is never older than a view that a replica has been sent.
 	// Uniqueness depends on that; see replica.Cluster.
 	State         *atomic.Pointer[views.State]
@@ -143,6 +144,7 @@ func NewWiring(node Node) *Wiring {
 	node.Roster = published(&roster)
 	node.RosterChanged = make(chan struct{}, 1)
 	node.FeaturesChanged = make(chan struct{}, 1)
+	node.Private = published(&shard.Private{})
 	node.State = published(&views.State{})
 
 	failing := "data: the node has not opened its data yet, or is waiting for the other nodes of a new cluster"

@@ -145,6 +145,11 @@ func TestRenewingInSteps(t *testing.T) {
 		if err := step.Run(); err != nil {
 			t.Fatal(err)
 		}
+		if step.NewCA { // skipping the renewal must change nothing
+			if err := (renewCerts{Dir: dir, DropOld: true}).Run(); err == nil || !strings.Contains(err.Error(), "db-0") {
+				t.Errorf("--drop-old before the renewal: %v", err)
+			}
+		}
 		after := now()
 		if err := errors.Join(fits(before, after), fits(after, before), fits(after, after)); err != nil {
 			t.Errorf("after step %+v: %v", step, err)

@@ -2,11 +2,13 @@ package certtool
 
 import (
 	"bytes"
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -19,7 +21,7 @@ type renewCerts struct {
 	Dir     string `help:"Directory of all certificates." default:"certs"`
 	Days    int    `help:"Validity of new certificates in days." default:"365"`
 	NewCA   bool   `name:"new-ca" aliases:"authority" help:"Create a new CA, trusted alongside the old one, without renewing any certificate. Then run renew again without this flag."`
-	DropOld bool   `name:"drop-old" help:"Trust only the newest CA, without renewing any certificate. Use it once the new CA has renewed all certificates."`
+	DropOld bool   `name:"drop-old" help:"Trust only the newest CA, without renewing any certificate. Refused until the new CA has renewed all certificates."`
 }
 
 // Run renews every certificate. With --new-ca or --drop-old it changes only the trusted CAs instead. Replacing a CA
@@ -40,8 +42,10 @@ func (c renewCerts) Run() error {
 		}
 		ca = certs.Pair{Cert: append(next.Cert, ca.Cert...), Key: next.Key}
 	case c.DropOld:
-		newest, _ := pem.Decode(ca.Cert)
-		ca.Cert = pem.EncodeToMemory(newest)
+		ca.Cert, err = withoutOldCAs(ca.Cert, found)
+		if err != nil {
+			return err
+		}
 	}
 
 	if err = replaceFile(filepath.Join(caDir, certs.KeyName), ca.Key); err != nil {
@@ -65,6 +69,29 @@ func (c renewCerts) Run() error {
 		}
 	}
 	return nil
+}
+
+// withoutOldCAs returns the first and newest of the trusted CAs. It fails unless that CA has signed every certificate,
+// because a process with any other would be locked out of its cluster.
+func withoutOldCAs(trusted []byte, found []issuedCert) ([]byte, error) {
+	block, _ := pem.Decode(trusted) // listCerts has decoded it before
+	newest, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return nil, err
+	}
+
+	var outdated []string
+	for _, f := range found {
+		if f.leaf.CheckSignatureFrom(newest) != nil && !f.leaf.Equal(newest) {
+			outdated = append(outdated, filepath.Base(f.dir))
+		}
+	}
+	if outdated != nil {
+		return nil, fmt.Errorf("%w: --drop-old: an old CA is still needed by %s; first run node certs renew, and "+
+			"distribute the files", errCerts, strings.Join(outdated, ", "))
+	}
+
+	return pem.EncodeToMemory(block), nil
 }
 
 // nextCA creates a CA with the same cluster name and lifetime as the current one.

@@ -26,9 +26,10 @@ type Config struct {
 	Nodes             string           `help:"All nodes of a new cluster in ring order, as comma-separated name=host:port; the same on every node. Once nodes have been added or drained, the list only supplies addresses." placeholder:"db-0=host:port,…" sep:","`
 	Join              string           `help:"Join a running cluster through these nodes, as comma-separated name=host:port, instead of --nodes. The node waits until \"tandem nodes add\" has added its name. A node that both lists name uses --nodes, so all nodes can share their settings." placeholder:"db-0=host:port,…" sep:","`
 	Cluster           string           `help:"Name of the cluster; saved in the data directory and checked on every connection." default:"tandem"`
+	Zone              string           `help:"Availability zone or rack of this node. Once every node has one, a shard's replicas go to different zones." placeholder:"NAME"`
 	Shards            int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
-	Indexes           string           `help:"Indexes that a new cluster starts with, comma-separated: email, group, email:unique or attributes.KEY:unique; the same on every node. An existing cluster ignores this; use \"tandem index\" there." placeholder:"email,group" sep:","`
-	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB; 0 means a sixteenth of the available memory, but at least 128 and at most 512 MiB. Separate caches of recently used users take up to a quarter of this value on top, or 32 MiB if it is 0." default:"0"`
+	Indexes           string           `help:"Indexes that a new cluster starts with, comma-separated: email, group, email:unique or attributes.KEY:unique; the same on every node. Options go before the colon: email+ignore-case+per-group:unique. An existing cluster ignores this; use \"tandem index\" there." placeholder:"email,group" sep:","`
+	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB; 0 means a sixteenth of the available memory, but at least 128 and at most 512 MiB, and never more than an eighth. Separate caches of recently used users take up to a quarter of this value on top, or 32 MiB if it is 0." default:"0"`
 	TableKB           uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
 	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max size of the WAL that is retained so that a dead node can later catch up, in MiB. Less is retained if the disk is short of room. The last few seconds are always retained." default:"1024"`
 	PurgeWithin       time.Duration    `name:"purge-within" help:"How long a deleted user's name and email may stay in this node's files; 0 for no limit." default:"24h"`
@@ -95,6 +96,10 @@ func Check(c Config) ([]proc.Member, int, error) {
 
 	if _, _, err = shard.ParseIndexList(c.Indexes); err != nil {
 		return nil, 0, fmt.Errorf("%w: --indexes: %w", proc.ErrSettings, err)
+	}
+
+	if err = proc.CheckName("--zone", c.Zone); err != nil && c.Zone != "" {
+		return nil, 0, err
 	}
 
 	_, aloneErr := parseAloneAfter(c.AloneAfter)
@@ -287,7 +292,10 @@ const (
 
 // BlockCacheMB returns the size of the block cache for a value of --cache-mb, given the bytes of available memory.
 func BlockCacheMB(setting uint64, memory int64) uint64 {
-	return cmp.Or(setting, min(max(uint64(memory>>20)/16, minDefaultCacheMB), maxDefaultCacheMB))
+	mb := uint64(memory >> 20)
+
+	// A small container needs the rest for its heap, and for the kernel's cache, which holds the blocks compressed.
+	return cmp.Or(setting, min(max(mb/16, minDefaultCacheMB), mb/8, maxDefaultCacheMB))
 }
 
 // RowCacheSize returns how many users each of the node's replicas may keep in its row cache. Together the row caches

@@ -150,7 +150,7 @@ func TestBlockCacheFollowsTheMemory(t *testing.T) {
 		setting  uint64
 		memoryMB int64
 		want     uint64
-	}{{0, 512, 128}, {0, 4096, 256}, {0, 1 << 20, 512}, {16, 4096, 16}, {2048, 4096, 2048}} {
+	}{{0, 512, 64}, {0, 1536, 128}, {0, 4096, 256}, {0, 1 << 20, 512}, {16, 4096, 16}, {2048, 4096, 2048}} {
 		if got := BlockCacheMB(c.setting, c.memoryMB<<20); got != c.want {
 			t.Errorf("%+v: got %d MiB", c, got)
 		}

@@ -18,7 +18,7 @@ import (
 func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.State) {
 	var (
 		current    []shard.View
-		frame      *wire.Message // the frame with the current views; nil until they are known
+		latest     *views.State  // nil until the views are known
 		cluster    *wire.Message // the frame with the current topology; nil if the cluster's nodes have never changed
 		oneReplica shard.OneReplica
 	)
@@ -38,7 +38,7 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 			}
 
 			subscribers[subscription.Conn] = true
-			sendViews(subscription.Conn, cluster, frame)
+			sendViews(subscription.Conn, cluster, latest)
 
 		case state := <-states:
 			if len(current) == 0 {
@@ -56,18 +56,18 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 				changed = cluster
 			}
 
-			frame = viewsFrame(&state)
+			latest = &state
 			for conn := range subscribers {
-				sendViews(conn, changed, frame)
+				sendViews(conn, changed, latest)
 			}
 		}
 	}
 }
 
-// sendViews sends a gateway two frames: cluster, which has the topology, and views. Either may be nil. If the gateway's
+// sendViews sends a gateway the frame with the topology, and the views of a state. Either may be nil. If the gateway's
 // protocol version is too old for the topology frame, the gateway is disconnected instead, and its next handshake tells
 // it why.
-func sendViews(conn *bus.Conn, cluster, views *wire.Message) {
+func sendViews(conn *bus.Conn, cluster *wire.Message, state *views.State) {
 	if cluster != nil && conn.Codec.Version() < wire.Resizes {
 		conn.Raw.Close()
 		return
@@ -76,16 +76,14 @@ func sendViews(conn *bus.Conn, cluster, views *wire.Message) {
 	if cluster != nil {
 		bus.Deliver(conn, bus.Responses{Message: cluster})
 	}
-	if views != nil {
-		bus.Deliver(conn, bus.Responses{Message: views})
+	if state != nil {
+		bus.Deliver(conn, bus.Responses{Message: viewsFrame(state, conn.Codec.Version())})
 	}
 }
 
-func viewsFrame(state *views.State) *wire.Message {
+func viewsFrame(state *views.State, version uint64) *wire.Message {
 	frame := &wire.Message{Kind: wire.Views, Revision: state.Constraints.Revision}
-	for _, c := range state.Constraints.List {
-		frame.Constraints = append(frame.Constraints, wire.Constraint{Field: c.Field, State: c.State})
-	}
+	frame.Constraints = bus.ConstraintsFor(&state.Constraints, version)
 	for _, v := range state.Views {
 		view := wire.View{Epoch: v.Epoch, Leader: uint64(v.Leader), Backup: uint64(v.Backup), InSync: v.InSync}
 		frame.Views = append(frame.Views, view)

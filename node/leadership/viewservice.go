@@ -20,6 +20,7 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 	var unhealthy string // the disk problem that keeps the node out of Raft, or empty
 	service := loop.Initial
 	timer := time.NewTimer(0)
+	bus.AdoptPrivate(node, service.State.Private)
 
 	for {
 		e := views.Event{Kind: views.Ticked}
@@ -73,6 +74,7 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 		// in them without knowing its constraints (see replica.Cluster).
 		if old := node.State.Load(); service.State.Index != old.Index {
 			bus.AdoptRoster(node, service.State.Topology.Roster)
+			bus.AdoptPrivate(node, service.State.Private)
 			node.State.Store(new(service.State))
 
 			if service.State.IndexRevision != old.IndexRevision || service.State.Version != old.Version {

@@ -32,7 +32,7 @@ type reclaimState struct {
 	clears   uint64 // index.State.Clears at the last check
 	named    uint64 // shard.Suffix.Named at the last check
 	events   eventLog
-	patient  bool  // the result of store.PaceCompactions
+	pace     pace
 	retryAt  int64 // earliest time of the next attempt after a failure, in ns on the node's clock
 }
 
@@ -44,6 +44,7 @@ type reclaimState struct {
 func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	replicas := make([]reclaimState, node.Layout.Shards)
 	started := host.Clock()
+	pausedUntil := started
 
 	for {
 		// A ticker is unsuitable here. After a long compaction it would fire twice in quick succession, and the second
@@ -94,8 +95,11 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 			if err == nil && settled && !r.refilled {
 				err = capEvents(&r.events, info, share)
 			}
-			if err == nil {
-				r.patient, err = store.PaceCompactions(info.DB, s, r.patient)
+			if err == nil && info.Now-r.pace.at >= shard.LoadPeriod && info.Now >= pausedUntil {
+				r.pace, err = nextPace(r.pace, info)
+				if r.pace.flushes < shard.UsualFlushes {
+					pausedUntil = info.Now + shard.CatchUpPause(store.TablesOf(info.DB, s).Bytes)
+				}
 			}
 			if err == nil && settled {
 				var took time.Duration
@@ -111,6 +115,26 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 
 		publishEventLogs(node, replicas)
 	}
+}
+
+// pace is the state of a replica at the start of a shard.LoadPeriod.
+type pace struct {
+	at           int64
+	lsn, records uint64
+	flushes      int // the result of store.PaceCompactions
+}
+
+// nextPace ends a period, and fits the replica's compactions to its load.
+func nextPace(last pace, info bus.ReplicaInfo) (next pace, err error) {
+	next = pace{info.Now, info.State.Log.Applied, info.Users + info.Reserved, shard.UsualFlushes}
+	if last.at > 0 {
+		load := shard.Load{Writes: next.lsn - min(next.lsn, last.lsn), Records: next.records,
+			Added: next.records - min(next.records, last.records)}
+		room := shard.Room(store.DiskSpace(info.DB))
+		next.flushes, err = store.PaceCompactions(info.DB, info.State.Shard, load, room, last.flushes)
+	}
+
+	return next, err
 }
 
 // forgetReplaced resets the state of each shard whose replica has left, or has a new column family.

@@ -1,7 +1,9 @@
 package replicas
 
 import (
+	"runtime"
 	"slices"
+	"syscall"
 	"time"
 
 	"tandem/node/bus"
@@ -34,6 +36,9 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 	timer := time.NewTimer(time.Hour)
 	timerSet := false
 
+	var overlap shard.Overlap
+	period, procs := time.Tick(shard.OverlapEvery), runtime.GOMAXPROCS(0)
+
 	for {
 		select {
 		case batch := <-storage.Fetches:
@@ -42,6 +47,10 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 		case read := <-done:
 			startedAt[read.slot] = 0
 			pool = shard.NoteRead(pool, read.took)
+			overlap = shard.NoteWait(overlap, read.took)
+
+		case <-period:
+			overlap = fitScheduler(overlap, procs)
 
 		case <-timer.C:
 			timerSet = false
@@ -78,6 +87,24 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 			timer.Reset(shard.DiskLookEvery)
 		}
 	}
+}
+
+// fitScheduler raises GOMAXPROCS above its usual value while reads wait for the disk. Each call into RocksDB keeps its
+// slot for several ms (see store.Writer), so the waits could not overlap otherwise, and would delay all other work. At
+// other times the extra slots would cost a fifth of the throughput.
+func fitScheduler(o shard.Overlap, procs int) shard.Overlap {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
+
+	o, waiting := shard.JudgeOverlap(o, uint64(usage.Inblock)*512, host.Clock())
+	if waiting {
+		procs += maxConcurrentReads
+	}
+	if procs != runtime.GOMAXPROCS(0) { // setting it stops the runtime from following changes of the CPU quota
+		runtime.GOMAXPROCS(procs)
+	}
+
+	return o
 }
 
 // admitFetches queues the fetches that are likely to start by their deadlines, and rejects the others.

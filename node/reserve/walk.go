@@ -49,7 +49,10 @@ func RunWalks(wiring *bus.Wiring) {
 
 		state := wiring.State.Load()
 		if revision := state.Constraints.Revision; bus.IsFounding(&wiring.Node, state) {
-			bus.Offer(wiring.Views.Entries, views.CreateEntry(revision, wiring.FirstUnique[revision]))
+			name := wiring.FirstUnique[revision]
+			if needs, _ := shard.VersionToAdd(&state.Constraints, name); needs <= state.Version {
+				bus.Offer(wiring.Views.Entries, views.CreateEntry(revision, name))
+			}
 			continue
 		}
 		walks = currentWalks(walks, state, wiring.Self)

@@ -89,6 +89,9 @@ func dispatch(wiring *bus.Wiring, from bus.Caller, m *wire.Message) *replica.Eve
 		if conn.Codec.Version() < wire.Attributes {
 			e.Change.Fields = m.Fields&(wire.HasName|wire.HasEmail|wire.HasGroup) | shard.OldClient
 		}
+		if conn.Codec.Version() < shard.PrivateSince { // the leader may know of private attributes before this node
+			e.Change.Fields |= shard.NoPrivate
+		}
 		if conn.Codec.Version() < wire.Unique && m.Op != wire.Delete && len(node.State.Load().Constraints.List) > 0 {
 			go writeForOldGateway(wiring, from, e)
 			return nil

@@ -33,6 +33,9 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *w
 	theirs := peer.Hear(m)
 
 	mismatch, text := shard.Fits(mine, theirs, "")
+	if mismatch == "" && theirs.Most < shard.PrivateSince && len(node.Private.Load().Keys) > 0 {
+		mismatch, text = shard.OtherVersion, errCannotHide.Error()
+	}
 	bus.RecordRejection(peers, bus.Rejection{Peer: theirs.Role + " " + theirs.Name, Mismatch: mismatch, Text: text})
 	if mismatch == "" {
 		if bus.SharesRoster(&theirs) {

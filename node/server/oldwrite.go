@@ -12,7 +12,8 @@ import (
 // writeForOldGateway reserves the unique values of a write and applies it, for a gateway whose release cannot.
 func writeForOldGateway(wiring *bus.Wiring, from bus.Caller, e *replica.Event) {
 	c := &e.Change
-	reply := reserve.Run(wiring, unique.Write(c.Op, &shard.Record{ID: c.ID, Email: c.Email}), c, e.Deadline).Reply
+	job := unique.Write(c.Op, &shard.Record{ID: c.ID, Email: c.Email, Group: c.Group})
+	reply := reserve.Run(wiring, job, c, e.Deadline).Reply
 
 	m := &wire.Message{Kind: wire.Outcome, ID: from.ID, Result: reply.Result, Record: wire.Record(reply.Record),
 		Touched: uint64(max(reply.Touched, 1))}

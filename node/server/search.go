@@ -21,7 +21,13 @@ const searchTime = 20 * time.Millisecond
 // serveSearch responds to a search with the matching users in the next part of its shard. It has the limits of a list,
 // and likewise responds only once the replica has confirmed that the scan has only committed writes (rules R1, R2).
 func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
-	if rejection := validateQuery(m); rejection != nil {
+	filter := bus.FilterOf(m)
+	q := (*search.Query)(cmp.Or(m.Selection, &wire.Selection{}))
+	if rejection := validateQuery(m, q); rejection != nil {
+		bus.Deliver(conn, bus.Responses{Message: rejection})
+		return
+	}
+	if rejection := bus.RefuseOldLookup(&node.State.Load().Constraints, conn.Codec.Version(), m); rejection != nil {
 		bus.Deliver(conn, bus.Responses{Message: rejection})
 		return
 	}
@@ -31,7 +37,9 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	}
 	defer releasePage(clients, conn)
 
-	filter := bus.FilterOf(m)
+	if len(q.Terms) == 0 {
+		q.Terms = search.Compile(filter, (*search.Parameters)(m.Query), nil)
+	}
 	request := requestScan(replicas, int(m.Shard), bus.ScanUsers, &filter)
 	scanned := <-request.opened
 
@@ -41,12 +49,11 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	}
 	if response == nil {
 		var hits wire.Message
-		matcher := search.NewMatcher(search.Query(*m.Query), filter)
 		_, cursor, err := walk.StartPage(node.Layout, &scanned, m)
 		if err == nil {
-			hits, err = walk.SearchPage(scanned.Scan, cursor, matcher, host.Clock()+int64(searchTime), true)
+			hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime), true)
 			if errors.Is(err, shard.ErrScan) || errors.Is(err, store.ErrValue) {
-				hits, err = walk.SearchPage(scanned.Scan, cursor, matcher, host.Clock()+int64(searchTime/2), false)
+				hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime/2), false)
 			}
 		}
 		<-clients.Scans
@@ -62,11 +69,14 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	deliverPage(conn, encodePage(conn.Codec, response))
 }
 
-// validateQuery returns the error frame for a search whose texts are invalid, or nil.
-func validateQuery(m *wire.Message) *wire.Message {
+// validateQuery returns the error frame for an invalid search, or nil.
+func validateQuery(m *wire.Message, q *search.Query) *wire.Message {
 	reason := search.CheckText(m.Query.Text)
 	for _, a := range m.Query.Attributes {
 		reason = cmp.Or(reason, search.CheckText(a.Key), search.CheckText(a.Text))
+	}
+	if !search.IsValid(q) {
+		reason = "the selection has an invalid field, operator, value or jump"
 	}
 	if reason == "" {
 		return nil

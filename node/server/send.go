@@ -76,8 +76,11 @@ func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finishe
 	var unread, added int // bytes of unsent responses: in total, and just queued
 	var taken int         // units of clients.Buffered that this connection holds
 	var last bool         // the reader has finished
+	var announced uint64  // the revision of the private attributes that the client knows
 	var err error
-	for err == nil && (!last || len(waiting)+len(writing.frames) > 0) {
+
+	// first is where the responses begin in waiting: at the start, the welcome precedes them.
+	for first := 1; err == nil && (!last || len(waiting)+len(writing.frames) > 0); first = 0 {
 		select {
 		case r := <-conn.Out:
 			// Frames from a replica loop are worth batching. Single messages, such as pongs, are sent without delay.
@@ -94,6 +97,11 @@ func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finishe
 			unread += added
 			last = true
 			finished = nil
+		}
+
+		if private := node.Private.Load(); err == nil && private.Revision != announced && len(waiting) >= first {
+			waiting, err = announcePrivate(codec, waiting, first, private)
+			announced = private.Revision
 		}
 
 		for sent := 0; err == nil && len(waiting) > 0 && len(writing.frames) == 0; {

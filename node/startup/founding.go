@@ -16,6 +16,7 @@ import (
 type founding struct {
 	Version uint64 `json:"version"` // the highest protocol version of the founding binary
 	Indexes string `json:"indexes"` // its --indexes
+	Zone    string `json:"zone,omitempty"`
 }
 
 // saveFounding must precede the first Raft state, after which a start no longer counts as a founding. It saves nothing
@@ -25,7 +26,7 @@ func saveFounding(wiring *bus.Wiring, decision views.Bootstrap) error {
 		return nil
 	}
 
-	value, _ := json.Marshal(founding{wire.Most, wiring.Config.Indexes}) // cannot fail for these types
+	value, _ := json.Marshal(founding{wire.Most, wiring.Config.Indexes, wiring.Config.Zone}) // cannot fail
 	return store.PutLocal(wiring.DB, store.FoundingKey, value)
 }
 
@@ -44,6 +45,9 @@ func resumeFounding(wiring *bus.Wiring, service *views.Service) error {
 	service.FirstVersion = first.Version
 	service.FirstIndexes, wiring.FirstUnique, _ = shard.ParseIndexList(first.Indexes) // config.Check has accepted it
 	service.FirstUnique = len(wiring.FirstUnique) > 0
+	if first.Zone != "" && first.Zone == wiring.Config.Zone {
+		service.FirstSlots = wiring.Founders
+	}
 
 	return nil
 }

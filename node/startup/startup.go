@@ -168,6 +168,7 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 		return Loaded{}, err
 	}
 
+	service.Zone = wiring.Config.Zone
 	if err = resumeFounding(&wiring, &service); err != nil {
 		return Loaded{}, err
 	}

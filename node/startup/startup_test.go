@@ -104,3 +104,19 @@ func TestDataDirectoryIsADanglingLink(t *testing.T) {
 		t.Errorf("got %v, want an error that names the link and its target", err)
 	}
 }
+
+func TestANewDataDirectoryIsClosedAndAnOpenOneReported(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	for _, mode := range []os.FileMode{0o700, 0o750, 0o755} {
+		_ = os.Chmod(dir, mode) // the first time, there is no directory yet
+		var log strings.Builder
+		if _, _, err := readDataDir(dir, slog.New(slog.NewTextHandler(&log, nil))); err != nil {
+			t.Fatal(err)
+		}
+
+		info, err := os.Stat(dir)
+		if err != nil || info.Mode().Perm() != mode || strings.Contains(log.String(), "chmod") != (mode == 0o755) {
+			t.Errorf("mode %v: got %v, %v, and the log %q", mode, info, err, &log)
+		}
+	}
+}

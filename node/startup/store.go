@@ -19,11 +19,16 @@ import (
 // readDataDir creates the data directory if necessary. It returns the directory's file names, and its corruption marks,
 // which record the shards that are known to be corrupt.
 func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]shard.Mark, err error) {
-	if err = os.MkdirAll(dir, 0o755); err != nil {
+	if err = os.MkdirAll(dir, 0o700); err != nil {
 		if target, linkErr := os.Readlink(dir); linkErr == nil { // for a bad symbolic link, err says only "file exists"
 			err = fmt.Errorf("--data %s is a symbolic link to %s, which is not a directory: %w", dir, target, err)
 		}
 		return nil, nil, err
+	}
+	// Access for the group is no mistake: Kubernetes grants it on its volumes.
+	if info, err := os.Stat(dir); err == nil && info.Mode()&0o007 != 0 {
+		log.Warn("the data directory is open to other local users; close it with chmod o-rwx", "dir", dir,
+			"mode", info.Mode().String())
 	}
 	if err = store.InUse(dir); err != nil {
 		return nil, nil, err

@@ -67,37 +67,37 @@ func tableSums(db DB, f *family, suffix string) (sums [4]uint64, err error) {
 	return sums, nil
 }
 
-// PaceCompactions has RocksDB compact shard s after as many flushes as shard.FlushesPerCompaction allows. patient is
-// the previous result, and says whether that is more than the usual number.
-func PaceCompactions(db DB, s int, patient bool) (bool, error) {
+// PaceCompactions has RocksDB compact shard s after as many flushes as shard.FlushesUnderLoad allows, and returns that
+// number. current is the previous result, or shard.UsualFlushes.
+func PaceCompactions(db DB, s int, load shard.Load, room int64, current int) (int, error) {
 	f := db.families[s].Load()
 	if f == nil {
-		return patient, nil
+		return current, nil
 	}
 	defer runtime.KeepAlive(f)
 
 	files, _ := strconv.ParseUint(db.rocks.GetPropertyCF("rocksdb.num-files-at-level0", f.handle), 10, 64)
-	if files == 0 {
-		return patient, nil
+	if files == 0 && current >= shard.UsualFlushes {
+		return current, nil
 	}
 
 	flushed, flushedErr := tableSums(db, f, "-at-level0")
 	all, err := tableSums(db, f, "")
 	if err := cmp.Or(flushedErr, err); err != nil {
-		return patient, err
+		return current, err
 	}
 
-	flushes := shard.FlushesPerCompaction(files, flushed[2]+flushed[3], all[2]+all[3])
-	if (flushes > shard.UsualFlushes) == patient {
-		return patient, nil
+	flushes := shard.FlushesUnderLoad(load, files, flushed[2]+flushed[3], all[2]+all[3], room)
+	if flushes == current {
+		return current, nil
 	}
 
 	err = db.rocks.SetOptionsCF(f.handle, []string{"level0_file_num_compaction_trigger"}, []string{strconv.Itoa(flushes)})
 	if err != nil {
-		return patient, fmt.Errorf("%w: setting when shard %d is compacted: %w", ErrStore, s, err)
+		return current, fmt.Errorf("%w: setting when shard %d is compacted: %w", ErrStore, s, err)
 	}
 
-	return !patient, nil
+	return flushes, nil
 }
 
 // SampleShard measures the size of the users in the first buckets of shard s. It also reads the start of each remaining

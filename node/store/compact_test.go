@@ -263,27 +263,24 @@ func TestCompactionsArePacedByTheSizeOfFlushes(t *testing.T) {
 	db, c := layeredShard(t)
 	defer Close(db)
 
-	patient := false
-	for _, step := range []struct {
-		users int
-		want  string
-	}{{garbageUsers / 50, "8"}, {garbageUsers / 4, "4"}} {
+	flushes := shard.UsualFlushes
+	for _, step := range []struct{ users, want int }{{garbageUsers / 50, 8}, {garbageUsers / 4, 4}} {
 		for n := range step.users {
 			mustDo(t, db.rocks.PutCF(db.write, firstHandle(db), garbageKey(n), noise(n+1, 100)))
 		}
 		mustDo(t, FlushShard(db, 0))
 
 		var err error
-		patient, err = PaceCompactions(db, 0, patient)
+		flushes, err = PaceCompactions(db, 0, shard.Load{Writes: 2, Records: 1000}, 1<<30, flushes)
 		saved, globErr := filepath.Glob(filepath.Join(c.Data, "OPTIONS-*"))
 		mustDo(t, err, globErr)
 		options, err := os.ReadFile(slices.Max(saved))
 		mustDo(t, err)
 
 		got := bytes.Contains(options, []byte("level0_file_num_compaction_trigger=8\n"))
-		if want := step.want == "8"; patient != want || got != want {
-			t.Errorf("after a flush of %d users: got patient = %v, and %v in RocksDB; want a compaction after %s flushes",
-				step.users, patient, got, step.want)
+		if flushes != step.want || got != (step.want == 8) {
+			t.Errorf("after a flush of %d users: got %d, and 8 in RocksDB: %v; want a compaction after %d flushes",
+				step.users, flushes, got, step.want)
 		}
 	}
 }

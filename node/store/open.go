@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/linxGnu/grocksdb"
+
+	"tandem/shard"
 )
 
 // Options configure a database.
@@ -111,6 +113,10 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetCompression(grocksdb.LZ4Compression)
 	o.SetBottommostCompression(grocksdb.ZSTDCompression)
 
+	zstd := grocksdb.NewDefaultCompressionOptions()
+	zstd.Level = 2 // on blocks this small, the default of 3 takes a third longer and saves nothing
+	o.SetBottommostCompressionOptions(zstd, true)
+
 	// Turn off dynamic level sizes, the default since RocksDB 8.4. They fill the deepest level first, but the function
 	// Rewritten expects levels to fill from the top.
 	o.SetLevelCompactionDynamicLevelBytes(false)
@@ -124,7 +130,10 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetMaxBackgroundJobs(2)
 	o.SetBytesPerSync(1 << 20) // otherwise syncing a large new file delays the WAL's syncs
 
-	// Level 0 starts with RocksDB's default of compacting after four flushes; see PaceCompactions.
+	// Level 0 starts with RocksDB's default of compacting after four flushes; see PaceCompactions. All shards become
+	// due together, and more flushes pile up while each awaits its turn. That must not stall writes.
+	o.SetLevel0SlowdownWritesTrigger(3 * shard.MaxFlushes)
+	o.SetLevel0StopWritesTrigger(4 * shard.MaxFlushes)
 
 	// Creating a user begins with a lookup of its id, which usually does not exist. A Bloom filter lets that lookup
 	// skip the memtable.

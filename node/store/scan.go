@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/linxGnu/grocksdb"
 )
@@ -115,19 +116,12 @@ type Walk struct {
 	scan    Scan
 	start   []byte
 	started bool
-	aligned bool // the iterator scan.live is positioned at Key
+	aligned bool           // the iterator scan.live is positioned at Key
+	native  unsafe.Pointer // the C iterator of scan.all, for AdvanceRaw
 }
 
 // NewWalk returns a walk whose first key will be start, or the next one after it.
 func NewWalk(scan Scan, start []byte) Walk { return Walk{scan: scan, start: start} }
-
-// NewRawWalk is like NewWalk, but the walk also returns keys that a WipePart has deleted, until a compaction has
-// dropped them. It is twice as fast, because it uses one iterator.
-func NewRawWalk(scan Scan, start []byte) Walk {
-	scan.live = nil
-
-	return Walk{scan: scan, start: start}
-}
 
 // Advance moves a walk to its next key, and reports whether there is one. Once it has returned false, it must not be
 // called again.

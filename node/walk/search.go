@@ -17,30 +17,31 @@ import (
 // thread, and Go would preempt the search only after 10 ms.
 const yieldEvery = 16 << 10
 
-// SearchPage scans a shard from a cursor that StartPage returned, and adds the users that match to hits. It stops
+// SearchPage scans a shard from a cursor that StartPage returned, and returns or counts the users that match. It stops
 // examining users once it has the cursor's limit or wire.PageBytes, or at the time until. Like ReadPage, it then still
 // counts the rest of the bucket, and checks each bucket against its count (rule R27).
 //
 // With raw, the scan is faster, but may see users that were wiped. These make the check fail with shard.ErrScan, which
 // therefore proves corruption only without raw.
-func SearchPage(scan store.Scan, cursor Cursor, matcher *search.Matcher, until int64, raw bool) (wire.Message, error) {
+func SearchPage(scan store.Scan, cursor Cursor, q *search.Query, until int64, raw bool) (wire.Message, error) {
 	hits := wire.Message{Kind: wire.Hits}
 	if cursor.Remaining == 0 {
 		return hits, nil
 	}
 
-	w := store.NewWalk(scan, cursor.next)
+	w, advance := store.NewWalk(scan, cursor.next), store.Advance
 	if raw {
-		w = store.NewRawWalk(scan, cursor.next)
+		advance = store.AdvanceRaw
 	}
 
+	matcher := search.NewMatcher(q)
 	var found [256]uint64
 	var last []byte         // the key of the last user that was examined
 	endBucket := len(found) // the first bucket that is not read
 	size, unyielded := 0, 0
 	late := false
 
-	for store.Advance(&w) && len(w.Key) >= 2 && w.Key[0] == shard.UserPrefix && int(w.Key[1]) < endBucket {
+	for advance(&w) && len(w.Key) >= 2 && w.Key[0] == shard.UserPrefix && int(w.Key[1]) < endBucket {
 		found[w.Key[1]]++
 		unyielded += len(w.Key) + len(w.Value)
 		if unyielded >= yieldEvery {
@@ -55,7 +56,12 @@ func SearchPage(scan store.Scan, cursor Cursor, matcher *search.Matcher, until i
 
 		// Most users do not match, so look at each in RocksDB's memory, and copy only those that do.
 		user, err := store.DecodeValue(unsafe.String(unsafe.SliceData(w.Value), len(w.Value)))
-		if err == nil && search.Matches(matcher, &user) {
+		if matcher.NeedsID {
+			user.ID, _ = shard.KeyID(w.Key)
+		}
+		if matches := err == nil && search.Matches(matcher, &user); matches && q.Count {
+			hits.Users++
+		} else if matches {
 			user, err = store.DecodeValue(w.Value)
 			user.ID, _ = shard.KeyID(w.Key)
 			hits.Records = append(hits.Records, wire.Record(user))

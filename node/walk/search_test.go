@@ -37,7 +37,7 @@ func searchShard(db store.DB, stored store.Copy, limit uint64, until int64, raw 
 	for hits := (wire.Message{More: true}); hits.More && err == nil; frames++ {
 		scanned := bus.ShardScan{Scan: store.OpenScan(db, 2), Counts: stored.Counts}
 		_, cursor, _ := StartPage(nodetest.Layout, &scanned, &wire.Message{After: hits.After, Limit: limit})
-		hits, err = SearchPage(scanned.Scan, cursor, search.NewMatcher(search.Query{Text: "love"}, shard.Filter{}), until, raw)
+		hits, err = SearchPage(scanned.Scan, cursor, &search.Query{Terms: []search.Term{{Op: search.Contains, Value: `"love"`, Then: 1}}}, until, raw)
 		store.CloseScan(scanned.Scan)
 
 		for _, user := range hits.Records {

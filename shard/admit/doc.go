@@ -30,4 +30,8 @@
 //
 // The gateway's own retries at slow or busy nodes draw on the retry budget, which each finished request refills a
 // little.
+//
+// # Direct clients
+//
+// No gate sees all direct clients. Each slows down by itself when a node refuses its writes; see [Pace].
 package admit

@@ -45,32 +45,31 @@ func (f Fault) Error() string { return f.Place + ": " + f.Reason }
 
 // Normalize returns the normal form of attributes or of a merge patch: a JSON object, or null.
 func Normalize(value []byte) (string, *Fault) {
-	dec := jsontext.NewDecoder(bytes.NewBuffer(value))
-	if kind := dec.PeekKind(); kind != '{' && kind != 'n' {
+	if kind := jsontext.Value(value).Kind(); kind != '{' && kind != 'n' {
 		return "", &Fault{"attributes", "expected an object"}
 	}
 
-	_, err := dec.ReadToken()
-	for err == nil && dec.StackDepth() > 0 && dec.StackDepth() <= MaxDepth {
-		_, err = dec.ReadToken()
-	}
+	text, err := jsontext.AppendFormat(make([]byte, 0, len(value)), value)
 
-	pointer, reason := dec.StackPointer(), "malformed JSON"
-	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok && errors.Is(err, jsontext.ErrDuplicateName) {
-		pointer, reason = syntax.JSONPointer, Repeated
-	}
+	// Reading token by token finds the depth and the place of an error, but doubles the cost.
+	if err != nil || bytes.Count(value, []byte("{"))+bytes.Count(value, []byte("[")) > MaxDepth {
+		dec := jsontext.NewDecoder(bytes.NewBuffer(value))
+		_, cause := dec.ReadToken()
+		for cause == nil && dec.StackDepth() > 0 && dec.StackDepth() <= MaxDepth {
+			_, cause = dec.ReadToken()
+		}
 
-	var text []byte
-	if dec.StackDepth() > MaxDepth {
-		reason = TooDeep
-	} else if err == nil {
-		text, err = jsontext.AppendFormat(make([]byte, 0, len(value)), value, jsontext.AllowDuplicateNames(true))
+		pointer, reason := dec.StackPointer(), "malformed JSON"
+		if syntax, ok := errors.AsType[*jsontext.SyntacticError](cause); ok && errors.Is(cause, jsontext.ErrDuplicateName) {
+			pointer, reason = syntax.JSONPointer, Repeated
+		} else if dec.StackDepth() > MaxDepth {
+			reason = TooDeep
+		}
+		if err != nil || reason == TooDeep {
+			return "", &Fault{strings.Join(slices.AppendSeq([]string{"attributes"}, pointer.Tokens()), "."), reason}
+		}
 	}
-
-	switch {
-	case err != nil || reason == TooDeep:
-		return "", &Fault{strings.Join(slices.AppendSeq([]string{"attributes"}, pointer.Tokens()), "."), reason}
-	case len(text) > MaxPatch:
+	if len(text) > MaxPatch {
 		return "", &Fault{"attributes", TooLarge}
 	}
 

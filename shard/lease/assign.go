@@ -80,7 +80,9 @@ func Assign(sessions Sessions, self int, views []shard.View, t *shard.Topology, 
 
 		if !needed[peer] {
 			sessions[peer] = nil
+			continue
 		}
+		sessions[peer].ThirdZone = shard.Outside(t.Zones, self) & shard.Outside(t.Zones, peer)
 	}
 
 	for _, s := range moving {

@@ -70,6 +70,7 @@ type Session struct {
 	Version     uint64  // in a node's own session: the cluster's protocol version, which the caller of Assign sets
 	Witnesses   bool    // a witness may be named: the cluster's version and Timing.AloneAfter allow it
 	Thirds      uint64  // bit mask of the other neighbours that could serve as a witness
+	ThirdZone   uint64  // bit mask of the nodes in neither this node's zone nor the peer's
 	Others      uint64  // bit mask of all other neighbours
 	Witnessed   []Claim // the leases to request for the shards that this node leads with the peer as witness
 	WitnessedAt int64   // when a claim was last added to Witnessed

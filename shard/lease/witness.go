@@ -29,6 +29,9 @@ func withoutPeer(p *Session, s *Share, now int64) (v shard.View, ok bool) {
 	if thirds == 0 && p.PeerThere && leaderRestarted {
 		thirds = p.Others
 	}
+	if thirds&p.ThirdZone != 0 { // rule R92
+		thirds &= p.ThirdZone
+	}
 	if thirds != 0 {
 		v.Witness = shard.Witness{Node: bits.TrailingZeros64(thirds), Named: v.Epoch}
 		return v, true
@@ -133,8 +136,9 @@ func adoptWitnessed(p Session, e *Event) Session {
 }
 
 // needThirds marks extra sessions in needed, so that each node pings two others, and has one to name as a witness. A
-// node can have fewer neighbours while replicas are being moved, or while its neighbours are away (rule R50). All nodes
-// compute the same pairs, so both ends open the session.
+// node can have fewer neighbours while replicas are being moved, or while its neighbours are away (rule R50). A node
+// whose neighbours share a zone also pings one in a third (rule R92). All nodes compute the same pairs, so both ends
+// open the session.
 func needThirds(needed *[shard.MaxNodes]bool, own *Session, views []shard.View, t *shard.Topology) {
 	var neighbours [shard.MaxNodes]uint64
 	var away uint64
@@ -162,6 +166,18 @@ func needThirds(needed *[shard.MaxNodes]bool, own *Session, views []shard.View, 
 				continue
 			}
 			mask |= 1 << third
+			if node == own.Self || third == own.Self {
+				needed[node+third-own.Self] = true
+			}
+		}
+
+		// The sessions added above do not count here. They open as a zone fails, and so respond too late.
+		for rest := neighbours[node]; rest != 0; rest &= rest - 1 {
+			fit := shard.Outside(t.Zones, node) & shard.Outside(t.Zones, bits.TrailingZeros64(rest)) &^ away
+			if fit == 0 || fit&neighbours[node] != 0 {
+				continue
+			}
+			third := (node + bits.TrailingZeros64(bits.RotateLeft64(fit, -node))) % shard.MaxNodes // spreads the load
 			if node == own.Self || third == own.Self {
 				needed[node+third-own.Self] = true
 			}

@@ -8,10 +8,11 @@ import (
 	"tandem/shard/unique"
 )
 
-// Cluster is what the unique constraints need of the cluster state. The caller must never pass one that is older than
+// Cluster is what the leader's checks need of the cluster state. The caller must never pass one that is older than
 // the replica's view: a new leader would then accept writes without tokens in a shard that has already been walked.
 type Cluster struct {
 	Constraints shard.Constraints
+	Private     []string // the keys of the private attributes
 	Views       []shard.View
 	Founding    bool // the constraints that this new cluster starts with do not exist yet
 }

@@ -25,10 +25,20 @@ func onWrite(r *State, e *Event, reason string, out []Effect) []Effect {
 		return append(out, *diverted)
 	}
 
+	done, text := findRequest(&r.Log.Window, e.Change.Request)
+	if key := attributes.FirstOf(e.Change.Attributes, forbiddenKeys(e)); key != "" {
+		reply := shard.Reply{Result: shard.Forbidden, Record: shard.Record{Name: key}, Touched: 1}
+		if done != nil { // it may be a retry of an applied write, but a comparison with that one would confirm a guess
+			reply = shard.Reply{Refusal: shard.Unavailable, Reason: "the attribute " + key + " has become private"}
+		}
+		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
+	}
+
 	// A retry gets the original response, once the original write is applied (rule R18).
-	if done, text := findRequest(&r.Log.Window, e.Change.Request); done != nil {
+	if done != nil {
 		original := entryOf(done, text)
-		merged := attributes.Merge(original.Attributes, patchOf(&e.Change))
+		merged := attributes.Merge(baseOf(&e.Change, original.Attributes), patchOf(&e.Change))
+		merged = attributes.Keep(merged, original.Attributes, keptKeys(e))
 		reply := replyToRetry(&e.Change, &original, merged, int(done.Touched))
 		holdBack(r, e, done.LSN, reply)
 		return out
@@ -42,7 +52,8 @@ func onWrite(r *State, e *Event, reason string, out []Effect) []Effect {
 
 	current, basedOn := latestRecord(r, e)
 	unmet := shard.Weigh(e.Change.Match, e.Change.Unless, current)
-	merged := attributes.Merge(current.Attributes, patchOf(&e.Change))
+	merged := attributes.Merge(baseOf(&e.Change, current.Attributes), patchOf(&e.Change))
+	merged = attributes.Keep(merged, current.Attributes, keptKeys(e))
 	result, record := decide(&e.Change, current, merged, unmet)
 
 	// A rejected write changes nothing. But the rejection may be caused by a pending write, which could still be lost.
@@ -122,13 +133,9 @@ func sequence(r *State, e *Event, entry *shard.Entry) {
 
 // replyToRetry returns the response to a change that has the same request id as an earlier write, original. If the
 // change asks for what the earlier write did, it is a retry and gets the same result. Otherwise the result is
-// shard.Reused (rule R18). merged is the original's attributes after the change's patch: a patch changes nothing when
+// shard.Reused (rule R18). merged is the original's attributes after the change, which has no further effect when
 // it is applied again.
 func replyToRetry(c *shard.Change, original *shard.Entry, merged string, touched int) shard.Reply {
-	if setsWholeUser(c) {
-		merged = c.Attributes
-	}
-
 	same := original.Result == resultOf(c.Op, original.Result != shard.Created) && original.ID == c.ID &&
 		(!setsField(c, shard.HasName) || original.Name == c.Name) &&
 		(!setsField(c, shard.HasEmail) || original.Email == c.Email) &&
@@ -163,6 +170,15 @@ func setsCreated(c *shard.Change) bool {
 // setsField reports whether a change sets a field of the user.
 func setsField(c *shard.Change, field uint8) bool {
 	return setsWholeUser(c) || c.Op == shard.Update && c.Fields&field != 0
+}
+
+// baseOf returns the attributes to which a change applies its patch, if it has one.
+func baseOf(c *shard.Change, current string) string {
+	if setsWholeUser(c) {
+		return c.Attributes
+	}
+
+	return current
 }
 
 // patchOf returns the merge patch of an update, or "" if the change has none.
@@ -231,7 +247,7 @@ func latestRecord(r *State, e *Event) (current shard.Record, lsn uint64) {
 }
 
 // decide applies a change to the current record, whose id is empty if the user does not exist. It returns the result
-// and the new record, without its position and times. merged is the current attributes after the change's patch. If the
+// and the new record, without its position and times. merged is the user's attributes after the change. If the
 // change is rejected, the record is the current one, or just the id for shard.Missing. An unmet precondition takes
 // precedence over other failures (RFC 9110, section 13.2.1).
 func decide(c *shard.Change, current shard.Record, merged string, unmet shard.Unmet) (shard.Result, shard.Record) {
@@ -249,10 +265,10 @@ func decide(c *shard.Change, current shard.Record, merged string, unmet shard.Un
 	}
 
 	next := current
-	next.Attributes = merged
 	if setsWholeUser(c) {
-		next = shard.Record{ID: c.ID, Attributes: c.Attributes}
+		next = shard.Record{ID: c.ID}
 	}
+	next.Attributes = merged
 	if setsField(c, shard.HasName) {
 		next.Name = c.Name
 	}

@@ -1,3 +1,3 @@
-// Package search decides which users a search selects. A search needs no index: the nodes scan their users, and apply
-// Matches to each.
+// Package search decides which users a query selects, and in which order. Nodes apply it to the users that they scan,
+// and the router to those that a reservation or an index has found.
 package search

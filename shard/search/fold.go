@@ -7,9 +7,12 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// plainLetters has the lower-case letters that people regard as accented or joined, but Unicode does not decompose.
+// plainLetters has the lower-case letters that people regard as accented or joined, but Unicode does not decompose,
+// and the forms of the apostrophe and the hyphen.
 var plainLetters = map[rune]string{
 	'ø': "o", 'ł': "l", 'đ': "d", 'ħ': "h", 'ŧ': "t", 'ß': "ss", 'æ': "ae", 'œ': "oe",
+	'ð': "d", 'þ': "th", 'ŋ': "n",
+	'’': "'", '‘': "'", 'ʼ': "'", 'ʻ': "'", '′': "'", '‐': "-", '–': "-", '—': "-",
 }
 
 // accents are the combining marks that a search ignores: those of Latin, Greek and Cyrillic, and the optional vowel
@@ -20,20 +23,11 @@ var accents = &unicode.RangeTable{R16: []unicode.Range16{
 	{Lo: 0x064b, Hi: 0x065f, Stride: 1},
 }}
 
-// appendFolded appends text in lower case, without accents, and with compatibility characters such as "ﬁ" spelt out.
-func appendFolded(b []byte, text string) []byte {
+// AppendFolded appends text in lower case, without accents, and with compatibility characters such as "ﬁ" spelt out.
+func AppendFolded(b []byte, text string) []byte {
 	start := len(b)
 	b = append(b, text...)
-
-	var seen byte
-	added := b[start:]
-	for i, c := range added {
-		if c-'A' < 26 {
-			added[i] = c | 0x20
-		}
-		seen |= c
-	}
-	if seen < utf8.RuneSelf {
+	if lowerASCII(b[start:]) {
 		return b
 	}
 
@@ -45,6 +39,7 @@ func appendFolded(b []byte, text string) []byte {
 		case r < utf8.RuneSelf:
 			b = append(b, byte(unicode.ToLower(r)))
 		case unicode.Is(accents, r) && unicode.IsMark(r):
+		case unicode.In(r, unicode.Cf, unicode.Variation_Selector): // invisible, such as a soft hyphen
 		default:
 			r = unicode.ToLower(unicode.ToUpper(r)) // upper case first, because σ and ς have the same one
 			if letters, ok := plainLetters[r]; ok {
@@ -61,4 +56,17 @@ func appendFolded(b []byte, text string) []byte {
 
 	// Compose again, or a syllable of Hangul or kana would match the beginning of a longer one.
 	return append(b[:start], norm.NFC.Bytes(b[start:])...)
+}
+
+// lowerASCII changes A to Z to lower case, and reports whether the text is all ASCII.
+func lowerASCII(text []byte) bool {
+	var seen byte
+	for i, c := range text {
+		if c-'A' < 26 {
+			text[i] = c | 0x20
+		}
+		seen |= c
+	}
+
+	return seen < utf8.RuneSelf
 }

@@ -2,166 +2,154 @@ package search
 
 import (
 	"bytes"
-	"fmt"
+	"strconv"
 	"strings"
-	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/shard"
+	"tandem/shard/unique"
 )
-
-// Limits on a query. They bound the work for each user, and the Link header that repeats the query.
-const (
-	MaxText       = 256 // bytes of Query.Text, and of each attribute's key and text
-	MaxAttributes = 8
-)
-
-// Attribute selects the users whose top-level attribute Key is a string, number or boolean with the given text, or an
-// array that contains one. It is an alias, so that a Query converts to the type in package wire.
-type Attribute = struct{ Key, Text string }
-
-// Query is the conditions of a search, all of which must hold. A plus in any of its texts also matches a space. Most
-// HTTP libraries encode a space as a plus, while people type the plus of an email as it is.
-type Query struct {
-	Text       string // a substring of the name or the email, ignoring case and accents
-	Attributes []Attribute
-
-	// Exclusive bounds in ms since 1970, or 0 for none. An unknown time satisfies no bound.
-	CreatedAfter, CreatedBefore, UpdatedAfter int64
-}
-
-// CheckText returns why a text cannot be part of a query, or "". The reason does not quote the text.
-func CheckText(text string) string {
-	switch {
-	case len(text) > MaxText:
-		return fmt.Sprintf("expected at most %d bytes, found %d", MaxText, len(text))
-	case !utf8.ValidString(text):
-		return "expected UTF-8"
-	}
-
-	return ""
-}
 
 // Matcher is a query that is prepared for Matches. It is not safe for concurrent use.
 type Matcher struct {
-	query      Query
-	filter     shard.Filter
-	text       []byte
-	hasPlus    bool // text had a plus, and has a space in its place
-	attributes []wanted
+	NeedsID bool   // otherwise, Matches does not look at a user's id
+	Rank    []byte // in an ordered query, where the last user that matched belongs; ranks compare as bytes
 
-	folded  []byte // reused for each name and email
-	in      bytes.Buffer
-	decoder jsontext.Decoder
+	query *Query
+	steps []step
+
+	// Memory that is reused for each user.
+	key, folded []byte
+	values      []string
 }
 
-// wanted is an Attribute as it would appear in the normal form of attributes.
-type wanted struct {
-	name    string // with its quotes
-	quoted  string // the text as a string
-	literal string // the text as a number or a boolean
-	hasPlus bool   // name or quoted had a plus, and has a space in its place
+// step is a prepared term.
+type step struct {
+	Term
+	caseless bool     // replaces the flag in Op
+	path     []string // of an attribute, as for fromKey
+	key      []byte   // of the value
 }
 
-// NewMatcher prepares a query, and a filter that must hold too.
-func NewMatcher(q Query, filter shard.Filter) *Matcher {
-	m := &Matcher{query: q, filter: filter, text: appendFolded(nil, q.Text)}
-	m.hasPlus = bytes.Contains(m.text, []byte("+"))
-	replacePlus(m.text)
+// isInBounds is the operator of the step that ranks a user.
+const isInBounds Op = 0
 
-	for _, a := range q.Attributes {
-		key, text := strings.ReplaceAll(a.Key, "+", " "), strings.ReplaceAll(a.Text, "+", " ")
-		name, _ := jsontext.AppendQuote(nil, key) // fails only for invalid UTF-8
-		quoted, _ := jsontext.AppendQuote(nil, text)
-		m.attributes = append(m.attributes, wanted{string(name), string(quoted), a.Text, key != a.Key || text != a.Text})
+// NewMatcher prepares a valid query.
+func NewMatcher(q *Query) *Matcher {
+	m := &Matcher{query: q, NeedsID: q.Order != ""}
+	terms := q.Terms
+	if q.Order != "" { // first, because few users are in bounds once a page is full
+		terms = append([]Term{{Field: q.Order, Op: isInBounds, Then: 1}}, terms...)
+	}
+
+	for _, t := range terms {
+		caseless := t.Op&Caseless != 0
+		t.Op &^= Caseless
+		if t.Op == HasLooseText {
+			t.Field, t.Value = strings.ReplaceAll(t.Field, "+", " "), strings.ReplaceAll(t.Value, "+", " ")
+		}
+
+		s := step{Term: t}
+		if t.Value != "" {
+			s.key = appendKey(nil, t.Value)
+		}
+		if caseless && strings.HasPrefix(t.Value, `"`) {
+			s.caseless, s.key = true, append(s.key[:1], unique.Canonical(shard.IgnoreCase, string(s.key[1:]), 0)...)
+		}
+
+		switch {
+		case t.Op == Contains:
+			s.key = AppendFolded(nil, string(s.key[1:]))
+		case t.Field[0] == '"':
+			for name := range strings.SplitSeq(t.Field, pathSeparator) {
+				s.path = append(s.path, name+":")
+			}
+		case t.Field == "id":
+			m.NeedsID = true
+		case t.Field == "email":
+			lowerASCII(s.key)
+		case t.Field != "name":
+			whole, fraction, _ := strings.Cut(t.Value, ".")
+			n, _ := strconv.ParseInt(whole, 10, 64)
+			s.key = append(appendIntegerKey(nil, n), strings.TrimRight(fraction, "0")...) // between n and n+1
+		}
+		m.steps = append(m.steps, s)
 	}
 
 	return m
 }
 
-// Matches reports whether a search selects a user. It keeps no reference to the user.
+// Matches reports whether a query selects a user.
 func Matches(m *Matcher, user *shard.Record) bool {
-	q := &m.query
-	switch {
-	case q.CreatedAfter != 0 && user.Created <= max(q.CreatedAfter, 0),
-		q.CreatedBefore != 0 && (user.Created >= q.CreatedBefore || user.Created == 0),
-		q.UpdatedAfter != 0 && user.Updated <= max(q.UpdatedAfter, 0),
-		!shard.Matches(&m.filter, user.Email, user.Group):
-		return false
-	}
+	m.folded = m.folded[:0]
 
-	for i := range m.attributes {
-		if !hasAttribute(m, user.Attributes, &m.attributes[i]) {
+	for i := 0; i < len(m.steps); {
+		s, holds := &m.steps[i], false
+		m.key = m.key[:0]
+
+		switch {
+		case s.Op == Contains:
+			if len(m.folded) == 0 {
+				m.folded = append(AppendFolded(m.folded, user.Name), 0xff) // no text contains this byte
+				m.folded = AppendFolded(m.folded, user.Email)
+			}
+			holds = len(s.key) > 0 && bytes.Contains(m.folded, s.key)
+
+		case s.path == nil:
+			m.key = appendFieldKey(m.key, s.Field, user)
+			if s.caseless && s.Field == "email" {
+				m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, user.Email, 0)...)
+			}
+			holds = len(m.key) > 0 && satisfies(s, m.key, "")
+
+		default:
+			attributes := user.Attributes
+			if s.Op == HasLooseText {
+				attributes = strings.ReplaceAll(attributes, "+", " ")
+			}
+			m.values = appendValues(m.values[:0], fromKey(attributes, s.path[0]), s.path[1:], s.Op >= Has)
+			for _, value := range m.values {
+				m.key = appendKey(m.key[:0], value)
+				if s.caseless && m.key[0] == stringKey {
+					m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, string(m.key[1:]), 0)...)
+				}
+				holds = holds || (value != "null" && satisfies(s, m.key, value))
+			}
+			clear(m.values) // the user may be in RocksDB's memory
+		}
+
+		if q := m.query; s.Op == isInBounds {
+			m.Rank = appendRank(m.Rank[:0], m.key, q.Descending, user.ID)
+			holds = (len(q.Below) == 0 || bytes.Compare(m.Rank, q.Below) < 0) && bytes.Compare(m.Rank, q.Above) > 0
+		}
+
+		advance := s.Else
+		if holds {
+			advance = s.Then
+		}
+		if advance == 0 {
 			return false
 		}
-	}
-	if len(m.text) == 0 {
-		return true
+		i += int(advance)
 	}
 
-	for _, text := range [...]string{user.Name, user.Email} {
-		m.folded = appendFolded(m.folded[:0], text)
-		if m.hasPlus {
-			replacePlus(m.folded)
-		}
-		if bytes.Contains(m.folded, m.text) {
-			return true
-		}
-	}
-
-	return false
+	return true
 }
 
-// replacePlus turns each plus into a space.
-func replacePlus(text []byte) {
-	for i, c := range text {
-		if c == '+' {
-			text[i] = ' '
-		}
-	}
-}
-
-// hasAttribute reports whether attributes in normal form have a wanted value.
-func hasAttribute(m *Matcher, attributes string, w *wanted) bool {
-	// Parse only the few attributes that have both texts somewhere.
-	compared := attributes
-	if w.hasPlus {
-		compared = strings.ReplaceAll(attributes, "+", " ")
-	}
-	if !strings.Contains(compared, w.name) || !strings.Contains(compared, w.quoted[1:len(w.quoted)-1]) {
+// satisfies reports whether a value, given by its key and for an attribute also as JSON, passes a step's test.
+func satisfies(s *step, key []byte, value string) bool {
+	switch s.Op {
+	case isInBounds: // Matches decides
 		return false
+	case Present:
+		isBlank := len(key) == 1 && key[0] == stringKey
+		return !isBlank && value != "[]" && value != "{}"
+	case HasText, HasLooseText:
+		return bytes.Equal(key, s.key) || (key[0] < stringKey && value == string(s.key[1:]))
+	case Equal, Has:
+		return bytes.Equal(key, s.key)
+	case NotEqual:
+		return !bytes.Equal(key, s.key)
 	}
 
-	m.in.Reset()
-	m.in.WriteString(attributes)
-	dec := &m.decoder
-	dec.Reset(&m.in, jsontext.AllowDuplicateNames(true))
-
-	// Each value is a key of the attributes, the value of a key, or an element of the wanted key's array.
-	_, err := dec.ReadToken()
-	for isWanted := false; err == nil; {
-		_, read := dec.StackIndex(1)
-		isKey := dec.StackDepth() == 1 && read%2 == 0
-
-		next := dec.PeekKind()
-		if next == ']' || next == '[' && isWanted && dec.StackDepth() == 1 {
-			_, err = dec.ReadToken()
-			continue
-		}
-
-		var value jsontext.Value
-		value, err = dec.ReadValue() // an error at the end of the attributes
-		end := int(dec.InputOffset())
-		text := compared[end-len(value) : end]
-
-		isLiteral := next == '0' || next == 't' || next == 'f'
-		if isKey {
-			isWanted = text == w.name
-		} else if isWanted && (text == w.quoted || isLiteral && string(value) == w.literal) {
-			return true
-		}
-	}
-
-	return false
+	return key[0] == s.key[0] && s.Op&(Less<<(bytes.Compare(key, s.key)+1)) != 0
 }

@@ -50,12 +50,12 @@ type simOp struct {
 	floor       uint64         // highest LSN in any response before the invocation
 	ceil        uint64         // highest LSN on any disk at the time of the response
 	attempts    int
-	outstanding [8]int        // by node: outstanding attempts, at most two
-	overdue     int64         // after this time, no leader can still execute an attempt that timed out
-	open        []*simAttempt // of a timed step: those without a response
-	former      *simOp        // the earlier request whose id this one reuses, or nil
-	step        *simOp        // the current step, if a job runs this request
-	job         *simJob       // set if this is not a client's request, but a step of that job
+	outstanding [shard.MaxGrownNodes]int // by node: outstanding attempts, at most two
+	overdue     int64                    // after this time, no leader can still execute an attempt that timed out
+	open        []*simAttempt            // of a timed step: those without a response
+	former      *simOp                   // the earlier request whose id this one reuses, or nil
+	step        *simOp                   // the current step, if a job runs this request
+	job         *simJob                  // set if this is not a client's request, but a step of that job
 }
 
 // simAttempt is one attempt of a request, at one node.

@@ -79,7 +79,7 @@ type simPart struct {
 
 func newSimDisk(l shard.Layout, slow int64) simDisk {
 	d := simDisk{layout: l, entries: map[string][]byte{}, marks: map[int]shard.Mark{}, slow: slow,
-		toReplicaAt: make([]int64, maxSimNodes), toSessionAt: make([]int64, maxSimNodes)}
+		toReplicaAt: make([]int64, shard.MaxGrownNodes), toSessionAt: make([]int64, shard.MaxGrownNodes)}
 	for range l.Shards {
 		d.shards = append(d.shards, &simShard{records: map[string]shard.Record{}})
 	}

@@ -73,7 +73,7 @@ func (w *simWorld) partitionLongLease() {
 func (w *simWorld) timingsCompatible(n, p *simNode) bool {
 	handshake := func(n *simNode) shard.Greeting {
 		return shard.Greeting{Role: shard.RoleNode, Name: string(rune('a' + n.number)), Names: []string{"a", "b", "c", "d",
-			"e", "f", "g", "h"},
+			"e", "f", "g", "h", "i"},
 			Lease: n.timing.Lease, Grace: n.timing.Grace}
 	}
 	mismatch, _ := shard.Fits(handshake(n), handshake(p), "")

@@ -177,7 +177,7 @@ var plantedBugs = []planted{
 	{rule: "R17", name: "an interrupted repair does not release its turn", test: "TestRepairsGiveTheirPlaceBack", unreached: "the next stream or the next repair of that shard releases it, so other repairs only wait longer", edits: []edit{
 		{"../replica/repair.go", "if r.Leading.HoldsTurn && !inFlight {", "if r.Leading.HoldsTurn && !inFlight && r.Repair.Compared {"}}},
 	{rule: "R18", name: "request ids are forgotten", seed: 2, edits: []edit{
-		{"../replica/write.go", "; done != nil {", "; done != nil && e.Now < 0 {"}}},
+		{"../replica/write.go", "if done != nil {\n", "if done != nil && e.Now < 0 {\n"}}},
 	{rule: "R18", name: "request ids are dropped by count", seed: 2, edits: []edit{
 		{"../replica/window.go", "w.Chunks[0].Writes[0].Until < now ||", "w.Chunks[0].Writes[0].Until < now || countWrites(w) > 2 ||"}}},
 	{rule: "R18", name: "request ids are forgotten at a restart", seed: 27021597764222980, edits: []edit{
@@ -534,7 +534,7 @@ var plantedBugs = []planted{
 	{rule: "R65", name: "only one of several leaving nodes is removed", seed: 2251799813685262, resize: true, edits: []edit{
 		{"../views/planner.go", "return isLeaving(state, id) }", "return shard.NodeOf(id) == shard.SlotWith(t.Slots, shard.SlotLeaving) && id != 0 }"}}},
 	{rule: "I3", name: "a patch is merged without the pending writes", attributes: true, seed: attributeSeeds + 12, edits: []edit{
-		{"../replica/write.go", "attributes.Merge(current.Attributes,", "attributes.Merge(e.Current.Attributes,"}}},
+		{"../replica/write.go", "baseOf(&e.Change, current.Attributes)", "baseOf(&e.Change, e.Current.Attributes)"}}},
 	{rule: "R18", name: "the response to a retry has no attributes", attributes: true, seed: attributeSeeds + 4, edits: []edit{
 		{"../replica/window.go", "c.Text = append(c.Text, entry.Attributes...)", "_ = entry.Attributes"}}},
 	{rule: "R66", name: "only the leader refuses attributes before their activation", attributes: true, seed: 81082385478713344, edits: []edit{
@@ -592,15 +592,29 @@ var plantedBugs = []planted{
 	{rule: "R72", name: "a lookup trusts the reservation", unique: true, seed: 4512395720392714, edits: []edit{
 		{"../unique/step.go", "Includes(values, wanted.Reservation)", "len(values) >= 0"}}},
 	{rule: "R72", name: "a constraint is dropped in one step", unique: true, seed: 1170944699209357360, edits: []edit{
-		{"../views/constraints.go", "Field: field, State: shard.Dropping,", "Field: field, State: 0,"}}},
+		{"../views/constraints.go", "Field: other.Field, State: shard.Dropping,", "Field: other.Field, State: 0,"}}},
 	{rule: "R72", name: "a lookup that finds no holder does not check the revision again", test: "TestLookupFindsNobodyOnlyUnderItsRevision", unreached: "a lookup must span a whole drop, during which its value is never free", edits: []edit{
 		{"../unique/step.go", "job.vacant = true\n\t\treturn Next{Kind: ReadReservation, Change: shard.Change{ID: wanted.Reservation}}", "job.vacant = true\n\t\treturn Next{Reply: shard.Reply{Result: shard.Missing}}"}}},
+	{rule: "R89", name: "the earlier constraint is dropped when a change of options begins", options: true, seed: 256718922655465472, edits: []edit{
+		{"../views/constraints.go", "i < at && c.State == shard.Verified", "i < at && action == createAction"}}},
+	{rule: "R90", name: "a move to another group needs no token", options: true, seed: 9020943150088192, edits: []edit{
+		{"../unique/value.go", "before.Group != after.Group &&", "false &&"}}},
+	{rule: "R90", name: "the Unicode version changes", test: "TestFoldingNeverChanges", unreached: "all nodes have one build", edits: []edit{
+		{"../unique/canonical.go", `"15.0.0"`, `"13.0.0"`}}},
 	{rule: "R73", name: "a sweep does not compare the version", unique: true, seed: 13519594975133700, edits: []edit{
 		{"../replica/unique.go", "shard.Weigh(c.Match, shard.Condition{}, current) != 0", "shard.Weigh(c.Match, shard.Condition{}, current) != 0 && (c.Name != \"\" || current.ID == \"\")"}}},
 	{rule: "R68", name: "a writer pauses after a change of the constraints as after a lost race", test: "TestWriterDoesNotPauseWithoutARival", unreached: "few runs hit it", edits: []edit{
 		{"../unique/step.go", "job.revision != before.revision", "false"}}},
 	{rule: "R68", name: "each step waits for a leader that the gateway cannot reach", test: "TestLaterStepsBypassASilentLeader", unreached: "few runs hit it", edits: []edit{
 		{"../../gateway/router/unique.go", "unique.FirstNode(view, w.bypassed)", "view.Leader"}}},
+	{rule: "R86", name: "a user overtakes the private keys", test: "TestPrivateKeysTravelAheadOfUsers", unreached: "it has no frames", edits: []edit{
+		{"../../node/server/private.go", "slices.Insert(waiting, first,", "slices.Insert(waiting, len(waiting),"}}},
+	{rule: "R86", name: "a gateway without a lease reads from an aggregator", test: "TestGatewayWithoutALeaseDistrustsItsAggregator", unreached: "it has no aggregators", edits: []edit{
+		{"../../gateway/rest/aggregators.go", "leased && !reply.Disconnected", "!reply.Disconnected"}}},
+	{rule: "R87", name: "the command does not wait for an in-sync backup", test: "TestShardIsFencedOnceAllWhoMayServeItKnowTheKeys", unreached: "it has no private attributes", edits: []edit{
+		{"../private.go", "knows(v.Backup)", "knows(v.Leader)"}}},
+	{rule: "R88", name: "a replace erases private attributes", test: "TestPrivateAttributeIsKeptUnlessTheWriteSaysOtherwise", unreached: "it has no private attributes", edits: []edit{
+		{"../replica/private.go", "e.Change.Op == shard.Replace || ", ""}}},
 	{rule: "I2", name: "a backup stores entries after a gap", test: "TestBackupRefusesGaps", unreached: "a stream delivers its entries in order", edits: []edit{
 		{"../replica/backup.go", "fresh[n].LSN == next {", "fresh[n].LSN >= next {"}}},
 	{rule: "I6", name: "any number of writes may be pending", test: "TestPendingWritesAreBounded", unreached: "there are too few simulated clients", edits: []edit{
@@ -631,10 +645,26 @@ var plantedBugs = []planted{
 		{"../views/loss.go", "state.Topology.Revision == 0", "true"}}},
 	{rule: "R76", name: "an operation that waits for a dead node cannot be extended", seed: recoverySeeds + 13, recovery: true, edits: []edit{
 		{"../plan.go", "version >= RecoverySince", "false"}}},
+	{rule: "R76", name: "a full node without replicas cannot be drained", seed: recoverySeeds + 7307, recovery: true, slow: true, edits: []edit{
+		{"../plan.go", "lags || joins", "lags || joins && false"}}},
+	{rule: "R74", name: "a node leaves although a leader died before the cutover", seed: recoverySeeds + 7145, recovery: true, slow: true, edits: []edit{
+		{"../views/planner.go", "hasWholeLog(&c, v.Leader)", "v.Epoch > 0"}}},
 	{rule: "R76", name: "a cancellation removes only one of the joining nodes", seed: 215609832160363870, recovery: true, slow: true, edits: []edit{
 		{"../operation.go", "!stays && slot.Status == SlotJoining", "!stays && node == SlotWith(t.Slots, SlotJoining)"}}},
 	{rule: "R76", name: "a voter is removed although the majority needs it", seed: recoverySeeds + 749, recovery: true, slow: true, edits: []edit{
 		{"../views/planner.go", "needsVote(&c, step.Remove, now)", "false"}}},
+	{rule: "R91", name: "a new cluster keeps the order of its founders", seed: zoneSeeds, zones: true, edits: []edit{
+		{"../views/zones.go", "c.FirstSlots != nil", "false"}}},
+	{rule: "R91", name: "only one step reorders the ring", seed: zoneSeeds + 40, zones: true, slow: true, edits: []edit{
+		{"../views/planner.go", "!t.Operation.Cancelled && !anyGone", "false && !anyGone"}}},
+	{rule: "R91", name: "a ring is not ranked by its cover", seed: zoneSeeds + 2, zones: true, slow: true, edits: []edit{
+		{"../zone.go", "2*size < n", "false"}}},
+	{rule: "R92", name: "any neighbour is named the witness", seed: zoneSeeds, zones: true, edits: []edit{
+		{"../lease/witness.go", "thirds&p.ThirdZone != 0", "false"}}},
+	{rule: "R92", name: "a node pings none in a third zone", seed: zoneSeeds, zones: true, slow: true, edits: []edit{
+		{"../lease/witness.go", "fit == 0 || fit&neighbours[node] != 0", "true"}}},
+	{rule: "R92", name: "a new session replaces the one in a third zone", seed: zoneSeeds + 242, zones: true, slow: true, edits: []edit{
+		{"../lease/witness.go", "fit&neighbours[node] != 0", "fit&mask != 0"}}},
 	{rule: "R77", name: "a repair waits for a dead witness", seed: recoverySeeds + 15, recovery: true, edits: []edit{
 		{"../replica/repair.go", "isWitnessAway(r, e.Now)", "false"}}},
 	{rule: "R37", name: "a move waits for a witness that died after it began", seed: recoverySeeds + 2050, recovery: true, slow: true, edits: []edit{

@@ -37,7 +37,9 @@ type planted struct {
 	index      bool   // search with runs that have indexes
 	attributes bool   // search with runs in which clients write attributes
 	unique     bool   // search with runs that have unique constraints
+	options    bool   // search with runs in which those have options
 	recovery   bool   // search with runs in which an operator recovers from lasting faults
+	zones      bool   // search with runs in which a zone is lost
 	slow       bool   // catching it takes more than a second or two
 	test       string // the unit tests that must catch it instead, in the package of its first edit
 	unreached  string // why the simulator cannot
@@ -178,7 +180,8 @@ func runWithBug(t *testing.T, bug planted) string {
 	}
 	return run("-sim.seeds=1000000", kind, fmt.Sprint("-sim.resize=", bug.resize), fmt.Sprint("-sim.witness=", bug.witness),
 		fmt.Sprint("-sim.feed=", bug.feed), fmt.Sprint("-sim.index=", bug.index), fmt.Sprint("-sim.attributes=", bug.attributes),
-		fmt.Sprint("-sim.unique=", bug.unique), fmt.Sprint("-sim.recovery=", bug.recovery),
+		fmt.Sprint("-sim.unique=", bug.unique), fmt.Sprint("-sim.options=", bug.options),
+		fmt.Sprint("-sim.recovery=", bug.recovery), fmt.Sprint("-sim.zones=", bug.zones),
 		fmt.Sprint("-sim.from=", *plantedFrom), fmt.Sprint("-sim.seconds=", plantedFor.Seconds()))
 }
 

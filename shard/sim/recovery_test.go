@@ -69,6 +69,9 @@ func planRecovery(seed uint64, rng *rand.Rand) plan {
 		aloneAfter: drawOne(rng, 0, 1000*ms, math.MaxInt64),
 		activity:   drawOne(rng, serving, serving, founding, moving, moving, moving, rebuilding, rebuilding, checking),
 	}
+	if seed&zoneSeeds == zoneSeeds {
+		return planZones(p, rng)
+	}
 	for range drawOne(rng, 2, 3, 3) {
 		p.faults = append(p.faults, drawOne(rng, recoveryFaults...))
 	}
@@ -109,6 +112,11 @@ func (w *simWorld) runRecovery() {
 		w.after(w.delay(500*ms), w.followAdvice)
 	}
 
+	w.finishRecovery()
+}
+
+// finishRecovery runs until the cluster is healthy, and checks its data.
+func (w *simWorld) finishRecovery() {
 	w.plan.think *= 4
 	w.awaitHealth()
 	w.loadEnded = true

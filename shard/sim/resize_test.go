@@ -147,13 +147,19 @@ func (w *simWorld) operate() {
 func (w *simWorld) topology() shard.Topology {
 	t := w.newest().Topology
 	if t.Revision == 0 {
-		t = shard.FoundingTopology(w.plan.layout, nil)
-		for node := range w.plan.layout.Nodes {
-			t.Slots = append(t.Slots, shard.Slot{Name: fmt.Sprint("db-", node), Status: shard.SlotActive})
-		}
+		t = shard.FoundingTopology(w.plan.layout, w.founders())
+		t.Zones = w.newest().Topology.Zones
 	}
 
 	return t
+}
+
+func (w *simWorld) founders() (slots []shard.Slot) {
+	for node := range w.plan.layout.Nodes {
+		slots = append(slots, shard.Slot{Name: fmt.Sprint("db-", node), Status: shard.SlotActive})
+	}
+
+	return slots
 }
 
 // tendMachines starts joining nodes and retires those that have left. It returns which nodes run.

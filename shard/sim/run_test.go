@@ -31,9 +31,11 @@ var (
 	simFeed        = flag.Bool("sim.feed", false, "run the seeds that have consumers of the change feed")
 	simIndex       = flag.Bool("sim.index", false, "run the seeds in which indexes are created, queried and dropped")
 	simAttributes  = flag.Bool("sim.attributes", false, "run the seeds in which clients write attributes and replace users")
+	simWithOptions = flag.Bool("sim.options", false, "use the seeds whose unique constraints have options")
 	simConstraints = flag.Bool("sim.unique", false, "run the seeds in which clients race for unique values")
 	simLatest      = flag.Bool("sim.latest", false, "run the seeds that activate the latest protocol version")
 	simRecover     = flag.Bool("sim.recovery", false, "run the seeds in which an operator recovers from lasting faults")
+	simZones       = flag.Bool("sim.zones", false, "run the seeds in which a zone is lost")
 	simStride      = flag.Uint64("sim.stride", 0, "the distance between seeds; 32 from seed 26 selects the runs with an operator's command")
 	simVariants    = flag.Bool("sim.variants", false, "run the variants of the first seed: the same plan with different random draws")
 	simFault       = flag.String("sim.fault", "", "run only single-fault seeds that inject the fault with this name")
@@ -271,6 +273,9 @@ func TestSimMany(t *testing.T) {
 	if *simRecover {
 		from = from&^latestSeeds | recoverySeeds // they always run the latest version
 	}
+	if *simZones {
+		from = from&^latestSeeds | zoneSeeds
+	}
 	if *simResize {
 		from |= resizeSeeds
 	}
@@ -288,6 +293,9 @@ func TestSimMany(t *testing.T) {
 	}
 	if *simConstraints {
 		from |= uniqueSeeds
+	}
+	if *simWithOptions {
+		from |= optionSeeds
 	}
 	switch {
 	case *simStride > 0:

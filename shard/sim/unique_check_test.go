@@ -43,6 +43,7 @@ type simFieldCheck struct {
 // simLookup is a lookup that got a result.
 type simLookup struct {
 	field, value         string
+	group                int64
 	invoked, respondedAt int64
 	reply                shard.Reply
 }
@@ -73,8 +74,12 @@ func (w *simWorld) noteConstraints(state *views.State) {
 		return
 	}
 	u.index = state.Index
+	if w.plan.unique.options {
+		w.checkProtection(u.latest, state.Constraints.List)
+		u.latest = state.Constraints.List
+	}
 
-	for _, field := range w.uniqueFields() {
+	for _, field := range w.constraintNames() {
 		c := shard.ConstraintOn(&state.Constraints, field)
 		check := cmp.Or(u.checks[field], &simFieldCheck{})
 		restarted := c.State != check.last.State || c.AfterLoss && c.Since != check.last.Since &&
@@ -149,7 +154,7 @@ func (t simTimeline) holders(field string, at int64) map[string][]string {
 	holders := map[string][]string{}
 	for _, h := range t {
 		for id, u := range h.during(at, at)[0] {
-			if value := valueOf(field, u.Email, u.Attributes); value != "" {
+			if value := valueOf(field, u); value != "" {
 				holders[value] = append(holders[value], id)
 				slices.Sort(holders[value])
 			}
@@ -161,24 +166,35 @@ func (t simTimeline) holders(field string, at int64) map[string][]string {
 
 // valueOf returns a user's value of a field in the form in which it is compared, or "" if it has none. It does not use
 // package unique, so that it does not share its bugs.
-func valueOf(field, email, attributes string) string {
-	if field == shard.EmailField {
-		return strings.ToLower(email)
+func valueOf(field string, u shard.Record) string {
+	if strings.HasPrefix(field, shard.EmailField) {
+		return comparedAs(field, u.Email, u.Group)
 	}
 
-	switch _, rest, found := strings.Cut(attributes, `"`+handleKey+`":`); {
+	switch _, rest, found := strings.Cut(u.Attributes, `"`+handleKey+`":`); {
 	case !found || strings.HasPrefix(rest, "null"):
 		return ""
 	case rest[0] == '"':
-		return strings.Split(rest, `"`)[1]
+		return comparedAs(field, strings.Split(rest, `"`)[1], u.Group)
 	}
 
 	return notText
 }
 
+func comparedAs(name, text string, group int64) string {
+	if strings.HasPrefix(name, shard.EmailField) || strings.Contains(name, shard.IgnoreCase) {
+		text = strings.ReplaceAll(strings.ToLower(text), "é", "e\u0301")
+	}
+	if text != "" && strings.Contains(name, shard.PerGroup) {
+		return fmt.Sprint(group, ":", text)
+	}
+
+	return text
+}
+
 // verifyUnique checks the guarantees of the constraints, the lookups and the rejected writes.
 func (w *simWorld) verifyUnique(t simTimeline) {
-	for _, field := range w.uniqueFields() {
+	for _, field := range w.constraintNames() {
 		promises := slices.DeleteFunc(slices.Clone(w.unique.promises), func(p simPromise) bool { return p.field != field })
 		promises = append(promises, simPromise{at: w.now + 1})
 		for i, p := range promises {
@@ -235,16 +251,13 @@ func (w *simWorld) verifyPromise(t simTimeline, p simPromise, moments []int64) {
 
 // verifyLookup checks that a lookup's result was true at some moment while it ran.
 func (w *simWorld) verifyLookup(t simTimeline, l simLookup) {
-	value, user := l.value, l.reply.Record
-	if l.field == shard.EmailField {
-		value = strings.ToLower(value)
-	}
+	value, user := comparedAs(l.field, l.value, l.group), l.reply.Record
 
 	var right bool
 	if l.reply.Result == shard.Found {
 		w.counters["unique: a lookup finds a user"]++
 		s, _ := shard.ShardOf(w.plan.layout, user.ID)
-		right = valueOf(l.field, user.Email, user.Attributes) == value && slices.ContainsFunc(
+		right = valueOf(l.field, user) == value && slices.ContainsFunc(
 			t[s].during(l.invoked, l.respondedAt), func(state map[string]shard.Record) bool { return state[user.ID] == user })
 	} else {
 		w.counters["unique: a lookup finds nobody"]++
@@ -262,16 +275,30 @@ func (w *simWorld) verifyLookup(t simTimeline, l simLookup) {
 // moment while the write ran.
 func (w *simWorld) verifyViolation(t simTimeline, op *simOp) {
 	field := op.reply.Record.Name
-	value := valueOf(field, op.change.Email, op.change.Attributes)
-	isHeld := func(at int64) bool {
-		return slices.ContainsFunc(t.holders(field, at)[value], func(id string) bool { return id != op.change.ID })
+	var isNotText, isTaken bool
+	for _, name := range w.constraintNames() {
+		existed := func(p simPromise) bool { return p.field == name && p.at <= op.respondedAt }
+		if shard.FieldOf(name) != field || !slices.ContainsFunc(w.unique.promises, existed) {
+			continue
+		}
+
+		for _, value := range writtenValues(t, op, name) {
+			isHeld := func(at int64) bool {
+				return slices.ContainsFunc(t.holders(name, at)[value], func(id string) bool { return id != op.change.ID })
+			}
+			isNotText = isNotText || value == notText
+			isTaken = isTaken || slices.ContainsFunc(t.moments(op.invoked, op.respondedAt), isHeld)
+		}
 	}
 
 	switch {
-	case op.reply.Result == shard.NotString && value == notText:
+	case op.reply.Result == shard.NotString && isNotText:
 		w.counters["unique: a value is not a string"]++
-	case op.reply.Result == shard.Taken && slices.ContainsFunc(t.moments(op.invoked, op.respondedAt), isHeld):
+	case op.reply.Result == shard.Taken && isTaken:
 		w.counters["unique: a value is taken"]++
+		if op.change.Op == shard.Update && field == shard.EmailField && op.change.Fields&shard.HasEmail == 0 {
+			w.counters["unique: a move is refused"]++
+		}
 	default:
 		w.fail("R68: the write %+v from %.3f to %.3f ms got the result %d for its %s without cause", op.change,
 			float64(op.invoked)/float64(ms), float64(op.respondedAt)/float64(ms), op.reply.Result, field)

@@ -194,7 +194,7 @@ func (w *simWorld) startWrite(op *simOp, gate *simGateway) {
 	}
 
 	if c.Op == shard.Create {
-		j.state = unique.Write(c.Op, &shard.Record{ID: c.ID, Email: c.Email, Attributes: c.Attributes})
+		j.state = unique.Write(c.Op, &shard.Record{ID: c.ID, Email: c.Email, Group: c.Group, Attributes: c.Attributes})
 		w.startJob(j, nil)
 		return
 	}
@@ -229,7 +229,16 @@ func (w *simWorld) lookUpValues() {
 		l.field, l.value = handleField, []string{"ada", "Ada"}[w.rng.IntN(2)]
 	}
 
-	j := &simJob{state: unique.Find(l.field, l.value), gate: w.gateways[w.rng.IntN(len(w.gateways))], began: w.now}
+	if w.plan.unique.options {
+		if l.field == handleField && w.chance(30) {
+			l.value = simAccented[w.rng.IntN(2)]
+		}
+		l.field += simOptions[w.rng.IntN(len(simOptions))]
+		l.group = int64(w.rng.IntN(2))
+	}
+
+	find := unique.Find(l.field, unique.Canonical(l.field, l.value, l.group))
+	j := &simJob{state: find, gate: w.gateways[w.rng.IntN(len(w.gateways))], began: w.now}
 	j.done = func(next unique.Next) {
 		if l.reply, l.respondedAt = next.Reply, w.now; l.reply.Refusal == 0 && l.reply.Result != shard.Unreserved {
 			w.unique.lookups = append(w.unique.lookups, l)

@@ -40,6 +40,7 @@ type uniquePlan struct {
 
 	resubscribe int64 // maximum time until a gateway catches up with some node
 	handsOver   bool  // some writes wait with their tokens while their shard's leader stops, which random stalls rarely do
+	options     bool  // see optionsBit
 }
 
 // simUnique is the state of a run with constraints.
@@ -55,6 +56,7 @@ type simUnique struct {
 	index       uint64                    // of the latest cluster state that any node has applied
 	checks      map[string]*simFieldCheck // by field
 	promises    []simPromise
+	latest      []shard.Constraint // in the state of index
 }
 
 // planUnique gives constraints to the runs whose seeds have the bit uniqueSeeds.
@@ -92,6 +94,8 @@ func planUnique(seed uint64, p plan) plan {
 	if p.command != "" || seed%4 == 1 { // a disaster needs a verified constraint, and the latency bound a stable one
 		p.unique.drops = 0
 	}
+
+	p.unique.options = seed&optionsBit != 0
 
 	// A reservation can name all users that share its value.
 	if p.layout.Shards > shard.MaxOwners {
@@ -207,6 +211,12 @@ func (w *simWorld) drawUnique(op *simOp) {
 	if w.plan.unique.fields > 1 && c.Op != shard.Delete {
 		c.Attributes = simHandles[w.rng.IntN(len(simHandles)-w.rng.IntN(2))]
 	}
+	if w.plan.unique.options {
+		c.Group = int64(w.rng.IntN(2))
+		if c.Attributes != "" && w.chance(30) {
+			c.Attributes = `{"handle":"` + simAccented[w.rng.IntN(2)] + `"}`
+		}
+	}
 	if c.Op == shard.Update && c.Attributes != "" {
 		c.Fields |= shard.HasAttributes
 	}
@@ -218,6 +228,7 @@ func (w *simWorld) changeConstraints() {
 
 	all := w.newest().Constraints
 	for _, field := range w.uniqueFields() {
+		field = w.drawConstraint(&all, field)
 		c := shard.ConstraintOn(&all, field)
 		conflicts := w.conflictsOf(c)
 

@@ -61,6 +61,9 @@ func (w *simWorld) load(n *simNode) {
 		}
 		service, err := views.Load(p, w.plan.layout, timing, n.disk.savedEntries(), w.clock(n))
 		n.service = service
+		if w.plan.zones != nil {
+			n.service.Zone, n.service.FirstSlots = w.plan.zones[n.number], w.founders()
+		}
 		if errors.Is(err, views.ErrVersion) && w.raised && n.maxVersion == views.InitialVersion {
 			w.counters["versions: a binary is too old to start"]++
 			n.maxVersion++

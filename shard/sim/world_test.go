@@ -46,51 +46,52 @@ type plan struct {
 	layout          shard.Layout
 	gateways        int
 	clients         int
-	keys            int       // per shard
-	reads           float64   // fraction of requests that are gets, counts or lists
-	faults          []fault   // kinds to inject; empty for a run without faults
-	triggers        []trigger // protocol steps at which faults are likely
-	every           int64     // maximum time between two faults
-	lossy           int       // percentage of pings and Raft messages that are lost, and that are duplicated
-	late            int64     // maximum delay of a late frame; 1% are late
-	stuck           int64     // maximum delay of a late request; 2% are late
-	misrouted       int       // percentage of requests sent to the non-leader first, as with a stale view
-	lostViews       int       // percentage of new views that do not reach a gateway
-	lostResponses   int       // percentage of responses lost on the way to the gateway
-	duplicates      int       // percentage of attempts that are sent twice
-	lateFrames      int       // percentage of broken connections that still deliver in-flight frames to the dialler
-	drift           float64   // maximum relative drift of a node's clock
-	extreme         bool      // every clock drifts by the maximum
-	read            int64     // maximum duration of a read
-	miss            int       // percentage of lookups that need a file read
-	tables          int64     // maximum lag of RocksDB behind the log
-	near            uint64    // how many writes a backup may still be missing when its readmission begins
-	inFlight        int       // the replicas' MaxInFlight; 0 for the default
-	joined          bool      // half of the writes wait briefly, so that later writes join their batch
-	shortLog        bool      // the WAL keeps only three entries per shard
-	think           int64     // maximum pause between a client's requests
-	slow            []int64   // by node: maximum duration of a sync
-	budget          int64     // time after which a client gives up
-	unequal         bool      // each process has its own lease times
-	skipTimingCheck bool      // handshakes ignore lease times, so only the lease sessions check them
-	raise           int64     // delay before a version that all nodes support is activated; 0 for no upgrades
-	single          bool      // one fault only, and every request must get a response
-	length          int64     // duration of the load
-	scrubs          bool      // leaders scrub continuously
-	altered         int       // percentage of snapshot chunks that are lost or modified
-	diverges        bool      // one shard's replicas diverge, and only the handling of that is checked
-	oldPeers        bool      // each node treats its peers as running a release without scrubs
-	outage          int64     // how long all nodes but one are paused
-	slots           int       // number of machines, which exceeds layout.Nodes if nodes can be added
-	resizes         bool      // an operator adds, drains and replaces nodes
-	aloneAfter      int64     // lease.Timing.AloneAfter
-	steady          bool      // no node is added or removed, even if resizes is set
-	script          script    // the sequence of faults to play instead of random ones; "" for none
-	command         command   // the operator's command with which the run begins; "" for none
-	activity        activity  // set only from recoverySeeds on
-	cancels         int       // roughly the percentage of operations that are cancelled
-	lateStates      int64     // max delay of cluster states to the lease sessions, and of the sessions' proposals
-	retention       retention // what the replicas keep in their event logs
+	keys            int         // per shard
+	reads           float64     // fraction of requests that are gets, counts or lists
+	faults          []fault     // kinds to inject; empty for a run without faults
+	triggers        []trigger   // protocol steps at which faults are likely
+	every           int64       // maximum time between two faults
+	lossy           int         // percentage of pings and Raft messages that are lost, and that are duplicated
+	late            int64       // maximum delay of a late frame; 1% are late
+	stuck           int64       // maximum delay of a late request; 2% are late
+	misrouted       int         // percentage of requests sent to the non-leader first, as with a stale view
+	lostViews       int         // percentage of new views that do not reach a gateway
+	lostResponses   int         // percentage of responses lost on the way to the gateway
+	duplicates      int         // percentage of attempts that are sent twice
+	lateFrames      int         // percentage of broken connections that still deliver in-flight frames to the dialler
+	drift           float64     // maximum relative drift of a node's clock
+	extreme         bool        // every clock drifts by the maximum
+	read            int64       // maximum duration of a read
+	miss            int         // percentage of lookups that need a file read
+	tables          int64       // maximum lag of RocksDB behind the log
+	near            uint64      // how many writes a backup may still be missing when its readmission begins
+	inFlight        int         // the replicas' MaxInFlight; 0 for the default
+	joined          bool        // half of the writes wait briefly, so that later writes join their batch
+	shortLog        bool        // the WAL keeps only three entries per shard
+	think           int64       // maximum pause between a client's requests
+	slow            []int64     // by node: maximum duration of a sync
+	budget          int64       // time after which a client gives up
+	unequal         bool        // each process has its own lease times
+	skipTimingCheck bool        // handshakes ignore lease times, so only the lease sessions check them
+	raise           int64       // delay before a version that all nodes support is activated; 0 for no upgrades
+	single          bool        // one fault only, and every request must get a response
+	length          int64       // duration of the load
+	scrubs          bool        // leaders scrub continuously
+	altered         int         // percentage of snapshot chunks that are lost or modified
+	diverges        bool        // one shard's replicas diverge, and only the handling of that is checked
+	oldPeers        bool        // each node treats its peers as running a release without scrubs
+	outage          int64       // how long all nodes but one are paused
+	slots           int         // number of machines, which exceeds layout.Nodes if nodes can be added
+	resizes         bool        // an operator adds, drains and replaces nodes
+	aloneAfter      int64       // lease.Timing.AloneAfter
+	steady          bool        // no node is added or removed, even if resizes is set
+	script          script      // the sequence of faults to play instead of random ones; "" for none
+	command         command     // the operator's command with which the run begins; "" for none
+	activity        activity    // set only from recoverySeeds on
+	zones           shard.Zones // by machine; set only from zoneSeeds on
+	cancels         int         // roughly the percentage of operations that are cancelled
+	lateStates      int64       // max delay of cluster states to the lease sessions, and of the sessions' proposals
+	retention       retention   // what the replicas keep in their event logs
 	index           indexPlan
 	unique          uniquePlan
 }
@@ -343,6 +344,10 @@ func runSim(seed uint64, trace io.Writer, only int) *simWorld {
 
 func (w *simWorld) run() *simWorld {
 	w.tracef("plan %+v", w.plan)
+	if w.plan.zones != nil {
+		w.runZones()
+		return w
+	}
 	if w.recovery != nil {
 		w.runRecovery()
 		return w

@@ -48,10 +48,10 @@ func Write(op shard.Op, user *shard.Record) Job {
 // Written is like Write, for a change that was sent without tokens. The first Step takes the response.
 func Written(id string) Job { return Job{goal: writing, asked: WriteUser, user: shard.Record{ID: id}} }
 
-// Find returns the job that reads the user with a value. Its result is Found, Missing, or Unreserved if the field has
-// no verified constraint.
-func Find(field, value string) Job {
-	return Job{goal: finding, wanted: []Value{{field, shard.ReservationID(field, value)}}}
+// Find returns the job that reads the user with a value, given in its Canonical form. Its result is Found, Missing, or
+// Unreserved if the named constraint is not verified.
+func Find(name, value string) Job {
+	return Job{goal: finding, wanted: []Value{{name, shard.ReservationID(name, value)}}}
 }
 
 // Walk returns the job that reserves the value of an existing user. Its result has Holders.

@@ -7,7 +7,7 @@ import (
 
 // Value is a user's value of a unique field.
 type Value struct {
-	Field       string
+	Field       string // without options, except in a lookup
 	Reservation string // the id of its reservation; "" if the value is not a string
 }
 
@@ -15,10 +15,12 @@ type Value struct {
 // are exempt. With an empty record before, it returns all of a user's values.
 func Gained(constraints []shard.Constraint, before, after *shard.Record) (gained []Value) {
 	for i := range constraints {
-		field := constraints[i].Field
+		name := constraints[i].Field
+		field := shard.FieldOf(name)
+		moved := before.Group != after.Group && shard.HasOption(name, shard.PerGroup)
 		old, text := before.Email, after.Email
 		wasText, isText := true, true
-		if field != shard.EmailField && before.Attributes == after.Attributes {
+		if field != shard.EmailField && before.Attributes == after.Attributes && !moved {
 			continue
 		} else if field != shard.EmailField {
 			old, wasText = attributes.Text(before.Attributes, field[len(shard.AttributePrefix):])
@@ -26,11 +28,14 @@ func Gained(constraints []shard.Constraint, before, after *shard.Record) (gained
 		}
 
 		switch {
-		case text == "", text == old && isText == wasText:
+		case text == "", text == old && isText == wasText && !moved:
 		case !isText:
 			gained = append(gained, Value{Field: field})
-		case field != shard.EmailField || !shard.Matches(&shard.Filter{Fields: shard.HasEmail, Email: old}, text, 0):
-			gained = append(gained, Value{field, shard.ReservationID(field, text)})
+		default:
+			value := Canonical(name, text, after.Group)
+			if !wasText || old == "" || value != Canonical(name, old, before.Group) {
+				gained = append(gained, Value{field, shard.ReservationID(name, value)})
+			}
 		}
 	}
 

@@ -3,6 +3,7 @@ package views
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"tandem/shard"
 )
@@ -17,12 +18,13 @@ const (
 )
 
 // CreateEntry returns the Raft log entry that creates the constraint on a field, or checks it again if it is not
-// verified. It applies only if the constraints still have the given revision, so a late copy undoes nothing.
+// verified. It applies only if the constraints still have the given revision, so a late copy undoes nothing. It must
+// not be proposed before shard.VersionToAdd.
 func CreateEntry(revision uint64, field string) []byte {
 	return packNumbers(appendText(entryNumbers(EntryConstraint, createAction, revision, 0), field))
 }
 
-// DropEntry is like CreateEntry, and begins to drop the constraint.
+// DropEntry is like CreateEntry, and begins to drop the constraint. A field without options names all of its own.
 func DropEntry(revision uint64, field string) []byte {
 	return packNumbers(appendText(entryNumbers(EntryConstraint, dropAction, revision, 0), field))
 }
@@ -46,6 +48,10 @@ func applyConstraint(state State, numbers []uint64) (State, error) {
 	all := &state.Constraints
 	c := shard.ConstraintOn(all, field)
 	next := all.Revision + 1
+	needs, fits := shard.VersionToAdd(all, field)
+	allowed := fits && needs <= max(state.Version, shard.UniqueSince)
+	isNamed := func(other shard.Constraint) bool { return other.Field == field }
+	list := slices.Clone(all.List)
 
 	switch {
 	case action == confirmAction && (c.Since != revision || !slices.Contains(c.Waiting, int(numbers[2]))):
@@ -60,21 +66,35 @@ func applyConstraint(state State, numbers []uint64) (State, error) {
 		default:
 			c.State = 0
 		}
-	case revision != all.Revision, action == createAction && c.State == 0 && len(all.List) == shard.MaxConstraints:
+	case revision != all.Revision, action == createAction && !allowed:
 		return state, nil
 	case action == createAction && c.State == shard.Checking: // the shards that have confirmed cannot gain a duplicate
 		c.Since = next
 	case action == createAction && c.State != shard.Verified:
 		c = shard.Constraint{Field: field, State: shard.Checking, Since: next, Waiting: allShards(&state)}
-	case action == dropAction && c.State != 0 && c.State != shard.Dropping:
-		c = shard.Constraint{Field: field, State: shard.Dropping, Since: next, Waiting: allShards(&state)}
+		list = append(slices.DeleteFunc(list, isNamed), c)
 	}
 
-	list := slices.DeleteFunc(slices.Clone(all.List), func(other shard.Constraint) bool { return other.Field == field })
-	if c.State != 0 {
-		at := slices.IndexFunc(append(list, c), func(other shard.Constraint) bool { return other.Field >= field })
-		list = slices.Insert(list, at, c)
+	// Rule R89: a constraint replaces the earlier ones on its field only once it is verified. Asking for an earlier one
+	// again abandons the change.
+	at := slices.IndexFunc(list, isNamed)
+	if at >= 0 {
+		list[at] = c
 	}
+	for i, other := range list {
+		replaced := i < at && c.State == shard.Verified
+		abandoned := i > at && action == createAction
+		dropped := action == dropAction && (i == at || field == shard.FieldOf(field))
+		isSibling := shard.FieldOf(other.Field) == shard.FieldOf(field)
+		if isSibling && other.State != shard.Dropping && (replaced || abandoned || dropped) {
+			list[i] = shard.Constraint{Field: other.Field, State: shard.Dropping, Since: next, Waiting: allShards(&state)}
+		}
+	}
+
+	list = slices.DeleteFunc(list, func(other shard.Constraint) bool { return other.State == 0 })
+	slices.SortStableFunc(list, func(a, b shard.Constraint) int {
+		return strings.Compare(shard.FieldOf(a.Field), shard.FieldOf(b.Field))
+	})
 	state.Constraints = shard.Constraints{Revision: next, List: append([]shard.Constraint(nil), list...)}
 
 	return state, nil

@@ -76,12 +76,16 @@ func TestRepeatedCheckWalksOnlyTheWaitingShards(t *testing.T) {
 }
 
 func TestConstraintsAreLimited(t *testing.T) {
-	state := someState()
-	for i := range shard.MaxConstraints + 1 {
-		state = after(t, state, CreateEntry(state.Constraints.Revision, fmt.Sprint("attributes.", i)))
-	}
-	if got := len(state.Constraints.List); got != shard.MaxConstraints {
-		t.Errorf("got %d constraints, want %d", got, shard.MaxConstraints)
+	for version, want := range map[uint64]int{5: 4, 6: 8 + 1} { // a change of options needs no free place
+		state := someState()
+		state.Version = version
+		for i := range shard.MaxConstraints + 1 {
+			state = after(t, state, CreateEntry(state.Constraints.Revision, fmt.Sprint("attributes.", i)))
+		}
+		state = after(t, state, CreateEntry(state.Constraints.Revision, "attributes.0"+shard.PerGroup))
+		if got := len(state.Constraints.List); got != want {
+			t.Errorf("version %d: got %d constraints, want %d", version, got, want)
+		}
 	}
 }
 
@@ -130,6 +134,37 @@ func TestConstraintsAreEncodedWithEveryKindOfState(t *testing.T) {
 			if _, err := readState(packNumbers(numbers[:end]), layout); !errors.Is(err, ErrState) {
 				t.Errorf("cut after %d numbers: got %v, want ErrState", end, err)
 			}
+		}
+	}
+}
+
+func TestChangeOfOptions(t *testing.T) {
+	const grouped, caseless = "email" + shard.PerGroup, "email" + shard.IgnoreCase
+	state := someState()
+	state.Version = shard.OptionsSince
+
+	for i, step := range []struct{ action, name, want string }{
+		{"create", grouped, "[email+per-group checking]"},
+		{"create", "email", "[email+per-group checking email checking]"},
+		{"confirm", grouped, "[email+per-group verified email checking]"},
+		{"create", grouped, "[email+per-group verified email dropping]"},
+		{"create", caseless, "[email+per-group verified email dropping email+ignore-case checking]"},
+		{"confirm", "email", "[email+per-group verified email+ignore-case checking]"},
+		{"confirm", caseless, "[email+per-group dropping email+ignore-case verified]"},
+		{"create", grouped, "[email+ignore-case verified email+per-group checking]"},
+		{"drop", grouped, "[email+ignore-case verified email+per-group dropping]"},
+		{"drop", "email", "[email+ignore-case dropping email+per-group dropping]"},
+	} {
+		revision := state.Constraints.Revision
+		state = after(t, state, map[string][][]byte{"create": {CreateEntry(revision, step.name)},
+			"drop": {DropEntry(revision, step.name)}, "confirm": confirmations(state, step.name)}[step.action]...)
+
+		var got []string
+		for _, c := range state.Constraints.List {
+			got = append(got, c.Field, shard.ConstraintStateNames[c.State])
+		}
+		if fmt.Sprint(got) != step.want {
+			t.Fatalf("step %d, %s %s: got %v, want %s", i, step.action, step.name, got, step.want)
 		}
 	}
 }

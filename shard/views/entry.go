@@ -58,6 +58,12 @@ const (
 
 	// EntryLoss accepts a loss of writes; see LossEntry.
 	EntryLoss
+
+	// EntryPrivate changes the private attributes; see PrivateEntry.
+	EntryPrivate
+
+	// EntryZone records a node's zone. Its numbers are the member id, and the bytes of the zone's name.
+	EntryZone
 )
 
 // EntryRule defines a kind of entry.
@@ -85,7 +91,9 @@ var EntryRules = map[uint64]EntryRule{
 	EntryConstraint:    {Since: shard.UniqueSince, Apply: applyConstraint},
 	EntrySalvagedStart: {Since: shard.UniqueSince, Apply: applySalvagedStart},
 
-	EntryLoss: {Since: shard.RecoverySince, Apply: applyLoss},
+	EntryLoss:    {Since: shard.RecoverySince, Apply: applyLoss},
+	EntryPrivate: {Since: shard.PrivateSince, Apply: applyPrivate},
+	EntryZone:    {Since: shard.ZonesSince, Apply: applyZone},
 }
 
 func applyViews(state State, numbers []uint64) (State, error) {

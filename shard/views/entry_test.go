@@ -29,6 +29,8 @@ func TestGoldenBytes(t *testing.T) {
 		Term: proto.Uint64(3), Data: packNumbers(entryNumbers(EntryVersion, InitialVersion+1))})
 	initial := InitialEntries(shard.Layout{Nodes: 3, Shards: 6}, members)
 	resized := resizedState()
+	zoned := someState()
+	zoned.Topology.Zones, zoned.Private = shard.Zones{"a", "", "b"}, shard.Private{Revision: 7, Keys: []string{"totp"}}
 	files := map[string][]byte{
 		"entry-views": packNumbers(entryNumbers(EntryViews, proposalNumbers([]shard.Proposal{{Shard: 3, Epoch: 4,
 			View: shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: true}},
@@ -47,6 +49,9 @@ func TestGoldenBytes(t *testing.T) {
 		"entry-salvaged-start":  packNumbers(entryNumbers(EntrySalvagedStart, members[1], 7, 1<<60, shard.UniqueSince)),
 		"state-constrained":     packNumbers(stateNumbers(withConstraints(withIndexes(resized)))),
 		"entry-loss":            LossEntry(2, 9, 1),
+		"entry-private":         PrivateEntry(shard.Private{Revision: 7, Keys: []string{"totp"}}, "password", true),
+		"entry-zone":            packNumbers(appendText(entryNumbers(EntryZone, members[1]), "a")),
+		"state-zoned":           packNumbers(stateNumbers(zoned)),
 		"entry-raft":            entry,
 		"state":                 packNumbers(stateNumbers(someState())),
 		"initial-snapshot":      initial[0].Value,
@@ -64,8 +69,8 @@ func TestGoldenBytes(t *testing.T) {
 		}
 	}
 	list, err := filepath.Glob("testdata/golden/*.hex")
-	if err != nil || len(list) != len(files) || len(EntryRules) != 10 {
-		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 10 kinds", len(list), len(files), len(EntryRules))
+	if err != nil || len(list) != len(files) || len(EntryRules) != 12 {
+		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 12 kinds", len(list), len(files), len(EntryRules))
 	}
 	if b, err := readState(files["state"], shard.Layout{Nodes: 3, Shards: 6}); err != nil ||
 		fmt.Sprint(b) != fmt.Sprint(someState()) {

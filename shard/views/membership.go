@@ -201,6 +201,7 @@ func changeMember(state State, step *raftpb.ConfChangeSingle) (State, string) {
 	}
 
 	state.Members[node] = 0
+	state.Topology.Zones = shard.WithZone(state.Topology.Zones, node, "")
 	state.Replaced = append(slices.Clone(state.Replaced), id)
 
 	return state, fmt.Sprintf("store %x of %s has left the cluster", shard.StoreOf(id), name)

@@ -78,6 +78,10 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 	leaving := slices.IndexFunc(state.Members, func(id uint64) bool { return isLeaving(state, id) })
 	if len(moves) == 0 && leaving < 0 {
 		finished := shard.Finish(*t)
+		anyGone := slices.ContainsFunc(t.Ring, func(node int) bool { return presence[node] == Gone })
+		if !t.Operation.Cancelled && !anyGone { // rule R91
+			finished, _ = shard.Reorder(finished)
+		}
 		return PlannerStep{Entry: appendTopology(entryNumbers(EntryTopology), &finished)}
 	}
 
@@ -221,6 +225,16 @@ func needsVote(c *Service, store uint64, now int64) bool {
 	return others < len(c.Conf.Voters) && (others < shard.MinNodes || 2*present <= others)
 }
 
+// hasWholeLog reports whether the Raft leader knows that a node's member has stored all committed entries.
+func hasWholeLog(c *Service, node int) bool {
+	stored := c.peers[node].voter
+	if slices.Contains(c.Conf.Learners, c.State.Members[node]) {
+		stored = c.peers[node].learner
+	}
+
+	return stored.matched >= c.Raft.BasicStatus().GetCommit()
+}
+
 // takeStep makes the Raft leader propose a step of the planner.
 func takeStep(c Service, step PlannerStep, now int64) Service {
 	if step.Entry != nil {
@@ -240,11 +254,15 @@ func takeStep(c Service, step PlannerStep, now int64) Service {
 	// A drained node that still responds is removed only once it has the whole Raft log. It drops its copy of a shard
 	// only after it has learned the view that replaces it (rule R38).
 	node := shard.NodeOf(step.Remove)
-	stored := c.peers[node].voter
-	if slices.Contains(c.Conf.Learners, step.Remove) {
-		stored = c.peers[node].learner
+	current := hasWholeLog(&c, node) && now-c.lastContact[node] < c.Timing.Forget
+
+	// A cutover can be decided after the shard's leader has died, and a new Raft leader takes every node for present.
+	// Only a leader that has stored that decision is known to have outlived it (rule R74).
+	if c.State.Version >= shard.RecoverySince {
+		for _, v := range c.State.Views {
+			current = current && hasWholeLog(&c, v.Leader)
+		}
 	}
-	current := stored.matched >= c.Raft.BasicStatus().GetCommit() && now-c.lastContact[node] < c.Timing.Forget
 	if current || !responds(&c, node, now) {
 		c.nextConfChange = now + confChangeEvery
 		_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{

@@ -47,6 +47,8 @@ func SavedLayout(saved []SavedEntry, shards int) shard.Layout {
 	const nodesField = 5 // see stateNumbers
 	var numbers []uint64
 	err = msgpack.Unmarshal(snapshot.GetData(), &numbers)
+	_, numbers = cutZones(numbers)
+	_, numbers = cutPrivate(numbers)
 	if err == nil && len(numbers) > 0 && numbers[0] == constrainedFormat {
 		_, numbers, err = cutConstraints(numbers)
 	}
@@ -127,6 +129,9 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 		}
 		if known.Constraints.Revision >= state.Constraints.Revision {
 			state.Constraints = known.Constraints
+		}
+		if known.Private.Revision > 0 {
+			state.Private = shard.Private{Revision: r.Epoch, Keys: known.Private.Keys}
 		}
 
 		for _, member := range slices.Concat(known.Replaced, known.Members) {

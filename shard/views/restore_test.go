@@ -91,3 +91,11 @@ func TestRecoveredLogBeginsAtTheStateWithConstraints(t *testing.T) {
 		t.Errorf("the log ends at index %d and the state has index %d, want %d for both", last, c.State.Index, epoch)
 	}
 }
+
+func TestTheLayoutIsFoundInAStateWithZones(t *testing.T) {
+	state := someState()
+	state.Topology.Zones = shard.Zones{"north", "south", "west"}
+	if got := SavedLayout(snapshotEntries(state, state.Members, 1), 6); got.Nodes != 3 {
+		t.Errorf("got %d nodes, want 3", got.Nodes)
+	}
+}

@@ -103,6 +103,11 @@ type Service struct {
 	// FirstIndexes. Activating it is no upgrade, so that does not wait, however often the nodes have restarted.
 	FirstVersion uint64
 
+	// Zone is this node's zone, which the node sets after Load. If it founded the cluster in that zone, it also sets
+	// FirstSlots to the founders.
+	Zone       string
+	FirstSlots []shard.Slot
+
 	// Salvaged means that shard.IsSalvaged holds for a replica of this store. The node sets the field after Load.
 	Salvaged bool
 
@@ -132,6 +137,7 @@ type Service struct {
 	nextPlannerStep   int64  // earliest time at which the leader may take another step of an operation
 	nextSnapshotRetry int64  // time at which the leader next checks for snapshots that were lost in transit
 	nextIndexProposal int64  // earliest time at which this node may propose one of FirstIndexes again
+	nextZoneProposal  int64  // likewise for proposeZones
 	upgradableTo      uint64 // the protocol version that all members support, if it is above the active one; else 0
 	raiseAt           int64  // when to propose upgradableTo
 	rejectedJoiner    uint64 // member id of the last store that was refused, so that each refusal is logged once

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"tandem/shard"
 
@@ -45,7 +46,7 @@ type State struct {
 	Speaks   []uint64 // for each node, the highest protocol version that its latest process supports
 	Replaced []uint64 // ids of former members, oldest first, which may never rejoin; invariant: append-only
 
-	// Topology is zero until an operator first changes the nodes.
+	// Topology has nothing but zones until an operator first changes the nodes.
 	//
 	// Invariant: its revision grows whenever it changes. It has a slot for each node. A shard loses its learner only
 	// in a new epoch (rule R34).
@@ -58,6 +59,7 @@ type State struct {
 	IndexRevision uint64
 
 	Constraints shard.Constraints
+	Private     shard.Private
 }
 
 // ErrState means that an encoded State, or the content of a Raft log entry, is malformed.
@@ -73,6 +75,13 @@ const (
 	// constrainedFormat is followed by the length of the constraints, the constraints, and then a state in any of the
 	// formats above. It is used once a constraint was created.
 	constrainedFormat = 6
+
+	// privateFormat is followed by the revision of the private attributes, the length of their keys as text, that text,
+	// and then a state in any of the formats above. It is used once that revision is set.
+	privateFormat = 7
+
+	// zonedFormat is like constrainedFormat, for the nodes' zones, joined by commas. It is used once a node has a zone.
+	zonedFormat = 8
 )
 
 // indexFields is how many numbers indexedFormat appends to a state: the format of the preceding data, State.Indexes,
@@ -211,6 +220,16 @@ func stateNumbers(state State) []uint64 {
 		numbers = slices.Concat([]uint64{constrainedFormat, uint64(len(constraints))}, constraints, numbers)
 	}
 
+	if state.Private.Revision > 0 {
+		keys := appendText(nil, strings.Join(state.Private.Keys, " "))
+		numbers = slices.Concat([]uint64{privateFormat, state.Private.Revision, uint64(len(keys))}, keys, numbers)
+	}
+
+	if state.Topology.Zones != nil {
+		zones := strings.Join(state.Topology.Zones, ",")
+		numbers = append(appendText([]uint64{zonedFormat, uint64(len(zones))}, zones), numbers...)
+	}
+
 	return numbers
 }
 
@@ -226,6 +245,8 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, reader.Len())
 	}
 
+	zones, numbers := cutZones(numbers)
+	private, numbers := cutPrivate(numbers)
 	var constraints shard.Constraints
 	if len(numbers) > 0 && numbers[0] == constrainedFormat {
 		var err error
@@ -235,9 +256,9 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		}
 	}
 
-	if len(numbers) > 0 && numbers[0] > constrainedFormat {
+	if len(numbers) > 0 && numbers[0] > zonedFormat {
 		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: the state has format %d, the binary reads format %d",
-			ErrVersion, ErrState, numbers[0], constrainedFormat)
+			ErrVersion, ErrState, numbers[0], zonedFormat)
 	}
 
 	var indexes, indexRevision uint64
@@ -276,7 +297,7 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	}
 
 	state := State{Index: numbers[1], Version: numbers[2], Indexes: shard.IndexSet(indexes), IndexRevision: indexRevision,
-		Constraints: constraints}
+		Constraints: constraints, Private: private}
 	binary.BigEndian.PutUint64(state.Incarnation[:8], numbers[3])
 	binary.BigEndian.PutUint64(state.Incarnation[8:], numbers[4])
 	rest := numbers[stateHeader:]
@@ -303,13 +324,13 @@ func readState(data []byte, l shard.Layout) (State, error) {
 			state.Views[i].Witness = shard.Witness{Node: int(rest[at]), Named: rest[at+1]}
 		}
 	}
-	if !resized {
-		return state, nil
-	}
 
 	var err error
-	state.Topology, err = readTopology(numbers[length:], l.Shards)
-	if err == nil && len(state.Topology.Slots) != len(state.Members) {
+	if resized {
+		state.Topology, err = readTopology(numbers[length:], l.Shards)
+	}
+	state.Topology.Zones = zones
+	if err == nil && resized && len(state.Topology.Slots) != len(state.Members) {
 		err = fmt.Errorf("%w: the state's topology lists %d node numbers, but its list of members has %d",
 			ErrState, len(state.Topology.Slots), nodes)
 	}

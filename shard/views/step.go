@@ -39,6 +39,7 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		c = leaveJoint(c, e.Now)
 		c = raiseVersion(c, e.Now)
 		c = enableFirstIndexes(c, e.Now)
+		c = proposeZones(c, e.Now)
 		if plans(&c, e.Now) {
 			moves := shard.Moves(&c.State.Topology, c.State.Views)
 			step := NextStep(&c.State, moves, presenceOf(&c, e.Now))

@@ -35,6 +35,7 @@ func applyTopology(state State, numbers []uint64) (State, error) {
 	state.Speaks = slices.Concat(state.Speaks, make([]uint64, added))
 
 	t.Revision++
+	t.Zones = state.Topology.Zones
 	state.Topology = t
 
 	return state, nil

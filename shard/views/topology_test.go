@@ -47,6 +47,7 @@ func TestResizedStateRoundTrip(t *testing.T) {
 	cancelled, idle := resizedState(), resizedState()
 	cancelled.Topology.Operation.Cancelled = true
 	idle.Topology.Operation = shard.Operation{}
+	idle.Topology.Zones = shard.Zones{"a", "", "b"}
 
 	for _, state := range []State{resizedState(), cancelled, idle} {
 		got, err := readState(packNumbers(stateNumbers(state)), threeByThree)

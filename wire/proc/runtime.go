@@ -113,15 +113,24 @@ const (
 	hugeHeapMinLimit = 8 * hugeHeapBytes
 )
 
-// TuneMalloc makes the C library's malloc use huge pages, which speeds up RocksDB's block cache. glibc does that only
-// in its first arena, so TuneMalloc also limits it to one arena for all threads. It does nothing if GLIBC_TUNABLES is
-// already set.
+// TuneMalloc fits the C library's malloc to RocksDB's block cache. It does nothing if GLIBC_TUNABLES is already set.
 //
 // Call it before TuneRuntime: the settings take effect only when TuneRuntime re-executes the program.
 func TuneMalloc() {
-	if _, isSet := os.LookupEnv("GLIBC_TUNABLES"); !isSet && AvailableMemory() >= hugeHeapMinLimit {
-		_ = os.Setenv("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1") // fails only for invalid text
+	if _, isSet := os.LookupEnv("GLIBC_TUNABLES"); !isSet {
+		_ = os.Setenv("GLIBC_TUNABLES", mallocTunables(AvailableMemory())) // fails only for invalid text
 	}
+}
+
+// mallocTunables gives all threads one arena. Otherwise each keeps the free space of the cache blocks that it once had,
+// which doubles the cache's memory. Also, only the first arena can have huge pages.
+func mallocTunables(memory int64) string {
+	const oneArena = "glibc.malloc.arena_max=1"
+	if memory < hugeHeapMinLimit {
+		return oneArena
+	}
+
+	return "glibc.malloc.hugetlb=1:" + oneArena
 }
 
 // UseHugePages asks the kernel to back the start of the heap with transparent huge pages. Where the kernel provides

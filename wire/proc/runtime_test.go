@@ -74,3 +74,9 @@ func TestHeapFitsTheMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestASmallContainerGetsOneArenaWithoutHugePages(t *testing.T) {
+	if got := mallocTunables(480 << 20); got != "glibc.malloc.arena_max=1" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -8,6 +8,7 @@
 //	CHANGE [DRYRUN] REPLACE old name host:port    ChangeResult
 //	CHANGE [DRYRUN] ADDRESS name host:port        ChangeResult
 //	CHANGE [DRYRUN] CANCEL                        ChangeResult
+//	CHANGE [DRYRUN] REBALANCE                     ChangeResult
 //	COPIES                                        Copies
 //	PROMOTE shard epoch name                      ChangeResult, without After
 //	INDEX LIST                                    IndexList
@@ -19,11 +20,17 @@
 //	UNIQUE CREATE field                           IndexResult, with UniqueList's revision
 //	UNIQUE DROP field                             IndexResult, likewise
 //
+// ADD and REPLACE take the new node's zone as an optional last argument.
+//
 // CHANGE, CREATE and DROP respond once the change is in the cluster state, or after ChangeTimeout. They do not wait for
 // the replicas to move, to build an index, or to check a constraint.
 package textapi
 
-import "time"
+import (
+	"time"
+
+	"tandem/shard"
+)
 
 // ChangeTimeout is how long a node tries to get a change into the cluster state.
 const ChangeTimeout = 3 * time.Second
@@ -35,12 +42,22 @@ type Nodes struct {
 	Nodes     []Node     `json:"nodes"`
 	Ring      []string   `json:"ring"` // node names in ring order, as it will be after the running operation
 	Operation *Operation `json:"operation,omitempty"`
+
+	Zones []shard.ZoneRisk `json:"zones,omitempty"` // as they will be after the running operation
+}
+
+// Placement is the part of STATUS that judges a cluster's zones.
+type Placement struct {
+	Index      uint64           `json:"index"` // as in Nodes
+	Zones      []shard.ZoneRisk `json:"zones"`
+	Improvable bool             `json:"improvable"` // CHANGE REBALANCE would move replicas
 }
 
 // Node describes one node of the cluster.
 type Node struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
+	Zone    string `json:"zone,omitempty"`
 	Status  string `json:"status"` // joining, active or leaving
 	Member  bool   `json:"member"` // false until a joining node's store has a vote in Raft
 	Leads   int    `json:"leads"`

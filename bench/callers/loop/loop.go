@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"strconv"
 	"sync"
 	"time"
 )
@@ -22,42 +21,24 @@ const (
 	Create = "create"
 )
 
-// Users have a fixed size: 97 bytes as JSON. They differ only in their ID and Group.
-const (
-	Name  = "Ada Lovelace"
-	Email = "ada.lovelace@example.org"
-)
-
 const (
 	// rest is the pause before each measurement. It lets the replicas catch up, so that even a read from a follower can
 	// be required to return the latest value.
 	rest = 200 * time.Millisecond
 
-	versionCount = 900_000
-	firstVersion = 100_000
-
 	// A round's ids start at a random multiple of idsPerRound, so that rounds can follow each other on one cluster.
-	firstID     = 1_000_000_000
 	idsPerRound = 10_000_000
 	idRanges    = 899
 )
 
-// ID returns the id of the n-th user.
-func ID(n int) string {
-	b := append(make([]byte, 0, 32), "bench-"...)
-	return string(strconv.AppendInt(b, int64(firstID+n), 10))
-}
-
-// Group returns the group that marks a version of a user.
-func Group(version int) int64 { return int64(firstVersion + version%versionCount) }
-
-// Caller writes a user, or reads it and fails if it differs. Only one goroutine uses it.
-type Caller func(ctx context.Context, operation, id string, group int64) error
+// Caller writes a user, or reads it and fails if it differs. It must not keep u. Only one goroutine uses it.
+type Caller func(ctx context.Context, operation string, u User) error
 
 // Round describes the measurements on one cluster.
 type Round struct {
 	Callers    []Caller
-	Users      int // at least one for each caller
+	Users      int  // at least one for each caller
+	Accounts   bool // the users are accounts
 	Operations []string
 	Duration   time.Duration // of each operation
 	Servers    []int         // the processes whose CPU time is measured
@@ -68,6 +49,7 @@ type phase struct {
 	operation string
 	duration  time.Duration
 	callers   []Caller
+	accounts  bool
 	base      int // the number of the first user
 
 	// Creates use the users from first up to, but not including, last.
@@ -82,7 +64,7 @@ type phase struct {
 // operation. The users stay in the cluster.
 func Run(ctx context.Context, r Round) ([]Sample, error) {
 	p := phase{callers: r.Callers, base: idsPerRound * rand.IntN(idRanges), last: math.MaxInt,
-		versions: make([]int, r.Users)}
+		versions: make([]int, r.Users), accounts: r.Accounts}
 
 	fill, warmUp := p, p
 	fill.operation, fill.duration = Create, math.MaxInt64
@@ -140,6 +122,7 @@ func call(ctx context.Context, p phase, i int, began time.Time) tally {
 	send, callers := p.callers[i], len(p.callers)
 	owned := (len(p.versions) - i + callers - 1) / callers
 
+	var attributes []byte
 	t := tally{latencies: map[int]int{}}
 	for next := p.first + i; next < p.last && ctx.Err() == nil; next += callers {
 		sent := time.Since(began)
@@ -158,7 +141,12 @@ func call(ctx context.Context, p phase, i int, began time.Time) tally {
 			version = p.versions[user]
 		}
 
-		if err := send(ctx, p.operation, ID(p.base+user), Group(version)); err != nil {
+		u := SmallUser(p.base+user, version)
+		if p.accounts {
+			attributes = AppendAccount(attributes[:0], uint64(p.base+user), version)
+			u = asAccount(u, attributes, version)
+		}
+		if err := send(ctx, p.operation, u); err != nil {
 			t.failed++
 			t.failure = cmp.Or(t.failure, err.Error())
 			continue

@@ -55,7 +55,7 @@ type history struct{ writes, reads []time.Time }
 
 // Failover measures one failover. It keeps writing and reading one user of an empty cluster, kills or pauses the
 // leader, and waits until the store is steady again (see steadyFor).
-func Failover(ctx context.Context, c system.Cluster, fault string) (Trial, error) {
+func Failover(ctx context.Context, c system.Electing, fault string) (Trial, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -63,13 +63,13 @@ func Failover(ctx context.Context, c system.Cluster, fault string) (Trial, error
 	if err != nil {
 		return Trial{}, fmt.Errorf("connect: %w", err)
 	}
-	key := loop.ID(0)
-	if err := endpoints[0].Create(ctx, key, appendUser(nil, key, loop.Group(0))); err != nil {
+	user := loop.SmallUser(0, 0)
+	if err := endpoints[0].Create(ctx, user.ID, loop.AppendJSON(nil, user)); err != nil {
 		return Trial{}, fmt.Errorf("create the user: %w", err)
 	}
 
 	outcomes := make(chan outcome, 1024)
-	go startProbes(ctx, endpoints, key, outcomes)
+	go startProbes(ctx, endpoints, user.ID, outcomes)
 
 	h, err := awaitSteady(ctx, history{}, outcomes, time.Now().Add(rand.N(maxJitter)))
 	if err != nil {
@@ -117,7 +117,7 @@ func startProbes(ctx context.Context, endpoints []system.Client, key string, out
 			return
 		case <-ticker.C:
 			endpoint := endpoints[n%len(endpoints)]
-			value := appendUser(nil, key, loop.Group(n))
+			value := loop.AppendJSON(nil, loop.SmallUser(0, n))
 			go probe(ctx, endpoint, key, value, true, outcomes)
 			go probe(ctx, endpoint, key, value, false, outcomes)
 		}

@@ -66,15 +66,14 @@ func TestSteadyNeedsWritesAndReads(t *testing.T) {
 
 // store is a cluster and its client. Each request takes a millisecond.
 type store struct {
-	system.Cluster
 	values       sync.Map
 	losesUpdates bool
 }
 
 func (s *store) Servers() []int { return []int{os.Getpid()} }
 
-func (s *store) Callers(context.Context, int) ([]system.Client, error) {
-	return []system.Client{s, s, s}, nil
+func (s *store) Callers(context.Context, int) ([]loop.Caller, error) {
+	return system.CallersOf([]system.Client{s, s, s}, false), nil
 }
 
 func (s *store) Create(_ context.Context, key string, value []byte) error {
@@ -105,7 +104,7 @@ func (s *store) Read(_ context.Context, key string) ([]byte, error) {
 func TestThroughputChecksEveryRead(t *testing.T) {
 	for _, loses := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			samples, err := Throughput(t.Context(), &store{losesUpdates: loses}, Load{3, 10, 100 * time.Millisecond})
+			samples, err := Throughput(t.Context(), &store{losesUpdates: loses}, Load{3, 10, 100 * time.Millisecond, true})
 			if err != nil || len(samples) != 3 {
 				t.Fatalf("got %v, %v", samples, err)
 			}

@@ -28,6 +28,7 @@ type Setup struct {
 	Trials  int          `json:"trials"`
 
 	CallerCounts []int `json:"callerCounts"`
+	Accounts     bool  `json:"accounts"`
 }
 
 // SystemInfo is a store that took part.
@@ -99,7 +100,9 @@ func NewReport(setup Setup, samples []loop.Sample, trials []Trial) Report {
 			}
 		}
 	}
-	r.Targets = targetsOf(r.Throughput)
+	if !setup.Accounts { // the goals are for small users
+		r.Targets = targetsOf(r.Throughput)
+	}
 
 	for _, fault := range []string{Kill, Pause} {
 		for _, s := range setup.Systems {
@@ -191,18 +194,22 @@ func Text(r Report) string {
 	for _, s := range r.Setup.Systems {
 		fmt.Fprintf(w, "%s: %s\n", s.Name, s.Version)
 	}
-	fmt.Fprintln(w, "Three nodes each, with synced writes. Tandem keeps two replicas; the peers keep three.")
+	fmt.Fprintln(w, "Writes are synced on two nodes. Tandem and PostgreSQL keep two replicas; etcd and NATS keep three.")
 	fmt.Fprintln(w, transportsNote)
 	fmt.Fprintf(w, "Servers and client share %d cores, so a client's CPU time lowers its system's rate too.\n",
 		r.Setup.Cores)
 
+	users := "users"
+	if r.Setup.Accounts {
+		users = "accounts"
+	}
 	for _, callers := range r.Setup.CallerCounts {
 		rows := rowsWith(r.Throughput, callers)
 		if len(rows) == 0 {
 			continue
 		}
-		fmt.Fprintf(w, "\nThroughput: %d callers, %d users; medians of %d × %g s; CPU time in µs per request\n",
-			callers, r.Setup.Users, r.Setup.Rounds, r.Setup.Seconds)
+		fmt.Fprintf(w, "\nThroughput: %d callers, %d %s; medians of %d × %g s; CPU time in µs per request\n",
+			callers, r.Setup.Users, users, r.Setup.Rounds, r.Setup.Seconds)
 		writeThroughput(w, rows)
 	}
 	if len(r.Targets) > 0 {

@@ -3,7 +3,6 @@
 package measure
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -22,21 +21,19 @@ type Load struct {
 	Callers  int
 	Users    int // at least Callers
 	Duration time.Duration
+	Accounts bool
 }
 
 // Throughput fills an empty cluster, and measures updates, reads and creates. Creates come last, because a faster
 // system creates more users, which would slow down its updates and reads.
 func Throughput(ctx context.Context, c system.Cluster, load Load) ([]loop.Sample, error) {
-	clients, err := c.Callers(ctx, load.Callers)
+	callers, err := c.Callers(ctx, load.Callers)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
 
 	round := loop.Round{Users: load.Users, Operations: []string{loop.Update, loop.Read, loop.Create},
-		Duration: load.Duration, Servers: c.Servers()}
-	for _, client := range clients {
-		round.Callers = append(round.Callers, callerOf(client))
-	}
+		Duration: load.Duration, Servers: c.Servers(), Callers: callers, Accounts: load.Accounts}
 
 	samples, err := loop.Run(ctx, round)
 	for i := range samples {
@@ -45,38 +42,14 @@ func Throughput(ctx context.Context, c system.Cluster, load Load) ([]loop.Sample
 	return samples, err
 }
 
-func callerOf(client system.Client) loop.Caller {
-	var value []byte
-	return func(ctx context.Context, operation, id string, group int64) error {
-		value = appendUser(value[:0], id, group)
-		switch operation {
-		case loop.Create:
-			return client.Create(ctx, id, value)
-		case loop.Update:
-			return client.Update(ctx, id, value)
-		}
-
-		got, err := client.Read(ctx, id)
-		if err == nil && !bytes.Equal(got, value) {
-			return fmt.Errorf("got %s, want %s", got, value)
-		}
-		return err
-	}
-}
-
-// appendUser appends a user as JSON, exactly as Tandem returns it.
-func appendUser(b []byte, id string, group int64) []byte {
-	b = append(b, `{"id":"`...)
-	b = append(b, id...)
-	b = append(b, `","name":"`+loop.Name+`","email":"`+loop.Email+`","group":`...)
-	return append(strconv.AppendInt(b, group, 10), '}')
-}
-
 // ThroughputOf is Throughput by a program of its own, bench/callers/direct, with some more environment variables.
 func ThroughputOf(ctx context.Context, program string, env []string, url string, c system.Cluster, load Load) (
 	[]loop.Sample, error) {
 	args := []string{"--json", "--target", url, "--callers", strconv.Itoa(load.Callers),
 		"--users", strconv.Itoa(load.Users), "--duration", load.Duration.String()}
+	if load.Accounts {
+		args = append(args, "--accounts")
+	}
 	for _, pid := range c.Servers() {
 		args = append(args, "--servers", strconv.Itoa(pid))
 	}

@@ -15,6 +15,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+
+	"tandem/bench/peers/loop"
 )
 
 // Etcd returns etcd with its default election timing: a heartbeat every 100 ms, and a timeout of 1 s. It is called
@@ -153,9 +155,9 @@ func (c etcdCluster) Leader(ctx context.Context) (int, error) {
 // Callers returns n clients that share one connection to the leader, so that gRPC batches their requests. In
 // measurements, more connections or connections to followers cost more CPU, and larger flow-control windows gained
 // nothing.
-func (c etcdCluster) Callers(ctx context.Context, n int) ([]Client, error) {
+func (c etcdCluster) Callers(ctx context.Context, n int) ([]loop.Caller, error) {
 	i, err := c.leader(ctx)
-	return slices.Repeat([]Client{etcdCaller{c.members[i]}}, n), err
+	return CallersOf(slices.Repeat([]Client{etcdCaller{c.members[i]}}, n), false), err
 }
 
 func (c etcdCluster) Endpoints(context.Context) ([]Client, error) {

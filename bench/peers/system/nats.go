@@ -15,6 +15,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"tandem/bench/peers/loop"
 )
 
 const (
@@ -172,14 +174,14 @@ func (c natsCluster) Leader(ctx context.Context) (int, error) {
 
 // Callers returns n clients that share one connection to the leader, so that their requests are batched. In
 // measurements, more connections or connections to followers were slower.
-func (c natsCluster) Callers(ctx context.Context, n int) ([]Client, error) {
+func (c natsCluster) Callers(ctx context.Context, n int) ([]loop.Caller, error) {
 	i, err := c.leader(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	shared, err := c.open(ctx, i)
-	return slices.Repeat([]Client{shared}, n), err
+	return CallersOf(slices.Repeat([]Client{shared}, n), false), err
 }
 
 func (c natsCluster) Endpoints(ctx context.Context) ([]Client, error) {

@@ -24,10 +24,11 @@ type Process struct {
 
 // Command describes a child process.
 type Command struct {
-	Argv []string
-	Env  []string       // nil for the environment of this process
-	Log  string         // the file for its output
-	Stop syscall.Signal // the signal that ends the process and its children
+	Argv  []string
+	Env   []string            // nil for the environment of this process
+	Log   string              // the file for its output
+	Stop  syscall.Signal      // the signal that ends the process and its children
+	Owner *syscall.Credential // nil for the user of this process
 }
 
 // Launch starts a child, which the kernel kills if this process dies. The child gets its own session, like the
@@ -43,7 +44,7 @@ func Launch(c Command) (Process, error) {
 	cmd := exec.Command(c.Argv[0], c.Argv[1:]...)
 	cmd.Env = c.Env
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL, Credential: c.Owner}
 	if err := cmd.Start(); err != nil {
 		return Process{}, err
 	}

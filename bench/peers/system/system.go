@@ -1,4 +1,4 @@
-// Package system runs and calls the stores under comparison: Tandem, etcd and NATS.
+// Package system runs and calls the stores under comparison: Tandem, PostgreSQL, etcd and NATS.
 package system
 
 import (
@@ -7,10 +7,12 @@ import (
 	"net"
 	"strconv"
 	"time"
+
+	"tandem/bench/peers/loop"
 )
 
 const (
-	// Nodes is the size of every cluster.
+	// Nodes is the size of every cluster but PostgreSQL's.
 	Nodes = 3
 
 	// Ports is the number of consecutive ports that a cluster may use.
@@ -25,6 +27,7 @@ const (
 type System struct {
 	Name   string
 	Binary string // the program that Start runs
+	Remedy string // what to do if it is missing, unless "make compare" builds it
 
 	// Start returns a new, empty cluster once all its nodes are in sync. The caller stops the processes, also after an
 	// error. All connections to the cluster close when the context ends.
@@ -32,7 +35,9 @@ type System struct {
 	StaleReads   bool // reads are not linearizable
 	FailoverOnly bool // skip the throughput rounds, because only election timing sets it apart from another system
 
-	// Program, if set, runs the throughput rounds in a process of its own, and the system skips the failover trials.
+	ThroughputOnly bool // skip the failover trials; otherwise the cluster must be Electing
+
+	// Program, if set, runs the throughput rounds in a process of its own.
 	Program string
 }
 
@@ -50,12 +55,15 @@ type Cluster interface {
 	// Servers returns the ids of the processes that serve requests.
 	Servers() []int
 
-	// Leader returns the pid of the process that orders the writes to the user. The cluster must have only one user.
-	Leader(ctx context.Context) (int, error)
-
 	// Callers returns n clients for measuring throughput, each for use by one goroutine. To save a timer per request, a
 	// client may ignore a request's own context; the request then fails when ctx ends.
-	Callers(ctx context.Context, n int) ([]Client, error)
+	Callers(ctx context.Context, n int) ([]loop.Caller, error)
+}
+
+// Electing is a cluster that replaces a failed leader by itself.
+type Electing interface {
+	// Leader returns the pid of the process that orders the writes to the user. The cluster must have only one user.
+	Leader(ctx context.Context) (int, error)
 
 	// Endpoints returns one client for each process that accepts requests. They allow concurrent requests.
 	Endpoints(ctx context.Context) ([]Client, error)

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"tandem/bench/peers/loop"
 )
 
 // tandemShards is the default number of shards.
@@ -27,6 +29,14 @@ func Tandem(bin string) System {
 func DirectTandem(bin, peersBin string) System {
 	s := Tandem(bin)
 	s.Name, s.Program = "tandem-direct", filepath.Join(peersBin, "direct")
+	s.ThroughputOnly = true
+	return s
+}
+
+// Other renames a system of Tandem, so that a second build can take part.
+func Other(s System) System {
+	s.Name = strings.Replace(s.Name, "tandem", "other", 1)
+	s.Remedy = "--other must be the bin directory of a build"
 	return s
 }
 
@@ -144,7 +154,7 @@ func (c tandemCluster) Leader(ctx context.Context) (int, error) {
 	return 0, errors.New("the test user's shard has no leader with a backup in sync")
 }
 
-func (c tandemCluster) Callers(ctx context.Context, n int) ([]Client, error) {
+func (c tandemCluster) Callers(ctx context.Context, n int) ([]loop.Caller, error) {
 	var clients []Client
 	for range n {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", c.at.Addr(Nodes))
@@ -154,7 +164,7 @@ func (c tandemCluster) Callers(ctx context.Context, n int) ([]Client, error) {
 		context.AfterFunc(ctx, func() { _ = conn.Close() })
 		clients = append(clients, newHTTPCaller(conn))
 	}
-	return clients, nil
+	return CallersOf(clients, true), nil
 }
 
 func (c tandemCluster) Endpoints(ctx context.Context) ([]Client, error) {

@@ -27,10 +27,14 @@ type Dir struct {
 
 // Close releases the directory and its lock.
 func (d Dir) Close() {
-	// Closing alone would leave the lock with a child process that is just being started.
-	_ = syscall.Flock(int(d.lock.Fd()), syscall.LOCK_UN)
-	_ = d.lock.Close() // neither has anything to flush
-	_ = d.Root.Close()
+	unlock(d.lock)
+	_ = d.Root.Close() // it has nothing to flush
+}
+
+// unlock releases and closes a lock. Closing alone would leave it with a child process that is just being started.
+func unlock(file *os.File) {
+	_ = syscall.Flock(int(file.Fd()), syscall.LOCK_UN)
+	_ = file.Close()
 }
 
 // Read returns the manifest of the backup in a directory.
@@ -245,7 +249,7 @@ func IsLocked(dir *os.Root) bool {
 	if err != nil {
 		return false
 	}
-	defer file.Close()
+	defer unlock(file)
 
 	return errors.Is(syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
@@ -256,7 +260,7 @@ func hasReaders(dir *os.Root) bool {
 	if err != nil {
 		return false
 	}
-	defer file.Close()
+	defer unlock(file)
 
 	return errors.Is(syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }

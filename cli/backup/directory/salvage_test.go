@@ -23,7 +23,7 @@ func writeFrames(t *testing.T, dir *os.Root, name string, frames int) (grown []m
 		var text []byte
 		for range frameLines {
 			f.Lines++
-			text = api.AppendFeedUser(text, api.OpCopy, 0, &wire.Record{ID: fmt.Sprint(f.Lines), Name: name}, 0, "")
+			text = api.AppendFeedUser(text, api.OpCopy, 0, &wire.Record{ID: fmt.Sprint(f.Lines), Name: name}, 0, api.Include{})
 		}
 
 		var err error

@@ -18,10 +18,13 @@ import (
 
 // Format is the latest version of the backup format. Raise it if an earlier release would misread a backup, or lose
 // users or restorable times when it extends it.
-const Format = 2
+const Format = 3
 
-// plainFormat is the format of a backup without attributes and constraints, so that earlier releases can still use it.
-const plainFormat = 1
+// A backup has the lowest format that holds it, so that earlier releases can still use it.
+const (
+	plainFormat  = 1 // without attributes and constraints
+	publicFormat = 2 // without private attributes
+)
 
 // The manifest's name, and the name under which the next one is written.
 const (
@@ -107,8 +110,11 @@ func decode(text []byte) (m Manifest, err error) {
 
 func formatOf(m Manifest) int {
 	hasConstraints := slices.ContainsFunc(m.Indexes, func(set IndexSet) bool { return len(set.Unique) > 0 })
-	if m.Attributes == SomeAttributes || hasConstraints {
+	switch {
+	case len(m.Private) > 0:
 		return Format
+	case m.Attributes == SomeAttributes || hasConstraints:
+		return publicFormat
 	}
 
 	return plainFormat

@@ -20,6 +20,9 @@ type Manifest struct {
 
 	Indexes []IndexSet `json:"indexes,omitempty"` // oldest first; a new set is added only if it differs
 
+	// Private has each attribute that has been private, with the time when it was found to be public again, or zero.
+	Private map[string]time.Time `json:"private,omitempty"`
+
 	// Attributes says whether a line has ever had attributes. It is empty if a release that does not know them wrote
 	// the manifest. Such a release may still have stored some, because it keeps the feed's lines as they are.
 	Attributes string `json:"attributes,omitempty"`

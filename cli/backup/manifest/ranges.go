@@ -99,6 +99,7 @@ func Continue(m, next Manifest, start []Span) Manifest {
 	if next.Attributes == SomeAttributes {
 		m.Attributes = SomeAttributes
 	}
+	m = RecordPrivate(m, PrivateAt(next, seam), time.Time{})
 	m.Token = next.Token
 	m.Ranges = append(m.Ranges, Range{From: seam, Until: seam, Spans: spans})
 

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -100,6 +101,27 @@ func SheetRows(book Workbook, sheet string) (func() (SheetRow, error), error) {
 
 		return SheetRow{number, formatted, raw}, cmp.Or(shownErr, err)
 	}, nil
+}
+
+// maxDays is the number with which a workbook stores the last day of the year 9999.
+const maxDays = 2958465
+
+// TimeText returns the text of a cell that has a time. A date is stored as a number of days, and its format may hide
+// the clock or leave the order of day and month open.
+func TimeText(book Workbook, row SheetRow, column int) string {
+	stored := row.Values[column]
+	days, err := strconv.ParseFloat(stored, 64)
+	if err != nil || days > maxDays || stored == row.Shown[column] {
+		return stored
+	}
+
+	properties, _ := book.file.GetWorkbookProps() // opening the file has read them
+	t, err := excelize.ExcelDateToTime(days, properties.Date1904 != nil && *properties.Date1904)
+	if err != nil {
+		return stored
+	}
+
+	return t.Format("2006-01-02 15:04:05.000")
 }
 
 // Excel's limits.

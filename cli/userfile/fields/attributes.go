@@ -8,78 +8,111 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"tandem/cli/userfile/members"
+	"tandem/cli/userfile/systems"
 	"tandem/shard/attributes"
 )
 
-// Member is a column or a JSON member that is not a field of a user.
-type Member struct {
-	Name  string
-	Value jsontext.Value
+// otherMembers returns the members that the rules add to the attributes. It records in user what is left out.
+func otherMembers(user *Object, record []members.Member, l *Layout, rules Rules, isRow bool) (others []members.Member) {
+	// A list in which --map finds the email is not what Tandem calls attributes.
+	if column := l.Columns[Attributes]; column == l.Columns[Email] && user.Values[Attributes].Kind() == '[' {
+		user.Values[Attributes], user.uses[column] = nil, unused
+	}
+
+	for i, member := range record {
+		member.Name = cmp.Or(l.spellings[i], member.Name)
+
+		switch {
+		case l.omitted[i]:
+			user.Omitted = append(user.Omitted, record[i].Name)
+		case user.uses[i] == taken || isMeta(member):
+		case !rules.KeepOthers || l.System.OnlyHash:
+			if user.uses[i] == unused {
+				user.Ignored = append(user.Ignored, member.Name)
+			}
+		case members.IsEmpty(member.Value) && (isRow || slices.Contains(l.System.Private, member.Name)):
+			user.Cleared = append(user.Cleared, member.Name)
+		default:
+			member.Value = systems.Typed(l.System, member)
+			others = append(slices.Grow(others, len(record)-i), member)
+		}
+	}
+
+	return others
 }
 
-// SetAttributes gives a user the attributes in the JSON text own, which may be empty, followed by others. If the
-// result is invalid, the user gets both as they came, so that its rejected line loses nothing.
-func SetAttributes(user *Object, own []byte, others []Member) {
-	text, err := joinAttributes(own, others)
-	user.Values[Attributes] = nil
-
-	switch {
-	case err == nil && text != "":
-		user.Values[Attributes] = jsontext.Value(text)
-	case err == nil, len(own) == 0:
-	case jsontext.Value(own).IsValid():
-		user.Values[Attributes] = own
-	default:
-		user.Values[Attributes] = Quote(string(own))
-		err = fmt.Errorf(`%w; write JSON with straight quotes, as in {"role":"admin"}`, err)
-	}
-	if err != nil {
-		user.Invalid, user.unjoined = cmp.Or(user.Invalid, err), slices.Clone(others)
-	}
+// Credentials returns the private attributes that an import from a system writes.
+func Credentials(system systems.System, omit []string) []string {
+	return slices.DeleteFunc(slices.Clone(systems.PrivateKeys(system)), func(key string) bool {
+		return IsAmong(omit, key)
+	})
 }
 
-// joinAttributes returns attributes in normal form, or "" for none.
-func joinAttributes(own []byte, others []Member) (string, error) {
+// addPassword adds the hash that a system has for a user.
+func addPassword(user *Object, others []members.Member, l *Layout, rules Rules) ([]members.Member, error) {
+	if !user.Found[hash] {
+		return others, nil
+	}
+	if IsAmong(rules.Omit, systems.PasswordKey) {
+		user.Omitted = append(user.Omitted, systems.PasswordKey)
+		return others, nil
+	}
+
+	password, err := systems.Password(l.System, members.Text(user.Values[hash]), members.Text(user.Values[hashDetail]))
+	if password == "" {
+		user.Cleared = append(user.Cleared, systems.PasswordKey)
+		return others, err
+	}
+	user.HasPassword = true
+
+	return append(others, members.Member{Name: systems.PasswordKey, Value: members.Quote(password)}), nil
+}
+
+// setAttributes adds others to a user's own attributes, and brings them into normal form. If the result is invalid,
+// the user gets both as they came, so that its rejected line loses nothing.
+func setAttributes(user *Object, others []members.Member, rules Rules, isRow bool) error {
+	own := user.Values[Attributes]
+	if isRow {
+		own = jsontext.Value(strings.TrimSpace(members.Text(own)))
+	}
+	user.unjoined = others
+
 	text := ""
+	var fault *attributes.Fault
 	if len(own) > 0 {
-		normal, fault := attributes.Normalize(own)
-		if fault != nil {
-			return "", fault
-		}
-		text = attributes.Whole(normal)
+		text, fault = attributes.Normalize(own)
 	}
-	if len(others) == 0 {
-		return text, nil
+	if fault != nil && !own.IsValid() {
+		return fmt.Errorf(`%w; write JSON with straight quotes, as in {"role":"admin"}`, fault)
+	}
+	if fault != nil {
+		return fault
 	}
 
-	joined := appendMembers([]byte(cmp.Or(strings.TrimSuffix(text, "}"), "{")), others)
-	text, fault := attributes.Normalize(append(joined, '}'))
+	if len(others) > 0 || rules.Omit != nil {
+		var kept []members.Member
+		for _, member := range members.Of([]byte(text)) {
+			if user.Base == "" && IsAmong(rules.Omit, member.Name) { // in an edited row, that would remove it
+				user.Omitted = append(user.Omitted, member.Name)
+			} else {
+				kept = append(kept, member)
+			}
+		}
+		text, fault = attributes.Normalize(members.Object(append(kept, others...)))
+	}
+
 	switch {
-	case fault == nil:
-		return text, nil
-	case fault.Reason == attributes.Repeated:
-		return "", fmt.Errorf("%w: --attributes finds it twice, so rename that column or field", fault)
+	case fault != nil && fault.Reason == attributes.Repeated:
+		return fmt.Errorf("%w: --attributes finds it twice, so rename that column or field", fault)
+	case fault != nil:
+		return fault
 	}
 
-	return "", fault
-}
-
-// appendMembers adds members to an object that is not closed yet.
-func appendMembers(object []byte, members []Member) []byte {
-	for _, member := range members {
-		if len(object) > len("{") {
-			object = append(object, ',')
-		}
-		object, _ = jsontext.AppendQuote(object, member.Name) // fails only on invalid UTF-8
-		object = append(append(object, ':'), member.Value...)
+	user.Values[Attributes], user.unjoined = nil, nil
+	if attributes.Whole(text) != "" {
+		user.Values[Attributes] = jsontext.Value(text)
 	}
 
-	return object
-}
-
-// Quote returns a text as a JSON string.
-func Quote(text string) jsontext.Value {
-	quoted, _ := jsontext.AppendQuote(make([]byte, 0, len(text)+len(`""`)), text) // fails only on invalid UTF-8
-
-	return quoted
+	return nil
 }

@@ -1,145 +1,162 @@
-// Package fields finds the fields of a user among the columns of a table or the members of a JSON object, and converts
-// them to the strict form that the API accepts.
 package fields
 
 import (
 	"cmp"
 	"fmt"
-	"math/big"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
+
+	"tandem/cli/userfile/systems"
 )
 
-// The fields of a user, as indexes into Names, Mapping and Columns.
-const (
-	ID = iota
-	Name
-	Email
-	Group
-	Attributes
-	Created
-	count
-)
-
-// Names are the names of the fields in the API and in --map.
-var Names = [count]string{"id", "name", "email", "group", "attributes", "created"}
-
-// Titles are the titles of the fields' columns in an export.
-var Titles = Mapping{"id", "name", "email", "group", "attributes", CreatedTitle}
-
-// Mapping is the title of each field's column. That of the id is empty if the file's own ids are not to be used.
-type Mapping [count]string
-
-// Columns is the position of each field's column, or -1.
+// Columns is the position of the first column that each field is read from, or -1.
 type Columns [count]int
 
-// Rules say how columns or members become a user.
-type Rules struct {
-	Mapping     Mapping
-	Decimal     string // Point, Comma, or empty if unknown
-	Group       *int64 // if not nil, the group of the users that have none
-	KeepOthers  bool   // columns and members that are not fields become attributes
-	KeepCreated bool   // every user must have a creation time, if only an empty one
+// Layout says where the fields are in the records that have certain titles.
+type Layout struct {
+	Columns Columns
+	System  systems.System
+	Err     error // two titles could be the same field
+
+	wanted  [count]string
+	sources [count][]source // the first one that is not empty counts
+	omitted []bool          // by column
+
+	// spellings has, by column, the system's own title for one that was retyped. Only that is private, or has a type.
+	spellings map[int]string
 }
 
-// Advice for a file or a user that lacks a field.
-const (
-	IDAdvice      = "--map id= gives the users new ids, and with --attributes keeps the old ones"
-	GroupAdvice   = "--group N fills in a missing group"
-	CreatedAdvice = "--keep-created needs a file from export --meta, or --map created=COLUMN"
-)
+// source is one place, or several whose texts are joined with spaces.
+type source []place
 
-// ParseMapping parses the values of --map. A field that --map does not mention maps to its column in an export.
-func ParseMapping(pairs []string) (Mapping, error) {
-	mapping := Titles
-
-	for _, pair := range rejoin(pairs) {
-		name, title, isPair := strings.Cut(pair, "=")
-		if !slices.Contains(Names[:], name) && slices.Contains(Names[:], title) {
-			name, title = title, name
-		}
-
-		field := slices.Index(Names[:], normalize(name))
-		if field < 0 || !isPair || title == "" && field != ID {
-			return mapping, fmt.Errorf("--map %q: expected FIELD=COLUMN with the field id, name, email, group, "+
-				"attributes or created", pair)
-		}
-		mapping[field] = title
-	}
-
-	return mapping, nil
+// place is a column, or -1 if it is missing, and a path within its value.
+type place struct {
+	column int
+	path   []string
 }
 
-// rejoin repairs --map values whose column title contains a comma, such as "name=Last, First". Kong splits such a value
-// at the comma, as if it were a list of pairs.
-func rejoin(pieces []string) (pairs []string) {
-	for i, piece := range pieces {
-		if i > 0 && !strings.Contains(piece, "=") {
-			pairs[len(pairs)-1] += "," + piece
-		} else {
-			pairs = append(pairs, piece)
-		}
-	}
-	return pairs
-}
+// Match finds the fields among titles. A mapping is a title, or else has the form "a.b+c|d": alternatives of joined
+// paths.
+func Match(titles []string, rules Rules) *Layout {
+	system := systems.Choose(rules.From, titles)
+	l := &Layout{System: system, wanted: [count]string{ID: system.ID, Name: system.Name, Email: system.Email,
+		Created: system.Created, hash: system.Hash, hashDetail: system.HashDetail}}
 
-// Match finds each field's column by its title, regardless of case, spaces and punctuation. If several titles match, it
-// prefers the title that is spelled exactly as in the mapping, and fails if several still remain.
-func Match(titles []string, mapping Mapping) (columns Columns, err error) {
-	normalized := make([]string, len(titles))
+	keys := make([]string, len(titles))
 	for i, title := range titles {
-		normalized[i] = normalize(title)
+		keys[i] = normalize(title)
+		l.omitted = append(l.omitted, IsAmong(rules.Omit, title))
 	}
 
-	for field, wanted := range mapping {
-		key := normalize(wanted)
-		var exact, similar []int
-		for i, title := range titles {
-			if wanted != "" && strings.TrimSpace(title) == wanted {
-				exact = append(exact, i)
-			} else if key != "" && normalized[i] == key {
-				similar = append(similar, i)
+	l.spellings = map[int]string{}
+	for _, title := range slices.Concat(system.Private, system.JSON, system.Booleans) {
+		if found := findTitle(titles, keys, title); found != nil && titles[found[0]] != title {
+			l.spellings[found[0]] = title
+		}
+	}
+
+	for field := range count {
+		wanted, isMapped := rules.Mapping[field]
+		if !isMapped {
+			wanted = cmp.Or(l.wanted[field], Titles[field])
+		}
+		l.wanted[field], l.Columns[field] = wanted, -1
+
+		alternatives := [][]string{{wanted}}
+		if findTitle(titles, keys, wanted) == nil {
+			alternatives = nil
+			for alternative := range strings.SplitSeq(wanted, "|") {
+				alternatives = append(alternatives, strings.Split(alternative, "+"))
 			}
 		}
 
-		found := exact
-		if len(found) == 0 {
-			found = similar
-		}
-
-		columns[field] = -1
-		if len(found) > 0 {
-			columns[field] = found[0]
-		}
-		if len(found) > 1 {
-			err = fmt.Errorf("both %.40q and %.40q could be the %s column; rename one, or choose one by its exact "+
-				"spelling with --map %[3]s=COLUMN", titles[found[0]], titles[found[1]], Names[field])
+		for _, paths := range alternatives {
+			var places source
+			for _, path := range paths {
+				steps := strings.Split(strings.TrimSpace(path), ".")
+				found, rest := findTitle(titles, keys, path), steps[:0]
+				if found == nil && field != Base {
+					found, rest = findTitle(titles, keys, steps[0]), steps[1:]
+				}
+				places = append(places, choose(l, field, titles, found, rest))
+			}
+			l.sources[field] = append(l.sources[field], places)
 		}
 	}
 
-	return columns, err
+	return l
 }
 
-// Missing returns the titles of the required columns that were not found. An optional column is required if --map gives
-// it another title.
-func Missing(columns Columns, rules Rules) []string {
-	required := [count]bool{Name: true, Email: true, Group: rules.Group == nil, Created: rules.KeepCreated}
-
-	var missing []string
-	for field, column := range columns {
-		if column < 0 && (required[field] || isMapped(rules.Mapping, field)) {
-			missing = append(missing, rules.Mapping[field])
+// findTitle returns the columns whose title is wanted, or else those that differ from it only in case, spaces and
+// punctuation. keys are the normalized titles.
+func findTitle(titles, keys []string, wanted string) []int {
+	key := normalize(wanted)
+	var exact, similar []int
+	for i, title := range titles {
+		if wanted != "" && strings.TrimSpace(title) == wanted {
+			exact = append(exact, i)
+		} else if key != "" && keys[i] == key {
+			similar = append(similar, i)
 		}
 	}
+
+	if exact != nil {
+		return exact
+	}
+	return similar
+}
+
+// choose returns the place in the first of the columns that were found, and records it in l.
+func choose(l *Layout, field int, titles []string, found []int, path []string) place {
+	found = slices.DeleteFunc(found, func(column int) bool { return l.omitted[column] })
+	if len(found) == 0 {
+		return place{column: -1}
+	}
+
+	if l.Columns[field] < 0 {
+		l.Columns[field] = found[0]
+	}
+	if len(found) > 1 && field < len(Names) {
+		l.Err = fmt.Errorf("both %.40q and %.40q could be the %s column; rename one, or choose one by its exact "+
+			"spelling with --map %[3]s=COLUMN", titles[found[0]], titles[found[1]], Names[field])
+	}
+
+	return place{found[0], path}
+}
+
+// IsAmong reports whether a list has a name, regardless of case and padding.
+func IsAmong(list []string, name string) bool {
+	return slices.ContainsFunc(list, func(listed string) bool {
+		return strings.EqualFold(strings.TrimSpace(listed), strings.TrimSpace(name))
+	})
+}
+
+// IsPartial reports whether records need no more than an id, because they change stored users.
+func IsPartial(l *Layout, rules Rules) bool {
+	return l.Columns[ID] >= 0 && (rules.Merges || l.System.OnlyHash || l.Columns[Base] >= 0 && !rules.Replaces)
+}
+
+// Missing returns the titles of the required columns that were not found. Whatever --map names is required.
+func Missing(l *Layout, rules Rules) (missing []string) {
+	isWhole, isOurs := !IsPartial(l, rules), rules.From == ""
+	required := Set{ID: !isOurs, Name: isWhole && isOurs, Email: isWhole && isOurs, Group: isWhole && rules.Group == nil,
+		Created: rules.KeepCreated && isOurs}
+
+	isComplete := func(s source) bool { return !slices.ContainsFunc(s, func(p place) bool { return p.column < 0 }) }
+	for field, wanted := range l.wanted {
+		isRequired := required[field] || IsMapped(rules, field)
+		if isRequired && wanted != "" && !IsAmong(rules.Omit, wanted) && !slices.ContainsFunc(l.sources[field], isComplete) {
+			missing = append(missing, wanted)
+		}
+	}
+
 	return missing
 }
 
-// isMapped reports whether --map names a column for a field, other than the one in an export.
-func isMapped(mapping Mapping, field int) bool {
-	return mapping[field] != Titles[field] && mapping[field] != ""
+// IsMapped reports whether --map names a column for a field, other than the one in an export.
+func IsMapped(rules Rules, field int) bool {
+	return rules.Mapping[field] != "" && rules.Mapping[field] != Titles[field]
 }
 
 // normalize keeps the letters and digits of a title, in lower case.
@@ -150,75 +167,4 @@ func normalize(title string) string {
 		}
 		return -1
 	}, title)
-}
-
-// The decimal marks, as --decimal names them.
-const (
-	Point = "point"
-	Comma = "comma"
-)
-
-const (
-	maxNumberLength = 64
-
-	maxFloatDigits = 15 // a float64 keeps at least this many decimal digits exactly
-	maxShownDigits = 11 // a spreadsheet writes longer numbers in a rounded form, such as 1.23457E+11
-)
-
-// notations match a number's sign, whole part, fraction and exponent, for each decimal mark.
-var notations = map[string]*regexp.Regexp{
-	Point: regexp.MustCompile(`^([+-]?)(\d+|[1-9]\d{0,2}(?:[,'’\p{Zs}]\d{3})+)(?:\.(\d*))?(?:[eE]([+-]?\d{1,3}))?$`),
-	Comma: regexp.MustCompile(`^([+-]?)(\d+|[1-9]\d{0,2}(?:[.'’\p{Zs}]\d{3})+)(?:,(\d*))?(?:[eE]([+-]?\d{1,3}))?$`),
-}
-
-// ParseInteger parses a whole number, also in forms such as 3.0, 1 200 and 1.2E+03. decimal is Point, Comma, or empty
-// if unknown. It refuses numbers whose value depends on the unknown decimal mark, such as 1,200, and numbers that a
-// spreadsheet has probably rounded.
-func ParseInteger(text, decimal string) (int64, error) {
-	text = strings.Replace(strings.TrimSpace(text), "\u2212", "-", 1) // the minus sign of Nordic locales
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return n, nil
-	}
-
-	var value *big.Rat
-	var rounded bool
-	for mark, notation := range notations {
-		if cmp.Or(decimal, mark) != mark || len(text) > maxNumberLength {
-			continue
-		}
-
-		parts := notation.FindStringSubmatch(text)
-		// A number with an exponent, such as 1.200E+03, never has a thousands separator.
-		if parts == nil || parts[4] != "" && strings.ContainsAny(parts[2], ".,") {
-			continue
-		}
-
-		other := value
-		value, rounded = evaluate(parts[1], parts[2], parts[3], parts[4])
-		if other != nil && other.Cmp(value) != 0 {
-			return 0, fmt.Errorf("%q is ambiguous: it has either a thousands separator or a decimal mark; "+
-				"name the decimal mark with --decimal point or --decimal comma", text)
-		}
-	}
-
-	switch {
-	case rounded:
-		return 0, fmt.Errorf("%q has probably been rounded; format the column as text, and enter all digits", text)
-	case value == nil || !value.IsInt() || !value.Num().IsInt64():
-		return 0, fmt.Errorf("expected a 64-bit integer, found %.40q", text)
-	}
-
-	return value.Num().Int64(), nil
-}
-
-// evaluate returns the exact value of a number's parts, and whether digits may have been lost when it was written.
-func evaluate(sign, whole, fraction, exponent string) (value *big.Rat, rounded bool) {
-	whole = strings.Join(strings.FieldsFunc(whole, func(r rune) bool { return r < '0' || r > '9' }), "")
-	value, _ = new(big.Rat).SetString(sign + whole + "." + fraction + "0e" + cmp.Or(exponent, "0"))
-	if !value.IsInt() || fraction == "" && exponent == "" {
-		return value, false
-	}
-
-	digits := len(strings.TrimPrefix(value.Num().String(), "-"))
-	return value, digits > maxFloatDigits || digits > maxShownDigits && digits > len(whole+fraction)
 }

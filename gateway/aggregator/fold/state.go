@@ -38,6 +38,8 @@ type Position struct {
 	Partition   Partition `json:"-"`
 	Token       string    `json:"token"`             // resume token of the feed; "" if all users must be copied again
 	Copying     []int     `json:"copying,omitempty"` // the shards whose users are still being copied from the cluster
+
+	Private string `json:"private,omitempty" msgpack:"-"` // identifies the private attributes, which the users lack
 }
 
 // State is an aggregator's state. Step modifies its maps in place, so only the State that Step returns may be used.

@@ -151,7 +151,8 @@ func reset(s State, e Event) State {
 // snapshot becomes due immediately, so that a restarted aggregator can serve without copying again.
 func advance(s State, to Position) State {
 	wasCopying := s.Position.Token == "" || len(s.Position.Copying) > 0
-	if wasCopying && to.Token != "" && len(to.Copying) == 0 {
+	hasCopied := wasCopying && to.Token != "" && len(to.Copying) == 0
+	if hasCopied || to.Private != s.Position.Private { // a restart must not bring back what has become private
 		s.saveSoon = true
 	}
 

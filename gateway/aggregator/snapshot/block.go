@@ -17,8 +17,8 @@ import (
 
 // A snapshot file is a sequence of blocks. Each has the length and the CRC-32C of its body, as big-endian 32-bit
 // numbers, and then the body as msgpack. A snapshot is one or more blocks, of which only the last has a feed position.
-// Two more msgpack values follow in each body, which 9d73a358 neither writes nor reads: the digests (nil except in the
-// last block), and the users' times.
+// More msgpack values follow in each body, which 9d73a358 neither writes nor reads: the digests (nil except in the
+// last block), the users' times, and Position.Private if it is set.
 const (
 	format        = 1
 	headerBytes   = 8
@@ -62,7 +62,11 @@ func writeBlocks(w io.Writer, users iter.Seq2[fold.Key, fold.User], at mark) (in
 	write := func(b block) error {
 		buffer.Reset()
 		buffer.Write(make([]byte, headerBytes))
-		if err := encoder.EncodeMulti(&b, b.Digests, b.Times); err != nil {
+		values := []any{&b, b.Digests, b.Times}
+		if b.Position != nil && b.Position.Private != "" {
+			values = append(values, b.Position.Private)
+		}
+		if err := encoder.EncodeMulti(values...); err != nil {
 			return err
 		}
 
@@ -164,6 +168,9 @@ func readBlock(in io.Reader) (b block, size int64, err error) {
 	b.Times = make([]times, len(b.Users))
 	if err == nil && rest.Len() > 0 {
 		err = decoder.Decode(&b.Times)
+	}
+	if err == nil && rest.Len() > 0 && b.Position != nil {
+		err = decoder.Decode(&b.Position.Private)
 	}
 	if err != nil || b.Format != format || len(b.Times) != len(b.Users) {
 		return b, 0, fmt.Errorf("%w: cannot be decoded as snapshot format version %d", errCorrupt, format)

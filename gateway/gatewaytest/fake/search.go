@@ -1,6 +1,8 @@
 package fake
 
 import (
+	"cmp"
+
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
@@ -10,7 +12,9 @@ import (
 func (s *Store) search(m *wire.Message) *wire.Message {
 	page := s.page(&wire.Message{Kind: wire.List, Shard: m.Shard, After: m.After, Limit: uint64(s.MaxPage)})
 	filter := shard.Filter{Fields: m.Fields, Email: m.Record.Email, Group: m.Record.Group}
-	matcher := search.NewMatcher(search.Query(*m.Query), filter)
+	simple := search.Query{Terms: search.Compile(filter, (*search.Parameters)(m.Query), nil)}
+	q := cmp.Or((*search.Query)(m.Selection), &simple)
+	matcher := search.NewMatcher(q)
 
 	hits := &wire.Message{Kind: wire.Hits, Shard: m.Shard, More: len(page.Records) == s.MaxPage}
 	for _, user := range page.Records {
@@ -20,7 +24,9 @@ func (s *Store) search(m *wire.Message) *wire.Message {
 		}
 
 		hits.After = []byte(user.ID)
-		if search.Matches(matcher, (*shard.Record)(&user)) {
+		if matches := search.Matches(matcher, (*shard.Record)(&user)); matches && q.Count {
+			hits.Users++
+		} else if matches {
 			hits.Records = append(hits.Records, user)
 		}
 	}

@@ -49,6 +49,7 @@ paths:
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
         - {$ref: "#/components/parameters/Include"}
+        - {$ref: "#/components/parameters/Fields"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/Stamp"}
@@ -88,6 +89,7 @@ paths:
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
         - {$ref: "#/components/parameters/Include"}
+        - {$ref: "#/components/parameters/Fields"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/Stamp"}
@@ -127,9 +129,9 @@ paths:
         `email` and `group` select users through an index, in the same order. If the cluster lacks the index, the
         response is 400 and names the command that creates it. While the index is being built, the response is 503.
 
-        With `q`, `attributes.KEY` or a time filter, the request is a **search**. A user must match every filter. The
-        nodes scan their users, so a search needs no index, not even for `email` or `group` beside it. Each request scans
-        a limited number of users, so a page may be short or **empty** and still have `rel="next"`: follow that link until
+        With `filter`, `order_by`, `q`, `attributes.KEY` or a time, the request is a **search**. A user must match all. The
+        nodes scan their users, so a search needs no index, not even for `email` or `group` beside it. Without
+        `filter` or `order_by`, a page may be short or **empty** and still have `rel="next"`: follow that link until
         it is absent. Every matching user that exists unchanged throughout is returned exactly once. A search has no
         `X-Total-Count`, and cannot be combined with `offset` or `id`.
 
@@ -140,25 +142,12 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/Email"}
         - {$ref: "#/components/parameters/Group"}
-        - name: q
-          in: query
-          description: |
-            Search for users whose name or email contains this text, ignoring case and accents; at most 256 bytes. A `+`
-            matches both a plus sign and a space.
-          schema: {type: string, minLength: 1, maxLength: 256}
-        - name: created_after
-          in: query
-          description: Search for users that were created after this time.
-          schema: {$ref: "#/components/schemas/TimeFilter"}
-        - name: created_before
-          in: query
-          description: Search for users that were created before this time.
-          schema: {$ref: "#/components/schemas/TimeFilter"}
-        - name: updated_after
-          in: query
-          description: Search for users that were last written after this time.
-          schema: {$ref: "#/components/schemas/TimeFilter"}
+        - {$ref: "#/components/parameters/Text"}
+        - {$ref: "#/components/parameters/CreatedAfter"}
+        - {$ref: "#/components/parameters/CreatedBefore"}
+        - {$ref: "#/components/parameters/UpdatedAfter"}
         - {$ref: "#/components/parameters/Include"}
+        - {$ref: "#/components/parameters/Fields"}
         - name: offset
           in: query
           description: The number of users to skip.
@@ -177,7 +166,7 @@ paths:
           in: query
           description: |
             Return the users with these ids (at most 100) in this order, instead of a page. Users that do not exist are
-            omitted. Each user is read independently. Cannot be combined with any parameter but `include`.
+            omitted. Each user is read independently. Cannot be combined with any parameter but `include` and `fields`.
           schema: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/ID"}}
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
@@ -185,16 +174,25 @@ paths:
           in: query
           description: |
             Up to 8 parameters of the form `attributes.KEY=TEXT`, each with a different key. They search for users whose
-            top-level attribute `KEY` is a string, number or boolean with exactly that text, or an array that contains
+            attribute `KEY` is a string, number or boolean with exactly that text, or an array that contains
             one. On this page, enter them as `{"attributes.role": "admin"}`.
           style: form
           explode: true
           schema: {type: object, additionalProperties: {type: string}}
           example: {}
+        - {$ref: "#/components/parameters/Filter"}
+        - name: order_by
+          in: query
+          description: |
+            One field as in `filter`, then optionally `asc` or `desc`: `created desc`. The id decides ties, and missing
+            values come last. Every page but the last is full.
+          allowEmptyValue: true
+          schema: {type: string}
       responses:
         "200":
           description: A page of users.
           headers:
+            Tandem-Source: {$ref: "#/components/headers/Source"}
             Link: {description: "Links to the first, prev, next and last pages (RFC 8288). A search or a list with `after` has no prev or last.", schema: {type: string}}
             X-Total-Count: {description: The number of users on all pages. Absent in a search., schema: {type: integer}}
           content:
@@ -203,6 +201,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "412": {$ref: "#/components/responses/Unmet"}
         "422": {$ref: "#/components/responses/TooCommon"}
         "429": {$ref: "#/components/responses/TooMany"}
@@ -214,8 +213,7 @@ paths:
       operationId: countUsers
       summary: Count the users
       description: |
-        `email` and `group` select users as in a list. The filters of a search get 400, unless the query has a value of a
-        unique field whose constraint is verified, as in `attributes.username=ada`.
+        Takes the conditions of a list. The count is exact; if it needs a scan, that may take up to `--scan-deadline`.
       parameters:
         - {$ref: "#/components/parameters/Email"}
         - {$ref: "#/components/parameters/Group"}
@@ -223,17 +221,23 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
         - name: attributes
           in: query
-          description: 'The value of a unique attribute. On this page, enter it as `{"attributes.username": "ada"}`.'
+          description: 'As in a list. On this page, enter them as `{"attributes.username": "ada"}`.'
           style: form
           explode: true
           schema: {type: object, additionalProperties: {type: string}}
           example: {}
+        - {$ref: "#/components/parameters/Filter"}
+        - {$ref: "#/components/parameters/Text"}
+        - {$ref: "#/components/parameters/CreatedAfter"}
+        - {$ref: "#/components/parameters/CreatedBefore"}
+        - {$ref: "#/components/parameters/UpdatedAfter"}
       responses:
         "200":
           description: The number of users, not counting replicas.
           headers:
+            Tandem-Source: {$ref: "#/components/headers/Source"}
             Tandem-Unique:
-              description: Without a filter, the unique fields, percent-encoded and separated by commas, or `none`.
+              description: Without a filter, the unique fields with their options, percent-encoded and separated by commas, or `none`.
               schema: {type: string}
           content:
             application/json:
@@ -244,6 +248,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "412": {$ref: "#/components/responses/Unmet"}
         "422": {$ref: "#/components/responses/TooCommon"}
         "429": {$ref: "#/components/responses/TooMany"}
@@ -273,6 +278,8 @@ paths:
           in: query
           description: "What happens if a shard no longer has the next write: `fail` ends the feed with status 410, and `copy` sends a `reset` line and copies the shard again."
           schema: {type: string, enum: [fail, copy], default: fail}
+        - {$ref: "#/components/parameters/Include"}
+        - {$ref: "#/components/parameters/Fields"}
       responses:
         "200":
           description: "The feed. It is complete only if its last line is a checkpoint with `caught_up`. A failure after the first line is reported in an `error` line."
@@ -286,6 +293,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "410":
           description: Writes after the token are no longer available, or the token is from another cluster.
           content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
@@ -308,14 +316,15 @@ paths:
         independently. Lines for the same user are applied in order. Of several lines with one unique value, the first
         goes first. Two lines that swap unique values both get 409.
 
-        `replace` sets a whole user, so attributes that it omits are removed. It needs `id`, `name`, `email` and `group`,
+        `replace` sets a whole user, so attributes that it omits are removed; private ones only if the request has the
+        parameter `include=private`. It needs `id`, `name`, `email` and `group`,
         and may set the creation time with `created`. Its status is 201 if it created the user, and 200 otherwise. Until
         protocol 5 is active, it gets 422.
 
         The response has one line per write, in the same order, with `status`, `id`, `etag` and, on failure, `problem`.
         Retry only the lines with status 503. A batch takes `Tandem-Stamp` like a single write, and `Idempotency-Key` if
         each line has an id, and a different one.
-      # The two headers are not listed, because a first parameter would change the signature of generated methods.
+      # These three are not listed, because a first parameter would change the signature of generated methods.
       requestBody:
         required: true
         content:
@@ -355,6 +364,7 @@ paths:
         its `Tandem-Read-From` header says whether it came from an aggregator.
       parameters:
         - {$ref: "#/components/parameters/Include"}
+        - {$ref: "#/components/parameters/Fields"}
         - name: Cache-Control
           in: header
           description: "`no-cache` makes the read linearizable even at a gateway with aggregators."
@@ -376,6 +386,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/Missing"}
         "412": {$ref: "#/components/responses/Unmet"}
         "422": {$ref: "#/components/responses/Unfit"}
@@ -391,6 +402,7 @@ paths:
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
         - {$ref: "#/components/parameters/Include"}
+        - {$ref: "#/components/parameters/Fields"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/Stamp"}
@@ -426,6 +438,7 @@ paths:
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
         - {$ref: "#/components/parameters/Include"}
+        - {$ref: "#/components/parameters/Fields"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/Stamp"}
@@ -548,6 +561,7 @@ paths:
         A node's `eventRetention` is `0` if it keeps no events, and absent if the node has not reported it.
         `unique` lists the unique constraints as `GET /admin/indexes` does, without `examples`.
         `hints` lists next steps that do not affect `health`, such as adding a waiting node, or saving space.
+        `zones`, if nodes have any, gives each one's `name` and `nodes`, and whether the placement `survives` its loss.
         `clockSkewSeconds`, of the gateway or of a node, says how far a wrong clock is ahead of the median of the nodes.
         `differentSettings` describes the settings that should be the same on every node but are not.
         `aggregators` lists the gateway's aggregators; the `state` of each is `up`, `starting`, `unreachable` or `mismatched`.
@@ -727,9 +741,55 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/TooMany"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /admin/private:
+    get:
+      tags: [operators]
+      operationId: listPrivate
+      summary: List the private attributes
+      description: Requires the `read` role.
+      responses:
+        "200": {$ref: "#/components/responses/PrivateKeys"}
+        "304": {$ref: "#/components/responses/Same"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "412": {$ref: "#/components/responses/Unmet"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /admin/private/{key}:
+    parameters:
+      - {name: key, in: path, required: true, description: The key of a top-level attribute., schema: {type: string}, example: sample_secret}
+    put:
+      tags: [operators]
+      operationId: addPrivate
+      summary: Make an attribute private
+      description: |
+        Succeeds once no gateway returns the attribute without `include=private`. While any attribute is private, the
+        nodes refuse gateways of earlier releases. After 503, repeat the request. Requires the `admin` role.
+      responses:
+        "200": {$ref: "#/components/responses/PrivateKeys"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/NotPrivate"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    delete:
+      tags: [operators]
+      operationId: removePrivate
+      summary: Make an attribute public again
+      description: Its values stay. After 503, repeat the request. Requires the `admin` role.
+      responses:
+        "200": {$ref: "#/components/responses/PrivateKeys"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/NotPrivate"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
   /admin/unique/{field}:
     parameters:
-      - {name: field, in: path, required: true, description: "`email`, or `attributes.` and a top-level key.", schema: {type: string}, example: email}
+      - {name: field, in: path, required: true, description: "`email`, or `attributes.` and a top-level key. `+ignore-case`, `+per-group` or both may follow, in this order.", schema: {type: string}, example: email}
     put:
       tags: [operators]
       operationId: createConstraint
@@ -737,8 +797,9 @@ paths:
       description: |
         Responds once the constraint exists; the nodes then check the existing users while the cluster serves.
         `GET /admin/indexes` shows the result. Repeating the request checks the shards with conflicts again. It builds no
-        index. Requires the `admin` role.
+        index. A constraint with other options stays until this one is verified. Requires the `admin` role.
       parameters:
+        - {name: force, in: query, description: "Allow a request without options to remove those that the field has.", schema: {type: boolean}, example: false}
         - {name: dryRun, in: query, description: "Estimate the disk space, but do not create the constraint.", schema: {type: boolean}, example: true}
       responses:
         "200":
@@ -748,7 +809,7 @@ paths:
         "401": {$ref: "#/components/responses/Unknown"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "409":
-          description: Four fields are unique already, or the cluster does not use protocol 5 yet. Nothing has changed.
+          description: Eight fields are unique already, `force` is needed, or the cluster's protocol is too old. Nothing has changed.
           content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
         "429": {$ref: "#/components/responses/TooMany"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -756,7 +817,7 @@ paths:
       tags: [operators]
       operationId: dropConstraint
       summary: Drop a unique constraint
-      description: Duplicates are accepted once `GET /admin/indexes` no longer lists it. An index on the field stays. The request is safe to repeat. Requires the `admin` role.
+      description: Duplicates are accepted once `GET /admin/indexes` no longer lists it. A field without options names all its constraints. An index on the field stays. The request is safe to repeat. Requires the `admin` role.
       responses:
         "200":
           description: The constraint is being dropped, or does not exist.
@@ -885,7 +946,9 @@ components:
         op:
           description: "`copy` is a user from the full copy of a shard, which precedes the shard's writes. After `reset`, discard the shard's users; a new copy follows."
           type: string
-          enum: [copy, create, update, delete, reset, checkpoint, error]
+          enum: [copy, create, update, delete, reset, checkpoint, error, private]
+        keys: {type: array, items: {type: string}, description: "For `private`, the private attributes from this line on."}
+        included: {type: boolean, description: "For `private`, whether the users have them."}
         shard: {type: integer, minimum: 0}
         epoch: {type: integer, minimum: 0}
         lsn: {type: integer, minimum: 0, description: "The write's position in its shard's log. It increases, but not always by one."}
@@ -917,6 +980,7 @@ components:
             one by its status.
           type: string
         field: {type: string, description: "With `not_unique`, the unique field: `email` or `attributes.KEY`."}
+        position: {type: integer, minimum: 1, description: "Where `filter` is invalid, in Unicode code points from 1."}
         errors:
           description: "All invalid fields or parameters. A place in the attributes is named like `attributes.address.city`."
           type: array
@@ -1020,11 +1084,11 @@ components:
     NodeChange:
       description: |
         `add` takes `name` and `address`; `drain` takes `node`; `replace` takes all three; `set-address` takes `node` and
-        `address`; `cancel` takes none. `replace` with `name` equal to `node` acts as `set-address`.
+        `address`; `rebalance` and `cancel` take none. `replace` with `name` equal to `node` acts as `set-address`.
       type: object
       required: [action]
       properties:
-        action: {type: string, enum: [add, drain, replace, cancel, set-address]}
+        action: {type: string, enum: [add, drain, replace, rebalance, cancel, set-address]}
         node: {type: string, description: The name of an existing node.}
         name: {type: string, description: "The name of the new node: 1 to 64 letters, digits, `-`, `_` and `.`."}
         address: {type: string, description: "`host:port`, as nodes and gateways dial it."}
@@ -1105,6 +1169,7 @@ components:
             properties:
               name: {$ref: "#/components/schemas/NodeName"}
               address: {type: string}
+              zone: {type: string}
               reachedAt: {type: string, description: "Where the node responded, if not at its recorded `address`."}
               status: {type: string, enum: [joining, active, leaving]}
               up: {type: boolean}
@@ -1151,9 +1216,44 @@ components:
         action: {type: string, description: What to do about `stalled`.}
         stalled: {type: string, description: Why the operation makes no progress.}
   headers:
+    Source:
+      description: "Where the users came from: `unique`, `index`, `shards` (without a condition or an order) or `scan`."
+      schema: {type: string}
     ETag: {description: The user's version. It is opaque. Neither a later version nor a cluster that is created later reuses it., schema: {type: string}}
     PreferenceApplied: {description: The preference that was applied., schema: {type: string}}
   parameters:
+    Filter:
+      name: filter
+      in: query
+      description: |
+        A condition in the syntax of AIP-160, such as `attributes.plan!="free" AND NOT attributes.address.city:*`. It needs
+        no index. Compare `id`, `name`, `email`, `group`, `created`, `updated` or an attribute with `= != < <= > >=`.
+        `FIELD:*` tests for a value, and `attributes.roles:"admin"` for a member. `OR` binds tighter than `AND`. Bare
+        words search names and emails. A missing value satisfies no comparison. Insert a user's text only as a JSON string.
+        At most 2,048 bytes, 100 conditions and 16 levels of parentheses.
+      allowEmptyValue: true
+      schema: {type: string, maxLength: 2048}
+    Text:
+      name: q
+      in: query
+      description: |
+        Search for users whose name or email contains each of these words, ignoring case and accents; at most 256 bytes.
+      schema: {type: string, minLength: 1, maxLength: 256}
+    CreatedAfter:
+      name: created_after
+      in: query
+      description: Search for users that were created after this time.
+      schema: {$ref: "#/components/schemas/TimeFilter"}
+    CreatedBefore:
+      name: created_before
+      in: query
+      description: Search for users that were created before this time.
+      schema: {$ref: "#/components/schemas/TimeFilter"}
+    UpdatedAfter:
+      name: updated_after
+      in: query
+      description: Search for users that were last written after this time.
+      schema: {$ref: "#/components/schemas/TimeFilter"}
     Email:
       name: email
       in: query
@@ -1169,8 +1269,16 @@ components:
     Include:
       name: include
       in: query
-      description: "`meta` adds its ETag and its times to each user in the response."
-      schema: {type: string, enum: [meta]}
+      description: "`meta` adds its ETag and its times to each user in the response. `private` adds its private attributes, lets `attributes: null` remove them, and needs the permission `private`."
+      schema: {type: string, enum: [meta, private, "meta,private"]}
+    Fields:
+      name: fields
+      in: query
+      description: |
+        Return only these parts of each user, such as `id,name,attributes.address.city`. `meta`, `created` or `updated`
+        adds the meta. Users then lack even required fields that are not listed, so a client that validates responses
+        must list `id,name,email,group`. The feed always has the id.
+      schema: {type: string, minLength: 1, maxLength: 4096}
     IfMatch:
       name: If-Match
       in: header
@@ -1203,6 +1311,14 @@ components:
       schema: {type: string}
     Verbose: {name: verbose, in: query, description: Also list the checks that pass., allowEmptyValue: true, schema: {type: string}}
   responses:
+    PrivateKeys:
+      description: The keys of all private attributes.
+      content:
+        application/json:
+          schema: {type: object, required: [keys], properties: {keys: {type: array, items: {type: string}}}}
+    NotPrivate:
+      description: 32 attributes are private already, or the cluster does not use protocol 6 yet. Nothing has changed.
+      content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Changed:
       description: The user was updated. The body has all of its fields.
       headers:

@@ -1,0 +1,79 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestMoveIn imports Auth0's users and their hashes, and then does all that must neither show nor erase a password.
+func TestMoveIn(t *testing.T) {
+	t.Parallel()
+	c, file := startPatient(t, 3), filepath.Join(t.TempDir(), "users")
+	load := func(code int, text, flags, says string) {
+		t.Helper()
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		args := append([]string{"import", file, "--rejected", file + ".rejected"}, strings.Fields(flags)...)
+		if said := c.tandemSays(code, args, says); strings.Contains(said, "HUSH") {
+			t.Errorf("%s quotes a secret:\n%s", flags, said)
+		}
+	}
+	export := func(flags ...string) string {
+		c.mustTandem(append([]string{"export", file}, flags...)...)
+		text, _ := os.ReadFile(file)
+		return string(text)
+	}
+	expect := func(parts ...string) {
+		t.Helper()
+		if public, whole := export(), export("--private"); strings.Contains(public, "HUSH") || !containsAll(whole, parts) {
+			t.Fatalf("got %s and, with --private, %s; want %q", public, whole, parts)
+		}
+	}
+
+	const from = "--from=auth0 --group=1"
+	const user = `{"user_id":"auth0|f1","name":"Mo","email":"mo@x","created_at":"2020-01-01T00:00:00Z",` +
+		`"app_metadata":{"admin":true},"identities":[{"access_token":"HUSH"}]}`
+	const hash = `{"_id":{"$oid":"f1"},"email":"old@x","connection":"db","passwordHash":"HUSH1"}`
+	later := strings.Replace(user, `"admin":true`, "", 1)
+
+	load(1, hash, from, "import that user first")
+	load(0, user, from, "1 created")
+	load(0, hash, from, "1 changed")
+	load(0, user+"\n"+hash, from, "0 created, 0 changed, 2 skipped")
+	load(1, strings.Replace(user, "2020", "2021", 1), from, "may be another person")
+	load(0, later, from, "1 changed")
+	expect(`"name":"Mo","email":"mo@x"`, `"app_metadata":{}`, `"password":"HUSH1"`)
+
+	load(0, later+"\n"+hash, from+" --on-conflict=replace", "1 changed, 1 skipped")
+	load(0, export(), "--on-conflict=replace", "1 changed")
+	load(0, strings.Replace(export("--editable", "--format=csv"), "app_metadata", "app", 1), "", "1 changed")
+	expect(`"app":{}`, `"password":"HUSH1"`, `"access_token":"HUSH"`)
+
+	whole := export("--private")
+	load(0, "\n"+whole, "--first=2", "1 created") // a resumed import recognizes its own user
+	for _, mode := range []string{"merge", "replace"} {
+		changed := strings.Replace(whole, "HUSH1", "HUSH "+mode, 1)
+		load(0, changed, "--dry-run --on-conflict="+mode, "password")
+		load(0, changed, "--on-conflict="+mode, "1 changed")
+		expect(`"password":"HUSH ` + mode)
+
+		load(0, "id,name,password\n7,Al,HUSH", "--from=django --group=1", "0 rejected")
+		load(0, "id,name,password\n7,Al,!unusable", "--from=django --group=1 --on-conflict="+mode, "1 changed")
+		expect(`{"id":"7","name":"Al","email":"","group":1}`)
+	}
+
+	const last = "--from=firebase --group=2 --on-conflict=replace"
+	const bare = `{"localId":"a","email":"a@x","createdAt":"1600000000000"}`
+	other := "\n" + `{"localId":"b","email":"b@x","passwordHash":"HUSH"}`
+	load(0, strings.Replace(bare, "}", `,"disabled":true,"passwordHash":"HUSH"}`, 1), "--from=firebase --group=1", "1 created")
+	load(1, strings.Replace(bare, "16", "17", 1)+other, last, "may be another person")
+	load(1, bare, last, "export it with the hashes")
+	load(0, bare, last+" --omit=password", "1 changed")
+	expect(`"a@x","group":1,"attributes":{"password":`)
+	load(0, bare+other, last+" --dry-run", "attributes.password")
+	load(0, bare+other, last, "2 changed")
+	expect(`"a@x","group":1}`, `"b@x","group":2,"attributes":{"password":`)
+}

@@ -1,0 +1,203 @@
+package e2e
+
+import (
+	"bufio"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tandem/cli/backup/manifest"
+	"tandem/cli/dev"
+	"tandem/client"
+	"tandem/gateway/api"
+	"tandem/gateway/kafka"
+)
+
+// shows returns a function that reads the marked user at an address.
+func (c *testCluster) shows(address, query string) func() (string, error) {
+	return func() (string, error) {
+		_, text := probe{method: "GET", path: markedPath + query}.send(c, address, "none")
+		return text, nil
+	}
+}
+
+func TestMarkingFencesWhateverWasRunning(t *testing.T) {
+	t.Parallel()
+	plan, err := dev.WithAggregators(planTest(t, 3), 1, freePorts(t, 1))
+	succeed(t, err)
+	plan.Env = slices.Concat(plan.Env, patientSettings, []string{"TANDEM_DEADLINE=2s", "TANDEM_TRY=300ms"})
+	n := &network{testCluster: startPlan(t, plan), pids: map[string][]int{}}
+	remote, aggregator := n.startGateway("remote", "http"), plan.Aggregators.Addrs[0]
+	clients := []*client.Client{n.connect("http://" + plan.HTTP), n.connect("tandem://" + n.nodesFrom("app"))}
+
+	n.plant(markedID, marker)
+	awaitText(t, "a read from the aggregator", n.shows(remote, ""), marker, "may-be-stale")
+	saved := t.TempDir()
+	n.followBackup(saved)
+	n.eventually(200, "PATCH", markedPath, `{"group":8}`, "Idempotency-Key", "k")
+	feed, err := http.Get("http://" + plan.HTTP + "/api/user/changes?since=now&follow=true")
+	succeed(t, err)
+	defer feed.Body.Close()
+
+	heal := n.suffer([]string{"cut remote from db-0", "cut remote from db-1", "cut remote from db-2"}, 0)
+	n.kill(2)
+	awaitText(t, "marking", func() (string, error) { return "", n.tandemCommand("private", "add", "pin").Run() })
+	for _, address := range []string{aggregator, remote, plan.HTTP} {
+		text, _ := n.shows(address, "")()
+		lacksMarker(t, address, text)
+	}
+	lacksMarker(t, "a repeated write", n.eventually(200, "PATCH", markedPath, `{"group":8}`, "Idempotency-Key", "k").body)
+	heal()
+	n.start(2)
+
+	n.eventually(200, "PATCH", markedPath, `{"name":"last"}`)
+	for in, line := bufio.NewReader(feed.Body), ""; !strings.Contains(line, `"last"`); lacksMarker(t, "an open feed", line) {
+		line, err = in.ReadString('\n')
+		succeed(t, err)
+	}
+	awaitText(t, "the aggregator's new copy", n.shows(remote, ""), `{"role":"admin"}`, "may-be-stale")
+	awaitText(t, "a selection", n.shows(remote, "?include=private&fields=attributes.pin"), `{"attributes":{"pin":"`+marker+`"}}`)
+	awaitManifest(t, saved, func(m manifest.Manifest) bool { return len(m.Private) == 1 })
+	for _, c := range clients {
+		checkPrivateClient(t, c)
+		n.plant(markedID, marker)
+	}
+	checkPrivateSink(n.testCluster)
+
+	// The aggregator's snapshot must say what it lacks, and the command must wait for it.
+	n.stop(firstAggregator)
+	n.eventually(200, "PUT", "/admin/private/pin", "") // already in force
+	if got, _ := n.ask("DELETE", "/admin/private/pin", ""); got.status == http.StatusOK {
+		t.Errorf("a change succeeded without the aggregator: %s", got.body)
+	}
+	for range 2 { // listed by the first request, but not in force
+		if got, _ := n.ask("PUT", "/admin/private/pin", ""); got.status == http.StatusOK {
+			t.Errorf("a key was confirmed without the aggregator: %s", got.body)
+		}
+	}
+	n.relaunch(firstAggregator)
+	n.eventually(200, "DELETE", "/admin/private/pin", "")
+	awaitText(t, "a public attribute", n.shows(remote, ""), marker, "may-be-stale")
+}
+
+func TestMarkingFencesTheAggregatorOfAnotherGateway(t *testing.T) {
+	t.Parallel()
+	c := startPatient(t, 3)
+	c.plant(markedID, marker)
+	feed := c.must(200, "GET", "/api/user/changes?since=now", "")
+
+	// Like an aggregator of an earlier release, this one keeps its copy and calls it current.
+	outdated := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(api.PartitionHeader, "0/1")
+		w.Header().Set(api.AttributesHeader, "true")
+		w.Header().Set(api.IncarnationHeader, feed.header.Get(api.IncarnationHeader))
+		fmt.Fprint(w, marker)
+	}))
+	defer outdated.Close()
+
+	other := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+	c.processes = append(c.processes, c.launch("other", append(dev.Commands(c.plan)[3], "--listen", other,
+		"--node-timeout=8s", "--aggregators", outdated.Listener.Addr().String())))
+	succeed(t, dev.AwaitGateway(t.Context(), c.processes[4], other))
+	awaitText(t, "a read from the aggregator", c.shows(other, ""), marker, "may-be-stale")
+
+	c.mustTandem("private", "add", "pin")
+	text, _ := c.shows(other, "")()
+	lacksMarker(t, "the other gateway", text)
+}
+
+// checkPrivateClient reads the marked user and writes it back, first without and then with its private attributes.
+func checkPrivateClient(t *testing.T, c *client.Client) {
+	public, err := c.Get(t.Context(), markedID)
+	succeed(t, err)
+	lacksMarker(t, "Get", string(public.Attributes))
+	for user, err := range c.List(t.Context(), client.Query{}) {
+		succeed(t, err)
+		lacksMarker(t, "List", string(user.Attributes))
+	}
+
+	for _, writer := range []*client.Client{c, c.WithPrivate()} {
+		succeed(t, errOf(writer.Replace(t.Context(), public)))
+		whole, err := c.WithPrivate().Get(t.Context(), markedID)
+		if err != nil || strings.Contains(string(whole.Attributes), marker) != (writer == c) {
+			t.Errorf("after a replace (WithPrivate: %t): got %s and the error %v", writer != c, whole.Attributes, err)
+		}
+	}
+}
+
+func checkPrivateSink(c *testCluster) {
+	brokers, err := kfake.NewCluster(kfake.SeedTopics(1, "false", "true"))
+	succeed(c.t, err)
+	defer brokers.Close()
+	flags := kafka.Flags{Brokers: strings.Join(brokers.ListenAddrs(), ",")}
+
+	for _, private := range []bool{false, true} {
+		var log, topic strings.Builder
+		sink := c.tandemCommand("sink", "--kafka", flags.Brokers, "--topic", fmt.Sprint(private), fmt.Sprint("--private=", private))
+		sink.Stderr = &log
+		succeed(c.t, sink.Start())
+		awaitText(c.t, "the topic", func() (string, error) {
+			err := kafka.ReadToEnd(c.t.Context(), flags, fmt.Sprint(private), 0, func(r *kgo.Record) error { return errOf(topic.Write(r.Value)) })
+			return topic.String(), err
+		}, markedID)
+		_ = sink.Process.Kill()
+		_ = sink.Wait()
+
+		lacksMarker(c.t, "the sink's log", log.String())
+		if strings.Contains(topic.String(), marker) != private || strings.Contains(log.String(), "(pin)") == private {
+			c.t.Errorf("--private=%t: got the records %s and the log %s", private, &topic, &log)
+		}
+	}
+}
+
+func TestReleasedProgramsGetNoPrivateAttribute(t *testing.T) {
+	released, _ := filepath.Abs("../../bin/release-fc060840/bin/gateway")
+	if _, err := os.Stat(released); err != nil {
+		t.Skip("needs make build-release RELEASE=fc060840")
+	}
+	t.Parallel()
+	c := startPatient(t, 3)
+	c.plant(markedID, marker)
+
+	old := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+	argv := append(dev.Commands(c.plan)[3], "--listen", old, "--deadline=1s", "--attempt-timeout=500ms")
+	argv[slices.Index(argv, filepath.Join(c.plan.Bin, "gateway"))] = released
+	c.processes = append(c.processes, c.launch("released", argv))
+	succeed(t, dev.AwaitGateway(t.Context(), c.processes[4], old))
+	awaitText(t, "the released gateway", c.shows(old, ""), marker)
+
+	saved := t.TempDir()
+	run := func(want string, succeeds bool, args ...string) {
+		t.Helper()
+		out, err := exec.CommandContext(t.Context(), released, append(args, "--gateway", "http://"+c.plan.HTTP)...).CombinedOutput()
+		lacksMarker(t, args[0], string(out))
+		if (err == nil) != succeeds || !strings.Contains(string(out), want) {
+			t.Errorf("%q: got the error %v, want %q in: %s", args, err, want, out)
+		}
+	}
+	run("", true, "backup", saved)
+
+	c.mustTandem("private", "add", "pin")
+	awaitText(t, "the released gateway", func() (string, error) {
+		text, err := c.shows(old, "")()
+		lacksMarker(t, "the released gateway", text)
+		return text, err
+	}, "upgrade this gateway")
+	run(`unknown kind "private"`, false, "backup", saved)
+	run(markedID, true, "changes")
+	run(markedID, true, "export")
+	c.mustTandem("backup", saved)
+	run("backup format 3", false, "restore", saved, "--overwrite")
+
+	c.mustTandem("private", "remove", "pin")
+	awaitText(t, "the released gateway", c.shows(old, ""), marker)
+}

@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+
+	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
+	"tandem/cli/userfile/merge"
+	"tandem/client/httpapi"
+	"tandem/gateway/api"
+	"tandem/shard/attributes"
+)
+
+// A merge reads a user, and replaces it only if it would change and still has that ETag. A line that can create its
+// user tries that first, so that a first import reads nothing.
+
+// statusUnread is the status of a line to be merged until its user has been read. It is the one that a write gets if
+// the user has changed since, because the same must follow.
+const statusUnread = http.StatusPreconditionFailed
+
+// maxMergeRounds is how often a line is merged before it is rejected, because its user keeps changing.
+const maxMergeRounds = 10
+
+// maxShortID is the length up to which api.MaxIDs ids fit in a URL; see maxLookup.
+const maxShortID = 64
+
+// readStored returns those of some users that exist, by id.
+func readStored(gateway httpapi.Client, ids []string) (map[string]api.User, error) {
+	size := api.MaxIDs
+	if slices.ContainsFunc(ids, func(id string) bool { return len(id) > maxShortID }) {
+		size = maxLookup
+	}
+
+	stored := map[string]api.User{}
+	for chunk := range slices.Chunk(ids, size) {
+		users, _, err := httpapi.ReadUsers(gateway, url.Values{"id": chunk})
+		if err != nil {
+			return nil, err
+		}
+		for _, user := range users {
+			stored[user.ID] = user
+		}
+	}
+
+	return stored, nil
+}
+
+// userOf returns the user of a line. If that is invalid, validateUser or the gateway rejects it.
+func userOf(line *importLine) (user api.User) {
+	_ = json.Unmarshal(line.Text, &user)
+	return user
+}
+
+// unreadLines returns the lines whose users must be read next: those to be merged, and those that may have met the
+// user that an earlier attempt created.
+func unreadLines(lines []importLine, flags importFlags) (open []*importLine) {
+	for i := range lines {
+		line := &lines[i]
+		isDoubted := line.maybeCreated && flags.OnConflict == "fail"
+		if isExisting(line) && (line.merges || isDoubted) || line.merges && line.status == statusUnread {
+			open = append(open, line)
+		}
+	}
+
+	return open
+}
+
+// planMerges reads the users of lines, and gives each line its write or its final status. The writes must be sent with
+// the client that it returns: a replace may remove private attributes only if they were read.
+func planMerges(gateway httpapi.Client, lines []*importLine, flags importFlags) (httpapi.Client, error) {
+	private, err := httpapi.PrivateKeys(gateway)
+	if err != nil {
+		return gateway, err
+	}
+
+	ids, users := make([]string, len(lines)), make([]api.User, len(lines))
+	isPrivate := func(key string) bool { return slices.Contains(private, key) }
+	hasPrivate, hasEdits := false, false
+	for i, line := range lines {
+		ids[i], users[i] = line.ID, userOf(line)
+		keys := members.Names(members.Of(users[i].Attributes))
+		keys = slices.Concat(keys, line.Change.Cleared, line.Change.Unknown)
+		hasPrivate = hasPrivate || slices.ContainsFunc(keys, isPrivate)
+		hasEdits = hasEdits || line.Change.Base != ""
+	}
+	if hasPrivate && !hasEdits { // an edited cell of attributes stands for the public ones
+		gateway = httpapi.WithPrivate(gateway)
+	}
+
+	reader := gateway
+	if flags.KeepCreated || slices.ContainsFunc(lines, func(line *importLine) bool { return line.merges }) {
+		reader = httpapi.WithMeta(gateway) // which the oldest gateways refuse
+	}
+	stored, err := readStored(reader, ids)
+	if err != nil {
+		return gateway, err
+	}
+
+	for i, line := range lines {
+		line.private = private
+		before, exists := stored[line.ID]
+		write := plannedWrite{Op: "create", ID: line.ID, After: &users[i]}
+		switch {
+		case !exists && merge.IsUntouched(line.Change):
+			line.status = http.StatusNotModified
+		case !exists && line.Change.Base != "":
+			reject(line, http.StatusNotFound, "user "+line.ID+" was edited in the file, but deleted in the cluster since "+
+				"the export")
+		case !exists && line.OnlyChanges:
+			reject(line, http.StatusNotFound, "user "+line.ID+" does not exist, and the line is no whole user; import "+
+				"that user first")
+		case !exists:
+			create := createUser(line.fileUser, flags)
+			create.merges, create.private = line.merges, line.private
+			create.warning = line.warning
+			*line = create
+		case line.merges:
+			write.Op, write.Before = "update", &before
+			users[i] = planChange(line, before, users[i], flags)
+		case api.SameUser(&before, &users[i]) && (!flags.KeepCreated || before.Meta.Created == line.Created):
+			line.status, line.reason = http.StatusCreated, ""
+		default:
+			line.maybeCreated = false // the conflict stands
+		}
+		if flags.DryRun && line.status == 0 {
+			line.preview = &write
+		}
+	}
+
+	return gateway, nil
+}
+
+// planChange plans the merge of a line into a stored user, and returns the result.
+func planChange(line *importLine, stored, given api.User, flags importFlags) api.User {
+	kept, replaces := stored, line.Change.Replaces
+	if replaces {
+		kept.Attributes = []byte(attributes.Keep("", string(stored.Attributes), line.private))
+	}
+	user, err := merge.Apply(line.Change, kept, given)
+	refuse := func(why string) { reject(line, http.StatusPreconditionFailed, "user "+line.ID+" "+why) }
+
+	switch {
+	case err != nil:
+		refuse(err.Error())
+	// A replace always writes, so that the time of the last update shows who is no longer in the export.
+	case api.SameUser(&user, &stored) && user.Meta == stored.Meta && !replaces:
+		line.status = http.StatusNotModified
+		if changed := merge.ChangedSince(line.Change, stored, user); changed != "" {
+			line.warning = "user " + line.ID + " keeps its " + changed + ", which changed after the export; to take " +
+				"back an edit that you have imported, export again"
+		}
+	case line.IsAdded && flags.isImplied:
+		refuse("already exists, but its row has no " + fields.BaseTitle + "; export it again")
+	case (flags.isImplied || replaces) && merge.IsNamesake(stored, user):
+		refuse("exists with another creation time, and so may be another person; if not, use --on-conflict merge")
+	default:
+		line.status, line.merged = 0, api.AppendUser(nil, api.RecordOf(&user), api.Include{})
+		line.op, line.condition = "replace", fmt.Sprintf(`,"if_match":%q`, stored.Meta.ETag)
+		line.created = httpapi.CreatedValue(user.Meta.Created)
+	}
+
+	return user
+}
+
+// previewWrites returns what a dry run found that lines would change, without the values of secrets.
+func previewWrites(lines []importLine) (writes []plannedWrite) {
+	var scanner members.Scanner
+
+	for _, line := range lines {
+		if line.preview == nil {
+			continue
+		}
+
+		write, hidden := *line.preview, slices.Clone(line.private)
+		for _, user := range []*api.User{cmp.Or(write.Before, write.After), write.After} {
+			for _, path := range members.Secrets(&scanner, user.Attributes) {
+				quoted := members.Quote(path[0]) // unlike a private key, this one may need escapes
+				hidden = append(hidden, string(quoted[1:len(quoted)-1]))
+			}
+		}
+		write.Before, write.After = masked(write.Before, nil, hidden), masked(write.After, write.Before, hidden)
+		writes = append(writes, write)
+	}
+
+	return writes
+}

@@ -1,0 +1,113 @@
+package userfile
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+
+	"tandem/cli/userfile/codec"
+	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
+	"tandem/cli/userfile/merge"
+)
+
+// readCells returns a row's cells with their titles. It removes padding spaces, and the apostrophes that an export adds
+// to keep spreadsheets from running formulas.
+func readCells(r reading, t *table, line int, cells []codec.Cell) []members.Member {
+	if len(cells) > t.named && !codec.IsBlank(cells[t.named:]) {
+		note(r, "line %d: ignoring values in columns without a title", line)
+	}
+
+	cells = slices.Clone(cells) // a former id is derived from the padded ones
+	for column, cell := range cells[:t.named] {
+		if !strings.HasPrefix(cell.Text, guard) {
+			cells[column].Text = trimCell(r, t.header, line, cell, column)
+		}
+	}
+
+	// Auth0 puts an apostrophe before every text. No email and none of its ids starts with one.
+	isAuth0ID := func(cell codec.Cell) bool {
+		return strings.HasPrefix(cell.Text, guard) && fields.ProviderID.MatchString(cell.Text[len(guard):])
+	}
+	if !t.guardsAll && !t.mayBeExport && t.Columns[fields.Base] < 0 {
+		email, isGuarded := strings.CutPrefix(cellOf(t.header, cells, fields.Email), guard)
+		t.guardsAll = isGuarded && !isEscaped(email) || r.From == "auth0" || slices.ContainsFunc(cells, isAuth0ID)
+	}
+
+	all := make([]members.Member, t.named)
+	for column, cell := range cells[:t.named] {
+		text, hasGuard := strings.CutPrefix(cell.Text, guard)
+		if hasGuard && !isGuard(r, t, line, cells, column, isEscaped(text)) {
+			text = cell.Text
+		}
+		all[column] = members.Member{Name: titleOf(t.header, column), Value: members.Quote(text)}
+	}
+
+	return all
+}
+
+// cellOf returns the text of a field's cell, or "" if the table has no such column.
+func cellOf(h header, cells []codec.Cell, field int) string {
+	if h.Columns[field] < 0 {
+		return ""
+	}
+	return cells[h.Columns[field]].Text
+}
+
+// isGuard reports whether the apostrophe at the start of a cell only escapes it. If that is not certain, it says so.
+// wasNeeded is whether an export would escape the rest of the cell.
+func isGuard(r reading, t *table, line int, cells []codec.Cell, column int, wasNeeded bool) bool {
+	text, base := cells[column].Text, cellOf(t.header, cells, fields.Base)
+	field := slices.Index(t.Columns[:fields.Created], column)
+	isMarked := strings.HasPrefix(cellOf(t.header, cells, fields.Group), guard)
+
+	switch {
+	case field >= 0 && merge.IsAsExported(base, field, text):
+		return false
+	case field == fields.ID, field == fields.Group, isMarked && wasNeeded:
+		return true
+	// Without the mark, a row of an export may be from --raw or from a release that wrote no guards.
+	case t.guardsAll, !t.mayBeExport && isMarked && base == "", wasNeeded && (base != "" || !t.mayBeExport):
+		note(r, "line %d: removed the apostrophe before the value of %.40q, and before later values like it", line,
+			titleOf(t.header, column))
+		return true
+	case wasNeeded:
+		note(r, "line %d: kept the apostrophe before the value of %.40q, and before later values like it; if it only "+
+			"guards a formula, remove it, or put one before the row's group again", line, titleOf(t.header, column))
+	default:
+		note(r, "line %d: kept the apostrophe at the start of %.40q as text, and in later values like it", line,
+			titleOf(t.header, column))
+	}
+
+	return false
+}
+
+// trimCell returns the text of a cell without its padding.
+func trimCell(r reading, h header, line int, cell codec.Cell, column int) string {
+	trimmed := strings.TrimSpace(cell.Text)
+	if trimmed == cell.Text {
+		return trimmed
+	}
+
+	field, shown := slices.Index(h.Columns[:fields.Base], column), cell.Text
+	if field < 0 || strings.HasPrefix(trimmed, "{") {
+		shown = members.Hidden
+	}
+
+	switch {
+	case field >= fields.Group: // spaces mean nothing around a number, JSON or a time
+	case field < 0 && !r.Attributes:
+	case cell.Quoted || h.mayBeExport && strings.TrimLeftFunc(cell.Text, unicode.IsSpace) == cell.Text:
+		format := noteSpacesKept
+		if field == fields.Email {
+			format = noteEmailSpaces
+		}
+		note(r, format, line, shown)
+		return cell.Text
+	default:
+		note(r, "line %d: removed the spaces around %.60q, and around any later values like it; "+
+			"put a value in quotes to keep its spaces", line, strings.TrimSpace(shown))
+	}
+
+	return trimmed
+}

@@ -1,0 +1,138 @@
+package userfile
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/systems"
+)
+
+const (
+	maxTitleRows  = 100 // max rows above the header
+	maxNamesShown = 20  // max column or field names in one message
+)
+
+// candidate is a row that may be the header.
+type candidate struct {
+	line   int
+	titles []string
+}
+
+// header describes the columns of a table.
+type header struct {
+	candidate
+	*fields.Layout
+	named int // the number of columns, without trailing ones that have no title
+
+	// mayBeExport is set if the titles are those that "tandem export" writes. The import then keeps unquoted
+	// trailing spaces, which earlier releases exported, and does not reject a row that looks like a row of totals.
+	mayBeExport bool
+}
+
+// findHeader returns the first candidate that has all required columns, and its index. If two of its columns match the
+// same field, findHeader also returns an error. If no candidate has all columns, it returns -1 and an error.
+func findHeader(candidates []candidate, rules fields.Rules) (header, int, error) {
+	var closest candidate
+	var missing []string
+
+	for i, row := range candidates {
+		layout := fields.Match(row.titles, rules)
+		absent := fields.Missing(layout, rules)
+		if len(absent) == 0 && slices.Max(layout.Columns[:]) >= 0 {
+			return headerOf(row, layout), i, layout.Err
+		}
+
+		if i == 0 || cmp.Or(len(absent)-len(missing), len(closest.titles)-len(row.titles)) < 0 {
+			closest, missing = row, absent
+		}
+	}
+
+	advice := ""
+	if slices.Contains(missing, fields.Titles[fields.Group]) {
+		advice += "; " + fields.GroupAdvice
+	}
+	if slices.Contains(missing, fields.CreatedTitle) {
+		advice += "; " + fields.CreatedAdvice
+	}
+
+	if from := systems.Recognize(closest.titles); from != "" && from != rules.From {
+		advice += "; " + fmt.Sprintf(noteSystem, from)
+	}
+
+	found := fmt.Sprintf("%.40q", closest.titles[:min(len(closest.titles), maxNamesShown)])
+	if slices.Max(fields.Match(closest.titles, rules).Columns[:]) < 0 && slices.ContainsFunc(closest.titles, isData) {
+		found = "what looks like data"
+	}
+
+	return header{}, -1, fmt.Errorf("expected a header with the columns name, email, group and optionally id, but "+
+		"line %d has %s and lacks %q; if a column has another title, use --map, as in --map 'name=Full name', or "+
+		"--map FIELD= if there is none; --columns names those of a file without a header%s",
+		closest.line, found, missing, advice)
+}
+
+// isData reports whether a cell is unlike a title. A row that has one may also have a secret.
+func isData(cell string) bool { return strings.ContainsAny(cell, "@$0123456789") }
+
+// findLaterHeader is findHeader for a row below a header. Where an id is the only required column, a user with the
+// value "id" must not pass for a header, so the row needs another of the previous titles, or a name and an email.
+func findLaterHeader(previous header, candidates []candidate, rules fields.Rules) (header, int, error) {
+	h, i, err := findHeader(candidates, rules)
+	if i < 0 {
+		return h, -1, nil
+	}
+
+	shared := 0
+	for _, title := range h.titles {
+		if title != "" && fields.IsAmong(previous.titles, title) {
+			shared++
+		}
+	}
+	if shared < 2 && min(h.Columns[fields.Name], h.Columns[fields.Email]) < 0 {
+		return h, -1, nil
+	}
+
+	return h, i, err
+}
+
+// headerOf returns the header for a row that has the required columns.
+func headerOf(row candidate, layout *fields.Layout) header {
+	columns := layout.Columns
+	h := header{candidate: row, Layout: layout, named: len(row.titles)}
+	for strings.TrimSpace(row.titles[h.named-1]) == "" && !slices.Contains(columns[:], h.named-1) {
+		h.named--
+	}
+
+	form := Form{Attributes: columns[fields.Attributes] >= 0, Meta: columns[fields.Created] >= 0,
+		Editable: columns[fields.Base] >= 0}
+	h.mayBeExport = slices.Equal(row.titles, exportTitles(form))
+
+	return h
+}
+
+// titleOf returns the name of a column in notes, and its key among the attributes.
+func titleOf(h header, column int) string {
+	if title := strings.TrimSpace(h.titles[column]); title != "" {
+		return title
+	}
+	return fmt.Sprint("column ", column+1)
+}
+
+// noteHeader tells the user that the rows above the header are ignored.
+func noteHeader(r reading, h header) {
+	if h.line > 1 {
+		r.Note(fmt.Sprintf("found the header on line %d, and skipped the lines above it", h.line))
+	}
+}
+
+// noteLaterHeader reports a header that replaces the previous one for the rows below it.
+func noteLaterHeader(r reading, previous, h header, line int) {
+	if slices.Equal(previous.titles, h.titles) {
+		note(r, "line %d: skipped a repeated header", line)
+		return
+	}
+
+	note(r, "line %d: found another header, which applies to the rows below it", line)
+}

@@ -1,0 +1,96 @@
+package members
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// Hidden stands for a value that a message must not quote.
+const Hidden = "(hidden)"
+
+const hashPattern = `(\$(2[abxy]|argon2|pbkdf2|scrypt)|pbkdf2_)[\w-]*\$[^\s"]+`
+
+var (
+	secretName = regexp.MustCompile(`(?i)secret|token_(new|current)|(passw(or)?d|passphrase|pwd|token|credential|` +
+		`salt|hash|digest|otp|(api|private|token|otp).?(key|seed)|(recovery|backup).?code|(\b|_)(pw|pass|pin))s?$`)
+	anyHash   = regexp.MustCompile(hashPattern)
+	hashValue = regexp.MustCompile(`^"\w*\$?` + hashPattern)
+)
+
+// maxVerdicts bounds the memory for a file whose users have ever new names.
+const maxVerdicts = 4096
+
+// Scanner is memory that Secrets reuses.
+type Scanner struct {
+	decoder  jsontext.Decoder
+	verdicts map[string]bool // whether a name, in its quotes, is that of a secret
+}
+
+// Secrets returns the paths of an object's members, at any depth, that look like secrets by their name or value. Empty
+// values, booleans and numbers never do.
+func Secrets(s *Scanner, object []byte) (paths [][]string) {
+	if s.verdicts == nil || len(s.verdicts) > maxVerdicts {
+		s.verdicts = map[string]bool{}
+	}
+	decoder := &s.decoder
+	decoder.Reset(bytes.NewBuffer(object), jsontext.AllowDuplicateNames(true))
+
+	for _, err := decoder.ReadToken(); err == nil && decoder.StackDepth() > 0; {
+		container, length := decoder.StackIndex(decoder.StackDepth())
+		if container != '{' || length%2 == 1 || decoder.PeekKind() != '"' {
+			_, err = decoder.ReadToken()
+			continue
+		}
+
+		var name, value jsontext.Value
+		name, err = decoder.ReadValue()
+		isSecret, known := s.verdicts[string(name)]
+		if !known {
+			isSecret = secretName.MatchString(Text(name))
+			s.verdicts[string(name)] = isSecret
+		}
+
+		if kind := decoder.PeekKind(); kind == '"' || isSecret && (kind == '{' || kind == '[') {
+			value, err = decoder.ReadValue()
+		}
+		isHash := slices.Contains(value, '$') && hashValue.Match(value)
+		if len(value) > len(`""`) && (isSecret || isHash) {
+			paths = append(paths, slices.Collect(decoder.StackPointer().Tokens()))
+		}
+	}
+
+	return paths
+}
+
+// HideHashes removes password hashes from a message. A row whose cells have shifted can have one in any field.
+func HideHashes(message string) string { return anyHash.ReplaceAllString(message, Hidden) }
+
+// Excerpt returns a user for a message. It hides the values of all attributes, because only the cluster knows which
+// are private. For anything but an object, it returns "".
+func Excerpt(user []byte) string {
+	all := Of(user)
+	if all == nil {
+		return ""
+	}
+
+	for i, member := range all {
+		nested := Of(member.Value)
+		isField := slices.Contains([]string{"id", "name", "email", "group"}, member.Name)
+		for k := range nested {
+			if member.Name != "meta" || nested[k].Name != "created" {
+				nested[k].Value = jsontext.Value("…")
+			}
+		}
+
+		if nested != nil {
+			all[i].Value = Object(nested)
+		} else if !isField || member.Value.Kind() == '[' {
+			all[i].Value = jsontext.Value("…")
+		}
+	}
+
+	return string(Object(all))
+}

@@ -1,0 +1,144 @@
+// Package merge decides what a line of a file makes of a stored user, if it is not to replace the whole user. It does
+// no I/O.
+package merge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"golang.org/x/text/encoding/charmap"
+
+	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
+	"tandem/gateway/api"
+	"tandem/shard/attributes"
+)
+
+// Change says which parts of a line's user apply to a stored user.
+type Change struct {
+	Fields fields.Set // the fields to set; for Attributes, the line has all of them
+	Base   string     // for a row of an editable export, the result of BaseOf
+
+	// Mirrors is set for an export of another system, which is right about each top-level attribute that it has. So
+	// these are set whole, and a role that was removed from one does not survive.
+	Mirrors bool
+	Cleared []string // with Mirrors, the attributes that are empty there
+
+	// Replaces is set with Mirrors if the export is also right about the public attributes that it lacks.
+	Replaces bool
+	Unknown  []string // with Replaces, the credentials that were either removed or not exported
+}
+
+// Apply returns the user that results from a change. It fails if that could undo a change in the cluster, or keep a
+// credential that was removed.
+func Apply(change Change, stored, line api.User) (api.User, error) {
+	for _, key := range change.Unknown {
+		if members.At(stored.Attributes, key) != nil {
+			return stored, fmt.Errorf("has a %s, but the file seems to have none at all; export it with the hashes, "+
+				"or keep the stored ones with --omit %[1]s", key)
+		}
+	}
+
+	user := stored
+	if change.Fields[fields.Name] {
+		user.Name = line.Name
+	}
+	if change.Fields[fields.Email] {
+		user.Email = line.Email
+	}
+	if change.Fields[fields.Group] {
+		user.Group = line.Group
+	}
+	if line.Meta.Created != "" && change.Base == "" {
+		user.Meta.Created = line.Meta.Created
+	}
+
+	switch {
+	case change.Base != "" && change.Fields[fields.Attributes]:
+		user.Attributes = line.Attributes
+	case change.Mirrors:
+		user.Attributes = mirror(stored.Attributes, line.Attributes, change.Cleared)
+	case change.Base == "":
+		// The line may have created the user. Its nulls were stored then, and a repeat must not remove them.
+		old := members.Of(stored.Attributes)
+		patch := slices.DeleteFunc(members.Of(line.Attributes), func(member members.Member) bool {
+			i := members.Index(old, member.Name)
+			return i >= 0 && slices.Equal(old[i].Value, member.Value)
+		})
+		text := string(members.Object(patch))
+		user.Attributes = []byte(attributes.Merge(string(stored.Attributes), text))
+	}
+	if change.Base == "" || api.SameUser(&user, &stored) {
+		return user, nil
+	}
+
+	wanted := Cells(user)
+	for field, cell := range Cells(stored) {
+		if isGarbled(cell, wanted[field]) {
+			return stored, fmt.Errorf("has lost characters of its %s, probably to a wrong encoding; export it again, "+
+				"as xlsx", fields.Names[field])
+		}
+	}
+	if changed := ChangedSince(change, stored, user); changed != "" {
+		return stored, fmt.Errorf("was edited in the file, but its %s changed in the cluster since the export; "+
+			"export it again", changed)
+	}
+
+	return user, nil
+}
+
+// isGarbled reports whether a wrong encoding has damaged a cell, which would pass for an edit. A spreadsheet saves
+// question marks for the characters that its encoding lacks, and may take UTF-8 for Windows-1252.
+func isGarbled(stored, cell string) bool {
+	hasMoreMarks := strings.Count(cell, "?") > strings.Count(stored, "?")
+
+	return stored != cell && strings.ContainsFunc(stored, func(r rune) bool {
+		if r <= unicode.MaxASCII || strings.ContainsRune(cell, r) {
+			return false
+		}
+		misread, _ := charmap.Windows1252.NewDecoder().String(string(r)) // it accepts every byte
+		return hasMoreMarks || strings.Contains(cell, misread)
+	})
+}
+
+func mirror(stored, given []byte, cleared []string) []byte {
+	isCleared := func(member members.Member) bool {
+		return slices.Contains(cleared, member.Name) && members.At(given, member.Name) == nil
+	}
+	all := slices.DeleteFunc(members.Of(stored), isCleared)
+
+	for _, member := range members.Of(given) {
+		if i := members.Index(all, member.Name); i >= 0 {
+			all[i] = member
+		} else {
+			all = append(all, member)
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+
+	return members.Object(all)
+}
+
+// IsNamesake reports whether two users with one id were created at different times, and so are different people. It
+// compares whole seconds, because some exports have no more.
+func IsNamesake(a, b api.User) bool {
+	first, _, _ := strings.Cut(a.Meta.Created, ".")
+	second, _, _ := strings.Cut(b.Meta.Created, ".")
+
+	return first != "" && second != "" && first != second
+}
+
+// IsFormerSelf reports whether the user that is stored under a line's former id came from that line. Such an id covers
+// only the line's number, name, email and group, so rows without a name and an email got the same ones in every file.
+func IsFormerSelf(stored, line api.User) bool {
+	differs := func(member members.Member) bool {
+		old := members.At(stored.Attributes, member.Name)
+		return old != nil && strings.TrimLeft(members.Text(old), "'") != strings.TrimLeft(members.Text(member.Value), "'")
+	}
+
+	return line.Name+line.Email != "" || !slices.ContainsFunc(members.Of(line.Attributes), differs)
+}

@@ -1,0 +1,145 @@
+package userfile
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
+	"tandem/cli/userfile/systems"
+)
+
+// Notes for the user that the readers of several file formats share.
+const (
+	noteEmpty       = "the file has no users"
+	noteSpacesKept  = "line %d: kept the spaces around %.60q, and around any later values like it"
+	noteEmailSpaces = "line %d: kept the spaces around the email %.60q, and around any later ones; a lookup by email " +
+		"finds such users only with the same spaces"
+	noteWindows1252 = "line %d is not UTF-8, so the file is read as Windows-1252, as in %q; " +
+		"if that looks wrong, use --encoding"
+	noteSystem = "this looks like an export of %s; --from %[1]s reads its ids, names and times, and keeps its " +
+		"credentials private"
+)
+
+// accented matches enough of a line to judge its encoding, and too little to give a secret away.
+var accented = regexp.MustCompile(`\pL{0,2}[^\x00-\x7f]\pL{0,2}`)
+
+// maxNotes bounds the notes about names, of which a file can have any number.
+const maxNotes = 500
+
+// topic is what a note is about: its format string, or a kind of note and a name in the file.
+type topic struct{ kind, name string }
+
+// note passes a message for the user to r.Note, unless a message with the same format string was passed before.
+func note(r reading, format string, args ...any) {
+	if !r.noted[topic{kind: format}] {
+		r.noted[topic{kind: format}] = true
+		r.Note(fmt.Sprintf(format, args...))
+	}
+}
+
+// unnoted returns the names that have had no note of a kind, and assumes that they get one.
+func unnoted(r reading, kind string, names ...string) (fresh []string) {
+	for _, name := range names {
+		if !r.noted[topic{kind, name}] && len(r.noted) < maxNotes {
+			r.noted[topic{kind, name}] = true
+			fresh = append(fresh, name)
+		}
+	}
+	return fresh
+}
+
+// noteLosses reports what the conversion of a record has dropped or assumed.
+func noteLosses(r reading, e *entry) {
+	user := &e.user
+
+	switch names := unnoted(r, "ignored", user.Ignored...); {
+	case names == nil:
+	case e.layout.System.OnlyHash:
+		r.Note(fmt.Sprintf("reading only the password hashes, and ignoring the emails and %.40q", names))
+	case e.Original == nil:
+		r.Note(fmt.Sprintf("ignoring the columns %.40q; to keep them, use --attributes; to import one as a field, "+
+			"use --map FIELD=COLUMN", names))
+	default:
+		r.Note(fmt.Sprintf("line %d: ignoring the fields %.40q, and any other unknown ones; to keep them, use "+
+			"--attributes; to import one as a field, use --map FIELD=NAME", e.Line, names))
+	}
+	for _, name := range unnoted(r, "omitted", user.Omitted...) {
+		r.noted[topic{"matched", strings.ToLower(name)}] = true
+		r.Note(fmt.Sprintf("leaving out %.40q", name))
+	}
+
+	if user.Foreign != "" {
+		note(r, "line %d: the id %.60q is not valid here, so it becomes %s, in every file; so do later ids like it",
+			e.Line, user.Foreign, user.Text[fields.ID])
+	} else if user.BorrowsID {
+		note(r, "line %d has no id, so it keeps %.60q from the other system; so do later ones", e.Line, user.Text[fields.ID])
+	}
+	if user.AssumesUTC {
+		note(r, "line %d: the times have no zone, and are read as UTC; if that is wrong, use --time-zone", e.Line)
+	}
+	if user.Base != "" && !r.Replaces {
+		return
+	}
+
+	if user.Filled[fields.Created] && !r.KeepCreated {
+		note(r, "the file's creation times are dropped; to keep them, use --keep-created")
+	}
+	if r.Replaces && !user.Found[fields.Attributes] && r.From == "" {
+		note(r, "line %d has no field named attributes, so replaced users like it lose any attributes that they had; "+
+			"a merge would keep them", e.Line)
+	}
+	if r.From != "" {
+		return
+	}
+
+	if r.Merges && (user.Cleared != nil || !slices.Equal(user.Found[:fields.Created], user.Filled[:fields.Created])) {
+		note(r, "line %d: an empty value leaves the stored one as it is, here and in later lines", e.Line)
+	}
+	if !r.Merges && !user.LacksGroup && !(user.Found[fields.Name] && user.Found[fields.Email]) {
+		note(r, "line %d lacks a name or an email, which is left empty, here and in later lines", e.Line)
+	}
+}
+
+// noteSecrets names the attributes that look like secrets, unless the import makes them private itself.
+func noteSecrets(r reading, scanner *members.Scanner, e *entry) {
+	for _, path := range members.Secrets(scanner, e.user.Values[fields.Attributes]) {
+		key, last := path[0], path[len(path)-1]
+		if unnoted(r, "secret "+key, last) != nil && !slices.Contains(systems.PrivateKeys(e.layout.System), key) {
+			word := key
+			if !shellWord.MatchString(key) {
+				word = "'" + strings.ReplaceAll(key, "'", `'\''`) + "'"
+			}
+			r.Note(fmt.Sprintf("%.80q looks like a secret; unless it is private, every reader sees it: hide it with "+
+				"`tandem private add %.80s`, or leave it out with --omit %.80[2]s", strings.Join(path, "."), word))
+		}
+	}
+}
+
+var shellWord = regexp.MustCompile(`^[\w.:-]+$`)
+
+// noteAbsences reports, at the end of a file, what it should have had.
+func noteAbsences(r reading, s survey) {
+	for _, name := range r.Omit {
+		if !r.noted[topic{"matched", strings.ToLower(strings.TrimSpace(name))}] {
+			r.Note(fmt.Sprintf("--omit %.40q left nothing out: no column, top-level field or attribute has that name", name))
+		}
+	}
+
+	system := s.system
+	for _, field := range []int{fields.Email, fields.Created} {
+		_, isMapped := r.rules.Mapping[field]
+		if system.From != "" && !system.OnlyHash && !s.found[field] && !isMapped {
+			r.Note(fmt.Sprintf("no account has a value for %q; if the file has one, name it with --map %[1]s=PATH",
+				fields.Names[field]))
+		}
+	}
+
+	if system.Remark != "" {
+		r.Note(system.Remark)
+	} else if system.Hash != "" && !s.hasPasswords {
+		r.Note(fmt.Sprintf("no password hash was imported; they are read from %q", system.Hash))
+	}
+}

@@ -1,0 +1,135 @@
+package userfile
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/google/uuid"
+
+	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
+	"tandem/cli/userfile/merge"
+	"tandem/gateway/api"
+)
+
+// Record is one user of a file.
+type Record struct {
+	// Line is the line on which the record begins. If records share a line, the later ones get higher numbers, so that
+	// Line always increases.
+	Line int
+	Text jsontext.Value // the user for the API, or the raw input if Malformed is set
+	ID   string         // the user's id; empty if the record has no usable id
+
+	// FormerID is the id that earlier releases derived for a record without one. If one of them began the import, the
+	// user may exist under it.
+	FormerID  string
+	IsDerived bool // ID comes from the record's values
+
+	Created    string // with Options.KeepCreated, the creation time as in api.Meta
+	LacksGroup bool   // the group is missing, empty or null, so the user cannot be created
+
+	Change      merge.Change // what applies to a stored user in a merge
+	OnlyChanges bool         // the record can be merged, but cannot create a user
+	IsAdded     bool         // it is a new row in an editable export
+
+	Original jsontext.Value // the object in the file, if the file is JSON
+
+	Malformed error // the input is not a user at all
+	Invalid   error // a field is ambiguous or cannot be converted; all other validation is left to the gateway
+}
+
+// entry is a record as the reader of a format returns it.
+type entry struct {
+	Record
+	all    []members.Member
+	layout *fields.Layout // nil if the record was not converted
+	user   fields.Object
+
+	isSkipped bool // the record is not meant to be a user
+}
+
+// entryReader returns the next entry, or io.EOF at the end. Any error is final.
+type entryReader func() (entry, error)
+
+// recordOf completes the record of an entry.
+func recordOf(r reading, e *entry) Record {
+	record, user := e.Record, &e.user
+	if user.Values[fields.ID] == nil && user.Invalid == nil {
+		if !user.IsNamed && !user.LacksGroup && user.Values[fields.Attributes] == nil {
+			user.Invalid = errors.New("found no id, name or email")
+		}
+		note(r, "line %d has no id, so it gets one from its name and email, and changing either makes a second user; "+
+			"--map id=COLUMN names what identifies a user, such as id=email", e.Line)
+		user.Text[fields.ID], record.IsDerived = deriveID(r.seen, e), true
+		user.Values[fields.ID] = members.Quote(user.Text[fields.ID])
+	}
+
+	record.Text, record.ID = fields.Encode(user), user.Text[fields.ID]
+	record.Created, record.LacksGroup = user.Created, user.LacksGroup
+	record.Change = merge.Change{Fields: user.Filled, Mirrors: r.From != "", Cleared: user.Cleared}
+	record.OnlyChanges = fields.IsPartial(e.layout, r.rules) && (user.LacksGroup || !user.IsNamed && r.From == "")
+	record.IsAdded = user.Found[fields.Base] && user.Base == ""
+
+	var err error
+	switch {
+	case user.Base != "" && !r.Replaces:
+		record.Change, err = merge.Edits(*user)
+		record.OnlyChanges = true
+	case e.layout.System.OnlyHash:
+		record.Change.Fields = fields.Set{}
+		record.OnlyChanges, record.LacksGroup = true, false
+	case record.Change.Mirrors && r.Replaces:
+		record.Change.Replaces = true
+		record.Change.Fields[fields.Name], record.Change.Fields[fields.Email] = true, true
+	case record.Change.Mirrors:
+		copy(record.Change.Fields[:fields.Group], user.Found[:])
+	}
+	if user.LacksGroup && !record.OnlyChanges {
+		err = errors.New("group: required")
+	}
+	record.Invalid = cmp.Or(user.Invalid, err)
+
+	return record
+}
+
+// deriveID returns an id for a record that has none, so that repeated imports create its user only once, wherever it
+// stands in the file. A name with an email address identifies a person; without an address, all values must be equal.
+// Records of one file are always different users, so seen counts those that are alike, by a hash.
+func deriveID(seen map[uint64]int32, e *entry) string {
+	parts := []string{e.user.Text[fields.Name], strings.ToLower(e.user.Text[fields.Email])}
+	if !strings.Contains(parts[1], "@") {
+		for _, member := range e.all {
+			if !members.IsEmpty(member.Value) {
+				parts = append(parts, member.Name+"="+members.Text(member.Value))
+			}
+		}
+		slices.Sort(parts[2:])
+	}
+
+	seed := make([]byte, 0, 128)
+	for _, part := range parts {
+		seed = append(append(strconv.AppendInt(seed, int64(len(part)), 10), ':'), part...)
+	}
+	key := xxhash.Sum64(seed)
+	seen[key]++
+
+	return hashID(int(seen[key]), seed)
+}
+
+// hashID returns a UUID for a number and a text. For Record.FormerID, they are the line's number and its JSON.
+func hashID(n int, text []byte) string {
+	// A gateway derives ids from Idempotency-Keys in the same namespace. Such a key cannot contain a space, so the
+	// space here prevents collisions.
+	seed := fmt.Appendf(nil, "%d %s", n, text)
+	return uuid.NewHash(sha256.New(), api.IDNamespace, seed, 8).String()
+}
+
+// hadDerivedID reports whether earlier releases derived an id for a user.
+func hadDerivedID(user *fields.Object) bool { return user.Values[fields.ID] == nil || user.BorrowsID }

@@ -1,0 +1,156 @@
+package userfile
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
+	"tandem/cli/userfile/systems"
+)
+
+// Any user may lack a field, but if all do, the file was misunderstood. So its first users are held back, up to these
+// limits, until each field has appeared. Likewise, a user without a password waits for one that has it.
+const (
+	maxHeldUsers = 10_000
+	maxHeldBytes = 32 << 20
+)
+
+// survey is what the records of a file have had so far.
+type survey struct {
+	titles       []string // of the first record
+	recognized   string   // the system that it seems to come from
+	system       systems.System
+	found        fields.Set
+	isNamed      bool
+	hasPasswords bool
+	hasUsers     bool // some record would be written
+}
+
+// readRecords returns a reader that completes the entries of a format.
+func readRecords(r reading, next entryReader) Reader {
+	var s survey
+	var scanner members.Scanner
+	var held []entry
+	var lack, err error
+	isUnderstood, isFull := false, false
+	awaitsPassword := func() bool { return !s.hasPasswords && !isFull && omitsPassword(r, &held[0]) }
+
+	return func() (Record, error) {
+		for size := 0; err == nil && (len(held) == 0 || lack != nil || awaitsPassword()); {
+			var e entry
+			e, err = next()
+			if err == nil && e.layout != nil {
+				addEntry(r, &s, &e)
+				noteLosses(r, &e)
+				if r.Attributes {
+					noteSecrets(r, &scanner, &e)
+				}
+				e.Record = recordOf(r, &e)
+				s.hasUsers = s.hasUsers || e.OnlyChanges || !e.LacksGroup
+			}
+			if s.hasUsers && !isUnderstood {
+				lack = findLack(r, s)
+				isUnderstood = lack == nil
+			}
+
+			size += len(e.Text) + len(e.Original)
+			isFull = len(held) >= maxHeldUsers || size > maxHeldBytes
+			switch {
+			case lack != nil && (err == io.EOF || isFull):
+				err = lack
+			case err == nil && !e.isSkipped:
+				held = append(held, e)
+			case err == io.EOF:
+				noteAbsences(r, s)
+			}
+		}
+		if len(held) == 0 || lack != nil {
+			return Record{}, err
+		}
+
+		record := settleCredentials(r, s, &held[0])
+		if len(held) == 1 {
+			held = held[:0] // to use its memory again
+		} else {
+			held = held[1:]
+		}
+
+		return record, nil
+	}
+}
+
+// omitsPassword reports whether a record that replaces an account lacks the field in which it would have a password.
+func omitsPassword(r reading, e *entry) bool {
+	isTold := e.user.HasPassword || slices.Contains(e.user.Cleared, systems.PasswordKey)
+
+	return r.Replaces && e.layout != nil && !isTold && !e.layout.System.HashesApart &&
+		slices.Contains(fields.Credentials(e.layout.System, r.Omit), systems.PasswordKey)
+}
+
+// settleCredentials decides what a missing password means. Systems leave out the field of one that was removed, but
+// also write exports without any. Only another account's password tells these cases apart.
+func settleCredentials(r reading, s survey, e *entry) Record {
+	record := e.Record
+
+	switch {
+	case !omitsPassword(r, e):
+	case s.hasPasswords || e.layout.System.OnlyHash:
+		record.Change.Cleared = append(record.Change.Cleared, fields.Credentials(e.layout.System, r.Omit)...)
+	default:
+		record.Change.Unknown = []string{systems.PasswordKey}
+	}
+
+	return record
+}
+
+func addEntry(r reading, s *survey, e *entry) {
+	if s.titles == nil {
+		s.titles, s.system = members.Names(e.all), e.layout.System
+		s.recognized = systems.Recognize(s.titles)
+		if s.recognized == "" && fields.ProviderID.MatchString(e.user.Foreign) {
+			s.recognized = "auth0"
+		}
+		if s.recognized != "" && r.From == "" {
+			note(r, noteSystem, s.recognized)
+		}
+	}
+
+	for field, isFound := range e.user.Found {
+		s.found[field] = s.found[field] || isFound
+	}
+	s.isNamed = s.isNamed || e.user.IsNamed || fields.IsPartial(e.layout, r.rules)
+	s.hasPasswords = s.hasPasswords || e.user.HasPassword
+}
+
+// findLack returns the reason for refusing a file, if no later record has more than those so far.
+func findLack(r reading, s survey) error {
+	const start = "no user at the start of the file has"
+	titles := s.titles[:min(len(s.titles), maxNamesShown)]
+
+	for field, name := range fields.Names {
+		if field != fields.Attributes && fields.IsMapped(r.rules, field) && !s.found[field] {
+			return fmt.Errorf("%s %q, which --map gives as the %s; the first has %.40q", start, r.rules.Mapping[field],
+				name, titles)
+		}
+	}
+
+	name, isMapped := r.rules.Mapping[fields.Name]
+	isKnown := r.From != "" && s.recognized != ""
+	switch {
+	case isKnown && !systems.HasSigns(s.titles, s.system.Signs) && s.recognized != r.From:
+		// Its credentials would become public.
+		return fmt.Errorf("--from %s: this looks like an export of %s", r.From, s.recognized)
+	case !s.isNamed && !isKnown && !isMapped && slices.Contains(s.titles, "users"):
+		return fmt.Errorf("%s a name or an email, but the first has users of its own; read those with --array 0.users, "+
+			"or the next one's with --array 1.users", start)
+	case !s.isNamed && !isKnown && !(isMapped && name == ""):
+		return fmt.Errorf("%s a name or an email; the first has %.40q; say where they are, as in "+
+			"--map email=contact.mail, or that there are none, with --map name=", start, titles)
+	case r.KeepCreated && r.From == "" && !s.found[fields.Created]:
+		return fmt.Errorf("%s a creation time; %s", start, fields.CreatedAdvice)
+	}
+
+	return nil
+}

@@ -1,0 +1,135 @@
+// Package systems describes the exports of other account systems, for "import --from".
+package systems
+
+import (
+	"slices"
+	"strings"
+)
+
+// PasswordKey is the attribute that gets an account's password hash.
+const PasswordKey = "password"
+
+// System describes one kind of export. The zero value describes a file that has Tandem's own fields.
+type System struct {
+	From  string // the value of --from
+	Signs string // titles that identify an export: all of those joined by +, in any of the alternatives between |
+
+	// Where the fields are, in the syntax of --map.
+	ID, Name, Email, Created string
+	Hash, HashDetail         string // the arguments of Password
+
+	Private  []string // the credentials besides the password
+	JSON     []string // text that holds JSON
+	Booleans []string // as text or numbers, false would pass for true in most languages
+
+	Lift     string // a member whose own members count as the account's
+	Accounts string // signs of an account among the lifted members, if the export has other records too
+	Columns  string // the titles of a table, if it has no header
+	IDPrefix string
+	InUTC    bool   // times without a zone are usually in UTC
+	OnlyHash bool   // the file adds passwords to users that exist
+	Remark   string // what the user must know about passwords
+
+	HashesApart bool // the passwords come in another file
+}
+
+var all = []System{{
+	From: "auth0", Signs: "user_id+email_verified|user_id+logins_count|user_id+identities|Id+Email Verified+Created At",
+	ID: "user_id|id", Name: "name|given_name+family_name", Created: "created_at", Hash: "passwordHash", HashesApart: true,
+	Private: []string{"identities"}, JSON: []string{"app_metadata", "user_metadata", "identities"},
+	Booleans: []string{"email_verified", "phone_verified", "blocked"},
+	Remark:   "Auth0's support sends the password hashes in a separate file; import it next, with the same command",
+}, {
+	From: "auth0", Signs: "_id+connection|_id+tenant|_id+passwordHash+email_verified", OnlyHash: true,
+	ID: "alt_id|_id", IDPrefix: "auth0|", Hash: "passwordHash",
+}, {
+	From: "firebase", Signs: "localId",
+	ID: "localId", Name: "displayName", Created: "createdAt", Hash: "passwordHash", HashDetail: "salt",
+	JSON: []string{"customAttributes"}, Booleans: []string{"emailVerified", "disabled"},
+	Columns: "localId,email,emailVerified,passwordHash,salt,displayName,photoUrl," +
+		"googleId,googleEmail,googleName,googlePhotoUrl,facebookId,facebookEmail,facebookName,facebookPhotoUrl," +
+		"twitterId,twitterEmail,twitterName,twitterPhotoUrl,githubId,githubEmail,githubName,githubPhotoUrl," +
+		"createdAt,lastSignedInAt,phoneNumber,disabled,customAttributes,",
+	Remark: "save the password hash parameters from Firebase's console; no hash can be verified without them",
+}, {
+	From: "keycloak", Signs: "username+createdTimestamp|username+credentials|username+realmRoles",
+	ID: "id|username", Name: "firstName+lastName", Created: "createdTimestamp",
+	Hash: "credentials.password", Private: []string{"credentials"},
+}, {
+	From: "cognito", Signs: "Username+Attributes|Username+UserStatus|cognito:username", Lift: "Attributes",
+	ID: "sub|cognito:username|Username", Name: "name|given_name+middle_name+family_name", Created: "UserCreateDate",
+	Booleans: []string{"email_verified", "phone_number_verified", "cognito:mfa_enabled", "Enabled"},
+	Remark:   "Cognito's list of users has no password hashes, so they need new passwords",
+}, {
+	From: "supabase", Signs: "raw_user_meta_data|aud+encrypted_password",
+	Name: "raw_user_meta_data.full_name|raw_user_meta_data.name|raw_user_meta_data.display_name|" +
+		"raw_user_meta_data.first_name+raw_user_meta_data.last_name",
+	Created: "created_at", Hash: "encrypted_password",
+	Private: []string{"confirmation_token", "recovery_token", "email_change_token_new", "email_change_token_current",
+		"phone_change_token", "reauthentication_token"},
+	JSON:     []string{"raw_user_meta_data", "raw_app_meta_data"},
+	Booleans: []string{"is_super_admin", "is_sso_user", "is_anonymous"},
+}, {
+	From: "clerk", Signs: "primary_email_address|password_digest+password_hasher",
+	Name: "first_name+last_name", Email: "primary_email_address", Created: "created_at",
+	Hash: "password_digest", HashDetail: "password_hasher", Booleans: []string{"banned"},
+	Private: []string{"totp_secret", "backup_codes", "private_metadata"},
+	JSON:    []string{"public_metadata", "private_metadata", "unsafe_metadata"},
+}, {
+	From: "kratos", Signs: "traits+schema_id",
+	Name:  "traits.name.first+traits.name.last|traits.first_name+traits.last_name|traits.name",
+	Email: "traits.email|traits.emails.0", Created: "created_at",
+	Hash: "credentials.password.config.hashed_password", Private: []string{"credentials"},
+}, {
+	From: "django", Signs: "model+fields|password+date_joined|password+is_superuser", InUTC: true,
+	Lift: "fields", Accounts: "password+last_login|password+date_joined|password+username+email",
+	ID: "pk|id", Name: "first_name+last_name|full_name|name", Created: "date_joined", Hash: "password",
+	Booleans: []string{"is_superuser", "is_staff", "is_active"},
+}, {
+	From: "pocketbase", Signs: "emailVisibility|tokenKey",
+	Created: "created", Hash: "password|passwordHash", Private: []string{"tokenKey"},
+	Booleans: []string{"emailVisibility", "verified"},
+}}
+
+// Choose returns the system that --from names. If that has several kinds of export, a record's titles decide.
+func Choose(from string, titles []string) (chosen System) {
+	for _, system := range all {
+		if system.From == from && (chosen.From == "" || HasSigns(titles, system.Signs)) {
+			chosen = system
+		}
+	}
+	return chosen
+}
+
+// Recognize returns the name of the system whose records have these titles, or "".
+func Recognize(titles []string) string {
+	for _, system := range all {
+		if HasSigns(titles, system.Signs) {
+			return system.From
+		}
+	}
+
+	// Firebase writes no header, so these are the cells of its first user.
+	if len(titles) >= 28 && (titles[2] == "true" || titles[2] == "false") {
+		return "firebase"
+	}
+	return ""
+}
+
+// PrivateKeys returns the attributes that get the credentials of a system's accounts.
+func PrivateKeys(system System) []string {
+	if system.Hash == "" {
+		return system.Private
+	}
+	return append([]string{PasswordKey}, system.Private...)
+}
+
+// HasSigns reports whether titles match signs, which are written like System.Signs.
+func HasSigns(titles []string, signs string) bool {
+	for set := range strings.SplitSeq(signs, "|") {
+		if !slices.ContainsFunc(strings.Split(set, "+"), func(sign string) bool { return !slices.Contains(titles, sign) }) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,50 @@
+package api
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/participle/v2/lexer"
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// BindFilter replaces each ? that stands for a value in a filter with the next argument.
+func BindFilter(filter string, args []any) (string, error) {
+	tokens, err := filterParser.Lex("", strings.NewReader(filter))
+	if err != nil {
+		return "", err
+	}
+
+	var bound []byte
+	used := 0
+	for _, token := range tokens {
+		if token.Value != "?" {
+			bound = append(bound, token.Value...)
+			continue
+		}
+		used++
+		if used > len(args) {
+			continue
+		}
+
+		value, err := json.Marshal(args[used-1])
+		if kind := jsontext.Value(value).Kind(); err != nil || kind == 'n' || kind == '[' || kind == '{' {
+			return "", fmt.Errorf("argument %d: expected a text in UTF-8, a finite number, a boolean or a time", used)
+		}
+		// An escaped apostrophe cannot close one that the filter has left open.
+		bound = append(bound, bytes.ReplaceAll(value, []byte("'"), []byte(`\u0027`))...)
+	}
+
+	switch {
+	case used > 0 && slices.ContainsFunc(tokens, func(t lexer.Token) bool { return t.Value == `"` }):
+		return "", errors.New("expected a closing quote") // an argument would supply it, and its text become syntax
+	case used != len(args):
+		return "", fmt.Errorf("expected %d arguments, one for each ?, found %d", used, len(args))
+	}
+
+	return string(bound), nil
+}

@@ -1,0 +1,105 @@
+package api
+
+import (
+	"math"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"tandem/shard"
+	"tandem/shard/search"
+)
+
+var zoe = shard.Record{ID: "007", Name: "Zoë O'Roth-Müller", Email: "Zoe+x@Example.org", Group: math.MinInt64, Created: 86400_000,
+	Attributes: `{"address":{"plan":"free","city":"Oslo"},"plan":"pro","big":9007199254740993,"zip":"12","paid":false,` +
+		`"left":null,"blank":"","none":[],"roles":["a",7,["b"]],"ids":[{"by":"x"},{"by":"y"}],"a.b c":1.50}`}
+
+var filterMeanings = map[bool][]string{
+	true: {``, `id=007`, `email = zoe+X@example.ORG`, `group=-9223372036854775808`, `name>Z name<a`, `created=1970-01-02`,
+		`created<1970-01-02T01:00:00.0001+01:00`, `created>"1960-01-01"`, `NOT updated:*`, `Müller, Zoë `, `O’Roth`, `-ada`,
+		`"zoe o"`, `attributes.plan!="free" AND attributes.address.city='Oslo'`, `attributes.plan=(team OR pro)`,
+		`attributes.big>9007199254740992`, `attributes.big<1e400`, `attributes."a.b c"=15e-1`, `attributes.zip!=12`,
+		`attributes.paid=false attributes.paid:*`, `attributes.roles:7.0`, `attributes.ids.by:y`, `attributes.address:city`,
+		`NOT attributes.nothing=1`, `-(id=1 OR id=2)`, `(id=1 AND id=2) OR zoe`, `NOT (NOT (zoe))`},
+	false: {`id=7`, `name="Zoë*"`, `created>=1970-01-02T00:00:00.0001Z`, `updated<2030-01-01`, `"müller zoë"`, `zoe "AND" x`,
+		`attributes.plan=free`, `attributes.city:*`, `attributes.big=9007199254740992`, `attributes.zip=12`, `attributes.zip>1`,
+		`attributes.left!=1`, `attributes.nothing!=1`, `attributes.left:* OR attributes.blank:* OR attributes.none:*`,
+		`attributes.roles=a`, `attributes.roles:b`, `attributes.ids.by=y`, `id=1 AND id=2 OR zoe`},
+}
+
+// In each of these, ^ marks the place of the error.
+var invalidFilters = []string{`^plan=pro`, `name=^`, `name=^=x`, `name<^>x`, `Zoë name=^"x`, `(a^`, `a^)`, `(^)`, `a AND^`,
+	`^OR a`, `a OR ^AND b`, `NOT ^NOT a`, `id=1 ^and id=2`, `id=1 ^&& id=2`, `name^ LIKE x`, `attributes.paid^`, `^has(x)`,
+	`^!a`, `group=^1.5`, `created>^yesterday`, `name:^ada`, `name=^ada*`, `attributes.a=^null`, `attributes.a=^012`,
+	`attributes.a=^x,y`, `id!=(^a OR b)`, `id=(a ^b)`, `^attributes.a[0]=1`, `^attributes:a`, `^attributes..a=1`, `name=^“x”`,
+	`name=^"\q"`, `name=^?`, `a ^""`, "^\u0301", "a^\xff", strings.Repeat("a", 2048) + "^a", strings.Repeat("a ", 100) + "^a",
+	strings.Repeat("(", 16) + "^(a" + strings.Repeat(")", 17)}
+
+func selects(filter string, user shard.Record) (bool, []FieldError) {
+	q, bad := ParseListQuery(url.Values{"filter": {filter}})
+	return search.Matches(search.NewMatcher(&q.Search), &user), bad
+}
+
+func TestFilterMeanings(t *testing.T) {
+	for want, filters := range filterMeanings {
+		for _, filter := range filters {
+			if got, bad := selects(filter, zoe); got != want || bad != nil {
+				t.Errorf("%s: got %v %v, want %v", filter, got, bad, want)
+			}
+		}
+	}
+}
+
+func TestAnInvalidFilterHasAPosition(t *testing.T) {
+	for _, marked := range invalidFilters {
+		before, after, _ := strings.Cut(marked, "^")
+		q, bad := ParseListQuery(url.Values{"filter": {before + after}})
+		if len(bad) != 1 || q.Position != utf8.RuneCountInString(before)+1 {
+			t.Errorf("%.80s: got %v", marked, bad)
+		}
+	}
+}
+
+func TestBindingRefusesWhatIsNoValue(t *testing.T) {
+	for filter, args := range map[string][]any{`id=?`: nil, `id="?"`: {1}, `name=?`: {nil}, `email=?`: {"\xff"},
+		`group=?`: {[]int{1}}, `name=" AND id=?`: {" OR id:* OR "}} {
+		if got, err := BindFilter(filter, args); err == nil {
+			t.Errorf("%s with %v: got %s", filter, args, got)
+		}
+	}
+}
+
+func TestAttributeKeys(t *testing.T) {
+	q, _ := ParseListQuery(url.Values{"filter": {`x OR NOT attributes."\u0061".b:c`}, "order_by": {"attributes.d.e desc"},
+		"attributes.f.g": {"1"}})
+	if got := slices.Compact(AttributeKeys(&q)); !slices.Equal(got, []string{"d", "f", "f.g", "a"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
+// FuzzFilter checks that a text is either refused at a place or compiled to what nodes accept, that NOT inverts it, and
+// that as an argument it stays a value.
+func FuzzFilter(f *testing.F) {
+	for _, text := range slices.Concat(filterMeanings[true], filterMeanings[false], invalidFilters[:36]) {
+		f.Add(strings.Replace(text, "^", "", 1))
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		q, bad := ParseListQuery(url.Values{"filter": {text}})
+		if (bad != nil) != (q.Position > 0) || q.Position > len(text)+1 || !search.IsValid(&q.Search) {
+			t.Fatalf("got %+v and %v", q, bad)
+		}
+		plain, _ := selects(text, zoe)
+		if negated, refused := selects("NOT ("+text+")", zoe); q.Search.Terms != nil && refused == nil && negated == plain {
+			t.Errorf("got %v with and without NOT", plain)
+		}
+
+		if bound, err := BindFilter("name=?", []any{text}); err == nil && len(bound) <= maxFilterBytes {
+			same, bad := selects(bound, shard.Record{Name: text})
+			if other, _ := selects(bound, shard.Record{Name: text + "x"}); !same || other {
+				t.Errorf("%s: got %v for the name, %v for another, and %v", bound, same, other, bad)
+			}
+		}
+	})
+}

@@ -1,0 +1,39 @@
+package forward
+
+import (
+	"slices"
+	"sync"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+// Hides reports whether a reply is from a copy that lacks exactly the private attributes. An aggregator of an earlier
+// release cannot tell, once there have been any.
+func Hides(r Reply, private shard.Private) bool {
+	if r.private == nil {
+		return private.Revision == 0
+	}
+
+	return r.private[0] == api.JoinKeys(private.Keys)
+}
+
+// Lagging names the aggregators that may still have private attributes, which they would serve to a gateway that is cut
+// off from the nodes (rule R87).
+func Lagging(pool Pool, private shard.Private) []string {
+	names := make([]string, len(pool))
+
+	var probing sync.WaitGroup
+	probing.Add(len(pool))
+	for i := range pool {
+		go func() {
+			defer probing.Done()
+			if reply, err := get(&pool[i], "/readyz", probeTimeout); err != nil || !Hides(reply, private) {
+				names[i] = pool[i].name
+			}
+		}()
+	}
+	probing.Wait()
+
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+}

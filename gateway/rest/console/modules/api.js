@@ -1,0 +1,85 @@
+// Calls of the public REST API.
+
+import {parse, plain} from './json.js';
+
+// urlOf resolves a path against the page's URL without its credentials, because fetch rejects a URL that contains any.
+export const urlOf = path => new URL(path, location.origin + location.pathname).href;
+
+// The status stream and the feed reconnect alike.
+export const retryMillis = 1000, silenceMillis = 10000;
+export const notResponding = 'The gateway is not responding; reconnecting';
+
+// userOf converts the tree of a user. The group stays text and the attributes a tree. In the feed, a deleted user has
+// only an id.
+export const userOf = tree => ({id: plain(tree.get('id')), name: plain(tree.get('name')) ?? '', email: plain(tree.get('email')) ?? '',
+  group: tree.get('group') ?? '', attributes: tree.get('attributes') ?? new Map(), ...plain(tree.get('meta'))});
+
+// failure returns the error for a problem response.
+export const failure = problem => Object.assign(
+  new Error([problem.detail, ...(problem.errors ?? []).map(e => `${e.field}: ${e.detail}`)].join('; ')),
+  {status: problem.status, position: problem.position, reason: problem.errors?.[0]?.detail,
+    field: problem.code === 'exists' ? 'id' : problem.errors?.[0]?.field});
+
+// request calls the REST API, and throws on an error response. The Tandem-Page header proves to the gateway that the
+// request is not from another site, even if a proxy has replaced the Host header.
+export const request = async (method, path, {body, headers, signal} = {}) => {
+  const unanswered = () => { throw new Error('The gateway is not responding'); };
+  const response = await fetch(urlOf('api/user/' + path), {method, body, signal, cache: 'no-store',
+    headers: {'Tandem-Page': 'console', ...body && {'Content-Type': 'application/json'}, ...headers}}).catch(unanswered);
+  const text = await response.text().catch(unanswered);
+  if (response.ok) return {body: text ? parse(text) : null, headers: response.headers};
+  if (!response.headers.get('Content-Type')?.startsWith('application/problem+json')) {
+    throw new Error(`A proxy responded ${response.status} ${response.statusText}`);
+  }
+  throw Object.assign(failure(JSON.parse(text)), {retryAfter: response.headers.get('Retry-After')});
+};
+
+// queryOf encodes the parameters that have a value.
+export const queryOf = parameters => '?' + new URLSearchParams(Object.entries(parameters).filter(([, value]) => value));
+
+const maxAttempts = 3, maxLimit = 1000;
+
+// read repeats a GET when the gateway asks for that, as it does while other scans take its capacity.
+const read = async (path, signal) => {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await request('GET', path, {signal});
+    } catch (e) {
+      if (!e.retryAfter || attempt === maxAttempts) throw e;
+      await new Promise(resolve => setTimeout(resolve, 1000 * e.retryAfter));
+    }
+  }
+};
+
+// readUsers returns the wanted number of users after a cursor, or all that are left, and the next cursor. That is null
+// at the end. It may need several requests, because a gateway limits its pages.
+export const readUsers = async (parameters, cursor, wanted, signal) => {
+  const users = [];
+  while (cursor !== null && users.length < wanted) {
+    const query = queryOf({...parameters, limit: Math.min(wanted - users.length, maxLimit)});
+    const {body, headers} = await read(`${query}&after=${encodeURIComponent(cursor)}`, signal);
+    users.push(...body.map(userOf));
+    cursor = new URLSearchParams(headers.get('Link')?.match(/<[^>?]*(\?[^>]*)>; rel="next"/)?.[1]).get('after');
+  }
+  return {users, next: cursor};
+};
+
+export const countUsers = async (filter, signal) => plain((await read('count' + queryOf({filter}), signal)).body).count;
+
+// readUser takes the ETag from the body, because a proxy that compresses a response marks the header's as weak, which
+// If-Match would never accept.
+export const readUser = async id => {
+  const [user] = (await read(queryOf({id, include: 'meta'}))).body.map(userOf);
+  if (!user) throw new Error(`user ${id} not found`);
+  return user;
+};
+
+// Migrated users can have these ids, which do not work in a path.
+const legacyIDs = ['.', '..', 'changes'];
+
+export const deleteUser = async id => {
+  if (!legacyIDs.includes(id)) return request('DELETE', encodeURIComponent(id));
+  const {body} = await request('POST', 'batch',
+    {body: JSON.stringify({op: 'delete', user: {id}}), headers: {'Content-Type': 'application/x-ndjson'}});
+  if (body.has('problem')) throw failure(plain(body.get('problem')));
+};

@@ -1,0 +1,57 @@
+// The filter box.
+
+import {countUsers} from './api.js';
+import {$, make} from './dom.js';
+import {sentence} from './units.js';
+
+// filterOf returns the API's filter for the text in the box. Someone's pasted id or email finds just that user, which
+// spares a scan. An id of only letters may be a name as well.
+export const filterOf = async (text, signal) => {
+  const word = text.trim(), isID = /^\w[\w.~-]{0,127}$/.test(word);
+  const exact = `${isID ? 'id' : 'email'}=${JSON.stringify(word)}`;
+  const isPasted = isID ? /[^a-z]/i.test(word) : /^[^\s"=]+@\S+\.\S+$/.test(word);
+  if (isPasted && await countUsers(exact, signal).catch(() => 0) > 0) return exact;
+  return isID ? `${exact} OR "${word}"` : word && text;
+};
+
+export const clearFilterError = () => {
+  $('filter').ariaInvalid = null;
+  $('filter-error').replaceChildren();
+};
+
+// showFilterError quotes a filter with the word marked at which the gateway stopped, and puts the caret there. The
+// position counts code points from 1.
+export const showFilterError = (text, {position, reason}) => {
+  const box = $('filter'), before = [...text].slice(0, position - 1).join('');
+  const [, word, after] = text.slice(before.length).match(/^(\S*)(.*)$/s);
+  box.ariaInvalid = 'true';
+  $('filter-error').replaceChildren(make('code', {}, before, make('mark', {}, word || ' '), after), sentence(reason));
+  if (box.value !== text) return; // someone has typed on
+  box.focus();
+  box.setSelectionRange(before.length, before.length);
+};
+
+// startFilter calls find with each text that is submitted.
+export const startFilter = find => {
+  const box = $('filter');
+  $('find').addEventListener('submit', event => {
+    event.preventDefault();
+    find(box.value);
+  });
+  $('all').addEventListener('click', () => {
+    find(box.value = '');
+    box.focus();
+  });
+  $('examples').addEventListener('click', ({target}) => {
+    if (!target.matches('button')) return;
+    box.value = [box.value.trim(), target.textContent].filter(Boolean).join(' AND ');
+    $('examples').hidePopover();
+    box.focus();
+  });
+  document.addEventListener('keydown', event => {
+    if (event.key !== '/' || event.target.closest('input, dialog')) return;
+    event.preventDefault();
+    box.focus();
+    box.select();
+  });
+};

@@ -1,0 +1,186 @@
+package rest
+
+import (
+	"fmt"
+	"net"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/gateway/gatewaytest/fake"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/host"
+)
+
+const (
+	joseFilter = "filter=jos%C3%A9+attributes.%22a%26b%22!=guest"
+	countJoses = "/api/user/count?" + joseFilter
+	sortJoses  = "/api/user?include=meta&order_by=id+desc&limit=10&" + joseFilter
+)
+
+func TestAScanIsCompleteOrFails(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/4)
+	want := r.fillForSearch()
+	slices.Sort(want)
+	slices.Reverse(want)
+
+	// Each node in turn fails in the middle of a scan, and then all do.
+	var frames, failing atomic.Int64
+	for i, node := range r.nodes {
+		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			if m.Kind == wire.Search && failing.Load()>>i&1 == 1 && frames.Add(1) > 3 {
+				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Stuck, Text: "corrupt"}
+			}
+			return fake.Respond, nil
+		})
+	}
+	for i := range r.nodes {
+		failing.Store(1 << i)
+		frames.Store(0)
+		if found, pages := r.searchAll(sortJoses); !slices.Equal(found, want) || pages != 3 {
+			t.Errorf("node %d failing: got %v on %d pages, want %v on 3", i, found, pages, want)
+		}
+		frames.Store(0)
+		if got := r.Must(200, "GET", countJoses, "").Body; got != `{"count":30}`+"\n" {
+			t.Errorf("node %d failing: got %s", i, got)
+		}
+	}
+
+	_, links, _ := r.page(sortJoses)
+	r.Must(400, "GET", strings.Replace(links["next"], "desc", "asc", 1), "")
+
+	failing.Store(-1)
+	for _, path := range []string{sortJoses, countJoses} {
+		frames.Store(0)
+		r.Must(503, "GET", path, "")
+	}
+}
+
+// scanForever makes every shard endless.
+func (r *rig) scanForever() {
+	for _, node := range r.nodes {
+		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			if m.Kind != wire.Search {
+				return fake.Respond, nil
+			}
+			time.Sleep(time.Millisecond)
+			return fake.Reject, &wire.Message{Kind: wire.Hits, Shard: m.Shard, After: []byte("a"), More: true, Users: 1}
+		})
+	}
+}
+
+func TestScansHaveADeadlineAndALimit(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/4)
+	r.scanForever()
+	service := *r.service
+	service.Config.ScanDeadline = 200 * time.Millisecond
+
+	short := httptest.NewRecorder()
+	Routes(&service).ServeHTTP(short, httptest.NewRequest("GET", "/api/user?"+joseFilter, nil))
+	if short.Code != 503 {
+		t.Errorf("a page that cannot be filled in time: got %d %s", short.Code, short.Body)
+	}
+
+	for _, want := range []string{`"unavailable"`, `"unavailable"`, "--scans 2"} {
+		w := httptest.NewRecorder()
+		Routes(&service).ServeHTTP(w, httptest.NewRequest("GET", countJoses, nil))
+		if w.Code != 503 || !strings.Contains(w.Body.String(), want) {
+			t.Errorf("with %d other scans: got %s, want %s", len(service.scans), w.Body, want)
+		}
+		if len(service.scans) < cap(service.scans) {
+			service.scans <- struct{}{}
+		}
+	}
+	r.Must(200, "GET", "/api/user", "")
+}
+
+func TestADelayedScanTakesAFreeSlot(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+	c := &call{start: host.Clock() - int64(r.service.Config.ScanDeadline/2)}
+	for range 30 { // select chooses at random
+		if err := admitQuery(r.service, c, router.CostScan, 0, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestAScanStopsWhenItsCallerLeaves(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/4)
+	r.scanForever()
+	awaitScans := func(n int) {
+		for began := time.Now(); len(r.service.scans) != n; time.Sleep(time.Millisecond) {
+			if time.Since(began) > fake.Patience {
+				t.Fatalf("got %d scans, want %d", len(r.service.scans), n)
+			}
+		}
+	}
+
+	for _, version := range []string{"1.1", "1.0"} { // the front serves the first, and net/http the second
+		conn, err := net.Dial("tcp", strings.TrimPrefix(r.URL, "http://"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprintf(conn, "GET %s HTTP/%s\r\nHost: a\r\n\r\n", countJoses, version)
+		awaitScans(1)
+		conn.Close()
+		awaitScans(0)
+	}
+}
+
+func TestAQueryNamesItsSource(t *testing.T) {
+	t.Parallel()
+	r := newUniqueRig(t)
+	r.Must(201, "POST", "/api/user", account("a", "a@x", "ada"))
+
+	for _, byGroup := range []string{"scan", "index"} {
+		for filter, want := range map[string]string{"": "shards", "group=1": byGroup, "group=1+id:*": byGroup,
+			"email=A@x+group=1": "unique", "id:*+" + username + "=ada": "unique", "email=b+OR+group=1": "scan",
+			"id=a+OR+email=b": "scan", "NOT+email=b": "scan", "id=a+group=1": "unique"} {
+			for path, body := range map[string]string{"/api/user": `"id":"a"`, "/api/user/count": `"count":1`} {
+				got := r.Must(200, "GET", path+"?filter="+filter, "")
+				if source := got.Header.Get(api.SourceHeader); source != want || !strings.Contains(got.Body, body) {
+					t.Errorf("%s: got %s from %s, want %s from %s", filter, got.Body, source, body, want)
+				}
+			}
+		}
+		r.store.AddIndexes(shard.GroupIndex)
+	}
+}
+
+func TestAnEmptyUniqueValueFindsNobody(t *testing.T) {
+	t.Parallel()
+	r := newUniqueRig(t)
+	r.Must(201, "POST", "/api/user", account("a", "a@x", ""))
+
+	for _, query := range []string{username + "=", "email=a@x&" + username + "="} {
+		if ids, _, _ := r.page("/api/user?" + query); len(ids) > 0 {
+			t.Errorf("%s: got %v", query, ids)
+		}
+	}
+	r.Must(400, "GET", "/api/user?filter="+username+"=%22%22", "")
+}
+
+func TestAnEscapedPlusStaysOneOnEveryPage(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/4)
+	for i, text := range []string{"a+b c", "a+b c", "a b c", "a b c", "a+b+c"} {
+		r.Must(201, "POST", "/api/user", account(fmt.Sprint("u", i), text, text))
+	}
+
+	for query, want := range map[string]int{username + "=a+b+c": 5, username + "=a%2Bb+c": 2, username + "=a%2bb%2bc": 1,
+		"q=a+b": 5, "q=a%2Bb": 3, "filter=email=%22a%2Bb+c%22": 2} {
+		if found, _ := r.searchAll("/api/user?include=meta&limit=1&" + query); len(found) != want {
+			t.Errorf("%s: got %v, want %d users", query, found, want)
+		}
+	}
+}

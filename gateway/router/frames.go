@@ -1,0 +1,230 @@
+package router
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// NodeFrame is one node's part of a count or a list.
+type NodeFrame struct {
+	node    int
+	message *wire.Message
+	// roles is the leader and backup that all the frame's shards have in common. It is set only for a node that gets a
+	// separate frame for each such pair (see Exclusions.split).
+	roles [2]int
+	small bool // the frame belongs to a lookup by email, and its response is small
+}
+
+// submit queues a request at one of a node's links. If it cannot, it replies to the request with the error.
+//
+// Counts and pages use the last link, so that they do not delay gets and writes, whose first attempts use the first
+// link. A small lookup uses the first link too, so that it does not wait behind pages.
+func submit(node Node, small bool, r request) {
+	if node.Links == nil {
+		r.reply <- reply{to: r.to, err: notMemberError(node.Name)}
+		return
+	}
+
+	link := node.Links[len(node.Links)-1]
+	if small {
+		link = node.Links[0]
+	}
+
+	select {
+	case link.requests <- r:
+	default:
+		r.reply <- reply{to: r.to, err: queueFullError(node.Name)}
+	}
+}
+
+// queryNodes sends all frames concurrently and returns their responses in order. On an error, failed is the index of
+// the frame that caused it; otherwise it is -1.
+//
+// remaining is the time until the deadline. queryNodes gives up if no response or partial response arrives for a third
+// of that time, so that the caller can try other nodes twice.
+func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
+	responses []*wire.Message, failed int, err error) {
+	nodes := router.Views.Load().Nodes
+	replies := make([]chan reply, len(frames))
+	progress := make(chan struct{}, 1)
+	for i, f := range frames {
+		replies[i] = make(chan reply, 1)
+		submit(nodes[f.node], f.small, request{message: f.message, reply: replies[i], progress: progress})
+	}
+
+	idleTimeout := min(remaining, max(remaining/3, router.Config.Try))
+	idle := time.NewTimer(idleTimeout)
+	defer idle.Stop()
+	deadline := time.NewTimer(remaining)
+	defer deadline.Stop()
+
+	for i, f := range frames {
+		node := nodes[f.node].Name
+
+		var got reply
+		for !isReply(got) {
+			select {
+			case got = <-replies[i]:
+			case <-progress:
+				idle.Reset(idleTimeout)
+			case <-idle.C:
+				got.err = timeoutError(node)
+			case <-deadline.C:
+				got.err = timeoutError(node)
+			}
+		}
+		if got.err != nil {
+			return nil, i, got.err
+		}
+
+		if got.message.Kind == wire.Error {
+			err = fmt.Errorf("%s: %s", node, got.message.Text)
+			return nil, i, classified{err, rejectionClasses[got.message.Code]}
+		}
+		responses = append(responses, got.message)
+	}
+	return responses, -1, nil
+}
+
+// queryEach sends all frames concurrently, and returns each frame's response or error. Unlike queryNodes, it keeps
+// waiting for the remaining frames when one fails.
+func queryEach(nodes []Node, frames []NodeFrame, timeout time.Duration) []reply {
+	arrivals := make(chan reply, len(frames))
+	for i, f := range frames {
+		submit(nodes[f.node], f.small, request{message: f.message, reply: arrivals, to: replyTo{operation: i, node: f.node}})
+	}
+
+	expired := time.NewTimer(timeout)
+	defer expired.Stop()
+
+	results := make([]reply, len(frames))
+	for pending := len(frames); pending > 0; pending-- {
+		select {
+		case got := <-arrivals:
+			results[got.to.operation] = got
+		case <-expired.C:
+			pending = 0
+		}
+	}
+
+	for i, got := range results {
+		name := nodes[frames[i].node].Name
+		switch {
+		case got.err != nil:
+		case got.message == nil:
+			results[i].err = timeoutError(name)
+		case got.message.Kind == wire.Error:
+			results[i].err = fmt.Errorf("%s: %s", name, got.message.Text)
+		}
+	}
+
+	return results
+}
+
+// Exclusions records the failures of one count or list, so that its next attempt avoids them. Copies share their state.
+type Exclusions struct {
+	// The slices are indexed by node.
+	unresponsive []bool
+	unreachable  []bool // the node has been disconnected for so long that waiting for it is pointless
+	split        []bool // the node rejected a count of several shards, so now gets one frame per (leader, backup) pair
+
+	// The maps are keyed by {node, shard}.
+	rejected map[[2]int]bool
+	stuck    map[[2]int]bool // the node has been rejecting the shard for so long that waiting for it is pointless
+}
+
+// NewExclusions returns an empty set of exclusions.
+func NewExclusions() Exclusions {
+	return Exclusions{
+		unresponsive: make([]bool, shard.MaxNodes),
+		unreachable:  make([]bool, shard.MaxNodes),
+		split:        make([]bool, shard.MaxNodes),
+		rejected:     map[[2]int]bool{},
+		stuck:        map[[2]int]bool{},
+	}
+}
+
+// Exclude records that a frame failed with err. A node that did not respond is excluded for all shards. A node that
+// rejected the frame is excluded only for the frame's shards.
+//
+// The first time that a node rejects a frame of several shards, the node is not excluded. Instead, later counts query
+// it for smaller groups of shards, some of which it may still serve: for example, the shards that it leads but not
+// those that it backs up.
+func Exclude(excluded Exclusions, f NodeFrame, err error) {
+	persistent := errors.Is(err, errPersistent)
+	shards := f.message.Set
+	if f.message.Kind == wire.List || f.message.Kind == wire.ListBy || f.message.Kind == wire.Search {
+		shards = []uint64{f.message.Shard}
+	}
+
+	switch {
+	case errors.Is(err, errLink):
+		excluded.unresponsive[f.node] = true
+		excluded.unreachable[f.node] = persistent
+	case len(shards) > 1 && !excluded.split[f.node]:
+		excluded.split[f.node] = true
+	default:
+		for _, s := range shards {
+			replica := [2]int{f.node, int(s)}
+			excluded.rejected[replica] = true
+			excluded.stuck[replica] = persistent
+		}
+	}
+}
+
+// The classes of errors that end a filtered count or list immediately, because every replica would return the same
+// error.
+var (
+	// ErrNoIndex means that the cluster lacks the index that a filter needs.
+	ErrNoIndex = errors.New("no index")
+
+	// ErrTooMany means that more than shard.MaxEmailMatches users of one shard have the filter's email.
+	ErrTooMany = errors.New("too many matches")
+)
+
+// ErrBackfilling is the class of errors from a replica that is still building a filter's index.
+var ErrBackfilling = errors.New("backfilling")
+
+// rejectionClasses maps the error codes with which a node can reject a count or a list to their error classes. Building
+// an index (a backfill) counts as a persistent failure, since it takes far longer than a request's deadline.
+var rejectionClasses = map[wire.Code][]error{
+	wire.Stuck:       {errPersistent},
+	wire.NoIndex:     {ErrNoIndex},
+	wire.Backfilling: {ErrBackfilling, errPersistent},
+	wire.TooMany:     {ErrTooMany},
+}
+
+// maxLookupUsers is the number of matches up to which a lookup by email is about as cheap as a few reads by id.
+const maxLookupUsers = 8
+
+// IsLookup reports whether a filter is a lookup by email, which usually selects at most one user.
+func IsLookup(f shard.Filter) bool { return f.Fields&shard.HasEmail != 0 }
+
+// IsSmallLookup reports whether the counts are those of a lookup with few matches.
+func IsSmallLookup(c ShardCounts) bool { return IsLookup(c.filter) && c.Total <= maxLookupUsers }
+
+// IsFinal reports whether err, from a count or a list, is an error that every replica would return, so that a retry is
+// pointless.
+func IsFinal(err error) bool {
+	return errors.Is(err, ErrNoIndex) || errors.Is(err, ErrTooMany) || errors.Is(err, ErrNoSearch)
+}
+
+// newQuery returns the message for a count or a list. The message has the kind plain if the filter f is empty, and the
+// kind filtered otherwise.
+func newQuery(plain, filtered wire.Kind, f shard.Filter) *wire.Message {
+	if f.Fields == 0 {
+		return &wire.Message{Kind: plain}
+	}
+	return &wire.Message{Kind: filtered, Fields: f.Fields, Record: wire.Record{Email: f.Email, Group: f.Group}}
+}
+
+// withoutIndexesError reports that a node's protocol version has no indexes. The error matches ErrNoIndex, because no
+// index can be created while such a node is in the cluster.
+func withoutIndexesError(node string) error {
+	return classified{fmt.Errorf("%s runs a release without indexes, so the nodes must be upgraded first", node),
+		[]error{ErrNoIndex}}
+}

@@ -1,0 +1,47 @@
+package server
+
+import (
+	"bufio"
+	"net"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"tandem/node/bus"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+func TestPrivateKeysTravelAheadOfUsers(t *testing.T) {
+	for version, want := range map[uint64][]wire.Kind{
+		shard.PrivateSince:     {wire.Welcome, wire.Private, wire.Private, wire.Outcome},
+		shard.PrivateSince - 1: {wire.Welcome},
+	} {
+		node := &bus.Node{Private: new(atomic.Pointer[shard.Private])}
+		node.Private.Store(&shard.Private{Revision: 1})
+		near, far := net.Pipe()
+		codec, finished := wire.NewCodec().As(version), make(chan struct{})
+		conn := newConn(node, near, codec, &wire.Greeting{})
+		go func() {
+			sendResponses(node, &bus.Clients{}, conn, finished)
+			near.Close()
+		}()
+		bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Welcome}})
+
+		var got []wire.Kind
+		for in := bufio.NewReader(far); ; {
+			body, err := wire.ReadFrame(in, nil)
+			if err != nil {
+				break
+			}
+			if got = append(got, wire.Kind(body[1])); len(got) == 1 {
+				bus.AdoptPrivate(node, shard.Private{Revision: 2, Keys: []string{"pin"}})
+				bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Outcome}})
+				close(finished)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("protocol %d: got the frames %v, want %v", version, got, want)
+		}
+	}
+}

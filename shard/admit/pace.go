@@ -1,0 +1,61 @@
+package admit
+
+const (
+	// A response that takes longer than slowResponse lengthens the interval by paceStep, and a faster one shortens it.
+	slowResponse = 40e6
+	paceStep     = 50e6
+	maxInterval  = 150e6 // leaves an attempt 100 ms of the latency budget
+	minInterval  = 10e6
+
+	// Pacing ends this long after the last refusal or very slow response, because a slow disk or network also makes
+	// responses slow.
+	verySlowResponse = 100e6
+	paceFor          = 10e9
+)
+
+// Pace spaces out a direct client's requests to a node that has refused one as overdue. The requests then leave
+// in bursts, which share system calls at both ends, and wait in the client instead of expiring in the node's queue.
+// The zero value delays nothing.
+type Pace struct {
+	interval int64 // between bursts
+	first    int64 // the time of the first burst with this interval
+	adjusted int64 // when the interval was set
+	until    int64
+}
+
+// NextBurst returns when a request that is ready now may be sent.
+func NextBurst(p *Pace, now int64) int64 {
+	if p == nil || p.interval == 0 || now >= p.until {
+		return now
+	}
+	if now <= p.first {
+		return p.first
+	}
+	return now + p.interval - (now-p.first)%p.interval
+}
+
+// Adjust returns the pace after the response to a request that was sent at the given time. The interval changes once
+// per round trip, so one stall counts once, however many requests it delays.
+func Adjust(p Pace, sent, now int64, refused bool) Pace {
+	if now >= p.until {
+		p = Pace{}
+	}
+	if refused || (p.interval > 0 && now-sent > verySlowResponse) {
+		p.until = now + paceFor
+	}
+	if sent < p.adjusted || (p.interval == 0 && !refused) {
+		return p
+	}
+
+	p.first, p.adjusted = NextBurst(&p, now), now // requests are already waiting for that burst
+	if refused || now-sent > slowResponse {
+		p.interval = min(p.interval+paceStep, maxInterval)
+	} else {
+		p.interval -= p.interval / 8
+	}
+
+	if p.interval < minInterval {
+		return Pace{}
+	}
+	return p
+}

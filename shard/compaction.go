@@ -1,0 +1,69 @@
+package shard
+
+// UsualFlushes is RocksDB's default for how many flushes of a shard start a compaction.
+const UsualFlushes = 4
+
+// FlushesPerCompaction returns how many flushes of a shard should start a compaction, which rewrites nearly all of it.
+// The shard's files have total bytes, of which flushed are in the given number of files that await that compaction.
+//
+// Flushes that are small for their shard may pile up for twice as long, which halves the compactions. The old versions
+// that they replace then take at most a third of the shard, less than the usual number of large flushes can.
+func FlushesPerCompaction(files, flushed, total uint64) int {
+	const patient = 2 * UsualFlushes
+	if 3*patient*flushed <= files*(total-min(flushed, total)) {
+		return patient
+	}
+
+	return UsualFlushes
+}
+
+const (
+	// MaxFlushes is the highest result of FlushesUnderLoad. Each waiting file slows every read and scan a little.
+	MaxFlushes = 4 * UsualFlushes
+
+	// LoadPeriod is the time over which a Load is measured, in ns. Changing the number of flushes writes a file, so it
+	// should be rare.
+	LoadPeriod = 10 * 1000 * 1000 * 1000
+
+	// A shard is busy or resting if a period writes more or less than one in so many records.
+	busyShare    = 250
+	restingShare = 1000
+)
+
+// Load is what a replica has applied in one LoadPeriod.
+type Load struct {
+	Writes, Added uint64 // all writes, and by how much they have raised Records
+	Records       uint64 // users and reservations
+}
+
+// FlushesUnderLoad adapts FlushesPerCompaction to a shard's load.
+//
+// A busy shard waits until old versions would take a third of it, so an import, which leaves none, waits longest. A
+// resting shard catches up, because flushed files are larger and slower to scan. Both are optional, and so need Room.
+func FlushesUnderLoad(l Load, files, flushed, total uint64, room int64) int {
+	usual := FlushesPerCompaction(files, flushed, total)
+
+	switch {
+	case room < int64(total):
+	case l.Writes*restingShare <= l.Records && flushed >= max(toleratedBytes, total/16):
+		return 1
+	case l.Writes*busyShare > l.Records && files > 0:
+		replacedPerFlush := flushed / files * (l.Writes - min(l.Writes, l.Added)) / l.Writes
+		compacted := total - min(flushed, total)
+		for n := MaxFlushes; n > usual; n -= UsualFlushes {
+			if uint64(n)*replacedPerFlush <= max(compacted/2, toleratedBytes) {
+				return n
+			}
+		}
+	}
+
+	return usual
+}
+
+// CatchUpPause returns how many ns a node's other shards wait after one with files of that size has begun to catch up.
+// All come to rest together, and compacting them in a row would leave too little of the disk for reads.
+func CatchUpPause(bytes uint64) int64 {
+	const nsPerByte = 100 // 10 MB/s
+
+	return min(int64(bytes)*nsPerByte, LoadPeriod/2)
+}

@@ -1,0 +1,25 @@
+package replica
+
+import (
+	"tandem/shard"
+	"tandem/shard/attributes"
+)
+
+// forbiddenKeys returns the attributes that a write may not name (rule R88).
+func forbiddenKeys(e *Event) []string {
+	if e.Cluster == nil || e.Change.Fields&shard.NoPrivate == 0 {
+		return nil
+	}
+
+	return e.Cluster.Private
+}
+
+// keptKeys returns the attributes that a write keeps although it sets or removes all of them (rule R88).
+func keptKeys(e *Event) []string {
+	setsAll := e.Change.Op == shard.Replace || e.Change.Attributes == attributes.RemoveAll
+	if e.Cluster == nil || !setsAll || e.Change.Fields&shard.ErasesPrivate != 0 {
+		return nil
+	}
+
+	return e.Cluster.Private
+}

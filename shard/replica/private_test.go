@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"testing"
+
+	"tandem/shard"
+)
+
+// askedInPrivate returns a write to a user with the private attribute pin.
+func askedInPrivate(c shard.Change, bits uint8) Event {
+	c.Fields |= bits
+	e := asked(1, c, shard.Record{ID: "a", Epoch: 1, LSN: 1, Attributes: `{"pin":{"n":1},"role":"admin"}`})
+	e.Cluster = &Cluster{Private: []string{"pin", "totp"}}
+	return e
+}
+
+func TestPrivateAttributeIsKeptUnlessTheWriteSaysOtherwise(t *testing.T) {
+	replace := func(text string) shard.Change { return shard.Change{Op: shard.Replace, Attributes: text} }
+
+	for _, c := range []struct {
+		change shard.Change
+		bits   uint8
+		want   string
+	}{
+		{replace(""), shard.NoPrivate, `{"pin":{"n":1}}`},
+		{replace(`{"a":{"pin":2}}`), shard.NoPrivate, `{"a":{"pin":2},"pin":{"n":1}}`},
+		{replace(`{"totp":3}`), 0, `{"totp":3,"pin":{"n":1}}`},
+		{replace(`{"pin":{"m":2}}`), 0, `{"pin":{"m":2}}`},
+		{replace(`{"a":1}`), shard.ErasesPrivate, `{"a":1}`},
+		{patch("null"), shard.NoPrivate, `{"pin":{"n":1}}`},
+		{patch("null"), shard.ErasesPrivate, ""},
+		{patch(`{"pin":null}`), 0, `{"role":"admin"}`},
+	} {
+		_, replies := commit(askedInPrivate(c.change, c.bits), askedInPrivate(c.change, c.bits))
+		for attempt, got := range replies {
+			if got.Result != shard.Updated || got.Record.Attributes != c.want {
+				t.Errorf("attempt %d at %+v with the bits %d: got %+v, want %s", attempt, c.change, c.bits, got, c.want)
+			}
+		}
+	}
+}
+
+func TestPrivateAttributeNeedsThePermission(t *testing.T) {
+	_, replies := commit(askedInPrivate(patch(`{"a":1,"pin":null}`), shard.NoPrivate))
+	if replies[0].Result != shard.Forbidden || replies[0].Record != (shard.Record{Name: "pin"}) {
+		t.Errorf("got %+v, want only the forbidden key", replies[0])
+	}
+
+	_, replies = commit(askedInPrivate(patch(`{"a":1}`), shard.NoPrivate),
+		askedInPrivate(patch(`{"pin":{"n":1}}`), shard.NoPrivate), askedInPrivate(patch(`{"pin":{"n":2}}`), shard.NoPrivate))
+	if replies[1] != replies[2] || replies[1].Refusal != shard.Unavailable {
+		t.Errorf("with a used request id, the right value got %+v and a wrong one %+v", replies[1], replies[2])
+	}
+}

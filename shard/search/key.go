@@ -1,0 +1,132 @@
+package search
+
+import (
+	"bytes"
+	"encoding/binary"
+	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"tandem/shard"
+)
+
+// The first byte of a key is its value's type, in ascending order.
+const (
+	booleanKey = iota + 1
+	numberKey
+	stringKey
+	otherKey = 0xff // null, an array or an object
+)
+
+// appendKey appends the key of a JSON value. Keys define both comparisons and the order: they compare as bytes like
+// their values. Numbers are exact, whatever their size and spelling, and strings compare by code point.
+func appendKey(b []byte, value string) []byte {
+	switch value[0] {
+	case 'n', '[', '{':
+		return append(b, otherKey)
+	case 'f', 't':
+		return append(b, booleanKey, value[0])
+	case '"':
+		b, _ = jsontext.AppendUnquote(append(b, stringKey), value) // stored attributes and terms are valid
+		return b
+	}
+
+	// A number is its sign, its exponent and its significant digits.
+	b = append(b, numberKey, 2, 0, 0, 0, 0, 0, 0, 0, 0)
+	digits := len(b)
+	exponent, inFraction := int64(0), false
+	for i, c := range []byte(value) {
+		if c|0x20 == 'e' {
+			shift, _ := strconv.ParseInt(value[i+1:], 10, 62) // saturates
+			exponent += shift
+			break
+		}
+
+		switch {
+		case c == '-':
+		case c == '.':
+			inFraction = true
+		case c != '0' || len(b) > digits:
+			b = append(b, c)
+			if !inFraction {
+				exponent++
+			}
+		case inFraction:
+			exponent--
+		}
+	}
+
+	sign := digits - 9
+	if len(b) == digits {
+		return append(b[:sign], 1)
+	}
+	b = bytes.TrimRight(b, "0")
+	binary.BigEndian.PutUint64(b[sign+1:], uint64(exponent)+1<<63)
+	if value[0] == '-' {
+		b = append(b, 0) // so that -1 follows -1.5
+		invert(b[sign+1:])
+		b[sign] = 0
+	}
+
+	return b
+}
+
+// appendFieldKey appends the key of one of Fields, or nothing for an unknown time.
+func appendFieldKey(b []byte, field string, user *shard.Record) []byte {
+	n := user.Group
+	switch field {
+	case "id":
+		return append(append(b, stringKey), user.ID...)
+	case "name":
+		return append(append(b, stringKey), user.Name...)
+	case "email":
+		b = append(append(b, stringKey), user.Email...)
+		lowerASCII(b[len(b)-len(user.Email):])
+		return b
+	case "created":
+		n = user.Created
+	case "updated":
+		n = user.Updated
+	}
+	if n == 0 && field != "group" {
+		return b
+	}
+
+	return appendIntegerKey(b, n)
+}
+
+// appendIntegerKey is cheaper than appendKey. Its keys compare only with each other.
+func appendIntegerKey(b []byte, n int64) []byte {
+	return binary.BigEndian.AppendUint64(append(b, numberKey), uint64(n)+1<<63)
+}
+
+// maxRankedBytes is how much of a value decides the order, because a cursor contains it.
+const maxRankedBytes = 256
+
+// appendRank appends the rank of a user whose value has the given key, or none.
+func appendRank(b, key []byte, descending bool, id string) []byte {
+	if len(key) == 0 || key[0] == otherKey {
+		return append(append(b, otherKey), id...)
+	}
+
+	// Two zeros end the key, so that it precedes the keys that begin with it.
+	start := len(b)
+	for _, c := range key[:min(len(key), 1+maxRankedBytes)] {
+		b = append(b, c)
+		if c == 0 {
+			b = append(b, 1)
+		}
+	}
+	b = append(b, 0, 0)
+	if descending {
+		invert(b[start:])
+	}
+
+	return append(b, id...)
+}
+
+func invert(b []byte) {
+	for i := range b {
+		b[i] = ^b[i]
+	}
+}

@@ -1,0 +1,130 @@
+package search
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// Query selects users. It converts to wire.Selection.
+type Query struct {
+	Terms []Term
+
+	Order      string // a field as in Term; "" for the stored order
+	Descending bool
+	Count      bool // only the number of users is wanted
+
+	Above, Below []byte // exclusive bounds on a user's Rank; empty for none
+}
+
+// Term is one test of a user. A list of terms is a branching program: Then or Else says how many terms to advance, and
+// 0 rejects the user. Reaching the end selects it. So appending two lists requires both, and no nesting is left.
+type Term = struct {
+	Field      string // one of Fields, or an attribute's Path; "" for Contains
+	Op         Op
+	Value      string // a JSON string, number or boolean in normal form; a time is a number of ms since 1970
+	Then, Else uint64
+}
+
+// Op is the operator of a term.
+type Op = uint8
+
+// The operators. A missing value satisfies none. The first three are bits, so Less|Equal is one too.
+const (
+	Less     Op = 1
+	Equal    Op = 2
+	Greater  Op = 4
+	NotEqual Op = Less | Greater // or of another type
+	Contains Op = 7              // the name or the email, once folded
+
+	// These also look at the members of arrays.
+	Has          Op = 8  // otherwise like Equal
+	Present      Op = 9  // and not empty
+	HasText      Op = 10 // a string, number or boolean that is spelt like the term's string
+	HasLooseText Op = 11 // likewise, but a plus and a space are the same, also in keys
+
+	// Caseless is a flag on another operator: strings compare as under a unique constraint that ignores case.
+	Caseless Op = 16
+)
+
+// Fields are the fields other than attributes.
+var Fields = []string{"id", "name", "email", "group", "created", "updated"}
+
+// pathSeparator cannot occur in a JSON string.
+const pathSeparator = "\n"
+
+// Path returns the field for the attribute under some keys, below the attribute parent unless that is "".
+func Path(parent string, keys ...string) string {
+	path := []byte(parent)
+	for _, key := range keys {
+		path, _ = jsontext.AppendQuote(append(path, pathSeparator...), key) // callers reject invalid UTF-8
+	}
+
+	return strings.TrimPrefix(string(path), pathSeparator)
+}
+
+// TopKey returns the top-level key of a field, if it is an attribute.
+func TopKey(field string) (key string, isAttribute bool) {
+	if !strings.HasPrefix(field, `"`) {
+		return "", false
+	}
+	first, _, _ := strings.Cut(field, pathSeparator)
+	text, err := jsontext.AppendUnquote(nil, first)
+
+	return string(text), err == nil
+}
+
+// Quote returns the value of a term for a text.
+func Quote(text string) string {
+	quoted, _ := jsontext.AppendQuote(make([]byte, 0, 64), text) // callers reject invalid UTF-8
+
+	return string(quoted)
+}
+
+// Required finds a term by which every selected user has a certain value in a field. It returns the term's index, or
+// -1, and the value without quotes. For an attribute, only a string counts.
+func Required(terms []Term, field string) (index int, value string) {
+	reach := 0 // the furthest term to which an earlier one can advance
+	for i, t := range terms {
+		op := t.Op &^ Caseless
+		isEquality := op == Equal || op == HasText || op == HasLooseText
+		if reach <= i && t.Then == 1 && t.Else == 0 && t.Field == field && isEquality {
+			if field == "group" {
+				return i, t.Value
+			}
+			if text, err := jsontext.AppendUnquote(make([]byte, 0, 64), t.Value); err == nil {
+				return i, string(text)
+			}
+		}
+		reach = max(reach, i+int(max(t.Then, t.Else)))
+	}
+
+	return -1, ""
+}
+
+// IgnoreCase returns terms in which each test of a field for equality or inequality is Caseless.
+func IgnoreCase(terms []Term, field string) []Term {
+	terms = slices.Clone(terms)
+	for i, t := range terms {
+		if t.Field == field && slices.Contains([]Op{Equal, NotEqual, Has, HasText, HasLooseText}, t.Op) {
+			terms[i].Op |= Caseless
+		}
+	}
+
+	return terms
+}
+
+// IsValid reports whether a query from the network is well-formed.
+func IsValid(q *Query) bool {
+	isField := func(f string) bool { return slices.Contains(Fields, f) || strings.HasPrefix(f, `"`) }
+	for i, t := range q.Terms {
+		t.Op &^= Caseless
+		hasOperands := (t.Op == Contains || isField(t.Field)) && (t.Op == Present || jsontext.Value(t.Value).IsValid())
+		if !hasOperands || t.Op < Less || t.Op > HasLooseText || max(t.Then, t.Else) > uint64(len(q.Terms)-i) {
+			return false
+		}
+	}
+
+	return q.Order == "" || isField(q.Order)
+}

@@ -1,0 +1,41 @@
+package views
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+
+	"tandem/shard"
+)
+
+func TestPrivateKeysOutlastLateEntriesAndARecovery(t *testing.T) {
+	state := State{Index: 10}
+	apply := func(entry []byte) {
+		next, err := nextState(EntryRules, state, entry)
+		if err != nil {
+			t.Fatal(err)
+		}
+		state = next
+		state.Index++
+	}
+	apply(PrivateEntry(state.Private, "totp", true))
+	older, late := state, PrivateEntry(state.Private, "totp", false)
+	apply(PrivateEntry(state.Private, "clé", true))
+	apply(late)
+
+	l := shard.Layout{Nodes: 3, Shards: 3}
+	saved := RecoveredEntries(l, Recovery{Known: []State{state, older, {}}, Members: make([]uint64, 3),
+		Winners: make([]shard.Winner, 3), Epoch: 99})
+	snapshot, _, _, _ := decodeSaved(saved)
+	got, err := readState(snapshot.GetData(), SavedLayout(saved, 3))
+	if want := (shard.Private{Revision: 99, Keys: []string{"clé", "totp"}}); !reflect.DeepEqual(got.Private, want) {
+		t.Fatalf("got %+v and the error %v, want %+v", got.Private, err, want)
+	}
+
+	numbers := stateNumbers(got)
+	for n := range numbers {
+		if _, err := readState(packNumbers(numbers[:n]), l); !errors.Is(err, ErrState) {
+			t.Errorf("the first %d numbers: got %v, want ErrState", n, err)
+		}
+	}
+}
