@@ -7,6 +7,7 @@
 #   TANDEM_INDEXES              email   indexes that a new cluster starts with, such as email:unique,group; empty for none
 #   TANDEM_PROMETHEUS_PORT      9090    host port in the observability profile
 #   TANDEM_GRAFANA_PORT         3000    host port in the observability profile
+#   TANDEM_MONITOR_TOKEN_FILE           path of a file with a monitor token for Prometheus, if the gateway needs one
 #   TANDEM_PREFIX                       prefix of the container names; a second cluster on the same engine also needs
 #                                       its own COMPOSE_PROJECT_NAME and TANDEM_HTTP_PORT
 #   TANDEM_EVENT_RETENTION              how long the nodes keep events for the change feed; they remember the last
@@ -152,6 +153,7 @@ services:
       - "127.0.0.1:${TANDEM_PROMETHEUS_PORT:-9090}:9090"
     volumes:
       - ./deploy/prometheus:/etc/prometheus:ro
+      - ${TANDEM_MONITOR_TOKEN_FILE:-/dev/null}:/run/secrets/tandem-monitor-token:ro
       - prometheus:/prometheus
 
   grafana:

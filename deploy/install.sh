@@ -26,12 +26,13 @@ file() {
   install -D -m "$mode" "$content" "$path"
 }
 
-# unit NAME: prints a systemd unit with its program's installed path, quoted if necessary.
+# unit NAME [PROGRAM]: prints a systemd unit with its program's installed path, quoted if necessary.
 unit() {
-  local text program=${prefix//%/%%}/bin/$1
+  local name=${2:-$1}
+  local text program=${prefix//%/%%}/bin/$name
   text=$(<"deploy/systemd/$1.service")
   [[ $program != *' '* ]] || program=\"$program\"
-  printf '%s\n' "${text//"/usr/local/bin/$1"/"$program"}"
+  printf '%s\n' "${text//"/usr/local/bin/$name"/"$program"}"
 }
 
 content=$(mktemp)
@@ -44,6 +45,9 @@ file 755 bin/tandem-bench cat bin/bench
 
 file 644 lib/systemd/system/tandem-node.service unit tandem-node
 file 644 lib/systemd/system/tandem-gateway.service unit tandem-gateway
+file 644 lib/systemd/system/tandem-backup.service unit tandem-backup tandem
+file 644 lib/systemd/system/tandem-offsite.service unit tandem-offsite tandem
+file 644 lib/systemd/system/tandem-offsite.timer cat deploy/systemd/tandem-offsite.timer
 file 644 lib/sysusers.d/tandem.conf cat deploy/systemd/sysusers.conf
 file 644 share/doc/tandem/examples/node.yaml cat deploy/examples/node.yaml
 file 644 share/doc/tandem/examples/gateway.yaml cat deploy/examples/gateway.yaml

@@ -59,6 +59,13 @@ spec:
               labelSelector:
                 matchLabels:
                   app: tandem-db
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway # DoNotSchedule is stricter, but needs a zone label on every machine
+          labelSelector:
+            matchLabels:
+              app: tandem-db
       containers:
         - name: node
           image: tandem-db
@@ -70,6 +77,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            - name: TANDEM_ZONE # empty before Kubernetes 1.35, which copies the machine's label to its pods
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
             - name: TANDEM_JOIN # a pod that is not in TANDEM_NODES waits for "tandem nodes add"
               valueFrom:
                 configMapKeyRef:
@@ -169,6 +180,13 @@ spec:
         runAsGroup: 10001
         seccompProfile:
           type: RuntimeDefault
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: tandem-gateway
       containers:
         - name: gateway
           image: tandem-gateway

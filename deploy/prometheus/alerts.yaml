@@ -187,3 +187,17 @@ groups:
         annotations:
           summary: "a handler on {{ $labels.instance }} panicked"
           action: "Please report it, with the stack trace from the gateway's log."
+      - alert: TandemBackupStale
+        expr: time() - tandem_backup_restorable_timestamp_seconds > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the backup on {{ $labels.instance }} cannot restore the last 15 minutes"
+          action: "Read its log. It needs a gateway, every shard and disk space; a first copy may still be running."
+      - alert: TandemNoBackup
+        expr: absent(tandem_backup_restorable_timestamp_seconds)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "no backup reports what it can restore"
+          action: "Run tandem backup with --follow and --metrics-listen, and scrape it. If you back up otherwise, delete this rule."

@@ -9,6 +9,7 @@ tests:
   - name: a node is dead, and its witness fills up
     interval: 1m
     input_series:
+      - &backup {series: tandem_backup_restorable_timestamp_seconds, values: 0+60x5100}
       - {series: 'up{job="tandem-gateway"}', values: 1x5100}
       - {series: 'up{instance="db-1",job="tandem-node"}', values: 1x59 0x4319 1x720}
       - {series: 'tandem_links_up{node="db-0"}', values: 2x5100}
@@ -36,6 +37,7 @@ tests:
   - name: both replicas of a shard are dead, and no other node reports it
     interval: 1m
     input_series:
+      - *backup
       - {series: 'up{job="tandem-gateway"}', values: 1x5100}
       - {series: 'up{instance="db-0",job="tandem-node"}', values: 1x59 0x4319 1x720}
       - {series: 'up{instance="db-1",job="tandem-node"}', values: 1x59 0x4319 1x720}
@@ -58,6 +60,7 @@ tests:
   - name: every process is gone, also from service discovery
     interval: 1m
     input_series:
+      - *backup
       - {series: 'up{job="tandem-gateway"}', values: 1x59 _x4320 1x720}
       - {series: 'up{instance="db-0",job="tandem-node"}', values: 1x59 _x4320 1x720}
       - {series: 'tandem_node_ready{instance="db-0"}', values: 1x59 _x4320 1x720}
@@ -73,6 +76,7 @@ tests:
   - name: the nodes run but do not get ready, and reject the gateway
     interval: 1m
     input_series:
+      - *backup
       - {series: 'up{job="tandem-gateway"}', values: 1x5100}
       - {series: 'up{instance="db-0",job="tandem-node"}', values: 1x5100}
       - {series: 'tandem_node_ready{instance="db-0"}', values: 1x59 0x4319 1x720}
@@ -94,6 +98,7 @@ tests:
   - name: a new cluster has fewer shards
     interval: 1m
     input_series:
+      - *backup
       - {series: 'up{job="tandem-gateway"}', values: 1x5100}
       - {series: 'up{instance="db-0",job="tandem-node"}', values: 1x5100}
       - {series: 'tandem_node_ready{instance="db-0"}', values: 1x5100}
@@ -108,6 +113,7 @@ tests:
   - name: a disk is slow and almost full
     interval: 1m
     input_series:
+      - *backup
       - {series: 'up{job="tandem-gateway"}', values: 1x5100}
       - {series: 'tandem_disk_state{instance="db-0",state="slow"}', values: 0x59 1x4319 0x720}
       - {series: 'tandem_disk_size_bytes{instance="db-0"}', values: 100000x5100}
@@ -134,6 +140,7 @@ tests:
   - name: faults that nobody attends to
     interval: 1m
     input_series:
+      - *backup
       - {series: 'up{job="tandem-gateway"}', values: 1x5100}
       - {series: 'tandem_scrub_differs{instance="db-0",shard="0"}', values: 0x59 1x4319 0x720}
       - {series: 'tandem_unique_conflicts{instance="db-0",field="email"}', values: 0x59 2x4319 0x720}
@@ -154,3 +161,15 @@ tests:
           - {labels: '{alertname="TandemLeadersUnsteady"}', value: 72}
           - {labels: '{alertname="TandemBug"}', value: 72}
           - {labels: '{alertname="TandemClockSkew"}', value: 72}
+
+  - name: the backup hangs for a day, and is then dead for two
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tandem-gateway"}', values: 1x5100}
+      - {series: tandem_backup_restorable_timestamp_seconds, values: 0+60x59 3540x1439 _x2880 262800+60x720}
+    promql_expr_test:
+      - expr: *hours
+        eval_time: 84h
+        exp_samples:
+          - {labels: '{alertname="TandemBackupStale"}', value: 24}
+          - {labels: '{alertname="TandemNoBackup"}', value: 48}
