@@ -251,16 +251,10 @@ func IsLocked(dir *os.Root) bool {
 	}
 	defer unlock(file)
 
-	return errors.Is(syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
+	return isContended(file, syscall.LOCK_SH)
 }
 
-// hasReaders reports whether any process has the directory open through OpenToRead.
-func hasReaders(dir *os.Root) bool {
-	file, err := dir.Open(".")
-	if err != nil {
-		return false
-	}
-	defer unlock(file)
-
-	return errors.Is(syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK)
+// isContended tries to lock a file in the given mode, and reports whether another lock prevents that.
+func isContended(file *os.File, mode int) bool {
+	return errors.Is(syscall.Flock(int(file.Fd()), mode|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"tandem/cli/backup/manifest"
@@ -156,7 +157,12 @@ func Trim(dir *os.Root) (postponed bool, err error) {
 	}
 
 	// A reader that arrives after this check reads the current manifest.
-	isRead := hasReaders(dir)
+	self, err := dir.Open(".")
+	if err != nil {
+		return false, err
+	}
+	isRead := isContended(self, syscall.LOCK_EX) // see OpenToRead
+	unlock(self)
 
 	for _, name := range entries {
 		switch {
