@@ -225,9 +225,11 @@ func TestNoProcessOutlivesBench(t *testing.T) {
 				s.until(t, "Ctrl-C stops all")
 			}
 			if len(c.sign) > 1 && c.sign[0] == syscall.SIGINT {
+				s.until(t, " run ")
 				for _, pid := range s.children() {
 					_ = syscall.Kill(pid, syscall.SIGSTOP) // keeps the children from shutting down gracefully
 				}
+				s.until(t, " run ") // by now, requests are waiting for the gateway
 			}
 			for i, sign := range c.sign {
 				if err := s.cmd.Process.Signal(sign); err != nil {
@@ -237,8 +239,8 @@ func TestNoProcessOutlivesBench(t *testing.T) {
 					s.until(t, "once more") // wait until bench has handled the first SIGINT, or the two could be merged
 				}
 			}
-			if code, text := s.end(t); code != c.code {
-				t.Errorf("got exit code %d, want %d: %s", code, c.code, text)
+			if code, text := s.end(t); code != c.code || strings.Contains(text, "exited unexpectedly") {
+				t.Errorf("got exit code %d, want %d and no report of a crash: %s", code, c.code, text)
 			}
 			s.alone(t)
 			if left, _ := filepath.Glob(filepath.Join(root, "tandem-micro-*")); len(left) > 0 {

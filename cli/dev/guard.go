@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -78,29 +77,23 @@ func markOf(pid int) string {
 // LoggingInto returns the pids of the processes whose standard output is a log in a directory. Unlike Running, it also
 // finds processes whose parent was killed before it wrote their pid file.
 func LoggingInto(dir string) []int {
-	found := logDirs()
-	maps.DeleteFunc(found, func(_ int, other string) bool { return other != dir })
-
-	return slices.Sorted(maps.Keys(found))
-}
-
-// logDirs returns the directory of each process's log, by pid. It omits processes whose standard output is not a log.
-func logDirs() map[int]string {
 	outputs, _ := filepath.Glob("/proc/[0-9]*/fd/1") // the pattern is well-formed
 
-	dirs := map[int]string{}
+	var pids []int
 	for _, output := range outputs {
 		file, err := os.Readlink(output)
 		file = strings.TrimSuffix(file, " (deleted)")
-		if err != nil || filepath.Ext(file) != ".log" {
+		if err != nil || filepath.Ext(file) != ".log" || filepath.Dir(file) != dir {
 			continue
 		}
 
 		if pid, err := strconv.Atoi(strings.Split(output, "/")[2]); err == nil {
-			dirs[pid] = filepath.Dir(file)
+			pids = append(pids, pid)
 		}
 	}
-	return dirs
+	slices.Sort(pids)
+
+	return pids
 }
 
 // StartGuard starts a guard process (see GuardCommand) for the cluster in dir, which must be absolute and free of

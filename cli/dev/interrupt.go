@@ -39,7 +39,7 @@ func Tell(format string, a ...any) {
 func Warn(format string, a ...any) { Tell("%s: %s", proc.Program(), fmt.Sprintf(format, a...)) }
 
 // UntilStopped returns a context that ends at the first termination signal, or when stdout or stderr loses its reader.
-// At a further SIGINT or SIGTERM, the process kills the clusters that it has started and exits with exitCode.
+// At a further SIGINT or SIGTERM, the process exits with exitCode, and its guards kill the clusters that it started.
 func UntilStopped(exitCode int) context.Context {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
@@ -81,15 +81,7 @@ func watchSignals(signals <-chan os.Signal, cancel context.CancelFunc, exitCode 
 			continue
 		}
 
-		dirs := map[string]bool{}
-		for pid, dir := range logDirs() {
-			if markOf(pid) == runMark {
-				dirs[dir] = true
-			}
-		}
-		for dir := range dirs {
-			_ = Stop(dir, 0) // the process is exiting, so an error cannot be handled
-		}
+		// Killing the cluster from here would let the other goroutines report that as a crash.
 		os.Exit(exitCode)
 	}
 }
