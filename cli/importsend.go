@@ -180,7 +180,7 @@ func sendLines(gateway httpapi.Client, lines []importLine, flags importFlags, si
 // unreachableNote returns the message for a gateway that does not accept connections. Import and export keep retrying
 // for a while, because the gateway may be starting.
 func unreachableNote(err error) string {
-	return fmt.Sprintf("%v; check --gateway (retrying for %v)", err, requestTimeout)
+	return fmt.Sprintf("%v; check --gateway (retrying for up to %v)", err, requestTimeout)
 }
 
 // pendingLines returns the lines without a final status.
