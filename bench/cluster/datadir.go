@@ -18,14 +18,14 @@ import (
 // corrupt store.
 const AsideMark = "set-aside-"
 
-// FilesIn lists the regular files below a data directory, except those in subdirectories of unusable data (see
-// AsideMark). Files that vanish during the walk are omitted.
+// FilesIn lists the files of the store in a data directory. It omits what the node has set aside in subdirectories, and
+// never reads again, and files that vanish during the walk.
 func FilesIn(dir string) []StoredFile {
 	files := []StoredFile{}
 	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
-		case d.IsDir() && strings.HasPrefix(d.Name(), AsideMark):
+		case d.IsDir() && path != dir && d.Name() != "wal":
 			return fs.SkipDir
 		case d.Type().IsRegular():
 			if info, err := d.Info(); err == nil {

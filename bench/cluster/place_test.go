@@ -6,10 +6,23 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
+	"testing/fstest"
 
 	"tandem/node/wal"
 )
+
+func TestFaultsStrikeOnlyFilesInUse(t *testing.T) {
+	dir := t.TempDir()
+	err := os.CopyFS(dir, fstest.MapFS{"1.sst": {}, "wal/1.wal": {}, "set-aside-1/wal/1.wal": {},
+		"dropped-1-shard-07/2.sst": {}, "extract-1/CURRENT": {}})
+
+	want := []StoredFile{{Name: "1.sst"}, {Name: "wal/1.wal"}}
+	if got := FilesIn(dir); err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %v, %v, want %v", got, err, want)
+	}
+}
 
 func TestFileKinds(t *testing.T) {
 	for name, want := range map[string]string{"wal/0000000012.wal": FileLog, "wal/spare.wal": "", "wal/new.wal": "", "000007.log": "",
