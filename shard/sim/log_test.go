@@ -239,7 +239,9 @@ func (w *simWorld) recover(n *simNode) {
 	if shard.MarkHolds(d.marks[shard.RaftShard], n.member, 0) {
 		w.counters["corruption: the Raft state"]++
 		delete(d.marks, shard.RaftShard)
-		n.member, d.entries = shard.MemberOf(n.member, 1), map[string][]byte{}
+		generation := shard.GenerationOf(n.member)
+		next, _ := shard.NextGeneration(generation, 0) // only a new store displaces another
+		n.member, d.entries = shard.MemberOf(n.member-shard.MemberOf(0, generation), next), map[string][]byte{}
 	}
 	for _, s := range d.shards {
 		s.staged = nil
