@@ -108,6 +108,7 @@ func onRepairSent(r *State, e *Event, out []Effect) []Effect {
 	switch {
 	case e.Kind == SnapshotProgress:
 		r.Repair.Users = e.Digest.Users
+		return out
 
 	case e.Kind == RepairSent:
 		if !r.Repair.Snapshot {
@@ -134,6 +135,7 @@ func onRepairSent(r *State, e *Event, out []Effect) []Effect {
 	default:
 		out = startSnapshot(r, e.Now, out)
 	}
+	trackCatchUp(r)
 
 	return out
 }

@@ -91,11 +91,8 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		out = compareLogs(&r, e, out)
 	case PeerStored, PeerStoredPiece, PeerStreamError:
 		out = onBackupResponse(&r, e, out)
-	case SnapshotProgress:
+	case SnapshotProgress, RepairSent, RepairFailed:
 		out = onRepairSent(&r, e, out)
-	case RepairSent, RepairFailed:
-		out = onRepairSent(&r, e, out)
-		trackCatchUp(&r)
 	case PositionAsked:
 		onPositionRequest(&r, e)
 	case EntriesCame, LeaderTold:
