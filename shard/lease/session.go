@@ -122,6 +122,9 @@ type Share struct {
 	Sealed    bool // witness only: it has stopped granting leases and storing writes in this view (rule R46)
 	Resealing bool // witness only: it restarted in this view and may have sealed before, so grants no leases
 
+	// After a restart, a takeover through the witness waits until SuspectUntil for a leader that pings (rule R24).
+	SuspectUntil int64
+
 	// Set only on an in-sync backup. In a view with a witness, LeaderRestarted is also set on the backup and the
 	// witness.
 	LeaderRestarted bool  // the leader's process has restarted or exited during this view (rule R9)

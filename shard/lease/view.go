@@ -45,6 +45,9 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		uncompared := !s.Known || s.Unverified || s.Cutover.Inherited
 		s.Restarted = v.Leader == p.Self && mustYield
 		s.Unverified = v.Backup == p.Self && v.InSync && uncompared
+		if inherited {
+			s.SuspectUntil = e.Now + p.Timing.FreshFor
+		}
 
 		// A backup normally counts its leader's timeout from when it learns the new view. But a view that ends a move
 		// (a cutover, or the removal of the learner) may be decided well after the leader has failed, for example after

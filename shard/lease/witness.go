@@ -99,12 +99,16 @@ func watchLeader(p *Session, s *Share, now int64, out []Effect) []Effect {
 	expiry := max(s.Answered, s.Since) + max(p.Timing.Grace, p.Timing.Silent+p.Slack)
 	silent := s.LeaderRestarted || now > max(expiry, p.ResumedAt+p.Timing.Silent/4)
 
+	// A restarted backup may have lost writes, which an empty suffix cannot reveal. A leader that still pings gets time
+	// to learn its view and begin the suffix (rule R24).
+	awaitsLeader := now < s.SuspectUntil && now-p.Pinged <= p.Timing.Grace && !s.LeaderRestarted
+
 	switch {
 	case !silent || s.Sealed:
 	case shard.IsWitness(s.View, p.Self):
 		s.Sealed = true
 		out = append(out, Effect{Kind: TellSeal, Shard: s.Shard, Epoch: s.View.Epoch})
-	case !p.Leaving && !s.Damaged && s.Proposed.Epoch == 0:
+	case !p.Leaving && !s.Damaged && s.Proposed.Epoch == 0 && !awaitsLeader:
 		out = append(out, Effect{Kind: TellFetch, Shard: s.Shard, Epoch: s.View.Epoch})
 	}
 

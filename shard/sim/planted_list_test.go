@@ -223,6 +223,8 @@ var plantedBugs = []planted{
 		{"../lease/view.go", "s.Proposed.Epoch == 0 || s.Behind ||", "s.Proposed.Epoch == 0 ||"}}},
 	{rule: "R24", name: "a restarted backup takes over before its leader has reported its position", test: "TestRestartedBackupWaitsForLeadersPosition", unreached: "only one run in many thousands hits it", edits: []edit{
 		{"../lease/tick.go", "return due && !s.Behind && !awaitsReport", "return due && !s.Behind && (!awaitsReport || s.Unverified)"}}},
+	{rule: "R24", name: "a restarted backup takes over with an empty suffix while its leader pings", witness: true, seed: 3491904576994902, slow: true, edits: []edit{
+		{"../lease/witness.go", "now < s.SuspectUntil", "s.SuspectUntil < 0"}}},
 	{rule: "R24", name: "a leader's timeout starts before the views were learned", seed: 1184446701998440752, slow: true, edits: []edit{
 		{"../lease/tick.go", "max(s.Answered, s.SilentSince) + max(p.Timing.Grace, timeout)", "s.Answered + max(p.Timing.Grace, timeout)"}}},
 	{rule: "R24", name: "a restarted backup serves before the logs were compared", seed: 112589990684264270, slow: true, edits: []edit{

@@ -368,3 +368,18 @@ func TestSimCommands(t *testing.T) {
 		}
 	}
 }
+
+// TestSimRareSituations runs seeds that reach what only one in many thousands does.
+func TestSimRareSituations(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"a store that displaced another loses its Raft state":        1803054716732570,
+		"a repair fails after its leader was deposed":                3491904576994778,
+		"a stale copy returns before the new leader learns its view": 3491904576994902,
+	} {
+		t.Run(name, func(t *testing.T) {
+			began := time.Now()
+			report := runSeeds(seed, 1, 1, 0, 1)
+			report.log(t, time.Since(began), false)
+		})
+	}
+}
