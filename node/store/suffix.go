@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/vmihailenco/msgpack/v5"
 
@@ -154,7 +155,7 @@ func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries
 	return entries, nil
 }
 
-// LoadSuffix is ReadSuffix for start-up, and also checks the suffix's first and last entry. Checking all entries would
+// LoadSuffix is ReadSuffix for start-up, and also checks the suffix's first entries and its last. Checking all would
 // delay the start, because a suffix can be as large as --witness-mb. The others are checked when a backup fetches them.
 func LoadSuffix(scan Scan) (shard.Suffix, error) {
 	suffix, err := ReadSuffix(scan)
@@ -162,7 +163,7 @@ func LoadSuffix(scan Scan) (shard.Suffix, error) {
 		return suffix, err
 	}
 
-	_, firstErr := ReadSuffixEntries(scan, &suffix, suffix.Base, 1, 1)
+	_, firstErr := ReadSuffixEntries(scan, &suffix, suffix.Base, math.MaxInt, scanReadahead)
 	_, lastErr := ReadSuffixEntries(scan, &suffix, suffix.End-1, 1, 1)
 
 	return suffix, cmp.Or(firstErr, lastErr)

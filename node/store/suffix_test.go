@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"tandem/shard"
@@ -110,5 +111,28 @@ func TestSuffixAgreesWithModel(t *testing.T) {
 			t.Fatalf("step %d: got %+v with %d entries under %d keys, and %d users; want %+v, %d entries and 1 user", epoch,
 				stored, len(entries), keys, len(users), suffix, len(model))
 		}
+	}
+}
+
+func TestLoadSuffixChecksAShortSuffixWhole(t *testing.T) {
+	db, err := openForTest(Options{Data: t.TempDir(), Shards: testLayout.Shards, CacheMB: 1})
+	if err == nil {
+		db, err = AddFamilies(db, []int{0})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer Close(db)
+
+	fx := replica.Effect{Suffix: &shard.Suffix{Named: 1, End: 3, History: []shard.Position{{Epoch: 1, LSN: 1}}},
+		Entries: []shard.Entry{loggedEntry(0, 1, 1), loggedEntry(0, 3, 1)}}
+	if err = WriteBatch(db, JoinParts(nil, []Part{SuffixPart(0, FamilyID(db, 0), &shard.Suffix{}, &fx)})); err != nil {
+		t.Fatal(err)
+	}
+
+	scan := OpenScan(db, 0)
+	defer CloseScan(scan)
+	if _, err = LoadSuffix(scan); !IsCorruption(err) || !strings.Contains(err.Error(), "LSN 2") {
+		t.Errorf("got %v, want corruption at LSN 2", err)
 	}
 }
