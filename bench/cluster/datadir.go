@@ -99,7 +99,7 @@ func flipBit(at Site, s Step) Note {
 		}
 	}
 
-	offset, bit := pickBit(section, s.Chance>>8)
+	offset, bit := pickBit(section, s.Section, s.Chance>>8)
 	flip := Flipped{Path: path, At: offset, Was: content[offset], Is: content[offset] ^ 1<<bit, Must: mustBeDetected(s)}
 	if s.File == FileLog {
 		header, _ := wal.ReadHeader(content)

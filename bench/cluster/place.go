@@ -162,9 +162,17 @@ func tableSection(file []byte, section string) (span, error) {
 	return span{0, min(metaindex.from, index.from)}, nil
 }
 
-// pickBit chooses a byte in a span, and a bit in that byte.
-func pickBit(s span, random uint64) (offset int64, bit uint) {
-	return s.from + int64((random>>3)%uint64(max(1, s.to-s.from))), uint(random & 7)
+// pickBit chooses a byte in a span, and a bit in that byte. It avoids the three bits of a table's footer that may
+// corrupt nothing: one extends the last varint with a zero from the padding, and two select a compatible format.
+func pickBit(s span, section string, random uint64) (offset int64, bit uint) {
+	offset, bit = s.from+int64((random>>3)%uint64(max(1, s.to-s.from))), uint(random&7)
+
+	extendsVarint := section == sectionFooter && offset == s.to-1 && bit == 7
+	lowersVersion := section == sectionMagic && offset == s.from && (bit == 0 || bit == 2)
+	if extendsVarint || lowersVersion {
+		bit = 1
+	}
+	return offset, bit
 }
 
 // sizeAfterPowerLoss chooses a file's size after a simulated power loss: between its synced size and its current size.

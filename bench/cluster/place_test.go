@@ -125,10 +125,26 @@ func TestSectionsOfCorruptTables(t *testing.T) {
 	}
 }
 
+func TestEveryFlipChangesTheFooter(t *testing.T) {
+	for random := range uint64(32) {
+		handle := []byte{113, 19, 0}
+		at, bit := pickBit(span{0, 2}, sectionFooter, random)
+		handle[at] ^= 1 << bit
+		if block, _, _ := readHandle(handle, 1000); block == (span{113, 132}) {
+			t.Errorf("bit %d of byte %d does not change the block handle", bit, at)
+		}
+
+		at, bit = pickBit(span{0, 4}, sectionMagic, random)
+		if version := 5 ^ 1<<(8*uint(at)+bit); version <= 5 {
+			t.Errorf("got the valid format version %d", version)
+		}
+	}
+}
+
 func TestPickBit(t *testing.T) {
 	seen := map[[2]int64]bool{}
 	for random := range uint64(400) {
-		at, bit := pickBit(span{10, 15}, random)
+		at, bit := pickBit(span{10, 15}, sectionData, random)
 		if at < 10 || at >= 15 || bit > 7 {
 			t.Fatalf("got bit %d of byte %d, want a bit of bytes 10 to 14", bit, at)
 		}
