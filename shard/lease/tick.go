@@ -73,7 +73,7 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 			drain = p.Leaving && s.Drain == 0
 		case s.Restarted || s.Proposed.Epoch > 0:
 			// Start no handover, because the view is about to change anyway.
-		case s.Drain == 0:
+		case s.Drain == 0 && !s.Damaged: // a new view would restart the timeout that replaces a corrupt leader
 			drain = shouldHandOver(&p, s, now)
 			if !drain && shouldCutOver(&p, s, now) {
 				drain = true

@@ -304,6 +304,8 @@ var plantedBugs = []planted{
 		{"../recovery.go", "(m.Copy == at || m.Accepting)", "(m.Copy <= at || m.Accepting)"}}},
 	{rule: "damage", name: "a corrupt backup drops its data in the same epoch", seed: 22517998136852686, edits: []edit{
 		{"../replica/copy.go", "r.View.Epoch <= r.Damage.Epoch {", "r.View.Epoch < r.Damage.Epoch {"}}},
+	{rule: "damage", name: "a corrupt leader hands over, which restarts the timeout", seed: 3632657059995369, single: true, slow: true, edits: []edit{
+		{"../lease/tick.go", "s.Drain == 0 && !s.Damaged", "s.Drain == 0"}}},
 	{rule: "damage", name: "a corrupt replica keeps granting leases", seed: 51, single: true, edits: []edit{
 		{"../lease/notice.go", "\t\t\ts.Damaged = e.Notice == shard.CopyDamaged\n\t\t\ts.DamagedIn = e.Epoch\n", ""}}},
 	{rule: "R1", name: "a get returns a write before the replica knows that it is stored", test: "TestAGetThatIsAheadOfTheLogWaits", unreached: "RocksDB must get a write, and two gets must run, before the loop learns that it is stored", edits: []edit{

@@ -372,9 +372,10 @@ func TestSimCommands(t *testing.T) {
 // TestSimRareSituations runs seeds that reach what only one in many thousands does.
 func TestSimRareSituations(t *testing.T) {
 	for name, seed := range map[string]uint64{
-		"a store that displaced another loses its Raft state":        1803054716732570,
-		"a repair fails after its leader was deposed":                3491904576994778,
-		"a stale copy returns before the new leader learns its view": 3491904576994902,
+		"a store that displaced another loses its Raft state":          1803054716732570,
+		"a repair fails after its leader was deposed":                  3491904576994778,
+		"a stale copy returns before the new leader learns its view":   3491904576994902,
+		"a leaving node's replica becomes corrupt before its handover": 3632657059995369,
 	} {
 		t.Run(name, func(t *testing.T) {
 			began := time.Now()
