@@ -109,6 +109,11 @@ func onBackupResponse(r *State, e *Event, out []Effect) []Effect {
 		return out
 	}
 
+	if r.Repair.Owed {
+		r.Repair.Stalled += max(0, e.Now-r.Repair.ProgressAt-second)
+		r.Repair.ProgressAt = e.Now
+	}
+
 	switch e.Kind {
 	case PeerStreamError:
 		switch {

@@ -81,6 +81,8 @@ func startSnapshot(r *State, now int64, out []Effect) []Effect {
 	r.Repair.Sent = 0
 	r.Repair.Users = 0
 	r.Repair.SnapshotAt = now
+	r.Repair.ProgressAt = now
+	r.Repair.Stalled = 0
 	r.Repair.RetryAt = 0
 	r.Stream.PeerStored = 0
 
@@ -88,14 +90,15 @@ func startSnapshot(r *State, now int64, out []Effect) []Effect {
 }
 
 // onPostponed records that the backup has postponed its snapshot. The further the attempt got, the longer the
-// repair waits, so that a snapshot that keeps outgrowing the backup's disk does not keep both nodes busy.
+// repair waits, so that a snapshot that keeps outgrowing the backup's disk does not keep both nodes busy. A stall does
+// not count, or an outage would leave the shard on one disk for as long again.
 func onPostponed(repair *Repair, e *Event) {
 	repair.Busy = false
 	repair.Owed = false
 	repair.Sent = 0
 	repair.Users = 0
 	repair.Postponed = e.Reason
-	repair.RetryAt = e.Now + max(retrySnapshotAfter, e.Now-repair.SnapshotAt)
+	repair.RetryAt = e.Now + max(retrySnapshotAfter, e.Now-repair.SnapshotAt-repair.Stalled)
 }
 
 // onRepairSent records how far the node has sent repair data. If the WAL could not supply the entries, it falls back to

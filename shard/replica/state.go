@@ -222,6 +222,8 @@ type Repair struct {
 	// The backup may postpone a snapshot (rule R57). Postponed says why, until it accepts a chunk again.
 	Postponed  string
 	SnapshotAt int64 // when the last snapshot was started
+	ProgressAt int64 // when it last made progress
+	Stalled    int64 // for how long it has made none, not counting short pauses
 	RetryAt    int64 // when to start the next one; 0 unless the repair is waiting for that
 
 	// Once the WAL has failed to supply entries, they are read from the view's witness (rule R58).

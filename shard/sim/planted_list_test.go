@@ -503,6 +503,8 @@ var plantedBugs = []planted{
 		{"../replica/snapshot.go", "case e.Snapshot.Occupied:", "case false:"}}},
 	{rule: "R57", name: "a postponed snapshot is never sent again", seed: 52, edits: []edit{
 		{"../replica/repair.go", "if now >= repair.RetryAt {", "if now < 0 {"}}},
+	{rule: "R57", name: "a stalled snapshot is postponed for as long as it stalled", seed: 1803074563532220, slow: true, edits: []edit{
+		{"../replica/repair.go", "-repair.Stalled)", ")"}}},
 	{rule: "R57", name: "the chunks of an abandoned snapshot are acked as those of the next", test: "TestAnAbandonedSnapshotIsNotAcked", unreached: "the next snapshot must begin within one sync of the backup's disk", edits: []edit{
 		{"../replica/disk.go", "(!r.Backing.Filling || r.Log.Unstaging > 0)", "!r.Backing.Filling"}}},
 	{rule: "R58", name: "a leader gives up the witness when its WAL is too short", witness: true, seed: witnessSeeds + 16, edits: []edit{
