@@ -83,6 +83,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 				}
 				if err != nil {
 					node.Log.Warn("cannot trim the event log; will retry", "shard", s, "error", err)
+					reportCorruption(handles, info, err)
 				}
 			}
 			if host.Clock() < r.retryAt {
@@ -110,10 +111,19 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 			if err != nil {
 				node.Log.Warn("cannot reclaim the space of deleted or overwritten users; will retry", "shard", s, "error", err)
 				r.retryAt = host.Clock() + int64(reclaimRetry)
+				reportCorruption(handles, info, err)
 			}
 		}
 
 		publishEventLogs(node, replicas)
+	}
+}
+
+// reportCorruption has a replica rebuilt if err names one of its files as corrupt. On a backup, nothing else may read
+// that file before a failover needs it. The name matters, because a write also fails for another shard's corruption.
+func reportCorruption(handles *bus.Replicas, info bus.ReplicaInfo, err error) {
+	if s := info.State.Shard; store.Suspects(info.DB, 0, err)[s].Reason != "" {
+		handles.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: err.Error()}}
 	}
 }
 

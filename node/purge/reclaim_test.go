@@ -1,12 +1,17 @@
 package purge
 
 import (
+	"os"
+	"path/filepath"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/replica"
 )
 
 // Three flushes are too few for RocksDB to compact by itself.
@@ -37,5 +42,38 @@ func TestOverwrittenUsersAreReclaimedOnce(t *testing.T) {
 
 	if tables := store.TablesOf(w.DB, 0); !tables.Clean {
 		t.Errorf("old values remain in %v", tables.Names)
+	}
+}
+
+func TestReclaimReportsACorruptFile(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1)
+	w.Retention.For = int64(time.Hour)
+	w.Ages.Store(&shard.Ages{})
+	writeAndFlush(t, w.DB, store.EntriesPart(nodetest.EmptyCopy(w.DB, 0), nodetest.Log(0, 1, 3, 1), true, 1))
+
+	file, err := os.OpenFile(filepath.Join(w.Config.Data, store.TablesOf(w.DB, 0).Names[0]), os.O_WRONLY, 0)
+	if err == nil {
+		defer file.Close()
+		_, err = file.WriteString("damage")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var states atomic.Pointer[[]replica.State]
+	states.Store(&[]replica.State{serving})
+	fakeLoops(t, w, &states)
+
+	_, err = store.SampleShard(w.DB, 0, 0)
+	reportCorruption(&w.Replicas, bus.ReplicaInfo{State: replica.State{Shard: 1}, DB: w.DB}, err)
+	go RunReclaim(&w.Node, &w.Replicas)
+
+	select {
+	case events := <-w.Loops[0].In:
+		if e := events[0]; e.Kind != replica.DataDamaged || e.Shard != 0 {
+			t.Errorf("got the event %d for shard %d, want DataDamaged for shard 0", e.Kind, e.Shard)
+		}
+	case <-time.After(time.Minute):
+		t.Error("the corruption was not reported")
 	}
 }
