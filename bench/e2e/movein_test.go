@@ -43,6 +43,7 @@ func TestMoveIn(t *testing.T) {
 	load(0, user, from, "1 created")
 	load(0, hash, from, "1 changed")
 	load(0, strings.Replace(hash, `"connection":"db",`, "", 1), from, "0 created, 0 changed, 1 skipped")
+	load(0, `{"_id":{"$oid":"f1"}}`, from, "0 created")
 	load(0, user+"\n"+hash, from, "0 created, 0 changed, 2 skipped")
 	load(1, strings.Replace(user, "2020", "2021", 1), from, "may be another person")
 	load(0, later, from, "1 changed")

@@ -13,7 +13,7 @@ const PasswordKey = "password"
 type System struct {
 	From  string // the value of --from
 	Signs string // titles that identify an export: all of those joined by +, in any of the alternatives between |
-	Hints string // like Signs, but too common to count unless --from names the system
+	Hints string // like Signs, but too common to count unless --from names the system and no other id fits
 
 	// Where the fields are, in the syntax of --map.
 	ID, Name, Email, Created string
@@ -42,7 +42,7 @@ var all = []System{{
 	Remark:   "Auth0's support sends the password hashes in a separate file; import it next, with the same command",
 }, {
 	From: "auth0", Signs: "_id+connection|_id+tenant|_id+passwordHash+email_verified", OnlyHash: true,
-	Hints: "_id+passwordHash", ID: "alt_id|_id", IDPrefix: "auth0|", Hash: "passwordHash",
+	Hints: "_id", ID: "alt_id|_id", IDPrefix: "auth0|", Hash: "passwordHash",
 }, {
 	From: "firebase", Signs: "localId",
 	ID: "localId", Name: "displayName", Created: "createdAt", Hash: "passwordHash", HashDetail: "salt",
@@ -95,8 +95,8 @@ var all = []System{{
 // Choose returns the system that --from names. If that has several kinds of export, a record's titles decide.
 func Choose(from string, titles []string) (chosen System) {
 	for _, system := range all {
-		matches := HasSigns(titles, system.Signs) || system.Hints != "" && HasSigns(titles, system.Hints)
-		if system.From == from && (chosen.From == "" || matches) {
+		hinted := system.Hints != "" && HasSigns(titles, system.Hints) && !HasSigns(titles, chosen.ID)
+		if system.From == from && (chosen.From == "" || HasSigns(titles, system.Signs) || hinted) {
 			chosen = system
 		}
 	}
