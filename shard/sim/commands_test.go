@@ -65,11 +65,19 @@ func (w *simWorld) runCommand() {
 	for _, n := range w.nodes {
 		n.disk.slow = 2 * ms
 	}
-	w.await("shard 0 got no writes", func() bool { return w.acked[0] > 3 && w.healthy() || w.beyondTolerance })
+	destroyed := func() bool { // by faults during the start; the run then goes on without its command
+		for s := range w.newest().Views {
+			if w.orphaned(s) {
+				return true
+			}
+		}
+		return w.beyondTolerance
+	}
+	w.await("shard 0 got no writes", func() bool { return w.acked[0] > 3 && w.healthy() || destroyed() })
 	w.await("no constraint was verified", func() bool {
-		return !w.hasUnique() || w.beyondTolerance || len(w.newest().Constraints.List) > 0 && w.constraintsSettled() == "" && w.healthy()
+		return !w.hasUnique() || destroyed() || len(w.newest().Constraints.List) > 0 && w.constraintsSettled() == "" && w.healthy()
 	})
-	if w.beyondTolerance { // faults during the start have already destroyed a shard
+	if destroyed() {
 		return
 	}
 

@@ -375,6 +375,7 @@ func TestSimRareSituations(t *testing.T) {
 		"a store that displaced another loses its Raft state":          1803054716732570,
 		"a repair fails after its leader was deposed":                  3491904576994778,
 		"a stale copy returns before the new leader learns its view":   3491904576994902,
+		"the only copy is corrupt before a command begins":             3491924822706074,
 		"all nodes pause for long during a staged snapshot":            1803074563532220,
 		"a leaving node's replica becomes corrupt before its handover": 3632657059995369,
 	} {
