@@ -18,8 +18,8 @@ import (
 // corrupt store.
 const AsideMark = "set-aside-"
 
-// FilesIn lists the files of the store in a data directory. It omits what the node has set aside in subdirectories, and
-// never reads again, and files that vanish during the walk.
+// FilesIn lists the files of the store in a data directory. It omits set-aside copies, which the node never reads, and
+// files that vanish during the walk.
 func FilesIn(dir string) []StoredFile {
 	files := []StoredFile{}
 	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {

@@ -119,8 +119,8 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	}
 }
 
-// reportCorruption has a replica rebuilt if err names one of its files as corrupt. On a backup, nothing else may read
-// that file before a failover needs it. The name matters, because a write also fails for another shard's corruption.
+// reportCorruption has a replica rebuilt if err names one of its files as corrupt. On a backup, the next read might
+// come only after a failover. The name matters, because a write also fails for another shard's corruption.
 func reportCorruption(handles *bus.Replicas, info bus.ReplicaInfo, err error) {
 	if s := info.State.Shard; store.Suspects(info.DB, 0, err)[s].Reason != "" {
 		handles.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: err.Error()}}

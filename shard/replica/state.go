@@ -223,7 +223,7 @@ type Repair struct {
 	Postponed  string
 	SnapshotAt int64 // when the last snapshot was started
 	ProgressAt int64 // when it last made progress
-	Stalled    int64 // for how long it has made none, not counting short pauses
+	Stalled    int64 // total time without progress, not counting the first second of each pause
 	RetryAt    int64 // when to start the next one; 0 unless the repair is waiting for that
 
 	// Once the WAL has failed to supply entries, they are read from the view's witness (rule R58).
