@@ -45,7 +45,7 @@ const (
 
 // routerConfig is more patient than a gateway's, because a cluster may have hundreds of clients: if they all redialed
 // whenever a node is slow, they would keep it slow. Failover is as fast, since any node's report of a new view
-// redirects the waiting requests. The deadline is long enough to leave all retries to the router.
+// redirects the waiting requests. The deadline is long enough to leave failover to the router.
 var routerConfig = router.Config{
 	Role:        shard.RoleClient,
 	Paced:       true,

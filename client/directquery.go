@@ -80,6 +80,13 @@ func query(ctx context.Context, t directTransport, r *router.Router, values url.
 	}
 
 	result, err := router.Query(r, &q, &caller)
+	for errors.Is(err, router.ErrNotVerified) || errors.Is(err, router.ErrBackfilling) {
+		release() // other queries must not wait for this one
+		if !awaitQueryRetry(ctx, t.life, caller.Began+int64(caller.Timeout)) {
+			break
+		}
+		result, err = router.Query(r, &q, &caller)
+	}
 	if _, isPublic := err.(Error); isPublic || err == nil {
 		return result, err
 	}
@@ -88,4 +95,17 @@ func query(ctx context.Context, t directTransport, r *router.Router, values url.
 	}
 
 	return router.Result{}, Error{Class: failureClass(ctx, t.life), Detail: err.Error()}
+}
+
+// awaitQueryRetry pauses a query whose index or constraint is not ready, which the router does not wait for. It reports
+// whether to try again. An attempt too near the deadline would only replace the cause with a timeout.
+func awaitQueryRetry(ctx, life context.Context, deadline int64) bool {
+	select {
+	case <-time.After(roundTime):
+		return host.Clock()+int64(roundTime) < deadline
+	case <-ctx.Done():
+	case <-life.Done():
+	}
+
+	return false
 }

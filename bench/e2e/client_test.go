@@ -291,7 +291,7 @@ func TestClientTransportsAgree(t *testing.T) {
 func TestClientKeepsValuesUnique(t *testing.T) {
 	t.Parallel()
 	plan := planPatient(t, 3)
-	plan.Flags = []string{"--indexes", "email:unique,attributes.nick:unique"}
+	plan.Indexes = "email:unique,attributes.nick:unique"
 
 	for transport, url := range startPlan(t, plan).clientURLs() {
 		t.Run(transport, func(t *testing.T) {

@@ -158,7 +158,8 @@ func describedProbes(c *testCluster) (probes []probe) {
 func TestPrivateValueIsInNoOutput(t *testing.T) {
 	t.Parallel()
 	plan := planPatient(t, 3)
-	plan.Flags = []string{"--event-retention", "1h", "--indexes", "email,attributes.pin:unique"}
+	plan.Flags = []string{"--event-retention", "1h"}
+	plan.Indexes = "email,attributes.pin:unique"
 	plan.Env = append(plan.Env, "TANDEM_LOG_LEVEL=debug", "TANDEM_SLOW_REQUEST=1ns")
 	var metrics []string
 	for i := range plan.Nodes {

@@ -1,0 +1,65 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/gatewaytest/fake"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// connectUnready returns a direct client of nodes that cannot find users by email until finish is called.
+func connectUnready(t *testing.T, unique bool) (c *Client, finish func()) {
+	store, nodes, members := fake.StartCluster(t)
+	c = connectToFakes(t, store, func() any { return members })
+
+	if unique {
+		revision := store.SetConstraints(nodes, shard.Constraint{Field: shard.EmailField, State: shard.Checking})
+		r := c.transport.(directTransport).router.Load()
+		if !fake.Eventually(func() bool { return r.Views.Load().Constraints.Revision == revision }) {
+			t.Fatal("the client did not learn the constraint")
+		}
+		return c, func() { store.SetConstraints(nodes, shard.Constraint{Field: shard.EmailField, State: shard.Verified}) }
+	}
+
+	store.AddIndexes(shard.IndexFor(&shard.Filter{Fields: shard.HasEmail}))
+	build, finish := context.WithCancel(t.Context())
+	for _, node := range nodes {
+		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			if m.Kind == wire.CountBy && build.Err() == nil {
+				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Backfilling, Text: "still being built"}
+			}
+			return fake.Respond, nil
+		})
+	}
+	return c, finish
+}
+
+func TestDirectLookupWaitsForItsIndexOrConstraint(t *testing.T) {
+	for cause, unique := range map[string]bool{"once it is verified": true, "still being built": false} {
+		t.Run(cause, func(t *testing.T) {
+			t.Parallel()
+			c, finish := connectUnready(t, unique)
+
+			_, err := c.GetByEmail(t.Context(), "a@x")
+			if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), cause) {
+				t.Errorf("if it never gets ready: got %v", err)
+			}
+
+			brief, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+			defer cancel()
+			if _, err := c.GetByEmail(brief, "a@x"); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("if the context ends first: got %v", err)
+			}
+
+			time.AfterFunc(100*time.Millisecond, finish)
+			if _, err := c.GetByEmail(t.Context(), "a@x"); !errors.Is(err, ErrNotFound) {
+				t.Errorf("if it gets ready in time: got %v", err)
+			}
+		})
+	}
+}
