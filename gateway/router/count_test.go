@@ -5,8 +5,10 @@ import (
 	"slices"
 	"testing"
 
+	"tandem/gateway/gatewaytest/fake"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/host"
 )
 
 // An unresponsive node is excluded immediately. If a node rejects a request for several shards, the request is first
@@ -38,5 +40,19 @@ func TestExclude(t *testing.T) {
 	if !maps.Equal(excluded.rejected, want) || !excluded.stuck[[2]int{0, 2}] || excluded.stuck[[2]int{1, 4}] ||
 		excluded.split[1] {
 		t.Errorf("got %+v, want rejected = %v, only node 0 stuck, and node 1 not split", excluded, want)
+	}
+}
+
+func TestCountReturnsToAnUnresponsiveNodeIfItsPeerIsStuck(t *testing.T) {
+	r := newUniqueRig(t, ample)
+	r.store.Fill(100)
+	r.nodes[1].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Stuck, Text: "corrupt"}
+	})
+	excluded := NewExclusions()
+	excluded.unresponsive[0] = true
+
+	if got, err := CountAll(r.router, shard.Filter{}, excluded, 0, host.Clock()+int64(ample)); got.Total != 100 {
+		t.Errorf("counted %d users, %v, want 100", got.Total, err)
 	}
 }
