@@ -1,27 +1,12 @@
 package e2e
 
 import (
-	"fmt"
 	"net/url"
 	"strings"
 	"testing"
 
 	"tandem/bench/workload"
-	"tandem/cli/dev"
-	"tandem/wire/textapi"
 )
-
-// awaitIndexSupport waits until every node accepts an index. A new cluster serves before it has activated the protocol
-// version that indexes need.
-func (c *testCluster) awaitIndexSupport() {
-	c.t.Helper()
-	for _, addr := range c.plan.Addrs {
-		awaitText(c.t, "INDEX LIST of "+addr, func() (string, error) {
-			list, err := dev.QueryJSON[textapi.IndexList](addr, "INDEX LIST")
-			return fmt.Sprintf("supported: %v, %+v", len(list.Indexes) > 0 && list.Unsupported == "", list), err
-		}, "supported: true")
-	}
-}
 
 // TestIndexSurvivesFaultsUntilDropped creates an index on existing users, while nodes are killed and lose their data.
 func TestIndexSurvivesFaultsUntilDropped(t *testing.T) {
@@ -34,7 +19,6 @@ func TestIndexSurvivesFaultsUntilDropped(t *testing.T) {
 
 	// Look only for " enabled": after a Raft election the command repeats its request, and may then report that the
 	// index was already enabled.
-	c.awaitIndexSupport()
 	if said := c.mustTandem("index", "create", "email", "--no-wait"); !strings.Contains(said, " enabled") {
 		t.Fatalf("index create: got %s", said)
 	}

@@ -89,7 +89,6 @@ func TestBenchIndex(t *testing.T) {
 	plan := planPatient(t, 3)
 	plan.Shards = 3
 	c := startPlan(t, plan)
-	c.awaitIndexSupport()
 
 	for _, backfill := range []string{"requests meanwhile", "not measured"} {
 		code, out := runBench(t, "index", "--url", "http://"+c.plan.HTTP, "--records", "2000", "--rest", "0s",

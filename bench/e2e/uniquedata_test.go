@@ -144,7 +144,6 @@ func TestImportRejectsSharedValuesInEveryMode(t *testing.T) {
 func TestRestoreRecreatesConstraintsAndNamesDuplicates(t *testing.T) {
 	t.Parallel()
 	source, dir := startTest(t, 3), t.TempDir()
-	source.awaitIndexSupport()
 	expectFormat := func(format int) {
 		t.Helper()
 		text, err := os.ReadFile(filepath.Join(dir, manifest.Name))
@@ -165,7 +164,6 @@ func TestRestoreRecreatesConstraintsAndNamesDuplicates(t *testing.T) {
 
 	t.Run("into a cluster without the constraint", func(t *testing.T) {
 		c := startTest(t, 3)
-		c.awaitIndexSupport()
 		for _, restore := range [][]string{{"restore", dir}, {"restore", dir, "--resume"}} {
 			c.tandemSays(5, restore, "users with the same email: a, b", "index create 'email' --unique")
 			c.expectAccounts(users...)

@@ -69,7 +69,7 @@ func Start(ctx context.Context, p Plan) ([]Process, error) {
 	}
 
 	if founds {
-		if err := awaitIndexes(ctx, p); err != nil {
+		if err := awaitFounding(ctx, p); err != nil {
 			return started, err
 		}
 	}
@@ -94,17 +94,18 @@ func isNew(p Plan) bool {
 	})
 }
 
-// awaitIndexes waits until the indexes in Plan.Indexes are ready on both replicas of every shard, and every node
-// knows that the unique constraints among them are verified.
-func awaitIndexes(ctx context.Context, p Plan) error {
+// awaitFounding waits until the indexes in Plan.Indexes are ready on both replicas of every shard, and every node
+// knows that the unique constraints among them are verified. It also waits for the protocol version, before which
+// a new cluster refuses attributes.
+func awaitFounding(ctx context.Context, p Plan) error {
 	wanted, unique, err := shard.ParseIndexList(p.Indexes)
-	if err != nil || wanted == 0 && len(unique) == 0 {
+	if err != nil {
 		return err
 	}
 
 	for deadline := time.Now().Add(StartLimit); time.Now().Before(deadline); {
 		var ready [shard.NumIndexes]int
-		verified := 0
+		verified, pending := 0, false
 		for _, addr := range p.Addrs {
 			// If the query fails, none of this node's replicas count as ready.
 			var list textapi.IndexList
@@ -117,6 +118,11 @@ func awaitIndexes(ctx context.Context, p Plan) error {
 
 			response, _ = Query(addr, "UNIQUE LIST")
 			verified += countVerified(response, unique)
+
+			var copies textapi.Copies
+			response, err = Query(addr, "COPIES")
+			_ = json.Unmarshal([]byte(response), &copies) // an earlier release may not know the command
+			pending = pending || err != nil || copies.VersionPending
 		}
 
 		missing := wanted
@@ -125,7 +131,7 @@ func awaitIndexes(ctx context.Context, p Plan) error {
 				missing &^= shard.IndexBit(i)
 			}
 		}
-		if missing == 0 && verified == len(unique)*len(p.Addrs) {
+		if missing == 0 && verified == len(unique)*len(p.Addrs) && !pending {
 			return nil
 		}
 
@@ -136,8 +142,8 @@ func awaitIndexes(ctx context.Context, p Plan) error {
 		}
 	}
 
-	return fmt.Errorf("%w: the indexes (%s) are not ready after %v; see the logs in %s", ErrProcess, p.Indexes,
-		StartLimit, p.Dir)
+	return fmt.Errorf("%w: the new cluster's protocol version or indexes are not ready after %v; see the logs in %s",
+		ErrProcess, StartLimit, p.Dir)
 }
 
 // countVerified returns how many of the fields have a verified constraint in a response to UNIQUE LIST.

@@ -21,10 +21,12 @@ func handleCopies(wiring *bus.Wiring, _ []string) any {
 	report := bus.InspectViews(&wiring.Peers)
 	state := &report.State
 	aside, _ := store.AsideStores(wiring.Config.Data) // they only lead to a note
+	common := views.CommonVersion(state)
 
 	return textapi.Copies{Member: wiring.Member, Copies: status.Copies(&wiring.Replicas, &wiring.Storage),
 		SetAside: len(aside), Current: hasMajority(wiring, &report), Index: state.Index, Version: state.Version,
-		Members: state.Members, Views: state.Views, Learners: state.Topology.Learners}
+		Members: state.Members, Views: state.Views, Learners: state.Topology.Learners,
+		VersionPending: common == 0 || state.Version < common}
 }
 
 // handlePromote lets a node's copy lead a shard, provided that the shard is still in the given epoch (rule R75).

@@ -14,4 +14,7 @@ type Copies struct {
 	Members  []uint64     `json:"members"` // by node
 	Views    []shard.View `json:"views"`   // by shard
 	Learners []int        `json:"learners"`
+
+	// VersionPending means that a later version than Version may become active without any further upgrade.
+	VersionPending bool `json:"versionPending,omitempty"`
 }
