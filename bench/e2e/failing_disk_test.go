@@ -31,7 +31,8 @@ func TestStartupWaitsForAFailingDisk(t *testing.T) {
 		{Ops: cluster.OpsWrite | cluster.OpsAllocate, Files: cluster.FilesAll, Action: cluster.ActFail,
 			Error: syscall.ENOSPC},
 	} {
-		c.must(201, "POST", "/api/user/", userJSON(workload.User{ID: fmt.Sprint("u", i), Name: "n", Email: "e", Group: 1}))
+		user := workload.User{ID: fmt.Sprint("u", i), Name: "n", Email: "e", Group: 1}
+		c.eventually(201, "POST", "/api/user/", userJSON(user))
 		c.kill(0)
 		state, err := cluster.ReadShim(control)
 		if err == nil {

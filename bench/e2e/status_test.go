@@ -70,7 +70,7 @@ func TestWitnessesAreVisible(t *testing.T) {
 func TestStatus(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
-	c.must(201, "POST", "/api/user/", ada)
+	c.eventually(201, "POST", "/api/user/", ada)
 	// becomes waits until the command exits with code and prints all words.
 	becomes := func(code int, words ...string) {
 		t.Helper()

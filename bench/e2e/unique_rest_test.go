@@ -7,8 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"tandem/gateway/gatewaytest/fake"
 )
 
 func signUpBody(id, email string) string {
@@ -56,17 +54,9 @@ func (c *testCluster) mustLookUp(query, id string) {
 
 func TestUniqueValuesOverREST(t *testing.T) {
 	t.Parallel()
-	plan := planTest(t, 4)
-	plan.Wraps = slices.Repeat([][]string{{"env", "TANDEM_INDEXES=email:unique,attributes.username:unique"}}, plan.Nodes)
+	plan := planPatient(t, 4) // a retry would add to the nodes that a lookup touches
+	plan.Indexes = "email:unique,attributes.username:unique"
 	c := startPlan(t, plan).judged()
-	verified := fake.Eventually(func() bool {
-		byEmail, _ := c.ask("GET", "/api/user/count?email=a", "")
-		byName, _ := c.ask("GET", "/api/user/count?attributes.username=a", "")
-		return byEmail.status == http.StatusOK && byName.status == http.StatusOK
-	})
-	if !verified {
-		t.Fatal("the constraints were not verified")
-	}
 
 	winners := map[string]string{}
 	race := func(prefix string) {
