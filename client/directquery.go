@@ -87,6 +87,11 @@ func query(ctx context.Context, t directTransport, r *router.Router, values url.
 		}
 		result, err = router.Query(r, &q, &caller)
 	}
+
+	// Only now is the list of private attributes as recent as the users (rule R86).
+	if bad := api.CheckOrder(&q, hiddenBy(&t, r), "use WithPrivate"); bad != nil {
+		return router.Result{}, invalidFields(bad...)
+	}
 	if _, isPublic := err.(Error); isPublic || err == nil {
 		return result, err
 	}

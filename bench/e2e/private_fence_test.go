@@ -125,6 +125,10 @@ func checkPrivateClient(t *testing.T, c *client.Client) {
 		lacksMarker(t, "List", string(user.Attributes))
 	}
 
+	byPin := client.Query{OrderBy: "attributes.pin"}
+	wantClass(t, errOf(idsOf(c.List(t.Context(), byPin))), client.ErrInvalid, "order_by")
+	succeed(t, errOf(idsOf(c.WithPrivate().List(t.Context(), byPin))))
+
 	for _, writer := range []*client.Client{c, c.WithPrivate()} {
 		succeed(t, errOf(writer.Replace(t.Context(), public)))
 		whole, err := c.WithPrivate().Get(t.Context(), markedID)

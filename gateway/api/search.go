@@ -96,6 +96,16 @@ func parseBound(text string, rounding time.Duration) (ms int64, detail string) {
 	return ms, ""
 }
 
+// CheckOrder rejects an order by one of the hidden attributes. advice says how to ask for them.
+func CheckOrder(q *ListQuery, hidden []string, advice string) []FieldError {
+	if key, _ := search.TopKey(q.Search.Order); slices.Contains(hidden, key) {
+		return []FieldError{{Field: "order_by",
+			Detail: "the cursors would contain values of the private attribute " + key + "; " + advice}}
+	}
+
+	return nil
+}
+
 // AttributeKeys returns the top-level attributes on which the result of a query depends.
 func AttributeKeys(q *ListQuery) (keys []string) {
 	if key, isAttribute := search.TopKey(q.Search.Order); isAttribute {

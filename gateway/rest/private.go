@@ -12,7 +12,6 @@ import (
 	"tandem/gateway/forward"
 	"tandem/shard"
 	"tandem/shard/attributes"
-	"tandem/shard/search"
 	"tandem/wire"
 	"tandem/wire/textapi"
 )
@@ -84,9 +83,8 @@ func forbiddenQuery(service *Service, c *call, q *api.ListQuery) *response {
 		}
 	}
 
-	if key, _ := search.TopKey(q.Search.Order); slices.Contains(private, key) && !c.include.Private {
-		return parameterProblem([]api.FieldError{{Field: "order_by",
-			Detail: "the cursors would contain values of the private attribute " + key + "; " + api.AddPrivate}})
+	if bad := api.CheckOrder(q, private, api.AddPrivate); bad != nil && !c.include.Private {
+		return parameterProblem(bad)
 	}
 	return nil
 }
