@@ -115,6 +115,10 @@ func changer(check func(name string) error, step changeStep, create bool) func(*
 			}
 
 			entry, result := step(&first.State, now, args[0], create)
+			if result != nil && result.Code == textapi.Refused && views.AwaitsVersion(&first.State, wiring.FirstVersion) {
+				first.State = *now // the change may only need the version that the new cluster is about to activate
+				continue
+			}
 			if result != nil {
 				return *result
 			}

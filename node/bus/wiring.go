@@ -52,6 +52,8 @@ type Node struct {
 	Retention    shard.Retention // --event-retention and --event-retention-mb; once Started, also remembered ones
 	Founded      bool            // this process founded the cluster, with --indexes in effect
 	FirstUnique  []string        // the fields that --indexes made unique when this store founded the cluster
+	FirstIndexes shard.IndexSet  // likewise, the indexes
+	FirstVersion uint64          // the highest protocol version that this node supported then
 	Log          *slog.Logger
 	Output       proc.Output // where the log goes
 	Certs        certs.Source

@@ -151,13 +151,13 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 
 // constrainedBy returns the Cluster of the events that are handled in a cluster state.
 func constrainedBy(node *bus.Node, state *views.State) *replica.Cluster {
-	founding := bus.IsFounding(node, state)
-	if state.Constraints.Revision == 0 && state.Private.Revision == 0 && !founding {
+	founding, activating := bus.IsFounding(node, state), views.AwaitsVersion(state, node.FirstVersion)
+	if state.Constraints.Revision == 0 && state.Private.Revision == 0 && !founding && !activating {
 		return nil
 	}
 
 	return &replica.Cluster{Constraints: state.Constraints, Private: state.Private.Keys, Views: state.Views,
-		Founding: founding}
+		Founding: founding, Activating: activating}
 }
 
 // takeEvents appends the events waiting in the queues, emptying earlier queues first, until the batch is full. It never

@@ -11,6 +11,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/shard/views"
 	"tandem/wire"
 )
 
@@ -161,7 +162,11 @@ func confirmIndexed(node *bus.Node, id uint64, s int, scanned *bus.ShardScan, fi
 	// Check the index only after the confirmation, which shows that this node serves the shard. A node that has just
 	// started may not know of the index yet, and would wrongly report it as missing.
 	i := shard.IndexFor(filter)
-	if !shard.HasIndex(node.State.Load().Indexes, i) {
+	if state := node.State.Load(); !shard.HasIndex(state.Indexes, i) {
+		if bus.IsFounding(node, state) || shard.HasIndex(views.PendingIndexes(state, node.FirstIndexes), i) {
+			return bus.ErrorFrame(id, wire.Backfilling, "the new cluster is creating its indexes")
+		}
+
 		text := fmt.Sprintf("the cluster has no %s index", shard.IndexNames[i])
 		return bus.ErrorFrame(id, wire.NoIndex, text)
 	}

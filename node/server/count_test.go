@@ -38,3 +38,26 @@ func TestOnlyAServingReplicaJudgesTheIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestANewClusterDoesNotDenyItsFirstIndexes(t *testing.T) {
+	for _, c := range []struct {
+		indexes  string
+		revision uint64 // 2 after a drop
+		want     wire.Code
+	}{
+		{"email", 0, wire.Backfilling}, {"email:unique", 0, wire.Backfilling},
+		{"email", 2, wire.NoIndex}, {"email:unique", 2, wire.NoIndex}, {"group", 0, wire.NoIndex},
+	} {
+		node := &nodetest.Unopened(0).Node
+		node.FirstIndexes, node.FirstUnique, _ = shard.ParseIndexList(c.indexes)
+		node.State.Store(&views.State{IndexRevision: c.revision, Constraints: shard.Constraints{Revision: c.revision},
+			Starts: []views.Start{node.Start}})
+		confirmed := make(chan shard.Reply, 1)
+		confirmed <- shard.Reply{}
+
+		got := confirmIndexed(node, 1, 0, &bus.ShardScan{}, &shard.Filter{Fields: shard.HasEmail, Email: "a"}, confirmed)
+		if got.Code != c.want {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}

@@ -44,6 +44,7 @@ func resumeFounding(wiring *bus.Wiring, service *views.Service) error {
 
 	service.FirstVersion = first.Version
 	service.FirstIndexes, wiring.FirstUnique, _ = shard.ParseIndexList(first.Indexes) // config.Check has accepted it
+	wiring.FirstVersion, wiring.FirstIndexes = service.FirstVersion, service.FirstIndexes
 	service.FirstUnique = len(wiring.FirstUnique) > 0
 	if first.Zone != "" && first.Zone == wiring.Config.Zone {
 		service.FirstSlots = wiring.Founders

@@ -43,6 +43,9 @@ func TestARestartResumesTheFounding(t *testing.T) {
 			service.FirstIndexes, node.FirstUnique)
 	}
 
+	if node.FirstVersion != service.FirstVersion || node.FirstIndexes != service.FirstIndexes {
+		t.Error("the node would deny the attributes and indexes that the cluster is about to get")
+	}
 	if bus.IsFounding(node, &service.State) {
 		t.Error("the node acts on a state that may be outdated")
 	}

@@ -193,6 +193,11 @@ func TestAttributesAreRefusedUntilTheyAreActive(t *testing.T) {
 				t.Errorf("%s, %+v: got %+v, want only the refusal %d", name, change, effects, c.want)
 			}
 		}
+
+		e.Cluster = &Cluster{Activating: true}
+		if _, effects := drive(backup, e); count(effects, Relay) != 0 || effects[0].Reply.Refusal != shard.Busy {
+			t.Errorf("%+v in a new cluster: got %+v, want a refusal that is retried", change, effects)
+		}
 	}
 }
 

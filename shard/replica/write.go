@@ -18,8 +18,11 @@ func onWrite(r *State, e *Event, reason string, out []Effect) []Effect {
 	diverted := rejectOrRelay(r, e, reason)
 	proceeds := diverted == nil || diverted.Kind == Relay
 	if proceeds && !e.Attributes && shard.NeedsAttributes(e.Change.Op, e.Change.Attributes) { // rule R66
-		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: shard.Reply{Refusal: shard.Unsupported,
-			Reason: attributesInactive}})
+		reply := shard.Reply{Refusal: shard.Unsupported, Reason: attributesInactive}
+		if e.Cluster != nil && e.Cluster.Activating {
+			reply = shard.Reply{Refusal: shard.Busy, Reason: "the new cluster accepts attributes once all nodes have joined"}
+		}
+		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
 	}
 	if diverted != nil {
 		return append(out, *diverted)

@@ -547,6 +547,8 @@ var plantedBugs = []planted{
 		{"../replica/write.go", "diverted == nil || diverted.Kind == Relay", "diverted == nil"}}},
 	{rule: "R66", name: "a node that has lost its cluster state says that attributes are not active", attributes: true, seed: attributeSeeds + 22, edits: []edit{
 		{"../replica/write.go", "diverted == nil || diverted.Kind == Relay", "true"}}},
+	{rule: "R66", name: "a new cluster's refusal of attributes is final", test: "TestAttributesAreRefusedUntilTheyAreActive", unreached: "simulated nodes keep no record of the founding", edits: []edit{
+		{"../replica/write.go", "e.Cluster.Activating {", "e.Cluster.Founding {"}}},
 	{rule: "R66", name: "an old client updates a user that has attributes", attributes: true, seed: attributeSeeds + 28, edits: []edit{
 		{"../replica/write.go", "e.Change.Fields&shard.OldClient != 0 &&", "e.Change.Fields == 0 &&"}}},
 	{rule: "R67", name: "times are recorded before their activation", attributes: true, seed: 18031990695526400, edits: []edit{

@@ -164,6 +164,14 @@ func CommonVersion(state *State) uint64 {
 	return slices.Min(speaks)
 }
 
+// AwaitsVersion reports whether a cluster is still on its way to first, the version with which a node founded it. That
+// ends early if some member is known to support no more than the active version.
+func AwaitsVersion(state *State, first uint64) bool {
+	holdsBack := func(speaks uint64) bool { return speaks != 0 && speaks <= state.Version }
+
+	return state.Version < first && !slices.ContainsFunc(state.Speaks, holdsBack)
+}
+
 // raiseVersion makes the Raft leader propose the highest protocol version that all members support, once they have
 // supported it for Timing.RaiseAfter. By then a downgrade is unlikely (rule R22). Every node counts that time, so that
 // frequent elections cannot postpone an upgrade for ever.
@@ -316,15 +324,22 @@ func applyIndex(state State, numbers []uint64) (State, error) {
 	return state, nil
 }
 
-// enableFirstIndexes makes a founder propose the indexes in Service.FirstIndexes, one at a time. It must not
-// bring back an index that an operator has dropped. So it acts only while IndexRevision, which counts all changes,
-// equals the number of enabled indexes. After a drop that is never true again.
+// PendingIndexes returns those of a new cluster's first indexes that have yet to be enabled. An index that an operator
+// has dropped must not come back. So there are some only while IndexRevision, which counts all changes, equals the
+// number of enabled indexes. After a drop that is never true again.
+func PendingIndexes(state *State, first shard.IndexSet) shard.IndexSet {
+	if state.IndexRevision != uint64(bits.OnesCount8(uint8(state.Indexes))) {
+		return 0
+	}
+
+	return first &^ state.Indexes
+}
+
+// enableFirstIndexes makes a founder propose the indexes in Service.FirstIndexes, one at a time.
 func enableFirstIndexes(c Service, now int64) Service {
 	state := &c.State
-	missing := c.FirstIndexes &^ state.Indexes
-	onlyEnabled := state.IndexRevision == uint64(bits.OnesCount8(uint8(state.Indexes)))
-	if missing == 0 || !onlyEnabled || state.Version < shard.IndexesSince || now < c.nextIndexProposal ||
-		c.Unhealthy || c.CatchingUp {
+	missing := PendingIndexes(state, c.FirstIndexes)
+	if missing == 0 || state.Version < shard.IndexesSince || now < c.nextIndexProposal || c.Unhealthy || c.CatchingUp {
 		return c
 	}
 

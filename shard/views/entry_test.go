@@ -558,3 +558,17 @@ func TestARestartedFounderRaisesToItsFirstVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyANewClusterAwaitsItsVersion(t *testing.T) {
+	for name, c := range map[string]struct {
+		first, peer uint64
+		want        bool
+	}{
+		"new": {6, 6, true}, "a founder has yet to join": {6, 0, true},
+		"a founder runs an earlier release": {6, 4, false}, "upgraded": {4, 6, false}, "not a founder": {0, 6, false},
+	} {
+		if got := AwaitsVersion(&State{Version: 4, Speaks: []uint64{6, 6, c.peer}}, c.first); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
