@@ -71,11 +71,12 @@ func TestSinkIsKilledAndResumes(t *testing.T) {
 
 	c.must(204, "DELETE", "/api/user/"+named("before", "n", 1)[0].ID, "")
 	c.createNamed("while", "n", 30)
+	resumed := brokers.PartitionInfo("Events", 0).HighWatermark
 	sink = start()
 	awaitUsers(79)
 
-	// Each stop saves the position, so no start repeats an event.
-	before := brokers.PartitionInfo("Events", 0).HighWatermark
+	// Each stop saves the position, so no start repeats an event. Counting records would not show that: the sink may
+	// still be repeating the end of the copy, whose position the kill kept it from saving.
 	for i, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
 		_ = sink.Process.Signal(signal)
 		if err := sink.Wait(); err != nil {
@@ -86,9 +87,14 @@ func TestSinkIsKilledAndResumes(t *testing.T) {
 		c.createNamed(signal.String(), "n", 1)
 		awaitUsers(80 + i)
 	}
-	if added := brokers.PartitionInfo("Events", 0).HighWatermark - before; added != 3 {
-		t.Errorf("three new users became %d records", added)
-	}
+	published := map[string]bool{}
+	succeed(t, kafka.ReadToEnd(t.Context(), flags, "Events", 0, func(r *kgo.Record) error {
+		if published[string(r.Value)] {
+			t.Errorf("the record at offset %d is a repeat: %s", r.Offset, r.Value)
+		}
+		published[string(r.Value)] = r.Offset >= resumed // only what preceded the kill may be repeated, once
+		return nil
+	}))
 
 	if err := brokers.DeleteTopic("Events"); err != nil {
 		t.Fatal(err)
