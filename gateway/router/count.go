@@ -50,7 +50,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 
 			// Every replica of some shard has been excluded, so lift some exclusions. Retry the replicas that rejected
 			// the count, because a view change may let them serve it. Retry the unresponsive nodes only if some shard
-			// has no other hope, because they may use up the remaining time.
+			// has no other replica that may serve it soon, because they can use up the remaining time.
 			if _, err := shard.Cover(router.Layout, views, excluded.unresponsive, excluded.stuck, turn); err != nil {
 				clear(excluded.unresponsive)
 			}

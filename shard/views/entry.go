@@ -164,8 +164,8 @@ func CommonVersion(state *State) uint64 {
 	return slices.Min(speaks)
 }
 
-// AwaitsVersion reports whether a cluster is still on its way to first, the version with which a node founded it. That
-// ends early if some member is known to support no more than the active version.
+// AwaitsVersion reports whether a cluster has yet to activate first, the version with which a node founded it. It is
+// false if some member is known to support no more than the active version.
 func AwaitsVersion(state *State, first uint64) bool {
 	holdsBack := func(speaks uint64) bool { return speaks != 0 && speaks <= state.Version }
 
