@@ -10,14 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// UniqueSince is the first protocol version in which a cluster can have unique constraints.
-const UniqueSince = 5
-
 // MaxConstraints is how many fields can be unique. Each adds a write to a create.
 const MaxConstraints = 8
-
-// OptionsSince is the first protocol version in which constraints can have options, or exceed earlyMaxConstraints.
-const OptionsSince = 6
 
 const earlyMaxConstraints = 4
 

@@ -1,9 +1,5 @@
 package shard
 
-// RecoverySince is the first protocol version in which FateOf counts only copies that are known to be readable, a
-// learner can replace an out-of-sync backup, a running operation can be extended, and a loss is accepted through Raft.
-const RecoverySince = 6
-
 // Stake describes data that a node could give up: a replica, a witness's suffix, or a whole store.
 type Stake struct {
 	// Better counts the other copies that have every acknowledged write, are durable, and were verified.

@@ -33,15 +33,6 @@ type Greeting struct {
 	Roster Roster
 }
 
-// ResizesSince is the first protocol version in which a cluster's nodes can change.
-const ResizesSince = 4
-
-// SafeRepairSince is the first protocol version in which a repair keeps the old copy until its replacement is complete.
-const SafeRepairSince = 5
-
-// AttributesSince is the first protocol version in which users have attributes and times, and can be replaced.
-const AttributesSince = 5
-
 // The roles in a handshake.
 const (
 	RoleGateway = "gateway"

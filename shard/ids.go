@@ -34,9 +34,6 @@ func Incarnation(founders []uint64, views []View) (id [16]byte) {
 	return id
 }
 
-// TaggedSince is the first protocol version whose binaries can bootstrap a cluster with a TaggedIncarnation.
-const TaggedSince = 4
-
 // taggedVersion is the UUID version of a TaggedIncarnation (RFC 9562 section 5.8).
 const taggedVersion = 8
 

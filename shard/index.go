@@ -9,9 +9,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// IndexesSince is the first protocol version in which a cluster can have indexes.
-const IndexesSince = 4
-
 // Index identifies a secondary index. Each shard indexes its own users.
 type Index uint8
 

@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// PrivateSince is the first protocol version in which attributes can be private.
-const PrivateSince = 6
-
 // MaxPrivate is how many attributes can be private.
 const MaxPrivate = 32
 

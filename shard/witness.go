@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// WitnessesSince is the first protocol version in which a view can have a witness.
-const WitnessesSince = 4
-
 // Witness names the third node that stores a shard's new writes, the log suffix, while the backup is out of sync.
 // Either replica plus that suffix holds every acknowledged write. The zero value means that the view has no witness.
 type Witness struct {

@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// ZonesSince is the first protocol version in which the cluster state records each node's zone.
-const ZonesSince = 6
-
 // Zones holds the zone of each node, by node number. It is immutable, and may be shorter than the roster.
 type Zones []string
 

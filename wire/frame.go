@@ -9,28 +9,6 @@ import (
 	"slices"
 )
 
-// The lowest and highest protocol version that this build supports.
-const (
-	Least = 3
-	Most  = 6
-)
-
-// Verifies is the first protocol version with the kinds Ages, SnapSum and Scrub.
-const Verifies = 4
-
-// Resizes is the first protocol version with the kind Cluster, and with the list of nodes in the greeting.
-const Resizes = 4
-
-// Indexes is the first protocol version with the kinds CountBy, ListBy and Matches, and with Entry.Before.
-const Indexes = 4
-
-// SafeRepair is the first protocol version in which a repair keeps the old copy until its replacement is complete.
-const SafeRepair = 5
-
-// Attributes is the first protocol version in which records have attributes and times, and with the operation Replace
-// and the kinds Search and Hits.
-const Attributes = 5
-
 const (
 	// Uint32Byte is the first byte of every frame: msgpack's format byte for a uint32.
 	Uint32Byte = 0xce

@@ -8,9 +8,6 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// Selections is the first protocol version with Message.Selection.
-const Selections = 6
-
 // Selection is the general form of a search. The package comment describes its fields.
 type Selection struct {
 	Terms []Term

@@ -7,9 +7,6 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// Unique is the first protocol version with unique constraints.
-const Unique = 5
-
 // Token permits a user to take the value of a reservation. Epoch and LSN are the reservation's version, and UpTo is the
 // last epoch of the user's shard in which the token is valid.
 type Token = struct {

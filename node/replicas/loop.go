@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"tandem/node/bus"
-	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/views"
 	"tandem/wire/host"
@@ -91,9 +90,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 				}
 				countEvent(node, r, event, now)
 				now = lookUp(node, r, event, now)
-				event.SafeRepair = cluster.Version >= shard.SafeRepairSince
-				event.Recovery = cluster.Version >= shard.RecoverySince
-				event.Attributes = cluster.Version >= shard.AttributesSince
+				event.Features = replica.FeaturesOf(cluster.Version)
 				event.Cluster = constrained
 
 				switch {

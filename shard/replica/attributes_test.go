@@ -17,7 +17,7 @@ func patch(text string) shard.Change {
 // asked returns a write to the user "a" at the wall time 100, in a cluster with attributes.
 func asked(request byte, c shard.Change, stored shard.Record) Event {
 	c.Request, c.ID = shard.RequestID{request}, "a"
-	return Event{Kind: WriteAsked, Change: c, Deadline: 1000, Wall: 100, Attributes: true,
+	return Event{Kind: WriteAsked, Change: c, Deadline: 1000, Wall: 100, Features: Features{Attributes: true},
 		Lookup: Lookup{Exists: stored.ID != "", Current: stored}}
 }
 
@@ -143,7 +143,7 @@ func TestTimesAreRecordedAndNeverInvented(t *testing.T) {
 		"update at a leader that lags":  {rename, storedAda, false, 10, 100},
 	} {
 		e := asked(1, c.change, c.stored)
-		e.Attributes = c.active
+		e.Features.Attributes = c.active
 		if _, got := commit(e); got[0].Record.LSN != 8 || got[0].Record.Created != c.created || got[0].Record.Updated != c.updated {
 			t.Errorf("%s: got %+v, want the times %d and %d", name, got[0], c.created, c.updated)
 		}
@@ -179,7 +179,7 @@ func TestAttributesAreRefusedUntilTheyAreActive(t *testing.T) {
 			t.Errorf("%+v after the activation: got %+v, want it relayed", change, effects)
 		}
 
-		e.Attributes = false
+		e.Features.Attributes = false
 		for name, c := range map[string]struct {
 			replica State
 			want    shard.Refusal

@@ -42,9 +42,10 @@ func adjustCopy(r *State, e *Event, out []Effect) []Effect {
 		return out
 	}
 
-	former := shard.Stake{Disputed: r.Scrub.Dispute != "", Unmatched: e.Recovery && !r.Superseded && r.Log.Submitted > 0}
+	unmatched := e.Features.Recovery && !r.Superseded && r.Log.Submitted > 0
+	former := shard.Stake{Disputed: r.Scrub.Dispute != "", Unmatched: unmatched}
 	for _, node := range [...]int{r.View.Leader, r.View.Backup} {
-		if r.View.InSync && (linkTo(r, node).Stream != 0 || !e.Recovery) {
+		if r.View.InSync && (linkTo(r, node).Stream != 0 || !e.Features.Recovery) {
 			former.Better++
 		}
 	}
@@ -109,9 +110,9 @@ func dropCorruptCopy(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	// The view does not show that the leader still has its data. Its request to begin the repair does.
-	repairs := r.Inquiry.Newest.Epoch == r.View.Epoch || !e.Recovery
+	repairs := r.Inquiry.Newest.Epoch == r.View.Epoch || !e.Features.Recovery
 	fate := shard.FateOf(shard.Stake{Better: shard.Copies(repairs), InTheWay: repairs, Disputed: r.Scrub.Dispute != "",
-		Unmatched: e.Recovery && !r.Learning})
+		Unmatched: e.Features.Recovery && !r.Learning})
 	if fate == shard.Keep {
 		return out
 	}

@@ -8,7 +8,7 @@ import (
 
 func TestASuffixIsSetAsideUnlessItsShardIsInSync(t *testing.T) {
 	learn := func(v shard.View) Event {
-		return Event{Kind: ViewLearnt, Now: 1, Recovery: true, Learnt: &NewView{View: v}}
+		return Event{Kind: ViewLearnt, Now: 1, Features: Features{Recovery: true}, Learnt: &NewView{View: v}}
 	}
 
 	for _, inSync := range []bool{false, true} {

@@ -127,15 +127,13 @@ type Event struct {
 
 	// What the node knows when it passes the event to Step.
 
-	Wall       int64  // the wall clock in ms since 1970; it labels writes and scrub results, and decides nothing
-	Users      uint64 // the user count after all writes that were submitted to the disk
-	More       bool   // WriteAsked: another event for this replica follows immediately
-	Indexed    bool   // the cluster has an index
-	SafeRepair bool   // the cluster's protocol version has staged snapshots, and repairs from a witness
-	Attributes bool   // the cluster's protocol version has attributes and times
-	Recovery   bool   // the cluster's protocol version is at least shard.RecoverySince
+	Wall    int64  // the wall clock in ms since 1970; it labels writes and scrub results, and decides nothing
+	Users   uint64 // the user count after all writes that were submitted to the disk
+	More    bool   // WriteAsked: another event for this replica follows immediately
+	Indexed bool   // the cluster has an index
 
-	Cluster *Cluster // nil if the cluster has never had a unique constraint
+	Features Features
+	Cluster  *Cluster // nil if the cluster has never had a unique constraint
 
 	// Client requests.
 
@@ -174,6 +172,22 @@ type Event struct {
 	Suffix   *shard.Suffix
 	Learnt   *NewView      // ViewLearnt
 	Snapshot *SnapshotPart // SnapshotBegun, SnapshotCame, SnapshotEnded
+}
+
+// Features says what the cluster's protocol version lets a replica do.
+type Features struct {
+	SafeRepair bool // stage snapshots, and repair from a witness
+	Attributes bool // store attributes and times
+	Recovery   bool // see shard.RecoverySince
+}
+
+// FeaturesOf returns the features of a protocol version.
+func FeaturesOf(version uint64) Features {
+	return Features{
+		SafeRepair: version >= shard.SafeRepairSince,
+		Attributes: version >= shard.AttributesSince,
+		Recovery:   version >= shard.RecoverySince,
+	}
 }
 
 // Lookup is what the node has found out about the user of a write or a get, and when it read the data of a request.

@@ -92,7 +92,7 @@ func onLearnerEvent(r *State, e *Event, out []Effect) []Effect {
 		if l.Snapshot {
 			l.Owed = true // any earlier ack was for the data that the snapshot replaces
 			out = append(out, Effect{Kind: SendNextChunk, To: e.Node, Stream: e.Stream})
-		} else if l.Owed && e.Recovery {
+		} else if l.Owed && e.Features.Recovery {
 			out = append(out, Effect{Kind: HoldWAL, To: e.Node, Stream: e.Stream})
 		}
 

@@ -35,8 +35,8 @@ func oldCopy(r *State, better int) shard.Stake {
 // MustStage reports whether the snapshot that e begins must be received beside the replica's data. The leader has a
 // better copy. A learner could also count on an in-sync backup, until learners began to replace other backups too.
 func MustStage(r *State, e *Event) bool {
-	better := shard.Copies(true, r.Learning && !e.Recovery)
-	return e.SafeRepair && shard.FateOf(oldCopy(r, better)) == shard.Keep
+	better := shard.Copies(true, r.Learning && !e.Features.Recovery)
+	return e.Features.SafeRepair && shard.FateOf(oldCopy(r, better)) == shard.Keep
 }
 
 // clearLog empties the log of a replica whose data is about to be deleted or replaced.
@@ -143,7 +143,7 @@ func endSnapshot(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
 		out = persistPosition(e, true, out)
 	}
 	b.End = e
-	if !e.Recovery {
+	if !e.Features.Recovery {
 		return out, shard.Erase
 	}
 	r.ReadBacks++

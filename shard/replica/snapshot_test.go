@@ -9,7 +9,7 @@ import (
 
 // fromStream returns an event that the leader of the view alone sends in a cluster with staged snapshots.
 func fromStream(e Event) Event {
-	e.Caller, e.Epoch, e.SafeRepair = "stream", alone.Epoch, true
+	e.Caller, e.Epoch, e.Features.SafeRepair = "stream", alone.Epoch, true
 	return e
 }
 
@@ -150,7 +150,7 @@ func TestAPromotedBackupKeepsNothingOfItsRole(t *testing.T) {
 
 func TestASnapshotIsReadBackBeforeItCounts(t *testing.T) {
 	last := end
-	last.Recovery = true
+	last.Features.Recovery = true
 	read := Event{Kind: SnapshotRead, Serial: 1, Digest: shard.DigestOf(someUsers.Snapshot.Records)}
 	advances := Event{Kind: SnapshotRead, Serial: 1, Partial: true, Now: StallFor}
 

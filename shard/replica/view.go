@@ -13,7 +13,7 @@ func onView(r *State, e *Event, out []Effect) []Effect {
 		r.Superseded = r.View.InSync || r.Learning
 	}
 	if k := r.Keeping; k != nil && (first || keeps(r)) {
-		k.Aside = e.Recovery && suffixFate(r, e.Learnt.View) == shard.SetAside
+		k.Aside = e.Features.Recovery && suffixFate(r, e.Learnt.View) == shard.SetAside
 	}
 	out = leaveView(r, e.Learnt, out)
 	out = applyView(r, e.Learnt, e.Now, out)

@@ -17,7 +17,7 @@ func onWrite(r *State, e *Event, reason string, out []Effect) []Effect {
 	// replica that cannot serve gives its usual refusal: it may only have yet to learn the cluster's version.
 	diverted := rejectOrRelay(r, e, reason)
 	proceeds := diverted == nil || diverted.Kind == Relay
-	if proceeds && !e.Attributes && shard.NeedsAttributes(e.Change.Op, e.Change.Attributes) { // rule R66
+	if proceeds && !e.Features.Attributes && shard.NeedsAttributes(e.Change.Op, e.Change.Attributes) { // rule R66
 		reply := shard.Reply{Refusal: shard.Unsupported, Reason: attributesInactive}
 		if e.Cluster != nil && e.Cluster.Activating {
 			reply = shard.Reply{Refusal: shard.Busy, Reason: "the new cluster accepts attributes once all nodes have joined"}
@@ -197,7 +197,7 @@ func patchOf(c *shard.Change) string {
 // recorded stays unknown (rule R67).
 func timesAfter(e *Event, current *shard.Record, result shard.Result) (created, updated int64) {
 	// If the user has times, the protocol version is active, even if this node has not learned that yet.
-	if result == shard.Deleted || !e.Attributes && !shard.IsExtended(current) {
+	if result == shard.Deleted || !e.Features.Attributes && !shard.IsExtended(current) {
 		return 0, 0
 	}
 

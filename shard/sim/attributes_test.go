@@ -154,9 +154,9 @@ func (w *simWorld) checkTimes(n *simNode, e *replica.Event, before, r *replica.S
 	entry := &r.Leading.Newest[len(r.Leading.Newest)-1]
 	user := shard.RecordOf(entry)
 	switch {
-	case !e.Attributes && !w.activatedAttributes && shard.IsExtended(&user):
+	case !e.Features.Attributes && !w.activatedAttributes && shard.IsExtended(&user):
 		w.fail("R67: node %d writes %+v before attributes and times are active", n.number, user)
-	case (e.Attributes && entry.Result != shard.Deleted || user.Updated != 0) && user.Updated != e.Wall:
+	case (e.Features.Attributes && entry.Result != shard.Deleted || user.Updated != 0) && user.Updated != e.Wall:
 		w.fail("R67: node %d writes %+v at the time %d", n.number, user, e.Wall)
 	}
 }
@@ -164,7 +164,7 @@ func (w *simWorld) checkTimes(n *simNode, e *replica.Event, before, r *replica.S
 // checkActivation checks that a node that has once known attributes to be active never again refuses them for good,
 // even if it has lost its data (rule R66).
 func (w *simWorld) checkActivation(n *simNode, e *replica.Event, out []replica.Effect) {
-	n.knewAttributes = n.knewAttributes || e.Attributes
+	n.knewAttributes = n.knewAttributes || e.Features.Attributes
 	refuses := func(fx replica.Effect) bool { return fx.Reply.Refusal == shard.Unsupported }
 
 	if n.knewAttributes && e.Change.Fields&shard.OldClient == 0 && slices.ContainsFunc(out, refuses) {

@@ -55,7 +55,7 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 		return
 	}
 	e.Now, e.Indexed, e.Cluster = w.clock(n), n.enabled != 0, n.cluster
-	e.Wall, e.Attributes = wallStart+n.wall+e.Now/ms, w.includesAttributes(n.service.State.Version)
+	e.Wall, e.Features.Attributes = wallStart+n.wall+e.Now/ms, w.includesAttributes(n.service.State.Version)
 	if e.Kind == replica.WriteAsked && e.Began == 0 {
 		if n.disk.shards[e.Shard].corrupt {
 			w.detectCorruption(n, e.Shard)
@@ -70,8 +70,8 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	if e.Kind == replica.ScrubDue || e.Kind == replica.ScrubCame {
 		e.Users = uint64(n.users[e.Shard])
 	}
-	e.Recovery = n.service.State.Version >= shard.RecoverySince
-	if e.SafeRepair = w.repairsSafely(n); e.Kind == replica.SnapshotBegun || e.Kind == replica.SnapshotCame {
+	e.Features.Recovery = n.service.State.Version >= shard.RecoverySince
+	if e.Features.SafeRepair = w.repairsSafely(n); e.Kind == replica.SnapshotBegun || e.Kind == replica.SnapshotCame {
 		w.describeRoom(n, e)
 	}
 	before := *r

@@ -1,0 +1,21 @@
+package shard
+
+// The first protocol version with each feature. A cluster uses a feature once it has activated that version (rule R22).
+const (
+	ResizesSince   = 4 // a cluster's nodes can change
+	WitnessesSince = 4 // a view can have a witness
+	IndexesSince   = 4 // a cluster can have indexes
+	TaggedSince    = 4 // the binaries can bootstrap a cluster with a TaggedIncarnation
+
+	SafeRepairSince = 5 // a repair keeps the old copy until its replacement is complete
+	AttributesSince = 5 // users have attributes and times, and can be replaced
+	UniqueSince     = 5 // a cluster can have unique constraints
+
+	OptionsSince = 6 // constraints can have options, or exceed earlyMaxConstraints
+	PrivateSince = 6 // attributes can be private
+	ZonesSince   = 6 // the cluster state records each node's zone
+
+	// From RecoverySince on, FateOf counts only copies that are known to be readable, a learner can replace an
+	// out-of-sync backup, a running operation can be extended, and a loss is accepted through Raft.
+	RecoverySince = 6
+)

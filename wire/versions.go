@@ -1,0 +1,21 @@
+package wire
+
+// The lowest and highest protocol version that this build supports.
+const (
+	Least = 3
+	Most  = 6
+)
+
+// The first protocol version with each addition to the frames. A connection has those of the version that it has
+// negotiated. Package shard lists the features that a whole cluster activates.
+const (
+	Verifies = 4 // the kinds Ages, SnapSum and Scrub
+	Resizes  = 4 // the kind Cluster, and the list of nodes in the greeting
+	Indexes  = 4 // the kinds CountBy, ListBy and Matches, and Entry.Before
+
+	SafeRepair = 5 // the size of a snapshot, which the backup needs to keep its old copy meanwhile
+	Attributes = 5 // attributes and times in records, the operation Replace, and the kinds Search and Hits
+	Unique     = 5 // unique constraints
+
+	Selections = 6 // Message.Selection
+)
