@@ -140,7 +140,14 @@ func Describe(sessions Sessions, peer int, e *Event) {
 		}
 
 		for i := range p.Shares {
-			if s := &p.Shares[i]; shard.IsWitness(s.View, peer) && needsWitnessLease(p, s) {
+			s := &p.Shares[i]
+
+			// Sessions learn a view one after another. If the witness's comes first, it must still ask for a lease now:
+			// its next event can be a whole ping interval away, which a takeover cannot spare.
+			if e.Kind == ViewsLearnt && s.Proposed == e.Views[s.Shard] {
+				s = &Share{Shard: s.Shard, Known: true, View: s.Proposed, Damaged: s.Damaged}
+			}
+			if shard.IsWitness(s.View, peer) && needsWitnessLease(p, s) {
 				e.Witnessed = append(e.Witnessed, Claim{s.Shard, s.View.Epoch})
 			}
 		}

@@ -28,3 +28,19 @@ func TestNodeWithOneNeighbourGetsAThird(t *testing.T) {
 		}
 	}
 }
+
+// Node 0 has taken over from node 2, and its session with the witness is the first to learn that (rule R43).
+func TestNewLeaderAsksItsWitnessAtOnce(t *testing.T) {
+	sessions := NewSessions(Config{Nodes: 3, Shards: []int{0}, LastEntries: make([]shard.Position, 1),
+		Timing: DefaultTiming()}, 0)
+	won := shard.View{Epoch: 2, Leader: 0, Backup: 2, Witness: shard.Witness{Node: 1, Named: 2}}
+	Assign(sessions, 0, []shard.View{won}, &shard.Topology{}, 0)
+
+	for proposed, want := range map[shard.View]int{won: 1, {}: 0} { // without a proposal, it may have restarted
+		sessions[2].Shares[0].Proposed = proposed
+		e := Event{Kind: ViewsLearnt, Views: []shard.View{won}}
+		if Describe(sessions, 1, &e); len(e.Witnessed) != want {
+			t.Errorf("after proposing %+v: got the claims %v, want %d", proposed, e.Witnessed, want)
+		}
+	}
+}
