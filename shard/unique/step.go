@@ -158,8 +158,12 @@ func onReserved(job *Job, reply *shard.Reply) Next {
 	r := shard.ReservationOf(&reply.Record)
 
 	switch {
-	case reply.Result == shard.Mismatch && job.goal != sweeping: // another job was faster
-		job.setbacks++
+	case reply.Result == shard.Mismatch && job.goal != sweeping:
+		// Another job was faster, unless the reservation names this user. Then the request has met its own earlier
+		// attempt, as after a failover, which leaves no time for a pause.
+		if !slices.Equal(r.Owners, []string{job.user.ID}) {
+			job.setbacks++
+		}
 		job.holders = nil
 		return reserveNext(job)
 

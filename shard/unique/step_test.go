@@ -55,4 +55,13 @@ func TestWriterDoesNotPauseWithoutARival(t *testing.T) {
 	if _, next := Step(job, retried, owned); next.Kind != Fence || next.Pause != 0 {
 		t.Errorf("after a failover: got %+v, want to fence at once", next)
 	}
+
+	for owner, pauses := range map[string]bool{"a": false, "c": true} {
+		job, _ = signUp(shard.Exists, "b")
+		job, _ = Step(job, knownIn(1), &shard.Reply{Result: shard.Missing})
+		changed := &shard.Reply{Result: shard.Mismatch, Record: shard.Record{ID: "#1", Name: owner}}
+		if _, next := Step(job, retried, changed); next.Kind != Reserve || (next.Pause > 0) != pauses {
+			t.Errorf("after a takeover for %s: got %+v, want to reserve, with a pause: %v", owner, next, pauses)
+		}
+	}
 }
