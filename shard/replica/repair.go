@@ -209,11 +209,15 @@ func advanceRepair(r *State, now int64, out []Effect) []Effect {
 		return out
 	}
 
-	if repair.RetryAt > 0 {
-		if now >= repair.RetryAt {
-			out = startSnapshot(r, now, out)
-		}
+	switch postponed := repair.RetryAt > 0; {
+	case postponed && now < repair.RetryAt:
 		return out
+	case postponed && r.Witness != nil && !isWitnessAway(r, now):
+		// The backup may never have room for a snapshot. A new stream uses the witness's entries (rule R77).
+		repair.RetryAt = now + retrySnapshotAfter
+		return append(out, Effect{Kind: BreakStream, To: r.View.Backup, Stream: r.Stream.Number})
+	case postponed:
+		return startSnapshot(r, now, out)
 	}
 
 	// Wait until the backup has acked the repair data sent so far. The wait needs no timeout, because the connection

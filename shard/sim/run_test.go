@@ -378,6 +378,10 @@ func TestSimRareSituations(t *testing.T) {
 		"the only copy is corrupt before a command begins":             3491924822706074,
 		"all nodes pause for long during a staged snapshot":            1803074563532220,
 		"a leaving node's replica becomes corrupt before its handover": 3632657059995369,
+		"a witness returns while a snapshot finds no room":             3940649681052106,
+		"a nearly full backup must move, and its witness is dead":      3940649681052156,
+		"a witness's session is the first to learn of a takeover":      3382097774139803,
+		"a reservation's takeover meets its own earlier attempt":       3830698518271745,
 	} {
 		t.Run(name, func(t *testing.T) {
 			began := time.Now()

@@ -138,8 +138,8 @@ func urgentEntry(state *State, m shard.Move, presence []Presence) []uint64 {
 		}
 	case slices.Max(t.Learners) != shard.NoNode || presence[v.Leader] != Present:
 		return nil
-	case shard.Witnessed(v) && !gone: // the backup catches up sooner than a new replica can be filled
-		return nil
+	case shard.Witnessed(v) && !gone && presence[v.Witness.Node] != Gone:
+		return nil // the backup catches up sooner than a new replica can be filled
 	case shard.Witnessed(v):
 		// No node can be both witness and learner, and a silent witness keeps the leader from draining.
 		suffix := shard.Stake{Better: 1, InTheWay: v.Witness.Node == m.To || presence[v.Witness.Node] == Gone}
