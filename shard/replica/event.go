@@ -34,7 +34,7 @@ const (
 	NodeStopping // the node is about to stop, so nothing more is served
 
 	// Events of a Stream that this node has opened to Node: the other replica, a learner or a witness. The comments
-	// call each of these the backup. isOfOwnStream relies on which is first and which is last.
+	// call each of these the backup. isFromThirdNode relies on which is first and which is last.
 
 	StreamUp         // the connection is established
 	StreamDown       // the connection broke
@@ -361,6 +361,16 @@ type Effect struct {
 	Serial uint64
 	Suffix *shard.Suffix
 	Ages   []uint64
+}
+
+// answer returns the effect that responds to a request at once.
+func answer(e *Event, reply shard.Reply) Effect {
+	return Effect{Kind: Answer, Caller: e.Caller, Reply: reply}
+}
+
+// refuse returns the effect that rejects a request without a result.
+func refuse(e *Event, refusal shard.Refusal, reason string) Effect {
+	return Effect{Kind: Answer, Caller: e.Caller, Reply: shard.Reply{Refusal: refusal, Reason: reason}}
 }
 
 // notify returns the effect that gives the lease session a notice for the current epoch.

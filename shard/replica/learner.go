@@ -183,7 +183,8 @@ func advanceLearner(r *State, now int64, out []Effect) []Effect {
 		return out
 	case l.Near || l.Drain > 0:
 		l.ProgressAt = now
-		return append(out, learnerTail(r, to))
+		tail := recentEntries(r.Log.Window.Chunks, l.Sent, r.Log.Applied)
+		return append(out, learnerTail(r, tail, to))
 	}
 
 	if l.Chunks%roundChunks == 0 {
@@ -196,13 +197,12 @@ func advanceLearner(r *State, now int64, out []Effect) []Effect {
 }
 
 // learnerTail turns fx, which is already addressed to the learner, into the effect that sends the last writes that it
-// lacks. It takes them from the request-id window in memory, which avoids a search of the WAL. If they exceed
+// lacks. The entries are from the request-id window in memory, which avoids a search of the WAL. If they exceed
 // Limits.MaxInFlight, they are queued as ordinary repair data instead, except during the drain for a cutover, when
 // requests are waiting.
-func learnerTail(r *State, fx Effect) Effect {
+func learnerTail(r *State, entries []shard.Entry, fx Effect) Effect {
 	l := r.Learner
 
-	entries := recentEntries(r.Log.Window.Chunks, l.Sent, r.Log.Applied)
 	size := 0
 	for i := range entries {
 		size += shard.EntryText(&entries[i])

@@ -9,15 +9,11 @@ import (
 )
 
 // onGet responds to a get with the user that the node has looked up. The result cannot include a write that is later
-// lost, because a leader's RocksDB holds only committed writes. reason is the result of NotServing.
-func onGet(r *State, e *Event, reason string, out []Effect) []Effect {
-	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
-		return append(out, *diverted)
-	}
-
+// lost, because a leader's RocksDB holds only committed writes.
+func onGet(r *State, e *Event, out []Effect) []Effect {
 	if shard.IsReservation(e.Change.ID) {
 		if rejection := checkRevision(r, e); rejection != nil {
-			return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: *rejection})
+			return append(out, answer(e, *rejection))
 		}
 	}
 
@@ -40,19 +36,7 @@ func onGet(r *State, e *Event, reason string, out []Effect) []Effect {
 		return out
 	}
 
-	return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
-}
-
-// onCountOrPage holds back the response to a count or a list page until every write that it may include is applied
-// (rule R2). reason is the result of NotServing.
-func onCountOrPage(r *State, e *Event, reason string, out []Effect) []Effect {
-	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
-		return append(out, *diverted)
-	}
-
-	holdBack(r, e, lastVisible(r, e.EmailHash), shard.Reply{Users: e.Users, Touched: 1})
-
-	return out
+	return append(out, answer(e, reply))
 }
 
 // needsFileRead reports whether a request must wait until its user has been read from a file (rule R26). No read is
@@ -87,8 +71,7 @@ func onFileRead(r *State, e *Event, out []Effect) []Effect {
 
 	// The event is ReadFailed. Caller is set if a request needed the read, and nil if the read was a retry.
 	if e.Caller != nil {
-		reply := shard.Reply{Refusal: shard.DiskError, Reason: "cannot read the user: " + e.Reason}
-		out = append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
+		out = append(out, refuse(e, shard.DiskError, "cannot read the user: "+e.Reason))
 
 		if r.Damage.Reason != "" { // no retry: the corrupt replica will be deleted and rebuilt anyway
 			return out
@@ -123,12 +106,7 @@ func BucketsAhead(r *State, last *[256]uint64) []byte {
 
 // onChanges serves a read of the change feed: it takes the writes after a position from the request-id window. The
 // response is held back until everything that it may include is committed, as the response to a count is (rule R51).
-// reason is the result of NotServing.
-func onChanges(r *State, e *Event, reason string, out []Effect) []Effect {
-	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
-		return append(out, *diverted)
-	}
-
+func onChanges(r *State, e *Event) {
 	history := r.Log.History
 	chunks := r.Log.Window.Chunks
 	horizon := r.Log.Submitted
@@ -153,8 +131,6 @@ func onChanges(r *State, e *Event, reason string, out []Effect) []Effect {
 	}
 
 	holdBack(r, e, horizon, shard.Reply{Changes: c, Touched: 1})
-
-	return out
 }
 
 // positionAt returns the position of an LSN in a log.

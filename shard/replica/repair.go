@@ -255,7 +255,10 @@ func advanceRepair(r *State, now int64, out []Effect) []Effect {
 
 	switch {
 	case repair.Sent < repair.Barrier && r.Log.Applied >= repair.Barrier:
-		return sendRepairTail(r, now, out)
+		if tail := recentEntries(r.Log.Window.Chunks, repair.Sent, repair.Barrier); tail != nil {
+			return sendRepairTail(r, tail, out)
+		}
+		return sendRepair(r, repair.Barrier, true, now, out) // some entries have expired from the request-id window
 	case repair.Sent >= repair.Barrier && !r.Stream.Agreed:
 		r.Stream.Agreed = true
 		r.Stream.Sent = repair.Sent
@@ -277,17 +280,10 @@ func advanceRepair(r *State, now int64, out []Effect) []Effect {
 // sendRepairTail sends the entries up to the readmission barrier that the backup is missing. New writes wait until the
 // backup has those entries, and a search of the WAL could delay them too long. So the entries are taken from the
 // request-id window in memory, if the window still has them all.
-func sendRepairTail(r *State, now int64, out []Effect) []Effect {
-	repair := &r.Repair
-
-	entries := recentEntries(r.Log.Window.Chunks, repair.Sent, repair.Barrier)
-	if entries == nil { // some entries have expired from the request-id window
-		return sendRepair(r, repair.Barrier, true, now, out)
-	}
-
-	repair.Sent = repair.Barrier
+func sendRepairTail(r *State, entries []shard.Entry, out []Effect) []Effect {
+	r.Repair.Sent = r.Repair.Barrier
 	r.Stream.Agreed = true
-	r.Stream.Sent = repair.Sent
+	r.Stream.Sent = r.Repair.Sent
 	r.Stream.AppliedSent = r.Log.Applied
 
 	return append(out, Effect{Kind: SendAppend, To: r.View.Backup, Stream: r.Stream.Number, Epoch: r.View.Epoch,

@@ -7,8 +7,8 @@ import (
 	"tandem/shard"
 )
 
-// noReplica is the result of NotServing on a node that has no role in the shard.
-const noReplica = "this node holds no replica of the shard"
+var attributesInactive = fmt.Sprintf("attributes and the operation replace need protocol version %d, which this "+
+	"cluster activates ten minutes after its last node was upgraded", shard.AttributesSince)
 
 // NotServing returns why a replica may not serve requests at time now, or "" if it may. A caller must first read the
 // data, then read the clock, and then call NotServing, so that a valid lease proves that the data was current when it
@@ -18,7 +18,7 @@ func NotServing(r *State, now int64) string {
 
 	switch {
 	case notHere(r):
-		return noReplica
+		return "this node holds no replica of the shard"
 	case !r.Known:
 		return "this node has not learned who leads the shard since it started"
 	case r.Stopping:
@@ -55,6 +55,35 @@ func NotServing(r *State, now int64) string {
 	return ""
 }
 
+// divert returns the effect that keeps a request from its handler, or nil if there is none or the event is no request.
+// reason is the result of NotServing.
+func divert(r *State, e *Event, reason string) *Effect {
+	if !isRequest(e.Kind) {
+		return nil
+	}
+
+	// Attributes are refused until they are active (rule R66). So is their relay, because the connection to a leader of
+	// an earlier release would drop them. But a replica that cannot serve gives its usual refusal: it may only have yet
+	// to learn the cluster's version.
+	diverted := rejectOrRelay(r, e, reason)
+	proceeds := diverted == nil || diverted.Kind == Relay
+	tooEarly := !e.Features.Attributes && writesUser(e) && shard.NeedsAttributes(e.Change.Op, e.Change.Attributes)
+	if !proceeds || !tooEarly {
+		return diverted
+	}
+	if e.Cluster != nil && e.Cluster.Activating {
+		return new(refuse(e, shard.Busy, "the new cluster accepts attributes once all nodes have joined"))
+	}
+
+	return new(refuse(e, shard.Unsupported, attributesInactive))
+}
+
+// isRequest reports whether a replica must be serving to handle a kind of event.
+func isRequest(kind EventKind) bool {
+	return kind == WriteAsked || kind == GetAsked || kind == CountAsked || kind == PageAsked || kind == ChangesAsked ||
+		kind == BarrierAsked
+}
+
 // rejectOrRelay returns nil if this replica may serve a request. Otherwise it returns the effect that rejects or relays
 // the request. reason is the result of NotServing. A backup relays gets and writes to the leader, so that a client that
 // cannot reach the leader is still served. A request is relayed at most once (rule R21).
@@ -69,33 +98,27 @@ func rejectOrRelay(r *State, e *Event, reason string) *Effect {
 	byID := e.Kind == WriteAsked || e.Kind == GetAsked
 	forLeader := r.Known && r.View.Leader != r.Self && byID
 
-	var refusal shard.Refusal
 	switch {
-	case reason == noReplica:
-		refusal = shard.NotHere
-		reason = fmt.Sprintf("%s holds no replica of shard %d", r.Name, r.Shard)
+	case notHere(r):
+		return new(refuse(e, shard.NotHere, fmt.Sprintf("%s holds no replica of shard %d", r.Name, r.Shard)))
 	case forLeader && e.Kind == WriteAsked && !e.Relayed && e.Now > e.Deadline:
 		// Reject the expired write here, so that the caller knows that it was not executed. Once relayed, its outcome
 		// could remain unknown.
-		refusal = shard.Overdue
-		reason = "deadline passed before the write was relayed to the leader"
+		return new(refuse(e, shard.Overdue, "deadline passed before the write was relayed to the leader"))
 	case forLeader && r.Stream.Number != 0 && !e.Relayed:
 		return &Effect{Kind: Relay, To: r.View.Leader, Stream: r.Stream.Number, Asked: e}
 	case forLeader && r.Stream.Number == 0 && stuck:
-		refusal = shard.Stuck
 		reason = "the leader " + r.Peer + " cannot be reached, and this replica cannot take over: " + reason
+		return new(refuse(e, shard.Stuck, reason))
 	case forLeader:
-		refusal = shard.NotLeader
-		reason = r.Peer + " leads the shard"
+		return new(refuse(e, shard.NotLeader, r.Peer+" leads the shard"))
 	case reason == "":
 		return nil
 	case stuck:
-		refusal = shard.Stuck
-	default:
-		refusal = shard.Unavailable
+		return new(refuse(e, shard.Stuck, reason))
 	}
 
-	return &Effect{Kind: Answer, Caller: e.Caller, Reply: shard.Reply{Refusal: refusal, Reason: reason}}
+	return new(refuse(e, shard.Unavailable, reason))
 }
 
 // holdBack makes the response to a request wait until the log is committed up to an LSN.
@@ -103,9 +126,12 @@ func holdBack(r *State, e *Event, lsn uint64, reply shard.Reply) {
 	r.Waiting = append(r.Waiting, Waiting{LSN: lsn, Until: e.Now + WaitFor, Caller: e.Caller, Reply: reply})
 }
 
-// releaseResponses responds to the pending writes that are now applied, in LSN order. If the replica is serving, it
-// also sends the held-back responses that waited for those writes.
-func releaseResponses(r *State, now int64, serving bool, out []Effect) []Effect {
+// respond answers the pending writes that are now applied, in LSN order. If the replica is serving, it also sends the
+// held-back responses that waited for those writes.
+func respond(r *State, now int64, out []Effect) []Effect {
+	serving := NotServing(r, now) == "" // the event may have changed that
+	r.NotServingSince = shard.Since(r.NotServingSince, !serving, now)
+
 	n := 0
 	for n < len(r.Leading.Pending) && r.Leading.Pending[n].Entry.LSN <= r.Log.Applied {
 		p := &r.Leading.Pending[n]

@@ -45,13 +45,38 @@ func clearLog(l *Log) {
 }
 
 func isSnapshotEvent(kind EventKind) bool {
-	return kind == SnapshotBegun || kind == SnapshotCame || kind == SnapshotSummed || kind == SnapshotEnded
+	return kind == SnapshotBegun || kind == SnapshotCame || kind == SnapshotSummed || kind == SnapshotEnded ||
+		kind == SnapshotRead
 }
 
-// acceptsSnapshot reports whether a replica may handle an event of a snapshot.
-func acceptsSnapshot(r *State, e *Event) bool {
+// onSnapshotEvent receives the next part of the leader's snapshot, or the result of reading it back.
+func onSnapshotEvent(r *State, e *Event, out []Effect) []Effect {
 	inOrder := e.Kind == SnapshotBegun || (r.Backing.Filling && r.Backing.End == nil)
-	return fromLeader(r, e) && r.Known && !r.View.InSync && inOrder
+	expected := fromLeader(r, e) && r.Known && !r.View.InSync && inOrder
+	if !expected && e.Kind != SnapshotRead {
+		return out
+	}
+
+	replaced := shard.Keep // the fate of the data that the snapshot replaces
+	switch e.Kind {
+	case SnapshotBegun:
+		out = beginSnapshot(r, e, out)
+	case SnapshotCame:
+		out = receiveChunk(r, e, out)
+	case SnapshotSummed:
+		r.Backing.Sent = e.Digest
+	case SnapshotEnded:
+		out, replaced = endSnapshot(r, e, out)
+	case SnapshotRead:
+		out, replaced = onSnapshotRead(r, e, out)
+	}
+	if replaced != shard.Keep {
+		window := r.Backing.Filled
+		out = completeSnapshot(r, replaced == shard.SetAside, out)
+		remember(&r.Log.Window, window, nodesNeeded(r))
+	}
+
+	return out
 }
 
 // beginSnapshot prepares the place for a snapshot, or postpones it if it would replace a disputed backup, or must be
@@ -222,7 +247,6 @@ func completeSnapshot(r *State, aside bool, out []Effect) []Effect {
 
 	r.Log.Submitted = e.LSN
 	r.Log.History = e.Snapshot.History
-	remember(&r.Log.Window, done.Filled, nodesNeeded(r))
 
 	return out
 }

@@ -75,20 +75,14 @@ func isAbove(t shard.Token, floor shard.Position) bool {
 	return t.Epoch > floor.Epoch || t.Epoch == floor.Epoch && t.LSN > floor.LSN
 }
 
-// onFence voids a user's tokens for a value, and reports whether the user has it (rule R69). reason is the result of
-// NotServing.
-func onFence(r *State, e *Event, reason string, out []Effect) []Effect {
-	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
-		return append(out, *diverted)
-	}
-
+// onFence voids a user's tokens for a value, and reports whether the user has it (rule R69).
+func onFence(r *State, e *Event, out []Effect) []Effect {
 	token := e.Change.Tokens[0]
-	rejection := checkRevision(r, e)
-	if rejection == nil && r.View.Epoch < token.UpTo { // this leader's floor would not bind a later one
-		rejection = &shard.Reply{Refusal: shard.Unavailable, Reason: r.Name + " has yet to learn the shard's new view"}
+	if rejection := checkRevision(r, e); rejection != nil {
+		return append(out, answer(e, *rejection))
 	}
-	if rejection != nil {
-		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: *rejection})
+	if r.View.Epoch < token.UpTo { // this leader's floor would not bind a later one
+		return append(out, refuse(e, shard.Unavailable, r.Name+" has yet to learn the shard's new view"))
 	}
 
 	if r.Leading.Floors == nil {
@@ -110,13 +104,10 @@ func onFence(r *State, e *Event, reason string, out []Effect) []Effect {
 }
 
 // onReserve sequences the write of a reservation, or rejects it (rule R68). A repeated request does no harm, so it has
-// neither a request id nor a deadline. reason is the result of NotServing.
-func onReserve(r *State, e *Event, reason string, out []Effect) []Effect {
-	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
-		return append(out, *diverted)
-	}
+// neither a request id nor a deadline.
+func onReserve(r *State, e *Event, out []Effect) []Effect {
 	if rejection := checkRevision(r, e); rejection != nil {
-		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: *rejection})
+		return append(out, answer(e, *rejection))
 	}
 
 	current, basedOn := latestRecord(r, e)
@@ -127,15 +118,13 @@ func onReserve(r *State, e *Event, reason string, out []Effect) []Effect {
 	}
 
 	if refusal, why := checkCapacity(r, false); refusal != 0 {
-		reply := shard.Reply{Refusal: refusal, Reason: why, Touched: 1}
-		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
+		return append(out, refuse(e, refusal, why))
 	}
 
 	// The request-id window needs a different id for each entry.
 	binary.BigEndian.PutUint64(entry.Request[:], ^r.View.Epoch)
 	binary.BigEndian.PutUint64(entry.Request[8:], r.Leading.Sequenced+1)
-	sequence(r, e, &entry)
-	remember(&r.Log.Window, r.Leading.Newest[len(r.Leading.Newest)-1:], nodesNeeded(r))
+	remember(&r.Log.Window, sequence(r, e, &entry), nodesNeeded(r))
 
 	return out
 }
@@ -163,18 +152,13 @@ func decideReservation(c *shard.Change, current shard.Record) shard.Entry {
 }
 
 // onBarrier responds once every write that this leader accepted under earlier constraints is applied. The response has
-// the LSN of the last of them (rule R71). reason is the result of NotServing.
-func onBarrier(r *State, e *Event, reason string, out []Effect) []Effect {
-	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
-		return append(out, *diverted)
-	}
-
-	rejection := checkRevision(r, e)
+// the LSN of the last of them (rule R71).
+func onBarrier(r *State, e *Event, out []Effect) []Effect {
 	if r.View.Leader != r.Self {
-		rejection = &shard.Reply{Refusal: shard.NotLeader, Reason: r.Peer + " leads the shard"}
+		return append(out, refuse(e, shard.NotLeader, r.Peer+" leads the shard"))
 	}
-	if rejection != nil {
-		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: *rejection})
+	if rejection := checkRevision(r, e); rejection != nil {
+		return append(out, answer(e, *rejection))
 	}
 
 	last := r.Leading.Sequenced

@@ -1,58 +1,25 @@
 package replica
 
 import (
-	"fmt"
-
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/shard/unique"
 )
 
-var attributesInactive = fmt.Sprintf("attributes and the operation replace need protocol version %d, which this "+
-	"cluster activates ten minutes after its last node was upgraded", shard.AttributesSince)
+// writesUser reports whether an event asks to create, update, replace or delete a user.
+func writesUser(e *Event) bool { return e.Kind == WriteAsked && e.Change.Op < shard.Reserve }
 
-// onWrite sequences a write, rejects it, or relays it to the leader. reason is the result of NotServing.
-func onWrite(r *State, e *Event, reason string, out []Effect) []Effect {
-	// A relay is refused too, because the connection to a leader of an earlier release would drop the attributes. But a
-	// replica that cannot serve gives its usual refusal: it may only have yet to learn the cluster's version.
-	diverted := rejectOrRelay(r, e, reason)
-	proceeds := diverted == nil || diverted.Kind == Relay
-	if proceeds && !e.Features.Attributes && shard.NeedsAttributes(e.Change.Op, e.Change.Attributes) { // rule R66
-		reply := shard.Reply{Refusal: shard.Unsupported, Reason: attributesInactive}
-		if e.Cluster != nil && e.Cluster.Activating {
-			reply = shard.Reply{Refusal: shard.Busy, Reason: "the new cluster accepts attributes once all nodes have joined"}
-		}
-		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
-	}
-	if diverted != nil {
-		return append(out, *diverted)
-	}
-
-	done, text := findRequest(&r.Log.Window, e.Change.Request)
+// onWrite decides the outcome of a new write on a serving leader, and gives it its place in the log. The rest of Step
+// replicates it, and responds once it is stored.
+func onWrite(r *State, e *Event, out []Effect) []Effect {
 	if key := attributes.FirstOf(e.Change.Attributes, forbiddenKeys(e)); key != "" {
-		reply := shard.Reply{Result: shard.Forbidden, Record: shard.Record{Name: key}, Touched: 1}
-		if done != nil { // it may be a retry of an applied write, but a comparison with that one would confirm a guess
-			reply = shard.Reply{Refusal: shard.Unavailable, Reason: "the attribute " + key + " has become private"}
-		}
-		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
+		return append(out, answer(e, shard.Reply{Result: shard.Forbidden, Record: shard.Record{Name: key}, Touched: 1}))
 	}
-
-	// A retry gets the original response, once the original write is applied (rule R18).
-	if done != nil {
-		original := entryOf(done, text)
-		merged := attributes.Merge(baseOf(&e.Change, original.Attributes), patchOf(&e.Change))
-		merged = attributes.Keep(merged, original.Attributes, keptKeys(e))
-		reply := replyToRetry(&e.Change, &original, merged, int(done.Touched))
-		holdBack(r, e, done.LSN, reply)
-		return out
-	}
-
 	if e.Now > e.Deadline {
-		reply := shard.Reply{Refusal: shard.Overdue, Reason: "deadline passed before the leader began the write",
-			Touched: 1}
-		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
+		return append(out, refuse(e, shard.Overdue, "deadline passed before the leader began the write"))
 	}
 
+	// Apply the change to the user's latest state.
 	current, basedOn := latestRecord(r, e)
 	unmet := shard.Weigh(e.Change.Match, e.Change.Unless, current)
 	merged := attributes.Merge(baseOf(&e.Change, current.Attributes), patchOf(&e.Change))
@@ -62,60 +29,42 @@ func onWrite(r *State, e *Event, reason string, out []Effect) []Effect {
 	// A rejected write changes nothing. But the rejection may be caused by a pending write, which could still be lost.
 	// So the response waits until the pending write is applied (invariant I4).
 	if result >= shard.Missing {
-		reply := shard.Reply{Result: result, Record: record, Touched: 1}
-		holdBack(r, e, basedOn, reply)
+		holdBack(r, e, basedOn, shard.Reply{Result: result, Record: record, Touched: 1})
+		return out
+	}
+	if rejection := checkTokens(r, e, unique.Gained(constraintsOf(e), &current, &record)); rejection != nil {
+		holdBack(r, e, basedOn, *rejection)
 		return out
 	}
 
-	if constraints := constraintsOf(e); len(constraints) > 0 {
-		if rejection := checkTokens(r, e, unique.Gained(constraints, &current, &record)); rejection != nil {
-			holdBack(r, e, basedOn, *rejection)
-			return out
-		}
+	// The write is valid. Add it to the log, unless the cluster or the shard cannot take it.
+	if refusal, why := checkSupport(e, &record); refusal != 0 {
+		return append(out, refuse(e, refusal, why))
 	}
-
-	if e.Cluster != nil && e.Cluster.Founding {
-		reply := shard.Reply{Refusal: shard.Busy, Reason: "the new cluster is creating its unique constraints", Touched: 1}
-		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
-	}
-
-	if e.Change.Fields&shard.OldClient != 0 && record.Attributes != "" { // rule R66
-		reply := shard.Reply{Refusal: shard.Unsupported, Reason: shard.HiddenAttributes(record.ID), Touched: 1}
-		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
-	}
-
 	if refusal, why := checkCapacity(r, isLarge(&record)); refusal != 0 {
-		reply := shard.Reply{Refusal: refusal, Reason: why, Touched: 1}
-		return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
+		return append(out, refuse(e, refusal, why))
 	}
-
-	var before shard.Before
-	if e.Indexed && result != shard.Created { // index updates need the user's previous values (rule R54)
-		before = shard.Before{Known: true, EmailHash: shard.EmailHash(current.Email), Group: current.Group}
-	}
-
-	created, updated := timesAfter(e, &current, result)
-
-	sequence(r, e, &shard.Entry{
-		Request: e.Change.Request,
-		Result:  result,
-		ID:      record.ID,
-		Name:    record.Name,
-		Email:   record.Email,
-		Group:   record.Group,
-		Before:  before,
-
-		Attributes: record.Attributes,
-		Created:    created,
-		Updated:    updated,
-	})
-	remember(&r.Log.Window, r.Leading.Newest[len(r.Leading.Newest)-1:], nodesNeeded(r))
+	entry := newEntry(e, result, &current, &record)
+	remember(&r.Log.Window, sequence(r, e, &entry), nodesNeeded(r))
 
 	return out
 }
 
-// sequence gives an entry the next position in the log, and makes it a pending write of the event's caller.
-func sequence(r *State, e *Event, entry *shard.Entry) {
+// newEntry returns the log entry, still without a position, of a write that turns the user current into record.
+func newEntry(e *Event, result shard.Result, current, record *shard.Record) shard.Entry {
+	entry := shard.Entry{Request: e.Change.Request, Result: result, ID: record.ID, Name: record.Name,
+		Email: record.Email, Group: record.Group, Attributes: record.Attributes}
+	entry.Created, entry.Updated = timesAfter(e, current, result)
+	if e.Indexed && result != shard.Created { // index updates need the user's previous values (rule R54)
+		entry.Before = shard.Before{Known: true, EmailHash: shard.EmailHash(current.Email), Group: current.Group}
+	}
+
+	return entry
+}
+
+// sequence gives an entry the next position in the log, and makes it a pending write of the event's caller. It
+// returns the part of the log that it has added.
+func sequence(r *State, e *Event, entry *shard.Entry) []shard.Entry {
 	// Pending writes and effects hold pointers into Newest. So when Newest is full, allocate a new array instead of
 	// overwriting the old one.
 	if len(r.Leading.Newest) == cap(r.Leading.Newest) {
@@ -132,6 +81,25 @@ func sequence(r *State, e *Event, entry *shard.Entry) {
 
 	added := r.Leading.Newest[len(r.Leading.Newest)-1:]
 	r.Leading.Pending = append(r.Leading.Pending, Pending{Entry: &added[0], Touched: nodesNeeded(r), Caller: e.Caller})
+
+	return added
+}
+
+// onRetry handles a write whose request id is in the window. It gets the original response, once the original write is
+// applied (rule R18).
+func onRetry(r *State, e *Event, out []Effect) []Effect {
+	// A comparison with the original write would confirm a guess at a private value.
+	if key := attributes.FirstOf(e.Change.Attributes, forbiddenKeys(e)); key != "" {
+		return append(out, refuse(e, shard.Unavailable, "the attribute "+key+" has become private"))
+	}
+
+	done, text := findRequest(&r.Log.Window, e.Change.Request)
+	original := entryOf(done, text)
+	merged := attributes.Merge(baseOf(&e.Change, original.Attributes), patchOf(&e.Change))
+	merged = attributes.Keep(merged, original.Attributes, keptKeys(e))
+	holdBack(r, e, done.LSN, replyToRetry(&e.Change, &original, merged, int(done.Touched)))
+
+	return out
 }
 
 // replyToRetry returns the response to a change that has the same request id as an earlier write, original. If the
@@ -289,6 +257,18 @@ func decide(c *shard.Change, current shard.Record, merged string, unmet shard.Un
 	}
 
 	return resultOf(c.Op, exists), next
+}
+
+// checkSupport returns why the cluster or the client is not ready for a write that results in record, or 0 if both are.
+func checkSupport(e *Event, record *shard.Record) (shard.Refusal, string) {
+	switch {
+	case e.Cluster != nil && e.Cluster.Founding:
+		return shard.Busy, "the new cluster is creating its unique constraints"
+	case e.Change.Fields&shard.OldClient != 0 && record.Attributes != "": // rule R66
+		return shard.Unsupported, shard.HiddenAttributes(record.ID)
+	}
+
+	return 0, ""
 }
 
 // checkCapacity returns why the leader cannot take another write now, or 0 if it can (invariant I6).
