@@ -52,12 +52,12 @@ const (
 	Oversized // the user would exceed MaxText
 	Reused    // the request id belongs to a different, earlier write
 
-	// Unreserved means that the write lacks a valid token for the reservation Record.ID, of the field Record.Name. With
+	// Unreserved means that the write lacks a valid token for the reservation Record.ID, of the field Reply.Field. With
 	// an empty record, it means that the request's revision of the constraints is outdated.
 	Unreserved
-	NotString // the unique attribute Record.Name would not be a string
-	Taken     // another user has the value, of the field Record.Name; for a Fence, the user has it
-	Forbidden // the change has NoPrivate, and names the private attribute Record.Name
+	NotString // the unique attribute Reply.Field would not be a string
+	Taken     // another user has the value, of the field Reply.Field; for a Fence, the user has it
+	Forbidden // the change has NoPrivate, and names the private attribute Reply.Field
 )
 
 // Refusal is the reason why a request was rejected without a result. The zero value means no rejection.
@@ -147,6 +147,7 @@ type Reply struct {
 	Reason  string
 	Result  Result
 	Record  Record
+	Field   string // for the results from Unreserved on: the field or attribute concerned
 	Touched int    // how many nodes took part in serving the request
 	Users   uint64 // for a count: the number of users in the shard
 

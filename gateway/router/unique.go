@@ -76,7 +76,7 @@ func takeStep(op *Operation, set *ViewSet, now int64) {
 
 	var reply *shard.Reply
 	if response != nil {
-		reply = &shard.Reply{Result: response.Result, Record: shard.Record(response.Record)}
+		reply = new(peer.OutcomeOf(response))
 		w.touched |= 1 << op.Outcome.node
 		w.bypassed |= 1 << op.retry.view.Leader
 		w.bypassed &^= 1 << op.Outcome.node
@@ -93,7 +93,7 @@ func takeStep(op *Operation, set *ViewSet, now int64) {
 		if response == nil {
 			response = &wire.Message{Kind: wire.Outcome}
 		}
-		response.Result, response.Record = next.Reply.Result, wire.Record(next.Reply.Record)
+		peer.SetOutcome(response, &next.Reply)
 		response.Touched = uint64(bits.OnesCount64(w.touched))
 		op.Outcome.Message = response
 		return

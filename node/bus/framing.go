@@ -9,6 +9,7 @@ import (
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/wire"
+	"tandem/wire/peer"
 )
 
 // EntryOverhead is an upper bound on an entry's encoded size in bytes, excluding its strings.
@@ -92,7 +93,7 @@ var ErrorCodes = [...]wire.Code{
 // ReplyOf converts the response to a get or a write. An error without a matching refusal counts as Unavailable.
 func ReplyOf(m *wire.Message) shard.Reply {
 	if m.Kind == wire.Outcome {
-		return shard.Reply{Result: m.Result, Record: shard.Record(m.Record), Touched: int(m.Touched)}
+		return peer.OutcomeOf(m)
 	}
 
 	refusal := shard.Unavailable

@@ -11,6 +11,7 @@ import (
 	"tandem/shard/replica"
 	"tandem/wire"
 	"tandem/wire/host"
+	"tandem/wire/peer"
 )
 
 // dispatch carries out an effect that is addressed to another loop of this node. It returns false if fx is a message
@@ -128,9 +129,7 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 		conn = client.Conn
 		m.Kind = wire.Outcome
 		m.ID = client.ID
-		m.Result = fx.Reply.Result
-		m.Touched = uint64(fx.Reply.Touched)
-		m.Record = wire.Record(fx.Reply.Record)
+		peer.SetOutcome(m, &fx.Reply)
 		if e.Now-client.ReceivedAt >= minTimedResponse {
 			m.Times = responseTimes(r, fx.Reply.Result, m.Record.LSN, e, client.ReceivedAt)
 		}

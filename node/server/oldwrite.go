@@ -7,6 +7,7 @@ import (
 	"tandem/shard/replica"
 	"tandem/shard/unique"
 	"tandem/wire"
+	"tandem/wire/peer"
 )
 
 // writeForOldGateway reserves the unique values of a write and applies it, for a gateway whose release cannot.
@@ -15,8 +16,9 @@ func writeForOldGateway(wiring *bus.Wiring, from bus.Caller, e *replica.Event) {
 	job := unique.Write(c.Op, &shard.Record{ID: c.ID, Email: c.Email, Group: c.Group})
 	reply := reserve.Run(wiring, job, c, e.Deadline).Reply
 
-	m := &wire.Message{Kind: wire.Outcome, ID: from.ID, Result: reply.Result, Record: wire.Record(reply.Record),
-		Touched: uint64(max(reply.Touched, 1))}
+	m := &wire.Message{Kind: wire.Outcome, ID: from.ID}
+	peer.SetOutcome(m, &reply)
+	m.Touched = max(m.Touched, 1)
 	switch reply.Refusal {
 	case 0:
 	case shard.Unavailable: // the leader may still execute the write

@@ -42,7 +42,7 @@ func TestPrivateAttributeIsKeptUnlessTheWriteSaysOtherwise(t *testing.T) {
 
 func TestPrivateAttributeNeedsThePermission(t *testing.T) {
 	_, replies := commit(askedInPrivate(patch(`{"a":1,"pin":null}`), shard.NoPrivate))
-	if replies[0].Result != shard.Forbidden || replies[0].Record != (shard.Record{Name: "pin"}) {
+	if replies[0].Result != shard.Forbidden || replies[0].Field != "pin" || replies[0].Record != (shard.Record{}) {
 		t.Errorf("got %+v, want only the forbidden key", replies[0])
 	}
 

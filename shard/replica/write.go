@@ -13,7 +13,7 @@ func writesUser(e *Event) bool { return e.Kind == WriteAsked && e.Change.Op < sh
 // replicates it, and responds once it is stored.
 func onWrite(r *State, e *Event, out []Effect) []Effect {
 	if key := attributes.FirstOf(e.Change.Attributes, forbiddenKeys(e)); key != "" {
-		return append(out, answer(e, shard.Reply{Result: shard.Forbidden, Record: shard.Record{Name: key}, Touched: 1}))
+		return append(out, answer(e, shard.Reply{Result: shard.Forbidden, Field: key, Touched: 1}))
 	}
 	if e.Now > e.Deadline {
 		return append(out, refuse(e, shard.Overdue, "deadline passed before the leader began the write"))

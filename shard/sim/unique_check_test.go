@@ -274,7 +274,7 @@ func (w *simWorld) verifyLookup(t simTimeline, l simLookup) {
 // verifyViolation checks that a write was rejected for a value that is not a string, or that another user had at some
 // moment while the write ran.
 func (w *simWorld) verifyViolation(t simTimeline, op *simOp) {
-	field := op.reply.Record.Name
+	field := op.reply.Field
 	var isNotText, isTaken bool
 	for _, name := range w.constraintNames() {
 		existed := func(p simPromise) bool { return p.field == name && p.at <= op.respondedAt }

@@ -134,10 +134,10 @@ func onWritten(job *Job, known Known, reply *shard.Reply) Next {
 	case reply.Result != shard.Unreserved:
 		return Next{Reply: *reply}
 	case job.taken != "":
-		return Next{Reply: shard.Reply{Result: shard.Taken, Record: shard.Record{Name: job.taken}}}
+		return Next{Reply: shard.Reply{Result: shard.Taken, Field: job.taken}}
 	}
 
-	lacking := Value{Field: reply.Record.Name, Reservation: reply.Record.ID}
+	lacking := Value{Field: reply.Field, Reservation: reply.Record.ID}
 	isVoid := func(t shard.Token) bool { return t.Reservation == lacking.Reservation }
 	kept := slices.DeleteFunc(slices.Clone(job.tokens), isVoid)
 	isExpired := func(t shard.Token) bool { return t.UpTo < job.epoch }
@@ -205,7 +205,7 @@ func onFenced(job *Job, reply *shard.Reply) Next {
 		// user's leader knows.
 		job.taken, job.wanted = job.wanted[0].Field, nil
 		if job.written {
-			return Next{Reply: shard.Reply{Result: shard.Taken, Record: shard.Record{Name: job.taken}}}
+			return Next{Reply: shard.Reply{Result: shard.Taken, Field: job.taken}}
 		}
 		return reserveNext(job)
 	}

@@ -33,7 +33,7 @@ func TestWriterLeavesItsRivalTheTimeForARequest(t *testing.T) {
 		}
 
 		void := &shard.Reply{Result: shard.Unreserved,
-			Record: shard.Record{ID: next.Change.Tokens[0].Reservation, Name: "email"}}
+			Record: shard.Record{ID: next.Change.Tokens[0].Reservation}, Field: "email"}
 		if _, next = Step(job, knownIn(epoch), void); next.Kind != Reserve || next.Pause < least || next.Pause > 2*least {
 			t.Errorf("with a void token in epoch %d: got %+v, want to reserve after %d ns or more", epoch, next, least)
 		}
