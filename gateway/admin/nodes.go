@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"tandem/gateway/api"
@@ -68,7 +69,7 @@ func DescribeNodes(survey NodeSurvey, state *textapi.Nodes) api.ClusterNodes {
 
 // isStarting reports whether a new node runs but is no member yet. It opens its data again once it has its number.
 func isStarting(n api.ClusterNode) bool {
-	return n.Status == shard.SlotStatusNames[shard.SlotJoining] && !n.Member && (n.Up || n.Reason == errOpening.Error())
+	return n.Status == shard.SlotStatusNames[shard.SlotJoining] && !n.Member && (n.Up || n.Opening)
 }
 
 func describeNode(survey NodeSurvey, n textapi.Node) api.ClusterNode {
@@ -80,6 +81,7 @@ func describeNode(survey NodeSurvey, n textapi.Node) api.ClusterNode {
 		case r.route.Name != n.Name || node.Up:
 		case r.err != nil:
 			node.Reason = r.err.Error()
+			node.Opening = errors.Is(r.err, errOpening)
 		default:
 			node.Up = true
 			node.Reason = ""

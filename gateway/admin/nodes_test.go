@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -18,9 +20,10 @@ func TestOneMemtableDoesNotInflateTheProgress(t *testing.T) {
 }
 
 func TestAStartingNodeIsNoStall(t *testing.T) {
-	for reason, want := range map[string]bool{errOpening.Error(): false, "connection refused": true} {
-		cluster := api.ClusterNodes{Nodes: []api.ClusterNode{{Name: "db-3", Status: "joining", Reason: reason}},
-			Operation: &api.NodeOperation{Joining: "db-3"}}
+	for reason, want := range map[error]bool{errOpening: false, fmt.Errorf("db-3: %w", errOpening): false, errNotSent: true} {
+		survey := NodeSurvey{newcomer: memberReport{route: peer.Route{Name: "db-3"}, err: reason}}
+		node := describeNode(survey, textapi.Node{Name: "db-3", Status: "joining"})
+		cluster := api.ClusterNodes{Nodes: []api.ClusterNode{node}, Operation: &api.NodeOperation{Joining: "db-3"}}
 		if got, _ := findStall(cluster, nil); (got != "") != want {
 			t.Errorf("%s: got the stall %q, want one: %t", reason, got, want)
 		}
@@ -68,6 +71,20 @@ func TestAWaitingOperationSaysWhatToDo(t *testing.T) {
 		MarkIdle(o, &api.NodeOperation{Idle: stalledAfter})
 		if !strings.Contains(o.Stalled+o.Action, want) || o.Action == "" {
 			t.Errorf("got the stall %q with the advice %q, want %q", o.Stalled, o.Action, want)
+		}
+	}
+}
+
+func TestOnlyAReleasedNodesWordsShowALackOfRoom(t *testing.T) {
+	for response, want := range map[string]bool{
+		`{"waits":"other words","noRoom":true}`:                  true,
+		`{"waits":"other words"}`:                                false,
+		`{"waits":"` + shard.NoRoomToStage + `","noRoom":false}`: false,
+		`{"waits":"` + shard.NoRoomToStage + `"}`:                true,
+	} {
+		var repair repairStatus
+		if err := json.Unmarshal([]byte(response), &repair); err != nil || lacksRoom(repair) != want {
+			t.Errorf("%s: got %t, %v; want %t", response, lacksRoom(repair), err, want)
 		}
 	}
 }

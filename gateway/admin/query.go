@@ -189,6 +189,7 @@ type repairStatus struct {
 	SecondsLeft float64
 	Snapshot    bool
 	Waits       string
+	NoRoom      *bool // nil if the node runs a release that does not report it
 }
 
 // queryNodes queries all nodes concurrently. It returns their reports indexed by node number, with an empty report for

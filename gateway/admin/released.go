@@ -42,5 +42,11 @@ func withoutOfflineAdvice(reason string) string {
 // lacksCommand reports whether a node's rejection says that its release does not have a command.
 func lacksCommand(rejection string) bool { return strings.HasPrefix(rejection, "unknown command") }
 
-// lacksRoom reports whether a repair waits for disk space. The backup's frame has only the text, which is frozen.
-func lacksRoom(repair repairStatus) bool { return strings.HasPrefix(repair.Waits, shard.NoRoomToStage) }
+// lacksRoom reports whether a repair waits for disk space. Earlier releases say so only in words.
+func lacksRoom(repair repairStatus) bool {
+	if repair.NoRoom != nil {
+		return *repair.NoRoom
+	}
+
+	return strings.HasPrefix(repair.Waits, shard.NoRoomToStage)
+}

@@ -24,6 +24,7 @@ type ClusterNode struct {
 	Status    string  `json:"status"` // joining, active or leaving
 	Up        bool    `json:"up"`
 	Reason    string  `json:"reason,omitempty"` // why the node is not up
+	Opening   bool    `json:"-"`                // it is not up because it has yet to open its data
 	Member    bool    `json:"member"`           // false until a joining node has a vote in Raft
 	Leads     int     `json:"leads"`
 	Backs     int     `json:"backs"`

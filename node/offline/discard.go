@@ -7,6 +7,7 @@ import (
 
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/replica"
 )
 
 const discardHelp = "Discards this node's replica of a shard whose two replicas were found to differ (see " +
@@ -94,7 +95,7 @@ func checkDiscard(flags Discard, s int, verdict store.Verdict, mark shard.Mark) 
 		return err
 	case !exists:
 		return fmt.Errorf("this node has no replica of shard %d", s)
-	case flags.Force || mark.Reason == shard.Discarded:
+	case flags.Force || replica.DamageKind(mark.Reason) == shard.CopyDiscarded:
 		return nil
 	case verdict.Dispute == "":
 		return fmt.Errorf("this node has no record that the replicas of shard %d differ (--force discards anyway)", s)

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/node/bus"
@@ -170,6 +171,7 @@ type Repair struct {
 	Rate        float64 `json:"perSecond"`
 	SecondsLeft float64 `json:"secondsLeft"`
 	Waits       string  `json:"waits,omitempty"` // why the backup has postponed the snapshot
+	NoRoom      bool    `json:"noRoom"`          // it waits for disk space
 }
 
 // Repairs lists the repairs in progress for the shards that this node leads.
@@ -182,6 +184,7 @@ func Repairs(node *bus.Node, replicas []Replica) []Repair {
 		}
 
 		repair := Repair{Shard: entry.Shard, Backup: r.Peer, Snapshot: r.Repair.Snapshot, Waits: r.Repair.Postponed}
+		repair.NoRoom = strings.HasPrefix(repair.Waits, shard.NoRoomToStage) // the backup's frame has no code for it
 		first, since := r.Repair.First, r.Repair.Since
 		stored := r.Stream.PeerStored
 		if r.Repair.SnapshotAt > 0 {

@@ -2,14 +2,20 @@ package replica
 
 import "tandem/shard"
 
+// DamageKind decodes the reason of a shard.Mark, whose stored form has no other sign of an operator's discard.
+func DamageKind(reason string) shard.CopyHealth {
+	if reason == shard.Discarded {
+		return shard.CopyDiscarded
+	}
+
+	return shard.CopyCorrupt
+}
+
 // Describe returns what a node has of a shard, given its number of users. Of a corrupt or discarded copy it knows only
 // the health, so the caller must measure what can be read.
 func Describe(r *State, users uint64) shard.KnownCopy {
-	switch {
-	case r.Damage.Reason == shard.Discarded:
-		return shard.KnownCopy{Health: shard.CopyDiscarded}
-	case r.Damage.Reason != "":
-		return shard.KnownCopy{Health: shard.CopyCorrupt}
+	if r.Damage.Kind != "" {
+		return shard.KnownCopy{Health: r.Damage.Kind}
 	}
 
 	c := shard.KnownCopy{Health: shard.CopyIntact, Stranded: shard.WhyNoTakeover(r.Backing.Fetch.Fit) != ""}
@@ -103,7 +109,7 @@ func dropCorruptCopy(r *State, e *Event, out []Effect) []Effect {
 	// Keep the data if a scrub has found that the two replicas differ (a dispute), because this replica may hold the
 	// only copy of some users. Also keep it if the replicas were never compared and the peer runs a release without
 	// scrubs. Such a release could lose users in a rebuild, so the peer's replica may be incomplete (rule R28).
-	unverified := r.Scrub.Compared == 0 && r.Damage.Reason != shard.Discarded
+	unverified := r.Scrub.Compared == 0 && r.Damage.Kind != shard.CopyDiscarded
 	if unverified && r.Scrub.OldPeer && r.Scrub.Dispute == "" {
 		r.Scrub.Dispute = "the replica on " + r.Name + " is corrupt, and the one on " + r.Peer +
 			" cannot be verified because that node ran an earlier release"

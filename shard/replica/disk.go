@@ -99,7 +99,7 @@ func onCorruption(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	r.Copy = CopyInUse
-	r.Damage.Reason = e.Reason
+	r.Damage.Kind, r.Damage.Reason = DamageKind(e.Reason), e.Reason
 	if !keeps(r) { // a witness keeps its stream, so that serveSuffix can report the corruption
 		r.Backing.Upstream = nil
 	}

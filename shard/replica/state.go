@@ -96,8 +96,9 @@ type Waiting struct {
 
 // Damage describes the corruption of a replica's data.
 type Damage struct {
-	Reason string // what is corrupt; "" if the data is intact
-	At     int64  // when the corruption was found
+	Kind   shard.CopyHealth // from DamageKind; "" if the data is intact
+	Reason string           // what is corrupt; "" if the data is intact
+	At     int64            // when the corruption was found
 
 	// Epoch is the epoch in which the corruption was found, or 0 while no view is known. The leader may have proposed
 	// in that epoch to readmit this replica, and the proposal may still be accepted. So the corrupt data is deleted
