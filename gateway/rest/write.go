@@ -51,37 +51,10 @@ func kindOfRequest(method, pathID string) (kind writeKind, mediaType string) {
 // writeUser handles every write of a single user: POST creates, PUT and PATCH update, and DELETE deletes.
 func writeUser(service *Service, c *call) response {
 	kind, mediaType := kindOfRequest(c.req.Method, c.pathID)
-
-	// Decode and validate the user.
-	var (
-		user    wire.Record
-		fields  uint8
-		body    []byte
-		invalid *response
-	)
-	if kind.op == wire.Delete {
-		user.ID = c.pathID
-		if err := shard.CheckID(user.ID); err != nil && !shard.IsLegacyID(user.ID) {
-			return *invalidIDProblem(err)
-		}
-	} else {
-		body, invalid = readBody(bodyLimits{mediaType, api.MaxBodyBytes, service.bodies}, c.req)
-		if invalid != nil {
-			return *invalid
-		}
-		c.start = admission.ArrivalTime(c.peer, c.intakeWait, host.Clock()) // the upload is not part of the deadline
-
-		var badFields []api.FieldError
-		var err error
-		user, fields, badFields, err = api.DecodeUser(&c.decoder, body, kind.required)
-		fields, badFields = api.PrepareWrite(kind.op, &user, fields, badFields)
-		if kind == patchKind {
-			badFields = append(badFields, checkPathID(c.pathID, user.ID)...)
-			user.ID = c.pathID
-		}
-		if invalid := userProblem(c.req.Method, badFields, err); invalid != nil {
-			return *invalid
-		}
+	var user wire.Record
+	fields, size, invalid := readUser(service, c, kind, mediaType, &user)
+	if invalid != nil {
+		return *invalid
 	}
 	if kind.op == wire.Update {
 		c.bodyID = user.ID // set now for the audit log, in case a header is invalid; a create's id is set below
@@ -110,7 +83,7 @@ func writeUser(service *Service, c *call) response {
 		return *stale
 	}
 	s, _ := shard.ShardOf(service.Router.Layout, user.ID)
-	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.Write, s, len(body)), c.req) {
+	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.Write, s, size), c.req) {
 		return *rejectionFor(&c.pass)
 	}
 
@@ -131,6 +104,33 @@ func writeUser(service *Service, c *call) response {
 		finishWriteResponse(c.req, kind, user.ID, &resp)
 	}
 	return resp
+}
+
+// readUser decodes and validates the user of a write. It returns the fields to write, and the size of the body.
+func readUser(service *Service, c *call, kind writeKind, mediaType string, user *wire.Record) (uint8, int, *response) {
+	if kind.op == wire.Delete {
+		user.ID = c.pathID
+		if err := shard.CheckID(user.ID); err != nil && !shard.IsLegacyID(user.ID) {
+			return 0, 0, invalidIDProblem(err)
+		}
+		return 0, 0, nil
+	}
+
+	body, invalid := readBody(bodyLimits{mediaType, api.MaxBodyBytes, service.bodies}, c.req)
+	if invalid != nil {
+		return 0, 0, invalid
+	}
+	c.start = admission.ArrivalTime(c.peer, c.intakeWait, host.Clock()) // the upload is not part of the deadline
+
+	decoded, fields, badFields, err := api.DecodeUser(&c.decoder, body, kind.required)
+	*user = decoded
+	fields, badFields = api.PrepareWrite(kind.op, user, fields, badFields)
+	if kind == patchKind {
+		badFields = append(badFields, checkPathID(c.pathID, user.ID)...)
+		user.ID = c.pathID
+	}
+
+	return fields, len(body), userProblem(c.req.Method, badFields, err)
 }
 
 // checkPathID validates the id in the path of an update. The body may repeat that id, so that a client can send back

@@ -39,12 +39,13 @@ func attemptTimeout(c *Config, op *Operation) time.Duration {
 // sendAttempt queues an attempt of operation i on a connection to the node that planRetry chose. If that node already
 // has the maximum number of pending attempts, nothing is sent and the operation keeps waiting for the pending ones.
 // sendAttempt never blocks.
-func sendAttempt(router *Router, set *ViewSet, w *Wave, i int, a attempt) {
+func sendAttempt(router *Router, w *Wave, i int, e *event) {
 	op := &w.Operations[i]
 	node := op.retry.node
 	tally := &op.byNode[node]
 
 	timeout := attemptTimeout(&router.Config, op)
+	a := attempt{sent: e.now, startBy: min(e.deadline, e.now+int64(timeout-attemptMargin))}
 	if tally.pending > 0 {
 		timeout = shortTimeout
 	}
@@ -69,9 +70,9 @@ func sendAttempt(router *Router, set *ViewSet, w *Wave, i int, a attempt) {
 	tally.sent++
 
 	to := replyTo{operation: i, step: op.steps, node: node}
-	links := set.Nodes[node].Links
+	links := e.set.Nodes[node].Links
 	if links == nil {
-		w.replies <- reply{err: notMemberError(set.Nodes[node].Name), attempt: a, to: to}
+		w.replies <- reply{err: notMemberError(e.set.Nodes[node].Name), attempt: a, to: to}
 		return
 	}
 
@@ -87,6 +88,31 @@ func sendAttempt(router *Router, set *ViewSet, w *Wave, i int, a attempt) {
 	default:
 		w.replies <- reply{err: queueFullError(link.name), attempt: a, to: to}
 	}
+}
+
+// checkAttempt applies an event to operation i: a response becomes its outcome. It returns why the current attempt has
+// failed, or none.
+func checkAttempt(op *Operation, i int, e *event) failure {
+	isMine := isReply(e.got) && e.got.to.operation == i
+	if isMine {
+		op.pending--
+	}
+	if !isMine || e.got.to.step != op.steps {
+		return checkTimeout(op, e)
+	}
+
+	node := e.got.to.node
+	op.byNode[node].pending--
+
+	var accepted bool
+	op.open, accepted = acceptReply(op.open, e.got, writesUser(op))
+	if accepted {
+		op.Outcome = Outcome{Message: e.got.message, TagSuffix: e.got.tagSuffix, node: node}
+		return none
+	}
+
+	kind, cause := classifyReply(e.got, e.set.Nodes[node].Name)
+	return recordFailure(op, kind, cause, node)
 }
 
 // acceptReply reports whether a reply finishes its operation. Any wire.Outcome does, with one exception: a write that
@@ -147,7 +173,6 @@ func recordFailure(op *Operation, kind failure, cause error, node int) failure {
 
 	if kind == none {
 		op.Outcome.Err = fmt.Errorf("%w: %w", ErrRejected, cause)
-		op.Outcome.UncertainAttempts = uncertainAttempts(op)
 	} else if isMoreInformative(kind, op.reported) {
 		op.timing.LastError = cause
 		op.reported = kind
@@ -172,20 +197,19 @@ func isMoreInformative(kind, earlier failure) bool {
 	return kind != notLeader
 }
 
-// isTimedOut reports whether the current attempt has run out of time. The request's deadline may pass before the
-// attempt's own timeout, which is no sign that the node is at fault. So the deadline counts as a timeout of the attempt
-// only if the operation has no better error to report.
-func isTimedOut(op *Operation, now, deadline int64) bool {
+// checkTimeout returns timedOut if the current attempt has run out of time, and records that. If the gateway itself has
+// stalled, however, the response may be waiting unread in a socket, so the attempt is extended instead.
+func checkTimeout(op *Operation, e *event) failure {
+	// The request's deadline may pass before the attempt's own timeout, which is no sign that the node is at fault. So
+	// it counts only if the operation has no better error to report.
 	noBetterError := op.reported == none || op.reported == notLeader
-	deadlineCounts := now >= deadline && noBetterError
-	return op.retry.waiting && (now >= op.retry.due || deadlineCounts)
-}
+	expired := e.now >= op.retry.due || (e.now >= e.deadline && noBetterError)
+	if !op.retry.waiting || !expired {
+		return none
+	}
 
-// recordTimeout records that the current attempt has run out of time, and returns timedOut. If the gateway itself has
-// stalled, however, the response may be waiting unread in a socket. In that case recordTimeout extends the attempt and
-// returns none.
-func recordTimeout(op *Operation, node string, now, deadline int64) failure {
-	if now-min(op.retry.due, deadline) < int64(stalledAfter) {
+	node := e.set.Nodes[op.retry.node].Name
+	if e.now-min(op.retry.due, e.deadline) < int64(stalledAfter) {
 		op.timing.LastError = timeoutError(node)
 		op.reported = timedOut
 		return timedOut
@@ -194,14 +218,14 @@ func recordTimeout(op *Operation, node string, now, deadline int64) failure {
 	if op.reported == none {
 		op.timing.LastError = stalledError(node)
 	}
-	op.retry.due = now + int64(shortTimeout)
+	op.retry.due = e.now + int64(shortTimeout)
 	return none
 }
 
-// uncertainAttempts returns the total number of attempts sent if the operation is a write that a pending or failed
-// attempt may have executed. Otherwise it returns 0.
+// uncertainAttempts returns the total number of attempts sent if the operation is a failed write that a pending or
+// failed attempt may have executed. Otherwise it returns 0.
 func uncertainAttempts(op *Operation) int {
-	if writesUser(op) && op.stepSent > 0 && (op.uncertain || op.pending > 0) {
+	if op.Outcome.Err != nil && writesUser(op) && (op.uncertain || op.pending > 0) {
 		return op.stepSent
 	}
 	return 0

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire"
 )
 
@@ -83,6 +84,30 @@ type retryState struct {
 	fastFailures int     // the number of attempts that failed with unsent, broken or notLeader
 	notReady     int     // how often the leader responded "unavailable" in this view, with its backup out of sync
 	persistent   int     // the number of consecutive persistent failures; 2 means that both replicas had one
+}
+
+// scheduleOrGiveUp plans an operation's next attempt within the retry budget and the node's pace. It fails the
+// operation at the deadline, or earlier if both replicas have long been unreachable or unable to serve.
+func scheduleOrGiveUp(router *Router, op *Operation, failed failure, e *event) {
+	expired := e.now >= e.deadline
+
+	// If the retry budget is used up, give a slow or busy node more time before retrying. The extra wait does not delay
+	// failover, because a dead node is detected by its broken connection.
+	if failed == timedOut && !expired && !isAtLostBackup(op.retry) && !router.gate.AllowRetry() {
+		failed = none
+		op.retry.due = e.now + int64(router.Config.Try)
+	}
+	op.retry = planRetry(op.retry, e.set.Views[op.step.Shard], failed, e.now)
+	if failed == overdue {
+		op.retry.due = admit.NextBurst(paceOf(&e.set.Nodes[op.retry.node]), op.retry.due)
+	}
+	if failed == busy && !router.gate.AllowRetry() {
+		op.retry.due += int64(busyBackoff)
+	}
+
+	if expired || op.retry.persistent >= replicasPerShard {
+		op.Outcome.Err = FailureError(expired, op.timing.LastError)
+	}
 }
 
 // isAtLostBackup reports whether the current attempt went to a backup that is out of sync. That node has probably hung,

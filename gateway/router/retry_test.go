@@ -13,7 +13,7 @@ func TestStalledGatewayDoesNotBlameNode(t *testing.T) {
 	const due, until = int64(time.Second), int64(time.Hour)
 	for lateBy, want := range map[time.Duration]failure{time.Millisecond: timedOut, stalledAfter: none} {
 		q := &Operation{progress: progress{retry: retryState{waiting: true, due: due}}}
-		got := recordTimeout(q, "db-0", due+int64(lateBy), until)
+		got := checkTimeout(q, &event{set: &ViewSet{Nodes: make([]Node, 1)}, now: due + int64(lateBy), deadline: until})
 		if got != want || strings.Contains(q.timing.LastError.Error(), "gateway stalled") != (want == none) {
 			t.Errorf("timer late by %v: got failure %q with error %v, want %q", lateBy, got, q.timing.LastError, want)
 		}

@@ -70,7 +70,8 @@ func TotalTime(phases []Phase) int64 {
 
 // finishTiming records the number of attempts of a finished operation. It returns the complete timing if the operation
 // was slow, failed or is traced, and nil otherwise.
-func finishTiming(router *Router, set *ViewSet, op *Operation) *Timing {
+func finishTiming(router *Router, set *ViewSet, op *Operation, now int64) *Timing {
+	op.timing.Duration = now - op.timing.Start
 	response := op.Outcome.Message
 	attempts := op.retries + min(1, op.steps+op.stepSent) // the steps of an operation count as one attempt
 	router.metrics.Attempts(float64(attempts))

@@ -1,6 +1,8 @@
 package router
 
 import (
+	"cmp"
+	"math"
 	"time"
 
 	"tandem/gateway/api"
@@ -69,6 +71,17 @@ type Outcome struct {
 	Timing *Timing // nil unless the operation was slow, failed or is traced
 }
 
+// event is what Do last woke up for: its start, a reply, the timer, new views or a cancellation.
+type event struct {
+	got      reply // zero unless the event is a reply
+	from, to int   // the index range of the operations that the event may affect
+
+	set           *ViewSet
+	now, deadline int64
+	wakeAt        int64 // the earliest time at which an operation needs attention
+	timerAt       int64 // the time that the wave's timer is set to
+}
+
 // NextWave returns a wave of n operations for the caller to fill in. last is the caller's previous wave, or nil. It is
 // reused if it is large enough and nothing else refers to it.
 func NextWave(last *Wave, n int) *Wave {
@@ -94,126 +107,55 @@ func NextWave(last *Wave, n int) *Wave {
 // A write that gives a user a unique value also reserves it, and may end in wire.Taken or wire.NotString. The name in
 // the outcome's record is then the field.
 func Do(router *Router, w *Wave, began int64) []Operation {
-	set := router.Views.Load()
-	now := host.Clock()
-	deadline := began + int64(router.Config.Deadline)
-	if w.Expires != 0 {
-		deadline = min(deadline, w.Expires)
-	}
+	deadline := min(began+int64(router.Config.Deadline), cmp.Or(w.Expires, math.MaxInt64))
+	e := event{to: len(w.Operations), set: router.Views.Load(), now: host.Clock(), deadline: deadline, wakeAt: deadline}
+	defer w.timer.Stop()
 
 	unfinished := 0
 	for i := range w.Operations {
 		op := &w.Operations[i]
-		resetOperation(op, set, began, now)
-		op.work = workFor(op, set)
+		resetOperation(op, e.set, began, e.now)
 		if op.work != nil {
-			takeStep(op, set, now)
+			takeStep(op, e.set, e.now)
 		}
 		if !isFinished(op) {
 			unfinished++
 		}
 	}
-	defer w.timer.Stop()
-
-	var got reply
-	from, to := 0, len(w.Operations) // the index range of the operations that the last event may affect
-	wakeAt := deadline               // the earliest time at which an operation needs attention
-	timerAt := int64(0)              // the time that w.timer is set to
 
 	for {
-		for i := from; i < to; i++ {
+		for i := e.from; i < e.to; i++ {
 			op := &w.Operations[i]
 			if isFinished(op) {
 				continue
 			}
 
-			// Find out whether the current attempt has failed.
-			failed := none
-			isMine := isReply(got) && got.to.operation == i
-			if isMine {
-				op.pending--
-			}
-			if isMine && got.to.step == op.steps {
-				node := got.to.node
-				op.byNode[node].pending--
-
-				var accepted bool
-				op.open, accepted = acceptReply(op.open, got, writesUser(op))
-				if accepted {
-					op.Outcome = Outcome{Message: got.message, TagSuffix: got.tagSuffix, node: node}
-				} else {
-					kind, cause := classifyReply(got, set.Nodes[node].Name)
-					failed = recordFailure(op, kind, cause, node)
-				}
-			} else if isTimedOut(op, now, deadline) {
-				failed = recordTimeout(op, set.Nodes[op.retry.node].Name, now, deadline)
-			}
-
+			failed := checkAttempt(op, i, &e)
 			if needsStep(op) {
-				takeStep(op, set, now)
-			}
-
-			// Plan the next attempt. If the retry budget is used up, give a slow or busy node more time before
-			// retrying. The extra wait does not delay failover, because a dead node is detected by its broken
-			// connection.
-			if failed == timedOut && now < deadline && !isAtLostBackup(op.retry) && !router.gate.AllowRetry() {
-				failed = none
-				op.retry.due = now + int64(router.Config.Try)
+				takeStep(op, e.set, e.now)
 			}
 			if !isFinished(op) {
-				op.retry = planRetry(op.retry, set.Views[op.step.Shard], failed, now)
-			}
-			if failed == overdue {
-				op.retry.due = admit.NextBurst(paceOf(&set.Nodes[op.retry.node]), op.retry.due)
-			}
-			if failed == busy && !router.gate.AllowRetry() {
-				op.retry.due += int64(busyBackoff)
-			}
-
-			// Give up at the deadline, or earlier if both replicas have long been unreachable or unable to serve.
-			if !isFinished(op) && (now >= deadline || op.retry.persistent >= replicasPerShard) {
-				op.Outcome.Err = FailureError(now >= deadline, op.timing.LastError)
-				op.Outcome.UncertainAttempts = uncertainAttempts(op)
+				scheduleOrGiveUp(router, op, failed, &e)
 			}
 
 			if isFinished(op) {
-				op.timing.Duration = now - began
-				op.Outcome.Timing = finishTiming(router, set, op)
+				op.Outcome.UncertainAttempts = uncertainAttempts(op)
+				op.Outcome.Timing = finishTiming(router, e.set, op, e.now)
 				w.shared = w.shared || op.pending > 0 || op.Outcome.Timing != nil
 				unfinished--
 				continue
 			}
 
-			if !op.retry.waiting && op.retry.due <= now {
-				startBy := min(deadline, now+int64(attemptTimeout(&router.Config, op)-attemptMargin))
-				sendAttempt(router, set, w, i, attempt{sent: now, startBy: startBy})
+			if !op.retry.waiting && op.retry.due <= e.now {
+				sendAttempt(router, w, i, &e)
 			}
-			wakeAt = min(wakeAt, op.retry.due)
+			e.wakeAt = min(e.wakeAt, op.retry.due)
 		}
 		if unfinished == 0 {
 			return w.Operations
 		}
 
-		if wakeAt != timerAt {
-			w.timer.Reset(time.Duration(wakeAt - now))
-			timerAt = wakeAt
-		}
-
-		changed := set.Changed
-		got = awaitReply(w, changed)
-		set = router.Views.Load()
-		now = host.Clock()
-		if !isReply(got) && host.IsClosed(w.Cancel) {
-			deadline = now
-		}
-
-		// A reply affects one operation. The timer or a new view may affect all of them.
-		from, to = got.to.operation, got.to.operation+1
-		if !isReply(got) || set.Changed != changed {
-			from, to = 0, len(w.Operations)
-			wakeAt = deadline
-			timerAt = 0
-		}
+		awaitEvent(router, w, &e)
 	}
 }
 
@@ -222,6 +164,7 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 func resetOperation(op *Operation, set *ViewSet, began, now int64) {
 	view := set.Views[op.Message.Shard]
 	op.progress = progress{
+		work:   workFor(op, set),
 		step:   &op.Message,
 		retry:  retryState{view: view, node: view.Leader, due: admit.NextBurst(paceOf(&set.Nodes[view.Leader]), now)},
 		open:   op.open[:0],
@@ -232,20 +175,39 @@ func resetOperation(op *Operation, set *ViewSet, began, now int64) {
 	}
 }
 
-// awaitReply returns the next reply, or the zero reply when the timer fires, the views change or the wave is canceled.
-// A reply that has already arrived takes priority over the timer, so that its attempt does not count as timed out.
-func awaitReply(w *Wave, changed <-chan struct{}) (got reply) {
-	if len(w.replies) > 0 {
-		return <-w.replies
+// awaitEvent waits for the next event, and stores it in e.
+func awaitEvent(router *Router, w *Wave, e *event) {
+	if e.wakeAt != e.timerAt {
+		w.timer.Reset(time.Duration(e.wakeAt - e.now))
+		e.timerAt = e.wakeAt
 	}
 
-	select {
-	case got = <-w.replies:
-	case <-w.timer.C:
-	case <-changed:
-	case <-w.Cancel:
+	changed := e.set.Changed
+	if len(w.replies) > 0 { // a reply takes priority over the timer, so that its attempt does not count as timed out
+		e.got = <-w.replies
+	} else {
+		e.got = reply{}
+		select {
+		case e.got = <-w.replies:
+		case <-w.timer.C:
+		case <-changed:
+		case <-w.Cancel:
+		}
 	}
-	return got
+
+	e.set = router.Views.Load()
+	e.now = host.Clock()
+	if !isReply(e.got) && host.IsClosed(w.Cancel) {
+		e.deadline = e.now
+	}
+
+	// A reply affects one operation. The timer or a new view may affect all of them.
+	e.from, e.to = e.got.to.operation, e.got.to.operation+1
+	if !isReply(e.got) || e.set.Changed != changed {
+		e.from, e.to = 0, len(w.Operations)
+		e.wakeAt = e.deadline
+		e.timerAt = 0
+	}
 }
 
 func isFinished(op *Operation) bool { return op.Outcome.Message != nil || op.Outcome.Err != nil }
