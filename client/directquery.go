@@ -50,61 +50,71 @@ func query(ctx context.Context, t directTransport, r *router.Router, values url.
 	}
 	q.Search.Count = count
 
-	caller := router.Caller{Began: host.Clock(), Timeout: r.Config.Deadline, Round: roundTime, Cancel: ctx.Done(),
+	caller := router.Caller{Began: host.Clock(), Timeout: r.Config.Deadline, Round: roundTime,
 		ScanTimeout: httpapi.ScanTimeout(ctx)}
+	var job router.Job
+	for again := true; again; again = awaitQueryRetry(ctx, t.life, job.Err, caller.Began+int64(caller.Timeout)) {
+		job = router.NewJob(&q, caller)
+		job.Cancel = ctx.Done()
 
-	var held wavePool // the pool that caller.Wave is from
-	release := func() {
-		if held.slots != nil {
-			giveBack(held, caller.Wave)
-			held = wavePool{}
+		var held wavePool // the pool that wave is from
+		var wave *router.Wave
+		for router.Advance(r, &job) {
+			switch job.Step {
+			case router.StepAdmit:
+				if pool := poolFor(&t, job.Cost); pool != held {
+					giveBack(held, wave)
+					held = pool
+					wave, job.Err = take(ctx, t.life, pool)
+				}
+				if job.Err != nil {
+					return router.Result{}, job.Err
+				}
+			case router.StepLookup:
+				wave = router.LookupWave(wave, &job)
+				router.Do(r, wave, caller.Began)
+				job.Err = router.FinishLookup(r, &job, wave)
+			case router.StepList:
+				job.Err = router.ReadList(r, &job)
+			case router.StepScan:
+				job.Err = router.ReadScan(r, &job)
+			}
 		}
-	}
-	defer release()
-
-	caller.Admit = func(cost router.Cost, _ int) (err error) {
-		pool := t.heavy
-		if cost == router.CostRead {
-			pool = t.light
-		} else if cost == router.CostScan {
-			pool = t.scans
-		}
-		if pool != held {
-			release()
-			caller.Wave, err = take(ctx, t.life, pool)
-		}
-		if err == nil {
-			held = pool
-		}
-		return err
-	}
-
-	result, err := router.Query(r, &q, &caller)
-	for errors.Is(err, router.ErrNotVerified) || errors.Is(err, router.ErrBackfilling) {
-		release() // other queries must not wait for this one
-		if !awaitQueryRetry(ctx, t.life, caller.Began+int64(caller.Timeout)) {
-			break
-		}
-		result, err = router.Query(r, &q, &caller)
+		giveBack(held, wave) // before any pause, which other queries must not wait for
 	}
 
 	// Only now is the list of private attributes as recent as the users (rule R86).
 	if bad := api.CheckOrder(&q, hiddenBy(&t, r), "use WithPrivate"); bad != nil {
 		return router.Result{}, invalidFields(bad...)
 	}
-	if _, isPublic := err.(Error); isPublic || err == nil {
-		return result, err
+	if job.Err == nil {
+		return job.Result, nil
 	}
-	if router.IsFinal(err) || errors.Is(err, router.ErrEmptyValue) {
-		return router.Result{}, invalid("%v", err)
+	if router.IsFinal(job.Err) || errors.Is(job.Err, router.ErrEmptyValue) {
+		return router.Result{}, invalid("%v", job.Err)
 	}
 
-	return router.Result{}, Error{Class: failureClass(ctx, t.life), Detail: err.Error()}
+	return router.Result{}, Error{Class: failureClass(ctx, t.life), Detail: job.Err.Error()}
+}
+
+// poolFor returns the pool that limits a kind of work.
+func poolFor(t *directTransport, cost router.Cost) wavePool {
+	switch cost {
+	case router.CostRead:
+		return t.light
+	case router.CostScan:
+		return t.scans
+	}
+	return t.heavy
 }
 
 // awaitQueryRetry pauses a query whose index or constraint is not ready, which the router does not wait for. It reports
 // whether to try again. An attempt too near the deadline would only replace the cause with a timeout.
-func awaitQueryRetry(ctx, life context.Context, deadline int64) bool {
+func awaitQueryRetry(ctx, life context.Context, err error, deadline int64) bool {
+	if !errors.Is(err, router.ErrNotVerified) && !errors.Is(err, router.ErrBackfilling) {
+		return false
+	}
+
 	select {
 	case <-time.After(roundTime):
 		return host.Clock()+int64(roundTime) < deadline

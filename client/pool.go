@@ -48,7 +48,10 @@ func take(ctx, life context.Context, pool wavePool) (*router.Wave, error) {
 	return nil, Error{Class: ErrClosed}
 }
 
+// giveBack frees a slot. The zero pool stands for none.
 func giveBack(pool wavePool, w *router.Wave) {
-	pool.idle <- w
-	<-pool.slots
+	if pool.slots != nil {
+		pool.idle <- w
+		<-pool.slots
+	}
 }

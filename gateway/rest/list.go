@@ -56,28 +56,40 @@ func queryUsers(service *Service, c *call) response {
 	}
 
 	timeout := service.Config.Deadline
-	deadline := c.start + int64(timeout)
-	caller := router.Caller{Began: c.start, Timeout: timeout, Round: timeout, Wave: c.wave,
-		ScanTimeout: service.Config.ScanDeadline, NoLookup: c.req.Header.Get(api.NoLookupHeader) != ""}
-	caller.Admit = func(cost router.Cost, s int) error { return admitQuery(service, c, cost, s, caller.Cancel) }
+	job := router.NewJob(&q, router.Caller{Began: c.start, Timeout: timeout, Round: timeout,
+		ScanTimeout: service.Config.ScanDeadline, NoLookup: c.req.Header.Get(api.NoLookupHeader) != ""})
 	defer releaseSlot(c)
-
-	if api.MayScanAll(&q) {
-		gone, stop := front.Prolong(c.writer, c.req, caller.ScanTimeout)
+	if job.MayScanAll {
+		gone, stop := front.Prolong(c.writer, c.req, service.Config.ScanDeadline)
 		defer stop()
-		caller.Cancel, deadline = gone, c.start+int64(caller.ScanTimeout)
+		job.Cancel = gone
 	}
 
-	result, err := router.Query(service.Router, &q, &caller)
-	c.wave, c.phases = caller.Wave, result.Phases
+	for router.Advance(service.Router, &job) {
+		switch job.Step {
+		case router.StepAdmit:
+			job.Err = admitQuery(service, c, job.Cost, job.Shard, job.Cancel)
+		case router.StepLookup:
+			c.wave = router.LookupWave(c.wave, &job)
+			router.Do(service.Router, c.wave, c.start)
+			job.Err = router.FinishLookup(service.Router, &job, c.wave)
+		case router.StepList:
+			job.Err = router.ReadList(service.Router, &job)
+		case router.StepScan:
+			job.Err = router.ReadScan(service.Router, &job)
+		}
+	}
+
+	result := &job.Result
+	c.phases = result.Phases
 	if denied := forbiddenQuery(service, c, &q); denied != nil {
 		return *denied
 	}
 
 	resp := response{status: http.StatusOK, nodesTouched: result.NodesTouched, source: string(result.Source)}
 	switch {
-	case err != nil:
-		resp = queryProblem(c, &q, err)
+	case job.Err != nil:
+		resp = queryProblem(c, &q, job.Err)
 	case q.Search.Count:
 		resp.body = append(strconv.AppendUint([]byte(`{"count":`), result.Total, 10), "}\n"...)
 		resp.unique = uniqueFields(service)
@@ -91,7 +103,7 @@ func queryUsers(service *Service, c *call) response {
 		// Like a GET by id, a lookup needs no buffer reservation if its response is small.
 		var failed *response
 		if c.slot != nil || len(resp.body) > api.SmallBodyBytes {
-			resp.reservation, failed = reserve(service, len(resp.body), min(deadline, host.Clock()+int64(timeout)))
+			resp.reservation, failed = reserve(service, len(resp.body), min(job.Deadline, host.Clock()+int64(timeout)))
 		}
 		if failed != nil {
 			return *failed
@@ -114,7 +126,7 @@ func uniqueFields(service *Service) string {
 	return api.FormatUniqueFields(fields)
 }
 
-// admitQuery implements router.Caller.Admit.
+// admitQuery waits until work may begin, or returns the error that ends the query. s is the shard of a CostRead.
 func admitQuery(service *Service, c *call, cost router.Cost, s int, gone <-chan struct{}) error {
 	if class, isQueued := queryClasses[cost]; isQueued {
 		if cost != router.CostRead {

@@ -47,10 +47,10 @@ func ReadChanges(router *Router, queries []feed.Query) []feed.Reply {
 		indexes[i] = append(indexes[i], k)
 	}
 
-	nodes := router.Views.Load().Nodes
+	sent := sendFrames(router, frames)
 	replies := make([]feed.Reply, len(queries))
-	for i, got := range queryEach(nodes, frames, changesTimeout) {
-		for j, reply := range splitEvents(nodes[frames[i].node].Name, frames[i].message.Cursors, got) {
+	for i, got := range awaitEach(sent, changesTimeout) {
+		for j, reply := range splitEvents(sent.nodes[frames[i].node].Name, frames[i].message.Cursors, got) {
 			replies[indexes[i][j]] = reply
 		}
 	}
@@ -100,17 +100,17 @@ func splitEvents(node string, cursors []wire.Cursor, got reply) []feed.Reply {
 
 // ReadFeedPage reads one page of users for a change feed that is copying a shard.
 func ReadFeedPage(router *Router, q *feed.PageQuery) feed.Page {
-	nodes := router.Views.Load().Nodes
 	list := &wire.Message{Kind: wire.List, Shard: uint64(q.Shard), After: []byte(q.After), Limit: uint64(q.Limit)}
+	sent := sendFrames(router, []NodeFrame{{node: q.Node, message: list}})
 
-	got := queryEach(nodes, []NodeFrame{{node: q.Node, message: list}}, feedPageTimeout)[0]
+	got := awaitEach(sent, feedPageTimeout)[0]
 	if got.err != nil {
 		return feed.Page{Reason: got.err.Error()}
 	}
 
 	page := got.message
 	if page.Kind != wire.Page || page.Shard != list.Shard || len(page.Records) > q.Limit {
-		return feed.Page{Reason: nodes[q.Node].Name + " did not return the requested page of users"}
+		return feed.Page{Reason: sent.nodes[q.Node].Name + " did not return the requested page of users"}
 	}
 
 	users := make([]shard.Record, len(page.Records))

@@ -78,7 +78,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 		frames, touched := planCount(views, cover, excluded.split, filter)
 		result := ShardCounts{NodesTouched: touched, counts: make([]uint64, router.Layout.Shards), nodes: cover,
 			filter: filter, users: map[uint64][]wire.Record{}}
-		responses, failed, err := queryNodes(router, frames, time.Duration(deadline-host.Clock()))
+		responses, failed, err := awaitAll(router, sendFrames(router, frames), deadline)
 		if err == nil {
 			failed, err = addCounts(set, &result, frames, responses)
 		}

@@ -1,7 +1,7 @@
 // Package router sends reads and writes to the nodes that hold their shards. It maintains the connections (links),
 // tracks the views, and retries until the deadline, by the rules in docs/protocol.md.
 //
-// [Do] runs gets and writes, and [Query] lists, searches, looks up and counts users. [ReadChanges] and
+// [Do] runs gets and writes, and a [Job] lists, searches, looks up and counts users. [ReadChanges] and
 // [ReadFeedPage] send the requests of a change feed. These functions run on the caller's goroutine and pass requests to
 // the goroutines of the links. All int64 times are nanoseconds on the boot-time clock.
 //

@@ -7,6 +7,7 @@ import (
 
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/host"
 )
 
 // NodeFrame is one node's part of a count or a list.
@@ -19,61 +20,69 @@ type NodeFrame struct {
 	small bool // the frame belongs to a lookup by email, and its response is small
 }
 
-// submit queues a request at one of a node's links. If it cannot, it replies to the request with the error.
+// exchange is a set of frames whose responses are awaited.
+type exchange struct {
+	nodes    []Node
+	frames   []NodeFrame
+	replies  chan reply    // to.operation is the index of the frame
+	progress chan struct{} // signals a partial response
+}
+
+// sendFrames queues each frame at one of its node's links. If it cannot, it replies to the frame with the error.
 //
 // Counts and pages use the last link, so that they do not delay gets and writes, whose first attempts use the first
 // link. A small lookup uses the first link too, so that it does not wait behind pages.
-func submit(node Node, small bool, r request) {
-	if node.Links == nil {
-		r.reply <- reply{to: r.to, err: notMemberError(node.Name)}
-		return
-	}
+func sendFrames(router *Router, frames []NodeFrame) exchange {
+	sent := exchange{router.Views.Load().Nodes, frames, make(chan reply, len(frames)), make(chan struct{}, 1)}
+	for i, f := range frames {
+		node := &sent.nodes[f.node]
+		r := request{message: f.message, reply: sent.replies, progress: sent.progress, to: replyTo{operation: i}}
+		if node.Links == nil {
+			r.reply <- reply{to: r.to, err: notMemberError(node.Name)}
+			continue
+		}
 
-	link := node.Links[len(node.Links)-1]
-	if small {
-		link = node.Links[0]
-	}
+		link := node.Links[len(node.Links)-1]
+		if f.small {
+			link = node.Links[0]
+		}
 
-	select {
-	case link.requests <- r:
-	default:
-		r.reply <- reply{to: r.to, err: queueFullError(node.Name)}
+		select {
+		case link.requests <- r:
+		default:
+			r.reply <- reply{to: r.to, err: queueFullError(node.Name)}
+		}
 	}
+	return sent
 }
 
-// queryNodes sends all frames concurrently and returns their responses in order. On an error, failed is the index of
-// the frame that caused it; otherwise it is -1.
+// awaitAll returns the responses to all frames in order. On an error, failed is the index of the frame that caused it;
+// otherwise it is -1.
 //
-// remaining is the time until the deadline. queryNodes gives up if no response or partial response arrives for a third
-// of that time, so that the caller can try other nodes twice.
-func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
-	responses []*wire.Message, failed int, err error) {
-	nodes := router.Views.Load().Nodes
-	replies := make([]chan reply, len(frames))
-	progress := make(chan struct{}, 1)
-	for i, f := range frames {
-		replies[i] = make(chan reply, 1)
-		submit(nodes[f.node], f.small, request{message: f.message, reply: replies[i], progress: progress})
-	}
-
+// It gives up if no response or partial response arrives for a third of the time until the deadline, so that the caller
+// can try other nodes twice.
+func awaitAll(router *Router, sent exchange, deadline int64) (responses []*wire.Message, failed int, err error) {
+	remaining := time.Duration(deadline - host.Clock())
 	idleTimeout := min(remaining, max(remaining/3, router.Config.Try))
 	idle := time.NewTimer(idleTimeout)
 	defer idle.Stop()
-	deadline := time.NewTimer(remaining)
-	defer deadline.Stop()
+	expired := time.NewTimer(remaining)
+	defer expired.Stop()
 
-	for i, f := range frames {
-		node := nodes[f.node].Name
+	results := make([]reply, len(sent.frames))
+	for i, f := range sent.frames {
+		node := sent.nodes[f.node].Name
 
-		var got reply
-		for !isReply(got) {
+		got := &results[i]
+		for !isReply(*got) {
 			select {
-			case got = <-replies[i]:
-			case <-progress:
+			case next := <-sent.replies:
+				results[next.to.operation] = next
+			case <-sent.progress:
 				idle.Reset(idleTimeout)
 			case <-idle.C:
 				got.err = timeoutError(node)
-			case <-deadline.C:
+			case <-expired.C:
 				got.err = timeoutError(node)
 			}
 		}
@@ -90,21 +99,15 @@ func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
 	return responses, -1, nil
 }
 
-// queryEach sends all frames concurrently, and returns each frame's response or error. Unlike queryNodes, it keeps
-// waiting for the remaining frames when one fails.
-func queryEach(nodes []Node, frames []NodeFrame, timeout time.Duration) []reply {
-	arrivals := make(chan reply, len(frames))
-	for i, f := range frames {
-		submit(nodes[f.node], f.small, request{message: f.message, reply: arrivals, to: replyTo{operation: i, node: f.node}})
-	}
-
+// awaitEach returns each frame's response or error. Unlike awaitAll, it keeps waiting for the others when one fails.
+func awaitEach(sent exchange, timeout time.Duration) []reply {
 	expired := time.NewTimer(timeout)
 	defer expired.Stop()
 
-	results := make([]reply, len(frames))
-	for pending := len(frames); pending > 0; pending-- {
+	results := make([]reply, len(sent.frames))
+	for pending := len(results); pending > 0; pending-- {
 		select {
-		case got := <-arrivals:
+		case got := <-sent.replies:
 			results[got.to.operation] = got
 		case <-expired.C:
 			pending = 0
@@ -112,12 +115,10 @@ func queryEach(nodes []Node, frames []NodeFrame, timeout time.Duration) []reply 
 	}
 
 	for i, got := range results {
-		name := nodes[frames[i].node].Name
-		switch {
-		case got.err != nil:
-		case got.message == nil:
+		name := sent.nodes[sent.frames[i].node].Name
+		if !isReply(got) {
 			results[i].err = timeoutError(name)
-		case got.message.Kind == wire.Error:
+		} else if got.err == nil && got.message.Kind == wire.Error {
 			results[i].err = fmt.Errorf("%s: %s", name, got.message.Text)
 		}
 	}

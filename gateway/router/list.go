@@ -2,58 +2,44 @@ package router
 
 import (
 	"fmt"
-	"time"
 
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
-// readList serves a query from the shards' stored counts or from an index. It counts the users of each shard, plans the
+// ReadList serves a query from the shards' stored counts or from an index. It counts the users of each shard, plans the
 // page from those counts, and reads it from the nodes that supplied them.
-func readList(router *Router, j *job) error {
-	q, cost := j.query, CostList
-	if IsLookup(j.indexed) {
-		cost = CostLookup
+func ReadList(router *Router, j *Job) (err error) {
+	q, result := j.query, &j.Result
+	if j.counts.nodes == nil { // otherwise the attempt resumes after errLargePage
+		j.counts, err = CountAll(router, j.plan.indexed, j.excluded, j.turn, j.attemptEnd)
+		endQueryPhase(j, PhaseCounts)
 	}
-	err := admitQuery(j, cost)
-	if err == nil && cost == CostList && !q.Search.Count {
-		err = admitQuery(j, CostPage)
-	}
-	if err != nil {
-		return err
-	}
-
-	counts, err := CountAll(router, j.indexed, j.excluded, j.turn, j.deadline)
-	endQueryPhase(j, PhaseCounts)
-	j.Total, j.NodesTouched = counts.Total, counts.NodesTouched
-	if err == nil && !q.Search.Count && !IsSmallLookup(counts) {
-		err = admitQuery(j, CostPage)
-	}
+	result.Total = j.counts.Total
+	result.NodesTouched = j.counts.NodesTouched
 	if err != nil || q.Search.Count {
 		return err
 	}
+	if !IsSmallLookup(j.counts) && j.admitted&CostPage == 0 {
+		return errLargePage
+	}
 	defer endQueryPhase(j, PhasePages)
 
-	next := 0
-	if q.After != "" {
-		next, _ = shard.ShardOf(router.Layout, q.After)
-	}
-
 	// An empty page would end paging by cursor early. So skip shards that were emptied after the count.
-	for again := true; again; again = q.Walk && len(j.Users) == 0 && next < router.Layout.Shards {
+	next := j.Shard
+	for again := true; again; again = q.Walk && len(result.Users) == 0 && next < router.Layout.Shards {
 		var frames []NodeFrame
 		var failed int
-		frames, next = PlanPage(router.Layout, *q, next, counts)
-		j.Users, j.Total, failed, err = ReadPage(router, frames, counts, q.Limit, j.deadline)
+		frames, next = PlanPage(router.Layout, *q, next, j.counts)
+		result.Users, result.Total, failed, err = ReadPage(router, frames, j.counts, q.Limit, j.attemptEnd)
 		if err != nil {
 			return retryWithout(router, j, frames[failed], err)
 		}
 	}
 
-	if n := len(j.Users); q.Walk && (n == int(q.Limit) || next < router.Layout.Shards) {
-		j.Next = api.EncodeCursor(j.Users[n-1].ID)
+	if n := len(result.Users); q.Walk && (n == int(q.Limit) || next < router.Layout.Shards) {
+		result.Next = api.EncodeCursor(result.Users[n-1].ID)
 	}
 
 	return nil
@@ -113,7 +99,7 @@ func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, d
 	users []wire.Record, total uint64, failed int, err error) {
 	responses := pagesFromCounts(frames, c)
 	if len(responses) < len(frames) {
-		responses, failed, err = queryNodes(router, frames, time.Duration(deadline-host.Clock()))
+		responses, failed, err = awaitAll(router, sendFrames(router, frames), deadline)
 		if err != nil {
 			return nil, 0, failed, err
 		}

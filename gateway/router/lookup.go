@@ -2,82 +2,61 @@ package router
 
 import (
 	"bytes"
-	"errors"
 
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/shard/search"
+	"tandem/shard/unique"
 	"tandem/wire"
 )
 
-// readUnique serves a query from the one user who can have the plan's id or unique value.
-func readUnique(router *Router, j *job) error {
-	first := j.id
-	if first == "" {
-		first = shard.ReservationID(j.field, j.value)
-	}
-	s, _ := shard.ShardOf(router.Layout, first)
-	if err := j.Admit(CostRead, s); err != nil {
-		return err
-	}
+// LookupWave is NextWave for a read of the one user who can have the id or the unique value that a query requires.
+func LookupWave(last *Wave, j *Job) *Wave {
+	w := NextWave(last, 1)
+	w.Cancel = j.Cancel
 
-	j.Wave = NextWave(j.Wave, 1)
-	j.Wave.Cancel = j.Cancel
-	op := &j.Wave.Operations[0]
-	if j.id == "" {
-		*op = Lookup(j.field, j.value)
+	op := &w.Operations[0]
+	*op = Operation{Message: wire.Message{Kind: wire.Get, Shard: uint64(j.Shard)}}
+	if j.plan.field == "" {
+		op.Message.Record.ID = j.plan.start
 	} else {
-		*op = Operation{Message: wire.Message{Kind: wire.Get, Record: wire.Record{ID: j.id}}}
+		op.lookup = &work{job: unique.Find(j.plan.field, j.plan.value)}
 	}
-	op.Message.Shard = uint64(s)
-	Do(router, j.Wave, j.Began)
-	j.Wave.Cancel = nil // later requests reuse the wave
 
-	q, got := j.query, op.Outcome.Message
-	j.Timing = op.Outcome.Timing
-	if op.Outcome.Err != nil {
-		return op.Outcome.Err
+	return w
+}
+
+// FinishLookup serves a query from the outcome of its LookupWave.
+func FinishLookup(router *Router, j *Job, w *Wave) error {
+	w.Cancel = nil // later requests reuse the wave
+
+	q, result := j.query, &j.Result
+	outcome := &w.Operations[0].Outcome
+	result.Timing = outcome.Timing
+	if outcome.Err != nil {
+		return outcome.Err
 	}
-	if got.Result == wire.Unreserved {
+	got := outcome.Message
+	if got.Result == wire.Unreserved { // the constraint is not verified
 		return errUnsuitable
 	}
 
-	j.NodesTouched = int(got.Touched)
+	result.NodesTouched = int(got.Touched)
 	if got.Result != wire.Found {
 		return nil
 	}
-	if len(j.terms) > 0 || q.Search.Order != "" { // a login needs no matcher
-		rest := q.Search
-		rest.Terms = j.terms
-		if !search.Matches(search.NewMatcher(&rest), (*shard.Record)(&got.Record)) {
-			return nil
-		}
+	needsMatcher := len(j.plan.rest.Terms) > 0 || q.Search.Order != "" // a login does not
+	if needsMatcher && !search.Matches(search.NewMatcher(new(j.plan.rest)), (*shard.Record)(&got.Record)) {
+		return nil
 	}
 
-	j.Total = 1
+	result.Total = 1
 	cursor := storedRank(router.Layout, q.After)
 	if q.Offset == 0 && (cursor == nil || bytes.Compare(storedRank(router.Layout, got.Record.ID), cursor) > 0) {
-		j.Users = []wire.Record{got.Record}
+		result.Users = []wire.Record{got.Record}
 	}
-	if len(j.Users) == int(q.Limit) && !q.IsSearch { // as after any full page of a list
-		j.Next = api.EncodeCursor(got.Record.ID)
-	}
-
-	return nil
-}
-
-// readUnverified refuses a query that only a verified constraint could serve.
-func readUnverified(_ *Router, j *job) error { return notVerifiedError(j.field) }
-
-// ErrEmptyValue means that a filter requires a unique field to be empty.
-var ErrEmptyValue = errors.New("an empty value of a unique field identifies nobody; NOT FIELD:* finds the users " +
-	"without one")
-
-// readEmptyValue serves a query for an empty value of a unique field. Any number of users may have that, and an empty
-// token must not open their accounts. A filter is refused, because its result would otherwise be wrong.
-func readEmptyValue(_ *Router, j *job) error {
-	if j.query.IsGeneral {
-		return ErrEmptyValue
+	if len(result.Users) == int(q.Limit) && j.plan.cursorIfFull {
+		result.Next = api.EncodeCursor(got.Record.ID)
 	}
 
 	return nil

@@ -23,31 +23,65 @@ const (
 	FromScan   Source = "scan"
 )
 
+// Step is what the caller of Advance does next.
+type Step uint8
+
+// The steps.
+const (
+	noStep     Step = iota
+	StepAdmit       // wait until work of Job.Cost may begin
+	StepLookup      // pass LookupWave to Do, and then to FinishLookup
+	StepList        // call ReadList
+	StepScan        // call ReadScan
+)
+
+// Cost is a kind of work that the caller may want to limit.
+type Cost uint8
+
+// The costs, in the order in which they are admitted.
+const (
+	CostRead   Cost = 1 << iota // two reads by id
+	CostLookup                  // a request to all shards, for few users
+	CostList                    // any other request to all shards
+	CostPage                    // memory for a page, in addition to one of those two
+	CostScan                    // a scan that may examine all users, instead of the others
+)
+
 // plan says how to serve a query.
 type plan struct {
 	source  Source
-	read    func(*Router, *job) error // makes one attempt
-	indexed shard.Filter              // what FromIndex looks for
-	terms   []search.Term             // what the source's users must match
+	step    Step  // reads the source; with noStep, the result is empty
+	refusal error // ends the query instead of a step
+	costs   Cost
+	start   string       // the id whose shard is read first, if any
+	indexed shard.Filter // what FromIndex looks for
+	rest    search.Query // what the source's users must match, and their order
+
+	fullPages    bool // a scan fills its page, however long that takes
+	mayFallBack  bool // a scan replaces an index that is missing or not ready
+	cursorIfFull bool // a lookup that fills its page returns a cursor, like any list
 
 	// The constraint under which the query requires a value, if any, and the canonical form of that. Only FromUnique
-	// implies that it is verified.
+	// implies that it is verified. Without a constraint, FromUnique reads the user with the id start.
 	field, value string
-	id           string // if set, FromUnique reads this user instead
 }
 
 // planQuery chooses the cheapest source for a query, other than those that have failed.
-func planQuery(q *api.ListQuery, constraints []shard.Constraint, failed []Source) plan {
-	p := plan{source: FromScan, read: readScan, terms: q.Search.Terms}
+func planQuery(q *api.ListQuery, mayScanAll bool, constraints []shard.Constraint, failed []Source) plan {
+	p := plan{source: FromScan, step: StepScan, costs: CostList | CostPage, start: q.After, rest: q.Search,
+		fullPages: mayScanAll, mayFallBack: mayScanAll, cursorIfFull: !q.IsSearch}
+	if mayScanAll {
+		p.costs = CostScan
+	}
 
 	// What an index can find, and how many of the terms that covers.
 	indexed, covered := shard.Filter{}, 0
-	byEmail, email := search.Required(p.terms, "email")
+	byEmail, email := search.Required(p.rest.Terms, "email")
 	if email != "" {
 		indexed.Fields, indexed.Email = shard.HasEmail, email
 		covered++
 	}
-	if i, group := search.Required(p.terms, "group"); i >= 0 {
+	if i, group := search.Required(p.rest.Terms, "group"); i >= 0 {
 		indexed.Fields |= shard.HasGroup
 		indexed.Group, _ = strconv.ParseInt(group, 10, 64) // the parser has checked it
 		covered++
@@ -65,52 +99,75 @@ func planQuery(q *api.ListQuery, constraints []shard.Constraint, failed []Source
 			field = search.Path("", key)
 		}
 		if shard.HasOption(c.Field, shard.IgnoreCase) {
-			p.terms = search.IgnoreCase(p.terms, field)
+			p.rest.Terms = search.IgnoreCase(p.rest.Terms, field)
 		}
 
 		lacksGroup := shard.HasOption(c.Field, shard.PerGroup) && indexed.Fields&shard.HasGroup == 0
-		if i, value := search.Required(p.terms, field); i >= 0 && value == "" {
-			return plan{source: FromUnique, read: readEmptyValue}
-		} else if i >= 0 && !verified && !lacksGroup {
+		i, value := search.Required(p.rest.Terms, field)
+
+		// Any number of users may have an empty value, and an empty token must not open their accounts.
+		switch isEmpty := i >= 0 && value == ""; {
+		case isEmpty && q.IsGeneral:
+			return plan{source: FromUnique, refusal: ErrEmptyValue} // a filter's result would be wrong
+		case isEmpty:
+			return plan{source: FromUnique}
+		case i >= 0 && !verified && !lacksGroup:
 			p.field, p.value = c.Field, unique.Canonical(c.Field, value, indexed.Group)
 			at, verified = i, c.State == shard.Verified
 		}
 	}
 
 	if verified && !slices.Contains(failed, FromUnique) {
-		p.source, p.read = FromUnique, readUnique
-		p.terms = slices.Concat(p.terms[:at], p.terms[at+1:]) // no jump passes a required term
-		return p
+		p.rest.Terms = slices.Concat(p.rest.Terms[:at], p.rest.Terms[at+1:]) // no jump passes a required term
+		return asLookup(p, shard.ReservationID(p.field, p.value))
 	}
 	if at >= 0 { // what stands in for a lookup finds only the exact value
-		p.terms = slices.Clone(p.terms)
-		p.terms[at].Op = search.Equal | (p.terms[at].Op & search.Caseless)
+		p.rest.Terms = slices.Clone(p.rest.Terms)
+		p.rest.Terms[at].Op = search.Equal | (p.rest.Terms[at].Op & search.Caseless)
 	}
-	if i, id := search.Required(p.terms, "id"); i >= 0 && shard.CheckID(id) == nil {
-		return plan{source: FromUnique, read: readUnique, terms: p.terms, id: id}
+	if i, id := search.Required(p.rest.Terms, "id"); i >= 0 && shard.CheckID(id) == nil {
+		p.field = ""
+		return asLookup(p, id)
 	}
 
 	// The email index ignores only ASCII case. A list that is no search has nothing else, and logins must go on.
-	if email != "" && p.terms[byEmail].Op&search.Caseless != 0 {
+	if email != "" && p.rest.Terms[byEmail].Op&search.Caseless != 0 {
 		if q.IsSearch {
 			return p
 		} else if at >= 0 && utf8.RuneCountInString(email) < len(email) {
-			p.read = readUnverified
-			return p
+			return plan{source: FromScan, refusal: notVerifiedError(p.field)}
 		}
 	}
 
-	isCovered := covered == len(p.terms) && q.Search.Order == ""
+	isCovered := covered == len(p.rest.Terms) && q.Search.Order == ""
+	hasIndex := covered > 0 && !slices.Contains(failed, FromIndex)
 	switch {
 	case isCovered && covered == 0:
-		p.source, p.read = FromShards, readList
-	case covered == 0 || slices.Contains(failed, FromIndex):
-	case isCovered:
-		p.source, p.read = FromIndex, readList
-		p.indexed = indexed
-	case api.MayScanAll(q):
+		p.source = FromShards
+	case hasIndex && (isCovered || mayScanAll):
 		p.source, p.indexed = FromIndex, indexed
+	default:
+		return p
 	}
+
+	switch {
+	case !isCovered: // the scan examines only the index's users
+		p.costs = CostList | CostPage
+	case IsLookup(indexed):
+		p.step, p.costs = StepList, CostLookup
+	case q.Search.Count:
+		p.step, p.costs = StepList, CostList
+	default:
+		p.step, p.costs = StepList, CostList|CostPage
+	}
+
+	return p
+}
+
+// asLookup turns a plan into one that begins with a read of the user or the reservation with an id.
+func asLookup(p plan, id string) plan {
+	p.source, p.start = FromUnique, id
+	p.step, p.costs = StepLookup, CostRead
 
 	return p
 }

@@ -30,8 +30,8 @@ func TestCaseIsIgnoredInEveryEquality(t *testing.T) {
 	} {
 		for text, want := range map[string]bool{filter: true, "NOT (" + filter + ")": false} {
 			q, _ := api.ParseListQuery(url.Values{"filter": {text}})
-			p := planQuery(&q, constraints, nil)
-			rest := &search.Query{Terms: p.terms}
+			p := planQuery(&q, true, constraints, nil)
+			rest := &p.rest
 			got := search.Matches(search.NewMatcher(rest), &user)
 			if got != want || !search.IsValid(rest) || (want && p.source != source) {
 				t.Errorf("%s: got %t from %s", text, got, p.source)

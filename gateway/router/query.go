@@ -7,20 +7,9 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/host"
-)
-
-// Cost is a kind of work that the caller of Query may want to limit.
-type Cost uint8
-
-// The costs.
-const (
-	CostRead   Cost = 1 << iota // two reads by id
-	CostLookup                  // a request to all shards, for few users
-	CostList                    // any other request to all shards
-	CostPage                    // memory for a page, in addition to one of those two
-	CostScan                    // a scan that may examine all users, instead of the others
 )
 
 // The phases of a query, in addition to PhaseGateway.
@@ -33,15 +22,9 @@ const (
 type Caller struct {
 	Began       int64
 	Timeout     time.Duration
-	ScanTimeout time.Duration   // replaces Timeout if api.MayScanAll
-	Round       time.Duration   // the timeout of one attempt
-	Cancel      <-chan struct{} // checked between frames; may be nil
-	NoLookup    bool            // do not use unique constraints
-	Wave        *Wave           // a lookup reuses or replaces it; may be nil
-
-	// Admit waits until work may begin, or returns the error that ends the query. It is called at most once for each
-	// cost. s is the first shard of a CostRead.
-	Admit func(cost Cost, s int) error
+	ScanTimeout time.Duration // replaces Timeout if Job.MayScanAll
+	Round       time.Duration // the timeout of one attempt
+	NoLookup    bool          // do not use unique constraints
 }
 
 // Result is the result of a query. After an error, only Timing and Phases are meaningful.
@@ -56,101 +39,161 @@ type Result struct {
 	Phases       []Phase // of the other sources
 }
 
-// job is the state of one query.
-type job struct {
-	*Caller
-	plan
-	scan
-	Result
+// Job is a query in progress, for a page or the count of some users. Its caller owns the limits on concurrent work and
+// the waves, so it runs the steps: each time that Advance reports true, it takes Step and stores the error in Err.
+type Job struct {
+	MayScanAll bool // see api.MayScanAll
+	Deadline   int64
+	Cancel     <-chan struct{} // checked between frames; the caller may set it
 
-	query    *api.ListQuery
-	admitted Cost
-	excluded Exclusions
-	turn     int   // chooses among the covers
-	end      int64 // the deadline of the query
-	deadline int64 // of the current attempt
-	failure  error // why the latest read of users failed
+	Step   Step
+	Cost   Cost // what StepAdmit waits for
+	Shard  int  // the shard at which the attempt begins
+	Err    error
+	Result Result
+
+	query  *api.ListQuery
+	caller Caller
+	turn   int // chooses among the covers
+
+	// The current attempt.
+	plan       plan
+	revision   uint64 // of the constraints behind the plan
+	attemptEnd int64
+	counts     ShardCounts // of ReadList
+
+	// What outlasts an attempt.
+	admitted   Cost
+	unsuitable []Source
+	excluded   Exclusions
+	failure    error // why the latest read of users failed
+	scan       scan
 }
 
 var (
 	// ErrNotVerified means that only a lookup could serve a query, and that its constraint is not verified.
 	ErrNotVerified = errors.New("not verified")
 
+	// ErrEmptyValue means that a filter requires a unique field to be empty.
+	ErrEmptyValue = errors.New("an empty value of a unique field identifies nobody; NOT FIELD:* finds the users " +
+		"without one")
+
 	errUnsuitable = errors.New("another source must serve the query")
 	errRetry      = errors.New("another replica may succeed")
+	errLargePage  = errors.New("the lookup has too many matches to go on without CostPage")
 )
 
-// Query returns a page or the count of the users that a query selects. If a replica fails, it continues without it.
-func Query(router *Router, q *api.ListQuery, caller *Caller) (Result, error) {
-	j := &job{Caller: caller, query: q, turn: rand.IntN(1 << 16)}
-	j.end = j.Began + int64(j.Timeout)
+// NewJob returns the job for a query.
+func NewJob(q *api.ListQuery, caller Caller) Job {
 	if api.MayScanAll(q) {
-		j.end = j.Began + int64(j.ScanTimeout)
-		j.turn = 0 // scans of the same replicas need half as much cache, and leave the others' alone
+		// turn is 0: scans of the same replicas need half as much cache, and leave the others' alone.
+		return Job{query: q, caller: caller, Deadline: caller.Began + int64(caller.ScanTimeout), MayScanAll: true}
 	}
 
-	for failed := []Source(nil); ; {
-		j.deadline = min(j.end, host.Clock()+int64(j.Round))
+	return Job{query: q, caller: caller, Deadline: caller.Began + int64(caller.Timeout), turn: rand.IntN(1 << 16)}
+}
 
-		// A router that has just started must not report a missing index for a field that is unique.
-		constraints := AwaitConstraints(router, j.deadline-int64(router.Config.Deadline))
-		known := constraints.List
-		if j.NoLookup {
-			known = nil
-		}
-		j.plan = planQuery(q, known, failed)
-		j.Source = j.source
-		if j.source != FromUnique && j.excluded.rejected == nil {
-			j.excluded = NewExclusions()
-		}
+// Advance chooses a job's next step. If a replica or a source has failed, the job continues without it. Once Advance
+// reports false, Result and Err are final.
+func Advance(router *Router, j *Job) bool {
+	if j.Step == StepAdmit && j.Cost != CostRead {
+		endQueryPhase(j, PhaseGateway)
+	}
 
-		err := j.read(router, j)
-		if err == nil {
-			return j.Result, nil
-		}
-		hasTime := host.Clock() < j.end && !host.IsClosed(j.Cancel) && !host.IsClosed(router.stopping)
-		lacksIndex := j.source == FromIndex && (IsFinal(err) || errors.Is(err, ErrBackfilling))
-		changed := constraints.Revision != router.Views.Load().Constraints.Revision
+	switch {
+	case j.Step == StepAdmit && j.Err == nil:
+		j.admitted |= j.Cost
+	case j.Err == errLargePage:
+		j.plan.costs |= CostPage
+	case j.Step == noStep || (j.Err != nil && prepareRetry(router, j)):
+		j.attemptEnd = min(j.Deadline, host.Clock()+int64(j.caller.Round))
+		j.plan = planQuery(j.query, j.MayScanAll, usableConstraints(router, j), j.unsuitable)
+		startAttempt(router.Layout, j)
+	default:
+		j.Err = finalError(j)
+		return false
+	}
 
-		switch {
-		case changed && err == errUnsuitable && j.source == FromUnique: // one with other options may have taken over
-		case err == errUnsuitable, lacksIndex && api.MayScanAll(q):
-			failed = append(failed, j.source)
-			j.excluded, j.failure = Exclusions{}, nil
-		case lacksIndex && changed:
-		case j.source == FromUnique: // Do has retried
-			return j.Result, err
-		case hasTime && (err == errRetry || errors.Is(err, ErrDeadline)):
-		case err == errRetry:
-			return j.Result, FailureError(true, j.failure)
-		case j.field != "" && errors.Is(err, ErrNoIndex):
-			return j.Result, notVerifiedError(j.field)
-		case j.failure != nil: // a count may fail only because that failure has excluded a replica
-			return j.Result, fmt.Errorf("%w; %w", err, j.failure)
-		default:
-			return j.Result, err
-		}
+	j.Step, j.Err = j.plan.step, j.plan.refusal
+	if missing := j.plan.costs &^ j.admitted; missing != 0 {
+		j.Step, j.Cost = StepAdmit, missing&-missing // the lowest bit
+	}
+
+	return j.Step != noStep
+}
+
+// usableConstraints returns the constraints to plan with, and notes their revision. It may wait for them, because a
+// router that has just started must not report a missing index for a field that is unique.
+func usableConstraints(router *Router, j *Job) []shard.Constraint {
+	constraints := AwaitConstraints(router, j.attemptEnd-int64(router.Config.Deadline))
+	j.revision = constraints.Revision
+	if j.caller.NoLookup {
+		return nil
+	}
+
+	return constraints.List
+}
+
+// startAttempt prepares a job for its new plan.
+func startAttempt(l shard.Layout, j *Job) {
+	j.Result.Source = j.plan.source
+	j.counts = ShardCounts{}
+	j.admitted &^= CostRead // another lookup may begin at another node
+	if j.plan.source != FromUnique && j.excluded.rejected == nil {
+		j.excluded = NewExclusions()
+	}
+
+	j.Shard = 0
+	if j.plan.start != "" {
+		j.Shard, _ = shard.ShardOf(l, j.plan.start)
 	}
 }
 
-// admitQuery calls j.Admit, unless an earlier attempt has done so for this cost.
-func admitQuery(j *job, cost Cost) error {
-	if j.admitted&cost != 0 {
-		return nil
-	}
-	j.admitted |= cost
-	defer endQueryPhase(j, PhaseGateway)
+// prepareRetry reports whether another attempt may succeed after j.Err, and rules out a source that cannot.
+func prepareRetry(router *Router, j *Job) bool {
+	isLookup := j.plan.source == FromUnique
+	lacksIndex := j.plan.source == FromIndex && (IsFinal(j.Err) || errors.Is(j.Err, ErrBackfilling))
+	changed := j.revision != router.Views.Load().Constraints.Revision
 
-	return j.Admit(cost, 0)
+	switch {
+	case j.Err == errUnsuitable && isLookup && changed:
+		return true // a constraint with other options may have taken over
+	case j.Err == errUnsuitable, lacksIndex && j.plan.mayFallBack:
+		j.unsuitable = append(j.unsuitable, j.plan.source)
+		j.excluded = Exclusions{}
+		j.failure = nil
+		return true
+	case lacksIndex && changed:
+		return true // a new constraint may serve the query
+	case isLookup:
+		return false // Do has retried
+	}
+
+	hasTime := host.Clock() < j.Deadline && !host.IsClosed(j.Cancel) && !host.IsClosed(router.stopping)
+	return hasTime && (j.Err == errRetry || errors.Is(j.Err, ErrDeadline))
+}
+
+// finalError returns the error of a job after its last attempt.
+func finalError(j *Job) error {
+	switch {
+	case j.Err == errRetry:
+		return FailureError(true, j.failure)
+	case j.plan.field != "" && errors.Is(j.Err, ErrNoIndex):
+		return notVerifiedError(j.plan.field)
+	case j.Err != nil && j.failure != nil && j.plan.source != FromUnique:
+		return fmt.Errorf("%w; %w", j.Err, j.failure) // a count may fail only because that has excluded a replica
+	}
+
+	return j.Err
 }
 
 // endQueryPhase attributes the time since the end of the previous phase to the phase called name.
-func endQueryPhase(j *job, name string) {
-	j.Phases = append(j.Phases, Phase{Name: name, Duration: host.Clock() - j.Began - TotalTime(j.Phases)})
+func endQueryPhase(j *Job, name string) {
+	j.Result.Phases = append(j.Result.Phases, Phase{name, host.Clock() - j.caller.Began - TotalTime(j.Result.Phases)})
 }
 
 // retryWithout records that a frame failed with err, and returns the error of the attempt.
-func retryWithout(router *Router, j *job, f NodeFrame, err error) error {
+func retryWithout(router *Router, j *Job, f NodeFrame, err error) error {
 	if IsFinal(err) {
 		return err
 	}

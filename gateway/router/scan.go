@@ -51,106 +51,99 @@ type ranked struct {
 	user wire.Record
 }
 
-// readScan serves a query by examining all users, or those that an index finds. It first counts them, which finds a
+// ReadScan serves a query by examining all users, or those that an index finds. It first counts them, which finds a
 // node that can serve each shard. Nodes work only on the frame at hand, so a scan ends when its frames stop.
-func readScan(router *Router, j *job) error {
-	q, patience := j.query, j.Round
-	costs := []Cost{CostList, CostPage}
-	if api.MayScanAll(q) && j.source == FromScan {
-		costs, patience = []Cost{CostScan}, scanPatience
-	}
-	for _, cost := range costs {
-		if err := admitQuery(j, cost); err != nil {
-			return err
-		}
+func ReadScan(router *Router, j *Job) error {
+	patience := int64(j.caller.Round)
+	if j.plan.costs == CostScan {
+		patience = int64(scanPatience)
 	}
 
-	counts, err := CountAll(router, j.indexed, j.excluded, j.turn, min(j.end, host.Clock()+int64(patience)))
+	counts, err := CountAll(router, j.plan.indexed, j.excluded, j.turn, min(j.Deadline, host.Clock()+patience))
 	endQueryPhase(j, PhaseCounts)
 	if err != nil {
 		return err
-	} else if j.source == FromIndex && counts.Total > maxIndexed {
+	} else if j.plan.source == FromIndex && counts.Total > maxIndexed {
 		return errUnsuitable
 	}
 	defer endQueryPhase(j, PhasePages)
-	j.NodesTouched = counts.NodesTouched
-	startScan(router.Layout, j, counts)
+	j.Result.NodesTouched = counts.NodesTouched
+	nodes := startScan(router, j, counts)
 
-	needsAll := q.Search.Count || q.Search.Order != ""
-	due := j.Began + int64(j.Round/3)
-	if api.MayScanAll(q) && j.source == FromScan {
-		counts.nodes = shard.Spread(counts.nodes, router.Views.Load().Views, j.excluded.rejected)
-	}
+	rest := j.plan.rest
+	matcher := search.NewMatcher(&rest)
+	due := j.caller.Began + int64(j.caller.Round/3)
 
-	for parallel := needsAll; ; parallel = api.MayScanAll(q) {
-		frames := planScan(j, counts.nodes, parallel)
-		mayEnd := !api.MayScanAll(q) && frontier(&j.scan) != q.After // a short page keeps the ordinary deadline
+	for parallel := rest.Count || rest.Order != ""; ; parallel = j.plan.fullPages {
+		frames := planScan(j, nodes, parallel)
+		mayEnd := !j.plan.fullPages && frontier(&j.scan) != j.query.After // a short page keeps the ordinary deadline
 		if len(frames) == 0 || (mayEnd && host.Clock() >= due) {
-			break
+			return finishScan(j)
 		}
-		if host.Clock() >= j.end || host.IsClosed(j.Cancel) {
+		if host.Clock() >= j.Deadline || host.IsClosed(j.Cancel) {
 			return FailureError(true, errScanUnfinished)
 		}
 
-		left := time.Duration(j.end - host.Clock())
-		responses, failed, err := queryNodes(router, frames, min(patience, left))
-		for i := 0; i < len(responses) && err == nil; i++ {
-			failed, err = i, addHits(router, j, frames[i], responses[i])
+		responses, failed, err := readHits(router, &j.scan, frames, min(j.Deadline, host.Clock()+patience))
+		for _, hits := range responses {
+			for _, user := range hits.Records {
+				matches := search.Matches(matcher, (*shard.Record)(&user))
+				if matches && rest.Order == "" {
+					addMatch(&j.scan, user, storedRank(router.Layout, user.ID))
+				} else if matches {
+					addMatch(&j.scan, user, bytes.Clone(matcher.Rank))
+				}
+			}
+			j.scan.best = firstRanked(j.scan.best, int(j.query.Limit)+1)
 		}
+
 		if err != nil && mayEnd && !IsFinal(err) {
-			break // the next page continues at another node
+			return finishScan(j) // the next page continues at another node
 		} else if err != nil {
 			return retryWithout(router, j, frames[failed], err)
 		}
 	}
-
-	finishScan(router.Layout, j)
-	if j.field != "" && len(j.Users) == 0 && j.Next != "" && !q.Walk {
-		return notVerifiedError(j.field) // the caller expects a lookup, and would conclude that nobody has the value
-	}
-
-	return nil
 }
 
-// startScan marks the shards that need not be examined. It keeps the progress of earlier attempts.
-func startScan(l shard.Layout, j *job, counts ShardCounts) {
-	first := 0
-	if j.query.After != "" {
-		first, _ = shard.ShardOf(l, j.query.After)
-	}
-	if j.done == nil {
-		j.after, j.done = make([]string, l.Shards), make([]bool, l.Shards)
-		j.after[first] = j.query.After
+// startScan marks the shards that need not be examined, and returns the node for each shard. It keeps the progress of
+// earlier attempts.
+func startScan(router *Router, j *Job, counts ShardCounts) []int {
+	if j.scan.done == nil {
+		j.scan.after, j.scan.done = make([]string, router.Layout.Shards), make([]bool, router.Layout.Shards)
+		j.scan.after[j.Shard] = j.query.After
 	}
 
-	for s := range j.done {
-		hasNone := j.source == FromIndex && counts.counts[s] == 0
-		j.done[s] = j.done[s] || s < first || hasNone
+	for s := range j.scan.done {
+		hasNone := j.plan.source == FromIndex && counts.counts[s] == 0
+		j.scan.done[s] = j.scan.done[s] || s < j.Shard || hasNone
 	}
+
+	if j.plan.costs == CostScan {
+		return shard.Spread(counts.nodes, router.Views.Load().Views, j.excluded.rejected)
+	}
+	return counts.nodes
 }
 
 // planScan returns the next frames of a scan, or none if it is complete. nodes has the node for each shard.
-func planScan(j *job, nodes []int, parallel bool) (frames []NodeFrame) {
+func planScan(j *Job, nodes []int, parallel bool) (frames []NodeFrame) {
 	q := j.query
-	selection := wire.Selection(q.Search)
-	selection.Terms = j.terms
+	selection := wire.Selection(j.plan.rest)
 
 	// Users are stored in hash order. So each frame of matches about halves the share of users that pass this bound.
-	if selection.Order != "" && len(j.best) > int(q.Limit) {
-		selection.Below = j.best[q.Limit].rank
+	if selection.Order != "" && len(j.scan.best) > int(q.Limit) {
+		selection.Below = j.scan.best[q.Limit].rank
 	}
 
 	var busy [shard.MaxNodes]int
 	for s, node := range nodes {
-		if j.done[s] || busy[node] == framesPerNode {
+		if j.scan.done[s] || busy[node] == framesPerNode {
 			continue
 		}
 		busy[node]++
 
 		room := max(int(q.Limit), minFrameUsers)
 		if selection.Order == "" && !selection.Count {
-			earlier := sort.Search(len(j.best), func(i int) bool { return int(binary.BigEndian.Uint16(j.best[i].rank)) > s })
-			room = int(q.Limit) - earlier
+			room = int(q.Limit) - matchesThrough(j.scan.best, s)
 		}
 		if room <= 0 || (len(frames) > 0 && !parallel) {
 			break
@@ -158,60 +151,66 @@ func planScan(j *job, nodes []int, parallel bool) (frames []NodeFrame) {
 
 		m := newQuery(wire.Search, wire.Search, q.Filter)
 		m.Selection = &selection
-		if j.source == FromIndex {
-			m, room = newQuery(wire.List, wire.ListBy, j.indexed), minFrameUsers
-		} else if !api.MayScanAll(q) {
+		if j.plan.source == FromIndex {
+			m, room = newQuery(wire.List, wire.ListBy, j.plan.indexed), minFrameUsers
+		} else if !j.plan.fullPages {
 			m.Query = (*wire.Query)(&q.Simple)
 		}
 		m.Shard, m.Limit = uint64(s), uint64(room)
-		m.After = []byte(j.after[s])
+		m.After = []byte(j.scan.after[s])
 		frames = append(frames, NodeFrame{node: node, message: m})
 	}
 
 	return frames
 }
 
-// addHits advances a scan by the response to a frame.
-func addHits(router *Router, j *job, f NodeFrame, hits *wire.Message) error {
-	m, n := f.message, uint64(len(hits.Records))
-	if m.Kind == wire.ListBy && hits.Kind == wire.Page {
-		hits = &wire.Message{Kind: wire.Hits, Shard: hits.Shard, Records: hits.Records, More: n == m.Limit}
-		if n > 0 {
-			hits.After = []byte(hits.Records[n-1].ID)
+// readHits sends a scan's frames, and advances the scan by their responses. It returns those that it has advanced by,
+// even with an error. failed is then the index of the frame that caused it.
+func readHits(router *Router, progress *scan, frames []NodeFrame, deadline int64) (
+	responses []*wire.Message, failed int, err error) {
+	sent := sendFrames(router, frames)
+	responses, failed, err = awaitAll(router, sent, deadline)
+
+	for i, hits := range responses {
+		m, n := frames[i].message, uint64(len(hits.Records))
+		if m.Kind == wire.ListBy && hits.Kind == wire.Page {
+			hits = &wire.Message{Kind: wire.Hits, Shard: hits.Shard, Records: hits.Records, More: n == m.Limit}
+			if n > 0 {
+				hits.After = []byte(hits.Records[n-1].ID)
+			}
 		}
+
+		lacksCursor := len(hits.After) == 0 && (hits.More || n > 0)
+		if hits.Kind != wire.Hits || hits.Shard != m.Shard || n > m.Limit || lacksCursor {
+			node := sent.nodes[frames[i].node].Name
+			return responses[:i], i, fmt.Errorf("%s did not return the requested search results", node)
+		}
+		progress.after[m.Shard] = cmp.Or(string(hits.After), progress.after[m.Shard])
+		progress.done[m.Shard] = !hits.More
+		progress.count += hits.Users
 	}
 
-	lacksCursor := len(hits.After) == 0 && (hits.More || n > 0)
-	if hits.Kind != wire.Hits || hits.Shard != m.Shard || n > m.Limit || lacksCursor {
-		return fmt.Errorf("%s did not return the requested search results", router.Views.Load().Nodes[f.node].Name)
+	return responses, failed, err
+}
+
+// addMatch adds a user to a scan. It copies the texts, which share their memory with the whole frame.
+func addMatch(progress *scan, user wire.Record, rank []byte) {
+	for _, text := range [...]*string{&user.ID, &user.Name, &user.Email, &user.Attributes} {
+		*text = strings.Clone(*text)
 	}
-	j.after[m.Shard], j.done[m.Shard] = cmp.Or(string(hits.After), j.after[m.Shard]), !hits.More
-	j.count += hits.Users
+	progress.best = append(progress.best, ranked{rank, user})
+	progress.count++
+}
 
-	q := j.query.Search
-	q.Terms = j.terms
-	matcher := search.NewMatcher(&q)
-	for _, user := range hits.Records {
-		if !search.Matches(matcher, (*shard.Record)(&user)) {
-			continue
-		}
-		j.count++
+// firstRanked sorts matches, and keeps the first n.
+func firstRanked(matches []ranked, n int) []ranked {
+	slices.SortFunc(matches, func(a, b ranked) int { return bytes.Compare(a.rank, b.rank) })
+	return slices.Delete(matches, min(len(matches), n), len(matches))
+}
 
-		// The texts share their memory with the whole frame.
-		for _, text := range [...]*string{&user.ID, &user.Name, &user.Email, &user.Attributes} {
-			*text = strings.Clone(*text)
-		}
-		rank := bytes.Clone(matcher.Rank)
-		if q.Order == "" {
-			rank = storedRank(router.Layout, user.ID)
-		}
-		j.best = append(j.best, ranked{rank, user})
-	}
-
-	slices.SortFunc(j.best, func(a, b ranked) int { return bytes.Compare(a.rank, b.rank) })
-	j.best = slices.Delete(j.best, min(len(j.best), int(j.query.Limit)+1), len(j.best))
-
-	return nil
+// matchesThrough returns how many matches, which are sorted by storedRank, are in the shards up to and including s.
+func matchesThrough(matches []ranked, s int) int {
+	return sort.Search(len(matches), func(i int) bool { return int(binary.BigEndian.Uint16(matches[i].rank)) > s })
 }
 
 // frontier returns the id of the user up to whom all have been examined.
@@ -227,27 +226,30 @@ func frontier(progress *scan) (id string) {
 }
 
 // finishScan sets the result of a job from its scan.
-func finishScan(l shard.Layout, j *job) {
-	q, page := j.query, j.best
-	if slices.Contains(j.done, false) {
-		last := frontier(&j.scan)
-		reached := storedRank(l, last)
-		page = slices.DeleteFunc(page, func(r ranked) bool { return bytes.Compare(r.rank, reached) > 0 })
-		j.Next = api.EncodeCursor(last)
+func finishScan(j *Job) error {
+	q, page := j.query, j.scan.best
+	if s := slices.Index(j.scan.done, false); s >= 0 { // only a scan without an order ends early
+		page = page[:matchesThrough(page, s)]
+		j.Result.Next = api.EncodeCursor(frontier(&j.scan))
+	}
+	if j.plan.field != "" && len(page) == 0 && j.Result.Next != "" && !q.Walk {
+		return notVerifiedError(j.plan.field) // the caller expects a lookup, and would conclude that nobody has the value
 	}
 
 	if len(page) > int(q.Limit) {
 		page = page[:q.Limit]
-		j.Next = api.EncodeCursor(page[q.Limit-1].user.ID)
+		j.Result.Next = api.EncodeCursor(page[q.Limit-1].user.ID)
 		if q.Search.Order != "" {
-			j.Next = api.EncodeRank(&q.Search, page[q.Limit-1].rank)
+			j.Result.Next = api.EncodeRank(&q.Search, page[q.Limit-1].rank)
 		}
 	}
 
-	j.Total = j.count
+	j.Result.Total = j.scan.count
 	for _, r := range page {
-		j.Users = append(j.Users, r.user)
+		j.Result.Users = append(j.Result.Users, r.user)
 	}
+
+	return nil
 }
 
 // storedRank returns bytes that compare like the places of users in a list without an order. The empty id comes first.

@@ -18,12 +18,6 @@ type work struct {
 	bypassed uint64 // as for unique.FirstNode
 }
 
-// Lookup returns the operation that reads the user with a value, as unique.Find does. Its result is wire.Found,
-// wire.Missing, or wire.Unreserved if the constraint is not verified.
-func Lookup(field, value string) Operation {
-	return Operation{Message: wire.Message{Kind: wire.Get}, lookup: &work{job: unique.Find(field, value)}}
-}
-
 // AwaitConstraints returns the cluster's constraints. If no node has reported them yet, it waits for that until the
 // deadline of a request that arrived at the time began.
 func AwaitConstraints(router *Router, began int64) *shard.Constraints {

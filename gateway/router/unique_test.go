@@ -93,7 +93,7 @@ func (r *uniqueRig) must(want wire.Result, op Operation) wire.Record {
 
 func (r *uniqueRig) mustFind(id string) {
 	r.t.Helper()
-	if got := r.must(wire.Found, Lookup(shard.EmailField, r.email)); got.ID != id {
+	if got := r.must(wire.Found, lookUpEmail(r.email)); got.ID != id {
 		r.t.Errorf("found %+v, want user %s", got, id)
 	}
 }
@@ -172,7 +172,7 @@ func TestADeadlineBeforeTheUsersWriteLeavesNoDoubt(t *testing.T) {
 			// The abandoned reservation blocks nobody.
 			r.nodes[0].SetHook(nil)
 			r.cancel = nil
-			r.must(wire.Missing, Lookup(shard.EmailField, r.email))
+			r.must(wire.Missing, lookUpEmail(r.email))
 			r.must(wire.Created, r.write(wire.Create, r.bob, r.email))
 		})
 	}
@@ -239,13 +239,13 @@ func TestALookupEndsWhenItsConstraintIsNoLongerVerified(t *testing.T) {
 		return fake.Respond, nil
 	})
 
-	r.must(wire.Unreserved, Lookup(shard.EmailField, r.email))
+	r.must(wire.Unreserved, lookUpEmail(r.email))
 }
 
 func TestAWaveForgetsItsLookup(t *testing.T) {
 	r := newUniqueRig(t, ample)
 	w := NextWave(nil, 1)
-	w.Operations[0] = Lookup(shard.EmailField, r.email)
+	w.Operations[0] = lookUpEmail(r.email)
 	Do(r.router, w, host.Clock())
 
 	w.Operations[0].Message = r.write(wire.Replace, r.ada, "").Message
@@ -271,7 +271,7 @@ func TestLaterStepsBypassASilentLeader(t *testing.T) {
 	set := &ViewSet{Views: []shard.View{view}, Constraints: shard.Constraints{Revision: 1, List: []shard.Constraint{uniqueEmail}}}
 
 	for _, answered := range []int{view.Leader, view.Backup} {
-		op := Lookup(shard.EmailField, "ada@example.org")
+		op := lookUpEmail("ada@example.org")
 		op.work = workFor(&op, set)
 		takeStep(&op, set, 0)
 
@@ -280,4 +280,8 @@ func TestLaterStepsBypassASilentLeader(t *testing.T) {
 			t.Errorf("node %d answered the first step, but the second goes to node %d", answered, op.retry.node)
 		}
 	}
+}
+
+func lookUpEmail(email string) Operation {
+	return LookupWave(nil, &Job{plan: plan{field: shard.EmailField, value: email}}).Operations[0]
 }

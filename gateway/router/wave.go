@@ -28,7 +28,7 @@ type Wave struct {
 type Operation struct {
 	Message    wire.Message
 	Conditions api.Preconditions // only for a write
-	lookup     *work             // set by Lookup
+	lookup     *work             // set by LookupWave
 	progress
 }
 
