@@ -58,7 +58,7 @@ func sendAttempt(router *Router, w *Wave, i int, e *event) {
 	if op.stepSent > 0 { // an earlier attempt was sent, so record this one as a retry
 		op.retries++
 		t := &op.timing
-		t.Phases = append(t.Phases, Phase{failurePhases[op.retry.last], a.sent - t.Start - TotalTime(t.Phases)})
+		t.Phases = append(t.Phases, Phase{failures[op.retry.last].phase, a.sent - t.Start - TotalTime(t.Phases)})
 		router.metrics.Retried(string(op.retry.last))
 	}
 
@@ -166,7 +166,7 @@ func classifyReply(got reply, node string) (failure, error) {
 // The result is the failure for planRetry to act on: kind if the operation is still waiting for an attempt at that
 // node, and none if the operation has already moved on.
 func recordFailure(op *Operation, kind failure, cause error, node int) failure {
-	op.uncertain = op.uncertain || !notExecuted[kind]
+	op.uncertain = op.uncertain || !failures[kind].notExecuted
 	if kind == overdue {
 		op.overdue++
 	}

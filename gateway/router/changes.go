@@ -23,12 +23,6 @@ const changesSince = 4
 // errOutdated is the class of errors for a request that the node's protocol version does not support.
 var errOutdated = errors.New("outdated node")
 
-// outdatedError reports that a node has no change feed.
-func outdatedError(node string) error {
-	return classified{errors.New(node + " runs a release without a change feed; upgrade the nodes"),
-		[]error{errOutdated}}
-}
-
 // ReadChanges sends each node its queries in one frame, and returns a reply for each query. The failure of one node
 // does not affect the replies of the others.
 func ReadChanges(router *Router, queries []feed.Query) []feed.Reply {

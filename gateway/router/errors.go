@@ -89,6 +89,11 @@ func disconnectedError(route peer.Route, cause error, persistent bool) error {
 	return classified{fmt.Errorf("%s (%s) %s: %w", route.Name, route.Address, state, cause), classes}
 }
 
+// outdatedError reports that a node's protocol version cannot carry a request.
+func outdatedError(node, lack string, class error) error {
+	return classified{errors.New(node + " runs a release without " + lack), []error{class}}
+}
+
 // notMemberError reports that a request was meant for a node that has left the cluster.
 func notMemberError(node string) error {
 	return classified{errors.New(node + " " + notMemberText), []error{errLink, errNotSent}}

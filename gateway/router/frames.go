@@ -180,7 +180,7 @@ func Exclude(excluded Exclusions, f NodeFrame, err error) {
 // The classes of errors that end a filtered count or list immediately, because every replica would return the same
 // error.
 var (
-	// ErrNoIndex means that the cluster lacks the index that a filter needs.
+	// ErrNoIndex means that the cluster lacks the index that a filter needs, or that a node is too old for any.
 	ErrNoIndex = errors.New("no index")
 
 	// ErrTooMany means that more than shard.MaxEmailMatches users of one shard have the filter's email.
@@ -221,11 +221,4 @@ func newQuery(plain, filtered wire.Kind, f shard.Filter) *wire.Message {
 		return &wire.Message{Kind: plain}
 	}
 	return &wire.Message{Kind: filtered, Fields: f.Fields, Record: wire.Record{Email: f.Email, Group: f.Group}}
-}
-
-// withoutIndexesError reports that a node's protocol version has no indexes. The error matches ErrNoIndex, because no
-// index can be created while such a node is in the cluster.
-func withoutIndexesError(node string) error {
-	return classified{fmt.Errorf("%s runs a release without indexes, so the nodes must be upgraded first", node),
-		[]error{ErrNoIndex}}
 }

@@ -103,9 +103,7 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 	for _, link := range retired {
 		close(link.retired)
 	}
-	set.Changed = make(chan struct{})
-	router.Views.Store(&set)
-	close(old.Changed)
+	publishViews(router, set, true)
 
 	for _, link := range started {
 		running[link.name]++

@@ -47,21 +47,28 @@ var retryableCodes = map[wire.Code]failure{
 	wire.AnswerLost:  broken,
 }
 
-// notExecuted is the set of failures that prove that an attempt did not execute its write. It omits notLeader and
-// unavailable: a replaced leader rejects its pending writes, although the new leader may already have stored those
-// writes.
-var notExecuted = map[failure]bool{
-	none:        true,
-	unsent:      true,
-	unreachable: true,
-	overdue:     true,
-	busy:        true,
-	notHere:     true,
+// failures says what each kind of failure implies. notLeader and unavailable leave a write uncertain: a replaced leader
+// rejects its pending writes, although the new leader may already have stored them.
+var failures = map[failure]struct {
+	phase       string // the name of the attempt's Phase, which includes the pause before the next attempt
+	notExecuted bool   // the attempt certainly did not execute its write
+	persistent  bool   // it should outlast the deadline, so a request that meets it at both replicas fails early
+}{
+	none:        {phase: "silence", notExecuted: true},
+	timedOut:    {phase: "silence"},
+	unsent:      {phase: "connection", notExecuted: true},
+	broken:      {phase: "connection"},
+	unreachable: {phase: "connection", notExecuted: true, persistent: true},
+	notLeader:   {phase: "new_view"},
+	unavailable: {phase: "new_view"},
+	outdated:    {phase: "new_view"},
+	stuck:       {phase: "new_view", persistent: true},
+	notHere:     {phase: "new_view", notExecuted: true},
+	overdue:     {phase: "busy_node", notExecuted: true},
+	busy:        {phase: "busy_node", notExecuted: true},
+	ambiguous:   {phase: "busy_node"},
+	diskError:   {phase: "broken_disk"},
 }
-
-// persistent is the set of failures that are expected to outlast a request's deadline. A request fails early if its
-// attempts at both replicas end in such failures.
-var persistent = map[failure]bool{stuck: true, unreachable: true}
 
 const (
 	pauseStep        = 5 * time.Millisecond  // each failure in retryState.fastFailures lengthens the pause by this
@@ -146,7 +153,7 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 		return retry
 	}
 
-	if persistent[failed] && !newer {
+	if failures[failed].persistent && !newer {
 		retry.persistent++
 	} else {
 		retry.persistent = 0
@@ -186,7 +193,7 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 	case unsent, broken, notLeader:
 		retry.fastFailures++
 	}
-	otherMayBeUp := failed == unsent && retry.last != unsent && !persistent[retry.last]
+	otherMayBeUp := failed == unsent && retry.last != unsent && !failures[retry.last].persistent
 	if moved || otherMayBeUp {
 		pause = 0
 	}

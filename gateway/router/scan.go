@@ -32,11 +32,6 @@ var ErrNoSearch = errors.New("no search")
 
 var errScanUnfinished = errors.New("the scan did not reach the last user in time")
 
-func withoutSearchError(node string) error {
-	return classified{fmt.Errorf("%s runs a release without this search, so the nodes must be upgraded first", node),
-		[]error{ErrNoSearch}}
-}
-
 // scan is how far a query has examined the users. They have a fixed order in each shard, and each response says how far
 // it got. So no user is skipped or repeated, even if the next part comes from another replica or source.
 type scan struct {

@@ -70,12 +70,12 @@ func serveLink(router *Router, link *Link, s session) error {
 			for more := true; more; {
 				switch {
 				case r.message.Kind == wire.Changes && s.codec.Version() < changesSince:
-					failRequest(&r, outdatedError(link.name))
+					failRequest(&r, outdatedError(link.name, "a change feed; upgrade the nodes", errOutdated))
 				case (r.message.Kind == wire.CountBy || r.message.Kind == wire.ListBy) && s.codec.Version() < wire.Indexes:
-					failRequest(&r, withoutIndexesError(link.name))
+					failRequest(&r, outdatedError(link.name, "indexes, so the nodes must be upgraded first", ErrNoIndex))
 				case r.message.Kind == wire.Search && s.codec.Version() < wire.Attributes,
 					r.message.Kind == wire.Search && s.codec.Version() < wire.Selections && r.message.Query == nil:
-					failRequest(&r, withoutSearchError(link.name))
+					failRequest(&r, outdatedError(link.name, "this search, so the nodes must be upgraded first", ErrNoSearch))
 				case s.codec.Version() < wire.Attributes && shard.NeedsAttributes(r.message.Op, r.message.Record.Attributes):
 					r.reply <- reply{message: withoutAttributes(), attempt: r.attempt, to: r.to}
 				case len(out.pending) < maxPending:

@@ -40,25 +40,6 @@ var NodePhases = [...]string{
 	wire.TimeOfDisk:   "disk",
 }
 
-// failurePhases gives the Phase name for an attempt that failed in each way. The phase includes the pause before the
-// next attempt.
-var failurePhases = map[failure]string{
-	none:        "silence",
-	timedOut:    "silence",
-	unsent:      "connection",
-	broken:      "connection",
-	unreachable: "connection",
-	notLeader:   "new_view",
-	unavailable: "new_view",
-	outdated:    "new_view",
-	stuck:       "new_view",
-	notHere:     "new_view",
-	overdue:     "busy_node",
-	busy:        "busy_node",
-	ambiguous:   "busy_node",
-	diskError:   "broken_disk",
-}
-
 // TotalTime returns the sum of the phases' durations.
 func TotalTime(phases []Phase) int64 {
 	var total int64
@@ -84,12 +65,12 @@ func finishTiming(router *Router, set *ViewSet, op *Operation, now int64) *Timin
 	t.Responded = response != nil
 
 	if response == nil {
-		name := failurePhases[op.retry.last]
+		name := failures[op.retry.last].phase
 		switch {
 		case attempts == 0:
 			name = PhaseGateway
 		case op.retry.waiting:
-			name = failurePhases[timedOut]
+			name = failures[timedOut].phase
 		}
 		t.Phases = append(t.Phases, Phase{name, t.Duration - TotalTime(t.Phases)})
 		return &t
