@@ -9,32 +9,34 @@ import (
 	"strings"
 )
 
-// This file builds the static call graph. It tracks a function value through variables, through arguments, and through
-// slices that a loop runs in order. The value counts as called at each place that calls it synchronously. A function
-// value that is looked up by key, stored in a struct, returned or registered with a library is a handler: it becomes a
-// root of the graph.
+// This file builds the call graph. A function value counts as called wherever it may be called, however it got there
+// (flow_test.go). A callback counts only in the chain of the caller that passed it.
 //
-// A function literal that is called synchronously adds no level of depth. The calls in its body count as calls by the
-// function that runs it.
+// A function literal is part of the function that contains it, and adds no level of depth, if that function calls it or
+// passes it as a callback. A literal that is stored or returned is a function like any other.
+//
+// A function that is stored, returned or registered with a library is also a root of the graph.
 
 // asyncLibraries lists the library packages and functions that keep a function argument and call it later. All others
 // are assumed to call it before they return.
 var asyncLibraries = []string{"time.AfterFunc", "context.AfterFunc", "runtime.", "net/http.", "golang.org/x/sync/",
 	"github.com/alecthomas/kong", "github.com/julienschmidt/httprouter", "github.com/prometheus/",
-	"github.com/vbauerster/mpb", "go.opentelemetry.io/"}
+	"github.com/vbauerster/mpb", "github.com/rs/cors", "go.opentelemetry.io/"}
 
-// function is a node of the call graph: a declared function, a literal that is a root, the initializer of a package
-// variable, or a go statement.
+// function is a node of the call graph: a declared function, a stored literal, the initializer of a package
+// variable, a go statement, or the choice of a handler.
 type function struct {
-	name string // empty for a go statement, which adds no level
+	name string // empty for a go statement and the choice of a handler, which add no level
 	pkg  string
 	pos  token.Pos
 
-	object  *types.Func // nil unless this is a declared function
-	body    ast.Node    // nil once the body has been analyzed
-	inlined bool
-	root    bool
-	startUp bool // this is the initializer of a package variable
+	object     *types.Func // nil unless this is a declared function
+	params     []*types.Var
+	body       ast.Node // nil once the body has been analyzed
+	inlined    bool
+	root       bool
+	dispatches bool // it calls a handler, so it is no leaf
+	startUp    bool // this is the initializer of a package variable
 
 	calls []call
 	// callbacks has a key for each parameter of function type that this function calls. The value lists the functions
@@ -47,45 +49,63 @@ type call struct {
 	pos    token.Pos
 	via    []*function // if the callee was passed as an argument, the functions that passed it on until it was called
 	callee *function
-	inline bool // the compiler can inline this call: it is neither a goroutine nor a call through an interface
+	kind   callKind
 }
+
+type callKind int
+
+const (
+	direct         callKind = iota // the only kind that the compiler can inline
+	indirect                       // through a function value, one of our interfaces or a go statement
+	throughLibrary                 // through a library's interface, such as net.Conn
+)
 
 // site describes where a call happens.
 type site struct {
 	caller    *function
 	via       []*function
 	goroutine bool // the call is a go statement
-	library   bool // a library makes the call
 }
 
 type callGraph struct {
+	*flow
 	fset      *token.FileSet
-	info      *types.Info
-	functions []*function // in source order
-	declared  map[*types.Func]*function
+	functions []*function
+	nodes     map[value]*function    // of declared functions and stored literals
+	owners    map[ast.Node]*function // the declaration that contains each literal and call
 
-	assigned    map[*types.Var][]ast.Expr // everything assigned to each variable that can hold functions
-	counters    map[*types.Var]bool       // loop counters
-	called      map[ast.Node]bool         // the function names and literals whose call was found
-	active      map[*ast.FuncLit]bool     // the literals being walked, to stop at recursive closures
+	programs []map[string]bool // for each package, the packages that are linked with it
+
+	aliases       map[*types.Var][]ast.Expr // everything assigned to each local variable of function type
+	untracked     map[*types.Var]bool       // the variables that also get values in other ways
+	loopVariables map[*types.Var]bool       // counters, and the elements of slices
+	called        map[ast.Node]bool         // the function names and literals that are called without being stored
+	active        map[*ast.FuncLit]bool     // the literals being walked, to stop at recursive closures
+
 	stageTables map[*ast.CompositeLit]bool
+	unresolved  map[ast.Expr]bool
+	dispatched  []string // the entries of dispatchers and middleware that were used
 }
 
 // buildCallGraph returns the call graph of packages that share one loader.
 func buildCallGraph(packages []sourcePackage) *callGraph {
 	g := &callGraph{
-		fset:        packages[0].fset,
-		info:        packages[0].info,
-		declared:    map[*types.Func]*function{},
-		assigned:    map[*types.Var][]ast.Expr{},
-		counters:    map[*types.Var]bool{},
-		called:      map[ast.Node]bool{},
-		active:      map[*ast.FuncLit]bool{},
-		stageTables: map[*ast.CompositeLit]bool{},
+		fset:          packages[0].fset,
+		flow:          traceValues(packages),
+		nodes:         map[value]*function{},
+		owners:        map[ast.Node]*function{},
+		aliases:       map[*types.Var][]ast.Expr{},
+		untracked:     map[*types.Var]bool{},
+		loopVariables: map[*types.Var]bool{},
+		unresolved:    map[ast.Expr]bool{},
+		called:        map[ast.Node]bool{},
+		active:        map[*ast.FuncLit]bool{},
+		stageTables:   map[*ast.CompositeLit]bool{},
 	}
 
 	for _, p := range packages {
 		g.declare(p)
+		g.programs = append(g.programs, dependencies(p.types, map[string]bool{}))
 		for n := range p.nodes() {
 			g.recordAssignments(n)
 		}
@@ -103,12 +123,37 @@ func buildCallGraph(packages []sourcePackage) *callGraph {
 	return g
 }
 
+// dependencies adds a package of ours to a set, with all that it imports directly or indirectly.
+func dependencies(p *types.Package, set map[string]bool) map[string]bool {
+	if name, ours := strings.CutPrefix(p.Path(), modulePath+"/"); ours && !set[name] {
+		set[name] = true
+		for _, imported := range p.Imports() {
+			dependencies(imported, set)
+		}
+	}
+	return set
+}
+
+// inOneProgram reports whether some program contains all functions of a chain. A shared package gets different function
+// values in each program.
+func (g *callGraph) inOneProgram(chain []*function) bool {
+	return slices.ContainsFunc(g.programs, func(linked map[string]bool) bool {
+		return !slices.ContainsFunc(chain, func(f *function) bool { return !linked[f.pkg] })
+	})
+}
+
 // declare adds a node for each function and variable declaration of a package.
 func (g *callGraph) declare(p sourcePackage) {
 	for _, file := range p.files {
 		for _, decl := range file.Decls {
 			f := &function{pkg: p.name, pos: decl.Pos(), body: decl, callbacks: map[*types.Var][]*function{}}
 			g.functions = append(g.functions, f)
+			for n := range ast.Preorder(decl) {
+				switch n.(type) {
+				case *ast.FuncLit, *ast.CallExpr:
+					g.owners[n] = f
+				}
+			}
 
 			d, ok := decl.(*ast.FuncDecl)
 			if !ok {
@@ -122,123 +167,105 @@ func (g *callGraph) declare(p sourcePackage) {
 			f.name = p.name + "." + d.Name.Name
 			f.object = g.info.Defs[d.Name].(*types.Func)
 			f.inlined = p.inlined[fmt.Sprintf("%s:%d", pos.Filename, pos.Line)]
-			g.declared[f.object] = f
+			f.params = slices.Collect(f.object.Signature().Params().Variables())
+			g.nodes[f.object] = f
 		}
 	}
 }
 
-// recordAssignments records the loop counters that a node declares and the values that it assigns to variables.
+// node returns the analyzed node of a function or stored literal, or nil for any other value.
+func (g *callGraph) node(v value) *function {
+	if literal, ok := v.(*ast.FuncLit); ok && g.nodes[v] == nil {
+		owner := g.owners[literal]
+		g.nodes[v] = &function{name: strings.TrimSuffix(owner.name, "'s initializer") + "'s literal", pkg: owner.pkg,
+			pos: literal.Pos(), body: literal.Body, root: true, callbacks: map[*types.Var][]*function{},
+			params: slices.Collect(g.signature(v).Params().Variables())}
+		g.functions = append(g.functions, g.nodes[v])
+	}
+
+	f := g.nodes[v]
+	if f != nil {
+		g.analyze(f)
+	}
+	return f
+}
+
+// recordAssignments records the loop variables that a node declares and the functions that it assigns to variables.
 func (g *callGraph) recordAssignments(n ast.Node) {
-	assign := func(target, value ast.Expr) {
-		if v := g.variable(target); v != nil && holdsFunctions(v.Type()) {
-			g.assigned[v] = append(g.assigned[v], value)
+	assign := func(target ast.Expr, i, targets int, values []ast.Expr) {
+		v := g.variable(target)
+		if v == nil || !isFunction(v.Type()) || len(values) == 0 {
+			return
+		}
+		if len(values) == targets {
+			g.aliases[v] = append(g.aliases[v], values[i])
+		} else {
+			g.untracked[v] = true
 		}
 	}
 
 	switch x := n.(type) {
 	case *ast.AssignStmt:
-		if len(x.Lhs) == len(x.Rhs) {
-			for i := range x.Lhs {
-				assign(x.Lhs[i], x.Rhs[i])
-			}
+		for i, target := range x.Lhs {
+			assign(target, i, len(x.Lhs), x.Rhs)
 		}
 	case *ast.ValueSpec:
-		if len(x.Names) == len(x.Values) {
-			for i := range x.Names {
-				assign(x.Names[i], x.Values[i])
-			}
+		for i, name := range x.Names {
+			assign(name, i, len(x.Names), x.Values)
+		}
+	case *ast.UnaryExpr: // its address is taken
+		g.untracked[g.variable(x.X)] = true
+	case *ast.CaseClause:
+		if v, ok := g.info.Implicits[x].(*types.Var); ok {
+			g.untracked[v] = true
 		}
 	case *ast.ForStmt:
 		if post, ok := x.Post.(*ast.IncDecStmt); ok {
-			g.counters[g.variable(post.X)] = true
+			g.loopVariables[g.variable(post.X)] = true
 		}
 	case *ast.RangeStmt:
+		g.untracked[g.variable(x.Key)] = true
+		g.untracked[g.variable(x.Value)] = true
 		switch g.info.TypeOf(x.X).Underlying().(type) {
 		case *types.Slice, *types.Array, *types.Basic:
-			g.counters[g.variable(x.Key)] = true
-			assign(x.Value, x.X)
+			g.loopVariables[g.variable(x.Key)] = true
+			g.loopVariables[g.variable(x.Value)] = isFunction(g.info.TypeOf(x.Value))
 		}
 	}
-	delete(g.counters, nil)
+	delete(g.loopVariables, nil)
 }
 
-// variable returns the variable that an expression names, or nil. Fields are not variables here.
+// variable returns the variable that an identifier names, or nil.
 func (g *callGraph) variable(e ast.Expr) *types.Var {
-	if selector, ok := e.(*ast.SelectorExpr); ok {
-		e = selector.Sel
-	}
-	if id, ok := e.(*ast.Ident); ok {
-		if v, ok := g.info.ObjectOf(id).(*types.Var); ok && !v.IsField() {
-			return v
-		}
-	}
-	return nil
+	id, _ := ast.Unparen(e).(*ast.Ident)
+	v, _ := g.info.ObjectOf(id).(*types.Var)
+	return v
 }
 
-// holdsFunctions reports whether a type is a function, or a slice or array of functions.
-func holdsFunctions(t types.Type) bool {
-	switch x := t.Underlying().(type) {
-	case *types.Slice:
-		t = x.Elem()
-	case *types.Array:
-		t = x.Elem()
-	}
-	return isFunction(t)
-}
-
-func isFunction(t types.Type) bool {
-	if t == nil {
-		return false
-	}
-	_, ok := t.Underlying().(*types.Signature)
-	return ok
-}
-
-// origins returns where the functions in an expression come from: identifiers of functions and variables, function
-// literals, and the slice literals that list them.
-func (g *callGraph) origins(e ast.Expr, seen map[*types.Var]bool) []ast.Expr {
-	var found, sources []ast.Expr
-	switch x := ast.Unparen(e).(type) {
-	case *ast.FuncLit:
-		found = append(found, x)
-	case *ast.Ident:
-		found = append(found, x)
-		if v := g.variable(x); v != nil && !seen[v] {
-			seen[v] = true
-			sources = g.assigned[v]
-		}
-	case *ast.SelectorExpr:
-		sources = append(sources, x.Sel)
-	case *ast.SliceExpr:
-		sources = append(sources, x.X)
-	case *ast.IndexListExpr:
-		sources = append(sources, x.X)
-	case *ast.IndexExpr:
-		// Follow an index expression if it instantiates a generic function, or indexes a table with a loop counter. Any
-		// other index selects a handler, which is a root of its own.
-		if isFunction(g.info.TypeOf(x.X)) || g.counters[g.variable(x.Index)] {
-			sources = append(sources, x.X)
-		}
-	case *ast.CompositeLit:
-		if len(x.Elts) > 0 && holdsFunctions(g.info.TypeOf(x)) && !isKeyed(x) {
-			found = append(found, x)
-			sources = x.Elts
-		}
-	case *ast.CallExpr:
-		if fun := g.info.Types[x.Fun]; fun.IsType() || fun.IsBuiltin() { // a conversion or append
-			sources = x.Args
-		}
+// origins follows an expression back through conversions and local variables, to the expressions that supply its value.
+func (g *callGraph) origins(at site, e ast.Expr, seen map[*types.Var]bool) (found []ast.Expr) {
+	e = ast.Unparen(e)
+	if c, ok := e.(*ast.CallExpr); ok && g.info.Types[c.Fun].IsType() {
+		return g.origins(at, c.Args[0], seen)
 	}
 
-	for _, source := range sources {
-		found = append(found, g.origins(source, seen)...)
+	v := g.variable(e)
+	switch {
+	case v == nil || g.untracked[v]:
+		return []ast.Expr{e}
+	case seen[v]:
+		return nil
+	case slices.Contains(at.caller.params, v):
+		found = append(found, e)
+	case v.Kind() != types.LocalVar:
+		return []ast.Expr{e}
+	}
+
+	seen[v] = true
+	for _, source := range g.aliases[v] {
+		found = append(found, g.origins(at, source, seen)...)
 	}
 	return found
-}
-
-func isKeyed(literal *ast.CompositeLit) bool {
-	_, keyed := literal.Elts[0].(*ast.KeyValueExpr)
-	return keyed
 }
 
 // analyze finds the calls that a function makes. It does nothing if the analysis of f has already begun.
@@ -264,6 +291,10 @@ func (g *callGraph) walk(at site, body ast.Node) {
 				start = site{caller: g.addGoroutine(at.caller, x), goroutine: true}
 			}
 			goroutines[x.Call] = start
+		case *ast.RangeStmt:
+			if isFunction(g.info.TypeOf(x.X)) {
+				g.recordIteration(at, x)
+			}
 		case *ast.CallExpr:
 			if start, ok := goroutines[x]; ok {
 				g.recordCall(start, x)
@@ -285,35 +316,86 @@ func (g *callGraph) addGoroutine(parent *function, s *ast.GoStmt) *function {
 	return f
 }
 
+// recordIteration records the call of a loop's iterator. The loop's body belongs to the function that contains it.
+func (g *callGraph) recordIteration(at site, loop *ast.RangeStmt) {
+	if len(g.callees(loop.X)) == 0 {
+		g.unresolved[loop.X] = true
+	}
+	g.invoke(at, loop.X, loop.Pos())
+}
+
 // recordCall records a call, and the calls of those of its arguments that run before it returns.
 func (g *callGraph) recordCall(at site, c *ast.CallExpr) {
-	if fun := g.info.Types[c.Fun]; fun.IsType() || fun.IsBuiltin() {
+	if fun := g.info.Types[c.Fun]; fun.IsType() || fun.IsBuiltin() || !isFunction(fun.Type) { // C has no types here
 		return
 	}
-	g.invoke(at, c.Fun, c.Pos())
 
-	object := g.staticCallee(c.Fun)
-	callee := g.declared[object]
-	for i, arg := range c.Args {
-		argType := g.info.TypeOf(arg)
-		if argType == nil || !holdsFunctions(argType) {
-			continue
+	static := g.staticCallee(c.Fun)
+	if len(g.callees(c.Fun)) == 0 || isReflectiveCall(static) {
+		g.unresolved[c.Fun] = true
+	}
+	g.recordStageTables(c.Fun)
+
+	entry := g.owners[c].name + ": " + types.ExprString(c.Fun)
+	if g.nodes[static] == nil && (slices.Contains(dispatchers, entry) || slices.Contains(middleware, entry)) {
+		g.dispatched = append(g.dispatched, entry)
+		at.caller.dispatches = true
+		at = site{caller: &function{pkg: at.caller.pkg, pos: c.Pos(), root: true}}
+		g.functions = append(g.functions, at.caller)
+	}
+
+	for _, callee := range g.invoke(at, c.Fun, c.Pos()) {
+		if callee == (foreign{}) && !isAsync(static) {
+			g.recordLibraryCall(site{caller: at.caller, via: at.via}, c)
 		}
+		for i, arg := range g.operands(c.Args) {
+			if inside, ok := g.callbackSite(at, callee, i-g.receivers(c.Fun, callee)); ok {
+				g.invokeArgument(inside, arg)
+			}
+		}
+	}
+}
 
-		_, literal := arg.(*ast.FuncLit)
-		switch {
-		case callee != nil:
-			g.analyze(callee)
-			params := object.Signature().Params()
-			if between, ok := callee.callbacks[params.At(min(i, params.Len()-1))]; ok {
-				g.invoke(site{caller: at.caller, via: slices.Concat(at.via, []*function{callee}, between)}, arg, arg.Pos())
+// callbackSite returns the site at which a callee calls its argument i, if it does.
+func (g *callGraph) callbackSite(at site, callee value, i int) (site, bool) {
+	f := g.nodes[callee]
+	if f == nil || i < 0 || i >= len(f.params) {
+		return site{}, false
+	}
+
+	g.analyze(f)
+	between, ok := f.callbacks[f.params[i]]
+	return site{caller: at.caller, via: slices.Concat(at.via, []*function{f}, between)}, ok
+}
+
+// recordLibraryCall assumes that a library calls the functions that it gets, and the methods of the interfaces.
+// Printing is treated like logging: what a library calls to write its output is a root.
+func (g *callGraph) recordLibraryCall(at site, c *ast.CallExpr) {
+	for i, arg := range g.operands(c.Args) {
+		if name := interfaceName(g.parameterType(c, i)); name != nil && name.Type().String() != "io.Writer" {
+			for method := range name.Type().Underlying().(*types.Interface).Methods() {
+				bound := g.bind(method, g.values(arg), map[types.Object]bool{})
+				g.addEdges(at, g.callable(method.Signature(), bound), arg.expr.Pos(), throughLibrary)
 			}
-		case object != nil && !isOurs(object):
-			if isFunction(argType) && !isAsync(object) {
-				g.invoke(site{caller: at.caller, via: at.via, library: true}, arg, arg.Pos())
-			}
-		case literal: // the callee is unknown, so assume that it calls the literal
-			g.invoke(site{caller: at.caller, via: at.via}, arg, arg.Pos())
+		} else if isFunction(g.typeOf(arg)) {
+			g.invokeArgument(at, arg)
+		}
+	}
+}
+
+// recordStageTables records the lists of functions from which a loop takes the function that it calls.
+func (g *callGraph) recordStageTables(fun ast.Expr) {
+	selector := fun
+	if element, ok := fun.(*ast.IndexExpr); ok {
+		selector = element.Index
+	}
+	if !g.loopVariables[g.variable(selector)] {
+		return
+	}
+
+	for _, v := range g.values(operand{fun, 0}) {
+		if table, ok := v.(*ast.CompositeLit); ok {
+			g.stageTables[table] = true
 		}
 	}
 }
@@ -335,93 +417,86 @@ func (g *callGraph) staticCallee(e ast.Expr) *types.Func {
 	return nil
 }
 
-func isOurs(f *types.Func) bool {
-	return f.Pkg() != nil && isUnder(f.Pkg().Path(), modulePath)
+func isReflectiveCall(f *types.Func) bool {
+	return f != nil && strings.HasPrefix(f.FullName(), "(reflect.Value).Call")
 }
 
 func isAsync(f *types.Func) bool {
-	return f.Pkg() != nil && slices.ContainsFunc(asyncLibraries, func(prefix string) bool {
+	return f != nil && f.Pkg() != nil && slices.ContainsFunc(asyncLibraries, func(prefix string) bool {
 		return strings.HasPrefix(f.Pkg().Path()+"."+f.Name(), prefix)
 	})
 }
 
-// invoke records a call of every function that an expression may evaluate to.
-func (g *callGraph) invoke(at site, e ast.Expr, pos token.Pos) {
-	for _, origin := range g.origins(e, map[*types.Var]bool{}) {
-		g.called[origin] = true
-
-		switch x := origin.(type) {
-		case *ast.CompositeLit:
-			if !at.library {
-				g.stageTables[x] = true
-			}
-		case *ast.FuncLit:
-			if !g.active[x] {
-				g.active[x] = true
-				g.walk(site{caller: at.caller, via: at.via}, x.Body)
-				delete(g.active, x)
-			}
-		case *ast.Ident:
-			if v := g.variable(x); v != nil {
-				at.recordCallback(v)
-			} else if f := g.staticCallee(x); f != nil && isOurs(f) {
-				g.addEdges(at, f, pos)
-			}
+// invoke records a call of every function that an expression may evaluate to, and returns these.
+func (g *callGraph) invoke(at site, e ast.Expr, pos token.Pos) (callees []value) {
+	for _, origin := range g.origins(at, e, map[*types.Var]bool{}) {
+		for part := origin; part != nil; part = holder(part) {
+			g.called[part] = true
 		}
+
+		if literal, ok := origin.(*ast.FuncLit); ok {
+			g.walkLiteral(at, literal)
+			continue
+		}
+
+		targets := g.callees(origin)
+		callees = union(callees, targets...)
+		if v := g.variable(origin); slices.Contains(at.caller.params, v) && !g.untracked[v] {
+			at.recordCallback(v)
+		} else {
+			g.addEdges(at, targets, pos, g.kindOf(at, origin))
+		}
+	}
+	return callees
+}
+
+func (g *callGraph) kindOf(at site, fun ast.Expr) callKind {
+	switch static := g.staticCallee(fun); {
+	case static != nil && !isOurs(static):
+		return throughLibrary
+	case g.nodes[static] != nil && !at.goroutine:
+		return direct
+	}
+	return indirect
+}
+
+func (g *callGraph) invokeArgument(at site, arg operand) {
+	if _, several := g.info.TypeOf(arg.expr).(*types.Tuple); several {
+		g.addEdges(at, g.callable(signatureOf(g.typeOf(arg)), g.values(arg)), arg.expr.Pos(), indirect)
+	} else {
+		g.invoke(at, arg.expr, arg.expr.Pos())
 	}
 }
 
-// recordCallback records that the calling function calls v, provided that v is one of its parameters.
+func (g *callGraph) walkLiteral(at site, literal *ast.FuncLit) {
+	if !g.active[literal] {
+		g.active[literal] = true
+		g.walk(site{caller: at.caller, via: at.via}, literal.Body)
+		delete(g.active, literal)
+	}
+}
+
+// recordCallback records that the calling function calls its parameter v.
 func (at site) recordCallback(v *types.Var) {
-	f := at.caller
-	if f.object == nil || !slices.Contains(slices.Collect(f.object.Signature().Params().Variables()), v) {
-		return
-	}
-	if known, ok := f.callbacks[v]; !ok || len(at.via) > len(known) {
-		f.callbacks[v] = at.via
+	if known, ok := at.caller.callbacks[v]; !ok || len(at.via) > len(known) {
+		at.caller.callbacks[v] = at.via
 	}
 }
 
-// addEdges adds an edge to a function or, for a method of an interface, to each of its implementations.
-func (g *callGraph) addEdges(at site, f *types.Func, pos token.Pos) {
-	if callee := g.declared[f]; callee != nil {
-		at.caller.calls = append(at.caller.calls, call{pos, at.via, callee, !at.goroutine})
-		return
-	}
-
-	for _, callee := range g.functions {
-		if callee.object != nil && implements(callee.object, f) {
-			at.caller.calls = append(at.caller.calls, call{pos, at.via, callee, false})
+// addEdges adds an edge to each of our functions among the callees.
+func (g *callGraph) addEdges(at site, callees []value, pos token.Pos, kind callKind) {
+	for _, v := range callees {
+		if callee := g.node(v); callee != nil {
+			at.caller.calls = append(at.caller.calls, call{pos, at.via, callee, kind})
 		}
 	}
-}
-
-// implements reports whether a call of the interface method abstract may run method.
-func implements(method, abstract *types.Func) bool {
-	receiver := method.Signature().Recv()
-	if receiver == nil || abstract.Signature().Recv() == nil || method.Name() != abstract.Name() {
-		return false
-	}
-
-	iface, ok := abstract.Signature().Recv().Type().Underlying().(*types.Interface)
-	return ok && (method.Signature().RecvTypeParams().Len() > 0 || types.Implements(receiver.Type(), iface))
 }
 
 // addLiteralRoots makes a root of each function literal for which no call was found.
 func (g *callGraph) addLiteralRoots(p sourcePackage) {
-	owner := p.name
 	for n := range p.nodes() {
-		switch x := n.(type) {
-		case *ast.File:
-			owner = p.name
-		case *ast.FuncDecl:
-			owner = p.name + "." + x.Name.Name
-		case *ast.FuncLit:
-			if !g.called[x] {
-				f := &function{name: owner + "'s literal", pkg: p.name, pos: x.Pos(), body: x.Body, root: true}
-				g.functions = append(g.functions, f)
-				g.analyze(f)
-			}
+		if literal, ok := n.(*ast.FuncLit); ok && !g.called[literal] {
+			g.node(literal)
 		}
 	}
 }
@@ -430,7 +505,7 @@ func (g *callGraph) addLiteralRoots(p sourcePackage) {
 func (g *callGraph) markHandlers(p sourcePackage) {
 	for n := range p.nodes() {
 		if id, ok := n.(*ast.Ident); ok && !g.called[id] {
-			if f := g.declared[g.staticCallee(id)]; f != nil {
+			if f := g.nodes[g.staticCallee(id)]; f != nil {
 				f.root = true
 			}
 		}

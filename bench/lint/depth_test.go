@@ -2,6 +2,7 @@ package lint
 
 import (
 	"go/token"
+	"go/types"
 	"slices"
 	"strings"
 )
@@ -43,10 +44,15 @@ func isDial(f *function) bool {
 	return f.object != nil && f.pkg == "wire/peer" && slices.Contains([]string{"Dial", "Reach"}, f.object.Name())
 }
 
+// isExportedMethod reports whether a library may call a function through an interface.
+func isExportedMethod(f *function) bool {
+	return f.object != nil && f.object.Exported() && f.object.Signature().Recv() != nil
+}
+
 // counts reports whether a call adds to the depth of its caller's chain.
 func (c call) counts() bool {
-	leaf := len(c.callee.calls) == 0 && len(c.callee.callbacks) == 0
-	return !(c.inline && c.callee.inlined && leaf) && !isStep(c.callee) && !isDial(c.callee)
+	leaf := len(c.callee.calls) == 0 && len(c.callee.callbacks) == 0 && !c.callee.dispatches
+	return !(c.kind == direct && c.callee.inlined && leaf) && !isStep(c.callee) && !isDial(c.callee)
 }
 
 // extend returns a copy of a call chain with more functions appended. In start-up code, a call into another package
@@ -97,6 +103,9 @@ func (s *depthSearch) follow(f *function, chain []*function, startUp bool) {
 		}
 
 		next := s.extend(chain, startUp, slices.Concat(c.via, []*function{c.callee})...)
+		if !s.graph.inOneProgram(next) {
+			continue
+		}
 		if len(next) <= s.calls+1 {
 			s.follow(c.callee, next, startUp)
 			continue
@@ -146,6 +155,10 @@ func (g *callGraph) findRecursion(path []*function, done map[*function]bool) []f
 
 	var found []finding
 	for _, c := range f.calls {
+		if c.kind == throughLibrary { // a wrapper, such as a net.Conn around another, seems to contain itself
+			continue
+		}
+
 		next := append(slices.Clone(path), c.callee)
 		if i := slices.Index(path, c.callee); i >= 0 {
 			found = append(found, g.chainFinding(c.pos, "recursion", next[i:]))
@@ -156,14 +169,13 @@ func (g *callGraph) findRecursion(path []*function, done map[*function]bool) []f
 	return found
 }
 
-// checkDepth reports call chains that are too deep, recursion, and stage tables. Serving code is counted across
-// packages; start-up code and tools are counted within each package.
-func checkDepth(packages []sourcePackage, calls int) []finding {
-	g := buildCallGraph(packages)
+// checkDepth reports call chains that are too deep, calls that cannot be resolved, recursion, and stage tables. Serving
+// code is counted across packages; start-up code and tools are counted within each package.
+func checkDepth(g *callGraph, calls int) []finding {
 	hasCaller := map[*function]bool{}
 	for _, f := range g.functions {
 		for _, c := range f.calls {
-			hasCaller[c.callee] = true
+			hasCaller[c.callee] = hasCaller[c.callee] || c.kind == direct || !isExportedMethod(c.callee)
 		}
 	}
 
@@ -182,6 +194,10 @@ func checkDepth(packages []sourcePackage, calls int) []finding {
 		found = append(found, g.findRecursion([]*function{f}, done)...)
 	}
 
+	for e := range g.unresolved {
+		found = append(found, finding{pos: g.fset.Position(e.Pos()), rule: "unresolved call",
+			message: "cannot tell which function " + types.ExprString(e) + " is"})
+	}
 	for table := range g.stageTables {
 		found = append(found, finding{pos: g.fset.Position(table.Pos()), rule: "stage table",
 			message: "these functions only run in order; call them directly"})

@@ -14,7 +14,7 @@ var only = flag.String("lint.only", "",
 
 // checkCode applies all rules except those on the layout of lines.
 func checkCode(packages []sourcePackage, calls int) []finding {
-	found := checkDepth(packages, calls)
+	found := checkDepth(buildCallGraph(packages), calls)
 	for _, p := range packages {
 		found = slices.Concat(found, checkImports(p), checkSync(p), checkGoroutines(p), checkExports(p), checkState(p),
 			checkParallelAssignments(p), checkHeaders(p), checkNesting(p))
@@ -60,7 +60,8 @@ func TestProgramsKeepTheCodeRules(t *testing.T) {
 	for _, p := range packages {
 		stateful = slices.Concat(stateful, checkState(p), checkSync(p))
 	}
-	deep := checkDepth(packages, maxCalls)
+	graph := buildCallGraph(packages)
+	deep := slices.Concat(checkDepth(graph, maxCalls), checkDispatchers(graph))
 	for _, p := range packages {
 		deep = append(deep, checkNesting(p)...)
 	}

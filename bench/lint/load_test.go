@@ -121,6 +121,7 @@ func newLoader(listed []listedPackage) loader {
 		Types:      map[ast.Expr]types.TypeAndValue{},
 		Defs:       map[*ast.Ident]types.Object{},
 		Uses:       map[*ast.Ident]types.Object{},
+		Implicits:  map[ast.Node]types.Object{},
 		Selections: map[*ast.SelectorExpr]*types.Selection{},
 	}
 	return loader{fset, info, map[string]*types.Package{}, importer.ForCompiler(fset, "gc", open)}

@@ -76,15 +76,16 @@ func TestEachRuleReportsItsViolations(t *testing.T) {
 		{"deep in a literal", "node",
 			`func main() { f := func() { a() }; f() }; func a() { b() }; func b() { c() }; func c() {}`,
 			"depth: node.main → node.a → node.b → node.c"},
-		{"a returned literal starts a new count", "node",
-			`func main() { a() }; func a() { b()() }; func b() func() { return func() { c() } }; func c() { d() }; func d() {}`, ""},
+		{"a returned literal is a call", "node",
+			`func main() { a() }; func a() { b()() }; func b() func() { return func() { c() } }; func c() {}`,
+			"depth: node.main → node.a → node.b's literal → node.c"},
 		{"a returned literal goes too deep", "node",
 			`func main() { a() }; func a() func() { return func() { b() } }; func b() { c() }; func c() { d() }; func d() {}`, "depth: node.a's literal → node.b → node.c → node.d"},
 		{"a handler literal", "node",
 			`type h func(); func main() { a() }; func a() { b() }; func b() h { return h(func() { c() }) }; func c() {}`, ""},
 		{"a literal in a table", "node",
 			`func main() { a() }; func a() { b() }; func b() { x := []func(){func() { c() }}; x[0]() }; func c() {}`,
-			""},
+			"depth: node.main → node.a → node.b → node.b's literal → node.c"},
 		{"a literal as a callback", "node",
 			`func main() { a() }; func a() { b(func() { c() }) }; func b(f func()) { f() }; func c() { d() }; func d() {}`,
 			"depth: node.main → node.a → node.b → node.c → node.d"},
@@ -108,7 +109,7 @@ func TestEachRuleReportsItsViolations(t *testing.T) {
 		{"a function variable is a call", "node",
 			`func main() { a() }; func a() { b() }; func b() { f := c; f() }; func c() { d() }; func d() {}`, "depth: node.main → node.a → node.b → node.c → node.d"},
 		{"a value goes too deep", "node",
-			`var table = []func(){a}; func a() { b() }; func b() { c() }; func c() { d() }; func d() {}; func main() { table[0]() }`, "depth: node.a → node.b → node.c → node.d"},
+			`var table = []func(){a}; func a() { b() }; func b() { c() }; func c() { d() }; func d() {}; func main() {}`, "depth: node.a → node.b → node.c → node.d"},
 		{"shadowed function", "node",
 			`func main() { a() }; func a() { b() }; func b() { c := func() {}; c() }; func c() { b() }`, ""},
 		{"a goroutine that is awaited immediately is a call", "node", `func main() { a() }; func a() { c := make(chan int); go b(c); <-c }; func b(c chan int) { d(); c <- 1 }; func d() {}`,
@@ -174,12 +175,9 @@ func TestEachRuleReportsItsViolations(t *testing.T) {
 		{"stage table hides no depth", "node",
 			`var t = [...]func(){a}; func main() { run(t[:]) }; func run(s []func()) { for _, f := range s { f() } }; func a() { b() }; func b() {}`,
 			"depth: node.main → node.run → node.a → node.b\n" + stageTable},
-		{"handler from a table", "node",
-			`var t = [...]func(){1: c}; func main() { a() }; func a() { b(nil) }; func b(kinds []int) { for _, k := range kinds { t[k]() } }; func c() { d() }; func d() {}`, ""},
-		{"handler from a map", "node",
-			`var t = map[string]func(){"": c}; func main() { a() }; func a() { b() }; func b() { t[""]() }; func c() { d() }; func d() {}`, ""},
-		{"registered handler", "node",
-			`func main() { a() }; func a() { wrap(b) }; func wrap(h func()) func() { return func() { h() } }; func b() { c() }; func c() { d() }; func d() {}`, ""},
+		{"wrapped function", "node",
+			`func main() { a() }; func a() { wrap(b) }; func wrap(h func()) func() { return func() { h() } }; func b() { c() }; func c() { d() }; func d() {}`,
+			"depth: node.wrap's literal → node.b → node.c → node.d"},
 		{"callback", "node", `func main() { run(a) }; func run(f func()) { f() }; func a() { b() }; func b() {}`,
 			"depth: node.main → node.run → node.a → node.b"},
 		{"callback passed on", "node", `func main() { a(c) }; func a(f func()) { b(f) }; func b(f func()) { f() }; func c() {}`,
@@ -237,7 +235,7 @@ func TestStartUpCodeIsCountedPerPackage(t *testing.T) {
 		{"bench/cluster", `func main() { go func() { other.A() }() }`, 0},
 	} {
 		p := l.typeCheck(t, c.pkg, l.parse(t, "snippet.go", `package main; import "tandem/other"; `+c.source))
-		if got := checkDepth([]sourcePackage{lower, p}, snippetCalls); len(got) != c.want {
+		if got := checkDepth(buildCallGraph([]sourcePackage{lower, p}), snippetCalls); len(got) != c.want {
 			t.Errorf("%s: got %v, want %d findings", c.source, got, c.want)
 		}
 	}
@@ -251,7 +249,7 @@ func TestDialingStartsANewCount(t *testing.T) {
 		upper := l.typeCheck(t, "node", l.parse(t, "node/a.go",
 			`package main; import "tandem/wire/peer"; func link() { peer.`+name+`() }`))
 
-		if got := checkDepth([]sourcePackage{lower, upper}, snippetCalls); len(got) != want {
+		if got := checkDepth(buildCallGraph([]sourcePackage{lower, upper}), snippetCalls); len(got) != want {
 			t.Errorf("%s: got %v, want %d findings", name, got, want)
 		}
 	}
@@ -324,7 +322,7 @@ func TestAnEntryPointMayHaveThreeNestedCalls(t *testing.T) {
 	for rest, want := range map[string]int{`func c() {}`: 0, `func c() { d() }; func d() {}`: 1} {
 		l := newLoader(nil)
 		p := l.typeCheck(t, "node", l.parse(t, "node/a.go", chain+rest))
-		if got := checkDepth([]sourcePackage{p}, maxCalls); len(got) != want {
+		if got := checkDepth(buildCallGraph([]sourcePackage{p}), maxCalls); len(got) != want {
 			t.Errorf("%s: got %v, want %d findings", rest, got, want)
 		}
 	}
