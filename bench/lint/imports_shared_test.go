@@ -21,5 +21,5 @@ var sharedRows = map[string]row{
 
 	"shard/attributes": {pure: true, imports: []string{"shard"}},
 	"shard/unique":     {pure: true, imports: []string{"shard", "shard/attributes"}},
-	"shard/search":     {pure: true, imports: []string{"shard", "shard/unique"}},
+	"shard/search":     {pure: true, imports: []string{"shard", "shard/attributes", "shard/unique"}},
 }

@@ -54,7 +54,8 @@ func Values(names []string, userJSON []byte) (values []Value) {
 	// The gateway rejects an invalid user, whatever its values, so save the check for repeated names.
 	var user api.User
 	_ = json.Unmarshal(userJSON, &user, jsontext.AllowDuplicateNames(true))
-	record := shard.Record{Email: user.Email, Group: user.Group, Attributes: string(user.Attributes)}
+	record := shard.Record{Email: user.Email, Group: user.Group}
+	record.Attributes, _ = attributes.Normalize(user.Attributes)
 
 	for _, name := range names {
 		field, text := shard.FieldOf(name), user.Email

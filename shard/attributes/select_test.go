@@ -1,6 +1,7 @@
 package attributes
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +23,31 @@ func selected(text string, paths Paths, hidden []string) string {
 	return Whole("{" + strings.Join(kept, ",") + "}")
 }
 
+// checkMembers compares Next and Text with a real decoder.
+func checkMembers(t *testing.T, text string) {
+	var got []member
+	for rest := text; HasMember(rest); {
+		var m member
+		m.name, rest = Next(rest)
+		m.value, rest = Next(rest)
+		got = append(got, m)
+	}
+	if want := membersOf(text); !slices.Equal(got, want) {
+		t.Fatalf("%s: got the members %q, want %q", text, got, want)
+	}
+
+	for _, m := range got {
+		var want string
+		err := json.Unmarshal([]byte(m.value), &want)
+		if err != nil {
+			want = m.value
+		}
+		if value, isText := Text(text, keyOf(m.name)); value != want || isText != (err == nil) {
+			t.Errorf("%s of %s: got %q and %t, want %q", m.name, text, value, isText, want)
+		}
+	}
+}
+
 func FuzzSelection(f *testing.F) {
 	for _, text := range []string{`{"p":1}`, `{"\u0070":"x","q":[],"a":{}}`, `{"a":{"b":{"c":1,"d":2},"p":3},"p":{"p":[{}]},"z":0}`,
 		`{"x":"\\","p":"\"},\\\"","\"p":"{","q":null}`, `{"a":{"b":{"d":2}},"z":"\",\"p\":"}`, `{"":1,"a":[{"b":1}],"q":"\\\\"}`} {
@@ -31,6 +57,7 @@ func FuzzSelection(f *testing.F) {
 	f.Fuzz(func(t *testing.T, input string) {
 		text, _ := Normalize([]byte(input))
 		text = Whole(text)
+		checkMembers(t, text)
 		for _, hidden := range [][]string{nil, {"p"}, {"p", "q"}} {
 			for _, paths := range []Paths{nil, {}, {"p": nil, "z": nil}, {"a": {"b": {"c": nil}, "p": nil}, "p": {"p": nil}, "z": nil}} {
 				if got, want := AppendSelected(nil, "", text, paths, hidden), selected(text, paths, hidden); string(got) != want {

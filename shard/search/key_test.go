@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"tandem/shard"
@@ -49,7 +50,7 @@ func TestPathsAgreeWithADecoder(t *testing.T) {
 	var generate func(kind, depth int) any
 	generate = func(kind, depth int) any {
 		if kind > 2 || depth == 4 {
-			return text()
+			return []any{text(), text(), -1.5, true}[r.IntN(4)]
 		}
 		object, array := map[string]any{}, []any{}
 		for range r.IntN(6) {
@@ -77,13 +78,14 @@ func TestPathsAgreeWithADecoder(t *testing.T) {
 		}
 		for _, v := range reached {
 			encoded, _ := json.Marshal(v)
-			if encoded[0] != '"' {
+			if len(path) == 1 && strings.HasPrefix(fromKey(string(attributes), path[0]), ":{") {
 				encoded = encoded[:2]
 			}
 			want = append(want, string(encoded))
 		}
 
-		if got := appendValues(nil, fromKey(string(attributes), path[0]), path[1:], members); !slices.Equal(got, want) {
+		got := appendValues(nil, fromKey(string(attributes), path[0]), path[1:], members)
+		if !slices.Equal(got, want) {
 			t.Fatalf("%s in %s, members %v: got %s, want %s", path, attributes, members, got, want)
 		}
 	}
@@ -91,7 +93,8 @@ func TestPathsAgreeWithADecoder(t *testing.T) {
 
 func TestMalformedTermsAreInvalid(t *testing.T) {
 	for _, term := range []Term{{Op: Equal, Value: "1"}, {Field: "id", Value: "1"}, {Field: "id", Op: Less}, {Op: Contains},
-		{Field: "id", Op: 99, Value: "1"}, {Field: "id", Op: Present, Else: 2}} {
+		{Field: "id", Op: 99, Value: "1"}, {Field: "id", Op: Present, Else: 2}, {Field: `"`, Op: Present},
+		{Field: `"a\"`, Op: Present}, {Field: `"a"` + pathSeparator, Op: Present}} {
 		if IsValid(&Query{Terms: []Term{term}}) {
 			t.Errorf("%+v is valid", term)
 		}

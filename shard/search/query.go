@@ -1,6 +1,7 @@
 package search
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -115,9 +116,12 @@ func IgnoreCase(terms []Term, field string) []Term {
 	return terms
 }
 
+// validPath matches the results of Path. A name without its closing quote would lead a scan into a string.
+var validPath = regexp.MustCompile(`^(?:"(?:\\.|[^"\\\n])*"\n)*"(?:\\.|[^"\\\n])*"$`)
+
 // IsValid reports whether a query from the network is well-formed.
 func IsValid(q *Query) bool {
-	isField := func(f string) bool { return slices.Contains(Fields, f) || strings.HasPrefix(f, `"`) }
+	isField := func(f string) bool { return slices.Contains(Fields, f) || validPath.MatchString(f) }
 	for i, t := range q.Terms {
 		t.Op &^= Caseless
 		hasOperands := (t.Op == Contains || isField(t.Field)) && (t.Op == Present || jsontext.Value(t.Value).IsValid())

@@ -1,0 +1,71 @@
+package attributes
+
+import (
+	"slices"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// Next returns the name or value that follows the first byte of text, and the rest. text is the remainder of an object
+// in normal form, from a brace, bracket, comma or colon on, and so is rest: {"a":[1]} gives "a" and :[1]}.
+// It runs for each user of a scan or a response, so it neither validates nor allocates, and is small enough to inline.
+func Next(text string) (item, rest string) {
+	for i, depth := 1, 0; ; i++ {
+		switch text[i] {
+		case '"':
+			for i++; text[i] != '"'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+		case '{', '[':
+			depth++
+		case '}', ']':
+			if depth == 0 {
+				return text[1:i], text[i:]
+			}
+			depth--
+		case ',', ':':
+			if depth == 0 {
+				return text[1:i], text[i:]
+			}
+		}
+	}
+}
+
+// HasMember reports whether a member follows the brace or comma at the start of text.
+func HasMember(text string) bool { return len(text) > 1 && text[1] == '"' }
+
+// keyOf takes the quotes off a name.
+func keyOf(name string) string { return name[1 : len(name)-1] }
+
+// FirstOf returns the first top-level key of attributes or a patch that is among keys, or "" if none is.
+func FirstOf(text string, keys []string) string {
+	for len(keys) > 0 && HasMember(text) {
+		name, afterName := Next(text)
+		if slices.Contains(keys, keyOf(name)) {
+			return keyOf(name)
+		}
+		_, text = Next(afterName)
+	}
+
+	return ""
+}
+
+// Text returns the string that attributes in normal form have under a top-level key, which needs no escapes. If the key
+// is missing or null, the string is empty. If it has any other value, isText is false and text is that value's JSON.
+func Text(attributes, key string) (text string, isText bool) {
+	for HasMember(attributes) {
+		name, afterName := Next(attributes)
+		text, attributes = Next(afterName)
+		if keyOf(name) != key || text == "null" {
+			continue
+		}
+		if unquoted, err := jsontext.AppendUnquote(nil, text); err == nil {
+			return string(unquoted), true
+		}
+		return text, false
+	}
+
+	return "", true
+}
