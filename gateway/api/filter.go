@@ -17,16 +17,22 @@ const (
 	maxFilterConditions = 100
 )
 
-// part is a node of a filter's syntax tree. Its labels will have the indexes of its first term, and of the terms that
-// follow if it holds and if it fails. A nil label rejects the user.
-type part struct {
-	node                any
-	start, holds, fails *int
-	depth               int
+// branch is an operand of a filter, with the operands to test next. A filter is compiled in three steps: parseBranches,
+// emitTerms and resolveJumps.
+type branch struct {
+	*operand
+	holds, fails label
+	depth        int           // the parentheses around it
+	terms        []search.Term // it holds if one of them does; a group has none, and continues with its first operand
 }
 
-// compileFilter returns the terms of a filter that is not blank.
-func compileFilter(text string) (terms []search.Term, _ *fault) {
+// label is the offset of an operand in its filter, or a verdict on the user.
+type label int
+
+const selectUser, rejectUser label = -1, -2
+
+// parseBranches checks the syntax and the limits of a filter that is not blank, and returns its branches.
+func parseBranches(text string) ([]branch, *fault) {
 	if len(text) > maxFilterBytes {
 		return nil, &fault{maxFilterBytes, fmt.Sprintf("at most %d bytes", maxFilterBytes)}
 	}
@@ -40,98 +46,43 @@ func compileFilter(text string) (terms []search.Term, _ *fault) {
 		return nil, syntaxFault(text, err)
 	}
 
-	var owners []part // by term
-	end, conditions := new(int), 0
-	for stack := []part{{node: tree, start: new(int), holds: end}}; len(stack) > 0; {
-		p := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		*p.start = len(terms)
-
-		switch node := p.node.(type) {
-		case *conjunction:
-			for _, child := range slices.Backward(node.All) {
-				p.node, p.start = child, new(int)
-				stack, p.holds = append(stack, p), p.start
-			}
-		case *disjunction:
-			stack = pushAlternatives(stack, p, node.Any)
-		case search.Term:
-			terms, owners = append(terms, node), append(owners, p)
-
-		case *operand:
-			if isNegated(node) {
-				p.holds, p.fails = p.fails, p.holds
-			}
-			if node.Group != nil && p.depth == maxFilterDepth {
-				return nil, &fault{node.Pos.Offset, fmt.Sprintf("parentheses nested at most %d deep", maxFilterDepth)}
-			} else if node.Group != nil {
-				p.node, p.depth = node.Group, p.depth+1
-				stack = append(stack, p)
-				continue
-			}
-
-			conditions += max(1, len(node.Values))
-			if conditions > maxFilterConditions {
-				return nil, &fault{node.Pos.Offset, fmt.Sprintf("at most %d conditions", maxFilterConditions)}
-			}
-			literals := node.Values
-			if node.Op == "" {
-				literals = []*word{node.Subject}
-			}
-			for _, w := range literals {
-				if f := unquote(w); f != nil {
-					return nil, f
-				}
-			}
-
-			if node.Op == "" {
-				sought, f := parseBareWord(node.Subject, text)
-				if f == nil && len(search.AppendFolded(nil, sought)) == 0 {
-					f = &fault{node.Subject.Pos.Offset, "a text to search for"}
-				}
-				if f != nil {
-					return nil, f
-				}
-				stack = pushAlternatives(stack, p, []search.Term{{Op: search.Contains, Value: search.Quote(sought)}})
-				continue
-			}
-
-			name, keys, ok := parseField(node.Subject.Text)
-			if !ok {
-				return nil, &fault{node.Subject.Pos.Offset, expectedField}
-			}
-			var alternatives []search.Term
-			for _, value := range node.Values {
-				term, f := parseComparison(search.Path(name, keys...), node, value)
-				if f != nil {
-					return nil, f
-				}
-				alternatives = append(alternatives, term)
-				if term.Op == search.Has { // an object has its keys
-					key := search.Term{Field: search.Path(term.Field, value.literal), Op: search.Present}
-					alternatives = append(alternatives, key)
-				}
-			}
-			stack = pushAlternatives(stack, p, alternatives)
+	branches := branchesOf(tree, selectUser, rejectUser, 0)
+	for i, conditions := 0, 0; i < len(branches); i++ {
+		b := branches[i]
+		if b.Group == nil {
+			conditions += max(1, len(b.Values))
+		} else if b.depth < maxFilterDepth {
+			branches = slices.Insert(branches, i+1, branchesOf(b.Group, b.holds, b.fails, b.depth+1)...)
+		} else {
+			return nil, &fault{b.Pos.Offset, fmt.Sprintf("parentheses nested at most %d deep", maxFilterDepth)}
+		}
+		if conditions > maxFilterConditions {
+			return nil, &fault{b.Pos.Offset, fmt.Sprintf("at most %d conditions", maxFilterConditions)}
 		}
 	}
 
-	*end = len(terms)
-	for i, p := range owners {
-		terms[i].Then, terms[i].Else = uint64(*cmp.Or(p.holds, &i)-i), uint64(*cmp.Or(p.fails, &i)-i)
-	}
-
-	return terms, nil
+	return branches, nil
 }
 
-// pushAlternatives pushes the children of a part that holds if one of them does.
-func pushAlternatives[T any](stack []part, p part, children []T) []part {
-	for _, child := range slices.Backward(children) {
-		p.node, p.start = child, new(int)
-		stack, p.fails = append(stack, p), p.start
+// branchesOf returns the operands of a group, given what follows if the whole group holds or fails.
+func branchesOf(group *conjunction, holds, fails label, depth int) (branches []branch) {
+	for i, clause := range group.All {
+		for j, o := range clause.Any {
+			b := branch{operand: o, holds: holds, fails: fails, depth: depth}
+			if i+1 < len(group.All) {
+				b.holds = label(group.All[i+1].Any[0].Pos.Offset)
+			}
+			if j+1 < len(clause.Any) {
+				b.fails = label(clause.Any[j+1].Pos.Offset)
+			}
+			if isNegated(o) {
+				b.holds, b.fails = b.fails, b.holds
+			}
+			branches = append(branches, b)
+		}
 	}
 
-	return stack
+	return branches
 }
 
 // isNegated reports whether an operand has either NOT or a minus, and takes the minus off its subject.
@@ -142,4 +93,57 @@ func isNegated(o *operand) bool {
 	}
 
 	return o.Not != o.Minus
+}
+
+// emitTerms sets the terms of each branch, without their jumps.
+func emitTerms(branches []branch, text string) *fault {
+	for i := range branches {
+		b := &branches[i]
+		if b.Op != "" {
+			name, keys, ok := parseField(b.Subject.Text)
+			if !ok {
+				return &fault{b.Subject.Pos.Offset, expectedField}
+			}
+			for _, value := range b.Values {
+				misquoted := unquote(value)
+				term, f := parseComparison(search.Path(name, keys...), b.operand, value)
+				if misquoted != nil || f != nil {
+					return cmp.Or(misquoted, f)
+				}
+				b.terms = append(b.terms, term)
+				if term.Op == search.Has { // an object has its keys
+					b.terms = append(b.terms, search.Term{Field: search.Path(term.Field, value.literal), Op: search.Present})
+				}
+			}
+		} else if b.Subject != nil {
+			misquoted := unquote(b.Subject)
+			sought, f := parseBareWord(b.Subject, text)
+			if misquoted != nil || f != nil || len(search.AppendFolded(nil, sought)) == 0 {
+				return cmp.Or(misquoted, f, &fault{b.Subject.Pos.Offset, "a text to search for"})
+			}
+			b.terms = []search.Term{{Op: search.Contains, Value: search.Quote(sought)}}
+		}
+	}
+
+	return nil
+}
+
+// resolveJumps joins the terms of all branches. Jumps only lead forward, so it starts at the end.
+func resolveJumps(branches []branch) (terms []search.Term) {
+	remaining := map[label]int{selectUser: 0} // the number of terms from a label on
+	for _, b := range slices.Backward(branches) {
+		for i, t := range slices.Backward(b.terms) {
+			here := len(terms) + 1
+			remaining[rejectUser] = here // a jump of 0 rejects
+			t.Then, t.Else = uint64(here-remaining[b.holds]), uint64(here-remaining[b.fails])
+			if i+1 < len(b.terms) {
+				t.Else = 1
+			}
+			terms = append(terms, t)
+		}
+		remaining[label(b.Pos.Offset)] = len(terms)
+	}
+	slices.Reverse(terms)
+
+	return terms
 }

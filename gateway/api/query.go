@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"net/url"
@@ -62,9 +63,10 @@ func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []Fiel
 	q.Search.Terms = search.Compile(q.Filter, &q.Simple, exact)
 
 	if text := values.Get("filter"); strings.TrimSpace(text) != "" {
-		terms, f := compileFilter(text)
-		q.Search.Terms = append(q.Search.Terms, terms...)
-		if f != nil {
+		branches, malformed := parseBranches(text)
+		if f := cmp.Or(malformed, emitTerms(branches, text)); f == nil {
+			q.Search.Terms = append(q.Search.Terms, resolveJumps(branches)...)
+		} else {
 			q.Position = utf8.RuneCountInString(text[:f.offset]) + 1
 			bad = append(bad, FieldError{"filter", fmt.Sprintf("at character %d: expected %s", q.Position, f.expected)})
 		}
