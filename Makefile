@@ -24,8 +24,10 @@ COMMIT := $(shell git describe --always --dirty 2>/dev/null)
 SYFT := github.com/anchore/syft/cmd/syft@v1.57.2
 CHROMEDP := github.com/chromedp/chromedp@v0.15.1
 PACKAGES := g++ librocksdb-dev
+# ESLint is named by its path, because the versions from npm have other flags.
+LINTERS := shellcheck /usr/share/nodejs/eslint/bin/eslint.js:eslint
 # What tests run, as PROGRAM or PROGRAM:PACKAGE.
-TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat restic curl jq python3 node:nodejs systemd-analyze:systemd pg_createcluster:postgresql
+TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat restic curl jq python3 node:nodejs systemd-analyze:systemd pg_createcluster:postgresql $(LINTERS)
 SOURCES := bench cli client gateway node shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
 RACE := ./wire/... ./node/... ./gateway/... ./client/... ./cli/...
@@ -68,7 +70,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build install uninstall deb run verify bench compare overload chaos soak drill resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
+.PHONY: help deps test-deps build install uninstall deb run verify bench compare overload chaos soak drill resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -244,7 +246,7 @@ race-build: deps
 
 # staticcheck runs some go commands with modules turned off, and those reject -modfile. So it gets MODFILE through
 # -overlay instead.
-lint: deps ## run gofmt, go vet, staticcheck and the project's own rules (bench/lint)
+lint: deps lint-scripts ## run gofmt, go vet, staticcheck, lint-scripts and the project's own rules (bench/lint)
 	@odd=$$(gofmt -l $(SOURCES)); if [ -n "$$odd" ]; then echo "not formatted (gofmt -w): $$odd"; exit 1; fi
 	@go vet ./...
 	@go vet -tags noopenapi ./gateway/gatewaytest
@@ -255,6 +257,10 @@ lint: deps ## run gofmt, go vet, staticcheck and the project's own rules (bench/
 	for module in bench/peers bench/tools; do (cd $$module; go vet ./...; "$$staticcheck" ./...); done
 	@go test -count=1 ./bench/lint
 	@echo "lint: no findings"
+
+lint-scripts: ## run ShellCheck and ESLint on the scripts that .ci/unlinted does not list; installs them if missing
+	@$(MAKE) test-deps TEST_PROGRAMS='$(LINTERS)'
+	@.ci/lint-scripts
 
 # A package's fuzz targets share one binary, which runs in the package's directory, as under "go test".
 # Only Tandem's packages are instrumented for coverage: "go test -fuzz" would compile every dependency again.
