@@ -159,6 +159,16 @@ var exchanges = []struct {
 	{"GET", "/api/user?attributes.username=ada", "", "", 200},
 	{"GET", "/api/user/count?attributes.username=ada", "", "", 200},
 	{"GET", "/api/user?q=ada&attributes.role=admin&created_after=2020-01-31&include=meta", "", "", 200},
+	{"GET", "/api/user?filter=attributes.role:*%20OR%20group=1&order_by=name%20desc&limit=1", "", "", 200},
+	{"GET", "/api/user/count?filter=attributes.role=admin", "", "", 200},
+	{"GET", "/api/user?filter=name=", "", "", 400},
+	{"GET", "/api/user/a?fields=name,attributes.role", "", "", 200},
+	{"PUT", "/admin/private/role", "", "", 200},
+	{"GET", "/admin/private", "", "", 200},
+	{"GET", "/api/user/a?include=private", "", "", 200},
+	{"DELETE", "/admin/private/role", "", "", 200},
+	{"PUT", "/admin/unique/email+ignore-case+per-group?dryRun=true", "", "", 200},
+	{"POST", "/admin/loss", "", `{"dryRun":true}`, 200},
 	{"DELETE", "/api/user/a", "", "", 204},
 	{"DELETE", "/api/user/b/", "", "", 204},
 	{"DELETE", "/api/user/a", "", "", 404},
@@ -299,11 +309,11 @@ func addTextPort(found offers, c surveyed) {
 
 	for _, line := range []string{"PING", "READY", "STATUS", "VIEW", "SHARDS", "GET " + id, "COUNT", "LIST 0 1", "REPAIR",
 		"WAL 0 1 1", "CONNS", "DIGEST 0", "VERIFY 0", "PURGE survey", "NODES", "MOVES", "INDEX LIST", "INDEX SAMPLE",
-		"CHANGE DRYRUN ADD db-3 127.0.0.1:9", "UNIQUE LIST"} {
+		"CHANGE DRYRUN ADD db-3 127.0.0.1:9", "UNIQUE LIST", "UNIQUE SAMPLE email", "COPIES", "PRIVATE LIST"} {
 		value := ask(line)
 		if fields, _ := value.(map[string]any); fields["error"] == nil {
 			command := strings.Fields(line)[0]
-			if command == "INDEX" || command == "UNIQUE" { // their subcommands have different responses
+			if command == "INDEX" || command == "UNIQUE" || command == "PRIVATE" { // their subcommands have different responses
 				command = line
 			}
 			addFields(found, "text "+command+" field ", value)
