@@ -111,13 +111,11 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 	}
 }
 
-// countEndedLink records that a retired link has stopped. It removes the node's metrics only when no link to the node
-// remains, because the node may already have new links under another number.
-func countEndedLink(router *Router, running map[string]int, name string) {
+// countEndedLink records that a retired link has stopped.
+func countEndedLink(running map[string]int, name string) {
 	running[name]--
 	if running[name] == 0 {
 		delete(running, name)
-		router.metrics.NodeLeft(name)
 	}
 }
 
@@ -137,7 +135,7 @@ func stopLinks(router *Router, running map[string]int) {
 			report.done <- struct{}{}
 		case <-router.viewReports:
 		case name := <-router.endedLinks:
-			countEndedLink(router, running, name)
+			countEndedLink(running, name)
 		}
 	}
 }

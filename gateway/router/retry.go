@@ -93,14 +93,18 @@ type retryState struct {
 	persistent   int     // the number of consecutive persistent failures; 2 means that both replicas had one
 }
 
-// scheduleOrGiveUp plans an operation's next attempt within the retry budget and the node's pace. It fails the
-// operation at the deadline, or earlier if both replicas have long been unreachable or unable to serve.
-func scheduleOrGiveUp(router *Router, op *Operation, failed failure, e *event) {
-	expired := e.now >= e.deadline
+// needsBudget reports whether the next attempt is a retry at a slow or busy node, which the retry budget limits. That
+// does not delay failover, because a dead node is detected by its broken connection. A backup that is out of sync has
+// probably hung, so going back from it to the leader is a failover too.
+func needsBudget(retry *retryState, failed failure, e *event) bool {
+	isAtLostBackup := !retry.view.InSync && retry.node != retry.view.Leader
+	return failed == busy || (failed == timedOut && e.now < e.deadline && !isAtLostBackup)
+}
 
-	// If the retry budget is used up, give a slow or busy node more time before retrying. The extra wait does not delay
-	// failover, because a dead node is detected by its broken connection.
-	if failed == timedOut && !expired && !isAtLostBackup(op.retry) && !router.gate.AllowRetry() {
+// scheduleOrGiveUp plans an operation's next attempt, which comes later if it is over the retry budget. It fails the
+// operation at the deadline, or earlier if both replicas have long been unreachable or unable to serve.
+func scheduleOrGiveUp(router *Router, op *Operation, failed failure, overBudget bool, e *event) {
+	if failed == timedOut && overBudget {
 		failed = none
 		op.retry.due = e.now + int64(router.Config.Try)
 	}
@@ -108,19 +112,13 @@ func scheduleOrGiveUp(router *Router, op *Operation, failed failure, e *event) {
 	if failed == overdue {
 		op.retry.due = admit.NextBurst(paceOf(&e.set.Nodes[op.retry.node]), op.retry.due)
 	}
-	if failed == busy && !router.gate.AllowRetry() {
+	if failed == busy && overBudget {
 		op.retry.due += int64(busyBackoff)
 	}
 
-	if expired || op.retry.persistent >= replicasPerShard {
+	if expired := e.now >= e.deadline; expired || op.retry.persistent >= replicasPerShard {
 		op.Outcome.Err = FailureError(expired, op.timing.LastError)
 	}
-}
-
-// isAtLostBackup reports whether the current attempt went to a backup that is out of sync. That node has probably hung,
-// so going back to the leader is a failover, which must not wait for the retry budget.
-func isAtLostBackup(retry retryState) bool {
-	return !retry.view.InSync && retry.node != retry.view.Leader
 }
 
 // planRetry decides which replica to try next, and when. view is the shard's current view. failed is the failure of the

@@ -119,7 +119,10 @@ func mergeReports(router *Router, running map[string]int) {
 			return
 
 		case name := <-router.endedLinks:
-			countEndedLink(router, running, name)
+			countEndedLink(running, name)
+			if running[name] == 0 { // the node may already have new links under another number
+				router.metrics.NodeLeft(name)
+			}
 
 		case report := <-router.viewReports:
 			var changes []ViewChange

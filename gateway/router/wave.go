@@ -135,7 +135,8 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 				takeStep(op, e.set, e.now)
 			}
 			if !isFinished(op) {
-				scheduleOrGiveUp(router, op, failed, &e)
+				overBudget := needsBudget(&op.retry, failed, &e) && !router.gate.AllowRetry()
+				scheduleOrGiveUp(router, op, failed, overBudget, &e)
 			}
 
 			if isFinished(op) {
