@@ -15,13 +15,10 @@ import (
 // EntryOverhead is an upper bound on an entry's encoded size in bytes, excluding its strings.
 const EntryOverhead = 90
 
-// EntrySize returns an approximate upper bound on an entry's size in bytes, on the wire or in memory.
-func EntrySize(n *shard.Entry) int { return EntryOverhead + len(n.ID) + shard.EntryText(n) }
-
-// EntriesSize returns the sum of EntrySize over entries.
+// EntriesSize returns the sum of shard.ChangeSize over entries.
 func EntriesSize(entries []shard.Entry) (size int) {
 	for i := range entries {
-		size += EntrySize(&entries[i])
+		size += shard.ChangeSize(&entries[i])
 	}
 	return size
 }
@@ -41,7 +38,7 @@ func NextAppend(m *wire.Message, s int, epoch, applied uint64, entries []shard.E
 		Entries: m.Entries[:0]}
 
 	for i, size := 0, 0; i < len(entries); i++ {
-		size += EntrySize(&entries[i])
+		size += shard.ChangeSize(&entries[i])
 		if i > 0 && size > wire.PageBytes {
 			return entries[i:]
 		}
@@ -190,7 +187,7 @@ func FillWitness(m *wire.Message, s int, fx *replica.Effect, sent int) {
 	}
 
 	for i, size := sent, 0; i < len(fx.Entries); i++ {
-		size += EntrySize(&fx.Entries[i])
+		size += shard.ChangeSize(&fx.Entries[i])
 		if i > sent && size > wire.PageBytes {
 			m.More = true
 			return

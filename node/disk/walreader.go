@@ -160,10 +160,10 @@ func takeEntries(entries []shard.Entry, ahead readahead, request WALRequest) (
 			return entries, ahead, !gap
 		}
 
-		ahead.bytes -= bus.EntrySize(entry)
+		ahead.bytes -= shard.ChangeSize(entry)
 		if replica.Follows(request.History, next, entry) {
 			entries = append(entries, *entry)
-			size += bus.EntrySize(entry)
+			size += shard.ChangeSize(entry)
 		}
 	}
 
@@ -218,7 +218,7 @@ func addToReadaheads(readaheads []readahead, inPass []bool, parts []store.Logged
 		for k := range parts[i].Entries {
 			if entry := &parts[i].Entries[k]; inPass[s] && entry.LSN >= ahead.next {
 				ahead.entries = append(ahead.entries, *entry)
-				ahead.bytes += bus.EntrySize(entry)
+				ahead.bytes += shard.ChangeSize(entry)
 			}
 		}
 

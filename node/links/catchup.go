@@ -264,7 +264,7 @@ func nextEntries(reader chan<- disk.WALRequest, request bus.CatchUp) ([]shard.En
 	if len(fx.Entries) > 0 {
 		n := 0
 		for size := 0; n < min(len(fx.Entries), maxChunkEntries) && (request.MaxBytes == 0 || size < request.MaxBytes); n++ {
-			size += bus.EntrySize(&fx.Entries[n])
+			size += shard.ChangeSize(&fx.Entries[n])
 		}
 		return fx.Entries[:n], nil
 	}
@@ -323,7 +323,7 @@ func sendChunk(link *bus.Link, stream uint64, frames []*wire.Message) int {
 		}
 
 		for i := range m.Entries {
-			size += bus.EntrySize((*shard.Entry)(&m.Entries[i]))
+			size += shard.ChangeSize((*shard.Entry)(&m.Entries[i]))
 		}
 		size += bus.RecordsSize(m.Records)
 	}

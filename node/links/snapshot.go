@@ -162,7 +162,7 @@ func endFrames(request bus.CatchUp, window []shard.Entry, last uint64, history [
 			size = 0
 		}
 		m.Entries = append(m.Entries, wire.Entry(entry))
-		size += bus.EntrySize(&entry)
+		size += shard.ChangeSize(&entry)
 	}
 
 	end := newChunkFrame(wire.SnapEnd, request)

@@ -46,12 +46,8 @@ func reportPosition(r *State, out []Effect) []Effect {
 		return out
 	}
 
-	lastEpoch := uint64(0)
-	if n := len(r.Log.History); n > 0 {
-		lastEpoch = r.Log.History[n-1].Epoch
-	}
 	out = append(out, Effect{Kind: SendPosition, Caller: r.Backing.Asked, Epoch: r.View.Epoch, LSN: r.Log.Applied,
-		LastEpoch: lastEpoch})
+		LastEpoch: shard.EpochAt(r.Log.History, r.Log.Submitted)})
 
 	r.Backing.Upstream = r.Backing.Asked
 	r.Backing.UpstreamEpoch = r.View.Epoch
@@ -95,28 +91,23 @@ func receiveEntries(r *State, e *Event, out []Effect) []Effect {
 		next++
 	}
 
-	var failure shard.Reply
-	switch {
-	case r.Log.DiskError != "":
-		failure = shard.Reply{Refusal: shard.DiskError, Reason: r.Log.DiskError}
-	case n < len(fresh):
-		failure.Refusal = shard.Unavailable
-		failure.Reason = fmt.Sprintf("append rejected: expected the leader's next write to have LSN %d, found %d",
-			next, fresh[n].LSN)
-	}
-	fresh = fresh[:n:n]
-
+	fresh, afterGap := fresh[:n:n], fresh[n:]
 	switch {
 	case len(fresh) > 0:
 		remember(&r.Log.Window, fresh, nodesNeeded(r))
 		out = persist(&r.Log, fresh, out)
-	case failure.Refusal == 0 && r.Log.Applied == r.Log.Submitted:
+	case len(afterGap) == 0 && r.Log.DiskError == "" && r.Log.Applied == r.Log.Submitted:
 		// Only duplicates arrived, so no DiskStored event will trigger the ack.
 		out = append(out, Effect{Kind: SendStored, Caller: e.Caller, Epoch: r.View.Epoch, LSN: r.Log.Applied})
 	}
 
-	if failure.Refusal != 0 {
-		out = append(out, streamError(r, e.Caller, failure.Refusal, failure.Reason))
+	switch {
+	case r.Log.DiskError != "":
+		out = append(out, streamError(r, e.Caller, shard.DiskError, r.Log.DiskError))
+	case len(afterGap) > 0:
+		reason := fmt.Sprintf("append rejected: expected the leader's next write to have LSN %d, found %d",
+			next, afterGap[0].LSN)
+		out = append(out, streamError(r, e.Caller, shard.Unavailable, reason))
 	}
 
 	return out

@@ -111,11 +111,8 @@ func onCorruption(r *State, e *Event, out []Effect) []Effect {
 // false, RocksDB has the user's current state. Call Unwritten before reading RocksDB (rule R1).
 func Unwritten(r *State, id string) (current shard.Record, exists, known bool) {
 	entry := r.Log.Overlay.Newest[id]
-	if entry == nil {
-		return shard.Record{}, false, false
-	}
-	if entry.Result == shard.Deleted {
-		return shard.Record{}, false, true
+	if entry == nil || entry.Result == shard.Deleted {
+		return shard.Record{}, false, entry != nil
 	}
 
 	return shard.RecordOf(entry), true, true

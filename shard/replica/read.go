@@ -50,9 +50,8 @@ func needsFileRead(r *State, e *Event, reason string) bool {
 		return true
 	}
 
-	original, _ := findRequest(&r.Log.Window, e.Change.Request)
 	pending := slices.ContainsFunc(r.Leading.Pending, func(p Pending) bool { return p.Entry.ID == e.Change.ID })
-	executes := original == nil && e.Now <= e.Deadline
+	executes := !Remembers(&r.Log.Window, e.Change.Request) && e.Now <= e.Deadline
 
 	return !pending && (e.Change.Op >= shard.Reserve || executes)
 }

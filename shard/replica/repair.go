@@ -56,20 +56,14 @@ func compareLogs(r *State, e *Event, out []Effect) []Effect {
 }
 
 // epochOf returns the epoch of the write at an LSN in the leader's log, or 0 if there is none.
-func epochOf(r *State, lsn uint64) (epoch uint64) {
-	for _, h := range r.Log.History {
-		if h.LSN <= lsn {
-			epoch = h.Epoch
-		}
-	}
-
+func epochOf(r *State, lsn uint64) uint64 {
 	for i := range r.Leading.Pending {
 		if r.Leading.Pending[i].Entry.LSN == lsn {
-			epoch = r.Leading.Pending[i].Entry.Epoch
+			return r.Leading.Pending[i].Entry.Epoch
 		}
 	}
 
-	return epoch
+	return shard.EpochAt(r.Log.History, lsn)
 }
 
 // startSnapshot begins to send a snapshot. The backup's earlier acks are forgotten, because the snapshot replaces its
@@ -316,14 +310,7 @@ func recentEntries(window []Chunk, from, to uint64) []shard.Entry {
 // LSN. The epoch must be checked because the WAL also holds obsolete entries: those from before the replica was wiped,
 // and those that were superseded after a crash left the end of the WAL incomplete (rule R16).
 func Follows(history []shard.Position, want uint64, entry *shard.Entry) bool {
-	epoch := uint64(0)
-	for _, h := range history {
-		if h.LSN <= want {
-			epoch = h.Epoch
-		}
-	}
-
-	return entry.LSN == want && entry.Epoch == epoch
+	return entry.LSN == want && entry.Epoch == shard.EpochAt(history, want)
 }
 
 // CatchUp tracks whether a repair from the WAL is catching up with the shard's new writes (rule R17). Progress is

@@ -171,11 +171,8 @@ func watchWitness(r *State, now int64, out []Effect) []Effect {
 	leased := now < w.LeaseUntil
 	owesAck := !w.Level || len(leading.Pending) > 0 && w.Stored < leading.Sequenced
 	keepsUp := leased && !owesAck
-	if r.Restarted || r.Repair.AckRequired || keepsUp {
-		leading.WitnessLateFrom = 0
-	} else if leading.WitnessLateFrom == 0 {
-		leading.WitnessLateFrom = now
-	}
+	late := !r.Restarted && !r.Repair.AckRequired && !keepsUp
+	leading.WitnessLateFrom = shard.Since(leading.WitnessLateFrom, late, now)
 
 	notice := Effect{Kind: Notify, Epoch: r.View.Epoch, At: leading.WitnessLateFrom}
 	switch {

@@ -235,11 +235,7 @@ func decide(c *shard.Change, current shard.Record, merged string, unmet shard.Un
 		return shard.Deleted, shard.Record{ID: c.ID}
 	}
 
-	next := current
-	if setsWholeUser(c) {
-		next = shard.Record{ID: c.ID}
-	}
-	next.Attributes = merged
+	next := shard.Record{ID: c.ID, Name: current.Name, Email: current.Email, Group: current.Group, Attributes: merged}
 	if setsField(c, shard.HasName) {
 		next.Name = c.Name
 	}
