@@ -288,16 +288,16 @@ func sendRepairTail(r *State, entries []shard.Entry, out []Effect) []Effect {
 func recentEntries(window []Chunk, from, to uint64) []shard.Entry {
 	entries := make([]shard.Entry, to-from)
 	wanted := to
-	for done, text := range newestFirst(window) {
-		if done.LSN > wanted {
-			continue
+	for c := len(window) - 1; c >= 0 && wanted > from; c-- {
+		for i := len(window[c].Writes) - 1; i >= 0 && wanted > from; i-- {
+			switch done := &window[c].Writes[i]; {
+			case done.LSN < wanted:
+				return nil
+			case done.LSN == wanted:
+				entries[wanted-from-1] = entryOf(done, window[c].Text)
+				wanted--
+			}
 		}
-		if done.LSN < wanted || wanted == from {
-			break
-		}
-
-		entries[wanted-from-1] = entryOf(done, text)
-		wanted--
 	}
 	if wanted > from {
 		return nil
