@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -29,12 +27,8 @@ type microCommand struct {
 	rig.BinFlag
 }
 
-// microRate is the load of "bench micro", in operations per second. It is low to avoid retries, which would contact
-// additional nodes.
-const microRate = 100
-
-// Run prints a table for each cluster size. The number of nodes that each request touched comes from the response
-// header Tandem-Nodes-Touched.
+// Run prints a table for each cluster size. Its numbers come from the proxies between the processes, and not from what
+// the cluster says about itself in the header Tandem-Nodes-Touched.
 func (c microCommand) Run(ctx context.Context) error {
 	err := rig.CheckRange("--operations", c.Operations, 1, maxSamples)
 	for _, nodes := range c.Nodes {
@@ -49,25 +43,25 @@ func (c microCommand) Run(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	_ = os.Unsetenv(dev.CertsVariable) // TLS would hide the frames
 
 	fmt.Println("nodes  operation  nodes touched: number of requests (a retry may touch more nodes)")
 	for _, nodes := range c.Nodes {
-		tally, err := measureMicro(ctx, c, nodes, filepath.Join(dir, strconv.Itoa(nodes)))
+		touched, err := measureMicro(ctx, c, nodes, dir)
 		if err != nil {
 			return err
 		}
 
-		for _, kind := range slices.Sorted(maps.Keys(tally.Touched)) {
+		for _, kind := range slices.Sorted(maps.Keys(touched)) {
 			fmt.Printf("%5d  %-9s", nodes, kind)
-			requests := tally.Touched[kind]
-			for _, touched := range slices.Sorted(maps.Keys(requests)) {
-				fmt.Printf("  %d: %d", touched, requests[touched])
+			for _, n := range slices.Sorted(maps.Keys(touched[kind])) {
+				fmt.Printf("  %d: %d", n, touched[kind][n])
 			}
 			fmt.Println()
 		}
 
 		if c.Strict {
-			text, v := judgeTouched(nodes, tally.Touched)
+			text, v := judgeTouched(nodes, touched)
 			fmt.Println(text)
 			if v.Code != check.ExitPass {
 				return check.Announce([]check.Verdict{v})
@@ -100,24 +94,45 @@ func judgeTouched(nodes int, touched map[string]map[int]uint64) (text string, v 
 	return fmt.Sprintf("of %d nodes (N/2+1 is %d), at most: %s", nodes, half, strings.Join(found, ", ")), v
 }
 
-// measureMicro runs the operations against a new cluster in dir.
-func measureMicro(ctx context.Context, c microCommand, nodes int, dir string) (load.Tally, error) {
-	own, err := rig.Start(ctx, cluster.OwnSettings{Nodes: nodes, Bin: c.Bin, Dir: dir})
+// measureMicro runs the operations against a new cluster in dir, one at a time, so that each frame belongs to the
+// current one. It returns the numbers of requests by operation, and then by the nodes that they touched.
+func measureMicro(ctx context.Context, c microCommand, nodes int, dir string) (map[string]map[int]uint64, error) {
+	own, err := rig.Start(ctx, cluster.OwnSettings{Nodes: nodes, Bin: c.Bin, Dir: dir, Tap: true})
 	if err != nil {
-		return load.Tally{}, err
+		return nil, err
 	}
 	defer own.End()
 
 	// Wait for all backups to be in sync, because until then a write may touch only the leader.
 	if err = rig.AwaitSync(ctx, own.Plan.Addrs, dev.StartLimit); err != nil {
-		return load.Tally{}, err
+		return nil, err
 	}
+	cluster.Contacted(own.Own) // forgets the frames so far
+
+	client := target.NewClient(target.Service{URL: own.URL}, 1, true, load.FillTimeout, time.Now())
+	defer client.Close()
 
 	w := workload.Workload{Seed: 1, Users: 1, Records: 100, Mix: workload.Mixes["crud"], Keys: "uniform"}
-	duration := time.Duration(c.Operations) * time.Second / microRate
-	job := load.NewJob(load.BackgroundFlags, w, target.Service{URL: own.URL}, microRate, duration)
-	job.Check = false
+	touched := map[string]map[int]uint64{}
+	var created uint64
+	for i := range w.Records + uint64(c.Operations) {
+		op, _ := workload.LoadOperation(w, i, 0)
+		if i >= w.Records {
+			op, created = workload.RunOperation(w, i, created)
+		}
 
-	outcome, err := load.Run(ctx, job)
-	return outcome.Tally, err
+		s := target.Send(client, op, "", w.Records)
+		switch {
+		case ctx.Err() != nil:
+			return nil, dev.ErrInterrupted
+		case s.Wrong != "", s.Failed && c.Strict:
+			return nil, fmt.Errorf("%s: %s", op.Kind, cmp.Or(s.Wrong, s.Err+s.Detail))
+		}
+
+		if touched[op.Kind] == nil {
+			touched[op.Kind] = map[int]uint64{}
+		}
+		touched[op.Kind][cluster.Contacted(own.Own)]++
+	}
+	return touched, nil
 }

@@ -24,6 +24,7 @@ type OwnSettings struct {
 	Env           []string // further NAME=VALUE entries for the environment of every process
 	Disks         bool     // preload the library that injects disk faults into the nodes
 	Direct        bool     // omit the proxies, which saves CPU time but rules out network faults
+	Tap           bool     // have the proxies watch the frames, for Contacted; they cannot with TLS
 	Reuse         bool     // keep the data that an earlier disposable cluster left in Dir
 }
 
@@ -34,22 +35,29 @@ type Own struct {
 	Do    Perform
 	Short chan error // receives the proxies' errors about exhausted local resources (ErrOwn)
 	End   func()     // stops the cluster
+
+	taps map[string]chan struct{} // by node
 }
 
 // OpenOwn starts a disposable cluster in a directory, which it first empties unless set.Reuse is set. ctx can abort the
 // start, but does not stop a running cluster. After an error nothing is left running, and End does nothing.
 func OpenOwn(ctx context.Context, set OwnSettings) (Own, error) {
-	own := Own{Short: make(chan error, 16), End: func() {}}
+	own := Own{Short: make(chan error, 16), End: func() {}, taps: map[string]chan struct{}{}}
 
 	plan, err := planOwn(set)
 	if err != nil {
 		return own, err
 	}
 	own.Plan = plan
+	if set.Tap {
+		for _, name := range plan.Names {
+			own.taps[name] = make(chan struct{}, 1)
+		}
+	}
 
 	var links []link
 	if !set.Direct {
-		own.Plan, links, err = addProxies(own.Plan, own.Short)
+		own.Plan, links, err = addProxies(own)
 		if err != nil {
 			return own, err
 		}

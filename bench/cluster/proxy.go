@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"tandem/cli/dev"
@@ -19,6 +20,7 @@ type link struct {
 	control  chan gateChange // receives changes to the gates; closed to stop the link
 	// receives errors about exhausted local resources (ErrOwn); if it is full, they are dropped
 	shortages chan<- error
+	tap       chan<- struct{} // for tapFrames, or nil
 }
 
 // gates determines in which directions a proxy (a link) lets bytes through. Bytes at a closed gate are delayed until it
@@ -46,7 +48,8 @@ func setGates(l link, g gates) {
 
 // addProxies creates a proxy (a link) from each process to every node other than itself. It returns the links, and a
 // plan in which the processes connect through them.
-func addProxies(p dev.Plan, shortages chan<- error) (dev.Plan, []link, error) {
+func addProxies(own Own) (dev.Plan, []link, error) {
+	p := own.Plan
 	var links []link
 	for _, from := range dev.ProcessNames(p) {
 		var members []string
@@ -60,7 +63,7 @@ func addProxies(p dev.Plan, shortages chan<- error) (dev.Plan, []link, error) {
 			if err != nil {
 				return p, links, fmt.Errorf("%w: start proxy: %w", dev.ErrPlan, err)
 			}
-			links = append(links, link{from, to, listener, p.Addrs[i], make(chan gateChange), shortages})
+			links = append(links, link{from, to, listener, p.Addrs[i], make(chan gateChange), own.Short, own.taps[to]})
 			members = append(members, to+"="+listener.Addr().String())
 		}
 		p.Lists = append(p.Lists, strings.Join(members, ","))
@@ -99,7 +102,7 @@ func runLink(l link) {
 			t.forward <- current.forward
 			t.backward <- current.backward
 			tunnels = append(tunnels, t)
-			go runTunnel(t, l.target, finished, l.shortages)
+			go runTunnel(t, l, finished)
 
 		case change, ok := <-l.control:
 			if !ok {
@@ -185,17 +188,16 @@ func acceptClients(listener net.Listener, accepted chan<- net.Conn, shortages ch
 }
 
 // runTunnel connects to the target and copies bytes in both directions until either side closes.
-func runTunnel(t tunnel, target string, finished chan<- tunnel, shortages chan<- error) {
-	server, err := net.DialTimeout("tcp", target, time.Second)
+func runTunnel(t tunnel, l link, finished chan<- tunnel) {
+	server, err := net.DialTimeout("tcp", l.target, time.Second)
 	if err != nil {
-		reportShortage(err, shortages)
+		reportShortage(err, l.shortages)
 		reset(t.client)
 	} else {
-		done := make(chan struct{}, 2)
-		go pump(t.client, server, t.forward, done)
-		go pump(server, t.client, t.backward, done)
-		<-done
-		<-done
+		var pumps sync.WaitGroup
+		pumps.Go(func() { pump(t.client, server, t.forward, l.tap) })
+		pumps.Go(func() { pump(server, t.client, t.backward, nil) })
+		pumps.Wait()
 	}
 
 	select {
@@ -205,10 +207,11 @@ func runTunnel(t tunnel, target string, finished chan<- tunnel, shortages chan<-
 }
 
 // pump copies bytes in one direction. After it receives false on gate, it holds back what it has read until it receives
-// true.
-func pump(from, to net.Conn, gate <-chan bool, done chan<- struct{}) {
+// true. A tap learns of a frame before the receiver does, and so before any response.
+func pump(from, to net.Conn, gate <-chan bool, tap chan<- struct{}) {
 	open := <-gate
 	buffer := make([]byte, 64<<10)
+	var untapped []byte
 
 	for {
 		n, err := from.Read(buffer)
@@ -221,6 +224,9 @@ func pump(from, to net.Conn, gate <-chan bool, done chan<- struct{}) {
 			open = <-gate
 		}
 
+		if tap != nil {
+			untapped = tapFrames(append(untapped, buffer[:n]...), tap)
+		}
 		if n > 0 {
 			if _, err := to.Write(buffer[:n]); err != nil {
 				break
@@ -234,7 +240,6 @@ func pump(from, to net.Conn, gate <-chan bool, done chan<- struct{}) {
 	// Reset both connections. Any bytes that the pump for the opposite direction is holding back are lost.
 	reset(from)
 	reset(to)
-	done <- struct{}{}
 }
 
 // isCut reports whether any of the network faults in cuts blocks the bytes from one process to another.

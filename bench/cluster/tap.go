@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"tandem/wire"
+)
+
+// upkeep has the kinds of frame that timers send, so that they belong to no request. Applied follows an Append to the
+// same node, possibly after the response. Every other kind counts as a contact, also one that is added later.
+var upkeep = []wire.Kind{wire.Hello, wire.Ping, wire.LeasePing, wire.Raft, wire.Ask, wire.Applied, wire.Scrub}
+
+// tapFrames consumes the complete frames at the start of b, and returns the rest. If one is not upkeep, it fills the
+// one slot of contacted.
+func tapFrames(b []byte, contacted chan<- struct{}) []byte {
+	const kindAt = wire.HeadSize + 1 // after the header of the body's array
+
+	for len(b) > kindAt && b[0] == wire.Uint32Byte {
+		size := wire.HeadSize + int(binary.BigEndian.Uint32(b[1:]))
+		if size > len(b) {
+			break
+		}
+		if !slices.Contains(upkeep, wire.Kind(b[kindAt])) {
+			select {
+			case contacted <- struct{}{}:
+			default:
+			}
+		}
+		b = b[size:]
+	}
+	return b
+}
+
+// Contacted returns how many nodes have received a frame other than upkeep, from any process, since the last call. It
+// needs OwnSettings.Tap.
+func Contacted(own Own) (nodes int) {
+	for _, contacted := range own.taps {
+		if len(contacted) > 0 {
+			<-contacted
+			nodes++
+		}
+	}
+	return nodes
+}
