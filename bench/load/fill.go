@@ -1,18 +1,14 @@
 package load
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"tandem/bench/cluster"
 	"tandem/bench/target"
@@ -48,11 +44,7 @@ const (
 const (
 	outcomeExists      = "status 409 Conflict"
 	outcomeUnavailable = "status 503" // matched as a prefix
-	outcomeNoBatches   = "the target does not support batches"
 )
-
-// userRange is a range of indexes into the sequence of users that a seed generates.
-type userRange struct{ First, Count uint64 }
 
 // FillSettings say which users Fill creates, and how.
 type FillSettings struct {
@@ -68,20 +60,17 @@ type FillSettings struct {
 // Fill creates users through the REST API. Unlike the load phase of a Job, it records nothing about each user, so it
 // suits any number of them. It prints its progress, and stops when ctx ends.
 func Fill(ctx context.Context, service target.Service, set FillSettings) error {
-	users := userRange{set.First, set.Count}
-	connections, batchSize := cmp.Or(set.Connections, Workers), cmp.Or(set.BatchSize, DefaultBatchSize)
-	if batchSize > 1 {
-		connections = min(connections, maxBatchesInFlight)
+	set.Connections = cmp.Or(set.Connections, Workers)
+	set.BatchSize = cmp.Or(set.BatchSize, DefaultBatchSize)
+	if set.BatchSize > 1 {
+		set.Connections = min(set.Connections, maxBatchesInFlight)
 	}
 
-	c := target.NewClient(service, connections, true, FillTimeout, time.Now())
+	c := target.NewClient(service, set.Connections, true, FillTimeout, time.Now())
 	defer c.Close()
-	client := &http.Client{Timeout: c.Timeout, Transport: c.HTTP.Transport}
-	batches := make(chan userRange, connections)
-	results := make(chan []string, connections)
-	go splitRange(ctx, users, uint64(batchSize), batches)
-	for range connections {
-		go fillWorker(client, c.URL, set, batches, results)
+	results := make(chan []string, set.Connections)
+	for worker := range uint64(set.Connections) {
+		go fillWorker(ctx, c, set, worker, results)
 	}
 
 	start := time.Now()
@@ -90,11 +79,11 @@ func Fill(ctx context.Context, service target.Service, set FillSettings) error {
 
 	var done, failed uint64
 	failures := map[string]uint64{}
-	for done < users.Count {
+	for done < set.Count {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %d of %d users were created, not counting requests in flight",
-				dev.ErrInterrupted, done-failed, users.Count)
+				dev.ErrInterrupted, done-failed, set.Count)
 
 		case outcomes := <-results:
 			done += uint64(len(outcomes))
@@ -107,20 +96,20 @@ func Fill(ctx context.Context, service target.Service, set FillSettings) error {
 
 		case <-ticker.C:
 			elapsed := time.Since(start).Seconds()
-			secondsLeft := float64(users.Count-done) * elapsed / float64(max(done, 1))
+			secondsLeft := float64(set.Count-done) * elapsed / float64(max(done, 1))
 			left := time.Duration(secondsLeft * float64(time.Second)).Round(time.Second)
 			go dev.Tell("%d of %d users, %.0f users/s, %d errors, %v left\n",
-				done, users.Count, float64(done)/elapsed, failed, left)
+				done, set.Count, float64(done)/elapsed, failed, left)
 		}
 	}
 
 	elapsed := time.Since(start)
 	fmt.Printf("%s in %v: %.0f users/s, %d errors\n",
-		workload.UsersText(users.Count-failed), elapsed.Round(time.Millisecond),
-		float64(users.Count)/elapsed.Seconds(), failed)
+		workload.UsersText(set.Count-failed), elapsed.Round(time.Millisecond),
+		float64(set.Count)/elapsed.Seconds(), failed)
 
 	if failed > 0 {
-		return fillError(failures, users.First+users.Count)
+		return fillError(failures, set.First+set.Count)
 	}
 	return nil
 }
@@ -145,20 +134,6 @@ func FillOnce(ctx context.Context, service target.Service, records uint64) error
 	return Fill(ctx, service, FillSettings{Seed: DefaultSeed, Count: records})
 }
 
-// splitRange divides users into ranges of the given size and sends them to batches. It closes batches when it is done
-// or ctx ends.
-func splitRange(ctx context.Context, users userRange, size uint64, batches chan<- userRange) {
-	defer close(batches)
-
-	for offset := uint64(0); offset < users.Count; offset += size {
-		select {
-		case batches <- userRange{users.First + offset, min(size, users.Count-offset)}:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // fillError returns an error that summarizes the failed creates. failures has their number for each reason. next is the
 // first user number after the range that was filled.
 func fillError(failures map[string]uint64, next uint64) error {
@@ -181,13 +156,13 @@ func fillError(failures map[string]uint64, next uint64) error {
 	return fmt.Errorf("%w: %s", kind, strings.Join(reasons, "; "))
 }
 
-// fillWorker creates the users of each range that it receives, and sends their outcomes.
-func fillWorker(client *http.Client, baseURL string, set FillSettings, batches <-chan userRange,
-	results chan<- []string) {
-	for batch := range batches {
-		pending := make([]workload.User, batch.Count)
+// fillWorker creates the users of one batch in every set.Connections, and sends their outcomes.
+func fillWorker(ctx context.Context, c target.Client, set FillSettings, worker uint64, results chan<- []string) {
+	size := uint64(set.BatchSize)
+	for offset := worker * size; offset < set.Count && ctx.Err() == nil; offset += uint64(set.Connections) * size {
+		pending := make([]workload.User, min(size, set.Count-offset))
 		for i := range pending {
-			pending[i] = workload.MakeUser(set.Seed, batch.First+uint64(i))
+			pending[i] = workload.MakeUser(set.Seed, set.First+offset+uint64(i))
 			if set.Accounts {
 				pending[i] = workload.AsAccount(pending[i])
 			}
@@ -196,14 +171,14 @@ func fillWorker(client *http.Client, baseURL string, set FillSettings, batches <
 			}
 		}
 
-		final := make([]string, 0, batch.Count)
+		final := make([]string, 0, len(pending))
 		for attempt := 1; len(pending) > 0; attempt++ {
 			if attempt > 1 {
 				time.Sleep(fillRetryDelay)
 			}
 
 			var retry []workload.User
-			for i, outcome := range createUsers(client, baseURL, pending, batch.Count > 1) {
+			for i, outcome := range createUsers(c, pending, size > 1) {
 				switch {
 				case attempt > 1 && outcome == outcomeExists:
 					final = append(final, "") // an earlier attempt succeeded despite its 503
@@ -221,59 +196,35 @@ func fillWorker(client *http.Client, baseURL string, set FillSettings, batches <
 }
 
 // createUsers returns the outcome of creating each user. If batches are unsupported, it sends single requests.
-func createUsers(client *http.Client, baseURL string, users []workload.User, useBatch bool) []string {
+func createUsers(c target.Client, users []workload.User, useBatch bool) (outcomes []string) {
 	if useBatch {
-		if outcomes := createBatch(client, baseURL, users); outcomes[0] != outcomeNoBatches {
+		web := &http.Client{Timeout: c.Timeout, Transport: c.HTTP.Transport}
+		results, err := target.PostWrites(web, c.URL, workload.OpCreate, users)
+		if err != nil {
+			return slices.Repeat([]string{target.WithBlame(cluster.Blame(err), target.FailureReason(err))}, len(users))
+		}
+		if status := results[0].Status; status != http.StatusNotFound && status != http.StatusMethodNotAllowed {
+			for _, result := range results {
+				outcomes = append(outcomes, outcomeOf(target.Sample{Status: result.Status}))
+			}
 			return outcomes
 		}
 	}
 
-	outcomes := make([]string, len(users))
-	for i, u := range users {
-		outcomes[i] = createUser(client, baseURL, u)
+	for _, u := range users {
+		sample := target.Send(c, workload.Operation{Kind: workload.OpCreate, User: u}, "", 0)
+		outcomes = append(outcomes, outcomeOf(sample))
 	}
 	return outcomes
 }
 
-// createBatch creates users in one request, and returns the outcome for each.
-func createBatch(client *http.Client, baseURL string, users []workload.User) []string {
-	results, err := target.PostWrites(client, baseURL, workload.OpCreate, users)
-	if err != nil {
-		outcome := target.WithBlame(cluster.Blame(err), target.FailureReason(err))
-		return slices.Repeat([]string{outcome}, len(users))
+// outcomeOf returns the outcome of a create.
+func outcomeOf(s target.Sample) string {
+	switch s.Status {
+	case http.StatusCreated:
+		return ""
+	case 0:
+		return target.WithBlame(s.Blame, s.Err)
 	}
-
-	outcomes := make([]string, len(users))
-	for i, result := range results {
-		switch result.Status {
-		case http.StatusCreated:
-		case http.StatusNotFound, http.StatusMethodNotAllowed:
-			outcomes[i] = outcomeNoBatches
-		default:
-			outcomes[i] = "status " + target.StatusLine(result.Status)
-		}
-	}
-	return outcomes
-}
-
-// createUser creates one user and returns the outcome.
-func createUser(client *http.Client, baseURL string, u workload.User) string {
-	body, err := json.Marshal(target.ToJSON(u))
-	if err != nil {
-		return err.Error()
-	}
-
-	response, err := client.Post(baseURL+"/api/user/", "application/json", bytes.NewReader(body))
-	if err != nil {
-		return target.WithBlame(cluster.Blame(err), target.FailureReason(err))
-	}
-	defer response.Body.Close()
-
-	if _, err = io.Copy(io.Discard, response.Body); err != nil {
-		return "truncated response"
-	}
-	if response.StatusCode != http.StatusCreated {
-		return "status " + response.Status
-	}
-	return ""
+	return "status " + target.StatusLine(s.Status)
 }
