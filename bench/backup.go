@@ -102,7 +102,7 @@ func (flags backupCommand) Run(ctx context.Context) error {
 		return err
 	}
 
-	size, _, err := cluster.DiskUsage(files)
+	size, err := cluster.DiskUsage(files)
 	if err != nil {
 		return err
 	}

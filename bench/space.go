@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/rig"
 	"tandem/bench/target"
+	"tandem/bench/workload"
 	"tandem/cli/dev"
 )
 
@@ -93,33 +95,40 @@ func measureSpace(ctx context.Context, c spaceCommand) (float64, error) {
 	}
 
 	if ownCluster {
-		own, err := rig.Start(ctx, cluster.OwnSettings{Nodes: nodes, Bin: c.Bin, Dir: dir, Indexes: c.Indexes})
+		own, err := rig.Start(ctx, cluster.OwnSettings{Nodes: nodes, Bin: c.Bin, Dir: dir, Indexes: c.Indexes, Direct: true})
 		if err != nil {
 			return 0, err
 		}
 		defer own.End()
 
 		service = target.Service{URL: own.URL}
-		err = load.Fill(ctx, service, load.FillSettings{Seed: load.DefaultSeed, Count: c.Users, Accounts: c.Accounts})
+		err = load.Fill(ctx, service, load.FillSettings{Seed: load.DefaultSeed, Count: c.Users, Accounts: c.Accounts,
+			Change: workload.WithVariedName})
 		if err != nil {
 			return 0, err
 		}
 		if err = rig.Sleep(ctx, c.Rest); err != nil {
 			return 0, err
 		}
-	} else if _, files, err := diskUsage(dir); err != nil || files == 0 {
-		return 0, fmt.Errorf("%w: no node data in --dir %s: %w", rig.ErrSettings, dir, cmp.Or(err, os.ErrNotExist))
+	}
+
+	nodeDirs, _ := filepath.Glob(filepath.Join(dir, "db-*"))
+	nodeDirs = slices.DeleteFunc(nodeDirs, func(path string) bool {
+		return strings.HasSuffix(path, ".log") || strings.HasSuffix(path, ".pid")
+	})
+	if len(nodeDirs) == 0 {
+		return 0, fmt.Errorf("%w: no node data in --dir %s: %w", rig.ErrSettings, dir, os.ErrNotExist)
 	}
 
 	users, jsonBytes, err := jsonSize(ctx, service)
 	if err != nil {
 		return 0, err
 	}
-	diskBytes, files, err := diskUsage(dir)
+	diskBytes, err := cluster.DiskUsage(nodeDirs...)
 	if err != nil {
 		return 0, err
 	}
-	if jsonBytes == 0 || files == 0 {
+	if jsonBytes == 0 || diskBytes == 0 {
 		return 0, fmt.Errorf("%w: no users at %s, or no data in %s", rig.ErrSettings, service.URL, dir)
 	}
 
@@ -169,7 +178,7 @@ func jsonSize(ctx context.Context, service target.Service) (users, bytes uint64,
 	defer client.Close()
 
 	for url := client.URL + "/api/user?after=&limit=1000"; url != ""; {
-		page, response, err := target.FetchPage(ctx, client, url)
+		page, response, err := load.RetryPage(ctx, client, url)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -183,27 +192,4 @@ func jsonSize(ctx context.Context, service target.Service) (users, bytes uint64,
 	}
 
 	return users, bytes, nil
-}
-
-// diskUsage adds up the blocks that the file system has allocated to the files of all nodes in dir.
-func diskUsage(dir string) (bytes uint64, files int, err error) {
-	nodes, err := filepath.Glob(filepath.Join(dir, "db-*"))
-	if err != nil {
-		return 0, 0, err
-	}
-
-	for _, node := range nodes {
-		if strings.HasSuffix(node, ".log") || strings.HasSuffix(node, ".pid") {
-			continue
-		}
-
-		nodeBytes, nodeFiles, err := cluster.DiskUsage(node)
-		if err != nil {
-			return 0, 0, err
-		}
-		bytes += nodeBytes
-		files += nodeFiles
-	}
-
-	return bytes, files, nil
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -13,25 +14,20 @@ import (
 	"tandem/cli/dev"
 )
 
-// DiskUsage adds up the blocks that the file system has allocated to the files in a node's data directory.
-func DiskUsage(dir string) (bytes uint64, files int, err error) {
-	err = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-
-		info, err := entry.Info()
-		if err != nil {
-			return nil // RocksDB has just deleted the file
-		}
-		if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+// DiskUsage adds up the blocks that the file system has allocated to the files in directories.
+func DiskUsage(dirs ...string) (bytes uint64, err error) {
+	add := func(path string, _ fs.DirEntry, err error) error {
+		var stat syscall.Stat_t
+		if syscall.Lstat(path, &stat) == nil { // or else RocksDB has just deleted the file
 			bytes += uint64(stat.Blocks) * 512
-			files++
 		}
-		return nil
-	})
+		return err
+	}
 
-	return bytes, files, err
+	for _, dir := range dirs {
+		err = cmp.Or(err, filepath.WalkDir(dir, add))
+	}
+	return bytes, err
 }
 
 // clockTick is the unit of the times in /proc, which Linux fixes at 1/USER_HZ.

@@ -174,7 +174,7 @@ func beginChange(o operation) (change, error) {
 	case KindAdd:
 		c.result.Minimum = float64(2*len(before)) / float64(c.result.Nodes)
 	case KindDrain:
-		c.result.DiskBefore, _, err = cluster.DiskUsage(filepath.Join(o.site.Plan.Dir, c.request.Node))
+		c.result.DiskBefore, err = cluster.DiskUsage(filepath.Join(o.site.Plan.Dir, c.request.Node))
 	case KindReplace:
 		err = o.site.Do(cluster.Step{Kind: cluster.FaultKill, Node: c.request.Node})
 	}
@@ -199,7 +199,7 @@ func finishChange(o operation, c change) (load.ResizeResult, error) {
 	}
 
 	_ = rig.Sleep(o.ctx, o.trial.Lasts)
-	c.result.DiskAfter, _, err = cluster.DiskUsage(filepath.Join(o.site.Plan.Dir, c.request.Node))
+	c.result.DiskAfter, err = cluster.DiskUsage(filepath.Join(o.site.Plan.Dir, c.request.Node))
 	return c.result, errors.Join(err, o.site.Do(cluster.Step{Kind: cluster.FaultTerm, Node: c.request.Node}))
 }
 

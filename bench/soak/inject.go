@@ -130,7 +130,7 @@ func perform(s scene, r roster, steps []step) (spared bool, err error) {
 				wiped, err = next.Node, cluster.DeleteData(plan, next.Node)
 			}
 		case stepLeave:
-			used, _, _ := cluster.DiskUsage(filepath.Join(plan.Dir, next.Node)) // a wiped node may have no directory yet
+			used, _ := cluster.DiskUsage(filepath.Join(plan.Dir, next.Node)) // a wiped node may have no directory yet
 			err = cluster.TakeSpace(control, diskBytes-min(used+next.Chance, diskBytes))
 		case stepFree:
 			err = cluster.TakeSpace(control, 0)

@@ -2,7 +2,6 @@ package workload
 
 import (
 	"fmt"
-	"hash/fnv"
 	"strings"
 
 	"tandem/bench/callers/loop"
@@ -24,10 +23,7 @@ func MakeAttributes(number uint64) string {
 
 // AsAccount gives a user the attributes of a realistic account, which depend only on its id.
 func AsAccount(u User) User {
-	id := fnv.New64a()
-	_, _ = id.Write([]byte(u.ID))
-	seed := id.Sum64()
-
+	seed := seedOf(u)
 	account := loop.AppendAccount(make([]byte, 0, loop.AccountBytes), seed, int(seed%500))
 	u.Attributes = attributes.Merge(string(account), u.Attributes)
 	return u

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"hash/fnv"
 	"strings"
 
 	"github.com/google/uuid"
@@ -28,7 +29,9 @@ var (
 	lastNames = strings.Fields("Allen Bartik Cerf Dijkstra Estrin Feinler Goldberg Hopper Iverson Johnson Kay " +
 		"Lamport Liskov Lovelace McCarthy Naur Ousterhout Perlman Quine Ritchie Shannon Thompson Turing Ullman " +
 		"Vaughan Wing Xu Yao Zuse Hamilton")
-	domains = strings.Fields("example.org example.com example.net mail.example.org post.example.com")
+	domains   = strings.Fields("example.org example.com example.net mail.example.org post.example.com")
+	syllables = strings.Fields("a al an ar ba ber bo ca chi cz da den do e el en fa fi ga gu ha her i in ja jo ka ki " +
+		"ko la le li lu ma mi mo mü na ne ng o ov pa pe qu ra ré ri ro sa sch si son st ta th ti u va vi wa x y zu")
 )
 
 // Groups is the number of groups of generated users, which are numbered from 0.
@@ -73,6 +76,33 @@ func MakeUser(seed, i uint64) User {
 		Email: fmt.Sprintf("%s.%s.%d@%s", strings.ToLower(first), strings.ToLower(last), i, domain),
 		Group: int64((random >> 40) % Groups),
 	}
+}
+
+// WithVariedName gives a user of MakeUser a name that hardly any other has, also in its email. MakeUser's own names
+// repeat, and so compress far better than those of real people.
+func WithVariedName(u User) User {
+	first := makeName(hash(seedOf(u)), 2)
+	last := makeName(hash(^seedOf(u)), 3)
+	numberAndDomain := strings.SplitN(u.Email, ".", 3)[2]
+
+	u.Name = first + " " + last
+	u.Email = strings.ToLower(first+"."+last+".") + numberAndDomain
+	return u
+}
+
+// makeName returns a capitalized word with the given number of random syllables, or one more.
+func makeName(random, length uint64) (name string) {
+	for i := range length + random%2 {
+		name += syllables[hash(random+i)%uint64(len(syllables))]
+	}
+	return strings.ToUpper(name[:1]) + name[1:]
+}
+
+// seedOf returns a random seed that depends only on a user's id.
+func seedOf(u User) uint64 {
+	id := fnv.New64a()
+	_, _ = id.Write([]byte(u.ID))
+	return id.Sum64()
 }
 
 // Merge applies a partial update to a user: each non-zero field of fields, except the ID, replaces that field of u.

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/google/uuid"
 
@@ -94,6 +95,23 @@ func TestUsersOfASeed(t *testing.T) {
 	}
 	if got := MakeUser(1, 0); got != golden {
 		t.Errorf("user 0 of seed 1 is %v, want %v: existing data sets would no longer match", got, golden)
+	}
+}
+
+func TestVariedNamesHardlyRepeat(t *testing.T) {
+	const users = 10_000
+	names := map[string]bool{}
+	for i := range uint64(users) {
+		u := WithVariedName(MakeUser(1, i))
+		names[u.Name] = true
+
+		want := fmt.Sprintf("%s.%d@", strings.ToLower(strings.Replace(u.Name, " ", ".", 1)), i)
+		if !strings.HasPrefix(u.Email, want) || !utf8.ValidString(u.Name) {
+			t.Fatalf("got %+v, want a valid name, and an email that starts with %s", u, want)
+		}
+	}
+	if len(names) < users*99/100 {
+		t.Errorf("got %d distinct names among %d users", len(names), users)
 	}
 }
 
