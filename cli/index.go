@@ -106,10 +106,39 @@ func (flags indexCreateFlags) Validate() error {
 // Run runs "tandem index create". With JSON output it prints the gateway's response to the change and, after waiting,
 // the last state of the indexes that it saw.
 func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
+	var err error
+	name := flags.Name
 	if flags.Unique {
-		return createConstraint(out, gateway, flags)
+		name = shard.WithOptions(name, flags.IgnoreCase, flags.PerGroup) + shard.UniqueSuffix
+		err = createConstraint(out, gateway, flags)
+	} else {
+		err = createIndex(out, gateway, flags)
 	}
 
+	if err == nil && makesIndexRedundant(gateway, name) {
+		fmt.Fprintln(out.log, "note: the index email is redundant once unique emails are verified; "+
+			`"tandem index drop email" frees its space`)
+	}
+	return err
+}
+
+// makesIndexRedundant reports whether an index or constraint, named as in --indexes, gives the cluster two ways to find
+// users by email. A constraint per group is none, because its lookups need the group.
+func makesIndexRedundant(gateway httpapi.Client, added string) bool {
+	findsEmails := func(name string) bool {
+		return strings.Replace(name, shard.IgnoreCase, "", 1) == shard.EmailField+shard.UniqueSuffix
+	}
+	if added != shard.EmailField && !findsEmails(added) {
+		return false
+	}
+
+	all, _ := httpapi.Indexes(gateway) // the command has succeeded, so a failure costs only the note
+	names := append(api.IndexList(all), added)
+	return slices.Contains(names, shard.EmailField) && slices.ContainsFunc(names, findsEmails)
+}
+
+// createIndex runs "tandem index create" without --unique.
+func createIndex(out printer, gateway httpapi.Client, flags indexCreateFlags) error {
 	change, err := httpapi.CreateIndex(gateway, flags.Name, true, false)
 	if err != nil {
 		return requestFailure(err)

@@ -38,14 +38,14 @@ func TestIndexCommands(t *testing.T) {
 		{"list", []any{emailIndex(3, api.IndexBuilding, 12)}, 0, "email  building  25 %  12 of 48        3.0 MiB\ngroup  off "},
 		{"list --json", []any{ready}, 0, `"state":"ready"`},
 		{"list", []any{http.StatusForbidden}, exitDenied, "token"},
-		{"create email --dry-run", []any{small}, 0, "1.50 times the 2.0 KiB"},
+		{"create email --dry-run", []any{small, ready}, 0, "1.50 times the 2.0 KiB"},
 		{"create email", []any{large}, exitConflict, "pass --force"},
-		{"create email --force --no-wait", []any{large, created}, 0, "is enabled"},
+		{"create email --force --no-wait", []any{large, created, ready}, 0, "is enabled"},
 		{"create email", []any{http.StatusConflict}, exitConflict, "because"},
-		{"create email", []any{small, created, emailIndex(2, api.IndexOff, 0), ready}, 0, "ready on all 48 replicas"},
-		{"create email -o json", []any{small, created, ready}, 0, "}}\n{\"revision\":3,"},
+		{"create email", []any{small, created, emailIndex(2, api.IndexOff, 0), ready, ready}, 0, "ready on all 48 replicas"},
+		{"create email -o json", []any{small, created, ready, ready}, 0, "}}\n{\"revision\":3,"},
 		{"create email", []any{small, created, emailIndex(4, api.IndexOff, 0)}, exitConflict, "dropped meanwhile"},
-		{"create email --wait", []any{small, created, ready}, 0, "ready on all 48 replicas"},
+		{"create email --wait", []any{small, created, ready, ready}, 0, "ready on all 48 replicas"},
 		{"drop email --wait", []any{created, emailIndex(3, api.IndexDropping, 0), emailIndex(3, api.IndexOff, 0)}, 0, "is dropped"},
 		{"drop email --wait", []any{created, ready}, exitConflict, "created again meanwhile"},
 		{"drop email", []any{created}, 0, "is dropped"},
@@ -54,6 +54,42 @@ func TestIndexCommands(t *testing.T) {
 		code, out, log, _ := commandAgainst(t, "index", c.args, c.responses...)
 		if code != c.code || !strings.Contains(out+log, c.want) {
 			t.Errorf("%s: got exit code %d, want %d and %q:\n%s%s", c.args, code, c.code, c.want, out, log)
+		}
+	}
+}
+
+func TestCreateNamesTheRedundantIndex(t *testing.T) {
+	t.Parallel()
+	change := api.IndexChange{Applied: true, Projection: &api.IndexProjection{}}
+	cluster := func(index, field, state string) api.ClusterIndexes {
+		all := emailIndex(0, index, 48)
+		all.Unique = []api.ConstraintStatus{{Field: field, State: state}}
+		return all
+	}
+	both := cluster(api.IndexReady, "email", api.ConstraintVerified)
+	indexed := emailIndex(0, api.IndexReady, 48)
+
+	for i, c := range []struct {
+		args      string
+		responses []any
+		want      bool
+	}{
+		{"email --unique", []any{change, both, both}, true},
+		{"email --unique -o json", []any{change, both, both}, true},
+		{"email --unique --dry-run", []any{change, indexed}, true},
+		{"email --unique --ignore-case --no-wait", []any{change, indexed}, true},
+		{"email --unique --per-group --no-wait", []any{change}, false},
+		{"email --unique --no-wait", []any{change, emailIndex(0, api.IndexDropping, 0)}, false},
+		{"email --unique --no-wait", []any{change, http.StatusForbidden}, false},
+		{"email --no-wait", []any{change, change, both}, true},
+		{"email --dry-run", []any{change, cluster(api.IndexOff, "email+ignore-case", api.ConstraintChecking)}, true},
+		{"email --dry-run", []any{change, cluster(api.IndexOff, "email+per-group", api.ConstraintVerified)}, false},
+		{"email --dry-run", []any{change, cluster(api.IndexOff, "email", api.ConstraintDropping)}, false},
+		{"group --dry-run", []any{change}, false},
+	} {
+		code, _, log, _ := commandAgainst(t, "index", "create "+c.args, c.responses...)
+		if code != 0 || strings.Contains(log, `"tandem index drop email"`) != c.want {
+			t.Errorf("%d, %s: got exit code %d and %q; want the note: %t", i, c.args, code, log, c.want)
 		}
 	}
 }

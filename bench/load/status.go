@@ -13,7 +13,6 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/gateway/api"
-	"tandem/shard"
 )
 
 // How often a gateway's /status is read during a run, and how long a read may take. /status has each node's count of
@@ -208,15 +207,5 @@ func EnabledIndexes(service target.Service) string {
 		return "unknown"
 	}
 
-	var names []string
-	for _, index := range list.Indexes {
-		if index.State != api.IndexOff && index.State != api.IndexDropping {
-			names = append(names, index.Name)
-		}
-	}
-	for _, constraint := range list.Unique {
-		names = append(names, constraint.Field+shard.UniqueSuffix)
-	}
-
-	return cmp.Or(strings.Join(names, ","), "none")
+	return cmp.Or(strings.Join(api.IndexList(list), ","), "none")
 }

@@ -87,19 +87,7 @@ func enabledIndexes(p Plan) string {
 		return "unknown"
 	}
 
-	var names []string
-	for _, index := range list.Indexes {
-		if index.State != api.IndexOff && index.State != api.IndexDropping {
-			names = append(names, index.Name)
-		}
-	}
-	for _, c := range list.Unique {
-		if c.State != api.ConstraintDropping {
-			names = append(names, c.Field+shard.UniqueSuffix)
-		}
-	}
-
-	return cmp.Or(strings.Join(names, ","), "none")
+	return cmp.Or(strings.Join(api.IndexList(list), ","), "none")
 }
 
 // ignoredIndexesNote returns a note for a user whose --indexes was ignored because the cluster exists already. The note

@@ -3,6 +3,8 @@ package api
 import (
 	"slices"
 	"time"
+
+	"tandem/shard"
 )
 
 // ClusterNodes is the response to GET /admin/nodes.
@@ -139,6 +141,22 @@ type ClusterIndexes struct {
 
 	Unique         []ConstraintStatus `json:"unique"`
 	UniqueRevision uint64             `json:"uniqueRevision"` // like Revision, for Unique
+}
+
+// IndexList names the enabled indexes and constraints, as --indexes does.
+func IndexList(all ClusterIndexes) (names []string) {
+	for _, index := range all.Indexes {
+		if index.State != IndexOff && index.State != IndexDropping {
+			names = append(names, index.Name)
+		}
+	}
+	for _, c := range all.Unique {
+		if c.State != ConstraintDropping {
+			names = append(names, c.Field+shard.UniqueSuffix)
+		}
+	}
+
+	return names
 }
 
 // IndexStatus describes one index, enabled or not.
