@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -130,50 +131,36 @@ func shimWrap(p dev.Plan, name string) []string {
 }
 
 // TakeSpace sets how many bytes of a node's simulated disk (see DiskSizeVariable) are taken by other programs.
-func TakeSpace(control string, bytes uint64) error {
-	file, err := os.OpenFile(control, os.O_WRONLY, 0)
-	if err != nil {
-		return fmt.Errorf("%w: %w", errShim, err)
-	}
-	defer file.Close()
-
-	_, err = file.WriteAt(binary.NativeEndian.AppendUint64(nil, bytes), wordTaken*wordBytes)
-	return err
-}
+func TakeSpace(control string, bytes uint64) error { return putWords(control, wordTaken, bytes) }
 
 // SetRule injects a disk fault by writing rule r to a node's control file. It resets the file's counters of matching
 // and of affected calls. A rule whose Ops is 0 ends the fault and leaves the counters as they are.
 func SetRule(control string, r Rule) error {
+	// Ops is cleared first and set last, so that the shim never applies a half-written rule.
+	err := putWords(control, wordOps, 0)
+	if err == nil && r.Ops != 0 {
+		const calls, hits = 0, 0
+		err = putWords(control, wordFiles, r.Files, r.Action, uint64(r.Error), uint64(r.Slow.Microseconds()), r.Every,
+			r.Most, calls, hits)
+	}
+	if err == nil {
+		err = putWords(control, wordRate, r.Rate)
+	}
+	if err != nil {
+		return err
+	}
+	return putWords(control, wordOps, r.Ops)
+}
+
+// putWords overwrites the words of a control file from an index on.
+func putWords(control string, index int64, words ...uint64) error {
 	file, err := os.OpenFile(control, os.O_WRONLY, 0)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errShim, err)
 	}
 	defer file.Close()
 
-	put := func(index int64, words ...uint64) error {
-		var b []byte
-		for _, word := range words {
-			b = binary.NativeEndian.AppendUint64(b, word)
-		}
-		_, err := file.WriteAt(b, index*wordBytes)
-		return err
-	}
-
-	// Ops is cleared first and set last, so that the shim never applies a half-written rule.
-	if err := put(wordOps, 0); err != nil {
-		return err
-	}
-	if r.Ops != 0 {
-		const calls, hits = 0, 0
-		err := put(wordFiles, r.Files, r.Action, uint64(r.Error), uint64(r.Slow.Microseconds()), r.Every, r.Most, calls, hits)
-		if err != nil {
-			return err
-		}
-	}
-	if err := put(wordRate, r.Rate); err != nil {
-		return err
-	}
-	return put(wordOps, r.Ops)
+	return binary.Write(io.NewOffsetWriter(file, index*wordBytes), binary.NativeEndian, words)
 }
 
 // Synced is the part of a file that survives a power loss.
