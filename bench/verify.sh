@@ -10,7 +10,8 @@ all=(crud latency outage nodes space code)
 busy=4
 
 # Requirements that are not about time get long timeouts, so that a slow machine causes no retry or takeover.
-patient=(env TANDEM_{DEADLINE,ATTEMPT_TIMEOUT}=8s TANDEM_LEASE=1s TANDEM_GRACE=1200ms TANDEM_{PEER_TIMEOUT,SLOW_DISK}=900ms)
+patient=(env TANDEM_{DEADLINE,ATTEMPT_TIMEOUT,NODE_TIMEOUT}=9s TANDEM_LEASE=5s TANDEM_GRACE=6s
+  TANDEM_{PEER_TIMEOUT,SLOW_DISK}=4500ms)
 
 # figure PATTERN TEXT: adds TEXT, with the groups of the last match in the log, to the line. Fails without a match.
 figure() {

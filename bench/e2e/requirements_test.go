@@ -2,19 +2,25 @@ package e2e
 
 import (
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+
+	"tandem/bench/check"
 )
 
 // verifyRequirements runs the script of "make verify" with the programs in bin, and with short runs.
 func verifyRequirements(t *testing.T, bin string, names ...string) (int, string) {
 	t.Helper()
 	script := exec.Command("../verify.sh", names...)
-	script.Env = append(os.Environ(), "VERIFY_BIN="+bin, "VERIFY_OUT="+t.TempDir(), "VERIFY_SECONDS=1", "VERIFY_USERS=100",
+	script.Env = append(os.Environ(), "VERIFY_BIN="+bin, "VERIFY_OUT="+t.TempDir(), "VERIFY_SECONDS=1",
 		"TANDEM_BENCH_NODES=ignored")
 	out, err := script.CombinedOutput()
 	if script.ProcessState == nil {
@@ -23,22 +29,75 @@ func verifyRequirements(t *testing.T, bin string, names ...string) (int, string)
 	return script.ProcessState.ExitCode(), string(out)
 }
 
-// Verdicts on time depend on the machine, so only their figures are checked. A hundred users are too few for the bound
-// on space.
-func TestRequirementsAreMeasured(t *testing.T) {
+// Verdicts on time depend on the machine, so only their figures are checked. .ci/run requires PASS of the other lines.
+func TestTimedRequirementsAreMeasured(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
 	}
 
-	code, out := verifyRequirements(t, binaries, "crud", "latency", "outage", "nodes", "space")
-	want := regexp.MustCompile(`^crud +PASS +300 creates.*; 0 of \d+ users.*
-latency .* of \d+ requests took \d.*% failed.*
+	_, out := verifyRequirements(t, binaries, "latency", "outage")
+	want := regexp.MustCompile(`^latency .* of \d+ requests took \d.*% failed.*
 outage .* took \d.*% failed; caught up, all 24 shards equal.*
-nodes .* of 9 nodes .* count [1-9].*
-space +FAIL +100 users .* [\d.]+ times .*
 $`)
-	if code != 1 || !want.MatchString(out) {
-		t.Errorf("got exit code %d and\n%swant 1 and\n%v", code, out, want)
+	if !want.MatchString(out) {
+		t.Errorf("got\n%swant\n%v", out, want)
+	}
+}
+
+// The measurements behind "nodes" and "space" must notice a cluster that exceeds their bounds. A unique email is also
+// written to the replicas of its reservation, and a hundred users are far smaller than a WAL.
+func TestStrictMeasurementsCanFail(t *testing.T) {
+	setPatient(t)
+	t.Setenv("TANDEM_INDEXES", "email:unique")
+
+	for want, args := range map[string][]string{
+		"create: expected 1 to 2 nodes, found 3": {"micro", "--nodes", "3", "--operations", "100"},
+		"more than twice the JSON":               {"space", "--users", "100", "--dir", t.TempDir()},
+	} {
+		code, out := runBench(t, append(args, "--strict", "--bin", binaries)...)
+		if code != check.ExitAssert || !strings.Contains(out, want) {
+			t.Errorf("%s: got exit code %d, want ExitAssert and %q:\n%s", args[0], code, want, out)
+		}
+	}
+}
+
+// Each page's commands start from the cluster of "make run". They, and every setting of indexes that is shown, must lead
+// to a combination that was measured within the bound. Options do not change the size of a constraint.
+func TestTheManualStaysWithinTwiceTheData(t *testing.T) {
+	table := regexp.MustCompile(`(?m)^\| Indexes \| (.*) \|\n.*\n\| Times the JSON \| (.*) \|$`).
+		FindStringSubmatch(readManual(t, "docs/performance.md"))
+	if table == nil {
+		t.Fatal("docs/performance.md has no table of disk space")
+	}
+	fits := map[string]bool{}
+	for i, names := range strings.Split(table[1], " | ") {
+		ratio, err := strconv.ParseFloat(strings.Split(table[2], " | ")[i], 64)
+		fits[strings.Trim(names, "`")] = err == nil && ratio <= 2
+	}
+
+	command := regexp.MustCompile(`(?m)^\S*tandem index (create|drop) (\S+)( --unique)?.*`)
+	setting := regexp.MustCompile(`(?:--indexes[ =]|TANDEM_INDEXES(?:[-=]|.*such as ))((?:email|group|attr)[\w.,:+-]*)`)
+	option := regexp.MustCompile(`\+[a-z-]+`)
+	pages, _ := fs.Glob(os.DirFS("../.."), "docs/*.md")
+	for _, page := range append(pages, "README.md", "docker-compose.yaml") {
+		text := readManual(t, page)
+		enabled := map[string]bool{"email": true}
+		for _, c := range command.FindAllStringSubmatch(text, -1) {
+			if !strings.Contains(c[0], "--dry-run") {
+				enabled[c[2]+strings.Replace(c[3], " --", ":", 1)] = c[1] == "create"
+			}
+		}
+		maps.DeleteFunc(enabled, func(_ string, on bool) bool { return !on })
+
+		shown := []string{strings.Join(slices.Sorted(maps.Keys(enabled)), ",")}
+		for _, s := range setting.FindAllStringSubmatch(text, -1) {
+			shown = append(shown, option.ReplaceAllString(s[1], ""))
+		}
+		for _, names := range shown {
+			if !fits[names] {
+				t.Errorf("%s leads to the indexes %s, which were not measured within twice the data", page, names)
+			}
+		}
 	}
 }
 

@@ -49,12 +49,17 @@ func TestNodesTouched(t *testing.T) {
 	}
 }
 
-// bench micro measures the same: a read needs one node and a write two, or only the leader if the write is rejected.
-func TestMicroCountsNodes(t *testing.T) {
+// setPatient gives long timeouts to the clusters that bench starts during a test.
+func setPatient(t *testing.T) {
 	for _, setting := range patientSettings {
 		name, value, _ := strings.Cut(setting, "=")
 		t.Setenv(name, value)
 	}
+}
+
+// bench micro measures the same: a read needs one node and a write two, or only the leader if the write is rejected.
+func TestMicroCountsNodes(t *testing.T) {
+	setPatient(t)
 	code, out := runBench(t, "micro", "--bin", binaries, "--nodes", "3", "--operations", "200")
 	if code != check.ExitPass {
 		t.Fatalf("got exit code %d, want ExitPass: %s", code, out)
