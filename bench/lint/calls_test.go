@@ -35,6 +35,7 @@ type function struct {
 	body       ast.Node // nil once the body has been analyzed
 	inlined    bool
 	root       bool
+	goroutine  bool
 	dispatches bool // it calls a handler, so it is no leaf
 	startUp    bool // this is the initializer of a package variable
 
@@ -50,6 +51,12 @@ type call struct {
 	via    []*function // if the callee was passed as an argument, the functions that passed it on until it was called
 	callee *function
 	kind   callKind
+
+	args []operand // nil if they are unknown
+	// If the caller calls a method of its parameter, receiver is that parameter. The call then happens only in chains
+	// that pass a value with the callee as its method.
+	receiver *types.Var
+	method   *types.Func
 }
 
 type callKind int
@@ -65,6 +72,7 @@ type site struct {
 	caller    *function
 	via       []*function
 	goroutine bool // the call is a go statement
+	args      []operand
 }
 
 type callGraph struct {
@@ -76,7 +84,7 @@ type callGraph struct {
 
 	programs []map[string]bool // for each package, the packages that are linked with it
 
-	aliases       map[*types.Var][]ast.Expr // everything assigned to each local variable of function type
+	aliases       map[*types.Var][]ast.Expr // everything assigned to each variable that can hold functions
 	untracked     map[*types.Var]bool       // the variables that also get values in other ways
 	loopVariables map[*types.Var]bool       // counters, and the elements of slices
 	called        map[ast.Node]bool         // the function names and literals that are called without being stored
@@ -194,7 +202,7 @@ func (g *callGraph) node(v value) *function {
 func (g *callGraph) recordAssignments(n ast.Node) {
 	assign := func(target ast.Expr, i, targets int, values []ast.Expr) {
 		v := g.variable(target)
-		if v == nil || !isFunction(v.Type()) || len(values) == 0 {
+		if v == nil || !canHold(v.Type()) || len(values) == 0 {
 			return
 		}
 		if len(values) == targets {
@@ -308,7 +316,7 @@ func (g *callGraph) walk(at site, body ast.Node) {
 
 // addGoroutine adds the root for a go statement.
 func (g *callGraph) addGoroutine(parent *function, s *ast.GoStmt) *function {
-	f := &function{pkg: parent.pkg, pos: s.Pos(), root: true}
+	f := &function{pkg: parent.pkg, pos: s.Pos(), root: true, goroutine: true}
 	if _, literal := s.Call.Fun.(*ast.FuncLit); literal {
 		f.name = parent.name + "'s goroutine"
 	}
@@ -344,11 +352,12 @@ func (g *callGraph) recordCall(at site, c *ast.CallExpr) {
 		g.functions = append(g.functions, at.caller)
 	}
 
+	at.args = g.operands(c.Args)
 	for _, callee := range g.invoke(at, c.Fun, c.Pos()) {
 		if callee == (foreign{}) && !isAsync(static) {
 			g.recordLibraryCall(site{caller: at.caller, via: at.via}, c)
 		}
-		for i, arg := range g.operands(c.Args) {
+		for i, arg := range at.args {
 			if inside, ok := g.callbackSite(at, callee, i-g.receivers(c.Fun, callee)); ok {
 				g.invokeArgument(inside, arg)
 			}
@@ -375,7 +384,7 @@ func (g *callGraph) recordLibraryCall(at site, c *ast.CallExpr) {
 		if name := interfaceName(g.parameterType(c, i)); name != nil && name.Type().String() != "io.Writer" {
 			for method := range name.Type().Underlying().(*types.Interface).Methods() {
 				bound := g.bind(method, g.values(arg), map[types.Object]bool{})
-				g.addEdges(at, g.callable(method.Signature(), bound), arg.expr.Pos(), throughLibrary)
+				g.addEdges(at, g.callable(method.Signature(), bound), call{pos: arg.expr.Pos(), kind: throughLibrary})
 			}
 		} else if isFunction(g.typeOf(arg)) {
 			g.invokeArgument(at, arg)
@@ -441,28 +450,61 @@ func (g *callGraph) invoke(at site, e ast.Expr, pos token.Pos) (callees []value)
 
 		targets := g.callees(origin)
 		callees = union(callees, targets...)
-		if v := g.variable(origin); slices.Contains(at.caller.params, v) && !g.untracked[v] {
+		v := g.variable(origin)
+		if slices.Contains(at.caller.params, v) && !g.untracked[v] {
 			at.recordCallback(v)
-		} else {
-			g.addEdges(at, targets, pos, g.kindOf(at, origin))
+			continue
+		}
+
+		// A goroutine may run the callback of the function that started it.
+		isCallback := at.caller.goroutine && v != nil && v.Kind() == types.ParamVar
+		for _, target := range targets {
+			if literal, ok := target.(*ast.FuncLit); ok && isCallback {
+				g.walkLiteral(at, literal)
+			} else {
+				g.addEdges(at, []value{target}, g.describe(at, origin, pos))
+			}
 		}
 	}
 	return callees
 }
 
-func (g *callGraph) kindOf(at site, fun ast.Expr) callKind {
-	switch static := g.staticCallee(fun); {
-	case static != nil && !isOurs(static):
-		return throughLibrary
-	case g.nodes[static] != nil && !at.goroutine:
-		return direct
+// describe returns the edge for a call of fun, without its callee.
+func (g *callGraph) describe(at site, fun ast.Expr, pos token.Pos) call {
+	static := g.staticCallee(fun)
+	if g.nodes[static] != nil && !at.goroutine {
+		return call{pos: pos, kind: direct, args: at.args}
 	}
-	return indirect
+	if static == nil || isOurs(static) {
+		return call{pos: pos, kind: indirect}
+	}
+
+	edge := call{pos: pos, kind: throughLibrary, method: static}
+	if selector, ok := fun.(*ast.SelectorExpr); ok {
+		v := g.variable(selector.X)
+		isUnchanged := !g.untracked[v] && len(g.aliases[v]) == 0
+		if slices.Contains(at.caller.params, v) && types.IsInterface(v.Type()) && isUnchanged {
+			edge.receiver = v
+		}
+	}
+	return edge
+}
+
+// mayFollow reports whether the callee of one call may make the next, given its arguments.
+func (g *callGraph) mayFollow(previous, next call) bool {
+	params := previous.callee.params
+	if next.receiver == nil || len(previous.args) != len(params) {
+		return true
+	}
+
+	receivers := g.values(previous.args[slices.Index(params, next.receiver)])
+	methods := g.bind(next.method, receivers, map[types.Object]bool{})
+	return slices.ContainsFunc(methods, func(v value) bool { return g.nodes[v] == next.callee })
 }
 
 func (g *callGraph) invokeArgument(at site, arg operand) {
 	if _, several := g.info.TypeOf(arg.expr).(*types.Tuple); several {
-		g.addEdges(at, g.callable(signatureOf(g.typeOf(arg)), g.values(arg)), arg.expr.Pos(), indirect)
+		g.addEdges(at, g.callable(signatureOf(g.typeOf(arg)), g.values(arg)), call{pos: arg.expr.Pos(), kind: indirect})
 	} else {
 		g.invoke(at, arg.expr, arg.expr.Pos())
 	}
@@ -484,10 +526,11 @@ func (at site) recordCallback(v *types.Var) {
 }
 
 // addEdges adds an edge to each of our functions among the callees.
-func (g *callGraph) addEdges(at site, callees []value, pos token.Pos, kind callKind) {
+func (g *callGraph) addEdges(at site, callees []value, edge call) {
 	for _, v := range callees {
 		if callee := g.node(v); callee != nil {
-			at.caller.calls = append(at.caller.calls, call{pos, at.via, callee, kind})
+			edge.via, edge.callee = at.via, callee
+			at.caller.calls = append(at.caller.calls, edge)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func (s *depthSearch) extend(chain []*function, startUp bool, more ...*function)
 	return chain
 }
 
-// depthSearch is the state of the search for call chains that are too deep. It visits a function once for each
+// depthSearch is the state of the search for call chains that are too deep. It visits a call once for each
 // combination of depth and starting package, so that a long chain from one package does not hide a shorter violation
 // from another.
 type depthSearch struct {
@@ -80,15 +80,18 @@ type depthSearch struct {
 }
 
 type visit struct {
+	pos            token.Pos
 	caller, callee *function
 	origin         string // the package in which the chain starts
 	depth          int
 	startUp        bool
 }
 
-// follow reports the calls at which the chains through f become too deep. The chain so far ends with f.
-func (s *depthSearch) follow(f *function, chain []*function, startUp bool) {
-	key := visit{callee: f, depth: len(chain), startUp: startUp}
+// follow reports the calls at which the chains through a call become too deep. The chain so far ends with its
+// callee.
+func (s *depthSearch) follow(last call, chain []*function, startUp bool) {
+	f := last.callee
+	key := visit{pos: last.pos, callee: f, depth: len(chain), startUp: startUp}
 	if len(chain) > 0 {
 		key.origin = chain[0].pkg
 	}
@@ -103,15 +106,15 @@ func (s *depthSearch) follow(f *function, chain []*function, startUp bool) {
 		}
 
 		next := s.extend(chain, startUp, slices.Concat(c.via, []*function{c.callee})...)
-		if !s.graph.inOneProgram(next) {
+		if !s.graph.mayFollow(last, c) || !s.graph.inOneProgram(next) {
 			continue
 		}
 		if len(next) <= s.calls+1 {
-			s.follow(c.callee, next, startUp)
+			s.follow(c, next, startUp)
 			continue
 		}
 
-		if edge := (visit{caller: f, callee: c.callee, origin: next[0].pkg}); !s.reported[edge] {
+		if edge := (visit{pos: last.pos, caller: f, callee: c.callee, origin: next[0].pkg}); !s.reported[edge] {
 			s.reported[edge] = true
 			s.found = append(s.found, s.graph.chainFinding(c.pos, "depth", longestChain(next, startUp)))
 		}
@@ -182,9 +185,9 @@ func checkDepth(g *callGraph, calls int) []finding {
 	search := &depthSearch{calls: calls, graph: g, visited: map[visit]bool{}, reported: map[visit]bool{}}
 	for _, f := range g.functions {
 		if f.name == "" {
-			search.follow(f, nil, isStartUp(f))
+			search.follow(call{callee: f}, nil, isStartUp(f))
 		} else if f.root || !hasCaller[f] || isStep(f) || isDial(f) {
-			search.follow(f, []*function{f}, isStartUp(f))
+			search.follow(call{callee: f}, []*function{f}, isStartUp(f))
 		}
 	}
 	found := search.found

@@ -62,6 +62,8 @@ func TestIndirectionHidesNoDepth(t *testing.T) {
 		"interface":           `type i interface{ Close() error }; func a() { i(t{}).Close() }` + closer,
 		"standard interface":  `import "io"; var x io.Closer = &t{}; func a() { x.Close() }` + closer,
 		"embedded interface":  `import "io"; type w struct{ io.Closer }; func a() { io.Closer(w{t{}}).Close() }` + closer,
+		"interface argument":  `import "io"; type u int; func (u) Close() error { d(); return nil }; func end(x io.Closer) { x.Close() }; func a() { end(nil); end(u(1)) }`,
+		"replaced argument":   `import "io"; type u int; func (u) Close() error { d(); return nil }; func end(x io.Closer) { x = u(1); x.Close() }; func a() { end(nil) }`,
 		"error":               `type e int; func (e) Error() string { c(); return "" }; func a() { _ = error(e(1)).Error() }`,
 		"called by a library": `import "sort"; type s struct{ sort.IntSlice }; func (s) Len() int { c(); return 0 }; func a() { sort.Sort(s{}) }`,
 		"adapter":             `import "net/http"; func h(http.ResponseWriter, *http.Request) { c() }; func a() { http.Handler(http.HandlerFunc(h)).ServeHTTP(nil, nil) }`,
