@@ -129,7 +129,7 @@ func printFeed(ctx context.Context, gateway httpapi.Client, flags changesFlags, 
 			text = append(text, batch.Checkpoint.Raw...)
 		}
 		if len(text) > 0 {
-			n, err := std.out.Write(text)
+			n, err := std.out.record(std.out.to.Write(text))
 			printed += int64(n)
 			if err != nil && ctx.Err() == nil {
 				err = exitError{exitFailed, err}

@@ -38,8 +38,10 @@ type output struct {
 	failure *error
 }
 
-func (o output) Write(text []byte) (int, error) {
-	n, err := o.to.Write(text)
+func (o output) Write(text []byte) (int, error) { return o.record(o.to.Write(text)) }
+
+// record takes the result of a write to o.to.
+func (o output) record(n int, err error) (int, error) {
 	// A reader that has had enough, such as head, is a way to stop a command; see untilStopped.
 	if err == nil || errors.Is(err, errOutputClosed) || errors.Is(err, errOutputBlocked) {
 		return n, err

@@ -13,6 +13,7 @@ import (
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
 	"tandem/cli/moment"
+	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/shard"
 )
@@ -110,13 +111,25 @@ func (flags restoreFlags) Run(std streams) error {
 	defer printRestoreSummary(job)
 
 	switch {
-	case flags.Overwrite:
-		return runUndo(ctx, job)
-	case flags.DryRun:
+	case !flags.Overwrite && flags.DryRun:
 		return countBackup(ctx, job)
+	case !flags.Overwrite:
+		return runRestore(ctx, job)
 	}
 
-	return runRestore(ctx, job)
+	u, err := startUndo(ctx, job)
+	if err != nil {
+		return err
+	}
+	var swaps uniques.Plan
+	if err = writeDifferences(ctx, u); err == nil {
+		swaps, err = planSwaps(ctx, u.job, u.result.waiting, u.display)
+	}
+	if err == nil {
+		err = writeSwaps(ctx, u, swaps)
+	}
+
+	return finishUndo(ctx, u, err)
 }
 
 // restoreJob is what each form of "tandem restore" works with.

@@ -88,23 +88,6 @@ func metaQuery(plan backup.Plan) url.Values {
 	return url.Values{"include": {"meta"}}
 }
 
-// digestCluster reads all users of a cluster, and returns their digests.
-func digestCluster(ctx context.Context, job restoreJob, display progress.Display) (digests, error) {
-	found := digests{}
-
-	for user, err := range clusterUsers(ctx, job, display) {
-		if err != nil {
-			return nil, err
-		}
-		if backup.IsSelected(job.plan, user.ID) {
-			id := backup.PartOf(job.plan, user.ID)
-			found[id] = found[id].With(backup.FingerprintOf(&user))
-		}
-	}
-
-	return found, nil
-}
-
 // describeDifferences reads all users of a cluster, and returns a line for each way in which they differ from the
 // backup. It adds them to the summary too.
 func describeDifferences(ctx context.Context, job restoreJob, display progress.Display) (string, error) {

@@ -72,13 +72,13 @@ func runRestore(ctx context.Context, job restoreJob) error {
 	var present, found digests
 	var result restoreResult
 	if users > 0 {
-		present, err = digestCluster(ctx, job, display)
+		present, err = backup.TakeDigests(job.plan, clusterUsers(ctx, job, display))
 	}
 	if err == nil {
 		result, err = createUsers(ctx, job.gateway, job.plan, present, display)
 	}
 	if err == nil {
-		found, err = digestCluster(ctx, job, display)
+		found, err = backup.TakeDigests(job.plan, clusterUsers(ctx, job, display))
 	}
 
 	same := true
@@ -300,8 +300,9 @@ func readShards(ctx context.Context, plan backup.Plan, present digests, parts ch
 					return err
 				}
 
-				isPresent := present[part.ID] == part.Digest
-				parts <- foldedPart{part.ID, part.Digest, isPresent}
+				digest := part.Digest()
+				isPresent := present[part.ID] == digest
+				parts <- foldedPart{part.ID, digest, isPresent}
 				if !isPresent && !submitUsers(ctx, plan, part.Users, batches) {
 					return ctx.Err()
 				}

@@ -24,10 +24,11 @@ const (
 	unknownTime = "(unknown)"
 )
 
-// planWrites returns what the pending lines would do, without the values of private attributes.
-func planWrites(pairs []backup.Pair, current []version, lines []importLine, private []string) (writes []plannedWrite) {
-	for i, pair := range pairs {
-		if lines[i].status != 0 {
+// planWrites returns what the writes of a dry run would do, without the values of private attributes.
+func planWrites(pretended []undoWrite, private []string) (writes []plannedWrite) {
+	for _, w := range pretended {
+		pair := w.pair
+		if isUnmet(w.line) {
 			continue
 		}
 		var wanted api.User
@@ -37,8 +38,8 @@ func planWrites(pairs []backup.Pair, current []version, lines []importLine, priv
 			wanted.Meta.Created = wire.FormatTime(pair.Seen.Created)
 		}
 
-		write := plannedWrite{Op: "update", ID: pair.ID, Before: masked(current[i].user, nil, private),
-			After: masked(&wanted, current[i].user, private)}
+		write := plannedWrite{Op: "update", ID: pair.ID, Before: masked(w.before, nil, private),
+			After: masked(&wanted, w.before, private)}
 		switch {
 		case !pair.Seen.Exists():
 			write.Op, write.Before = "create", nil

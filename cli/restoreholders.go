@@ -25,15 +25,6 @@ var errMorePages = errors.New("a filter has more than one page")
 // findHolders returns the users of the cluster that have some values, whether the plan selects them or not.
 func findHolders(ctx context.Context, job restoreJob, values []uniques.Value,
 	display progress.Display) (uniques.Holders, error) {
-	found := uniques.Holders{}
-	var fields []string
-	for _, v := range values {
-		found[v.Key] = nil
-		if !slices.Contains(fields, v.Constraint) {
-			fields = append(fields, v.Constraint)
-		}
-	}
-
 	users := clusterUsers(ctx, everyUser(job), display)
 	if matches, ok := lookUp(ctx, job.gateway, values); ok {
 		users = func(yield func(api.User, error) bool) {
@@ -42,18 +33,7 @@ func findHolders(ctx context.Context, job restoreJob, values []uniques.Value,
 		}
 	}
 
-	for user, err := range users {
-		if err != nil {
-			return nil, err
-		}
-		for _, v := range uniques.Values(fields, api.AppendUser(nil, api.RecordOf(&user), api.Include{})) {
-			if ids, isWanted := found[v.Key]; isWanted && !slices.Contains(ids, user.ID) {
-				found[v.Key] = append(ids, user.ID)
-			}
-		}
-	}
-
-	return found, nil
+	return uniques.HoldersAmong(users, values)
 }
 
 // withOptions returns refused values as the cluster's constraints compare them. A refusal names only the field.

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"iter"
 	"maps"
 	"net/http"
@@ -32,20 +34,30 @@ type undoResult struct {
 	incomplete map[string]bool // the users that have had an interim write, but not their last one
 }
 
-// runUndo makes the selected users of a cluster equal to the backup. Nothing is remembered between runs: a repeated
-// undo finds the differences that remain.
-func runUndo(ctx context.Context, job restoreJob) error {
+// undo makes the selected users of a cluster equal to the backup. Nothing is remembered between runs: a repeated undo
+// finds the differences that remain.
+type undo struct {
+	job     restoreJob
+	census  backup.Census
+	sender  senders
+	display progress.Display
+	repeat  string // the advice on how to continue
+	result  undoResult
+}
+
+// startUndo takes a census of the cluster. Unless it fails, finishUndo must follow.
+func startUndo(ctx context.Context, job restoreJob) (*undo, error) {
 	// Ask for one user, because a count would need shards that a selection does not.
 	_, _, err := httpapi.ReadUsers(job.gateway, url.Values{"id": {probeID(job.plan)}})
 	if err != nil {
-		return unusableGateway(err)
+		return nil, unusableGateway(err)
 	}
 	job.plan.Plain, err = isPlainTarget(ctx, job)
 	if err == nil {
 		job, err = restorePrivate(ctx, job)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	repeat := "repeat the command with " + backup.Selector(job.plan)
@@ -58,32 +70,23 @@ func runUndo(ctx context.Context, job restoreJob) error {
 	census, err := backup.TakeCensus(job.plan, clusterUsers(ctx, job, display))
 	progress.Stop(display) // before a dry run's listing, which may go to the same terminal
 	if err != nil {
-		return stoppedRestore(ctx, err, repeat)
+		return nil, stoppedRestore(ctx, err, repeat)
 	}
-	defer census.Close()
-
-	display = progress.Start(job.log)
 
 	// Use the same sender as an import, for its retries and its adaptive request size. It outlasts ctx, so that the
 	// batch in flight is counted.
 	sender := startSenders(context.WithoutCancel(ctx), 1, job.gateway, importFlags{OnConflict: "skip"})
-	defer close(sender.batches)
 
-	r := undoResult{incomplete: map[string]bool{}}
-	for writes, failed := range undoWrites(ctx, job, census, sender, &r, display) {
-		for _, w := range writes {
-			r = countWrite(r, w, display)
-		}
-		if failed != nil {
-			err = failed
-			break
-		}
-		if !job.flags.DryRun { // a bar would run into the listing
-			progress.Set(display, progress.Update{Phase: "writing", Unit: "users", Done: r.created + r.updated + r.deleted})
-		}
-	}
-	progress.Stop(display)
+	return &undo{job, census, sender, progress.Start(job.log), repeat, undoResult{incomplete: map[string]bool{}}}, nil
+}
 
+// finishUndo releases an undo and reports its result. err is what stopped it early, if anything.
+func finishUndo(ctx context.Context, u *undo, err error) error {
+	progress.Stop(u.display)
+	close(u.sender.batches)
+	u.census.Close()
+
+	job, r := u.job, u.result
 	job.summary.Complete = err == nil
 	job.summary.Created, job.summary.Changed = r.created, r.updated
 	job.summary.Deleted, job.summary.Unchanged = r.deleted, r.equal
@@ -95,45 +98,60 @@ func runUndo(ctx context.Context, job restoreJob) error {
 	}
 	if err != nil {
 		fmt.Fprintln(job.log, "so far:", describeUndo(r, job.flags.DryRun))
-		return stoppedRestore(ctx, err, repeat)
+		return stoppedRestore(ctx, err, u.repeat)
 	}
 
-	return reportUndo(job, r, repeat)
+	return reportUndo(job, r, u.repeat)
 }
 
-// undoWrites writes the users that differ, and yields the writes in batches. Users that need a unique value of another
-// come last. An error ends the sequence.
-func undoWrites(ctx context.Context, job restoreJob, census backup.Census, sender senders, r *undoResult,
-	display progress.Display) iter.Seq2[[]undoWrite, error] {
-	return func(yield func([]undoWrite, error) bool) {
-		// Nothing refuses the writes of a dry run, so all of them are planned as if they had to wait.
-		allWait := false
-		if job.flags.DryRun {
-			fields, _, err := httpapi.UniqueFields(job.gateway)
-			if err != nil {
-				progress.Note(display, "warning: unique values are not checked: "+err.Error())
-			}
-			allWait = len(fields) > 0
+// writeDifferences writes the users that differ, or lists them in a dry run. It leaves those that need a unique value
+// of another in u.result.waiting.
+func writeDifferences(ctx context.Context, u *undo) error {
+	job := u.job
+
+	// Nothing refuses the writes of a dry run, so all of them are planned as if they had to wait.
+	allWait := false
+	if job.flags.DryRun {
+		fields, _, err := httpapi.UniqueFields(job.gateway)
+		if err != nil {
+			progress.Note(u.display, "warning: unique values are not checked: "+err.Error())
+		}
+		allWait = len(fields) > 0
+	}
+
+	for pairs, err := range pendingWrites(ctx, job, u.census, &u.result) {
+		if err != nil {
+			return err
 		}
 
-		for pairs, err := range pendingWrites(ctx, job, census, r) {
-			var writes, final []undoWrite
-			if err == nil {
-				writes, err = writeUsers(ctx, job, sender, pairs, display)
-			}
-			for _, w := range writes {
-				if allWait && !isUnmet(w.line) || w.line.status == http.StatusConflict && w.line.taken != "" {
-					r.waiting = append(r.waiting, w.pair)
-				} else {
-					final = append(final, w)
-				}
-			}
-			if !yield(final, err) || err != nil {
-				return
-			}
+		writes, err := writeUsers(ctx, u, pairs)
+		if job.flags.DryRun && job.flags.Output == "json" {
+			job.summary.Writes = append(job.summary.Writes, planWrites(writes, job.private)...)
+		} else if job.flags.DryRun {
+			_, printErr := io.WriteString(job.text, describeWrites(planWrites(writes, job.private)))
+			err = cmp.Or(printErr, err)
 		}
 
-		swapWrites(ctx, job, sender, r, display)(yield)
+		for _, w := range writes {
+			isTaken := w.line.status == http.StatusConflict && w.line.taken != ""
+			if isTaken || (allWait && !isUnmet(w.line)) {
+				u.result.waiting = append(u.result.waiting, w.pair)
+			} else {
+				u.result = countWrite(u.result, w, u.display)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		showWritten(u)
+	}
+
+	return nil
+}
+
+func showWritten(u *undo) {
+	if r := u.result; !u.job.flags.DryRun { // a bar would run into the listing
+		progress.Set(u.display, progress.Update{Phase: "writing", Unit: "users", Done: r.created + r.updated + r.deleted})
 	}
 }
 

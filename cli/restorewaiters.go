@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"iter"
 	"slices"
 
 	"tandem/cli/backup"
@@ -12,52 +11,45 @@ import (
 	"tandem/client/httpapi"
 )
 
-// swapWrites writes the users in r.waiting, once all others are written, and yields the writes. It counts the blocked
-// users in r. An error ends the sequence.
+// writeSwaps writes the users that had to wait until all others were written, and counts the blocked ones.
 //
 // After an interruption it finishes the steps that it has begun together, so that only a cycle that does not fit among
 // those can be left open.
-func swapWrites(ctx context.Context, job restoreJob, sender senders, r *undoResult,
-	display progress.Display) iter.Seq2[[]undoWrite, error] {
-	return func(yield func([]undoWrite, error) bool) {
-		plan, err := planSwaps(ctx, job, r.waiting, display)
-		if err != nil {
-			yield(nil, err)
-			return
+func writeSwaps(ctx context.Context, u *undo, plan uniques.Plan) error {
+	u.result = countPlan(u.result, plan, u.job, u.display)
+	if u.job.flags.DryRun {
+		return nil
+	}
+
+	failed := map[string]bool{} // the users whose interim write was not applied
+	for chunk := range slices.Chunk(plan.Steps, maxBatchLines) {
+		if ctx.Err() != nil {
+			return ctx.Err()
 		}
 
-		*r = countPlan(*r, plan, job, display)
-		if job.flags.DryRun {
-			return
-		}
-
-		failed := map[string]bool{} // the users whose interim write was not applied
-		for chunk := range slices.Chunk(plan.Steps, maxBatchLines) {
-			if ctx.Err() != nil {
-				yield(nil, ctx.Err())
-				return
+		for _, round := range uniques.Rounds(chunk) {
+			round = slices.DeleteFunc(round, func(s uniques.Step) bool { return failed[s.ID] })
+			pairs := make([]backup.Pair, len(round))
+			for i, step := range round {
+				pairs[i] = step.Pair
 			}
 
-			for _, round := range uniques.Rounds(chunk) {
-				round = slices.DeleteFunc(round, func(s uniques.Step) bool { return failed[s.ID] })
-				pairs := make([]backup.Pair, len(round))
-				for i, step := range round {
-					pairs[i] = step.Pair
+			writes, err := writeUsers(context.WithoutCancel(ctx), u, pairs)
+			for i, w := range writes {
+				w.interim = round[i].Interim
+				if w.interim && !isApplied(w) {
+					failed[round[i].ID] = true
 				}
-
-				writes, err := writeUsers(context.WithoutCancel(ctx), job, sender, pairs, display)
-				for i := range writes {
-					writes[i].interim = round[i].Interim
-					if round[i].Interim && !isApplied(writes[i]) {
-						failed[round[i].ID] = true
-					}
-				}
-				if !yield(writes, err) || err != nil {
-					return
-				}
+				u.result = countWrite(u.result, w, u.display)
 			}
+			if err != nil {
+				return err
+			}
+			showWritten(u)
 		}
 	}
+
+	return nil
 }
 
 // planSwaps finds out who has the unique values that some users need, and plans their writes.

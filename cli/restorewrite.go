@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"time"
 
@@ -61,76 +60,67 @@ func createLine(plan backup.Plan, user backup.User) importLine {
 	return line
 }
 
-// linesFor returns the conditional writes that make users equal to the backup. The line of a user that has changed
-// since the census has failed already.
-func linesFor(plan backup.Plan, pairs []backup.Pair, current []version) []importLine {
-	lines := make([]importLine, len(pairs))
-
-	for i, pair := range pairs {
-		line := &lines[i]
-		*line = createLine(plan, pair.User)
-		if pair.Seen.Exists() {
-			line.op, line.condition = "replace", fmt.Sprintf(`,"if_match":%q`, current[i].etag)
-		}
-
-		switch {
-		case backup.FingerprintOf(current[i].user) != pair.Seen:
-			line.status = http.StatusPreconditionFailed
-		case !pair.Seen.Exists():
-		case !pair.Exists():
-			line.op, line.Text = "delete", fmt.Appendf(nil, `{"id":%q}`, pair.ID)
-		case plan.Plain && current[i].user.Attributes == nil: // it may have some if the protocol was activated since
-			line.op = "update"
-		case pair.Created == backup.Unrecorded:
-			line.created = "" // the user keeps its time
-		}
+// undoLine turns the line that creates a user into the conditional write that makes it equal to the backup. If the
+// user has changed since the census, the line has failed already.
+func undoLine(line importLine, plan backup.Plan, pair backup.Pair, current version) importLine {
+	if pair.Seen.Exists() {
+		line.op, line.condition = "replace", fmt.Sprintf(`,"if_match":%q`, current.etag)
 	}
 
-	return lines
+	switch {
+	case backup.FingerprintOf(current.user) != pair.Seen:
+		line.status = http.StatusPreconditionFailed
+	case !pair.Seen.Exists():
+	case !pair.Exists():
+		line.op, line.Text = "delete", fmt.Appendf(nil, `{"id":%q}`, pair.ID)
+	case plan.Plain && current.user.Attributes == nil: // it may have some if the protocol was activated since
+		line.op = "update"
+	case pair.Created == backup.Unrecorded:
+		line.created = "" // the user keeps its time
+	}
+
+	return line
 }
 
 func isUnmet(line importLine) bool { return line.status == http.StatusPreconditionFailed }
 
 // undoWrite is the attempt to make a user equal to the backup.
 type undoWrite struct {
-	pair  backup.Pair
-	line  importLine
-	after *version // the user after its precondition failed; nil if it could not be read
+	pair   backup.Pair
+	line   importLine
+	before *api.User
+	after  *version // the user after its precondition failed; nil if it could not be read
 
 	interim bool // see uniques.Step
 }
 
 // writeUsers writes each user if it is still as the census saw it: it compares the user's value, and then requires its
-// ETag. A dry run prints the writes instead. The result can be partial if there is an error.
-func writeUsers(ctx context.Context, job restoreJob, sender senders, pairs []backup.Pair,
-	display progress.Display) ([]undoWrite, error) {
-	before, err := readVersions(ctx, job, pairs, func(i int) bool { return pairs[i].Seen.Exists() })
+// ETag. A dry run only pretends to. The result can be partial if there is an error.
+func writeUsers(ctx context.Context, u *undo, pairs []backup.Pair) ([]undoWrite, error) {
+	before, err := readVersions(ctx, u.job, pairs, func(i int) bool { return pairs[i].Seen.Exists() })
 	if err != nil {
 		return nil, err
 	}
 
-	lines := linesFor(job.plan, pairs, before)
-	if job.flags.DryRun {
-		planned := planWrites(pairs, before, lines, job.private)
-		if job.flags.Output == "json" {
-			job.summary.Writes = append(job.summary.Writes, planned...)
-		} else {
-			_, err = io.WriteString(job.text, describeWrites(planned))
-		}
+	lines := make([]importLine, len(pairs))
+	for i, pair := range pairs {
+		lines[i] = undoLine(createLine(u.job.plan, pair.User), u.job.plan, pair, before[i])
+	}
+	if u.job.flags.DryRun {
 		acceptLines(lines)
 	} else {
-		err = sendWrites(ctx, sender, lines, display)
+		err = sendWrites(ctx, u.sender, lines, u.display)
 	}
 
 	// A precondition also fails if an earlier attempt at the same line was applied, so look at the user.
 	var after []version
 	if err == nil {
-		after, err = readVersions(ctx, job, pairs, func(i int) bool { return isUnmet(lines[i]) })
+		after, err = readVersions(ctx, u.job, pairs, func(i int) bool { return isUnmet(lines[i]) })
 	}
 
 	writes := make([]undoWrite, len(pairs))
 	for i := range writes {
-		writes[i] = undoWrite{pair: pairs[i], line: lines[i]}
+		writes[i] = undoWrite{pair: pairs[i], line: lines[i], before: before[i].user}
 		if after != nil {
 			writes[i].after = &after[i]
 		}

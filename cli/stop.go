@@ -127,10 +127,16 @@ type pipe struct {
 }
 
 // Write writes whole lines where it can, so that a command that gives up on a full pipe leaves no half line in it.
+// It gives up once the command is stopping and the pipe has been full for writeGrace.
 func (p pipe) Write(text []byte) (written int, err error) {
 	for written < len(text) && err == nil {
-		if !awaitRoom(p) {
-			return written, errOutputBlocked
+		for waited := time.Duration(0); poll(p.file, unix.POLLOUT, readerPollInterval) == 0; {
+			if p.ctx.Err() != nil {
+				waited += readerPollInterval
+			}
+			if waited >= writeGrace {
+				return written, errOutputBlocked
+			}
 		}
 
 		chunk := text[written:min(written+writeLimit(p), len(text))]
@@ -150,22 +156,7 @@ func (p pipe) Write(text []byte) (written int, err error) {
 	return written, err
 }
 
-// awaitRoom waits until a write of atomicWriteBytes will not block. Once the command is stopping, it gives up after
-// writeGrace and reports false.
-func awaitRoom(p pipe) bool {
-	for waited := time.Duration(0); waited < writeGrace; {
-		if poll(p.file, unix.POLLOUT, readerPollInterval) != 0 {
-			return true
-		}
-		if p.ctx.Err() != nil {
-			waited += readerPollInterval
-		}
-	}
-
-	return false
-}
-
-// writeLimit returns how much can be written without blocking, after awaitRoom. An empty pipe accepts its whole
+// writeLimit returns how much can be written without blocking, once there is room. An empty pipe accepts its whole
 // capacity, which saves a fast reader from being woken for every page.
 func writeLimit(p pipe) int {
 	limit := atomicWriteBytes

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -150,7 +151,12 @@ func (c Client) Count(ctx context.Context, q Query) (int, error) {
 // GetByEmail returns the user with an email. It fails with [ErrNotFound] if there is none, and with [ErrNotUnique] if
 // there are several. Emails must be unique or indexed.
 func (c Client) GetByEmail(ctx context.Context, email string) (User, error) {
-	return lookUp(ctx, c, "email", email, url.Values{})
+	l := newLookup("email", email, url.Values{})
+	for !l.done {
+		l = l.after(c.transport.page(ctx, l.query))
+	}
+
+	return onlyUser(ctx, c, l)
 }
 
 // GetByAttribute is [Client.GetByEmail] for a top-level attribute. Unless the attribute is unique, the nodes scan all
@@ -160,7 +166,12 @@ func (c Client) GetByAttribute(ctx context.Context, key, value string) (User, er
 		return User{}, invalid("expected the attribute's key %q, found %q", short, key)
 	}
 
-	return lookUp(ctx, c, api.AttributePrefix+key, value, url.Values{})
+	l := newLookup(api.AttributePrefix+key, value, url.Values{})
+	for !l.done {
+		l = l.after(c.transport.page(ctx, l.query))
+	}
+
+	return onlyUser(ctx, c, l)
 }
 
 // GetInGroup is [Client.GetByEmail] among the users of one group, for a field that is unique per group. The field is
@@ -170,31 +181,52 @@ func (c Client) GetInGroup(ctx context.Context, group int64, field, value string
 		return User{}, invalid("expected the field email or attributes.KEY, found %q", field)
 	}
 
-	return lookUp(ctx, c, field, value, url.Values{"group": {strconv.FormatInt(group, 10)}})
+	l := newLookup(field, value, url.Values{"group": {strconv.FormatInt(group, 10)}})
+	for !l.done {
+		l = l.after(c.transport.page(ctx, l.query))
+	}
+
+	return onlyUser(ctx, c, l)
 }
 
-// lookUp returns the only user of a query with a value in a field.
-func lookUp(ctx context.Context, c Client, field, value string, query url.Values) (User, error) {
+// lookup is a search for the only user of a query with a value in a field.
+type lookup struct {
+	field, value string
+	query        url.Values // of the next page
+	found        []User
+	err          error
+	done         bool
+}
+
+func newLookup(field, value string, query url.Values) lookup {
 	query.Set(field, value)
 	query.Set("limit", "2")
+	query.Set("after", "")
 
-	var found User
-	for user, err := range walk(ctx, c, query) {
-		switch {
-		case err != nil:
-			return User{}, err
-		case hasOtherString(user, field, value):
-			continue
-		case found.ID != "":
-			return User{}, Error{Class: ErrNotUnique, Field: field, Detail: "several users have this " + field}
-		}
-		found = user
-	}
-	if found.ID == "" {
-		return User{}, Error{Class: ErrNotFound, Detail: "no user has this " + field}
+	return lookup{field: field, value: value, query: query}
+}
+
+// after returns the lookup after one more page.
+func (l lookup) after(users []User, next string, err error) lookup {
+	users = slices.DeleteFunc(users, func(u User) bool { return hasOtherString(u, l.field, l.value) })
+	found := append(users, l.found...)
+	query := maps.Clone(l.query)
+	query.Set("after", next)
+
+	return lookup{l.field, l.value, query, found, err, err != nil || next == "" || len(found) > 1}
+}
+
+func onlyUser(ctx context.Context, c Client, l lookup) (User, error) {
+	switch {
+	case l.err != nil:
+		return User{}, publicError(ctx, c.life, l.err)
+	case len(l.found) > 1:
+		return User{}, Error{Class: ErrNotUnique, Field: l.field, Detail: "several users have this " + l.field}
+	case len(l.found) == 0:
+		return User{}, Error{Class: ErrNotFound, Detail: "no user has this " + l.field}
 	}
 
-	return found, nil
+	return l.found[0], nil
 }
 
 // hasOtherString reports whether field is an attribute in which a user has a string other than value. A gateway of an

@@ -46,6 +46,23 @@ func TakeCensus(plan Plan, users iter.Seq2[api.User, error]) (Census, error) {
 	return census, nil
 }
 
+// TakeDigests is like TakeCensus, but keeps only the digest of each part.
+func TakeDigests(plan Plan, users iter.Seq2[api.User, error]) (map[PartID]Digest, error) {
+	found := map[PartID]Digest{}
+
+	for user, err := range users {
+		if err != nil {
+			return nil, err
+		}
+		if IsSelected(plan, user.ID) {
+			id := PartOf(plan, user.ID)
+			found[id] = found[id].With(FingerprintOf(&user))
+		}
+	}
+
+	return found, nil
+}
+
 // Compare yields each user of one shard that is in a census or in the backup, and removes that shard from the census.
 // It holds one Part in memory, however many users the cluster has. An error ends the sequence.
 func Compare(ctx context.Context, plan Plan, census Census, shard int) iter.Seq2[Pair, error] {
@@ -56,7 +73,7 @@ func Compare(ctx context.Context, plan Plan, census Census, shard int) iter.Seq2
 			defer parts.Close()
 
 			err := drainSpill(&census[shard], func(seen User) error {
-				return writeSpill(&parts[PartOf(plan, seen.ID).Part], seen)
+				return writeSpill(&parts[partIndex(seen.ID, n)], seen)
 			})
 			if err != nil {
 				yield(Pair{}, err)

@@ -16,8 +16,7 @@ type Part struct {
 	ID PartID
 	// Users are in order of first appearance in the backup. That is mostly the key order of the nodes' stores, and the
 	// nodes insert users fastest in that order.
-	Users  []User
-	Digest Digest
+	Users []User
 }
 
 // table holds the users of a part while its writes are replayed.
@@ -47,7 +46,7 @@ func Fold(ctx context.Context, plan Plan, shard int) iter.Seq2[Part, error] {
 		files := make([]spillFile, parts)
 		defer closeSpills(files)
 		err := replay(ctx, plan, shard, func(user User) error {
-			return writeSpill(&files[PartOf(plan, user.ID).Part], user)
+			return writeSpill(&files[partIndex(user.ID, parts)], user)
 		})
 		if err != nil {
 			yield(Part{}, err)
@@ -146,10 +145,14 @@ func apply(t table, write User) table {
 
 // finish returns the users that exist after all writes.
 func finish(t table, id PartID) Part {
-	part := Part{ID: id, Users: slices.DeleteFunc(t.users, func(u User) bool { return !u.Exists() })}
-	for _, user := range part.Users {
-		part.Digest = part.Digest.With(user.Fingerprint())
+	return Part{ID: id, Users: slices.DeleteFunc(t.users, func(u User) bool { return !u.Exists() })}
+}
+
+// Digest returns the digest of a part's users.
+func (p Part) Digest() (digest Digest) {
+	for _, user := range p.Users {
+		digest = digest.With(user.Fingerprint())
 	}
 
-	return part
+	return digest
 }

@@ -130,8 +130,10 @@ func ShardOf(plan Plan, id string) int {
 func PartOf(plan Plan, id string) PartID {
 	s := ShardOf(plan, id)
 
-	return PartID{s, int(xxhash.Sum64String(id) % uint64(plan.Sources[s].Parts))}
+	return PartID{s, partIndex(id, plan.Sources[s].Parts)}
 }
+
+func partIndex(id string, parts int) int { return int(xxhash.Sum64String(id) % uint64(parts)) }
 
 // IsSelected reports whether a plan covers a user.
 func IsSelected(plan Plan, id string) bool {

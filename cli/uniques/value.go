@@ -4,6 +4,7 @@ package uniques
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -27,6 +28,31 @@ type Value struct {
 
 // Holders has the ids of a cluster's users by Value.Key. A value has several only if its constraint is not verified.
 type Holders = map[string][]string
+
+// HoldersAmong returns those of the users that have some values.
+func HoldersAmong(users iter.Seq2[api.User, error], values []Value) (Holders, error) {
+	found := Holders{}
+	var fields []string
+	for _, v := range values {
+		found[v.Key] = nil
+		if !slices.Contains(fields, v.Constraint) {
+			fields = append(fields, v.Constraint)
+		}
+	}
+
+	for user, err := range users {
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range Values(fields, api.AppendUser(nil, api.RecordOf(&user), api.Include{})) {
+			if ids, isWanted := found[v.Key]; isWanted && !slices.Contains(ids, user.ID) {
+				found[v.Key] = append(ids, user.ID)
+			}
+		}
+	}
+
+	return found, nil
+}
 
 // Describe returns the end of a message, which names a value and the users that have it. It masks the value of a
 // private attribute.

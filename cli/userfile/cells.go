@@ -11,36 +11,30 @@ import (
 	"tandem/cli/userfile/merge"
 )
 
-// readCells returns a row's cells with their titles. It removes padding spaces, and the apostrophes that an export adds
-// to keep spreadsheets from running formulas.
+// readCells returns a row's trimmed cells with their titles. It removes the apostrophes that an export adds to keep
+// spreadsheets from running formulas.
 func readCells(r reading, t *table, line int, cells []codec.Cell) []members.Member {
-	if len(cells) > t.named && !codec.IsBlank(cells[t.named:]) {
-		note(r, "line %d: ignoring values in columns without a title", line)
-	}
-
-	cells = slices.Clone(cells) // a former id is derived from the padded ones
-	for column, cell := range cells[:t.named] {
-		if !strings.HasPrefix(cell.Text, guard) {
-			cells[column].Text = trimCell(r, t.header, line, cell, column)
-		}
-	}
-
 	// Auth0 puts an apostrophe before every text. No email and none of its ids starts with one.
 	isAuth0ID := func(cell codec.Cell) bool {
 		return strings.HasPrefix(cell.Text, guard) && fields.ProviderID.MatchString(cell.Text[len(guard):])
 	}
 	if !t.guardsAll && !t.mayBeExport && t.Columns[fields.Base] < 0 {
 		email, isGuarded := strings.CutPrefix(cellOf(t.header, cells, fields.Email), guard)
-		t.guardsAll = isGuarded && !isEscaped(email) || r.From == "auth0" || slices.ContainsFunc(cells, isAuth0ID)
+		t.guardsAll = isGuarded && !needsGuard(email, true) || r.From == "auth0" || slices.ContainsFunc(cells, isAuth0ID)
 	}
 
 	all := make([]members.Member, t.named)
 	for column, cell := range cells[:t.named] {
-		text, hasGuard := strings.CutPrefix(cell.Text, guard)
-		if hasGuard && !isGuard(r, t, line, cells, column, isEscaped(text)) {
-			text = cell.Text
+		if text, found := strings.CutPrefix(cell.Text, guard); found {
+			isGuard, doubt := judgeGuard(t, cells, column, needsGuard(text, true))
+			if isGuard {
+				cell.Text = text
+			}
+			if doubt != "" {
+				note(r, doubt, line, titleOf(t.header, column))
+			}
 		}
-		all[column] = members.Member{Name: titleOf(t.header, column), Value: members.Quote(text)}
+		all[column] = members.Member{Name: titleOf(t.header, column), Value: members.Quote(cell.Text)}
 	}
 
 	return all
@@ -54,60 +48,63 @@ func cellOf(h header, cells []codec.Cell, field int) string {
 	return cells[h.Columns[field]].Text
 }
 
-// isGuard reports whether the apostrophe at the start of a cell only escapes it. If that is not certain, it says so.
-// wasNeeded is whether an export would escape the rest of the cell.
-func isGuard(r reading, t *table, line int, cells []codec.Cell, column int, wasNeeded bool) bool {
+// judgeGuard reports whether the apostrophe at the start of a cell only escapes it. If that is not certain, doubt is
+// the format of a note with the line and the title. wasNeeded is whether an export would escape the rest of the cell.
+func judgeGuard(t *table, cells []codec.Cell, column int, wasNeeded bool) (isGuard bool, doubt string) {
 	text, base := cells[column].Text, cellOf(t.header, cells, fields.Base)
 	field := slices.Index(t.Columns[:fields.Created], column)
 	isMarked := strings.HasPrefix(cellOf(t.header, cells, fields.Group), guard)
 
 	switch {
 	case field >= 0 && merge.IsAsExported(base, field, text):
-		return false
+		return false, ""
 	case field == fields.ID, field == fields.Group, isMarked && wasNeeded:
-		return true
+		return true, ""
 	// Without the mark, a row of an export may be from --raw or from a release that wrote no guards.
 	case t.guardsAll, !t.mayBeExport && isMarked && base == "", wasNeeded && (base != "" || !t.mayBeExport):
-		note(r, "line %d: removed the apostrophe before the value of %.40q, and before later values like it", line,
-			titleOf(t.header, column))
-		return true
+		return true, "line %d: removed the apostrophe before the value of %.40q, and before later values like it"
 	case wasNeeded:
-		note(r, "line %d: kept the apostrophe before the value of %.40q, and before later values like it; if it only "+
-			"guards a formula, remove it, or put one before the row's group again", line, titleOf(t.header, column))
-	default:
-		note(r, "line %d: kept the apostrophe at the start of %.40q as text, and in later values like it", line,
-			titleOf(t.header, column))
+		return false, "line %d: kept the apostrophe before the value of %.40q, and before later values like it; if it " +
+			"only guards a formula, remove it, or put one before the row's group again"
 	}
 
-	return false
+	return false, "line %d: kept the apostrophe at the start of %.40q as text, and in later values like it"
 }
 
-// trimCell returns the text of a cell without its padding.
-func trimCell(r reading, h header, line int, cell codec.Cell, column int) string {
-	trimmed := strings.TrimSpace(cell.Text)
-	if trimmed == cell.Text {
-		return trimmed
+// trimCells returns a row's cells without their padding.
+func trimCells(r reading, h header, line int, cells []codec.Cell) []codec.Cell {
+	if len(cells) > h.named && !codec.IsBlank(cells[h.named:]) {
+		note(r, "line %d: ignoring values in columns without a title", line)
 	}
 
-	field, shown := slices.Index(h.Columns[:fields.Base], column), cell.Text
-	if field < 0 || strings.HasPrefix(trimmed, "{") {
-		shown = members.Hidden
-	}
-
-	switch {
-	case field >= fields.Group: // spaces mean nothing around a number, JSON or a time
-	case field < 0 && !r.Attributes:
-	case cell.Quoted || h.mayBeExport && strings.TrimLeftFunc(cell.Text, unicode.IsSpace) == cell.Text:
-		format := noteSpacesKept
-		if field == fields.Email {
-			format = noteEmailSpaces
+	cells = slices.Clone(cells) // a former id is derived from the padded ones
+	for column, cell := range cells[:h.named] {
+		trimmed := strings.TrimSpace(cell.Text)
+		if trimmed == cell.Text || strings.HasPrefix(cell.Text, guard) {
+			continue
 		}
-		note(r, format, line, shown)
-		return cell.Text
-	default:
-		note(r, "line %d: removed the spaces around %.60q, and around any later values like it; "+
-			"put a value in quotes to keep its spaces", line, strings.TrimSpace(shown))
+
+		field, shown := slices.Index(h.Columns[:fields.Base], column), cell.Text
+		if field < 0 || strings.HasPrefix(trimmed, "{") {
+			shown = members.Hidden
+		}
+
+		switch {
+		case field >= fields.Group: // spaces mean nothing around a number, JSON or a time
+		case field < 0 && !r.Attributes:
+		case cell.Quoted || h.mayBeExport && strings.TrimLeftFunc(cell.Text, unicode.IsSpace) == cell.Text:
+			format := noteSpacesKept
+			if field == fields.Email {
+				format = noteEmailSpaces
+			}
+			note(r, format, line, shown)
+			continue
+		default:
+			note(r, "line %d: removed the spaces around %.60q, and around any later values like it; "+
+				"put a value in quotes to keep its spaces", line, strings.TrimSpace(shown))
+		}
+		cells[column].Text = trimmed
 	}
 
-	return trimmed
+	return cells
 }

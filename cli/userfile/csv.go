@@ -125,11 +125,11 @@ func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, n
 				part.Sample = bytes.TrimPrefix(row.Raw, []byte(codec.ByteOrderMark))
 				candidates, starts := headerCandidates(part, 1)
 
-				h, i, err := findLaterHeader(t.header, candidates, r.rules)
-				if err != nil {
-					return entry{}, fmt.Errorf("line %d: %w", line, err)
-				}
-				if i >= 0 {
+				h, i, err := findHeader(candidates, r.rules)
+				if i >= 0 && isLaterHeader(t.header, h) {
+					if err != nil {
+						return entry{}, fmt.Errorf("line %d: %w", line, err)
+					}
 					noteLaterHeader(r, t.header, h, line)
 					t.header, dialect = h, dialectOf(text, h, starts[i])
 					width = 0
@@ -150,7 +150,7 @@ func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, n
 			}
 
 			noteSyntax(r, dialect, line, raw)
-			e := rowEntry(r, &t, line, row.Cells, readCells(r, &t, line, row.Cells))
+			e := rowEntry(r, &t, line, row.Cells, readCells(r, &t, line, trimCells(r, t.header, line, row.Cells)))
 			noteDumpedValues(r, line, e.user.Text[:])
 			width = len(row.Cells)
 

@@ -76,25 +76,17 @@ func findHeader(candidates []candidate, rules fields.Rules) (header, int, error)
 // isData reports whether a cell is unlike a title. A row that has one may also have a secret.
 func isData(cell string) bool { return strings.ContainsAny(cell, "@$0123456789") }
 
-// findLaterHeader is findHeader for a row below a header. Where an id is the only required column, a user with the
-// value "id" must not pass for a header, so the row needs another of the previous titles, or a name and an email.
-func findLaterHeader(previous header, candidates []candidate, rules fields.Rules) (header, int, error) {
-	h, i, err := findHeader(candidates, rules)
-	if i < 0 {
-		return h, -1, nil
-	}
-
+// isLaterHeader reports whether a header that was found below another is one. Where an id is the only required column,
+// a user with the value "id" must not pass for a header, so it needs another previous title, or a name and an email.
+func isLaterHeader(previous, h header) bool {
 	shared := 0
 	for _, title := range h.titles {
 		if title != "" && fields.IsAmong(previous.titles, title) {
 			shared++
 		}
 	}
-	if shared < 2 && min(h.Columns[fields.Name], h.Columns[fields.Email]) < 0 {
-		return h, -1, nil
-	}
 
-	return h, i, err
+	return shared >= 2 || min(h.Columns[fields.Name], h.Columns[fields.Email]) >= 0
 }
 
 // headerOf returns the header for a row that has the required columns.

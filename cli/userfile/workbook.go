@@ -109,11 +109,11 @@ func readSheet(r reading, book codec.Workbook, h header, next func() (codec.Shee
 			}
 
 			if !isUser(t, cells) {
-				later, i, err := findLaterHeader(t.header, []candidate{{row.Number, row.Shown}}, r.rules)
-				if err != nil {
-					return entry{}, fmt.Errorf("line %d: %w", row.Number, err)
-				}
-				if i >= 0 {
+				later, i, err := findHeader([]candidate{{row.Number, row.Shown}}, r.rules)
+				if i >= 0 && isLaterHeader(t.header, later) {
+					if err != nil {
+						return entry{}, fmt.Errorf("line %d: %w", row.Number, err)
+					}
 					noteLaterHeader(r, t.header, later, row.Number)
 					t.header = later
 					continue
@@ -135,7 +135,8 @@ func readSheet(r reading, book codec.Workbook, h header, next func() (codec.Shee
 				cells[column].Text = codec.TimeText(book, row, column)
 			}
 
-			return rowEntry(r, &t, row.Number, cells, readCells(r, &t, row.Number, cells)), nil
+			all := readCells(r, &t, row.Number, trimCells(r, t.header, row.Number, cells))
+			return rowEntry(r, &t, row.Number, cells, all), nil
 		}
 	}
 }

@@ -196,9 +196,9 @@ func encodeDelimited(form Form, rows [][]string) ([]byte, error) {
 
 	var page []byte
 	for _, row := range rows {
-		if slices.ContainsFunc(row[:fields.Group], needsGuard) {
+		if slices.ContainsFunc(row[:fields.Group], func(value string) bool { return needsGuard(value, false) }) {
 			for field, value := range row {
-				if field == fields.Group || isEscaped(value) {
+				if field == fields.Group || needsGuard(value, true) {
 					row[field] = guard + value
 				}
 			}
@@ -209,14 +209,13 @@ func encodeDelimited(form Form, rows [][]string) ([]byte, error) {
 	return page, nil
 }
 
-// isEscaped reports whether a value gets a guard in a marked row.
-func isEscaped(value string) bool { return needsGuard(value) || strings.HasPrefix(value, guard) }
-
 // needsGuard reports whether a spreadsheet might run a value as a formula: the value starts with a sign such as =, or
-// with a space or control character that the spreadsheet may skip.
-func needsGuard(value string) bool {
+// with a space or control character that the spreadsheet may skip. In a marked row, a value that starts with a guard
+// needs one too.
+func needsGuard(value string, inMarkedRow bool) bool {
 	first, _ := utf8.DecodeRuneInString(value)
-	return strings.ContainsRune("=+-@＝＋－＠", first) || unicode.IsSpace(first) || unicode.IsControl(first)
+	mayRun := strings.ContainsRune("=+-@＝＋－＠", first) || unicode.IsSpace(first) || unicode.IsControl(first)
+	return mayRun || (inMarkedRow && strings.HasPrefix(value, guard))
 }
 
 // workbook is the state of an export as xlsx.

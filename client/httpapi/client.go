@@ -104,16 +104,18 @@ const pingAfter = 5 * time.Second
 // maxIdleConns is how many connections a client keeps, so that concurrent requests need not dial again.
 const maxIdleConns = 1024
 
-// newTemplate returns the settings of a client's connections. It does not copy the default transport of net/http,
-// which an application may have replaced. A dial times out before its request, which is then known not to have been
-// sent.
-func newTemplate(timeout time.Duration) *http.Transport {
-	dialer := net.Dialer{Timeout: cmp.Or(timeout/2, 30*time.Second),
+// newDialer returns a dialer that times out before its request, which is then known not to have been sent.
+func newDialer(timeout time.Duration) *net.Dialer {
+	return &net.Dialer{Timeout: cmp.Or(timeout/2, 30*time.Second),
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: pingAfter, Interval: time.Second, Count: 5}}
+}
 
+// newTemplate returns the settings of a client's connections. It does not copy the default transport of net/http,
+// which an application may have replaced.
+func newTemplate(timeout time.Duration) *http.Transport {
 	return &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         dialer.DialContext,
+		DialContext:         newDialer(timeout).DialContext,
 		HTTP2:               &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: max(timeout, pingAfter)},
 		ForceAttemptHTTP2:   true,
 		MaxIdleConnsPerHost: maxIdleConns,
@@ -178,9 +180,9 @@ func newClient(flags Flags, timeout time.Duration, template *http.Transport, hoo
 func NewBulk(flags Flags, timeout time.Duration) (Client, error) {
 	template := newTemplate(timeout)
 	template.HTTP2 = nil // pings would count as progress
-	dial := template.DialContext
+	dialer := newDialer(timeout)
 	template.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dial(ctx, network, address)
+		conn, err := dialer.DialContext(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
