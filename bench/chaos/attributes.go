@@ -29,58 +29,72 @@ func hasAttributes(own rig.Cluster) bool {
 	return accepted
 }
 
-// attributeChecks returns the checks of an upgrade from a release without attributes. oldBin is the directory of a
-// gateway that must keep working, or "". The checks leave all users as they find them.
-func attributeChecks(ctx context.Context, oldBin, newBin string) preparation {
-	began := time.Now()
-	var old workload.User // a user that the first round has left
-	activated, finished := false, false
+// upgradeChecks is the state of the checks of an upgrade from a release without attributes. They leave all users as
+// they find them.
+type upgradeChecks struct {
+	oldBin, newBin      string // oldBin is the directory of a gateway that must keep working, or ""
+	began               time.Time
+	old                 workload.User // a user that the first round has left
+	activated, finished bool
+}
 
-	return func(own rig.Cluster, round []fault.Trial, users map[string]workload.User) error {
-		if len(users) == 0 { // the first round, in which all processes are old
-			finished = hasAttributes(own)
-			return nil
-		}
-		for id := range users {
-			if old.ID == "" {
-				old = users[id]
-			}
-		}
-
-		c := target.NewClient(target.Service{URL: own.URL}, 1, false, load.FillTimeout, began)
-		defer c.Close()
-
-		wasActivated := activated
-		activated = activated || round[0].Kind == fault.KindActivate
-
-		switch {
-		case finished:
-		case wasActivated:
-			finished = true
-			return checkActive(ctx, own, c, old, oldBin, newBin)
-		case time.Since(began) < activationDelay:
-			refused := workload.User{ID: "refused", Name: "n", Email: "e", Attributes: role}
-			return expect(ctx, c, "before the new protocol is active", []exchange{
-				{workload.OpCreate, refused, http.StatusUnprocessableEntity, "attributes"},
-				{workload.OpUpdate, workload.User{ID: old.ID, Attributes: role}, http.StatusUnprocessableEntity, "attributes"},
-			})
-		}
+// dueCheck returns the check to make before a round, or nil. users are those that the earlier rounds have left.
+func dueCheck(u *upgradeChecks, own rig.Cluster, round []fault.Trial,
+	users map[string]workload.User) func(context.Context, rig.Cluster, *upgradeChecks) error {
+	if u == nil {
 		return nil
 	}
+	if len(users) == 0 { // the first round, in which all processes are old
+		u.finished = hasAttributes(own)
+		return nil
+	}
+	for id := range users {
+		if u.old.ID == "" {
+			u.old = users[id]
+		}
+	}
+
+	wasActivated := u.activated
+	u.activated = u.activated || round[0].Kind == fault.KindActivate
+
+	switch {
+	case u.finished:
+		return nil
+	case wasActivated:
+		u.finished = true
+		return checkActive
+	case time.Since(u.began) < activationDelay:
+		return checkInactive
+	}
+	return nil
+}
+
+func checkInactive(ctx context.Context, own rig.Cluster, u *upgradeChecks) error {
+	c := target.NewClient(target.Service{URL: own.URL}, 1, false, load.FillTimeout, u.began)
+	defer c.Close()
+
+	refused := workload.User{ID: "refused", Name: "n", Email: "e", Attributes: role}
+	return expect(ctx, c, "before the new protocol is active", []exchange{
+		{workload.OpCreate, refused, http.StatusUnprocessableEntity, "attributes"},
+		{workload.OpUpdate, workload.User{ID: u.old.ID, Attributes: role}, http.StatusUnprocessableEntity, "attributes"},
+	})
 }
 
 const role = `{"role":"admin"}`
 
 // checkActive checks that a user of the old release takes attributes but gets no creation time, and that an old
 // gateway fails for that user only.
-func checkActive(ctx context.Context, own rig.Cluster, c target.Client, old workload.User,
-	oldBin, newBin string) error {
+func checkActive(ctx context.Context, own rig.Cluster, u *upgradeChecks) error {
+	c := target.NewClient(target.Service{URL: own.URL}, 1, false, load.FillTimeout, u.began)
+	defer c.Close()
+
 	for range rig.Attempts(ctx, time.Now().Add(patience), load.RetryPause) {
 		if hasAttributes(own) { // otherwise the update below says what is wrong
 			break
 		}
 	}
 
+	old := u.old
 	patch := workload.User{ID: old.ID, Attributes: role}
 	plain := workload.User{ID: "plain", Name: "Ada", Email: "ada@example.org", Group: 1}
 	err := expect(ctx, c, "once the new protocol is active", []exchange{
@@ -90,14 +104,14 @@ func checkActive(ctx context.Context, own rig.Cluster, c target.Client, old work
 	if err == nil {
 		err = checkTimes(own, old.ID, plain.ID)
 	}
-	if err == nil && oldBin != "" {
-		err = errors.Join(restartGateway(own, oldBin), expect(ctx, c, "at the old gateway", []exchange{
+	if err == nil && u.oldBin != "" {
+		err = errors.Join(restartGateway(own, u.oldBin), expect(ctx, c, "at the old gateway", []exchange{
 			{workload.OpGet, plain, http.StatusOK, plain.Email},
 			{workload.OpUpdate, workload.User{ID: plain.ID, Name: "Augusta"}, http.StatusOK, "Augusta"},
 			{workload.OpCount, workload.User{}, http.StatusOK, ""},
 			{workload.OpGet, old, anyError, "attributes"},
 			{workload.OpUpdate, workload.User{ID: old.ID, Name: "not applied"}, anyError, "attributes"},
-		}), checkListFails(ctx, c), restartGateway(own, newBin))
+		}), checkListFails(ctx, c), restartGateway(own, u.newBin))
 	}
 	if err != nil {
 		return err

@@ -29,15 +29,12 @@ type roundResult struct {
 	stopped bool     // the round was cut short by a signal, or by a lack of resources on this machine
 }
 
-// preparation checks a cluster before a round. users are those that the earlier rounds have left.
-type preparation func(own rig.Cluster, round []fault.Trial, users map[string]workload.User) error
-
 // runTrials runs trials in rounds against a cluster of its own. It returns an error only if the first cluster does
-// not start. prepare may be nil. The users of a round have attributes if the cluster accepts them when it begins.
+// not start. upgrade may be nil. The users of a round have attributes if the cluster accepts them when it begins.
 //
 // A cluster is abandoned once it fails a check. It is also abandoned after a fault that hit a shard's only replica,
 // because it may have lost data. Its files are kept for inspection, and any further rounds use a new cluster.
-func runTrials(ctx context.Context, c Command, trials []fault.Trial, prepare preparation) (chaosReport, error) {
+func runTrials(ctx context.Context, c Command, trials []fault.Trial, upgrade *upgradeChecks) (chaosReport, error) {
 	w := load.NewWorkload(c.Flags, "crud")
 	total := chaosReport{Began: time.Now(), Seed: c.Seed, UsersSeed: w.Users, Budget: c.Budget,
 		Kinds: map[string]faultCost{}, Disks: map[string]diskFaultCost{}}
@@ -72,8 +69,8 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, prepare pre
 
 		round := nextRound(trials[total.Faults:], c.Round)
 		var err error
-		if prepare != nil {
-			err = prepare(own, round, users)
+		if due := dueCheck(upgrade, own, round, users); due != nil {
+			err = due(ctx, own, upgrade)
 		}
 		if err != nil {
 			total.Stopped = ctx.Err() != nil

@@ -93,7 +93,7 @@ func (c UpgradeCommand) Run(ctx context.Context) error {
 	if strings.Contains(from, releaseOfProtocol3) {
 		oldGateway = ""
 	}
-	total, err := runTrials(ctx, chaos, trials, attributeChecks(ctx, oldGateway, bin))
+	total, err := runTrials(ctx, chaos, trials, &upgradeChecks{oldBin: oldGateway, newBin: bin, began: time.Now()})
 	if err != nil {
 		return err
 	}

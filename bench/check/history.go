@@ -150,7 +150,7 @@ func checkHistory(history []porcupine.Operation, initial UserState, timeout time
 	for i, o := range required {
 		versions[i] = version(o.Output.(output).Tag)
 	}
-	if findWitness(required, versionOrder(required, versions), model) {
+	if findWitness(required, versionOrder(required, versions), initial) {
 		return porcupine.Ok
 	}
 

@@ -47,6 +47,9 @@ func userModel(initial UserState) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return initial },
 		Step: func(state, in, out any) (bool, any) {
+			if out.(output).Status == noResponse {
+				return true, applyUnacknowledged(state.(UserState), in.(input))
+			}
 			return stepUser(state.(UserState), in.(input), out.(output))
 		},
 		DescribeOperation: func(in, out any) string {
@@ -85,8 +88,6 @@ func stepUser(s UserState, in input, out output) (bool, UserState) {
 	updated := workload.Merge(s.User, in.User)
 
 	switch {
-	case out.Status == noResponse:
-		return true, applyUnacknowledged(s, in, updated)
 	case out.Status == http.StatusNotFound:
 		// A conditional request for a missing user must fail with 412 instead.
 		return !mustExist && in.Match == "", UserState{Known: true}
@@ -129,9 +130,8 @@ func stepUser(s UserState, in input, out output) (bool, UserState) {
 	return legal, stored(out.User, tag)
 }
 
-// applyUnacknowledged returns the state after a write without a response, assuming that it executes now. updated is the
-// resulting user if the write is an update.
-func applyUnacknowledged(s UserState, in input, updated workload.User) UserState {
+// applyUnacknowledged returns the state after a write without a response, assuming that it executes now.
+func applyUnacknowledged(s UserState, in input) UserState {
 	matches := in.Match == "" || s.Tag == in.Match
 
 	switch {
@@ -140,7 +140,7 @@ func applyUnacknowledged(s UserState, in input, updated workload.User) UserState
 	case in.Kind == workload.OpDelete && s.Known && s.Present && matches:
 		return UserState{Known: true}
 	case in.Kind == workload.OpUpdate && s.Complete && s.Present && matches:
-		return stored(updated, "")
+		return stored(workload.Merge(s.User, in.User), "")
 	case !s.Known || !s.Complete: // too little is known to tell whether the write has an effect
 		if in.Kind == workload.OpDelete {
 			return UserState{}

@@ -70,10 +70,9 @@ const (
 // findWitness greedily tries to build one linearization of a history, guided by the order of the ETags (see
 // versionOrder). The history must be sorted by call time. A result of true proves that the history is linearizable;
 // false is inconclusive. Unlike an exhaustive search, findWitness stays fast when many requests for one user overlap.
-func findWitness(history []porcupine.Operation, order []int, model porcupine.Model) bool {
+func findWitness(history []porcupine.Operation, order []int, state UserState) bool {
 	placed := make([]bool, len(history))
 	first := 0 // index of the first operation that is not yet in the linearization
-	state := model.Init()
 
 	for range history {
 		for first < len(history) && placed[first] {
@@ -102,14 +101,14 @@ func findWitness(history []porcupine.Operation, order []int, model porcupine.Mod
 
 			in := history[i].Input.(input)
 			out := history[i].Output.(output)
-			legal, _ := model.Step(state, in, out)
+			legal, _ := stepUser(state, in, out) // meaningless without a response
 
 			priority := priorityNone
 			switch {
 			case out.Status == noResponse && hasValueOf(nextUser, in.User):
 				priority = priorityObserved
 			case out.Status == noResponse || !legal:
-			case state.(UserState).Known && (in.Kind == workload.OpGet || out.Status >= http.StatusMultipleChoices):
+			case state.Known && (in.Kind == workload.OpGet || out.Status >= http.StatusMultipleChoices):
 				priority = priorityReadOnly
 			case i == next:
 				priority = priorityNextVersion
@@ -126,7 +125,12 @@ func findWitness(history []porcupine.Operation, order []int, model porcupine.Mod
 			return false
 		}
 
-		_, state = model.Step(state, history[best].Input, history[best].Output)
+		in, out := history[best].Input.(input), history[best].Output.(output)
+		if out.Status == noResponse {
+			state = applyUnacknowledged(state, in)
+		} else {
+			_, state = stepUser(state, in, out)
+		}
 		placed[best] = true
 	}
 

@@ -59,7 +59,7 @@ func proves(history []porcupine.Operation) bool {
 	for i, o := range required {
 		versions[i] = version(o.Output.(output).Tag)
 	}
-	return findWitness(required, versionOrder(required, versions), userModel(UserState{Known: true}))
+	return findWitness(required, versionOrder(required, versions), UserState{Known: true})
 }
 
 func TestVersionIsParsedWithAndWithoutClusterSuffix(t *testing.T) {

@@ -90,7 +90,18 @@ func probeUsers(c target.Client, w workload.Workload) (probed, unreadable int) {
 	readable := make([]bool, probed)
 	var reads sync.WaitGroup
 	for key := range uint64(probed) {
-		reads.Go(func() { readable[key] = probeUser(c, w, key, deadline) })
+		id := workload.MakeUser(w.Users, key).ID
+		get := workload.Operation{Kind: workload.OpGet, Key: key, User: workload.User{ID: id}}
+		reads.Go(func() {
+			// A 404 is no failure, because the workload deletes users; the linearizability check finds lost ones.
+			for target.Send(c, get, "", 0).Failed {
+				time.Sleep(load.RetryPause)
+				if time.Now().After(deadline) {
+					return
+				}
+			}
+			readable[key] = true
+		})
 	}
 	reads.Wait()
 
@@ -100,20 +111,4 @@ func probeUsers(c target.Client, w workload.Workload) (probed, unreadable int) {
 		}
 	}
 	return probed, unreadable
-}
-
-// probeUser repeats a read until it succeeds or the deadline passes, and reports which came first. A 404 counts as
-// success, because the workload deletes users; lost users are found by the linearizability check.
-func probeUser(c target.Client, w workload.Workload, key uint64, deadline time.Time) (readable bool) {
-	id := workload.MakeUser(w.Users, key).ID
-	get := workload.Operation{Kind: workload.OpGet, Key: key, User: workload.User{ID: id}}
-
-	for target.Send(c, get, "", 0).Failed {
-		time.Sleep(load.RetryPause)
-		if time.Now().After(deadline) {
-			return false
-		}
-	}
-
-	return true
 }

@@ -30,12 +30,6 @@ const (
 // pageSize is the number of users in a group's first page.
 const pageSize = 100
 
-// query is a request, and the user or group that it should find.
-type query struct {
-	path string
-	want workload.User
-}
-
 // queryKind describes one kind of query to measure. Each query picks a random user, and asks for that user's email or
 // group.
 type queryKind struct {
@@ -53,12 +47,6 @@ func queryKinds(c queriesCommand) []queryKind {
 		{"group count", c.GroupRate, groupTarget, countPath, checkCount},
 		{"group page", c.GroupRate, groupTarget, pagePath, checkPage},
 	}
-}
-
-// randomQuery returns a query of the given kind.
-func randomQuery(kind queryKind, records uint64) query {
-	u := workload.MakeUser(load.DefaultSeed, rand.Uint64N(records))
-	return query{kind.path(u), u}
 }
 
 func emailPath(u workload.User) string { return "/api/user?email=" + url.QueryEscape(u.Email) }
@@ -148,17 +136,18 @@ func measureQueries(ctx context.Context, c target.Client, users census, kind que
 	// Let the client limit the queries in flight, so that a wait for a connection does not count as the generator's lag.
 	schedule := rig.Schedule{Count: uint64(count), Rate: kind.rate, MaxInFlight: count, Start: time.Now()}
 	for turn := range rig.Pace(ctx, rig.RealClock, schedule) {
-		q := randomQuery(kind, users.records)
+		want := workload.MakeUser(load.DefaultSeed, rand.Uint64N(users.records))
+		path := kind.path(want)
 		lag := time.Since(turn.Due)
 		go func() {
 			defer turn.Done()
 
-			body, err := send(c, http.MethodGet, q.path, target.PageTimeout)
+			body, err := send(c, http.MethodGet, path, target.PageTimeout)
 			o := outcome{latency: time.Since(turn.Due), lag: lag}
 			if err != nil {
-				o.failed = fmt.Sprintf("GET %s: %v", q.path, err)
-			} else if mismatch := kind.check(&users, q.want, body); mismatch != "" {
-				o.wrong = fmt.Sprintf("GET %s: %s", q.path, mismatch)
+				o.failed = fmt.Sprintf("GET %s: %v", path, err)
+			} else if mismatch := kind.check(&users, want, body); mismatch != "" {
+				o.wrong = fmt.Sprintf("GET %s: %s", path, mismatch)
 			}
 			outcomes[turn.Number] = o
 		}()

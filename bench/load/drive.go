@@ -20,6 +20,7 @@ type phase struct {
 	rig.Schedule
 	Name     string
 	Next     func(w workload.Workload, i, created uint64) (workload.Operation, uint64)
+	Keys     []uint64 // if set, Next gets these instead of the numbers of the turns
 	Workload workload.Workload
 }
 
@@ -34,8 +35,12 @@ type generator struct {
 // ends. It then waits for the operations to finish, and returns the number of new users that they tried to create.
 func drive(ctx context.Context, g generator, p phase) (created uint64) {
 	for turn := range rig.Pace(ctx, g.clock, p.Schedule) {
+		i := turn.Number
+		if p.Keys != nil {
+			i = p.Keys[i]
+		}
 		var op workload.Operation
-		op, created = p.Next(p.Workload, turn.Number, created)
+		op, created = p.Next(p.Workload, i, created)
 		go execute(g, p, op, turn)
 	}
 	return created
@@ -112,12 +117,9 @@ func driveWithRetries(ctx context.Context, g generator, p phase, keys []uint64,
 	}
 
 	for range rig.Attempts(ctx, deadline, RetryPause) {
-		roundKeys := keys
 		round := p
-		round.Count = uint64(len(roundKeys))
-		round.Next = func(w workload.Workload, i, created uint64) (workload.Operation, uint64) {
-			return p.Next(w, roundKeys[i], created)
-		}
+		round.Count = uint64(len(keys))
+		round.Keys = keys
 
 		samples := make(chan target.Sample, Workers)
 		go func() {
@@ -138,7 +140,7 @@ func driveWithRetries(ctx context.Context, g generator, p phase, keys []uint64,
 			}
 		}
 
-		keys = append(failed, roundKeys[attempted:]...)
+		keys = append(failed, keys[attempted:]...)
 		if len(keys) == 0 {
 			break
 		}

@@ -47,11 +47,19 @@ type machine struct {
 var actions = map[string]func(*drill, step) error{
 	cluster.FaultKill: control, cluster.FaultLaunch: control, cluster.FaultPause: control,
 	cluster.FaultResume: control, cluster.FaultCut: control, cluster.FaultHeal: control, stepLeave: control,
-	stepFree: control, stepSkew: skew, stepErase: ruin, stepScrap: ruin, stepCorrupt: ruin, stepType: runCommand,
+	stepFree: control, stepSkew: control, stepErase: ruin, stepScrap: ruin, stepCorrupt: ruin, stepType: runCommand,
 }
 
 // control performs a step that a soak has too, unless an overlapping fault has made it pointless.
-func control(d *drill, next step) error {
+func control(d *drill, next step) (err error) {
+	if next.Kind == stepSkew {
+		next.Kind = cluster.FaultLaunch
+		next.Bin, err = skewedBin(d, next)
+		if err != nil {
+			return err
+		}
+	}
+
 	before := d.machines[next.Node]
 	m := before
 	switch next.Kind {
@@ -73,23 +81,18 @@ func control(d *drill, next step) error {
 		return nil
 	}
 
-	_, err := perform(d.scene, roster{}, []step{{Step: next.Step}})
+	_, err = perform(d.scene, roster{}, []step{{Step: next.Step}})
 	return err
 }
 
-func skew(d *drill, next step) (err error) {
+func skewedBin(d *drill, next step) (string, error) {
 	by := []time.Duration{13 * time.Hour, 25 * time.Hour, -25 * time.Hour}[next.Chance%3]
 	if d.story.tls { // a node does not start before its certificate is valid
 		by = by.Abs()
 	}
 	d.diary.Printf("  set the clock of %s off by %v", next.Node, by)
 
-	next.Kind = cluster.FaultLaunch
-	next.Bin, err = cluster.SkewedBin(d.site.Plan, by)
-	if err != nil {
-		return err
-	}
-	return control(d, next)
+	return cluster.SkewedBin(d.site.Plan, by)
 }
 
 // ruin destroys a node's data, and strikes its copies from the ledger.

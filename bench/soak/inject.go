@@ -12,6 +12,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/fault"
+	"tandem/bench/rig"
 	"tandem/wire/textapi"
 )
 
@@ -144,7 +145,7 @@ func perform(s scene, r roster, steps []step) (spared bool, err error) {
 		if err != nil {
 			return spared, err
 		}
-		if !pause(s.ctx, next.then) {
+		if rig.Sleep(s.ctx, next.then) != nil {
 			return spared, context.Cause(s.ctx)
 		}
 	}

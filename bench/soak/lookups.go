@@ -110,15 +110,16 @@ func lookUp(s scene) (finalCheck, error) {
 		for range 20 {
 			u := pick()
 			for _, q := range slices.Concat(queriesFor(u), searchesFor(u, s.metas)) {
-				err := await(s, "at rest", func() error {
-					found, err := readAll(s.gateway, q.filter)
-					if err != nil {
-						return err
-					}
-					return checkFound(q, found, all, true)
+				var found []api.User
+				err := await(s, "at rest", func() (err error) {
+					found, err = readAll(s.gateway, q.filter)
+					return err
 				})
 				if err != nil {
 					return err
+				}
+				if err = checkFound(q, found, all, true); err != nil {
+					return fmt.Errorf("at rest: %w", err)
 				}
 			}
 		}

@@ -139,8 +139,15 @@ func turnOver(s scene, kept generations) (generations, users, error) {
 	return kept, all, nil
 }
 
-// playRound runs the load, the features and the faults, checks the result, and adds the round's users to kept.
-func playRound(s scene, kept generations) (generations, error) {
+// featureRun is what a feature has left of a round.
+type featureRun struct {
+	did   counts
+	check finalCheck
+}
+
+// playRound runs the load, the features and the faults, and checks the load's result. It returns the round's users,
+// and a run for each feature even if it fails.
+func playRound(s scene) (users, []featureRun, error) {
 	flags := load.Flags{Records: s.Records, Size: 300, Seed: s.Seed + uint64(s.round), Connections: 512, KeepAlive: true,
 		UsersSeed: s.Seed<<32 + uint64(s.round) + 1, Timeout: requestTimeout, Budget: requestTimeout,
 		Settle: s.SyncTimeout, CheckTimeout: s.SyncTimeout, Out: s.site.Plan.Dir}
@@ -148,30 +155,21 @@ func playRound(s scene, kept generations) (generations, error) {
 	job := load.NewJob(flags, load.NewWorkload(flags, "unique"), service, s.Rate, 0)
 	job.Quiesce = func() error { return await(s, "return to full health", atRest(s)) }
 
-	scenes := make([]scene, len(features))
-	checks := make([]finalCheck, len(features))
-	defer func() {
-		for _, own := range scenes {
-			for name, n := range own.did {
-				s.did[name] += n
-			}
-		}
-	}()
-
+	runs := make([]featureRun, len(features))
 	job.Script = load.Meanwhile(func(context.Context) error {
 		s := s
 		s.busy, s.rest = context.WithCancel(s.ctx)
 		var workers sync.WaitGroup
 		for i, f := range features {
-			scenes[i] = s
-			scenes[i].did = counts{}
-			scenes[i].random = rand.New(rand.NewPCG(s.Seed, uint64(s.round<<16+i)))
+			own := s
+			own.did = counts{}
+			own.random = rand.New(rand.NewPCG(s.Seed, uint64(s.round<<16+i)))
 			workers.Go(func() {
-				final, err := f.work(scenes[i])
+				final, err := f.work(own)
 				if err != nil {
 					s.fail(fmt.Errorf("round %d: %s: %w", s.round+1, f.name, err))
 				}
-				checks[i] = final
+				runs[i] = featureRun{own.did, final}
 			})
 		}
 		workers.Wait()
@@ -181,32 +179,17 @@ func playRound(s scene, kept generations) (generations, error) {
 	outcome, err := load.Run(s.ctx, job)
 	err = errors.Join(countSamples(outcome.Samples, s.did), err, context.Cause(s.ctx))
 	if err != nil {
-		return kept, err
+		return nil, runs, err
 	}
 
 	switch r := report.Assess(s.ctx, outcome, job, flags, time.Now()); {
 	case r.Verdict.Code == check.ExitWrong:
-		return kept, errors.New(strings.Join(r.Verdict.Reasons, "; "))
+		return nil, runs, errors.New(strings.Join(r.Verdict.Reasons, "; "))
 	case len(r.Generator.Shortages) > 0:
-		return kept, fmt.Errorf("%w: %s", cluster.ErrOwn, r.Generator.Shortages[0])
+		return nil, runs, fmt.Errorf("%w: %s", cluster.ErrOwn, r.Generator.Shortages[0])
 	}
 
-	if err = check.Contested(s.ctx, job, outcome); err != nil {
-		return kept, err
-	}
-
-	all := maps.Clone(s.settled)
-	maps.Copy(all, outcome.ReadBack.Users)
-	for i, f := range features {
-		if checks[i] == nil {
-			continue
-		}
-		if err := checks[i](all); err != nil {
-			return kept, fmt.Errorf("%s: %w", f.name, err)
-		}
-	}
-
-	return append(kept, outcome.ReadBack.Users), nil
+	return outcome.ReadBack.Users, runs, check.Contested(s.ctx, job, outcome)
 }
 
 // countSamples counts the load's successes. It fails on status 500, which a gateway sends only because of a bug.

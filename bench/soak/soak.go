@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -120,8 +121,24 @@ func (c Command) Run(ctx context.Context) error {
 		if err == nil {
 			s.metas, err = listMetas(s, s.gateway)
 		}
+		var added users
+		var runs []featureRun
 		if err == nil {
-			kept, err = playRound(s, kept)
+			added, runs, err = playRound(s)
+			kept = append(kept, added)
+		}
+
+		all := maps.Clone(s.settled)
+		maps.Copy(all, added)
+		for i, run := range runs {
+			if err == nil && run.check != nil {
+				if err = run.check(all); err != nil {
+					err = fmt.Errorf("%s: %w", features[i].name, err)
+				}
+			}
+			for name, n := range run.did {
+				s.did[name] += n
+			}
 		}
 		if err != nil {
 			s.fail(fmt.Errorf("round %d: %w", s.round+1, err))

@@ -1,9 +1,13 @@
 package soak
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"net/url"
+	"time"
 
+	"tandem/bench/rig"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
@@ -14,13 +18,18 @@ type metas = map[string]api.Meta
 // listMetas returns the metas of all users at a gateway.
 func listMetas(s scene, gateway httpapi.Client) (metas, error) {
 	all := metas{}
-	return all, await(s, "list the times", func() error {
+	var last error
+	for range rig.Attempts(s.ctx, time.Now().Add(s.SyncTimeout), pollInterval) {
 		found, err := readAll(httpapi.WithMeta(gateway), url.Values{"limit": {"1000"}})
 		for _, u := range found {
 			all[u.ID] = u.Meta
 		}
-		return err
-	})
+		if err == nil {
+			return all, nil
+		}
+		last = err
+	}
+	return all, cmp.Or(context.Cause(s.ctx), fmt.Errorf("list the times within --sync-timeout: %w", last))
 }
 
 // watchTimes checks the times that the users have after the faults against those from before.
