@@ -115,10 +115,10 @@ func main() {
 
 // wrapListener adds the connection limits and, if configured, TLS.
 func wrapListener(listener net.Listener, c config, service *rest.Service) (net.Listener, error) {
-	listener = netutil.LimitListener(admission.Listener{Listener: listener}, c.MaxConnections)
-	listener = rest.LimitConnections(service, listener)
+	capped := netutil.LimitListener(admission.Listener{Listener: listener}, c.MaxConnections)
+	limited := rest.LimitConnections(service, capped)
 	if c.HTTPSCert == "" {
-		return listener, nil
+		return limited, nil
 	}
 
 	tlsConfig, err := certs.Server(c.HTTPSCert, c.HTTPSKey, service.Log)
@@ -126,7 +126,7 @@ func wrapListener(listener net.Listener, c config, service *rest.Service) (net.L
 		return nil, err
 	}
 
-	return tls.NewListener(listener, tlsConfig), nil
+	return tls.NewListener(limited, tlsConfig), nil
 }
 
 // startGateway starts the parts of a gateway and returns the REST service on top of them.

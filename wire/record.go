@@ -34,7 +34,7 @@ func recordFields(elements []Shape, since, until uint64) (one, list, log field) 
 	}
 	log = listField("entries", entry, maxEntries,
 		func(e *msgpack.Encoder, entry *Entry) error { return writeEntry(e, entry, n) },
-		func(d *decoder, entry *Entry) error { return readEntry(d, entry, n) },
+		entryReader(n),
 		func(m *Message) *[]Entry { return &m.Entries })
 
 	for _, f := range [...]*field{&one, &list, &log} {
@@ -79,17 +79,19 @@ func writeEntry(e *msgpack.Encoder, n *Entry, elements int) error {
 		e.EncodeInt(n.Wall))
 }
 
-func readEntry(d *decoder, entry *Entry, elements int) error {
-	var r Record
-	requestErr := readRequestID(d, &entry.Request)
-	result, resultErr := readUint(d, math.MaxUint8)
-	recordErr := readRecord(d, &r, elements)
-	wall, wallErr := readInt(d)
+func entryReader(elements int) func(*decoder, *Entry) error {
+	return func(d *decoder, entry *Entry) error {
+		var r Record
+		requestErr := readRequestID(d, &entry.Request)
+		result, resultErr := readUint(d, math.MaxUint8)
+		recordErr := readRecord(d, &r, elements)
+		wall, wallErr := readInt(d)
 
-	*entry = Entry{Request: entry.Request, Result: uint8(result), ID: r.ID, Name: r.Name, Email: r.Email,
-		Group: r.Group, Epoch: r.Epoch, LSN: r.LSN, Wall: wall,
-		Attributes: r.Attributes, Created: r.Created, Updated: r.Updated}
-	return cmp.Or(requestErr, resultErr, recordErr, wallErr)
+		*entry = Entry{Request: entry.Request, Result: uint8(result), ID: r.ID, Name: r.Name, Email: r.Email,
+			Group: r.Group, Epoch: r.Epoch, LSN: r.LSN, Wall: wall,
+			Attributes: r.Attributes, Created: r.Created, Updated: r.Updated}
+		return cmp.Or(requestErr, resultErr, recordErr, wallErr)
+	}
 }
 
 // TimeFormat is the form in which people see a record's times: RFC 3339 in UTC, with milliseconds.

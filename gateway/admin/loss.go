@@ -157,10 +157,18 @@ func AcceptLoss(survey CopySurvey, verdicts []Verdict, request api.LossRequest) 
 		if !v.Acceptable {
 			unresolved = append(unresolved, v.Shard)
 		} else if !request.DryRun {
-			err := promote(survey, v)
-			v.Accepted = err == nil
-			if err != nil {
-				result.Next = append(result.Next, fmt.Sprintf("shard %d: %v; repeat the dry run", v.Shard, err))
+			// The epoch makes the change fail if the shard's view has changed since the survey.
+			line := fmt.Sprintf("PROMOTE %d %d %s", v.Shard, v.view.Epoch, v.Keep.Node)
+			var change textapi.ChangeResult
+			if time.Since(survey.start) > changeWindow {
+				change.Error = "the request ran out of time"
+			} else if _, err := exchange(survey.cluster, survey.source, changeTimeout, []string{line}, &change); err != nil {
+				change = textapi.ChangeResult{Error: "the outcome is unknown: " + err.Error()}
+			}
+
+			v.Accepted = change.Applied
+			if !v.Accepted {
+				result.Next = append(result.Next, fmt.Sprintf("shard %d: %s; repeat the dry run", v.Shard, change.Error))
 			}
 		}
 		result.Shards = append(result.Shards, v.LostShard)
@@ -178,22 +186,4 @@ func AcceptLoss(survey CopySurvey, verdicts []Verdict, request api.LossRequest) 
 	}
 
 	return result
-}
-
-// promote makes the chosen copy the leader, unless the shard's view has changed since the survey.
-func promote(survey CopySurvey, v Verdict) error {
-	if time.Since(survey.start) > changeWindow {
-		return errors.New("the request ran out of time")
-	}
-
-	var result textapi.ChangeResult
-	line := fmt.Sprintf("PROMOTE %d %d %s", v.Shard, v.view.Epoch, v.Keep.Node)
-	if _, err := exchange(survey.cluster, survey.source, changeTimeout, []string{line}, &result); err != nil {
-		return fmt.Errorf("the outcome is unknown: %w", err)
-	}
-	if !result.Applied {
-		return errors.New(result.Error)
-	}
-
-	return nil
 }

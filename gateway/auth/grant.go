@@ -29,18 +29,21 @@ type grant struct {
 // noGrant allows nothing.
 var noGrant = grant{role: None}
 
-// parseGrant parses a role with an optional "+private", or the bare "private" that a JWT may list beside its role. It
-// returns noGrant for any other word.
-func parseGrant(word string) grant {
-	if word == "private" {
-		return grant{None, true}
+// parseGrant returns all that some words grant. A word is a role with an optional "+private", or the bare "private"
+// that a JWT may list beside its role. Without such a word, it returns noGrant.
+func parseGrant(words ...string) grant {
+	all := noGrant
+	for _, word := range words {
+		name, private := strings.CutSuffix(word, "+private")
+		role := slices.Index(Roles, name)
+
+		switch {
+		case word == "private":
+			all.Private = true
+		case !private || role >= Read:
+			all = grant{max(all.role, role), all.Private || private || role == Admin}
+		}
 	}
 
-	name, private := strings.CutSuffix(word, "+private")
-	role := slices.Index(Roles, name)
-	if private && role < Read {
-		return noGrant
-	}
-
-	return grant{role, private || role == Admin}
+	return all
 }

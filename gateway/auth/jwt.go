@@ -68,7 +68,7 @@ func newJWTLookup(c Config, keys keySource, log *slog.Logger) Lookup {
 			if err == nil {
 				subject, _ := claims.GetSubject()
 				name := subject[:min(len(subject), maxSubjectBytes)]
-				granted := grantOf(claims, c.JWTRoles, c.JWTRoleMap)
+				granted := parseGrant(roleWords(claims, c.JWTRoles, c.JWTRoleMap)...)
 				return Token{grant: granted, Name: name, Caller: callerOf(claims), Waited: waited}, nil
 			}
 
@@ -154,10 +154,10 @@ func callerOf(claims map[string]any) string {
 	return "jwt " + string(text)
 }
 
-// grantOf returns all that the words of a claim grant. The claim is a list or a space-separated string. name is
+// roleWords returns the words of a claim, for parseGrant. The claim is a list or a space-separated string. name is
 // the claim's name, or a dotted path to a nested claim. If roleMap has entries, only the values that it lists grant
 // roles, because a provider's "admin" may be meant for another service.
-func grantOf(claims map[string]any, name string, roleMap map[string]string) grant {
+func roleWords(claims map[string]any, name string, roleMap map[string]string) []string {
 	value, found := claims[name]
 	if !found {
 		value = claims
@@ -178,16 +178,13 @@ func grantOf(claims map[string]any, name string, roleMap map[string]string) gran
 		}
 	}
 
-	all := noGrant
-	for _, word := range words {
-		if len(roleMap) > 0 {
-			word = roleMap[word]
+	if len(roleMap) > 0 {
+		for i, word := range words {
+			words[i] = roleMap[word]
 		}
-		one := parseGrant(word)
-		all = grant{max(all.role, one.role), all.Private || one.Private}
 	}
 
-	return all
+	return words
 }
 
 // CheckRoleMap validates the value of --jwt-role-map. The error wraps proc.ErrSettings.

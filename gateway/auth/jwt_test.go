@@ -154,7 +154,7 @@ func TestRolesOfClaims(t *testing.T) {
 	for name, want := range map[string]int{"scope": Write, "https://x.y/roles": Admin, "realm_access.roles": Read, "odd": -1,
 		"none":    -1,
 		"scope.x": -1, "realm_access": -1} {
-		if got := grantOf(claims, name, nil).role; got != want {
+		if got := parseGrant(roleWords(claims, name, nil)...).role; got != want {
 			t.Errorf("%s: role %d, expected %d", name, got, want)
 		}
 	}

@@ -174,7 +174,7 @@ func TestScopesMapToRoles(t *testing.T) {
 	claims := map[string]any{"scope": "openid write:users read:users", "permissions": []any{"read:users", "read:orders"},
 		"groups": []any{"User Admins"}, "roles": []any{"admin", 7.0}}
 	for name, want := range map[string]int{"scope": Write, "permissions": Read, "groups": Admin, "roles": -1} {
-		if got := grantOf(claims, name, roleMap).role; got != want {
+		if got := parseGrant(roleWords(claims, name, roleMap)...).role; got != want {
 			t.Errorf("%s: role %d, expected %d", name, got, want)
 		}
 	}

@@ -98,14 +98,14 @@ func TestPrivatePermission(t *testing.T) {
 		if (err != nil) != (want.role == None) || err == nil && token.grant != want {
 			t.Errorf("%s in a token file: %+v, %v", word, token, err)
 		}
-		if got := grantOf(map[string]any{"roles": word}, "roles", nil); got != want {
+		if got := parseGrant(roleWords(map[string]any{"roles": word}, "roles", nil)...); got != want {
 			t.Errorf("%s in a JWT: %+v", word, got)
 		}
 	}
 
 	roleMap := map[string]string{"users": "write", "secrets": "private"}
 	for scope, want := range map[string]grant{"secrets users": {Write, true}, "users private": {Write, false}} {
-		if got := grantOf(map[string]any{"scope": scope}, "scope", roleMap); got != want || CheckRoleMap(roleMap) != nil {
+		if got := parseGrant(roleWords(map[string]any{"scope": scope}, "scope", roleMap)...); got != want || CheckRoleMap(roleMap) != nil {
 			t.Errorf("%s: %+v", scope, got)
 		}
 	}

@@ -117,9 +117,13 @@ func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client,
 		return nil, err
 	}
 
-	login, err := loadSASL(flags)
-	if err != nil {
-		return nil, err
+	var login []sasl.Mechanism
+	if flags.SASL != "" {
+		password, err := loadPassword(flags)
+		if err != nil {
+			return nil, err
+		}
+		login = append(login, mechanisms[strings.ToLower(flags.SASL)](flags.User, password))
 	}
 
 	brokers := strings.Fields(strings.ReplaceAll(flags.Brokers, ",", " "))
@@ -188,7 +192,7 @@ func loadTLS(flags Flags) (*tls.Config, error) {
 			pair, err := tls.LoadX509KeyPair(flags.Cert, flags.Key)
 			return &pair, err
 		}
-		if _, err := config.GetClientCertificate(nil); err != nil {
+		if _, err := tls.LoadX509KeyPair(flags.Cert, flags.Key); err != nil {
 			return nil, fmt.Errorf("--kafka-cert and --kafka-key: %w", err)
 		}
 	}
@@ -196,29 +200,22 @@ func loadTLS(flags Flags) (*tls.Config, error) {
 	return config, nil
 }
 
-// loadSASL returns the SASL mechanism that the flags specify, or none if SASL is off. Its errors never quote the
-// password.
-func loadSASL(flags Flags) ([]sasl.Mechanism, error) {
-	if flags.SASL == "" {
-		return nil, nil
-	}
-
+// loadPassword returns the password for SASL. Its errors never quote it.
+func loadPassword(flags Flags) (string, error) {
 	password := os.Getenv(PasswordVariable)
 	if flags.PasswordFile != "" {
 		text, err := textfile.Read(flags.PasswordFile)
 		if err != nil {
-			return nil, fmt.Errorf("--kafka-password-file: %w", err)
+			return "", fmt.Errorf("--kafka-password-file: %w", err)
 		}
 		password = strings.TrimRight(string(text), "\r\n")
 	}
 
 	if password == "" {
-		return nil, errors.New("--kafka-sasl needs a password, in --kafka-password-file or " + PasswordVariable)
+		return "", errors.New("--kafka-sasl needs a password, in --kafka-password-file or " + PasswordVariable)
 	}
 
-	build := mechanisms[strings.ToLower(flags.SASL)]
-
-	return []sasl.Mechanism{build(flags.User, password)}, nil
+	return password, nil
 }
 
 // explainConnect wraps a connection error with a hint at the flag that probably corrects it.

@@ -51,6 +51,9 @@ func feedHandler(service *Service) http.HandlerFunc {
 			return
 		}
 
+		w.Header().Set("Content-Type", api.NDJSON)
+		w.Header().Set("Cache-Control", "no-store, no-transform")
+		w.Header().Set("X-Accel-Buffering", "no") // otherwise nginx holds lines back until its buffer is full
 		w.Header().Set(api.ShardsHeader, strconv.Itoa(len(set.Views)))
 		w.Header().Set(api.IncarnationHeader, uuid.UUID(set.Cluster).String())
 

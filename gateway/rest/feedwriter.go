@@ -120,14 +120,7 @@ func finishFeed(out *feedWriter) error {
 
 // startWrite begins to write the buffered lines. The first write also sends the response headers.
 func startWrite(out *feedWriter) {
-	if !out.started {
-		out.started = true
-		header := out.w.Header()
-		header.Set("Content-Type", api.NDJSON)
-		header.Set("Cache-Control", "no-store, no-transform")
-		header.Set("X-Accel-Buffering", "no") // otherwise nginx holds lines back until its buffer is full
-	}
-
+	out.started = true
 	out.sending, out.buffer = out.buffer, out.sending[:0]
 	out.written = make(chan error, 1)
 	go sendLines(out.w, out.sending, out.written)

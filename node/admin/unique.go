@@ -42,46 +42,43 @@ func handleUniqueList(wiring *bus.Wiring, _ []string) any {
 	return list
 }
 
-// stepKeepingOptions is like stepConstraint, but refuses to remove all options of a field. A script or a tool that does
-// not know of options would otherwise undo them.
-func stepKeepingOptions(first, now *views.State, name string, create bool) ([]byte, *textapi.IndexResult) {
-	if latest := latestEnabled(&now.Constraints, name); latest != "" && latest != name {
-		return nil, &textapi.IndexResult{Code: textapi.Refused, Error: "the field has the constraint " + latest +
-			"; name its options, or remove them with force=true (--force on the command line)"}
+// constraintStep returns the changeStep of a constraint. Creating one that is not verified repeats its check. With
+// keepOptions, it refuses to remove all options of a field, which a tool that does not know of them would otherwise do.
+func constraintStep(keepOptions bool) changeStep {
+	return func(first, now *views.State, name string, create bool) (_ []byte, result *textapi.IndexResult) {
+		if latest := latestEnabled(&now.Constraints, name); keepOptions && latest != "" && latest != name {
+			return nil, &textapi.IndexResult{Code: textapi.Refused, Error: "the field has the constraint " + latest +
+				"; name its options, or remove them with force=true (--force on the command line)"}
+		}
+
+		before, all := &first.Constraints, &now.Constraints
+		c := shard.ConstraintOn(all, name)
+		begun := c.State != shard.Checking || c.Since > before.Revision
+		needs, fits := shard.VersionToAdd(all, name)
+
+		scope, goal := name, ""
+		if create {
+			scope, goal = shard.FieldOf(name), name
+		}
+
+		switch {
+		case !create && first.Version < shard.UniqueSince:
+			result = &textapi.IndexResult{}
+		case first.Version < shard.UniqueSince:
+			result = &textapi.IndexResult{Code: textapi.Refused, Error: noConstraintsYet}
+		case all.Revision > before.Revision && latestEnabled(all, scope) == goal && begun:
+			result = &textapi.IndexResult{Revision: all.Revision, Changed: latestEnabled(before, scope) != goal}
+		case !create:
+			return views.DropEntry(all.Revision, name), nil
+		case !fits:
+			result = &textapi.IndexResult{Code: textapi.Refused,
+				Error: fmt.Sprintf("at most %d fields can be unique; drop a constraint first", shard.MaxConstraints)}
+		case now.Version < needs:
+			result = &textapi.IndexResult{Code: textapi.Refused, Error: noOptionsYet}
+		}
+
+		return views.CreateEntry(all.Revision, name), result
 	}
-
-	return stepConstraint(first, now, name, create)
-}
-
-// stepConstraint is the changeStep of a constraint. Creating one that is not verified repeats its check.
-func stepConstraint(first, now *views.State, name string, create bool) (_ []byte, result *textapi.IndexResult) {
-	before, all := &first.Constraints, &now.Constraints
-	c := shard.ConstraintOn(all, name)
-	begun := c.State != shard.Checking || c.Since > before.Revision
-	needs, fits := shard.VersionToAdd(all, name)
-
-	scope, goal := name, ""
-	if create {
-		scope, goal = shard.FieldOf(name), name
-	}
-
-	switch {
-	case !create && first.Version < shard.UniqueSince:
-		result = &textapi.IndexResult{}
-	case first.Version < shard.UniqueSince:
-		result = &textapi.IndexResult{Code: textapi.Refused, Error: noConstraintsYet}
-	case all.Revision > before.Revision && latestEnabled(all, scope) == goal && begun:
-		result = &textapi.IndexResult{Revision: all.Revision, Changed: latestEnabled(before, scope) != goal}
-	case !create:
-		return views.DropEntry(all.Revision, name), nil
-	case !fits:
-		result = &textapi.IndexResult{Code: textapi.Refused,
-			Error: fmt.Sprintf("at most %d fields can be unique; drop a constraint first", shard.MaxConstraints)}
-	case now.Version < needs:
-		result = &textapi.IndexResult{Code: textapi.Refused, Error: noOptionsYet}
-	}
-
-	return views.CreateEntry(all.Revision, name), result
 }
 
 // latestEnabled returns the name of the latest constraint that has a name or field and is not being dropped, or "".

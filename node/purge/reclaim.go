@@ -83,7 +83,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 				}
 				if err != nil {
 					node.Log.Warn("cannot trim the event log; will retry", "shard", s, "error", err)
-					reportCorruption(handles, info, err)
+					reportCorruption(handles, s, store.Suspects(info.DB, 0, err))
 				}
 			}
 			if host.Clock() < r.retryAt {
@@ -111,7 +111,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 			if err != nil {
 				node.Log.Warn("cannot reclaim the space of deleted or overwritten users; will retry", "shard", s, "error", err)
 				r.retryAt = host.Clock() + int64(reclaimRetry)
-				reportCorruption(handles, info, err)
+				reportCorruption(handles, s, store.Suspects(info.DB, 0, err))
 			}
 		}
 
@@ -119,11 +119,11 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	}
 }
 
-// reportCorruption has a replica rebuilt if err names one of its files as corrupt. On a backup, the next read might
+// reportCorruption has a replica rebuilt if an error named one of its files. On a backup, the next read might
 // come only after a failover. The name matters, because a write also fails for another shard's corruption.
-func reportCorruption(handles *bus.Replicas, info bus.ReplicaInfo, err error) {
-	if s := info.State.Shard; store.Suspects(info.DB, 0, err)[s].Reason != "" {
-		handles.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: err.Error()}}
+func reportCorruption(handles *bus.Replicas, s int, suspects map[int]shard.Mark) {
+	if reason := suspects[s].Reason; reason != "" {
+		handles.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: reason}}
 	}
 }
 

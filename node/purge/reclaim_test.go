@@ -65,7 +65,7 @@ func TestReclaimReportsACorruptFile(t *testing.T) {
 	fakeLoops(t, w, &states)
 
 	_, err = store.SampleShard(w.DB, 0, 0)
-	reportCorruption(&w.Replicas, bus.ReplicaInfo{State: replica.State{Shard: 1}, DB: w.DB}, err)
+	reportCorruption(&w.Replicas, 1, store.Suspects(w.DB, 0, err))
 	go RunReclaim(&w.Node, &w.Replicas)
 
 	select {

@@ -42,7 +42,15 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 	for {
 		select {
 		case batch := <-storage.Fetches:
-			queue, pool = admitFetches(queue, batch, pool, host.Clock())
+			now := host.Clock()
+			for _, fetch := range batch {
+				if shard.AdmitRead(pool, fetch.Deadline, now) {
+					queue = append(queue, fetch)
+					pool.Waiting++
+				} else {
+					rejectFetch(fetch.Event)
+				}
+			}
 
 		case read := <-done:
 			startedAt[read.slot] = 0
@@ -61,7 +69,14 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 				publishReadHealth(node, peers, health.State)
 			}
 
-			queue = rejectExpired(queue, host.Clock())
+			now := host.Clock()
+			queue = slices.DeleteFunc(queue, func(fetch bus.Fetch) bool {
+				expired := now > fetch.Deadline
+				if expired {
+					rejectFetch(fetch.Event)
+				}
+				return expired
+			})
 		}
 
 		for len(queue) > 0 {
@@ -105,33 +120,6 @@ func fitScheduler(o shard.Overlap, procs int) shard.Overlap {
 	}
 
 	return o
-}
-
-// admitFetches queues the fetches that are likely to start by their deadlines, and rejects the others.
-func admitFetches(queue, batch []bus.Fetch, pool shard.ReadPool, now int64) ([]bus.Fetch, shard.ReadPool) {
-	for _, fetch := range batch {
-		if !shard.AdmitRead(pool, fetch.Deadline, now) {
-			rejectFetch(fetch.Event)
-			continue
-		}
-
-		queue = append(queue, fetch)
-		pool.Waiting++
-	}
-
-	return queue, pool
-}
-
-// rejectExpired rejects the fetches that are past their deadlines, and returns the others.
-func rejectExpired(queue []bus.Fetch, now int64) []bus.Fetch {
-	return slices.DeleteFunc(queue, func(fetch bus.Fetch) bool {
-		expired := now > fetch.Deadline
-		if expired {
-			rejectFetch(fetch.Event)
-		}
-
-		return expired
-	})
 }
 
 // rejectFetch tells the client of a request, if it has one, that the node is busy.

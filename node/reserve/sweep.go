@@ -86,7 +86,7 @@ func sweep(wiring *bus.Wiring, s int, scan store.Scan, cursor store.Cursor, only
 		var reservations []shard.Record
 		reservations, cursor, err = store.ReadUsers(scan, cursor, int(min(left, batchRecords)), batchBytes)
 		if err != nil {
-			bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, scan, err, isCorrupt(err))
+			bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, scan, err, store.IsCorruption(err))
 			return err
 		}
 		left -= uint64(len(reservations))

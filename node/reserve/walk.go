@@ -133,7 +133,7 @@ func walkShard(wiring *bus.Wiring, all shard.Constraints, w bus.Walk, reports ch
 		var users []shard.Record
 		users, cursor, err = store.ReadUsers(scan, cursor, batchRecords, batchBytes)
 		if err != nil {
-			bus.ReportReadError(&wiring.Node, &wiring.Replicas, w.Shard, scan, err, isCorrupt(err))
+			bus.ReportReadError(&wiring.Node, &wiring.Replicas, w.Shard, scan, err, store.IsCorruption(err))
 			return
 		}
 
@@ -176,9 +176,6 @@ func openScan(wiring *bus.Wiring, s int, lsn uint64) bus.ShardScan {
 
 	return <-opened
 }
-
-// isCorrupt reports whether an error from a scan of a replica that is in sync means that it is corrupt.
-func isCorrupt(err error) bool { return errors.Is(err, shard.ErrScan) || store.IsCorruption(err) }
 
 func addConflict(w *textapi.Walk, id string, holders []string) {
 	w.Conflicts++

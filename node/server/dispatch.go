@@ -8,13 +8,12 @@ import (
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 
-// admitFrame reports whether a frame should be dispatched. For a request, it first waits until the connection is below
-// its limit of requests in flight. If rejection is not nil, admitFrame sends it and returns false.
-func admitFrame(conn *bus.Conn, m, rejection *wire.Message) bool {
+// admitFrame reports whether a frame can be handled. For a request, it first waits until the connection is below its
+// limit of requests in flight.
+func admitFrame(conn *bus.Conn, m *wire.Message) bool {
 	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.Count || m.Kind == wire.List ||
 		m.Kind == wire.Changes || m.Kind == wire.CountBy || m.Kind == wire.ListBy || m.Kind == wire.Search {
 		select { // back-pressure: stop reading while too many requests are in flight
@@ -24,10 +23,7 @@ func admitFrame(conn *bus.Conn, m, rejection *wire.Message) bool {
 		}
 	}
 
-	if rejection != nil {
-		bus.Deliver(conn, bus.Responses{Message: rejection})
-	}
-	return rejection == nil
+	return true
 }
 
 // dispatch converts a frame to an event for a replica. It returns nil for a frame that needs no event, because it is
@@ -51,10 +47,6 @@ func dispatch(wiring *bus.Wiring, from bus.Caller, m *wire.Message) *replica.Eve
 	e.LSN = m.LSN
 
 	switch m.Kind {
-	case wire.Ping:
-		bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: host.Clock(),
-			Text: *node.FailingChecks.Load()}})
-		return nil
 	case wire.LeasePing, wire.Raft: // handled by forwardControl
 		return nil
 	case wire.Count:

@@ -108,7 +108,14 @@ func serveFrames(c client) {
 		if rejection == nil && conn.Peer >= 0 && conn.Store != 0 {
 			forwardControl(&wiring.Node, &wiring.Peers, conn, m)
 		}
-		if admitFrame(conn, m, rejection) {
+		switch {
+		case !admitFrame(conn, m): // the connection has ended
+		case rejection != nil:
+			bus.Deliver(conn, bus.Responses{Message: rejection})
+		case m.Kind == wire.Ping:
+			pong := &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: host.Clock(), Text: *wiring.FailingChecks.Load()}
+			bus.Deliver(conn, bus.Responses{Message: pong})
+		default:
 			from := bus.Caller{Conn: conn, ID: m.ID, ReceivedAt: receivedAt}
 			if event := dispatch(wiring, from, m); event != nil {
 				if event.Kind == replica.SnapshotBegun || event.Kind == replica.SnapshotCame {

@@ -74,7 +74,7 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 	response := peer.Introduce(wire.Welcome, hello.ID, mine)
 	response.Clock = host.Clock()
 	response.Known = known
-	bus.Deliver(conn, bus.Responses{Message: response})
+	conn.Out <- bus.Responses{Message: response} // the first in the queue, so there is room
 
 	switch {
 	case !node.Started:

@@ -109,11 +109,8 @@ func ReadMarks(dir string) (map[int]shard.Mark, error) {
 	if IsDiskError(err) {
 		return marks, err
 	}
-	if err == nil {
-		err = Unseal(text, &marks)
-	}
 
-	valid := err == nil && marks != nil
+	valid := err == nil && Unseal(text, &marks) == nil && marks != nil
 	for s := range marks {
 		valid = valid && s >= 0 && s <= shard.RaftShard
 	}
