@@ -64,7 +64,7 @@ BASE :=
 TLS :=
 RESULTS := results
 # The releases that support a rolling upgrade to this build, oldest first.
-RELEASES := ad09b6c 9d73a358 fc060840
+RELEASES := ad09b6c 9d73a358 fc060840 00331e70
 RELEASE := $(firstword $(RELEASES))
 PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)

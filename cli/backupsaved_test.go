@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -22,7 +23,8 @@ import (
 func TestSavedBackupsRestore(t *testing.T) {
 	t.Parallel()
 	const saved = "../bench/testdata/saved/"
-	dirs := []string{saved + "backup-format-1-9d73a358", saved + "backup-format-2-fc060840"}
+	dirs := []string{saved + "backup-format-1-9d73a358", saved + "backup-format-2-fc060840",
+		saved + "backup-format-3-00331e70"}
 	for format := 1; format <= manifest.Format; format++ {
 		dirs = append(dirs, fmt.Sprint(saved, "backup-format-", format))
 	}
@@ -55,10 +57,10 @@ func TestSavedBackupsRestore(t *testing.T) {
 			slices.Sort(want)
 
 			target := newRig(t, ample, ample)
-			marks := make(chan string, 1)
+			var marks sync.Map
 			gateway := target.behind(func(q *http.Request) int {
 				if key, isMark := strings.CutPrefix(q.URL.Path, "/admin/private/"); isMark { // the fake nodes cannot mark one
-					marks <- key
+					marks.Store(key, true)
 					q.Method, q.URL.Path = http.MethodGet, "/admin/private"
 					return 0
 				}
@@ -68,7 +70,7 @@ func TestSavedBackupsRestore(t *testing.T) {
 				return 0
 			})
 			expectRun(t, 0, "restored and verified", "restore", dir, "--at", state.At, "--gateway", gateway)
-			if marked := len(marks) > 0 && <-marks == "pin"; marked != strings.HasSuffix(dir, "-3") {
+			if _, marked := marks.Load("pin"); marked != strings.Contains(dir, "format-3") {
 				t.Errorf("%s: the attribute pin was made private: %t", dir, marked)
 			}
 

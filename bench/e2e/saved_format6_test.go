@@ -73,6 +73,7 @@ func (c *testCluster) hasSavedIndexes(t *testing.T, users map[string]savedUser) 
 			want[query] = append(want[query], id)
 		}
 	}
+	delete(want, "email=") // an empty email cannot be searched for
 
 	for query, ids := range want {
 		path := "/api/user?limit=100&" + query

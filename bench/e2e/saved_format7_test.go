@@ -65,10 +65,12 @@ func (c *testCluster) hasSavedLists(t *testing.T) {
 func (c *testCluster) hasSavedConstraints(t *testing.T, users map[string]savedUser) {
 	t.Helper()
 	for _, saved := range users {
-		c.refusesDuplicates([]workload.User{saved.User})
+		if saved.User.Email != "" {
+			c.refusesDuplicates([]workload.User{saved.User})
+		}
 	}
 
-	const heir = `{"id":"heir","name":"n","email":"u21@example.org","group":1,"attributes":{"username":%q}}`
+	const heir = `{"id":"heir","name":"n","email":"u21@example.org","group":0,"attributes":{"username":%q}}`
 	c.eventually(409, "POST", "/api/user", fmt.Sprintf(heir, "new21"))
 	c.eventually(201, "POST", "/api/user", fmt.Sprintf(heir, "name21"))
 

@@ -45,12 +45,17 @@ var savedLayouts = map[int]shard.Layout{2: {Nodes: 3, Shards: 6}, 5: {Nodes: 3, 
 // unpackSaved unpacks the saved cluster of a data format, and returns a plan that starts it, and its users by id.
 func unpackSaved(t *testing.T, format int) (dev.Plan, map[string]savedUser) {
 	t.Helper()
-	layout := savedLayouts[format]
+	return unpackArchive(t, fmt.Sprint("format-", format), savedLayouts[format])
+}
+
+// unpackArchive is unpackSaved for any archive, such as a later release's of the same format.
+func unpackArchive(t *testing.T, name string, layout shard.Layout) (dev.Plan, map[string]savedUser) {
+	t.Helper()
 	plan := planTest(t, layout.Nodes)
 	plan.Shards = layout.Shards
 	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, plan.Nodes+1)
 
-	packed, err := os.ReadFile(fmt.Sprintf("../testdata/saved/format-%d.tar.zst", format))
+	packed, err := os.ReadFile("../testdata/saved/" + name + ".tar.zst")
 	if err != nil {
 		t.Fatal(err)
 	}
