@@ -52,6 +52,7 @@ FULL :=
 SEEDS := 2000
 FROM := 0
 SINGLE :=
+WITH :=
 SECONDS :=
 PLANTED :=
 ONLY :=
@@ -70,7 +71,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build install uninstall deb run verify bench compare overload chaos soak drill resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
+.PHONY: help deps test-deps build install uninstall deb run verify bench compare overload chaos soak drill resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim sim-all sim-search planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -288,11 +289,26 @@ fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or
 	done
 
 # These targets do not link RocksDB, so they run without MODFILE.
-sim planted sbom: GOFLAGS := $(COMMON_FLAGS)
+sim sim-all sim-search planted sbom: GOFLAGS := $(COMMON_FLAGS)
 
 # A failing seed is printed with the command that replays it step by step.
-sim: ## run the simulator; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, RESIZE=1 to add, drain and replace nodes, WITNESS=1 with witnesses, FEED=1 with consumers of the change feed, INDEX=1 with indexes, ATTRIBUTES=1 with attributes, UNIQUE=1 with unique constraints, OPTIONS=1 with their options, RECOVERY=1 with lasting faults and an operator, ZONES=1 with the loss of a zone, PREVIOUS=1 on earlier protocol versions, SECONDS=time limit
-	@go test ./shard/sim -count=1 -timeout 12h -v -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) $(if $(PREVIOUS),,-sim.latest) $(if $(RECOVERY),-sim.recovery) $(if $(ZONES),-sim.zones) $(if $(SINGLE),-sim.single) $(if $(RESIZE),-sim.resize) $(if $(WITNESS),-sim.witness) $(if $(FEED),-sim.feed) $(if $(INDEX),-sim.index) $(if $(ATTRIBUTES),-sim.attributes) $(if $(UNIQUE),-sim.unique) $(if $(OPTIONS),-sim.options) $(if $(SECONDS),-sim.seconds=$(SECONDS)) | grep -v '^=== '
+SIM := go test ./shard/sim -count=1 -timeout 0 -v
+SIM_LINES := grep --line-buffered -Ev '^ *(--- PASS|=== NAME)'
+# Most options have a variable too, such as RESIZE=1.
+SIM_OPTIONS = $(WITH) $(if $(RESIZE),resize) $(if $(FEED),feed) $(if $(INDEX),index) $(if $(ATTRIBUTES),attributes) \
+  $(if $(UNIQUE),unique) $(if $(OPTIONS),unique-options) $(if $(RECOVERY),recovery) $(if $(ZONES),zones) \
+  $(if $(PREVIOUS),previous) $(if $(filter 0,$(WITNESS)),no-witness)
+
+sim: ## simulate the product's configuration under faults; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, WITH=options such as resize,unique (see CONTRIBUTING.md), SECONDS=time limit
+	@$(SIM) -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) -sim.with='$(strip $(SIM_OPTIONS))' \
+	  $(if $(SINGLE),-sim.single) $(if $(SECONDS),-sim.seconds=$(SECONDS)) | $(SIM_LINES)
+
+sim-all: ## run the simulator's fixed seeds in all modes, as CI does
+	@$(SIM) -run 'TestSim$$' -sim.all | $(SIM_LINES)
+
+sim-search: FROM = $(shell date +%s)000
+sim-search: ## search new seeds in all modes; SECONDS=time (1800), FROM=first seed (from the clock)
+	@$(SIM) -run 'TestSimMany$$' -sim.search -sim.from=$(FROM) -sim.seconds=$(or $(SECONDS),1800) | $(SIM_LINES)
 
 planted: ## plant bugs in copies of the protocol and check that the simulator or a unit test finds each; PLANTED=short for the quick ones, at least one for each rule, ARGS=extra flags
 	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) $(ARGS) | grep -E 'caught|FAIL|^ok|fails without'

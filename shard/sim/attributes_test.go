@@ -10,14 +10,10 @@ import (
 	"tandem/shard/replica"
 )
 
-// attributeSeeds is a bit in a seed. In runs that have it, clients also write attributes and replace users. It combines
-// with the other bits. Times are recorded in every run.
-const attributeSeeds = 1 << 44
-
 // wallStart is the wall time at which the nodes' clocks show 0, in ms since 1970.
 const wallStart = 1_790_000_000_000
 
-func (w *simWorld) hasAttributes() bool { return w.seed&attributeSeeds != 0 }
+func (w *simWorld) hasAttributes() bool { return w.options.has(withAttributes) }
 
 // drawAttributes extends a client's write. It uses no randomness: count selects the variation. Each client patches keys
 // of its own, so that a lost patch shows, and removes those of the next client. The third client is of an earlier

@@ -9,12 +9,12 @@ import (
 
 const (
 	latencyBudget = 240 * ms // of every request in a single-fault run; it is a real gateway's deadline
-	raceBudget    = 500 * ms // of a write that mayBeLate
+	raceBudget    = 500 * ms // of a write that has an excuse
 )
 
 // budgetOf returns how long a client waits for a request.
 func (w *simWorld) budgetOf(op *simOp) int64 {
-	if w.plan.single && !w.mayBeLate(op) {
+	if w.plan.single && w.excuseOf(op) == "" {
 		return latencyBudget
 	}
 
@@ -31,15 +31,21 @@ func (w *simWorld) checkUnanswered(op, last *simOp) {
 
 	switch {
 	case !w.plan.single:
-	case w.now <= w.stalled+attemptTimeout+10*ms: // all disks have stalled
-	case last.rejected && last.job == nil && w.plan.faults[0] == slowDisk:
+	case w.now <= w.stalled+attemptTimeout+10*ms:
+		w.exempt(lateInStall)
+	case last.rejected && last.job == nil && w.hasSlowDisk(last.shard):
 		// A real gateway accepts a rejection once all attempts have a response (rule R20). The simulated one waits until
 		// their deadlines have passed, and on a disk that stays slow it has to do so repeatedly.
+		w.exempt(lateRejection)
 	case last.drained && op.invoked < w.injectedAt: // it had waited for a cutover when the fault began (rule R32)
+		w.exempt(lateInCutover)
 	case waitedForCutoverToo(steps):
+		w.exempt(lateInCutover)
 	case slices.ContainsFunc(steps, func(s *simOp) bool { return s.uninformed }):
 		// The constraints have changed while its leader was cut off (rule R70).
-	case w.mayBeLate(op) && w.now < last.sentAt+latencyBudget: // it may take any number of steps, but no late one
+		w.exempt(lateConstraint)
+	case w.excuseOf(op) != "" && w.now < last.sentAt+latencyBudget: // it may take any number of steps, but no late one
+		w.exempt(w.excuseOf(op))
 	default:
 		w.fail("request %+v of client %d got no response within its latency budget (%s)%s", op.change, op.client,
 			w.plan.faults[0], stepsOf(last.job))
@@ -67,18 +73,31 @@ func stepsOf(j *simJob) (text string) {
 	return text
 }
 
-// mayBeLate reports whether a write of several steps is outside the latency bound. It has lost a race for its value; or
-// a fault has delayed it and a change of the constraints makes it start again (rule R70); or its steps wait for a disk
-// that is slow at every write, or for slow reads on all disks.
-func (w *simWorld) mayBeLate(op *simOp) bool {
-	if op.step == nil || len(op.step.job.steps) == 1 {
-		return false
-	}
-	delayed := slices.ContainsFunc(op.step.job.steps, func(s *simOp) bool { return s.attempts > 1 })
-	restarts := w.newest().Constraints.Revision != op.step.job.revision
-	fault := w.plan.faults[0]
+// hasSlowDisk reports whether the fault slowDisk has struck a replica of shard s.
+func (w *simWorld) hasSlowDisk(s int) bool {
+	first, second := w.pairOf(s)
+	return w.nodes[first].slowed || w.nodes[second].slowed
+}
 
-	return op.lostRace || fault == slowReads || delayed && (restarts || fault == slowDisk)
+// excuseOf returns why a write of several steps is outside the latency bound, or "" if it is not.
+func (w *simWorld) excuseOf(op *simOp) exemption {
+	if op.step == nil || len(op.step.job.steps) == 1 {
+		return ""
+	}
+	j := op.step.job
+	delayed := slices.ContainsFunc(j.steps, func(s *simOp) bool { return s.attempts > 1 })
+	onSlowDisk := slices.ContainsFunc(j.steps, func(s *simOp) bool { return w.hasSlowDisk(s.shard) })
+
+	switch {
+	case op.lostRace:
+		return lateAfterRace
+	case w.plan.faults[0] == slowReads, delayed && onSlowDisk:
+		return lateSteps
+	case delayed && w.newest().Constraints.Revision != j.revision: // it has had to start again (rule R70)
+		return lateConstraint
+	}
+
+	return ""
 }
 
 // losesRace reports whether a reply makes a write repeat a step because of a rival: a job that has reserved the same

@@ -52,6 +52,7 @@ func (w *simWorld) makeNoise(victim *simNode) {
 // slowDown adds a fixed delay to every sync of one disk for 2 s. The delay ranges from barely noticeable to more than a
 // request's latency budget.
 func (w *simWorld) slowDown(n *simNode) {
+	n.slowed = true
 	n.disk.extra = 10*ms + w.delay(290*ms)
 	w.after(2000*ms, func() { n.disk.extra = 0 })
 }

@@ -13,7 +13,7 @@ import (
 
 // settled returns "" if the cluster has fully recovered from its faults, and otherwise describes what is still wrong.
 func (w *simWorld) settled() string {
-	if w.plan.resizes && w.resized() != "" {
+	if w.plan.movable && w.resized() != "" {
 		return w.resized()
 	}
 	views := make([]shard.View, w.plan.layout.Shards)
@@ -25,7 +25,7 @@ func (w *simWorld) settled() string {
 		first, second := w.pairOf(s)
 		a, b := w.nodes[first].replicas[s], w.nodes[second].replicas[s]
 		switch {
-		case w.orphaned(s):
+		case w.lossOf(s) != "", w.awaitsStranded(s):
 		case w.nodes[first].disk.shards[s].corrupt || w.nodes[second].disk.shards[s].corrupt || w.marked(first, s) ||
 			w.marked(second, s):
 			return fmt.Sprintf("shard %d is still corrupt", s)
@@ -57,6 +57,24 @@ func (w *simWorld) settled() string {
 	return ""
 }
 
+// awaitsStranded reports whether shard s has done all that it can without its backup's node, which may not join.
+func (w *simWorld) awaitsStranded(s int) bool {
+	v := w.newest().Views[s]
+	leader := w.nodes[v.Leader].replicas[s]
+
+	return w.isStranded(v.Backup) && leader.Log.Applied == leader.Log.Submitted
+}
+
+// completePair returns the nodes that must have all of shard s at the end. Without a backup, both are the leader.
+func (w *simWorld) completePair(s int) (first, second int) {
+	if v := w.newest().Views[s]; w.isStranded(v.Backup) {
+		w.exempt(strandedBackup)
+		return v.Leader, v.Leader
+	}
+
+	return w.pairOf(s)
+}
+
 // marked reports whether a node has marked its copy of a shard as corrupt.
 func (w *simWorld) marked(node, s int) bool {
 	d := &w.nodes[node].disk
@@ -77,10 +95,6 @@ func (w *simWorld) checkBounds(n *simNode, r *replica.State) {
 // orphaned reports whether a shard's only complete copy is corrupt, or both copies are. That is one fault more than the
 // protocol tolerates.
 func (w *simWorld) orphaned(s int) bool {
-	if w.recovery != nil { // the operator must find a way out
-		return false
-	}
-
 	lost := 0
 	for _, n := range w.nodes {
 		r := n.replicas[s]
@@ -89,7 +103,6 @@ func (w *simWorld) orphaned(s int) bool {
 		}
 		lost++
 		if r.View.Leader == n.number && !r.View.InSync || lost == 2 {
-			w.counters["corruption: both replicas, or the only complete one"]++
 			return true
 		}
 	}
@@ -98,14 +111,15 @@ func (w *simWorld) orphaned(s int) bool {
 
 // verify replays each shard's log and checks every response against it.
 func (w *simWorld) verify() {
-	if w.dispute != "" {
-		w.fail("a scrub reported a difference between identical replicas: %s", w.dispute)
-	}
 	initial := make([]map[string]shard.Record, w.plan.layout.Shards) // by shard: the users before the first request
 	var timeline simTimeline
 	for s := range w.plan.layout.Shards {
-		if w.orphaned(s) {
+		if loss := w.lossOf(s); loss != "" {
+			w.exempt(loss)
 			continue
+		}
+		if w.disputes[s] != "" {
+			w.fail("a scrub reported a difference between identical replicas: %s", w.disputes[s])
 		}
 		states, byRequest := w.replay(s)
 		if w.failure != "" {
@@ -155,7 +169,7 @@ func (w *simWorld) verify() {
 // replay checks that both replicas are equal. It returns the shard's state after each LSN, and the LSN at which each
 // request was applied.
 func (w *simWorld) replay(s int) ([]map[string]shard.Record, map[shard.RequestID]uint64) {
-	first, second := w.pairOf(s)
+	first, second := w.completePair(s)
 	a, b := w.nodes[first].disk.shards[s], w.nodes[second].disk.shards[s]
 	if a.last != b.last || !reflect.DeepEqual(a.records, b.records) || fmt.Sprint(a.history) != fmt.Sprint(b.history) {
 		w.fail("shard %d: the replicas differ: one has LSN %d, history %v, users %+v; the other LSN %d, history %v, users %+v", s, a.last, a.history, a.records, b.last, b.history, b.records)

@@ -468,6 +468,9 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 func (w *simWorld) complete(op *simOp, reply shard.Reply) {
 	op.respondedAt, op.reply = w.now, reply
 	w.recordVersion(op)
+	if w.plan.single && w.now > op.invoked+latencyBudget && w.excuseOf(op) != "" {
+		w.exempt(w.excuseOf(op))
+	}
 	if w.injectedAt > 0 && op.respondedAt > w.injectedAt {
 		w.slowest = max(w.slowest, op.respondedAt-op.invoked)
 	}
@@ -477,7 +480,7 @@ func (w *simWorld) complete(op *simOp, reply shard.Reply) {
 	if op.kind <= opGet && reply.Result <= shard.Deleted {
 		w.acked[op.shard] = max(w.acked[op.shard], reply.Record.LSN)
 	}
-	if w.plan.resizes {
+	if w.plan.movable {
 		w.checkServers(op.shard)
 	}
 }

@@ -25,16 +25,17 @@ const (
 var commands = []command{acceptStore, acceptCorrupt, acceptStore, discard, acceptStore, recoverAll}
 
 // planCommand gives one run in 32 a command. Consumers of the feed would rightly report gaps, so their runs have none.
-func planCommand(seed uint64, p plan) plan {
-	if seed%32 != 26 || seed&feedSeeds != 0 {
+// Nor have those in which the operator changes the nodes.
+func planCommand(o options, seed uint64, p plan) plan {
+	if seed%32 != 26 || o.has(withFeed|withEvents|withResize) {
 		return p
 	}
 
 	p.command = commands[seed/32%uint64(len(commands))]
-	if p.command == discard && seed&indexSeeds != 0 { // the extra user has no index records
+	if p.command == discard && o.has(withIndex) { // the extra user has no index records
 		p.command = acceptStore
 	}
-	p.steady, p.unequal, p.skipTimingCheck, p.raise = true, false, false, 0
+	p.unequal, p.skipTimingCheck, p.raise = false, false, 0
 	p.layout.Shards, p.reads, p.keys = p.layout.Nodes, min(p.reads, 0.5), max(p.keys, 3)
 	p.faults = slices.DeleteFunc(p.faults, needsResizing)
 	p.scrubs = p.command == discard
@@ -65,14 +66,7 @@ func (w *simWorld) runCommand() {
 	for _, n := range w.nodes {
 		n.disk.slow = 2 * ms
 	}
-	destroyed := func() bool { // by faults during the start; the run then goes on without its command
-		for s := range w.newest().Views {
-			if w.orphaned(s) {
-				return true
-			}
-		}
-		return w.beyondTolerance
-	}
+	destroyed := w.anyLost // by faults during the start; the run then goes on without its command
 	w.await("shard 0 got no writes", func() bool { return w.acked[0] > 3 && w.healthy() || destroyed() })
 	w.await("no constraint was verified", func() bool {
 		return !w.hasUnique() || destroyed() || len(w.newest().Constraints.List) > 0 && w.constraintsSettled() == "" && w.healthy()
@@ -197,7 +191,7 @@ func (w *simWorld) discard() {
 	w.await("the dispute did not end", func() bool {
 		return w.healthy() && n.replicas[0].Scrub.Dispute == "" && other.replicas[0].Scrub.Dispute == ""
 	})
-	w.dispute = ""
+	delete(w.disputes, 0)
 }
 
 // recoverAll copies the data directories one after another, later loses them all, and recovers from the copies.
@@ -263,18 +257,19 @@ func coldStore(n *simNode, last []shard.View) shard.ColdStore {
 	return store
 }
 
-// giveUp suspends the checks, and forgets the requests to the shards whose views are selected, because their writes are
-// about to be lost.
+// giveUp suspends the checks of the shards whose views are selected, and forgets their requests, because their writes
+// are about to be lost.
 func (w *simWorld) giveUp(selected func(int, shard.View) bool) {
 	lost := map[int]uint64{}
 	for s, v := range w.newest().Views {
 		if selected(s, v) {
 			lost[s] = v.Epoch
+			w.writeOff(s, acceptedLoss)
 			w.acked[s], w.ledgers[s] = 0, simLedger{}
 		}
 	}
 	w.forgetOps(func(op *simOp) bool { return lost[op.shard] > 0 })
-	w.beyondTolerance, w.awaitedLeaders = true, lost
+	w.awaitedLeaders = lost
 }
 
 // forgetOps removes requests from the history. Their clients neither retry them nor act on a late response.
@@ -301,5 +296,6 @@ func (w *simWorld) noteBase(n *simNode, r *replica.State) {
 // resumeChecks waits until the shards that have given up writes have leaders again, and all stores are members.
 func (w *simWorld) resumeChecks() {
 	w.await("a shard got no leader", func() bool { return len(w.awaitedLeaders) == 0 && w.allMembers() })
-	w.beyondTolerance, w.unique.since = false, w.now
+	clear(w.writtenOff)
+	w.unique.since = w.now
 }

@@ -54,9 +54,9 @@ func (w *simWorld) serves(n *simNode, s int) bool {
 	return n.up && replica.HasRole(n.replicas[s]) && replica.NotServing(n.replicas[s], w.clock(n)) == ""
 }
 
-// intact reports whether a node's disk certainly still has everything that the node stored since it became a member.
-func (w *simWorld) intact(n *simNode) bool {
-	return n.stores == n.storesAtStart && !n.rolledBack && !n.logDamaged && !w.beyondTolerance
+// intact reports whether a node certainly still has everything that it stored of shard s since it became a member.
+func (w *simWorld) intact(n *simNode, s int) bool {
+	return n.stores == n.storesAtStart && !n.rolledBack && !n.logDamaged && w.writtenOff[s] == ""
 }
 
 // checkSessionEffect checks a lease session's effect against the moves in progress.
@@ -86,7 +86,7 @@ func (w *simWorld) checkCutover(m *simMove) {
 		w.fail("R33: the cutover of shard %d was proposed while its backup had a lease", m.shard)
 	case w.serves(leader, m.shard):
 		w.fail("R32: the cutover of shard %d was proposed while its leader was serving", m.shard)
-	case w.intact(learner) && stored < assigned:
+	case w.intact(learner, m.shard) && stored < assigned:
 		w.fail("R32: the cutover of shard %d was proposed with LSN %d on the learner and LSN %d on the leader", m.shard,
 			stored, assigned)
 	}
@@ -133,7 +133,7 @@ func (w *simWorld) checkDrop(n *simNode, r *replica.State) {
 // checkServers checks that every replica that may serve shard s has all its acknowledged writes.
 func (w *simWorld) checkServers(s int) {
 	for _, n := range w.nodes {
-		if w.serves(n, s) && w.intact(n) && n.replicas[s].Log.Submitted < w.acked[s] {
+		if w.serves(n, s) && w.intact(n, s) && n.replicas[s].Log.Submitted < w.acked[s] {
 			w.fail("node %d may serve shard %d with LSN %d, but LSN %d was acknowledged", n.number, s,
 				n.replicas[s].Log.Submitted, w.acked[s])
 		}
@@ -160,7 +160,7 @@ func (w *simWorld) checkNewView(s int, v shard.View) {
 
 	w.counters["resize: a cutover"]++
 	n := w.nodes[v.Backup]
-	if d := n.disk.shards[s]; w.intact(n) && d.last < w.acked[s] {
+	if d := n.disk.shards[s]; w.intact(n, s) && d.last < w.acked[s] {
 		w.fail("R32: node %d became the backup of shard %d with LSN %d, but LSN %d was acknowledged", n.number, s, d.last, w.acked[s])
 	}
 }

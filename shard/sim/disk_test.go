@@ -155,7 +155,7 @@ func (d *simDisk) apply(w *simWorld, n *simNode, p *simPart) {
 		return
 	}
 	s := d.shards[p.shard]
-	if s.family = s.family || p.effect.Kind == replica.Drop; w.plan.resizes && !s.family {
+	if s.family = s.family || p.effect.Kind == replica.Drop; w.plan.movable && !s.family {
 		w.fail("node %d writes to shard %d, which has no column family", n.number, p.shard)
 	}
 	switch p.effect.Kind {

@@ -1,6 +1,6 @@
 // Package sim is a deterministic simulator, and consists only of tests. Each run simulates a cluster of 3 to 8 nodes,
-// in virtual time and on one goroutine, and injects network, disk and clock faults. A seed determines the run
-// completely.
+// in virtual time and on one goroutine, and injects network, disk and clock faults. Its options and its seed determine
+// it completely. Without options, the cluster is the product's: it has witnesses and the latest protocol.
 //
 // The nodes run the real state machines (replica.Step, lease.Step and views.Step). The simulator checks their
 // invariants after every step, and the clients' history for linearizability at the end.
@@ -15,8 +15,7 @@
 // versions, clock drift of up to 5%, full and one-way partitions, lost and duplicated messages, slow, full and corrupt
 // disks, and wiped or stale stores. Even seeds inject many faults, odd seeds one. Some runs aim at critical moments,
 // such as a barrier or a snapshot. One in 32 begins with a disaster and an operator's accept-loss, discard or recover;
-// the checks then forget the writes that the command gave up. Flags add changes of the nodes, witnesses, consumers of
-// the feed, indexes, attributes and unique values. TCP is not simulated.
+// the checks then forget the writes that the command gave up. TCP is not simulated.
 //
 // The runs of recovery_test.go instead have two or three faults that may last or destroy data, and an operator who
 // follows the status's advice. recovery_check_test.go lists their further checks.
@@ -36,5 +35,12 @@
 //   - After healing, the replicas are equal, the preferred leaders lead, and nothing is waiting. Every constraint is
 //     verified or dropped, and every free value can be taken.
 //   - With a single fault, every request completes within 240 ms, including lookups and writes of unique values.
-//     budget_test.go has the exceptions.
+//     Every shard stays on two disks.
+//
+// # Exemptions
+//
+// A request may be late if all disks or CPUs are slow, if it meets both a fault and a cutover or a changed constraint,
+// or if it needs several steps on a slow disk or after a lost race. A shard skips checks after more faults than the
+// protocol tolerates, or after a silent or accepted loss. The other shards are still checked, except for unique values,
+// which span them all. exemptions_test.go names each case, with the share of runs above which the simulator fails.
 package sim

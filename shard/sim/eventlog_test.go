@@ -8,9 +8,6 @@ import (
 	"tandem/shard/replica"
 )
 
-// eventLogSeeds is a bit in a seed. Runs that have both it and feedSeeds give every replica an event log.
-const eventLogSeeds = 32
-
 // chunkEvents is the maximum number of events in a simulated snapshot chunk.
 const chunkEvents = 24
 
@@ -23,13 +20,14 @@ const (
 	recentEvents           // each replica trims its log at random
 )
 
-// planEventLog gives the replicas of some runs with consumers an event log.
-func planEventLog(seed uint64, p plan) plan {
-	if seed&feedSeeds == 0 || seed&eventLogSeeds == 0 || p.diverges {
+// planEventLog gives the replicas an event log, if the options ask for it.
+func planEventLog(o options, seed uint64, p plan) plan {
+	if !o.has(withEvents) {
 		return p
 	}
 
 	rng := rand.New(rand.NewPCG(seed, 59))
+	p.diverges = false // a planted user has no event
 	p.retention = allEvents
 	if rng.IntN(4) == 0 {
 		p.retention = recentEvents
@@ -163,7 +161,7 @@ func (w *simWorld) verifyEventLogs(s int) {
 		return
 	}
 
-	first, second := w.pairOf(s)
+	first, second := w.completePair(s)
 	for _, node := range []int{first, second} {
 		d := w.nodes[node].disk.shards[s]
 		count := uint64(len(d.events))

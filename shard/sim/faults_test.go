@@ -226,7 +226,7 @@ func (w *simWorld) healthy() bool {
 
 			other := w.nodes[w.peerOf(n, s)].replicas[s]
 			if replica.HasRole(r) && !r.Learning && (!r.View.InSync || r.View.Leader != n.number && !r.Verified ||
-				other == nil || r.View != other.View || w.plan.resizes && r.View != w.newest().Views[s]) {
+				other == nil || r.View != other.View || w.plan.movable && r.View != w.newest().Views[s]) {
 				return false
 			}
 		}

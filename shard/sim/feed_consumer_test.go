@@ -244,7 +244,7 @@ func (c *simConsumer) save(w *simWorld, checkpoint *feed.Checkpoint, acked []uin
 
 // verifyFeeds checks what the consumers received of a shard against its log. states has the users after each LSN.
 func (w *simWorld) verifyFeeds(s int, states []map[string]shard.Record) {
-	first, _ := w.pairOf(s)
+	first, _ := w.completePair(s)
 	history := w.nodes[first].disk.shards[s].history
 	last := uint64(len(states) - 1)
 
@@ -274,6 +274,9 @@ func (w *simWorld) verifyFeeds(s int, states []map[string]shard.Record) {
 			w.fail("consumer %d, shard %d, at %.3f ms: %s", c.number, s, float64(claim.at)/float64(ms), problem)
 		}
 
+		if !w.feedsEnding { // another shard is lost, so the consumer has not caught up
+			continue
+		}
 		if c.finalLSN[s] != last {
 			w.fail("consumer %d ended at LSN %d of shard %d, want %d", c.number, c.finalLSN[s], s, last)
 		}

@@ -8,10 +8,6 @@ import (
 	"tandem/shard/replica"
 )
 
-// feedSeeds is a bit in a seed. Runs that have it also have consumers of the change feed. It combines with resizeSeeds
-// and witnessSeeds.
-const feedSeeds = 1 << 48
-
 // feedTimeout is how long a gateway waits for a node's response to a feed.
 const feedTimeout = 90 * ms
 
@@ -32,7 +28,7 @@ type simCallback struct{ receive func(shard.Reply) }
 // startConsumers starts the consumers of a run at random times during the load. It does nothing if leaveConsumersBehind
 // has already started them.
 func (w *simWorld) startConsumers() {
-	if w.seed&feedSeeds == 0 || len(w.consumers) > 0 {
+	if !w.options.has(withFeed|withEvents) || len(w.consumers) > 0 {
 		return
 	}
 
@@ -46,14 +42,8 @@ func (w *simWorld) startConsumers() {
 // finishConsumers lets each consumer catch up with a cluster that has recovered. In some runs the consumers first stay
 // away until the writes that they lack have expired.
 func (w *simWorld) finishConsumers() {
-	if len(w.consumers) == 0 || w.failure != "" || w.beyondTolerance {
+	if len(w.consumers) == 0 || w.failure != "" || w.anyLost() {
 		return
-	}
-	for s := range w.plan.layout.Shards {
-		if w.orphaned(s) {
-			w.consumers = nil
-			return
-		}
 	}
 
 	if w.seed%8 == 2 && !w.plan.resizes && w.plan.retention == noEvents {

@@ -61,7 +61,8 @@ func newGoldenTrace(t *testing.T) *goldenTrace {
 		t.Fatal(err)
 	}
 	w := &simWorld{rng: rand.New(constantSource{}), times: rand.New(constantSource{}), only: -1,
-		epochs: map[[2]uint64]shard.View{}, states: map[uint64]string{},
+		options: static | previous,
+		epochs:  map[[2]uint64]shard.View{}, states: map[uint64]string{},
 		written: map[[3]uint64]shard.Entry{}, counters: map[string]int{},
 		versions: map[string]shard.Position{},
 		plan: plan{layout: shard.Layout{Nodes: 3, Shards: 1}, gateways: 1, slow: []int64{ms, ms, ms}, late: ms,

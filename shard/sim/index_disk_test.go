@@ -165,7 +165,7 @@ func (w *simWorld) verifyIndexes(s int) {
 		return
 	}
 
-	first, second := w.pairOf(s)
+	first, second := w.completePair(s)
 	for _, n := range []*simNode{w.nodes[first], w.nodes[second]} {
 		w.checkStoredIndexes(n, s)
 		if problem := w.indexProblem(n.tables[s].indexes, n.tables[s].records); problem != "" {

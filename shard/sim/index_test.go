@@ -8,10 +8,6 @@ import (
 	"tandem/shard/replica"
 )
 
-// indexSeeds is a bit in a seed. In runs that have it, an operator creates and drops indexes, and clients query them.
-// It combines with the other kinds of seeds.
-const indexSeeds = 1 << 47
-
 // allIndexes is the set of all indexes.
 const allIndexes = shard.IndexSet(1<<shard.NumIndexes - 1)
 
@@ -23,9 +19,9 @@ type indexPlan struct {
 	buckets int   // maximum number of buckets in a Fill task
 }
 
-// planIndexes gives indexes to the runs whose seeds have the bit indexSeeds.
-func planIndexes(seed uint64, p plan) plan {
-	if seed&indexSeeds == 0 {
+// planIndexes gives a run indexes, if its options ask for them.
+func planIndexes(o options, seed uint64, p plan) plan {
+	if !o.has(withIndex) {
 		return p
 	}
 

@@ -83,8 +83,8 @@ func (w *simWorld) appendBatch(n *simNode, parts []simPart) {
 func (w *simWorld) heldBy(n *simNode) []int {
 	held := []int{}
 	for s := range w.plan.layout.Shards {
-		if w.plan.resizes && n.disk.shards[s].family ||
-			!w.plan.resizes && shard.HasRole(shard.InitialView(w.plan.layout, s), n.number) {
+		if w.plan.movable && n.disk.shards[s].family ||
+			!w.plan.movable && shard.HasRole(shard.InitialView(w.plan.layout, s), n.number) {
 			held = append(held, s)
 		}
 	}

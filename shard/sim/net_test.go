@@ -85,7 +85,7 @@ func (w *simWorld) join(s *simStream) {
 // streamEvent delivers a stream event to every replica that the node shares with peer, or may share after a move.
 func (w *simWorld) streamEvent(n *simNode, peer int, kind replica.EventKind, number uint64) {
 	for s := range n.replicas {
-		if n.replicas[s] != nil && (w.plan.resizes || w.peerOf(n, s) == peer) {
+		if n.replicas[s] != nil && (w.plan.movable || w.peerOf(n, s) == peer) {
 			w.step(n, &replica.Event{Kind: kind, Shard: s, Stream: number, Node: peer})
 		}
 	}

@@ -158,7 +158,7 @@ func (w *simWorld) wipe(n *simNode, down int64) {
 func (w *simWorld) corruptReplica(n *simNode) {
 	held := []int{}
 	for s, r := range n.replicas {
-		if r == nil || w.plan.resizes && (!replica.HasRole(r) || !n.disk.shards[s].family || w.nodes[w.peerOf(n, s)].spare) {
+		if r == nil || w.plan.movable && (!replica.HasRole(r) || !n.disk.shards[s].family || w.nodes[w.peerOf(n, s)].spare) {
 			continue
 		}
 		peer := w.nodes[w.peerOf(n, s)]
@@ -175,6 +175,7 @@ func (w *simWorld) corruptReplica(n *simNode) {
 	w.counters["corruption: a replica"]++
 	w.tracef("shard %d of node %d is now corrupt", s, n.number)
 	n.disk.shards[s].corrupt = true
+	w.ledgers[s].corrupted = true
 	for id, r := range n.disk.shards[s].records {
 		r.Name = "corrupt"
 		n.disk.shards[s].records[id] = r

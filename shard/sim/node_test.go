@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"tandem/shard"
 	"tandem/shard/index"
@@ -59,6 +58,8 @@ type simNode struct {
 	name            string           // its name in the topology
 	spare           bool             // the machine is not part of the cluster, so its process does not start
 	dead            bool             // it was lost for good (spare is set too), and is still to be removed
+	wasLost         bool             // it has been dead at some time
+	slowed          bool             // the fault slowDisk has struck it
 	storesAtStart   int              // the value of stores when its process started as a member
 	logDamaged      bool             // its WAL was corrupted at some time
 	heldNotice      *lease.Event     // a notice that is being delayed; see holdsNotice
@@ -151,7 +152,7 @@ func (w *simWorld) boot(number int) {
 		first, second := shard.Pair(w.plan.layout, s)
 		peer := first + second - number
 		switch {
-		case w.plan.resizes:
+		case w.plan.movable:
 			peer = number
 		case first != number && second != number:
 			continue
@@ -171,7 +172,7 @@ func (w *simWorld) boot(number int) {
 		if !w.plan.single {
 			r.Limits.BackoffLeast, r.Limits.NearEnd = w.delay(40*ms), w.plan.near
 		}
-		if w.plan.resizes {
+		if w.plan.movable {
 			r.Copy = d.copyAtStart()
 		}
 		r.Limits.MaxInFlight = cmp.Or(w.plan.inFlight, replica.MaxInFlight)
@@ -196,7 +197,7 @@ func (w *simWorld) boot(number int) {
 	w.load(n)
 	n.service.Salvaged = w.hasUnique() &&
 		slices.ContainsFunc(n.disk.shards, func(d *simShard) bool { return shard.IsSalvaged(d.history, d.last) })
-	if saved := n.service.State.Views; w.plan.resizes && len(saved) > 0 {
+	if saved := n.service.State.Views; w.plan.movable && len(saved) > 0 {
 		lease.Assign(n.sessions, number, saved, &shard.Topology{}, w.clock(n))
 	}
 	w.tracef("node %d starts, process %d, member %x", number, n.process, n.member)
@@ -310,11 +311,6 @@ func (w *simWorld) actService(n *simNode, out []views.Effect) {
 		case views.Outdated:
 			w.discardStaleStore(n, fx.Text)
 		case views.Note:
-			if strings.Contains(fx.Text, "may not join") && w.recovery == nil &&
-				!w.beyondTolerance { // the node was wiped while its proposal to lead without a backup was being committed
-				w.beyondTolerance = true
-				w.counters["wipe: the only complete replica"]++
-			}
 			w.tracef("node %d view service: %s", n.number, fx.Text)
 		}
 	}
@@ -341,18 +337,18 @@ func (w *simWorld) learnState(n *simNode, b views.State) {
 				w.counters["witness: "+nextViewName(old, v)]++
 			}
 			if w.plan.aloneAfter > 0 && w.plan.single && shard.Alone(v) {
-				w.counters["witness: one copy after the single fault: "+string(w.plan.faults[0])]++
+				w.checkAlone(s, &b)
 			}
 		}
 	}
 	if w.hasUnique() {
 		w.learnCluster(n, b)
 	}
-	if n.storesAtStart = n.stores; w.plan.resizes {
+	if n.storesAtStart = n.stores; w.plan.movable {
 		w.learnTopology(n, b)
 	}
 	for peer := range n.sessions {
-		if w.plan.resizes {
+		if w.plan.movable {
 			break
 		}
 		peer := peer

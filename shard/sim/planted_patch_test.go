@@ -1,11 +1,13 @@
 package sim
 
 import (
+	"errors"
 	"io"
 	"net/mail"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -14,8 +16,7 @@ import (
 type planted struct {
 	file       string
 	rule, name string
-	seed       string
-	options    string
+	run        run // unless test is set
 	slow       bool
 	test       string
 	unreached  string
@@ -36,9 +37,16 @@ func readBugs(t *testing.T) (bugs []planted) {
 
 		diff, _ := io.ReadAll(message.Body)
 		field := message.Header.Get
-		bugs = append(bugs, planted{file: filepath.Base(file), rule: field("Rule"), name: field("Bug"),
-			seed: field("Seed"), options: field("Options"), slow: field("Slow") == "yes", test: field("Test"),
-			unreached: field("Unreached"), hunks: parseHunks(string(diff))})
+		bug := planted{file: filepath.Base(file), rule: field("Rule"), name: field("Bug"),
+			slow: field("Slow") == "yes", test: field("Test"),
+			unreached: field("Unreached"), hunks: parseHunks(string(diff))}
+		if bug.test == "" {
+			bug.run.seed, err = strconv.ParseUint(field("Seed"), 10, 64)
+		}
+		if err := errors.Join(err, bug.run.Set(field("Options"))); err != nil {
+			t.Fatalf("%s has neither a test nor a valid run: %v", file, err)
+		}
+		bugs = append(bugs, bug)
 	}
 
 	return bugs
@@ -98,8 +106,8 @@ func TestPlantedBugsApply(t *testing.T) {
 		if len(plant(t, bug)) == 0 {
 			t.Errorf("%s changes nothing", bug.file)
 		}
-		if (bug.seed == "") == (bug.test == "" || bug.unreached == "") {
-			t.Errorf("%s needs either Seed, or Test and Unreached", bug.file)
+		if bug.test != "" && bug.unreached == "" {
+			t.Errorf("%s does not say why the simulator cannot find it", bug.file)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func TestPlanted(t *testing.T) {
 				t.Errorf("%s did not catch the bug, and the simulator cannot: %s\n%.300s", bug.test, bug.unreached, output)
 			case found == nil:
 				t.Errorf("the simulator did not catch the bug %s %s\n%.300s", bug.rule, bug.name, output)
-			case found[1] != fmt.Sprint(bug.seed) && failsUnplanted(found[1]):
+			case found[1] != fmt.Sprint(bug.run.seed) && failsUnplanted(bug.run.options, found[1]):
 				t.Errorf("seed %s fails without any planted bug: %s", found[1], found[3])
 			default:
 				t.Logf("caught after %.1f s by seed %s: %s %s: %.120s", time.Since(began).Seconds(), found[1], bug.rule,
@@ -74,9 +74,9 @@ func TestPlanted(t *testing.T) {
 	}
 }
 
-func failsUnplanted(seed string) bool {
+func failsUnplanted(o options, seed string) bool {
 	n, _ := strconv.ParseUint(seed, 10, 64)
-	return runSim(n, nil, -1).failure != ""
+	return runSim(run{o, n}, nil, -1).failure != ""
 }
 
 // runWithBug builds the simulator or the bug's unit test with the bug, runs it, and returns what it printed.
@@ -109,40 +109,34 @@ func runWithBug(t *testing.T, bug planted) string {
 		return string(out)
 	}
 
-	run := func(seeds ...string) string {
-		out, _ := exec.Command(binary, append([]string{"-test.run=^TestSimMany$", "-test.v", "-sim.failures=1"},
-			seeds...)...).CombinedOutput()
-		return string(out)
-	}
-	if seed, _ := strconv.ParseUint(bug.seed, 10, 64); seed > 0 {
-		if out := run("-sim.seeds=1", fmt.Sprint("-sim.from=", bug.seed)); strings.Contains(out, "FAIL") {
-			return out
+	// After a protocol change the seed may no longer catch the bug. Then try its variants, which have the same plan, and
+	// finally other seeds of its kind.
+	seed, limit := bug.run.seed, fmt.Sprint("-sim.seconds=", plantedFor.Seconds())
+	var out []byte
+	for _, seeds := range [][]string{
+		{"-sim.seeds=1", fmt.Sprint("-sim.from=", seed)},
+		{"-sim.seeds=2000", fmt.Sprint("-sim.from=", seed%variantStride), "-sim.variants", limit},
+		{"-sim.seeds=1000000", fmt.Sprint("-sim.from=", *plantedFrom&^1+seed%2), "-sim.stride=2", limit},
+	} {
+		args := append(seeds, "-test.run=^TestSimMany$", "-sim.failures=1", "-sim.with="+bug.run.String())
+		if out, _ = exec.Command(binary, args...).CombinedOutput(); !strings.HasPrefix(string(out), "PASS") {
+			break
 		}
+	}
 
-		// After a protocol change the seed may no longer catch the bug. Try its variants, which have the same plan.
-		if out := run("-sim.variants", "-sim.seeds=2000", fmt.Sprint("-sim.from=", seed%variantStride),
-			fmt.Sprint("-sim.seconds=", plantedFor.Seconds())); strings.Contains(out, "FAIL") {
-			return out
-		}
-	}
-	search := []string{"-sim.seeds=1000000", "-sim.many", fmt.Sprint("-sim.from=", *plantedFrom),
-		fmt.Sprint("-sim.seconds=", plantedFor.Seconds())}
-	for _, option := range strings.Fields(strings.ReplaceAll(bug.options, ",", " ")) {
-		search = append(search, "-sim."+option)
-	}
-	return run(search...)
+	return string(out)
 }
 
-// The seeds that catch planted bugs pass on the unmodified sources.
+// The runs that catch planted bugs pass on the unmodified sources.
 func TestPlantedSeeds(t *testing.T) {
-	tried := map[string]bool{"": true}
+	report, tried := newReport(), map[run]bool{}
 	for _, bug := range readBugs(t) {
-		if tried[bug.seed] {
-			continue
+		if !tried[bug.run] {
+			report.runSeeds(bug.run, 1, 1)
 		}
-		tried[bug.seed] = true
-		if failsUnplanted(bug.seed) {
-			t.Errorf("seed %s fails without any planted bug", bug.seed)
-		}
+		tried[bug.run] = true
+	}
+	for _, failure := range report.failures {
+		t.Error("fails without any planted bug: " + failure)
 	}
 }

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"math"
-	"time"
+	"testing"
 
 	"tandem/shard"
 
@@ -89,6 +89,9 @@ func (w *simWorld) checkHistories(initial []map[string]shard.Record) {
 		if initial[op.shard] == nil && w.bases[op.shard].lsn > 0 { // the shard is orphaned, so its base is unknown
 			continue
 		}
+		if w.writtenOff[op.shard] == staleTakeover {
+			continue
+		}
 		key := nameOf(op)
 		if u, exists := initial[op.shard][op.change.ID]; exists {
 			first[key] = stateOf(u)
@@ -100,7 +103,7 @@ func (w *simWorld) checkHistories(initial []map[string]shard.Record) {
 		until := op.respondedAt
 		if a.open {
 			until = math.MaxInt64
-			if a.get || (op.unsupported || w.hasUnique()) && !sequenced[op.change.Request] { // open operations slow the checker down
+			if a.get || !sequenced[op.change.Request] { // it has had no effect, and would only slow the checker down
 				continue
 			}
 		}
@@ -108,9 +111,39 @@ func (w *simWorld) checkHistories(initial []map[string]shard.Record) {
 			Output: a, Return: until})
 	}
 	for _, key := range sortedKeys(history) {
-		model := porcupine.Model{Init: func() any { return first[key] }, Step: stepModel}
-		if porcupine.CheckOperationsTimeout(model, history[key], 10*time.Second) == porcupine.Illegal {
-			w.fail("the history of user %s is not linearizable", key)
+		if problem := checkHistory(first[key], history[key], maxModelSteps); problem != "" {
+			w.fail("the history of user %s is %s", key, problem)
+		}
+	}
+}
+
+// maxModelSteps limits the search for one user's linearization. A time limit would let the machine's load decide.
+const maxModelSteps = 50_000_000
+
+// checkHistory returns "" if it finds a linearization within the given number of steps.
+func checkHistory(first modelState, history []porcupine.Operation, steps int) (problem string) {
+	model := porcupine.Model{Init: func() any { return first }, Step: func(state, input, output any) (bool, any) {
+		if steps--; steps < 0 {
+			return false, state
+		}
+		return stepModel(state, input, output)
+	}}
+
+	switch {
+	case porcupine.CheckOperations(model, history):
+		return ""
+	case steps < 0:
+		return "undecided"
+	}
+
+	return "not linearizable"
+}
+
+func TestUndecidedHistoryFails(t *testing.T) {
+	get := porcupine.Operation{Input: modelOp{get: true, result: shard.Missing}, Return: 1}
+	for steps, want := range map[int]string{1: "undecided", 2: ""} {
+		if got := checkHistory(modelState{}, []porcupine.Operation{get, get}, steps); got != want {
+			t.Errorf("with %d steps: got %q, want %q", steps, got, want)
 		}
 	}
 }

@@ -27,6 +27,7 @@ type simStake struct {
 	acks      []shard.Position // the acknowledged writes that have not been given up
 	best      simWorth         // of the intact copies since the last fault that destroyed data
 	announced *simDryRun       // set from an operator's acceptance of a loss until the shard serves again
+	struckAt  int64            // when a fault last destroyed one of its copies
 	dueSince  int64            // since when it has all that it needs to serve, but does not; otherwise 0
 }
 
@@ -79,9 +80,17 @@ func (w *simWorld) bestCopy(s, except int) (best simWorth) {
 	return best
 }
 
+// noteStrike records that a node's copies are about to be destroyed.
+func (w *simWorld) noteStrike(n *simNode) {
+	for s, d := range n.disk.shards {
+		if d.last+d.suffix.End > 0 {
+			w.recovery.shards[s].struckAt = w.now
+		}
+	}
+}
+
 // noteDestruction records what a fault has left.
 func (w *simWorld) noteDestruction() {
-	w.recovery.struckAt = w.now
 	for s := range w.recovery.shards {
 		k := &w.recovery.shards[s]
 		k.best = w.bestCopy(s, shard.NoNode)
@@ -99,6 +108,7 @@ func (w *simWorld) announce(s, node int, c shard.KnownCopy) {
 		k.best = now
 	}
 
+	w.exempt(acceptedLoss)
 	w.acked[s], w.ledgers[s] = 0, simLedger{}
 	w.forgetOps(func(op *simOp) bool {
 		op.forgotten = op.shard == s
@@ -136,8 +146,11 @@ func (w *simWorld) checkRecoveryStep(n *simNode, before, r *replica.State, out [
 		case fx.Kind == replica.Answer && fx.Reply.Record.Epoch > 0:
 			k.acks = append(k.acks, shard.Position{Epoch: fx.Reply.Record.Epoch, LSN: fx.Reply.Record.LSN})
 		case fx.Kind != replica.Drop && fx.Kind != replica.Wipe:
-		case k.announced == nil && before.Log.Wiping == 0 && w.now > w.recovery.struckAt+noticedWithin:
-			if own, other := w.worthOf(n.number, s, nil), w.bestCopy(s, n.number); own.acks > other.acks {
+		case k.announced == nil && before.Log.Wiping == 0:
+			own, other := w.worthOf(n.number, s, nil), w.bestCopy(s, n.number)
+			if own.acks > other.acks && w.now <= k.struckAt+noticedWithin {
+				w.exempt(unnoticedLoss)
+			} else if own.acks > other.acks {
 				w.fail("R74: node %d gives up its copy %+v of shard %d, but the best other one is %+v", n.number, own, s, other)
 			}
 		}
@@ -167,7 +180,7 @@ func (w *simWorld) checkLoss(n *simNode, s int) {
 
 	w.counters["recovery: a shard serves again after a loss"]++
 	kept := slices.DeleteFunc(k.acks, func(at shard.Position) bool { return !holds(d.history, d.last, at) })
-	*k = simStake{acks: kept}
+	*k = simStake{acks: kept, struckAt: k.struckAt}
 	w.bases[s], w.ledgers[s] = simBase{lsn: d.last, salvaged: maps.Clone(d.records)}, simLedger{served: d.end()}
 	w.unique.since = w.now
 }

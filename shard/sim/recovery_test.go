@@ -10,9 +10,8 @@ import (
 	"tandem/shard/views"
 )
 
-// recoverySeeds is the first seed of the runs whose faults may exceed what the protocol tolerates, and do not all end
-// by themselves. operator_test.go has the operator who deals with them, and recovery_check_test.go judges the result.
-const recoverySeeds = 7 << 49
+// This file has the runs whose faults may exceed what the protocol tolerates, and do not all end by themselves.
+// operator_test.go has the operator who deals with them, and recovery_check_test.go judges the result.
 
 const (
 	stopped    fault = "a node stops until an operator starts it"
@@ -35,16 +34,15 @@ const (
 	checking   activity = "checking a constraint"
 )
 
-// simRecovery is the state of a run from recoverySeeds on.
+// simRecovery is the state of a run with lasting faults.
 type simRecovery struct {
 	latest   views.Service // the one that has applied the most; its node may have lost it since
 	shards   []simStake
 	accepted []shard.Proposal // the shards and epochs for which a loss was proposed
 
-	triggered bool  // the protocol has just reached a trigger
-	struckAt  int64 // when a fault last destroyed data
-	cancels   int   // how many more operations the operator may cancel
-	patient   bool  // the operator leaves the nodes alone while a shard should recover by itself
+	triggered bool // the protocol has just reached a trigger
+	cancels   int  // how many more operations the operator may cancel
+	patient   bool // the operator leaves the nodes alone while a shard should recover by itself
 }
 
 // ailment is what lasting faults have done to a node.
@@ -57,19 +55,22 @@ type ailment struct {
 
 func drawOne[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
 
-// planRecovery returns the plan of a seed of at least recoverySeeds. Its load is light, to keep the run short.
-func planRecovery(seed uint64, rng *rand.Rand) plan {
+// planRecovery returns the plan of a run with lasting faults. Its load is light, to keep the run short.
+func planRecovery(o options, seed uint64, rng *rand.Rand) plan {
 	nodes := drawOne(rng, 3, 3, 4, 5, 5)
-	p := plan{layout: shard.Layout{Nodes: nodes, Shards: nodes}, slots: nodes + 3, resizes: true,
+	p := plan{layout: shard.Layout{Nodes: nodes, Shards: nodes}, slots: nodes + 3, movable: true,
 		gateways: 1, clients: 2, keys: 6, reads: 0.15, think: 24 * ms, budget: 60 * ms,
 		late: 10 * ms, stuck: ms, read: ms / 5, tables: 60 * ms, drift: 0.03,
 		slow:       slices.Repeat([]int64{2 * ms}, nodes+3),
 		near:       drawOne[uint64](rng, 1, replica.NearEnd),
 		shortLog:   rng.IntN(2) == 0,
-		aloneAfter: drawOne(rng, 0, 1000*ms, math.MaxInt64),
+		aloneAfter: drawOne(rng, 1000*ms, 1000*ms, math.MaxInt64),
 		activity:   drawOne(rng, serving, serving, founding, moving, moving, moving, rebuilding, rebuilding, checking),
 	}
-	if seed&zoneSeeds == zoneSeeds {
+	if o.has(noWitness) {
+		p.aloneAfter = 0
+	}
+	if o.has(withZones) {
 		return planZones(p, rng)
 	}
 	for range drawOne(rng, 2, 3, 3) {
@@ -79,7 +80,7 @@ func planRecovery(seed uint64, rng *rand.Rand) plan {
 		p.faults = slices.Insert(p.faults, rng.IntN(2), wrongClock)
 	}
 	if p.activity == checking {
-		p = planUnique(seed|uniqueSeeds, p)
+		p = planUnique(withUnique, seed, p)
 		p.clients, p.unique.drops, p.unique.handsOver, p.unique.sweep = 2, 0, false, 2000*ms
 	}
 
@@ -205,10 +206,12 @@ func (w *simWorld) strike(f fault, n *simNode) {
 	case nearlyFull:
 		n.cramped, n.unwanted = true, w.chance(75)
 	case lostNode:
+		w.noteStrike(n)
 		w.kill(n, 0)
 		n.spare, n.dead = true, true
 		w.noteDestruction()
 	case wipe:
+		w.noteStrike(n)
 		w.wipe(n, drawOne(w.rng, lasts, untilHealed))
 		n.ailment = ailment{stopped: true}
 		w.noteDestruction()
@@ -255,6 +258,7 @@ func (w *simWorld) corruptFiles(n *simNode) {
 
 		w.tracef("shard %d of node %d is now corrupt", s, n.number)
 		d.corrupt = true
+		w.recovery.shards[s].struckAt = w.now
 		for _, id := range sortedKeys(d.records) {
 			if w.chance(unreadable) {
 				delete(d.records, id)

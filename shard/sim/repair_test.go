@@ -156,7 +156,7 @@ func (w *simWorld) checkSnapshotWindow(n *simNode, s int) {
 	for _, op := range w.ops {
 		acked := op.kind == opWrite && op.shard == s && op.respondedAt > 0 && op.reply.Result <= shard.Deleted
 		recent := w.now-op.invoked < shard.RememberFor/2
-		if w.beyondTolerance || !acked || !recent || op.former != nil || op.reply.Record.LSN > log.Submitted {
+		if w.writtenOff[s] != "" || !acked || !recent || op.former != nil || op.reply.Record.LSN > log.Submitted {
 			continue
 		}
 

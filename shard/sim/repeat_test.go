@@ -30,7 +30,7 @@ func (w *simWorld) repeat(op *simOp) {
 func (w *simWorld) checkRepeats() (same, others int) {
 	for _, op := range w.ops {
 		switch {
-		case op.former == nil || op.respondedAt == 0:
+		case op.former == nil || op.respondedAt == 0 || w.writtenOff[op.shard] == staleTakeover:
 		case op.change.Name != op.former.change.Name:
 			if others++; op.reply.Result != shard.Reused {
 				w.fail("a different write that reused the request id of %+v got %+v, want result Reused", op.former.change, op.reply)
@@ -49,12 +49,9 @@ func (w *simWorld) checkRepeats() (same, others int) {
 func TestSimRepeats(t *testing.T) {
 	same, others := 0, 0
 	for seed := range uint64(60) {
-		w := newSim(seed|seed/2%2*attributeSeeds, nil, -1)
+		w := newSim(run{[]options{product, withAttributes}[seed/2%2], seed}, nil, -1)
 		w.repeats = true
 		w.run()
-		if w.beyondTolerance { // the faults exceeded what the protocol tolerates
-			continue
-		}
 		a, b := w.checkRepeats()
 		same, others = same+a, others+b
 		if w.failure != "" {

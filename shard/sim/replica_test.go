@@ -11,7 +11,7 @@ import (
 
 // sendToReplica delivers an event from a lease session to a replica. Events from one session arrive in order.
 func (w *simWorld) sendToReplica(n *simNode, peer int, e *replica.Event) {
-	if w.plan.resizes { // a shard can move to another session, so all sessions share one queue
+	if w.plan.movable { // a shard can move to another session, so all sessions share one queue
 		peer = 0
 	}
 	p := &n.disk.toReplicaAt[peer]
@@ -86,7 +86,9 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	if w.trace != nil && (w.only < 0 || w.only == e.Shard) {
 		w.tracef("node %d shard %d %s", n.number, e.Shard, formatStep(r, e, out))
 	}
-	w.dispute = cmp.Or(w.dispute, r.Scrub.Dispute)
+	if r.Scrub.Dispute != "" {
+		w.disputes[r.Shard] = r.Scrub.Dispute
+	}
 	w.noteBase(n, r)
 	if w.recovery != nil {
 		w.checkRecoveryStep(n, &before, r, out)
@@ -107,7 +109,7 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 		r.Log.Applied == 0 {
 		w.checkSnapshotWindow(n, e.Shard)
 	}
-	if w.plan.resizes {
+	if w.plan.movable {
 		w.checkReplicaStep(n, &before, r, out)
 	}
 	if w.plan.aloneAfter > 0 {
@@ -202,7 +204,7 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 			break
 		}
 		late := ms / 5
-		if w.plan.resizes {
+		if w.plan.movable {
 			peer = 0
 		}
 		if notice == shard.LearnerDrained && w.plan.lateStates > 0 && w.chance(5) {
@@ -216,9 +218,9 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 
 // peerOf returns the node of the other replica, as far as n knows, or n itself if there is none.
 func (w *simWorld) peerOf(n *simNode, s int) int {
-	if r := n.replicas[s]; w.plan.resizes && replica.HasRole(r) {
+	if r := n.replicas[s]; w.plan.movable && replica.HasRole(r) {
 		return shard.PeerIn(r.View, n.number)
-	} else if w.plan.resizes {
+	} else if w.plan.movable {
 		return n.number
 	}
 	first, second := shard.Pair(w.plan.layout, s)

@@ -11,9 +11,6 @@ import (
 	"tandem/shard/views"
 )
 
-// resizeSeeds is the first seed of the runs in which an operator adds, drains and replaces nodes.
-const resizeSeeds = 1 << 51
-
 // maxSimNodes is the max number of nodes in a run that changes its nodes, including joining and leaving ones.
 const maxSimNodes = 6
 
@@ -31,15 +28,10 @@ func needsResizing(f fault) bool {
 	return f == lostNode || f == lostJoiner || f == unheardBackup || f == leftoverCopy
 }
 
-// planResize changes the plan of a seed of at least resizeSeeds, so that an operator adds, drains and replaces nodes.
+// planResize changes a plan, so that an operator can add, drain and replace nodes.
 func planResize(seed uint64, p plan) plan {
-	p.slots = p.layout.Nodes
-	if seed < resizeSeeds {
-		return p
-	}
-
 	rng := rand.New(rand.NewPCG(seed, 43))
-	p.resizes, p.slots = true, maxSimNodes
+	p.slots = maxSimNodes
 	p.layout = shard.Layout{Nodes: 3 + rng.IntN(5)/3 + rng.IntN(5)/4, Shards: maxSimNodes}
 	p.slow = append(p.slow, slices.Repeat([]int64{2 * ms}, maxSimNodes)...)[:maxSimNodes]
 	p.unequal, p.skipTimingCheck, p.diverges, p.oldPeers, p.raise, p.outage = false, false, false, false, 0, 0
@@ -99,7 +91,7 @@ func memberOf(state *views.State, node int) uint64 {
 
 // pairOf returns the two nodes that hold shard s.
 func (w *simWorld) pairOf(s int) (first, second int) {
-	if !w.plan.resizes {
+	if !w.plan.movable {
 		return shard.Pair(w.plan.layout, s)
 	}
 	v := w.newest().Views[s]
@@ -275,7 +267,7 @@ func (w *simWorld) lose(n *simNode) {
 	w.tracef("node %d is lost", n.number)
 	w.counters["resize: a node is lost"]++
 	w.kill(n, 0)
-	n.spare, n.dead = true, true
+	n.spare, n.dead, n.wasLost = true, true, true
 	if w.plan.single && w.newest().Version >= shard.SafeRepairSince {
 		member := n.member
 		w.after(goneAfter, func() { w.checkLostVote(member) })
@@ -380,10 +372,8 @@ func (w *simWorld) checkPlacement(b *views.State) {
 // resized returns "" if the last operation has finished and left no needless copy, and otherwise what is still wrong.
 func (w *simWorld) resized() string {
 	state := w.newest()
-	for s := range state.Views {
-		if w.orphaned(s) {
-			return ""
-		}
+	if w.anyLost() {
+		return ""
 	}
 	if state.Topology.Operation.Kind != shard.NoOperation {
 		moves := shard.Moves(&state.Topology, state.Views)
@@ -407,7 +397,7 @@ func (w *simWorld) resized() string {
 // drawShard draws the shard of a request. Most requests go to a shard that is moving or has just moved, or to
 // that of an operator's command.
 func (w *simWorld) drawShard() int {
-	if (w.plan.resizes || w.plan.command != "") && w.chance(70) {
+	if (w.plan.movable || w.plan.command != "") && w.chance(70) {
 		return w.moving
 	}
 	return w.rng.IntN(w.plan.layout.Shards)

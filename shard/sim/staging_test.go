@@ -7,10 +7,10 @@ import (
 	"tandem/shard/replica"
 )
 
-// repairsSafely reports whether a node's cluster has staged snapshots. Only runs that change their nodes activate real
-// protocol versions, so in the others the seed decides.
+// repairsSafely reports whether a node's cluster has staged snapshots. Static runs activate no real protocol
+// versions, so there the seed decides.
 func (w *simWorld) repairsSafely(n *simNode) bool {
-	if w.plan.resizes {
+	if w.plan.movable {
 		return n.service.State.Version >= shard.SafeRepairSince
 	}
 	return w.seed%16 != 6

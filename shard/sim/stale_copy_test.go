@@ -150,9 +150,8 @@ func (w *simWorld) discardStaleStore(n *simNode, why string) {
 	w.on(n, 0, func() { w.wipe(n, w.delay(20*ms)) })
 }
 
-// checkStaleTakeover marks the run as beyond the protocol's fault tolerance if an undetectable stale copy proposes
-// itself as leader while the other replica is unavailable to compare logs. Both replicas are then faulty at the same
-// time.
+// checkStaleTakeover writes a shard off if an undetectable stale copy proposes itself as leader while the other replica
+// is unavailable to compare logs. Both replicas are then faulty at the same time.
 func (w *simWorld) checkStaleTakeover(n *simNode, peer int, proposals []shard.Proposal) {
 	t := lease.DefaultTiming()
 	for _, p := range proposals {
@@ -160,8 +159,7 @@ func (w *simWorld) checkStaleTakeover(n *simNode, peer int, proposals []shard.Pr
 			silent := w.clock(n)-max(n.sessions[peer].Pinged, s.Since) > t.Grace
 			unchecked := s.Restarted || s.Unverified && !s.LeaderLastKnown && (silent || w.clock(n)-s.Since > t.FreshFor)
 			if n.undetectable && s.Shard == p.Shard && p.View.Leader == n.number && unchecked {
-				w.beyondTolerance = true
-				w.counters["stale copy: the other replica was unavailable for comparison"]++
+				w.writeOff(p.Shard, staleTakeover)
 			}
 		}
 	}

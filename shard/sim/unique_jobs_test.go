@@ -248,6 +248,7 @@ func (w *simWorld) lookUpValues() {
 	if w.plan.single {
 		budget := latencyBudget
 		if w.plan.faults[0] == slowReads { // it reads twice, and all disks are slow
+			w.later(j, budget, func() { w.exempt(lateSteps) })
 			budget *= 2
 		}
 		w.later(j, budget, func() { w.checkUnanswered(j.step, j.step) })

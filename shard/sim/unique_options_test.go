@@ -2,18 +2,9 @@ package sim
 
 import (
 	"slices"
-	"testing"
-	"time"
 
 	"tandem/shard"
 	"tandem/shard/views"
-)
-
-// optionsBit gives options to the constraints of a run that has some. The operator keeps changing them, and users move
-// between two groups.
-const (
-	optionsBit  = 1 << 39
-	optionSeeds = optionsBit | uniqueSeeds | latestSeeds
 )
 
 var simOptions = []string{"", shard.IgnoreCase, shard.PerGroup, shard.IgnoreCase + shard.PerGroup}
@@ -94,17 +85,4 @@ func writtenValues(t simTimeline, op *simOp, name string) (values []string) {
 	}
 
 	return values
-}
-
-func TestSimUniqueOptions(t *testing.T) {
-	began := time.Now()
-	report := runSeeds(optionSeeds, 16, 2, 0, 1)
-	report.log(t, time.Since(began), false)
-
-	for _, what := range []string{"options are changed", "a change of options is abandoned", "a move is refused",
-		"a lookup finds a user"} {
-		if report.counters["unique: "+what] == 0 {
-			t.Errorf("no run counted %q", what)
-		}
-	}
 }

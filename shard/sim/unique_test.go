@@ -11,10 +11,6 @@ import (
 	"tandem/shard/views"
 )
 
-// uniqueSeeds is a bit in a seed. In runs that have it, an operator creates and drops unique constraints, and clients
-// race for a few values and look them up. It combines with the other kinds of seeds.
-const uniqueSeeds = 1 << 43
-
 const (
 	handleKey   = "handle"
 	handleField = shard.AttributePrefix + handleKey
@@ -59,9 +55,9 @@ type simUnique struct {
 	latest      []shard.Constraint // in the state of index
 }
 
-// planUnique gives constraints to the runs whose seeds have the bit uniqueSeeds.
-func planUnique(seed uint64, p plan) plan {
-	if seed&uniqueSeeds == 0 {
+// planUnique gives a run constraints, if its options ask for them.
+func planUnique(o options, seed uint64, p plan) plan {
+	if !o.has(withUnique | withUniqueOptions) {
 		return p
 	}
 
@@ -95,7 +91,7 @@ func planUnique(seed uint64, p plan) plan {
 		p.unique.drops = 0
 	}
 
-	p.unique.options = seed&optionsBit != 0
+	p.unique.options = o.has(withUniqueOptions)
 
 	// A reservation can name all users that share its value.
 	if p.layout.Shards > shard.MaxOwners {
@@ -237,7 +233,7 @@ func (w *simWorld) changeConstraints() {
 			w.proposeEntry(1, views.DropEntry(all.Revision, field))
 		case !w.loadEnded && (c.State == 0 || c.State == shard.Dropping) && w.chance(70):
 			w.proposeEntry(1, views.CreateEntry(all.Revision, field))
-		case len(conflicts) > 0 && !w.hasOrphans():
+		case len(conflicts) > 0 && !w.anyLost():
 			w.counters["unique: a check is repeated after a clean-up"]++
 			for _, id := range conflicts {
 				w.operatorWrite(shard.Change{Op: shard.Replace, ID: id})
@@ -269,20 +265,10 @@ func (w *simWorld) operatorWrite(c shard.Change) *simOp {
 	return op
 }
 
-func (w *simWorld) hasOrphans() bool {
-	for s := range w.plan.layout.Shards {
-		if w.orphaned(s) {
-			return true
-		}
-	}
-
-	return false
-}
-
 // constraintsSettled returns "" if every constraint is verified and known everywhere, and otherwise what is missing.
 func (w *simWorld) constraintsSettled() string {
 	all := w.newest().Constraints
-	if w.hasOrphans() {
+	if w.anyLost() {
 		return ""
 	}
 
@@ -303,7 +289,7 @@ func (w *simWorld) constraintsSettled() string {
 // probeValues checks that a cluster that has recovered blocks no value: one user takes each value in turn. The write
 // must get a response, and verifyUnique checks that a rejection is justified.
 func (w *simWorld) probeValues() {
-	if !w.hasUnique() || w.failure != "" || w.beyondTolerance || w.hasOrphans() {
+	if !w.hasUnique() || w.failure != "" || w.anyLost() {
 		return
 	}
 
@@ -321,7 +307,7 @@ func (w *simWorld) probeValues() {
 
 	for _, c := range changes {
 		op := w.operatorWrite(c)
-		for w.failure == "" && op.respondedAt == 0 && !op.unsupported && !w.beyondTolerance {
+		for w.failure == "" && op.respondedAt == 0 && !op.unsupported && !w.anyLost() {
 			if w.until(w.now + 5*ms); w.now > op.invoked+w.plan.budget {
 				w.fail("R68: a value is blocked: the write %+v gets no response from a healthy cluster", c)
 			}

@@ -10,10 +10,6 @@ import (
 	"tandem/shard/views"
 )
 
-// latestSeeds is a bit in a seed. Runs that have it activate the latest protocol version, unless they are about an
-// upgrade. It combines with the other kinds of seeds, and does not alter their plans.
-const latestSeeds = 1 << 42
-
 // entryRenew is an entry kind of the next protocol version, which exists only in the simulator. It increments a shard's
 // epoch if the epoch still has the given value.
 const entryRenew = 50
@@ -37,10 +33,10 @@ func (w *simWorld) load(n *simNode) {
 		n.maxVersion = views.InitialVersion + min(uint64(w.rng.IntN(4)), 1)
 	}
 	timing := views.DefaultTiming
-	if w.plan.resizes {
+	if w.plan.movable {
 		n.maxVersion, timing.Gone = shard.SafeRepairSince, goneAfter
 		timing.Stalled = goneAfter
-		if w.seed%8 == 5 { // a cluster whose upgrade is not finished
+		if w.options.has(previous) && w.seed%8 == 5 { // a cluster whose upgrade is not finished
 			n.maxVersion = shard.ResizesSince
 		}
 	}
@@ -48,7 +44,7 @@ func (w *simWorld) load(n *simNode) {
 		n.maxVersion = shard.UniqueSince
 	}
 	upgrading := w.plan.raise > 0 || w.plan.oldPeers || w.seed%16 == 6
-	if w.plan.activity != "" || w.seed&latestSeeds != 0 && (n.maxVersion >= shard.SafeRepairSince || !w.plan.resizes && !upgrading) {
+	if !w.options.has(previous) && (n.maxVersion >= shard.SafeRepairSince || !upgrading) {
 		n.maxVersion = shard.RecoverySince
 	}
 	timing.RaiseAfter = max(w.plan.raise, ms)
@@ -102,7 +98,7 @@ func (w *simWorld) renew(n *simNode) {
 // next version stands for the one that introduces them. In runs without real versions, the seed decides.
 func (w *simWorld) includesAttributes(version uint64) bool {
 	switch {
-	case w.plan.resizes, w.hasUnique():
+	case w.plan.movable, w.hasUnique():
 		return version >= shard.AttributesSince
 	case w.plan.raise > 0:
 		return version > views.InitialVersion

@@ -6,6 +6,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
+	"tandem/shard/views"
 )
 
 // This file checks the guarantees of witnesses directly, against the simulated disks and after every step. Checking
@@ -13,11 +14,12 @@ import (
 
 // simLedger is what the checks have recorded about one shard in a run with witnesses.
 type simLedger struct {
-	view     shard.View      // the latest view; the nodes that knew it may have restarted since
-	served   shard.Position  // the last write that a leader has acknowledged, or had applied while serving
-	reigns   []*simReign     // the log with which each epoch's leader began
-	proposed []shard.View    // every view that was proposed
-	givenOut map[uint64]bool // by epoch: the witness has given out its suffix
+	view      shard.View      // the latest view; the nodes that knew it may have restarted since
+	served    shard.Position  // the last write that a leader has acknowledged, or had applied while serving
+	reigns    []*simReign     // the log with which each epoch's leader began
+	proposed  []shard.View    // every view that was proposed
+	givenOut  map[uint64]bool // by epoch: the witness has given out its suffix
+	corrupted bool            // a fault has corrupted a replica
 }
 
 // simReign is the log with which a leader began its epoch, pending writes included.
@@ -53,11 +55,40 @@ func (l *simLedger) omitted(history []shard.Position, end uint64, served bool) (
 	return at, false
 }
 
-// trustsDisks reports whether every disk still has what it stored, or is known to have lost it. After a silent loss,
-// the checks in this file are skipped, and only the clients' responses are checked.
-func (w *simWorld) trustsDisks() bool {
-	w.forgetful = w.forgetful || slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.rolledBack || n.logDamaged })
-	return !w.forgetful && !w.beyondTolerance
+// trustsDisks reports whether every disk still has what it stored of shard s, or is known to have lost it. After a
+// silent loss, the checks in this file skip that shard, and only its responses and its final log are checked.
+func (w *simWorld) trustsDisks(s int) bool {
+	for _, n := range w.nodes {
+		if w.forgetful[s] || (!n.rolledBack && !n.logDamaged) {
+			continue
+		}
+
+		v, d := w.ledgers[s].view, n.disk.shards[s]
+		learns := shard.LearnerOf(&w.newest().Topology, s) == n.number
+		if shard.HasRole(v, n.number) || shard.IsWitness(v, n.number) || learns || d.last+d.suffix.End > 0 {
+			w.forgetful[s] = true
+			w.exempt(silentLoss)
+		}
+	}
+
+	return !w.forgetful[s] && w.writtenOff[s] == ""
+}
+
+// checkAlone checks that a single fault has had a reason to leave shard s on one disk in the state b.
+func (w *simWorld) checkAlone(s int, b *views.State) {
+	old := w.epochs[[2]uint64{uint64(s), b.Views[s].Epoch - 1}]
+	isTarget := func(node int) bool { return slices.Contains(b.Topology.Targets[s][:], node) }
+	backupMoves := shard.Witnessed(old) && b.Topology.Revision > 0 && !isTarget(old.Backup)
+
+	switch {
+	case shard.Alone(old):
+	case backupMoves && (isTarget(old.Witness.Node) || b.Version < shard.RecoverySince): // rule R37
+		w.exempt(aloneInMove)
+	case w.ledgers[s].corrupted || w.nodes[b.Views[s].Backup].wasLost:
+		w.exempt(aloneAfterLoss)
+	default:
+		w.fail("R42: shard %d is on one disk after a single fault (%s)", s, w.plan.faults[0])
+	}
 }
 
 // copyOn returns a node's data of shard s, or nil if that data is lost or corrupt, even if the cluster does not know
@@ -101,7 +132,7 @@ func (w *simWorld) checkWitnessStep(n *simNode, before, r *replica.State, out []
 			w.atTrigger(suffixFetched, n.number, []int{r.View.Leader, r.View.Witness.Node}[w.rng.IntN(2)])
 		}
 	}
-	if !w.trustsDisks() || w.isLost(r.Shard) {
+	if !w.trustsDisks(r.Shard) || w.isLost(r.Shard) {
 		return
 	}
 
@@ -154,12 +185,8 @@ func (w *simWorld) checkSeal(n *simNode, r *replica.State, fx *replica.Effect) {
 
 // checkWitnessEffect checks a lease session's effect in a run with witnesses.
 func (w *simWorld) checkWitnessEffect(n *simNode, fx *lease.Effect) {
-	if !w.trustsDisks() {
-		return
-	}
-
 	for _, p := range fx.Proposals {
-		if l := &w.ledgers[p.Shard]; !slices.Contains(l.proposed, p.View) && !w.isLost(p.Shard) {
+		if l := &w.ledgers[p.Shard]; !slices.Contains(l.proposed, p.View) && w.trustsDisks(p.Shard) && !w.isLost(p.Shard) {
 			l.proposed = append(l.proposed, p.View)
 			w.checkCopies(p.Shard)
 		}
@@ -167,7 +194,8 @@ func (w *simWorld) checkWitnessEffect(n *simNode, fx *lease.Effect) {
 
 	for _, c := range fx.Claims {
 		v := w.epochs[[2]uint64{uint64(c.Shard), c.Epoch}]
-		if fx.Kind == lease.SendPong && shard.IsWitness(v, n.number) && w.ledgers[c.Shard].givenOut[c.Epoch] {
+		if fx.Kind == lease.SendPong && shard.IsWitness(v, n.number) && w.ledgers[c.Shard].givenOut[c.Epoch] &&
+			w.trustsDisks(c.Shard) {
 			w.fail("R46: node %d has given out its suffix of shard %d in epoch %d, and then grants a lease", n.number, c.Shard, c.Epoch)
 		}
 	}
@@ -267,14 +295,14 @@ func (w *simWorld) checkSuffixIn(s int, v shard.View, k *simShard) {
 
 // checkRefusal checks a backup that reports that it cannot complete its log from the witness's suffix. That is correct
 // only if the backup has a write that a later leader did not have. If the leader's copy is lost as well, the shard
-// needs an operator, so the run is marked as beyond tolerance.
+// needs an operator, so it is written off.
 func (w *simWorld) checkRefusal(n *simNode, r *replica.State) {
 	_, diverged := w.ledgers[r.Shard].omitted(r.Log.History, r.Log.Submitted, false)
 
 	switch {
 	case diverged:
 		w.counters["witness: a backup has an abandoned write"]++
-	case !w.trustsDisks():
+	case !w.trustsDisks(r.Shard):
 		w.counters["witness: a backup cannot use the suffix after a disk has lost writes"]++
 	case w.ledgers[r.Shard].view != r.View:
 		return
@@ -284,7 +312,6 @@ func (w *simWorld) checkRefusal(n *simNode, r *replica.State) {
 	}
 
 	if w.copyOn(r.View.Leader, r.Shard) == nil && w.recovery == nil {
-		w.beyondTolerance = true
-		w.counters["witness: the only usable copy is lost"]++
+		w.writeOff(r.Shard, unusableSuffix)
 	}
 }

@@ -36,7 +36,7 @@ const untilHealed = 60_000 * ms
 
 // planScript turns a plan into one with a script, on a calm network.
 func planScript(p plan, name script) plan {
-	p.script, p.faults, p.triggers, p.steady = name, nil, nil, true
+	p.script, p.faults, p.triggers = name, nil, nil
 	p.lossy, p.late, p.lateStates, p.lateFrames, p.shortLog = 0, 2*ms, 0, 0, false
 	p.slow = slices.Repeat([]int64{2 * ms}, maxSimNodes)
 	p.aloneAfter, p.length, p.reads = untilHealed, 2500*ms, min(p.reads, 0.6)

@@ -8,9 +8,6 @@ import (
 	"tandem/shard/replica"
 )
 
-// witnessSeeds is the first seed of the runs in which leaders name witnesses.
-const witnessSeeds = 3 << 50
-
 const (
 	stallThenDeath fault = "a backup stalls, and then its leader is killed"
 	lostLeaderDisk fault = "a leader's disk is lost while its backup is away"
@@ -28,33 +25,51 @@ const (
 	suffixFetched trigger = "a backup has fetched the suffix"
 )
 
-// planWitness changes the plan of a seed of at least witnessSeeds, so that leaders name witnesses. One such run in four
-// also changes its nodes, and one in eight follows a script.
-func planWitness(seed uint64, p plan) plan {
-	if seed < witnessSeeds {
-		return p
+// planCluster gives a drawn plan a cluster in which replicas can move, and leaders name witnesses. Unless the nodes
+// change, some runs follow a script, and a quarter of the others keep their drawn faults. The rest aim at the witnesses.
+func planCluster(o options, seed uint64, drawn plan) plan {
+	if o.has(static) {
+		return drawn
 	}
 
 	rng := rand.New(rand.NewPCG(seed, 47))
-	p.aloneAfter = []int64{300 * ms, 1000 * ms, 1000 * ms, 60_000 * ms}[rng.IntN(4)]
-	if p.steady = rng.IntN(4) > 0; p.steady {
-		p.layout.Shards = p.layout.Nodes
-		p.faults = slices.DeleteFunc(p.faults, needsResizing)
-		p.triggers = nil
-		if len(p.faults) == 0 {
-			p.faults = []fault{singleFaults[rng.IntN(len(singleFaults))]}
-		}
+	drawn.movable, drawn.resizes = true, o.has(withResize)
+	drawn.oldPeers, drawn.raise = false, 0
+	drawn.diverges = drawn.diverges && drawn.scrubs
+	if o.has(noWitness) && drawn.resizes {
+		return planResize(seed, drawn)
 	}
+	if o.has(noWitness) {
+		return drawn
+	}
+
+	drawn.aloneAfter = drawOne(rng, 300*ms, 1000*ms, 1000*ms, 60_000*ms)
+	p := planResize(seed, drawn)
+	switch keepsFaults := rng.IntN(4) == 0; {
+	case p.resizes:
+		return planWitnessFaults(p, rng)
+	case seed%8 == 0:
+		return planScript(p, scripts[seed/8%uint64(len(scripts))])
+	case seed%64 == 12:
+		return planScript(p, thirdNodeScripts[seed/64%uint64(len(thirdNodeScripts))])
+	case keepsFaults:
+		return drawn
+	}
+
+	p.layout.Shards = p.layout.Nodes
+	p.faults = slices.DeleteFunc(p.faults, needsResizing)
+	p.triggers = nil
+	if len(p.faults) == 0 {
+		p.faults = []fault{drawOne(rng, singleFaults...)}
+	}
+
+	return planWitnessFaults(p, rng)
+}
+
+// planWitnessFaults adds faults that strike while a shard has a witness.
+func planWitnessFaults(p plan, rng *rand.Rand) plan {
 	if p.single {
 		return p
-	}
-
-	if seed%8 == 0 {
-		return planScript(p, scripts[seed/8%uint64(len(scripts))])
-	}
-
-	if seed%64 == 12 {
-		return planScript(p, thirdNodeScripts[seed/64%uint64(len(thirdNodeScripts))])
 	}
 
 	p.every = (20 + rng.Int64N(400)) * ms

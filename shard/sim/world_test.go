@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"runtime/debug"
 
 	"tandem/shard"
 	"tandem/shard/replica"
@@ -13,9 +14,9 @@ import (
 
 // The simulator drives the real replica.Step, lease.Step and views.Step of a whole cluster in virtual time. It models
 // nodes with their own clocks, disks that lose unsynced data, connections that break, hang or lose one direction,
-// gateways that retry, and clients. A seed determines the run. Even seeds inject many faults, and require only that the
-// responses received are correct. Odd seeds inject a single fault, and also require a response to every request within
-// its budget.
+// gateways that retry, and clients. Options and a seed determine the run. Even seeds inject many faults, and require
+// only that the responses received are correct. Odd seeds inject a single fault, and also require a response to every
+// request within its budget.
 
 const ms = int64(1000 * 1000)
 
@@ -82,13 +83,13 @@ type plan struct {
 	oldPeers        bool        // each node treats its peers as running a release without scrubs
 	outage          int64       // how long all nodes but one are paused
 	slots           int         // number of machines, which exceeds layout.Nodes if nodes can be added
+	movable         bool        // any node can get a role in any shard; false only in static runs
 	resizes         bool        // an operator adds, drains and replaces nodes
 	aloneAfter      int64       // lease.Timing.AloneAfter
-	steady          bool        // no node is added or removed, even if resizes is set
 	script          script      // the sequence of faults to play instead of random ones; "" for none
 	command         command     // the operator's command with which the run begins; "" for none
-	activity        activity    // set only from recoverySeeds on
-	zones           shard.Zones // by machine; set only from zoneSeeds on
+	activity        activity    // set only withRecovery or withZones
+	zones           shard.Zones // by machine; set only withZones
 	cancels         int         // roughly the percentage of operations that are cancelled
 	lateStates      int64       // max delay of cluster states to the lease sessions, and of the sessions' proposals
 	retention       retention   // what the replicas keep in their event logs
@@ -99,6 +100,7 @@ type plan struct {
 // simWorld is the state of one run: the cluster, its clients, the event queue and what the checks have recorded.
 type simWorld struct {
 	seed             uint64
+	options          options
 	plan             plan
 	rng              *rand.Rand
 	times            *rand.Rand // draws lease times; separate so that it does not alter other runs
@@ -124,9 +126,7 @@ type simWorld struct {
 	noFaultsUntil    int64                     // no faults before this time
 	raised           bool                      // the next protocol version is active
 	failure          string
-	dispute          string         // the first scrub dispute that any replica reported
 	silentTruncation bool           // a WAL may be undetectably truncated, so no other may be corrupted yet
-	beyondTolerance  bool           // the faults exceeded what the protocol tolerates, so skip the final checks
 	trace            io.Writer      // nil for none
 	only             int            // the shard whose replicas' events are traced; -1 for all
 	counters         map[string]int // how often each situation occurred, for the report
@@ -138,8 +138,12 @@ type simWorld struct {
 	ledgers          []simLedger    // by shard, in runs with witnesses
 	bases            []simBase      // by shard; zero unless a command has given up writes
 	awaitedLeaders   map[int]uint64 // the shards that have given up writes and have no leader yet, with their last epochs
-	forgetful        bool           // some disk has silently lost writes
 	slowest          int64          // highest latency, in ns, of the requests that completed after injectedAt
+
+	exemptions map[exemption]bool // those that the run has used
+	writtenOff []exemption        // by shard: why it is not checked any more, or ""
+	forgetful  []bool             // by shard: a disk has silently lost some of its writes
+	disputes   map[int]string     // by shard: the last difference that a scrub has reported
 
 	consumers   []*simConsumer // of the change feed
 	feedsAway   bool           // the consumers stay disconnected
@@ -148,7 +152,7 @@ type simWorld struct {
 	enabled shard.IndexSet // the indexes that the operator has created
 
 	unique   simUnique
-	recovery *simRecovery // nil below recoverySeeds
+	recovery *simRecovery // set only withRecovery or withZones
 
 	activatedAttributes bool // some node has learned that attributes and times are active
 
@@ -239,13 +243,25 @@ func drawPlan(rng *rand.Rand, single bool) plan {
 	return p
 }
 
-// planOf draws a seed's plan. Options beyond those of drawPlan use separate random generators, so that they do not
-// alter the runs that do not use them.
-func planOf(seed uint64, rng, times *rand.Rand) plan {
-	if seed >= recoverySeeds {
-		return planRecovery(seed, rng)
+// planOf draws a run's plan, and returns the random generators with which the run continues. Each feature has a
+// generator of its own, so that it does not alter the runs that do not use it.
+func planOf(r run) (p plan, rng, times *rand.Rand) {
+	seed := r.seed % variantStride
+	rng, times = rand.New(rand.NewPCG(seed, 17)), rand.New(rand.NewPCG(seed, 23))
+	if r.has(withRecovery | withZones) {
+		return planRecovery(r.options, seed, rng), rng, times
 	}
 
+	p = planFaults(seed, rng, times)
+	for _, feature := range []func(options, uint64, plan) plan{planCluster, planCommand, planIndexes, planEventLog, planUnique} {
+		p = feature(r.options, seed, p)
+	}
+
+	return p, rng, times
+}
+
+// planFaults draws a plan, and reserves some seeds for faults that others would mask.
+func planFaults(seed uint64, rng, times *rand.Rand) plan {
 	p := drawPlan(rng, seed%2 == 1)
 	if p.single && rand.New(rand.NewPCG(seed, 29)).IntN(16) == 0 {
 		p.faults, p.length = []fault{awayStalls}, 7000*ms
@@ -280,23 +296,21 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	if p.unequal && times.IntN(2) == 0 { // other faults would mostly mask the effect of unequal lease times
 		p.faults, p.triggers = nil, nil
 	}
-	p = planWitness(seed, planResize(seed, planBusy(seed, planStorage(seed, p))))
-	return planUnique(seed, planEventLog(seed, planIndexes(seed, planCommand(seed, p))))
+	return planBusy(seed, planStorage(seed, p))
 }
 
 // variantStride separates the variants of a seed: runs with the same plan but different random draws.
 const variantStride = 1 << 52
 
 // newSim makes a cluster that is about to be bootstrapped.
-func newSim(seed uint64, trace io.Writer, only int) *simWorld {
-	base := seed % variantStride &^ latestSeeds
-	rng, times := rand.New(rand.NewPCG(base, 17)), rand.New(rand.NewPCG(base, 23))
-	plan := planOf(base, rng, times)
-	if seed >= variantStride {
-		rng = rand.New(rand.NewPCG(seed&^latestSeeds, 17))
+func newSim(r run, trace io.Writer, only int) *simWorld {
+	plan, rng, times := planOf(r)
+	if r.seed >= variantStride {
+		rng = rand.New(rand.NewPCG(r.seed, 17))
 	}
 
-	w := &simWorld{seed: seed, rng: rng, times: times, files: rand.New(rand.NewPCG(seed, 37)), plan: plan, trace: trace, only: only,
+	w := &simWorld{seed: r.seed, options: r.options, plan: plan, trace: trace, only: only,
+		rng: rng, times: times, files: rand.New(rand.NewPCG(r.seed, 37)),
 		epochs: map[[2]uint64]shard.View{}, states: map[uint64]string{}, written: map[[3]uint64]shard.Entry{},
 		counters: map[string]int{}, versions: map[string]shard.Position{}}
 	w.open()
@@ -313,6 +327,9 @@ func (w *simWorld) open() {
 	w.acked = make([]uint64, w.plan.layout.Shards)
 	w.ledgers = make([]simLedger, w.plan.layout.Shards)
 	w.bases = make([]simBase, w.plan.layout.Shards)
+	w.writtenOff = make([]exemption, w.plan.layout.Shards)
+	w.forgetful = make([]bool, w.plan.layout.Shards)
+	w.exemptions, w.disputes = map[exemption]bool{}, map[int]string{}
 	w.unique = newSimUnique(&w.plan)
 	w.cut = make([][]bool, n+w.plan.gateways)
 	for i := range w.cut {
@@ -338,8 +355,15 @@ func (w *simWorld) open() {
 }
 
 // runSim runs a seed to completion and returns the world, whose failure field is "" if the run passed.
-func runSim(seed uint64, trace io.Writer, only int) *simWorld {
-	return newSim(seed, trace, only).run()
+func runSim(r run, trace io.Writer, only int) (w *simWorld) {
+	w = newSim(r, trace, only)
+	defer func() { // a search must name the seed
+		if cause := recover(); cause != nil {
+			w.fail("panic: %v\n%s", cause, debug.Stack())
+		}
+	}()
+
+	return w.run()
 }
 
 func (w *simWorld) run() *simWorld {
@@ -373,8 +397,8 @@ func (w *simWorld) run() *simWorld {
 	}
 	if w.plan.diverges {
 		w.diverge()
-		w.beyondTolerance = true
-		return w
+		w.writeOff(0, divergence)
+		w.plan.length = 0
 	}
 	if w.plan.outage > 0 {
 		w.longOutage()
@@ -383,11 +407,11 @@ func (w *simWorld) run() *simWorld {
 		w.runCommand()
 	}
 	end := w.now + w.plan.length
-	if w.plan.resizes && !w.plan.steady {
+	if w.plan.resizes {
 		w.after(100*ms, w.operate)
 	}
 	switch {
-	case w.plan.single && w.plan.resizes: // a trigger usually injects the fault earlier
+	case w.plan.single && w.plan.slots > w.plan.layout.Nodes: // a trigger usually injects the fault earlier
 		w.after(500*ms+w.delay(1500*ms), w.injectOnce)
 	case w.plan.single:
 		w.after(200*ms+w.delay(200*ms), w.injectOnce)
@@ -405,7 +429,7 @@ func (w *simWorld) run() *simWorld {
 	w.settle()
 	w.probeValues()
 	w.finishConsumers()
-	if w.failure == "" && !w.beyondTolerance {
+	if w.failure == "" {
 		w.verify()
 	}
 	return w
@@ -435,12 +459,12 @@ func (w *simWorld) until(end int64) {
 // settle waits until both replicas of every shard are in sync and equal, and all requests have completed or timed out.
 func (w *simWorld) settle() {
 	limit := 6
-	if w.plan.resizes {
+	if w.plan.movable {
 		limit = max(12, int(w.plan.budget/(1000*ms))+1) // a request to a lost shard waits for its whole budget
 	}
 	for range 10 * limit {
 		w.until(w.now + 100*ms)
-		if w.failure != "" || w.beyondTolerance || w.settled() == "" {
+		if w.failure != "" || w.settled() == "" {
 			return
 		}
 	}

@@ -4,23 +4,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"testing"
-	"time"
 
 	"tandem/shard"
 )
 
-// zoneSeeds is the first seed of the runs in which a cluster grows to six or nine nodes in three zones, in any order,
-// and then loses a zone.
-const zoneSeeds = recoverySeeds | 1<<41
-
-func TestSimZones(t *testing.T) {
-	began := time.Now()
-	report := runSeeds(zoneSeeds, 2, 1, 0, 1)
-	report.log(t, time.Since(began), false)
-}
-
-// planZones changes the plan of a seed of at least zoneSeeds.
+// planZones spreads six or nine machines over three zones, in any order.
 func planZones(p plan, rng *rand.Rand) plan {
 	p.zones = slices.Repeat(shard.Zones{"a", "b", "c"}, drawOne(rng, 2, 3))
 	p.slots = len(p.zones)
@@ -72,6 +60,7 @@ func (w *simWorld) loseZone(zone string) {
 	for i, n := range w.nodes {
 		down[i] = w.plan.zones[i] == zone
 		if down[i] && destroys {
+			w.noteStrike(n)
 			w.kill(n, 0)
 			n.spare, n.dead = true, true
 		}

@@ -1,0 +1,158 @@
+package sim
+
+import (
+	"strings"
+	"testing"
+
+	"tandem/shard"
+)
+
+// exemption is a situation in which a check does not apply, because the product promises nothing there. Each covers one
+// request or one shard.
+type exemption string
+
+// Requests that may exceed their latency budget after a single fault.
+const (
+	lateInStall    exemption = "late: all disks have stalled, or all CPUs are saturated"
+	lateRejection  exemption = "late: a rejection by a shard with a slow disk"
+	lateInCutover  exemption = "late: a request waits for a cutover and a fault"
+	lateConstraint exemption = "late: the constraints change during a fault"
+	lateAfterRace  exemption = "late: a write loses a race for a unique value"
+	lateSteps      exemption = "late: the steps for a unique value wait for slow disks"
+)
+
+// Shards that may be on one disk after a single fault.
+const (
+	aloneAfterLoss exemption = "one disk: a replica's data is lost"
+	aloneInMove    exemption = "one disk: the move of an absent replica releases the witness"
+)
+
+// Shards whose logs are not checked at the end.
+const (
+	corruptCopies  exemption = "no log: both replicas are corrupt, or the only complete one"
+	wipedCopy      exemption = "no log: the only complete replica is wiped"
+	unusableSuffix exemption = "no log: the leader's data is lost, and the backup cannot use the suffix"
+	staleTakeover  exemption = "no log: a stale copy takes over before it can be compared"
+	divergence     exemption = "no log: the replicas were made to differ"
+)
+
+// Shards that are exempt from some checks.
+const (
+	strandedBackup exemption = "no repair: the backup's new store must wait for an operator"
+	silentLoss     exemption = "no check of the disks: one has silently lost writes"
+	acceptedLoss   exemption = "no earlier history: an operator has accepted a loss"
+	unnoticedLoss  exemption = "no R74: the better copy has only just been destroyed"
+)
+
+// maxShare has the max percentage of runs that may use each exemption, in any mode. The percentages refer to the runs
+// of the same kind: with a single fault, or with many. They leave room for chance, but not for a bug to hide in.
+var maxShare = map[exemption]float64{
+	lateInStall:    100,
+	lateRejection:  100,
+	lateInCutover:  100,
+	lateConstraint: 100,
+	lateAfterRace:  100,
+	lateSteps:      100,
+	aloneAfterLoss: 100,
+	aloneInMove:    100,
+	corruptCopies:  100,
+	wipedCopy:      100,
+	unusableSuffix: 100,
+	staleTakeover:  100,
+	divergence:     100,
+	strandedBackup: 100,
+	silentLoss:     100,
+	acceptedLoss:   100,
+	unnoticedLoss:  100,
+}
+
+// isCommon reports whether too many runs have used an exemption. A few uses in a small sample prove nothing.
+func isCommon(e exemption, used, runs int) bool {
+	return float64(used) > 3+maxShare[e]/100*float64(runs)
+}
+
+// exempt records that the run has used an exemption.
+func (w *simWorld) exempt(e exemption) {
+	if !w.exemptions[e] {
+		w.tracef("EXEMPTION %s", e)
+	}
+	w.exemptions[e] = true
+}
+
+// writeOff ends the checks of shard s.
+func (w *simWorld) writeOff(s int, e exemption) {
+	w.exempt(e)
+	w.writtenOff[s] = e
+}
+
+// lossOf returns why shard s has had more faults than the protocol tolerates, or "" if it has not.
+func (w *simWorld) lossOf(s int) exemption {
+	switch v := w.newest().Views[s]; {
+	case w.recovery != nil: // the operator must find a way out
+		return ""
+	case w.writtenOff[s] != "":
+		return w.writtenOff[s]
+	case w.orphaned(s):
+		return corruptCopies
+	case shard.Alone(v) && w.hasNewStore(v.Leader): // it was wiped while that view was being decided
+		return wipedCopy
+	}
+
+	return ""
+}
+
+// anyLost reports whether lossOf names a loss for some shard. What needs all shards then cannot finish: a change of the
+// nodes, the check of a constraint, and a consumer's catch-up.
+func (w *simWorld) anyLost() bool {
+	for s := range w.plan.layout.Shards {
+		if w.lossOf(s) != "" {
+			return true
+		}
+	}
+
+	return false
+}
+
+func (w *simWorld) hasNewStore(node int) bool {
+	return shard.StoreOf(w.nodes[node].member) != shard.StoreOf(memberOf(w.newest(), node))
+}
+
+// isStranded reports whether a node's new store may not join, because its old one led a shard that is lost (rule R49).
+func (w *simWorld) isStranded(node int) bool {
+	for s, v := range w.newest().Views {
+		if v.Leader == node && !v.InSync && w.hasNewStore(node) && w.lossOf(s) != "" {
+			return true
+		}
+	}
+
+	return false
+}
+
+func TestExemptionCoversOnlyItsShard(t *testing.T) {
+	for damaged, want := range []string{"", "shard 1: the replicas differ"} {
+		w := runSim(run{product, 1}, nil, -1)
+		w.writeOff(0, staleTakeover)
+		w.nodes[w.newest().Views[damaged].Backup].disk.shards[damaged].last++
+
+		if w.verify(); !strings.Contains(w.failure, want) || (want == "") != (w.failure == "") {
+			t.Errorf("shard 0 is exempt and shard %d damaged: got the failure %q, want %q", damaged, w.failure, want)
+		}
+	}
+}
+
+func TestCommonExemptionFails(t *testing.T) {
+	for used, want := range map[int]int{1: 0, 20: 1} {
+		report := newReport()
+		for i := range 200 {
+			w := &simWorld{exemptions: map[exemption]bool{}}
+			if i < used {
+				w.exempt(wipedCopy)
+			}
+			report.add(w)
+		}
+
+		if _, common := report.exemptionLines(); len(common) != want {
+			t.Errorf("%d of 200 runs are exempt: got the failures %q, want %d", used, common, want)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"testing"
+
+	"tandem/shard"
+)
+
+// The tests in this file check that fixed seeds reach the situations that a feature's rules are about.
+
+// runModes runs the given number of seeds with many faults in each mode.
+func runModes(t *testing.T, counts map[options]uint64) *simReport {
+	t.Helper()
+	report := newReport()
+	for o, count := range counts {
+		report.runSeeds(run{o, 0}, count, 2)
+	}
+
+	return report.log(t)
+}
+
+func TestSimFeeds(t *testing.T) {
+	for o, count := range map[options]uint64{withFeed: 12, withFeed | withResize: 4, withFeed | static: 4} {
+		newReport().runSeeds(run{o, 0}, count, 1).log(t).require(t, "feed: ", "write delivered")
+	}
+}
+
+func TestSimEventLogs(t *testing.T) {
+	report := newReport().runSeeds(run{withEvents, 51}, 2, 1).log(t) // the second of these seeds has many snapshots
+	report.require(t, "event log: ", "event read", "a chunk is sent with a snapshot")
+}
+
+func TestSimIndexes(t *testing.T) {
+	runModes(t, map[options]uint64{withIndex: 10}).require(t, "index: ", "query by email", "query by group",
+		"task clear", "a task is outdated", "entries follow a backfill's scan",
+		"an entry without the old values makes it stale", "record derived from a snapshot")
+
+	if last := simEmails[len(simEmails)-2:]; shard.EmailHash(last[0]) != shard.EmailHash(last[1]) {
+		t.Errorf("the emails %q have different hashes, want a collision", last)
+	}
+}
+
+// Only static runs upgrade their nodes.
+func TestSimAttributes(t *testing.T) {
+	report := runModes(t, map[options]uint64{withAttributes: 2, withAttributes | static: 24,
+		withAttributes | withResize: 2, withAttributes | withFeed: 4})
+
+	report.require(t, "attributes: ", "a patch is merged", "a user is replaced", "an old client's update is refused",
+		"refused before activation", "a request is relayed in an earlier version")
+	report.require(t, "feed: ", "write delivered")
+}
+
+func TestSimUnique(t *testing.T) {
+	report := runModes(t, map[options]uint64{withUnique: 12, withUnique | withResize: 2, withUnique | withFeed: 2,
+		withUnique | withIndex: 2})
+	report.require(t, "unique: ", "a value is taken", "a value is not a string", "a stale reservation is taken over",
+		"a stale reservation is swept", "a write's tokens do not suffice", "a request has an outdated revision",
+		"a walk finds a shared value", "a constraint is verified", "a constraint is dropped", "a lookup finds a user",
+		"a gateway dies, and the client retries")
+	report.require(t, "feed: ", "reservation left out")
+
+	report = newReport().runSeeds(run{withUnique, 26 + 4*32}, 2, 32).log(t) // see planCommand
+	report.require(t, "command: ", string(acceptStore), string(recoverAll))
+}
+
+func TestSimUniqueOptions(t *testing.T) {
+	runModes(t, map[options]uint64{withUniqueOptions: 16}).require(t, "unique: ", "options are changed",
+		"a change of options is abandoned", "a move is refused", "a lookup finds a user")
+}
+
+func TestSimRecovery(t *testing.T) {
+	report := newReport().runSeeds(run{withRecovery, 0}, 60, 1).log(t)
+	report.require(t, "operator: ", string(shard.Promote), string(shard.Salvage), "extends an operation")
+}
+
+func TestSimCommands(t *testing.T) {
+	for _, o := range []options{product, static | previous} {
+		report := newReport().runSeeds(run{o, 26}, uint64(len(commands)), 32).log(t)
+		for _, c := range commands {
+			report.require(t, "command: ", string(c))
+		}
+	}
+}
+
+// TestSimRareSituations runs seeds that reach what only one in many thousands does. Add each seed that a search finds.
+func TestSimRareSituations(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		run  run
+	}{
+		{"a store that displaced another loses its Raft state",
+			run{static, 1798656670221466}},
+		{"a repair fails after its leader was deposed",
+			run{product, 3487506530483674}},
+		{"a stale copy returns before the new leader learns its view",
+			run{product, 3487506530483798}},
+		{"the only copy is corrupt before a command begins",
+			run{product, 3487526776194970}},
+		{"all nodes pause for long during a staged snapshot",
+			run{static, 1798676517021116}},
+		{"a leaving node's replica becomes corrupt before its handover",
+			run{withResize | withIndex, 3628259013484265}},
+		{"a witness returns while a snapshot finds no room",
+			run{withRecovery, 3940649681052106}},
+		{"a nearly full backup must move, and its witness is dead",
+			run{withRecovery, 3940649681052156}},
+		{"a witness's session is the first to learn of a takeover",
+			run{product, 3377699727628699}},
+		{"a reservation's takeover meets its own earlier attempt",
+			run{withFeed | withIndex | withAttributes | withUnique, 3826300471760641}},
+	} {
+		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
+	}
+}
