@@ -16,6 +16,9 @@ func fromLeader(r *State, e *Event) bool {
 // backup ignores the previous stream from then on (rule R15). reportPosition sends the response.
 func onPositionRequest(r *State, e *Event) {
 	b := &r.Inquiry
+	if e.Epoch >= b.Newest.Epoch {
+		b.RepeatedAt = e.Now
+	}
 
 	// Ignore a duplicate, or a request that an older connection delivered late.
 	if e.Epoch < b.Newest.Epoch || e.Epoch == b.Newest.Epoch && e.Stream <= b.Newest.Stream {

@@ -115,8 +115,9 @@ func dropCorruptCopy(r *State, e *Event, out []Effect) []Effect {
 			" cannot be verified because that node ran an earlier release"
 	}
 
-	// The view does not show that the leader still has its data. Its request to begin the repair does.
-	repairs := r.Inquiry.Newest.Epoch == r.View.Epoch || !e.Features.Recovery
+	// The view does not show that the leader still has its data. A recent request to begin the repair does.
+	asks := r.Inquiry.Newest.Epoch == r.View.Epoch && e.Now-r.Inquiry.RepeatedAt < AskEvery
+	repairs := asks || !e.Features.Recovery
 	fate := shard.FateOf(shard.Stake{Better: shard.Copies(repairs), InTheWay: repairs, Disputed: r.Scrub.Dispute != "",
 		Unmatched: e.Features.Recovery && !r.Learning})
 	if fate == shard.Keep {

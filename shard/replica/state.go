@@ -241,6 +241,7 @@ type Question struct{ Epoch, Stream uint64 }
 // before the view that gives the replica its role.
 type Inquiry struct {
 	Newest     Question     // the latest position request
+	RepeatedAt int64        // when it last arrived
 	Later      shard.Caller // a stream whose position request is deferred until LaterEpoch; nil if there is none
 	LaterEpoch uint64
 }

@@ -108,6 +108,8 @@ func TestSimRareSituations(t *testing.T) {
 			run{product, 3377699727628699}},
 		{"a reservation's takeover meets its own earlier attempt",
 			run{withFeed | withIndex | withAttributes | withUnique, 3826300471760641}},
+		{"a leader is wiped after it has asked its corrupt backup",
+			run{withRecovery, 8590034741}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
 	}
