@@ -73,7 +73,7 @@ type EntryRule struct {
 
 	// Apply returns the state after the entry, without modifying the state passed in. numbers is the entry's content.
 	// An entry whose conditions the state does not meet, such as a proposal for an old epoch, has no effect. Apply
-	// returns ErrState if numbers is malformed.
+	// returns ErrState if numbers is malformed. That must not depend on earlier entries, because Load skips them.
 	Apply func(state State, numbers []uint64) (State, error)
 }
 

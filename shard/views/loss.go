@@ -14,7 +14,7 @@ func LossEntry(s int, epoch uint64, keep int) []byte {
 }
 
 func applyLoss(state State, numbers []uint64) (State, error) {
-	if len(numbers) != 3 || numbers[0] >= uint64(len(state.Views)) || numbers[2] >= uint64(len(state.Members)) {
+	if len(numbers) != 3 || numbers[0] >= uint64(len(state.Views)) || numbers[2] >= shard.MaxNodes {
 		return state, fmt.Errorf("%w: the Raft entry that accepts a loss is %v, expected a shard, an epoch and a node",
 			ErrState, numbers)
 	}
@@ -22,7 +22,8 @@ func applyLoss(state State, numbers []uint64) (State, error) {
 	before := state.Views
 	v, keep := before[numbers[0]], int(numbers[2])
 	outside := !shard.HasRole(v, keep)
-	if v.Epoch != numbers[1] || state.Members[keep] == 0 || (outside && state.Topology.Revision == 0) {
+	hasStore := keep < len(state.Members) && state.Members[keep] != 0
+	if v.Epoch != numbers[1] || !hasStore || (outside && state.Topology.Revision == 0) {
 		return state, nil
 	}
 
