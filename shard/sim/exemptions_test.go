@@ -44,31 +44,36 @@ const (
 	unnoticedLoss  exemption = "no R74: the better copy has only just been destroyed"
 )
 
-// maxShare has the max percentage of runs that may use each exemption, in any mode. The percentages refer to the runs
-// of the same kind: with a single fault, or with many. They leave room for chance, but not for a bug to hide in.
-var maxShare = map[exemption]float64{
-	lateInStall:    100,
-	lateRejection:  100,
-	lateInCutover:  100,
-	lateConstraint: 100,
-	lateAfterRace:  100,
-	lateSteps:      100,
-	aloneAfterLoss: 100,
-	aloneInMove:    100,
-	corruptCopies:  100,
-	wipedCopy:      100,
-	unusableSuffix: 100,
-	staleTakeover:  100,
-	divergence:     100,
-	strandedBackup: 100,
-	silentLoss:     100,
-	acceptedLoss:   100,
-	unnoticedLoss:  100,
+// maxShare has the max percentage of a mode's runs that may use each exemption: with the product's protocol, and
+// without witnesses or with an earlier version. It refers to the runs of the same kind, with one fault or with many.
+// Each is about twice the highest share that a long search shows.
+var maxShare = map[exemption]struct{ product, other float64 }{
+	lateInStall:    {5, 13},
+	lateRejection:  {0.5, 1},
+	lateInCutover:  {1, 1},
+	lateConstraint: {3, 3},
+	lateAfterRace:  {16, 16},
+	lateSteps:      {2, 4},
+	aloneAfterLoss: {28, 28},
+	aloneInMove:    {7, 45},
+	corruptCopies:  {2, 9},
+	wipedCopy:      {0.5, 6},
+	unusableSuffix: {0.5, 0.5},
+	staleTakeover:  {0.5, 1},
+	divergence:     {2, 8},
+	strandedBackup: {0.5, 6},
+	silentLoss:     {24, 24},
+	acceptedLoss:   {22, 50},
+	unnoticedLoss:  {0.5, 0.5},
 }
 
-// isCommon reports whether too many runs have used an exemption. A few uses in a small sample prove nothing.
-func isCommon(e exemption, used, runs int) bool {
-	return float64(used) > 3+maxShare[e]/100*float64(runs)
+// limitOf returns the max percentage of the runs with the given options that may use an exemption.
+func limitOf(e exemption, o options) float64 {
+	if o.has(noWitness | previous | static) {
+		return maxShare[e].other
+	}
+
+	return maxShare[e].product
 }
 
 // exempt records that the run has used an exemption.

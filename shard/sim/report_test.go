@@ -24,7 +24,8 @@ type simReport struct {
 
 type exemptionUse struct {
 	exemption
-	single bool // in a run with a single fault
+	single bool    // in a run with a single fault
+	limit  float64 // see limitOf
 }
 
 func newReport() *simReport {
@@ -45,7 +46,7 @@ func (r *simReport) add(w *simWorld) {
 		r.counters[what] += n
 	}
 	for e := range w.exemptions {
-		r.exemptions[exemptionUse{e, w.plan.single}]++
+		r.exemptions[exemptionUse{e, w.plan.single, limitOf(e, w.options)}]++
 	}
 	if w.plan.single {
 		r.singles++
@@ -137,9 +138,9 @@ func (r *simReport) exemptionLines() (used, common []string) {
 			runs, kind = r.singles, "one fault"
 		}
 
-		line := fmt.Sprintf("%q in %d of %d runs with %s (limit %g%%)", use.exemption, n, runs, kind, maxShare[use.exemption])
+		line := fmt.Sprintf("%q in %d of %d runs with %s (limit %g%%)", use.exemption, n, runs, kind, use.limit)
 		used = append(used, line)
-		if isCommon(use.exemption, n, runs) {
+		if float64(n) > 3+use.limit/100*float64(runs) { // a few uses in a small sample prove nothing
 			common = append(common, line)
 		}
 	}

@@ -110,8 +110,10 @@ func TestSimRareSituations(t *testing.T) {
 			run{withFeed | withIndex | withAttributes | withUnique, 3826300471760641}},
 		{"a leader is wiped after it has asked its corrupt backup",
 			run{withRecovery, 8590034741}},
-{"a node restarts after a loss was accepted on an added node",
-run{withRecovery, 8590035021}},
+		{"a node restarts after a loss was accepted on an added node",
+			run{withRecovery, 8590035021}},
+		{"a corrupt WAL brings an empty suffix back",
+			run{previous | withResize, 64424709540}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
 	}

@@ -65,7 +65,7 @@ func (w *simWorld) trustsDisks(s int) bool {
 
 		v, d := w.ledgers[s].view, n.disk.shards[s]
 		learns := shard.LearnerOf(&w.newest().Topology, s) == n.number
-		if shard.HasRole(v, n.number) || shard.IsWitness(v, n.number) || learns || d.last+d.suffix.End > 0 {
+		if shard.HasRole(v, n.number) || shard.IsWitness(v, n.number) || learns || d.last > 0 || d.suffix.Named > 0 {
 			w.forgetful[s] = true
 			w.exempt(silentLoss)
 		}
