@@ -74,7 +74,7 @@
 // There is no cycle of blocking sends:
 //
 //   - A replica loop blocks only on the WAL loop's queue, which has room for every write that can be pending, and on
-//     the loops for file reads and for relaying, which never block. Its other sends always find room: a corruption
+//     the loops for file reads, relaying and WATCH, which never block. Its other sends always find room: a corruption
 //     report, the staging turn, and the reply to a request.
 //   - The lease loop blocks only on replica loops.
 //   - The WAL loop and the view service publish results on one-slot channels, where the newest value wins.

@@ -18,7 +18,6 @@ const (
 // WatchHub holds the channels of the loop that distributes events.
 type WatchHub struct {
 	Published chan []WatchEvent
-	Missed    chan int // holds one count: the events dropped this second because Published was full
 	Joins     chan Watcher
 	Slots     chan struct{} // a semaphore for MaxWatchers: holds one element per subscriber
 	// Writes holds one element for each subscriber that watches writes. While it is empty, no write events are built.
@@ -27,11 +26,8 @@ type WatchHub struct {
 
 // newWatchHub returns a hub without subscribers. Start RunWatch to serve it.
 func newWatchHub() WatchHub {
-	hub := WatchHub{Published: make(chan []WatchEvent, 1<<10), Missed: make(chan int, 1), Joins: make(chan Watcher),
+	return WatchHub{Published: make(chan []WatchEvent, 1<<10), Joins: make(chan Watcher),
 		Slots: make(chan struct{}, MaxWatchers), Writes: make(chan struct{}, MaxWatchers)}
-	hub.Missed <- 0
-
-	return hub
 }
 
 // WatchEvent is a line for WATCH, with the shard and user that subscribers filter on.
@@ -74,13 +70,8 @@ type lostEvent struct {
 	Lines int `json:"lines"`
 }
 
-// Publish queues events without blocking. Those that do not fit are counted as lost.
-func Publish(hub *WatchHub, events ...WatchEvent) {
-	if !Offer(hub.Published, events) {
-		missed := <-hub.Missed
-		hub.Missed <- missed + len(events)
-	}
-}
+// Publish queues events. A slow subscriber cannot delay it, because RunWatch waits for nobody.
+func Publish(hub *WatchHub, events ...WatchEvent) { hub.Published <- events }
 
 // PublishWrites publishes an event for each write that fx, a replica.Persist effect, stores. It does nothing for other
 // effects, or if no subscriber wants writes.
@@ -122,10 +113,8 @@ func RunWatch(hub *WatchHub) {
 			}
 
 		case <-seconds.C:
-			missed := <-hub.Missed
-			hub.Missed <- 0
 			for i := range subscribers {
-				subscribers[i] = reportLost(subscribers[i], missed)
+				subscribers[i] = reportLost(subscribers[i])
 			}
 		}
 	}
@@ -140,15 +129,9 @@ func deliverEvents(sub Watcher, events []WatchEvent) Watcher {
 			continue
 		}
 
-		if sub.lost > 0 || sub.delivered == maxLinesPerSecond {
-			sub.lost++
-			continue
-		}
-
-		select {
-		case sub.Lines <- event.Line:
+		if sub.lost == 0 && sub.delivered < maxLinesPerSecond && Offer(sub.Lines, event.Line) {
 			sub.delivered++
-		default:
+		} else {
 			sub.lost++
 		}
 	}
@@ -157,18 +140,11 @@ func deliverEvents(sub Watcher, events []WatchEvent) Watcher {
 }
 
 // reportLost is called once a second. It resets a subscriber's rate limit and, if its queue has room, tells it how many
-// lines it has lost. missed counts the events that were dropped before they reached RunWatch.
-func reportLost(sub Watcher, missed int) Watcher {
+// lines it has lost.
+func reportLost(sub Watcher) Watcher {
 	sub.delivered = 0
-	sub.lost += missed
-	if sub.lost == 0 {
-		return sub
-	}
-
-	select {
-	case sub.Lines <- lostEvent{WatchHeader{time.Now(), "lost"}, sub.lost}:
+	if sub.lost > 0 && Offer[any](sub.Lines, lostEvent{WatchHeader{time.Now(), "lost"}, sub.lost}) {
 		sub.lost = 0
-	default:
 	}
 
 	return sub

@@ -13,7 +13,7 @@ func TestSlowSubscriberIsToldOfLostLines(t *testing.T) {
 		t.Fatalf("got %d lines queued and %d lost, want 3 and 2", len(sub.Lines), sub.lost)
 	}
 
-	sub = reportLost(sub, 0)
+	sub = reportLost(sub)
 	if sub.lost != 2 {
 		t.Fatal("loss reported although the queue is full")
 	}
@@ -24,12 +24,12 @@ func TestSlowSubscriberIsToldOfLostLines(t *testing.T) {
 		t.Fatal("line delivered before the loss was reported")
 	}
 
-	sub = reportLost(sub, 4)
+	sub = reportLost(sub)
 	for range 2 {
 		<-sub.Lines
 	}
-	if last, isLost := (<-sub.Lines).(lostEvent); !isLost || last.Lines != 7 || sub.lost != 0 {
-		t.Errorf("got last line %+v, want a report of 7 lost lines", last)
+	if last, isLost := (<-sub.Lines).(lostEvent); !isLost || last.Lines != 3 || sub.lost != 0 {
+		t.Errorf("got last line %+v, want a report of 3 lost lines", last)
 	}
 
 	sub = Watcher{Shard: 3, Lines: make(chan any, 2*maxLinesPerSecond)}
