@@ -115,7 +115,7 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 		heavy: newPool(maxHeavy), scans: newPool(maxScans),
 		router: new(atomic.Pointer[router.Router]), background: new(sync.WaitGroup)}
 	gate := router.Gate{
-		InFlight:   func() int { return len(t.light.slots) },
+		IsBusy:     func() bool { return len(t.light.slots) >= router.BusyFrom },
 		AllowRetry: rate.NewLimiter(retriesPerSecond, retryBurst).Allow,
 	}
 	start := func(members []host.Member) *router.Router {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -50,16 +51,18 @@ type Config struct {
 
 // Gate limits the requests in flight: each request must Enter it, and is started, queued or rejected.
 type Gate struct {
-	State     chan admit.Gate // one-slot channel used as a lock: receive the state, change it, and send it back
+	inbox     chan message         // to runGate
+	busy      atomic.Pointer[bool] // published by runGate, so that the router need not wait for it
 	laneNodes int
 	metrics   gateMetrics
 }
 
-// NewGate returns an idle gate and registers its metrics. Requests whose rejection is delayed (see Hold) may occupy at
+// NewGate starts an idle gate and registers its metrics. Requests whose rejection is delayed (see Hold) may occupy at
 // most seven eighths of the allowed connections.
 func NewGate(c Config, m metrics.Metrics) *Gate {
-	g := &Gate{State: make(chan admit.Gate, 1), laneNodes: max(c.Nodes, minLaneNodes), metrics: newGateMetrics(m)}
-	g.State <- admit.New(admit.Limits{
+	g := &Gate{inbox: make(chan message, 1<<10), laneNodes: max(c.Nodes, minLaneNodes), metrics: newGateMetrics(m)}
+	g.busy.Store(new(false))
+	go runGate(g, admit.Limits{
 		Nodes:    g.laneNodes,
 		InFlight: cmp.Or(c.MaxRequests, DefaultMaxRequests()),
 		Held:     c.MaxConnections - c.MaxConnections/8,
@@ -73,9 +76,9 @@ func NewGate(c Config, m metrics.Metrics) *Gate {
 
 // Snapshot returns a shallow copy of the gate's state. Read only its counters, because its queues are still shared.
 func Snapshot(g *Gate) admit.Gate {
-	gate := <-g.State
-	g.State <- gate
-	return gate
+	snapshot := make(chan admit.Gate, 1)
+	g.inbox <- message{kind: inspect, snapshot: snapshot}
+	return <-snapshot
 }
 
 // Pass records whether the gate started or rejected a request, or a group of a batch's lines.
@@ -83,61 +86,51 @@ type Pass struct {
 	Ticket  admit.Ticket
 	Verdict admit.Verdict
 	Started int64 // when the work started, in ns on the boot-time clock; 0 if it is not running
+	reply   chan decision
 }
+
+// Recycle returns an unused pass with the memory of p, whose work must have left.
+func Recycle(p *Pass) Pass { return Pass{reply: p.reply} }
 
 // Enter waits until the work that t describes is started or rejected, and reports whether it was started. It stores the
 // verdict in p, and stops waiting if the request r is canceled. Each Enter needs a Leave.
 func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 	t.Node %= g.laneNodes
-	now := host.Clock()
-	gate, verdict, startBy := admit.Arrive(<-g.State, t, now)
+	if p.reply == nil {
+		p.reply = make(chan decision, 2)
+	}
+	g.inbox <- message{kind: arrive, ticket: t, reply: p.reply}
+	d := <-p.reply
 
-	if verdict != admit.Wait {
-		g.State <- gate
-	} else {
-		turn := make(chan admit.Verdict, 1)
-		g.State <- admit.Enqueue(gate, t, turn, startBy)
-		verdict = awaitTurn(turn, time.Duration(startBy-now), r)
-
-		if verdict == admit.Wait {
-			gate, withdrawn := admit.Withdraw(<-g.State, t, turn)
-			g.State <- gate
-
-			verdict = admit.Expired
-			if !withdrawn {
-				verdict = <-turn
-			}
-		}
-
-		queued := now
-		now = host.Clock()
-		g.metrics.queueTimes[t.Class].Observe(time.Duration(now - queued).Seconds())
+	if d.verdict == admit.Wait {
+		queued := d.at
+		d.verdict = awaitTurn(g, t, p.reply, time.Duration(d.startBy-host.Clock()), r)
+		d.at = host.Clock()
+		g.metrics.queueTimes[t.Class].Observe(time.Duration(d.at - queued).Seconds())
 	}
 
-	*p = Pass{Ticket: t, Verdict: verdict}
-	if verdict == admit.Start {
-		p.Started = now
+	*p = Pass{Ticket: t, Verdict: d.verdict, reply: p.reply}
+	if d.verdict == admit.Start {
+		p.Started = d.at
 		return true
 	}
 
-	countRejection(g, t.Class, verdict)
+	countRejection(g, t.Class, d.verdict)
 
 	return false
 }
 
-// awaitTurn returns the verdict received from turn, or admit.Wait if maxWait passes or r is canceled first.
-func awaitTurn(turn <-chan admit.Verdict, maxWait time.Duration, r *http.Request) admit.Verdict {
-	timeout := time.NewTimer(maxWait)
-	defer timeout.Stop()
-
+// awaitTurn returns the verdict on a queued ticket. It withdraws the ticket if maxWait passes or r is canceled first.
+func awaitTurn(g *Gate, t admit.Ticket, reply chan decision, maxWait time.Duration, r *http.Request) admit.Verdict {
 	select {
-	case verdict := <-turn:
-		return verdict
-	case <-timeout.C:
+	case d := <-reply:
+		return d.verdict
+	case <-time.After(maxWait):
 	case <-r.Context().Done():
 	}
 
-	return admit.Wait
+	g.inbox <- message{kind: withdraw, ticket: t, reply: reply}
+	return (<-reply).verdict
 }
 
 // countRejection counts rejected work in the metrics.
@@ -156,32 +149,16 @@ func countRejection(g *Gate, class admit.Class, verdict admit.Verdict) {
 // Leave records that the work of p has finished, and wakes the queued requests that can now start or have expired. It
 // does nothing if the work was rejected or has already left.
 func Leave(g *Gate, p *Pass) {
-	if p.Started == 0 {
-		return
+	if p.Started != 0 {
+		g.inbox <- message{kind: finish, ticket: p.Ticket, took: host.Clock() - p.Started}
+		p.Started = 0
 	}
-
-	now := host.Clock()
-	gate := admit.Finish(<-g.State, p.Ticket, now-p.Started)
-	p.Started = 0
-
-	for gate.Queued != [admit.Classes]int{} {
-		next, waiter, verdict := admit.Next(gate, now)
-		gate = next
-		if verdict == admit.Wait {
-			break
-		}
-		waiter.Who.(chan admit.Verdict) <- verdict
-	}
-
-	g.State <- gate
 }
 
 // AllowRetry reports whether the retry budget allows one more retry, and if so deducts it from the budget. Retries that
 // are needed for failover skip this check.
 func AllowRetry(g *Gate) bool {
-	gate, allowed := admit.SpendRetry(<-g.State)
-	g.State <- gate
-
+	allowed := hasRoomAfter(g, retry)
 	if !allowed {
 		g.metrics.retriesDeferred.Inc()
 	}
@@ -192,7 +169,7 @@ func AllowRetry(g *Gate) bool {
 // ForRouter returns the functions with which a router consults the gate.
 func ForRouter(g *Gate) router.Gate {
 	return router.Gate{
-		InFlight:   func() int { return Snapshot(g).InFlight },
+		IsBusy:     func() bool { return *g.busy.Load() },
 		AllowRetry: func() bool { return AllowRetry(g) },
 	}
 }
@@ -201,34 +178,13 @@ func ForRouter(g *Gate) router.Gate {
 // waiting. It reports whether, after the delay, the gateway has spare capacity for the connection's next request.
 //
 // A graceful shutdown does not interrupt Hold. The delayed requests are released anyway, because the load falls.
-func Hold(g *Gate) (hasRoom bool) {
-	released := make(chan bool, 1)
-	gate, first := admit.EnqueueHeld(<-g.State, released, host.Clock())
-	g.State <- gate
+func Hold(g *Gate) (hasRoom bool) { return hasRoomAfter(g, hold) }
 
-	if first {
-		go releaseHeld(g)
-	}
-
-	return <-released
-}
-
-// releaseHeld periodically unblocks the calls of Hold whose delay is over. It returns when no call is blocked any more.
-func releaseHeld(g *Gate) {
-	tick := time.NewTicker(admit.ReleaseEvery)
-	defer tick.Stop()
-
-	for range tick.C {
-		gate, released := admit.Release(<-g.State, host.Clock())
-		g.State <- gate
-
-		for _, who := range released.Who {
-			who.(chan bool) <- released.HasRoom
-		}
-		if released.Last {
-			return
-		}
-	}
+// hasRoomAfter sends a message of the kind hold or retry, and waits for the decision.
+func hasRoomAfter(g *Gate, kind messageKind) bool {
+	reply := make(chan decision, 1)
+	g.inbox <- message{kind: kind, reply: reply}
+	return (<-reply).hasRoom
 }
 
 // gateMetrics count the gate's decisions.

@@ -38,17 +38,20 @@ func (r *rig) occupy(class admit.Class, nodes ...int) (free func()) {
 	}
 
 	var passes []admission.Pass
-	gate := <-r.service.Gate.State
+	// A model of the gate says how much fits, because a rejection by the real one would show in the metrics.
+	actual := admission.Snapshot(r.service.Gate)
+	model := admit.New(actual.Limits)
+	model.InFlight = actual.InFlight
 	for _, node := range nodes {
+		t := admit.Ticket{Class: class, Node: node, Cost: cost, Deadline: host.Clock() + int64(time.Hour)}
 		for verdict := admit.Start; verdict == admit.Start; {
-			now := host.Clock()
-			t := admit.Ticket{Class: class, Node: node, Cost: cost, Deadline: now + gate.Limits.Deadline}
-			if gate, verdict, _ = admit.Arrive(gate, t, now); verdict == admit.Start {
-				passes = append(passes, admission.Pass{Ticket: t, Started: now})
+			if model, verdict, _ = admit.Arrive(model, t, host.Clock()); verdict == admit.Start {
+				var pass admission.Pass
+				admission.Enter(r.service.Gate, &pass, t, &http.Request{})
+				passes = append(passes, pass)
 			}
 		}
 	}
-	r.service.Gate.State <- gate
 
 	return func() {
 		for i := range passes {
@@ -57,11 +60,9 @@ func (r *rig) occupy(class admit.Class, nodes ...int) (free func()) {
 	}
 }
 
-// limitTo sets --max-requests.
-func (r *rig) limitTo(requests int) {
-	gate := <-r.service.Gate.State
-	gate.Limits.InFlight = requests
-	r.service.Gate.State <- gate
+// newRigWithOneSlot returns a rig with --max-requests=1.
+func newRigWithOneSlot(t *testing.T, deadline time.Duration) *rig {
+	return startRig(t, deadline, ample, ample, false, 1)
 }
 
 func (r *rig) awaitGate(what string, holds func(admit.Gate) bool) {
@@ -105,8 +106,7 @@ func (r *rig) idAt(node int) string {
 
 func TestARequestBeyondTheLimitWaitsForItsTurn(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, ample, ample)
-	r.limitTo(1)
+	r := newRigWithOneSlot(t, ample)
 	free := r.occupy(admit.Read)
 
 	status := r.post(t.Context(), strings.NewReader(smallUser))
@@ -122,8 +122,7 @@ func TestARequestBeyondTheLimitWaitsForItsTurn(t *testing.T) {
 }
 
 func TestExpiredRequestIsNotStarted(t *testing.T) {
-	r := newRig(t, 40*time.Millisecond, ample)
-	r.limitTo(1)
+	r := newRigWithOneSlot(t, 40*time.Millisecond)
 	r.occupy(admit.Read)
 
 	requests := [][3]string{{"GET", "/count"}, {"GET", ""}, {"GET", "?id=a"}, {"GET", "/a"}, {"DELETE", "/a"},
@@ -161,8 +160,7 @@ func TestStuckNodesLeaveRoomForTheOthers(t *testing.T) {
 
 func TestSlowUploadsTakeNoSlot(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, ample, ample)
-	r.limitTo(1)
+	r := newRigWithOneSlot(t, ample)
 
 	body, client := io.Pipe()
 	status := r.post(t.Context(), body)

@@ -42,7 +42,7 @@ type aggregatorRig struct {
 }
 
 func newAggregatorRig(t *testing.T, deadline time.Duration) *aggregatorRig {
-	r := &aggregatorRig{rig: startRig(t, deadline, 50*time.Millisecond, ample, true)}
+	r := &aggregatorRig{rig: startRig(t, deadline, 50*time.Millisecond, ample, true, 0)}
 	cluster := uuid.New()
 
 	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {

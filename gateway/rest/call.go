@@ -69,7 +69,8 @@ func newCall(w http.ResponseWriter, r *http.Request, pathID string, requestID wi
 		space = &workspace{peer: admission.PeerOfRequest(r)}
 	}
 
-	space.call = call{req: r, writer: w, pathID: pathID, requestID: requestID, workspace: space}
+	space.call = call{req: r, writer: w, pathID: pathID, requestID: requestID, workspace: space,
+		pass: admission.Recycle(&space.call.pass)}
 	return &space.call
 }
 

@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"tandem/gateway/api"
-	"tandem/wire/host"
 )
 
 // maxRateEntries limits how many clients the rate limiter tracks. It evicts the least recently seen.
@@ -22,12 +20,6 @@ const maxRateEntries = 1 << 16
 // its address freely (RFC 4291).
 const ipv6ClientBits = 64
 
-// clientTable is the state of the per-client limits, by clientKey.
-type clientTable struct {
-	connections map[netip.Addr]clientConnections  // has no entry for a client without connections
-	rates       *simplelru.LRU[netip.Addr, int64] // when each client's token bucket will be full again; see pace
-}
-
 // clientConnections are the open connections of one client. Behind a trusted proxy, each request in flight counts as a
 // connection.
 type clientConnections struct {
@@ -35,17 +27,78 @@ type clientConnections struct {
 	excess  []netip.AddrPort // remote addresses of the connections beyond that limit, oldest first
 }
 
-// newClientTable returns an empty table in a one-slot channel that acts as its lock, or nil if no per-client limit is
-// configured.
-func newClientTable(config Config) chan clientTable {
+// clientMessage tells runClientLimits what a client does.
+type clientMessage struct {
+	event    clientEvent
+	remote   netip.AddrPort
+	exceeded chan clientLimit // receives the decision; nil for clientLeaves
+}
+
+type clientEvent int
+
+const (
+	clientConnects clientEvent = iota
+	clientRequests
+	clientLeaves // a connection has closed, or a counted request from a trusted proxy has finished
+)
+
+// clientLimit names the limit that a client exceeds, as the metrics label it. It is "" if there is none.
+type clientLimit string
+
+const (
+	connectionLimit clientLimit = "connections"
+	requestLimit    clientLimit = "requests"
+)
+
+// startClientLimits starts runClientLimits and returns its channel, or nil if no per-client limit is configured.
+func startClientLimits(config Config) chan clientMessage {
 	if config.ClientConnections == 0 && config.ClientRate == 0 {
 		return nil
 	}
 
-	rates, _ := simplelru.NewLRU[netip.Addr, int64](maxRateEntries, nil) // fails only for size 0
-	slot := make(chan clientTable, 1)
-	slot <- clientTable{connections: map[netip.Addr]clientConnections{}, rates: rates}
-	return slot
+	messages := make(chan clientMessage, 1<<10)
+	go runClientLimits(config, messages)
+	return messages
+}
+
+// runClientLimits owns each client's connection count and token bucket (see pace), by clientKey.
+func runClientLimits(config Config, messages <-chan clientMessage) {
+	connections := map[netip.Addr]clientConnections{}
+	buckets, _ := simplelru.NewLRU[netip.Addr, int64](maxRateEntries, nil) // fails only for size 0
+	burst := cmp.Or(config.ClientBurst, config.ClientRate)
+	started := time.Now()
+
+	for m := range messages {
+		client := clientKey(m.remote)
+
+		var exceeded clientLimit
+		if config.ClientConnections > 0 {
+			connections[client], exceeded = countConnection(connections[client], m, config.ClientConnections)
+			if connections[client].regular == 0 {
+				delete(connections, client)
+			}
+		}
+
+		if m.event == clientRequests && exceeded == "" && config.ClientRate > 0 {
+			due, _ := buckets.Get(client)
+			due, wait := pace(due, int64(time.Since(started)), int64(time.Second)/int64(config.ClientRate), burst)
+			buckets.Add(client, due)
+			if wait > 0 {
+				exceeded = requestLimit
+			}
+		}
+
+		if m.exceeded != nil {
+			m.exceeded <- exceeded
+		}
+	}
+}
+
+// exceededLimit counts a client's new connection or request, and returns the limit that forbids it, if any.
+func exceededLimit(service *Service, event clientEvent, remote netip.AddrPort) clientLimit {
+	exceeded := make(chan clientLimit, 1)
+	service.clients <- clientMessage{event, remote, exceeded}
+	return <-exceeded
 }
 
 // clientKey returns the address that identifies a client: its IPv4 address, or its IPv6 /64.
@@ -68,16 +121,10 @@ func parseRemoteAddr(text string) netip.AddrPort {
 // LimitRequests is middleware that responds 429 to a client that exceeds its request rate, and to requests on
 // connections beyond the client's connection limit. Health checks are exempt. Without limits, it returns next itself.
 func LimitRequests(service *Service, next http.Handler) http.Handler {
-	clients, config := service.clients, service.Config
-	if clients == nil {
+	config := service.Config
+	if service.clients == nil {
 		return next
 	}
-
-	var interval int64
-	if config.ClientRate > 0 {
-		interval = int64(time.Second) / int64(config.ClientRate)
-	}
-	burst := cmp.Or(config.ClientBurst, config.ClientRate)
 
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isHealthPath(r.URL.Path) {
@@ -86,39 +133,23 @@ func LimitRequests(service *Service, next http.Handler) http.Handler {
 		}
 
 		remote := parseRemoteAddr(r.RemoteAddr)
-		client := clientKey(remote)
-		var wait int64
-
-		isExcess := false
-		if config.ClientConnections > 0 && isForwarded(remote) {
-			isExcess = !addForwarded(clients, client, config.ClientConnections)
-			if !isExcess {
-				defer removeConnection(clients, remote)
-			}
+		limit := exceededLimit(service, clientRequests, remote)
+		isExcess := limit == connectionLimit
+		if config.ClientConnections > 0 && isForwarded(remote) && !isExcess {
+			defer removeConnection(service, remote)
 		}
-
-		table := <-clients
-		isExcess = isExcess || slices.Contains(table.connections[client].excess, remote)
-		if interval > 0 && !isExcess {
-			due, _ := table.rates.Get(client)
-			due, wait = pace(due, host.Clock(), interval, burst)
-			table.rates.Add(client, due)
-		}
-		clients <- table
-
-		if !isExcess && wait == 0 {
+		if limit == "" {
 			next.ServeHTTP(w, r)
 			return
 		}
 
-		limit := "requests"
+		client := clientKey(remote)
 		detail := fmt.Sprintf("rate limit exceeded: more than %d requests per second from %v", config.ClientRate, client)
 		if isExcess {
-			limit = "connections"
 			detail = fmt.Sprintf("connection limit exceeded: more than %d connections from %v",
 				config.ClientConnections, client)
 		}
-		service.Metrics.Limited.WithLabelValues(limit).Inc()
+		service.Metrics.Limited.WithLabelValues(string(limit)).Inc()
 
 		id := publicRequestID(r, uuid.New())
 		resp := problem(api.CodeClientLimit, detail)

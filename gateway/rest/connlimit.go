@@ -17,12 +17,11 @@ func LimitConnections(service *Service, listener net.Listener) net.Listener {
 	if service.Config.ClientConnections == 0 {
 		return listener
 	}
-	return limitedListener{Listener: listener, limit: service.Config.ClientConnections, service: service}
+	return limitedListener{Listener: listener, service: service}
 }
 
 type limitedListener struct {
 	net.Listener
-	limit   int
 	service *Service
 }
 
@@ -37,11 +36,11 @@ func (l limitedListener) Accept() (net.Conn, error) {
 		if isTrusted(l.service.Config.TrustedProxies, remote.Addr()) {
 			return conn, nil
 		}
-		if addConnection(l.service.clients, remote, l.limit) {
-			return &countedConn{conn, sync.OnceFunc(func() { removeConnection(l.service.clients, remote) })}, nil
+		if exceededLimit(l.service, clientConnects, remote) == "" {
+			return &countedConn{conn, sync.OnceFunc(func() { removeConnection(l.service, remote) })}, nil
 		}
 
-		l.service.Metrics.Limited.WithLabelValues("connections").Inc()
+		l.service.Metrics.Limited.WithLabelValues(string(connectionLimit)).Inc()
 		conn.Close()
 	}
 }
@@ -58,61 +57,31 @@ func (c countedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// addConnection counts a new connection, and reports whether it may stay open.
-func addConnection(clients chan clientTable, remote netip.AddrPort, limit int) bool {
-	client := clientKey(remote)
-	table := <-clients
-	defer func() { clients <- table }()
+// removeConnection stops counting a closed connection, or a finished request from a trusted proxy.
+func removeConnection(service *Service, remote netip.AddrPort) {
+	service.clients <- clientMessage{event: clientLeaves, remote: remote}
+}
 
-	conns := table.connections[client]
-	switch {
+// countConnection applies a message to its client's connections. It returns connectionLimit if the new connection or
+// request must be rejected.
+func countConnection(conns clientConnections, m clientMessage, limit int) (clientConnections, clientLimit) {
+	switch i := slices.Index(conns.excess, m.remote); {
+	case m.event == clientLeaves && len(conns.excess) == 0:
+		conns.regular--
+	case m.event == clientLeaves:
+		i = max(i, 0) // if a regular connection leaves, the oldest excess one takes its place
+		conns.excess = slices.Delete(conns.excess, i, i+1)
+	case m.event == clientRequests && !isForwarded(m.remote): // its connection is already counted
+		if i >= 0 {
+			return conns, connectionLimit
+		}
 	case conns.regular < limit:
 		conns.regular++
-	case len(conns.excess) < maxExcessConnections:
-		conns.excess = append(conns.excess, remote)
+	case m.event == clientConnects && len(conns.excess) < maxExcessConnections:
+		conns.excess = append(conns.excess, m.remote)
 	default:
-		return false
+		return conns, connectionLimit
 	}
 
-	table.connections[client] = conns
-	return true
-}
-
-// addForwarded counts a request from a trusted proxy as a connection of its client. If the client is already at its
-// limit, it counts nothing and returns false.
-func addForwarded(clients chan clientTable, client netip.Addr, limit int) bool {
-	table := <-clients
-	defer func() { clients <- table }()
-
-	conns := table.connections[client]
-	if conns.regular >= limit {
-		return false
-	}
-
-	conns.regular++
-	table.connections[client] = conns
-	return true
-}
-
-// removeConnection stops counting a closed connection, or a finished request from a trusted proxy.
-func removeConnection(clients chan clientTable, remote netip.AddrPort) {
-	client := clientKey(remote)
-	table := <-clients
-	defer func() { clients <- table }()
-
-	conns := table.connections[client]
-	switch i := slices.Index(conns.excess, remote); {
-	case i >= 0:
-		conns.excess = slices.Delete(conns.excess, i, i+1)
-	case len(conns.excess) > 0: // the oldest excess connection becomes a regular one
-		conns.excess = slices.Delete(conns.excess, 0, 1)
-	default:
-		conns.regular--
-	}
-
-	if conns.regular+len(conns.excess) == 0 {
-		delete(table.connections, client)
-	} else {
-		table.connections[client] = conns
-	}
+	return conns, ""
 }

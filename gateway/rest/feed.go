@@ -57,14 +57,15 @@ func feedHandler(service *Service) http.HandlerFunc {
 		w.Header().Set(api.ShardsHeader, strconv.Itoa(len(set.Views)))
 		w.Header().Set(api.IncarnationHeader, uuid.UUID(set.Cluster).String())
 
-		caller := feedCaller(r)
-		if !acquireFeed(service.feeds, caller) {
+		opening := feedMessage{caller: feedCaller(r), fits: make(chan bool, 1)}
+		service.feeds <- opening
+		if !<-opening.fits {
 			detail := fmt.Sprintf("too many change feeds: this gateway serves %d, and %d more for callers with fewer "+
 				"than %d", sharedFeeds, maxFeeds-sharedFeeds, fewFeeds)
 			failFeed(&out, api.CodeOverloaded, detail, nil)
 			return
 		}
-		defer releaseFeed(service.feeds, caller)
+		defer func() { service.feeds <- feedMessage{caller: opening.caller} }()
 		service.Metrics.Feeds.Inc()
 		defer service.Metrics.Feeds.Dec()
 

@@ -318,9 +318,9 @@ func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
 	if got := next(hasOp(api.OpError)); got.Problem.Status != 503 {
 		t.Errorf("got %+v, want status 503", got)
 	}
-	for end := time.Now().Add(fake.Patience); openFeeds(r.service) > 0; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(fake.Patience); freeFeeds(r.service) < sharedFeeds; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d feeds are still open", openFeeds(r.service))
+			t.Fatalf("%d feeds are still open", sharedFeeds-freeFeeds(r.service))
 		}
 	}
 }

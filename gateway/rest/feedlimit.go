@@ -1,9 +1,6 @@
 package rest
 
-import (
-	"net/http"
-	"slices"
-)
+import "net/http"
 
 // Any caller can open the first sharedFeeds feeds. The rest, up to maxFeeds, are reserved for callers that have
 // fewer than fewFeeds, so that one caller cannot lock out a backup.
@@ -21,32 +18,31 @@ func feedCaller(r *http.Request) string {
 	return clientKey(parseRemoteAddr(r.RemoteAddr)).String()
 }
 
-// acquireFeed records a new feed of a caller, or returns false if there is no room for it.
-func acquireFeed(feeds chan []string, caller string) bool {
-	callers := <-feeds
-	held := 0
-	for _, other := range callers {
-		if other == caller {
-			held++
-		}
-	}
-
-	limit := sharedFeeds
-	if held < fewFeeds {
-		limit = maxFeeds
-	}
-	fits := len(callers) < limit
-	if fits {
-		callers = append(callers, caller)
-	}
-
-	feeds <- callers
-	return fits
+// feedMessage asks runFeedLimit for room for a caller's new feed or, without a reply channel, says that one has ended.
+type feedMessage struct {
+	caller string
+	fits   chan bool
 }
 
-// releaseFeed undoes acquireFeed.
-func releaseFeed(feeds chan []string, caller string) {
-	callers := <-feeds
-	i := slices.Index(callers, caller)
-	feeds <- slices.Delete(callers, i, i+1)
+// runFeedLimit owns the counts of open feeds.
+func runFeedLimit(messages <-chan feedMessage) {
+	byCaller := map[string]int{}
+	total := 0
+
+	for m := range messages {
+		switch {
+		case m.fits == nil:
+			byCaller[m.caller]--
+			total--
+			if byCaller[m.caller] == 0 {
+				delete(byCaller, m.caller)
+			}
+		case total < sharedFeeds, total < maxFeeds && byCaller[m.caller] < fewFeeds:
+			byCaller[m.caller]++
+			total++
+			m.fits <- true
+		default:
+			m.fits <- false
+		}
+	}
 }

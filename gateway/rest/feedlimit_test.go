@@ -10,11 +10,16 @@ import (
 	"tandem/gateway/auth"
 )
 
-// openFeeds returns how many feeds count towards the limit.
-func openFeeds(service *Service) int {
-	callers := <-service.feeds
-	service.feeds <- callers
-	return len(callers)
+// freeFeeds returns how many feeds a new caller could open.
+func freeFeeds(service *Service) int {
+	probe := feedMessage{caller: "probe", fits: make(chan bool, 1)}
+	for n := 0; ; n++ {
+		service.feeds <- probe
+		if !<-probe.fits {
+			return n
+		}
+		defer func() { service.feeds <- feedMessage{caller: probe.caller} }()
+	}
 }
 
 func TestOneTokenLeavesFeedsForOthers(t *testing.T) {

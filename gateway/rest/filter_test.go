@@ -226,8 +226,7 @@ func TestALookupDoesNotWaitForLists(t *testing.T) {
 	service := *r.service
 	service.lists = make(chan struct{})
 	service.smallBuffers, service.longBuffers = nil, nil
-	gate := <-service.Gate.State
-	service.Gate.State <- admit.Enqueue(gate, admit.Ticket{Class: admit.List, Cost: 1 << 20}, make(chan admit.Verdict, 1), 0)
+	r.occupy(admit.List, 0)
 	direct := gatewaytest.Client{T: t, Handler: Routes(&service)}
 
 	if got := direct.Must(200, "GET", "/api/user?email=ada@example.org", "").Body; !strings.Contains(got, `"ada"`) {

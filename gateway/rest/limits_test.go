@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tandem/gateway/front"
@@ -51,7 +52,7 @@ func (r *rig) limited(byFront bool, connections, rate, burst int) string {
 	}
 	w := *r.service
 	w.Config.ClientConnections, w.Config.ClientRate, w.Config.ClientBurst = connections, rate, burst
-	w.clients = newClientTable(w.Config)
+	w.clients = startClientLimits(w.Config)
 	handler, rest, stopping := LimitRequests(&w, Routes(&w)), LimitConnections(&w, listener), make(chan struct{})
 	server := front.NewHTTPServer(handler, slog.New(slog.DiscardHandler))
 	if byFront {
@@ -156,9 +157,13 @@ func TestConnectionLimit(t *testing.T) {
 }
 
 // TestManyAddressesTakeLittleMemory checks that old addresses are evicted, and that an IPv6 /64 counts as one client.
-func TestManyAddressesTakeLittleMemory(t *testing.T) {
+func TestManyAddressesTakeLittleMemory(t *testing.T) { synctest.Test(t, testManyAddresses) }
+
+// The clock stands still, so only eviction gives a client a second request.
+func testManyAddresses(t *testing.T) {
 	w := &Service{Config: Config{ClientRate: 1}, Metrics: metrics.New()}
-	w.clients = newClientTable(w.Config)
+	w.clients = startClientLimits(w.Config)
+	defer close(w.clients)
 	handler := LimitRequests(w, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(204) }))
 	ask := func(from string) int {
 		request, answer := httptest.NewRequest("GET", "/api/user", nil), httptest.NewRecorder()
@@ -174,14 +179,14 @@ func TestManyAddressesTakeLittleMemory(t *testing.T) {
 			t.Fatalf("address %d: %d", i, got)
 		}
 	}
-	if known := <-w.clients; known.rates.Len() != maxRateEntries {
-		t.Errorf("%d addresses are known", known.rates.Len())
+	if kept, evicted := ask("10.0.0.100:1"), ask("10.0.0.99:1"); kept != 429 || evicted != 204 {
+		t.Errorf("got %d for the oldest address that fits and %d for the one before, want 429 and 204", kept, evicted)
 	}
 }
 
 // TestNoWrappersWithoutLimits checks that the handler and the listener are returned unchanged.
 func TestNoWrappersWithoutLimits(t *testing.T) {
-	w, handler, listener := &Service{clients: newClientTable(Config{})}, http.NewServeMux(), &net.TCPListener{}
+	w, handler, listener := &Service{clients: startClientLimits(Config{})}, http.NewServeMux(), &net.TCPListener{}
 	if LimitRequests(w, handler) != http.Handler(handler) || LimitConnections(w, listener) != net.Listener(listener) {
 		t.Error("something does")
 	}

@@ -126,12 +126,12 @@ func executeLines(service *Service, c *call, lines []batchLine, current round) {
 // executeShard executes the lines of one shard, wave by wave, and signals done. A line joins the queue only when the
 // previous line for the same user has finished. start is the time from which the deadline is counted.
 func executeShard(service *Service, c *call, queue []*batchLine, start int64, done chan<- struct{}) {
+	var pass admission.Pass
 	for len(queue) > 0 {
 		n, cost := nextWaveSize(queue)
 		leader := service.Router.Views.Load().Views[queue[0].shard].Leader
 		ticket := admit.Ticket{Class: admit.Lines, Node: leader, Cost: cost, Deadline: start + int64(service.Config.Deadline)}
 
-		var pass admission.Pass
 		if !admission.Enter(service.Gate, &pass, ticket, c.req) {
 			rejectLines(queue, rejectionFor(&pass))
 			break

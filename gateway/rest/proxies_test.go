@@ -82,7 +82,7 @@ func proxied(t *testing.T, byFront bool, config Config, next http.HandlerFunc) (
 		t.Fatal(err)
 	}
 	config.TrustedProxies = mustParseProxies(t, "127.0.0.1")
-	service := &Service{Config: config, Metrics: metrics.New(), clients: newClientTable(config)}
+	service := &Service{Config: config, Metrics: metrics.New(), clients: startClientLimits(config)}
 
 	handler, log := TrustProxies(config.TrustedProxies, LimitRequests(service, next)), slog.New(slog.DiscardHandler)
 	rest, stopping, server := LimitConnections(service, listener), make(chan struct{}), front.NewHTTPServer(handler, log)

@@ -46,17 +46,17 @@ func newRig(t testing.TB, deadline, try time.Duration) *rig {
 // newRigWithNodeTimeout is like newRig, but the gateway closes unresponsive connections.
 func newRigWithNodeTimeout(t testing.TB, deadline, try, silence time.Duration) *rig {
 	t.Helper()
-	return startRig(t, deadline, try, silence, false)
+	return startRig(t, deadline, try, silence, false, 0)
 }
 
-func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool) *rig {
+func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool, maxRequests int) *rig {
 	t.Helper()
 	r := &rig{Client: gatewaytest.Client{T: t}}
 	var members []proc.Member
 	r.store, r.nodes, members = fake.StartCluster(t)
 
 	log, m := slog.New(slog.DiscardHandler), metrics.New()
-	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: deadline}, m)
+	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxRequests: maxRequests, MaxConnections: 100, Deadline: deadline}, m)
 	nodes := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 2, Deadline: deadline, Try: try,
 		Silence: silence, Leased: leased, SlowRequest: time.Hour}, members, r.store.Layout, certs.Source{}, admission.ForRouter(gate),
 		metrics.ForRouter(m), log)

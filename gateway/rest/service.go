@@ -68,13 +68,13 @@ type Service struct {
 	bodies  chan struct{}
 	batches chan struct{}
 
-	feeds     chan []string // a one-slot channel with the caller of each open feed
-	feedReads chan struct{} // a semaphore for the feeds that are waiting for the nodes
+	feeds     chan feedMessage // to runFeedLimit
+	feedReads chan struct{}    // a semaphore for the feeds that are waiting for the nodes
 
 	smallBuffers, longBuffers *bufferBudget
 
-	waves   chan *router.Wave // finished waves for reuse, shared by all batches
-	clients chan clientTable  // a one-slot channel that locks the table; nil without per-client limits
+	waves   chan *router.Wave  // finished waves for reuse, shared by all batches
+	clients chan clientMessage // to runClientLimits; nil without per-client limits
 
 	fenced *atomic.Pointer[uint64] // a revision of the private attributes that is in force everywhere, or nil
 
@@ -82,17 +82,17 @@ type Service struct {
 	slowLog    *rate.Limiter
 }
 
-// Start fills in the unexported fields of a service, such as its semaphores.
+// Start fills in the unexported fields of a service, such as its semaphores, and starts the loops of its limits.
 func Start(s Service) *Service {
 	s.lists = make(chan struct{}, s.Config.Lists)
 	s.scans = make(chan struct{}, s.Config.Scans)
 	s.bodies = make(chan struct{}, maxLargeBodies)
 	s.batches = make(chan struct{}, maxBatches)
-	s.feeds = make(chan []string, 1)
-	s.feeds <- nil
+	s.feeds = make(chan feedMessage)
+	go runFeedLimit(s.feeds)
 	s.feedReads = make(chan struct{}, maxFeedReads)
 	s.waves = make(chan *router.Wave, maxFreeWaves)
-	s.clients = newClientTable(s.Config)
+	s.clients = startClientLimits(s.Config)
 	s.fenced = new(atomic.Pointer[uint64])
 	s.failureLog = rate.NewLimiter(1, logBurst)
 	s.slowLog = rate.NewLimiter(1, logBurst)

@@ -55,5 +55,5 @@ func writeIDs(n *fake.Node) (all []wire.RequestID) {
 
 // gateWith returns a gate that allows every retry, and has the given number of requests in flight.
 func gateWith(inFlight int) Gate {
-	return Gate{InFlight: func() int { return inFlight }, AllowRetry: func() bool { return true }}
+	return Gate{IsBusy: func() bool { return inFlight >= BusyFrom }, AllowRetry: func() bool { return true }}
 }

@@ -12,8 +12,8 @@ import (
 // algorithm (RFC 896). The held requests then share one socket write, one iteration of the node's loop and one fsync.
 // The sharing saves more time than the holding costs.
 const (
-	holdMinInFlight = 24                   // the gateway is busy if this many client requests are in flight
-	maxHold         = 2 * time.Millisecond // the longest time for which requests are held back
+	BusyFrom = 24                   // the gateway is busy if this many client requests are in flight
+	maxHold  = 2 * time.Millisecond // the longest time for which requests are held back
 )
 
 // outgoing tracks the requests that a session has sent.
@@ -71,8 +71,8 @@ func pollRequest(link *Link, r *request) bool {
 
 // holdIfBusy starts holding requests back if the gateway is busy. The hold ends with the response to the next frame
 // sent, or after maxHold.
-func holdIfBusy(out *outgoing, inFlight int) {
-	if inFlight >= holdMinInFlight {
+func holdIfBusy(out *outgoing, isBusy bool) {
+	if isBusy {
 		out.heldFor = out.lastID + 1
 		out.holdTimer.Reset(maxHold)
 	}

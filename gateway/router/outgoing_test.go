@@ -21,7 +21,7 @@ func TestRequestsAreHeldWhileTheGatewayIsBusy(t *testing.T) {
 		active int
 		// responds is when the first request gets its response; want is when the second is sent
 		responds, want time.Duration
-	}{{holdMinInFlight - 1, 2 * maxHold, 0}, {holdMinInFlight, maxHold / 2, maxHold / 2}, {holdMinInFlight, 2 * maxHold, maxHold}} {
+	}{{BusyFrom - 1, 2 * maxHold, 0}, {BusyFrom, maxHold / 2, maxHold / 2}, {BusyFrom, 2 * maxHold, maxHold}} {
 		synctest.Test(t, func(t *testing.T) {
 			ours, theirs := net.Pipe()
 			defer theirs.Close()

@@ -4,7 +4,7 @@ import "tandem/shard"
 
 // Gate connects a router to the admission control of its owner, which is a gateway or a client.
 type Gate struct {
-	InFlight   func() int  // the number of requests that the owner has admitted and not finished
+	IsBusy     func() bool // whether the owner has at least BusyFrom requests in flight
 	AllowRetry func() bool // takes one retry at a slow or busy node from the budget, and reports whether there was one
 }
 

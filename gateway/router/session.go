@@ -65,7 +65,7 @@ func serveLink(router *Router, link *Link, s session) error {
 			// Let other goroutines queue their requests first, and then encode all queued requests, so that one socket
 			// write carries them all.
 			host.LetOthersGo(link.requests)
-			holdIfBusy(&out, router.gate.InFlight())
+			holdIfBusy(&out, router.gate.IsBusy())
 			now := host.Clock()
 			for more := true; more; {
 				switch {

@@ -65,7 +65,7 @@ func (m *model) arrive(t Ticket) {
 		if !t.Impatient && (t.Class == Lines || m.rejected < rejectionBurst) {
 			m.t.Fatalf("job %+v had its rejection delayed (Hold), want that only for an immediate retry or after the rejection budget is used up", j)
 		}
-		m.gate, _ = EnqueueHeld(m.gate, j, m.now)
+		m.gate = EnqueueHeld(m.gate, j, m.now)
 		m.held++
 	default:
 		m.rejected++
@@ -287,7 +287,7 @@ func releaseAll(t *testing.T, n int, load loadSample) (first, last int64, withRo
 	g := newGate(2000)
 	g.Held = n
 	for i := range n {
-		g, _ = EnqueueHeld(g, i, 0)
+		g = EnqueueHeld(g, i, 0)
 	}
 	g.holds.rate = load.arrivals * 100
 

@@ -88,16 +88,14 @@ func reject(g *Gate, class Class, verdict Verdict, now int64) Verdict {
 	return verdict
 }
 
-// EnqueueHeld queues a request that got the verdict Hold. If the queue was empty, first is true, and the caller must
-// start calling Release every ReleaseEvery ns.
-func EnqueueHeld(g Gate, who any, now int64) (_ Gate, first bool) {
-	first = len(g.holds.queue) == 0
-	if first {
+// EnqueueHeld queues a request that got the verdict Hold. The caller must then call Release every ReleaseEvery ns.
+func EnqueueHeld(g Gate, who any, now int64) Gate {
+	if len(g.holds.queue) == 0 {
 		g.holds = holds{}
 	}
 
 	g.holds.queue = append(g.holds.queue, heldRequest{who, now})
-	return g, first
+	return g
 }
 
 // Released is the result of a call of Release.

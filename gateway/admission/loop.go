@@ -1,0 +1,108 @@
+package admission
+
+import (
+	"time"
+
+	"tandem/gateway/router"
+	"tandem/shard/admit"
+	"tandem/wire/host"
+)
+
+// message is what runGate receives. All kinds share a channel, so that it sees each caller's messages in order.
+type message struct {
+	kind     messageKind
+	ticket   admit.Ticket
+	took     int64           // for finish: how long the work ran, in ns
+	reply    chan decision   // has room for every reply, and identifies a waiter
+	snapshot chan admit.Gate // for inspect
+}
+
+type messageKind int
+
+const (
+	arrive   messageKind = iota // if the verdict is admit.Wait, a second one follows
+	withdraw                    // makes that second verdict admit.Expired, unless it has been sent
+	finish
+	hold
+	retry
+	inspect
+)
+
+// decision is the reply to a message. Its times are in ns on the boot-time clock.
+type decision struct {
+	verdict     admit.Verdict
+	at, startBy int64
+	hasRoom     bool // for hold and retry
+}
+
+// runGate owns the state of a gate. It never waits for a caller.
+func runGate(g *Gate, limits admit.Limits) {
+	gate := admit.New(limits)
+	var releases <-chan time.Time // nil while no request is held
+
+	for {
+		select {
+		case m := <-g.inbox:
+			gate = handle(gate, m)
+			if m.kind == hold && releases == nil {
+				releases = time.Tick(admit.ReleaseEvery)
+			}
+			if busy := gate.InFlight >= router.BusyFrom; busy != *g.busy.Load() {
+				g.busy.Store(new(busy))
+			}
+
+		case <-releases:
+			var released admit.Released
+			gate, released = admit.Release(gate, host.Clock())
+			for _, who := range released.Who {
+				who.(chan decision) <- decision{hasRoom: released.HasRoom}
+			}
+			if released.Last {
+				releases = nil
+			}
+		}
+	}
+}
+
+// handle applies a message to the gate, and sends the replies that are due.
+func handle(gate admit.Gate, m message) admit.Gate {
+	d := decision{at: host.Clock()}
+
+	switch m.kind {
+	case arrive:
+		gate, d.verdict, d.startBy = admit.Arrive(gate, m.ticket, d.at)
+		if d.verdict == admit.Wait {
+			gate = admit.Enqueue(gate, m.ticket, m.reply, d.startBy)
+		}
+		m.reply <- d
+
+	case withdraw:
+		if next, withdrawn := admit.Withdraw(gate, m.ticket, m.reply); withdrawn {
+			gate = next
+			m.reply <- decision{verdict: admit.Expired}
+		}
+
+	case finish:
+		gate = admit.Finish(gate, m.ticket, m.took)
+		for gate.Queued != [admit.Classes]int{} {
+			var waiter admit.Waiter
+			gate, waiter, d.verdict = admit.Next(gate, d.at)
+			if d.verdict == admit.Wait {
+				break
+			}
+			waiter.Who.(chan decision) <- d
+		}
+
+	case hold:
+		gate = admit.EnqueueHeld(gate, m.reply, d.at)
+
+	case retry:
+		gate, d.hasRoom = admit.SpendRetry(gate)
+		m.reply <- d
+
+	case inspect:
+		m.snapshot <- gate
+	}
+
+	return gate
+}
