@@ -20,7 +20,7 @@ var dispatchers = []string{
 	// By the kind of a text command, effect, index task or Raft entry.
 	"node/admin.execute: c.run",
 	"node/replicas.Run: serialize",
-	"node/replicas.Run: handle",
+	"node/replicas.awaitEvents: handle",
 	"shard/views.nextState: rule.Apply",
 
 	// By the kind of a frame, which selects the codecs of its fields.

@@ -7,38 +7,47 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard"
 	"tandem/wire/proc"
 )
 
-// awaitSpace waits until the disk has enough free space, and returns false. Until then, the replicas reject writes. It
-// returns true instead if the WAL loop must first run a flush, so that segments can be pruned. The loop then calls it
-// again, and passes that result as full.
-func awaitSpace(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, flush flushState, full bool) bool {
+// awaitSpace waits until the disk has enough free space, and returns true. Until then, the replicas reject writes. It
+// returns false instead if the WAL loop must first run a flush, so that segments can be pruned.
+func awaitSpace(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, w *walLoop, now int64) bool {
+	if !w.full && now-w.spaceCheckedAt <= spaceCheckInterval {
+		return true
+	}
+	w.spaceCheckedAt = now
+
 	for {
 		err := store.CheckSpace(node.Config.Data, store.Reserve)
 		if err == nil {
 			break
 		}
 
-		if !full {
-			full = true
+		if !w.full {
+			w.full = true
 			node.Log.Error("writes are waiting for free disk space", "error", err)
 		}
 		publishDiskError(replicas, storage, err.Error())
 
 		free, _ := store.DiskSpace(storage.DB)
-		if (flush.freeing || len(storage.FlushWanted) > 0) && flushFits(flush, free) {
-			return true
+		if (w.flush.freeing || len(storage.FlushWanted) > 0) && flushFits(w.flush, free) {
+			return false
 		}
 		time.Sleep(bus.DiskRetryInterval)
 	}
 
-	if full {
+	if w.full {
+		w.full = false
 		node.Log.Info("disk space is available again; resuming writes")
 		publishDiskError(replicas, storage, "")
 	}
 
-	return false
+	free, size := store.DiskSpace(storage.DB)
+	w.flush.due = w.flush.due || shard.FlushEarly(w.flush.bytes, free, size)
+
+	return true
 }
 
 // flushFits reports whether the disk has space for a flush and the segment that records it. They may use the reserve.
@@ -52,12 +61,12 @@ func flushFits(flush flushState, free uint64) bool {
 // because an unknown portion of the failed write may be on disk. None of that write was acknowledged, and reads
 // continue. Once the disk accepts writes again, the process re-executes itself and replays the WAL. synced identifies
 // the last batch that was committed.
-func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, db store.DB,
-	synced store.SyncNote, cause error) {
+func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, synced store.SyncNote,
+	cause error) {
 	node.Log.Error("a write failed; serving only reads until the disk accepts writes again, then restarting",
 		"error", cause)
 
-	for s, mark := range store.Suspects(db, node.Member, cause) {
+	for s, mark := range store.Suspects(storage.DB, node.Member, cause) {
 		node.Log.Error("the data of a shard is damaged; it will be rebuilt from an intact replica after the restart",
 			"shard", s)
 

@@ -47,19 +47,6 @@ func notifyReplicas(replicas *bus.Replicas, positions []bus.StoredPosition) {
 	}
 }
 
-// notifyWaiters signals the Done channel of each part in a committed group.
-func notifyWaiters(group []store.Part) {
-	for i := range group {
-		bus.Offer(group[i].Done, struct{}{}) // Done is mostly nil: few parts have a waiter
-	}
-}
-
-// publishSynced tells RunSyncNotes which batch was synced last, replacing any value that is still waiting in the
-// channel.
-func publishSynced(storage *bus.Storage, note store.SyncNote) {
-	bus.Replace(storage.Synced, note)
-}
-
 const syncNoteInterval = time.Second
 
 // RunSyncNotes writes a sync note once a second: a small file that records how far the WAL is synced. With it,

@@ -43,9 +43,7 @@ func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 			catchUp.Ages = replica.AgesOf(r.state.Log.Window.Chunks, r.state.Log.Applied, host.Clock())
 		}
 
-		select {
-		case link.CatchUps <- catchUp:
-		default: // the catch-up loop's queue is full; reconnect, which cancels the peer's catch-ups
+		if !bus.Offer(link.CatchUps, catchUp) { // reconnect, which cancels the peer's catch-ups
 			bus.BreakLink(link, r.state.Links[fx.To].Stream)
 		}
 
@@ -65,9 +63,7 @@ func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 		go ShareSuffix(node, loops, storage, s, *fx)
 
 	case replica.Relay:
-		select {
-		case link.Relays <- bus.Relay{Stream: fx.Stream, Request: fx.Asked}:
-		default:
+		if !bus.Offer(link.Relays, bus.Relay{Stream: fx.Stream, Request: fx.Asked}) {
 			busy := shard.Reply{Refusal: shard.Busy, Reason: "too many requests are being relayed to the leader by this backup"}
 			*fx = replica.Effect{Kind: replica.Answer, Caller: fx.Asked.Caller, Reply: busy}
 			return false

@@ -8,6 +8,7 @@ import (
 	"tandem/node/bus"
 	"tandem/shard/replica"
 	"tandem/shard/views"
+	"tandem/wire"
 	"tandem/wire/host"
 )
 
@@ -17,132 +18,157 @@ type Share struct {
 	Replicas []Replica
 }
 
+// loop is the state of Run.
+type loop struct {
+	Share
+	byShard     []*Replica
+	cluster     *views.State
+	constrained *replica.Cluster // of cluster
+
+	events []*replica.Event // the current batch
+	box    outbox
+	ticks  <-chan time.Time // nil unless a replica wants a tick
+
+	storedBuffer []replica.Event // reused memory for the events that appendStoredEvents creates
+	scanBuffer   replica.Event   // reused by openScan, because a search by email opens a scan of every shard
+}
+
 // Run owns some of the node's replicas. In each iteration it takes a batch of events, passes each to replica.Step, and
 // collects the effects in an outbox, so that each receiver gets one message for the whole batch.
 func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, share Share) {
-	loop := share.Loop
-	replicas := share.Replicas
-	byShard := make([]*Replica, len(loops.ByShard))
-	for i := range replicas {
-		byShard[replicas[i].state.Shard] = &replicas[i]
-		replicas[i].keepsEvents = node.Retention.For > 0
-	}
-
-	var (
-		events       []*replica.Event
-		storedBuffer []replica.Event // reused memory for the events that appendStoredEvents creates
-		scanBuffer   replica.Event   // reused by openScan, because a search by email opens a scan of every shard
-		effects      []replica.Effect
-		timerSet     bool
-		cluster      *views.State
-		constrained  *replica.Cluster // of cluster
-	)
-	box := newOutbox()
-	timer := time.NewTimer(time.Hour)
+	l := newLoop(node, share, len(loops.ByShard))
+	var effects []replica.Effect
 
 	for {
-		select {
-		case batch := <-loop.Leases:
-			events = append(events, batch...)
-		case batch := <-loop.In:
-			runtime.Gosched() // lets other goroutines queue events, so that one batch handles them all
-			events = append(events, batch...)
-			events = takeEvents(events, loop.Leases, loop.In, loop.Requests)
-		case batch := <-loop.Requests:
-			runtime.Gosched()
-			events = takeEvents(events, loop.Leases, loop.In)
-			events = append(events, batch...)
-			events = takeEvents(events, loop.Requests)
-		case positions := <-loop.Stored:
-			storedBuffer = slices.Grow(storedBuffer[:0], len(positions))[:len(positions)]
-			events = appendStoredEvents(events, storedBuffer, positions)
-		case reason := <-loop.DiskError:
-			events = appendDiskErrorEvents(events, replicas, reason)
-		case <-timer.C:
-			events = appendTickEvents(events, replicas)
-			timerSet = false
-		case reply := <-loop.Inspect:
-			reply <- inspect(replicas)
+		if inspector := awaitEvents(node, storage, l); inspector != nil {
+			inspector <- inspect(l.Replicas)
 			continue
-		case request := <-loop.Scans:
-			events = openScan(storage, byShard[request.Shard], request, &scanBuffer, events)
-		case task := <-loop.IndexTasks:
-			r := byShard[task.Shard]
-			if handle, ok := taskHandlers[task.Action]; ok && replica.CanIndex(&r.state) {
-				box.parts = handle(box.parts, node.Layout, r, &task.Task)
-			}
 		}
 
 		// Load the state only after taking the events, so that it is as new as any view in them (see replica.Cluster).
-		if state := node.State.Load(); state != cluster {
-			cluster, constrained = state, constrainedBy(node, state)
+		if state := node.State.Load(); state != l.cluster {
+			l.cluster, l.constrained = state, constrainedBy(node, state)
 		}
-		now := host.Clock()
-		wall := time.Now().UnixMilli()
-		for len(events) > 0 {
-			markBatchedWrites(byShard, events)
+		now, wall := host.Clock(), time.Now().UnixMilli()
 
-			for _, event := range events {
-				r := byShard[event.Shard]
-
+		for len(l.events) > 0 {
+			markBatchedWrites(l.byShard, l.events)
+			for _, event := range l.events {
+				r := l.byShard[event.Shard]
 				if r.state.View.Leader == node.Self {
 					recordTimings(node, r, event, now)
 				}
 				countEvent(node, r, event, now)
 				now = lookUp(node, r, event, now)
-				event.Features = replica.FeaturesOf(cluster.Version)
-				event.Cluster = constrained
-
-				switch {
-				case event.Kind == replica.SnapshotBegun:
-					event.Snapshot.Occupied = !takeStagingTurn(storage, r, event)
-				case event.Kind == replica.StreamUp:
-					r.versions[event.Node] = uint8(event.Version)
-				case event.Kind == replica.ViewLearnt:
-					recordReplication(node, r, event)
-				case event.Kind == replica.DataDamaged && r.state.Damage.Reason == "":
-					saveCorruptionMark(node, storage, r, event.Reason)
-				}
-
+				prepareStep(node, storage, l, r, event)
 				event.Now, event.Wall = now, wall
-				event.Users = r.users
-				event.Indexed = cluster.Indexes != 0
-				r.enabled = cluster.Indexes
+
 				r.state, effects = replica.Step(r.state, event, effects[:0])
 
 				for i := range effects {
 					fx := &effects[i]
 					if serialize, ok := serializers[fx.Kind]; ok {
 						bus.PublishWrites(&node.Events, r.state.Shard, fx)
-						box.parts = serialize(box.parts, node.Layout, r, fx, event.Now)
-					} else if !dispatch(node, loops, storage, peers, &box, r, fx) {
-						queueFrames(&box, r, fx, event)
+						l.box.parts = serialize(l.box.parts, node.Layout, r, fx, event.Now)
+					} else if !dispatch(node, loops, storage, peers, &l.box, r, fx) {
+						queueFrames(&l.box, r, fx, event)
 					}
 				}
-
-				if r.hasStagingTurn && !r.state.Backing.Staged {
-					r.hasStagingTurn = false
-					storage.StagingTurn <- struct{}{}
-				}
-				if r.wantsTick && !timerSet {
-					timerSet = true
-					timer.Reset(replica.TellEvery)
-				}
+				finishStep(storage, l, r)
 			}
-
-			// The events just handled may have unblocked waiting scans. Opening those scans can produce new events,
-			// which the next iteration handles.
-			clear(events)
-			events = events[:0]
-			for i := range replicas {
-				for _, request := range takeReadyScans(&replicas[i]) {
-					events = openScan(storage, &replicas[i], request, &replica.Event{}, events)
-				}
-			}
+			resumeScans(storage, l)
 		}
 
 		clear(effects)
-		flushOutbox(storage, peers, &box)
+		flushOutbox(storage, peers, &l.box)
+	}
+}
+
+func newLoop(node *bus.Node, share Share, shards int) *loop {
+	l := &loop{Share: share, byShard: make([]*Replica, shards), box: outbox{scratch: &wire.Message{}}}
+	for i := range l.Replicas {
+		r := &l.Replicas[i]
+		r.keepsEvents = node.Retention.For > 0
+		l.byShard[r.state.Shard] = r
+	}
+
+	return l
+}
+
+// awaitEvents waits for a message, and fills the batch. For an inspection, it returns the reply channel instead.
+func awaitEvents(node *bus.Node, storage *bus.Storage, l *loop) chan<- []bus.ReplicaInfo {
+	select {
+	case batch := <-l.Loop.Leases:
+		l.events = append(l.events, batch...)
+	case batch := <-l.Loop.In:
+		runtime.Gosched() // lets other goroutines queue events, so that one batch handles them all
+		l.events = takeEvents(append(l.events, batch...), l.Loop.Leases, l.Loop.In, l.Loop.Requests)
+	case batch := <-l.Loop.Requests:
+		runtime.Gosched()
+		l.events = takeEvents(l.events, l.Loop.Leases, l.Loop.In)
+		l.events = takeEvents(append(l.events, batch...), l.Loop.Requests)
+	case positions := <-l.Loop.Stored:
+		l.storedBuffer = slices.Grow(l.storedBuffer[:0], len(positions))[:len(positions)]
+		l.events = appendStoredEvents(l.events, l.storedBuffer, positions)
+	case reason := <-l.Loop.DiskError:
+		l.events = appendDiskErrorEvents(l.events, l.Replicas, reason)
+	case <-l.ticks:
+		l.events = appendTickEvents(l.events, l.Replicas)
+		l.ticks = nil
+	case reply := <-l.Loop.Inspect:
+		return reply
+	case request := <-l.Loop.Scans:
+		l.events = openScan(storage, l.byShard[request.Shard], request, &l.scanBuffer, l.events)
+	case task := <-l.Loop.IndexTasks:
+		r := l.byShard[task.Shard]
+		if handle, ok := taskHandlers[task.Action]; ok && replica.CanIndex(&r.state) {
+			l.box.parts = handle(l.box.parts, node.Layout, r, &task.Task)
+		}
+	}
+
+	return nil
+}
+
+// prepareStep adds what the loop knows to an event, and acts on the rare events that concern the loop itself.
+func prepareStep(node *bus.Node, storage *bus.Storage, l *loop, r *Replica, event *replica.Event) {
+	event.Features = replica.FeaturesOf(l.cluster.Version)
+	event.Cluster = l.constrained
+
+	switch {
+	case event.Kind == replica.SnapshotBegun:
+		event.Snapshot.Occupied = !takeStagingTurn(storage, r, event)
+	case event.Kind == replica.StreamUp:
+		r.versions[event.Node] = uint8(event.Version)
+	case event.Kind == replica.ViewLearnt:
+		recordReplication(node, r, event)
+	case event.Kind == replica.DataDamaged && r.state.Damage.Reason == "":
+		saveCorruptionMark(node, storage, r, event.Reason)
+	}
+
+	event.Users = r.users
+	event.Indexed = l.cluster.Indexes != 0
+	r.enabled = l.cluster.Indexes
+}
+
+// finishStep gives back a staging turn that the replica no longer needs, and schedules the tick that it wants.
+func finishStep(storage *bus.Storage, l *loop, r *Replica) {
+	if r.hasStagingTurn && !r.state.Backing.Staged {
+		r.hasStagingTurn = false
+		storage.StagingTurn <- struct{}{}
+	}
+	if r.wantsTick && l.ticks == nil {
+		l.ticks = time.After(replica.TellEvery)
+	}
+}
+
+// resumeScans opens the waiting scans that the batch has unblocked. Their events, if any, replace the batch.
+func resumeScans(storage *bus.Storage, l *loop) {
+	clear(l.events)
+	l.events = l.events[:0]
+	for i := range l.Replicas {
+		for _, request := range takeReadyScans(&l.Replicas[i]) {
+			l.events = openScan(storage, &l.Replicas[i], request, &replica.Event{}, l.events)
+		}
 	}
 }
 

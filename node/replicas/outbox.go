@@ -31,8 +31,6 @@ type connResponses struct {
 	responses bus.Responses
 }
 
-func newOutbox() outbox { return outbox{scratch: &wire.Message{}} }
-
 // connBuffer returns a buffer with room for frames to a connection. The pointer is valid until the next call.
 func connBuffer(box *outbox, conn *bus.Conn) *bus.Responses {
 	for i := len(box.responses) - 1; i >= 0; i-- {
@@ -81,20 +79,14 @@ func flushOutbox(storage *bus.Storage, peers *bus.Peers, box *outbox) {
 		}
 
 		link := peers.Links[peer].Load()
-		select {
-		case link.Out <- batch:
-		default: // the queue is full because the peer is not reading; drop the batch and reconnect
+		if !bus.Offer(link.Out, batch) { // the peer is not reading; drop the batch and reconnect
 			bus.BreakLink(link, batch[0].Stream)
 		}
 		box.outbound[peer] = nil
 	}
 
-	if len(box.notices) > 0 {
-		select {
-		case peers.Leases.Notices <- box.notices:
-			box.notices = nil
-		default: // the lease loop is busy; keep the notices for the next flush
-		}
+	if len(box.notices) > 0 && bus.Offer(peers.Leases.Notices, box.notices) {
+		box.notices = nil // otherwise the lease loop is busy, and they wait for the next flush
 	}
 
 	for _, b := range box.responses {

@@ -15,11 +15,7 @@ func takeStagingTurn(storage *bus.Storage, r *Replica, e *replica.Event) bool {
 		return true
 	}
 
-	select {
-	case <-storage.StagingTurn:
-		r.hasStagingTurn = true
-	default:
-	}
+	_, r.hasStagingTurn = bus.Poll(storage.StagingTurn)
 
 	return r.hasStagingTurn
 }

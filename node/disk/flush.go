@@ -1,0 +1,91 @@
+package disk
+
+import (
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// flushState tracks how far RocksDB's table files are behind the WAL.
+type flushState struct {
+	bytes     int64 // bytes appended to the WAL since the last flush was requested
+	payload   int64 // those bytes without their padding, which bounds the size of the flush
+	stored    int64 // size of the table files after the last flush
+	inFlight  bool
+	due       bool  // the next check starts a flush, however little was appended
+	freeing   bool  // the pruning loop waits for a flush, and for a new segment whose header records it
+	lastWrite int64 // time of the last append, in ns on the node's clock
+}
+
+// advanceFlush handles the work that concerns flushes and seals. It reports whether the WAL loop must start a new
+// segment, and then call reportRotation.
+func advanceFlush(storage *bus.Storage, w *walLoop, work *walWork) (rotate bool) {
+	log := store.StateOf(w.log)
+
+	switch {
+	case work.flushed:
+		w.log = store.SetFlushed(w.log, work.flush.Sequence)
+		w.flush.stored = work.flush.StoredBytes
+		w.flush.inFlight = false
+		w.sealing.flushed = work.flush.Sequence >= w.sealing.sequence
+
+		// If writes have stopped or space is short, start a new segment. Its header records the flush, which allows
+		// all earlier segments to be pruned.
+		idle := work.began-w.flush.lastWrite >= shard.FlushIdle && !log.Unused && w.flush.bytes == 0
+		if idle || (w.flush.freeing && !w.flush.due) {
+			w.flush.freeing = false
+			return true
+		}
+
+	case work.flushWanted:
+		if free, _ := store.DiskSpace(storage.DB); !w.flush.freeing && flushFits(w.flush, free) {
+			w.flush.freeing, w.flush.due = true, true
+			w.flush = flushIfDue(storage, w.flush, log.Sequence, work.began)
+		}
+
+	case work.tick:
+		w.flush = flushIfDue(storage, w.flush, log.Sequence, work.began)
+		return w.sealing.reply != nil && w.sealing.flushed
+	}
+
+	// A purge needs the current segment closed even if it has no batch yet: its file may be a reused one that still
+	// contains old batches.
+	return work.seal != nil
+}
+
+// flushIfDue asks the RocksDB loop to flush all batches up to sequence, if a flush is due and none is in flight.
+func flushIfDue(storage *bus.Storage, flush flushState, sequence uint64, now int64) flushState {
+	if !flush.inFlight && (flush.due || shard.NeedsFlush(flush.bytes, flush.stored, now-flush.lastWrite)) {
+		flush.inFlight = true
+		flush.due = false
+		flush.bytes, flush.payload = 0, 0
+		storage.RocksDB <- bus.RocksDBWork{Sequence: sequence, Flush: true}
+	}
+
+	return flush
+}
+
+// seal is the WAL loop's state while it makes all existing segments prunable for a purge. A segment can be pruned once
+// it is closed and a later segment's header records that RocksDB has flushed all of it. The loop therefore takes three
+// steps: it closes the current segment, has RocksDB flush, and starts yet another segment to record that flush.
+type seal struct {
+	reply    chan<- uint64 // receives the value of segment when the seal is complete; nil if no purge is waiting
+	segment  uint64        // number of the last segment that the purge removes
+	sequence uint64        // sequence number of that segment's last batch
+	flushed  bool          // RocksDB has flushed all batches of that segment
+}
+
+// reportRotation tells RunPruning about the segment that advanceFlush wanted closed, which may begin or end a seal.
+func reportRotation(storage *bus.Storage, w *walLoop, work *walWork, closed store.LogState) {
+	storage.ClosedSegments <- bus.Segment{Number: closed.Segment, Last: closed.Sequence, Bytes: closed.Bytes,
+		ClosedAt: work.began, Flushed: store.StateOf(w.log).Flushed, Sealed: work.seal != nil}
+
+	switch {
+	case work.seal != nil:
+		w.sealing = seal{reply: work.seal, segment: closed.Segment, sequence: closed.Sequence}
+		w.flush.due = true
+	case work.tick:
+		w.sealing.reply <- w.sealing.segment
+		w.sealing = seal{}
+	}
+}
