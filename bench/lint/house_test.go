@@ -14,7 +14,7 @@ var only = flag.String("lint.only", "",
 
 // checkCode applies all rules except those on the layout of lines.
 func checkCode(packages []sourcePackage, calls int) []finding {
-	found := checkDepth(buildCallGraph(packages), calls)
+	found := append(checkDepth(buildCallGraph(packages), calls), checkLocks(packages)...)
 	for _, p := range packages {
 		found = slices.Concat(found, checkImports(p), checkSync(p), checkGoroutines(p), checkExports(p), checkState(p),
 			checkParallelAssignments(p), checkHeaders(p), checkNesting(p))
@@ -56,7 +56,7 @@ func TestHouseRules(t *testing.T) {
 func TestProgramsKeepTheCodeRules(t *testing.T) {
 	packages := loadModule(t, ".", "./node", "./gateway", "./cli/tandem", "./client", "./bench")
 
-	var stateful []finding
+	stateful := checkLocks(packages)
 	for _, p := range packages {
 		stateful = slices.Concat(stateful, checkState(p), checkSync(p))
 	}
