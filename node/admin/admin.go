@@ -214,13 +214,10 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 		return c.run(wiring, args), false
 	}
 
-	timeout := time.NewTimer(bus.WriteStallTimeout)
-	defer timeout.Stop()
-
 	select {
 	case wiring.LongResponses <- struct{}{}:
 		return c.run(wiring, args), true
-	case <-timeout.C:
+	case <-time.After(bus.WriteStallTimeout):
 		return ErrorResponse{fmt.Sprintf("%d commands with large responses are already running",
 			cap(wiring.LongResponses)), "a retry in a moment"}, false
 	}

@@ -32,12 +32,11 @@ func RunRocksDB(storage *bus.Storage) {
 	var (
 		flushing uint64 // sequence number of the last batch in the current flush
 		turn     int
-		delaySet bool
-		resume   <-chan struct{} // closed at the end of the current pause; nil if there is no pause
+		delay    <-chan time.Time // nil while no turn is scheduled
+		resume   <-chan struct{}  // closed at the end of the current pause; nil if there is no pause
 	)
 	db := storage.DB
 	pending := backlog{shards: map[int]shardBacklog{}}
-	delay := time.NewTimer(time.Hour)
 	flushPoll := time.NewTimer(time.Hour)
 
 	writer, err := store.StartWriter(db)
@@ -50,9 +49,8 @@ func RunRocksDB(storage *bus.Storage) {
 		var work bus.RocksDBWork
 		poll := false
 
-		if !delaySet && len(pending.shards) > 0 {
-			delaySet = true
-			delay.Reset(turnInterval)
+		if delay == nil && len(pending.shards) > 0 {
+			delay = time.After(turnInterval)
 		}
 
 		storage.DiskHealth <- bus.DiskReport{Loop: bus.RocksDBLoop}
@@ -61,10 +59,10 @@ func RunRocksDB(storage *bus.Storage) {
 			pending = addParts(pending, work)
 		case s := <-storage.Priority:
 			pending.priority = append(pending.priority, s)
-		case <-delay.C:
+		case <-delay:
 			turn = (turn + 1) % backlogTurns
 			pending.due = dueInTurn(pending, turn)
-			delaySet = false
+			delay = nil
 		case <-flushPoll.C:
 			poll = true
 		case <-resume:

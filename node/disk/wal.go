@@ -185,12 +185,11 @@ func collectGroup(group, first []store.Part, queue <-chan []store.Part) []store.
 			size += len(group[counted].Bytes)
 		}
 
-		select {
-		case parts := <-queue:
-			group = append(group, parts...)
-		default:
-			return group
+		parts, ok := bus.Poll(queue)
+		if !ok {
+			break
 		}
+		group = append(group, parts...)
 	}
 
 	return group

@@ -33,8 +33,7 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 	done := make(chan readDone, maxConcurrentReads)
 	pool := shard.ReadPool{Places: maxConcurrentReads}
 	health := shard.DiskHealth{SlowAfter: int64(node.Config.SlowDisk)}
-	timer := time.NewTimer(time.Hour)
-	timerSet := false
+	var look <-chan time.Time // nil while the disk is idle and healthy
 
 	var overlap shard.Overlap
 	period, procs := time.Tick(shard.OverlapEvery), runtime.GOMAXPROCS(0)
@@ -60,8 +59,8 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 		case <-period:
 			overlap = fitScheduler(overlap, procs)
 
-		case <-timer.C:
-			timerSet = false
+		case <-look:
+			look = nil
 
 			previous := health.State
 			health = shard.JudgeDisk(health, pool.Oldest, host.Clock())
@@ -97,9 +96,8 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 
 		pool.Waiting = len(queue)
 		pool.Busy, pool.Oldest = readsInFlight(startedAt)
-		if !timerSet && (pool.Busy > 0 || health.State != shard.DiskHealthy) {
-			timerSet = true
-			timer.Reset(shard.DiskLookEvery)
+		if look == nil && (pool.Busy > 0 || health.State != shard.DiskHealthy) {
+			look = time.After(shard.DiskLookEvery)
 		}
 	}
 }

@@ -110,8 +110,11 @@ func awaitEvents(node *bus.Node, storage *bus.Storage, l *loop) chan<- []bus.Rep
 	case positions := <-l.Loop.Stored:
 		l.storedBuffer = slices.Grow(l.storedBuffer[:0], len(positions))[:len(positions)]
 		l.events = appendStoredEvents(l.events, l.storedBuffer, positions)
-	case reason := <-l.Loop.DiskError:
-		l.events = appendDiskErrorEvents(l.events, l.Replicas, reason)
+	case reason := <-l.Loop.DiskError: // "" means that the disk accepts writes again
+		for i := range l.Replicas {
+			s := l.Replicas[i].state.Shard
+			l.events = append(l.events, &replica.Event{Kind: replica.DiskRefuses, Shard: s, Reason: reason})
+		}
 	case <-l.ticks:
 		l.events = appendTickEvents(l.events, l.Replicas)
 		l.ticks = nil
@@ -223,17 +226,6 @@ func appendStoredEvents(events []*replica.Event, buffer []replica.Event,
 				Epoch: w.Marker}
 		}
 		events = append(events, e)
-	}
-
-	return events
-}
-
-// appendDiskErrorEvents appends one event per replica, with the reason why the disk rejects writes. An empty reason
-// means that the disk accepts writes again.
-func appendDiskErrorEvents(events []*replica.Event, replicas []Replica, reason string) []*replica.Event {
-	for i := range replicas {
-		s := replicas[i].state.Shard
-		events = append(events, &replica.Event{Kind: replica.DiskRefuses, Shard: s, Reason: reason})
 	}
 
 	return events

@@ -109,11 +109,8 @@ const limitInterval = 250 * time.Millisecond
 // --purge-within, because a suffix holds the names and emails of users who may have been deleted since.
 func RunSuffixLimits(node *bus.Node, loops *bus.Replicas, storage *bus.Storage) {
 	for range time.Tick(limitInterval) {
-		named := false
-		for _, v := range node.State.Load().Views {
-			named = named || shard.IsWitness(v, node.Self)
-		}
-		if !named {
+		isWitness := func(v shard.View) bool { return shard.IsWitness(v, node.Self) }
+		if !slices.ContainsFunc(node.State.Load().Views, isWitness) {
 			continue
 		}
 

@@ -171,15 +171,12 @@ func reserveScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *w
 
 // awaitSent waits until a page is sent, or returns the error frame that ends the list.
 func awaitSent(id uint64, sent, closed <-chan struct{}) *wire.Message {
-	timeout := time.NewTimer(pageTimeout)
-	defer timeout.Stop()
-
 	select {
 	case <-sent:
 		return nil
 	case <-closed:
 		return bus.ErrorFrame(id, wire.Busy, "connection closed")
-	case <-timeout.C:
+	case <-time.After(pageTimeout):
 		text := fmt.Sprintf("client did not read a page within %v", pageTimeout)
 		return bus.ErrorFrame(id, wire.Busy, text)
 	}
