@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// benchSpace returns the compacted sizes of the users of "bench space", with the named parts.
+// benchSpace returns the compacted sizes of the users of "bench fill", with the named parts.
 func benchSpace(users uint64, names string) Space {
 	perUser := map[string]uint64{"email": 50, "group": 42, "email:unique": 82, "attributes.a:unique": 82, EventsPart: 150}
 	s := Space{JSON: 123 * users, Users: 103 * users, Parts: map[string]uint64{},
