@@ -117,3 +117,12 @@ func TestOnlyAListedDispatcherStartsACount(t *testing.T) {
 		}
 	}
 }
+
+func TestAnInlinedClosureDoesNotExemptItsFunction(t *testing.T) {
+	for name, want := range map[string]bool{"a": true, "t.m": true, "a.func1": false, "a.deferwrap1": false,
+		"a.gowrap2": false, "a-range1": false} {
+		if got := saysInlinable(" can inline " + name); got != want {
+			t.Errorf("%s: got %v, want %v", name, got, want)
+		}
+	}
+}

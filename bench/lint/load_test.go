@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -92,7 +93,7 @@ func listPackages(t *testing.T, dir string, patterns ...string) ([]listedPackage
 
 	inlined := map[string]bool{}
 	for line := range strings.Lines(diagnostics.String()) {
-		if f := strings.SplitN(line, ":", 4); len(f) == 4 && strings.HasPrefix(f[3], " can inline ") {
+		if f := strings.SplitN(line, ":", 4); len(f) == 4 && saysInlinable(f[3]) {
 			file, trimmed := strings.CutPrefix(f[0], modulePath+"/") // with -trimpath, it begins with the import path
 			if !trimmed {
 				file = filepath.Join(dir, file)
@@ -101,6 +102,14 @@ func listPackages(t *testing.T, dir string, patterns ...string) ([]listedPackage
 		}
 	}
 	return packages, inlined
+}
+
+// closureName matches the compiler's names for closures, which may share a line with the function around them.
+var closureName = regexp.MustCompile(`(\.func|\.deferwrap|\.gowrap|-range)\d`)
+
+// saysInlinable reports whether a message of the compiler says that a declared function can be inlined.
+func saysInlinable(message string) bool {
+	return strings.HasPrefix(message, " can inline ") && !closureName.MatchString(message)
 }
 
 // newLoader returns a loader that can import the listed packages.
