@@ -25,7 +25,8 @@ var errMorePages = errors.New("a filter has more than one page")
 // findHolders returns the users of the cluster that have some values, whether the plan selects them or not.
 func findHolders(ctx context.Context, job restoreJob, values []uniques.Value,
 	display progress.Display) (uniques.Holders, error) {
-	users := clusterUsers(ctx, everyUser(job), display)
+	job.plan.IDs = nil
+	users := clusterUsers(ctx, job, display)
 	if matches, ok := lookUp(ctx, job.gateway, values); ok {
 		users = func(yield func(api.User, error) bool) {
 			for i := 0; i < len(matches) && yield(matches[i], nil); i++ {
@@ -44,13 +45,6 @@ func withOptions(gateway httpapi.Client, values []uniques.Value) (compared []uni
 	}
 
 	return compared, err
-}
-
-// everyUser returns the job without its selection.
-func everyUser(job restoreJob) restoreJob {
-	job.plan.IDs = nil
-
-	return job
 }
 
 // lookUp returns the users that filters find for some values. ok is false if there are too many values, or if a

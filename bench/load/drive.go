@@ -153,16 +153,6 @@ func driveWithRetries(ctx context.Context, g generator, p phase, keys []uint64,
 // near the limit.
 const batchBytes = 64 << 10
 
-// loadPhase returns the phase that creates a job's initial users.
-func loadPhase(j Job) phase {
-	return phase{
-		Name:     workload.PhaseLoad,
-		Schedule: rig.Schedule{MaxInFlight: min(Workers, j.Connections)},
-		Next:     workload.LoadOperation,
-		Workload: j.Workload,
-	}
-}
-
 // createInBatches makes one attempt to create the users with the given keys, and returns the keys that failed or were
 // not sent.
 func createInBatches(ctx context.Context, g generator, p phase, keys []uint64) []uint64 {

@@ -131,6 +131,8 @@ func Run(ctx context.Context, j Job) (Outcome, error) {
 
 	g := generator{client, j.Clock, in.Samples}
 	seconds := map[string]float64{}
+	unpaced := rig.Schedule{MaxInFlight: min(Workers, j.Connections)}
+	creates := phase{Name: workload.PhaseLoad, Schedule: unpaced, Next: workload.LoadOperation, Workload: j.Workload}
 
 	// Create the users in batches if possible, then create any remaining ones individually.
 	var missing []uint64
@@ -138,9 +140,9 @@ func Run(ctx context.Context, j Job) (Outcome, error) {
 		loadStart := j.Clock.Now()
 		keys := keysBelow(j.Workload.Records)
 		if j.Target.Fields == nil && client.Direct == nil && target.SupportsBatches(client) {
-			keys = createInBatches(ctx, g, loadPhase(j), keys)
+			keys = createInBatches(ctx, g, creates, keys)
 		}
-		missing, _ = driveWithRetries(ctx, g, loadPhase(j), keys, loadStart.Add(j.Settle))
+		missing, _ = driveWithRetries(ctx, g, creates, keys, loadStart.Add(j.Settle))
 		seconds[workload.PhaseLoad] = time.Since(loadStart).Seconds()
 	}
 	j.Workload.First += j.Workload.Records
@@ -158,7 +160,8 @@ func Run(ctx context.Context, j Job) (Outcome, error) {
 	if j.Check && ctx.Err() == nil {
 		deadline := time.Now().Add(j.Settle)
 		keys := keysBelow(j.Workload.Records + mix.created)
-		unreadable, users := driveWithRetries(ctx, g, checkPhase(j), keys, deadline)
+		reads := phase{Name: workload.PhaseCheck, Schedule: unpaced, Next: getOperation, Workload: j.Workload}
+		unreadable, users := driveWithRetries(ctx, g, reads, keys, deadline)
 		readBack = ReadBack{Attempted: true, Unreadable: len(unreadable), Present: uint64(len(users)), Users: users}
 
 		if readBack.Unreadable == 0 && !j.Shared {

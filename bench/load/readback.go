@@ -37,16 +37,6 @@ const (
 	offsetPageURL  = "%s/api/user?offset=%d&limit=100"
 )
 
-// checkPhase returns the phase that reads a job's users back.
-func checkPhase(j Job) phase {
-	return phase{
-		Name:     workload.PhaseCheck,
-		Schedule: rig.Schedule{MaxInFlight: min(Workers, j.Connections)},
-		Next:     getOperation,
-		Workload: j.Workload,
-	}
-}
-
 // getOperation returns the get that reads back the user with the given key.
 func getOperation(w workload.Workload, key, _ uint64) (workload.Operation, uint64) {
 	id := workload.MakeUser(w.Users, key).ID

@@ -140,15 +140,7 @@ func Exit(o Output, code int) {
 }
 
 // StopIf prints err and exits with code 1, unless err is nil.
-func StopIf(o Output, err error) {
-	if err == nil {
-		return
-	}
-
-	fmt.Fprintf(o, "%s: %v\n", o.program, err)
-	o.Flush(flushTimeout)
-	os.Exit(1)
-}
+func StopIf(o Output, err error) { StopAs(o, err, 1) }
 
 // StopAs prints err and exits with code, unless err is nil.
 func StopAs(o Output, err error, code int) {
