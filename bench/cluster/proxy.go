@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
+	"tandem/wire/host"
 )
 
 // link is an in-process TCP proxy for the connections that one process of the cluster opens to another.
@@ -75,13 +76,13 @@ func addProxies(own Own) (dev.Plan, []link, error) {
 type tunnel struct {
 	client            net.Conn
 	forward, backward chan bool // each passes the latest state of one direction's gate to pump; true for open
+	ended             chan struct{}
 }
 
 // runLink is the goroutine of one proxy. It accepts connections and applies changes of the gates to them, until
 // l.control is closed.
 func runLink(l link) {
 	accepted := make(chan net.Conn)
-	finished := make(chan tunnel)
 	go acceptClients(l.listener, accepted, l.shortages)
 
 	current := openGates
@@ -98,11 +99,12 @@ func runLink(l link) {
 				continue
 			}
 
-			t := tunnel{client: client, forward: make(chan bool, 1), backward: make(chan bool, 1)}
+			t := tunnel{client, make(chan bool, 1), make(chan bool, 1), make(chan struct{})}
 			t.forward <- current.forward
 			t.backward <- current.backward
+			tunnels = slices.DeleteFunc(tunnels, func(old tunnel) bool { return host.IsClosed(old.ended) })
 			tunnels = append(tunnels, t)
-			go runTunnel(t, l, finished)
+			go runTunnel(t, l)
 
 		case change, ok := <-l.control:
 			if !ok {
@@ -114,9 +116,6 @@ func runLink(l link) {
 			current = change.gates
 			applyGates(tunnels, current)
 			close(change.done)
-
-		case t := <-finished:
-			tunnels = slices.DeleteFunc(tunnels, func(other tunnel) bool { return other.client == t.client })
 		}
 	}
 }
@@ -188,22 +187,20 @@ func acceptClients(listener net.Listener, accepted chan<- net.Conn, shortages ch
 }
 
 // runTunnel connects to the target and copies bytes in both directions until either side closes.
-func runTunnel(t tunnel, l link, finished chan<- tunnel) {
+func runTunnel(t tunnel, l link) {
+	defer close(t.ended)
+
 	server, err := net.DialTimeout("tcp", l.target, time.Second)
 	if err != nil {
 		reportShortage(err, l.shortages)
 		reset(t.client)
-	} else {
-		var pumps sync.WaitGroup
-		pumps.Go(func() { pump(t.client, server, t.forward, l.tap) })
-		pumps.Go(func() { pump(server, t.client, t.backward, nil) })
-		pumps.Wait()
+		return
 	}
 
-	select {
-	case finished <- t:
-	case <-time.After(time.Second): // the link has stopped
-	}
+	var pumps sync.WaitGroup
+	pumps.Go(func() { pump(t.client, server, t.forward, l.tap) })
+	pumps.Go(func() { pump(server, t.client, t.backward, nil) })
+	pumps.Wait()
 }
 
 // pump copies bytes in one direction. After it receives false on gate, it holds back what it has read until it receives

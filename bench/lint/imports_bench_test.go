@@ -7,7 +7,7 @@ var benchBase = []string{"wire", "wire/host", "wire/proc", "shard", "cli/dev", "
 var benchLoad = with(benchBase, "bench/rig", "bench/workload", "bench/target", "bench/load")
 
 var benchRows = map[string]row{
-	"bench/cluster":  {imports: []string{"shard", "wire", "wire/proc", "wire/textapi", "node/wal", "cli/dev"}},
+	"bench/cluster":  {imports: []string{"shard", "wire", "wire/host", "wire/proc", "wire/textapi", "node/wal", "cli/dev"}},
 	"bench/httpload": {},
 	"bench/inspect":  {imports: []string{"wire/...", "shard", "cli/dev", "bench/cluster", "bench/inspect/frametext"}},
 	"bench/lint":     {},
