@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -142,13 +141,10 @@ func getPage(ctx context.Context, client target.Client, url string) (page, error
 	}
 
 	start := time.Now()
-	response, body, err := target.Fetch(client, http.MethodGet, url, load.FillTimeout)
+	response, _, err := target.Fetch(client, http.MethodGet, url, load.FillTimeout)
 	took := time.Since(start)
 	if err != nil {
-		return page{}, fmt.Errorf("%w: %w", errPages, err)
-	}
-	if response.StatusCode != http.StatusOK {
-		return page{}, fmt.Errorf("%w: %s: %s: %.1000s", errPages, url, response.Status, bytes.TrimSpace(body))
+		return page{}, fmt.Errorf("%w: %s: %w", errPages, url, err)
 	}
 
 	total, err := strconv.ParseUint(response.Header.Get("X-Total-Count"), 10, 64)

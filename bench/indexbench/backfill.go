@@ -3,7 +3,6 @@ package indexbench
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -56,11 +55,12 @@ func measureUnderLoad(ctx context.Context, service target.Service, client target
 // createIndexes enables all indexes, and waits until they are ready or ctx ends.
 func createIndexes(ctx context.Context, c target.Client) error {
 	for _, name := range shard.IndexNames {
+		var response *http.Response
 		var err error
 		for range rig.Attempts(ctx, time.Now().Add(settle), load.RetryPause) {
 			// Without force, the gateway rejects an index whose projected size is too large relative to the users.
-			_, err = send(c, http.MethodPut, load.IndexesPath+"/"+name+"?force=true", settle)
-			if !errors.Is(err, errUnavailable) { // a 503 may only mean that the view service is electing a leader
+			response, _, err = target.Fetch(c, http.MethodPut, c.URL+load.IndexesPath+"/"+name+"?force=true", settle)
+			if response == nil || response.StatusCode != http.StatusServiceUnavailable { // 503 may be only an election
 				break
 			}
 		}

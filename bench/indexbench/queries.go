@@ -3,7 +3,6 @@ package indexbench
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -112,8 +111,6 @@ func checkPage(users *census, want workload.User, body []byte) string {
 // as part of its latency.
 const connections = 256
 
-var errUnavailable = errors.New("503 Service Unavailable")
-
 // measurement is the result of the queries of one kind.
 type measurement struct {
 	latencies     []time.Duration // sorted; measured from each query's scheduled start
@@ -142,7 +139,7 @@ func measureQueries(ctx context.Context, c target.Client, users census, kind que
 		go func() {
 			defer turn.Done()
 
-			body, err := send(c, http.MethodGet, path, target.PageTimeout)
+			_, body, err := target.Fetch(c, http.MethodGet, c.URL+path, target.PageTimeout)
 			o := outcome{latency: time.Since(turn.Due), lag: lag}
 			if err != nil {
 				o.failed = fmt.Sprintf("GET %s: %v", path, err)
@@ -170,20 +167,6 @@ func measureQueries(ctx context.Context, c target.Client, users census, kind que
 	slices.Sort(m.lags)
 
 	return m, nil
-}
-
-// send makes a request without a body, and returns the body of a successful response.
-func send(c target.Client, method, path string, timeout time.Duration) ([]byte, error) {
-	response, body, err := target.Fetch(c, method, c.URL+path, timeout)
-	switch {
-	case err != nil:
-	case response.StatusCode == http.StatusServiceUnavailable:
-		err = fmt.Errorf("%w: %.300s", errUnavailable, body)
-	case response.StatusCode/100 != 2:
-		err = fmt.Errorf("%s: %.300s", response.Status, body)
-	}
-
-	return body, err
 }
 
 // measurementText formats a measurement for a terminal.

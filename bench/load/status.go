@@ -81,8 +81,8 @@ type nodeCounter struct {
 // service or rejects the token.
 func ReadStatus(c target.Client) ClusterStatus {
 	var status ClusterStatus
-	response, body, err := target.Fetch(c, http.MethodGet, c.URL+"/status", StatusTimeout)
-	if err != nil || response.StatusCode != http.StatusOK || json.Unmarshal(body, &status) != nil {
+	_, body, err := target.Fetch(c, http.MethodGet, c.URL+"/status", StatusTimeout)
+	if err != nil || json.Unmarshal(body, &status) != nil {
 		return ClusterStatus{}
 	}
 
@@ -186,7 +186,7 @@ const IndexesPath = "/admin/indexes"
 func ReadIndexes(c target.Client) (list api.ClusterIndexes, err error) {
 	response, body, err := target.Fetch(c, http.MethodGet, c.URL+IndexesPath, StatusTimeout)
 	if err != nil {
-		return list, err
+		return list, fmt.Errorf("GET %s: %w", IndexesPath, err)
 	}
 
 	if json.Unmarshal(body, &list) != nil || len(list.Indexes) == 0 {

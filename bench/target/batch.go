@@ -73,8 +73,8 @@ func PostWrites(client *http.Client, baseURL, op string, users []workload.User) 
 // SupportsBatches reports whether the target is a Tandem gateway that accepts batches. Other services must not be sent
 // a batch, because they might store its body as a user.
 func SupportsBatches(c Client) bool {
-	response, _, err := Fetch(c, http.MethodOptions, c.URL+batchPath, c.Timeout)
-	if err != nil {
+	response, _, _ := Fetch(c, http.MethodOptions, c.URL+batchPath, c.Timeout) // the status does not matter
+	if response == nil {
 		return false
 	}
 

@@ -171,7 +171,8 @@ func newRequest(ctx context.Context, baseURL string, op workload.Operation, matc
 	return request, nil
 }
 
-// Fetch sends a request without a body, and returns the response and its body, whatever the status.
+// Fetch sends a request without a body, and returns the response and its body. A status other than 2xx is also
+// an error.
 func Fetch(c Client, method, url string, timeout time.Duration) (*http.Response, []byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -180,7 +181,11 @@ func Fetch(c Client, method, url string, timeout time.Duration) (*http.Response,
 	if err != nil {
 		return nil, nil, err
 	}
-	return fetch(c, request)
+	response, body, err := fetch(c, request)
+	if err == nil && response.StatusCode/100 != 2 {
+		err = fmt.Errorf("%s: %.300s", response.Status, bytes.TrimSpace(body))
+	}
+	return response, body, err
 }
 
 // fetch sends a request, then reads and closes the response body.
@@ -207,9 +212,6 @@ func FetchPage(ctx context.Context, c Client, url string) ([]workload.User, *htt
 	response, body, err := Fetch(c, http.MethodGet, url, PageTimeout)
 	if err != nil {
 		return nil, response, err
-	}
-	if response.StatusCode != http.StatusOK {
-		return nil, response, fmt.Errorf("%s: %.300s", response.Status, bytes.TrimSpace(body))
 	}
 
 	page, err := decodeUsers(body)
