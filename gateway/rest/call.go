@@ -48,12 +48,13 @@ type call struct {
 
 // workspace is the memory that successive requests on a connection reuse.
 type workspace struct {
-	call    call
-	wave    *router.Wave // router state reused by single-user requests; nil before the first one
-	decoder api.UserDecoder
-	body    [256]byte        // response buffer, large enough for most users
-	peer    *admission.Peer  // nil if admission does not track the connection
-	conn    *front.ConnState // nil unless the front serves the connection
+	call     call
+	wave     *router.Wave // router state reused by single-user requests; nil before the first one
+	decoder  api.UserDecoder
+	body     [256]byte        // response buffer, large enough for most users
+	peer     *admission.Peer  // nil if admission does not track the connection
+	conn     *front.ConnState // nil unless the front serves the connection
+	exceeded chan clientLimit // likewise; see replyChannel
 }
 
 // newCall returns the state for a request. If the front serves the connection, it reuses that connection's workspace.
@@ -62,7 +63,8 @@ func newCall(w http.ResponseWriter, r *http.Request, pathID string, requestID wi
 	if writer, ok := w.(front.Writer); ok {
 		space, _ = writer.State.Workspace.(*workspace)
 		if space == nil {
-			space = &workspace{peer: admission.PeerOfConn(writer.Conn), conn: writer.State}
+			space = &workspace{peer: admission.PeerOfConn(writer.Conn), conn: writer.State,
+				exceeded: make(chan clientLimit, 1)}
 			writer.State.Workspace = space
 		}
 	} else {

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"tandem/gateway/api"
+	"tandem/gateway/front"
 )
 
 // maxRateEntries limits how many clients the rate limiter tracks. It evicts the least recently seen.
@@ -94,11 +95,14 @@ func runClientLimits(config Config, messages <-chan clientMessage) {
 	}
 }
 
-// exceededLimit counts a client's new connection or request, and returns the limit that forbids it, if any.
-func exceededLimit(service *Service, event clientEvent, remote netip.AddrPort) clientLimit {
-	exceeded := make(chan clientLimit, 1)
-	service.clients <- clientMessage{event, remote, exceeded}
-	return <-exceeded
+// replyChannel returns a channel for the decision on a request. A connection of the front reuses its own.
+func replyChannel(w http.ResponseWriter) chan clientLimit {
+	if writer, ok := w.(front.Writer); ok {
+		if space, ok := writer.State.Workspace.(*workspace); ok {
+			return space.exceeded
+		}
+	}
+	return make(chan clientLimit, 1)
 }
 
 // clientKey returns the address that identifies a client: its IPv4 address, or its IPv6 /64.
@@ -133,7 +137,9 @@ func LimitRequests(service *Service, next http.Handler) http.Handler {
 		}
 
 		remote := parseRemoteAddr(r.RemoteAddr)
-		limit := exceededLimit(service, clientRequests, remote)
+		exceeded := replyChannel(w)
+		service.clients <- clientMessage{clientRequests, remote, exceeded}
+		limit := <-exceeded
 		isExcess := limit == connectionLimit
 		if config.ClientConnections > 0 && isForwarded(remote) && !isExcess {
 			defer removeConnection(service, remote)

@@ -36,7 +36,9 @@ func (l limitedListener) Accept() (net.Conn, error) {
 		if isTrusted(l.service.Config.TrustedProxies, remote.Addr()) {
 			return conn, nil
 		}
-		if exceededLimit(l.service, clientConnects, remote) == "" {
+		exceeded := make(chan clientLimit, 1)
+		l.service.clients <- clientMessage{clientConnects, remote, exceeded}
+		if <-exceeded == "" {
 			return &countedConn{conn, sync.OnceFunc(func() { removeConnection(l.service, remote) })}, nil
 		}
 
