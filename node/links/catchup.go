@@ -309,15 +309,14 @@ func newChunkFrame(kind wire.Kind, request bus.CatchUp) *wire.Message {
 // returns the frames' approximate size in bytes. If the peer does not read them in time, send closes the connection.
 // After reconnecting, the replicas compare their log positions and continue from there.
 func sendChunk(link *bus.Link, stream uint64, frames []*wire.Message) int {
-	timeout := time.NewTimer(sendTimeout)
-	defer timeout.Stop()
+	timeout := time.After(sendTimeout)
 
 	ping := &wire.Message{Kind: wire.Ping, ID: uint64(host.Clock())}
 	size := 0
 	for _, m := range append(frames, ping) {
 		select {
 		case link.Out <- []bus.Outbound{{Stream: stream, Message: m}}:
-		case <-timeout.C:
+		case <-timeout:
 			bus.BreakLink(link, stream)
 			return size
 		}

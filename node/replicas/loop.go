@@ -116,7 +116,12 @@ func awaitEvents(node *bus.Node, storage *bus.Storage, l *loop) chan<- []bus.Rep
 			l.events = append(l.events, &replica.Event{Kind: replica.DiskRefuses, Shard: s, Reason: reason})
 		}
 	case <-l.ticks:
-		l.events = appendTickEvents(l.events, l.Replicas)
+		for i := range l.Replicas {
+			if r := &l.Replicas[i]; r.wantsTick {
+				r.wantsTick = false
+				l.events = append(l.events, &replica.Event{Kind: replica.Ticked, Shard: r.state.Shard})
+			}
+		}
 		l.ticks = nil
 	case reply := <-l.Loop.Inspect:
 		return reply
@@ -190,10 +195,9 @@ func constrainedBy(node *bus.Node, state *views.State) *replica.Cluster {
 // blocks.
 func takeEvents(events []*replica.Event, queues ...chan []*replica.Event) []*replica.Event {
 	for len(events) < bus.MaxEventBatch && len(queues) > 0 {
-		select {
-		case batch := <-queues[0]:
+		if batch, ok := bus.Poll(queues[0]); ok {
 			events = append(events, batch...)
-		default:
+		} else {
 			queues = queues[1:]
 		}
 	}
@@ -226,18 +230,6 @@ func appendStoredEvents(events []*replica.Event, buffer []replica.Event,
 				Epoch: w.Marker}
 		}
 		events = append(events, e)
-	}
-
-	return events
-}
-
-// appendTickEvents appends a tick for each replica that has asked for one.
-func appendTickEvents(events []*replica.Event, replicas []Replica) []*replica.Event {
-	for i := range replicas {
-		if r := &replicas[i]; r.wantsTick {
-			r.wantsTick = false
-			events = append(events, &replica.Event{Kind: replica.Ticked, Shard: r.state.Shard})
-		}
 	}
 
 	return events

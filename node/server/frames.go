@@ -147,15 +147,14 @@ func maxFrameBytes(peer int) int {
 // awaitResponses waits, for at most drainTimeout, until all requests of a half-closed connection have been served. Each
 // request in flight holds a slot of conn.Slots, so all are served once awaitResponses has acquired every slot.
 func awaitResponses(conn *bus.Conn) {
-	timeout := time.NewTimer(drainTimeout)
-	defer timeout.Stop()
+	timeout := time.After(drainTimeout)
 
 	for range cap(conn.Slots) {
 		select {
 		case conn.Slots <- struct{}{}:
 		case <-conn.Done:
 			return
-		case <-timeout.C:
+		case <-timeout:
 			return
 		}
 	}

@@ -100,8 +100,7 @@ func forceReconnect(conn *bus.Conn, trigger <-chan struct{}) {
 		return
 	}
 
-	timeout := time.NewTimer(drainTimeout)
-	defer timeout.Stop()
+	timeout := time.After(drainTimeout)
 
 	sent := make(chan struct{})
 	rejection := bus.ErrorFrame(0, wire.Unavailable, "node state changed since the handshake; reconnect")
@@ -109,7 +108,7 @@ func forceReconnect(conn *bus.Conn, trigger <-chan struct{}) {
 	select {
 	case <-sent:
 	case <-conn.Done:
-	case <-timeout.C:
+	case <-timeout:
 	}
 
 	conn.Raw.Close() // also stops its reader

@@ -120,22 +120,21 @@ func encodePage(codec wire.Codec, page *wire.Message) []byte {
 // reservePage takes a slot of conn.Pages and a slot of clients.Pages. These slots limit the number of pages in
 // memory. It returns an error frame on timeout.
 func reservePage(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message {
-	timeout := time.NewTimer(replicaTimeout)
-	defer timeout.Stop()
+	timeout := time.After(replicaTimeout)
 
 	text := "too many pages are waiting for clients to read them"
 	rejection := bus.ErrorFrame(id, wire.Busy, text)
 
 	select {
 	case conn.Pages <- struct{}{}:
-	case <-timeout.C:
+	case <-timeout:
 		return rejection
 	}
 
 	select {
 	case clients.Pages <- struct{}{}:
 		return nil
-	case <-timeout.C:
+	case <-timeout:
 		<-conn.Pages
 		return rejection
 	}
