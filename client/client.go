@@ -56,6 +56,9 @@ type Client struct {
 	close     func()
 }
 
+// The values of the parameter count of transport.query.
+const wantPage, wantCount = false, true
+
 // transport carries out requests. Pass its errors through publicError.
 type transport interface {
 	// do runs a write other than a replace, or a get, which is an Op without a kind. It returns op.err if that is set.
@@ -64,9 +67,8 @@ type transport interface {
 	// writeAll runs valid writes concurrently, and stores their results. No two of them have the same user.
 	writeAll(ctx context.Context, ops []Op, results []Result)
 
-	// count and page take the parameters of the REST routes. next is the cursor of the next page, or "" after the last.
-	count(ctx context.Context, filter url.Values) (int, error)
-	page(ctx context.Context, query url.Values) (users []User, next string, err error)
+	// query returns a page or a count of the users that some REST parameters select.
+	query(ctx context.Context, values url.Values, count bool) (Page, int, error)
 
 	feed(ctx context.Context, q httpapi.FeedQuery) iter.Seq2[httpapi.Batch, error]
 	withPrivate() transport

@@ -293,7 +293,7 @@ func userFromRecord(r *wire.Record, include api.Include) User {
 	tag := api.EntityTag{Position: shard.Position{Epoch: r.Epoch, LSN: r.LSN}, Suffix: include.TagSuffix}
 
 	user := User{ID: r.ID, Name: r.Name, Email: r.Email, Group: r.Group, ETag: string(api.AppendTag(buffer[:0], tag)),
-		Created: timeOf(r.Created), Updated: timeOf(r.Updated)}
+		Created: api.TimeOf(r.Created), Updated: api.TimeOf(r.Updated)}
 	kept := attributes.AppendSelected(make([]byte, 0, len(r.Attributes)), "", r.Attributes, include.Paths, include.Hidden)
 	if len(kept) > 0 {
 		user.Attributes = kept

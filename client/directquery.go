@@ -16,40 +16,19 @@ import (
 // roundTime is a gateway's default deadline. An attempt at a query cannot be canceled, so it gets no longer.
 const roundTime = 240 * time.Millisecond
 
-func (t directTransport) count(ctx context.Context, values url.Values) (int, error) {
-	result, err := query(ctx, t, t.router.Load(), values, true)
-
-	return int(result.Total), err
-}
-
-func (t directTransport) page(ctx context.Context, values url.Values) ([]User, string, error) {
+func (t directTransport) query(ctx context.Context, values url.Values, count bool) (Page, int, error) {
 	include, bad := api.ParseInclude(values)
 	if bad != nil {
-		return nil, "", invalidFields(bad...)
+		return Page{}, 0, invalidFields(bad...)
 	}
-
-	r := t.router.Load()
-	result, err := query(ctx, t, r, values, false)
-	include.TagSuffix, include.Hidden = shard.TagSuffix(r.Views.Load().Cluster), hiddenBy(&t, r)
-
-	users := make([]User, len(result.Users))
-	for i := range users {
-		users[i] = userFromRecord(&result.Users[i], include)
-	}
-
-	return users, result.Next, err
-}
-
-// query runs a list or a count with the given REST parameters.
-func query(ctx context.Context, t directTransport, r *router.Router, values url.Values, count bool) (router.Result,
-	error) {
 	q, bad := api.ParseListQuery(values)
 	if err, isBad := invalidFields(bad...).(Error); isBad {
 		err.Position = q.Position
-		return router.Result{}, err
+		return Page{}, 0, err
 	}
 	q.Search.Count = count
 
+	r := t.router.Load()
 	caller := router.Caller{Began: host.Clock(), Timeout: r.Config.Deadline, Round: roundTime,
 		ScanTimeout: httpapi.ScanTimeout(ctx)}
 	var job router.Job
@@ -68,7 +47,7 @@ func query(ctx context.Context, t directTransport, r *router.Router, values url.
 					wave, job.Err = take(ctx, t.life, pool)
 				}
 				if job.Err != nil {
-					return router.Result{}, job.Err
+					return Page{}, 0, job.Err
 				}
 			case router.StepLookup:
 				wave = router.LookupWave(wave, &job)
@@ -84,17 +63,22 @@ func query(ctx context.Context, t directTransport, r *router.Router, values url.
 	}
 
 	// Only now is the list of private attributes as recent as the users (rule R86).
-	if bad := api.CheckOrder(&q, hiddenBy(&t, r), "use WithPrivate"); bad != nil {
-		return router.Result{}, invalidFields(bad...)
+	include.TagSuffix, include.Hidden = shard.TagSuffix(r.Views.Load().Cluster), hiddenBy(&t, r)
+	if bad := api.CheckOrder(&q, include.Hidden, "use WithPrivate"); bad != nil {
+		return Page{}, 0, invalidFields(bad...)
 	}
 	if job.Err == nil {
-		return job.Result, nil
+		users := make([]User, len(job.Result.Users))
+		for i := range users {
+			users[i] = userFromRecord(&job.Result.Users[i], include)
+		}
+		return Page{users, job.Result.Next}, int(job.Result.Total), nil
 	}
 	if router.IsFinal(job.Err) || errors.Is(job.Err, router.ErrEmptyValue) {
-		return router.Result{}, invalid("%v", job.Err)
+		return Page{}, 0, invalid("%v", job.Err)
 	}
 
-	return router.Result{}, Error{Class: failureClass(ctx, t.life), Detail: job.Err.Error()}
+	return Page{}, 0, Error{Class: failureClass(ctx, t.life), Detail: job.Err.Error()}
 }
 
 // poolFor returns the pool that limits a kind of work.

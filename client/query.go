@@ -70,9 +70,9 @@ func (c Client) Page(ctx context.Context, q Query) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
-	users, next, err := c.transport.page(ctx, values)
+	page, _, err := c.transport.query(ctx, values, wantPage)
 
-	return Page{users, next}, publicError(ctx, c.life, err)
+	return page, publicError(ctx, c.life, err)
 }
 
 // pageOf returns the REST parameters of a query's first page.
@@ -111,21 +111,21 @@ func walk(ctx context.Context, c Client, parameters url.Values) iter.Seq2[User, 
 		values.Set("after", values.Get("after")) // even an empty cursor asks for paging by cursor
 
 		for {
-			users, next, err := c.transport.page(ctx, values)
+			page, _, err := c.transport.query(ctx, values, wantPage)
 			if err != nil {
 				yield(User{}, publicError(ctx, c.life, err))
 				return
 			}
 
-			for _, user := range users {
+			for _, user := range page.Users {
 				if !yield(user, nil) {
 					return
 				}
 			}
-			if next == "" {
+			if page.Next == "" {
 				return
 			}
-			values.Set("after", next)
+			values.Set("after", page.Next)
 		}
 	}
 }
@@ -143,7 +143,7 @@ func (c Client) Count(ctx context.Context, q Query) (int, error) {
 		return 0, err
 	}
 
-	n, err := c.transport.count(ctx, filter)
+	_, n, err := c.transport.query(ctx, filter, wantCount)
 
 	return n, publicError(ctx, c.life, err)
 }
@@ -151,12 +151,7 @@ func (c Client) Count(ctx context.Context, q Query) (int, error) {
 // GetByEmail returns the user with an email. It fails with [ErrNotFound] if there is none, and with [ErrNotUnique] if
 // there are several. Emails must be unique or indexed.
 func (c Client) GetByEmail(ctx context.Context, email string) (User, error) {
-	l := newLookup("email", email, url.Values{})
-	for !l.done {
-		l = l.after(c.transport.page(ctx, l.query))
-	}
-
-	return onlyUser(ctx, c, l)
+	return lookUp(ctx, c, "email", email, url.Values{})
 }
 
 // GetByAttribute is [Client.GetByEmail] for a top-level attribute. Unless the attribute is unique, the nodes scan all
@@ -166,12 +161,7 @@ func (c Client) GetByAttribute(ctx context.Context, key, value string) (User, er
 		return User{}, invalid("expected the attribute's key %q, found %q", short, key)
 	}
 
-	l := newLookup(api.AttributePrefix+key, value, url.Values{})
-	for !l.done {
-		l = l.after(c.transport.page(ctx, l.query))
-	}
-
-	return onlyUser(ctx, c, l)
+	return lookUp(ctx, c, api.AttributePrefix+key, value, url.Values{})
 }
 
 // GetInGroup is [Client.GetByEmail] among the users of one group, for a field that is unique per group. The field is
@@ -181,52 +171,33 @@ func (c Client) GetInGroup(ctx context.Context, group int64, field, value string
 		return User{}, invalid("expected the field email or attributes.KEY, found %q", field)
 	}
 
-	l := newLookup(field, value, url.Values{"group": {strconv.FormatInt(group, 10)}})
-	for !l.done {
-		l = l.after(c.transport.page(ctx, l.query))
-	}
-
-	return onlyUser(ctx, c, l)
+	return lookUp(ctx, c, field, value, url.Values{"group": {strconv.FormatInt(group, 10)}})
 }
 
-// lookup is a search for the only user of a query with a value in a field.
-type lookup struct {
-	field, value string
-	query        url.Values // of the next page
-	found        []User
-	err          error
-	done         bool
-}
-
-func newLookup(field, value string, query url.Values) lookup {
+// lookUp returns the only user of a query with a value in a field.
+func lookUp(ctx context.Context, c Client, field, value string, query url.Values) (User, error) {
 	query.Set(field, value)
 	query.Set("limit", "2")
 	query.Set("after", "")
 
-	return lookup{field: field, value: value, query: query}
-}
+	var found []User
+	for {
+		page, _, err := c.transport.query(ctx, query, wantPage)
+		found = append(found, slices.DeleteFunc(page.Users, func(u User) bool { return hasOtherString(u, field, value) })...)
 
-// after returns the lookup after one more page.
-func (l lookup) after(users []User, next string, err error) lookup {
-	users = slices.DeleteFunc(users, func(u User) bool { return hasOtherString(u, l.field, l.value) })
-	found := append(users, l.found...)
-	query := maps.Clone(l.query)
-	query.Set("after", next)
-
-	return lookup{l.field, l.value, query, found, err, err != nil || next == "" || len(found) > 1}
-}
-
-func onlyUser(ctx context.Context, c Client, l lookup) (User, error) {
-	switch {
-	case l.err != nil:
-		return User{}, publicError(ctx, c.life, l.err)
-	case len(l.found) > 1:
-		return User{}, Error{Class: ErrNotUnique, Field: l.field, Detail: "several users have this " + l.field}
-	case len(l.found) == 0:
-		return User{}, Error{Class: ErrNotFound, Detail: "no user has this " + l.field}
+		switch {
+		case err != nil:
+			return User{}, publicError(ctx, c.life, err)
+		case len(found) > 1:
+			return User{}, Error{Class: ErrNotUnique, Field: field, Detail: "several users have this " + field}
+		case page.Next != "":
+			query.Set("after", page.Next)
+		case len(found) == 0:
+			return User{}, Error{Class: ErrNotFound, Detail: "no user has this " + field}
+		default:
+			return found[0], nil
+		}
 	}
-
-	return l.found[0], nil
 }
 
 // hasOtherString reports whether field is an attribute in which a user has a string other than value. A gateway of an

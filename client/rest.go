@@ -133,26 +133,23 @@ func (t restTransport) writeAll(ctx context.Context, ops []Op, results []Result)
 	}
 }
 
-func (t restTransport) count(ctx context.Context, filter url.Values) (int, error) {
+func (t restTransport) query(ctx context.Context, values url.Values, count bool) (Page, int, error) {
 	call, release := untilClosed(ctx, t)
 	defer release()
 
-	n, err := httpapi.CountUsers(httpapi.WithContext(call, t.any), filter)
+	gateway := httpapi.WithContext(call, t.any)
+	if count {
+		n, err := httpapi.CountUsers(gateway, values)
+		return Page{}, int(n), err
+	}
 
-	return int(n), err
-}
-
-func (t restTransport) page(ctx context.Context, query url.Values) ([]User, string, error) {
-	call, release := untilClosed(ctx, t)
-	defer release()
-
-	page, next, err := httpapi.ReadUsers(httpapi.WithContext(call, t.any), query)
+	page, next, err := httpapi.ReadUsers(gateway, values)
 	users := make([]User, len(page))
 	for i, user := range page {
 		users[i] = userFromJSON(user, user.Meta)
 	}
 
-	return users, next, err
+	return Page{users, next}, 0, err
 }
 
 // feed yields only batches that have a checkpoint, and logs the interruptions between them.
@@ -215,5 +212,5 @@ func userFromJSON(u api.User, meta api.Meta) User {
 	updated, _ := api.ParseTime(meta.Updated)
 
 	return User{ID: u.ID, Name: u.Name, Email: u.Email, Group: u.Group, Attributes: []byte(u.Attributes),
-		ETag: meta.ETag, Created: timeOf(created), Updated: timeOf(updated)}
+		ETag: meta.ETag, Created: api.TimeOf(created), Updated: api.TimeOf(updated)}
 }

@@ -68,12 +68,3 @@ func (c Client) Delete(ctx context.Context, id string, condition ...Precondition
 
 	return publicError(ctx, c.life, err)
 }
-
-// timeOf converts a user's time, which is in ms since 1970, or 0 if it is unknown.
-func timeOf(ms int64) time.Time {
-	if ms == 0 {
-		return time.Time{}
-	}
-
-	return time.UnixMilli(ms).UTC()
-}

@@ -43,6 +43,15 @@ func appendMeta(b []byte, r *wire.Record, tagSuffix string) []byte {
 // ErrTime means that a text is not a time that a user can have.
 var ErrTime = errors.New("expected a time in RFC 3339, such as 2026-01-31T09:30:00Z, later than the start of 1970")
 
+// TimeOf converts the Unix milliseconds of a record or of ParseTime. An unknown time, 0, becomes the zero Time.
+func TimeOf(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+
+	return time.UnixMilli(ms).UTC()
+}
+
 // ParseTime returns a user's time in ms since 1970, or 0 for the empty text. It drops further digits.
 func ParseTime(text string) (int64, error) {
 	if text == "" {
