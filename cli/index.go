@@ -15,6 +15,7 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/wire/host"
 )
 
 // indexCommands is the grammar of "tandem index".
@@ -292,10 +293,8 @@ func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait
 			return all, exitError{ExitIncomplete, fmt.Errorf("%s; %s", printable(describeStall(all, index, name)), resume)}
 		}
 
-		select {
-		case <-ctx.Done():
+		if !host.Sleep(ctx, wait.poll) {
 			return all, exitError{ExitIncomplete, fmt.Errorf("%w; %s", errInterrupted, resume)}
-		case <-time.After(wait.poll):
 		}
 	}
 }

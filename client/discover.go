@@ -145,9 +145,7 @@ func discover(ctx context.Context, given cluster) (cluster, error) {
 			return found, err
 		}
 
-		select {
-		case <-time.After(askPause):
-		case <-ctx.Done():
+		if !host.Sleep(ctx, askPause) {
 			return cluster{}, err
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"time"
+
+	"tandem/wire/host"
 )
 
 // After a conflict, Modify pauses for a random time below a limit that doubles between these values.
@@ -38,9 +40,6 @@ func (c Client) Modify(ctx context.Context, id string, change func(User) (Patch,
 			return user, err
 		}
 
-		select {
-		case <-time.After(rand.N(pause)):
-		case <-ctx.Done(): // the next read reports it
-		}
+		host.Sleep(ctx, rand.N(pause)) // if ctx ends, the next read reports it
 	}
 }

@@ -18,13 +18,7 @@ func rediscover(t directTransport, given cluster, start func([]host.Member) *rou
 	defer t.background.Done()
 	var found cluster // used a turn later, so that the router first gets the time to reconnect after a mere outage
 
-	for {
-		select {
-		case <-time.After(rediscoverEvery):
-		case <-t.life.Done():
-			return
-		}
-
+	for host.Sleep(t.life, rediscoverEvery) {
 		current := t.router.Load()
 		states := router.NodeStates(current, current.Views.Load())
 		ctx, cancel := context.WithTimeout(t.life, rediscoverEvery)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
+	"tandem/wire/host"
 )
 
 // Site is a running cluster into which faults are injected.
@@ -207,10 +208,8 @@ func WriteNoise(ctx context.Context, p dev.Plan) error {
 			return fmt.Errorf("%w: write a large file to keep the disk busy: %w", ErrOwn, err)
 		}
 
-		select {
-		case <-ctx.Done():
+		if !host.Sleep(ctx, noisePause) {
 			return nil
-		case <-time.After(noisePause):
 		}
 	}
 }
@@ -245,10 +244,8 @@ func StallDisks(ctx context.Context, p dev.Plan, seed uint64) error {
 			return err
 		}
 
-		select {
-		case <-ctx.Done():
+		if !host.Sleep(ctx, stallPause) {
 			return nil
-		case <-time.After(stallPause):
 		}
 	}
 }

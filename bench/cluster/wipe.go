@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
+	"tandem/wire/host"
 )
 
 // takeoverLimit is how long the other nodes get to take over from a stopped one.
@@ -26,9 +27,7 @@ func AwaitPruned(ctx context.Context, at Site) error {
 				return fmt.Errorf("%w: %s has not pruned its WAL within %v: %w", ErrFault, at.Plan.Names[i], at.Limit, err)
 			}
 
-			select {
-			case <-time.After(dev.PollInterval):
-			case <-ctx.Done():
+			if !host.Sleep(ctx, dev.PollInterval) {
 				return nil
 			}
 		}

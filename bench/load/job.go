@@ -15,6 +15,7 @@ import (
 	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/cli/dev"
+	"tandem/wire/host"
 )
 
 // Job describes a run.
@@ -176,10 +177,7 @@ func Run(ctx context.Context, j Job) (Outcome, error) {
 	err = errors.Join(err, watchers.Wait())
 	err = cmp.Or(err, rig.Interrupted(ctx))
 	close(in.Samples)
-	select {
-	case <-shown:
-	case <-time.After(dev.TellFor):
-	}
+	host.Await(shown, dev.TellFor)
 
 	err = errors.Join(collector.Wait(), err)
 	o.From = mix.start.Sub(start)

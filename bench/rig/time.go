@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
+	"tandem/wire/host"
 )
 
 // Interrupted returns dev.ErrInterrupted if ctx has ended, and otherwise nil.
@@ -19,10 +20,7 @@ func Interrupted(ctx context.Context) error {
 
 // Sleep waits for d or until ctx ends, and returns Interrupted(ctx).
 func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	host.Sleep(ctx, d)
 	return Interrupted(ctx)
 }
 

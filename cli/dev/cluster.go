@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tandem/shard"
+	"tandem/wire/host"
 	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
@@ -135,10 +136,8 @@ func awaitFounding(ctx context.Context, p Plan) error {
 			return nil
 		}
 
-		select {
-		case <-ctx.Done():
+		if !host.Sleep(ctx, PollInterval) {
 			return ErrInterrupted
-		case <-time.After(PollInterval):
 		}
 	}
 

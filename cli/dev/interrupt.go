@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"tandem/wire/host"
 	"tandem/wire/proc"
 )
 
@@ -29,10 +30,7 @@ func Tell(format string, a ...any) {
 		close(written)
 	}()
 
-	select {
-	case <-written:
-	case <-time.After(TellFor):
-	}
+	host.Await(written, TellFor)
 }
 
 // Warn is like Tell, but prefixes the message with the program's name.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/wire/host"
 	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
@@ -26,14 +27,9 @@ const recordInterval = 2 * time.Second
 
 // recordNodes keeps nodesFile up to date until ctx ends.
 func recordNodes(ctx context.Context, p Plan) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(recordInterval):
-			if err := saveNodes(p); err != nil {
-				Warn("%v\n", err)
-			}
+	for host.Sleep(ctx, recordInterval) {
+		if err := saveNodes(p); err != nil {
+			Warn("%v\n", err)
 		}
 	}
 }

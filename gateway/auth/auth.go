@@ -10,6 +10,8 @@ import (
 	"net/netip"
 	"strings"
 	"time"
+
+	"tandem/wire/host"
 )
 
 // Token is an authenticated identity, from the token file or a JWT.
@@ -130,13 +132,7 @@ const recheckInterval = time.Second
 func CancelWhenInvalid(stream context.Context, cancel func(), lookup Lookup, sent string, needed int, private bool) {
 	defer cancel()
 
-	for {
-		select {
-		case <-stream.Done():
-			return
-		case <-time.After(recheckInterval):
-		}
-
+	for host.Sleep(stream, recheckInterval) {
 		token, err := lookup(sent)
 		lostPrivate := private && !token.Private
 		if err != nil || token.role < needed || lostPrivate {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"tandem/wire/host"
 )
 
 const (
@@ -48,12 +50,7 @@ func awaitFetch(keys keySource, seen *fetched, deadline time.Time) bool {
 	default:
 	}
 
-	select {
-	case <-seen.replaced:
-		return true
-	case <-time.After(time.Until(deadline)):
-		return false
-	}
+	return host.Await(seen.replaced, time.Until(deadline))
 }
 
 // watchKeys is the loop that reloads the JWT keys, periodically and when a JWT waits for its key. If a reload fails,
@@ -86,10 +83,7 @@ func watchKeys(source string, err error, keys keySource, hasKeys chan struct{}, 
 		}
 
 		time.Sleep(pause)
-		select {
-		case <-keys.wanted:
-		case <-time.After(interval - pause):
-		}
+		host.Await(keys.wanted, interval-pause)
 
 		previous := keys.current.Load()
 		next := fetched{began: time.Now(), replaced: make(chan struct{})}

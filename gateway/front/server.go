@@ -118,10 +118,7 @@ func Drain(draining chan<- struct{}, period time.Duration, first os.Signal, sign
 		return
 	}
 
-	select {
-	case <-time.After(period):
-	case <-signals:
-	}
+	host.Await(signals, period)
 }
 
 // NewHTTPServer returns a server with a timeout on everything that a client can make it wait for.

@@ -28,10 +28,7 @@ func AwaitConstraints(router *Router, began int64) *shard.Constraints {
 			return &set.Constraints
 		}
 
-		select {
-		case <-set.Changed:
-		case <-time.After(left):
-		}
+		host.Await(set.Changed, left)
 	}
 }
 

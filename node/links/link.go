@@ -13,6 +13,7 @@ import (
 	"tandem/node/config"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 
@@ -180,10 +181,7 @@ func backOff(e *endpoint, uptime time.Duration) {
 		return
 	}
 
-	select {
-	case <-e.opened:
-	case <-time.After(e.delay):
-	}
+	host.Await(e.opened, e.delay)
 	e.delay = min(2*e.delay, MaxRedialDelay)
 }
 

@@ -12,6 +12,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
+	"tandem/wire/host"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
 )
@@ -116,9 +117,7 @@ func pollPeer(node *bus.Node, peers *bus.Peers, other int, handshakes chan<- pee
 			}
 		}
 
-		select {
-		case <-time.After(pollInterval):
-		case <-done:
+		if host.Await(done, pollInterval) {
 			return
 		}
 	}

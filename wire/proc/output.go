@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"tandem/wire/host"
 )
 
 // Output is a log writer that never blocks on the log's reader. A line that cannot be queued or written is dropped and
@@ -108,10 +110,7 @@ func (o Output) Flush(timeout time.Duration) {
 	done := make(chan struct{})
 	o.flushes <- done
 
-	select {
-	case <-done:
-	case <-time.After(timeout):
-	}
+	host.Await(done, timeout)
 }
 
 // runQueue is the loop that owns the queue. It leaves all I/O to writeLines, so it never blocks.
