@@ -248,9 +248,6 @@ func measureUndo(ctx context.Context, c backupCommand, own rig.Cluster, files st
 	want := fmt.Sprintf("%s created, %d changed and %d deleted;",
 		workload.UsersText(len(writes["delete"])), len(writes["update"]),
 		len(writes["create"]))
-	if len(writes["delete"]) == 1 {
-		want = strings.Replace(want, "users", "user", 1)
-	}
 	if err == nil && !strings.HasPrefix(s.undo.said, want) {
 		err = fmt.Errorf("expected the undo to report %q, found %q", want, s.undo.said)
 	}

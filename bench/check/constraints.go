@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -44,10 +45,7 @@ type holder struct {
 
 // verifyUnique looks for users that share a value. Until the timeout, it tries again after an error.
 func verifyUnique(locations map[int][]string, timeout time.Duration) UniqueResult {
-	var addrs []string
-	for _, replicas := range locations {
-		addrs = append(addrs, replicas...)
-	}
+	addrs := slices.Concat(slices.Collect(maps.Values(locations))...)
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
 

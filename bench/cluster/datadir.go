@@ -199,23 +199,25 @@ func loseUnsynced(dir, control string, random uint64) Note {
 const copySuffix = ".copy"
 
 // saveCopy copies a data directory, replacing any earlier copy.
-func saveCopy(dir string) error {
+func saveCopy(at Site, s Step) Note {
+	dir := dev.DataDir(at.Plan, s.Node)
 	if err := os.RemoveAll(dir + copySuffix); err != nil {
-		return err
+		return Note{Err: err}
 	}
-	return os.CopyFS(dir+copySuffix, os.DirFS(dir))
+	return Note{Err: os.CopyFS(dir+copySuffix, os.DirFS(dir))}
 }
 
 // restoreCopy replaces a data directory with its copy. It also resets the control file of the fault injection library,
 // whose entries describe the replaced files.
-func restoreCopy(dir, control string) error {
+func restoreCopy(at Site, s Step) Note {
+	dir := dev.DataDir(at.Plan, s.Node)
 	if err := os.RemoveAll(dir); err != nil {
-		return err
+		return Note{Err: err}
 	}
 	if err := os.Rename(dir+copySuffix, dir); err != nil {
-		return err
+		return Note{Err: err}
 	}
-	return resetControl(control)
+	return Note{Err: resetControl(ControlFile(at.Plan, s.Node))}
 }
 
 // ControlFile returns the path of the file that controls the fault injection library in a node (see shim.go).

@@ -44,8 +44,8 @@ const (
 // disk trials.
 var diskStepHandlers = map[string]func(Site, Step) Note{
 	FaultFlip:     flipBit,
-	FaultCopy:     copyData,
-	FaultPutBack:  restoreData,
+	FaultCopy:     saveCopy,
+	FaultPutBack:  restoreCopy,
 	FaultLose:     losePower,
 	FaultIll:      injectRule,
 	FaultCure:     clearRule,
@@ -97,14 +97,6 @@ func ledWithoutBackup(p dev.Plan, node string) []int {
 		}
 	}
 	return shards
-}
-
-func copyData(at Site, s Step) Note {
-	return Note{Err: saveCopy(dev.DataDir(at.Plan, s.Node))}
-}
-
-func restoreData(at Site, s Step) Note {
-	return Note{Err: restoreCopy(dev.DataDir(at.Plan, s.Node), ControlFile(at.Plan, s.Node))}
 }
 
 func losePower(at Site, s Step) Note {

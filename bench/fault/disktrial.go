@@ -245,16 +245,9 @@ var expectedReports = []struct {
 // findReport returns the first log line that reports the fault of a trial kind, or "".
 func findReport(log []byte, kind string) string {
 	for _, expected := range expectedReports {
-		if !strings.HasPrefix(kind, expected.prefix) {
-			continue
+		if strings.HasPrefix(kind, expected.prefix) {
+			return findLine(log, expected.pattern)
 		}
-
-		for line := range bytes.Lines(log) {
-			if expected.pattern.Match(line) {
-				return string(bytes.TrimSpace(line))
-			}
-		}
-		break
 	}
 
 	return ""
@@ -267,19 +260,18 @@ func findFalseReport(log []byte, kind string) string {
 		return ""
 	}
 
-	for line := range bytes.Lines(log) {
-		if dataLossPattern.Match(line) {
-			return string(bytes.TrimSpace(line))
-		}
-	}
-
-	return ""
+	return findLine(log, dataLossPattern)
 }
 
+var abortPattern = regexp.MustCompile("rocksdb::.*Assertion `|Assertion `.*rocksdb::")
+
 // findAbort returns the first log line with a failed RocksDB assertion, or "".
-func findAbort(log []byte) string {
+func findAbort(log []byte) string { return findLine(log, abortPattern) }
+
+// findLine returns the first log line that matches a pattern, or "".
+func findLine(log []byte, pattern *regexp.Regexp) string {
 	for line := range bytes.Lines(log) {
-		if bytes.Contains(line, []byte("rocksdb::")) && bytes.Contains(line, []byte("Assertion `")) {
+		if pattern.Match(line) {
 			return string(bytes.TrimSpace(line))
 		}
 	}

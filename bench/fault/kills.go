@@ -100,7 +100,7 @@ func killAndRestart(o operation, victim textapi.Node, staying []string) error {
 	if err := o.site.Do(cluster.Step{Kind: cluster.FaultKill, Node: victim.Name}); err != nil {
 		return err
 	}
-	time.Sleep(minDowntime + time.Duration(o.random.Int64N(int64(maxDowntime-minDowntime))))
+	time.Sleep(randomDuration(o.random, minDowntime, maxDowntime))
 
 	if err := o.site.Do(cluster.Step{Kind: cluster.FaultLaunch, Node: victim.Name}); err != nil {
 		return err
