@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/term"
+
 	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/fault"
@@ -172,7 +174,7 @@ func roundJob(c Command, own rig.Cluster, w workload.Workload, round []fault.Tri
 		job.Target.Direct = target.DirectURL(own.Plan)
 	}
 
-	if load.IsTerminal(os.Stderr) && !c.Quiet {
+	if term.IsTerminal(int(os.Stderr.Fd())) && !c.Quiet {
 		job.Show = load.PlainProgress(os.Stderr)
 	}
 

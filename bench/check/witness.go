@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"math"
 	"net/http"
 	"slices"
@@ -43,7 +42,7 @@ func versionOrder(history []porcupine.Operation, versions [][2]uint64) []int {
 	}
 
 	slices.SortStableFunc(order, func(a, b int) int {
-		byVersion := cmp.Or(cmp.Compare(versions[a][0], versions[b][0]), cmp.Compare(versions[a][1], versions[b][1]))
+		byVersion := slices.Compare(versions[a][:], versions[b][:])
 		kind := history[a].Input.(input).Kind
 
 		switch {

@@ -57,17 +57,10 @@ func PlanTrials(seed uint64, kinds []string, perKind int, names []string) []Tria
 	random.Shuffle(len(trials), func(i, j int) { trials[i], trials[j] = trials[j], trials[i] })
 
 	// Trials that corrupt a shard's only replica come last, because the cluster is replaced after each of them.
-	ordered := make([]Trial, 0, len(trials))
-	var soleCopy []Trial
-	for _, t := range trials {
-		if IsSoleCopy(t.Kind) {
-			soleCopy = append(soleCopy, t)
-		} else {
-			ordered = append(ordered, t)
-		}
-	}
+	soleCopy := slices.DeleteFunc(slices.Clone(trials), func(t Trial) bool { return !IsSoleCopy(t.Kind) })
+	others := slices.DeleteFunc(trials, func(t Trial) bool { return IsSoleCopy(t.Kind) })
 
-	return append(ordered, soleCopy...)
+	return append(others, soleCopy...)
 }
 
 // randomDuration returns a duration in [low, high).

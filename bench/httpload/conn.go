@@ -1,6 +1,7 @@
 package httpload
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -244,9 +245,7 @@ func end(l *loop, i int, failure string) {
 
 // recordFailure keeps the reason for the first failure of a run.
 func recordFailure(l *loop, reason string) {
-	if l.result.Failure == "" {
-		l.result.Failure = reason
-	}
+	l.result.Failure = cmp.Or(l.result.Failure, reason)
 }
 
 // closeEnded closes the connections that have ended, and queues them to be dialed again.

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	_ "embed"
 	"encoding/hex"
@@ -11,7 +12,6 @@ import (
 	"os"
 	"regexp"
 	"strings"
-	"unicode"
 
 	"tandem/bench/inspect/frametext"
 	"tandem/wire"
@@ -100,12 +100,7 @@ type spaceStripper struct{ r io.Reader }
 
 func (s spaceStripper) Read(b []byte) (int, error) {
 	n, err := s.r.Read(b)
-	stripped := strings.Map(func(r rune) rune {
-		if unicode.IsSpace(r) {
-			return -1
-		}
-		return r
-	}, string(b[:n]))
+	stripped := bytes.Join(bytes.Fields(b[:n]), nil)
 	return copy(b, stripped), err
 }
 

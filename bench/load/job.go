@@ -250,14 +250,9 @@ func CheckFlags(f Flags) error {
 
 // NewWorkload returns the workload that the flags describe for the named mix.
 func NewWorkload(f Flags, mixName string) workload.Workload {
-	usersSeed := f.UsersSeed
-	if usersSeed == 0 {
-		usersSeed = rand.Uint64()>>32 + 1
-	}
-
 	return workload.Prepare(workload.Workload{
 		Seed:     f.Seed,
-		Users:    usersSeed,
+		Users:    cmp.Or(f.UsersSeed, rand.Uint64()>>32+1),
 		Records:  max(1, f.Records),
 		Mix:      workload.Mixes[mixName],
 		Keys:     f.Keys,

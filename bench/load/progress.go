@@ -8,7 +8,7 @@ import (
 
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
-	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 )
 
 // Progress is a periodic update on a run. The rate and the latencies cover the time since the previous update; the
@@ -28,20 +28,13 @@ type Progress struct {
 // updatesPerLine is how many progress updates pass between the periodic lines of PlainProgress.
 const updatesPerLine = 5
 
-// IsTerminal reports whether a file is a terminal.
-func IsTerminal(file *os.File) bool {
-	fd := int(file.Fd())
-	_, err := unix.IoctlGetTermios(fd, unix.TCGETS)
-	return err == nil
-}
-
 // ChooseProgress returns a function for Job.Show: bars on a terminal, plain lines otherwise, or nothing if quiet.
 // totals is the expected number of requests in each phase.
 func ChooseProgress(quiet bool, totals map[string]int64) func(updates <-chan Progress) {
 	switch {
 	case quiet:
 		return PlainProgress(io.Discard)
-	case IsTerminal(os.Stderr):
+	case term.IsTerminal(int(os.Stderr.Fd())):
 		return barProgress(totals)
 	}
 	return PlainProgress(os.Stderr)

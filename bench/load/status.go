@@ -49,11 +49,8 @@ func (r Replication) String() string {
 
 // AddReplication adds up the measurements of two parts of a run. A nil argument means that the part was not measured.
 func AddReplication(a, b *Replication) *Replication {
-	if a == nil {
-		return b
-	}
-	if b == nil {
-		return a
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
 	}
 
 	return &Replication{a.Observed + b.Observed, a.OneReplica + b.OneReplica, a.Counted || b.Counted,

@@ -136,8 +136,7 @@ func recoveryOf(tail []httpload.Counts) *time.Duration {
 		}
 
 		if good > 0 && time.Duration(i+1-start)*httpload.SlotWidth >= fullServiceFor {
-			recovery := time.Duration(start) * httpload.SlotWidth
-			return &recovery
+			return new(time.Duration(start) * httpload.SlotWidth)
 		}
 	}
 

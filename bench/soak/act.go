@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,9 +68,7 @@ func control(d *drill, next step) (err error) {
 		m.stopped, m.paused = true, false
 	case cluster.FaultLaunch:
 		m.stopped = m.gone
-		if next.Bin == "" {
-			next.Bin = d.site.Plan.Bin
-		}
+		next.Bin = cmp.Or(next.Bin, d.site.Plan.Bin)
 	case cluster.FaultPause, cluster.FaultResume:
 		m.paused = next.Kind == cluster.FaultPause && !m.stopped
 	case stepLeave, stepFree:

@@ -242,8 +242,7 @@ var ErrUnreachable = errors.New("target unreachable")
 
 // FailureReason describes a request error without its URL or port, so that equal failures are counted together.
 func FailureReason(err error) string {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Err != nil {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Err != nil {
 		return op.Op + ": " + op.Err.Error()
 	}
 

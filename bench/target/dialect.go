@@ -2,6 +2,7 @@ package target
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,12 +24,8 @@ type dialect struct {
 // RoundTrip implements http.RoundTripper.
 func (d dialect) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	for name, values := range d.service.Header {
-		r.Header[name] = values
-	}
-	if host := d.service.Header.Get("Host"); host != "" {
-		r.Host = host // net/http ignores a Host entry in Header
-	}
+	maps.Copy(r.Header, d.service.Header)
+	r.Host = cmp.Or(d.service.Header.Get("Host"), r.Host) // net/http ignores a Host entry in Header
 	if d.service.Fields == nil {
 		return d.next.RoundTrip(r)
 	}

@@ -146,8 +146,7 @@ var refusalStatuses = map[error]int{
 
 // withDirectError records an error of package client in a sample.
 func withDirectError(s Sample, err error) Sample {
-	var e client.Error
-	errors.As(err, &e)
+	e, _ := errors.AsType[client.Error](err)
 
 	if !e.Uncertain {
 		s.Status = refusalStatuses[e.Class]

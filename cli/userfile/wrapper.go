@@ -2,6 +2,7 @@ package userfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"slices"
@@ -100,10 +101,7 @@ func findList(r reading, sample []byte) (list string) {
 		}
 	}
 
-	if list == "" {
-		return empty
-	}
-	return list
+	return cmp.Or(list, empty)
 }
 
 // pathOf returns the path of the member whose name a decoder has just read.

@@ -75,14 +75,12 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 	}
 
 	// On a new store, the offline command gives all shards of its node to their backups, so it must suit them all.
-	suitsAll, measuring := v.leader.Health == string(shard.CopyLost), false
+	suitsAll := v.leader.Health == string(shard.CopyLost)
 	for _, other := range all {
 		keepsBackup := other.Remedy == string(shard.Promote) && other.Keep.Role == "backup" && len(other.Absent) == 0
 		suitsAll = suitsAll && (keepsBackup || other.view.Leader != v.view.Leader)
 	}
-	for _, c := range v.Copies {
-		measuring = measuring || c.Health == string(shard.CopyUnmeasured)
-	}
+	isUnmeasured := func(c api.ShardCopy) bool { return c.Health == string(shard.CopyUnmeasured) }
 
 	switch remedy := shard.Remedy(v.Remedy); {
 	case v.outdated:
@@ -92,7 +90,7 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 	case remedy == shard.Promote && version >= shard.RecoverySince:
 		return condition + "run `tandem accept-loss --shards " + theShards + " " + force + "--dry-run`, which shows " +
 			"what is lost, and run it again without --dry-run"
-	case measuring:
+	case slices.ContainsFunc(v.Copies, isUnmeasured):
 		return "wait while the nodes find out how much of their corrupt copies can be read"
 	case len(v.Absent) > 0:
 		return condition + "use an empty directory, and check the status again"

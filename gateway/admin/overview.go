@@ -285,10 +285,7 @@ func markMoving(o *api.Overview, previous map[int]time.Time) map[int]time.Time {
 			continue
 		}
 
-		since, ok := previous[s.Shard]
-		if !ok {
-			since = o.At
-		}
+		since := cmp.Or(previous[s.Shard], o.At)
 		unservedSince[s.Shard] = since
 		s.Moving = o.At.Sub(since) < moveGrace
 	}

@@ -24,14 +24,12 @@ func Lagging(pool Pool, private shard.Private) []string {
 	names := make([]string, len(pool))
 
 	var probing sync.WaitGroup
-	probing.Add(len(pool))
 	for i := range pool {
-		go func() {
-			defer probing.Done()
+		probing.Go(func() {
 			if reply, err := get(&pool[i], "/readyz", probeTimeout); err != nil || !Hides(reply, private) {
 				names[i] = pool[i].name
 			}
-		}()
+		})
 	}
 	probing.Wait()
 

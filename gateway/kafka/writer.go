@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -148,15 +149,12 @@ func watchWrite(w Writer) (stop func()) {
 	w.watch.began.Store(new(time.Now()))
 
 	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		warnWhileStalled(ctx, w)
-	}()
+	var warner sync.WaitGroup
+	warner.Go(func() { warnWhileStalled(ctx, w) })
 
 	return func() {
 		cancel()
-		<-done
+		warner.Wait()
 		w.watch.began.Store(nil)
 	}
 }

@@ -198,15 +198,11 @@ func mismatch(f, reference Found, resized bool) string {
 // isKnown reports whether any of the known cluster states lists the store with the given member id, as a current or a
 // replaced member.
 func isKnown(member uint64, known []views.State) bool {
-	for _, state := range known {
-		for _, other := range slices.Concat(state.Members, state.Replaced) {
-			if other != 0 && shard.StoreOf(other) == shard.StoreOf(member) {
-				return true
-			}
-		}
-	}
+	isStore := func(other uint64) bool { return other != 0 && shard.StoreOf(other) == shard.StoreOf(member) }
 
-	return false
+	return slices.ContainsFunc(known, func(state views.State) bool {
+		return slices.ContainsFunc(slices.Concat(state.Members, state.Replaced), isStore)
+	})
 }
 
 // highestNumber returns the highest epoch, revision, Raft index or Raft term that any store knows.

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -157,11 +159,8 @@ func RunRegistry(events <-chan bus.ConnEvent, queries <-chan chan<- bus.ConnStat
 				}
 			}
 		case reply := <-queries:
-			stats := bus.ConnStats{Open: make([]bus.ConnInfo, 0, len(open)), ClosedSlow: closedSlow}
-			for _, info := range open {
-				stats.Open = append(stats.Open, info)
-			}
-			reply <- stats
+			all := slices.AppendSeq(make([]bus.ConnInfo, 0, len(open)), maps.Values(open))
+			reply <- bus.ConnStats{Open: all, ClosedSlow: closedSlow}
 		}
 	}
 }

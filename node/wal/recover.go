@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -113,9 +114,7 @@ func Add(r Recovery, s Segment) Recovery {
 
 // withDamage sets r.Damage, unless an earlier finding has set it.
 func withDamage(r Recovery, format string, args ...any) Recovery {
-	if r.Damage == "" {
-		r.Damage = fmt.Sprintf(format, args...)
-	}
+	r.Damage = cmp.Or(r.Damage, fmt.Sprintf(format, args...))
 
 	return r
 }
