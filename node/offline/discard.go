@@ -3,7 +3,6 @@ package offline
 import (
 	"fmt"
 	"io"
-	"os"
 
 	"tandem/node/store"
 	"tandem/shard"
@@ -25,14 +24,9 @@ type Discard struct {
 // Help returns the text that --help shows below the summary.
 func (Discard) Help() string { return discardHelp }
 
-// Run runs the command.
-func (c Discard) Run() error {
-	return discard(c, os.Stdout)
-}
-
-// discard marks this node's replicas of the given shards as corrupt, so that they are rebuilt from the other replica.
+// Run marks this node's replicas of the given shards as corrupt, so that they are rebuilt from the other replica.
 // It deletes nothing itself: the running node drops a marked replica later, once the other replica leads the shard.
-func discard(flags Discard, out io.Writer) error {
+func (flags Discard) Run(out io.Writer) error {
 	names, err := store.ListDir(flags.Data)
 	if err != nil {
 		return err

@@ -3,7 +3,6 @@ package offline
 import (
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"tandem/node/recovery"
@@ -24,13 +23,8 @@ const recoverHelp = "Builds a consistent cluster from restored data directories,
 // Help returns the text that --help shows below the summary.
 func (Recover) Help() string { return recoverHelp }
 
-// Run runs the command.
-func (c Recover) Run() error {
-	return recoverCluster(c, os.Stdout)
-}
-
-// recoverCluster runs the recovery and writes its report to out.
-func recoverCluster(flags Recover, out io.Writer) error {
+// Run runs the recovery and writes its report to out.
+func (flags Recover) Run(out io.Writer) error {
 	if err := recovery.CheckDirectories(flags.Dirs); err != nil {
 		return err
 	}

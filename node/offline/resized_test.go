@@ -32,12 +32,12 @@ func TestDiscardOnANodeThatJoinedLater(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	err := discard(Discard{Data: dir, Shards: []int{3}, Force: true}, io.Discard)
+	err := Discard{Data: dir, Shards: []int{3}, Force: true}.Run(io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "no replica of shard 3") {
 		t.Errorf("a shard that the node never had: got %v, want an error that says so", err)
 	}
 
-	err = discard(Discard{Data: dir, Shards: []int{7}}, io.Discard)
+	err = Discard{Data: dir, Shards: []int{7}}.Run(io.Discard)
 	if marks, _ := store.ReadMarks(dir); err != nil || marks[7].Reason != shard.Discarded {
 		t.Errorf("got marks %v, error %v; want shard 7 discarded", marks, err)
 	}
