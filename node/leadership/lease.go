@@ -107,7 +107,7 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 					probing = append(probing, peer)
 				}
 				publishSlack(loop, peer, time.Duration(session.Slack))
-				notifyReplicas(loops, applyLeaseEffects(node, storage, peers, peer, in.conn, effects))
+				notifyReplicas(loops, applyLeaseEffects(node, storage, peers, peer, in.conn, members, effects))
 				clear(effects)
 
 				due := e.Now + lease.TickAfter(session, e.Now)

@@ -24,7 +24,7 @@ var plainEvents = map[lease.EffectKind]replica.EventKind{
 // instead. If a ping caused the effects, conn is the connection on which it arrived. Pings and proposals are dropped if
 // their queue is full, because the session repeats them.
 func applyLeaseEffects(node *bus.Node, storage *bus.Storage, peers *bus.Peers, peer int, conn *bus.Conn,
-	effects []lease.Effect) []*replica.Event {
+	members []uint64, effects []lease.Effect) []*replica.Event {
 	var events []*replica.Event
 
 	for i := range effects {
@@ -65,6 +65,7 @@ func applyLeaseEffects(node *bus.Node, storage *bus.Storage, peers *bus.Peers, p
 			e := replicaEvent(replica.ViewLearnt, fx)
 			e.Learnt = &replica.NewView{View: fx.View, FreeFrom: fx.FreeFrom, Restarted: fx.Restarted,
 				Learning: fx.Learning, Peer: bus.NodeName(node, shard.PeerIn(fx.View, node.Self))}
+			e.Learnt.Stores = [2]uint64{members[fx.View.Leader], members[fx.View.Backup]}
 
 			fields := []any{"shard", fx.Shard, "epoch", fx.View.Epoch, "leader", bus.NodeName(node, fx.View.Leader),
 				"in sync", fx.View.InSync, "peer", bus.NodeName(node, peer)}

@@ -43,7 +43,7 @@ func beginStream(e *endpoint) {
 
 	version := e.conn.Codec.Version()
 	notify(e.replicas, replica.Event{Kind: replica.StreamUp, Node: e.other, Stream: e.stream, Version: version,
-		OldPeer: version < wire.Verifies})
+		Store: e.conn.Theirs.Member, OldPeer: version < wire.Verifies})
 }
 
 // endStream announces the end of the data connection to the relay and the replicas.

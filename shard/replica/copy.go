@@ -34,7 +34,7 @@ func Describe(r *State, users uint64) shard.KnownCopy {
 
 // adjustCopy creates the shard's column family if this node is a replica or the witness in the view. Otherwise it
 // gives up the node's former copy, once two other replicas are in sync (rule R38). A view also stays in sync if both
-// its nodes die, so they must be connected.
+// its nodes die or are wiped, so its stores must be connected.
 func adjustCopy(r *State, e *Event, out []Effect) []Effect {
 	if r.View.Leader == r.Self || r.View.Backup == r.Self || keeps(r) {
 		missing := r.Copy == CopyMissing
@@ -50,8 +50,9 @@ func adjustCopy(r *State, e *Event, out []Effect) []Effect {
 
 	unmatched := e.Features.Recovery && !r.Superseded && r.Log.Submitted > 0
 	former := shard.Stake{Disputed: r.Scrub.Dispute != "", Unmatched: unmatched}
-	for _, node := range [...]int{r.View.Leader, r.View.Backup} {
-		if r.View.InSync && (linkTo(r, node).Stream != 0 || !e.Features.Recovery) {
+	for i, link := range [...]Link{linkTo(r, r.View.Leader), linkTo(r, r.View.Backup)} {
+		connected := link.Stream != 0 && shard.StoreOf(link.Store) == shard.StoreOf(r.Stores[i])
+		if r.View.InSync && (connected || !e.Features.Recovery) {
 			former.Better++
 		}
 	}

@@ -159,6 +159,7 @@ type Event struct {
 	Entries   []shard.Entry
 	Ages      []uint64
 	Reason    string
+	Store     uint64 // StreamUp: the peer's member id
 	Refusal   shard.Refusal
 	OldPeer   bool // StreamUp: the protocol version does not support scrubs
 	Cutover   bool // DrainAsked: the drain is for a cutover; its deadline Until also serves as its id
@@ -212,8 +213,9 @@ type NewView struct {
 	Learning  bool  // this node is the learner
 	FreeFrom  int64 // as in State
 	View      shard.View
-	Peer      string // name of the other replica's node; "" if it is unchanged
-	Witness   string // name of the witness's node, if the view has one
+	Stores    [2]uint64 // as in State
+	Peer      string    // name of the other replica's node; "" if it is unchanged
+	Witness   string    // name of the witness's node, if the view has one
 }
 
 // SnapshotPart is what a backup receives at the beginning of a snapshot, with each chunk, and at the end.

@@ -16,11 +16,12 @@ type State struct {
 	// without a role can become the learner. A learner sees itself as the out-of-sync backup (rule R31).
 	View shard.View
 
-	Learning   bool     // this replica is the learner
-	Copy       Copy     // what this node has of the shard on its disk
-	Superseded bool     // in its last role it was in sync or a learner, so a replica that replaces it has all its writes
-	Links      []Link   // by node: the data connections
-	Learner    *Learner // on a leader, the replica that will replace the backup; nil if there is none
+	Learning   bool      // this replica is the learner
+	Copy       Copy      // what this node has of the shard on its disk
+	Stores     [2]uint64 // member ids of the view's leader and backup
+	Superseded bool      // in its last role it was in sync or a learner, so a replica that replaces it has all its writes
+	Links      []Link    // by node: the data connections
+	Learner    *Learner  // on a leader, the replica that will replace the backup; nil if there is none
 
 	Witness *WitnessStream // the leader's stream to the witness; nil on other nodes, or without a witness
 	Keeping *Keeping       // the witness's state; nil unless this process is or was the shard's witness

@@ -9,6 +9,7 @@ func onView(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	first := !r.Known
+	r.Stores = e.Learnt.Stores
 	if HasRole(r) {
 		r.Superseded = r.View.InSync || r.Learning
 	}
@@ -187,6 +188,7 @@ const (
 // Link is this node's data connection to another node.
 type Link struct {
 	Stream  uint64 // number of the connection; 0 while there is none
+	Store   uint64 // member id of the store that it leads to
 	OldPeer bool   // when it last connected, the node ran a release without scrubs
 }
 
@@ -208,7 +210,7 @@ func recordLink(r *State, e *Event) {
 
 	r.Links[e.Node].Stream = 0
 	if e.Kind == StreamUp {
-		r.Links[e.Node] = Link{Stream: e.Stream, OldPeer: e.OldPeer}
+		r.Links[e.Node] = Link{Stream: e.Stream, Store: e.Store, OldPeer: e.OldPeer}
 	}
 }
 

@@ -86,7 +86,7 @@ func (w *simWorld) join(s *simStream) {
 func (w *simWorld) streamEvent(n *simNode, peer int, kind replica.EventKind, number uint64) {
 	for s := range n.replicas {
 		if n.replicas[s] != nil && (w.plan.movable || w.peerOf(n, s) == peer) {
-			w.step(n, &replica.Event{Kind: kind, Shard: s, Stream: number, Node: peer})
+			w.step(n, &replica.Event{Kind: kind, Shard: s, Stream: number, Node: peer, Store: w.nodes[peer].member})
 		}
 	}
 }

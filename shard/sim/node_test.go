@@ -425,7 +425,8 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 				w.leaveCopy(n, fx.Shard, fx.View.Epoch)
 			}
 			w.sendToReplica(n, peer, &replica.Event{Kind: replica.ViewLearnt, Shard: fx.Shard,
-				Learnt: &replica.NewView{View: fx.View, FreeFrom: fx.FreeFrom, Restarted: fx.Restarted, Learning: fx.Learning}})
+				Learnt: &replica.NewView{View: fx.View, FreeFrom: fx.FreeFrom, Restarted: fx.Restarted, Learning: fx.Learning,
+					Stores: [2]uint64{memberOf(&n.learnt[n.number], fx.View.Leader), memberOf(&n.learnt[n.number], fx.View.Backup)}}})
 		case lease.TellLearner:
 			w.moving = fx.Shard
 			w.repeatCutovers(n, fx.Shard, fx.Epoch)

@@ -114,6 +114,8 @@ func TestSimRareSituations(t *testing.T) {
 			run{withRecovery, 8590035021}},
 		{"a corrupt WAL brings an empty suffix back",
 			run{previous | withResize, 64424709540}},
+		{"both new replicas are wiped before the former one connects",
+			run{withRecovery | noWitness, 11217}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
 	}
