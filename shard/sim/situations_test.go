@@ -116,6 +116,8 @@ func TestSimRareSituations(t *testing.T) {
 			run{previous | withResize, 64424709540}},
 		{"both new replicas are wiped before the former one connects",
 			run{withRecovery | noWitness, 11217}},
+		{"a former learner leaves while its shard is on one disk",
+			run{withRecovery, 646}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
 	}

@@ -177,6 +177,12 @@ func isDispensable(state *State, leaving int, presence []Presence) bool {
 	// While a leader is dead, a copy that the leaving node has not dropped may be the best one.
 	leaderless := slices.ContainsFunc(state.Views, func(v shard.View) bool { return presence[v.Leader] != Present })
 
+	// It may also be the second copy of a shard whose repair can go on.
+	repairing := func(v shard.View) bool { return !v.InSync && presence[v.Backup] != Gone }
+	if presence[leaving] != Gone && slices.ContainsFunc(state.Views, repairing) {
+		return false
+	}
+
 	// In the smallest cluster, a silent node that stays after all must first get its vote back; see needsVote.
 	returning := shard.SlotWith(state.Topology.Slots, shard.SlotJoining)
 	if returning != shard.NoNode && presence[returning] != Present && staying <= shard.MinNodes {
