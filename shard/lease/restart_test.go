@@ -158,3 +158,18 @@ func TestFirstLeadersLeadImmediately(t *testing.T) {
 		}
 	}
 }
+
+// An empty suffix cannot reveal that a restarted backup has lost writes, so a leader that pings gets time (rule R24).
+func TestRestartedBackupWaitsBeforeItFetches(t *testing.T) {
+	witnessed := shard.View{Epoch: 2, Leader: 0, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}
+	p := New(Config{Nodes: 3, Self: 1, Peer: 0, Shards: []int{0}, Number: 2, Timing: DefaultTiming()}, 0)
+	p, _ = stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Views: []shard.View{witnessed, {}, {}}})
+
+	for _, tick := range ticksOf(5*ms, 1100*ms) {
+		var out []Effect
+		p, out = stepAll(p, Event{Kind: PingReceived, Store: 7, Start: 4, At: tick.Now, Lease: 100 * ms, Now: tick.Now}, tick)
+		if n, _ := countEffects(out, TellFetch); (n > 0) != (tick.Now >= p.Timing.FreshFor) {
+			t.Fatalf("got %d fetches at %d ms, want one at each tick from a second on", n, tick.Now/ms)
+		}
+	}
+}

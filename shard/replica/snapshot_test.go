@@ -182,3 +182,30 @@ func TestASnapshotIsReadBackBeforeItCounts(t *testing.T) {
 		t.Errorf("in place: got effects %+v, want the files dropped and no ack", effects)
 	}
 }
+
+func TestAStallDoesNotLengthenAPostponement(t *testing.T) {
+	r, _ := drive(sendingSnapshot(),
+		Event{Kind: PeerStreamError, Refusal: shard.Busy, Stream: 1, Epoch: alone.Epoch, Now: 60 * second})
+	if wait := r.Repair.RetryAt - 60*second; wait <= 0 || wait > second {
+		t.Errorf("got a wait of %d ns after a minute without progress, want up to a second", wait)
+	}
+}
+
+func TestAPostponedSnapshotGivesWayToTheWitness(t *testing.T) {
+	for lateFrom, want := range map[int64]EffectKind{0: BreakStream, 1: SendSnapshot} {
+		r, _ := drive(sendingSnapshot(),
+			Event{Kind: PeerStreamError, Refusal: shard.Busy, Stream: 1, Epoch: alone.Epoch, Now: 2})
+		r.Witness = &WitnessStream{}
+		r.Leading.WitnessLateFrom = lateFrom
+
+		if out := advanceRepair(&r, 2*second, nil); len(out) != 1 || out[0].Kind != want {
+			t.Errorf("with a witness that is late from %d: got effects %+v, want one of kind %d", lateFrom, out, want)
+		}
+	}
+}
+
+func TestAnOutdatedRepairResultIsIgnored(t *testing.T) {
+	if r, _ := drive(askedBackup(), Event{Kind: RepairFailed, Stream: 1}); r.Repair.CatchUp != (CatchUp{}) {
+		t.Errorf("got the catch-up %+v on a backup, want none", r.Repair.CatchUp)
+	}
+}
