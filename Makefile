@@ -297,7 +297,7 @@ SIM_LINES := grep --line-buffered -Ev '^ *(--- PASS|=== NAME)'
 # Most options have a variable too, such as RESIZE=1.
 SIM_OPTIONS = $(WITH) $(if $(RESIZE),resize) $(if $(FEED),feed) $(if $(INDEX),index) $(if $(ATTRIBUTES),attributes) \
   $(if $(UNIQUE),unique) $(if $(OPTIONS),unique-options) $(if $(RECOVERY),recovery) $(if $(ZONES),zones) \
-  $(if $(PREVIOUS),previous) $(if $(filter 0,$(WITNESS)),no-witness)
+  $(if $(PREVIOUS),previous)
 
 sim: ## simulate the product's configuration under faults; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, WITH=options such as resize,unique (see CONTRIBUTING.md), SECONDS=time limit
 	@$(SIM) -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) -sim.with='$(strip $(SIM_OPTIONS))' \
@@ -308,7 +308,7 @@ sim-all: ## run the simulator's fixed seeds in all modes, as CI does
 
 sim-search: FROM = $(shell date +%s)000
 sim-search: ## search new seeds in all modes; SECONDS=time (1800), FROM=first seed (from the clock)
-	@$(SIM) -run 'TestSimMany$$' -sim.search -sim.from=$(FROM) -sim.seconds=$(or $(SECONDS),1800) | $(SIM_LINES)
+	@$(SIM) -run 'TestSimMany$$' -sim.search -sim.with='$(WITH)' -sim.from=$(FROM) -sim.seconds=$(or $(SECONDS),1800) | $(SIM_LINES)
 
 planted: ## plant bugs in copies of the protocol and check that the simulator or a unit test finds each; PLANTED=short for the quick ones, at least one for each rule, ARGS=extra flags
 	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) $(ARGS) | grep -E 'caught|FAIL|^ok|fails without'

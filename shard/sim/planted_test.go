@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -46,10 +47,14 @@ func chosenBugs(bugs []planted, short bool) (chosen []planted) {
 // test fails if a bug is not caught, does not compile, or only causes a panic.
 func TestPlanted(t *testing.T) {
 	only := regexp.MustCompile(*plantedOnly)
-	for _, bug := range chosenBugs(readBugs(t), *plantedShort) {
-		if !only.MatchString(bug.rule + " " + bug.name) {
-			continue
-		}
+	bugs := slices.DeleteFunc(chosenBugs(readBugs(t), *plantedShort), func(bug planted) bool {
+		return !only.MatchString(bug.rule + " " + bug.name)
+	})
+	if len(bugs) == 0 {
+		t.Fatalf("no planted bug matches %q", only)
+	}
+
+	for _, bug := range bugs {
 		t.Run(bug.rule+" "+bug.name, func(t *testing.T) {
 			t.Parallel()
 			began := time.Now()

@@ -55,8 +55,8 @@ func TestSim(t *testing.T) {
 
 // search runs the modes in turns, from the seed -sim.from on, until the time is over.
 func search(t *testing.T) {
-	if *simSeconds <= 0 {
-		t.Fatal("a search needs a positive time limit")
+	if *simSeconds <= 0 || simWith != product {
+		t.Fatal("a search needs a positive time limit, and chooses the options itself")
 	}
 	t.Logf("searching for %g s from seed %d", *simSeconds, *simFrom)
 	reports := make([]*simReport, len(modes))
@@ -75,7 +75,11 @@ func search(t *testing.T) {
 	}
 
 	for i, m := range modes {
-		t.Run(cmp.Or(m.String(), "product"), func(t *testing.T) { reports[i].log(t).limitExemptions(t) })
+		t.Run(cmp.Or(m.String(), "product"), func(t *testing.T) {
+			if reports[i].log(t).limitExemptions(t); reports[i].runs == 0 {
+				t.Error("the time was over before this mode's turn")
+			}
+		})
 	}
 }
 

@@ -36,7 +36,7 @@ type uniquePlan struct {
 
 	resubscribe int64 // maximum time until a gateway catches up with some node
 	handsOver   bool  // some writes wait with their tokens while their shard's leader stops, which random stalls rarely do
-	options     bool  // see optionsBit
+	options     bool  // see withUniqueOptions
 }
 
 // simUnique is the state of a run with constraints.
