@@ -16,11 +16,7 @@ func (w *simWorld) settled() string {
 	if w.plan.movable && w.resized() != "" {
 		return w.resized()
 	}
-	views := make([]shard.View, w.plan.layout.Shards)
-	for s := range views {
-		first, _ := w.pairOf(s)
-		views[s] = w.nodes[first].replicas[s].View
-	}
+	views := w.newest().Views
 	for s := range views {
 		first, second := w.pairOf(s)
 		a, b := w.nodes[first].replicas[s], w.nodes[second].replicas[s]

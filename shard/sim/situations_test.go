@@ -118,6 +118,8 @@ func TestSimRareSituations(t *testing.T) {
 			run{withRecovery | noWitness, 11217}},
 		{"a former learner leaves while its shard is on one disk",
 			run{withRecovery, 646}},
+		{"a node that may not join knows no views",
+			run{previous | static, 1871719658452}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
 	}
