@@ -55,6 +55,11 @@ func (w *simWorld) finishConsumers() {
 		w.settle()
 	}
 
+	if w.hasUnique() { // a node's job could otherwise write a reservation after a consumer has ended
+		w.until(w.now + w.plan.budget)
+		w.settle()
+	}
+
 	w.feedsEnding = true
 	for _, g := range w.gateways {
 		g.learn(w.newest().Views, w.newest().Topology)

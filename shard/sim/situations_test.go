@@ -120,6 +120,8 @@ func TestSimRareSituations(t *testing.T) {
 			run{withRecovery, 646}},
 		{"a node that may not join knows no views",
 			run{previous | static, 1871719658452}},
+		{"a node's job outlasts the load of a run with consumers",
+			run{withFeed | withIndex | withAttributes | withUnique, 1841658619042}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
 	}
