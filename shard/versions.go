@@ -18,4 +18,8 @@ const (
 	// From RecoverySince on, FateOf counts only copies that are known to be readable, a learner can replace an
 	// out-of-sync backup, a running operation can be extended, and a loss is accepted through Raft.
 	RecoverySince = 6
+
+	// From HealingSince on, a cluster heals itself, remembers how far each store has got, and keeps a suffix through a
+	// restart of the leader and through a move.
+	HealingSince = 7
 )

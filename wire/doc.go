@@ -60,7 +60,8 @@
 //     revision and slots.
 //
 // Version 5 adds attributes and times to each record, and the kinds from 39 on. Version 6 adds those from 41 on,
-// and the selection of a search.
+// and the selection of a search. Version 7 adds those from 42 on: a witness that is also a learner uses position and
+// stored for its suffix, and copyend and copied for its new replica.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
@@ -127,6 +128,8 @@
 //	39    search       -    gw → replica       shard after limit fields email group query selection
 //	40    hits         crc  replica → gw       shard more after records users
 //	41    private      crc  node → dialer      revision text
+//	42    copyend      -    witness → leader   shard epoch lsn lastepoch
+//	43    copied       -    witness → leader   shard epoch lsn
 //
 // The purpose of each kind:
 //

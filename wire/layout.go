@@ -51,6 +51,9 @@ var layouts = [][]field{
 	Hits:   {shard, more, after, records, addedIn(Selections, users)},
 
 	Private: {revision, text},
+
+	CopyEnd: {shard, epoch, lsn, lastEpoch},
+	Copied:  {shard, epoch, lsn},
 }
 
 // hasChecksum marks the kinds whose last element is a CRC32C.
@@ -67,6 +70,8 @@ func kindCount(version uint64) Kind {
 		return Matches + 1
 	case version == SafeRepair:
 		return Hits + 1
+	case version == Selections:
+		return Private + 1
 	}
 	return kindEnd
 }

@@ -47,6 +47,8 @@ const (
 	Search                  // scans a part of one shard for the users that a query selects
 	Hits                    // response to Search
 	Private                 // node to any dialer: the keys of the private attributes
+	CopyEnd                 // like Position, for the new replica of a learner that is also the witness
+	Copied                  // like Stored, for that replica
 	kindEnd
 )
 

@@ -98,6 +98,8 @@ func samples() []*Message {
 				Descending: true, Above: []byte("a"), Below: []byte("b")}},
 		{Kind: Hits, ID: 12, Shard: 2, More: true, After: []byte("m"), Records: []Record{r}},
 		{Kind: Private, Revision: 31, Text: "password totp"},
+		{Kind: CopyEnd, Shard: 1, Epoch: 2, LSN: 3, LastEpoch: 1},
+		{Kind: Copied, Shard: 1, Epoch: 2, LSN: 3},
 	}
 }
 

@@ -48,7 +48,7 @@ func exchangeOf(m *wire.Message, from, to string) (key exchangeKey, isRequest, i
 	case wire.Append:
 		lastLSN := m.LSN + uint64(len(m.Entries)) - 1
 		return exchangeKey{from, to, wire.Append, m.Shard, lastLSN}, len(m.Entries) > 0, false
-	case wire.Stored:
+	case wire.Stored, wire.Copied:
 		return exchangeKey{to, from, wire.Append, m.Shard, m.LSN}, false, true
 
 	case wire.Ask:

@@ -328,10 +328,11 @@ const (
 // Effect is an action that Step asks of the node. Effects must be carried out in order.
 type Effect struct {
 	Kind   EffectKind
-	AtOnce bool // SendRepair: do not wait for this shard's turn, because new writes wait for these entries
-	Urgent bool // SendRepair: the repair has priority, because it is not catching up with new writes
-	Staged bool // PersistRecords, PersistWindow, PersistHistory, ReadBack: use the staged copy
-	Aside  bool // Drop, Swap: set the old files aside; see shard.SetAside
+	AtOnce bool  // SendRepair: do not wait for this shard's turn, because new writes wait for these entries
+	Urgent bool  // SendRepair: the repair has priority, because it is not catching up with new writes
+	Staged bool  // PersistRecords, PersistWindow, PersistHistory, ReadBack: use the staged copy
+	Aside  bool  // Drop, Swap: set the old files aside; see shard.SetAside
+	Worth  Worth // of the files that are set aside
 	Phase  Phase
 	Notice shard.Notice
 
