@@ -50,6 +50,9 @@ func Undo(t Topology, views []View, members []uint64) (Topology, error) {
 	switch {
 	case t.Operation.Kind == NoOperation:
 		return t, fmt.Errorf("%w: no operation is running", ErrRefused)
+	case t.Operation.Healing:
+		return t, fmt.Errorf("%w: the cluster is healing itself, which ends once the dead nodes are back, drained or "+
+			"replaced", ErrRefused)
 	case t.Operation.Kind == Rebalance && !t.Operation.Cancelled && slices.Equal(t.Ring, t.Operation.FormerRing):
 		return t, fmt.Errorf("%w: the rebalancing after a recovery cannot be cancelled", ErrRefused)
 	case t.Operation.Cancelled:

@@ -49,8 +49,10 @@ func CheckIntent(t *Topology, in Intent) error { return checkIntent(t, in, false
 
 // Begin returns the topology in which an intent is being carried out, or an ErrRefused. up is indexed by node, and
 // version is the cluster's. A running operation is extended if the intent removes a node that may be blocking it, or if
-// the operation cannot be cancelled (rule R76).
+// the operation cannot be cancelled (rule R76). A healing gives way.
 func Begin(t Topology, in Intent, views []View, up []bool, version uint64) (Topology, error) {
+	healing := t.Operation.Healing
+	t = Unhealed(t)
 	in = Redirect(&t, in, up)
 	node := SlotOf(t.Slots, in.Leaving)
 	running := t.Operation
@@ -66,7 +68,7 @@ func Begin(t Topology, in Intent, views []View, up []bool, version uint64) (Topo
 	}
 
 	t = Plan(t, in)
-	if extends {
+	if extends || healing {
 		t.Operation.Replicas = copiesLeft(&t, views)
 	}
 
@@ -171,6 +173,35 @@ func Plan(t Topology, in Intent) Topology {
 			}
 		}
 	}
+
+	return t
+}
+
+// Unhealed returns the topology from before a healing, or t if none is running.
+func Unhealed(t Topology) Topology {
+	if op := t.Operation; op.Healing {
+		t.Ring, t.Targets = op.FormerRing, op.FormerTargets
+		t.Operation = Operation{}
+	}
+
+	return t
+}
+
+// Healed returns the topology that moves all replicas to ring, which is that of Unhealed without the dead nodes.
+func Healed(t Topology, ring []int, views []View) Topology {
+	whole, pairs := Unhealed(t), t.Targets
+	t.Operation = Operation{Kind: Rebalance, Healing: true, FormerRing: whole.Ring, FormerTargets: whole.Targets}
+	t.Ring, t.Targets = ring, whole.Targets
+
+	if len(ring) < len(whole.Ring) {
+		fewest := 0
+		for rotation := range ring {
+			if targets, copies := assignShards(ring, pairs, rotation); rotation == 0 || copies < fewest {
+				t.Targets, fewest = targets, copies
+			}
+		}
+	}
+	t.Operation.Replicas = copiesLeft(&t, views)
 
 	return t
 }

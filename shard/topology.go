@@ -44,7 +44,7 @@ const (
 	AddNode
 	DrainNode
 	ReplaceNode
-	Rebalance // "node recover" has left replicas outside their target pairs, or the ring is reordered
+	Rebalance // "node recover" has left replicas outside their target pairs, or the ring is reordered or healed
 )
 
 // OperationNames holds the name of each OperationKind in status output. The table never changes.
@@ -61,6 +61,10 @@ type Operation struct {
 	// The Ring and Targets from before the operation, which a cancellation restores.
 	FormerRing    []int
 	FormerTargets [][2]int
+
+	// Healing marks a Rebalance that the cluster has begun by itself. The nodes of FormerRing that Ring lacks were dead.
+	// They stay active members, and the operation lasts until they have their replicas back (rule R97).
+	Healing bool
 }
 
 // Topology says which nodes a cluster has, and where each shard belongs. It is immutable. The zero Topology means that

@@ -17,6 +17,7 @@ var sharedRows = map[string]row{
 	"shard/lease":   {pure: true, imports: []string{"shard"}},
 	"shard/replica": {pure: true, imports: []string{"shard", "shard/attributes", "shard/unique"}},
 	"shard/views":   {pure: true, imports: []string{"shard"}, libraries: []string{raft}},
+	"shard/healing": {pure: true, imports: []string{"shard", "shard/views"}},
 	"shard/sim":     {},
 
 	"shard/attributes": {pure: true, imports: []string{"shard"}},

@@ -161,6 +161,16 @@ func needThirds(needed *[shard.MaxNodes]bool, own *Session, views []shard.View, 
 	if ring == nil {
 		ring = shard.FoundingTopology(shard.Layout{Nodes: own.Nodes}, nil).Ring
 	}
+
+	// A node whose replicas were rebuilt elsewhere may still be dead. So it comes last, and stands for no zone.
+	var healed uint64
+	for _, node := range t.Operation.FormerRing {
+		if t.Operation.Healing && !slices.Contains(t.Ring, node) {
+			ring = append(slices.Clip(ring), node)
+			healed |= 1 << node
+		}
+	}
+
 	for node, mask := range neighbours {
 		for _, third := range ring {
 			if mask == 0 || bits.OnesCount64(mask&^away) >= 2 {
@@ -177,7 +187,7 @@ func needThirds(needed *[shard.MaxNodes]bool, own *Session, views []shard.View, 
 
 		// The sessions added above do not count here. They open as a zone fails, and so respond too late.
 		for rest := neighbours[node]; rest != 0; rest &= rest - 1 {
-			fit := shard.Outside(t.Zones, node) & shard.Outside(t.Zones, bits.TrailingZeros64(rest)) &^ away
+			fit := shard.Outside(t.Zones, node) & shard.Outside(t.Zones, bits.TrailingZeros64(rest)) &^ (away | healed)
 			if fit == 0 || fit&neighbours[node] != 0 {
 				continue
 			}

@@ -91,6 +91,21 @@ func responds(c *Service, node int, now int64) bool {
 	return c.State.Members[node] != 0 && (node == c.Node || now-c.peers[node].silentSince < c.Timing.Absent)
 }
 
+// Responding reports, by node, whether its store takes part in the cluster. It returns nil while this node cannot tell,
+// because it is not in contact with a majority.
+func Responding(c *Service, now int64) []bool {
+	if c.CatchingUp || c.Unhealthy || c.Lead == 0 || !c.inContact {
+		return nil
+	}
+
+	heard := make([]bool, len(c.State.Members))
+	for node := range heard {
+		heard[node] = node == c.Node || (c.greeted[node] && responds(c, node, now))
+	}
+
+	return heard
+}
+
 // isGone reports whether a node's current store has been silent for Timing.Gone.
 func isGone(c *Service, node int, now int64) bool {
 	return node != c.Node && now-c.peers[node].silentSince >= c.Timing.Gone

@@ -74,12 +74,16 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 		}
 	}
 
+	if len(moves) == 0 && t.Operation.Healing && len(t.Ring) < len(t.Operation.FormerRing) {
+		return PlannerStep{} // the dead nodes stay members (rule R97)
+	}
+
 	// Finish even if some shard is out of sync, because its node may have died for good.
 	leaving := slices.IndexFunc(state.Members, func(id uint64) bool { return isLeaving(state, id) })
 	if len(moves) == 0 && leaving < 0 {
 		finished := shard.Finish(*t)
 		anyGone := slices.ContainsFunc(t.Ring, func(node int) bool { return presence[node] == Gone })
-		if !t.Operation.Cancelled && !anyGone { // rule R91
+		if !t.Operation.Cancelled && !t.Operation.Healing && !anyGone { // rule R91
 			finished, _ = shard.Reorder(finished)
 		}
 		return PlannerStep{Entry: appendTopology(entryNumbers(EntryTopology), &finished)}

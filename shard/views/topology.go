@@ -112,11 +112,14 @@ func clearLearners(t shard.Topology, before, after []shard.View) shard.Topology 
 // number for each of their bytes.
 func appendTopology(numbers []uint64, t *shard.Topology) []uint64 {
 	op := &t.Operation
-	cancelled := uint64(0)
-	if op.Cancelled {
-		cancelled = 1
+	course := uint64(0)
+	switch {
+	case op.Cancelled:
+		course = cancelledCourse
+	case op.Healing:
+		course = healingCourse
 	}
-	numbers = append(numbers, t.Revision, uint64(op.Kind), cancelled, uint64(op.Replicas), uint64(len(t.Slots)),
+	numbers = append(numbers, t.Revision, uint64(op.Kind), course, uint64(op.Replicas), uint64(len(t.Slots)),
 		uint64(len(t.Ring)), uint64(len(op.FormerRing)))
 
 	for _, slot := range t.Slots {
@@ -145,6 +148,12 @@ const (
 	shardFields    = 5 // numbers for each shard in an encoded topology
 )
 
+// The encodings of an operation's flags, which exclude each other.
+const (
+	cancelledCourse = 1
+	healingCourse   = 2
+)
+
 // readTopology is the inverse of appendTopology. It returns ErrState for malformed input.
 func readTopology(numbers []uint64, shards int) (shard.Topology, error) {
 	var t shard.Topology
@@ -157,7 +166,8 @@ func readTopology(numbers []uint64, shards int) (shard.Topology, error) {
 
 	t.Revision = numbers[0]
 	op := &t.Operation
-	*op = shard.Operation{Kind: shard.OperationKind(numbers[1]), Cancelled: numbers[2] == 1, Replicas: int(numbers[3])}
+	*op = shard.Operation{Kind: shard.OperationKind(numbers[1]), Replicas: int(numbers[3]),
+		Cancelled: numbers[2] == cancelledCourse, Healing: numbers[2] == healingCourse}
 	rest := numbers[topologyHeader:]
 
 	for range numbers[4] {
