@@ -53,7 +53,7 @@ func exchangeOf(m *wire.Message, from, to string) (key exchangeKey, isRequest, i
 
 	case wire.Ask:
 		return exchangeKey{from, to, wire.Ask, m.Shard, m.Epoch}, true, false
-	case wire.Position:
+	case wire.Position, wire.CopyEnd:
 		return exchangeKey{to, from, wire.Ask, m.Shard, m.Epoch}, false, true
 
 	case wire.LeasePing:
