@@ -143,6 +143,10 @@ func progressLine(o *api.NodeOperation) string {
 
 // operationTitle names an operation as the operator requested it, such as "replace db-1 with db-3".
 func operationTitle(o *api.NodeOperation) string {
+	if o.Healing {
+		return "healing"
+	}
+
 	undo := ""
 	joining, leaving := strings.Join(joiners(o), " and "), strings.Join(leavers(o), " and ")
 	if o.Cancelled {
@@ -259,7 +263,7 @@ func operationOutcome(o *api.NodeOperation, ring []string, cluster api.ClusterNo
 	}
 	missing := slices.DeleteFunc(joiners(o), remains)
 	reached = len(missing) == 0 && !slices.ContainsFunc(leavers(o), remains)
-	if o.Kind == api.ActionRebalance && cluster.Nodes[0].Zone != "" {
+	if o.Kind == api.ActionRebalance && !o.Healing && cluster.Nodes[0].Zone != "" {
 		reached = slices.Equal(ring, cluster.Ring)
 	}
 

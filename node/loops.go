@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/node/admin"
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/disk"
@@ -98,6 +99,7 @@ func startLoops(loaded startup.Loaded) {
 
 	startLinks(wiring)
 	go runRoster(wiring)
+	go admin.RunHealing(wiring)
 	go leadership.RunLeases(node, handles, storage, peers, newSessions(wiring, loaded.Replicas))
 	go leadership.RunViewService(node, storage, peers)
 

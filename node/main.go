@@ -53,7 +53,8 @@ func main() {
 
 	layout := config.LayoutOf(settings, members)
 	proc.TuneMalloc()
-	proc.TuneRuntime(gcPercent, heapLimit(&settings, config.MaxReplicas(&settings)), offHeap(&settings))
+	// After a healing of three nodes, each survivor has every shard.
+	proc.TuneRuntime(gcPercent, heapLimit(&settings, settings.Shards), offHeap(&settings))
 	defer runtime.KeepAlive(proc.Ballast())
 	proc.UseHugePages()
 	proc.ShareCPUs(settings.CPUSettings, members)

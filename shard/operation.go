@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+var errHealing = fmt.Errorf("%w: the cluster is healing itself, which ends once the dead nodes are back, drained or "+
+	"replaced", ErrRefused)
+
 // CheckDeparture returns an ErrRefused if the named node, which an operation would remove, is down and leads a shard
 // without a backup in sync. No other replica has that shard's latest writes. up is indexed by node.
 func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
@@ -51,8 +54,7 @@ func Undo(t Topology, views []View, members []uint64) (Topology, error) {
 	case t.Operation.Kind == NoOperation:
 		return t, fmt.Errorf("%w: no operation is running", ErrRefused)
 	case t.Operation.Healing:
-		return t, fmt.Errorf("%w: the cluster is healing itself, which ends once the dead nodes are back, drained or "+
-			"replaced", ErrRefused)
+		return t, errHealing
 	case t.Operation.Kind == Rebalance && !t.Operation.Cancelled && slices.Equal(t.Ring, t.Operation.FormerRing):
 		return t, fmt.Errorf("%w: the rebalancing after a recovery cannot be cancelled", ErrRefused)
 	case t.Operation.Cancelled:

@@ -106,6 +106,9 @@ func Reorder(t Topology) (_ Topology, improves bool) {
 // BeginRebalance returns the topology in which the placement is being corrected, or t if there is nothing to correct.
 // The only error is ErrRefused.
 func BeginRebalance(t Topology) (Topology, error) {
+	if t.Operation.Healing {
+		return t, errHealing
+	}
 	if t.Operation.Kind != NoOperation {
 		return t, fmt.Errorf("%w: "+anotherOperation, ErrRefused, OperationNames[t.Operation.Kind])
 	}
@@ -127,9 +130,10 @@ type Ending struct {
 	Later []Move // of those steps
 }
 
-// Outcome returns what the running operation leads to, if all nodes live.
+// Outcome returns what the running operation leads to, if all nodes live. After a healing, the dead nodes have no
+// replicas, but keep their place in the ring.
 func Outcome(t Topology) (end Ending) {
-	for more := t.Operation.Kind != NoOperation && !t.Operation.Cancelled; more; {
+	for more := t.Operation.Kind != NoOperation && !t.Operation.Cancelled && !t.Operation.Healing; more; {
 		t, more = Reorder(Finish(t))
 		for s, pair := range t.Operation.FormerTargets {
 			if m, ok := NextMove(&t, View{Leader: pair[0], Backup: pair[1]}, s); ok {
@@ -138,6 +142,7 @@ func Outcome(t Topology) (end Ending) {
 		}
 	}
 	end.Topology = Finish(t)
+	end.Ring = Unhealed(t).Ring
 
 	return end
 }
@@ -153,10 +158,11 @@ type ZoneRisk struct {
 
 // JudgeZones returns the risk of each zone, given each shard's nodes. It returns nil if no node has a zone.
 func JudgeZones(t *Topology, pairs [][2]int) (risks []ZoneRisk) {
-	nodes, total := map[string][]string{}, len(t.Ring)
+	ring := Unhealed(*t).Ring // a dead node keeps its vote
+	nodes, total := map[string][]string{}, len(ring)
 	var names []string
 	for node, slot := range t.Slots {
-		if zone := ZoneOf(t.Zones, node); slices.Contains(t.Ring, node) {
+		if zone := ZoneOf(t.Zones, node); slices.Contains(ring, node) {
 			nodes[zone] = append(nodes[zone], slot.Name)
 			names = append(names, zone)
 		}

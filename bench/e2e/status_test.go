@@ -34,7 +34,8 @@ func TestWitnessesAreVisible(t *testing.T) {
 	for i, base := 0, freePorts(t, 3); i < 3; i++ {
 		plan.Metrics = append(plan.Metrics, "127.0.0.1:"+strconv.Itoa(base+i))
 	}
-	settings := append([]string{"env", "TANDEM_ALONE_AFTER=never", "TANDEM_WITNESS_MB=1"}, patientSettings...)
+	settings := append([]string{"env", "TANDEM_ALONE_AFTER=never", "TANDEM_WITNESS_MB=1", "TANDEM_HEAL_AFTER=never"},
+		patientSettings...)
 	plan.Wraps = slices.Repeat([][]string{settings}, 4)
 	c := startPlan(t, plan)
 

@@ -69,6 +69,9 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []Verdict) (health st
 			what := fmt.Sprintf("the disk of %s has %d MiB left", n.Name, n.Disk.Free>>20)
 			findings = append(findings, degraded(what, "free up space: writes stop while the disk is full"))
 		}
+		if !down { // a shard that nobody serves cannot be rebuilt
+			findings = append(findings, healingFindings(n)...)
+		}
 		findings = append(findings, eventFindings(n)...)
 		findings = append(findings, clockFindings(n.Name, n.ClockSkew)...)
 		if n.Repair.NoRoom != "" {

@@ -95,7 +95,6 @@ func runMonitor(monitor *Monitor) {
 		}
 
 		overview = buildOverview(monitor)
-		overview.Ring = ringNames(&monitor.router.Views.Load().Topology)
 		overview.NodeOperation = monitor.NodeOperation.Load()
 		overview.Aggregators = forward.Describe(monitor.aggregators)
 		unservedSince = markMoving(&overview, unservedSince)

@@ -144,7 +144,7 @@ func gatherFacts(survey NodeSurvey) map[int]shardFacts {
 func describeOperation(o *textapi.Operation, facts map[int]shardFacts) *api.NodeOperation {
 	described := &api.NodeOperation{Kind: o.Kind, Cancelled: o.Cancelled, Joining: o.Joining, Leaving: o.Leaving,
 		MovesDone: max(o.Replicas-len(o.Moves), 0), MovesLeft: len(o.Moves), Moves: []api.ReplicaMove{},
-		Waiting: o.Waiting}
+		Waiting: o.Waiting, Healing: o.Healing}
 
 	var left, speed float64 // the bytes left to copy, and bytes per second
 	for _, m := range o.Moves {

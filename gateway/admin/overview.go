@@ -46,6 +46,8 @@ func buildOverview(monitor *Monitor) api.Overview {
 	o.Zones, o.Hints = placement.Zones, append(o.Hints, zoneAdvice(placement)...)
 	o.Differences = settingDifferences(set.Topology.Slots, reports)
 	o.Nodes = describeNodes(set, links, reports)
+	o.Ring = wholeRing(&set.Topology, reports)
+	addHealing(&o, reports)
 	addClockSkews(&o, reports)
 	o.OneReplica = clusterOneReplica(o.Nodes)
 	o.Shards = describeShards(set, links, reports)

@@ -128,6 +128,8 @@ type nodeStatus struct {
 	Removed, Opening           bool
 	Zone                       string
 	Placement                  textapi.Placement
+	Ring                       []string
+	Healing                    []textapi.Healing
 
 	Time         time.Time // the node's wall clock
 	Started      bool

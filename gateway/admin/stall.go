@@ -22,7 +22,8 @@ func findStall(cluster api.ClusterNodes, facts map[int]shardFacts) (reason, acti
 
 	for _, n := range cluster.Nodes {
 		joins := n.Status == shard.SlotStatusNames[shard.SlotJoining]
-		needed := joins || n.Name == next.To || (blocked && slices.Contains(cluster.Ring, n.Name))
+		healed := o.Healing && n.Target == 0
+		needed := joins || n.Name == next.To || (blocked && slices.Contains(cluster.Ring, n.Name) && !healed)
 		if needed && !n.Up && !isStarting(n) {
 			return fmt.Sprintf("%s is not reachable at %s: %s", n.Name, n.Address, n.Reason),
 				removalAction(tryStarting, n.Name, cluster.Ring)

@@ -46,6 +46,8 @@ type NodeOperation struct {
 	Joining   string `json:"joining,omitempty"`
 	Leaving   string `json:"leaving,omitempty"`
 
+	Healing bool `json:"healing,omitempty"` // a rebalance that the cluster has begun, as a node died or returned
+
 	// An operation that was extended, for example because another node died, has further nodes.
 	AlsoJoining []string `json:"alsoJoining,omitempty"`
 	AlsoLeaving []string `json:"alsoLeaving,omitempty"`

@@ -98,10 +98,19 @@ type NodeOverview struct {
 
 	ClockSkew int64 `json:"clockSkewSeconds,omitempty"` // as in Overview
 
+	Healing *Healing `json:"healing,omitempty"` // nil unless the node is dead, or waits for its share of the replicas
+
 	// Only the findings use these.
 	Events     EventSpace     `json:"-"`
 	Cause      shard.Cause    `json:"-"`
 	Mismatches []shard.Misfit `json:"-"` // of the handshakes that are being rejected
+}
+
+// Healing says what becomes of the replicas of a node that is dead, or has returned.
+type Healing struct {
+	State   string `json:"state"`             // off, pending, waiting, running, done or returned
+	Seconds int64  `json:"seconds,omitempty"` // until the state pending or returned ends
+	Detail  string `json:"detail"`            // the same in words, with the reason for any wait
 }
 
 // EventSpace is a node's report on the size of its retained events, in bytes.

@@ -122,6 +122,10 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	if state := raft.State; state.Topology.Zones != nil && raft.Learnt {
 		fields["placement"] = describePlacement(withTopology(&wiring.Node, state))
 	}
+	if list := *wiring.Healing.Load(); len(list) > 0 {
+		fields["healing"] = list
+	}
+	fields["room"] = bus.Room(&wiring.Storage)
 	fields["purge"] = bus.QueryPurgeStatus(&wiring.Storage)
 
 	settings := config.Shared(wiring.Config)
@@ -172,9 +176,14 @@ func handleView(wiring *bus.Wiring, _ []string) any {
 
 func handleShards(wiring *bus.Wiring, _ []string) any {
 	list := append(status.Replicas(&wiring.Node, &wiring.Replicas), status.Learners(&wiring.Replicas)...)
+	return withSizes(wiring.DB, list)
+}
+
+// withSizes sets the sizes of the replicas in list, and returns it.
+func withSizes(db store.DB, list []status.Replica) []status.Replica {
 	for i, r := range list {
-		files, _ := store.GarbageOf(wiring.DB, r.Shard, 0) // after an error, the stored size counts instead
-		list[i].Bytes = store.ShardBytes(wiring.DB, r.Shard) + r.Unwritten
+		files, _ := store.GarbageOf(db, r.Shard, 0) // after an error, the stored size counts instead
+		list[i].Bytes = store.ShardBytes(db, r.Shard) + r.Unwritten
 		list[i].RawBytes = max(files.Bytes+r.Unwritten, list[i].Bytes)
 	}
 
@@ -231,7 +240,7 @@ func ringNames(node *bus.Node) []string {
 	}
 
 	var names []string
-	for _, n := range t.Ring {
+	for _, n := range shard.Unhealed(*t).Ring {
 		names = append(names, t.Slots[n].Name)
 	}
 

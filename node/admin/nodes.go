@@ -97,19 +97,23 @@ func describeNodes(state *views.State, final shard.Ending) *textapi.Nodes {
 		nodes.Nodes = append(nodes.Nodes, entry)
 	}
 
-	if t.Operation.Kind == shard.NoOperation {
+	// A healing lasts as long as a node is dead, and nobody should wait for that.
+	moves := slices.Concat(shard.Moves(t, state.Views), final.Later)
+	idle := t.Operation.Healing && len(moves) == 0 && len(t.Ring) < len(final.Ring)
+	if t.Operation.Kind == shard.NoOperation || idle {
 		return nodes
 	}
 
 	nodes.Operation = &textapi.Operation{
 		Kind:      shard.OperationNames[t.Operation.Kind],
 		Cancelled: t.Operation.Cancelled,
+		Healing:   t.Operation.Healing,
 		Joining:   shard.SlotAt(t.Slots, shard.SlotWith(t.Slots, shard.SlotJoining)).Name,
 		Leaving:   shard.SlotAt(t.Slots, shard.SlotWith(t.Slots, shard.SlotLeaving)).Name,
 		Replicas:  t.Operation.Replicas + len(final.Later),
 		Moves:     []textapi.Move{},
 	}
-	for _, m := range slices.Concat(shard.Moves(t, state.Views), final.Later) {
+	for _, m := range moves {
 		nodes.Operation.Moves = append(nodes.Operation.Moves, textapi.Move{Shard: m.Shard, From: t.Slots[m.From].Name,
 			To: t.Slots[m.To].Name, Active: t.Learners[m.Shard] == m.To})
 	}

@@ -93,6 +93,8 @@ type ViewsReport struct {
 	Unhealthy string        // the disk problem that keeps the node out of Raft, or empty
 	Known     []views.Start // by node: the latest known start (process run) of that node's store
 	Dropped   views.Drops
+
+	Responding []bool // see views.Responding
 }
 
 // InspectViews returns the status of the view service.

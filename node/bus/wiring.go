@@ -84,6 +84,11 @@ type Node struct {
 	Ages        *atomic.Pointer[shard.Ages]    // from purge.RunAges
 	SlowRequest *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
 	Walks       *atomic.Pointer[[]Walk]        // this node's part in the current checks of unique constraints
+
+	Healing *atomic.Pointer[[]textapi.Healing] // empty unless this node is the Raft leader
+	// Pressed lists the shards for which this node, as their witness, has reached half of a limit. A shard stays listed
+	// until it is in sync again, even if the witness gives up.
+	Pressed *atomic.Pointer[[]int]
 }
 
 // Walk is the progress of one shard in one check or drop of a unique constraint.
@@ -138,6 +143,8 @@ func NewWiring(node Node) *Wiring {
 	node.Ages = published(new(shard.Ages))
 	node.EventLogs = published(new([]EventLog))
 	node.Sweeps = make(chan SweepRequest)
+	node.Healing = published(new([]textapi.Healing))
+	node.Pressed = published(new([]int))
 	node.Walks = published(new([]Walk))
 	node.Witnesses = config.LeaseTiming(*c).AloneAfter > 0
 

@@ -44,6 +44,7 @@ type Config struct {
 	SlowDisk          time.Duration    `name:"slow-disk" help:"Latency above which the disk counts as slow. After a slow write, the node suspends its leases so that its neighbours take over, provided that a neighbour's disk is faster. After a slow read, it hands over the shards that it leads." default:"70ms"`
 	AloneAfter        string           `name:"alone-after" help:"How long a leader that has lost its backup waits for a witness before it stores writes on its own disk only. A witness is a third node that stores the writes until the backup is back. \"never\" waits without limit; 0 uses no witness." default:"1s"`
 	WitnessMB         uint64           `name:"witness-mb" help:"Max size of the writes that this node stores as a witness, in MiB. Beyond it, or if the disk is short of room, the node stops being the witness of the shard that takes the most space, whose leader then stores writes on its own disk only." default:"1024"`
+	HealAfter         string           `name:"heal-after" help:"How long a node may be dead before its replicas are rebuilt on the other nodes; sooner if a witness is about to give up. It gets its share again once it has been back for this long, or for 10m if that is shorter. \"never\" turns healing off." default:"30m"`
 	HandoverTimeout   time.Duration    `aliases:"leave-for" help:"How long a stopping node may take to hand over the shards that it leads." default:"20s"`
 	Loops             int              `help:"Number of event loops for the replicas; 0 means one for every two CPUs." default:"0"`
 	MaxConnections    int              `name:"max-connections" help:"Max open connections; further ones wait to be accepted." default:"16384"`
@@ -103,6 +104,7 @@ func Check(c Config) ([]proc.Member, int, error) {
 	}
 
 	_, aloneErr := parseAloneAfter(c.AloneAfter)
+	_, healErr := parseHealAfter(c.HealAfter)
 	err = cmp.Or(proc.CheckName("--cluster", c.Cluster),
 		proc.CheckListen("--listen", c.Listen),
 		proc.CheckListen("--metrics-listen", c.MetricsListen),
@@ -112,6 +114,7 @@ func Check(c Config) ([]proc.Member, int, error) {
 		proc.Within("--repair-mb", c.RepairMB, 1, maxMB),
 		checkPurgeWithin(c.PurgeWithin),
 		aloneErr,
+		healErr,
 		checkRetention(c),
 		proc.Within("--scrub-every", c.ScrubEvery, 0, 365*24*time.Hour),
 		proc.Within("--scrub-mb", c.ScrubMB, 1, maxMB),
@@ -177,9 +180,6 @@ func LayoutOf(c Config, members []proc.Member) shard.Layout {
 	return shard.Layout{Nodes: len(members), Shards: c.Shards}
 }
 
-// MaxReplicas returns the most replicas that a node can ever hold, which is its share in a cluster of the minimum size.
-func MaxReplicas(c *Config) int { return (2*c.Shards + shard.MinNodes - 1) / shard.MinNodes }
-
 // LoopCount returns how many loops share the node's replicas. The default is half of GOMAXPROCS, which respects a
 // container's CPU quota.
 func LoopCount(c *Config) int {
@@ -230,6 +230,29 @@ func parseAloneAfter(text string) (int64, error) {
 	return int64(d), nil
 }
 
+// minHealAfter is the shortest --heal-after. A node looks once a second, and one look must not be enough.
+const minHealAfter = 2 * time.Second
+
+func parseHealAfter(text string) (int64, error) {
+	if text == "never" {
+		return shard.Forever, nil
+	}
+
+	d, err := time.ParseDuration(cmp.Or(text, "30m"))
+	if err != nil || d < minHealAfter {
+		return 0, fmt.Errorf("%w: --heal-after: expected never, or a duration of at least %v, found %q",
+			proc.ErrSettings, minHealAfter, text)
+	}
+
+	return int64(d), nil
+}
+
+// HealAfter returns the value of --heal-after in ns.
+func HealAfter(c Config) int64 {
+	after, _ := parseHealAfter(c.HealAfter) // Check has rejected an invalid value
+	return after
+}
+
 // Shared returns, by flag, the settings that should be the same on every node but that no handshake checks. Equal
 // values have equal texts. c must have its retention resolved; see WithRetention.
 func Shared(c Config) map[string]string {
@@ -238,6 +261,7 @@ func Shared(c Config) map[string]string {
 
 	shared := map[string]string{
 		"alone-after":     formatLimit(aloneAfter, "never"),
+		"heal-after":      formatLimit(HealAfter(c), "never"),
 		"witness-mb":      strconv.FormatUint(c.WitnessMB, 10),
 		"purge-within":    formatLimit(int64(c.PurgeWithin), "never"),
 		"event-retention": FormatRetention(retention.For),

@@ -100,6 +100,7 @@ func viewsReport(service views.Service, unhealthy string) bus.ViewsReport {
 		Unhealthy: unhealthy,
 		Dropped:   service.Dropped,
 	}
+	report.Responding = views.Responding(&service, host.Clock())
 	for _, member := range service.State.Members {
 		report.Known = append(report.Known, views.KnownStart(service, member))
 	}

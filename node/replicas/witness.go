@@ -106,11 +106,15 @@ const limitInterval = 250 * time.Millisecond
 
 // RunSuffixLimits makes the witness give up suffixes (the writes that it stores for a shard), the largest first, when
 // together they exceed --witness-mb or the room on the disk. It also gives up any suffix whose age reaches half of
-// --purge-within, because a suffix holds the names and emails of users who may have been deleted since.
+// --purge-within, because a suffix holds the names and emails of users who may have been deleted since. Halfway to
+// either limit, it asks for healing through node.Pressed.
 func RunSuffixLimits(node *bus.Node, loops *bus.Replicas, storage *bus.Storage) {
 	for range time.Tick(limitInterval) {
+		views := node.State.Load().Views
+		pressed := slices.DeleteFunc(slices.Clone(*node.Pressed.Load()), func(s int) bool { return views[s].InSync })
 		isWitness := func(v shard.View) bool { return shard.IsWitness(v, node.Self) }
-		if !slices.ContainsFunc(node.State.Load().Views, isWitness) {
+		if !slices.ContainsFunc(views, isWitness) {
+			node.Pressed.Store(&pressed)
 			continue
 		}
 
@@ -133,6 +137,12 @@ func RunSuffixLimits(node *bus.Node, loops *bus.Replicas, storage *bus.Storage) 
 		}
 
 		maxBytes := min(int64(node.Config.WitnessMB<<20), max(0, stored+bus.Room(storage)))
+		for _, i := range shard.SuffixesOverLimit(suffixes, ages, maxBytes/2, int64(node.Config.PurgeWithin)/2) {
+			pressed = append(pressed, events[i].Shard)
+		}
+		slices.Sort(pressed)
+		node.Pressed.Store(new(slices.Compact(pressed)))
+
 		for _, i := range shard.SuffixesOverLimit(suffixes, ages, maxBytes, int64(node.Config.PurgeWithin)) {
 			node.Log.Warn("no longer the witness of a shard: its stored writes "+shard.SuffixOverLimit+
 				"; the shard continues on one disk",

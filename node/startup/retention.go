@@ -3,8 +3,6 @@ package startup
 import (
 	"cmp"
 	"encoding/binary"
-	"encoding/json"
-	"io"
 	"sync"
 	"time"
 
@@ -12,11 +10,7 @@ import (
 	"tandem/node/config"
 	"tandem/node/store"
 	"tandem/shard"
-	"tandem/wire/peer"
 )
-
-// statusTimeout is how long another node may take to accept a connection, and then to report its retention.
-const statusTimeout = time.Second
 
 // resolveRetention fills in the retention flags that were omitted, and saves the result in the store. A start with
 // retention off deletes the stored events, so an omitted flag must not mean "off". joins says that the store is empty
@@ -106,29 +100,14 @@ func queryRetentions(wiring *bus.Wiring) []shard.Retention {
 // queryRetention sends a node's retention to results, if the node is serving. It uses the text command STATUS, which
 // earlier releases answer too.
 func queryRetention(wiring *bus.Wiring, slot shard.Slot, results chan<- shard.Retention) {
-	route := peer.RouteTo(wiring.Book, slot)
-	conn := peer.Reach(route.Names, statusTimeout, slot.Name, wiring.Certs)
-	if conn.Err != nil {
-		peer.RouteFailed(wiring.Book, route)
-		return
-	}
-	defer conn.Raw.Close()
-
 	var status struct {
-		Node, Cluster    string
-		Started, Removed bool
-		Events           struct { // absent if the node keeps no events
+		Started bool
+		Events  struct { // absent if the node keeps no events
 			Retention string
 			MaxBytes  uint64
 		}
 	}
-	_ = conn.Raw.SetDeadline(time.Now().Add(statusTimeout))
-	_, err := io.WriteString(conn.Raw, "STATUS\n")
-	if err == nil {
-		err = json.NewDecoder(conn.In).Decode(&status)
-	}
-	if err != nil || status.Node != slot.Name || status.Cluster != wiring.Config.Cluster || status.Removed {
-		peer.RouteFailed(wiring.Book, route)
+	if bus.QueryPeer(wiring, slot, &status, nil) != nil {
 		return
 	}
 

@@ -244,6 +244,7 @@ type Witness struct {
 	Bytes    int64    `json:"bytes"`
 	MaxBytes uint64   `json:"maxBytes"` // --witness-mb
 	Shards   []Suffix `json:"shards"`
+	Pressed  []int    `json:"pressed,omitempty"` // see bus.Node.Pressed
 }
 
 // Suffix describes the writes that a node stores as the witness of one shard.
@@ -258,7 +259,7 @@ type Suffix struct {
 
 // Witnessing returns what this node stores as a witness, ordered by shard.
 func Witnessing(node *bus.Node, handles *bus.Replicas) Witness {
-	w := Witness{MaxBytes: node.Config.WitnessMB << 20, Shards: []Suffix{}}
+	w := Witness{MaxBytes: node.Config.WitnessMB << 20, Shards: []Suffix{}, Pressed: *node.Pressed.Load()}
 	for _, info := range bus.InspectReplicas(handles) {
 		r := &info.State
 		if r.Keeping == nil || r.Known && !shard.IsWitness(r.View, node.Self) {

@@ -48,6 +48,19 @@ func Wanted(state *views.State, w *Watch, timing Timing, pressed []int) Wish {
 	return wish
 }
 
+// MayChange reports whether Wanted could ask for another ring, whichever shards are pressed. Only then do the nodes have
+// to be surveyed.
+func MayChange(state *views.State, w *Watch, timing Timing) bool {
+	t := &state.Topology
+
+	return slices.ContainsFunc(shard.Unhealed(*t).Ring, func(node int) bool {
+		if !slices.Contains(t.Ring, node) {
+			return w.Present[node] >= timing.Back
+		}
+		return timing.After != shard.Forever && w.Silent[node] >= min(timing.After, timing.Alone, timing.Pressed)
+	})
+}
+
 // patience returns how long a node may be silent.
 func patience(all []shard.View, node int, timing Timing, pressed []int) int64 {
 	limit := timing.After

@@ -69,6 +69,7 @@ type Node struct {
 type Operation struct {
 	Kind      string `json:"kind"`                // add, drain, replace or rebalance
 	Cancelled bool   `json:"cancelled,omitempty"` // the operation is being undone; Joining and Leaving are swapped
+	Healing   bool   `json:"healing,omitempty"`   // a rebalance that the cluster has begun, as a node died or returned
 	Joining   string `json:"joining,omitempty"`
 	Leaving   string `json:"leaving,omitempty"`
 	Replicas  int    `json:"replicas"` // how many replicas the operation moves in all

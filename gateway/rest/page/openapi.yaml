@@ -559,6 +559,8 @@ paths:
         `witnessed` or `alone`, if known.
         `noTakeover` says why a backup cannot take over although the shard has a witness.
         A node's `eventRetention` is `0` if it keeps no events, and absent if the node has not reported it.
+        A node that is dead, or waits for its share of the replicas, has `healing`: a `state` (`off`, `pending`, `waiting`,
+        `running`, `done` or `returned`), the `seconds` until `pending` or `returned` ends, and a `detail` in words.
         `unique` lists the unique constraints as `GET /admin/indexes` does, without `examples`.
         `hints` lists next steps that do not affect `health`, such as adding a waiting node, or saving space.
         `zones`, if nodes have any, gives each one's `name` and `nodes`, and whether the placement `survives` its loss.
@@ -1189,6 +1191,7 @@ components:
       properties:
         kind: {type: string, enum: [add, drain, replace, rebalance]}
         cancelled: {type: boolean, description: "The operation is being undone, so `joining` and `leaving` are swapped."}
+        healing: {type: boolean, description: "The cluster has begun this rebalance, because a node died or returned."}
         joining: {$ref: "#/components/schemas/NodeName"}
         leaving: {$ref: "#/components/schemas/NodeName"}
         alsoJoining: {type: array, items: {type: string}, description: Further nodes of an operation that was extended.}

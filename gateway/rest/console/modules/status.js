@@ -46,7 +46,8 @@ const showResize = ({nodeOperation: op}) => {
   fill('resize', op ?? null, () => {
     if (!op) return [];
     const each = (verb, ...names) => names.flat().filter(Boolean).map(name => `${name} is ${verb}`);
-    const what = [...each('joining', op.joining, op.alsoJoining), ...each('leaving', op.leaving, op.alsoLeaving)].join(', ') || 'Rebalancing';
+    const what = [...each('joining', op.joining, op.alsoJoining), ...each('leaving', op.leaving, op.alsoLeaving)].join(', ')
+      || (op.healing ? 'Healing' : 'Rebalancing');
     const total = op.movesDone + op.movesLeft, move = op.moves.find(m => m.phase);
     const repairs = op.repairs > 0 ? `, ${op.repairs} under repair` : '', left = op.stalled ? '' : `, about ${timeLeft(op.secondsLeft)} left`;
     const notes = [move && `Shard ${move.shard} from ${move.from} to ${move.to}: ${move.phase}, ${percent.format(move.done)}`,
@@ -66,6 +67,7 @@ const showNodes = o => fill('nodes', o.nodes.map(n => ({...n, witnessed: witness
     const node = make('article', {class: 'node', hue: hueOf(i), 'aria-label': n.name},
       make('h3', {}, n.name, ...n.membership ? [make('small', {}, n.membership)] : []), make('span', {class: 'state ' + n.state}, n.state),
       make('p', {}, ['dead', 'standby'].includes(n.state) ? n.reason : `leads ${n.leads}, backs ${n.backs} · disk ${n.disk.state || 'unknown'}`));
+    if (n.healing) node.append(make('p', {}, n.healing.detail));
     if (witnessedBy(o, n) > 0) node.append(make('p', {}, `witness of ${count(witnessedBy(o, n), 'shard')}`));
     if (n.state !== 'dead' && n.disk.size) {
       const used = diskUsed(n.disk);

@@ -1,0 +1,95 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/wire/textapi"
+)
+
+// addHealing adds the Raft leader's report on healing to the nodes of an overview. A node that has returned is no
+// fault, so it gets a hint.
+func addHealing(o *api.Overview, reports []nodeReport) {
+	byNode := map[string]textapi.Healing{}
+	for i := range reports {
+		for _, h := range reports[i].Status.Healing {
+			byNode[h.Node] = h
+		}
+	}
+
+	for i, n := range o.Nodes {
+		h, listed := byNode[n.Name]
+		returned := h.State == textapi.HealingReturned
+		if !listed || returned != (n.State == stateLive) { // the report can be a second old
+			continue
+		}
+
+		o.Nodes[i].Healing = &api.Healing{State: h.State, Seconds: h.Seconds, Detail: healingDetail(h)}
+		if returned {
+			o.Hints = append(o.Hints, healingDetail(h))
+		}
+	}
+}
+
+func healingDetail(h textapi.Healing) string {
+	left := time.Duration(h.Seconds) * time.Second
+
+	switch {
+	case h.State == textapi.HealingOff:
+		return "healing is off (--heal-after never), so the replicas of " + h.Node + " are not rebuilt"
+	case h.State == textapi.HealingPending:
+		return fmt.Sprintf("healing begins within %v, and rebuilds the replicas of %s on the other nodes", left, h.Node)
+	case h.State == textapi.HealingWaiting:
+		return "healing cannot rebuild the replicas of " + h.Node + " yet, because " + h.Reason
+	case h.State == textapi.HealingRunning:
+		return "healing is rebuilding the replicas of " + h.Node + " on the other nodes"
+	case h.State == textapi.HealingDone:
+		return "healing has rebuilt the replicas of " + h.Node + " on the other nodes, but its vote is missing"
+	case h.Reason != "":
+		return h.Node + " is back, but cannot get its share of the replicas yet, because " + h.Reason
+	}
+
+	return fmt.Sprintf("%s is back, and gets its share of the replicas in %v", h.Node, left)
+}
+
+// healingActions has the advice for each state of a dead node's healing, as a format for its name.
+var healingActions = map[string]string{
+	textapi.HealingOff:     "start or replace %s before its witnesses give up",
+	textapi.HealingPending: "nothing; no replica moves if %s is back by then",
+	textapi.HealingWaiting: "remove that cause, and healing begins by itself; or start or replace %s",
+	textapi.HealingRunning: "keep the other nodes running; %s can be started or replaced at any time",
+	textapi.HealingDone:    "keep more than half of all nodes running; once %s is back, it gets its share by itself",
+}
+
+// healingFindings says what becomes of a dead node's replicas.
+func healingFindings(n api.NodeOverview) []api.Finding {
+	if n.Healing == nil || healingActions[n.Healing.State] == "" {
+		return nil
+	}
+
+	return []api.Finding{degraded(n.Healing.Detail, fmt.Sprintf(healingActions[n.Healing.State], n.Name))}
+}
+
+// wholeRing returns the names of the nodes in ring order. The gateway's topology lacks the place of a node whose
+// replicas were rebuilt elsewhere, so the ring then comes from a node.
+func wholeRing(t *shard.Topology, reports []nodeReport) []string {
+	ring := ringNames(t)
+	placed := len(ring)
+	for _, slot := range t.Slots {
+		if slot.Status == shard.SlotActive && !slices.Contains(ring, slot.Name) {
+			ring = append(ring, slot.Name)
+		}
+	}
+
+	sorted := slices.Sorted(slices.Values(ring))
+	for i := 0; i < len(reports) && placed < len(ring); i++ {
+		if reported := reports[i].Status.Ring; slices.Equal(slices.Sorted(slices.Values(reported)), sorted) {
+			return reported
+		}
+	}
+
+	return ring
+}

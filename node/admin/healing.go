@@ -1,0 +1,130 @@
+package admin
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/config"
+	"tandem/shard"
+	"tandem/shard/healing"
+	"tandem/shard/views"
+	"tandem/wire/textapi"
+)
+
+// healingTick is the time between two looks at the nodes.
+const healingTick = time.Second
+
+// RunHealing keeps track of which nodes respond. On the Raft leader it also does what an operator would: it takes dead
+// nodes out of the ring, and puts them back once they have returned.
+func RunHealing(wiring *bus.Wiring) {
+	timing := healing.TimingOf(config.HealAfter(wiring.Config))
+	var watch healing.Watch
+	var term uint64 // at the previous tick
+
+	for range time.Tick(healingTick) {
+		// Ticks are counted instead of time, because a paused process has observed nothing.
+		report := bus.InspectViews(&wiring.Peers)
+		watch = healing.Observe(watch, report.Responding, int64(healingTick))
+
+		// A new Raft leader takes every connected node for present, even one whose disk has failed.
+		leads := report.Lead == report.Member && report.Term == term
+		term = report.Term
+		if report.Responding == nil || !leads {
+			wiring.Healing.Store(new([]textapi.Healing))
+			continue
+		}
+
+		state := withTopology(&wiring.Node, report.State)
+		var survey healingSurvey
+		if healing.MayChange(&state, &watch, timing) {
+			survey = surveyNodes(wiring, state.Topology.Slots, report.Responding)
+		}
+
+		wish := healing.Wanted(&state, &watch, timing, survey.pressed)
+		next, waiting := healing.Plan(&state, wish, survey.Survey)
+		obstacle := survey.err
+		if next != nil && next.Revision == 0 && obstacle == nil {
+			obstacle = checkReleases(wiring, &state)
+		}
+		if next != nil && obstacle != nil {
+			waiting = obstacle.Error()
+		} else if next != nil {
+			bus.Offer(wiring.Views.Entries, views.TopologyEntry(next)) // if it is lost, the next tick plans again
+			state.Topology = *next
+		}
+
+		list := describeHealing(&state, &watch, wish, waiting)
+		logHealing(wiring.Log, *wiring.Healing.Swap(&list), list)
+	}
+}
+
+// describeHealing lists the nodes that are silent or out of the ring. waiting is why the wish is not fulfilled.
+func describeHealing(state *views.State, watch *healing.Watch, wish healing.Wish, waiting string) []textapi.Healing {
+	var list []textapi.Healing
+	t := &state.Topology
+
+	for _, node := range shard.Unhealed(*t).Ring {
+		inRing, unwanted := slices.Contains(t.Ring, node), slices.Contains(wish.Without, node)
+		silent := watch.Silent[node] > 0
+		if (inRing && !silent) || t.Slots[node].Status != shard.SlotActive {
+			continue
+		}
+
+		h := textapi.Healing{Node: t.Slots[node].Name, Seconds: (wish.Left[node] + 1e9 - 1) / 1e9}
+		if inRing == unwanted {
+			h.Reason = waiting
+		}
+
+		switch {
+		case !silent:
+			h.State = textapi.HealingReturned
+		case inRing && unwanted:
+			h.State = textapi.HealingWaiting
+		case inRing && h.Seconds > 0:
+			h.State = textapi.HealingPending
+		case inRing:
+			h.State = textapi.HealingOff
+		case slices.ContainsFunc(state.Views, func(v shard.View) bool { return shard.HasRole(v, node) }):
+			h.State = textapi.HealingRunning
+		default:
+			h.State = textapi.HealingDone
+		}
+		list = append(list, h)
+	}
+
+	return list
+}
+
+// logHealing logs the nodes whose state has changed. A reason can contain sizes, so a different one is no news.
+func logHealing(log *slog.Logger, before, after []textapi.Healing) {
+	former := map[string]textapi.Healing{}
+	for _, h := range before {
+		former[h.Node] = h
+	}
+
+	for _, h := range after {
+		old := former[h.Node]
+		delete(former, h.Node)
+
+		switch {
+		case h.Reason != "" && old.Reason == "":
+			log.Warn("healing is waiting", "peer", h.Node, "reason", h.Reason)
+		case h.State == old.State:
+			continue
+		case h.State == textapi.HealingRunning:
+			log.Warn("healing: rebuilding a dead node's replicas on the other nodes", "peer", h.Node)
+		case h.State == textapi.HealingDone:
+			log.Info("healing: the other nodes have all replicas of a dead node", "peer", h.Node)
+		case h.State == textapi.HealingReturned:
+			log.Info("healing: a node is back, and will get its share", "peer", h.Node, "seconds left", h.Seconds)
+		}
+	}
+
+	for _, h := range former {
+		if h.State == textapi.HealingReturned {
+			log.Info("healing: the wait of a node that is back has ended", "peer", h.Node)
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"sync"
+
+	"tandem/node/bus"
+	"tandem/node/status"
+	"tandem/shard"
+	"tandem/shard/healing"
+)
+
+// healingSurvey is what the nodes that respond have reported.
+type healingSurvey struct {
+	healing.Survey
+	pressed []int // see bus.Node.Pressed
+	err     error // why a report is missing; it might have shown a dispute
+}
+
+// nodeReport has the parts of a node's STATUS and SHARDS that healing needs.
+type nodeReport struct {
+	Room    *int64
+	Witness struct{ Pressed []int }
+
+	replicas []status.Replica
+	err      error
+}
+
+// surveyNodes queries the nodes that respond, concurrently.
+func surveyNodes(wiring *bus.Wiring, slots []shard.Slot, responding []bool) healingSurvey {
+	reports := make([]nodeReport, len(responding))
+	var queries sync.WaitGroup
+	for node, responds := range responding {
+		if responds {
+			queries.Add(1)
+			go queryNode(wiring, slots[node], &reports[node], queries.Done)
+		}
+	}
+	queries.Wait()
+
+	var survey healingSurvey
+	survey.Shards = make([]shard.Transfer, wiring.Layout.Shards)
+	survey.Room = map[int]int64{}
+	for node, report := range reports {
+		if report.err != nil {
+			survey.err = fmt.Errorf("cannot query %s: %w", slots[node].Name, report.err)
+			continue
+		}
+		if report.Room != nil {
+			survey.Room[node] = *report.Room
+		}
+		survey.pressed = append(survey.pressed, report.Witness.Pressed...)
+
+		for _, r := range report.replicas {
+			t := &survey.Shards[r.Shard]
+			t.Differs = cmp.Or(t.Differs, r.Differs)
+			if r.Role == bus.RoleNames[true] {
+				t.Sized = true
+				t.Bytes, t.Raw = r.Bytes, r.RawBytes
+			}
+		}
+	}
+
+	return survey
+}
+
+// queryNode fills in the report of a node. This node does not dial itself, because its address may work only for others.
+func queryNode(wiring *bus.Wiring, slot shard.Slot, report *nodeReport, done func()) {
+	defer done()
+
+	if slot.Name != wiring.Config.Name {
+		report.err = bus.QueryPeer(wiring, slot, report, &report.replicas)
+		return
+	}
+
+	report.Room = new(bus.Room(&wiring.Storage))
+	report.Witness.Pressed = *wiring.Pressed.Load()
+	report.replicas = withSizes(wiring.DB, status.Replicas(&wiring.Node, &wiring.Replicas))
+}
