@@ -23,7 +23,7 @@ type drop struct {
 }
 
 // deferParts moves the parts that must wait for a new column family from group to d. It returns the other parts, each
-// addressed to its shard's current column family. A shard's parts stay in order.
+// addressed to its shard's current column family. A shard's parts stay in order, except for mayOvertake.
 //
 // A part with AtOnce must reach RocksDB before it counts as stored. It is deferred during any shard's drop, because
 // RocksDB accepts no writes until the drop is over.
@@ -31,13 +31,13 @@ func deferParts(db store.DB, d drop, group []store.Part) (drop, []store.Part) {
 	ready := group[:0]
 
 	for _, part := range group {
-		sameShard := func(earlier store.Part) bool { return earlier.Shard == part.Shard }
+		precedes := func(earlier store.Part) bool { return earlier.Shard == part.Shard && !mayOvertake(&part, &earlier) }
 
 		switch {
 		case part.Raft:
 			ready = append(ready, part)
 		case part.Change != 0 || !store.HasShard(db, part.Shard),
-			len(d.deferred) > 0 && (part.AtOnce || slices.ContainsFunc(d.deferred, sameShard)):
+			len(d.deferred) > 0 && (part.AtOnce || slices.ContainsFunc(d.deferred, precedes)):
 			d.deferred = append(d.deferred, part)
 		default:
 			ready = append(ready, store.Retarget(part, store.FamilyFor(db, &part)))
@@ -46,6 +46,13 @@ func deferParts(db store.DB, d drop, group []store.Part) (drop, []store.Part) {
 	clear(group[len(ready):])
 
 	return d, ready
+}
+
+// mayOvertake reports whether a witness's write may go before a part that fills a replica beside its suffix. Requests
+// wait for that write, and a flush can take longer than they may (rule R96).
+func mayOvertake(part, earlier *store.Part) bool {
+	keepsFamily := earlier.Change == store.FlushCopy || (earlier.Change == 0 && !earlier.Wiped)
+	return part.Suffix.Number > 0 && earlier.Suffix.Number == 0 && keepsFamily
 }
 
 // resumeParts returns the deferred parts once the change is made. The part that asked for it stays in the list, so that

@@ -197,3 +197,35 @@ func TestAStagedCopyIsFilledBesideTheOldOne(t *testing.T) {
 		t.Error("after the swap: want only the second snapshot's write")
 	}
 }
+
+// RocksDB 7.8 corrupts a memtable if the wipe's second range meets a reservation there.
+func TestAReplicaIsFilledBesideASuffix(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	stored := startDisk(t, w)
+	suffix, want := nodetest.SuffixPart(w.DB, 0, nodetest.Log(0, 21, 25, 4)...)
+	suffix.Suffix.Number = 1
+	wipe := store.WipeAroundSuffix(0, store.FamilyID(w.DB, 0))
+
+	nodetest.Overwrite(t, w.DB, 0, "t-old", "x")
+	w.Disk <- slices.Concat([]store.Part{writePart(w.DB, 0, 9)}, wipe[:], []store.Part{writePart(w.DB, 0, 1), suffix})
+	if got := awaitReports(t, stored, 6); got != "0:9 0:0 0:0 0:0 0:wiped 0:1" {
+		t.Fatalf("got the reports %q, want the suffix stored before the flushes end", got)
+	}
+	nodetest.Overwrite(t, w.DB, 0, "t-new", "x")
+	nodetest.AwaitRocksDB(t, &w.Storage)
+
+	scan := store.OpenScan(w.DB, 0)
+	defer store.CloseScan(scan)
+	if got, err := store.LoadSuffix(scan); err != nil || got.End != want.End {
+		t.Errorf("got the suffix %+v, %v; want %+v", got, err, want)
+	}
+	old, _ := store.GetUser(w.DB, 0, []byte("t-old"))
+	added, _ := store.GetUser(w.DB, 0, []byte("t-new"))
+	if hasWrite(t, w.DB, 0, 9) || !hasWrite(t, w.DB, 0, 1) || old != nil || added == nil {
+		t.Error("want exactly the keys from before the wipe to be gone")
+	}
+
+	if got := lastOfLog([]store.Part{writePart(w.DB, 0, 2), suffix}); got.Last != 2 {
+		t.Errorf("got LSN %d reported as written, want that of the log", got.Last)
+	}
+}

@@ -112,7 +112,7 @@ func RunRocksDB(storage *bus.Storage) {
 				var merged []byte
 				merged, err = store.MergeParts(append(next.parts, applied))
 				if err == nil {
-					err = writeShard(storage, writer, merged, next.parts[len(next.parts)-1])
+					err = writeShard(storage, writer, merged, lastOfLog(next.parts))
 				}
 			}
 
@@ -145,6 +145,15 @@ func shouldWrite(storage *bus.Storage, b backlog, drain bool) bool {
 	}
 
 	return len(storage.RocksDB)+len(storage.Priority) == 0 && len(b.due)+len(b.priority) > 0
+}
+
+// lastOfLog returns the last of a shard's parts, but skips a witness's writes, which have no position in its own log.
+func lastOfLog(parts []store.Part) store.Part {
+	for len(parts) > 1 && parts[len(parts)-1].Suffix.Number > 0 {
+		parts = parts[:len(parts)-1]
+	}
+
+	return parts[len(parts)-1]
 }
 
 // writeShard writes merged, the combined records of one shard from several WAL batches, to RocksDB. It then reports the

@@ -70,13 +70,16 @@ func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replic
 	return parts
 }
 
-// serializeWipe appends the part that deletes all keys of the shard.
+// serializeWipe appends the parts that delete all keys of the shard but those of a suffix.
 func serializeWipe(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
-	resetContents(r)
-	r.indexes = index.Emptied(r.indexes, r.enabled)
+	r.contents = contents{suffix: r.suffix, indexes: index.Emptied(r.indexes, r.enabled)}
 
 	family := store.FamilyID(r.db, r.state.Shard)
 	part := store.WipePart(r.state.Shard, family)
+	if r.suffix.Named > 0 {
+		steps := store.WipeAroundSuffix(r.state.Shard, family)
+		parts, part = append(parts, steps[:2]...), steps[2]
+	}
 	if r.enabled != 0 {
 		part = store.WithProgress(part, family, r.indexes.Progress)
 	}

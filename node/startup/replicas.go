@@ -39,10 +39,14 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 			return nil, log, err
 		}
 
-		if r.Suffix.Named > 0 && r.Last == 0 {
-			// The node is only the shard's witness, and a wipe would delete the suffix. Any leftover data is dropped
-			// later, together with the suffix.
+		if r.Suffix.Named > 0 && r.Last == 0 { // the node is only the shard's witness
 			replicas[s] = Replica{Suffix: r.Suffix, Indexes: r.Indexes, Wiped: true}
+			if hasData {
+				replicas[s].Indexes = index.Progress{}
+				if log, err = wipeAroundSuffix(wiring.DB, log, s); err != nil {
+					return nil, log, err
+				}
+			}
 			continue
 		}
 		if hasData && r.Last == 0 {
@@ -67,6 +71,19 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 	return replicas, log, nil
 }
 
+func wipeAroundSuffix(db store.DB, log store.Log, s int) (_ store.Log, err error) {
+	for _, part := range store.WipeAroundSuffix(s, store.FamilyID(db, s)) {
+		if part.Change == store.FlushCopy && err == nil {
+			err = store.FlushShard(db, s)
+		}
+		if err == nil {
+			log, err = store.Commit(db, log, part)
+		}
+	}
+
+	return log, err
+}
+
 // readReplica reads the metadata of shard s. For a corrupt replica it returns no error, and hasData is false so that
 // the caller does not wipe it. That replica may be the only copy, so it is dropped only later, once the shard's view
 // shows that the other replica can rebuild it.
@@ -80,7 +97,7 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 	scan := store.OpenScan(wiring.DB, s)
 	err = store.WalkScan(scan, []byte{0}, func(key, value []byte) bool {
 		name := string(key[:min(len(key), 2)])
-		hasData = hasData || name != store.MetaApplied && name != store.MetaIndexes
+		hasData = hasData || (name != store.MetaApplied && name != store.MetaIndexes && name != store.SuffixKey)
 
 		switch known, ok := store.AddMeta(&r.Meta, key, value); {
 		case key[0] != store.MetaPrefix:
@@ -110,6 +127,11 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 	})
 	if err == nil {
 		r.Suffix, err = store.LoadSuffix(scan)
+	}
+	if err == nil && r.Suffix.Named > 0 && !hasData {
+		above := store.NewWalk(scan, []byte{store.SuffixKey[0] + 1})
+		hasData = store.Advance(&above)
+		err = above.Err
 	}
 	if err == nil {
 		var exists, current bool

@@ -30,6 +30,17 @@ func WipePart(s int, family uint32) Part {
 	return p
 }
 
+// WipeAroundSuffix is like WipePart, but keeps a witness's suffix. The range above that has to start with the prefix of
+// the reservations, so two flushes keep it out of any memtable that has one.
+func WipeAroundSuffix(s int, family uint32) [3]Part {
+	below := Part{Shard: s, AtOnce: true}
+	addRecord(&below, tagFamilyRange, family, []byte{0}, []byte(SuffixKey))
+	above := Part{Shard: s, AtOnce: true, Change: FlushCopy}
+	addRecord(&above, tagFamilyRange, family, []byte{SuffixKey[0] + 1}, []byte{0xff})
+
+	return [3]Part{below, above, {Shard: s, AtOnce: true, Change: FlushCopy, Wiped: true}}
+}
+
 // RecordsPart serializes users and reservations from a snapshot, and adds them to c's counts. The part has no header,
 // because they are not log entries.
 func RecordsPart(c Copy, records []shard.Record) Part {
