@@ -23,6 +23,8 @@ var eventKinds = map[wire.Kind]replica.EventKind{
 	wire.StoredPiece: replica.PeerStoredPiece,
 	wire.Scrub:       replica.ScrubCame,
 	wire.Suffix:      replica.SuffixCame,
+	wire.CopyEnd:     replica.PeerPosition,
+	wire.Copied:      replica.PeerStored,
 }
 
 // readData passes the peer's frames to the replicas and the relay until the stream ends.
@@ -104,6 +106,7 @@ func readData(e endpoint, failed chan<- error) {
 			Digest:    shard.Digest{Users: m.Users, Checksum: m.Checksum},
 			Reason:    m.Text,
 			Refusal:   refusal,
+			OfCopy:    m.Kind == wire.CopyEnd || m.Kind == wire.Copied,
 		}
 		if m.Kind == wire.Suffix {
 			event.Suffix = &shard.Suffix{Named: m.Named, Marker: m.Marker, Base: m.Base, End: m.LSN,

@@ -74,6 +74,10 @@ func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 			link.RelayEvents <- bus.RelayEvent{Kind: bus.BecameLeader, Shard: s}
 		}
 
+	case replica.MarkCorrupt:
+		node.Log.Error("the data of a shard is damaged", "shard", s, "error", r.state.Damage.Reason)
+		saveCorruptionMark(node, storage, r, r.state.Damage.Reason)
+
 	case replica.BreakStream:
 		bus.BreakLink(link, fx.Stream)
 
@@ -137,6 +141,9 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 
 	case replica.SendStored:
 		m.Kind = wire.Stored
+		if fx.OfCopy {
+			m.Kind = wire.Copied
+		}
 
 	case replica.SendStoredPiece:
 		m.Kind = wire.StoredPiece
@@ -144,6 +151,9 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 
 	case replica.SendPosition:
 		m.Kind = wire.Position
+		if fx.OfCopy {
+			m.Kind = wire.CopyEnd
+		}
 		m.LastEpoch = fx.LastEpoch
 
 	case replica.SendStreamError:

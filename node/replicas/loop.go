@@ -153,6 +153,9 @@ func prepareStep(node *bus.Node, storage *bus.Storage, l *loop, r *Replica, even
 		saveCorruptionMark(node, storage, r, event.Reason)
 	}
 
+	if event.Snapshot != nil {
+		event.Snapshot.Optional = r.state.Learning && l.cluster.Topology.Operation.Healing
+	}
 	event.Users = r.users
 	event.Indexed = l.cluster.Indexes != 0
 	r.enabled = l.cluster.Indexes

@@ -88,6 +88,9 @@ func ShareSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s in
 
 	m := &wire.Message{Kind: wire.Suffix, Shard: uint64(s), Epoch: fx.Epoch, Named: stored.Named, Marker: stored.Marker,
 		Base: stored.Base, LSN: stored.End}
+	for _, h := range stored.History {
+		m.History = append(m.History, wire.LogPosition(h))
+	}
 	for i := range entries {
 		m.Entries = append(m.Entries, wire.Entry(entries[i]))
 	}

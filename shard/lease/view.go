@@ -118,6 +118,9 @@ func nameLearner(p *Session, s *Share, learner int, out []Effect) []Effect {
 		out = append(out, Effect{Kind: TellLearner, Shard: s.Shard, Epoch: s.View.Epoch, Learner: learner})
 	case learner:
 		seen := shard.View{Epoch: s.View.Epoch, Leader: s.View.Leader, Backup: learner}
+		if shard.IsWitness(s.View, learner) { // rule R96
+			seen.Witness = s.View.Witness
+		}
 		out = append(out, Effect{Kind: TellView, Shard: s.Shard, View: seen, FreeFrom: promiseEnd(p, s), Learning: true})
 	}
 

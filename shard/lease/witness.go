@@ -60,7 +60,7 @@ func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
 	}
 
 	// A corrupt leader leaves the view alone, because its backup needs the suffix, and a sealed epoch, to take over.
-	if shard.FateOf(shard.Stake{Better: shard.Copies(!s.Damaged), InTheWay: !s.Damaged}) == shard.Keep {
+	if s.Damaged {
 		return out
 	}
 

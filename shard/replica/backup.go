@@ -60,6 +60,18 @@ func reportPosition(r *State, out []Effect) []Effect {
 	return out
 }
 
+// reportCopy tells the leader where the log of a learner ends that is also the witness. Both roles share the witness's
+// stream, on which the leader repeats its question until it has this response (rule R96).
+func reportCopy(r *State, e *Event, out []Effect) []Effect {
+	idle := r.Log.Applied == r.Log.Submitted && r.Log.Wiping == 0 && !r.Backing.Filling
+	if !keeps(r) || !r.Learning || !fromLeader(r, e) || !idle || r.Damage.Reason != "" {
+		return out
+	}
+
+	return append(out, Effect{Kind: SendPosition, Caller: e.Caller, Epoch: r.View.Epoch, LSN: r.Log.Applied,
+		LastEpoch: shard.EpochAt(r.Log.History, r.Log.Applied), OfCopy: true})
+}
+
 // receiveEntries submits the leader's entries to the disk and records the leader's applied LSN. It skips entries that
 // the log already has, and rejects a gap (invariant I2).
 func receiveEntries(r *State, e *Event, out []Effect) []Effect {
@@ -101,7 +113,7 @@ func receiveEntries(r *State, e *Event, out []Effect) []Effect {
 		out = persist(&r.Log, fresh, out)
 	case len(afterGap) == 0 && r.Log.DiskError == "" && r.Log.Applied == r.Log.Submitted:
 		// Only duplicates arrived, so no DiskStored event will trigger the ack.
-		out = append(out, Effect{Kind: SendStored, Caller: e.Caller, Epoch: r.View.Epoch, LSN: r.Log.Applied})
+		out = append(out, ackLog(r, r.Log.Applied))
 	}
 
 	switch {

@@ -74,14 +74,21 @@ func suffixFate(r *State, next shard.View) shard.Fate {
 	// stay on the disk.
 	leaderRemains := r.Keeping.Full && next.Leader == r.View.Leader && linkTo(r, next.Leader).Stream != 0
 
-	return shard.FateOf(shard.Stake{InTheWay: true, Better: shard.Copies(next.InSync || leaderRemains, next.InSync)})
+	// In an epoch that this node has missed, a restarted leader may have gone on without adopting the suffix (rule R94).
+	missed := r.Tenure.Unbroken > 0 && next.InSync && r.Keeping.Suffix.Marker+1 < next.Epoch
+	better := shard.Copies(next.InSync || leaderRemains, next.InSync)
+
+	return shard.FateOf(shard.Stake{InTheWay: true, Better: better, Unmatched: missed})
 }
 
 // dropCopy deletes whatever this node has stored of the shard, by replacing its column family with an empty one.
 func dropCopy(r *State, aside bool, out []Effect) []Effect {
 	clearLog(&r.Log)
 	r.Verified = false
-	out = append(out, Effect{Kind: Drop, Aside: aside})
+	if r.Damage.Reason != "" {
+		r.Worth = Uncertain
+	}
+	out = append(out, Effect{Kind: Drop, Aside: aside, Worth: r.Worth})
 
 	if r.Damage.Reason != "" {
 		r.Damage = Damage{At: r.Damage.At}

@@ -60,7 +60,8 @@ func onDiskStored(r *State, e *Event, out []Effect) []Effect {
 		ack = SendStoredPiece
 	}
 
-	return append(out, Effect{Kind: ack, Caller: r.Backing.Upstream, Epoch: r.View.Epoch, LSN: r.Log.Applied})
+	return append(out, Effect{Kind: ack, Caller: r.Backing.Upstream, Epoch: r.View.Epoch, LSN: r.Log.Applied,
+		OfCopy: keeps(r)})
 }
 
 // onDiskError records that the disk fails writes, or works again. A backup informs its leader, which would otherwise
@@ -73,8 +74,7 @@ func onDiskError(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	if e.Reason == "" {
-		return append(out, Effect{Kind: SendStored, Caller: r.Backing.Upstream, Epoch: r.View.Epoch,
-			LSN: r.Log.Applied})
+		return append(out, ackLog(r, r.Log.Applied))
 	}
 
 	return append(out, streamError(r, r.Backing.Upstream, shard.DiskError, e.Reason))

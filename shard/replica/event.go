@@ -162,6 +162,7 @@ type Event struct {
 	Store     uint64 // StreamUp: the peer's member id
 	Refusal   shard.Refusal
 	OldPeer   bool // StreamUp: the protocol version does not support scrubs
+	OfCopy    bool // PeerPosition, PeerStored: as in Effect
 	Cutover   bool // DrainAsked: the drain is for a cutover; its deadline Until also serves as its id
 
 	// Scrubs, witnesses, views and snapshots.
@@ -180,6 +181,7 @@ type Features struct {
 	SafeRepair bool // stage snapshots, and repair from a witness
 	Attributes bool // store attributes and times
 	Recovery   bool // see shard.RecoverySince
+	Healing    bool // see shard.HealingSince
 }
 
 // FeaturesOf returns the features of a protocol version.
@@ -188,6 +190,7 @@ func FeaturesOf(version uint64) Features {
 		SafeRepair: version >= shard.SafeRepairSince,
 		Attributes: version >= shard.AttributesSince,
 		Recovery:   version >= shard.RecoverySince,
+		Healing:    version >= shard.HealingSince,
 	}
 }
 
@@ -214,8 +217,9 @@ type NewView struct {
 	FreeFrom  int64 // as in State
 	View      shard.View
 	Stores    [2]uint64 // as in State
-	Peer      string    // name of the other replica's node; "" if it is unchanged
-	Witness   string    // name of the witness's node, if the view has one
+	Tenure    shard.Tenure
+	Peer      string // name of the other replica's node; "" if it is unchanged
+	Witness   string // name of the witness's node, if the view has one
 }
 
 // SnapshotPart is what a backup receives at the beginning of a snapshot, with each chunk, and at the end.
@@ -223,6 +227,7 @@ type SnapshotPart struct {
 	Bytes    int64 // beginning: the room that staging it needs; see shard.StagingNeeds
 	Occupied bool  // beginning: the node cannot stage this shard now, usually because it is staging another
 	Room     int64 // beginning, chunk: shard.Room of this node's disk
+	Optional bool  // beginning, chunk: no operator has asked for the move, so it may use only that room
 
 	Records []shard.Record // chunk: users
 
@@ -240,8 +245,8 @@ const (
 	// Disk effects. They take effect in order.
 
 	Persist        // store Entries and sync; report DiskStored
-	Wipe           // delete all data of the shard; report DiskWiped
-	Drop           // like Wipe, but delete the shard's files without reading them; create a new column family
+	Wipe           // delete all data of the shard but a suffix; report DiskWiped
+	Drop           // like Wipe, but delete all the shard's files without reading them; create a new column family
 	PersistRecords // store Records of a snapshot, and add its Entries to the event log
 	PersistWindow  // store Entries of a snapshot's request-id window
 	PersistHistory // finish a snapshot: store and sync LSN, LastEpoch, History and Entries; report DiskStored
@@ -323,6 +328,8 @@ const (
 
 	ReadBack // after the earlier disk effects, flush the copy and read it from its files; report SnapshotRead
 	HoldWAL  // leader: To is still reading its snapshot back, so keep the WAL after it, and let other shards send
+
+	MarkCorrupt // record on the disk that the replica is corrupt, because of State.Damage
 )
 
 // Effect is an action that Step asks of the node. Effects must be carried out in order.
@@ -331,6 +338,7 @@ type Effect struct {
 	AtOnce bool  // SendRepair: do not wait for this shard's turn, because new writes wait for these entries
 	Urgent bool  // SendRepair: the repair has priority, because it is not catching up with new writes
 	Staged bool  // PersistRecords, PersistWindow, PersistHistory, ReadBack: use the staged copy
+	OfCopy bool  // SendPosition, SendStored: a witness speaks of its new replica, not of its suffix (rule R96)
 	Aside  bool  // Drop, Swap: set the old files aside; see shard.SetAside
 	Worth  Worth // of the files that are set aside
 	Phase  Phase
@@ -385,4 +393,9 @@ func notify(r *State, notice shard.Notice) Effect {
 func streamError(r *State, stream shard.Caller, refusal shard.Refusal, reason string) Effect {
 	return Effect{Kind: SendStreamError, Caller: stream, Epoch: r.View.Epoch,
 		Reply: shard.Reply{Refusal: refusal, Reason: reason}}
+}
+
+// ackLog returns the effect with which a backup or a learner tells its leader that its log is stored up to an LSN.
+func ackLog(r *State, lsn uint64) Effect {
+	return Effect{Kind: SendStored, Caller: r.Backing.Upstream, Epoch: r.View.Epoch, LSN: lsn, OfCopy: keeps(r)}
 }

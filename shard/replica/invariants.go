@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-
-	"tandem/shard"
 )
 
 // CheckStep checks the invariants that are documented at the fields of State, and returns the first violation. before
@@ -38,8 +36,8 @@ func checkView(before, after *State) error {
 		return errors.New("the replica resumed after it began to stop: Stopping changed from true to false")
 	case after.Known && v.Leader == v.Backup:
 		return fmt.Errorf("view %+v is invalid on node %d: it must name two different nodes", v, after.Self)
-	case after.Learner != nil && (v.Leader != after.Self || shard.IsWitness(v, after.Learner.Node)):
-		return fmt.Errorf("R31: node %d fills a learner in view %+v, but only a leader may, and not on its witness", after.Self, v)
+	case after.Learner != nil && v.Leader != after.Self:
+		return fmt.Errorf("R31: node %d fills a learner in view %+v, but only a leader may", after.Self, v)
 	case changed && v.Epoch <= before.View.Epoch && (before.Learning || !after.Learning):
 		return fmt.Errorf("the view changed from %+v to %+v, but a new view must have a higher epoch", before.View, v)
 	case changed && after.LeaseUntil != 0:
@@ -150,7 +148,7 @@ func checkLeader(before, after *State) error {
 	unacked := submitted > before.Log.Submitted && submitted > acked
 
 	switch w := after.Witness; {
-	case w != nil && submitted > before.Log.Submitted && (!w.Level || submitted > w.Stored):
+	case w != nil && submitted > before.Log.Submitted && submitted > w.Ahead && (!w.Level || submitted > w.Stored):
 		return fmt.Errorf("R43: the leader submitted LSN %d to its disk, but its witness has acked only up to LSN %d", submitted, w.Stored)
 	case unacked && after.View.InSync:
 		return fmt.Errorf("I1: the leader submitted LSN %d to its disk, but its in-sync backup has acked only up to LSN %d", submitted, acked)

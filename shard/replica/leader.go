@@ -205,7 +205,7 @@ func watchBackup(r *State, now int64, out []Effect) []Effect {
 	}
 
 	needsPosition := stream.Number != 0 && !stream.Agreed && !r.Repair.Compared && r.Damage.Reason == ""
-	if needsPosition && mayAsk(stream.AskedAt, now) {
+	if needsPosition && mayAsk(stream.AskedAt, now) && !awaitsSuffix(r, now) {
 		stream.AskedAt = now
 		stream.AskedIn = r.View.Epoch
 		out = append(out, Effect{Kind: SendAsk, To: r.View.Backup, Stream: stream.Number, Epoch: r.View.Epoch})

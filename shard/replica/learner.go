@@ -123,7 +123,7 @@ func onLearnerEvent(r *State, e *Event, out []Effect) []Effect {
 // the shard in status output.
 func LearnerBlocked(r *State) string {
 	switch {
-	case r.Restarted:
+	case r.Restarted, r.Leading.Inherited:
 		return "its leader has restarted"
 	case r.Damage.Reason != "":
 		return "its leader's replica is corrupt"

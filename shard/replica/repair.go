@@ -238,6 +238,9 @@ func advanceRepair(r *State, now int64, out []Effect) []Effect {
 		if now < r.Backoff.Until || now >= r.LeaseUntil {
 			return out
 		}
+		if awaitsSuffix(r, now) {
+			return out
+		}
 
 		repair.AckRequired = true
 		repair.Barrier = r.Leading.Sequenced

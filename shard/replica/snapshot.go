@@ -34,9 +34,10 @@ func oldCopy(r *State, better int) shard.Stake {
 
 // MustStage reports whether the snapshot that e begins must be received beside the replica's data. The leader has a
 // better copy. A learner could also count on an in-sync backup, until learners began to replace other backups too.
+// A witness is filled in place, because a swap would drop its suffix (rule R96).
 func MustStage(r *State, e *Event) bool {
 	better := shard.Copies(true, r.Learning && !e.Features.Recovery)
-	return e.Features.SafeRepair && shard.FateOf(oldCopy(r, better)) == shard.Keep
+	return e.Features.SafeRepair && !keeps(r) && shard.FateOf(oldCopy(r, better)) == shard.Keep
 }
 
 // clearLog empties the log of a replica whose data is about to be deleted or replaced.
@@ -72,7 +73,8 @@ func onSnapshotEvent(r *State, e *Event, out []Effect) []Effect {
 	}
 	if replaced != shard.Keep {
 		window := r.Backing.Filled
-		out = completeSnapshot(r, replaced == shard.SetAside, out)
+		worth := worthOfReplaced(r, r.Backing.End)
+		out = completeSnapshot(r, replaced == shard.SetAside, worth, out)
 		remember(&r.Log.Window, window, nodesNeeded(r))
 	}
 
@@ -93,12 +95,12 @@ func beginSnapshot(r *State, e *Event, out []Effect) []Effect {
 	case r.Backing.Fetch.Fit == shard.LogComplete:
 		return append(out, postpone(r, takingOver))
 
+	case e.Snapshot.Room < e.Snapshot.Bytes && (e.Snapshot.Optional || MustStage(r, e)):
+		return append(out, postpone(r, noRoom(e.Snapshot.Bytes-e.Snapshot.Room)))
 	case !MustStage(r, e):
 		clearLog(&r.Log)
 		r.Backing.Incoming = Incoming{Filling: true}
 		return append(out, Effect{Kind: Wipe})
-	case e.Snapshot.Room < e.Snapshot.Bytes:
-		return append(out, postpone(r, noRoom(e.Snapshot.Bytes-e.Snapshot.Room)))
 	case e.Snapshot.Occupied:
 		return append(out, postpone(r, "it is receiving the snapshot of another shard"))
 	}
@@ -138,7 +140,7 @@ func abandonSnapshot(r *State, out []Effect) []Effect {
 // receiveChunk stores a chunk of a snapshot's users or events. A staged snapshot yields before the disk is full.
 func receiveChunk(r *State, e *Event, out []Effect) []Effect {
 	b := &r.Backing
-	if b.Staged && e.Snapshot.Room < 0 {
+	if (b.Staged || e.Snapshot.Optional) && e.Snapshot.Room < 0 {
 		return append(abandonSnapshot(r, out), postpone(r, noRoom(-e.Snapshot.Room)))
 	}
 
@@ -201,7 +203,7 @@ func onSnapshotRead(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
 		return out, fate
 	}
 
-	if !b.Staged { // a wipe would leave the damaged files in use
+	if !b.Staged && !keeps(r) { // a wipe would leave the damaged files in use, but only that spares a suffix
 		b.Incoming = Incoming{}
 		out = dropCopy(r, false, out)
 	}
@@ -212,7 +214,9 @@ func onSnapshotRead(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
 // rejectSnapshot abandons a snapshot with an error that makes the leader open a new stream.
 func rejectSnapshot(r *State, reason string, out []Effect) []Effect {
 	rejection := streamError(r, r.Backing.Upstream, shard.Unavailable, "snapshot rejected: "+reason)
-	r.Backing.Upstream = nil
+	if !keeps(r) {
+		r.Backing.Upstream = nil
+	}
 
 	return append(abandonSnapshot(r, out), rejection)
 }
@@ -230,19 +234,19 @@ func persistPosition(e *Event, staged bool, out []Effect) []Effect {
 
 // completeSnapshot makes the received snapshot the replica's data. In place, the log position is written last, so
 // that an interrupted snapshot can be recognized.
-func completeSnapshot(r *State, aside bool, out []Effect) []Effect {
+func completeSnapshot(r *State, aside bool, worth Worth, out []Effect) []Effect {
 	b := &r.Backing
 	done, e := b.Incoming, b.End
 	b.Incoming = Incoming{}
 
 	if done.Staged {
 		clearLog(&r.Log)
-		out = append(out, Effect{Kind: Swap, LSN: e.LSN, Aside: aside})
+		out = append(out, Effect{Kind: Swap, LSN: e.LSN, Aside: aside, Worth: worth})
 	} else {
 		out = persistPosition(e, false, out)
 	}
 	if e.LSN == 0 && r.Log.Wiping == 0 { // no event from the disk is left to trigger the ack
-		out = append(out, Effect{Kind: SendStored, Caller: b.Upstream, Epoch: r.View.Epoch})
+		out = append(out, ackLog(r, 0))
 	}
 
 	r.Log.Submitted = e.LSN

@@ -209,3 +209,19 @@ func TestAnOutdatedRepairResultIsIgnored(t *testing.T) {
 		t.Errorf("got the catch-up %+v on a backup, want none", r.Repair.CatchUp)
 	}
 }
+
+func TestAHealingLeavesTheHeadroom(t *testing.T) {
+	for _, optional := range []bool{false, true} {
+		first, chunk := begin, someUsers
+		first.Snapshot = &SnapshotPart{Bytes: 2, Room: 1, Optional: optional}
+		chunk.Snapshot = &SnapshotPart{Room: -1, Optional: optional}
+
+		for _, events := range [][]Event{{first}, {begin, chunk}} {
+			empty := askedBackup()
+			empty.Log = Log{}
+			if r, effects := drive(empty, events...); r.Backing.Filling == optional {
+				t.Errorf("optional %t: got the effects %+v", optional, effects)
+			}
+		}
+	}
+}

@@ -13,15 +13,18 @@ type State struct {
 	// View is the latest view that this process has learned.
 	//
 	// Invariant: once Known, it names two different nodes. It changes only to a later epoch, except that a node
-	// without a role can become the learner. A learner sees itself as the out-of-sync backup (rule R31).
+	// without a role can become the learner. A learner sees itself as the out-of-sync backup (rule R31), and
+	// no witness but itself (rule R96).
 	View shard.View
 
 	Learning   bool      // this replica is the learner
 	Copy       Copy      // what this node has of the shard on its disk
 	Stores     [2]uint64 // member ids of the view's leader and backup
-	Superseded bool      // in its last role it was in sync or a learner, so a replica that replaces it has all its writes
-	Links      []Link    // by node: the data connections
-	Learner    *Learner  // on a leader, the replica that will replace the backup; nil if there is none
+	Tenure     shard.Tenure
+	Worth      Worth    // of what the node had when it learned the view
+	Superseded bool     // in its last role it was in sync or a learner, so a replica that replaces it has all its writes
+	Links      []Link   // by node: the data connections
+	Learner    *Learner // on a leader, the replica that will replace the backup; nil if there is none
 
 	Witness *WitnessStream // the leader's stream to the witness; nil on other nodes, or without a witness
 	Keeping *Keeping       // the witness's state; nil unless this process is or was the shard's witness
@@ -189,6 +192,7 @@ type Leading struct {
 	LateFrom        int64         // when the wait for an ack began, moved later by process pauses; 0 if none is due
 	LookedAt        int64         // time of the previous step; a long gap reveals that this process was paused
 	Uncompared      bool          // the last view had a witness, and the backup's log is not rechecked yet (rule R48)
+	Inherited       bool          // the leader has restarted, and has not compared its log with the suffix (rule R94)
 	WitnessLateFrom int64         // when the witness began to owe an ack or a lease; 0 while it owes none
 
 	// Floors has, for each shard of reservations, the latest token that a fence has voided. It is nil before the first

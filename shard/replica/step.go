@@ -36,7 +36,7 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		out = onSnapshotEvent(&r, e, out)
 	case !isFromThirdNode(&r, e):
 		out = onOtherEvent(&r, e, out)
-	case !shard.IsWitness(r.View, e.Node):
+	case !shard.IsWitness(r.View, e.Node), isAboutCopy(e):
 		out = onLearnerEvent(&r, e, out)
 	case r.Witness != nil:
 		out = onWitnessEvent(&r, e, out)
@@ -171,6 +171,7 @@ func onOtherEvent(r *State, e *Event, out []Effect) []Effect {
 		out = onRepairSent(r, e, out)
 	case PositionAsked:
 		onPositionRequest(r, e)
+		out = reportCopy(r, e, out)
 	case AgesCame:
 		receiveAges(r, e)
 	case ScrubDue:
@@ -194,4 +195,16 @@ func isFromThirdNode(r *State, e *Event) bool {
 	ownStream := scrubResponse || (StreamUp <= e.Kind && e.Kind <= SuffixCame)
 
 	return ownStream && (!r.Known || e.Node != shard.PeerIn(r.View, r.Self))
+}
+
+// isAboutCopy reports whether an event of a witness's stream concerns its other role, that of the learner (rule R96).
+func isAboutCopy(e *Event) bool {
+	switch e.Kind {
+	case PeerStoredPiece, RepairSent, RepairFailed, SnapshotProgress:
+		return true
+	case PeerStreamError:
+		return e.Refusal == shard.Busy || e.Refusal == shard.Unavailable
+	}
+
+	return e.OfCopy
 }

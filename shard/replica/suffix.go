@@ -219,6 +219,8 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 		b.Upstream = b.Asked
 		b.UpstreamEpoch = r.View.Epoch
 		b.Asked = nil
+		b.Matched = false
+		out = abandonSnapshot(r, out)
 		if failure == "" {
 			out = append(out, Effect{Kind: SendPosition, Caller: b.Upstream, Epoch: r.View.Epoch, LSN: k.Suffix.End})
 		}

@@ -8,8 +8,15 @@ func onView(r *State, e *Event, out []Effect) []Effect {
 		return out
 	}
 
+	if keeps(r) && e.Learnt.View.Epoch == r.View.Epoch { // it becomes the learner too, and keeps its stream and its seal
+		out = leaveView(r, e.Learnt, out)
+		r.View, r.Learning, r.Verified = e.Learnt.View, true, false
+		return out
+	}
+
 	first := !r.Known
-	r.Stores = e.Learnt.Stores
+	r.Stores, r.Tenure = e.Learnt.Stores, e.Learnt.Tenure
+	r.Worth = worthOfFormer(r)
 	if HasRole(r) {
 		r.Superseded = r.View.InSync || r.Learning
 	}
@@ -18,6 +25,7 @@ func onView(r *State, e *Event, out []Effect) []Effect {
 	}
 	out = leaveView(r, e.Learnt, out)
 	out = applyView(r, e.Learnt, e.Now, out)
+	r.Leading.Inherited = e.Features.Healing && r.Witness != nil && (r.Restarted || r.Leading.Inherited)
 	out = adjustSuffix(r, first, e.Now, out)
 	out = adjustCopy(r, e, out)
 	forgetAfter(&r.Log.Window, max(r.Log.Submitted, r.Leading.Sequenced))

@@ -7,6 +7,7 @@ type WitnessStream struct {
 	Name       string
 	Since      int64 // when the view was learned
 	LeaseUntil int64 // when the witness's lease expires
+	AdoptedAt  int64 // when the leader last adopted entries of the suffix
 	NoticeAt   int64 // when the lease session was last told that the witness is late
 
 	// Level means that the witness has caught up: it has stored the leader's log, and recorded this epoch in
@@ -19,6 +20,7 @@ type WitnessStream struct {
 	// The following fields are reset whenever the connection opens or breaks. AskedAt is when the leader last asked
 	// where the suffix ends.
 	AskedAt      int64
+	Ahead        uint64 // where the suffix ends, if that was beyond the leader's log (rule R94)
 	Open         bool   // the witness has reported where its suffix ends, so writes are sent to it
 	Sent, Stored uint64 // last LSN sent to the witness, and last LSN that it has acked
 	TrimSent     uint64 // the highest LSN up to which the witness was told to trim its suffix
@@ -29,7 +31,7 @@ func onWitnessEvent(r *State, e *Event, out []Effect) []Effect {
 	w := r.Witness
 	if e.Kind == StreamUp || e.Kind == StreamDown {
 		*w = WitnessStream{Name: w.Name, Since: w.Since, LeaseUntil: w.LeaseUntil, Level: w.Level, Error: w.Error}
-		return out
+		return onLearnerEvent(r, e, out)
 	}
 	if e.Stream != linkTo(r, e.Node).Stream || e.Epoch != r.View.Epoch {
 		return out
@@ -46,8 +48,21 @@ func onWitnessEvent(r *State, e *Event, out []Effect) []Effect {
 		w.Level = true // the first ack shows that the witness has stored all that openWitness sent
 		w.Stored = max(w.Stored, e.LSN)
 
+	case e.Kind == PeerPosition && !w.Open && r.Leading.Inherited && e.LSN > r.Leading.Sequenced:
+		w.Ahead = e.LSN
+		w.AskedAt = 0
+
 	case e.Kind == PeerPosition && !w.Open:
 		return openWitness(r, e, out)
+
+	case e.Kind == SuffixCame && w.Ahead > r.Leading.Sequenced:
+		var stale string
+		if out, stale = adoptSuffix(r, e, out); stale != "" {
+			return append(onCorruption(r, &Event{Now: e.Now, Reason: stale}, out), Effect{Kind: MarkCorrupt})
+		}
+		if w.Ahead == r.Leading.Sequenced {
+			return openWitness(r, &Event{Node: e.Node, Stream: e.Stream, LSN: w.Ahead}, out)
+		}
 
 	case e.Kind == SuffixCame && r.Repair.FromWitness:
 		receiveFetched(r, e.Suffix, e.Entries)
@@ -57,8 +72,8 @@ func onWitnessEvent(r *State, e *Event, out []Effect) []Effect {
 }
 
 // openWitness handles the witness's report of where its suffix ends. It sends the entries that make the suffix match
-// the leader's log, pending writes included. The witness then deletes the entries that the leader does not have, and
-// stores those that it was missing (rule R45).
+// the leader's log, pending writes included. The witness stores those that it was missing (rule R45). Before
+// shard.HealingSince, it also deletes those that a restarted leader does not have.
 func openWitness(r *State, e *Event, out []Effect) []Effect {
 	w := r.Witness
 
@@ -85,6 +100,7 @@ func openWitness(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	w.Open = true
+	r.Leading.Inherited = false
 	w.Sent = r.Leading.Sequenced
 	epoch := shard.EpochAt(r.Log.History, from)
 	if first := r.Log.Submitted + 1; from >= first {
@@ -105,6 +121,14 @@ func sendToWitness(r *State, now int64, out []Effect) []Effect {
 		return out
 	}
 
+	if w.Ahead > r.Leading.Sequenced {
+		if r.Log.Applied == r.Log.Submitted && (w.AskedAt == 0 || now-w.AskedAt >= fetchTimeout) {
+			w.AskedAt = now
+			fx.Kind, fx.LSN = SendFetch, r.Log.Submitted
+			out = append(out, fx)
+		}
+		return out
+	}
 	if !w.Open {
 		if mayAsk(w.AskedAt, now) {
 			w.AskedAt = now

@@ -17,7 +17,7 @@ var (
 		"SuffixDropDue ChangesAsked DiskUnstaged BarrierAsked SnapshotRead")
 	effectNames = strings.Fields("- Answer Persist Wipe Drop PersistRecords PersistWindow PersistHistory SendAsk SendAppend SendApplied SendStored SendStoredPiece SendPosition SendStreamError SendRepair SendSnapshot SendNextChunk ReleaseTurn BreakStream " +
 		"SetAlarm Notify Relay TakeBackRelayed ReadUser TryReading SendScrub ScanShard SendToWitness PersistSuffix SendFetch SendSuffix " +
-		"ShareSuffix Stage Unstage Swap ReadBack HoldWAL")
+		"ShareSuffix Stage Unstage Swap ReadBack HoldWAL MarkCorrupt")
 	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork BackupLate BackupCutOff " +
 		"LearnerReady LearnerDrained LearnerFailed WitnessLate WitnessSilent WitnessFailed SnapshotNeeded SuffixJoined")
 )

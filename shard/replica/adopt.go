@@ -1,0 +1,50 @@
+package replica
+
+import (
+	"fmt"
+
+	"tandem/shard"
+)
+
+// A restarted leader may find that its witness has more writes than it has itself. They were either in flight, or are
+// acknowledged writes that its disk has forgotten. It cannot tell which, so it adopts them all (rule R94).
+
+// adoptTimeout is how long, in ns, a witness that is connected but silent may hold up a repair.
+const adoptTimeout = second / 2
+
+// awaitsSuffix reports whether a restarted leader is still comparing its log with the suffix. Meanwhile it brings no
+// replica in sync, because the witness would then delete the suffix.
+func awaitsSuffix(r *State, now int64) bool {
+	w := r.Witness
+	if w == nil || !r.Leading.Inherited || w.Error != "" || r.Repair.AckRequired {
+		return false
+	}
+
+	return linkTo(r, r.View.Witness.Node).Stream != 0 && now-max(w.Since, w.AdoptedAt) < adoptTimeout
+}
+
+// adoptSuffix stores the witness's entries that continue the leader's log. It returns the reason if they show that the
+// log cannot be completed, and so must not be served.
+func adoptSuffix(r *State, e *Event, out []Effect) (_ []Effect, stale string) {
+	w, last := r.Witness, r.Log.Submitted
+	mayBeInSync := r.Repair.AckRequired // the backup would lack these entries
+	if mayBeInSync || r.Damage.Reason != "" || e.Suffix.Named != r.View.Witness.Named || e.Suffix.End != w.Ahead {
+		return out, ""
+	}
+	if shard.FitSuffix(e.Suffix, r.Log.History, last) != shard.LogShorter {
+		return out, fmt.Sprintf("it is an old copy: its log ends at LSN %d, and does not lead to LSNs %d to %d on the "+
+			"witness", last, e.Suffix.Base+1, e.Suffix.End)
+	}
+	if len(e.Entries) == 0 || e.Entries[0].LSN != last+1 {
+		return out, ""
+	}
+
+	remember(&r.Log.Window, e.Entries, nodesNeeded(r))
+	out = persist(&r.Log, e.Entries, out)
+	r.Leading.Takeover, r.Leading.Sequenced = r.Log.Submitted, r.Log.Submitted
+	r.Leading.WitnessLateFrom = 0
+	w.AdoptedAt = e.Now
+	w.AskedAt = 0
+
+	return out, ""
+}

@@ -1,0 +1,52 @@
+package replica
+
+import (
+	"testing"
+
+	"tandem/shard"
+)
+
+func TestWorthOfAReplacedLog(t *testing.T) {
+	led := shard.Tenure{Since: 3, Former: 1, FormerSince: 2, Unbroken: 1}
+	backed := shard.Tenure{Since: 1, FormerSince: 1, Unbroken: 1}
+	forked := []shard.Position{{Epoch: 2, LSN: 1}, {Epoch: 3, LSN: 101}}
+
+	for name, c := range map[string]struct {
+		tenure shard.Tenure
+		last   uint64
+		theirs []shard.Position
+		want   Worth
+	}{
+		"a former leader has one more write": {led, 101, forked, Proof},
+		"a backup has pending writes":        {backed, 100 + MaxPending, forked, Leftover},
+		"a backup has more than those":       {backed, 101 + MaxPending, forked, Proof},
+		"a leader never wrote in its epoch":  {shard.Tenure{Since: 4, Former: 1, FormerSince: 3, Unbroken: 1}, 101, forked, Leftover},
+		"the loss was accepted":              {shard.Tenure{Since: 3, Former: 1, FormerSince: 2, Unbroken: 3}, 900, forked, Uncertain},
+		"the leader was salvaged":            {led, 900, []shard.Position{{Epoch: 2, LSN: 950}}, Uncertain},
+		"the protocol records no tenures":    {shard.Tenure{}, 900, forked, Uncertain},
+	} {
+		r := State{Self: 1, Tenure: c.tenure, Log: Log{Submitted: c.last, History: forked[:1]}}
+		if got := worthOfReplaced(&r, &Event{LSN: 1000, Snapshot: &SnapshotPart{History: c.theirs}}); got != c.want {
+			t.Errorf("%s: got the worth %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestAWitnessThatMissedAnEpochSetsItsSuffixAside(t *testing.T) {
+	for name, c := range map[string]struct {
+		epoch, unbroken uint64
+		aside           bool
+		worth           Worth
+	}{
+		"its leader has readmitted the backup": {3, 1, false, Leftover},
+		"its leader may have restarted first":  {4, 1, true, Leftover},
+		"a loss was accepted meanwhile":        {4, 3, true, Uncertain},
+	} {
+		next := &NewView{View: shard.View{Epoch: c.epoch, Backup: 1, InSync: true}, Tenure: shard.Tenure{Unbroken: c.unbroken}}
+		_, effects := drive(New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, Marker: 2, End: 9}}, 0),
+			Event{Kind: ViewLearnt, Now: 1, Features: FeaturesOf(shard.HealingSince), Learnt: next}, Event{Kind: SuffixDropDue})
+		if got := lastEffect(t, effects, Drop); got.Aside != c.aside || got.Worth != c.worth {
+			t.Errorf("%s: got aside %t and the worth %d", name, got.Aside, got.Worth)
+		}
+	}
+}
