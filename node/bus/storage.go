@@ -34,6 +34,7 @@ type Storage struct {
 	RocksDBFailed chan error            // one slot: a RocksDB write error; the process then stops writing
 
 	Synced         chan store.SyncNote // one slot, newest wins: identifies the last synced WAL batch
+	Wrote          chan struct{}       // one slot: tells the view service that a shard's writes were synced
 	ClosedSegments chan Segment        // WAL segments that are complete
 
 	DiskHealth chan DiskReport

@@ -103,6 +103,9 @@ func finishCommit(replicas *bus.Replicas, storage *bus.Storage, w *walLoop, befo
 		w.report.Entries += w.group[i].Entries
 		bus.Offer(w.group[i].Done, struct{}{}) // Done is mostly nil: few parts have a waiter
 	}
+	if len(positions) > 0 {
+		bus.Offer(storage.Wrote, struct{}{})
+	}
 	bus.Replace(storage.Synced, w.synced)
 	bus.NotifySegmentClosed(storage, before, after, now)
 

@@ -8,6 +8,7 @@ import (
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/lease"
+	"tandem/shard/views"
 	"tandem/wire/host"
 )
 
@@ -33,7 +34,7 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 	var (
 		inputs  []leaseInput
 		effects []lease.Effect
-		members []uint64 // Raft member ids by node, from the latest cluster state
+		cluster views.State // the latest
 		// probing lists the peers whose sessions wait for the result of a disk probe, oldest request first.
 		probing      []int
 		nextTicks    [shard.MaxNodes]int64 // by peer: when its session needs a tick, in ns on the node's clock
@@ -68,7 +69,7 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 			}
 			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: kind}})
 		case state := <-peers.Views.States[bus.ForLeases]:
-			members = state.Members
+			cluster = state
 			sessions[node.Self].Version = state.Version
 			lease.Assign(sessions, node.Self, state.Views, &state.Topology, host.Clock())
 			learnt := lease.Event{Kind: lease.ViewsLearnt, Views: state.Views, Topology: state.Topology,
@@ -98,7 +99,7 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 				e.Held = backlogSince
 				lease.Describe(sessions, peer, e)
 				if e.Kind == lease.ViewsLearnt {
-					e.Store = members[peer]
+					e.Store = cluster.Members[peer]
 				}
 
 				*session, effects = lease.Step(*session, e, effects[:0])
@@ -107,7 +108,7 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 					probing = append(probing, peer)
 				}
 				publishSlack(loop, peer, time.Duration(session.Slack))
-				notifyReplicas(loops, applyLeaseEffects(node, storage, peers, peer, in.conn, members, effects))
+				notifyReplicas(loops, applyLeaseEffects(node, storage, peers, peer, in.conn, &cluster, effects))
 				clear(effects)
 
 				due := e.Now + lease.TickAfter(session, e.Now)

@@ -7,6 +7,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
+	"tandem/shard/views"
 	"tandem/wire"
 )
 
@@ -24,7 +25,7 @@ var plainEvents = map[lease.EffectKind]replica.EventKind{
 // instead. If a ping caused the effects, conn is the connection on which it arrived. Pings and proposals are dropped if
 // their queue is full, because the session repeats them.
 func applyLeaseEffects(node *bus.Node, storage *bus.Storage, peers *bus.Peers, peer int, conn *bus.Conn,
-	members []uint64, effects []lease.Effect) []*replica.Event {
+	state *views.State, effects []lease.Effect) []*replica.Event {
 	var events []*replica.Event
 
 	for i := range effects {
@@ -65,7 +66,8 @@ func applyLeaseEffects(node *bus.Node, storage *bus.Storage, peers *bus.Peers, p
 			e := replicaEvent(replica.ViewLearnt, fx)
 			e.Learnt = &replica.NewView{View: fx.View, FreeFrom: fx.FreeFrom, Restarted: fx.Restarted,
 				Learning: fx.Learning, Peer: bus.NodeName(node, shard.PeerIn(fx.View, node.Self))}
-			e.Learnt.Stores = [2]uint64{members[fx.View.Leader], members[fx.View.Backup]}
+			e.Learnt.Stores = [2]uint64{state.Members[fx.View.Leader], state.Members[fx.View.Backup]}
+			e.Learnt.Tenure = views.TenureOf(state, fx.Shard)
 
 			fields := []any{"shard", fx.Shard, "epoch", fx.View.Epoch, "leader", bus.NodeName(node, fx.View.Leader),
 				"in sync", fx.View.InSync, "peer", bus.NodeName(node, peer)}

@@ -133,6 +133,11 @@ func applySalvagedStart(state State, numbers []uint64) (State, error) {
 	next, err := applyStart(state, numbers)
 	if !slices.Equal(next.Starts, state.Starts) {
 		next.Constraints = recheck(&next, next.Constraints.Revision)
+		for s, v := range next.Views {
+			if v.Leader == shard.NodeOf(numbers[0]) && !v.InSync {
+				next.Tenures = withLoss(next.Tenures, s, v.Epoch+1)
+			}
+		}
 	}
 
 	return next, err

@@ -64,6 +64,9 @@ const (
 
 	// EntryZone records a node's zone. Its numbers are the member id, and the bytes of the zone's name.
 	EntryZone
+
+	// EntryCheckpoint records a Checkpoint. Its numbers are the member id, its process's nonce, and the number.
+	EntryCheckpoint
 )
 
 // EntryRule defines a kind of entry.
@@ -94,6 +97,8 @@ var EntryRules = map[uint64]EntryRule{
 	EntryLoss:    {Since: shard.RecoverySince, Apply: applyLoss},
 	EntryPrivate: {Since: shard.PrivateSince, Apply: applyPrivate},
 	EntryZone:    {Since: shard.ZonesSince, Apply: applyZone},
+
+	EntryCheckpoint: {Since: shard.HealingSince, Apply: applyCheckpoint},
 }
 
 func applyViews(state State, numbers []uint64) (State, error) {
@@ -229,6 +234,7 @@ func applyEntry(c Service, entry *raftpb.Entry, out []Effect) (Service, []Effect
 		if err != nil {
 			return c, out, err
 		}
+		next.Tenures = nextTenures(&next, c.State.Views)
 		c.State = next
 	}
 	c.State.Index = entry.GetIndex()
@@ -243,6 +249,7 @@ func applyEntry(c Service, entry *raftpb.Entry, out []Effect) (Service, []Effect
 		before := c.State.Views
 		c.State, note = replaceMember(c.State, steps[0].GetNodeId())
 		c.State.Topology = clearLearners(c.State.Topology, before, c.State.Views)
+		c.State.Tenures = nextTenures(&c.State, before)
 		out = append(out, Effect{Kind: Note, Text: note})
 	} else {
 		for _, step := range steps {

@@ -31,6 +31,12 @@ func TestGoldenBytes(t *testing.T) {
 	resized := resizedState()
 	zoned := someState()
 	zoned.Topology.Zones, zoned.Private = shard.Zones{"a", "", "b"}, shard.Private{Revision: 7, Keys: []string{"totp"}}
+	healing := resizedState()
+	healing.Topology.Operation.Healing = true
+	healing.Version, healing.Checkpoints = shard.HealingSince, []Checkpoint{{Member: members[1], Number: 9}}
+	healing.Tenures = nextTenures(&healing, healing.Views)
+	hard := &raftpb.HardState{Term: proto.Uint64(3)}
+	setCheckpoint(hard, 9)
 	files := map[string][]byte{
 		"entry-views": packNumbers(entryNumbers(EntryViews, proposalNumbers([]shard.Proposal{{Shard: 3, Epoch: 4,
 			View: shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: true}},
@@ -52,6 +58,9 @@ func TestGoldenBytes(t *testing.T) {
 		"entry-private":         PrivateEntry(shard.Private{Revision: 7, Keys: []string{"totp"}}, "password", true),
 		"entry-zone":            packNumbers(appendText(entryNumbers(EntryZone, members[1]), "a")),
 		"state-zoned":           packNumbers(stateNumbers(zoned)),
+		"entry-checkpoint":      EncodeEntry(EntryCheckpoint, members[1], 1<<60, 9),
+		"state-healing":         packNumbers(stateNumbers(healing)),
+		"hard-checkpoint":       marshal(hard),
 		"entry-raft":            entry,
 		"state":                 packNumbers(stateNumbers(someState())),
 		"initial-snapshot":      initial[0].Value,
@@ -69,8 +78,8 @@ func TestGoldenBytes(t *testing.T) {
 		}
 	}
 	list, err := filepath.Glob("testdata/golden/*.hex")
-	if err != nil || len(list) != len(files) || len(EntryRules) != 12 {
-		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 12 kinds", len(list), len(files), len(EntryRules))
+	if err != nil || len(list) != len(files) || len(EntryRules) != 13 {
+		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 13 kinds", len(list), len(files), len(EntryRules))
 	}
 	if b, err := readState(files["state"], shard.Layout{Nodes: 3, Shards: 6}); err != nil ||
 		fmt.Sprint(b) != fmt.Sprint(someState()) {

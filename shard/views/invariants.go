@@ -46,7 +46,7 @@ func checkShape(state *State, l shard.Layout) error {
 		first, second := shard.Pair(l, s)
 		inPair := v.Leader == first && v.Backup == second || v.Leader == second && v.Backup == first
 		learner := shard.LearnerOf(t, s)
-		mayMove := v.InSync || (state.Version >= shard.RecoverySince && !shard.IsWitness(v, learner))
+		mayMove := v.InSync || (state.Version >= shard.RecoverySince && mayLearn(state, v, learner))
 		switch {
 		case v.Leader == v.Backup || state.Members[v.Leader] == 0 || state.Members[v.Backup] == 0:
 			return fmt.Errorf("shard %d has view %+v, but needs two nodes that have members", s, v)

@@ -30,6 +30,7 @@ func applyLoss(state State, numbers []uint64) (State, error) {
 	pair := shard.RecoveredPair([2]int{v.Leader, v.Backup}, shard.Winner{Node: keep})
 	state.Views = slices.Clone(before)
 	state.Views[numbers[0]] = shard.View{Epoch: v.Epoch + 1, Leader: pair[0], Backup: pair[1]}
+	state.Tenures = withLoss(state.Tenures, int(numbers[0]), v.Epoch+1)
 	state.Constraints = recheck(&state, state.Constraints.Revision)
 	state.Topology = clearLearners(state.Topology, before, state.Views)
 

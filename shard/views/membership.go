@@ -238,8 +238,7 @@ func replaceMember(state State, member uint64) (State, string) {
 		}
 
 		// A store that rejoins with its data leaves the suffix as useful as it was.
-		suffix := shard.Stake{Better: 1, InTheWay: !sameStore || state.Version < shard.RecoverySince}
-		if shard.FateOf(suffix) == shard.Keep {
+		if sameStore && state.Version >= shard.RecoverySince {
 			state.Views[s].Witness = v.Witness
 		}
 		// If the node was the shard's learner, what it had copied is lost. A new epoch removes the learner (rule R34).

@@ -145,15 +145,19 @@ func urgentEntry(state *State, m shard.Move, presence []Presence) []uint64 {
 	case shard.Witnessed(v) && !gone && presence[v.Witness.Node] != Gone:
 		return nil // the backup catches up sooner than a new replica can be filled
 	case shard.Witnessed(v):
-		// No node can be both witness and learner, and a silent witness keeps the leader from draining.
-		suffix := shard.Stake{Better: 1, InTheWay: v.Witness.Node == m.To || presence[v.Witness.Node] == Gone}
-		if shard.FateOf(suffix) != shard.Keep {
+		// A silent witness keeps the leader from draining.
+		if presence[v.Witness.Node] == Gone || !mayLearn(state, v, m.To) {
 			v.Witness = shard.Witness{}
 			return renewalEntry(m.Shard, v)
 		}
 	}
 
 	return entryNumbers(EntryLearner, uint64(m.Shard), v.Epoch, uint64(m.To))
+}
+
+// mayLearn reports whether a third node can be the learner of the view v, even if it is the witness (rule R96).
+func mayLearn(state *State, v shard.View, node int) bool {
+	return state.Version >= shard.HealingSince || !shard.IsWitness(v, node)
 }
 
 // renewalEntry returns the entry that gives shard s the view v in its next epoch.

@@ -47,6 +47,7 @@ func SavedLayout(saved []SavedEntry, shards int) shard.Layout {
 	const nodesField = 5 // see stateNumbers
 	var numbers []uint64
 	err = msgpack.Unmarshal(snapshot.GetData(), &numbers)
+	_, _, numbers = cutProgress(numbers, shards)
 	_, numbers = cutZones(numbers)
 	_, numbers = cutPrivate(numbers)
 	if err == nil && len(numbers) > 0 && numbers[0] == constrainedFormat {

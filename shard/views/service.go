@@ -31,11 +31,15 @@ type Timing struct {
 	// Stalled is how long a connected follower may make no progress before its leader tells it so, and how long it must
 	// then campaign in vain before another follower takes over the leadership (rule R62).
 	Stalled int64
+
+	// CheckpointEvery is the least time between two checkpoints of a store. It leaves most of the 10 s of rule R93 for
+	// slow disks and elections.
+	CheckpointEvery int64
 }
 
 // DefaultTiming suits a network with a latency of a few ms.
 var DefaultTiming = Timing{Forget: 50e6, Campaign: 60e6, Rank: 25e6, Absent: 500e6, Gap: 50e6, RaiseAfter: 600e9,
-	Gone: 2e9, Stalled: 2e9}
+	Gone: 2e9, Stalled: 2e9, CheckpointEvery: 4e9}
 
 const (
 	raftTick       = 10e6 // ns per Raft tick
@@ -142,7 +146,8 @@ type Service struct {
 	raiseAt           int64  // when to propose upgradableTo
 	rejectedJoiner    uint64 // member id of the last store that was refused, so that each refusal is logged once
 
-	// Starts and stale copies (rules R8, R23).
+	// Starts and stale copies (rules R8, R23, R93).
+	progress          progress
 	starts            []Start  // this process's start, then the earlier ones that the store remembers
 	startNumbers      []uint64 // the content of the log entry that announces this process's start
 	nextStartProposal int64    // earliest time at which that entry may be proposed again
@@ -200,6 +205,7 @@ type Event struct {
 	Data      []byte
 	Proposals []shard.Proposal
 	Entry     []byte // ProposalAsked: an encoded entry to propose instead of Proposals
+	Wrote     bool   // Ticked: the store has synced some shard's writes since the last tick
 	Unhealthy bool
 	Member    uint64
 	To        int

@@ -60,6 +60,10 @@ type State struct {
 
 	Constraints shard.Constraints
 	Private     shard.Private
+
+	// These are nil before shard.HealingSince.
+	Checkpoints []Checkpoint   // at most one for each node
+	Tenures     []shard.Tenure // by shard
 }
 
 // ErrState means that an encoded State, or the content of a Raft log entry, is malformed.
@@ -82,6 +86,10 @@ const (
 
 	// zonedFormat is like constrainedFormat, for the nodes' zones, joined by commas. It is used once a node has a zone.
 	zonedFormat = 8
+
+	// progressFormat is followed by the numbers of checkpoints and of tenures, their fields, and then a state in any of
+	// the formats above.
+	progressFormat = 9
 )
 
 // indexFields is how many numbers indexedFormat appends to a state: the format of the preceding data, State.Indexes,
@@ -230,6 +238,10 @@ func stateNumbers(state State) []uint64 {
 		numbers = append(appendText([]uint64{zonedFormat, uint64(len(zones))}, zones), numbers...)
 	}
 
+	if state.Tenures != nil {
+		numbers = append(progressNumbers(&state), numbers...)
+	}
+
 	return numbers
 }
 
@@ -245,6 +257,7 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, reader.Len())
 	}
 
+	checkpoints, tenures, numbers := cutProgress(numbers, l.Shards)
 	zones, numbers := cutZones(numbers)
 	private, numbers := cutPrivate(numbers)
 	var constraints shard.Constraints
@@ -256,9 +269,9 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		}
 	}
 
-	if len(numbers) > 0 && numbers[0] > zonedFormat {
+	if len(numbers) > 0 && numbers[0] > progressFormat {
 		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: the state has format %d, the binary reads format %d",
-			ErrVersion, ErrState, numbers[0], zonedFormat)
+			ErrVersion, ErrState, numbers[0], progressFormat)
 	}
 
 	var indexes, indexRevision uint64
@@ -297,7 +310,7 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	}
 
 	state := State{Index: numbers[1], Version: numbers[2], Indexes: shard.IndexSet(indexes), IndexRevision: indexRevision,
-		Constraints: constraints, Private: private}
+		Constraints: constraints, Private: private, Checkpoints: checkpoints, Tenures: tenures}
 	binary.BigEndian.PutUint64(state.Incarnation[:8], numbers[3])
 	binary.BigEndian.PutUint64(state.Incarnation[8:], numbers[4])
 	rest := numbers[stateHeader:]

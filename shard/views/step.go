@@ -40,6 +40,7 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		c = raiseVersion(c, e.Now)
 		c = enableFirstIndexes(c, e.Now)
 		c = proposeZones(c, e.Now)
+		c = recordProgress(c, e)
 		if plans(&c, e.Now) {
 			moves := shard.Moves(&c.State.Topology, c.State.Views)
 			step := NextStep(&c.State, moves, presenceOf(&c, e.Now))
@@ -180,7 +181,7 @@ func publish(c Service, out []Effect) (Service, []Effect) {
 // process's start (rule R8). It stops the service in two cases:
 //
 //   - The binary does not support the cluster's version, or readErr shows that it cannot read Raft data (rule R22).
-//   - The store is a stale copy of itself, so it may be missing votes and promises made in its name (rule R23).
+//   - The store is a stale copy of itself, so it may be missing writes, votes and promises (rules R23, R93).
 func checkIdentity(c Service, readErr error, out []Effect) (Service, []Effect) {
 	var known Start
 	if isMember(c.State.Members, c.Node, c.Self) {
@@ -198,6 +199,11 @@ func checkIdentity(c Service, readErr error, out []Effect) (Service, []Effect) {
 	if stale == "" && isStaleCopy(c.starts, known) {
 		stale = fmt.Sprintf("the data directory is an old copy: the cluster state records start %d of this "+
 			"store (process nonce %x), which the store does not remember", known.Number, known.Nonce)
+	}
+
+	if reached := checkpointOf(&c.State, c.Self); stale == "" && reached > c.progress.saved {
+		stale = fmt.Sprintf("the data directory is an old copy: the cluster state records checkpoint %d of this store, "+
+			"which has only reached %d", reached, c.progress.saved)
 	}
 
 	stop := Effect{Kind: Halt}

@@ -162,6 +162,12 @@ func buildBatch(c Service, state []uint64) (Service, []SavedEntry) {
 		mustSave = true
 	}
 
+	if p := &c.progress; p.wanted > p.saving {
+		p.saving = p.wanted
+		setCheckpoint(c.hardState, p.saving)
+		mustSave = true
+	}
+
 	if !mustSave && len(batch) == 0 {
 		return c, nil
 	}
@@ -218,6 +224,7 @@ func onSaved(c Service, out []Effect) (Service, *raftpb.Snapshot, []Effect) {
 
 	c.queue = append([]queuedWrite(nil), c.queue[c.saving:]...)
 	c.saving = 0
+	c.progress.saved = c.progress.saving
 
 	return c, installed, out
 }

@@ -60,7 +60,7 @@ func applyLearner(state State, numbers []uint64) (State, error) {
 
 	keepsBackup := state.Version >= shard.RecoverySince
 	ordinary := v.InSync && move.From == v.Backup
-	urgent := keepsBackup && isUrgent(t, v, s) && !shard.IsWitness(v, move.To)
+	urgent := keepsBackup && isUrgent(t, v, s) && mayLearn(&state, v, move.To)
 
 	switch {
 	case (ordinary || urgent) && slices.Max(t.Learners) == shard.NoNode: // one move at a time (rule R39)

@@ -97,8 +97,8 @@ func awaitsTakeover(c *Service, id uint64, now int64) bool {
 	}
 
 	return slices.ContainsFunc(c.State.Views, func(v shard.View) bool {
-		suffix := shard.Stake{Empty: !shard.Witnessed(v), InTheWay: now-c.peers[v.Backup].absentAt >= c.Timing.Gone}
-		return v.Leader == shard.NodeOf(id) && shard.FateOf(suffix) == shard.Keep
+		hadTime := now-c.peers[v.Backup].absentAt >= c.Timing.Gone
+		return v.Leader == shard.NodeOf(id) && shard.Witnessed(v) && !hadTime
 	})
 }
 

@@ -1,0 +1,129 @@
+package views
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"tandem/shard"
+)
+
+// Checkpoint is how far a member's store is known to have got. A store saves each number behind its writes, and only
+// then tells the cluster. So a store with a lower number has gone back in time (rule R93).
+type Checkpoint struct{ Member, Number uint64 }
+
+// progress is a node's part in that.
+type progress struct {
+	wanted, saving, saved uint64 // the store's latest number, on its way to the disk
+	wrote                 bool   // the store has writes that no number follows yet
+	nextAt, proposeAt     int64  // earliest times of the next number, and of the next proposal
+}
+
+// checkpointOf returns the number that the cluster knows of a member.
+func checkpointOf(state *State, member uint64) uint64 {
+	for _, c := range state.Checkpoints {
+		if c.Member == member {
+			return c.Number
+		}
+	}
+
+	return 0
+}
+
+// recordProgress saves the next number if the store has been written to, and proposes it until the cluster knows it.
+// A process that is still catching up may run on a stale copy, which must not count up to its original's number.
+func recordProgress(c Service, e *Event) Service {
+	p := &c.progress
+	p.wrote = p.wrote || e.Wrote
+	takesPart := !c.CatchingUp && !c.Unhealthy && isMember(c.State.Members, c.Node, c.Self)
+	if !takesPart || c.State.Version < shard.HealingSince {
+		return c
+	}
+
+	if p.wrote && e.Now >= p.nextAt {
+		p.wrote = false
+		p.wanted++
+		p.nextAt = e.Now + c.Timing.CheckpointEvery
+		c.queue = append(c.queue, queuedWrite{})
+	}
+	if p.saved > checkpointOf(&c.State, c.Self) && e.Now >= p.proposeAt {
+		p.proposeAt = e.Now + confChangeEvery
+		_ = c.Raft.Propose(packNumbers(entryNumbers(EntryCheckpoint, c.Self, c.Mine.Start.Nonce, p.saved)))
+	}
+
+	return c
+}
+
+// applyCheckpoint ignores a late entry of an earlier process. Its successor may be serving by now, and to find that
+// stale would give up its writes too.
+func applyCheckpoint(state State, numbers []uint64) (State, error) {
+	if len(numbers) != 3 {
+		return state, fmt.Errorf("%w: the Raft entry of a checkpoint is %v, expected a member id, a nonce and a number",
+			ErrState, numbers)
+	}
+
+	next, node := Checkpoint{Member: numbers[0], Number: numbers[2]}, shard.NodeOf(numbers[0])
+	current := isMember(state.Members, node, next.Member) && state.Starts[node].Nonce == numbers[1]
+	if current && next.Number > checkpointOf(&state, next.Member) {
+		sameNode := func(c Checkpoint) bool { return shard.NodeOf(c.Member) == node }
+		state.Checkpoints = append(slices.DeleteFunc(slices.Clone(state.Checkpoints), sameNode), next)
+	}
+
+	return state, nil
+}
+
+// checkpointField holds a store's number in Raft's hard state, as a protobuf field that Raft does not know. Earlier
+// releases would take a key of its own for corruption, and discard their Raft state instead of refusing to start.
+const checkpointField = 1000
+
+func setCheckpoint(hard *raftpb.HardState, number uint64) {
+	tag := protowire.AppendTag(nil, checkpointField, protowire.Fixed64Type)
+	hard.ProtoReflect().SetUnknown(protowire.AppendFixed64(tag, number))
+}
+
+func savedCheckpoint(hard *raftpb.HardState) uint64 {
+	unknown := hard.ProtoReflect().GetUnknown()
+	field, kind, size := protowire.ConsumeTag(unknown)
+	if field != checkpointField || kind != protowire.Fixed64Type {
+		return 0
+	}
+
+	return binary.LittleEndian.Uint64(unknown[size:])
+}
+
+// progressNumbers returns the numbers with which progressFormat begins.
+func progressNumbers(state *State) []uint64 {
+	numbers := []uint64{progressFormat, uint64(len(state.Checkpoints)), uint64(len(state.Tenures))}
+	for _, c := range state.Checkpoints {
+		numbers = append(numbers, c.Member, c.Number)
+	}
+	for _, t := range state.Tenures {
+		numbers = append(numbers, t.Since, uint64(t.Former), t.FormerSince, t.Unbroken)
+	}
+
+	return numbers
+}
+
+// cutProgress is like cutPrivate, for progressFormat.
+func cutProgress(numbers []uint64, shards int) (checkpoints []Checkpoint, tenures []shard.Tenure, rest []uint64) {
+	if len(numbers) < 3 || numbers[0] != progressFormat || numbers[1] > shard.MaxNodes || numbers[2] != uint64(shards) {
+		return nil, nil, numbers
+	}
+	middle := 3 + 2*int(numbers[1])
+	end := middle + 4*shards
+	if end > len(numbers) {
+		return nil, nil, numbers
+	}
+
+	for n := range slices.Chunk(numbers[3:middle], 2) {
+		checkpoints = append(checkpoints, Checkpoint{Member: n[0], Number: n[1]})
+	}
+	for n := range slices.Chunk(numbers[middle:end], 4) {
+		tenures = append(tenures, shard.Tenure{Since: n[0], Former: int(n[1]), FormerSince: n[2], Unbroken: n[3]})
+	}
+
+	return checkpoints, tenures, numbers[end:]
+}
