@@ -107,7 +107,7 @@ func (w *simWorld) checkReplicaStep(n *simNode, before, r *replica.State, out []
 
 	for k := range out {
 		switch {
-		case out[k].Kind == replica.SendPosition && r.Learning:
+		case out[k].Kind == replica.SendPosition && r.Learning && out[k].OfCopy == shard.Witnessed(r.View):
 			w.moveIn(r.Shard, r.View.Epoch).compared = true
 		case out[k].Kind == replica.Drop:
 			w.atTrigger(copyDropped, n.number, r.View.Leader)

@@ -269,6 +269,7 @@ func (w *simWorld) checkDisk(n *simNode) {
 func (w *simWorld) stored(n *simNode, group []simPart) {
 	for i := range group {
 		p := &group[i]
+		n.wrote = n.wrote || p.shard >= 0
 		switch {
 		case p.probed != nil:
 			p.probed()

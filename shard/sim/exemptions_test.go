@@ -24,7 +24,7 @@ const (
 // Shards that may be on one disk after a single fault.
 const (
 	aloneAfterLoss exemption = "one disk: a replica's data is lost"
-	aloneInMove    exemption = "one disk: the move of an absent replica releases the witness"
+	aloneInMove    exemption = "one disk: before protocol 7, the move of an absent replica releases the witness"
 )
 
 // Shards whose logs are not checked at the end.
@@ -32,7 +32,7 @@ const (
 	corruptCopies  exemption = "no log: both replicas are corrupt, or the only complete one"
 	wipedCopy      exemption = "no log: the only complete replica is wiped"
 	unusableSuffix exemption = "no log: the leader's data is lost, and the backup cannot use the suffix"
-	staleTakeover  exemption = "no log: a stale copy takes over before it can be compared"
+	staleTakeover  exemption = "no log: a copy younger than 10 s takes over before it can be compared"
 	divergence     exemption = "no log: the replicas were made to differ"
 )
 
@@ -55,7 +55,7 @@ var maxShare = map[exemption]struct{ product, other float64 }{
 	lateAfterRace:  {16, 16},
 	lateSteps:      {2, 4},
 	aloneAfterLoss: {28, 28},
-	aloneInMove:    {7, 45},
+	aloneInMove:    {0, 45},
 	corruptCopies:  {2, 9},
 	wipedCopy:      {0.5, 6},
 	unusableSuffix: {0.5, 0.5},
@@ -69,7 +69,7 @@ var maxShare = map[exemption]struct{ product, other float64 }{
 
 // limitOf returns the max percentage of the runs with the given options that may use an exemption.
 func limitOf(e exemption, o options) float64 {
-	if o.has(noWitness | previous | static) {
+	if o.has(noWitness | protocol6 | previous | static) {
 		return maxShare[e].other
 	}
 

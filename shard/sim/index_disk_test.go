@@ -87,7 +87,7 @@ func (s *simShard) wipeAtStart() {
 	hasData := len(s.records)+len(s.filled)+len(s.events) > 0
 
 	s.wipe()
-	if !hasData || s.suffix.Named > 0 {
+	if !hasData {
 		s.indexes.progress = progress
 	}
 }

@@ -119,7 +119,9 @@ func (s *simShard) take(p *simPart) {
 
 	fx := &p.effect
 	switch fx.Kind {
-	case replica.Wipe, replica.Drop:
+	case replica.Wipe:
+		s.wipe()
+	case replica.Drop:
 		s.wipe()
 		s.suffix, s.kept = shard.Suffix{}, nil
 	case replica.PersistSuffix:

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"tandem/shard"
+	"tandem/shard/healing"
 	"tandem/shard/index"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
@@ -49,6 +50,8 @@ type simNode struct {
 	controls        []*simStream     // by peer: control connections dialled by this node
 	copies          []simCopy        // saved copies of its data directory, oldest first
 	rolledBack      bool             // its store was replaced by a stale copy
+	outdated        bool             // its disk has gone back in time, and the checks count its data as lost
+	wrote           bool             // see views.Event.Wrote
 	rollbackPending bool             // it was rolled back, and the cluster has not been healthy since
 	undetectable    bool             // the stale copy is from its latest start, so start numbers cannot reveal it
 	maxVersion      uint64           // the highest protocol version that its binary supports
@@ -101,6 +104,7 @@ func newSimNode(w *simWorld, number int) *simNode {
 
 func (w *simWorld) newStore(n *simNode) {
 	n.stores++
+	n.outdated = false
 	n.rolledBack, n.undetectable, n.rollbackPending = false, false, false
 	var store [16]byte
 	binary.BigEndian.PutUint64(store[:], w.rng.Uint64())
@@ -208,6 +212,9 @@ func (w *simWorld) boot(number int) {
 		}
 	}
 	w.ticks(n)
+	if w.plan.heals {
+		w.runHealing(n, healing.Watch{})
+	}
 	if w.hasIndexes() {
 		w.runIndexer(n)
 	}
@@ -246,7 +253,8 @@ func (w *simWorld) arm(n *simNode, peer int) {
 func (w *simWorld) ticks(n *simNode) {
 	var service, disk func()
 	service = func() {
-		w.stepService(n, &views.Event{Kind: views.Ticked})
+		w.stepService(n, &views.Event{Kind: views.Ticked, Wrote: n.wrote})
+		n.wrote = false
 		w.renew(n)
 		w.on(n, views.TickAfter(&n.service, w.clock(n))+w.delay(ms/2), service)
 	}
@@ -426,6 +434,7 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 			}
 			w.sendToReplica(n, peer, &replica.Event{Kind: replica.ViewLearnt, Shard: fx.Shard,
 				Learnt: &replica.NewView{View: fx.View, FreeFrom: fx.FreeFrom, Restarted: fx.Restarted, Learning: fx.Learning,
+					Tenure: views.TenureOf(&n.learnt[n.number], fx.Shard),
 					Stores: [2]uint64{memberOf(&n.learnt[n.number], fx.View.Leader), memberOf(&n.learnt[n.number], fx.View.Backup)}}})
 		case lease.TellLearner:
 			w.moving = fx.Shard

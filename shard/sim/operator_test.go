@@ -150,7 +150,7 @@ func (w *simWorld) remove(n *simNode, up []bool) {
 	case w.newest().Version < n.maxVersion:
 		n.unwanted = false
 		return
-	case len(t.Ring) > shard.MinNodes && (!hasMachine || w.chance(50)):
+	case len(shard.Unhealed(t).Ring) > shard.MinNodes && (!hasMachine || w.chance(50)):
 		in.Kind = shard.DrainNode
 	case !hasMachine && n.dead:
 		w.startEmpty(n)

@@ -21,8 +21,11 @@ const (
 	withUniqueOptions                     // the operator also keeps changing the constraints' options
 	withRecovery                          // faults last or destroy data, and an operator follows the advice
 	withZones                             // a cluster grows to six or nine nodes in three zones, and loses a zone
+	withHealing                           // like withRecovery, but the cluster also heals itself
+	unattended                            // nodes stay away and volumes are restored, with no operator
+	protocol6                             // protocol 7 is not active
 	noWitness                             // as with --alone-after 0
-	previous                              // the latest protocol version is not active
+	previous                              // protocol 6 is not active
 	static                                // a shard knows only its first two nodes, as before protocol 4
 
 	product options = 0
@@ -30,7 +33,8 @@ const (
 
 // optionNames is in the order of the constants.
 var optionNames = strings.Fields(
-	"resize feed events index attributes unique unique-options recovery zones no-witness previous static")
+	"resize feed events index attributes unique unique-options recovery zones healing unattended protocol-6 " +
+		"no-witness previous static")
 
 // has reports whether o has any of the given options.
 func (o options) has(some options) bool { return o&some != 0 }
@@ -57,8 +61,11 @@ func (o *options) Set(list string) error {
 	}
 
 	for _, c := range [][2]options{
-		{withZones, ^withZones},
-		{withRecovery, ^(withRecovery | noWitness)},
+		{withZones, ^(withZones | protocol6)},
+		{withHealing, ^(withHealing | noWitness)},
+		{unattended, ^(unattended | protocol6)},
+		{previous, protocol6},
+		{withRecovery, ^(withRecovery | noWitness | protocol6)},
 		{static, withResize},
 		{previous, withUniqueOptions},
 	} {
@@ -99,6 +106,9 @@ var modes = []struct {
 	{previous | withResize, 60},
 	{static | withAttributes, 100},
 	{static | previous, 300},
+	{withHealing, 200},
+	{unattended, 120},
+	{protocol6 | withResize, 60},
 }
 
 func TestOptionsAloneChooseTheFeatures(t *testing.T) {

@@ -32,6 +32,8 @@ const (
 	moving     activity = "moving replicas"
 	rebuilding activity = "rebuilding a node"
 	checking   activity = "checking a constraint"
+
+	healingItself activity = "healing"
 )
 
 // simRecovery is the state of a run with lasting faults.
@@ -72,6 +74,12 @@ func planRecovery(o options, seed uint64, rng *rand.Rand) plan {
 	}
 	if o.has(withZones) {
 		return planZones(p, rng)
+	}
+	if o.has(unattended) {
+		return planUnattended(p, seed)
+	}
+	if p.heals = o.has(withHealing); p.heals {
+		p.activity = healingItself
 	}
 	for range drawOne(rng, 2, 3, 3) {
 		p.faults = append(p.faults, drawOne(rng, recoveryFaults...))
@@ -150,6 +158,9 @@ func (w *simWorld) startActivity() {
 		away := 150*ms + w.delay(200*ms)
 		drawOne(w.rng, w.kill, w.kill, w.wipe)(w.nodes[w.rng.IntN(2)], away)
 		w.until(w.now + away - 50*ms)
+	case healingItself:
+		w.strike(drawOne(w.rng, stopped, stopped, lostNode), w.drawMember())
+		w.until(w.now + healAfter - 100*ms + w.delay(400*ms))
 	case checking:
 		w.startUnique()
 	}
@@ -224,7 +235,7 @@ func (w *simWorld) strike(f fault, n *simNode) {
 // hasMajority reports whether the selected nodes are a majority of the voters, and of those that are to vote.
 func (w *simWorld) hasMajority(selected func(*simNode) bool) bool {
 	c := w.newestService()
-	groups := [][]int{c.State.Topology.Ring, c.State.Topology.Operation.FormerRing}
+	groups := [][]int{shard.Unhealed(c.State.Topology).Ring, c.State.Topology.Operation.FormerRing}
 	for _, voters := range [][]uint64{c.Conf.Voters, c.Conf.VotersOutgoing} {
 		var group []int
 		for _, id := range voters {

@@ -71,6 +71,7 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 		e.Users = uint64(n.users[e.Shard])
 	}
 	e.Features.Recovery = n.service.State.Version >= shard.RecoverySince
+	e.Features.Healing = n.service.State.Version >= shard.HealingSince
 	if e.Features.SafeRepair = w.repairsSafely(n); e.Kind == replica.SnapshotBegun || e.Kind == replica.SnapshotCame {
 		w.describeRoom(n, e)
 	}
@@ -131,7 +132,14 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 		w.reclaim(n, peer, s)
 	case replica.Persist, replica.Wipe, replica.Drop, replica.PersistRecords, replica.PersistWindow,
 		replica.PersistHistory, replica.Stage, replica.Unstage, replica.Swap:
+		w.checkProof(n, s, fx)
 		w.persist(n, s, fx)
+	case replica.MarkCorrupt:
+		if w.trustsDisks(s) {
+			w.fail("R94: node %d takes its intact copy of shard %d for an old one", n.number, s)
+		}
+		n.disk.shards[s].corrupt = true
+		n.disk.marks[s] = shard.Mark{Store: n.member, Copy: n.disk.copyOf(s), Reason: "an old copy"}
 	case replica.SendToWitness, replica.PersistSuffix, replica.SendFetch, replica.SendSuffix, replica.ShareSuffix:
 		w.actForWitness(n, s, peer, fx)
 	case replica.ReadBack:
@@ -153,12 +161,13 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 	case replica.SendApplied:
 		w.toBackup(n, peer, fx.Stream, replica.Event{Kind: replica.LeaderTold, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN})
 	case replica.SendStored:
-		w.toLeader(fx.Caller.(*simStream), replica.Event{Kind: replica.PeerStored, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN})
+		w.toLeader(fx.Caller.(*simStream), replica.Event{Kind: replica.PeerStored, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN,
+			OfCopy: fx.OfCopy})
 	case replica.SendStoredPiece:
 		w.toLeader(fx.Caller.(*simStream), replica.Event{Kind: replica.PeerStoredPiece, Shard: s, Epoch: fx.Epoch})
 	case replica.SendPosition:
 		w.toLeader(fx.Caller.(*simStream), replica.Event{Kind: replica.PeerPosition, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN,
-			LastEpoch: fx.LastEpoch})
+			LastEpoch: fx.LastEpoch, OfCopy: fx.OfCopy})
 	case replica.SendStreamError:
 		w.toLeader(fx.Caller.(*simStream), replica.Event{Kind: replica.PeerStreamError, Shard: s, Epoch: fx.Epoch,
 			Reason: fx.Reply.Reason, Refusal: fx.Reply.Refusal})

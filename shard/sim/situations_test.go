@@ -83,46 +83,58 @@ func TestSimCommands(t *testing.T) {
 }
 
 // TestSimRareSituations runs seeds that reach what only one in many thousands does. Add each seed that a search finds.
+// A later protocol changes every run, so a seed keeps the version with which it was found.
 func TestSimRareSituations(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		run  run
 	}{
 		{"a store that displaced another loses its Raft state",
-			run{static, 1798656670221466}},
+			run{static | protocol6, 1798656670221466}},
 		{"a repair fails after its leader was deposed",
-			run{product, 3487506530483674}},
+			run{protocol6, 3487506530483674}},
 		{"a stale copy returns before the new leader learns its view",
-			run{product, 3487506530483798}},
+			run{protocol6, 3487506530483798}},
 		{"the only copy is corrupt before a command begins",
-			run{product, 3487526776194970}},
+			run{protocol6, 3487526776194970}},
 		{"all nodes pause for long during a staged snapshot",
-			run{static, 1798676517021116}},
+			run{static | protocol6, 1798676517021116}},
 		{"a leaving node's replica becomes corrupt before its handover",
-			run{withResize | withIndex, 3628259013484265}},
+			run{withResize | withIndex | protocol6, 3628259013484265}},
 		{"a witness returns while a snapshot finds no room",
-			run{withRecovery, 3940649681052106}},
+			run{withRecovery | protocol6, 3940649681052106}},
 		{"a nearly full backup must move, and its witness is dead",
-			run{withRecovery, 3940649681052156}},
+			run{withRecovery | protocol6, 3940649681052156}},
 		{"a witness's session is the first to learn of a takeover",
-			run{product, 3377699727628699}},
+			run{protocol6, 3377699727628699}},
 		{"a reservation's takeover meets its own earlier attempt",
-			run{withFeed | withIndex | withAttributes | withUnique, 3826300471760641}},
+			run{withFeed | withIndex | withAttributes | withUnique | protocol6, 3826300471760641}},
 		{"a leader is wiped after it has asked its corrupt backup",
-			run{withRecovery, 8590034741}},
+			run{withRecovery | protocol6, 8590034741}},
 		{"a node restarts after a loss was accepted on an added node",
-			run{withRecovery, 8590035021}},
+			run{withRecovery | protocol6, 8590035021}},
 		{"a corrupt WAL brings an empty suffix back",
 			run{previous | withResize, 64424709540}},
 		{"both new replicas are wiped before the former one connects",
-			run{withRecovery | noWitness, 11217}},
+			run{withRecovery | noWitness | protocol6, 11217}},
 		{"a former learner leaves while its shard is on one disk",
-			run{withRecovery, 646}},
+			run{withRecovery | protocol6, 646}},
 		{"a node that may not join knows no views",
 			run{previous | static, 1871719658452}},
 		{"a node's job outlasts the load of a run with consumers",
-			run{withFeed | withIndex | withAttributes | withUnique, 1841658619042}},
+			run{withFeed | withIndex | withAttributes | withUnique | protocol6, 1841658619042}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
+	}
+}
+
+func TestAnIdleClusterRecordsNoCheckpoints(t *testing.T) {
+	w := runSim(run{unattended, 1}, nil, -1)
+	w.until(w.now + staleAfter)
+	before := *w.newest()
+	w.until(w.now + staleAfter)
+
+	if w.failure != "" || len(before.Checkpoints) == 0 || w.newest().Index != before.Index {
+		t.Errorf("got the Raft index %d after %+v, and the failure %q", w.newest().Index, before, w.failure)
 	}
 }

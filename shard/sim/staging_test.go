@@ -20,6 +20,7 @@ func (w *simWorld) repairsSafely(n *simNode) bool {
 // short of room now and then.
 func (w *simWorld) describeRoom(n *simNode, e *replica.Event) {
 	e.Snapshot.Room = 1 << 40
+	e.Snapshot.Optional = n.replicas[e.Shard].Learning && n.service.State.Topology.Operation.Healing
 	if n.cramped || w.recovery == nil && w.seed%8 == 4 && !w.loadEnded && w.files.IntN(8) == 0 {
 		e.Snapshot.Room = -1
 	}

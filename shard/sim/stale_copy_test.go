@@ -12,6 +12,7 @@ import (
 // simCopy is a point-in-time copy of a node's data directory.
 type simCopy struct {
 	member uint64
+	at     int64
 	disk   simDisk
 }
 
@@ -28,7 +29,7 @@ func copyDisk(d *simDisk) simDisk {
 
 // backUp copies a node's data directory, whether or not its process is running. The last three copies are kept.
 func (w *simWorld) backUp(n *simNode) {
-	n.copies = append(n.copies[max(0, len(n.copies)-2):], simCopy{n.member, copyDisk(&n.disk)})
+	n.copies = append(n.copies[max(0, len(n.copies)-2):], simCopy{n.member, w.now, copyDisk(&n.disk)})
 }
 
 // atFaultLimit reports whether another fault would exceed what the protocol tolerates. That is the case until
@@ -82,6 +83,7 @@ func (w *simWorld) rollBack(n *simNode, c *simCopy, down int64) {
 		w.counters["stale copy: from an earlier start"]++
 	}
 	w.kill(n, down)
+	n.outdated = w.now-c.at > staleAfter && w.newest().Version >= shard.HealingSince && w.plan.outage == 0
 	n.disk, n.rolledBack, n.rollbackPending = copyDisk(&c.disk), true, true
 	for !n.undetectable && w.chance(40) {
 		w.counters["stale copy: was started while unreachable"]++
@@ -158,7 +160,7 @@ func (w *simWorld) checkStaleTakeover(n *simNode, peer int, proposals []shard.Pr
 		for _, s := range n.sessions[peer].Shares {
 			silent := w.clock(n)-max(n.sessions[peer].Pinged, s.Since) > t.Grace
 			unchecked := s.Restarted || s.Unverified && !s.LeaderLastKnown && (silent || w.clock(n)-s.Since > t.FreshFor)
-			if n.undetectable && s.Shard == p.Shard && p.View.Leader == n.number && unchecked {
+			if n.undetectable && !n.outdated && s.Shard == p.Shard && p.View.Leader == n.number && unchecked {
 				w.writeOff(p.Shard, staleTakeover)
 			}
 		}

@@ -45,7 +45,13 @@ func (w *simWorld) load(n *simNode) {
 	}
 	upgrading := w.plan.raise > 0 || w.plan.oldPeers || w.seed%16 == 6
 	if !w.options.has(previous) && (n.maxVersion >= shard.SafeRepairSince || !upgrading) {
-		n.maxVersion = shard.RecoverySince
+		n.maxVersion = shard.HealingSince
+		if w.options.has(protocol6) {
+			n.maxVersion = shard.RecoverySince
+		}
+	}
+	if !w.options.has(unattended) { // the other runs are too short for the default
+		timing.CheckpointEvery = 400 * ms
 	}
 	timing.RaiseAfter = max(w.plan.raise, ms)
 	for {

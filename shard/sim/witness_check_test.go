@@ -59,7 +59,7 @@ func (l *simLedger) omitted(history []shard.Position, end uint64, served bool) (
 // silent loss, the checks in this file skip that shard, and only its responses and its final log are checked.
 func (w *simWorld) trustsDisks(s int) bool {
 	for _, n := range w.nodes {
-		if w.forgetful[s] || (!n.rolledBack && !n.logDamaged) {
+		if w.forgetful[s] || n.outdated || (!n.rolledBack && !n.logDamaged) {
 			continue
 		}
 
@@ -82,7 +82,7 @@ func (w *simWorld) checkAlone(s int, b *views.State) {
 
 	switch {
 	case shard.Alone(old):
-	case backupMoves && (isTarget(old.Witness.Node) || b.Version < shard.RecoverySince): // rule R37
+	case backupMoves && b.Version < shard.HealingSince && (isTarget(old.Witness.Node) || b.Version < shard.RecoverySince): // rule R37
 		w.exempt(aloneInMove)
 	case w.ledgers[s].corrupted || w.nodes[b.Views[s].Backup].wasLost:
 		w.exempt(aloneAfterLoss)
@@ -95,7 +95,7 @@ func (w *simWorld) checkAlone(s int, b *views.State) {
 // yet.
 func (w *simWorld) copyOn(node, s int) *simShard {
 	n := w.nodes[node]
-	if n.dead || memberOf(w.newest(), node) != n.member || n.disk.shards[s].corrupt {
+	if n.dead || n.outdated || memberOf(w.newest(), node) != n.member || n.disk.shards[s].corrupt {
 		return nil
 	}
 	return n.disk.shards[s]
@@ -112,6 +112,15 @@ func (w *simWorld) checkWitnessStep(n *simNode, before, r *replica.State, out []
 			}
 		}
 		l.reigns = append(l.reigns, reign)
+	}
+
+	if r.Witness != nil && r.View == before.View && r.Leading.Takeover > before.Leading.Takeover {
+		w.counters["witness: a restarted leader adopts writes"]++
+		for _, reign := range l.reigns {
+			if reign.epoch == r.View.Epoch {
+				reign.history, reign.end = slices.Clone(r.Log.History), r.Log.Submitted
+			}
+		}
 	}
 
 	if replica.HasUnusedSuffix(r) && r.View.Epoch != before.View.Epoch {
@@ -177,7 +186,7 @@ func (w *simWorld) checkSeal(n *simNode, r *replica.State, fx *replica.Effect) {
 		if leader := w.nodes[r.View.Leader]; w.serves(leader, r.Shard) {
 			w.checkServer(leader, leader.replicas[r.Shard])
 		}
-	case l.givenOut[r.View.Epoch] && (fx.Kind == replica.PersistSuffix || fx.Kind == replica.SendStored):
+	case l.givenOut[r.View.Epoch] && (fx.Kind == replica.PersistSuffix || fx.Kind == replica.SendStored && !fx.OfCopy):
 		w.fail("R46: node %d has given out its suffix of shard %d in epoch %d, and then does %s", n.number, r.Shard,
 			r.View.Epoch, effectNames[fx.Kind])
 	}

@@ -197,7 +197,7 @@ func (w *simWorld) continueScript(v shard.View, p, q, k *simNode) {
 	case witnessAhead:
 		w.when(func() bool { return k.disk.shards[0].suffix.End > p.replicas[0].Log.Submitted }, func() {
 			w.kill(p, w.delay(20*ms))
-			if w.chance(30) { // let the restarted leader reach the witness, which must then delete the write
+			if w.chance(30) { // let the restarted leader reach the witness, and adopt or delete the write
 				return
 			}
 			w.when(func() bool { return view().Epoch > v.Epoch && k.replicas[0].View == view() }, func() {

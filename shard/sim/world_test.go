@@ -85,10 +85,11 @@ type plan struct {
 	slots           int         // number of machines, which exceeds layout.Nodes if nodes can be added
 	movable         bool        // any node can get a role in any shard; false only in static runs
 	resizes         bool        // an operator adds, drains and replaces nodes
+	heals           bool        // the nodes heal the cluster
 	aloneAfter      int64       // lease.Timing.AloneAfter
 	script          script      // the sequence of faults to play instead of random ones; "" for none
 	command         command     // the operator's command with which the run begins; "" for none
-	activity        activity    // set only withRecovery or withZones
+	activity        activity    // set only in runs with lasting faults
 	zones           shard.Zones // by machine; set only withZones
 	cancels         int         // roughly the percentage of operations that are cancelled
 	lateStates      int64       // max delay of cluster states to the lease sessions, and of the sessions' proposals
@@ -152,7 +153,7 @@ type simWorld struct {
 	enabled shard.IndexSet // the indexes that the operator has created
 
 	unique   simUnique
-	recovery *simRecovery // set only withRecovery or withZones
+	recovery *simRecovery // set only in runs with lasting faults
 
 	activatedAttributes bool // some node has learned that attributes and times are active
 
@@ -248,7 +249,7 @@ func drawPlan(rng *rand.Rand, single bool) plan {
 func planOf(r run) (p plan, rng, times *rand.Rand) {
 	seed := r.seed % variantStride
 	rng, times = rand.New(rand.NewPCG(seed, 17)), rand.New(rand.NewPCG(seed, 23))
-	if r.has(withRecovery | withZones) {
+	if r.has(withRecovery | withZones | withHealing | unattended) {
 		return planRecovery(r.options, seed, rng), rng, times
 	}
 
@@ -370,6 +371,10 @@ func (w *simWorld) run() *simWorld {
 	w.tracef("plan %+v", w.plan)
 	if w.plan.zones != nil {
 		w.runZones()
+		return w
+	}
+	if w.options.has(unattended) {
+		w.runUnattended()
 		return w
 	}
 	if w.recovery != nil {
