@@ -132,7 +132,11 @@ func awaitShutdown(wiring *bus.Wiring, stop <-chan os.Signal) {
 		wiring.Log.Warn("restarting", "reason", restartReason)
 	case fatal := <-wiring.Fatal:
 		proc.StopAs(output, fatal.Incompatible, startup.ExitIncompatible)
-		proc.StopIf(output, store.MarkUnusable(wiring.Config.Data, fatal.Unusable))
+		if fatal.LeftOutIn > 0 {
+			proc.StopIf(output, store.MarkLeftOut(wiring.Config.Data, fatal.LeftOutIn))
+		} else {
+			proc.StopIf(output, store.MarkUnusable(wiring.Config.Data, fatal.Unusable))
+		}
 		proc.StopIf(output, proc.StartAnew(output))
 	}
 

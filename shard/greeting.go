@@ -31,6 +31,9 @@ type Greeting struct {
 	// Roster is the latest list of nodes that the sender knows. It is empty until an operator first changes the nodes,
 	// and from then on replaces Ring and Names.
 	Roster Roster
+
+	Recovered uint64 // the epoch of the latest "node recover" that the sender's state comes from, or 0
+	LeftOut   bool   // the sender's store has met a later recovery; not sent
 }
 
 // The roles in a handshake.
@@ -86,6 +89,12 @@ func RingHash(names []string) uint64 { return xxhash.Sum64String(strings.Join(na
 // names.
 const JoiningRing = 1
 
+// Predates reports whether a process has the state of the other one's cluster from before a recovery (rule R99).
+func Predates(g, other *Greeting) bool {
+	sameCluster := g.Incarnation == other.Incarnation && g.Incarnation != [16]byte{}
+	return sameCluster && g.Most >= HealingSince && g.Recovered < other.Recovered
+}
+
 // Fits checks whether this process may work with a peer, given its own greeting (mine) and the peer's (theirs).
 // expected is the configured name of the node that this process dialled, or "" if it accepted the connection. On a
 // mismatch, text describes both sides.
@@ -95,6 +104,7 @@ const JoiningRing = 1
 func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	const graceTooShort = "%s has a --grace of %g ms, but needs at least the --lease of %g ms of %s plus 10%% " +
 		"for clock drift"
+	const leftOut = "a recovery has left out the store of %s, which never serves again"
 
 	ms := func(ns int64) float64 { return float64(ns) / 1e6 }
 	bothNodes := mine.Role == RoleNode && theirs.Role == RoleNode
@@ -102,9 +112,9 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	bothFounded := mine.Incarnation != [16]byte{} && theirs.Incarnation != [16]byte{}
 
 	// Use the newer of the two rosters, because a process that was down may not know the nodes that were added
-	// meanwhile.
+	// meanwhile. Revisions from before a recovery say nothing.
 	roster := mine.Roster
-	if theirs.Roster.Revision > roster.Revision {
+	if theirs.Roster.Revision > roster.Revision && !Predates(&theirs, &mine) {
 		roster = theirs.Roster
 	}
 	resized := roster.Revision > 0
@@ -125,6 +135,13 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	case bothFounded && mine.Incarnation != theirs.Incarnation:
 		return OtherIncarnation, fmt.Sprintf("%s belongs to cluster %q with incarnation %s, but %s belongs to another cluster of that name, with incarnation %s",
 			mine.Name, mine.Cluster, uuid.UUID(mine.Incarnation), theirs.Name, uuid.UUID(theirs.Incarnation))
+
+	case theirs.Role == RoleNode && Predates(&theirs, &mine):
+		return OtherStore, fmt.Sprintf(leftOut, theirs.Name)
+
+	// A peer that was rejected with OtherStore would conclude that its own store is out.
+	case mine.LeftOut, mine.Role == RoleNode && Predates(&mine, &theirs):
+		return OtherName, fmt.Sprintf(leftOut, mine.Name)
 
 	// A later node may have the same name. A peer that still has the old address must fail here, so that it tries the
 	// address in the roster.

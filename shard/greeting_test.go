@@ -290,3 +290,13 @@ func TestIdentitiesAreRead(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeFromBeforeARecoveryIsRejected(t *testing.T) {
+	gateway := Greeting{Most: HealingSince, Role: RoleGateway, Incarnation: [16]byte{1}, Recovered: 5}
+	for most, want := range map[uint64]Misfit{HealingSince: OtherStore, RecoverySince: ""} {
+		node := Greeting{Most: most, Role: RoleNode, Incarnation: gateway.Incarnation}
+		if got, _ := Fits(gateway, node, ""); got != want {
+			t.Errorf("version %d: got %q, want %q", most, got, want)
+		}
+	}
+}

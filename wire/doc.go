@@ -227,7 +227,7 @@
 //	more                    boolean: another page of the same list, or another witness frame, follows
 //	data                    bytes; nil is the same as empty
 //	greeting                [least most cluster role name build incarnation ring shards lease grace store start
-//	                        nonce revision slots], see below
+//	                        nonce revision slots recovered], see below
 //	cursors                 [shard origin epoch lsn …], at most 1024. Origin 0 reads after the given position, 1 from the
 //	                        end of the committed log, and 2 from the oldest write that the node has
 //	runs                    [shard state epoch lsn horizonepoch horizon count …]: count entries follow the position, and
@@ -295,6 +295,8 @@
 //	revision slots     since version 4: the latest list of nodes that the sender knows; 0 and [] until an operator
 //	                   changes the nodes. If either side has such a list, ring is not compared, and a peer that
 //	                   supports only version 3 is rejected
+//	recovered          since version 7: the epoch of the latest "node recover" that the sender knows, or 0. A node that
+//	                   rejects a hello for this sends its welcome before it disconnects, so that both sides know
 //
 // If two greetings are incompatible, the handshake fails with an error frame. Each reason has its own code (versions,
 // cluster, incarnation, ring, shards, lease times, name), and the text gives the values of both sides.

@@ -32,6 +32,7 @@ var greetingElements = []field{
 	uintField("nonce", func(m *Message) *uint64 { return &m.Greeting.Start.Nonce }),
 	addedIn(Resizes, revision),
 	addedIn(Resizes, slots),
+	addedIn(Recoveries, uintField("recovered", func(m *Message) *uint64 { return &m.Greeting.Recovered })),
 }
 
 // greetingField returns the greeting field for a side that supports minVersion to maxVersion. elements must include the

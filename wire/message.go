@@ -249,6 +249,7 @@ type Greeting struct {
 	Grace       int64      // the sender's --grace in ns
 	Store       uint64     // Raft member id of the sender's store
 	Start       StoreStart // identifies the sending process
+	Recovered   uint64     // the epoch of the latest recovery that the sender, also a gateway, knows
 }
 
 // StoreStart identifies one run of a node's process. Number increases each time a process starts on the store, and

@@ -18,4 +18,6 @@ const (
 	Unique     = 5 // unique constraints
 
 	Selections = 6 // Message.Selection
+
+	Recoveries = 7 // Greeting.Recovered
 )

@@ -81,7 +81,7 @@ func waitingNodeHints(slots []shard.Slot, reports []nodeReport) (hints []string)
 func isMajorityLost(nodes []api.NodeOverview) bool {
 	voters, nonMembers := 0, 0
 	for _, n := range nodes {
-		if n.State == stateStandby {
+		if n.State == stateStandby || n.LeftOut {
 			continue
 		}
 
@@ -103,6 +103,8 @@ func checkAction(n api.NodeOverview, check string, majorityLost, down bool) stri
 	case n.Cause == shard.CauseDiskError:
 		return "free up space on the disk of " + n.Name + ", or repair it, and keep the data directory as it is; the " +
 			"node retries by itself"
+	case needsEmptyStore(n):
+		return leftOutAction(n.Name)
 	case majorityLost && down && (check == "views" || check == "shards" || rejectsStore):
 		return "recover the cluster as described above"
 	case majorityLost && (nonMember || rejectsStore):
@@ -153,6 +155,8 @@ func nodeAction(n api.NodeOverview, ring []string, down bool) string {
 		"data is lost"
 
 	switch {
+	case needsEmptyStore(n):
+		return leftOutAction(n.Name)
 	case n.State == stateSuspect && len(n.FailingChecks) > 0:
 		return "see its failing checks below"
 	case n.State == stateSuspect:
@@ -172,6 +176,9 @@ func unservedAction(nodes []api.NodeOverview, copies CopySurvey, majorityLost bo
 	}
 
 	action := "follow the advice below"
+	if slices.ContainsFunc(nodes, needsEmptyStore) {
+		return action
+	}
 	if slices.ContainsFunc(nodes, func(n api.NodeOverview) bool { return n.State == stateDead }) {
 		action = "start the nodes that are dead"
 	}

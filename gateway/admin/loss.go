@@ -35,6 +35,7 @@ type Verdict struct {
 	api.LostShard
 	view     shard.View
 	leader   api.ShardCopy
+	leftOut  bool // a recovery has left the leader without a store
 	outdated bool // one of the absent nodes runs, but cannot report its copy
 }
 
@@ -83,6 +84,8 @@ func JudgeCopies(survey CopySurvey) (verdicts []Verdict) {
 		copies := make([]shard.KnownCopy, len(state.Members))
 		for node, member := range state.Members {
 			switch r := survey.reports[node]; {
+			case member == shard.PlaceholderMember(node, state.Recovered):
+				copies[node].Health = shard.CopyLost
 			case s >= len(r.Copies.Copies):
 				copies[node].Health = shard.CopyUnreachable
 			case shard.StoreOf(r.Member) != shard.StoreOf(member):
@@ -112,6 +115,7 @@ func describeLoss(survey CopySurvey, s, learner int, copies []shard.KnownCopy, l
 		case node == v.view.Leader:
 			described.Role = "leader"
 			v.leader = described
+			v.leftOut = survey.Latest.Members[node] == shard.PlaceholderMember(node, survey.Latest.Recovered)
 		case node == v.view.Backup:
 			described.Role = "backup"
 		case shard.IsWitness(v.view, node):

@@ -70,7 +70,7 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 		condition = "start " + strings.Join(v.Absent, " with its data, and ") + " with its data; only if that is gone " +
 			"for good, "
 		force = "--force "
-	} else if v.leader.Health == string(shard.CopyLost) {
+	} else if v.leader.Health == string(shard.CopyLost) && !v.leftOut {
 		condition = "if you still have the former data directory of " + v.leader.Node + ", start it with that; otherwise "
 	}
 

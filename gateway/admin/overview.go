@@ -105,6 +105,7 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 			FailingChecks: []api.CheckResult{},
 			OneReplica:    report.Status.OneReplica,
 			Cause:         causeOf(report.Status),
+			LeftOut:       isLeftOut(slot.Name, reports),
 		}
 		if slot.Status != shard.SlotActive {
 			n.Membership = shard.SlotStatusNames[slot.Status]

@@ -126,6 +126,8 @@ type nodeStatus struct {
 	Shards                     int
 	FreeBytes                  *uint64
 	Removed, Opening           bool
+	LeftOut                    []string // the nodes that a recovery has left out, as far as this one knows
+	Raft                       struct{ Leader string }
 	Zone                       string
 	Placement                  textapi.Placement
 	Ring                       []string

@@ -103,6 +103,7 @@ type NodeOverview struct {
 	// Only the findings use these.
 	Events     EventSpace     `json:"-"`
 	Cause      shard.Cause    `json:"-"`
+	LeftOut    bool           `json:"-"` // a recovery has left the node out, and no new store of it has joined
 	Mismatches []shard.Misfit `json:"-"` // of the handshakes that are being rejected
 }
 

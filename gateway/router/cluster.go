@@ -25,6 +25,7 @@ type clusterReport struct {
 	node        string
 	incarnation [16]byte
 	roster      shard.Roster
+	recovered   uint64
 	done        chan<- struct{} // signaled once mergeReports has updated the ViewSet with this report
 }
 
@@ -53,8 +54,18 @@ func chooseCluster(router *Router, reports map[string]clusterReport, late bool) 
 		set = unheardSet(router, chosen, late)
 	}
 
+	for _, report := range reports { // the same goes for those from before a recovery (rule R99)
+		if report.incarnation == chosen && report.recovered > set.recovered {
+			private := set.Private
+			set = unheardSet(router, chosen, late)
+			set.Private = private
+			set.recovered = report.recovered
+		}
+	}
+
 	for _, report := range reports {
-		if report.incarnation == chosen && chosen != noCluster && report.roster.Revision > set.Topology.Revision {
+		served := report.incarnation == chosen && chosen != noCluster && report.recovered == set.recovered
+		if served && report.roster.Revision > set.Topology.Revision {
 			set.Topology.Roster = report.roster
 			set.rosterOnly = true
 		}
@@ -77,7 +88,8 @@ func unheardSet(router *Router, cluster [16]byte, late bool) ViewSet {
 
 // isChoiceChanged reports whether the result of chooseCluster differs from the old set.
 func isChoiceChanged(old, set *ViewSet) bool {
-	return set.Cluster != old.Cluster || set.Reported != old.Reported || set.Topology.Revision != old.Topology.Revision
+	return set.Cluster != old.Cluster || set.Reported != old.Reported || set.Topology.Revision != old.Topology.Revision ||
+		set.recovered != old.recovered
 }
 
 // announceCluster logs the choice of a cluster, or the lack of one. If the choice differs from that in the old set, it

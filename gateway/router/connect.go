@@ -118,6 +118,7 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 		set := router.Views.Load()
 		if !omitIncarnation {
 			g.Incarnation = set.Cluster
+			g.Recovered = set.recovered
 		}
 		if !omitIncarnation && set.Topology.Revision > 0 {
 			g.Roster = set.Topology.Roster
@@ -150,15 +151,19 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 		in:          c.In,
 		codec:       c.Codec.WithBuffers(),
 		incarnation: c.Theirs.Incarnation,
+		recovered:   c.Theirs.Recovered,
 		tagSuffix:   shard.TagSuffix(c.Theirs.Incarnation),
 		process:     uint32(c.Theirs.Nonce),
 		clockOffset: c.Offset,
+	}
+	if c.Theirs.Most < wire.Recoveries { // it cannot tell
+		s.recovered = c.Mine.Recovered
 	}
 	sampleClock(link, &s, began, host.Clock())
 
 	merged := make(chan struct{}, 1)
 	router.clusterReports <- clusterReport{node: link.name, incarnation: s.incarnation, roster: c.Theirs.Roster,
-		done: merged}
+		recovered: s.recovered, done: merged}
 	rejectUntil(link, down.err, merged, nil)
 
 	s.views = router.Views.Load()
@@ -169,6 +174,9 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 	}
 
 	err := checkCluster(s.views, s.incarnation)
+	if err == nil && s.recovered < s.views.recovered { // the handshake omitted the incarnation
+		err = peer.MisfitError{In: shard.OtherStore, Text: "the node's store predates a recovery"}
+	}
 	if err == nil {
 		return s, nil
 	}

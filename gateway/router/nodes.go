@@ -72,6 +72,8 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 	old := router.Views.Load()
 	tick := max(router.Config.Silence/silenceTicks, time.Millisecond)
 
+	startsOver := set.forgotAt > old.forgotAt || set.recovered > old.recovered
+
 	var started, retired []*Link
 	set.Nodes = make([]Node, shard.MaxNodes)
 	for node := range set.Nodes {
@@ -84,7 +86,7 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 		switch {
 		case slot.Status == shard.SlotEmpty:
 			set.Nodes[node].Name = "node " + strconv.Itoa(node)
-		case before.Links != nil && before.Name == slot.Name && set.forgotAt <= old.forgotAt:
+		case before.Links != nil && before.Name == slot.Name && !startsOver:
 			set.Nodes[node] = before
 			continue
 		default:

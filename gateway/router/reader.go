@@ -66,7 +66,8 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 				}
 			// Views and topology share one channel, so that views never overtake the topology that they refer to.
 			case wire.Views, wire.Cluster:
-				report := viewReport{node: link.name, incarnation: s.incarnation, views: m.Views, revision: revision}
+				report := viewReport{node: link.name, incarnation: s.incarnation, recovered: s.recovered, views: m.Views,
+					revision: revision}
 				if m.Kind == wire.Cluster {
 					report.topology, revision = m, m.Revision
 				} else {

@@ -31,6 +31,7 @@ func withoutTopology(router *Router, old *ViewSet, report *viewReport) ViewSet {
 
 	set := unheardSet(router, old.Cluster, old.Late)
 	set.forgotAt, set.Private = report.views[0].Epoch, old.Private
+	set.recovered = old.recovered
 
 	return set
 }

@@ -22,6 +22,7 @@ type session struct {
 	in          *bufio.Reader
 	codec       wire.Codec // for the negotiated protocol version; only serveLink may use its buffers
 	incarnation [16]byte   // the UUID of the node's cluster
+	recovered   uint64     // as in shard.Greeting
 	tagSuffix   string     // identifies the node's cluster in entity tags (ETags)
 	process     uint32     // identifies the node's clock in stamps
 	views       *ViewSet   // reloaded before each socket write, to check that the node's cluster is still served

@@ -35,6 +35,7 @@ type ViewSet struct {
 	Topology   shard.Topology
 	rosterOnly bool   // Topology.Roster came from a handshake, and the rest of that revision has not arrived
 	forgotAt   uint64 // the epoch of shard 0 in the last report that undid the topology; see withoutTopology
+	recovered  uint64 // the latest shard.Greeting.Recovered of the cluster's nodes
 
 	// Nodes has an element for every possible node number. For a moment, Views can still name a number that is no
 	// longer in use, because a node sends its topology before its views.
@@ -51,6 +52,7 @@ type ViewSet struct {
 type viewReport struct {
 	node        string
 	incarnation [16]byte
+	recovered   uint64
 	views       []wire.View
 	constraints shard.Constraints
 	topology    *wire.Message // a wire.Cluster frame; nil in a report of views
@@ -134,6 +136,8 @@ func mergeReports(router *Router, running map[string]int) {
 					publishViews(router, set, false)
 				}
 				close(report.adopted)
+			case report.recovered < old.recovered:
+				continue // its link is being retired
 			case undoesTopology(&report, old):
 				clear(handshakes)
 				publishNodes(router, withoutTopology(router, old, &report), running)

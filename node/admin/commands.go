@@ -110,6 +110,11 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	fields["ready"] = shard.Ready(checks)
 	fields["cause"] = shard.CauseOf(health)
 	fields["removed"] = hasLeft(wiring)
+	if wiring.Handshake.LeftOut {
+		fields["leftOut"] = []string{wiring.Config.Name}
+	} else if vacant := bus.Vacant(&wiring.Node); vacant != nil {
+		fields["leftOut"] = vacant
+	}
 	fields["checks"] = status.CheckResults(checks)
 	fields["raft"] = map[string]any{"leader": bus.NodeName(&wiring.Node, shard.NodeOf(raft.Lead)), "term": raft.Term,
 		"index": raft.State.Index, "silent": raft.Unhealthy}

@@ -26,7 +26,7 @@ func handleCopies(wiring *bus.Wiring, _ []string) any {
 	return textapi.Copies{Member: wiring.Member, Copies: status.Copies(&wiring.Replicas, &wiring.Storage),
 		SetAside: len(aside), Current: hasMajority(wiring, &report), Index: state.Index, Version: state.Version,
 		Members: state.Members, Views: state.Views, Learners: state.Topology.Learners,
-		VersionPending: common == 0 || state.Version < common}
+		VersionPending: common == 0 || state.Version < common, Recovered: wiring.Origin.Load().Recovered}
 }
 
 // handlePromote lets a node's copy lead a shard, provided that the shard is still in the given epoch (rule R75).

@@ -8,7 +8,7 @@ import (
 // hasLeft reports whether the cluster has removed this node's store, which is final. A node that was dead at the time
 // learns it only from the handshakes that its peers reject.
 func hasLeft(wiring *bus.Wiring) bool {
-	return bus.Drained(&wiring.Node) || bus.Query(wiring.Rejections).Replaced != ""
+	return bus.Drained(&wiring.Node) || wiring.Handshake.LeftOut || bus.Query(wiring.Rejections).Replaced != ""
 }
 
 // handleRejoin has the process replace its store and restart. A node never decides that by itself: its name may belong

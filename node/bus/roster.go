@@ -26,10 +26,43 @@ func AdoptRoster(node *Node, roster shard.Roster) {
 	Offer(node.RosterChanged, struct{}{})
 }
 
-// SharesRoster reports whether the list of nodes in a peer's handshake may be passed to AdoptRoster. The handshake must
-// have passed shard.Fits, which rejects a peer that is known to belong to another cluster.
-func SharesRoster(theirs *shard.Greeting) bool {
-	return theirs.Role == shard.RoleNode && theirs.Incarnation != [16]byte{}
+// AdoptPeerRoster is AdoptRoster for a handshake that has passed shard.Fits. That rejects nodes from before a recovery
+// only once this store has joined, so a new store compares its peers with each other (rule R99).
+func AdoptPeerRoster(node *Node, theirs *shard.Greeting) {
+	heard := *node.Recovery.Load()
+	outdated := theirs.Most >= shard.HealingSince && theirs.Recovered < heard
+	if theirs.Role != shard.RoleNode || theirs.Incarnation == [16]byte{} || outdated {
+		return
+	}
+
+	if theirs.Recovered > max(heard, node.Origin.Load().Recovered) {
+		node.Recovery.Store(new(theirs.Recovered))
+		if theirs.Roster.Revision < node.Roster.Load().Revision {
+			Offer(node.Restart, "the list of nodes that this process has adopted predates a recovery")
+		}
+	}
+	AdoptRoster(node, theirs.Roster)
+}
+
+// LeaveOut has the process record that its store predates the recovery which the node peer comes from, and restart. The
+// next process only reports what it has (rule R99).
+func LeaveOut(node *Node, peer string, epoch uint64) {
+	if !node.Handshake.LeftOut && Offer(node.Fatal, Fatal{LeftOutIn: epoch}) {
+		node.Log.Error(peer+" rejected this node: a recovery has left its store out, so it never serves again",
+			"epoch", epoch)
+	}
+}
+
+// Vacant returns the nodes that the latest recovery has left without a store, and that have had none since.
+func Vacant(node *Node) (names []string) {
+	epoch := node.Origin.Load().Recovered
+	for n, member := range node.State.Load().Members {
+		if member == shard.PlaceholderMember(n, epoch) {
+			names = append(names, NodeName(node, n))
+		}
+	}
+
+	return names
 }
 
 // NodeName returns the name of node n, or "" if there is no such node.
@@ -64,6 +97,7 @@ func Holders(node *Node, s int) [2]int {
 type Origin struct {
 	Founders    []uint64
 	Incarnation [16]byte
+	Recovered   uint64 // as in shard.Greeting
 	Known       chan struct{}
 }
 
@@ -74,7 +108,8 @@ func RecordOrigin(current *atomic.Pointer[Origin], state views.State) {
 		return
 	}
 
-	origin := &Origin{Founders: views.Founders(state), Incarnation: state.Incarnation, Known: old.Known}
+	origin := &Origin{Founders: views.Founders(state), Incarnation: state.Incarnation, Known: old.Known,
+		Recovered: views.RecoveredIn(&state, state.Index)}
 	if current.CompareAndSwap(old, origin) {
 		close(origin.Known)
 	}
@@ -87,6 +122,7 @@ func Handshake(node *Node) shard.Greeting {
 	g := node.Handshake
 	g.Incarnation = origin.Incarnation
 	g.Founders = origin.Founders
+	g.Recovered = origin.Recovered
 	g.Member = node.Member
 	g.Start = node.Start.Number
 	g.Replaced = node.State.Load().Replaced

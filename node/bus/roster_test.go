@@ -44,11 +44,22 @@ func TestAdoptRosterKeepsTheLatest(t *testing.T) {
 }
 
 func TestOnlyANodeOfAKnownClusterSharesItsRoster(t *testing.T) {
-	known := [16]byte{1}
-	if !SharesRoster(&shard.Greeting{Role: shard.RoleNode, Incarnation: known}) ||
-		SharesRoster(&shard.Greeting{Role: shard.RoleNode}) ||
-		SharesRoster(&shard.Greeting{Role: shard.RoleGateway, Incarnation: known}) {
-		t.Error("want the roster of a node with an incarnation, and no other")
+	node := newFounder()
+	for i, c := range []struct {
+		role            string
+		incarnation     byte
+		recovered, want uint64
+	}{
+		{shard.RoleNode, 0, 0, 0},
+		{shard.RoleGateway, 1, 0, 0},
+		{shard.RoleNode, 1, 5, 3},
+		{shard.RoleNode, 1, 0, 3}, // it predates the previous peer
+	} {
+		AdoptPeerRoster(node, &shard.Greeting{Most: shard.HealingSince, Role: c.role, Recovered: c.recovered,
+			Incarnation: [16]byte{c.incarnation}, Roster: shard.Roster{Revision: uint64(i + 1)}})
+		if got := node.Roster.Load().Revision; got != c.want {
+			t.Errorf("%+v: got revision %d", c, got)
+		}
 	}
 }
 

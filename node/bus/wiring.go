@@ -83,6 +83,7 @@ type Node struct {
 	EventLogs   *atomic.Pointer[[]EventLog]
 	Ages        *atomic.Pointer[shard.Ages]    // from purge.RunAges
 	SlowRequest *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
+	Recovery    *atomic.Pointer[uint64]        // the latest in an accepted handshake; see AdoptPeerRoster
 	Walks       *atomic.Pointer[[]Walk]        // this node's part in the current checks of unique constraints
 
 	Healing *atomic.Pointer[[]textapi.Healing] // empty unless this node is the Raft leader
@@ -121,6 +122,8 @@ type EventLog struct {
 // replaced, because it was restored to an earlier state or has left the cluster.
 type Fatal struct {
 	Incompatible, Unusable error
+
+	LeftOutIn uint64 // if set, the store predates the recovery of this epoch, and only restarts; see LeaveOut
 }
 
 // NewWiring creates the channels of a node whose Config, Layout, Members, Self, Output and Log are set. It starts no
@@ -153,6 +156,7 @@ func NewWiring(node Node) *Wiring {
 	node.Roster = published(&roster)
 	node.RosterChanged = make(chan struct{}, 1)
 	node.FeaturesChanged = make(chan struct{}, 1)
+	node.Recovery = published(new(uint64))
 	node.Private = published(&shard.Private{})
 	node.State = published(&views.State{})
 

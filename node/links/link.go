@@ -103,11 +103,11 @@ func connect(e *endpoint) {
 }
 
 // awaitRoute returns the name and address at which to dial the peer. It blocks while the peer's node number is unused.
-// If this node has been drained, it blocks forever.
+// If this node has been drained or left out, it blocks forever.
 func awaitRoute(e *endpoint) peer.Route {
 	for {
 		slot := shard.SlotAt(e.node.Roster.Load().Slots, e.other)
-		if slot.Status != shard.SlotEmpty && !bus.Drained(e.node) {
+		if slot.Status != shard.SlotEmpty && !bus.Drained(e.node) && !e.node.Handshake.LeftOut {
 			return peer.RouteTo(e.peers.Book, slot)
 		}
 		time.Sleep(slotInterval)

@@ -94,13 +94,17 @@ func RecordDial(node *bus.Node, peers *bus.Peers, member peer.Route, conn peer.C
 	err := conn.Err
 	if err != nil {
 		peer.RouteFailed(peers.Book, member)
-	} else if bus.SharesRoster(&conn.Theirs) {
-		bus.AdoptRoster(node, conn.Theirs.Roster)
+	} else {
+		bus.AdoptPeerRoster(node, &conn.Theirs)
 	}
 
 	var mismatch peer.MisfitError
 	if err != nil && !errors.As(err, &mismatch) {
 		return err
+	}
+
+	if mismatch.LeftOutIn > 0 {
+		bus.LeaveOut(node, member.Name, mismatch.LeftOutIn)
 	}
 
 	text := mismatch.Text

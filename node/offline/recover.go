@@ -53,6 +53,10 @@ func (flags Recover) Run(out io.Writer) error {
 		return err
 	}
 
+	if names := recovery.Superseded(plan); len(names) > 0 && !flags.AllowLoss {
+		return fmt.Errorf("%w: an earlier recovery has left out %v; add the directories of the recovered cluster, or "+
+			"give up all its writes with --allow-loss", shard.ErrRestore, names)
+	}
 	if shards := recovery.Incomplete(plan); len(shards) > 0 && !flags.AllowLoss {
 		return fmt.Errorf("%w: the shards %v have no complete copy in these directories; add the missing "+
 			"directories, or accept the loss with --allow-loss", shard.ErrRestore, shards)

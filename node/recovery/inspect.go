@@ -34,6 +34,8 @@ type Found struct {
 	State    views.State // the last cluster state that the store knows; State.Members is empty if it knows none
 	Term     uint64
 
+	LeftOutIn uint64 // the epoch of a later recovery that the store has met, or 0
+
 	Suffixes map[int]Suffix // by shard: what the node stored as a witness
 }
 
@@ -122,6 +124,11 @@ func inspectStore(path string) (Found, error) {
 
 	found := Found{Identity: o.Identity, Layout: o.layout, Member: o.member}
 	found.State, found.Term, err = readState(o)
+	if err != nil {
+		return Found{}, err
+	}
+
+	found.LeftOutIn, err = store.LeftOutIn(path)
 	if err != nil {
 		return Found{}, err
 	}

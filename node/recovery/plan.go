@@ -34,9 +34,11 @@ func MakePlan(all []Found, now int64) (Plan, error) {
 		return Plan{}, err
 	}
 
+	all = excludeLeftOut(all, reference.State.Incarnation)
+
 	p := Plan{Layout: reference.Layout}
 	for _, f := range all {
-		if len(f.State.Members) > 0 && f.State.Incarnation == reference.State.Incarnation {
+		if len(f.State.Members) > 0 && f.State.Incarnation == reference.State.Incarnation && f.Unusable == "" {
 			p.Known = append(p.Known, f.State)
 		}
 	}
@@ -209,7 +211,7 @@ func isKnown(member uint64, known []views.State) bool {
 func highestNumber(stores []Found) uint64 {
 	var highest uint64
 	for _, f := range stores {
-		highest = max(highest, f.State.Index, f.Term, f.State.Topology.Revision)
+		highest = max(highest, f.State.Index, f.Term, f.State.Topology.Revision, f.LeftOutIn)
 		for _, view := range f.State.Views {
 			highest = max(highest, view.Epoch)
 		}

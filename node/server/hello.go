@@ -16,7 +16,7 @@ import (
 	"tandem/wire/peer"
 )
 
-// checkHello checks the first frame; err is the error from reading it. It returns the error frame to send, or nil.
+// checkHello checks the first frame; err is the error from reading it. It returns the frame that rejects it, or nil.
 func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *wire.Message {
 	if errors.Is(err, wire.ErrFrame) || errors.Is(err, wire.ErrChecksum) {
 		return bus.ErrorFrame(0, wire.BadFrame, err.Error())
@@ -38,10 +38,18 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *w
 	}
 	bus.RecordRejection(peers, bus.Rejection{Peer: theirs.Role + " " + theirs.Name, Mismatch: mismatch, Text: text})
 	if mismatch == "" {
-		if bus.SharesRoster(&theirs) {
-			bus.AdoptRoster(node, theirs.Roster)
-		}
+		bus.AdoptPeerRoster(node, &theirs)
 		return nil
+	}
+
+	// An error frame cannot name a recovery. From this node's greeting, the dialler reaches the same verdict.
+	isNode := theirs.Role == shard.RoleNode
+	outdated := shard.Predates(&mine, &theirs)
+	if outdated && isNode {
+		bus.LeaveOut(node, theirs.Name, theirs.Recovered)
+	}
+	if outdated || (isNode && shard.Predates(&theirs, &mine)) {
+		return peer.Introduce(wire.Welcome, m.ID, mine)
 	}
 	return bus.ErrorFrame(m.ID, peer.CodeOf(mismatch), text)
 }

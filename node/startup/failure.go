@@ -11,7 +11,6 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire/proc"
 )
@@ -50,9 +49,8 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 		return fmt.Errorf("%w; cannot start a new store: %w", cause, err)
 	}
 
-	fate := shard.FateOf(shard.Stake{InTheWay: true, Empty: errors.Is(cause, store.ErrEmptiedStore)})
 	switch {
-	case fate == shard.Erase && store.DeleteAside(aside) == nil:
+	case errors.Is(cause, store.ErrEmptiedStore) && store.DeleteAside(aside) == nil:
 		node.Log.Info("the node is being added again; its drained store is deleted, and a new one begins")
 	case errors.Is(cause, store.ErrRemovedStore):
 		node.Log.Warn("the node is being added again; delete its old files once you no longer need them", "aside", aside)

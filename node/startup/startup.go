@@ -48,6 +48,12 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 		return Recovered{}, err
 	}
 
+	leftOutIn, err := store.LeftOutIn(dir)
+	if err != nil {
+		return Recovered{}, err
+	}
+	wiring.Handshake.LeftOut = leftOutIn > 0
+
 	// A staged copy is not verified, and a compaction that found it damaged would keep it from being dropped.
 	staged := store.HasStaged(dir)
 	mode, err := openStore(wiring, !store.ContainsStore(names), len(marks) > 0 || staged)
@@ -169,6 +175,7 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	}
 
 	service.Zone = wiring.Config.Zone
+	service.Over = wiring.Handshake.LeftOut // it may be the only voter of an earlier recovery
 	if err = resumeFounding(&wiring, &service); err != nil {
 		return Loaded{}, err
 	}

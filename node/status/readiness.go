@@ -61,6 +61,10 @@ func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, replicas []Rep
 		Drained: bus.Drained(node), Learnt: views.Learnt && len(replicas) == 0}
 
 	health.Founding = bus.IsFounding(node, &views.State)
+	if node.Handshake.LeftOut {
+		health.Replaced = shard.StoreReplaced + " of this one, which a recovery has left out"
+		health.Refused = nil // it rejects everybody
+	}
 
 	for _, h := range replicas {
 		health.Learnt = health.Learnt || h.State.Known

@@ -220,7 +220,7 @@ func SetAside(dir string, now time.Time) (string, error) {
 
 // DeleteAside deletes a store that was set aside. It keeps any file that is not the store's own, and then fails.
 func DeleteAside(aside string) error {
-	notes := []string{"LOCK", "LOG", UnusableName, MarksName, ScrubsName, AgesName, syncNoteName}
+	notes := []string{"LOCK", "LOG", UnusableName, leftOutName, MarksName, ScrubsName, AgesName, syncNoteName}
 
 	names, err := ListDir(aside)
 	for _, name := range names {

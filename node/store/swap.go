@@ -134,8 +134,8 @@ func moveStore(from, to string) error {
 	return errors.Join(SyncDir(to), SyncDir(from))
 }
 
-// EndRecovery lets nodes start in a data directory again, even if its store was marked as a stale copy. It also removes
-// any LinkedCopy left by an interrupted inspection.
+// EndRecovery lets nodes start in a data directory again, even if its store was marked as stale or left out. It also
+// removes any LinkedCopy left by an interrupted inspection.
 func EndRecovery(dir string) error {
 	files, err := os.ReadDir(dir)
 	if err != nil {
@@ -143,7 +143,7 @@ func EndRecovery(dir string) error {
 	}
 
 	for _, file := range files {
-		if file.Name() == UnusableName || strings.HasPrefix(file.Name(), linkedCopyPrefix) {
+		if file.Name() == UnusableName || file.Name() == leftOutName || strings.HasPrefix(file.Name(), linkedCopyPrefix) {
 			if err := os.RemoveAll(filepath.Join(dir, file.Name())); err != nil {
 				return err
 			}

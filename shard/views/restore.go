@@ -136,11 +136,14 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 		}
 
 		for _, member := range slices.Concat(known.Replaced, known.Members) {
-			if member != 0 && !slices.Contains(state.Members, member) && !slices.Contains(state.Replaced, member) {
+			listed := slices.Contains(state.Members, member) || slices.Contains(state.Replaced, member)
+			neverRan := member == recoveryMark(known.Index)
+			if member != 0 && !listed && !neverRan {
 				state.Replaced = append(state.Replaced, member)
 			}
 		}
 	}
+	state.Replaced = append(state.Replaced, recoveryMark(r.Epoch))
 
 	// A gateway may know a revision that no surviving store has, but none as high as the epoch.
 	state.Constraints = recheck(&state, r.Epoch)
@@ -149,6 +152,32 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 	}
 
 	return snapshotEntries(state, voters, r.Epoch)
+}
+
+// recoveryMark returns the made-up member id that records a recovery in State.Replaced, where earlier releases keep it
+// too. A real store would have to lose its Raft state 254 times to get such an id.
+func recoveryMark(epoch uint64) uint64 {
+	return shard.MemberOf(shard.PlaceholderMember(0, epoch), shard.Displaces-1)
+}
+
+// RecoveredIn returns the epoch of the latest recovery that a state records up to a Raft index, or 0 (rule R99).
+func RecoveredIn(state *State, index uint64) (epoch uint64) {
+	for _, id := range state.Replaced {
+		if at := shard.StoreOf(id); id == recoveryMark(at) && at <= index {
+			epoch = max(epoch, at)
+		}
+	}
+
+	return epoch
+}
+
+// MemberSince reports whether a store has been a member at any time since the recovery of the given epoch.
+func MemberSince(state *State, epoch, id uint64) bool {
+	later := state.Replaced[slices.Index(state.Replaced, recoveryMark(epoch))+1:]
+
+	return slices.ContainsFunc(slices.Concat(state.Members, later), func(member uint64) bool {
+		return member != 0 && shard.StoreOf(member) == shard.StoreOf(id)
+	})
 }
 
 func byIndex(a, b State) int { return cmp.Compare(a.Index, b.Index) }

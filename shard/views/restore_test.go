@@ -38,7 +38,7 @@ func TestRecoveredState(t *testing.T) {
 	if state.Incarnation != early.Incarnation || state.Version != late.Version {
 		t.Errorf("got incarnation %x and version %d, want the old incarnation and the latest version", state.Incarnation, state.Version)
 	}
-	if !slices.Equal(service.Conf.Voters, []uint64{a, b}) || !slices.Equal(state.Replaced, []uint64{c, successor}) {
+	if !slices.Equal(service.Conf.Voters, []uint64{a, b}) || !slices.Equal(state.Replaced, []uint64{c, successor, recoveryMark(state.Index)}) {
 		t.Errorf("got voters %x and replaced stores %x, want the two recovered stores as voters and the others replaced", service.Conf.Voters, state.Replaced)
 	}
 	if placeholder := state.Members[2]; placeholder == c || shard.NodeOf(placeholder) != 2 {

@@ -110,7 +110,7 @@ func TestMismatchErrors(t *testing.T) {
 	for _, in := range misfits {
 		response := frame(&wire.Message{Kind: wire.Error, ID: 1, Code: CodeOf(in), Text: "because of " + string(in)})
 		c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0", response)
-		if want := (MisfitError{in, "because of " + string(in), true}); c.Err != want || c.Raw != nil {
+		if want := (MisfitError{in, "because of " + string(in), true, 0}); c.Err != want || c.Raw != nil {
 			t.Errorf("%s: got %+v, want a MisfitError from the peer", in, c.Err)
 		}
 	}
@@ -118,7 +118,7 @@ func TestMismatchErrors(t *testing.T) {
 		"": {Kind: wire.Pong, ID: 1}}
 	for text, response := range others {
 		c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0", frame(response))
-		if want := (MisfitError{"", text, true}); c.Err != want {
+		if want := (MisfitError{"", text, true, 0}); c.Err != want {
 			t.Errorf("%q: got %+v, want a MisfitError with that text", text, c.Err)
 		}
 	}
@@ -126,7 +126,7 @@ func TestMismatchErrors(t *testing.T) {
 	theirs.Shards = 12
 	c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0",
 		frame(&wire.Message{Kind: wire.Welcome, ID: 1, Greeting: Say(theirs)}))
-	if want := (MisfitError{shard.OtherShards, "db-1 has 24 shards, but db-0 has 12", false}); c.Err != want {
+	if want := (MisfitError{shard.OtherShards, "db-1 has 24 shards, but db-0 has 12", false, 0}); c.Err != want {
 		t.Errorf("mismatched welcome: got %+v, want a MisfitError about the number of shards", c.Err)
 	}
 }

@@ -47,6 +47,7 @@ func Say(g shard.Greeting) wire.Greeting {
 		Grace:       g.Grace,
 		Store:       g.Member,
 		Start:       wire.StoreStart{Number: g.Start, Nonce: g.Nonce},
+		Recovered:   g.Recovered,
 	}
 }
 
@@ -76,6 +77,7 @@ func Hear(m *wire.Message) shard.Greeting {
 		Start:       g.Start.Number,
 		Nonce:       g.Start.Nonce,
 		Founders:    m.Founders,
+		Recovered:   g.Recovered,
 		Roster:      shard.Roster{Revision: m.Revision, Slots: slotsOf(m.Slots)},
 	}
 }
@@ -108,6 +110,9 @@ type MisfitError struct {
 	In      shard.Misfit // what differs; "" if the response was neither a welcome nor a handshake error
 	Text    string       // the message, which gives both sides' values; written by the side that found the mismatch
 	Refused bool         // the remote side found the mismatch
+
+	// LeftOutIn is the epoch of a recovery that the remote side comes from, and this side predates; otherwise 0.
+	LeftOutIn uint64
 }
 
 func (e MisfitError) Error() string { return e.Text }

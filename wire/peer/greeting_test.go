@@ -15,7 +15,8 @@ import (
 func TestGreetingRoundTrips(t *testing.T) {
 	said := shard.Greeting{Least: 1, Most: 2, Cluster: "c", Role: shard.RoleNode, Name: "n", Build: "b",
 		Incarnation: [16]byte{3}, Ring: 4, Shards: 5, Lease: 6, Grace: 7, Member: 8, Start: 9, Nonce: 10,
-		Founders: []uint64{11}, Names: []string{"n"}, Replaced: []uint64{12}, Drained: true, Roster: growing().Roster}
+		Founders: []uint64{11}, Names: []string{"n"}, Replaced: []uint64{12}, Drained: true, Roster: growing().Roster,
+		Recovered: 13, LeftOut: true}
 	v := reflect.ValueOf(said)
 	for i := range v.NumField() {
 		if v.Field(i).IsZero() {
@@ -24,6 +25,7 @@ func TestGreetingRoundTrips(t *testing.T) {
 	}
 	heard := Hear(Introduce(wire.Welcome, 1, said))
 	said.Names, said.Replaced, said.Drained = nil, nil, false // not sent
+	said.LeftOut = false
 	if !reflect.DeepEqual(heard, said) {
 		t.Errorf("sent %+v, received %+v", said, heard)
 	}

@@ -15,6 +15,8 @@ type Copies struct {
 	Views    []shard.View `json:"views"`   // by shard
 	Learners []int        `json:"learners"`
 
+	Recovered uint64 `json:"recovered,omitempty"` // the epoch of the latest "node recover"
+
 	// VersionPending means that a later version than Version may become active without any further upgrade.
 	VersionPending bool `json:"versionPending,omitempty"`
 }

@@ -1,0 +1,81 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"tandem/bench/cluster"
+)
+
+// neverAdvises checks that the status has none of the phrases.
+func (c *testCluster) neverAdvises(phrases ...string) {
+	c.t.Helper()
+	_, status := runGatewayStatus(c.t, c.plan.HTTP)
+	for _, phrase := range phrases {
+		if strings.Contains(status, phrase) {
+			c.t.Errorf("the status says %q:\n%s", phrase, status)
+		}
+	}
+}
+
+func TestAMajorityThatARecoveryLeftOutStaysOut(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 30)
+	c.settle()
+	c.killNodes()
+	nodeCommand(t, recoverArgs(c.dataDirs(0), "--allow-loss"), 0)
+	c.relaunch(0)
+	c.awaitAdvice("a recovery has left db-1 out", "no reachable copy of shards 1 4")
+	c.neverAdvises("with its data", "with their data", "start it with that")
+
+	for _, i := range []int{1, 2} {
+		c.relaunch(i)
+		c.awaitLine(c.plan.Addrs[i], "READY", "a recovery has left out")
+	}
+	c.neverAdvises("with its data", "node recover")
+
+	// Now only their own disks know of the recovery.
+	c.killNodes()
+	c.kill(3)
+	for _, i := range []int{1, 2, 3} {
+		c.relaunch(i)
+	}
+	c.awaitAdvice("no node serves shards 0 1 2 3 4 5", "has left db-1 out", "has left db-2 out")
+	c.eventually(503, "GET", "/api/user/"+users[0].ID, "")
+
+	c.kill(1)
+	c.kill(2)
+	nodeCommand(t, recoverArgs(c.dataDirs(1, 2)), 1, "add the directories of the recovered cluster")
+	nodeCommand(t, recoverArgs(c.dataDirs(2, 1, 0)), 1, "an earlier recovery has left it out", "[1 4] have no complete")
+}
+
+// The recovered nodes have never heard of db-3, and its roster has a higher revision than theirs.
+func TestARosterFromBeforeARecoveryIsIgnored(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 20)
+	c.settle()
+	c.killNodes()
+	copies := []string{c.copyDataDir(0), c.copyDataDir(1), c.copyDataDir(2)}
+	c.launchNodes()
+	c.settle()
+
+	addr := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+	join := func() {
+		c.processes = append(c.processes, c.launch("db-3", cluster.JoinCommand(c.plan, "db-3", addr, "db-0="+c.plan.Addrs[0])))
+	}
+	c.change(cluster.Change{Action: "replace", Node: "db-1", Name: "db-3", Address: addr})
+	join()
+	c.awaitNodes([]string{"db-0", "db-2", "db-3"})
+	c.kill(len(c.processes) - 1)
+
+	c.restore(copies)
+	nodeCommand(t, recoverArgs(c.dataDirs()), 0)
+	c.launchNodes()
+	c.settle()
+	join()
+	c.awaitLine(addr, "READY", "a recovery has left out")
+	c.awaitHealthyWith(users)
+}

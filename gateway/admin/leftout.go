@@ -1,0 +1,26 @@
+package admin
+
+import (
+	"slices"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+// isLeftOut reports whether a node needs a new store since a recovery (rule R99). A node without a Raft leader may not
+// know that another one has got its store meanwhile.
+func isLeftOut(name string, reports []nodeReport) bool {
+	return slices.ContainsFunc(reports, func(r nodeReport) bool {
+		return slices.Contains(r.Status.LeftOut, name) && (r.Status.Raft.Leader != "" || r.Status.Node == name)
+	})
+}
+
+// needsEmptyStore reports whether a node was left out, and is not joining with a new store yet.
+func needsEmptyStore(n api.NodeOverview) bool {
+	return n.LeftOut && (n.State == stateDead || n.Cause == shard.CauseReplaced)
+}
+
+func leftOutAction(name string) string {
+	return "a recovery has left " + name + " out, so start it with an empty directory. Keep any former one elsewhere: " +
+		"`node export DIR FILE` reads its users"
+}

@@ -1,0 +1,40 @@
+package server
+
+import (
+	"testing"
+
+	"tandem/node/bus"
+	"tandem/node/nodetest"
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/peer"
+)
+
+func TestAHelloFromAcrossARecovery(t *testing.T) {
+	for name, c := range map[string]struct {
+		role             string
+		recovered        uint64
+		accepted, leaves bool
+	}{
+		"an earlier node":    {role: shard.RoleNode},
+		"a recovered node":   {role: shard.RoleNode, recovered: 5, accepted: true},
+		"a later node":       {role: shard.RoleNode, recovered: 9, leaves: true},
+		"an earlier gateway": {role: shard.RoleGateway, accepted: true},
+		"a later client":     {role: shard.RoleClient, recovered: 9},
+	} {
+		w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+		w.Origin.Store(&bus.Origin{Incarnation: [16]byte{1}, Recovered: 5})
+
+		theirs := bus.Handshake(&w.Node)
+		theirs.Role, theirs.Name, theirs.Recovered = c.role, "added", c.recovered
+		theirs.Roster = shard.Roster{Revision: 3, Slots: []shard.Slot{{Name: "added", Status: shard.SlotActive}}}
+
+		rejection := checkHello(&w.Node, &w.Peers, peer.Introduce(wire.Hello, 1, theirs), nil)
+		if (rejection == nil) != c.accepted || (len(w.Fatal) > 0) != c.leaves {
+			t.Errorf("%s: rejected: %v, this node is left out: %v", name, rejection != nil, len(w.Fatal) > 0)
+		}
+		if adopted := w.Roster.Load().Revision > 0; adopted != (c.recovered == 5) {
+			t.Errorf("%s: its roster was adopted: %v", name, adopted)
+		}
+	}
+}

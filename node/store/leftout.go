@@ -1,0 +1,29 @@
+package store
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// leftOutName is the file that has the epoch of a recovery which has left the store out (rule R99).
+const leftOutName = "left-out.json"
+
+// MarkLeftOut durably records that the store in dir predates the recovery of the given epoch.
+func MarkLeftOut(dir string, epoch uint64) error {
+	return WriteSealed(filepath.Join(dir, leftOutName), epoch)
+}
+
+// LeftOutIn returns the epoch that MarkLeftOut has recorded, or 0. A corrupt record still keeps the store out.
+func LeftOutIn(dir string) (epoch uint64, err error) {
+	text, err := os.ReadFile(filepath.Join(dir, leftOutName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	if Unseal(text, &epoch) != nil {
+		epoch = 1
+	}
+
+	return epoch, err
+}
