@@ -21,6 +21,7 @@ type subcommands struct {
 	Certs      certtool.Command   `cmd:"" help:"Create, renew and list the certificates of a cluster."`
 	Discard    offline.Discard    `cmd:"" help:"Discard one of a shard's two replicas when they differ."`
 	Export     offline.Export     `cmd:"" help:"Write the users of a dropped replica that was set aside to a file."`
+	Forget     offline.Forget     `cmd:"" help:"Delete a dropped replica that was set aside."`
 	Migrate    offline.Migrate    `cmd:"" help:"Convert a data directory of an earlier format."`
 	Recover    offline.Recover    `cmd:"" help:"Rebuild a cluster from data directories restored from copies."`
 }

@@ -1,6 +1,6 @@
 package shard
 
-// Stake describes data that a node could give up: a replica, a witness's suffix, or a whole store.
+// Stake describes data that a node could give up: a replica, a witness's suffix, or a dropped copy of either.
 type Stake struct {
 	// Better counts the other copies that have every acknowledged write, are durable, and were verified.
 	Better int
@@ -11,6 +11,11 @@ type Stake struct {
 
 	// InTheWay means that keeping it would block the shard or its repair.
 	InTheWay bool
+
+	Dropped bool // the cluster has given it up already, so only its files are at stake
+	Proof   bool // it has acknowledged writes that the cluster has lost, and no operator has accepted that (rule R95)
+	Expired bool // it has been aside for AsideFor, or an operator has asked for a purge
+	NoRoom  bool // the disk is short of room
 }
 
 // Fate is what becomes of a Stake.
@@ -19,17 +24,25 @@ type Fate uint8
 // The fates.
 const (
 	Keep     Fate = iota
-	SetAside      // it leaves the cluster, but its files stay for a while if there is room
+	SetAside      // it leaves the cluster, but its files stay
 	Erase
 )
 
-// FateOf decides whether a copy may go (rule R74). Every place that deletes, overwrites or forgets one asks here.
+// FateOf decides whether a copy may go (rule R74). A node asks before it gives up a replica or a suffix, and again
+// before it deletes files that were to be set aside. Whole stores are not judged here: only an empty one is deleted.
 func FateOf(s Stake) Fate {
+	needed := s.Better < 2 && !s.InTheWay && !s.Dropped
+
 	switch {
 	case s.Empty:
-	case s.Disputed, s.Better < 2 && !s.InTheWay:
+		return Erase
+	case s.Disputed, needed:
 		return Keep
-	case s.Unmatched, s.Better == 0:
+	case s.Proof:
+		return SetAside
+	case s.Expired, s.NoRoom:
+		return Erase
+	case s.Dropped, s.Unmatched, s.Better == 0:
 		return SetAside
 	}
 

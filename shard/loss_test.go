@@ -14,6 +14,12 @@ func TestFateOf(t *testing.T) {
 		{Better: 2, InTheWay: true, Disputed: true}:  Keep,
 		{Better: 1, InTheWay: true}:                  Erase,
 		{Better: 1, InTheWay: true, Unmatched: true}: SetAside,
+		{NoRoom: true}:                               Keep,
+		{Dropped: true}:                              SetAside,
+		{Dropped: true, Expired: true}:               Erase,
+		{Dropped: true, NoRoom: true}:                Erase,
+		{Dropped: true, Proof: true, Expired: true}:  SetAside,
+		{Dropped: true, Proof: true, NoRoom: true}:   SetAside,
 		{InTheWay: true}:                             SetAside,
 	} {
 		if got := FateOf(stake); got != want {

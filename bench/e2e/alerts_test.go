@@ -107,6 +107,8 @@ var alertCases = []alertCase{
 	{"TandemStorageErrors", "a compaction fails", 3,
 		seriesValues{`^tandem_rocksdb_errors_total.*"db-2"`: "0 0 1x9"}, nil, 1},
 	{"TandemStorageErrors", "RocksDB stops writes", 3, seriesValues{`^tandem_rocksdb_stopped.*"db-2"`: "0 0 1x9"}, nil, 1},
+	{"TandemWritesLost", "a node keeps a copy with lost writes", 3,
+		seriesValues{`^tandem_lost_write_copies.*"db-2"`: "0 0 1x9"}, nil, 1},
 	{"TandemReplicasDiffer", "a scrub finds a difference", 3,
 		seriesValues{`^tandem_scrub_differs.*shard="3"`: "0 0 1x9"}, nil, 1},
 	{"TandemUniqueConflicts", "a check finds a shared email", 8,

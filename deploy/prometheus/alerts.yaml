@@ -146,6 +146,12 @@ groups:
         annotations:
           summary: "the two replicas of shard {{ $labels.shard }} differ"
           action: "tandem status shows the difference. Discard the wrong replica with node discard."
+      - alert: TandemWritesLost
+        expr: tandem_lost_write_copies > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has a copy of acknowledged writes that the cluster has lost"
+          action: "tandem status names the copy. Rescue its users with node export, and then delete it with node forget."
       - alert: TandemUniqueConflicts
         expr: sum by (field) (tandem_unique_conflicts) > 0
         for: 5m

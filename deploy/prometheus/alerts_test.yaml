@@ -143,6 +143,7 @@ tests:
       - *backup
       - {series: 'up{job="tandem-gateway"}', values: 1x5100}
       - {series: 'tandem_scrub_differs{instance="db-0",shard="0"}', values: 0x59 1x4319 0x720}
+      - {series: 'tandem_lost_write_copies{instance="db-0"}', values: 0x59 1x4319 0x720}
       - {series: 'tandem_unique_conflicts{instance="db-0",field="email"}', values: 0x59 2x4319 0x720}
       - {series: 'tandem_answers_bytes{instance="db-0"}', values: 10x59 90x4319 10x720}
       - {series: 'tandem_answers_most_bytes{instance="db-0"}', values: 100x5100}
@@ -155,6 +156,7 @@ tests:
         eval_time: 84h
         exp_samples:
           - {labels: '{alertname="TandemReplicasDiffer"}', value: 72}
+          - {labels: '{alertname="TandemWritesLost"}', value: 72}
           - {labels: '{alertname="TandemUniqueConflicts"}', value: 72}
           - {labels: '{alertname="TandemAnswersUnread"}', value: 72}
           - {labels: '{alertname="TandemStorageErrors"}', value: 72}

@@ -202,6 +202,8 @@ func ReviewChange(survey NodeSurvey, request Change, dryRun textapi.ChangeResult
 		plan.Notes = append(plan.Notes, request.Name+" has left the cluster before, so it restarts with an empty store")
 	}
 
+	plan.Notes = append(plan.Notes, lostWriteNotes(survey, request.Node)...)
+
 	facts := gatherFacts(survey)
 	var transfers []shard.Transfer
 	for _, m := range dryRun.After.Operation.Moves {

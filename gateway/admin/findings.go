@@ -45,6 +45,7 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []Verdict) (health st
 		findings = append(findings, unservedWitnessFindings(groupWitnessed(complete, false))...)
 	}
 
+	findings = append(findings, o.LostWrites...)
 	for _, s := range o.Shards {
 		if s.Differs != "" {
 			what := fmt.Sprintf("the replicas of shard %d differ: %s", s.Shard, s.Differs)

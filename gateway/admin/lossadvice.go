@@ -106,7 +106,7 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 
 // droppedCopyHints points to the copies that a node has set aside. They cannot lead, but may have lost users.
 func droppedCopyHints(status nodeStatus) []string {
-	copies := status.SetAside
+	copies := uncertainCopies(status)
 	if len(copies) == 0 {
 		return nil
 	}

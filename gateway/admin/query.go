@@ -153,12 +153,6 @@ type nodeStatus struct {
 	}
 }
 
-// droppedCopy is a copy of a shard that a node has set aside.
-type droppedCopy struct {
-	Path        string
-	SecondsLeft int64
-}
-
 // replicaStatus is an element of the SHARDS response.
 type replicaStatus struct {
 	Shard           int

@@ -53,6 +53,8 @@ type Overview struct {
 	// ClockSkew is how many seconds the gateway's wall clock is ahead of the median of the nodes', or 0 if it is close.
 	ClockSkew int64 `json:"clockSkewSeconds,omitempty"`
 
+	LostWrites []Finding `json:"-"` // become part of Findings
+
 	// Zones says what the loss of each zone would do. Hints has the same in words.
 	Zones []shard.ZoneRisk `json:"zones,omitempty"`
 

@@ -57,7 +57,8 @@ type Storage struct {
 	FlushWanted chan struct{}
 	// OptionalWAL has the bytes of WAL that the pruning loop would give up if the disk ran short of room.
 	OptionalWAL *atomic.Pointer[uint64]
-	// Aside lists the copies that are set aside, which the pruning loop gives up even sooner.
+	// Aside lists the copies that are set aside, which the pruning loop gives up even sooner, unless they have
+	// lost writes.
 	Aside *atomic.Pointer[[]store.AsideCopy]
 }
 
@@ -71,7 +72,9 @@ func Room(storage *Storage) int64 {
 // RoomOf is like Room, given the free and the total bytes of the disk.
 func RoomOf(storage *Storage, free, total uint64) int64 {
 	for _, c := range *storage.Aside.Load() {
-		free += uint64(c.Bytes)
+		if !c.LostWrites {
+			free += uint64(c.Bytes)
+		}
 	}
 
 	return shard.Room(free+*storage.OptionalWAL.Load(), total)

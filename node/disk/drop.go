@@ -2,12 +2,15 @@ package disk
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/replica"
 )
 
 // forceGCAfter is how long to wait before forcing a garbage collection after a replica is dropped. The replica's
@@ -99,17 +102,28 @@ func changeFamily(node *bus.Node, storage *bus.Storage, part store.Part, done ch
 		return
 	}
 
+	proof := part.Worth == replica.Proof
+	if part.Aside && shard.FateOf(shard.Stake{Dropped: true, Proof: proof, NoRoom: bus.Room(storage) < 0}) == shard.Erase {
+		part.Aside = false
+		logAside(node, &part, "", store.ErrFull)
+	}
 	if part.Aside {
-		resume, _ := pauseRocksDB(storage, s) // the second pause returns the same error
+		resume, err := pauseRocksDB(storage, s)
 		close(resume)
-		_ = store.FlushShard(storage.DB, s) // the earlier files are worth keeping anyway
+		err = errors.Join(err, store.FlushShard(storage.DB, s))
 
-		if path, err := store.SetCopyAside(storage.DB, s, bus.Room(storage)); err != nil {
-			node.Log.Warn("a copy of a shard is dropped, and cannot be set aside", "shard", s, "error", err)
-		} else {
-			node.Log.Warn("a dropped copy of a shard is set aside; \"node export\" reads its users", "shard", s,
-				"path", path, "for", time.Duration(shard.AsideFor(int64(node.Config.PurgeWithin))))
+		// The earlier files are worth keeping even if the flush has failed. But lost writes are a copy's latest.
+		var path string
+		if err == nil || !proof {
+			path, err = store.SetCopyAside(storage.DB, s, part.Worth)
 		}
+		if err != nil && proof {
+			done <- fmt.Errorf("setting aside the only copy of lost writes to shard %d: %w", s, err)
+			return
+		}
+
+		logAside(node, &part, path, err)
+		pruneAside(node, storage) // the status must show the copy before it shows the shard in sync
 	}
 
 	var released <-chan struct{}
@@ -126,6 +140,23 @@ func changeFamily(node *bus.Node, storage *bus.Storage, part store.Part, done ch
 
 	if released != nil {
 		store.AwaitRelease(released, forceGCAfter)
+	}
+}
+
+// logAside logs the outcome of setting aside the data that a part deletes.
+func logAside(node *bus.Node, part *store.Part, path string, err error) {
+	log := node.Log.With("shard", part.Shard)
+	keepFor := time.Duration(shard.AsideFor(int64(node.Config.PurgeWithin)))
+
+	switch {
+	case err != nil:
+		log.Warn("a copy of a shard is dropped, and cannot be set aside", "error", err)
+	case part.Worth == replica.Proof:
+		log.Error(`the cluster has lost acknowledged writes; a copy with them is kept for "node export"`, "path", path)
+	case part.Worth == replica.Leftover:
+		log.Info("a leftover copy of a shard is set aside", "path", path, "for", keepFor)
+	default:
+		log.Warn(`a dropped copy of a shard is set aside; "node export" reads its users`, "path", path, "for", keepFor)
 	}
 }
 

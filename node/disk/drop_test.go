@@ -15,6 +15,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/replica"
 )
 
 // startDisk runs the loops that write to a store, and returns the channel on which they report to the replicas.
@@ -227,5 +228,36 @@ func TestAReplicaIsFilledBesideASuffix(t *testing.T) {
 
 	if got := lastOfLog([]store.Part{writePart(w.DB, 0, 2), suffix}); got.Last != 2 {
 		t.Errorf("got LSN %d reported as written, want that of the log", got.Last)
+	}
+}
+
+func TestLostWritesAreDroppedOnlyOnceTheyAreSetAside(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	stored := startDisk(t, w)
+	go RunCorruptionMarks(&w.Node, &w.Storage)
+	w.Disk <- []store.Part{writePart(w.DB, 0, 1)}
+	awaitReports(t, stored, 1)
+
+	part, done := dropPart(0), make(chan error, 1)
+	part.Aside, part.Worth = true, replica.Proof
+	current := filepath.Join(w.Config.Data, "CURRENT") // an extract needs it, but the open store does not
+	if err := os.Rename(current, current+".hidden"); err != nil {
+		t.Fatal(err)
+	}
+	changeFamily(&w.Node, &w.Storage, part, done)
+	if err := <-done; err == nil {
+		t.Fatal("the copy was dropped although it could not be set aside")
+	}
+
+	if err := os.Rename(current+".hidden", current); err != nil {
+		t.Fatal(err)
+	}
+	w.Disk <- []store.Part{part}
+	awaitReports(t, stored, 1)
+	if aside := *w.Aside.Load(); len(aside) != 1 || !aside[0].LostWrites {
+		t.Errorf("got the dropped copies %+v, want one with lost writes", aside)
+	}
+	if got, want := bus.RoomOf(&w.Storage, 1<<30, 1<<31), shard.Room(1<<30, 1<<31); got != want {
+		t.Errorf("got %d bytes of room, want %d: the copy never yields", got, want)
 	}
 }

@@ -37,6 +37,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 	)
 	holds := make([]shard.LogHold, shard.MaxNodes)
 	ticker := time.NewTicker(pruneInterval)
+	pruneAside(node, storage) // a restart must not hide lost writes until the first tick
 
 	for {
 		var purge chan<- error // set if a purge is waiting for the spare file to be replaced with a zeroed one

@@ -6,11 +6,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/replica"
 )
 
 func TestACopyThatIsSetAsideCanBeExportedUntilItYields(t *testing.T) {
@@ -18,11 +20,8 @@ func TestACopyThatIsSetAsideCanBeExportedUntilItYields(t *testing.T) {
 	users := store.EntriesPart(nodetest.EmptyCopy(w.DB, 2), nodetest.Log(2, 1, 5, 1), true, 1)
 	suffix, _ := nodetest.SuffixPart(w.DB, 2, nodetest.Log(2, 6, 8, 1)...)
 	err := errors.Join(store.WriteBatch(w.DB, store.JoinParts(nil, []store.Part{users, suffix})), store.FlushShard(w.DB, 2))
-	if _, err := store.SetCopyAside(w.DB, 2, -1); !errors.Is(err, store.ErrFull) {
-		t.Errorf("without room: got %v, want ErrFull", err)
-	}
 
-	dir, asideErr := store.SetCopyAside(w.DB, 2, 0)
+	dir, asideErr := store.SetCopyAside(w.DB, 2, replica.Uncertain)
 	export := Export{Dir: dir, File: filepath.Join(t.TempDir(), "users")}
 	if err := errors.Join(err, asideErr, emptyReplica(w.DB, 2), export.Run(io.Discard)); err != nil {
 		t.Fatal(err)
@@ -37,6 +36,34 @@ func TestACopyThatIsSetAsideCanBeExportedUntilItYields(t *testing.T) {
 		kept, _, err := store.PruneAsideCopies(w.Config.Data, ages, c.keepFor, c.shortfall)
 		if int64(len(kept)) != c.kept || err != nil {
 			t.Errorf("%+v: got %v, error %v", c, kept, err)
+		}
+	}
+}
+
+func TestLeftoversYieldFirstAndLostWritesOnlyToAnOperator(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2)
+	proof, err1 := store.SetCopyAside(w.DB, 2, replica.Proof)
+	uncertain, err2 := store.SetCopyAside(w.DB, 2, replica.Uncertain)
+	leftover, err3 := store.SetCopyAside(w.DB, 2, replica.Leftover)
+	if err := errors.Join(err1, err2, err3); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, want := range [][]string{{leftover}, {uncertain}, nil} {
+		if _, got, err := store.PruneAsideCopies(w.Config.Data, shard.Ages{}, shard.Forever, 1); !slices.Equal(got, want) {
+			t.Errorf("short of room: removed %q, error %v; want %q", got, err, want)
+		}
+	}
+
+	kept, _, _ := store.PruneAsideCopies(w.Config.Data, shard.Ages{}, 0, 0)
+	uncovered, _ := store.ForeignDirs(w.Config.Data)
+	if len(kept) != 1 || !kept[0].LostWrites || kept[0].Shard != 2 || !slices.Contains(uncovered, proof) {
+		t.Errorf("a purge keeps %+v and reports %q, want %s", kept, uncovered, proof)
+	}
+
+	for i, dir := range []string{w.Config.Data, proof + "/..", proof + "/", proof} {
+		if err := (Forget{dir}).Run(io.Discard); (err == nil) != (i == 2) {
+			t.Errorf("forgetting %s: got the error %v", dir, err)
 		}
 	}
 }

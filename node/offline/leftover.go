@@ -51,8 +51,10 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 		fmt.Fprintln(&warnings, describeLoss(s, left))
 
 		if !dryRun && !left.Kept {
-			room := shard.Room(store.DiskSpace(d.db))
-			if aside, err := store.SetCopyAside(d.db, s, room); err != nil {
+			corrupt := shard.Stake{InTheWay: true, Unmatched: true, NoRoom: shard.Room(store.DiskSpace(d.db)) < 0}
+			if shard.FateOf(corrupt) == shard.Erase {
+				fmt.Fprintf(&warnings, "the old files of shard %d cannot be set aside: the disk is short of room\n", s)
+			} else if aside, err := store.SetCopyAside(d.db, s, replica.Uncertain); err != nil {
 				fmt.Fprintf(&warnings, "the old files of shard %d cannot be set aside: %v\n", s, err)
 			} else {
 				fmt.Fprintf(&warnings, "the old files of shard %d are set aside in %s; STATUS shows for how long\n", s, aside)

@@ -93,7 +93,7 @@ func serializeDrop(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.E
 	r.indexes = index.Emptied(r.indexes, 0)
 
 	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Change: store.RenewCopy, AtOnce: true,
-		Aside: fx.Aside})
+		Aside: fx.Aside, Worth: fx.Worth})
 }
 
 // serializeSuffix appends the part that changes the writes that this node stores as the shard's witness.

@@ -65,7 +65,7 @@ func serializeSwap(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.E
 	r.contents, r.staged = *r.staged, nil
 
 	return append(parts, store.Part{Shard: r.state.Shard, Last: fx.LSN, Change: store.SwapCopy, Wiped: true, AtOnce: true,
-		Aside: fx.Aside})
+		Aside: fx.Aside, Worth: fx.Worth})
 }
 
 // serializeSnapshotUsers appends the part for a chunk of a snapshot's users or events. A node that keeps no event log

@@ -110,6 +110,13 @@ var nodeMetrics = [...]metric{
 		[]string{"shard"}, byShard(func(r *Replica) float64 { return float64(r.State.Scrub.Compared) / 1000 })},
 	{"tandem_scrub_differs", "1 while the shard's two replicas are known to differ.", gauge, []string{"shard"},
 		byShard(func(r *Replica) float64 { return oneIf(r.Differs != "") })},
+	{"tandem_lost_write_copies", "Dropped copies with acknowledged writes that the cluster has lost.", gauge, nil,
+		whenServing(func(s *scrape) (copies float64) {
+			for _, c := range *s.wiring.Aside.Load() {
+				copies += oneIf(c.LostWrites)
+			}
+			return copies
+		})},
 	{"tandem_index_enabled", "1 if the cluster has the index.", gauge, []string{"index"},
 		byIndex(func(i shard.Index, s *scrape) float64 { return oneIf(shard.HasIndex(s.views.State.Indexes, i)) })},
 	{"tandem_index_ready_replicas", "Local replicas on which the index serves queries.", gauge, []string{"index"},

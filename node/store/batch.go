@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"tandem/shard"
+	"tandem/shard/replica"
 	"tandem/shard/views"
 )
 
@@ -47,6 +48,7 @@ type Part struct {
 	Wiped   bool            // the part deletes or replaces all data of the shard
 	Change  FamilyChange    // must be made first; 0 for none
 	Aside   bool            // the data that Change deletes is first set aside, if possible
+	Worth   replica.Worth   // of that data
 	Staged  bool            // the part writes to the shard's staged copy
 	Dropped bool            // the part only reports that the staged copy was dropped
 	AtOnce  bool            // report the part as stored only once it is in both the WAL and RocksDB

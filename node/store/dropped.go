@@ -5,16 +5,20 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"tandem/shard"
+	"tandem/shard/replica"
 )
 
 // droppedPrefix starts the name of an extract that keeps a copy which has left the cluster (shard.SetAside). It differs
 // from asidePrefix, because every release takes a directory with that prefix for a whole store.
 const droppedPrefix = "dropped-"
+
+// worthTags has the part of a dropped copy's name that records its worth. It is never modified.
+var worthTags = [...]string{replica.Uncertain: "-", replica.Leftover: "-leftover-", replica.Proof: "-lost-writes-"}
 
 func isDropped(name string) bool { return strings.HasPrefix(name, droppedPrefix) }
 
@@ -23,13 +27,8 @@ func IsDroppedCopyOf(name string, s int) bool {
 	return isDropped(name) && strings.HasSuffix(name, familyName(s))
 }
 
-// SetCopyAside makes a lasting extract of shard s, and returns its path. It fails if the disk is short of room. The
-// shard must have been flushed.
-func SetCopyAside(db DB, s int, room int64) (string, error) {
-	if room < 0 {
-		return "", fmt.Errorf("%w: it is short of room", ErrFull)
-	}
-
+// SetCopyAside makes a lasting extract of shard s, and returns its path. The shard must have been flushed.
+func SetCopyAside(db DB, s int, worth replica.Worth) (string, error) {
 	temp, err := Extract(db, s)
 	defer os.RemoveAll(temp)
 	if err != nil {
@@ -44,7 +43,7 @@ func SetCopyAside(db DB, s int, room int64) (string, error) {
 	}
 
 	stamp := time.Now().UTC().Format(asideTimeFormat)
-	path := filepath.Join(db.dir, droppedPrefix+stamp+"-"+familyName(s))
+	path := filepath.Join(db.dir, droppedPrefix+stamp+worthTags[worth]+familyName(s))
 	if err == nil {
 		err = os.Rename(temp, path)
 	}
@@ -55,27 +54,57 @@ func SetCopyAside(db DB, s int, room int64) (string, error) {
 // AsideCopy is a result of SetCopyAside, as STATUS reports it.
 type AsideCopy struct {
 	Path        string `json:"path"`
+	Shard       int    `json:"shard"`
 	Bytes       int64  `json:"bytes"`
-	SecondsLeft int64  `json:"secondsLeft"`
+	SecondsLeft int64  `json:"secondsLeft"`          // 0 with LostWrites, because such a copy never expires
+	Leftover    bool   `json:"leftover,omitempty"`   // see replica.Leftover
+	LostWrites  bool   `json:"lostWrites,omitempty"` // see replica.Proof
 }
 
-// PruneAsideCopies removes the copies in a data directory that have been aside for keepFor ns, and then the oldest
-// until shortfall bytes are freed. It returns the copies that remain, and the paths of the others.
-func PruneAsideCopies(dir string, ages shard.Ages, keepFor, shortfall int64) (kept []AsideCopy, removed []string,
-	err error) {
-	names, err := ListDir(dir)
+// describeCopies returns the dropped copies among a data directory's entries, in the order in which they yield:
+// leftovers first, and otherwise oldest first.
+func describeCopies(dir string, names []string) []AsideCopy {
+	var leftovers, others []AsideCopy
 
-	for _, name := range slices.DeleteFunc(names, func(name string) bool { return !isDropped(name) }) {
-		left := keepFor - shard.AgeOf(ages, name)
-		c := AsideCopy{Path: filepath.Join(dir, name), SecondsLeft: max(0, left/1e9)}
-		files, _ := os.ReadDir(c.Path) // what cannot be listed is not counted
+	for _, name := range names {
+		if !isDropped(name) {
+			continue
+		}
+
+		c := AsideCopy{Path: filepath.Join(dir, name), Leftover: strings.Contains(name, worthTags[replica.Leftover]),
+			LostWrites: strings.Contains(name, worthTags[replica.Proof])}
+		c.Shard, _ = strconv.Atoi(name[strings.LastIndex(name, "-")+1:]) // it is only reported
+		files, _ := os.ReadDir(c.Path)                                   // what cannot be listed is not counted
 		for _, file := range files {
 			if info, err := file.Info(); err == nil {
 				c.Bytes += info.Size()
 			}
 		}
 
-		if left > 0 && shortfall <= 0 {
+		if c.Leftover {
+			leftovers = append(leftovers, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+
+	return append(leftovers, others...)
+}
+
+// PruneAsideCopies removes the copies in a data directory that have been aside for keepFor ns, and others until
+// shortfall bytes are freed, as far as shard.FateOf allows. It returns the copies that remain, and the others' paths.
+func PruneAsideCopies(dir string, ages shard.Ages, keepFor, shortfall int64) (kept []AsideCopy, removed []string,
+	err error) {
+	names, err := ListDir(dir)
+
+	for _, c := range describeCopies(dir, names) {
+		left := keepFor - shard.AgeOf(ages, filepath.Base(c.Path))
+		if !c.LostWrites {
+			c.SecondsLeft = left / 1e9
+		}
+
+		stake := shard.Stake{Dropped: true, Proof: c.LostWrites, Expired: left <= 0, NoRoom: shortfall > 0}
+		if shard.FateOf(stake) != shard.Erase {
 			kept = append(kept, c)
 		} else if removeErr := os.RemoveAll(c.Path); removeErr != nil {
 			err = errors.Join(err, removeErr)
@@ -86,6 +115,21 @@ func PruneAsideCopies(dir string, ages shard.Ages, keepFor, shortfall int64) (ke
 	}
 
 	return kept, removed, err
+}
+
+// RemoveAsideCopy deletes a result of SetCopyAside on an operator's word, whatever it is worth.
+func RemoveAsideCopy(path string) error {
+	path = filepath.Clean(path)
+
+	// Only the name counts, because the copy may be damaged or half deleted.
+	if matches, _ := filepath.Match(droppedPrefix+"*Z-*shard-*", filepath.Base(path)); !matches {
+		return fmt.Errorf("expected a directory named %s…-shard-N in a node's data directory, found %q", droppedPrefix, path)
+	}
+	if _, err := os.Stat(path); err != nil {
+		return err
+	}
+
+	return errors.Join(os.RemoveAll(path), SyncDir(filepath.Dir(path)))
 }
 
 // OpenAsideCopy opens what is readable of a result of SetCopyAside, without changing it. The result has one shard, and

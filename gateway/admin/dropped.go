@@ -1,0 +1,53 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/gateway/api"
+)
+
+// droppedCopy is a copy of a shard that a node has set aside.
+type droppedCopy struct {
+	Path        string
+	Shard       int
+	SecondsLeft int64
+	Leftover    bool // nothing suggests that it has a write that the cluster lacks
+	LostWrites  bool // it certainly has some
+}
+
+// uncertainCopies returns a node's dropped copies that may or may not have lost writes.
+func uncertainCopies(status nodeStatus) []droppedCopy {
+	return slices.DeleteFunc(slices.Clone(status.SetAside), func(c droppedCopy) bool { return c.Leftover || c.LostWrites })
+}
+
+// lostWriteFindings reports each of a node's dropped copies that proves a loss.
+func lostWriteFindings(status nodeStatus) (findings []api.Finding) {
+	for _, c := range status.SetAside {
+		if !c.LostWrites {
+			continue
+		}
+
+		what := fmt.Sprintf("shard %d has lost acknowledged writes, because it continued from an outdated copy; %s "+
+			"keeps them in %s", c.Shard, status.Node, c.Path)
+		action := fmt.Sprintf("on %s, run `node export %s FILE`; review the file, bring missing users back with "+
+			"`tandem import FILE --on-conflict skip`, and repeat lost updates and deletes; then run `node forget %[2]s`",
+			status.Node, c.Path)
+		findings = append(findings, degraded(what, action))
+	}
+
+	return findings
+}
+
+// lostWriteNotes warns of the lost writes that would go with a node, whose directory is deleted after it has left.
+func lostWriteNotes(survey NodeSurvey, leaving string) (notes []string) {
+	for _, r := range survey.reports {
+		for _, c := range r.status.SetAside {
+			if c.LostWrites && r.route.Name == leaving {
+				notes = append(notes, "export "+c.Path+" on "+leaving+" first: it has lost writes, and does not move")
+			}
+		}
+	}
+
+	return notes
+}

@@ -1,0 +1,23 @@
+package admin
+
+import (
+	"testing"
+
+	"tandem/gateway/api"
+	"tandem/wire/peer"
+)
+
+func TestADroppedCopyIsReportedByItsWorth(t *testing.T) {
+	for c, hints := range map[droppedCopy]int{{}: 1, {Leftover: true}: 0, {LostWrites: true}: 0} {
+		status := nodeStatus{Node: "db-0", SetAside: []droppedCopy{c}}
+		if got := droppedCopyHints(status); len(got) != hints {
+			t.Errorf("%+v: got the hints %q, want %d", c, got, hints)
+		}
+
+		health, _ := diagnose(&api.Overview{LostWrites: lostWriteFindings(status)}, CopySurvey{}, nil)
+		notes := lostWriteNotes(NodeSurvey{reports: []memberReport{{route: peer.Route{Name: "db-0"}, status: status}}}, "db-0")
+		if (health == api.HealthDegraded) != c.LostWrites || (len(notes) > 0) != c.LostWrites {
+			t.Errorf("%+v: got the health %s, and for a drain the notes %q", c, health, notes)
+		}
+	}
+}
