@@ -18,6 +18,11 @@ const (
 	// node forgets the request id of a write that followed the stamp.
 	StampLife = RememberFor / 10 * 8
 
+	// maxReadingError limits how early a stamp's spare readings may be. To a gateway that knows such a clock better,
+	// the stamp looks older by that much.
+	maxReadingError = StampLife / 8
+
+	minReadings  = 2  // a gateway and a node, so that other gateways can judge the stamp
 	maxReadings  = 4  // a gateway and three nodes, so that a stamp outlasts the restart of any three of them
 	readingBytes = 12 // a process's id, and its clock
 )
@@ -39,7 +44,10 @@ func NewStamp(samples []ClockSample, now int64) string {
 	slices.SortFunc(samples, func(a, b ClockSample) int { return cmp.Compare(ClockError(a, now), ClockError(b, now)) })
 
 	var raw []byte
-	for _, s := range samples[:min(len(samples), maxReadings)] {
+	for i, s := range samples[:min(len(samples), maxReadings)] {
+		if i >= minReadings && ClockError(s, now) > maxReadingError {
+			break
+		}
 		raw = binary.BigEndian.AppendUint32(raw, s.Process)
 		raw = binary.BigEndian.AppendUint64(raw, uint64(now+s.Least-drift(s, now)))
 	}
@@ -49,6 +57,9 @@ func NewStamp(samples []ClockSample, now int64) string {
 
 // StampAge returns an upper bound on a stamp's age. It returns StampLife for an older stamp, and for one that has none
 // of the sampled clocks. ok is false if the text is not a stamp.
+//
+// One clock's bound is too low if a hypervisor has stopped it, so the age is at least what any clock has certainly
+// advanced since its reading.
 func StampAge(stamp string, samples []ClockSample, now int64) (age int64, ok bool) {
 	var buffer [maxReadings * readingBytes]byte
 	raw, err := base64.RawURLEncoding.AppendDecode(buffer[:0], []byte(stamp))
@@ -57,14 +68,16 @@ func StampAge(stamp string, samples []ClockSample, now int64) (age int64, ok boo
 	}
 
 	age = StampLife
+	var proven int64
 	for ; len(raw) > 0; raw = raw[readingBytes:] {
 		process, then := binary.BigEndian.Uint32(raw), int64(binary.BigEndian.Uint64(raw[4:]))
 		for _, s := range samples {
 			if bound := now + s.Most + drift(s, now) - then; s.Process == process && bound >= 0 {
 				age = min(age, bound)
+				proven = max(proven, bound-ClockError(s, now))
 			}
 		}
 	}
 
-	return age, true
+	return min(max(age, proven), StampLife), true
 }

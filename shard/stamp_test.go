@@ -31,3 +31,31 @@ func TestStampAge(t *testing.T) {
 		}
 	}
 }
+
+func TestAStoppedClockDoesNotKeepAStampYoung(t *testing.T) {
+	const s = int64(1e9)
+	stamp := NewStamp([]ClockSample{{1, 0, 0, 0}, {2, 0, 0, 0}, {3, 0, 0, 0}}, 0)
+
+	for name, c := range map[string]struct{ now, second, third, want int64 }{
+		"a node's":                   {16 * s, -15 * s, 0, StampLife},
+		"the gateway's and a node's": {s, 0, 15 * s, StampLife},
+		"briefly":                    {s, 4 * s, 4 * s, 5 * s},
+	} {
+		samples := []ClockSample{{1, c.now, 0, 0}, {2, c.now, c.second, c.second}, {3, c.now, c.third, c.third}}
+		if got, _ := StampAge(stamp, samples, c.now); got != c.want {
+			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestANodeThatOneGatewayCannotReachAgesNoStamp(t *testing.T) {
+	const now = int64(600e9)
+	cutOff := []ClockSample{{1, now, 0, 0}, {2, now, 0, 0}, {3, 0, 0, 0}}
+	connected := []ClockSample{{4, now, 0, 0}, {2, now, 0, 0}, {3, now, 0, 0}}
+
+	issued, _ := StampAge(NewStamp(cutOff, now), connected, now)
+	judged, _ := StampAge(NewStamp(connected, now), cutOff, now)
+	if issued != 0 || judged != 0 {
+		t.Errorf("got the ages %d and %d for fresh stamps, want 0", issued, judged)
+	}
+}
