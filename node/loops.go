@@ -98,6 +98,7 @@ func startLoops(loaded startup.Loaded) {
 	}
 
 	startLinks(wiring)
+	go links.RunStandstills(node, peers)
 	go runRoster(wiring)
 	go admin.RunHealing(wiring)
 	go leadership.RunLeases(node, handles, storage, peers, newSessions(wiring, loaded.Replicas))

@@ -52,3 +52,22 @@ func clockFindings(process string, skew int64) []api.Finding {
 	return []api.Finding{degraded(what, "synchronize the machines' clocks, as with NTP: until then, writes or "+
 		"backups get wrong times, which restore --at needs")}
 }
+
+// standstill is the last time that a node's boot-time clock stood still, or zero.
+type standstill struct{ Milliseconds, SecondsAgo int64 }
+
+// standstillShownFor outlasts a weekend.
+const standstillShownFor = 72 * time.Hour
+
+// standstillHints reports a recent standstill. It is no finding, because it is over and leaves nothing to repair.
+func standstillHints(status nodeStatus) []string {
+	lasted := time.Duration(status.ClockStood.Milliseconds) * time.Millisecond
+	ago := time.Duration(status.ClockStood.SecondsAgo) * time.Second
+	if lasted == 0 || ago > standstillShownFor {
+		return nil
+	}
+
+	return []string{fmt.Sprintf("the clock of %s stood still for %v, %s ago, so reads may have been stale: stop a node "+
+		`before its virtual machine is paused or migrated; see "Consistency" in docs/guarantees.md`, status.Node, lasted,
+		shard.Quantity(int(ago.Minutes()), "minute"))}
+}

@@ -40,3 +40,11 @@ func TestWrongClocksAreNamed(t *testing.T) {
 		t.Error("a slow query counts as a reading of the clock")
 	}
 }
+
+func TestOnlyARecentStandstillIsShown(t *testing.T) {
+	for stood, want := range map[standstill]int{{}: 0, {400, 0}: 1, {400, 48 * 3600}: 1, {400, 96 * 3600}: 0} {
+		if got := standstillHints(nodeStatus{ClockStood: stood}); len(got) != want {
+			t.Errorf("%+v: got %q, want %d hints", stood, got, want)
+		}
+	}
+}

@@ -41,6 +41,7 @@ func buildOverview(monitor *Monitor) api.Overview {
 	o.Hints = waitingNodeHints(set.Topology.Slots, reports)
 	for i := range reports {
 		o.Hints = append(o.Hints, droppedCopyHints(reports[i].Status)...)
+		o.Hints = append(o.Hints, standstillHints(reports[i].Status)...)
 		o.LostWrites = append(o.LostWrites, lostWriteFindings(reports[i].Status)...)
 	}
 	placement := latestZones(reports)

@@ -10,6 +10,7 @@ import (
 	"tandem/node/status"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/wire/host"
 )
 
 // maxResults is the max number of users, WAL entries or connections in a response to LIST, WAL or CONNS.
@@ -121,6 +122,9 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	fields["repairs"] = len(status.Repairs(&wiring.Node, replicas))
 	fields["disk"] = status.QueryDisk(&wiring.Storage)
 	fields["oneReplica"] = bus.QueryOneReplica(&wiring.Node)
+	if last := wiring.Standstill.Load(); last.By > 0 {
+		fields["clockStood"] = map[string]int64{"milliseconds": last.By / 1e6, "secondsAgo": (host.Clock() - last.At) / 1e9}
+	}
 	if aside := *wiring.Aside.Load(); len(aside) > 0 {
 		fields["setAside"] = aside
 	}

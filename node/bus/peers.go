@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/wire"
 	"tandem/wire/peer"
@@ -19,6 +20,9 @@ type Peers struct {
 	Book       peer.Book
 	Rejected   chan Rejection
 	Rejections chan chan<- Rejections // queries the current rejections
+
+	Leaps      chan lease.Leap             // to links.RunStandstills
+	Standstill *atomic.Pointer[lease.Leap] // the latest that was the fault of this node's clock, or zero
 }
 
 const (
@@ -45,6 +49,8 @@ type Link struct {
 	QueueDelay  chan int64         // one slot: the longest time that a recent ping was queued behind data, in ns
 	Relays      chan Relay         // requests for shards that the peer leads
 	RelayEvents chan RelayEvent    // responses and connection changes, for the relay
+
+	Clock atomic.Pointer[shard.ClockSample] // from the latest pong; it outlasts the connection, which a pause breaks
 }
 
 // NewLink creates the channels of a link.

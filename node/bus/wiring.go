@@ -10,6 +10,7 @@ import (
 	"tandem/node/config"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/shard/views"
 	"tandem/wire/certs"
@@ -210,6 +211,8 @@ func NewWiring(node Node) *Wiring {
 			Leases:     NewLeaseLoop(),
 			Rejected:   make(chan Rejection, 64),
 			Rejections: make(chan chan<- Rejections),
+			Leaps:      make(chan lease.Leap, shard.MaxNodes),
+			Standstill: published(new(lease.Leap)),
 		},
 		Clients: Clients{
 			ViewSubscriptions: make(chan ViewSubscription, 64),

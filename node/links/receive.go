@@ -62,6 +62,7 @@ func readData(e endpoint, failed chan<- error) {
 		case m.Kind == wire.Pong:
 			now := host.Clock()
 			link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: e.stream, Offset: m.Clock - now}
+			compareClocks(&e, m, now)
 
 			trip := now - int64(m.ID) // a ping's id is its send time
 			minTrip += minTrip / 100  // let the minimum rise slowly, in case the network has become slower
