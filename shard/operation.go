@@ -119,6 +119,22 @@ func SetAddress(t Topology, name, address string) (Topology, error) {
 	return t, nil
 }
 
+// TakeAddress is like SetAddress, for a node that is known to respond at the address. Any other node's record of it
+// must then be wrong, and becomes the named node's former address, which is right if the two were swapped.
+func TakeAddress(t Topology, name, address string) (Topology, error) {
+	node := SlotOf(t.Slots, name)
+	holder := slices.IndexFunc(t.Slots, func(s Slot) bool { return s.Status != SlotEmpty && s.Address == address })
+	if node == NoNode || holder < 0 {
+		return SetAddress(t, name, address)
+	}
+
+	t.Slots = slices.Clone(t.Slots)
+	t.Slots[holder].Address = t.Slots[node].Address
+	t.Slots[node].Address = address
+
+	return t, nil
+}
+
 // Reflects reports whether the slots of t show that the operation in planned has begun, or has already finished.
 func Reflects(t, planned *Topology) bool {
 	// A reordering and its cancellation change no slot.

@@ -60,3 +60,18 @@ func TestSupersede(t *testing.T) {
 		t.Errorf("got the nodes %v and %v after a cancellation, want a, b and c", got, err)
 	}
 }
+
+func TestRotatedAddressesCanBeCorrected(t *testing.T) {
+	topology, want := founded(3, 6), []string{"host:1", "host:2", "host:0"}
+	for node, address := range want {
+		var err error
+		topology, err = TakeAddress(topology, topology.Slots[node].Name, address)
+		checkRefusal(t, err, "")
+	}
+
+	for node, slot := range topology.Slots {
+		if slot.Address != want[node] {
+			t.Errorf("%s is at %s, want %s", slot.Name, slot.Address, want[node])
+		}
+	}
+}

@@ -126,6 +126,9 @@ func SendChange(survey NodeSurvey, request Change, dryRun bool) textapi.ChangeRe
 	if request.Name != "" && survey.Latest.Zones != nil && namePattern.MatchString(zone) {
 		line += " " + zone
 	}
+	if displacedNode(survey, request) != "" {
+		line += " SWAP"
+	}
 
 	// A node with an outdated cluster state could reject a valid change, so try the nodes with the most recent state
 	// first.
@@ -162,6 +165,22 @@ func SendChange(survey NodeSurvey, request Change, dryRun bool) textapi.ChangeRe
 	return textapi.ChangeResult{Code: textapi.Unavailable, Error: reasons + "; nothing has changed"}
 }
 
+// displacedNode returns the other node that is recorded at the address which a request sets, or "". The named node must
+// respond there, so that a typing error cannot take the address of a stopped node.
+func displacedNode(survey NodeSurvey, request Change) string {
+	if request.Action != api.ActionSetAddress || survey.newcomer.status.Node != request.Node {
+		return ""
+	}
+
+	for _, n := range survey.Latest.Nodes {
+		if n.Address == request.Address && n.Name != request.Node {
+			return n.Name
+		}
+	}
+
+	return ""
+}
+
 // CheckAddress returns why the address in a request cannot be used. It returns "" if the named node responds there, or
 // if nothing responds there yet.
 func CheckAddress(survey NodeSurvey, request Change) string {
@@ -190,6 +209,9 @@ func ReviewChange(survey NodeSurvey, request Change, dryRun textapi.ChangeResult
 	plan = api.NodePlan{EndsDowngrade: dryRun.Upgrades, Space: []api.NodeSpace{}, Notes: []string{}}
 	if request.Action == api.ActionSetAddress && survey.newcomer.err != nil {
 		plan.Notes = append(plan.Notes, request.Node+" is not reachable at "+request.Address+" yet")
+	}
+	if other := displacedNode(survey, request); other != "" {
+		plan.Notes = append(plan.Notes, other+" was recorded at that address, and gets the former one of "+request.Node)
 	}
 	for _, line := range zoneAdvice(textapi.Placement{Zones: dryRun.After.Zones}) {
 		plan.Notes = append(plan.Notes, "afterwards, "+line)

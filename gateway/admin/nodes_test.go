@@ -88,3 +88,15 @@ func TestOnlyAReleasedNodesWordsShowALackOfRoom(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyANodeThatRespondsThereTakesAnothersAddress(t *testing.T) {
+	request := Change{NodeChange: api.NodeChange{Action: api.ActionSetAddress, Node: "db-0", Address: "h:1"}}
+	survey := NodeSurvey{Latest: &textapi.Nodes{Nodes: []textapi.Node{{Name: "db-1", Address: "h:1"}}}}
+
+	for responds, want := range map[string]string{"db-0": "db-1", "db-1": "", "": ""} {
+		survey.newcomer.status.Node = responds
+		if got := displacedNode(survey, request); got != want {
+			t.Errorf("%q responds: got %q displaced, want %q", responds, got, want)
+		}
+	}
+}

@@ -14,7 +14,7 @@ import (
 )
 
 const changeUsage = "CHANGE [DRYRUN] ADD name host:port [zone] | DRAIN name | REPLACE old name host:port [zone] | " +
-	"ADDRESS name host:port | REBALANCE | CANCEL"
+	"ADDRESS name host:port [SWAP] | REBALANCE | CANCEL"
 
 // proposeEvery is how often a pending change is proposed again, and how often the cluster state is checked for it.
 const proposeEvery = 20 * time.Millisecond
@@ -22,7 +22,7 @@ const proposeEvery = 20 * time.Millisecond
 // change is a parsed CHANGE command. Intent.Kind is shard.NoOperation for CANCEL and ADDRESS.
 type change struct {
 	shard.Intent
-	dryRun, cancel bool
+	dryRun, cancel, swap bool
 }
 
 // handleChange plans a change of the cluster's nodes, and proposes it until the cluster state shows it. If a concurrent
@@ -59,6 +59,8 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 			t, err = shard.Cancel(t, state.Views, state.Members, up)
 		case c.Kind == shard.Rebalance:
 			t, err = shard.BeginRebalance(t)
+		case c.swap:
+			t, err = shard.TakeAddress(t, c.Name, c.Address)
 		case c.Kind == shard.NoOperation:
 			t, err = shard.SetAddress(t, c.Name, c.Address)
 		case c.Kind == shard.ReplaceNode && t.Operation.Kind != shard.NoOperation && state.Version < shard.SafeRepairSince:
@@ -140,6 +142,10 @@ func parseChange(args []string) (change, error) {
 	action := strings.ToUpper(args[0])
 	if (action == "ADD" && len(args) == 4) || (action == "REPLACE" && len(args) == 5) {
 		c.Zone, args = args[len(args)-1], args[:len(args)-1]
+	}
+	if action == "ADDRESS" && len(args) == 4 && strings.EqualFold(args[3], "SWAP") {
+		c.swap = true
+		args = args[:3]
 	}
 
 	switch {

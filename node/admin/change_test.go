@@ -46,6 +46,7 @@ func TestParseChange(t *testing.T) {
 		"ADD db-3 h:1":         {Intent: shard.Intent{Kind: shard.AddNode, Name: "db-3", Address: "h:1"}},
 		"dryrun drain DB-1":    {Intent: shard.Intent{Kind: shard.DrainNode, Leaving: "DB-1"}, dryRun: true},
 		"REPLACE a b [::1]:7":  {Intent: shard.Intent{Kind: shard.ReplaceNode, Leaving: "a", Name: "b", Address: "[::1]:7"}},
+		"ADDRESS a h:1 swap":   {Intent: shard.Intent{Name: "a", Address: "h:1"}, swap: true},
 		"ADDRESS db-1 h:65535": {Intent: shard.Intent{Name: "db-1", Address: "h:65535"}},
 		"Cancel":               {cancel: true},
 	} {

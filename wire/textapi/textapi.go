@@ -6,7 +6,7 @@
 //	CHANGE [DRYRUN] ADD name host:port            ChangeResult
 //	CHANGE [DRYRUN] DRAIN name                    ChangeResult
 //	CHANGE [DRYRUN] REPLACE old name host:port    ChangeResult
-//	CHANGE [DRYRUN] ADDRESS name host:port        ChangeResult
+//	CHANGE [DRYRUN] ADDRESS name host:port [SWAP] ChangeResult
 //	CHANGE [DRYRUN] CANCEL                        ChangeResult
 //	CHANGE [DRYRUN] REBALANCE                     ChangeResult
 //	COPIES                                        Copies
