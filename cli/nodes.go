@@ -188,7 +188,8 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 	next := fmt.Sprintf(`"%s nodes list --watch" follows it, and "%[1]s nodes cancel" undoes it`, proc.Program())
 	defer noteOnSignal(out.log, stoppedWatching+"; "+next)()
 
-	watched, ring := cluster.Operation, cluster.Ring
+	watched := cluster.Operation
+	first, last := cluster, cluster
 	shown := ""
 	var shownAt, failingSince time.Time
 
@@ -215,14 +216,17 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 
 		o := cluster.Operation
 		if o == nil || !continues(o, watched) {
-			advice, reached := operationOutcome(watched, ring, cluster)
-			if err := printResult(out, cluster, "", advice); err != nil {
+			cancelled := wasCancelled(first, last, cluster)
+			if err := printResult(out, cluster, "", outcomeText(first, cluster, cancelled)); err != nil {
 				return err
 			}
-			if !reached {
+			if cancelled {
 				return exitError{exitCancelled, errors.New("the operation was cancelled")}
 			}
 			return nil
+		}
+		if o.Kind != api.ActionRebalance || watched.Kind == api.ActionRebalance { // and not one that merely follows
+			last = cluster
 		}
 
 		line := progressLine(o)

@@ -82,6 +82,10 @@ func TestNodesCommands(t *testing.T) {
 	stalled := clusterOf(1, &api.NodeOperation{Kind: "add", Joining: "db-3", Stalled: "the disk is full"}, four...)
 	extended := clusterOf(2, &api.NodeOperation{Kind: "replace", Joining: "db-4", Leaving: "db-1",
 		AlsoLeaving: []string{"db-3"}, Stalled: "why", Action: "this"}, append(four, "db-4")...)
+	superseded := clusterOf(2, &api.NodeOperation{Kind: "replace", Joining: "db-4", Leaving: "db-3"}, append(four, "db-4")...)
+	withOther := clusterOf(3, nil, "db-0", "db-1", "db-2", "db-4")
+	opening := clusterOf(1, adding.Operation, four...)
+	opening.Nodes[3].Opening = true
 	unusual := adding
 	unusual.Cluster, unusual.Shards, unusual.TLS = "blue", 48, true
 	plan := api.NodePlan{Replicas: 12, Bytes: 3 << 29, Seconds: 90, EndsDowngrade: true,
@@ -124,8 +128,16 @@ func TestNodesCommands(t *testing.T) {
 		"cancelled between two polls": {"list --watch", []any{adding, clusterOf(3, nil, three...)}, exitCancelled, nil},
 		"watch a cancellation": {"cancel --wait", []any{applied(undoing), clusterOf(3, nil, three...)}, 0,
 			[]string{"Finished: undo add db-3", "db-3 can be stopped"}},
-		"nothing to watch": {"list --watch", []any{clusterOf(0, nil, three...)}, 0, []string{"No operation"}},
-		"token revoked":    {"list --watch", []any{adding, 401}, exitDenied, []string{"stopped watching, but"}},
+		"the joiner is replaced": {"list --watch", []any{adding, superseded, withOther}, 0,
+			[]string{"changed by a later command", "db-3 can be stopped", "db-4 is in service"}},
+		"replaced between two polls": {"list --watch", []any{adding, withOther}, 0, nil},
+		"replaced, then cancelled": {"list --watch", []any{adding, superseded, clusterOf(3, nil, three...)},
+			exitCancelled, nil},
+		"drained, then added again": {"list --watch", []any{draining, adding, clusterOf(3, nil, four...)}, 0, nil},
+
+		"the joiner is opening": {"list", []any{opening}, 0, []string{"joining  starting", "left\nFollow the"}},
+		"nothing to watch":      {"list --watch", []any{clusterOf(0, nil, three...)}, 0, []string{"No operation"}},
+		"token revoked":         {"list --watch", []any{adding, 401}, exitDenied, []string{"stopped watching, but"}},
 
 		"invalid":     {add, []any{400}, exitFailed, []string{"because"}},
 		"refused":     {add, []any{409}, exitConflict, []string{"because"}},

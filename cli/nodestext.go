@@ -26,6 +26,8 @@ func nodesTable(cluster api.ClusterNodes) string {
 		state, data := "dead", "-"
 		if n.Up {
 			state, data = "live", binarySize(n.Bytes)
+		} else if n.Opening {
+			state = "starting"
 		} else {
 			notes += fmt.Sprintf("%s is dead: %s\n", n.Name, n.Reason)
 		}
@@ -231,7 +233,7 @@ func adviceWhileRunning(cluster api.ClusterNodes, watches bool) string {
 	text := ""
 	for _, name := range joiners(o) {
 		switch joining, exists := findNode(cluster, name); {
-		case !exists || joining.Up:
+		case !exists || joining.Up || joining.Opening:
 		case joining.Member:
 			text += fmt.Sprintf("Start %s again with its data directory. If that is lost, start it with an empty one, or "+
 				"replace it too.\n", joining.Name)
@@ -251,38 +253,6 @@ func adviceWhileRunning(cluster api.ClusterNodes, watches bool) string {
 	}
 
 	return text
-}
-
-// operationOutcome describes the end of an operation, and the operator's next step. reached is false if the operation
-// was cancelled. Outcome infers a cancellation from which nodes the cluster now has, because o.Cancelled is not set if
-// the cancellation began and ended between two polls. For a rebalancing it goes by ring, which o was to lead to.
-func operationOutcome(o *api.NodeOperation, ring []string, cluster api.ClusterNodes) (text string, reached bool) {
-	remains := func(name string) bool {
-		_, found := findNode(cluster, name)
-		return found
-	}
-	missing := slices.DeleteFunc(joiners(o), remains)
-	reached = len(missing) == 0 && !slices.ContainsFunc(leavers(o), remains)
-	if o.Kind == api.ActionRebalance && !o.Healing && cluster.Nodes[0].Zone != "" {
-		reached = slices.Equal(ring, cluster.Ring)
-	}
-
-	text = "Finished: "
-	if !reached {
-		text = "Cancelled: "
-	}
-	text += operationTitle(o) + ". Ring: " + ringText(cluster) + "\n"
-
-	for _, name := range append(slices.DeleteFunc(leavers(o), remains), missing...) {
-		text += name + " can be stopped and its data directory deleted.\n"
-	}
-	if reached && !o.Cancelled {
-		for _, name := range joiners(o) {
-			text += name + " is in service. Nothing needs a restart; add it to your monitoring.\n"
-		}
-	}
-
-	return text, reached
 }
 
 // joinCommand returns the command that starts a node which is to join the cluster.

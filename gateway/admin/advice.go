@@ -57,8 +57,9 @@ var mismatchActions = []struct {
 }
 
 // waitingNodeHints says how to add each new node that is waiting for it. A handshake has no address, so the operator
-// must fill that in.
-func waitingNodeHints(slots []shard.Slot, reports []nodeReport) (hints []string) {
+// must fill that in. Beside a dead node it advises a replacement, because an addition would wait for that node.
+func waitingNodeHints(slots []shard.Slot, reports []nodeReport, nodes []api.NodeOverview) (hints []string) {
+	var waiting []string
 	for _, report := range reports {
 		for peer, reason := range report.Status.Refused {
 			name := strings.TrimPrefix(peer, shard.RoleNode+" ")
@@ -66,14 +67,29 @@ func waitingNodeHints(slots []shard.Slot, reports []nodeReport) (hints []string)
 
 			// A peer can claim any name, and this one ends up in a command that people paste.
 			if shard.AwaitsAdd(reason) && !added && namePattern.MatchString(name) {
-				hints = append(hints, fmt.Sprintf("%s is waiting to be added: run `tandem nodes add %[1]s=HOST:PORT` "+
-					"with its address", name))
+				waiting = append(waiting, name)
 			}
 		}
 	}
-	slices.Sort(hints)
+	slices.Sort(waiting)
 
-	return slices.Compact(hints)
+	var dead []string
+	for _, n := range nodes {
+		if n.State == stateDead && n.Membership == "" {
+			dead = append(dead, n.Name)
+		}
+	}
+
+	for i, name := range slices.Compact(waiting) {
+		action := "run `tandem nodes add " + name
+		if len(dead) > 0 {
+			old := dead[i%len(dead)]
+			action = fmt.Sprintf(tryStarting, old) + "run `tandem nodes replace " + old + " " + name
+		}
+		hints = append(hints, name+" is waiting to be added: "+action+"=HOST:PORT` with its address")
+	}
+
+	return hints
 }
 
 // isMajorityLost reports whether half of the nodes or more have a data directory that is not a member of the Raft

@@ -38,7 +38,8 @@ func buildOverview(monitor *Monitor) api.Overview {
 	reports := queryNodes(monitor, set.Topology.Slots)
 
 	o.Exposures = listExposures(monitor, set.Topology.Slots, reports)
-	o.Hints = waitingNodeHints(set.Topology.Slots, reports)
+	o.Nodes = describeNodes(set, links, reports)
+	o.Hints = waitingNodeHints(set.Topology.Slots, reports, o.Nodes)
 	for i := range reports {
 		o.Hints = append(o.Hints, droppedCopyHints(reports[i].Status)...)
 		o.Hints = append(o.Hints, standstillHints(reports[i].Status)...)
@@ -47,7 +48,6 @@ func buildOverview(monitor *Monitor) api.Overview {
 	placement := latestZones(reports)
 	o.Zones, o.Hints = placement.Zones, append(o.Hints, zoneAdvice(placement)...)
 	o.Differences = settingDifferences(set.Topology.Slots, reports)
-	o.Nodes = describeNodes(set, links, reports)
 	o.Ring = wholeRing(&set.Topology, reports)
 	addHealing(&o, reports)
 	addClockSkews(&o, reports)

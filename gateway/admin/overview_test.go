@@ -167,8 +167,11 @@ func TestEachWaitingNodeGetsOneHint(t *testing.T) {
 		_, report.Status.Refused["node "+name] = shard.Fits(shard.Greeting{Role: shard.RoleNode}, joiner, "")
 	}
 
-	got := waitingNodeHints([]shard.Slot{{Name: "added", Status: shard.SlotJoining}}, []nodeReport{report, report})
-	if len(got) != 1 || !strings.Contains(got[0], "tandem nodes add db-3=") {
-		t.Errorf("got %q, want only the command that adds db-3", got)
+	slots := []shard.Slot{{Name: "added", Status: shard.SlotJoining}}
+	for state, want := range map[string]string{stateLive: "nodes add db-3=", stateDead: "nodes replace db-1 db-3="} {
+		nodes := []api.NodeOverview{{Name: "db-0", State: stateDead, Membership: "leaving"}, {Name: "db-1", State: state}}
+		if got := waitingNodeHints(slots, []nodeReport{report, report}, nodes); len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("db-1 is %s: got %q, want only %q", state, got, want)
+		}
 	}
 }

@@ -22,6 +22,9 @@ const (
 	// surveyTimeout is how long a node may take to accept a connection, and then to respond.
 	surveyTimeout = time.Second
 
+	// rejoinInterval is the time between two queries of a joining node that may be restarting.
+	rejoinInterval = 50 * time.Millisecond
+
 	// maxResponseBytes limits what is read from a connection, because an address that an operator gives may belong to
 	// any kind of server.
 	maxResponseBytes = 8 << 20
@@ -82,7 +85,15 @@ func SurveyNodes(cluster Cluster, request Change) NodeSurvey {
 // queryMember queries a node of the cluster. If a different node responds at that
 // address, the report has only an error, so that another cluster's state never becomes NodeSurvey.Latest.
 func queryMember(cluster Cluster, slot shard.Slot) memberReport {
+	deadline := time.Now().Add(surveyTimeout)
 	r := queryRoute(cluster, peer.RouteTo(cluster.Router.Book, slot))
+
+	// A new node restarts when it learns its number, which closes its port for a moment.
+	for slot.Status == shard.SlotJoining && isSilent(r.err) && time.Now().Before(deadline) {
+		time.Sleep(rejoinInterval)
+		r = queryRoute(cluster, r.route)
+	}
+
 	if r.err == nil {
 		if reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name)); reason != "" {
 			r = memberReport{route: r.route, err: fmt.Errorf("another process is at %s: %s", r.route.Address, reason)}

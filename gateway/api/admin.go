@@ -25,9 +25,9 @@ type ClusterNode struct {
 	Zone      string  `json:"zone,omitempty"`
 	Status    string  `json:"status"` // joining, active or leaving
 	Up        bool    `json:"up"`
-	Reason    string  `json:"reason,omitempty"` // why the node is not up
-	Opening   bool    `json:"-"`                // it is not up because it has yet to open its data
-	Member    bool    `json:"member"`           // false until a joining node has a vote in Raft
+	Reason    string  `json:"reason,omitempty"`  // why the node is not up
+	Opening   bool    `json:"opening,omitempty"` // it is not up because it has yet to open its data
+	Member    bool    `json:"member"`            // false until a joining node has a vote in Raft
 	Leads     int     `json:"leads"`
 	Backs     int     `json:"backs"`
 	Target    int     `json:"target"` // how many replicas it will hold after the operation

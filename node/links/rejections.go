@@ -56,7 +56,7 @@ func trackRejection(log *slog.Logger, known map[string]bus.Rejection, r bus.Reje
 	switch {
 	case shard.AwaitsAdd(r.Text):
 		if !shard.AwaitsAdd(old.Text) {
-			log.Info("a new node is waiting to be added; run: tandem nodes add", "peer", r.Peer)
+			log.Info("a new node is waiting to be added; run: tandem nodes add, or replace if one is dead", "peer", r.Peer)
 		}
 		r.SinceLogged = 0
 	case r.Mismatch != old.Mismatch || now.Sub(old.LoggedAt) > logInterval:

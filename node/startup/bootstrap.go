@@ -62,7 +62,7 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, founder bool, handshakes 
 
 	for {
 		decision := views.Bootstrap{Reason: "the nodes in --join do not list this node as a member yet; " +
-			"run: tandem nodes add"}
+			"run: tandem nodes add, or replace if one is dead"}
 		if founder {
 			decision = views.DecideBootstrap(layout, wiring.Member, greetings)
 		}

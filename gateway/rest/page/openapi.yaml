@@ -1176,6 +1176,7 @@ components:
               status: {type: string, enum: [joining, active, leaving]}
               up: {type: boolean}
               reason: {type: string, description: Why the node is not up.}
+              opening: {type: boolean, description: "The node runs, but is not up until it has opened its data."}
               member: {type: boolean, description: False until a joining node has a vote in Raft.}
               leads: {type: integer}
               backs: {type: integer}
