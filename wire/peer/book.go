@@ -70,8 +70,11 @@ func runBook(ctx context.Context, book Book, configured []host.Member, lookup ho
 
 		case request := <-book.lookups:
 			name, address := request.slot.Name, request.slot.Address
+			if address == "" { // this attempt may succeed, and an earlier failure must not then favour the roster's address
+				delete(lastFailed, name)
+			}
 			i := slices.IndexFunc(configured, func(m host.Member) bool { return m.Name == name })
-			if i >= 0 && (address == "" || lastFailed[name] == "" || lastFailed[name] == address) {
+			if i >= 0 && (lastFailed[name] == "" || lastFailed[name] == address) {
 				address = configured[i].Address
 			}
 

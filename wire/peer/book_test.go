@@ -28,6 +28,7 @@ func TestBookAlternatesAddressesAfterFailures(t *testing.T) {
 		{"db-0", moved, moved, false}, // a new address in the roster is tried at once
 		{"db-1", "", own, true},       // only the settings have an address
 		{"db-1", "", own, false},
+		{"db-1", stored, own, false},   // it has worked since it failed
 		{"db-3", stored, stored, true}, // only the roster has one
 		{"db-3", stored, stored, false},
 	} {
