@@ -24,6 +24,8 @@ const (
 	stepErase   = "erase"   // gives the node an empty disk, whatever that loses
 	stepScrap   = "scrap"   // loses the node's machine for good
 	stepCorrupt = "corrupt" // damages most of the node's table files
+	stepUnmount = "unmount" // takes the node's volume away, which leaves an empty directory
+	stepRemount = "remount" // puts the volume back over that directory
 	stepSkew    = "skew"    // starts the node with a wrong wall clock, until its next start
 	stepType    = "type"    // runs step.command, in which DIR is the node's directory
 )
@@ -40,8 +42,8 @@ func typed(command, node string, then time.Duration) step {
 
 // machine is what a drill knows about a process and its disk.
 type machine struct {
-	address                              string
-	stopped, paused, full, gone, corrupt bool
+	address                                         string
+	stopped, paused, full, gone, corrupt, unmounted bool
 }
 
 // actions execute the steps of a drill, by kind.
@@ -49,6 +51,9 @@ var actions = map[string]func(*drill, step) error{
 	cluster.FaultKill: control, cluster.FaultLaunch: control, cluster.FaultPause: control,
 	cluster.FaultResume: control, cluster.FaultCut: control, cluster.FaultHeal: control, stepLeave: control,
 	stepFree: control, stepSkew: control, stepErase: ruin, stepScrap: ruin, stepCorrupt: ruin, stepType: runCommand,
+	cluster.FaultCopy: copyVolume, cluster.FaultPutBack: copyVolume, stepUnmount: moveVolume, stepRemount: moveVolume,
+	untilInSync: awaitInSync, untilStale: awaitStale, untilMoving: awaitMoving, untilHealed: awaitHealed,
+	untilShared: awaitShared,
 }
 
 // control performs a step that a soak has too, unless an overlapping fault has made it pointless.
@@ -122,6 +127,30 @@ func ruin(d *drill, next step) error {
 		}
 	}
 	return nil
+}
+
+// copyVolume takes a snapshot of a node's volume, or restores it.
+func copyVolume(d *drill, next step) error {
+	d.diary.Printf("  %s", next.Text())
+	if next.Kind == cluster.FaultPutBack {
+		delete(d.ledger.copies, next.Node)
+	}
+	return cluster.DoDiskStep(d.site, next.Step).Err
+}
+
+// moveVolume unmounts or remounts a node's volume. Its copies stay in the ledger.
+func moveVolume(d *drill, next step) error {
+	d.diary.Printf("  %s", next.Text())
+	m := d.machines[next.Node]
+	m.unmounted = next.Kind == stepUnmount
+	d.machines[next.Node] = m
+
+	dir := dev.DataDir(d.site.Plan, next.Node)
+	volume := dir + ".volume"
+	if m.unmounted {
+		return os.Rename(dir, volume)
+	}
+	return errors.Join(os.RemoveAll(dir), os.Rename(volume, dir))
 }
 
 // runCommand fills in a command's placeholders and runs it. What a dry run announces goes into the ledger.

@@ -39,9 +39,11 @@ type DrillCommand struct {
 
 // Help describes the method.
 func (DrillCommand) Help() string {
-	return `Each round starts three or five nodes, with or without TLS. Two or three faults hit them while they serve, are
-founded, move or rebuild replicas, or check a constraint: kills, pauses, partitions, full disks, wrong
-clocks, corrupt files, and lost disks or machines. Then an operator does what the status advises.
+	return `Each round starts three to five nodes, with or without TLS. With an odd seed, two or three faults hit them
+while they serve, are founded, move or rebuild replicas, or check a constraint: kills, pauses, partitions,
+full disks, wrong clocks, corrupt files, and lost disks or machines. The even seeds take turns to restore a
+snapshot, omit a volume, lose a disk during a drain, and leave the cluster to heal itself. Then an operator
+does what the status advises.
 
 The cluster must become healthy and serve requests. No shard may have fewer users than an intact disk had,
 or than a dry run announced. A failed round prints its story and keeps its directory; the run continues,
@@ -144,6 +146,9 @@ func startDrill(d *drill) (own rig.Cluster, err error) {
 		Dir:    filepath.Join(d.Out, "seed-"+strconv.FormatUint(d.Seed, 10)),
 		Env:    slices.Concat(settings, calm, []string{"TANDEM_ALONE_AFTER=" + d.story.aloneAfter}),
 		Direct: !slices.Contains(d.story.faults, cluster.FaultCut)}
+	if d.story.activity == whileHealing {
+		set.Env = append(set.Env, "TANDEM_HEAL_AFTER="+healAfter.String())
+	}
 	if d.story.unique {
 		set.Indexes = uniqueField + ":unique"
 	}

@@ -3,6 +3,7 @@ package soak
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +13,7 @@ import (
 
 func TestStoriesRepeatAndCoverEveryFault(t *testing.T) {
 	seen := map[string]bool{}
-	for seed := range uint64(1000) {
+	for seed := range uint64(2000) {
 		s := makeStory(seed)
 		if !reflect.DeepEqual(s, makeStory(seed)) {
 			t.Fatalf("seed %d gives two stories", seed)
@@ -30,6 +31,16 @@ func TestStoriesRepeatAndCoverEveryFault(t *testing.T) {
 			if want := activity != whileFounding || kind != stepScrap; seen[activity+kind] != want {
 				t.Errorf("%s while %s: want %t", kind, activity, want)
 			}
+		}
+	}
+}
+
+func TestOnlyAnOmittedVolumeExcusesALossInAPlot(t *testing.T) {
+	for seed := uint64(0); seed < 200; seed += 2 {
+		s := makeStory(seed)
+		omits := slices.ContainsFunc(s.steps, func(next step) bool { return next.Kind == stepUnmount })
+		if mustKeepAll(s) == omits {
+			t.Errorf("seed %d: %v: must keep all users: %t", seed, s, omits)
 		}
 	}
 }

@@ -24,6 +24,7 @@ const (
 	uniqueField = "attributes.login"
 	residents   = 120  // for each shard
 	nameBytes   = 4000 // so that a move or a rebuild takes seconds
+	writePause  = 600 * time.Millisecond
 )
 
 // ledger is a drill's own account of the users. Each shard's users are created in order, and none is changed, so a
@@ -65,7 +66,7 @@ func createUsers(d *drill, batch ...workload.User) error {
 
 // keepWriting creates users in shard s until ctx ends.
 func keepWriting(ctx context.Context, d *drill, s int) {
-	for pause(ctx, 600*time.Millisecond) {
+	for pause(ctx, writePause) {
 		if n := *d.ledger.acknowledged[s].Load(); createUsers(d, nthUser(s, n)) == nil {
 			d.ledger.acknowledged[s].Store(new(n + 1))
 		}
@@ -75,8 +76,9 @@ func keepWriting(ctx context.Context, d *drill, s int) {
 // takeCensus records the copies on the running nodes. It believes a node's count only if the node can produce the last
 // of those users, and asks for no opinion on which copy is current.
 func takeCensus(d *drill) {
+	moves := slices.Contains([]string{whileAdding, whileDraining, whileReplacing, whileHealing}, d.story.activity)
 	for name, m := range d.machines {
-		if m.address == "" || m.stopped || m.paused || m.corrupt {
+		if m.address == "" || m.stopped || m.paused || m.corrupt || m.unmounted {
 			continue
 		}
 		replicas, err := dev.QueryJSON[[]struct{ Shard, Users, LSN int }](m.address, "SHARDS")
@@ -84,10 +86,10 @@ func takeCensus(d *drill) {
 			continue
 		}
 
-		// A node may give up a copy for two better ones, so its users must outlive one ruined disk, but not two.
+		// A move gives up a copy for two better ones, so its users must outlive one ruined disk, but not two.
 		before := d.ledger.copies[name]
 		var seen [shards]int
-		if d.story.ruins < 2 {
+		if d.story.ruins < 2 || !moves {
 			seen = before
 		}
 		for _, r := range replicas {
@@ -133,8 +135,7 @@ func announce(l *ledger, text string) {
 // mustKeepAll reports whether the guarantees rule out any loss: no disk is ruined, or only one, and no leader has a
 // reason to continue without a witness.
 func mustKeepAll(s story) bool {
-	moves := slices.Contains([]string{whileAdding, whileDraining, whileReplacing}, s.activity)
-	witnessed := s.aloneAfter == "never" && !moves && !slices.Contains(s.faults, stepLeave)
+	witnessed := s.aloneAfter == "never" && !slices.Contains(s.faults, stepLeave)
 	return s.ruins == 0 || (s.ruins == 1 && witnessed)
 }
 

@@ -65,6 +65,9 @@ func readStatus(d *drill, o api.Overview) (remedies []remedy) {
 			switch {
 			case !listed && !m.stopped && name != d.spare && strings.Contains(f.Action, "was drained"):
 				remedies = append(remedies, remedy{why, beforeHarmless, []step{do(cluster.FaultKill, name, 0)}})
+			case strings.HasPrefix(f.What, name+": views") && strings.Contains(f.Action, "move its data directory away"):
+				steps := []step{do(cluster.FaultKill, name, 0), do(stepUnmount, name, 0), do(cluster.FaultLaunch, name, 0)}
+				remedies = append(remedies, remedy{why, beforeLoss, steps})
 			case m.full && !tooSmall && asksForSpace.MatchString(f.Action):
 				remedies = append(remedies, remedy{why, beforeHarmless, []step{do(stepFree, name, 0)}})
 			case listed && m.stopped && !m.gone && strings.Contains(f.Action, "start "):

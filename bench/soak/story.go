@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -18,10 +19,11 @@ type story struct {
 	aloneAfter string // the nodes' --alone-after
 	activity   string // what the cluster is doing when the faults hit
 	subject    string // the node that the activity drains, replaces or rebuilds
+	plot       string // the title of one of plots, or "" for random faults
 	faults     []string
 	steps      []step
 
-	ruins  int  // how many disks are lost or corrupted
+	ruins  int  // how many disks are lost, corrupted or restored
 	hasty  bool // the operator follows unconditional advice before starting the stopped nodes
 	drains bool // the operator would rather drain a lost node than replace it
 }
@@ -34,6 +36,7 @@ const (
 	whileReplacing  = "replacing a node"
 	whileRebuilding = "rebuilding a node"
 	whileChecking   = "checking a constraint"
+	whileHealing    = "healing"
 )
 
 var (
@@ -47,14 +50,26 @@ var (
 )
 
 func (s story) String() string {
-	return fmt.Sprintf("%d nodes, TLS %t, --alone-after %s, %s: %v", s.nodes, s.tls, s.aloneAfter, s.activity, s.faults)
+	return fmt.Sprintf("%d nodes, TLS %t, --alone-after %s, %s: %s", s.nodes, s.tls, s.aloneAfter, s.activity,
+		cmp.Or(s.plot, fmt.Sprint(s.faults)))
 }
 
 func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
 
-// makeStory returns the story of a seed: an activity, and two or three faults, most of which overlap.
+func shuffled(random *rand.Rand, names []string) []string {
+	names = slices.Clone(names)
+	random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	return names
+}
+
+// makeStory returns the story of a seed. An even one has a plot. An odd one has an activity, and two or three faults,
+// most of which overlap.
 func makeStory(seed uint64) story {
 	random := rand.New(rand.NewPCG(seed, 0))
+	if seed%2 == 0 {
+		return makePlot(seed/2, random)
+	}
+
 	s := story{nodes: oneOf(random, 3, 5), tls: oneOf(random, false, true), activity: oneOf(random, activities...),
 		aloneAfter: oneOf(random, "0", "1s", "never"), hasty: random.IntN(3) == 0, drains: oneOf(random, false, true)}
 	s.unique = s.activity != whileChecking && random.IntN(3) == 0
@@ -65,8 +80,7 @@ func makeStory(seed uint64) story {
 		s.ruins++
 	}
 
-	names := dev.NodeNames(s.nodes)
-	random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	names := shuffled(random, dev.NodeNames(s.nodes))
 	s.subject = names[oneOf(random, 0, 0, 1, 2)]
 
 	// An activity that begins during the first fault cannot finish before the faults hit it.
