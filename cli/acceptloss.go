@@ -3,8 +3,10 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/alecthomas/kong"
 
@@ -20,7 +22,7 @@ type acceptLossFlags struct {
 
 	DryRun bool  `help:"Show the copies and the loss, and change nothing." env:"-"`
 	Shards []int `help:"Only these shards (default: all that have no complete copy)." placeholder:"N" env:"-"`
-	Force  bool  `help:"Give up the copies on nodes that do not respond, because they are gone for good." env:"-"`
+	Force  bool  `help:"Give up the copies that cannot be reached, measured or brought back." env:"-"`
 }
 
 // Help returns the details that kong prints for the command.
@@ -50,6 +52,9 @@ func (flags acceptLossFlags) Run(std streams) error {
 
 	request := api.LossRequest{Shards: flags.Shards, DryRun: flags.DryRun, Force: flags.Force}
 	result, err := httpapi.AcceptLoss(gateway, request)
+	if err == nil && slices.ContainsFunc(result.Shards, func(s api.LostShard) bool { return s.Returning }) {
+		result, err = finishReturn(gateway, request, result)
+	}
 	if err != nil {
 		return requestFailure(err)
 	}
@@ -88,6 +93,41 @@ func (flags acceptLossFlags) Run(std streams) error {
 	return err
 }
 
+// returnTimeout is how long "tandem accept-loss" waits for a store to join the cluster again.
+const returnTimeout = time.Minute
+
+// finishReturn repeats a request once the store that it has revived is a member, and adds the shards that were accepted
+// at first. It waits with dry runs, because --force would give up a node that is still restarting.
+func finishReturn(gateway httpapi.Client, request api.LossRequest, first api.LossResult) (api.LossResult, error) {
+	var accepted []api.LostShard
+	var awaited api.LostShard
+	request.Shards = nil // a shard that is lost meanwhile was in no dry run
+	for _, s := range first.Shards {
+		if s.Returning {
+			awaited = s
+		}
+		if s.Accepted {
+			accepted = append(accepted, s)
+		} else {
+			request.Shards = append(request.Shards, s.Shard)
+		}
+	}
+
+	hasJoined := func(s api.LostShard) bool {
+		return s.Keep != nil && s.Keep.Node == awaited.Keep.Node && s.Keep.Store == "" && s.Keep.LSN >= awaited.Keep.LSN
+	}
+	for deadline := time.Now().Add(returnTimeout); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
+		now, err := httpapi.AcceptLoss(gateway, api.LossRequest{Shards: []int{awaited.Shard}, DryRun: true})
+		if err == nil && slices.ContainsFunc(now.Shards, hasJoined) {
+			result, err := httpapi.AcceptLoss(gateway, request)
+			result.Shards = append(accepted, result.Shards...)
+			return result, err
+		}
+	}
+
+	return first, nil
+}
+
 // copiesTable lists the known copies of a shard.
 func copiesTable(s api.LostShard) string {
 	var text strings.Builder
@@ -97,8 +137,11 @@ func copiesTable(s api.LostShard) string {
 	for _, c := range s.Copies {
 		figures := fmt.Sprintf("%d\t%d\t%d", c.Epoch, c.LSN, c.Users)
 		switch shard.CopyHealth(c.Health) {
-		case shard.CopyUnreachable, shard.CopyUnmeasured, shard.CopyLost:
+		case shard.CopyUnreachable, shard.CopyUnmeasured, shard.CopyUnknown, shard.CopyLost:
 			figures = "-\t-\t-"
+		}
+		if c.Store != "" {
+			c.Health += ", in the former store " + c.Store
 		}
 		if c.WitnessedLSN > 0 {
 			c.Health += fmt.Sprintf(", with witnessed writes up to LSN %d", c.WitnessedLSN)

@@ -19,8 +19,9 @@ import (
 type subcommands struct {
 	AcceptLoss offline.AcceptLoss `cmd:"" help:"Accept the loss of corrupt data that has no other replica."`
 	Certs      certtool.Command   `cmd:"" help:"Create, renew and list the certificates of a cluster."`
+	Copies     offline.Copies     `cmd:"" help:"Print what a stopped or set-aside store has of each shard, as JSON."`
 	Discard    offline.Discard    `cmd:"" help:"Discard one of a shard's two replicas when they differ."`
-	Export     offline.Export     `cmd:"" help:"Write the users of a dropped replica that was set aside to a file."`
+	Export     offline.Export     `cmd:"" help:"Write the users of a dropped replica, or of a stopped or set-aside store, to a file."`
 	Forget     offline.Forget     `cmd:"" help:"Delete a dropped replica that was set aside."`
 	Migrate    offline.Migrate    `cmd:"" help:"Convert a data directory of an earlier format."`
 	Recover    offline.Recover    `cmd:"" help:"Rebuild a cluster from data directories restored from copies."`

@@ -82,6 +82,7 @@ func startLoops(loaded startup.Loaded) {
 	go leadership.RunBroadcast(node, &wiring.Clients, wiring.Views.States[bus.ForGateways])
 	go status.RunRepairProgress(node, handles)
 	go status.RunMeasuring(node, handles, storage)
+	go status.RunStoreMeasuring(node, storage)
 	go walk.RunScrub(node, handles, verdicts)
 	go walk.RunIndexer(node, handles, storage)
 	go reserve.RunWalks(wiring)

@@ -182,7 +182,7 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 		return OtherName, fmt.Sprintf("two processes are both named node %s, or the node has dialled itself", mine.Name)
 
 	case bothNodes && slices.Contains(mine.Replaced, theirs.Member):
-		return OtherStore, fmt.Sprintf("%s of store %x of %s, which can no longer be used: stop the node, move its data directory away, and start it with an empty one",
+		return OtherStore, fmt.Sprintf("%s of store %x of %s, which no longer serves: keep its data directory, and do as \"tandem status\" advises",
 			StoreReplaced, StoreOf(theirs.Member), theirs.Name)
 
 	// This follows the checks of the settings, so that a misconfigured node does not pass for one that only waits.

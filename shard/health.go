@@ -156,7 +156,7 @@ func NodeChecks(p NodeStatus) []Check {
 	case p.Waiting != "":
 		views = "it has not opened its data yet"
 	case p.Drained:
-		views = "it has been drained and has left the cluster; stop it and delete its data directory"
+		views = "it has been drained and has left the cluster; stop it and delete its data directory once the cluster is healthy"
 	case p.Replaced != "":
 		views = p.Replaced
 	case p.Joins:

@@ -14,6 +14,7 @@ const (
 	CopySalvaged    CopyHealth = "salvaged"    // it is what "node accept-loss" could read of a corrupt copy
 	CopyCorrupt     CopyHealth = "corrupt"     // its position and users are those that can still be read
 	CopyUnmeasured  CopyHealth = "unmeasured"  // it is corrupt, and the node is still finding out what can be read
+	CopyUnknown     CopyHealth = "unknown"     // measuring it has failed, so it may have anything
 	CopyDiscarded   CopyHealth = "discarded"   // an operator has run "node discard" on it
 	CopyLost        CopyHealth = "lost"        // the node runs on a store that is not its member's
 	CopyUnreachable CopyHealth = "unreachable" // the node does not respond, so it may have anything
@@ -45,7 +46,7 @@ type Loss struct {
 	Keep   int      // with Promote or Salvage: the node whose copy loses least
 	Newest Position // the latest write that any copy shows; later ones may have been acknowledged too
 
-	// Absent lists the nodes that may have a better copy. The remedy is right only if they are gone for good.
+	// Absent lists the nodes that may have a better copy. The remedy is right only if those copies are gone for good.
 	Absent []int
 }
 
@@ -65,6 +66,8 @@ func JudgeLoss(v View, learner int, copies []KnownCopy) Loss {
 
 		switch inPair := HasRole(v, node); {
 		case c.Health == CopyUnreachable && (inPair || IsWitness(v, node) || node == learner):
+			loss.Absent = append(loss.Absent, node)
+		case c.Health == CopyUnknown && inPair:
 			loss.Absent = append(loss.Absent, node)
 		case c.Health == CopyIntact && (inPair || c.At.LSN > 0):
 			intact = append(intact, node)

@@ -116,7 +116,8 @@ func TestReplacedStoreThatReturnsIsRejected(t *testing.T) {
 	c.relaunch(0)
 	c.awaitLog(t, "db-0", "another store has taken the place of")
 	awaitText(t, "READY", func() (string, error) { return dev.Query(c.plan.Addrs[0], "READY") },
-		`"ready":false`, "move its data directory away")
+		`"ready":false`, "keep its data directory")
+	c.awaitAdvice("move its data directory away")
 	health := exec.Command(filepath.Join(c.plan.Bin, "node"), "--listen", c.plan.Addrs[0], "--health")
 	if out, err := health.CombinedOutput(); err == nil {
 		t.Errorf("node --health succeeded, want a failure: %s", out)

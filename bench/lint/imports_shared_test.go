@@ -18,6 +18,7 @@ var sharedRows = map[string]row{
 	"shard/replica": {pure: true, imports: []string{"shard", "shard/attributes", "shard/unique"}},
 	"shard/views":   {pure: true, imports: []string{"shard"}, libraries: []string{raft}},
 	"shard/healing": {pure: true, imports: []string{"shard", "shard/views"}},
+	"shard/spare":   {pure: true, imports: []string{"shard"}},
 	"shard/sim":     {},
 
 	"shard/attributes": {pure: true, imports: []string{"shard"}},

@@ -19,7 +19,8 @@ const (
 		"happens after restoring copies or losing directories. If this persists, " + recoverAdvice
 
 	replacedAdvice = "stop the node whose store (data directory) was replaced, move its data directory away, and " +
-		"start it with an empty one; if that node was drained, just stop it"
+		"start it with an empty one; if that node was drained, just stop it. Keep the directory until the cluster " +
+		"is healthy"
 
 	layoutAdvice = "use the same --nodes, --shards and --cluster on both sides; a data directory keeps the values of " +
 		"its first start, so a node that started with wrong ones also needs an empty directory"
@@ -125,6 +126,8 @@ func checkAction(n api.NodeOverview, check string, majorityLost, down bool) stri
 		return "recover the cluster as described above"
 	case majorityLost && (nonMember || rejectsStore):
 		return lostMajorityAdvice
+	case down && (rejectsStore || (nonMember && n.Cause == shard.CauseReplaced)):
+		return "follow the advice above first: the store that is no longer a member may have the best copy of a shard"
 	case nonMember && n.Cause == shard.CauseReplaced:
 		return replacedAdvice
 	case nonMember && down:

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,8 +9,14 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/shard/spare"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
+)
+
+const (
+	outOfTime      = "the request ran out of time"
+	unknownOutcome = "the outcome is unknown: "
 )
 
 // CopySurvey is the result of asking all nodes once what they have of each shard.
@@ -19,7 +26,7 @@ type CopySurvey struct {
 	cluster Cluster
 	start   time.Time
 	source  peer.Route   // to the node that sent Latest
-	reports []copyReport // by node number
+	reports []copyReport // by node number, followed by the configured nodes that have left
 }
 
 // copyReport is a node's response to COPIES, which is empty if the node gave none.
@@ -35,15 +42,28 @@ type Verdict struct {
 	api.LostShard
 	view     shard.View
 	leader   api.ShardCopy
-	leftOut  bool // a recovery has left the leader without a store
-	outdated bool // one of the absent nodes runs, but cannot report its copy
+	choice   spare.Choice
+	member   uint64        // the id with which choice.Best would return
+	best     api.ShardCopy // the copy in choice.Best
+	leftOut  bool          // a recovery has left the leader without a store
+	outdated bool          // one of the absent nodes runs, but cannot report its copy
+
+	silent    []string // the absent nodes that do not respond
+	condition string   // from lossCondition
 }
 
 // SurveyCopies queries all nodes concurrently. It does not wait once more for those that have just been seen dead.
 func SurveyCopies(cluster Cluster, seen []api.NodeOverview) CopySurvey {
-	survey := CopySurvey{cluster: cluster, start: time.Now(), reports: make([]copyReport, shard.MaxNodes)}
-	slots := cluster.Router.Views.Load().Topology.Slots
-	copy(survey.reports, askEach(slots, func(slot shard.Slot) copyReport { return queryCopies(cluster, slot, seen) }))
+	slots := make([]shard.Slot, shard.MaxNodes)
+	copy(slots, cluster.Router.Views.Load().Topology.Slots)
+	for _, m := range cluster.Router.Members { // a drained node may still run
+		if shard.SlotOf(slots, m.Name) == shard.NoNode {
+			slots = append(slots, shard.Slot{Name: m.Name, Status: shard.SlotLeaving})
+		}
+	}
+
+	survey := CopySurvey{cluster: cluster, start: time.Now()}
+	survey.reports = askEach(slots, func(slot shard.Slot) copyReport { return queryCopies(cluster, slot, seen) })
 
 	for _, r := range survey.reports {
 		if r.Current && (survey.Latest == nil || r.Index > survey.Latest.Index) {
@@ -80,6 +100,8 @@ func JudgeCopies(survey CopySurvey) (verdicts []Verdict) {
 		return nil
 	}
 
+	all := &spare.Survey{Members: state.Members, Replaced: state.Replaced, Views: state.Views}
+	all.Stores = spareStores(survey, all)
 	for s, view := range state.Views {
 		copies := make([]shard.KnownCopy, len(state.Members))
 		for node, member := range state.Members {
@@ -88,7 +110,7 @@ func JudgeCopies(survey CopySurvey) (verdicts []Verdict) {
 				copies[node].Health = shard.CopyLost
 			case s >= len(r.Copies.Copies):
 				copies[node].Health = shard.CopyUnreachable
-			case shard.StoreOf(r.Member) != shard.StoreOf(member):
+			case r.LeftOut, !spare.IsMember(all, node, r.Member):
 				copies[node].Health = shard.CopyLost
 			default:
 				copies[node] = r.Copies.Copies[s]
@@ -96,21 +118,35 @@ func JudgeCopies(survey CopySurvey) (verdicts []Verdict) {
 		}
 
 		learner := shard.LearnerOf(&shard.Topology{Learners: state.Learners}, s)
-		if loss := shard.JudgeLoss(view, learner, copies); loss.Remedy != shard.NoLoss {
-			verdicts = append(verdicts, describeLoss(survey, s, learner, copies, loss))
+		all.Copies = append(all.Copies, copies)
+		all.Losses = append(all.Losses, shard.JudgeLoss(view, learner, copies))
+	}
+
+	for s, choice := range spare.Choose(all) {
+		if choice.Remedy != shard.NoLoss {
+			v := describeLoss(survey, s, all.Copies[s], choice.Loss)
+			v = describeSpares(survey, all, v, choice)
+			v.MinLostWrites = minLostWrites(v.LostShard)
+			v.silent = absentWith(v, shard.CopyUnreachable)
+			v.condition = lossCondition(v)
+			verdicts = append(verdicts, v)
 		}
 	}
 
 	return verdicts
 }
 
-func describeLoss(survey CopySurvey, s, learner int, copies []shard.KnownCopy, loss shard.Loss) Verdict {
+func describeCopy(node string, c shard.KnownCopy) api.ShardCopy {
+	return api.ShardCopy{Node: node, Role: "former", Health: string(c.Health), Epoch: c.At.Epoch, LSN: c.At.LSN,
+		Users: c.Users, WitnessedLSN: c.Suffix.LSN}
+}
+
+func describeLoss(survey CopySurvey, s int, copies []shard.KnownCopy, loss shard.Loss) Verdict {
+	learner := shard.LearnerOf(&shard.Topology{Learners: survey.Latest.Learners}, s)
 	v := Verdict{LostShard: api.LostShard{Shard: s, Remedy: string(loss.Remedy)}, view: survey.Latest.Views[s]}
 
-	var newest uint64
 	for node, c := range copies {
-		described := api.ShardCopy{Node: survey.reports[node].route.Name, Role: "former", Health: string(c.Health),
-			Epoch: c.At.Epoch, LSN: c.At.LSN, Users: c.Users, WitnessedLSN: c.Suffix.LSN}
+		described := describeCopy(survey.reports[node].route.Name, c)
 		switch {
 		case node == v.view.Leader:
 			described.Role = "leader"
@@ -134,15 +170,24 @@ func describeLoss(survey CopySurvey, s, learner int, copies []shard.KnownCopy, l
 			v.Absent = append(v.Absent, described.Node)
 			v.outdated = v.outdated || survey.reports[node].outdated
 		}
-		if c.Health != shard.CopySalvaged { // salvaging advances the LSN without any write
-			newest = max(newest, c.At.LSN, c.Suffix.LSN)
-		}
-	}
-	if v.Keep != nil {
-		v.MinLostWrites = newest - min(newest, v.Keep.LSN)
 	}
 
 	return v
+}
+
+func minLostWrites(s api.LostShard) uint64 {
+	if s.Keep == nil {
+		return 0
+	}
+
+	newest := s.Keep.LSN
+	for _, c := range s.Copies {
+		if c.Health != string(shard.CopySalvaged) { // salvaging advances the LSN without any write
+			newest = max(newest, c.LSN, c.WitnessedLSN)
+		}
+	}
+
+	return newest - s.Keep.LSN
 }
 
 // AcceptLoss lets each requested shard continue from the copy that loses least, where that is possible online, and
@@ -150,29 +195,55 @@ func describeLoss(survey CopySurvey, s, learner int, copies []shard.KnownCopy, l
 func AcceptLoss(survey CopySurvey, verdicts []Verdict, request api.LossRequest) api.LossResult {
 	result := api.LossResult{Shards: []api.LostShard{}, Next: []string{}, Notes: []string{}}
 
+	var requested []Verdict
 	var unresolved []int
 	for _, v := range verdicts {
 		if len(request.Shards) > 0 && !slices.Contains(request.Shards, v.Shard) {
 			continue
 		}
 
-		online := v.Remedy == string(shard.Promote) && survey.Latest.Version >= shard.RecoverySince
-		v.Acceptable = online && (len(v.Absent) == 0 || request.Force)
+		v.Acceptable = isOnline(v, survey.Latest.Version) && (len(v.Absent) == 0 || request.Force)
+		promotes := v.choice.Remedy == shard.Promote || v.choice.PromoteFirst
 		if !v.Acceptable {
 			unresolved = append(unresolved, v.Shard)
-		} else if !request.DryRun {
+		} else if promotes && !request.DryRun {
 			// The epoch makes the change fail if the shard's view has changed since the survey.
 			line := fmt.Sprintf("PROMOTE %d %d %s", v.Shard, v.view.Epoch, v.Keep.Node)
 			var change textapi.ChangeResult
 			if time.Since(survey.start) > changeWindow {
-				change.Error = "the request ran out of time"
+				change.Error = outOfTime
 			} else if _, err := exchange(survey.cluster, survey.source, changeTimeout, []string{line}, &change); err != nil {
-				change = textapi.ChangeResult{Error: "the outcome is unknown: " + err.Error()}
+				change = textapi.ChangeResult{Error: unknownOutcome + err.Error()}
 			}
 
 			v.Accepted = change.Applied
 			if !v.Accepted {
 				result.Next = append(result.Next, fmt.Sprintf("shard %d: %s; repeat the dry run", v.Shard, change.Error))
+			}
+		}
+		requested = append(requested, v)
+	}
+
+	revivals := map[*spare.Store]textapi.ChangeResult{}
+	for _, v := range requested {
+		if store := v.choice.Best; v.Acceptable && v.choice.Remedy == spare.Revive && !request.DryRun {
+			change, tried := revivals[store]
+			if !tried {
+				change.Error = whyNotYet(survey, store, verdicts, requested, revivals)
+			}
+			if !tried && change.Error == "" {
+				route := survey.reports[store.Node].route
+				if _, err := exchange(survey.cluster, route, changeTimeout, []string{reviveCommand(v)}, &change); err != nil {
+					change = textapi.ChangeResult{Error: unknownOutcome + err.Error()}
+				}
+			}
+			revivals[store] = change
+
+			v.Returning = change.Applied && !v.Accepted
+			v.Accepted = change.Applied && v.Accepted
+			if !v.Accepted {
+				result.Next = append(result.Next, fmt.Sprintf("shard %d: %s; repeat the dry run", v.Shard,
+					cmp.Or(change.Error, "the chosen store of "+v.Keep.Node+" is joining the cluster")))
 			}
 		}
 		result.Shards = append(result.Shards, v.LostShard)
@@ -183,11 +254,16 @@ func AcceptLoss(survey CopySurvey, verdicts []Verdict, request api.LossRequest) 
 	}
 	for _, r := range survey.reports {
 		result.Notes = append(result.Notes, droppedCopyHints(r.status)...)
-		if r.SetAside > 0 && len(result.Shards) > 0 {
+		if r.SetAside > len(r.Stores) && len(result.Shards) > 0 { // an earlier release
 			result.Notes = append(result.Notes, fmt.Sprintf("%s has set aside %s, which may have later writes; only "+
 				"`node recover` compares and uses those", r.route.Name, shard.Quantity(r.SetAside, "store")))
 		}
 	}
 
 	return result
+}
+
+// isOnline reports whether a running cluster with the given protocol version can carry out a verdict's remedy.
+func isOnline(v Verdict, version uint64) bool {
+	return (v.choice.Remedy == shard.Promote || v.choice.Remedy == spare.Revive) && version >= shard.RecoverySince
 }

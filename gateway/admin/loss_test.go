@@ -23,29 +23,36 @@ func TestLossAdvice(t *testing.T) {
 	witness.Copies.Copies[0].Suffix = shard.Position{Epoch: 1, LSN: 100}
 	lost, stopped := has(shard.CopyIntact, 0, 0), copyReport{}
 	lost.Member, lost.SetAside = 2*member, 1
+	unknown, replaced, leftOut := has(shard.CopyUnknown, 0, 0), has(shard.CopyIntact, 95, 95), has(shard.CopyIntact, 95, 95)
+	replaced.Member, replaced.Dir = 3*member+2, "data"
+	leftOut.LeftOut, leftOut.Dir = true, "data"
 	ruined := has(shard.CopyCorrupt, 100, 5)
 
 	for want, c := range map[string]struct {
 		reports []copyReport
 		version uint64
 	}{
-		"Shards:[] Next:[]":                 {[]copyReport{lost, older, witness}, 6},
-		"MinLostWrites:10 Acceptable:true":  {[]copyReport{lost, stranded, witness}, 6},
-		"db-0 has set aside 1 store":        {[]copyReport{lost, stranded, witness}, 6},
-		"start db-2 with its data; only if": {[]copyReport{lost, older, stopped}, 6},
-		"for good, use an empty directory":  {[]copyReport{lost, stopped, witness}, 6},
-		"wait while the nodes find out":     {[]copyReport{has(shard.CopyUnmeasured, 0, 0), stranded, witness}, 6},
-		"stop db-1, run `node accept-loss":  {[]copyReport{ruined, has(shard.CopyCorrupt, 90, 80), witness}, 6},
-		"stop db-0, run `node accept-loss":  {[]copyReport{lost, stranded, witness}, 5},
-		"stop all nodes, run `node recover": {[]copyReport{ruined, stranded, witness}, 5},
-		"upgrade them before":               {[]copyReport{ruined, {outdated: true}, witness}, 5},
+		"Shards:[] Next:[]":                                              {[]copyReport{lost, older, witness}, 6},
+		"MinLostWrites:10 Acceptable:true":                               {[]copyReport{lost, stranded, witness}, 6},
+		"db-0 has set aside 1 store":                                     {[]copyReport{lost, stranded, witness}, 6},
+		"start db-2 with its data; only if":                              {[]copyReport{lost, older, stopped}, 6},
+		"for good, use an empty directory":                               {[]copyReport{lost, stopped, witness}, 6},
+		"wait while the nodes find out":                                  {[]copyReport{has(shard.CopyUnmeasured, 0, 0), stranded, witness}, 6},
+		"stop db-1, run `node accept-loss":                               {[]copyReport{ruined, has(shard.CopyCorrupt, 90, 80), witness}, 6},
+		"stop db-0, run `node accept-loss":                               {[]copyReport{lost, stranded, witness}, 5},
+		"stop all nodes, run `node recover":                              {[]copyReport{ruined, stranded, witness}, 5},
+		"only if you cannot, run `tandem accept-loss --shards 0 --force": {[]copyReport{unknown, stranded, witness}, 6},
+		"Remedy:revive":                                                  {[]copyReport{lost, replaced, witness}, 6},
+		"`node export --shards 0 data FILE`":                             {[]copyReport{leftOut, stranded, witness}, 6},
+		"upgrade them before":                                            {[]copyReport{ruined, {outdated: true}, witness}, 5},
 	} {
 		for i := range c.reports {
 			c.reports[i].route.Name = fmt.Sprint("db-", i)
 		}
 		survey := CopySurvey{reports: c.reports, Latest: &textapi.Copies{Version: c.version,
-			Members: []uint64{member, member, member},
-			Views:   []shard.View{{Backup: 1, Witness: shard.Witness{Node: 2, Named: 1}}}}}
+			Members:  []uint64{member, member, member},
+			Replaced: []uint64{replaced.Member},
+			Views:    []shard.View{{Backup: 1, Witness: shard.Witness{Node: 2, Named: 1}}}}}
 
 		got := fmt.Sprintf("%+v", AcceptLoss(survey, JudgeCopies(survey), api.LossRequest{DryRun: true}))
 		if !strings.Contains(got, want) {

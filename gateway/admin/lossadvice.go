@@ -40,6 +40,9 @@ func lossFindings(survey CopySurvey, verdicts []Verdict, shards []int) (findings
 
 		var copies []string
 		for _, c := range v.Copies {
+			if c.Store != "" {
+				c.Health += " in the former store " + c.Store
+			}
 			copies = append(copies, c.Role+" "+c.Node+": "+c.Health)
 		}
 		f := api.Finding{Severity: api.HealthDown, Action: lossAction(v, verdicts, survey.Latest.Version),
@@ -65,13 +68,9 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 	const offline = "stop %s, run `node accept-loss --data DIR %s--dry-run` on its directory, run it again without " +
 		"--dry-run, and start it"
 
-	condition, force := "to continue from the best copy, ", ""
+	condition, force := v.condition, ""
 	if len(v.Absent) > 0 {
-		condition = "start " + strings.Join(v.Absent, " with its data, and ") + " with its data; only if that is gone " +
-			"for good, "
 		force = "--force "
-	} else if v.leader.Health == string(shard.CopyLost) && !v.leftOut {
-		condition = "if you still have the former data directory of " + v.leader.Node + ", start it with that; otherwise "
 	}
 
 	// On a new store, the offline command gives all shards of its node to their backups, so it must suit them all.
@@ -87,13 +86,19 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 		return outdatedAdvice
 	case remedy == shard.Salvage:
 		return condition + fmt.Sprintf(offline, v.Keep.Node, "--shards "+theShards+" ") + "; then check the status again"
-	case remedy == shard.Promote && version >= shard.RecoverySince:
+	case isOnline(v, version):
 		return condition + "run `tandem accept-loss --shards " + theShards + " " + force + "--dry-run`, which shows " +
 			"what is lost, and run it again without --dry-run"
 	case slices.ContainsFunc(v.Copies, isUnmeasured):
-		return "wait while the nodes find out how much of their corrupt copies can be read"
-	case len(v.Absent) > 0:
+		return "wait while the nodes find out how much of their corrupt or set-aside copies can be read"
+	case remedy == shard.Await && v.choice.Best != nil && v.choice.Obstacle == "":
+		return "keep " + v.best.Store + " on " + v.best.Node + ", which has the best copy; follow any advice for other " +
+			"shards, and check the status again"
+	case len(v.silent) > 0:
 		return condition + "use an empty directory, and check the status again"
+	case remedy == shard.Await && !slices.ContainsFunc(all, func(other Verdict) bool { return other.choice.Best != nil }):
+		return condition + "give any node whose store was replaced an empty directory, wait until one of the new stores " +
+			"has joined, and check the status again"
 	case remedy == shard.Await:
 		return condition + "wait until one of the new stores has joined, and check the status again"
 	case suitsAll:
@@ -102,6 +107,41 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 
 	return fmt.Sprintf("%s%s. That needs --allow-loss; a running cluster can choose a copy only from protocol "+
 		"version %d on", condition, recoverAdvice, shard.RecoverySince)
+}
+
+// lossCondition returns what to try before a verdict's remedy, as the start of a sentence.
+func lossCondition(v Verdict) (condition string) {
+	if v.choice.Obstacle != "" {
+		condition = exportAdvice(v)
+	}
+	if names := absentWith(v, shard.CopyUnknown); len(names) > 0 {
+		condition += "fix what keeps " + strings.Join(names, " and ") + " from measuring a copy, such as a full disk " +
+			"(see the log); only if you cannot, "
+	}
+	if len(v.silent) > 0 {
+		condition += "start " + strings.Join(v.silent, " with its data, and ") + " with its data; only if that is gone " +
+			"for good, "
+	}
+
+	switch {
+	case condition != "":
+		return condition
+	case v.leader.Health == string(shard.CopyLost) && !v.leftOut:
+		return "if you still have the former data directory of " + v.leader.Node + ", start it with that; otherwise "
+	}
+
+	return "to continue from the best copy, "
+}
+
+// absentWith returns the absent nodes that have a copy of the given health.
+func absentWith(v Verdict, health shard.CopyHealth) (names []string) {
+	for _, c := range v.Copies {
+		if c.Health == string(health) && slices.Contains(v.Absent, c.Node) && !slices.Contains(names, c.Node) {
+			names = append(names, c.Node)
+		}
+	}
+
+	return names
 }
 
 // droppedCopyHints points to the copies that a node has set aside. They cannot lead, but may have lost users.

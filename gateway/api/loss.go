@@ -7,7 +7,7 @@ const LossPath = "/admin/loss"
 type LossRequest struct {
 	Shards []int `json:"shards,omitempty"` // none means all
 	DryRun bool  `json:"dryRun,omitzero"`
-	Force  bool  `json:"force,omitzero"` // the nodes that do not respond are gone for good
+	Force  bool  `json:"force,omitzero"` // give up the copies on the nodes in LostShard.Absent
 }
 
 // LossResult is the response to POST /admin/loss.
@@ -21,8 +21,8 @@ type LossResult struct {
 type LostShard struct {
 	Shard  int         `json:"shard"`
 	Copies []ShardCopy `json:"copies"`
-	Remedy string      `json:"remedy"`           // wait, promote or salvage
-	Absent []string    `json:"absent,omitempty"` // the nodes that do not respond, and may have a better copy
+	Remedy string      `json:"remedy"`           // wait, promote, salvage or revive
+	Absent []string    `json:"absent,omitempty"` // the nodes that may have a better copy, which cannot be used
 	Keep   *ShardCopy  `json:"keep,omitempty"`   // the copy that loses least; nil if none can be chosen yet
 
 	// MinLostWrites counts the writes after Keep that other copies show. Any number of later ones may be lost too.
@@ -30,13 +30,17 @@ type LostShard struct {
 
 	Acceptable bool `json:"acceptable"` // the request, unless it is a dry run, tries to let Keep lead
 	Accepted   bool `json:"accepted"`
+
+	// Returning means that the store of Keep is joining the cluster again. Repeat the request once it has.
+	Returning bool `json:"returning,omitzero"`
 }
 
 // ShardCopy is what one node has of a shard.
 type ShardCopy struct {
 	Node         string `json:"node"`
-	Role         string `json:"role"`   // leader, backup, witness, learner or former
-	Health       string `json:"health"` // see shard.CopyHealth
+	Store        string `json:"store,omitempty"` // the directory of a store that is not a member
+	Role         string `json:"role"`            // leader, backup, witness, learner or former
+	Health       string `json:"health"`          // see shard.CopyHealth
 	Epoch        uint64 `json:"epoch"`
 	LSN          uint64 `json:"lsn"`
 	Users        uint64 `json:"users"`

@@ -107,3 +107,15 @@ func TestOnlyARecoveryUndoesTheTopology(t *testing.T) {
 		}
 	}
 }
+
+func TestARosterFromBeforeARecoveryIsNotAdopted(t *testing.T) {
+	id := [16]byte{1}
+	stale := clusterReport{incarnation: id, roster: shard.Roster{Revision: 7}}
+	known := ViewSet{Cluster: id, Topology: shard.Topology{Roster: stale.roster}}
+	router := &Router{Layout: shard.Layout{Nodes: 3, Shards: 3}, Views: NewViews(known)}
+
+	set := chooseCluster(router, map[string]clusterReport{"db-3": stale, "db-0": {incarnation: id, recovered: 5}}, true)
+	if set.Topology.Revision != 0 || set.recovered != 5 {
+		t.Errorf("got revision %d after recovery %d, want the configured nodes", set.Topology.Revision, set.recovered)
+	}
+}

@@ -74,6 +74,8 @@ var commands = map[string]command{
 	"PROMOTE": {usage: promoteUsage, help: "lets a copy lead although it lacks writes; \"tandem accept-loss\" finds " +
 		"the best one first",
 		args: 3, tool: "tandem accept-loss", run: handlePromote},
+	"REVIVE": {usage: reviveUsage, help: "restarts this node on a replaced or set-aside store, which joins again",
+		args: 2, tool: "tandem accept-loss", run: handleRevive},
 	"INDEX LIST": {usage: "INDEX LIST", help: "each index, with its progress and size on the local replicas",
 		long: true, health: true, run: handleIndexList},
 	"INDEX SAMPLE": {usage: "INDEX SAMPLE", help: "the size of some local users as JSON, on disk, and in each index",
@@ -196,13 +198,13 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 	case !known:
 		return ErrorResponse{fmt.Sprintf("unknown command %q", words[0]),
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
-				"NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, INDEX, UNIQUE, PRIVATE, VERIFY, HELP"}, false
+				"NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, REVIVE, INDEX, UNIQUE, PRIVATE, VERIFY, HELP"}, false
 	case c.tool != "" && wiring.Certs.On() && !isGateway:
 		return ErrorResponse{"only a certificate of the role gateway allows " + name,
 			"the command \"" + c.tool + "\" instead"}, false
 	case isGateway && !c.health && c.tool == "":
 		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
-			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, INDEX, UNIQUE, " +
+			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, REVIVE, INDEX, UNIQUE, " +
 				"PRIVATE or PURGE, or a certificate of the role debug"}, false
 	case c.args != anyArgs && len(args) != c.args:
 		takes := shard.Quantity(c.args, "argument")

@@ -8,7 +8,6 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/status"
-	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire/textapi"
@@ -20,13 +19,14 @@ const promoteUsage = "PROMOTE shard epoch name"
 func handleCopies(wiring *bus.Wiring, _ []string) any {
 	report := bus.InspectViews(&wiring.Peers)
 	state := &report.State
-	aside, _ := store.AsideStores(wiring.Config.Data) // they only lead to a note
+	aside := status.AsideStores(&wiring.Node, &wiring.Storage)
 	common := views.CommonVersion(state)
 
 	return textapi.Copies{Member: wiring.Member, Copies: status.Copies(&wiring.Replicas, &wiring.Storage),
 		SetAside: len(aside), Current: hasMajority(wiring, &report), Index: state.Index, Version: state.Version,
 		Members: state.Members, Views: state.Views, Learners: state.Topology.Learners,
-		VersionPending: common == 0 || state.Version < common, Recovered: wiring.Origin.Load().Recovered}
+		VersionPending: common == 0 || state.Version < common, Recovered: wiring.Origin.Load().Recovered,
+		Replaced: state.Replaced, Dir: wiring.Config.Data, LeftOut: wiring.Handshake.LeftOut, Stores: aside}
 }
 
 // handlePromote lets a node's copy lead a shard, provided that the shard is still in the given epoch (rule R75).

@@ -26,13 +26,14 @@ func AdoptRoster(node *Node, roster shard.Roster) {
 	Offer(node.RosterChanged, struct{}{})
 }
 
-// AdoptPeerRoster is AdoptRoster for a handshake that has passed shard.Fits. That rejects nodes from before a recovery
-// only once this store has joined, so a new store compares its peers with each other (rule R99).
-func AdoptPeerRoster(node *Node, theirs *shard.Greeting) {
+// SharesRoster reports whether the list of nodes in a peer's handshake may be passed to AdoptRoster. The handshake must
+// have passed shard.Fits. That rejects nodes from before a recovery only once this store has joined, so SharesRoster
+// remembers the latest recovery, and restarts a process that has adopted a list from before it (rule R99).
+func SharesRoster(node *Node, theirs *shard.Greeting) bool {
 	heard := *node.Recovery.Load()
 	outdated := theirs.Most >= shard.HealingSince && theirs.Recovered < heard
 	if theirs.Role != shard.RoleNode || theirs.Incarnation == [16]byte{} || outdated {
-		return
+		return false
 	}
 
 	if theirs.Recovered > max(heard, node.Origin.Load().Recovered) {
@@ -41,7 +42,8 @@ func AdoptPeerRoster(node *Node, theirs *shard.Greeting) {
 			Offer(node.Restart, "the list of nodes that this process has adopted predates a recovery")
 		}
 	}
-	AdoptRoster(node, theirs.Roster)
+
+	return true
 }
 
 // LeaveOut has the process record that its store predates the recovery which the node peer comes from, and restart. The

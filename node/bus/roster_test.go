@@ -55,8 +55,11 @@ func TestOnlyANodeOfAKnownClusterSharesItsRoster(t *testing.T) {
 		{shard.RoleNode, 1, 5, 3},
 		{shard.RoleNode, 1, 0, 3}, // it predates the previous peer
 	} {
-		AdoptPeerRoster(node, &shard.Greeting{Most: shard.HealingSince, Role: c.role, Recovered: c.recovered,
-			Incarnation: [16]byte{c.incarnation}, Roster: shard.Roster{Revision: uint64(i + 1)}})
+		theirs := &shard.Greeting{Most: shard.HealingSince, Role: c.role, Recovered: c.recovered,
+			Incarnation: [16]byte{c.incarnation}, Roster: shard.Roster{Revision: uint64(i + 1)}}
+		if SharesRoster(node, theirs) {
+			AdoptRoster(node, theirs.Roster)
+		}
 		if got := node.Roster.Load().Revision; got != c.want {
 			t.Errorf("%+v: got revision %d", c, got)
 		}

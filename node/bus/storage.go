@@ -7,6 +7,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/wire/textapi"
 )
 
 // Storage holds the store and the channels of the loops that write to it.
@@ -26,6 +27,9 @@ type Storage struct {
 
 	Measure  chan int                                    // shards whose corrupt copy status.RunMeasuring should read
 	Measured *atomic.Pointer[map[uint32]shard.KnownCopy] // its results, by column family id
+
+	MeasureStore   chan string                               // set-aside stores that status.RunStoreMeasuring should read
+	MeasuredStores *atomic.Pointer[map[string]textapi.Store] // its results, by path
 
 	RocksDB       chan RocksDBWork      // WAL batches to apply to RocksDB
 	Priority      chan int              // shards whose queued writes RocksDB should apply first

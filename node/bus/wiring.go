@@ -84,7 +84,7 @@ type Node struct {
 	EventLogs   *atomic.Pointer[[]EventLog]
 	Ages        *atomic.Pointer[shard.Ages]    // from purge.RunAges
 	SlowRequest *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
-	Recovery    *atomic.Pointer[uint64]        // the latest in an accepted handshake; see AdoptPeerRoster
+	Recovery    *atomic.Pointer[uint64]        // the latest in an accepted handshake; see SharesRoster
 	Walks       *atomic.Pointer[[]Walk]        // this node's part in the current checks of unique constraints
 
 	Healing *atomic.Pointer[[]textapi.Healing] // empty unless this node is the Raft leader
@@ -185,6 +185,8 @@ func NewWiring(node Node) *Wiring {
 			Fetches:        make(chan []Fetch, 64),
 			Measure:        make(chan int, l.Shards),
 			Measured:       published(&map[uint32]shard.KnownCopy{}),
+			MeasureStore:   make(chan string, 16),
+			MeasuredStores: published(&map[string]textapi.Store{}),
 			RocksDB:        make(chan RocksDBWork, RocksDBQueueSize),
 			Priority:       make(chan int, 1<<10),
 			Written:        make(chan []StoredPosition, 1),

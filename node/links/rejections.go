@@ -94,8 +94,8 @@ func RecordDial(node *bus.Node, peers *bus.Peers, member peer.Route, conn peer.C
 	err := conn.Err
 	if err != nil {
 		peer.RouteFailed(peers.Book, member)
-	} else {
-		bus.AdoptPeerRoster(node, &conn.Theirs)
+	} else if bus.SharesRoster(node, &conn.Theirs) {
+		bus.AdoptRoster(node, conn.Theirs.Roster)
 	}
 
 	var mismatch peer.MisfitError

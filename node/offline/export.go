@@ -2,6 +2,7 @@ package offline
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,13 +19,16 @@ import (
 
 const exportHelp = "When a node drops a replica or a witness's writes that may have users which the cluster lacks, " +
 	"it keeps the files for a while in a directory named dropped-…; see setAside in STATUS. This command writes " +
-	"their readable users to a file for \"tandem import\". The node may be running.\n\n" +
+	"their readable users to a file for \"tandem import\". The node may be running. It also reads a whole store " +
+	"that is stopped or set aside.\n\n" +
 	"The users may be outdated, or deleted since. Review the file, and import it with --on-conflict skip."
 
 // Export holds the arguments of "node export".
 type Export struct {
-	Dir  string `arg:"" help:"A directory named dropped-… in a node's data directory."`
+	Dir  string `arg:"" help:"A directory named dropped-… or set-aside-… in a node's data directory, or a stopped node's data directory."`
 	File string `arg:"" help:"The file to create, with one user per line as JSON."`
+
+	Shards []int `help:"Only these shards (default: all)." placeholder:"N"`
 }
 
 // Help returns the text that --help shows below the summary.
@@ -48,26 +52,68 @@ func (c Export) Run(out io.Writer) error {
 		return errors.New("expected the name of a file to create, found -")
 	}
 
-	aside, err := store.OpenAsideCopy(c.Dir)
-	defer store.CloseStopped(aside)
+	source, err := openSource(c.Dir)
 	if err != nil {
 		return err
 	}
+	defer store.CloseStopped(source)
 
-	s := store.Shards(aside.DB)[0]
-	left, _, _ := store.ReadLeftover(aside.DB, s, true) // the users are usable without the metadata
+	file, err := os.OpenFile(c.File, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	for _, s := range store.Shards(source.DB) {
+		if len(c.Shards) == 0 || slices.Contains(c.Shards, s) {
+			err = errors.Join(err, exportShard(source, s, file, out))
+		}
+	}
+
+	return errors.Join(err, file.Sync(), file.Close())
+}
+
+// openSource opens a dropped copy, or a whole store that is not in use, without changing it.
+func openSource(dir string) (store.Stopped, error) {
+	names, err := store.ListDir(dir)
+	switch {
+	case store.IsExtract(names):
+		dropped, err := store.OpenAsideCopy(dir)
+		if err != nil {
+			store.CloseStopped(dropped)
+		}
+		return dropped, err
+	case !store.ContainsStore(names):
+		return store.Stopped{}, fmt.Errorf("expected a directory named dropped-… or set-aside-…, or a data directory: %w",
+			cmp.Or(err, errors.New(dir+" has no store")))
+	}
+
+	if err := store.InUse(dir); err != nil {
+		return store.Stopped{}, err
+	}
+
+	return store.OpenStopped(dir, store.StoppedOptions{Copy: true, AsNode: true})
+}
+
+// exportShard appends the readable users of shard s to a file.
+func exportShard(source store.Stopped, s int, file *os.File, out io.Writer) error {
+	db, release, err := openReadable(source, s)
+	if err != nil {
+		return fmt.Errorf("shard %d: %w", s, err)
+	}
+	defer release()
+
+	left, _, _ := store.ReadLeftover(db, s, true) // the users are usable without the metadata
 	users := map[string]shard.Record{}
 	for _, user := range left.Users {
 		users[user.ID] = user
 	}
-	if err := applySuffix(aside.DB, s, users, out); err != nil {
+	if err := applySuffix(db, s, users, out); err != nil {
 		fmt.Fprintln(out, "any later writes that the node stored as a witness are unreadable:", err)
 	}
 
-	if err := writeUsers(c.File, users); err != nil {
+	if err := writeUsers(file, users); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "wrote %d users of shard %d to %s; the copy's readable counts have %d\n", len(users), s, c.File,
+	fmt.Fprintf(out, "wrote %d users of shard %d to %s; the copy's readable counts have %d\n", len(users), s, file.Name(),
 		left.Counted)
 
 	return nil
@@ -98,13 +144,8 @@ func applySuffix(db store.DB, s int, users map[string]shard.Record, out io.Write
 	return err
 }
 
-// writeUsers creates a file of users, ordered by id.
-func writeUsers(path string, users map[string]shard.Record) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-
+// writeUsers writes users, ordered by id.
+func writeUsers(file io.Writer, users map[string]shard.Record) (err error) {
 	buffer := bufio.NewWriter(file)
 	lines := json.NewEncoder(buffer)
 	lines.SetEscapeHTML(false)
@@ -119,5 +160,5 @@ func writeUsers(path string, users map[string]shard.Record) error {
 		}
 	}
 
-	return errors.Join(err, buffer.Flush(), file.Sync(), file.Close())
+	return errors.Join(err, buffer.Flush())
 }

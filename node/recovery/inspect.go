@@ -76,7 +76,7 @@ func Inspect(dir string) ([]Found, error) {
 	if err != nil {
 		return nil, err
 	}
-	if swap != (store.Swap{}) || slices.Contains(aside, filepath.Join(dir, store.UnfinishedAside)) {
+	if swap.In != "" || slices.Contains(aside, filepath.Join(dir, store.UnfinishedAside)) {
 		return nil, fmt.Errorf("%w: moving a store into or out of a set-aside subdirectory of %s was interrupted; "+
 			"run this command without --dry-run to finish the move", shard.ErrRestore, dir)
 	}
@@ -91,7 +91,7 @@ func Inspect(dir string) ([]Found, error) {
 			continue
 		}
 
-		found, err := inspectStore(path)
+		found, err := InspectStore(path)
 		unusable := store.IsCorruption(err) || errors.Is(err, store.ErrNoIdentity) ||
 			path != dir && errors.Is(err, store.ErrDataDir)
 		if unusable && !store.IsDiskError(err) {
@@ -113,9 +113,9 @@ func Inspect(dir string) ([]Found, error) {
 	return all, nil
 }
 
-// inspectStore reads one store through a copy made of hard links, so that replaying the WAL does not change the
+// InspectStore reads one store through a copy made of hard links, so that replaying the WAL does not change the
 // original.
-func inspectStore(path string) (Found, error) {
+func InspectStore(path string) (Found, error) {
 	o, err := open(path, true)
 	if err != nil {
 		return Found{}, err

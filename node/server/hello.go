@@ -38,7 +38,9 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *w
 	}
 	bus.RecordRejection(peers, bus.Rejection{Peer: theirs.Role + " " + theirs.Name, Mismatch: mismatch, Text: text})
 	if mismatch == "" {
-		bus.AdoptPeerRoster(node, &theirs)
+		if bus.SharesRoster(node, &theirs) {
+			bus.AdoptRoster(node, theirs.Roster)
+		}
 		return nil
 	}
 

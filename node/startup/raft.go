@@ -33,7 +33,14 @@ func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
 		corruption = err.Error()
 	}
 	if corruption != "" {
-		return nil, resetRaft(wiring, corruption)
+		next, ok := shard.NextGeneration(wiring.Identity.Generation, wiring.Identity.Before)
+		if !ok {
+			return nil, fmt.Errorf("%w: its Raft state is corrupt again after %d resets: %s", store.ErrUnreadable,
+				next, corruption)
+		}
+		wiring.Log.Error("Raft's saved state is damaged; discarding it and rejoining the cluster", "reason", corruption)
+
+		return nil, resetRaft(wiring, next)
 	}
 
 	bus.RecordOrigin(wiring.Origin, cluster)
@@ -42,15 +49,9 @@ func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
 	return saved, nil
 }
 
-// resetRaft discards Raft's saved state and increments the store's generation. That gives the store a new Raft member
+// resetRaft discards Raft's saved state and advances the store's generation. That gives the store a new Raft member
 // id, under which it rejoins the cluster.
-func resetRaft(wiring *bus.Wiring, corruption string) error {
-	next, ok := shard.NextGeneration(wiring.Identity.Generation, wiring.Identity.Before)
-	if !ok {
-		return fmt.Errorf("%w: its Raft state is corrupt again after %d resets: %s", store.ErrUnreadable, next, corruption)
-	}
-	wiring.Log.Error("Raft's saved state is damaged; discarding it and rejoining the cluster", "reason", corruption)
-
+func resetRaft(wiring *bus.Wiring, next uint8) error {
 	wiring.Identity.Generation = next
 	wiring.Identity.Before = next
 	err := store.WriteIdentity(wiring.DB, wiring.Identity)

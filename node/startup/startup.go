@@ -37,7 +37,8 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 	}
 
 	// Check the data directory before opening RocksDB, which would write to it.
-	if err := orStopped(store.CheckRecovered(dir), stop); err != nil {
+	revival, err := beginRevival(dir)
+	if err = orStopped(err, stop); err != nil {
 		return Recovered{}, err
 	}
 	names, marks, err := readDataDir(dir, wiring.Log)
@@ -58,6 +59,9 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 	staged := store.HasStaged(dir)
 	mode, err := openStore(wiring, !store.ContainsStore(names), len(marks) > 0 || staged)
 	if err = orStopped(err, stop); err != nil {
+		return Recovered{}, err
+	}
+	if err = numberRevived(wiring.DB, revival); err != nil {
 		return Recovered{}, err
 	}
 	if err = orStopped(asUnusable(wiring, claimStore(wiring)), stop); err != nil {
@@ -103,6 +107,9 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 	}
 	if staged && mode.lenient && len(wiring.Marks) == 0 {
 		bus.Offer(wiring.Restart, "a damaged snapshot is gone; reopening the store with RocksDB's integrity checks")
+	}
+	if err = finishRevival(wiring, revival); err != nil {
+		return Recovered{}, err
 	}
 	raft, err := loadRaft(wiring)
 	if err != nil {

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"maps"
 	"os"
 	"time"
@@ -29,6 +30,7 @@ func Copies(handles *bus.Replicas, storage *bus.Storage) []shard.KnownCopy {
 			bus.Offer(storage.Measure, s)
 			readable, measured := (*storage.Measured.Load())[store.FamilyID(storage.DB, s)]
 			c.At, c.Users = readable.At, readable.Users
+			c.Health = cmp.Or(readable.Health, c.Health)
 			if !measured {
 				c.Health = shard.CopyUnmeasured
 			}
@@ -40,7 +42,7 @@ func Copies(handles *bus.Replicas, storage *bus.Storage) []shard.KnownCopy {
 }
 
 // RunMeasuring finds out what "node accept-loss" would keep of the corrupt copies that Copies asks about. Such a copy
-// takes no writes, so once is enough. After a failure, it counts as empty until a later attempt succeeds.
+// takes no writes, so once is enough. After a failure, it is unknown until a later attempt succeeds.
 func RunMeasuring(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 	failedAt := map[uint32]time.Time{}
 
@@ -75,14 +77,16 @@ func RunMeasuring(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 			left, err = store.LoadLeftover(store.LeftoverPath(node.Config.Data, s))
 		}
 
+		result := shard.KnownCopy{At: shard.Position{Epoch: left.Epoch, LSN: left.Last}, Users: left.Found}
 		delete(failedAt, id)
 		if err != nil {
+			result = shard.KnownCopy{Health: shard.CopyUnknown}
 			failedAt[id] = time.Now()
 			node.Log.Error("cannot find out how much of a corrupt replica is readable", "shard", s, "error", err)
 		}
 
 		results := maps.Clone(*storage.Measured.Load())
-		results[id] = shard.KnownCopy{At: shard.Position{Epoch: left.Epoch, LSN: left.Last}, Users: left.Found}
+		results[id] = result
 		storage.Measured.Store(&results)
 	}
 }

@@ -22,6 +22,9 @@ const (
 	extractNote   = "FAMILY"   // the file that names its column family
 )
 
+// IsExtract reports whether a directory with these entries is an extract.
+func IsExtract(names []string) bool { return slices.Contains(names, extractNote) }
+
 // Extract makes a temporary extract of what shard s has flushed. The store may be in use. The caller must remove the
 // directory, whose path may be set even if there is an error.
 func Extract(db DB, s int) (dir string, err error) {

@@ -19,6 +19,14 @@ const recoveryName = "recovering.json"
 type Swap struct {
 	Out string `json:"out,omitempty"` // the set-aside directory into which the current store is moved first
 	In  string `json:"in,omitempty"`  // the set-aside directory whose store then becomes the current one
+
+	Revival Revival `json:"revival,omitzero"` // if set, the node itself finishes the swap when it starts
+}
+
+// Revival says how a store that is no member joins again (rule R100).
+type Revival struct {
+	Member  uint64 `json:"member"`
+	Resized bool   `json:"resized"` // the cluster's nodes have changed, which the store may not know
 }
 
 // SwapFor returns the moves that make the store at path the current one of a data directory.
@@ -93,7 +101,7 @@ func FinishSwap(dir string, swap Swap) error {
 		// If there was no current store, the directory swap.Out is empty, so remove it. Otherwise Remove fails, as
 		// intended.
 		_ = os.Remove(filepath.Join(dir, swap.Out))
-		if err := BeginRecovery(dir, Swap{In: swap.In}); err != nil {
+		if err := BeginRecovery(dir, Swap{In: swap.In, Revival: swap.Revival}); err != nil {
 			return err
 		}
 	}
@@ -105,7 +113,7 @@ func FinishSwap(dir string, swap Swap) error {
 	if err := moveStore(filepath.Join(dir, swap.In), dir); err != nil {
 		return err
 	}
-	if err := BeginRecovery(dir, Swap{}); err != nil {
+	if err := BeginRecovery(dir, Swap{Revival: swap.Revival}); err != nil {
 		return err
 	}
 

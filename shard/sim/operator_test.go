@@ -18,8 +18,11 @@ func (w *simWorld) followAdvice() {
 	w.after(30*ms+w.delay(150*ms), w.followAdvice)
 
 	acted := false
+	waiting := w.attendVolume()
 	for s := range w.plan.layout.Shards {
-		acted = w.attendShard(s) || acted
+		if !slices.Contains(waiting, s) {
+			acted = w.attendShard(s) || acted
+		}
 	}
 	recovering := slices.ContainsFunc(w.recovery.shards, func(k simStake) bool { return k.dueSince > 0 })
 	if acted && w.chance(80) || recovering && w.recovery.patient {
@@ -55,6 +58,8 @@ func (w *simWorld) knownCopies(s int) []shard.KnownCopy {
 		n, c := w.nodes[node], &copies[node]
 		switch {
 		case member == 0:
+		case w.runsOnVolume(n):
+			c.Health = shard.CopyLost
 		case !w.responds(n):
 			c.Health = shard.CopyUnreachable
 		case shard.StoreOf(n.member) != shard.StoreOf(member):
@@ -106,7 +111,7 @@ func (w *simWorld) attendShard(s int) bool {
 
 // start starts a node if it is stopped, and reports whether it was.
 func (w *simWorld) start(n *simNode) bool {
-	was := n.stopped
+	was := n.stopped && !w.runsOnVolume(n)
 	if n.stopped = false; was {
 		w.bootNow(n)
 	}

@@ -32,6 +32,7 @@ const (
 	moving     activity = "moving replicas"
 	rebuilding activity = "rebuilding a node"
 	checking   activity = "checking a constraint"
+	remounting activity = "running a node without its volume"
 
 	healingItself activity = "healing"
 )
@@ -41,6 +42,8 @@ type simRecovery struct {
 	latest   views.Service // the one that has applied the most; its node may have lost it since
 	shards   []simStake
 	accepted []shard.Proposal // the shards and epochs for which a loss was proposed
+
+	volume *simVolume // a store that is no member, until the operator revives it or moves it away
 
 	triggered bool // the protocol has just reached a trigger
 	cancels   int  // how many more operations the operator may cancel
@@ -60,6 +63,10 @@ func drawOne[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(le
 // planRecovery returns the plan of a run with lasting faults. Its load is light, to keep the run short.
 func planRecovery(o options, seed uint64, rng *rand.Rand) plan {
 	nodes := drawOne(rng, 3, 3, 4, 5, 5)
+	remounts := seed%remountEvery == remountEvery-1 && !o.has(withZones)
+	if remounts {
+		nodes = 5 // a majority outlasts two lost stores
+	}
 	p := plan{layout: shard.Layout{Nodes: nodes, Shards: nodes}, slots: nodes + 3, movable: true,
 		gateways: 1, clients: 2, keys: 6, reads: 0.15, think: 24 * ms, budget: 60 * ms,
 		late: 10 * ms, stuck: ms, read: ms / 5, tables: 60 * ms, drift: 0.03,
@@ -80,6 +87,11 @@ func planRecovery(o options, seed uint64, rng *rand.Rand) plan {
 	}
 	if p.heals = o.has(withHealing); p.heals {
 		p.activity = healingItself
+	}
+	if remounts {
+		p.activity = remounting
+		p.faults = []fault{drawOne(rng, crash, stopped, pause, isolate, nearlyFull)}
+		return p
 	}
 	for range drawOne(rng, 2, 3, 3) {
 		p.faults = append(p.faults, drawOne(rng, recoveryFaults...))
@@ -161,6 +173,8 @@ func (w *simWorld) startActivity() {
 	case healingItself:
 		w.strike(drawOne(w.rng, stopped, stopped, lostNode), w.drawMember())
 		w.until(w.now + healAfter - 100*ms + w.delay(400*ms))
+	case remounting:
+		w.remount()
 	case checking:
 		w.startUnique()
 	}

@@ -8,6 +8,10 @@ type Copies struct {
 	Copies   []shard.KnownCopy `json:"copies"`   // by shard
 	SetAside int               `json:"setAside"` // the number of stores that the node has set aside
 
+	Dir     string  `json:"dir,omitempty"`     // the data directory
+	LeftOut bool    `json:"leftOut,omitempty"` // the store has met a recovery that it predates
+	Stores  []Store `json:"stores,omitempty"`  // those that are set aside, newest first
+
 	Current  bool         `json:"current"` // the node has learned the state, and is in contact with a majority
 	Index    uint64       `json:"index"`   // Raft index of the state; a higher one is more recent
 	Version  uint64       `json:"version"` // the active protocol version
@@ -15,8 +19,17 @@ type Copies struct {
 	Views    []shard.View `json:"views"`   // by shard
 	Learners []int        `json:"learners"`
 
-	Recovered uint64 `json:"recovered,omitempty"` // the epoch of the latest "node recover"
+	Replaced  []uint64 `json:"replaced,omitempty"`  // the former members
+	Recovered uint64   `json:"recovered,omitempty"` // the epoch of the latest "node recover"
 
 	// VersionPending means that a later version than Version may become active without any further upgrade.
 	VersionPending bool `json:"versionPending,omitempty"`
+}
+
+// Store describes a store that no process runs on. It is also the output of "node copies".
+type Store struct {
+	Path      string            `json:"path"`
+	Member    uint64            `json:"member"`
+	Recovered uint64            `json:"recovered,omitempty"` // the epoch of the latest "node recover" that it knows
+	Copies    []shard.KnownCopy `json:"copies"`              // by shard; none if the store is too corrupt to be opened
 }

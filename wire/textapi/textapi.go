@@ -10,6 +10,7 @@
 //	CHANGE [DRYRUN] CANCEL                        ChangeResult
 //	CHANGE [DRYRUN] REBALANCE                     ChangeResult
 //	COPIES                                        Copies
+//	REVIVE member store                           ChangeResult, without After
 //	PROMOTE shard epoch name                      ChangeResult, without After
 //	INDEX LIST                                    IndexList
 //	INDEX SAMPLE                                  IndexSample

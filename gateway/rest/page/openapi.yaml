@@ -1101,7 +1101,7 @@ components:
       properties:
         shards: {type: array, minItems: 1, items: {type: integer, minimum: 0}, description: The default is all shards.}
         dryRun: {type: boolean, description: "Compare the copies, but change nothing."}
-        force: {type: boolean, description: The nodes that do not respond are gone for good.}
+        force: {type: boolean, description: Give up the copies on the nodes in `absent`.}
       additionalProperties: false
     LossResult:
       type: object
@@ -1115,12 +1115,13 @@ components:
             properties:
               shard: {type: integer}
               copies: {type: array, items: {$ref: "#/components/schemas/ShardCopy"}}
-              remedy: {type: string, enum: [wait, promote, salvage]}
-              absent: {type: array, items: {type: string}, description: "Nodes that do not respond, and may have a better copy."}
+              remedy: {type: string, enum: [wait, promote, salvage, revive]}
+              absent: {type: array, items: {type: string}, description: "Nodes that may have a better copy, which cannot be reached, measured or used."}
               keep: {$ref: "#/components/schemas/ShardCopy"}
               minLostWrites: {type: integer, description: "All writes after `keep` are lost, and other copies show this many."}
               acceptable: {type: boolean, description: No other step is needed before `keep` can lead.}
               accepted: {type: boolean}
+              returning: {type: boolean, description: "The store of `keep` is joining again. Repeat the request once a dry run shows that copy without `store`."}
         next: {type: array, items: {type: string}, description: What to do about the shards that need another step.}
         notes: {type: array, items: {type: string}}
     ShardCopy:
@@ -1128,8 +1129,9 @@ components:
       required: [node, role, health, epoch, lsn, users]
       properties:
         node: {type: string}
+        store: {type: string, description: The directory of a store that is not a member.}
         role: {type: string, enum: [leader, backup, witness, learner, former]}
-        health: {type: string, enum: [intact, salvaged, corrupt, unmeasured, discarded, lost, unreachable]}
+        health: {type: string, enum: [intact, salvaged, corrupt, unmeasured, unknown, discarded, lost, unreachable]}
         epoch: {type: integer, format: int64}
         lsn: {type: integer, format: int64}
         users: {type: integer}

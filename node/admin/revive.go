@@ -1,0 +1,50 @@
+package admin
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/status"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/wire/textapi"
+)
+
+const reviveUsage = "REVIVE member store"
+
+// handleRevive restarts the node on a store that is no member, which then joins under a new member id (rule R100). The
+// store is a set-aside directory's name, or "." for the current one.
+func handleRevive(wiring *bus.Wiring, args []string) any {
+	dir := wiring.Config.Data
+	member, err := strconv.ParseUint(args[0], 10, 64)
+
+	var found textapi.Store
+	if args[1] == "." && hasLeft(wiring) && !wiring.Handshake.LeftOut {
+		found = textapi.Store{Path: dir, Member: wiring.Member}
+	}
+	for _, aside := range status.AsideStores(&wiring.Node, &wiring.Storage) {
+		if filepath.Base(aside.Path) == args[1] && aside.Recovered >= wiring.Origin.Load().Recovered {
+			found = aside
+		}
+	}
+
+	fits := shard.StoreOf(member) == shard.StoreOf(found.Member) && shard.NodeOf(member) == wiring.Self
+	later := shard.GenerationOf(member)%shard.Displaces > shard.GenerationOf(found.Member)%shard.Displaces
+	if err != nil || found.Member == 0 || !fits || !later {
+		return textapi.ChangeResult{Code: textapi.Refused, Error: fmt.Sprintf("expected %s, with a later generation of "+
+			"a store that was replaced or set aside, found %q", reviveUsage, strings.Join(args, " "))}
+	}
+
+	swap := store.SwapFor(dir, found.Path, time.Now())
+	swap.Revival = store.Revival{Member: member, Resized: wiring.Roster.Load().Revision > 0}
+	if err := store.BeginRecovery(dir, swap); err != nil {
+		return textapi.ChangeResult{Code: textapi.Uncertain, Error: err.Error()}
+	}
+	bus.Offer(wiring.Restart, "an operator has chosen a copy in "+found.Path)
+
+	return textapi.ChangeResult{Applied: true}
+}

@@ -1,0 +1,79 @@
+package status
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/wire/textapi"
+)
+
+// storeTimeout limits the measuring of a store, during which no loss can be accepted.
+const storeTimeout = 30 * time.Minute
+
+// AsideStores describes the stores that this node has set aside. Their copies are shard.CopyUnmeasured until
+// RunStoreMeasuring has read them.
+func AsideStores(node *bus.Node, storage *bus.Storage) (stores []textapi.Store) {
+	paths, err := store.AsideStores(node.Config.Data)
+	if err != nil {
+		return []textapi.Store{unread(node, node.Config.Data, shard.CopyUnknown)}
+	}
+
+	for _, path := range paths {
+		bus.Offer(storage.MeasureStore, path)
+		found, measured := (*storage.MeasuredStores.Load())[path]
+		if !measured {
+			found = unread(node, path, shard.CopyUnmeasured)
+		}
+		stores = append(stores, found)
+	}
+
+	return stores
+}
+
+func unread(node *bus.Node, path string, health shard.CopyHealth) textapi.Store {
+	return textapi.Store{Path: path, Copies: slices.Repeat([]shard.KnownCopy{{Health: health}}, node.Layout.Shards)}
+}
+
+// RunStoreMeasuring is like RunMeasuring, for the stores that AsideStores asks about. Another process opens them,
+// because RocksDB can abort on a full disk.
+func RunStoreMeasuring(node *bus.Node, storage *bus.Storage) {
+	failedAt := map[string]time.Time{}
+
+	for path := range storage.MeasureStore {
+		results := maps.Clone(*storage.MeasuredStores.Load())
+		_, measured := results[path]
+		if at, failed := failedAt[path]; measured && (!failed || time.Since(at) < measureAgainAfter) {
+			continue
+		}
+
+		var found textapi.Store
+		var complaint strings.Builder
+		ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
+		command := exec.CommandContext(ctx, "/proc/self/exe", "copies", "--", path)
+		command.Stderr = &complaint
+		out, err := command.Output()
+		cancel()
+		if err == nil {
+			err = json.Unmarshal(out, &found)
+		}
+
+		delete(failedAt, path)
+		if err != nil {
+			found = unread(node, path, shard.CopyUnknown)
+			failedAt[path] = time.Now()
+			node.Log.Error("cannot find out what a set-aside store has", "store", path, "error", err,
+				"detail", complaint.String())
+		}
+
+		results[path] = found
+		storage.MeasuredStores.Store(&results)
+	}
+}
