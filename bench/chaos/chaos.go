@@ -200,10 +200,13 @@ func checkAloneAfter(aloneAfter string, kinds []string) error {
 }
 
 // nodeFlags returns the flags that a run adds to each node's command line.
-func nodeFlags(c Command) []string {
-	if c.AloneAfter == "" { // nodes of earlier releases would reject the flag
-		return nil
+func nodeFlags(c Command, trials []fault.Trial) (flags []string) {
+	if c.AloneAfter != "" { // nodes of earlier releases would reject the flag
+		flags = append(flags, "--alone-after", c.AloneAfter)
+	}
+	if slices.ContainsFunc(trials, func(t fault.Trial) bool { return t.Kind == fault.KindHeal }) {
+		flags = append(flags, "--heal-after", fault.HealAfter)
 	}
 
-	return []string{"--alone-after", c.AloneAfter}
+	return flags
 }

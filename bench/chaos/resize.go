@@ -26,7 +26,7 @@ const maxNodes = 12
 type ResizeCommand struct {
 	load.Flags
 	Rate    float64       `help:"Operations per second." default:"1000"`
-	Steps   []string      `help:"Operations to run: add, drain, or replace (kill a node permanently, and replace it with a new one). The default is add,add,drain,drain,replace, or none with --kills."`
+	Steps   []string      `help:"Operations to run: add, drain, replace (kill a node permanently, and replace it with a new one), or heal (kill a node, let the cluster heal itself, and start the node again). The default is add,add,drain,drain,replace, or none with --kills."`
 	Kills   int           `help:"After --steps, keep adding and draining a node while killing and restarting the nodes involved, until each role (such as leader or learner) has been killed this many times in each phase of the change." default:"0"`
 	Rest    time.Duration `help:"How long the load runs before each step, to measure the undisturbed p99 latency. A drained node gets the same time to free its disk space." default:"10s"`
 	Nodes   int           `help:"Number of nodes at the start." default:"3"`
@@ -40,7 +40,8 @@ type ResizeCommand struct {
 // Help describes the method.
 func (ResizeCommand) Help() string {
 	return `No step may move more than 1.5 times the minimum, which is one node's share of all replicas. For --strict, N
-includes joining and leaving nodes, and a replacement may touch more and triple the p99.
+includes joining and leaving nodes, and a replacement or a healing may touch more and triple the p99. A healing is
+timed from the end of --heal-after, and may take 1.5 times as long as a replacement in the step before it.
 
 With --kills, each operation must still finish by itself. Extra writes raise the latencies, and a kill can
 land just after its phase.`
@@ -98,8 +99,8 @@ func checkResize(c ResizeCommand, steps []string) error {
 		case step == fault.KindAdd, step == fault.KindDrain:
 			return fmt.Errorf("%w: --steps: step %d cannot %s a node, because the cluster then has %d nodes; expected %d to %d",
 				rig.ErrSettings, i+1, step, nodes, shard.MinNodes, maxNodes)
-		case step != fault.KindReplace:
-			return fmt.Errorf("%w: --steps: expected add, drain or replace, found %q", rig.ErrSettings, step)
+		case step != fault.KindReplace && step != fault.KindHeal:
+			return fmt.Errorf("%w: --steps: expected add, drain, replace or heal, found %q", rig.ErrSettings, step)
 		}
 	}
 
@@ -116,12 +117,14 @@ const (
 	maxP99Ratio   = 2   // the p99 latency during the operation, divided by the p99 before it
 
 	maxReplaceP99Ratio = 3 // the same for a replacement, in which the other nodes also do the work of the dead one
+
+	maxHealRatio = 1.5 // the duration of a healing, divided by that of a replacement
 )
 
 // resizeCost is one operation (adding, draining or replacing a node) and its effect on requests.
 type resizeCost struct {
 	load.ResizeResult
-	Kind   string        `json:"kind"` // the trial's kind: add, drain, replace or kills
+	Kind   string        `json:"kind"` // the trial's kind: add, drain, replace, heal or kills
 	Before report.Window `json:"before"`
 	During report.Window `json:"during"`
 }
@@ -151,22 +154,30 @@ func resizeVerdict(r chaosReport, c ResizeCommand, planned int) check.Verdict {
 	}
 
 	var missed []string
+	var previous resizeCost
 	for _, cost := range r.Resizes {
+		oneDead := cost.Kind == fault.KindReplace || cost.Kind == fault.KindHeal
 		timed := c.Strict && cost.Kind != fault.KindKills
 		if float64(cost.Moved) > maxMovedRatio*cost.Minimum {
 			missed = append(missed, fmt.Sprintf("%s moved more than %v times the minimum number of replicas",
 				cost.Text, maxMovedRatio))
 		}
+
+		compared := cost.Kind == fault.KindHeal && previous.Kind == fault.KindReplace
+		if timed && compared && cost.Took.Seconds() > maxHealRatio*previous.Took.Seconds() {
+			missed = append(missed, fmt.Sprintf("%s took over %v times as long as %s", cost.Text, maxHealRatio, previous.Text))
+		}
+		previous = cost
+
 		limit := time.Duration(maxP99Ratio)
-		if cost.Kind == fault.KindReplace {
+		if oneDead {
 			limit = maxReplaceP99Ratio
 		}
 		if timed && cost.Before.Requests > 0 && cost.During.P99 > limit*cost.Before.P99 {
 			missed = append(missed, fmt.Sprintf("%s raised the p99 latency by a factor of more than %d", cost.Text, limit))
 		}
-		// A request may touch at most N/2+1 nodes. Replacements are exempt: with one node dead, counting the users may
-		// need one more node.
-		if timed && cost.Kind != fault.KindReplace && cost.During.Touched > cost.Nodes/2+1 {
+		// A request may touch at most N/2+1 nodes. With one node dead, counting the users may need one more.
+		if timed && !oneDead && cost.During.Touched > cost.Nodes/2+1 {
 			missed = append(missed, fmt.Sprintf("a request touched %d nodes during %s, more than N/2+1",
 				cost.During.Touched, cost.Text))
 		}

@@ -17,7 +17,7 @@ import (
 
 func TestImpossibleStepsAreRejected(t *testing.T) {
 	for steps, want := range map[string]string{
-		"add grow":                 `expected add, drain or replace, found "grow"`,
+		"add grow":                 `expected add, drain, replace or heal, found "grow"`,
 		"add drain replace drain":  "step 4 cannot drain a node, because the cluster then has 3",
 		strings.Repeat("add ", 10): "step 10 cannot add a node, because the cluster then has 12",
 		strings.Repeat("add ", 9):  "--kills adds a node",

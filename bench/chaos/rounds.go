@@ -57,7 +57,7 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, upgrade *up
 
 			var err error
 			own, err = rig.Start(ctx, cluster.OwnSettings{Nodes: c.Nodes, Bin: c.Bin, Indexes: c.Indexes,
-				Dir: clusterDir(c.Out, total.Clusters), Disks: disks, Direct: unproxied, Flags: nodeFlags(c)})
+				Dir: clusterDir(c.Out, total.Clusters), Disks: disks, Direct: unproxied, Flags: nodeFlags(c, trials)})
 			if err == nil && trials[len(trials)-1].Kind == fault.KindKills {
 				total.ballast, err = fault.CreateBallast(own.Plan, c.Settle)
 			}

@@ -27,7 +27,7 @@ const maxMisses = 10
 
 // IsResize reports whether a kind of trial changes the cluster's nodes.
 func IsResize(kind string) bool {
-	return kind == KindAdd || kind == KindDrain || kind == KindReplace || kind == KindKills
+	return kind == KindAdd || kind == KindDrain || kind == KindReplace || kind == KindHeal || kind == KindKills
 }
 
 // PlanResize returns one round of trials: one for each entry of kinds, followed by a KindKills trial if kills is not 0.
@@ -69,7 +69,7 @@ func runResizeTrial(r trialRun) error {
 		c, err := beginChange(o)
 		if err == nil {
 			began := time.Now()
-			c.result.Kills, err = supervise(o, c.request, c.former)
+			c.result.Kills, err = supervise(o, c, func(listed textapi.Nodes) bool { return HasFinished(listed, c.request) })
 			c.result.Took, c.result.End = time.Since(began), time.Since(r.begin)
 		}
 		result := c.result
@@ -158,7 +158,7 @@ func beginChange(o operation) (change, error) {
 	if o.kind != KindAdd {
 		c.request.Node = c.former[o.random.IntN(len(c.former))].Name
 	}
-	if o.kind != KindDrain {
+	if o.kind == KindAdd || o.kind == KindReplace {
 		c.result.Nodes++
 		c.request.Name, c.request.Address, err = cluster.StartJoining(o.site, o.trial.Bin, c.former)
 	}
@@ -175,10 +175,10 @@ func beginChange(o operation) (change, error) {
 		c.result.Minimum = float64(2*len(before)) / float64(c.result.Nodes)
 	case KindDrain:
 		c.result.DiskBefore, err = cluster.DiskUsage(filepath.Join(o.site.Plan.Dir, c.request.Node))
-	case KindReplace:
+	case KindReplace, KindHeal:
 		err = o.site.Do(cluster.Step{Kind: cluster.FaultKill, Node: c.request.Node})
 	}
-	if err != nil {
+	if err != nil || o.kind == KindHeal {
 		return c, err
 	}
 	return c, cluster.ChangeNodes(o.site.Plan, c.request)
@@ -203,12 +203,12 @@ func finishChange(o operation, c change) (load.ResizeResult, error) {
 	return c.result, errors.Join(err, o.site.Do(cluster.Step{Kind: cluster.FaultTerm, Node: c.request.Node}))
 }
 
-// supervise waits until an operation has finished, and meanwhile makes the kills in o.kills. It returns the entries of
-// KillTargets that it hit. former lists the nodes from before the operation.
-func supervise(o operation, change cluster.Change, former []textapi.Node) (killed []string, err error) {
+// supervise waits until the nodes satisfy done, and meanwhile makes the kills in o.kills. It returns the entries of
+// KillTargets that it hit.
+func supervise(o operation, c change, done func(textapi.Nodes) bool) (killed []string, err error) {
 	var staying []string
-	for _, node := range former {
-		if node.Name != change.Node {
+	for _, node := range c.former {
+		if node.Name != c.request.Node {
 			staying = append(staying, node.Address)
 		}
 	}
@@ -216,7 +216,7 @@ func supervise(o operation, change cluster.Change, former []textapi.Node) (kille
 	var revision uint64
 	for deadline := time.Now().Add(o.site.Limit); o.ctx.Err() == nil; {
 		listed, err := cluster.ListNodes(o.site.Plan)
-		if err == nil && HasFinished(listed, change) {
+		if err == nil && done(listed) {
 			return killed, nil
 		}
 

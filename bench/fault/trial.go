@@ -138,6 +138,8 @@ func TrialScript(trials []Trial, site cluster.Site, w workload.Workload) load.Sc
 				err = runNoisyTrial(r)
 			case IsDouble(t.Kind):
 				err = runDoubleTrial(r)
+			case t.Kind == KindHeal:
+				err = runHealTrial(r)
 			case IsResize(t.Kind):
 				err = runResizeTrial(r)
 			case t.Kind == trialWipe:
