@@ -5,6 +5,7 @@
 #   TANDEM_CLUSTER              tandem  cluster name; a node rejects another cluster's data
 #   TANDEM_SHARDS               24      number of shards; fixed at the first start
 #   TANDEM_INDEXES              email   indexes that a new cluster starts with, such as email:unique; empty for none
+#   TANDEM_HEAL_AFTER           30m     when a dead node's replicas are rebuilt on the others, or never
 #   TANDEM_PROMETHEUS_PORT      9090    host port in the observability profile
 #   TANDEM_GRAFANA_PORT         3000    host port in the observability profile
 #   TANDEM_MONITOR_TOKEN_FILE           path of a file with a monitor token for Prometheus, if the gateway needs one
@@ -65,6 +66,7 @@ x-node-settings: &node-settings
   TANDEM_COLOCATED: 4
   TANDEM_METRICS_LISTEN: 0.0.0.0:7500
   TANDEM_INDEXES: ${TANDEM_INDEXES-email}
+  TANDEM_HEAL_AFTER: ${TANDEM_HEAL_AFTER:-30m}
   TANDEM_EVENT_RETENTION: ${TANDEM_EVENT_RETENTION:-}
 
 x-aggregator: &aggregator

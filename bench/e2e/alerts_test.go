@@ -68,6 +68,9 @@ var alertCases = []alertCase{
 		seriesValues{`^tandem_witness_bytes.*"db-2"`: "0 5e8 9e8x9"}, nil, 1},
 	{"TandemWitnessAlmostFull", "a witness is half full", 3,
 		seriesValues{`^tandem_witness_bytes.*"db-2"`: "0 5e8x9"}, nil, 0},
+	{"TandemHealing", "a node stays dead", 3, nil, seriesValues{`tandem_healing{peer="db-1",state="done"}`: "1x9"}, 1},
+	{"TandemHealing", "a node restarts", 3, nil, seriesValues{`tandem_healing{peer="db-1",state="pending"}`: "1x9"}, 0},
+	{"TandemHealingWaits", "no room", 7, nil, seriesValues{`tandem_healing{peer="db-1",state="waiting"}`: "1x9"}, 1},
 	{"TandemNodeLacks", "a disk is full", 5, seriesValues{`^tandem_node_lacks.*"disk".*"db-2"`: "0 1x9"}, nil, 1},
 
 	{"TandemRequestsFail", "one read in a hundred fails", 6, seriesValues{

@@ -143,6 +143,7 @@ func TestObservability(t *testing.T) {
 	}
 	// These metrics exist only while they have something to report.
 	metrics["tandem_repair_writes_to_go"], metrics["tandem_repair_seconds_left"] = true, true
+	metrics["tandem_healing"] = true
 	metrics["tandem_links_refused"], metrics[backupMetric] = true, true
 	metrics["tandem_event_log_bytes"], metrics["tandem_event_log_oldest_timestamp_seconds"] = true, true
 	for _, query := range queries {

@@ -52,7 +52,11 @@ func saveNodes(p Plan) error {
 			continue
 		}
 
-		if listed.Revision > saved.Revision {
+		// Healing raises the revision too, but must not tie the next start to this one's ports.
+		asFounded := saved.Revision == 0 && slices.EqualFunc(listed.Nodes, p.Addrs, func(n textapi.Node, addr string) bool {
+			return n.Address == addr && slices.Contains(p.Names, n.Name)
+		})
+		if listed.Revision > saved.Revision && !asFounded {
 			data, _ := json.Marshal(listed) // cannot fail for a value that was decoded from JSON
 			path := filepath.Join(p.Dir, nodesFile)
 			if err = os.WriteFile(path+".new", data, 0o644); err == nil {

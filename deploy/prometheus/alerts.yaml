@@ -10,7 +10,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is dead or cannot be scraped"
-          action: "Restart it. While a node is dead, its shards lack a replica."
+          action: "Restart it. A dead node's shards lack a replica until the cluster has healed."
       - alert: TandemNoGateway
         expr: absent(up{job="tandem-gateway"} == 1)
         for: 1m
@@ -65,6 +65,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used over 80% of --witness-mb"
           action: "Start the missing node, or reduce the write load. At the limit, new writes are stored on one disk only."
+      - alert: TandemHealing
+        expr: max by (peer) (tandem_healing{state=~"running|done"}) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} is dead, so the other nodes take over its replicas"
+          action: "Start or replace it. Until then the others need more space, and the cluster lacks its vote."
+      - alert: TandemHealingWaits
+        expr: max by (peer) (tandem_healing{state="waiting"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "the replicas of the dead node {{ $labels.peer }} cannot be rebuilt"
+          action: "Run tandem status for the cause. Fix that, or start or replace the node."
       - alert: TandemNodeLacks
         expr: max by (node, check) (tandem_node_lacks) == 1
         for: 2m
@@ -124,8 +137,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "adding, draining or replacing a node has made no progress for 5 minutes"
-          action: "Run tandem nodes list for the cause. Fix that, or undo the operation with tandem nodes cancel."
+          summary: "a healing or a change of the nodes has made no progress for 5 minutes"
+          action: "Run tandem nodes list for the cause. Fix that, or undo a change with tandem nodes cancel."
       - alert: TandemLeadersUnsteady
         expr: >
           max(sum by (instance) (increase(tandem_view_changes_total{job="tandem-gateway",reason=~"takeover|went_alone"}[15m])))

@@ -34,6 +34,20 @@ tests:
           - {labels: '{alertname="TandemOneCopy"}', value: 22} # from then on
           - {labels: '{alertname="TandemScrubOverdue"}', value: 6} # from hour 72 until the scrub at hour 78
 
+  - name: healing waits for a day, and the node returns two days later
+    interval: 1m
+    input_series:
+      - *backup
+      - {series: 'up{job="tandem-gateway"}', values: 1x5100}
+      - {series: 'tandem_healing{peer="db-1",state="waiting"}', values: _x60 1x1439}
+      - {series: 'tandem_healing{peer="db-1",state="done"}', values: _x1500 1x2879}
+    promql_expr_test:
+      - expr: *hours
+        eval_time: 84h
+        exp_samples:
+          - {labels: '{alertname="TandemHealingWaits"}', value: 24}
+          - {labels: '{alertname="TandemHealing"}', value: 48}
+
   - name: both replicas of a shard are dead, and no other node reports it
     interval: 1m
     input_series:

@@ -28,7 +28,7 @@ type operationGauges struct {
 func FollowOperation(cluster Cluster, registry prometheus.Registerer, published *atomic.Pointer[api.NodeOperation]) {
 	g := operationGauges{
 		running: prometheus.NewGauge(prometheus.GaugeOpts{Name: "tandem_resize_running",
-			Help: "1 while a node is being added, drained or replaced."}),
+			Help: "1 while a node is being added, drained or replaced, or a healing moves replicas."}),
 		remaining: prometheus.NewGauge(prometheus.GaugeOpts{Name: "tandem_resize_replicas_remaining",
 			Help: "Replicas that the running add, drain or replace operation has yet to move or repair."}),
 		idle: prometheus.NewGauge(prometheus.GaugeOpts{Name: "tandem_resize_idle_seconds",

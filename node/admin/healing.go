@@ -124,7 +124,7 @@ func logHealing(log *slog.Logger, before, after []textapi.Healing) {
 
 	for _, h := range former {
 		if h.State == textapi.HealingReturned {
-			log.Info("healing: the wait of a node that is back has ended", "peer", h.Node)
+			log.Info("healing: a node that is back gets its share", "peer", h.Node)
 		}
 	}
 }

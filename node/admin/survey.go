@@ -65,7 +65,7 @@ func surveyNodes(wiring *bus.Wiring, slots []shard.Slot, responding []bool) heal
 	return survey
 }
 
-// queryNode fills in the report of a node. This node does not dial itself, because its address may work only for others.
+// queryNode fills in a node's report. This node does not dial itself, because its address may work only for others.
 func queryNode(wiring *bus.Wiring, slot shard.Slot, report *nodeReport, done func()) {
 	defer done()
 

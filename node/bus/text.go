@@ -15,7 +15,7 @@ const textTimeout = time.Second
 
 var errNotPeer = errors.New("the process at its address is not that member of the cluster")
 
-// QueryPeer decodes another node's response to STATUS into status and, unless shards is nil, that to SHARDS into shards.
+// QueryPeer decodes a peer's response to STATUS into status and, unless shards is nil, that to SHARDS into shards.
 func QueryPeer(wiring *Wiring, slot shard.Slot, status, shards any) error {
 	route := peer.RouteTo(wiring.Book, slot)
 	conn := peer.Reach(route.Names, textTimeout, slot.Name, wiring.Certs)

@@ -100,8 +100,12 @@ func operationNote(p Plan) string {
 		return ""
 	}
 
+	name := shard.OperationNames[t.Operation.Kind]
+	if t.Operation.Healing {
+		name = "healing"
+	}
 	note := fmt.Sprintf("the operation %q runs once the cluster has started; replicas left to move: %d",
-		shard.OperationNames[t.Operation.Kind], len(shard.Moves(&t, views)))
+		name, len(shard.Moves(&t, views)))
 	for node, slot := range t.Slots {
 		if slot.Status == shard.SlotLeaving && p.Stores[node].Dir != "" {
 			note += fmt.Sprintf("; start %s too, and stop it once it has left", slot.Name)

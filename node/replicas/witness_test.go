@@ -138,7 +138,7 @@ func TestLongAndOldSuffixesAreEnded(t *testing.T) {
 	w.Config.WitnessMB = 1
 	w.Config.PurgeWithin = time.Hour
 	view := shard.View{Epoch: 5, Backup: 1, Witness: shard.Witness{Node: 2, Named: 4}}
-	w.State.Store(&views.State{Views: []shard.View{view}})
+	w.State.Store(&views.State{Views: slices.Repeat([]shard.View{view}, 5)})
 
 	loop := bus.NewReplicaLoop()
 	w.Loops = []*bus.ReplicaLoop{loop}
@@ -171,6 +171,9 @@ func TestLongAndOldSuffixesAreEnded(t *testing.T) {
 	}
 	if !slices.Equal(ended, []int{2, 0}) {
 		t.Errorf("ended the suffixes of the shards %v, want 2 and 0", ended)
+	}
+	if pressed := *w.Pressed.Load(); !slices.Equal(pressed, []int{0, 1, 2}) {
+		t.Errorf("got the pressed shards %v, want also shard 1, which is halfway", pressed)
 	}
 }
 

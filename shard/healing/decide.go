@@ -48,8 +48,8 @@ func Wanted(state *views.State, w *Watch, timing Timing, pressed []int) Wish {
 	return wish
 }
 
-// MayChange reports whether Wanted could ask for another ring, whichever shards are pressed. Only then do the nodes have
-// to be surveyed.
+// MayChange reports whether Wanted could ask for another ring, whichever shards are pressed. Only then do the nodes
+// have to be surveyed.
 func MayChange(state *views.State, w *Watch, timing Timing) bool {
 	t := &state.Topology
 

@@ -1,0 +1,50 @@
+package admin
+
+import (
+	"slices"
+	"testing"
+
+	"tandem/shard"
+	"tandem/shard/healing"
+	"tandem/shard/views"
+	"tandem/wire/textapi"
+)
+
+func TestDescribeHealing(t *testing.T) {
+	var slots []shard.Slot
+	for _, name := range []string{"a", "b", "c"} {
+		slots = append(slots, shard.Slot{Name: name, Status: shard.SlotActive})
+	}
+	whole := views.State{Topology: shard.FoundingTopology(shard.Layout{Nodes: 3, Shards: 1}, slots),
+		Views: []shard.View{{Leader: 0, Backup: 1, Witness: shard.Witness{Node: 2, Named: 1}}}}
+	running := whole
+	running.Topology = shard.Healed(whole.Topology, []int{0, 2}, whole.Views)
+	healed := running
+	healed.Views = []shard.View{{Leader: 0, Backup: 2, InSync: true}}
+
+	for _, c := range []struct {
+		state                  views.State
+		after, silent, present int64
+		surveys                bool
+		want                   textapi.Healing
+	}{
+		{whole, shard.Forever, 99e9, 0, false, textapi.Healing{State: "off"}},
+		{whole, 60e9, 1e9, 0, false, textapi.Healing{State: "pending", Seconds: 59}},
+		{whole, 60e9, 60e9, 0, true, textapi.Healing{State: "waiting", Reason: "full"}},
+		{running, 60e9, 61e9, 0, false, textapi.Healing{State: "running"}},
+		{healed, 60e9, 99e9, 0, false, textapi.Healing{State: "done"}},
+		{healed, 60e9, 0, 20e9, false, textapi.Healing{State: "returned", Seconds: 40}},
+		{healed, 60e9, 0, 60e9, true, textapi.Healing{State: "returned", Reason: "full"}},
+	} {
+		var watch healing.Watch
+		watch.Silent[1], watch.Present[1] = c.silent, c.present
+		timing := healing.TimingOf(c.after)
+		c.want.Node = "b"
+
+		got := describeHealing(&c.state, &watch, healing.Wanted(&c.state, &watch, timing, nil), "full")
+		surveys := healing.MayChange(&c.state, &watch, timing)
+		if !slices.Equal(got, []textapi.Healing{c.want}) || surveys != c.surveys {
+			t.Errorf("got %+v and a survey: %t; want %+v, %t", got, surveys, c.want, c.surveys)
+		}
+	}
+}
