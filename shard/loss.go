@@ -26,6 +26,7 @@ type KnownCopy struct {
 	At       Position
 	Users    uint64
 	Suffix   Position // the last write that the node stores as a witness
+	Moving   bool     `json:"-"` // replicas are changing nodes, so a node without a role may have a former copy
 	Stranded bool     // it is a backup that cannot be completed from the witness's suffix (rule R47)
 }
 
@@ -65,7 +66,7 @@ func JudgeLoss(v View, learner int, copies []KnownCopy) Loss {
 		loss.Newest = slices.MaxFunc([]Position{loss.Newest, c.At, c.Suffix}, ComparePositions)
 
 		switch inPair := HasRole(v, node); {
-		case c.Health == CopyUnreachable && (inPair || IsWitness(v, node) || node == learner):
+		case c.Health == CopyUnreachable && (inPair || IsWitness(v, node) || node == learner || c.Moving):
 			loss.Absent = append(loss.Absent, node)
 		case c.Health == CopyUnknown && inPair:
 			loss.Absent = append(loss.Absent, node)

@@ -110,6 +110,7 @@ func JudgeCopies(survey CopySurvey) (verdicts []Verdict) {
 				copies[node].Health = shard.CopyLost
 			case s >= len(r.Copies.Copies):
 				copies[node].Health = shard.CopyUnreachable
+				copies[node].Moving = state.Moving && member != 0
 			case r.LeftOut, !spare.IsMember(all, node, r.Member):
 				copies[node].Health = shard.CopyLost
 			default:

@@ -18,6 +18,7 @@ type Copies struct {
 	Members  []uint64     `json:"members"` // by node
 	Views    []shard.View `json:"views"`   // by shard
 	Learners []int        `json:"learners"`
+	Moving   bool         `json:"moving,omitempty"` // an operation or a healing is running
 
 	Replaced  []uint64 `json:"replaced,omitempty"`  // the former members
 	Recovered uint64   `json:"recovered,omitempty"` // the epoch of the latest "node recover"
