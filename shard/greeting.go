@@ -104,7 +104,7 @@ func Predates(g, other *Greeting) bool {
 func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	const graceTooShort = "%s has a --grace of %g ms, but needs at least the --lease of %g ms of %s plus 10%% " +
 		"for clock drift"
-	const leftOut = "a recovery has left out the store of %s, which never serves again"
+	const leftOut = "the cluster has gone on without the store of %s, which never serves again"
 
 	ms := func(ns int64) float64 { return float64(ns) / 1e6 }
 	bothNodes := mine.Role == RoleNode && theirs.Role == RoleNode

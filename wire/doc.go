@@ -88,7 +88,7 @@
 //	kind  name         crc  direction          fields
 //	0     error        -    any                code text
 //	1     hello        -    dialer → node      greeting
-//	2     welcome      -    node → dialer      greeting clock founders known
+//	2     welcome      -    node → dialer      greeting clock founders known reached resumed
 //	3     ping         -    any                -
 //	4     pong         -    any                clock text
 //	5     get          -    gw → replica       shard id revision
@@ -234,6 +234,8 @@
 //	                        the committed log ends at the horizon. State is 0 found, 1 unavailable, 2 expired (the next
 //	                        write is gone) or 3 diverged (the position is not in the log)
 //	known                   [start nonce]: the latest start of the dialer's store known to the cluster; zeros if none
+//	reached, resumed        from version 7: that store's latest known checkpoint; and the one with which the sender's
+//	                        process began, plus 1, or 0 until it takes part in the cluster
 //	founders                [store store …], at most 64: the stores that bootstrapped the cluster; empty until then
 //	record                  [id name email group epoch lsn]; group is a signed 64-bit integer. From version 5,
 //	                        [id name email group epoch lsn created updated attributes]. The times are Unix milliseconds,

@@ -4,7 +4,7 @@ package wire
 var layouts = [][]field{
 	Error:       {code, text},
 	Hello:       {greeting},
-	Welcome:     {greeting, clock, founders, known},
+	Welcome:     {greeting, clock, founders, known, addedIn(Recoveries, reached), addedIn(Recoveries, resumed)},
 	Ping:        {},
 	Pong:        {clock, text},
 	Get:         {shard, userID, constraintRevision},
@@ -97,6 +97,8 @@ const (
 var (
 	shard     = uintField("shard", func(m *Message) *uint64 { return &m.Shard })
 	epoch     = uintField("epoch", func(m *Message) *uint64 { return &m.Epoch })
+	reached   = uintField("reached", func(m *Message) *uint64 { return &m.Reached })
+	resumed   = uintField("resumed", func(m *Message) *uint64 { return &m.Resumed })
 	stream    = uintField("stream", func(m *Message) *uint64 { return &m.Stream })
 	lsn       = uintField("lsn", func(m *Message) *uint64 { return &m.LSN })
 	applied   = uintField("applied", func(m *Message) *uint64 { return &m.Applied })

@@ -299,6 +299,8 @@ type Message struct {
 	Entries     []Entry
 	Founders    []uint64      // member ids of the stores that bootstrapped the cluster, by node; empty before bootstrap
 	Known       StoreStart    // the latest start of the dialer's store known to the cluster; zero if none
+	Reached     uint64        // likewise, its latest checkpoint
+	Resumed     uint64        // once the sender takes part: the checkpoint that its process began with, plus 1
 	History     []LogPosition // the first LSN of each epoch in the log
 	Claims      []Claim
 	Views       []View      // indexed by shard

@@ -19,5 +19,5 @@ const (
 
 	Selections = 6 // Message.Selection
 
-	Recoveries = 7 // Greeting.Recovered
+	Recoveries = 7 // Greeting.Recovered, and the checkpoints of a welcome
 )

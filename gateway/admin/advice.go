@@ -121,7 +121,7 @@ func checkAction(n api.NodeOverview, check string, majorityLost, down bool) stri
 		return "free up space on the disk of " + n.Name + ", or repair it, and keep the data directory as it is; the " +
 			"node retries by itself"
 	case needsEmptyStore(n):
-		return leftOutAction(n.Name)
+		return leftOutAction(n)
 	case majorityLost && down && (check == "views" || check == "shards" || rejectsStore):
 		return "recover the cluster as described above"
 	case majorityLost && (nonMember || rejectsStore):
@@ -175,7 +175,7 @@ func nodeAction(n api.NodeOverview, ring []string, down bool) string {
 
 	switch {
 	case needsEmptyStore(n):
-		return leftOutAction(n.Name)
+		return leftOutAction(n)
 	case n.State == stateSuspect && len(n.FailingChecks) > 0:
 		return "see its failing checks below"
 	case n.State == stateSuspect:

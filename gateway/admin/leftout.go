@@ -20,7 +20,12 @@ func needsEmptyStore(n api.NodeOverview) bool {
 	return n.LeftOut && (n.State == stateDead || n.Cause == shard.CauseReplaced)
 }
 
-func leftOutAction(name string) string {
-	return "a recovery has left " + name + " out, so start it with an empty directory. Keep any former one elsewhere: " +
+func leftOutAction(n api.NodeOverview) string {
+	if n.Forked {
+		return "stop " + n.Name + ", move its data directory away, and start it with an empty one. Then bring the lost " +
+			"users back with `node export DIR FILE` and `tandem import FILE --on-conflict skip`"
+	}
+
+	return "a recovery has left " + n.Name + " out, so start it with an empty directory. Keep any former one elsewhere: " +
 		"`node export DIR FILE` reads its users"
 }

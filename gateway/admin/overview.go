@@ -108,6 +108,7 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 			OneReplica:    report.Status.OneReplica,
 			Cause:         causeOf(report.Status),
 			LeftOut:       isLeftOut(slot.Name, reports),
+			Forked:        report.Status.Forked,
 		}
 		if slot.Status != shard.SlotActive {
 			n.Membership = shard.SlotStatusNames[slot.Status]

@@ -125,7 +125,7 @@ type nodeStatus struct {
 	Node, Cluster, Incarnation string
 	Shards                     int
 	FreeBytes                  *uint64
-	Removed, Opening           bool
+	Removed, Opening, Forked   bool
 	LeftOut                    []string // the nodes that a recovery has left out, as far as this one knows
 	Raft                       struct{ Leader string }
 	Zone                       string

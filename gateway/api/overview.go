@@ -106,6 +106,7 @@ type NodeOverview struct {
 	Events     EventSpace     `json:"-"`
 	Cause      shard.Cause    `json:"-"`
 	LeftOut    bool           `json:"-"` // a recovery has left the node out, and no new store of it has joined
+	Forked     bool           `json:"-"` // it was left out by a majority with a stale copy instead
 	Mismatches []shard.Misfit `json:"-"` // of the handshakes that are being rejected
 }
 

@@ -113,6 +113,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	fields["removed"] = hasLeft(wiring)
 	if wiring.Handshake.LeftOut {
 		fields["leftOut"] = []string{wiring.Config.Name}
+		fields["forked"] = wiring.Forked
 	} else if vacant := bus.Vacant(&wiring.Node); vacant != nil {
 		fields["leftOut"] = vacant
 	}

@@ -79,6 +79,7 @@ type PeerProcess struct {
 type PeerConnection struct {
 	Node    int
 	Known   views.Start
+	Tally   views.Tally
 	Up      bool
 	Checked chan<- struct{}
 }
@@ -92,6 +93,7 @@ type ViewsReport struct {
 	Term      uint64
 	Unhealthy string        // the disk problem that keeps the node out of Raft, or empty
 	Known     []views.Start // by node: the latest known start (process run) of that node's store
+	Tallies   []views.Tally // by node
 	Dropped   views.Drops
 
 	Responding []bool // see views.Responding

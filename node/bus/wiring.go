@@ -32,6 +32,8 @@ type Wiring struct {
 // Node describes this process: its settings, its place in the ring, its store's identity, its log, and the channels
 // that stop or restart it.
 type Node struct {
+	Forked bool // see store.Forked
+
 	Config       config.Config
 	Layout       shard.Layout
 	Members      []proc.Member // the nodes in the settings; use Roster to look up a node number

@@ -41,7 +41,7 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 				e.Kind = views.StartHeard
 			}
 		case connection := <-loop.Connections:
-			e = views.Event{Kind: views.PeerGreeted, To: connection.Node, Start: connection.Known}
+			e = views.Event{Kind: views.PeerGreeted, To: connection.Node, Start: connection.Known, Tally: connection.Tally}
 			if !connection.Up {
 				e.Kind = views.PeerParted
 			}
@@ -104,6 +104,7 @@ func viewsReport(service views.Service, unhealthy string) bus.ViewsReport {
 	report.Responding = views.Responding(&service, host.Clock())
 	for _, member := range service.State.Members {
 		report.Known = append(report.Known, views.KnownStart(service, member))
+		report.Tallies = append(report.Tallies, views.TallyFor(&service, member))
 	}
 
 	return report
@@ -135,6 +136,11 @@ func applyViewEffects(node *bus.Node, peers *bus.Peers, effects []views.Effect) 
 
 		case views.Halt: // the cluster is incompatible with this binary; no further effects follow
 			node.Fatal <- bus.Fatal{Incompatible: fmt.Errorf("%w: %s", views.ErrVersion, fx.Text)}
+
+		case views.Forked:
+			node.Log.Error("the cluster has gone on from an old copy of a node; this store has the writes that were lost, "+
+				"and stays out", "peer", bus.NodeName(node, fx.To))
+			node.Fatal <- bus.Fatal{LeftOutIn: store.Forked}
 
 		case views.Outdated:
 			node.Fatal <- bus.Fatal{Unusable: fmt.Errorf("%w: %s", store.ErrStaleStore, fx.Text)}

@@ -23,7 +23,8 @@ func runControl(node *bus.Node, peers *bus.Peers, other int) {
 	for {
 		connect(e)
 		start := time.Now()
-		beginControl(peers, other, views.Start(e.conn.Known))
+		beginControl(peers, other, views.Start(e.conn.Known), views.Tally{Reached: e.conn.Reached,
+			Member: e.conn.Theirs.Member, Start: e.conn.Theirs.Start, Resumed: e.conn.Resumed})
 		err := sendControl(*e)
 		closeConn(e, err)
 		endControl(peers, other, err)
@@ -37,13 +38,13 @@ func runControl(node *bus.Node, peers *bus.Peers, other int) {
 // known is the last run of this node's process that the peer knows of. beginControl blocks until the view service has
 // verified that this node's store has a record of that run. If it has none, the store was restored to an earlier state,
 // and the node must send nothing (rule R23).
-func beginControl(peers *bus.Peers, other int, known views.Start) {
+func beginControl(peers *bus.Peers, other int, known views.Start, tally views.Tally) {
 	for queue := peers.Links[other].Load().Raft; len(queue) > 0; {
 		<-queue
 	}
 
 	checked := make(chan struct{})
-	peers.Views.Connections <- bus.PeerConnection{Node: other, Known: known, Up: true, Checked: checked}
+	peers.Views.Connections <- bus.PeerConnection{Node: other, Known: known, Tally: tally, Up: true, Checked: checked}
 	<-checked
 }
 

@@ -69,6 +69,7 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 	origin := node.Origin.Load()
 
 	known := wire.StoreStart{}
+	var tally views.Tally
 	other := conn.Peer
 	// Tell a dialling node which run of its process this node last heard of. If the dialling node's store has no record
 	// of that run, the store was restored to an earlier state (rule R23). The lookup must come before the current run
@@ -77,6 +78,7 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 		status := bus.InspectViews(peers)
 		if other < len(status.Known) && status.State.Members[other] == conn.Store {
 			known = wire.StoreStart(status.Known[other])
+			tally = status.Tallies[other]
 		}
 		peers.Views.Joins <- bus.PeerProcess{Member: conn.Store, Start: views.Start(hello.Greeting.Start)}
 	}
@@ -84,6 +86,7 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 	response := peer.Introduce(wire.Welcome, hello.ID, mine)
 	response.Clock = host.Clock()
 	response.Known = known
+	response.Reached, response.Resumed = tally.Reached, tally.Resumed
 	conn.Out <- bus.Responses{Message: response} // the first in the queue, so there is room
 
 	switch {

@@ -54,6 +54,7 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 		return Recovered{}, err
 	}
 	wiring.Handshake.LeftOut = leftOutIn > 0
+	wiring.Forked = leftOutIn == store.Forked
 
 	// A staged copy is not verified, and a compaction that found it damaged would keep it from being dropped.
 	staged := store.HasStaged(dir)

@@ -65,6 +65,10 @@ func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, replicas []Rep
 		health.Replaced = shard.StoreReplaced + " of this one, which a recovery has left out"
 		health.Refused = nil // it rejects everybody
 	}
+	if node.Forked {
+		health.Replaced = "acknowledged writes were lost: the other nodes have gone on from an old copy of a data " +
+			"directory, and only this store has what followed it"
+	}
 
 	for _, h := range replicas {
 		health.Learnt = health.Learnt || h.State.Known

@@ -10,6 +10,9 @@ import (
 // leftOutName is the file that has the epoch of a recovery which has left the store out (rule R99).
 const leftOutName = "left-out.json"
 
+// Forked stands for the epoch if no recovery has left the store out, but a majority with a stale copy (rule R93).
+const Forked = 2
+
 // MarkLeftOut durably records that the store in dir predates the recovery of the given epoch.
 func MarkLeftOut(dir string, epoch uint64) error {
 	return WriteSealed(filepath.Join(dir, leftOutName), epoch)

@@ -88,6 +88,7 @@ func (w *simWorld) outlastOutage() {
 		w.bootNow(first)
 		w.until(w.now + 400*ms)
 		w.kill(second, untilHealed)
+		w.expect(300*ms, "R97: no witness was named", func() bool { return slices.ContainsFunc(w.newest().Views, shard.Witnessed) })
 		w.await("R97: the node that has returned did not stand in", func() bool { return w.isHealed(second) })
 		w.requireTwoDisks()
 	default:

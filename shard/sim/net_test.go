@@ -40,7 +40,7 @@ func (w *simWorld) dial(n *simNode, peer int, control bool) {
 		*n.connTo(peer, control) = s
 		if control {
 			w.stepService(n, &views.Event{Kind: views.PeerGreeted, To: peer, Start: views.KnownStart(p.service,
-				n.member)})
+				n.member), Tally: views.TallyFor(&p.service, n.member)})
 		} else {
 			w.streamEvent(n, peer, replica.StreamUp, s.number)
 		}

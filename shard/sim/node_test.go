@@ -211,6 +211,9 @@ func (w *simWorld) boot(number int) {
 			w.on(n, w.delay(20*ms), func() { w.detectCorruption(n, s) })
 		}
 	}
+	if n.maxVersion >= shard.HealingSince { // a real node replays its Raft log before it answers a handshake
+		w.stepService(n, &views.Event{Kind: views.Ticked})
+	}
 	w.ticks(n)
 	if w.plan.heals {
 		w.runHealing(n, healing.Watch{})
@@ -318,6 +321,8 @@ func (w *simWorld) actService(n *simNode, out []views.Effect) {
 			w.halted(n, fx.Text)
 		case views.Outdated:
 			w.discardStaleStore(n, fx.Text)
+		case views.Forked:
+			w.fail("R93: node %d finds that the cluster has gone on from a stale copy of node %d", n.number, fx.To)
 		case views.Note:
 			w.tracef("node %d view service: %s", n.number, fx.Text)
 		}

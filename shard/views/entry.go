@@ -235,6 +235,10 @@ func applyEntry(c Service, entry *raftpb.Entry, out []Effect) (Service, []Effect
 			return c, out, err
 		}
 		next.Tenures = nextTenures(&next, c.State.Views)
+		if !slices.Equal(next.Checkpoints, c.State.Checkpoints) { // after a power failure, handshakes must know it at once
+			c.saveCommit = true
+			c.queue = append(c.queue, queuedWrite{})
+		}
 		c.State = next
 	}
 	c.State.Index = entry.GetIndex()
@@ -261,7 +265,7 @@ func applyEntry(c Service, entry *raftpb.Entry, out []Effect) (Service, []Effect
 	}
 
 	c.Conf = c.Raft.ApplyConfChange(change)
-	c.confChanged = true
+	c.saveCommit = true
 	c.queue = append(c.queue, queuedWrite{}) // forces a Save now, so that the change's commit index is stored promptly
 
 	return c, out, nil

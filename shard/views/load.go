@@ -50,7 +50,7 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 
 	c.hardState = hardState
 	checkpoint := savedCheckpoint(hardState)
-	c.progress = progress{wanted: checkpoint, saving: checkpoint, saved: checkpoint}
+	c.progress = progress{wanted: checkpoint, saving: checkpoint, saved: checkpoint, began: checkpoint}
 	c.snapshotIndex = snapshot.GetMetadata().GetIndex()
 	c.firstIndex = c.snapshotIndex + 1
 	c.lastIndex = c.snapshotIndex

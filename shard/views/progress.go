@@ -18,6 +18,7 @@ type Checkpoint struct{ Member, Number uint64 }
 // progress is a node's part in that.
 type progress struct {
 	wanted, saving, saved uint64 // the store's latest number, on its way to the disk
+	began                 uint64 // its number when this process started
 	wrote                 bool   // the store has writes that no number follows yet
 	nextAt, proposeAt     int64  // earliest times of the next number, and of the next proposal
 }
@@ -31,6 +32,33 @@ func checkpointOf(state *State, member uint64) uint64 {
 	}
 
 	return 0
+}
+
+// Tally is what a node says about checkpoints when another one connects to it.
+type Tally struct {
+	Reached uint64 // the dialler's number, as far as the node knows
+
+	// The node's own store and start number and, once it takes part, the number that it began with, plus 1.
+	Member, Start, Resumed uint64
+}
+
+// TallyFor returns what this node tells a member.
+func TallyFor(c *Service, member uint64) Tally {
+	t := Tally{Reached: checkpointOf(&c.State, member), Member: c.Self, Start: c.Mine.Start.Number}
+	if !c.CatchingUp {
+		t.Resumed = c.progress.began + 1
+	}
+
+	return t
+}
+
+// hasForked reports whether a peer takes part in the cluster, although this node knows it for a stale copy. A majority
+// that did not know has then decided anew what this store has as committed.
+func hasForked(state *State, peer Tally) bool {
+	node := shard.NodeOf(peer.Member)
+	restarted := isMember(state.Members, node, peer.Member) && peer.Start > state.Starts[node].Number
+
+	return restarted && peer.Resumed > 0 && peer.Resumed <= checkpointOf(state, peer.Member)
 }
 
 // recordProgress saves the next number if the store has been written to, and proposes it until the cluster knows it.

@@ -92,7 +92,7 @@ type Service struct {
 	CatchingUp bool
 
 	// Over means that the service has stopped for good, because this binary is incompatible with the cluster (rule R22)
-	// or this store is a stale copy (rule R23).
+	// or this store or a peer's is a stale copy (rules R23, R93).
 	//
 	// Invariant: once it is set, it stays set and State does not change.
 	Over bool
@@ -165,7 +165,7 @@ type Service struct {
 	// Storage.
 	queue         []queuedWrite // the Raft data that must be stored, in order
 	saving        int           // number of queue elements that are being saved; invariant: at most len(queue)
-	confChanged   bool          // a membership change was applied, and its commit index must be stored
+	saveCommit    bool          // a membership change or a checkpoint was applied, and its commit index must be stored
 	hardState     *raftpb.HardState
 	firstIndex    uint64 // index of the first Raft log entry on disk
 	lastIndex     uint64 // index of the last Raft log entry on disk
@@ -210,6 +210,7 @@ type Event struct {
 	Member    uint64
 	To        int
 	Start     Start
+	Tally     Tally // PeerGreeted
 }
 
 // EffectKind identifies what the node must do for its view service.
@@ -231,6 +232,10 @@ const (
 	Outdated
 
 	LeaderLost // this node no longer knows a Raft leader; Elected follows when it does again
+
+	// Forked reports that the cluster has gone on from a stale copy on the node To. This store may have the writes that
+	// were lost, so it must be kept as it is, and never take part again (rule R93).
+	Forked
 )
 
 // Effect is an action that Step asks of the node.

@@ -66,6 +66,13 @@ func onConnection(c Service, e *Event) Service {
 		return c
 	}
 
+	// The Raft log would reveal this too, but only after this store has voted (rule R93).
+	if c.CatchingUp && e.Tally.Reached > c.progress.saved {
+		c.staleReason = fmt.Sprintf("the data directory is an old copy: node %d knows checkpoint %d of this store, "+
+			"which has only reached %d", e.To, e.Tally.Reached, c.progress.saved)
+		return c
+	}
+
 	c.greeted[e.To] = e.Kind == PeerGreeted
 
 	return c

@@ -75,6 +75,10 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		c = onStartHeard(c, e)
 
 	case PeerGreeted, PeerParted:
+		if hasForked(&c.State, e.Tally) {
+			c.Over = true
+			return c, append(out, Effect{Kind: Forked, To: e.To})
+		}
 		c = onConnection(c, e)
 
 	case DiskChanged:

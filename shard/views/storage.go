@@ -156,8 +156,8 @@ func buildBatch(c Service, state []uint64) (Service, []SavedEntry) {
 
 	// The commit index of a membership change must be stored. Otherwise a restart of all nodes could resume in the
 	// middle of the change, and need the vote of a store that is gone.
-	if c.confChanged {
-		c.confChanged = false
+	if c.saveCommit {
+		c.saveCommit = false
 		c.hardState.Commit = proto.Uint64(max(c.hardState.GetCommit(), min(c.State.Index, c.lastIndex)))
 		mustSave = true
 	}
