@@ -88,6 +88,7 @@ func runLink(router *Router, link *Link) {
 
 		var lifetime time.Duration
 		if err == nil {
+			peer.RouteWorked(router.Book, down.route)
 			connected := time.Now()
 			router.metrics.LinksUp(link.name, 1)
 			err = serveLink(router, link, s)

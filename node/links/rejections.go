@@ -94,7 +94,10 @@ func RecordDial(node *bus.Node, peers *bus.Peers, member peer.Route, conn peer.C
 	err := conn.Err
 	if err != nil {
 		peer.RouteFailed(peers.Book, member)
-	} else if bus.SharesRoster(node, &conn.Theirs) {
+	} else {
+		peer.RouteWorked(peers.Book, member)
+	}
+	if err == nil && bus.SharesRoster(node, &conn.Theirs) {
 		bus.AdoptRoster(node, conn.Theirs.Roster)
 	}
 

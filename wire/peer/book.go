@@ -14,6 +14,7 @@ import (
 type Book struct {
 	lookups chan addressLookup
 	failed  chan Route
+	worked  chan Route
 	stop    context.CancelFunc
 }
 
@@ -32,7 +33,7 @@ type addressLookup struct {
 // The configured addresses are resolved right away.
 func OpenBook(configured []host.Member, lookup host.Lookup) Book {
 	ctx, stop := context.WithCancel(context.Background())
-	book := Book{lookups: make(chan addressLookup), failed: make(chan Route), stop: stop}
+	book := Book{lookups: make(chan addressLookup), failed: make(chan Route), worked: make(chan Route), stop: stop}
 	go runBook(ctx, book, configured, lookup)
 
 	return book
@@ -52,6 +53,9 @@ func RouteTo(book Book, slot shard.Slot) Route {
 // RouteFailed reports that the expected node did not respond on a route, so that its other address is tried next.
 func RouteFailed(book Book, route Route) { book.failed <- route }
 
+// RouteWorked reports a successful handshake on a route. Text queries have none, and rely on this to find the node.
+func RouteWorked(book Book, route Route) { book.worked <- route }
+
 func runBook(ctx context.Context, book Book, configured []host.Member, lookup host.Lookup) {
 	resolvers := map[string]host.Names{} // by address
 	for _, m := range configured {
@@ -68,13 +72,18 @@ func runBook(ctx context.Context, book Book, configured []host.Member, lookup ho
 		case route := <-book.failed:
 			lastFailed[route.Name] = route.Address
 
+		case route := <-book.worked:
+			i := slices.IndexFunc(configured, func(m host.Member) bool { return m.Name == route.Name })
+			if i >= 0 && configured[i].Address != route.Address {
+				lastFailed[route.Name] = configured[i].Address
+			} else {
+				delete(lastFailed, route.Name)
+			}
+
 		case request := <-book.lookups:
 			name, address := request.slot.Name, request.slot.Address
-			if address == "" { // this attempt may succeed, and an earlier failure must not then favour the roster's address
-				delete(lastFailed, name)
-			}
 			i := slices.IndexFunc(configured, func(m host.Member) bool { return m.Name == name })
-			if i >= 0 && (lastFailed[name] == "" || lastFailed[name] == address) {
+			if i >= 0 && (address == "" || lastFailed[name] == "" || lastFailed[name] == address) {
 				address = configured[i].Address
 			}
 

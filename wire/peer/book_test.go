@@ -41,6 +41,8 @@ func TestBookAlternatesAddressesAfterFailures(t *testing.T) {
 
 		if step.fails {
 			RouteFailed(book, route)
+		} else {
+			RouteWorked(book, route)
 		}
 	}
 }
