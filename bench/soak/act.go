@@ -27,7 +27,7 @@ const (
 	stepUnmount = "unmount" // takes the node's volume away, which leaves an empty directory
 	stepRemount = "remount" // puts the volume back over that directory
 	stepSkew    = "skew"    // starts the node with a wrong wall clock, until its next start
-	stepType    = "type"    // runs step.command, in which DIR is the node's directory
+	stepType    = "type"    // runs step.command, in which DIR is the node's directory and FILE a new file
 )
 
 // newNode stands in a command for a node that is started to join the cluster.
@@ -133,7 +133,9 @@ func ruin(d *drill, next step) error {
 func copyVolume(d *drill, next step) error {
 	d.diary.Printf("  %s", next.Text())
 	if next.Kind == cluster.FaultPutBack {
-		delete(d.ledger.copies, next.Node)
+		d.ledger.copies[next.Node] = d.ledger.snapshot
+	} else {
+		d.ledger.snapshot = d.ledger.copies[next.Node]
 	}
 	return cluster.DoDiskStep(d.site, next.Step).Err
 }
@@ -169,7 +171,9 @@ func runCommand(d *drill, next step) error {
 		d.spare, d.machines[name] = name, machine{address: address}
 	}
 
-	line := strings.NewReplacer("DIR", next.Node, newNode, d.spare+"="+d.machines[d.spare].address).Replace(next.command)
+	file := fmt.Sprintf("export-%d.ndjson", len(d.exports))
+	line := strings.NewReplacer(" DIR", " "+next.Node, " FILE", " "+file,
+		newNode, d.spare+"="+d.machines[d.spare].address).Replace(next.command)
 	words := strings.Fields(line)
 	ctx, cancel := context.WithTimeout(d.ctx, d.SyncTimeout)
 	defer cancel()
@@ -190,6 +194,8 @@ func runCommand(d *drill, next step) error {
 		return errRefused
 	case joins:
 		d.spare = ""
+	case slices.Contains(words, file):
+		d.exports = append(d.exports, file)
 	case slices.Contains(words, "--dry-run"):
 		announce(&d.ledger, text)
 	}

@@ -61,8 +61,9 @@ type drill struct {
 	ledger   ledger
 	http     *http.Client
 	machines map[string]machine
-	spare    string // a node that has been started, but not added yet
-	refusal  string // the output of the last command that failed
+	spare    string   // a node that has been started, but not added yet
+	exports  []string // the files to import once the cluster is healthy
+	refusal  string   // the output of the last command that failed
 }
 
 // Run plays rounds until the time is up.
@@ -244,7 +245,12 @@ func operate(d *drill) (left users, err error) {
 		}
 		_, o, statusErr := httpapi.Status(d.gateway)
 		if err = cmp.Or(statusErr, checkHealth(o)); err == nil {
-			left, err = probe(d, o)
+			for _, file := range d.exports {
+				err = cmp.Or(err, runCommand(d, typed("tandem import "+file+" --on-conflict skip", "", 0)))
+			}
+			if err == nil {
+				left, err = probe(d, o)
+			}
 			failures++
 			if err == nil {
 				return left, nil

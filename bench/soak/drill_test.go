@@ -3,7 +3,6 @@ package soak
 import (
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,12 +34,10 @@ func TestStoriesRepeatAndCoverEveryFault(t *testing.T) {
 	}
 }
 
-func TestOnlyAnOmittedVolumeExcusesALossInAPlot(t *testing.T) {
+func TestOnlyASecondRuinExcusesALossInAPlot(t *testing.T) {
 	for seed := uint64(0); seed < 200; seed += 2 {
-		s := makeStory(seed)
-		omits := slices.ContainsFunc(s.steps, func(next step) bool { return next.Kind == stepUnmount })
-		if mustKeepAll(s) == omits {
-			t.Errorf("seed %d: %v: must keep all users: %t", seed, s, omits)
+		if s := makeStory(seed); mustKeepAll(s) == strings.Contains(s.plot, "and another") {
+			t.Errorf("seed %d: %v: must keep all users: %t", seed, s, mustKeepAll(s))
 		}
 	}
 }
@@ -89,6 +86,8 @@ func TestOperatorFollowsLastingAdvice(t *testing.T) {
 			"node accept-loss --data DIR --shards 1,4;launch;"},
 		{machine{stopped: true}, "If that is lost, " + offline, ""},
 		{machine{}, online, ""},
+		{machine{stopped: true, gone: true}, "a store of db-0 that cannot return: stop it, run `node export X FILE`; " + online,
+			"kill;node export X FILE;unmount;launch;tandem accept-loss --force --dry-run;tandem accept-loss --force;"},
 		{machine{stopped: true, gone: true}, online, "tandem accept-loss --force --dry-run;tandem accept-loss --force;"},
 	} {
 		remedies := readStatus(&drill{machines: map[string]machine{"db-1": c.peer}}, api.Overview{

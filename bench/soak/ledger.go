@@ -33,6 +33,7 @@ type ledger struct {
 	before       int // users in each shard before the faults
 	acknowledged [shards]atomic.Pointer[int]
 	copies       map[string][shards]int // what has been seen on each node since its disk was last ruined
+	snapshot     [shards]int            // what had been seen on a node when its snapshot was taken
 	announced    map[int]int            // by shard, the users that the latest dry run promised to keep
 }
 

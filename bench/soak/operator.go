@@ -31,6 +31,7 @@ var (
 	nodeName     = regexp.MustCompile(`db-\d+`)
 	quoted       = regexp.MustCompile("(?:stop (db-\\d+|all nodes), (?:and )?run )?`((?:tandem|node) [^`]+)`")
 	shardList    = regexp.MustCompile(`shards \[([\d ]+)\] are corrupt`)
+	exportFirst  = regexp.MustCompile("store of (db-\\d+) that cannot return.*?(stop it, )?run `(node export [^`]+)`")
 	asksForSpace = regexp.MustCompile(`[Ff]ree (up )?space|how full|slow or full|cannot store`)
 	conditional  = regexp.MustCompile(`\b[Ii]f\b`)
 )
@@ -52,7 +53,7 @@ func readStatus(d *drill, o api.Overview) (remedies []remedy) {
 		why := f.What + "\n\tto do: " + f.Action
 		if conditionsHold(d, o, f.Action) {
 			for _, steps := range readCommands(d, o, f) {
-				remedies = append(remedies, remedy{why, beforeLoss, steps})
+				remedies = append(remedies, remedy{why, beforeLoss, append(readExport(f.Action), steps...)})
 			}
 		}
 
@@ -84,7 +85,7 @@ func conditionsHold(d *drill, o api.Overview, advice string) bool {
 		return false
 	}
 	if first, _, found := strings.Cut(advice, "only if that is gone for good"); found {
-		names := nodeName.FindAllString(first, -1)
+		names := nodeName.FindAllString(first[strings.LastIndex(first, "`")+1:], -1) // after any advice to export
 		return !slices.ContainsFunc(names, func(name string) bool { return !d.machines[name].gone })
 	}
 
@@ -126,6 +127,20 @@ func readCommands(d *drill, o api.Overview, f api.Finding) (procedures [][]step)
 		procedures = append(procedures, steps)
 	}
 	return procedures
+}
+
+// readExport returns the steps that save a copy before some advice gives it up.
+func readExport(advice string) []step {
+	match := exportFirst.FindStringSubmatch(advice)
+	if match == nil {
+		return nil
+	}
+
+	node, export := match[1], typed(match[3], "", 0)
+	if match[2] == "" {
+		return []step{export}
+	}
+	return []step{do(cluster.FaultKill, node, 0), export, do(stepUnmount, node, 0), do(cluster.FaultLaunch, node, 0)}
 }
 
 // retire returns what the manual prescribes for the nodes whose machines are lost: to drain or replace them, and to

@@ -9,12 +9,12 @@ import (
 	"tandem/cli/dev"
 )
 
-// plots are the stories whose faults need an order that chance would rarely find. Each gets two neighbours: the victim,
-// whose disk is ruined, and the absentee, whose disk stays intact.
+// plots are the stories whose faults need an order that chance would rarely find. Each gets a victim, whose disk it may
+// ruin, and a neighbour of that node.
 var plots = []struct {
 	title string
 	nodes []int
-	plan  func(s story, victim, absentee string, random *rand.Rand) story
+	plan  func(s story, victim, neighbour string, random *rand.Rand) story
 }{
 	{"a snapshot is restored", []int{3, 3, 5}, plotRestore},
 	{"a snapshot is restored beside a dead node", []int{3, 3, 5}, plotWitnessedRestore},
@@ -36,13 +36,19 @@ func makePlot(n uint64, random *rand.Rand) story {
 	return plot.plan(s, names[at], names[(at+oneOf(random, 1, s.nodes-1))%s.nodes], random)
 }
 
-func plotRestore(s story, victim, absentee string, random *rand.Rand) story {
+func plotRestore(s story, victim, neighbour string, random *rand.Rand) story {
 	s.activity = oneOf(random, whileServing, whileServing, whileServing, whileAdding, whileReplacing)
-	s.subject = oneOf(random, victim, absentee)
+	s.subject = oneOf(random, victim, neighbour)
 	s.steps = slices.Concat(s.steps, planSnapshot(victim), []step{do(untilInSync, "", 0)}, planActivity(s, 0))
 
-	stopped := oneOf(random, []string{victim}, []string{victim, absentee}, dev.NodeNames(s.nodes), dev.NodeNames(s.nodes))
-	return withRestore(s, victim, shuffled(random, stopped), random)
+	stopped := oneOf(random, []string{victim}, []string{victim, neighbour}, dev.NodeNames(s.nodes), dev.NodeNames(s.nodes))
+	s = withRestore(s, victim, shuffled(random, stopped), random)
+	if len(stopped) == 1 && s.activity == whileServing { // the store that is set aside may then have the best copy
+		s.plot += ", and another disk is lost"
+		s.steps[len(s.steps)-1].then /= 2
+		return withLostDisk(s, neighbour, random)
+	}
+	return s
 }
 
 // plotWitnessedRestore restores a leader that has a witness. Among three nodes, it is the other leader's witness too.
