@@ -43,7 +43,8 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 			replicas[s] = Replica{Suffix: r.Suffix, Indexes: r.Indexes, Wiped: true}
 			if hasData {
 				replicas[s].Indexes = index.Progress{}
-				if log, err = wipeAroundSuffix(wiring.DB, log, s); err != nil {
+				log, err = wipeAroundSuffix(wiring.DB, log, s)
+				if err != nil {
 					return nil, log, err
 				}
 			}

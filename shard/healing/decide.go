@@ -1,6 +1,7 @@
 package healing
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -102,10 +103,8 @@ func Plan(state *views.State, wish Wish, survey Survey) (_ *shard.Topology, wait
 	}
 
 	next := shard.Healed(*t, ring, state.Views)
-	if waiting = sharedZone(&next); waiting != "" {
-		return nil, waiting
-	}
-	if waiting = objection(&next, shard.Moves(&next, state.Views), survey); waiting != "" {
+	waiting = cmp.Or(sharedZone(&next), objection(&next, shard.Moves(&next, state.Views), survey))
+	if waiting != "" {
 		return nil, waiting
 	}
 

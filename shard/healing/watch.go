@@ -8,7 +8,7 @@ import "tandem/shard"
 // elections do not postpone a healing.
 type Watch struct{ Silent, Present [shard.MaxNodes]int64 }
 
-// Observe returns the watch after elapsed ns. heard is the result of views.Responding, and so is nil without a majority.
+// Observe returns the watch after elapsed ns. heard is the result of views.Responding, which is nil without a majority.
 // That time does not count, or the last node to start after a long power failure would be taken for dead.
 func Observe(w Watch, heard []bool, elapsed int64) Watch {
 	for node, responds := range heard {

@@ -23,20 +23,23 @@ func awaitsSuffix(r *State, now int64) bool {
 	return linkTo(r, r.View.Witness.Node).Stream != 0 && now-max(w.Since, w.AdoptedAt) < adoptTimeout
 }
 
-// adoptSuffix stores the witness's entries that continue the leader's log. It returns the reason if they show that the
-// log cannot be completed, and so must not be served.
-func adoptSuffix(r *State, e *Event, out []Effect) (_ []Effect, stale string) {
+// adoptSuffix stores the witness's entries that continue the leader's log, and opens the stream after the last of them.
+// A log that they cannot complete must not be served, so it counts as corrupt.
+func adoptSuffix(r *State, e *Event, out []Effect) []Effect {
 	w, last := r.Witness, r.Log.Submitted
+	current := e.Stream == linkTo(r, e.Node).Stream && e.Epoch == r.View.Epoch
+	announced := e.Suffix.Named == r.View.Witness.Named && e.Suffix.End == w.Ahead
 	mayBeInSync := r.Repair.AckRequired // the backup would lack these entries
-	if mayBeInSync || r.Damage.Reason != "" || e.Suffix.Named != r.View.Witness.Named || e.Suffix.End != w.Ahead {
-		return out, ""
+	if !current || !announced || mayBeInSync || r.Damage.Reason != "" {
+		return out
 	}
 	if shard.FitSuffix(e.Suffix, r.Log.History, last) != shard.LogShorter {
-		return out, fmt.Sprintf("it is an old copy: its log ends at LSN %d, and does not lead to LSNs %d to %d on the "+
+		reason := fmt.Sprintf("it is an old copy: its log ends at LSN %d, and does not lead to LSNs %d to %d on the "+
 			"witness", last, e.Suffix.Base+1, e.Suffix.End)
+		return append(onCorruption(r, &Event{Now: e.Now, Reason: reason}, out), Effect{Kind: MarkCorrupt})
 	}
 	if len(e.Entries) == 0 || e.Entries[0].LSN != last+1 {
-		return out, ""
+		return out
 	}
 
 	remember(&r.Log.Window, e.Entries, nodesNeeded(r))
@@ -45,6 +48,9 @@ func adoptSuffix(r *State, e *Event, out []Effect) (_ []Effect, stale string) {
 	r.Leading.WitnessLateFrom = 0
 	w.AdoptedAt = e.Now
 	w.AskedAt = 0
+	if r.Log.Submitted < w.Ahead {
+		return out
+	}
 
-	return out, ""
+	return openWitness(r, &Event{Node: e.Node, Stream: e.Stream, LSN: w.Ahead}, out)
 }

@@ -9,7 +9,7 @@ type Worth uint8
 const (
 	Uncertain Worth = iota // possibly acknowledged writes: it is corrupt, or a loss was accepted
 	Leftover               // nothing suggests that it has an acknowledged write
-	Proof                  // committed writes whose loss nobody has accepted; it stays until an operator decides (rule R95)
+	Proof                  // committed writes whose loss nobody has accepted (rule R95)
 )
 
 // worthOfFormer judges a copy or a suffix that cannot be compared with the shard's log.
@@ -30,7 +30,8 @@ func worthOfFormer(r *State) Worth {
 // worthOfReplaced judges a log that is no prefix of the snapshot which end completes. A leader stores only committed
 // writes (invariant I1), and any other replica at most MaxPending that are not (I6).
 func worthOfReplaced(r *State, end *Event) Worth {
-	own, theirs, last := r.Log.History, end.Snapshot.History, r.Log.Submitted
+	own, theirs := r.Log.History, end.Snapshot.History
+	last := r.Log.Submitted
 
 	committed := last - min(last, MaxPending)
 	if t, epoch := r.Tenure, shard.EpochAt(own, last); t.Former == r.Self && t.FormerSince <= epoch && epoch < t.Since {

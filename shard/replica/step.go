@@ -38,6 +38,8 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		out = onOtherEvent(&r, e, out)
 	case !shard.IsWitness(r.View, e.Node), isAboutCopy(e):
 		out = onLearnerEvent(&r, e, out)
+	case r.Witness != nil && e.Kind == SuffixCame && r.Witness.Ahead > r.Leading.Sequenced:
+		out = adoptSuffix(&r, e, out)
 	case r.Witness != nil:
 		out = onWitnessEvent(&r, e, out)
 	default: // from the witness to a backup

@@ -10,7 +10,9 @@ func onView(r *State, e *Event, out []Effect) []Effect {
 
 	if keeps(r) && e.Learnt.View.Epoch == r.View.Epoch { // it becomes the learner too, and keeps its stream and its seal
 		out = leaveView(r, e.Learnt, out)
-		r.View, r.Learning, r.Verified = e.Learnt.View, true, false
+		r.View = e.Learnt.View
+		r.Learning = true
+		r.Verified = false
 		return out
 	}
 

@@ -55,15 +55,6 @@ func onWitnessEvent(r *State, e *Event, out []Effect) []Effect {
 	case e.Kind == PeerPosition && !w.Open:
 		return openWitness(r, e, out)
 
-	case e.Kind == SuffixCame && w.Ahead > r.Leading.Sequenced:
-		var stale string
-		if out, stale = adoptSuffix(r, e, out); stale != "" {
-			return append(onCorruption(r, &Event{Now: e.Now, Reason: stale}, out), Effect{Kind: MarkCorrupt})
-		}
-		if w.Ahead == r.Leading.Sequenced {
-			return openWitness(r, &Event{Node: e.Node, Stream: e.Stream, LSN: w.Ahead}, out)
-		}
-
 	case e.Kind == SuffixCame && r.Repair.FromWitness:
 		receiveFetched(r, e.Suffix, e.Entries)
 	}

@@ -277,7 +277,11 @@ func takeStep(c Service, step PlannerStep, now int64) Service {
 			current = current && hasWholeLog(&c, v.Leader)
 		}
 	}
-	if current || !responds(&c, node, now) {
+	store := shard.Stake{InTheWay: !responds(&c, node, now)}
+	if current { // each of its shards had two replicas in sync at the cutover
+		store.Better = 2
+	}
+	if shard.FateOf(store) != shard.Keep {
 		c.nextConfChange = now + confChangeEvery
 		_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{
 			Changes: []*raftpb.ConfChangeSingle{confStep(removeStore, step.Remove)}})

@@ -17,15 +17,17 @@ const readBufferSize = 64 << 10
 
 // Conn is the result of dialing a node. If Err is set, nothing is open and the other fields are zero.
 type Conn struct {
-	Raw              net.Conn        // the connection, with no deadlines set
-	In               *bufio.Reader   // reads Raw; may already hold frames that follow the welcome
-	Codec            wire.Codec      // encodes and decodes the negotiated protocol version
-	Mine             shard.Greeting  // this process's greeting
-	Theirs           shard.Greeting  // the node's greeting, including its cluster's Founders
-	Known            wire.StoreStart // the last start of this process's store that the dialed node knows of; zero if none
-	Reached, Resumed uint64          // as in the welcome
-	Offset           int64           // lower bound, in ns, on how far the node's boot-time clock is ahead of this machine's
-	Err              error
+	Raw    net.Conn        // the connection, with no deadlines set
+	In     *bufio.Reader   // reads Raw; may already hold frames that follow the welcome
+	Codec  wire.Codec      // encodes and decodes the negotiated protocol version
+	Mine   shard.Greeting  // this process's greeting
+	Theirs shard.Greeting  // the node's greeting, including its cluster's Founders
+	Known  wire.StoreStart // the last start of this process's store that the dialed node knows of; zero if none
+
+	Reached, Resumed uint64 // as in the welcome
+
+	Offset int64 // lower bound, in ns, on how far the node's boot-time clock is ahead of this machine's
+	Err    error
 }
 
 // Dial connects to the node called nodeName and performs the handshake, over mutual TLS if source is enabled.
