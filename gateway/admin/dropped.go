@@ -51,3 +51,15 @@ func lostWriteNotes(survey NodeSurvey, leaving string) (notes []string) {
 
 	return notes
 }
+
+// leftoverNotes names a node's leftovers of lost shards. They were harmless only while those had their leaders.
+func leftoverNotes(status nodeStatus, lost []api.LostShard) (notes []string) {
+	for _, c := range status.SetAside {
+		if c.Leftover && slices.ContainsFunc(lost, func(s api.LostShard) bool { return s.Shard == c.Shard }) {
+			notes = append(notes, fmt.Sprintf("%s may have more users of shard %d: read them with `node export %s FILE`",
+				status.Node, c.Shard, c.Path))
+		}
+	}
+
+	return notes
+}

@@ -14,6 +14,10 @@ func TestADroppedCopyIsReportedByItsWorth(t *testing.T) {
 			t.Errorf("%+v: got the hints %q, want %d", c, got, hints)
 		}
 
+		if got := leftoverNotes(status, []api.LostShard{{Shard: 0}}); (len(got) > 0) != c.Leftover {
+			t.Errorf("%+v: got the notes %q for its lost shard", c, got)
+		}
+
 		health, _ := diagnose(&api.Overview{LostWrites: lostWriteFindings(status)}, CopySurvey{}, nil)
 		notes := lostWriteNotes(NodeSurvey{reports: []memberReport{{route: peer.Route{Name: "db-0"}, status: status}}}, "db-0")
 		if (health == api.HealthDegraded) != c.LostWrites || (len(notes) > 0) != c.LostWrites {

@@ -255,6 +255,7 @@ func AcceptLoss(survey CopySurvey, verdicts []Verdict, request api.LossRequest) 
 	}
 	for _, r := range survey.reports {
 		result.Notes = append(result.Notes, droppedCopyHints(r.status)...)
+		result.Notes = append(result.Notes, leftoverNotes(r.status, result.Shards)...)
 		if r.SetAside > len(r.Stores) && len(result.Shards) > 0 { // an earlier release
 			result.Notes = append(result.Notes, fmt.Sprintf("%s has set aside %s, which may have later writes; only "+
 				"`node recover` compares and uses those", r.route.Name, shard.Quantity(r.SetAside, "store")))
