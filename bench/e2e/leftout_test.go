@@ -2,8 +2,12 @@ package e2e
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"tandem/bench/cluster"
 )
@@ -77,5 +81,42 @@ func TestARosterFromBeforeARecoveryIsIgnored(t *testing.T) {
 	c.settle()
 	join()
 	c.awaitLine(addr, "READY", "a recovery has left out")
+	c.awaitHealthyWith(users)
+}
+
+// Only db-2 knows that db-1 is an old copy, and it starts last.
+func TestANodeThatKnowsOfLostWritesStaysOut(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 12)
+	c.settle()
+	c.kill(0)
+	c.awaitAdvice("4 with one replica and a witness")
+
+	node := c.processes[1].Cmd.Process
+	succeed(t, node.Signal(syscall.SIGSTOP)) // so that the copy is consistent
+	snapshot := c.copyDataDir(1)
+	succeed(t, node.Signal(syscall.SIGCONT))
+	users = append(users, createMany(t, c, 12, 24)...)
+	time.Sleep(10 * time.Second) // the age from which a copy is known to be stale
+
+	c.kill(1)
+	c.kill(2)
+	c.kill(3) // the gateway knows later views too
+	c.restoreDataDir(1, snapshot)
+	c.relaunch(3)
+	c.relaunch(0)
+	c.relaunch(1)
+	c.awaitAdvice("2 with two replicas, 4 with one replica and a witness", "db-2 is dead")
+	c.relaunch(2)
+	c.awaitAdvice("acknowledged writes were lost", "node export")
+
+	c.kill(2)
+	away, file := filepath.Join(t.TempDir(), "db-2"), filepath.Join(t.TempDir(), "users.ndjson")
+	succeed(t, os.Rename(c.dataDirs(2)[0], away))
+	c.relaunch(2)
+	c.settle()
+	nodeCommand(t, []string{"export", away, file}, 0, "wrote")
+	c.mustTandem("import", file, "--on-conflict", "skip")
 	c.awaitHealthyWith(users)
 }
