@@ -184,7 +184,7 @@ func (c Codec) Decode(m *Message, body []byte) error {
 		}
 
 		layout = layout[1:]
-		version = min(c.maxVersion, m.Greeting.Most)
+		version = min(version, m.Greeting.Most)
 		want++
 	}
 
