@@ -48,7 +48,7 @@ func Make(codec wire.Codec, line []byte, check bool) ([]byte, error) {
 
 	shape := wire.Shape{Type: wire.Tuple, Elements: slices.Concat(header, table[kind].Fields)}
 	if greeting, ok := object["greeting"].(map[string]any); ok {
-		shape = fitGreeting(shape, greeting)
+		shape = fitGreeting(shape, object, greeting)
 	}
 	body, err := encodeBody(shape, object)
 	if err != nil {
@@ -95,21 +95,26 @@ func findKind(table []wire.Layout, value any) (int, error) {
 	return 0, fmt.Errorf("%w: kind: expected one of %s; found %v", ErrLine, strings.Join(names, " "), value)
 }
 
-// fitGreeting adapts the shape of a frame to the protocol version in its greeting (the handshake): older versions have
-// no list of nodes. If the JSON greeting includes that list anyway, the shape keeps it, so that such an invalid frame
-// can be built on purpose.
-func fitGreeting(frame wire.Shape, greeting map[string]any) wire.Shape {
+// addedToHandshake has the protocol version that added each later element of a handshake. It is never modified.
+var addedToHandshake = map[string]uint64{"revision": wire.Resizes, "slots": wire.Resizes,
+	"recovered": wire.Recoveries, "reached": wire.Recoveries, "resumed": wire.Recoveries}
+
+// fitGreeting adapts the shape of a frame to the protocol version in its greeting (the handshake). If the JSON includes
+// a later element anyway, the shape keeps it, so that such an invalid frame can be built on purpose.
+func fitGreeting(frame wire.Shape, object, greeting map[string]any) wire.Shape {
 	most, _ := greeting["most"].(json.Number)
 	version, _ := strconv.ParseUint(most.String(), 10, 64) // encodeBody reports an invalid number
-	if version >= wire.Resizes || greeting["revision"] != nil || greeting["slots"] != nil {
-		return frame
+	for name, since := range addedToHandshake {
+		if object[name] != nil || greeting[name] != nil {
+			version = max(version, since)
+		}
 	}
+	isLater := func(s wire.Shape) bool { return addedToHandshake[s.Name] > version }
 
-	frame.Elements = slices.Clone(frame.Elements)
+	frame.Elements = slices.DeleteFunc(slices.Clone(frame.Elements), isLater)
 	for i, field := range frame.Elements {
-		end := slices.IndexFunc(field.Elements, func(s wire.Shape) bool { return s.Name == "revision" })
 		if field.Name == "greeting" {
-			frame.Elements[i].Elements = field.Elements[:end]
+			frame.Elements[i].Elements = slices.DeleteFunc(slices.Clone(field.Elements), isLater)
 		}
 	}
 	return frame
