@@ -89,7 +89,9 @@ func TestChangeIsRefusedWithItsCause(t *testing.T) {
 	defer raw.Close()
 	old := bus.Handshake(&node.Node)
 	old.Role, old.Name, old.Most = shard.RoleGateway, "old", wire.Resizes-1
-	newClient(t, raw).ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(old)})
+	gateway := newClient(t, raw)
+	gateway.codec = gateway.codec.As(old.Most)
+	gateway.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(old)})
 	eventually(t, "a gateway of an earlier release prevents the change", func() bool {
 		got := requestChange(t, node, "CHANGE DRYRUN ADD db-3 127.0.0.1:9")
 		return got.Code == textapi.Refused && strings.Contains(got.Error, "gateway old")

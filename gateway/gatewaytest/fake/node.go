@@ -188,10 +188,10 @@ func (n *Node) Serve(conn net.Conn) {
 				return
 			}
 		}
-		frames := codec.AppendFrame(nil, response)
 		if m.Kind == wire.Hello && response.Kind == wire.Welcome {
 			codec = codec.As(min(m.Greeting.Most, response.Greeting.Most))
 		}
+		frames := codec.AppendFrame(nil, response)
 		if m.Kind == wire.Hello && response.Kind == wire.Welcome && cluster != nil {
 			frames = codec.AppendFrame(frames, cluster)
 		}
