@@ -19,8 +19,8 @@ const (
 		"happens after restoring copies or losing directories. If this persists, " + recoverAdvice
 
 	replacedAdvice = "stop the node whose store (data directory) was replaced, move its data directory away, and " +
-		"start it with an empty one; if that node was drained, just stop it. Keep the directory until the cluster " +
-		"is healthy"
+		"start it with an empty one; if that node was drained, or replaced by another node, just stop it. " +
+		"Keep the directory until the cluster is healthy"
 
 	layoutAdvice = "use the same --nodes, --shards and --cluster on both sides; a data directory keeps the values of " +
 		"its first start, so a node that started with wrong ones also needs an empty directory"
@@ -174,10 +174,10 @@ func nodeAction(n api.NodeOverview, ring []string, down bool) string {
 		"data is lost"
 
 	switch {
-	case needsEmptyStore(n):
-		return leftOutAction(n)
 	case n.State == stateSuspect && len(n.FailingChecks) > 0:
 		return "see its failing checks below"
+	case needsEmptyStore(n):
+		return leftOutAction(n)
 	case n.State == stateSuspect:
 		return "wait a moment; if this persists, check its log"
 	case down:

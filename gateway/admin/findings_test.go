@@ -180,6 +180,40 @@ func TestAdviceMatchesReason(t *testing.T) {
 	}
 }
 
+// The rejections that a former store causes get no advice of their own, but all others do.
+func TestAFormerStoreIsReportedOnce(t *testing.T) {
+	set := &router.ViewSet{}
+	for _, name := range []string{"db-0", "db-1", "db-2"} {
+		set.Topology.Slots = append(set.Topology.Slots, shard.Slot{Name: name, Status: shard.SlotActive})
+	}
+
+	for _, c := range []struct {
+		peer, rejection string // as db-0 reports them
+		leftOut         []string
+		want            []string
+	}{
+		{"node db-2", "store: …", nil, []string{"checks below", "replaced by another node, just stop it"}},
+		{"to node db-2", "name: …", []string{"db-2"}, []string{"checks below", "left db-2 out, so stop it"}},
+		{"to node db-1", "name: …", nil, []string{"check --name", "checks below", "directory away"}},
+		{"node db-2", "lease: …", nil, []string{"--lease", "checks below", "directory away"}},
+	} {
+		reports := []nodeReport{
+			{Status: nodeStatus{Ready: true, Refused: map[string]string{c.peer: c.rejection},
+				Checks: []api.CheckResult{{Name: "peers"}}}},
+			{Status: nodeStatus{Ready: true}},
+			{Status: nodeStatus{Node: "db-2", Cause: new(shard.CauseReplaced), LeftOut: c.leftOut,
+				Refused: map[string]string{"to node db-0": "store: …"},
+				Checks:  []api.CheckResult{{Name: "views"}, {Name: "shards"}, {Name: "peers"}}}},
+		}
+		nodes := describeNodes(set, slices.Repeat([]api.NodeHealth{{Up: true}}, 3), reports)
+		_, got := diagnose(&api.Overview{Nodes: nodes}, CopySurvey{}, nil)
+
+		if !slices.EqualFunc(got, c.want, func(f api.Finding, w string) bool { return strings.Contains(f.Action, w) }) {
+			t.Errorf("%s, %s: got %+v, want the advice %q", c.peer, c.rejection, got, c.want)
+		}
+	}
+}
+
 func TestAConnectedLeaderNeedNotServe(t *testing.T) {
 	set := &router.ViewSet{Nodes: make([]router.Node, 2), Views: []shard.View{{Backup: 1, InSync: true}}}
 	for name, leader := range map[string]nodeReport{

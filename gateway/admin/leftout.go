@@ -26,6 +26,11 @@ func leftOutAction(n api.NodeOverview) string {
 			"users back with `node export DIR FILE` and `tandem import FILE --on-conflict skip`"
 	}
 
-	return "a recovery has left " + n.Name + " out, so start it with an empty directory. Keep any former one elsewhere: " +
-		"`node export DIR FILE` reads its users"
+	start := "start"
+	if n.State != stateDead {
+		start = "stop it, and start"
+	}
+
+	return "a recovery has left " + n.Name + " out, so " + start + " it with an empty directory. Keep any former one " +
+		"elsewhere: `node export DIR FILE` reads its users"
 }

@@ -89,6 +89,13 @@ func listExposures(monitor *Monitor, slots []shard.Slot, reports []nodeReport) [
 
 // describeNodes combines the state of the gateway's link to each node with that node's report.
 func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeReport) []api.NodeOverview {
+	former := map[string]bool{} // whether an active node runs on a store that was replaced or left out
+	for i, slot := range set.Topology.Slots {
+		if slot.Status == shard.SlotActive && causeOf(reports[i].Status) == shard.CauseReplaced {
+			former[slot.Name] = true
+		}
+	}
+
 	var nodes []api.NodeOverview
 	for i, slot := range set.Topology.Slots {
 		if slot.Status == shard.SlotEmpty {
@@ -116,13 +123,25 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 		if report.Status.Started {
 			n.EventRetention = cmp.Or(report.Status.Events.Retention, api.NoRetention)
 		}
-		for _, rejection := range report.Status.Refused {
-			if code, _, _ := strings.Cut(rejection, ":"); !shard.AwaitsAdd(rejection) {
-				n.Mismatches = append(n.Mismatches, shard.Misfit(code))
+		explained := false
+		for peer, rejection := range report.Status.Refused {
+			code, _, _ := strings.Cut(rejection, ":")
+			mismatch := shard.Misfit(code)
+			aboutStore := mismatch == shard.OtherStore || mismatch == shard.OtherName
+			name := strings.TrimPrefix(strings.TrimPrefix(peer, "to "), shard.RoleNode+" ")
+
+			switch {
+			case aboutStore && (former[slot.Name] || former[name]):
+				explained = true
+			case !shard.AwaitsAdd(rejection):
+				n.Mismatches = append(n.Mismatches, mismatch)
 			}
 		}
+
+		// A former store is reported once, by the check "views" of its own node.
+		repeats := map[string]bool{"peers": explained && len(n.Mismatches) == 0, "shards": former[slot.Name]}
 		for _, check := range report.Status.Checks {
-			if !check.OK {
+			if !check.OK && !repeats[check.Name] {
 				check.Reason = withoutOfflineAdvice(check.Reason)
 				n.FailingChecks = append(n.FailingChecks, check)
 			}
