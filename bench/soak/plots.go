@@ -25,17 +25,6 @@ var plots = []struct {
 	{"a node returns after the healing", []int{3, 5}, plotReturn},
 }
 
-// makePlot returns a story with the nth plot, counting cyclically.
-func makePlot(n uint64, random *rand.Rand) story {
-	plot := plots[n%uint64(len(plots))]
-	s := story{plot: plot.title, nodes: oneOf(random, plot.nodes...), tls: oneOf(random, false, true),
-		unique: random.IntN(3) == 0, hasty: random.IntN(3) == 0, drains: oneOf(random, false, true),
-		aloneAfter: "never", activity: whileServing, steps: []step{do(untilInSync, "", time.Second)}}
-
-	names, at := dev.NodeNames(s.nodes), random.IntN(s.nodes)
-	return plot.plan(s, names[at], names[(at+oneOf(random, 1, s.nodes-1))%s.nodes], random)
-}
-
 func plotRestore(s story, victim, neighbour string, random *rand.Rand) story {
 	s.activity = oneOf(random, whileServing, whileServing, whileServing, whileAdding, whileReplacing)
 	s.subject = oneOf(random, victim, neighbour)
@@ -127,8 +116,8 @@ func plotReturn(s story, _, absentee string, random *rand.Rand) story {
 }
 
 func withLostDisk(s story, victim string, random *rand.Rand) story {
-	begin, end := planFault(stepErase, victim, random)
 	s.ruins++
-	s.steps = slices.Concat(s.steps, begin, end)
+	s.steps = append(s.steps, do(cluster.FaultKill, victim, 0), do(stepErase, victim, 0),
+		do(cluster.FaultLaunch, victim, upTo(random, 2*time.Second)))
 	return s
 }

@@ -62,14 +62,24 @@ func shuffled(random *rand.Rand, names []string) []string {
 	return names
 }
 
-// makeStory returns the story of a seed. An even one has a plot. An odd one has an activity, and two or three faults,
-// most of which overlap.
+// makeStory returns the story of a seed. The even ones take the plots in turn.
 func makeStory(seed uint64) story {
 	random := rand.New(rand.NewPCG(seed, 0))
-	if seed%2 == 0 {
-		return makePlot(seed/2, random)
+	if seed%2 == 1 {
+		return mixFaults(random)
 	}
 
+	plot := plots[seed/2%uint64(len(plots))]
+	s := story{plot: plot.title, nodes: oneOf(random, plot.nodes...), tls: oneOf(random, false, true),
+		unique: random.IntN(3) == 0, hasty: random.IntN(3) == 0, drains: oneOf(random, false, true),
+		aloneAfter: "never", activity: whileServing, steps: []step{do(untilInSync, "", time.Second)}}
+
+	names, at := dev.NodeNames(s.nodes), random.IntN(s.nodes)
+	return plot.plan(s, names[at], names[(at+oneOf(random, 1, s.nodes-1))%s.nodes], random)
+}
+
+// mixFaults returns a story with an activity, and two or three faults, most of which overlap.
+func mixFaults(random *rand.Rand) story {
 	s := story{nodes: oneOf(random, 3, 5), tls: oneOf(random, false, true), activity: oneOf(random, activities...),
 		aloneAfter: oneOf(random, "0", "1s", "never"), hasty: random.IntN(3) == 0, drains: oneOf(random, false, true)}
 	s.unique = s.activity != whileChecking && random.IntN(3) == 0

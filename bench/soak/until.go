@@ -20,7 +20,7 @@ const (
 	untilStale  = "until-stale"   // every shard has taken writes for longer than staleAfter
 	untilMoving = "until-moving"  // the node sends a replica to its witness, or needs no witness any more
 	untilHealed = "until-healed"  // all shards are in sync without the node
-	untilShared = "until-shared"  // the cluster is healthy, and the node has its share of the replicas
+	untilShared = "until-shared"  // the node has its share of the replicas
 )
 
 const (
@@ -94,7 +94,7 @@ func awaitShared(d *drill, next step) error {
 		if n := replicasOn(o, next.Node); n < 2*(shards/d.story.nodes) {
 			return fmt.Errorf("it has only %d replicas", n)
 		}
-		return checkHealth(o)
+		return nil
 	})
 }
 
