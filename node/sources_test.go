@@ -19,7 +19,7 @@ func TestOnlyReplicaLoopsUseColumnFamilies(t *testing.T) {
 		"store.OpenRawScan":  {"replicas/scan.go"},
 		"store.CachedUser":   {"replicas/replica.go"},
 		"store.GetUser":      {"replicas/fetch.go"},
-		"store.ReadLeftover": {"offline/leftover.go", "offline/export.go", "status/copies.go"},
+		"store.ReadLeftover": {"offline/leftover.go", "offline/export.go", "offline/copies.go", "status/copies.go"},
 	}
 	for name, text := range sources(t) {
 		for what, files := range allowed {
