@@ -58,6 +58,7 @@ func TestStaleCopyOfADataDirectoryIsSetAside(t *testing.T) {
 	c.awaitLog(t, "db-0", "the store is an old copy of itself")
 	c.settle()
 	c.checkAllUsers(t, users)
+	c.awaitAdvice("db-0 keeps a former store")
 	if aside, err := filepath.Glob(filepath.Join(c.plan.Dir, "db-0", cluster.AsideMark+"*")); err != nil ||
 		len(aside) != 1 {
 		t.Errorf("got set-aside stores %v, error %v; want one, the stale copy", aside, err)

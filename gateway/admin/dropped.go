@@ -63,3 +63,13 @@ func leftoverNotes(status nodeStatus, lost []api.LostShard) (notes []string) {
 
 	return notes
 }
+
+// formerStoreHints names the stores that a node has set aside, because nothing else shows that one was replaced.
+func formerStoreHints(status nodeStatus) (hints []string) {
+	for _, path := range status.FormerStores {
+		hints = append(hints, fmt.Sprintf("%s keeps a former store, which is never purged: delete %s once the cluster is "+
+			"healthy and no user is missing", status.Node, path))
+	}
+
+	return hints
+}

@@ -42,6 +42,7 @@ func buildOverview(monitor *Monitor) api.Overview {
 	o.Hints = waitingNodeHints(set.Topology.Slots, reports, o.Nodes)
 	for i := range reports {
 		o.Hints = append(o.Hints, droppedCopyHints(reports[i].Status)...)
+		o.Hints = append(o.Hints, formerStoreHints(reports[i].Status)...)
 		o.Hints = append(o.Hints, standstillHints(reports[i].Status)...)
 		o.LostWrites = append(o.LostWrites, lostWriteFindings(reports[i].Status)...)
 	}

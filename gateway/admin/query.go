@@ -145,6 +145,7 @@ type nodeStatus struct {
 	TLS          struct{ Open string } // what unauthenticated clients could do to the node
 	OneReplica   *api.OneReplicaStatus // nil if the node runs a release that does not report it
 	SetAside     []droppedCopy
+	FormerStores []string
 	Witness      struct{ Shards []suffixStatus }
 	Refused      map[string]string // by the peer's role and name: the mismatch's code, a colon, and a text
 	Settings     map[string]string // by flag: those that should be the same on every node

@@ -126,6 +126,9 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	if last := wiring.Standstill.Load(); last.By > 0 {
 		fields["clockStood"] = map[string]int64{"milliseconds": last.By / 1e6, "secondsAgo": (host.Clock() - last.At) / 1e9}
 	}
+	if stores := *wiring.FormerStores.Load(); len(stores) > 0 {
+		fields["formerStores"] = stores
+	}
 	if aside := *wiring.Aside.Load(); len(aside) > 0 {
 		fields["setAside"] = aside
 	}

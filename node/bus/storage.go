@@ -64,6 +64,8 @@ type Storage struct {
 	// Aside lists the copies that are set aside, which the pruning loop gives up even sooner, unless they have
 	// lost writes.
 	Aside *atomic.Pointer[[]store.AsideCopy]
+	// FormerStores has the paths of the whole stores that are set aside, which only an operator deletes.
+	FormerStores *atomic.Pointer[[]string]
 }
 
 // Room returns how many more bytes a witness's suffixes or a staged snapshot may take; see shard.Room. The WAL that is

@@ -207,6 +207,7 @@ func NewWiring(node Node) *Wiring {
 			Purges:         NewPurges(),
 			WALHolds:       make(chan WALHold, shard.MaxNodes),
 			FlushWanted:    make(chan struct{}, 1),
+			FormerStores:   published(new([]string)),
 			Aside:          published(new([]store.AsideCopy)),
 			OptionalWAL:    published(new(uint64)),
 		},

@@ -111,6 +111,8 @@ func pruneAside(node *bus.Node, storage *bus.Storage) {
 
 	kept, removed, err := store.PruneAsideCopies(node.Config.Data, *node.Ages.Load(), keepFor, shortfall)
 	storage.Aside.Store(&kept)
+	stores, _ := store.AsideStores(node.Config.Data) // they only lead to a hint
+	storage.FormerStores.Store(&stores)
 	if len(removed) > 0 {
 		node.Log.Info("removed copies that were set aside", "paths", removed, "shortOfRoom", shortfall > 0)
 	}
