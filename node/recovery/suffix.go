@@ -200,7 +200,7 @@ func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) erro
 	defer store.CloseScan(scan)
 
 	target := store.Copy{Layout: to.layout, Shard: s, Family: store.FamilyID(to.DB, s), Counts: &cursor.Counts,
-		Values: &store.Encoder{}}
+		Reserved: &cursor.Reserved, Values: &store.Encoder{}}
 	epoch := shard.EpochAt(cursor.History, cursor.Last)
 	indexes := index.Load(store.DecodeProgress(progress))
 

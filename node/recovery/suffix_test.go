@@ -15,7 +15,7 @@ import (
 
 // witnessedCopies returns the data directories of shard 0's backup and of its witness. The backup has the LSNs 1 to 5
 // of epoch 1. The witness's suffix starts after the position base. Its entries have base's epoch up to LSN 7, and epoch
-// 3 up to LSN 10. The last entry deletes the first user.
+// 3 up to LSN 10. The last two reserve a value and delete the first user.
 func witnessedCopies(t *testing.T, base shard.Position, missingLSN uint64) []string {
 	const ring = "db-0,db-1,db-2,db-3"
 	dirs := []string{t.TempDir(), t.TempDir()}
@@ -24,6 +24,7 @@ func witnessedCopies(t *testing.T, base shard.Position, missingLSN uint64) []str
 	saved := views.InitialEntries(founders, []uint64{memberOf(0), backupMember, witnessMember, memberOf(3)})
 
 	entries := append(nodetest.Log(0, base.LSN+1, 7, base.Epoch), nodetest.Log(0, 8, 9, 3)...)
+	entries[len(entries)-1].ID = shard.ReservationID("email", "ada@example.org")
 	entries = append(entries, shard.Entry{Result: shard.Deleted, ID: nodetest.Entry(0, 1, 1).ID, Epoch: 3, LSN: 10})
 	suffix := shard.Suffix{Named: 2, Marker: 3, Base: base.LSN, End: 10, History: []shard.Position{base, {Epoch: 3, LSN: 8}}}
 
@@ -74,7 +75,7 @@ func TestRecoverAppendsAWitnessSuffix(t *testing.T) {
 		must(t, Apply(p, time.UnixMilli(testNow)))
 		p, report = planFor(t, dirs)
 
-		want := shard.ColdReplica{At: shard.Position{Epoch: 3, LSN: 10}, Users: 8, InSync: true}
+		want := shard.ColdReplica{At: shard.Position{Epoch: 3, LSN: 10}, Users: 7, InSync: true}
 		if got := p.Stores[1].Replicas[0]; got != want || strings.Contains(report, "witness's copy") {
 			t.Errorf("got %+v, want %+v and no note on the suffix in\n%s", got, want, report)
 		}
