@@ -142,8 +142,15 @@ func objection(t *shard.Topology, moves []shard.Move, survey Survey) string {
 		room := uint64(max(0, survey.Room[node]))
 		receivers = append(receivers, shard.Receiver{Name: t.Slots[node].Name, Free: room, Measured: true})
 	}
-	if objections := shard.AssessTransfers(transfers, receivers).Objections; len(objections) > 0 {
-		return objections[0]
+	checked := shard.AssessTransfers(transfers, receivers)
+	for _, in := range checked.Intakes {
+		if in.Free < in.Needs {
+			return fmt.Sprintf("%s needs %d MiB more free space for %s", in.Name, (in.Needs-in.Free)>>20+1,
+				shard.Quantity(in.Replicas, "replica"))
+		}
+	}
+	if len(checked.Objections) > 0 {
+		return checked.Objections[0]
 	}
 
 	return ""

@@ -13,6 +13,7 @@ type Learner struct {
 	NoticeAt   int64 // when the lease session was last told that the learner is ready, or has failed
 	HoldsTurn  bool  // repair data is in flight, so other shards' repairs must wait
 	Error      string
+	RetryAt    int64 // when to send a snapshot again that the learner has postponed; 0 if there is none
 
 	LearnerStream
 }
@@ -98,6 +99,10 @@ func onLearnerEvent(r *State, e *Event, out []Effect) []Effect {
 
 	case PeerStreamError:
 		l.Error = e.Reason
+		l.RetryAt = 0
+		if e.Refusal == shard.Busy && e.Features.Healing {
+			l.RetryAt = e.Now + r.Limits.StallFor/10
+		}
 
 	case RepairSent:
 		l.Busy = false
@@ -112,11 +117,18 @@ func onLearnerEvent(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	if needsSnapshot && r.Damage.Reason == "" {
-		l.LearnerStream = LearnerStream{Compared: true, Busy: true, Snapshot: true, Owed: true}
-		out = append(out, Effect{Kind: SendSnapshot, To: e.Node, Stream: e.Stream, Epoch: r.View.Epoch})
+		out = append(out, fillLearner(r))
 	}
 
 	return out
+}
+
+// fillLearner returns the effect that sends the learner a snapshot.
+func fillLearner(r *State) Effect {
+	l := r.Learner
+	l.LearnerStream = LearnerStream{Compared: true, Busy: true, Snapshot: true, Owed: true}
+
+	return Effect{Kind: SendSnapshot, To: l.Node, Stream: linkTo(r, l.Node).Stream, Epoch: r.View.Epoch}
 }
 
 // LearnerBlocked returns why a leader cannot send data to its learner, or "" if it can. The text follows the name of
@@ -159,6 +171,12 @@ func LearnerDelay(r *State, now int64) string {
 // advanceLearner sends the learner the next writes that it lacks, once it has stored the previous ones.
 func advanceLearner(r *State, now int64, out []Effect) []Effect {
 	l := r.Learner
+	if l.RetryAt > 0 && now >= l.RetryAt {
+		l.Error, l.RetryAt = "", 0
+		if l.Compared && LearnerBlocked(r) == "" {
+			return append(out, fillLearner(r))
+		}
+	}
 	if LearnerBlocked(r) != "" {
 		l.ProgressAt = now
 		return out
@@ -258,6 +276,9 @@ func watchLearner(r *State, now int64, out []Effect) []Effect {
 		notice.Notice = shard.LearnerDrained
 		notice.At = l.Drain
 	case now-l.NoticeAt < CaughtUpEvery:
+		return out
+	case l.RetryAt > 0 && now-l.Since < 10*r.Limits.StallFor:
+		// A healing may wait days for room. Each restart of the move adds an epoch to the log's history, which is limited.
 		return out
 	case l.Error != "" && now-l.Since > r.Limits.StallFor/10, now-l.ProgressAt > r.Limits.StallFor:
 		// Restarting a move pauses the shard briefly. So even after an explicit error, wait until the learner has been

@@ -225,3 +225,17 @@ func TestAHealingLeavesTheHeadroom(t *testing.T) {
 		}
 	}
 }
+
+func TestALearnerWithoutRoomIsRetriedInItsEpoch(t *testing.T) {
+	r, _ := drive(leaderAlone(0), Event{Kind: StreamUp, Node: 2, Stream: 2}, Event{Kind: LearnerNamed, Node: 2, Epoch: 2},
+		Event{Kind: PeerPosition, Node: 2, Stream: 2, Epoch: 2, LSN: 999})
+
+	for now := int64(second); now < StallFor; now += StallFor / 5 {
+		var effects []Effect
+		r, effects = drive(r, Event{Kind: PeerStreamError, Now: now, Node: 2, Stream: 2, Epoch: 2, Refusal: shard.Busy,
+			Reason: "no room", Features: FeaturesOf(shard.HealingSince)}, Event{Kind: Ticked, Now: now + StallFor/10})
+		if count(effects, SendSnapshot) != 1 || notices(effects, shard.LearnerFailed) > 0 {
+			t.Fatalf("after %d s: got the effects %+v, want only another snapshot", now/second, effects)
+		}
+	}
+}
