@@ -61,10 +61,39 @@ func adjustCopy(r *State, e *Event, out []Effect) []Effect {
 		return out
 	}
 
+	vouched := e.Kind == PeerStored && e.Node == r.View.Leader && e.Epoch == r.View.Epoch
+	if unmatched && e.Features.Healing && !vouched {
+		return askLeader(r, e.Now, out)
+	}
+
 	r.Copy = CopyEmpty
 	r.Scrub = Scrub{}
 
 	return dropCopy(r, fate == shard.SetAside, out)
+}
+
+// askLeader has a node that missed its replacement ask whether the shard is served. Both replicas may have become
+// corrupt since, which no view shows (rule R38).
+func askLeader(r *State, now int64, out []Effect) []Effect {
+	if f, leader := &r.Backing.Fetch, r.View.Leader; mayAsk(f.AskedAt, now) {
+		f.AskedAt = now
+		out = append(out, Effect{Kind: SendFetch, To: leader, Stream: linkTo(r, leader).Stream, Epoch: r.View.Epoch})
+	}
+	if !r.Alarm {
+		r.Alarm = true
+		out = append(out, Effect{Kind: SetAlarm})
+	}
+
+	return out
+}
+
+// vouch responds to askLeader. A leader serves only while it is intact, and has a lease from an intact backup.
+func vouch(r *State, e *Event, out []Effect) []Effect {
+	if e.Epoch != r.View.Epoch || !r.View.InSync || NotServing(r, e.Now) != "" {
+		return out
+	}
+
+	return append(out, Effect{Kind: SendStored, Caller: e.Caller, Epoch: e.Epoch, LSN: r.Log.Applied})
 }
 
 // suffixFate returns what becomes of a witness's suffix if the view next ends its naming. The node may be named again

@@ -94,7 +94,7 @@ const (
 	SuffixStored // witness: PersistSuffix number Serial is synced; the suffix ends at LSN, with Marker Epoch
 	SealAsked    // witness: its promises to the leader of Epoch have ended, so accept no more writes
 	SuffixFull   // witness: the suffix of Epoch is too large or too old, and must be given up
-	FetchAsked   // witness: the backup or the leader asks for the suffix of Epoch, after LSN
+	FetchAsked   // witness: the backup or the leader asks for the suffix of Epoch, after LSN; leader: see vouch
 	FetchDue     // backup: the leader of Epoch has timed out or restarted, so fetch the witness's suffix
 
 	WitnessExpected // witnesses are now possible in the cluster, so prepare to store a suffix

@@ -32,6 +32,8 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		out = receiveEntries(&r, e, out)
 	case e.Kind == ViewLearnt:
 		out = onView(&r, e, out)
+	case e.Kind == FetchAsked && r.View.Leader == r.Self:
+		out = vouch(&r, e, out)
 	case isSnapshotEvent(e.Kind):
 		out = onSnapshotEvent(&r, e, out)
 	case !isFromThirdNode(&r, e):
@@ -108,7 +110,8 @@ func supervise(r *State, e *Event, out []Effect) []Effect {
 	if r.Learner != nil {
 		out = watchLearner(r, e.Now, out)
 	}
-	if e.Kind == StreamUp && r.Known {
+	awaitsLeader := !HasRole(r) && r.Backing.Fetch.AskedAt > 0
+	if (e.Kind == StreamUp && r.Known) || awaitsLeader {
 		out = adjustCopy(r, e, out)
 	}
 	if r.Damage.Reason != "" && r.Known {
