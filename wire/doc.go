@@ -61,8 +61,8 @@
 //
 // Version 5 adds attributes and times to each record, and the kinds from 39 on. Version 6 adds those from 41 on,
 // and the selection of a search. Version 7 adds those from 42 on: a witness that is also a learner uses position and
-// stored for its suffix, and copyend and copied for its new replica. A former replica sends the leader a fetch, and gets
-// stored if the shard is served and in sync.
+// stored for its suffix, and copyend and copied for its new replica. A former replica sends the leader a fetch, and
+// gets stored if the shard is served and in sync.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
