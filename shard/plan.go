@@ -60,7 +60,10 @@ func Begin(t Topology, in Intent, views []View, up []bool, version uint64) (Topo
 	extends := running.Kind != NoOperation && version >= RecoverySince && slices.Contains(t.Ring, node)
 	if extends {
 		lags := slices.ContainsFunc(views, func(v View) bool { return v.Backup == node && !v.InSync })
-		joins := t.Slots[node].Status == SlotJoining // it may be full, and have no replica that could lag
+		holds := slices.ContainsFunc(views, func(v View) bool { return HasRole(v, node) })
+
+		// A new node, or one that is back after a healing, may be full and have no replica that could lag.
+		joins := t.Slots[node].Status == SlotJoining || !holds
 		extends = !up[node] || lags || joins || running.Cancelled || running.Kind == Rebalance
 	}
 	if err := cmp.Or(checkIntent(&t, in, extends), CheckDeparture(&t, views, up, in.Leaving)); err != nil {
