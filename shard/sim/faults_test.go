@@ -139,6 +139,9 @@ func (w *simWorld) atTrigger(a trigger, n, peer int) {
 		late = w.delay(20 * ms)
 	}
 	w.after(late, func() {
+		if w.plan.single {
+			w.injectedAt = w.now
+		}
 		if !w.loadEnded {
 			w.inject(f, n, peer, ", just when "+string(a))
 		}

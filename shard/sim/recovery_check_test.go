@@ -150,6 +150,7 @@ func (w *simWorld) checkRecoveryStep(n *simNode, before, r *replica.State, out [
 			own, other := w.worthOf(n.number, s, nil), w.bestCopy(s, n.number)
 			if own.acks > other.acks && w.now <= k.struckAt+noticedWithin {
 				w.exempt(unnoticedLoss)
+				k.best = other
 			} else if own.acks > other.acks {
 				w.fail("R74: node %d gives up its copy %+v of shard %d, but the best other one is %+v", n.number, own, s, other)
 			}

@@ -123,6 +123,14 @@ func TestSimRareSituations(t *testing.T) {
 			run{previous | static, 1871719658452}},
 		{"a node's job outlasts the load of a run with consumers",
 			run{withFeed | withIndex | withAttributes | withUnique | protocol6, 1841658619042}},
+		{"a fault strikes a moment after its trigger, in a cutover",
+			run{withResize, 1803013773695}},
+		{"both new replicas become corrupt as the former one goes",
+			run{withRecovery | noWitness, 1854553381113}},
+		{"a node is nearly full after a healing, and blocks a replacement",
+			run{withHealing, 1876028217480}},
+		{"a node is full after a healing, and blocks a replacement",
+			run{withHealing, 1876028217516}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
 	}
