@@ -16,7 +16,7 @@ import (
 
 const reviveUsage = "REVIVE member store"
 
-// handleRevive restarts the node on a store that is no member, which then joins under a new member id (rule R100). The
+// handleRevive restarts the node on a former store, which then joins under a new member id (rule R100). The
 // store is a set-aside directory's name, or "." for the current one.
 func handleRevive(wiring *bus.Wiring, args []string) any {
 	dir := wiring.Config.Data

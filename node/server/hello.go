@@ -44,7 +44,7 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *w
 		return nil
 	}
 
-	// An error frame cannot name a recovery. From this node's greeting, the dialler reaches the same verdict.
+	// An error frame cannot name a recovery. From this node's greeting, the dialer reaches the same verdict.
 	isNode := theirs.Role == shard.RoleNode
 	outdated := shard.Predates(&mine, &theirs)
 	if outdated && isNode {

@@ -10,7 +10,8 @@ import (
 // leftOutName is the file that has the epoch of a recovery which has left the store out (rule R99).
 const leftOutName = "left-out.json"
 
-// Forked stands for the epoch if no recovery has left the store out, but a majority with a stale copy (rule R93).
+// Forked is recorded in place of an epoch if the store is out because a majority has continued from a stale copy
+// (rule R93). It is 2 because LeftOutIn returns 0 for a missing record, and 1 for a corrupt one.
 const Forked = 2
 
 // MarkLeftOut durably records that the store in dir predates the recovery of the given epoch.

@@ -23,7 +23,7 @@ type Swap struct {
 	Revival Revival `json:"revival,omitzero"` // if set, the node itself finishes the swap when it starts
 }
 
-// Revival says how a store that is no member joins again (rule R100).
+// Revival says how a former store joins again (rule R100).
 type Revival struct {
 	Member  uint64 `json:"member"`
 	Resized bool   `json:"resized"` // the cluster's nodes have changed, which the store may not know

@@ -15,7 +15,7 @@ import (
 // then tells the cluster. So a store with a lower number has gone back in time (rule R93).
 type Checkpoint struct{ Member, Number uint64 }
 
-// progress is a node's part in that.
+// progress tracks the checkpoints of this node's own store.
 type progress struct {
 	wanted, saving, saved uint64 // the store's latest number, on its way to the disk
 	began                 uint64 // its number when this process started
@@ -36,7 +36,7 @@ func checkpointOf(state *State, member uint64) uint64 {
 
 // Tally is what a node says about checkpoints when another one connects to it.
 type Tally struct {
-	Reached uint64 // the dialler's number, as far as the node knows
+	Reached uint64 // the dialer's number, as far as the node knows
 
 	// The node's own store and start number and, once it takes part, the number that it began with, plus 1.
 	Member, Start, Resumed uint64
@@ -52,8 +52,8 @@ func TallyFor(c *Service, member uint64) Tally {
 	return t
 }
 
-// hasForked reports whether a peer takes part in the cluster, although this node knows it for a stale copy. A majority
-// that did not know has then decided anew what this store has as committed.
+// hasForked reports whether a peer takes part in the cluster, although this node knows that it is a stale copy. The
+// majority's Raft log has then diverged from the entries that this store has committed.
 func hasForked(state *State, peer Tally) bool {
 	node := shard.NodeOf(peer.Member)
 	restarted := isMember(state.Members, node, peer.Member) && peer.Start > state.Starts[node].Number
@@ -85,8 +85,8 @@ func recordProgress(c Service, e *Event) Service {
 	return c
 }
 
-// applyCheckpoint ignores a late entry of an earlier process. Its successor may be serving by now, and to find that
-// stale would give up its writes too.
+// applyCheckpoint ignores a late entry of an earlier process. Its successor may be serving by now, and declaring it
+// stale would lose its writes too.
 func applyCheckpoint(state State, numbers []uint64) (State, error) {
 	if len(numbers) != 3 {
 		return state, fmt.Errorf("%w: the Raft entry of a checkpoint is %v, expected a member id, a nonce and a number",

@@ -146,11 +146,11 @@ func handshake(raw net.Conn, timeout time.Duration, mine shard.Greeting, nodeNam
 	offset := response.Clock - host.Clock()
 	theirs := Hear(&response)
 	if mismatch, text := shard.Fits(mine, theirs, nodeName); mismatch != "" {
-		misfit := MisfitError{In: mismatch, Text: text}
+		rejection := MisfitError{In: mismatch, Text: text}
 		if shard.Predates(&mine, &theirs) {
-			misfit.LeftOutIn = theirs.Recovered
+			rejection.LeftOutIn = theirs.Recovered
 		}
-		return Conn{}, misfit
+		return Conn{}, rejection
 	}
 
 	codec, _ = codec.Agree(response.Greeting) // Fits has checked the versions
