@@ -67,9 +67,9 @@ type LogVerdict struct {
 // JudgeLog distinguishes a torn tail from corruption. pieces describes the WAL in order, and held lists the shards of
 // which the store has replicas.
 //
-// A batch is written only after the previous one is synced. So bytes that fail their checksum are a torn write only if
-// no other batch begins after them. Even then, they are a torn write only if the machine went down: a process that dies
-// can truncate its last batch, but not garble it. The counts in the headers of later batches show which shards a lost
+// The writes that a crash interrupted must be given as one incomplete batch. Bytes that fail their checksum are then a
+// torn write only if no other batch begins after them, and only if the machine went down: a process that dies can
+// truncate its last batch, but not garble it. The counts in the headers of later batches show which shards a lost
 // batch wrote to. A shard for which no later batch has a count is assumed to have lost writes too.
 func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
 	all := append(slices.Clone(held), RaftShard)

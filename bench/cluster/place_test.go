@@ -176,7 +176,7 @@ func TestWhichFlipsMustBeDetected(t *testing.T) {
 	dir := t.TempDir()
 	segment := wal.AppendHeader(nil, wal.Header{LogID: 5, Segment: 1, Flushed: 6, Blocks: 8})
 	for sequence := uint64(7); sequence < 10; sequence++ {
-		segment = wal.AppendBatch(segment, 5, 1, sequence, bytes.Repeat([]byte{1}, 5000))
+		segment = wal.AppendBatch(segment, 5, 1, sequence, 0, bytes.Repeat([]byte{1}, 5000))
 	}
 	segment = append(segment, make([]byte, wal.BlockSize)...)
 	content := wal.Scan(segment, wal.Classify(segment, 5, 1, 0))

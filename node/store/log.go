@@ -108,7 +108,7 @@ func Commit(db DB, l Log, parts ...Part) (Log, error) {
 }
 
 // EncodeBatch builds the log's next batch from parts, reusing the memory of buffer. The batch must be passed to Append
-// before another one is encoded.
+// or Submit before another one is encoded.
 func EncodeBatch(db DB, l Log, parts []Part, buffer []byte) (Log, []byte) {
 	l.sequence++
 	l.batches++
@@ -146,19 +146,24 @@ func NeedsSegment(l Log, batch []byte) (blocks int, needed bool) {
 // Append durably writes a batch from EncodeBatch to the current segment, which must have room for it (see
 // NeedsSegment). After an error the log must not be written again, because any part of the batch may be on disk.
 func Append(l Log, batch []byte) (Log, error) {
-	blocks := wal.BlocksOf(len(batch))
-	if size := blocks * wal.BlockSize; cap(l.buffer) < size {
-		l.buffer = alignedBuffer(2 * size)
-	}
-	l.buffer = wal.AppendBatch(l.buffer[:0], l.note.LogID, l.segment, l.sequence, batch)
+	l.buffer = wal.AppendBatch(roomFor(l.buffer, batch), l.note.LogID, l.segment, l.sequence, 0, batch)
 
 	err := writeAt(l.file, l.buffer, int64(l.next)*wal.BlockSize)
 	if err == nil && !l.direct {
 		err = syncFile(l.file)
 	}
-	l.next += blocks
+	l.next += len(l.buffer) / wal.BlockSize
 
 	return l, err
+}
+
+// roomFor returns an empty, aligned buffer for the blocks of a batch. It reuses buffer if that is large enough.
+func roomFor(buffer, batch []byte) []byte {
+	if size := int(LogBytes(batch)); cap(buffer) < size {
+		return alignedBuffer(2 * size)
+	}
+
+	return buffer[:0]
 }
 
 // SetFlushed tells the log that RocksDB has durably flushed all batches up to a sequence number. NextSegment later
@@ -175,6 +180,7 @@ type LogState struct {
 	Flushed  uint64 // the segment header's record of the last batch that RocksDB had flushed
 	Bytes    int64  // size of the segment
 	Unused   bool   // the segment has no batch yet
+	Direct   bool   // the segment is written with direct I/O
 }
 
 // StateOf returns the state of a log.
@@ -185,6 +191,7 @@ func StateOf(l Log) LogState {
 		Flushed:  l.headerFlushed,
 		Bytes:    int64(l.blocks) * wal.BlockSize,
 		Unused:   l.next <= 1,
+		Direct:   l.direct,
 	}
 }
 

@@ -14,8 +14,7 @@ import (
 // windowBytes is how much of a segment is read at a time.
 const windowBytes = 64 * wal.BlockSize
 
-// ErrLogCorrupt reports an unreadable part of the WAL that is followed by later batches. A crash during an append
-// cannot explain that, because it damages only the last batch.
+// ErrLogCorrupt reports an unreadable part of the WAL that is known to have been durable, so no crash explains it.
 var ErrLogCorrupt = errors.New("the WAL is damaged")
 
 // LogReader is a read position in the WAL. The WAL may be appended to and pruned while it is read. A reader must be
@@ -29,11 +28,11 @@ type LogReader struct {
 	next   int    // index of the block at which the next batch starts
 	window []byte // data that is already read, from the start of the next batch on
 	buffer []byte // the memory that window points into
-	last   uint64 // sequence number of the last batch read
+	last   uint64 // sequence number of the last batch read or skipped
 }
 
 // OpenLog opens the WAL for reading at the first intact, unpruned batch whose sequence number is at least from. If
-// there is none, the reader is at the end of the log.
+// there is none, the reader is at the end of the log. BeginLog must have been called.
 func OpenLog(db DB, from uint64) (LogReader, error) {
 	r := LogReader{dir: db.dir, number: 1}
 	fail := func(err error) (LogReader, error) {
@@ -109,15 +108,16 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 		if err := cmp.Or(err, blockErr, windowErr); err != nil {
 			return fail(err)
 		}
-		if first := wal.First(window[:n], r.logID, number); first.Blocks > 0 && first.Sequence >= from {
+		first := wal.First(window[:n], r.logID, number)
+		if first.Blocks > 0 && first.Sequence >= from && number > note.Void {
 			r.next = start
 			r.window = window[:n]
 			return r, nil
 		}
 
 		// The binary search failed: the batch is not intact or not in this segment, or corruption misled the search.
-		// Read the whole segment instead. If no batch qualifies, the reader ends up after the last intact batch, where
-		// the next one will be appended.
+		// Or an earlier process wrote the segment, so the batch may be part of a torn tail. Read the whole segment. If
+		// no batch qualifies, the reader ends up after the last intact batch, where the next one will be appended.
 		data, err := readFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -126,23 +126,19 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 			return fail(err)
 		}
 
-		for at := 1; at*wal.BlockSize < len(data); {
-			batch := wal.First(data[at*wal.BlockSize:], r.logID, number)
-			if batch.Closed {
-				break
-			}
-			if batch.Blocks == 0 {
-				at++
+		header, _ := wal.ReadHeader(data)
+		r.last = max(r.last, header.Flushed)
+		for _, piece := range wal.Scan(data, wal.Classify(data, r.logID, number, 0)).Pieces {
+			if piece.Kind != wal.Whole {
 				continue
 			}
-			if batch.Sequence >= from {
-				r.next = at
+			if piece.Sequence >= from {
+				r.next = piece.Block
 				return r, nil
 			}
 
-			at += batch.Blocks
-			r.next = at
-			r.last = batch.Sequence
+			r.next = piece.Block + wal.BlocksOf(len(piece.Batch))
+			r.last = piece.Sequence
 		}
 	}
 
@@ -211,7 +207,7 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 		}
 
 		// No intact batch starts at r.next. If that block is not the segment's footer, it is either the end of the
-		// segment's data or corrupt. It is corrupt if later batches follow.
+		// segment's data or corrupt. It is corrupt if later blocks prove that it was durable.
 		if !first.Closed {
 			path := SegmentPath(r.dir, r.number)
 			rest := r.window // if the segment is still being written, checking the window is enough
@@ -231,12 +227,12 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 				continue
 			}
 
-			// Finding only some blocks of the next batch is normal while that batch is being appended. In a complete
-			// segment it has two possible causes: corruption, or an earlier process that crashed during the append.
-			// After such a crash, the next segment's header records the batch's sequence number as flushed.
-			newest := wal.LastSequence(rest, r.logID, r.number)
-			corrupt := newest > r.last+1
-			if complete && newest == r.last+1 {
+			// Gaps are normal among the batches that are being appended. In a complete segment they have two possible
+			// causes: corruption, or an earlier process that crashed during those appends. After such a crash, the next
+			// segment's header records their sequence numbers as flushed.
+			newest, proven := wal.LastSequence(rest, r.logID, r.number)
+			corrupt := proven > r.last
+			if complete && !corrupt && newest > r.last {
 				data, err := readFile(SegmentPath(r.dir, r.number+1))
 				header, ok := wal.ReadHeader(data)
 				corrupt = err != nil || !ok || header.Flushed < newest
@@ -249,6 +245,7 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 				r.window = nil
 				return r, nil, nil
 			}
+			r.last = max(r.last, newest)
 		}
 
 		closeFile(r.file)

@@ -252,7 +252,7 @@ func TestRecycledHeaderUnderTheOldNameIsNotCorruption(t *testing.T) {
 		{"a segment that is not flushed", 3, header(2), true},
 		{"the open segment", 4, header(2), true},
 		{"a database older than the header", 1, header(3), true},
-		{"a batch of the later segment", 1, wal.AppendBatch(header(2), l.note.LogID, 5, 5, []byte("batch")), true},
+		{"a batch of the later segment", 1, wal.AppendBatch(header(2), l.note.LogID, 5, 5, 0, []byte("batch")), true},
 	} {
 		dir := copyOf(t, l.db.dir)
 		file, err := os.OpenFile(SegmentPath(dir, c.segment), os.O_WRONLY, 0)

@@ -13,7 +13,7 @@ const BlockSize = 4096
 const (
 	blockHeaderSize = 40
 	maxPayload      = BlockSize - blockHeaderSize
-	blockMagic      = 0x314c5754 // "TWL1"; a new block format must change it
+	blockMagic      = 0x314c5754 // "TWL1"
 )
 
 // segmentHeaderSize is the payload size of a segment's header block: Header.Flushed and Header.Blocks, 8 bytes each.
@@ -32,7 +32,8 @@ type blockHeader struct {
 	logID    uint64
 	segment  uint64
 	sequence uint64 // the batch's sequence number; 0 in a segment's header and footer
-	index    uint32 // position of this block within the batch, from 0
+	index    uint32 // position of this block within the batch, from 0; stored in three bytes
+	ahead    uint8  // number of batches just before this one that were not known to be durable when it was written
 	size     uint32 // size of the whole batch, in bytes
 }
 
@@ -44,7 +45,8 @@ func decodeBlockHeader(b []byte) blockHeader {
 		logID:    binary.LittleEndian.Uint64(b[8:]),
 		segment:  binary.LittleEndian.Uint64(b[16:]),
 		sequence: binary.LittleEndian.Uint64(b[24:]),
-		index:    binary.LittleEndian.Uint32(b[32:]),
+		index:    binary.LittleEndian.Uint32(b[32:]) & (1<<24 - 1),
+		ahead:    b[35],
 		size:     binary.LittleEndian.Uint32(b[36:]),
 	}
 }
@@ -56,7 +58,7 @@ func appendBlockHeader(b []byte, h blockHeader) []byte {
 	b = binary.LittleEndian.AppendUint64(b, h.logID)
 	b = binary.LittleEndian.AppendUint64(b, h.segment)
 	b = binary.LittleEndian.AppendUint64(b, h.sequence)
-	b = binary.LittleEndian.AppendUint32(b, h.index)
+	b = binary.LittleEndian.AppendUint32(b, h.index|uint32(h.ahead)<<24)
 
 	return binary.LittleEndian.AppendUint32(b, h.size)
 }
@@ -65,6 +67,9 @@ func appendBlockHeader(b []byte, h blockHeader) []byte {
 func belongsTo(h blockHeader, logID, segment uint64) bool {
 	return h.magic == blockMagic && h.logID == logID && h.segment == segment
 }
+
+// provenBy returns the sequence number up to which an intact block proves that all batches were durable.
+func provenBy(h blockHeader) uint64 { return h.sequence - min(h.sequence, 1+uint64(h.ahead)) }
 
 // Header is the content of a segment's first block.
 type Header struct {
@@ -77,9 +82,9 @@ type Header struct {
 // BlocksOf returns the number of blocks needed for a batch of size bytes.
 func BlocksOf(size int) int { return max(1, (size+maxPayload-1)/maxPayload) }
 
-// AppendBatch appends the blocks of a batch to b.
-func AppendBatch(b []byte, logID, segment, sequence uint64, batch []byte) []byte {
-	h := blockHeader{logID: logID, segment: segment, sequence: sequence, size: uint32(len(batch))}
+// AppendBatch appends the blocks of a batch to b. ahead is the number of earlier batches that are still in flight.
+func AppendBatch(b []byte, logID, segment, sequence uint64, ahead int, batch []byte) []byte {
+	h := blockHeader{logID: logID, segment: segment, sequence: sequence, ahead: uint8(ahead), size: uint32(len(batch))}
 
 	for range BlocksOf(len(batch)) {
 		start := len(b)

@@ -129,7 +129,7 @@ func TestObsoleteSegmentsAreIgnored(t *testing.T) {
 	log, _ := testLogOf(rand.New(rand.NewPCG(3, 9)), 100, lagging)
 	note := Note{LogID: testLog, Flushed: 100, Void: uint64(len(log)), Begun: uint64(len(log))}
 	next := Header{testLog, note.Void + 1, 100, testBlocks}
-	file := AppendBatch(AppendHeader(nil, next), testLog, next.Segment, 101, []byte{101})
+	file := AppendBatch(AppendHeader(nil, next), testLog, next.Segment, 101, 0, []byte{101})
 	behind := testSegment{next.Segment, append(file, make([]byte, (testBlocks-2)*BlockSize)...)}
 	clean := func(what string, files []testSegment) {
 		if r := recoverBy(note, files); len(r.Pieces) > 0 || r.Damage != "" || r.Last != 100 {

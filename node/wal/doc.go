@@ -4,9 +4,9 @@
 // # Segments and blocks
 //
 // The log is a series of numbered files called segments. A segment consists of blocks of BlockSize bytes, which are
-// written whole and in order. Block 0 is the header. Each append writes one batch, starting at a block boundary, and is
-// durable before the next append starts. A footer follows the last batch. It is written after the next segment is
-// created, and before that segment receives a batch.
+// written whole. Block 0 is the header. Each append writes one batch, starting at a block boundary. A footer follows
+// the last batch. It is written after all batches are durable and the next segment is created, and before that segment
+// receives a batch.
 //
 // Segment files are recycled: a file is renamed, the rename is synced, and the file is overwritten from the start. It
 // is never truncated. The space after the end of the log therefore contains zeros or blocks of an older segment.
@@ -29,10 +29,16 @@
 //
 // # Torn or corrupt
 //
-// An append interrupted by a power loss leaves some of its blocks unwritten. Such a partial batch is a torn tail, and
-// was never acknowledged. Anything unreadable that is followed by something readable is corruption.
+// Several appends may be in flight, and a crash leaves any of their blocks unwritten. So each block also records how
+// many batches before its own were still in flight, which proves that all earlier ones were durable. A missing batch
+// that is proven durable is corruption. Any other ends the log: it and all later batches are a torn tail, and were never
+// acknowledged. For example, if batch 9 was written while 7 and 8 were in flight, the loss of 6 is corruption, but
+// without 7 the log ends at 6.
 //
-// One case is ambiguous: after the machine went down, a block in or next to the last append fails its CRC. The disk may
-// have torn that block, or corrupted an acknowledged one. Scan reports the block as Bad, and shard.JudgeLog uses other
+// The end depends only on the segment's bytes, which recovery never changes. Every later reader therefore discards the
+// same batches, however often recovery is interrupted.
+//
+// One case is ambiguous: after the machine went down, a block in or next to the tail fails its CRC. The disk may have
+// torn that block, or corrupted an acknowledged one. Scan reports the block as Bad, and shard.JudgeLog uses other
 // evidence to decide between the two causes.
 package wal

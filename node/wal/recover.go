@@ -143,6 +143,10 @@ func addPieces(r Recovery, s Segment) Recovery {
 	}
 
 	for _, p := range s.Pieces {
+		// Once every batch that is proven durable has been found, the rest were in flight together and count as one.
+		if p.Kind == Begun && r.next > s.Proven && len(r.Pieces) > r.confirmed {
+			continue
+		}
 		if p.Kind != Whole {
 			r.Pieces = append(r.Pieces, p)
 			continue
@@ -200,8 +204,8 @@ func End(r Recovery, tables Tables) Recovery {
 		r = withDamage(r, "segment %d is missing", lastSegment+1)
 	case r.Note.Begun > max(r.Note.Void, lastSegment):
 		r = withDamage(r, "segment %d is missing", r.Note.Begun)
-	case tables.Last > r.Last:
-		r = withDamage(r, "the WAL ends at batch %d, but the database has batch %d", r.Last, tables.Last)
+	case tables.Last >= r.next:
+		r = withDamage(r, "the WAL ends at batch %d, but the database has batch %d", r.next-1, tables.Last)
 	case tables.Lacked:
 		r = withDamage(r, "the database is older than the WAL, which refers to replicas that the database never had")
 	}

@@ -11,7 +11,7 @@ type PieceKind uint8
 // The kinds of piece.
 const (
 	Whole PieceKind = iota + 1 // an intact batch
-	Begun                      // the intact blocks of a batch that is incomplete
+	Begun                      // the intact blocks of a batch that is incomplete, or was written past a gap
 	Bad                        // a block that was, or may have been, written to this segment and fails its CRC
 	Cut                        // a block that is missing from its batch because it was never written
 )
@@ -77,6 +77,7 @@ func Classify(segment []byte, logID, number uint64, blocks int) Blocks {
 type Content struct {
 	Pieces []Piece // in order
 	Last   uint64  // the highest sequence number in any intact block
+	Proven uint64  // the sequence number up to which the blocks prove that all batches were durable
 	Closed bool    // the segment has a footer, so the next segment was created
 }
 
@@ -106,6 +107,21 @@ func Scan(segment []byte, b Blocks) Content {
 	for i, h := range b.headers {
 		if b.states[i] == written {
 			c.Last = max(c.Last, h.sequence)
+			c.Proven = max(c.Proven, provenBy(h))
+		}
+	}
+	if c.Closed {
+		c.Proven = c.Last
+	}
+
+	// Batches are acknowledged in order, so those after an unfinished one never were (rule R101).
+	next := c.Proven + 1
+	for i, p := range c.Pieces {
+		switch {
+		case p.Sequence == next:
+			next++
+		case p.Sequence > next:
+			c.Pieces[i] = Piece{Kind: Begun, Block: p.Block}
 		}
 	}
 
@@ -255,15 +271,18 @@ func SequenceOf(block []byte, logID, number uint64) uint64 {
 }
 
 // LastSequence returns the highest sequence number in any intact block of a window, even if the block's batch is
-// incomplete. It is 0 if there is none.
-func LastSequence(window []byte, logID, number uint64) uint64 {
-	var last uint64
+// incomplete. It is 0 if there is none. The blocks prove that all batches up to proven were durable.
+func LastSequence(window []byte, logID, number uint64) (last, proven uint64) {
 	for ; len(window) >= BlockSize; window = window[BlockSize:] {
 		h := decodeBlockHeader(window)
 		if belongsTo(h, logID, number) && h.crc == crc32.Checksum(window[4:BlockSize], castagnoli) {
 			last = max(last, h.sequence)
+			proven = max(proven, provenBy(h))
+			if h.sequence == 0 { // the footer
+				proven = last
+			}
 		}
 	}
 
-	return last
+	return last, proven
 }

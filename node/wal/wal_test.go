@@ -39,7 +39,7 @@ func testLogOf(rng *rand.Rand, batches int, flushed func(sequence uint64) uint64
 			copy(file, AppendHeader(nil, Header{testLog, number, flushed(sequence), testBlocks}))
 			log, last, next = append(log, testSegment{number, file}), file, 1
 		}
-		blocks := AppendBatch(nil, testLog, uint64(len(log)), sequence, batch)
+		blocks := AppendBatch(nil, testLog, uint64(len(log)), sequence, 0, batch)
 		copy(last[next*BlockSize:], blocks)
 		next += len(blocks) / BlockSize
 		ends = append(ends, [2]int{len(log) - 1, next})
@@ -274,7 +274,7 @@ func TestGoldenBlocks(t *testing.T) {
 			"00000000" + "00000000000000000000000000000000"
 	)
 	b := AppendHeader(nil, Header{LogID: 0x0102030405060708, Segment: 9, Flushed: 10, Blocks: 1024})
-	b = AppendBatch(b, 0x0102030405060708, 9, 11, []byte("a batch"))
+	b = AppendBatch(b, 0x0102030405060708, 9, 11, 0, []byte("a batch"))
 	b = AppendFooter(b, 0x0102030405060708, 9)
 	for i, want := range []string{header, batch, footer} {
 		block := b[i*BlockSize : (i+1)*BlockSize]

@@ -2,9 +2,11 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"tandem/node/wal"
 	"tandem/shard"
+	"tandem/shard/pipeline"
 )
 
 const (
@@ -13,63 +15,139 @@ const (
 	sector        = 512 // the disk's atomic write unit, in bytes
 )
 
+// tailWrite is one of the last writes to a WAL before a crash.
+type tailWrite struct {
+	head                shard.BatchHead
+	from, to            int // its bytes in the segment
+	exclusive, finished bool
+}
+
+// walTail is the last segment of a WAL.
+type walTail struct {
+	logID   uint64
+	segment []byte
+	writes  []tailWrite
+	stored  int // how many of the writes were acknowledged
+}
+
+func (t *walTail) write(rng *rand.Rand, write tailWrite, ahead int) {
+	write.from = len(t.segment)
+	t.segment = wal.AppendBatch(t.segment, t.logID, tornSegment, write.head.Number, ahead, anyBatch(rng))
+	write.to = len(t.segment)
+	t.writes = append(t.writes, write)
+}
+
+func anyBatch(rng *rand.Rand) []byte { return make([]byte, 1+rng.IntN(maxBatchBytes)) }
+
+// overlap starts writes after the batch last, and finishes some of them in any order.
+func (t *walTail) overlap(rng *rand.Rand, last shard.BatchHead) {
+	var state pipeline.State
+	for range 1 + rng.IntN(10) {
+		exclusive := rng.IntN(4) == 0
+		if pipeline.MayStart(state, exclusive, 0) && (state.InFlight == 0 || rng.IntN(3) > 0) {
+			last.Number++
+			t.write(rng, tailWrite{head: last, exclusive: exclusive}, state.InFlight)
+			state = pipeline.Start(state, exclusive, 0)
+		} else if place := rng.IntN(state.InFlight); !t.writes[t.stored+place].finished {
+			t.writes[t.stored+place].finished = true
+			var stored int
+			state, stored = pipeline.Finish(state, place, 0)
+			t.stored += stored
+		}
+	}
+}
+
 // tear builds the bytes at the end of a node's log after a crash or power loss: everything that was synced, and an
-// arbitrary subset of the blocks of the batch in flight. Recovery must find the synced batches and recognise the rest
+// arbitrary subset of the blocks of the batches in flight. Recovery must find the synced batches and recognise the rest
 // as a torn write. It uses its own random generator so that it does not alter the seed's run.
 func (w *simWorld) tear(n *simNode) {
 	rng := rand.New(rand.NewPCG(w.seed, uint64(n.process)<<8|uint64(n.number)))
-	l, logID := &n.disk.writeAhead, n.member
+	l := &n.disk.writeAhead
 	log := l.log[max(0, len(l.log)-1-rng.IntN(6)):]
 	first := l.number + 1 - uint64(len(log))
-	old, batch := []byte{}, func() []byte { return make([]byte, 1+rng.IntN(maxBatchBytes)) }
+	var old []byte
 	for number := first - min(first, 40); len(old) < 64*wal.BlockSize; number++ {
-		old = wal.AppendBatch(old, logID, tornSegment-1, number+1, batch())
+		old = wal.AppendBatch(old, n.member, tornSegment-1, number+1, 0, anyBatch(rng))
 	}
-	segment := wal.AppendHeader(nil, wal.Header{LogID: logID, Segment: tornSegment, Flushed: first - 1,
-		Blocks: len(old) / wal.BlockSize})
+
+	header := wal.Header{LogID: n.member, Segment: tornSegment, Flushed: first - 1, Blocks: len(old) / wal.BlockSize}
+	t := &walTail{logID: n.member, segment: wal.AppendHeader(nil, header), stored: len(log)}
+	start := max(1, l.synced.Start)
 	for _, b := range log {
-		segment = wal.AppendBatch(segment, logID, tornSegment, b.head.Number, batch())
+		t.write(rng, tailWrite{head: b.head, finished: true}, 0)
+		start = b.head.Start
 	}
-	end := len(segment)
-	segment = wal.AppendBatch(segment, logID, tornSegment, l.number+1, batch())
-	missing, garbled := rng.IntN((len(segment)-end)/wal.BlockSize), n.lost == n.process && rng.IntN(3) == 0
-	for i, at := 0, end; at < len(segment); i, at = i+1, at+wal.BlockSize {
-		switch written := rng.IntN(2) == 0; {
-		case i == missing && garbled: // a mix of old and new sectors
-			copy(segment[at:at+sector*(1+rng.IntN(7))], old[at:])
-		case i == missing || !written:
-			copy(segment[at:at+wal.BlockSize], old[at:])
+	t.overlap(rng, shard.BatchHead{Start: start, Number: l.number})
+
+	for _, write := range t.writes {
+		missing := write.from + rng.IntN((write.to-write.from)/wal.BlockSize)*wal.BlockSize
+		garbled := n.lost == n.process && rng.IntN(3) == 0
+		for at := write.from; at < write.to && !write.finished; at += wal.BlockSize {
+			switch {
+			case at == missing && garbled: // a mix of old and new sectors
+				copy(t.segment[at:at+sector*(1+rng.IntN(7))], old[at:])
+			case at == missing || rng.IntN(2) == 0:
+				copy(t.segment[at:at+wal.BlockSize], old[at:])
+			}
 		}
 	}
-	segment = append(segment, old[len(segment):]...)
-	w.checkEnd(n, log, wal.End(wal.Add(wal.Begin(wal.Note{LogID: logID, Flushed: first - 1, Void: tornSegment - 1,
-		Begun: tornSegment}), wal.Read(logID, tornSegment, segment)), wal.Tables{}))
+	t.segment = append(t.segment, old[len(t.segment):]...)
+
+	w.checkEnd(n, t)
+	if t.stored > len(log) {
+		w.checkDamagedEnd(n, t, len(log)+rng.IntN(t.stored-len(log)))
+	}
 }
 
-// checkEnd checks that recovery found all batches of log, followed by nothing but the torn write.
-func (w *simWorld) checkEnd(n *simNode, log []simBatch, found wal.Recovery) {
-	kinds := map[wal.PieceKind]shard.LogPieceKind{wal.Begun: shard.BegunBatch, wal.Bad: shard.BadPlace,
-		wal.Cut: shard.CutPlace}
-	pieces, complete := []shard.LogPiece{}, 0
+// recoverTail returns the indexes of the writes that recovery replays, and that of the last of which it sees a block.
+func (w *simWorld) recoverTail(n *simNode, t *walTail) (replayed []int, last int, verdict shard.LogVerdict) {
+	first := t.writes[0].head.Number
+	note := wal.Note{LogID: t.logID, Flushed: first - 1, Void: tornSegment - 1, Begun: tornSegment}
+	found := wal.End(wal.Add(wal.Begin(note), wal.Read(t.logID, tornSegment, t.segment)), wal.Tables{})
+
+	kinds := map[wal.PieceKind]shard.LogPieceKind{wal.Whole: shard.WholeBatch, wal.Begun: shard.BegunBatch,
+		wal.Bad: shard.BadPlace, wal.Cut: shard.CutPlace}
+	var pieces []shard.LogPiece
 	for _, p := range found.Pieces {
-		switch {
-		case p.Kind != wal.Whole:
-			pieces = append(pieces, shard.LogPiece{Kind: kinds[p.Kind]})
-		case complete < len(log) && p.Sequence == log[complete].head.Number:
-			pieces = append(pieces, shard.LogPiece{Kind: shard.WholeBatch, Head: log[complete].head})
-			complete++
-		default:
-			w.fail("node %d: WAL recovery returned batch %d, which was never completely written", n.number, p.Sequence)
-			return
+		piece := shard.LogPiece{Kind: kinds[p.Kind]}
+		if p.Kind == wal.Whole {
+			i := int(p.Sequence - first)
+			if i >= len(t.writes) || !t.writes[i].finished {
+				w.fail("node %d: WAL recovery returned batch %d, which was never completely written", n.number, p.Sequence)
+				break
+			}
+			piece.Head = t.writes[i].head
+			replayed = append(replayed, i)
 		}
+		pieces = append(pieces, piece)
 	}
-	verdict := shard.JudgeLog(pieces, w.heldBy(n), shard.LogKnown{Synced: n.disk.writeAhead.synced,
-		SameBoot: n.lost < n.process, Broken: found.Damage != ""})
-	if complete < len(log) || len(verdict.Missing) > 0 {
-		w.fail("node %d: %d batches were synced before a torn write, but recovery found %d; want all, and no shard missing writes: %+v %s", n.number, len(log), complete,
-			verdict, found.Damage)
+	known := shard.LogKnown{Synced: n.disk.writeAhead.synced, SameBoot: n.lost < n.process, Broken: found.Damage != ""}
+
+	return replayed, int(found.Last - first), shard.JudgeLog(pieces, w.heldBy(n), known)
+}
+
+// checkEnd checks that recovery finds the acknowledged batches, followed by nothing but a torn tail.
+func (w *simWorld) checkEnd(n *simNode, t *walTail) {
+	replayed, _, verdict := w.recoverTail(n, t)
+	if len(replayed) != t.stored || len(verdict.Missing) > 0 {
+		w.fail("node %d: %d batches were acknowledged before a crash, but recovery found %v; want those, and no shard missing writes: %+v",
+			n.number, t.stored, replayed, verdict)
 	}
 	if verdict.End == shard.TornEnd {
 		w.counters["crash: a torn write at the end of the WAL"]++
+	}
+}
+
+// checkDamagedEnd damages an acknowledged batch too. An only copy may vanish unnoticed only if it is that batch, and
+// nothing follows it.
+func (w *simWorld) checkDamagedEnd(n *simNode, t *walTail, damaged int) {
+	t.segment[t.writes[damaged].from] ^= 1
+	replayed, last, verdict := w.recoverTail(n, t)
+
+	for i, write := range t.writes[:t.stored] {
+		unnoticed := !slices.Contains(replayed, i) && verdict.End != shard.DamagedEnd
+		if write.exclusive && unnoticed && (i != damaged || last > i) {
+			w.fail("node %d: batch %d held an only copy, and its loss passed as a torn tail", n.number, write.head.Number)
+		}
 	}
 }

@@ -1,0 +1,238 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/node/wal"
+	"tandem/shard"
+)
+
+// tailBlocks has the batch of each block that overlappedStore leaves in flight.
+var tailBlocks = []uint64{3, 4, 4, 5, 6}
+
+const firstTailBlock = 3
+
+func mustSucceed(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// nextUserPart creates a user in shard 0 whose LSN is the sequence number of the log's next batch.
+func nextUserPart(l Log, blocks int) Part {
+	entry := loggedEntry(0, l.sequence+1, 1)
+	entry.Name = strings.Repeat("n", 1+(blocks-1)*wal.BlockSize)
+
+	return EntriesPart(Copy{testLayout, 0, FamilyID(l.db, 0), &Buckets{}, nil, nil}, []shard.Entry{entry}, false, 1)
+}
+
+// submitTogether has batches of the given sizes in flight at once.
+func submitTogether(t *testing.T, a Appender, l Log, blocks ...int) Log {
+	t.Helper()
+	var err error
+	if !l.open {
+		l, err = NextSegment(l, 1)
+		mustSucceed(t, err)
+	}
+
+	for ahead, n := range blocks {
+		var batch []byte
+		l, batch = EncodeBatch(l.db, l, []Part{nextUserPart(l, n)}, nil)
+		l, err = Submit(a, l, batch, ahead)
+		mustSucceed(t, err)
+	}
+	for range blocks {
+		mustSucceed(t, (<-a.Done).Err)
+	}
+
+	return l
+}
+
+func openOverlapped(t *testing.T, dir string) DB {
+	t.Helper()
+	db, err := openForTest(Options{Data: dir, Shards: testLayout.Shards, CacheMB: 1})
+	mustSucceed(t, err)
+
+	return db
+}
+
+// overlappedStore creates a store whose WAL has two acknowledged batches and four that were in flight together. It
+// returns the beginning of the segment.
+func overlappedStore(t *testing.T) (dir string, segment []byte, a Appender) {
+	t.Helper()
+	dir = t.TempDir()
+	db, err := AddFamilies(openOverlapped(t, dir), []int{0})
+	l, beginErr := BeginLog(db, wal.Recovery{}, 1, []int{0})
+	a, startErr := StartAppender(db, 4)
+	mustSucceed(t, err, beginErr, startErr)
+	defer Close(db)
+
+	l = submitTogether(t, a, submitTogether(t, a, l, 1, 1), 1, 2, 1, 1)
+	segment, err = readFile(SegmentPath(dir, 1))
+	mustSucceed(t, err)
+	if l.next != firstTailBlock+len(tailBlocks) {
+		t.Fatalf("the batches end at block %d", l.next)
+	}
+
+	header, _ := wal.ReadHeader(segment)
+	header.Blocks = l.next + 2
+	copy(segment, wal.AppendHeader(nil, header))
+
+	return dir, segment[:header.Blocks*wal.BlockSize], a
+}
+
+// cutPower returns the segment after a power failure, and the batches before its first gap. Each digit of outcome, in
+// the given base, says whether a block in flight is written (0), lost (1) or torn (2).
+func cutPower(segment []byte, outcome, base int) (left []byte, kept []uint64, torn bool) {
+	left, kept = slices.Clone(segment), []uint64{1, 2, 3, 4, 5, 6}
+	for i, batch := range tailBlocks {
+		block := left[(firstTailBlock+i)*wal.BlockSize:][:wal.BlockSize]
+		switch outcome % base {
+		case 1:
+			clear(block)
+		case 2:
+			copy(block[i%2*512:], strings.Repeat("old data", 64))
+			torn = true
+		}
+		if outcome%base > 0 {
+			kept = kept[:min(len(kept), int(batch)-1)]
+		}
+		outcome /= base
+	}
+
+	return left, kept, torn
+}
+
+func TestEveryOutcomeOfOverlappingWrites(t *testing.T) {
+	t.Parallel()
+	_, segment, _ := overlappedStore(t)
+
+	for outcome := range 3 * 3 * 3 * 3 * 3 {
+		left, kept, torn := cutPower(segment, outcome, 3)
+		known := shard.LogKnown{Synced: shard.BatchHead{Start: 1, Number: 2}, SameBoot: !torn,
+			Broken: recovered(left).Damage != ""}
+		if got, v := numbersIn(left), judged(left, known); !slices.Equal(got, kept) || v.End == shard.DamagedEnd {
+			t.Fatalf("outcome %d: got batches %v and %+v, want %v and no corruption", outcome, got, v, kept)
+		}
+		if outcome == 0 {
+			continue
+		}
+
+		// The same gap is corruption if anything shows that its batch was stored.
+		known.Synced.Number = uint64(len(kept) + 1)
+		header, _ := wal.ReadHeader(left)
+		written := slices.Clip(left[:len(left)-2*wal.BlockSize])
+		followedBy := func(block []byte) []byte { return slices.Concat(written, block, make([]byte, wal.BlockSize)) }
+		later := followedBy(wal.AppendBatch(nil, header.LogID, 1, 7, 0, make([]byte, wal.BlockSize))[:wal.BlockSize])
+		for evidence, found := range map[string]bool{
+			"the sync note": judged(left, known).End == shard.DamagedEnd,
+			"RocksDB":       wal.End(recovered(left), wal.Tables{Last: known.Synced.Number}).Damage != "",
+			"a later block": judged(later, shard.LogKnown{}).End == shard.DamagedEnd,
+		} {
+			if !found {
+				t.Errorf("outcome %d: %s proves a loss, but it passes as a torn tail", outcome, evidence)
+			}
+		}
+	}
+
+	// A killed process leaves gaps, but no bad checksums.
+	for i := range tailBlocks {
+		flipped := slices.Clone(segment)
+		flipped[(firstTailBlock+i)*wal.BlockSize+100] ^= 1
+		if v := judged(flipped, shard.LogKnown{SameBoot: true}); v.End != shard.DamagedEnd {
+			t.Errorf("a flipped bit in block %d of the tail, without a reboot: got %+v, want corruption", i, v)
+		}
+	}
+}
+
+// recoverOverlapped replays the WAL, and checks that start-up and RocksDB see exactly the given batches.
+func recoverOverlapped(t *testing.T, db DB, want []uint64) wal.Recovery {
+	t.Helper()
+	found, seen, err := RecoverLog(db, db.dir, nil, func(seen []uint64, batch []byte) []uint64 {
+		return append(seen, binary.LittleEndian.Uint64(batch))
+	})
+	verdict, verifyErr := VerifyWAL(db.dir, found, []int{0})
+	mustSucceed(t, err, verifyErr, Replay(db, found))
+
+	var stored []uint64
+	scan := OpenScan(db, 0)
+	defer CloseScan(scan)
+	mustSucceed(t, WalkScan(scan, []byte{shard.UserPrefix}, func(_, value []byte) bool {
+		user, err := DecodeValue(value)
+		stored = append(stored, user.LSN)
+		return err == nil
+	}))
+	slices.Sort(stored)
+
+	if verdict.End == shard.DamagedEnd || !slices.Equal(seen, want) || !slices.Equal(stored, want) {
+		t.Fatalf("got batches %v, users %v and %+v %s; want %v and no corruption", seen, stored, verdict, found.Damage, want)
+	}
+
+	return found
+}
+
+// readLogFrom returns the batches that a repair would read.
+func readLogFrom(t *testing.T, db DB, from uint64) (read []uint64) {
+	t.Helper()
+	r, err := OpenLog(db, from)
+	for batch := []byte{}; batch != nil && err == nil; {
+		if r, batch, err = NextBatch(r); batch != nil {
+			read = append(read, binary.LittleEndian.Uint64(batch))
+		}
+	}
+	CloseLog(r)
+	mustSucceed(t, err)
+
+	return read
+}
+
+// The power fails with every subset of the blocks in flight lost. It fails again after the replay, after the old
+// segment has become obsolete, and during the first writes to a new one.
+func TestPowerLossDuringOverlappingWritesAndRecovery(t *testing.T) {
+	t.Parallel()
+	original, segment, appender := overlappedStore(t)
+
+	for lost := range 1 << len(tailBlocks) {
+		t.Run(fmt.Sprintf("%05b", lost), func(t *testing.T) {
+			dir := t.TempDir()
+			left, want, _ := cutPower(segment, lost, 2)
+			mustSucceed(t, os.CopyFS(dir, os.DirFS(original)), os.WriteFile(SegmentPath(dir, 1), left, 0o600))
+
+			for start := range uint64(4) {
+				db := openOverlapped(t, dir)
+				found := recoverOverlapped(t, db, want)
+
+				if start == 0 {
+					Close(db)
+					continue
+				}
+
+				l, err := BeginLog(db, found, start+1, []int{0})
+				mustSucceed(t, err)
+				switch start {
+				case 2:
+					l = submitTogether(t, appender, l, 1, 1)
+					mustSucceed(t, writeAt(l.file, alignedBuffer(wal.BlockSize)[:wal.BlockSize], wal.BlockSize))
+				case 3:
+					l = submitTogether(t, appender, l, 1)
+					want = append(want, l.sequence)
+				}
+
+				for from := range found.Last + 1 {
+					first, _ := slices.BinarySearch(want, from)
+					if got := readLogFrom(t, db, from); !slices.Equal(got, want[first:]) {
+						t.Fatalf("start %d, reading from batch %d: got %v, want %v", start, from, got, want[first:])
+					}
+				}
+				Close(db)
+			}
+		})
+	}
+}
