@@ -211,6 +211,8 @@ func runRoster(wiring *bus.Wiring) {
 		state := wiring.State.Load()
 		format := store.Format
 		switch {
+		case state.Version >= shard.OverlapSince:
+			format = store.OverlapFormat
 		case state.Version >= shard.SafeRepairSince:
 			format = store.StagingFormat
 		case state.IndexRevision > 0:
@@ -227,6 +229,9 @@ func runRoster(wiring *bus.Wiring) {
 		if !mayStage && identity.Format >= store.StagingFormat {
 			mayStage = true
 			wiring.StagingTurn <- struct{}{}
+		}
+		if identity.Format >= store.OverlapFormat && !host.IsClosed(wiring.MayOverlap) {
+			close(wiring.MayOverlap)
 		}
 
 		var retry <-chan time.Time

@@ -121,9 +121,13 @@ const (
 )
 
 // JudgeWrites assesses a disk by its writes. Unlike in JudgeDisk, the disk counts as slow only while a neighbour's disk
-// is faster (rule R29). write is when the write in flight began, or 0 if there is none. outrunAt is when a neighbour
-// last reported that its disk is faster, or 0 if none has.
+// is faster (rule R29). write is when the oldest write in flight began, or 0 if there is none. outrunAt is when a
+// neighbour last reported that its disk is faster, or 0 if none has.
 func JudgeWrites(p DiskHealth, write, outrunAt, now int64) DiskHealth {
+	if p.Write > 0 && p.Write < write && write < p.LookedAt { // this write was in flight beside the previous one
+		p.Waited = max(0, p.Waited-(write-p.Write))
+		p.Write = write
+	}
 	p = timeOperation(p, write, now)
 
 	outrun := outrunAt > 0 && now-outrunAt < outrunFor

@@ -139,3 +139,18 @@ func TestWhichReadsWait(t *testing.T) {
 		t.Error("a read past its deadline was queued")
 	}
 }
+
+// Each of four staggered writes is the oldest for only a quarter of its duration, but must be timed whole.
+func TestOverlappingWritesAreTimedFromTheirStart(t *testing.T) {
+	const milli, start = int64(1e6), int64(1e9)
+	health := DiskHealth{SlowAfter: 70 * milli, LookedAt: start}
+
+	for now, oldest := start, start; now < 2*start; now += DiskLookEvery {
+		if now-oldest >= 100*milli {
+			oldest += 25 * milli
+		}
+		if health = JudgeWrites(health, oldest, now, now); health.Waited != now-oldest {
+			t.Fatalf("the oldest write has taken %d ms, but got %d", (now-oldest)/milli, health.Waited/milli)
+		}
+	}
+}

@@ -22,4 +22,5 @@ const (
 	// From HealingSince on, a cluster heals itself, remembers how far each store has got, and keeps a suffix through a
 	// restart of the leader and through a move.
 	HealingSince = 7
+	OverlapSince = 7 // a node can have several WAL writes in flight
 )

@@ -15,7 +15,7 @@ var nodeRows = map[string]row{
 
 	"node/config":     {imports: nodeBase},
 	"node/bus":        {imports: with(nodeBase, "node/config")},
-	"node/disk":       {imports: with(nodeBase, "node/bus")},
+	"node/disk":       {imports: with(nodeBase, "node/bus", "shard/pipeline")},
 	"node/walk":       {imports: with(nodeBase, "node/bus")},
 	"node/reserve":    {imports: with(nodeBase, "node/bus")},
 	"node/purge":      {imports: with(nodeBase, "node/bus")},

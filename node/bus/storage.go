@@ -51,6 +51,7 @@ type Storage struct {
 	// StagingTurn holds one token, which a replica keeps for as long as it stages a snapshot (rule R57). The token is
 	// put in once the store's format allows staged copies.
 	StagingTurn chan struct{}
+	MayOverlap  chan struct{} // closed once the store's format allows several WAL writes in flight
 
 	IndexUpdates chan IndexUpdate
 	IndexLookups chan IndexLookup

@@ -195,6 +195,7 @@ func NewWiring(node Node) *Wiring {
 			Flushed:        make(chan Flush, 1),
 			RocksDBFailed:  make(chan error, 1),
 			Wrote:          make(chan struct{}, 1),
+			MayOverlap:     make(chan struct{}),
 			Synced:         make(chan store.SyncNote, 1),
 			ClosedSegments: make(chan Segment, 1<<10),
 			DiskHealth:     make(chan DiskReport, 64),

@@ -74,15 +74,6 @@ func resumeParts(d drop) []store.Part {
 	return d.deferred
 }
 
-// startFamilyChange starts the change that a shard is waiting for, if any. The WAL loop calls it between iterations,
-// when the shard's earlier writes have been passed to the RocksDB loop.
-func startFamilyChange(node *bus.Node, storage *bus.Storage, d *drop) {
-	if len(d.deferred) > 0 && d.done == nil {
-		d.done = make(chan error, 1)
-		go changeFamily(node, storage, d.deferred[0], d.done)
-	}
-}
-
 // changeFamily makes the change that a part needs, and sends the result to done. A change of 0 creates a missing
 // column family. If the shard's data is replaced, changeFamily removes its corruption mark, and finally waits until the
 // old column family is released. It runs as a goroutine.

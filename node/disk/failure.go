@@ -11,14 +11,26 @@ import (
 	"tandem/wire/proc"
 )
 
-// awaitSpace waits until the disk has enough free space, and returns true. Until then, the replicas reject writes. It
-// returns false instead if the WAL loop must first run a flush, so that segments can be pruned.
-func awaitSpace(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, w *walLoop, now int64) bool {
-	if !w.full && now-w.spaceCheckedAt <= spaceCheckInterval {
-		return true
+// hasSpace reports whether the WAL loop may write without calling awaitSpace. If space is running out, it also asks for
+// an early flush.
+func hasSpace(node *bus.Node, storage *bus.Storage, w *walLoop, now int64) bool {
+	if w.full || now-w.spaceCheckedAt <= spaceCheckInterval {
+		return !w.full
+	}
+	if store.CheckSpace(node.Config.Data, store.Reserve) != nil {
+		return false
 	}
 	w.spaceCheckedAt = now
 
+	free, size := store.DiskSpace(storage.DB)
+	w.flush.due = w.flush.due || shard.FlushEarly(w.flush.bytes, free, size)
+
+	return true
+}
+
+// awaitSpace waits until the disk has enough free space, and returns true. Until then, the replicas reject writes. It
+// returns false instead if the WAL loop must first run a flush, so that segments can be pruned.
+func awaitSpace(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, w *walLoop) bool {
 	for {
 		err := store.CheckSpace(node.Config.Data, store.Reserve)
 		if err == nil {
@@ -44,9 +56,6 @@ func awaitSpace(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, w 
 		publishDiskError(replicas, storage, "")
 	}
 
-	free, size := store.DiskSpace(storage.DB)
-	w.flush.due = w.flush.due || shard.FlushEarly(w.flush.bytes, free, size)
-
 	return true
 }
 
@@ -58,9 +67,9 @@ func flushFits(flush flushState, free uint64) bool {
 }
 
 // restartAfterFailure runs in place of the WAL loop after a failed write. Nothing more may be appended to the WAL,
-// because an unknown portion of the failed write may be on disk. None of that write was acknowledged, and reads
-// continue. Once the disk accepts writes again, the process re-executes itself and replays the WAL. synced identifies
-// the last batch that was committed.
+// because an unknown portion of the failed write may be on disk. Neither it nor any later write was acknowledged, and
+// reads continue. Once the disk accepts writes again, the process re-executes itself, which waits for the threads that
+// are still writing, and replays the WAL. synced identifies the last batch that was committed.
 func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, synced store.SyncNote,
 	cause error) {
 	node.Log.Error("a write failed; serving only reads until the disk accepts writes again, then restarting",

@@ -20,8 +20,6 @@ type flushState struct {
 // advanceFlush handles the work that concerns flushes and seals. It reports whether the WAL loop must start a new
 // segment, and then call reportRotation.
 func advanceFlush(storage *bus.Storage, w *walLoop, work *walWork) (rotate bool) {
-	log := store.StateOf(w.log)
-
 	switch {
 	case work.flushed:
 		w.log = store.SetFlushed(w.log, work.flush.Sequence)
@@ -31,7 +29,7 @@ func advanceFlush(storage *bus.Storage, w *walLoop, work *walWork) (rotate bool)
 
 		// If writes have stopped or space is short, start a new segment. Its header records the flush, which allows
 		// all earlier segments to be pruned.
-		idle := work.began-w.flush.lastWrite >= shard.FlushIdle && !log.Unused && w.flush.bytes == 0
+		idle := work.began-w.flush.lastWrite >= shard.FlushIdle && !store.StateOf(w.log).Unused && w.flush.bytes == 0
 		if idle || (w.flush.freeing && !w.flush.due) {
 			w.flush.freeing = false
 			return true
@@ -40,11 +38,11 @@ func advanceFlush(storage *bus.Storage, w *walLoop, work *walWork) (rotate bool)
 	case work.flushWanted:
 		if free, _ := store.DiskSpace(storage.DB); !w.flush.freeing && flushFits(w.flush, free) {
 			w.flush.freeing, w.flush.due = true, true
-			w.flush = flushIfDue(storage, w.flush, log.Sequence, work.began)
+			w.flush = flushIfDue(storage, w.flush, w.synced.Sequence, work.began)
 		}
 
 	case work.tick:
-		w.flush = flushIfDue(storage, w.flush, log.Sequence, work.began)
+		w.flush = flushIfDue(storage, w.flush, w.synced.Sequence, work.began)
 		return w.sealing.reply != nil && w.sealing.flushed
 	}
 

@@ -88,15 +88,10 @@ func RunHealth(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 }
 
 // beginTurn tells RunHealth that a loop starts a turn (one iteration of work), which lasts until the loop's next
-// report. blocking tells whether a request is already waiting for this work. It returns the current time.
-func beginTurn(storage *bus.Storage, loop bus.DiskLoop, blocking bool) int64 {
-	turn := shard.DiskTurn{Began: host.Clock()}
-	if blocking {
-		turn.Blocking = turn.Began
-	}
-	storage.DiskHealth <- bus.DiskReport{Loop: loop, Turn: turn}
-
-	return turn.Began
+// report. blocking tells whether a request is already waiting for this work.
+func beginTurn(storage *bus.Storage, loop bus.DiskLoop, blocking bool) {
+	now := host.Clock()
+	storage.DiskHealth <- bus.DiskReport{Loop: loop, Turn: shard.WatchTurn(shard.DiskTurn{Began: now}, blocking, now)}
 }
 
 // recordWrite adds the completed write in a report, if there is one, to the statistics.

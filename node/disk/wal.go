@@ -6,6 +6,8 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/pipeline"
 	"tandem/wire/host"
 )
 
@@ -21,7 +23,12 @@ type walLoop struct {
 	synced store.SyncNote // identifies the last batch that was committed
 	group  []store.Part   // the parts to commit as one batch
 	batch  []byte         // that batch, encoded
-	report bus.DiskReport // statistics of the previous iteration's write, for RunHealth
+	turn   shard.DiskTurn // the current iteration
+
+	appender store.Appender
+	pipeline pipeline.State
+	commits  []commit       // the writes in flight, oldest first
+	appended store.Appended // a result that awaitCommits has yet to handle, or the zero value
 
 	flush          flushState
 	sealing        seal
@@ -35,14 +42,24 @@ type walLoop struct {
 // RunRocksDB. While the disk is full, the group waits instead of failing, because the other replicas of its shards
 // already rely on its entries being stored. After a failed write, the loop ends and the process restarts.
 //
-// RunHealth times everything that this loop does, except waiting in awaitWork.
+// On a disk with slow syncs, several writes are in flight (rule R101). RunHealth times those, and everything that this
+// loop does except waiting in awaitWork.
 func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log store.Log) {
-	w := &walLoop{log: log, synced: store.LastSynced(log, store.BootID())}
+	appender, err := store.StartAppender(storage.DB, pipeline.MaxWrites)
+	w := &walLoop{log: log, synced: store.LastSynced(log, store.BootID()), appender: appender}
 	ticks := time.Tick(flushCheckInterval)
 
-	var err error
 	for err == nil {
-		startFamilyChange(node, storage, &w.dropping)
+		// A shard's earlier writes must reach the RocksDB loop before its column family changes.
+		changeDue := len(w.dropping.deferred) > 0 && w.dropping.done == nil
+		if err = awaitCommits(replicas, storage, w, changeDue); err != nil {
+			break
+		}
+		if changeDue {
+			w.dropping.done = make(chan error, 1)
+			go changeFamily(node, storage, w.dropping.deferred[0], w.dropping.done)
+		}
+
 		work := awaitWork(storage, w, ticks)
 		if err = work.rocksDBErr; err != nil {
 			break
@@ -51,16 +68,27 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			notifyReplicas(replicas, work.written)
 		}
 
-		before := store.StateOf(w.log)
-		if rotate := advanceFlush(storage, w, &work); rotate {
+		rotate := advanceFlush(storage, w, &work)
+		lacksSpace := len(w.group) > 0 && !hasSpace(node, storage, w, work.began)
+		if len(w.commits) > 0 && (rotate || lacksSpace || isExclusive(storage, w)) {
+			if err = awaitCommits(replicas, storage, w, true); err != nil {
+				break
+			}
+			if w.turn.Blocking > 0 { // the writes that have arrived meanwhile need not wait for yet another sync
+				w.group = collectGroup(w.group, nil, storage.Disk)
+			}
+		}
+
+		if rotate {
+			closed := store.StateOf(w.log)
 			w.log, err = store.NextSegment(w.log, 1)
 			if err != nil { // the old segment may be pruned only if the new segment's header was written
 				break
 			}
-			reportRotation(storage, w, &work, before)
+			reportRotation(storage, w, &work, closed)
 		}
 
-		if len(w.group) == 0 || !awaitSpace(node, replicas, storage, w, work.began) {
+		if lacksSpace && !awaitSpace(node, replicas, storage, w) {
 			continue
 		}
 		w.dropping, w.group = deferParts(storage.DB, w.dropping, w.group)
@@ -68,53 +96,22 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			continue
 		}
 
+		before := store.StateOf(w.log)
 		w.log, w.batch = store.EncodeBatch(storage.DB, w.log, w.group, w.batch)
 		if blocks, needed := store.NeedsSegment(w.log, w.batch); needed {
-			w.log, err = store.NextSegment(w.log, blocks)
+			if err = awaitCommits(replicas, storage, w, true); err != nil {
+				break
+			}
+			if w.log, err = store.NextSegment(w.log, blocks); err != nil {
+				break
+			}
+			bus.NotifySegmentClosed(storage, before, store.StateOf(w.log), host.Clock())
 		}
-		if err == nil {
-			w.log, err = store.Append(w.log, w.batch)
-		}
-		if err == nil {
-			err = sendToRocksDB(storage, w.group, w.batch, store.StateOf(w.log).Sequence)
-		}
-		if err == nil {
-			finishCommit(replicas, storage, w, before, work.began)
-		}
+
+		err = startCommit(storage, w)
 	}
 
 	go restartAfterFailure(node, replicas, storage, w.synced, err)
-}
-
-// finishCommit tells the other loops that the group is stored, counts it towards the next flush, and empties it.
-func finishCommit(replicas *bus.Replicas, storage *bus.Storage, w *walLoop, before store.LogState, began int64) {
-	now := host.Clock()
-	after := store.StateOf(w.log)
-	w.synced = store.LastSynced(w.log, w.synced.Boot)
-	w.report = bus.DiskReport{Took: now - began, Bytes: store.LogBytes(w.batch)}
-
-	// The positions that the RocksDB loop published earlier go first: the group may have wiped a shard, and a position
-	// from before the wipe must not arrive after it.
-	positions := storedPositions(w.group)
-	unreported, _ := bus.Poll(storage.Written)
-	notifyReplicas(replicas, append(unreported, positions...))
-	storage.IndexUpdates <- bus.IndexUpdate{Sequence: after.Sequence, Positions: positions}
-	for i := range w.group {
-		w.report.Entries += w.group[i].Entries
-		bus.Offer(w.group[i].Done, struct{}{}) // Done is mostly nil: few parts have a waiter
-	}
-	if len(positions) > 0 {
-		bus.Offer(storage.Wrote, struct{}{})
-	}
-	bus.Replace(storage.Synced, w.synced)
-	bus.NotifySegmentClosed(storage, before, after, now)
-
-	w.flush.bytes += w.report.Bytes
-	w.flush.payload += int64(len(w.batch))
-	w.flush.lastWrite = now
-	w.flush = flushIfDue(storage, w.flush, after.Sequence, now)
-	clear(w.group)
-	w.group = w.group[:0]
 }
 
 // walWork is the event that one iteration of the WAL loop handles.
@@ -133,8 +130,8 @@ type walWork struct {
 // the next iteration. If the work is a group of writes, it is collected in w.group. RunHealth does not time this
 // function, so it must not touch a file. While the disk is full, it takes no writes.
 func awaitWork(storage *bus.Storage, w *walLoop, ticks <-chan time.Time) (work walWork) {
-	storage.DiskHealth <- w.report
-	w.report = bus.DiskReport{}
+	w.turn = shard.DiskTurn{}
+	storage.DiskHealth <- bus.DiskReport{Turn: oldestTurn(w)}
 
 	writes, probes := storage.Disk, storage.Probes
 	if w.full {
@@ -155,6 +152,7 @@ func awaitWork(storage *bus.Storage, w *walLoop, ticks <-chan time.Time) (work w
 		// probe must not count as a waiting request. Otherwise a slow probe would make this node report a stall too,
 		// and two nodes with slow disks would trigger each other's probes forever.
 		blocking = len(w.group) > 1
+	case w.appended = <-w.appender.Done:
 	case work.flush = <-storage.Flushed:
 		work.flushed = true
 	case work.written = <-storage.Written:
@@ -173,7 +171,11 @@ func awaitWork(storage *bus.Storage, w *walLoop, ticks <-chan time.Time) (work w
 		w.group = append(w.group, store.ProbePart(<-storage.Probes))
 	}
 
-	work.began = beginTurn(storage, bus.WALLoop, blocking)
+	work.began = host.Clock()
+	w.turn = shard.WatchTurn(shard.DiskTurn{Began: work.began}, blocking, work.began)
+	if len(w.commits) == 0 {
+		storage.DiskHealth <- bus.DiskReport{Turn: w.turn}
+	}
 
 	return work
 }
@@ -196,27 +198,4 @@ func collectGroup(group, first []store.Part, queue <-chan []store.Part) []store.
 	}
 
 	return group
-}
-
-// needsRocksDB reports whether a group must be in RocksDB before it is reported as stored.
-func needsRocksDB(group []store.Part) bool {
-	for i := range group {
-		if group[i].AtOnce {
-			return true
-		}
-	}
-
-	return false
-}
-
-// sendToRocksDB passes a committed group to the RocksDB loop. It normally returns immediately, but waits until RocksDB
-// has the group if some part requires that (AtOnce).
-func sendToRocksDB(storage *bus.Storage, group []store.Part, batch []byte, sequence uint64) error {
-	if needsRocksDB(group) {
-		return bus.AwaitRocksDB(storage, bus.RocksDBWork{Batch: batch})
-	}
-
-	storage.RocksDB <- bus.RocksDBWork{Parts: slices.Clone(group), Sequence: sequence}
-
-	return nil
 }

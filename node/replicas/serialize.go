@@ -50,6 +50,7 @@ func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replic
 				part = store.WithProgress(part, target.Family, r.indexes.Progress)
 			}
 		}
+		part.Replicated = r.state.View.InSync
 		parts = append(parts, part)
 		r.epoch = epoch
 

@@ -55,6 +55,9 @@ type Part struct {
 	Raft    bool            // the part belongs to Raft's saved state, not to a shard
 	Suffix  SuffixWrite     // set if the part changes the log suffix that a witness stores
 	Done    chan<- struct{} // notified when the part is stored; needs a buffer of one; may be nil
+
+	// Replicated means that another node can restore the part, so its write may overlap others. It excludes AtOnce.
+	Replicated bool
 }
 
 // Size estimates, in bytes, for allocating buffers that seldom need to grow.

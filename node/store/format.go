@@ -23,10 +23,14 @@ const ExtendedFormat = 6
 // users have times and attributes.
 const StagingFormat = 7
 
+// OverlapFormat is the format of a directory whose cluster has activated shard.OverlapSince. It includes StagingFormat.
+// In addition, writes to the WAL may have overlapped.
+const OverlapFormat = 8
+
 // MigratableFormat is the earlier released format, which "node migrate" converts to Format.
 const MigratableFormat = 2
 
-// CheckFormat returns the format of a data directory. For any format outside Format to StagingFormat, it also
+// CheckFormat returns the format of a data directory. For any format outside Format to OverlapFormat, it also
 // returns ErrDataDir. It changes no file, and must be called before any write to the directory: merely opening a
 // RocksDB database for writing replaces its manifest and its log.
 //
@@ -60,7 +64,7 @@ func CheckFormat(dir string) (format int, err error) {
 // supported format.
 func formatError(dir string, format int) error {
 	switch {
-	case format >= Format && format <= StagingFormat:
+	case format >= Format && format <= OverlapFormat:
 		return nil
 	case format == MigratableFormat:
 		return fmt.Errorf("%w: %s has format %d, but this program reads format %d: stop the cluster and run "+
@@ -71,7 +75,7 @@ func formatError(dir string, format int) error {
 	}
 
 	return fmt.Errorf("%w: %s has format %d, which this program is too old to read (it reads formats %d to %d): "+
-		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format, StagingFormat)
+		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format, OverlapFormat)
 }
 
 // peekIdentity opens the database in dir read-only and returns its identity, or nil if it has none. foreign is true if

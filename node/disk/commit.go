@@ -1,0 +1,153 @@
+package disk
+
+import (
+	"slices"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/pipeline"
+	"tandem/wire/host"
+)
+
+// commit is a group of parts whose write to the WAL is in flight.
+type commit struct {
+	group   []store.Part
+	note    store.SyncNote // identifies the batch
+	payload int64          // size of the batch
+	bytes   int64          // its size in the WAL, with padding
+	turn    shard.DiskTurn // the turn that started the write
+}
+
+// isExclusive reports whether the write of w.group may overlap no other. Without direct I/O none may, because Linux
+// reports a failed write to only one of several syncs.
+func isExclusive(storage *bus.Storage, w *walLoop) bool {
+	untimed := w.turn.Blocking == 0 // RunHealth would not notice a request that waits behind it
+	for i := range w.group {
+		if untimed || !w.group[i].Replicated {
+			return true
+		}
+	}
+
+	return !store.StateOf(w.log).Direct || !host.IsClosed(storage.MayOverlap)
+}
+
+// startCommit starts to write w.batch, and empties the group.
+func startCommit(storage *bus.Storage, w *walLoop) (err error) {
+	now := host.Clock()
+	note := store.LastSynced(w.log, w.synced.Boot)
+	if pipeline.Inline(w.pipeline) {
+		w.log, err = store.Append(w.log, w.batch)
+		w.appended = store.Appended{Sequence: note.Sequence, Took: host.Clock() - now}
+	} else {
+		w.log, err = store.Submit(w.appender, w.log, w.batch, w.pipeline.InFlight)
+	}
+
+	w.pipeline = pipeline.Start(w.pipeline, isExclusive(storage, w), now)
+	w.commits = append(w.commits, commit{
+		group:   slices.Clone(w.group),
+		note:    note,
+		payload: int64(len(w.batch)),
+		bytes:   store.LogBytes(w.batch),
+		turn:    w.turn,
+	})
+
+	clear(w.group)
+	w.group = w.group[:0]
+
+	return err
+}
+
+// awaitCommits handles w.appended, and then further results until another write may start. If drain is set, that means
+// until none is in flight.
+func awaitCommits(replicas *bus.Replicas, storage *bus.Storage, w *walLoop, drain bool) error {
+	for {
+		result := w.appended
+		w.appended = store.Appended{}
+		if result == (store.Appended{}) {
+			if pipeline.MayStart(w.pipeline, drain, host.Clock()) {
+				return nil
+			}
+			result = <-w.appender.Done
+		}
+		if result.Err != nil {
+			return result.Err
+		}
+
+		var stored int
+		w.pipeline, stored = pipeline.Finish(w.pipeline, int(result.Sequence-w.commits[0].note.Sequence), result.Took)
+		for range stored {
+			// Only an exclusive write needs its batch here, so w.batch has not been reused.
+			if err := sendToRocksDB(storage, w.commits[0].group, w.batch, w.commits[0].note.Sequence); err != nil {
+				return err
+			}
+			finishCommit(replicas, storage, w)
+		}
+	}
+}
+
+// finishCommit tells the other loops that the oldest commit is stored, and counts it towards the next flush.
+func finishCommit(replicas *bus.Replicas, storage *bus.Storage, w *walLoop) {
+	now := host.Clock()
+	c := w.commits[0]
+	w.commits = slices.Delete(w.commits, 0, 1)
+	w.synced = c.note
+	report := bus.DiskReport{Took: now - c.turn.Began, Bytes: c.bytes}
+
+	// The positions that the RocksDB loop published earlier go first: the group may have wiped a shard, and a position
+	// from before the wipe must not arrive after it.
+	positions := storedPositions(c.group)
+	unreported, _ := bus.Poll(storage.Written)
+	notifyReplicas(replicas, append(unreported, positions...))
+	storage.IndexUpdates <- bus.IndexUpdate{Sequence: c.note.Sequence, Positions: positions}
+	for i := range c.group {
+		report.Entries += c.group[i].Entries
+		bus.Offer(c.group[i].Done, struct{}{}) // Done is mostly nil: few parts have a waiter
+	}
+	if len(positions) > 0 {
+		bus.Offer(storage.Wrote, struct{}{})
+	}
+	bus.Replace(storage.Synced, w.synced)
+
+	w.flush.bytes += c.bytes
+	w.flush.payload += c.payload
+	w.flush.lastWrite = now
+	w.flush = flushIfDue(storage, w.flush, c.note.Sequence, now)
+
+	// Begin a new turn, so that this write and the one that has waited for it do not look like one slow write.
+	w.turn = shard.WatchTurn(shard.DiskTurn{Began: now}, w.turn.Blocking > 0 && len(w.group) > 0, now)
+	report.Turn = oldestTurn(w)
+	storage.DiskHealth <- report
+}
+
+// oldestTurn returns the turn that RunHealth must time: that of the oldest write in flight, or else the current one.
+func oldestTurn(w *walLoop) shard.DiskTurn {
+	if len(w.commits) > 0 {
+		return w.commits[0].turn
+	}
+
+	return w.turn
+}
+
+// needsRocksDB reports whether a group must be in RocksDB before it is reported as stored.
+func needsRocksDB(group []store.Part) bool {
+	for i := range group {
+		if group[i].AtOnce {
+			return true
+		}
+	}
+
+	return false
+}
+
+// sendToRocksDB passes a committed group to the RocksDB loop. It normally returns immediately, but waits until RocksDB
+// has the group if some part requires that (AtOnce).
+func sendToRocksDB(storage *bus.Storage, group []store.Part, batch []byte, sequence uint64) error {
+	if needsRocksDB(group) {
+		return bus.AwaitRocksDB(storage, bus.RocksDBWork{Batch: batch})
+	}
+
+	storage.RocksDB <- bus.RocksDBWork{Parts: group, Sequence: sequence}
+
+	return nil
+}
