@@ -102,7 +102,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			if err = awaitCommits(replicas, storage, w, true); err != nil {
 				break
 			}
-			if w.log, err = store.NextSegment(w.log, blocks); err != nil {
+			w.log, err = store.NextSegment(w.log, blocks)
+			if err != nil {
 				break
 			}
 			bus.NotifySegmentClosed(storage, before, store.StateOf(w.log), host.Clock())

@@ -159,7 +159,7 @@ func Append(l Log, batch []byte) (Log, error) {
 
 // roomFor returns an empty, aligned buffer for the blocks of a batch. It reuses buffer if that is large enough.
 func roomFor(buffer, batch []byte) []byte {
-	if size := int(LogBytes(batch)); cap(buffer) < size {
+	if size := wal.BlocksOf(len(batch)) * wal.BlockSize; cap(buffer) < size {
 		return alignedBuffer(2 * size)
 	}
 

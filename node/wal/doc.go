@@ -31,8 +31,8 @@
 //
 // Several appends may be in flight, and a crash leaves any of their blocks unwritten. So each block also records how
 // many batches before its own were still in flight, which proves that all earlier ones were durable. A missing batch
-// that is proven durable is corruption. Any other ends the log: it and all later batches are a torn tail, and were never
-// acknowledged. For example, if batch 9 was written while 7 and 8 were in flight, the loss of 6 is corruption, but
+// that is proven durable is corruption. Any other ends the log: it and all later batches are a torn tail, and were
+// never acknowledged. For example, if batch 9 was written while 7 and 8 were in flight, the loss of 6 is corruption, but
 // without 7 the log ends at 6.
 //
 // The end depends only on the segment's bytes, which recovery never changes. Every later reader therefore discards the

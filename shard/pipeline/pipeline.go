@@ -44,8 +44,8 @@ func Start(s State, exclusive bool, now int64) State {
 }
 
 // Finish records that the disk has finished a write, which is at the given place after the oldest in flight. It returns
-// how many of the oldest writes now count as stored. None does before all earlier ones, because recovery ends the log at
-// the first gap.
+// how many of the oldest writes now count as stored. None does before all earlier ones, because recovery ends the log
+// at the first gap.
 func Finish(s State, place int, took int64) (_ State, stored int) {
 	const step = interval / 64
 	if took > s.typical {
