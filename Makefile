@@ -56,6 +56,7 @@ WITH :=
 SECONDS :=
 PLANTED :=
 ONLY :=
+SYNC_DELAY :=
 RATE := 500
 CHAOS := long
 SHORT_KINDS := kill,term,pause,cut,oneway,gateway,all,disk-eio-sync,disk-short-write,disk-eio-read,disk-flip-wal,disk-flip-sst,disk-torn,disk-old-copy
@@ -134,8 +135,15 @@ run: deps ## build what is needed, then run three nodes and a gateway locally; D
 	$(call build-programs,./gateway ./cli/tandem)
 	@exec bin/tandem dev --dir $(DATA) $(FROM_ENV) $(ARGS)
 
-verify: build ## check the six requirements on local clusters, in about five minutes; ONLY=crud, latency, outage, nodes, space or code
-	@VERIFY_OUT="$(RESULTS)/verify" exec bench/verify.sh $(ONLY)
+bin/syncdelay: bench/fault/syncdelay/syncdelay.c | deps
+	@$(CC) -O2 -o $@ $<
+
+# The prefix that runs a command on an emulated slow disk, if SYNC_DELAY is set.
+DELAYED := $(if $(SYNC_DELAY),bin/syncdelay '$(SYNC_DELAY)')
+verify compare: $(firstword $(DELAYED))
+
+verify: build ## check the six requirements on local clusters, in about five minutes; ONLY=crud, latency, outage, nodes, space or code, SYNC_DELAY=as for compare
+	@VERIFY_OUT="$(RESULTS)/verify" exec $(DELAYED) bench/verify.sh $(ONLY)
 
 # make prints bench's exit code as "Error n": 2 latency budget missed, 3 wrong responses, 4 machine too busy for a verdict.
 bench: build ## run a minute of CRUD load with a node kill and restart, and check it; RATE=operations per second, ARGS=extra flags
@@ -145,12 +153,12 @@ bench: build ## run a minute of CRUD load with a node kill and restart, and chec
 PEERS_GO := GOFLAGS='-buildvcs=false $(BUILDFLAGS)' go -C bench/peers
 TOOLS_GO := GOFLAGS='-buildvcs=false $(BUILDFLAGS)' go -C bench/tools
 
-compare: build ## compare with PostgreSQL, etcd and NATS, in about 16 minutes; ARGS=extra flags
+compare: build ## compare with PostgreSQL, etcd and NATS, in about 16 minutes; SYNC_DELAY=time added to each durable write, such as 2ms, ARGS=extra flags
 	@echo "building bin/peers (the first time takes a few minutes)"
 	@$(PEERS_GO) build -o ../../bin/peers/ . github.com/nats-io/nats-server/v2
 	@$(PEERS_GO) build -o ../../bin/peers/etcd go.etcd.io/etcd/server/v3
 	@go build -o bin/peers/ ./bench/callers/direct
-	@exec bin/peers/peers --out $(RESULTS)/compare $(ARGS)
+	@exec $(DELAYED) bin/peers/peers --out $(RESULTS)/compare $(ARGS)
 
 overload: build ## measure and check successful requests per second at 256 to 8,000 connections, and at a fixed rate of twice the peak; ARGS=extra flags
 	@bin/bench overload --out $(RESULTS)/overload $(ARGS)

@@ -84,6 +84,8 @@ flock -n 9 || { echo "another run is using $results" >&2; exit 1; }
 trap 'exit 130' INT TERM HUP
 trap 'rm -rf "$results"/*/cluster/db-*/' EXIT
 
+[ -z "${ADDED_SYNC_DELAY:-}" ] || echo "The disk is emulated: each durable write takes $ADDED_SYNC_DELAY longer."
+
 status=0
 for name in "${@:-${all[@]}}"; do
   out=$results/$name log=$results/$name.log figures=

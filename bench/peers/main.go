@@ -103,7 +103,8 @@ func compare(ctx context.Context, f flags) error {
 	p := plan{Site: system.Site{Dir: f.Dir, Port: f.Port}, Progress: os.Stderr,
 		ClientEnv: []string{fmt.Sprint("GOGC=", gcPercent), fmt.Sprint("GOMAXPROCS=", runtime.GOMAXPROCS(0))}}
 	setup := measure.Setup{Cores: runtime.NumCPU(), Callers: f.Callers[0], CallerCounts: f.Callers, Users: f.Users,
-		Rounds: f.Rounds, Seconds: f.Duration.Seconds(), Trials: f.Trials, Accounts: f.Accounts}
+		Rounds: f.Rounds, Seconds: f.Duration.Seconds(), Trials: f.Trials, Accounts: f.Accounts,
+		SyncDelay: os.Getenv("ADDED_SYNC_DELAY")}
 	known := []system.System{system.Tandem(f.Bin), system.DirectTandem(f.Bin, f.PeersBin), system.Etcd(f.PeersBin),
 		system.FastEtcd(f.PeersBin), system.NATS(f.PeersBin), system.Postgres(f.PostgresBin)}
 	known = slices.DeleteFunc(known, func(s system.System) bool { return !slices.Contains(f.Systems, s.Name) })

@@ -54,8 +54,8 @@ func Chart(r Report) string {
 		}
 	}
 
-	notes := []string{transportsNote,
-		fmt.Sprintf("The servers and the callers share %d cores. Bars show medians; lines show min to max.", r.Setup.Cores)}
+	notes := append(setupNotes(r),
+		fmt.Sprintf("The servers and the callers share %d cores. Bars show medians; lines show min to max.", r.Setup.Cores))
 	if len(r.Failover) > 0 {
 		notes = append(notes, timeoutsNote)
 	}

@@ -29,6 +29,8 @@ type Setup struct {
 
 	CallerCounts []int `json:"callerCounts"`
 	Accounts     bool  `json:"accounts"`
+
+	SyncDelay string `json:"syncDelay,omitempty"` // what bench/fault/syncdelay adds to each durable write
 }
 
 // SystemInfo is a store that took part.
@@ -100,7 +102,7 @@ func NewReport(setup Setup, samples []loop.Sample, trials []Trial) Report {
 			}
 		}
 	}
-	if !setup.Accounts { // the goals are for small users
+	if !setup.Accounts && setup.SyncDelay == "" { // the goals are for small users on a fast disk
 		r.Targets = targetsOf(r.Throughput)
 	}
 
@@ -181,8 +183,14 @@ func spreadOf(values []float64) Spread {
 // staleNote is the footnote for figures of reads that are not linearizable.
 const staleNote = "* not linearizable: may return an outdated value"
 
-// transportsNote explains the names of Tandem's two systems.
-const transportsNote = "tandem: REST, through a gateway. tandem-direct: the Go client, straight to the nodes."
+// setupNotes returns the lines that explain both the tables and the chart.
+func setupNotes(r Report) []string {
+	notes := []string{"tandem: REST, through a gateway. tandem-direct: the Go client, straight to the nodes."}
+	if r.Setup.SyncDelay != "" {
+		notes = append(notes, "The disk is emulated: each durable write takes "+r.Setup.SyncDelay+" longer.")
+	}
+	return notes
+}
 
 // timeoutsNote lists each system's failure timeout, which mostly determines the length of its failover.
 const timeoutsNote = "Failure timeouts: tandem 120 ms, etcd 1 s, etcd-fast 100 ms, nats 4 to 9 s"
@@ -195,7 +203,7 @@ func Text(r Report) string {
 		fmt.Fprintf(w, "%s: %s\n", s.Name, s.Version)
 	}
 	fmt.Fprintln(w, "Writes are synced on two nodes. Tandem and PostgreSQL keep two replicas; etcd and NATS keep three.")
-	fmt.Fprintln(w, transportsNote)
+	fmt.Fprintln(w, strings.Join(setupNotes(r), "\n"))
 	fmt.Fprintf(w, "Servers and client share %d cores, so a client's CPU time lowers its system's rate too.\n",
 		r.Setup.Cores)
 

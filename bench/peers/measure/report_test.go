@@ -95,6 +95,22 @@ func TestText(t *testing.T) {
 	}
 }
 
+func TestAnEmulatedDiskIsReported(t *testing.T) {
+	fast := example()
+	setup := fast.Setup
+	setup.SyncDelay = "2ms"
+	slow := NewReport(setup, fast.Samples, nil)
+
+	for _, render := range []func(Report) string{Text, Chart} {
+		if strings.Contains(render(fast), "emulated") || !strings.Contains(render(slow), "takes 2ms longer") {
+			t.Errorf("want a note only in the second of\n%s\n%s", render(fast), render(slow))
+		}
+	}
+	if len(slow.Targets) > 0 {
+		t.Errorf("got the fast disk's targets %v", slow.Targets)
+	}
+}
+
 func TestChart(t *testing.T) {
 	chart := Chart(example())
 
