@@ -44,12 +44,12 @@ const (
 )
 
 type flags struct {
-	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and like postgres takes part only in the throughput. etcd-fast has a shorter election timeout, and takes part only in the failover." enum:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats" default:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats"`
+	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and like postgres takes part only in the throughput. etcd-fast has a shorter election timeout, and takes part only in the failover. With postgres or --other, sign-ups with a unique email are measured too." enum:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats" default:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats"`
 	Only    string   `help:"Run only one part: throughput or failover." enum:",throughput,failover" default:"" placeholder:"PART"`
 	Strict  bool     `help:"Also fail if a target for the throughput or the memory is missed."`
 
 	Rounds   int           `help:"Number of throughput rounds." default:"5"`
-	Duration time.Duration `help:"How long each operation (update, read, create) is measured in a round." default:"3s"`
+	Duration time.Duration `help:"How long each operation (update, read, create, sign-up) is measured in a round." default:"3s"`
 	Callers  []int         `help:"Numbers of concurrent callers, each with one request in flight. Each number gets its own rounds." default:"64,256"`
 	Users    int           `help:"Number of users that are updated and read." default:"20000"`
 	Accounts bool          `help:"Use realistic accounts of about 720 bytes, which do not compress well."`
@@ -128,12 +128,7 @@ func compare(ctx context.Context, f flags) error {
 	}
 
 	var samples []loop.Sample
-	for _, callers := range f.Callers {
-		if f.Only == "failover" {
-			break
-		}
-
-		load := measure.Load{Callers: callers, Users: f.Users, Duration: f.Duration, Accounts: f.Accounts}
+	for _, load := range loadsOf(f) {
 		more, err := runRounds(ctx, p, load, f.Rounds)
 		if err != nil {
 			return err
@@ -164,6 +159,23 @@ func compare(ctx context.Context, f flags) error {
 		return errors.New("a target was missed")
 	}
 	return nil
+}
+
+// loadsOf returns the loads of the throughput rounds. Sign-ups need a rival that has unique emails too, and accounts,
+// because small users share one email.
+func loadsOf(f flags) []measure.Load {
+	if f.Only == "failover" {
+		return nil
+	}
+
+	var loads []measure.Load
+	for _, n := range f.Callers {
+		loads = append(loads, measure.Load{Callers: n, Users: f.Users, Duration: f.Duration, Accounts: f.Accounts})
+		if f.Other != "" || slices.Contains(f.Systems, "postgres") {
+			loads = append(loads, measure.Load{Callers: n, Users: n, Duration: f.Duration, Accounts: true, SignUps: true})
+		}
+	}
+	return loads
 }
 
 // versionOf returns the version that Tandem or PostgreSQL prints, or that of a peer's module.

@@ -30,7 +30,10 @@ type plan struct {
 
 // runRounds measures every system once in each round, under one load.
 func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]loop.Sample, error) {
-	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool { return s.FailoverOnly })
+	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool {
+		return s.FailoverOnly || (load.SignUps && !s.UniqueEmails)
+	})
+	p.Site.UniqueEmails = load.SignUps
 	limit := allowance + 4*load.Duration
 
 	var all []loop.Sample
@@ -53,6 +56,9 @@ func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]lo
 			for _, sample := range samples {
 				sample.System, sample.Round = s.Name, round+1
 				sample.Callers = load.Callers
+				if load.SignUps {
+					sample.Operation = measure.SignUp
+				}
 				all = append(all, sample)
 				line += fmt.Sprintf(" %.0f %ss/s", sample.Rate, sample.Operation)
 			}
@@ -111,8 +117,9 @@ func withCluster(ctx context.Context, s system.System, at system.Site, limit tim
 	defer syscall.Sync() // flush the removal now, so that it does not slow down the next cluster's syncs
 	defer os.RemoveAll(dir)
 
+	at.Dir = dir
 	ctx, cancel := context.WithTimeout(ctx, limit)
-	cluster, processes, err := s.Start(ctx, s.Binary, system.Site{Dir: dir, Port: at.Port})
+	cluster, processes, err := s.Start(ctx, s.Binary, at)
 	defer system.Stop(processes)
 	defer cancel() // runs before Stop, so the connections close before the servers exit
 	if err != nil {

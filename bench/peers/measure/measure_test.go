@@ -101,10 +101,17 @@ func (s *store) Read(_ context.Context, key string) ([]byte, error) {
 	return []byte(value.(string)), nil
 }
 
+func TestSignUpsNeedUniqueEmails(t *testing.T) {
+	_, err := Throughput(t.Context(), &store{}, Load{Callers: 3, Users: 3, SignUps: true})
+	if err == nil || !strings.Contains(err.Error(), "a duplicate email was accepted") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestThroughputChecksEveryRead(t *testing.T) {
 	for _, loses := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			samples, err := Throughput(t.Context(), &store{losesUpdates: loses}, Load{3, 10, 100 * time.Millisecond, true})
+			samples, err := Throughput(t.Context(), &store{losesUpdates: loses}, Load{3, 10, 100 * time.Millisecond, true, false})
 			if err != nil || len(samples) != 3 {
 				t.Fatalf("got %v, %v", samples, err)
 			}

@@ -91,7 +91,7 @@ func NewReport(setup Setup, samples []loop.Sample, trials []Trial) Report {
 	r := Report{Setup: setup, Samples: samples, Trials: trials}
 
 	for _, callers := range setup.CallerCounts {
-		for _, operation := range []string{loop.Create, loop.Update, loop.Read} {
+		for _, operation := range []string{loop.Create, loop.Update, loop.Read, SignUp} {
 			rivals := slices.DeleteFunc(slices.Clone(samples), func(s loop.Sample) bool {
 				return s.Callers != callers || s.Operation != operation
 			})
@@ -188,6 +188,9 @@ func setupNotes(r Report) []string {
 	notes := []string{"tandem: REST, through a gateway. tandem-direct: the Go client, straight to the nodes."}
 	if r.Setup.SyncDelay != "" {
 		notes = append(notes, "The disk is emulated: each durable write takes "+r.Setup.SyncDelay+" longer.")
+	}
+	if slices.ContainsFunc(r.Samples, func(s loop.Sample) bool { return s.Operation == SignUp }) {
+		notes = append(notes, "A sign-up creates an account in a new cluster that enforces unique emails.")
 	}
 	return notes
 }

@@ -111,6 +111,17 @@ func TestAnEmulatedDiskIsReported(t *testing.T) {
 	}
 }
 
+func TestSignUpsHaveTheirOwnRatio(t *testing.T) {
+	r := NewReport(Setup{Systems: []SystemInfo{{Name: Baseline}, {Name: "postgres"}}, CallerCounts: []int{16}}, []loop.Sample{
+		{System: Baseline, Operation: loop.Create, Callers: 16, Rate: 400},
+		{System: Baseline, Operation: SignUp, Callers: 16, Rate: 100},
+		{System: "postgres", Operation: SignUp, Callers: 16, Rate: 200},
+	}, nil)
+	if text := Text(r); !strings.Contains(text, "0.50–0.50") || !strings.Contains(text, "unique emails") {
+		t.Errorf("got %s", text)
+	}
+}
+
 func TestChart(t *testing.T) {
 	chart := Chart(example())
 

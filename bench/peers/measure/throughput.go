@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -22,17 +23,42 @@ type Load struct {
 	Users    int // at least Callers
 	Duration time.Duration
 	Accounts bool
+	SignUps  bool // measure only creates, on a cluster with unique emails
 }
 
-// Throughput fills an empty cluster, and measures updates, reads and creates. Creates come last, because a faster
-// system creates more users, which would slow down its updates and reads.
+// SignUp is the report's name for a create with a unique email.
+const SignUp = "sign-up"
+
+// prepare returns the operations to measure, after checking that the cluster suits them. Creates come last, because a
+// faster system creates more users, which would slow down its updates and reads.
+func prepare(ctx context.Context, c system.Cluster, load Load) ([]string, error) {
+	if !load.SignUps {
+		return []string{loop.Update, loop.Read, loop.Create}, nil
+	}
+
+	callers, err := c.Callers(ctx, 1)
+	if err == nil {
+		err = system.CheckUniqueEmails(ctx, callers[0])
+	}
+	if err != nil {
+		return nil, fmt.Errorf("check that emails are unique: %w", err)
+	}
+	return []string{loop.Create}, nil
+}
+
+// Throughput fills an empty cluster, and measures the load's operations.
 func Throughput(ctx context.Context, c system.Cluster, load Load) ([]loop.Sample, error) {
+	operations, err := prepare(ctx, c, load)
+	if err != nil {
+		return nil, err
+	}
+
 	callers, err := c.Callers(ctx, load.Callers)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
 
-	round := loop.Round{Users: load.Users, Operations: []string{loop.Update, loop.Read, loop.Create},
+	round := loop.Round{Users: load.Users, Operations: operations,
 		Duration: load.Duration, Servers: c.Servers(), Callers: callers, Accounts: load.Accounts}
 
 	samples, err := loop.Run(ctx, round)
@@ -45,8 +71,14 @@ func Throughput(ctx context.Context, c system.Cluster, load Load) ([]loop.Sample
 // ThroughputOf is Throughput by a program of its own, bench/callers/direct, with some more environment variables.
 func ThroughputOf(ctx context.Context, program string, env []string, url string, c system.Cluster, load Load) (
 	[]loop.Sample, error) {
+	operations, err := prepare(ctx, c, load)
+	if err != nil {
+		return nil, err
+	}
+
 	args := []string{"--json", "--target", url, "--callers", strconv.Itoa(load.Callers),
-		"--users", strconv.Itoa(load.Users), "--duration", load.Duration.String()}
+		"--users", strconv.Itoa(load.Users), "--duration", load.Duration.String(),
+		"--operations", strings.Join(operations, ",")}
 	if load.Accounts {
 		args = append(args, "--accounts")
 	}

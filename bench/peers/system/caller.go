@@ -3,10 +3,27 @@ package system
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 
 	"tandem/bench/peers/loop"
 )
+
+// CheckUniqueEmails fails unless a cluster rejects a user with a taken email, and then accepts it with a free one.
+func CheckUniqueEmails(ctx context.Context, send loop.Caller) error {
+	u := loop.User{ID: "first", Name: "Ada", Email: "taken@example.org"}
+	if err := send(ctx, loop.Create, u); err != nil {
+		return err
+	}
+
+	u.ID = "second"
+	if send(ctx, loop.Create, u) == nil {
+		return errors.New("a duplicate email was accepted")
+	}
+
+	u.Email = "free@example.org"
+	return send(ctx, loop.Create, u)
+}
 
 // CallersOf returns a caller for each client. If the store merges attributes, an update sends only the changed ones.
 func CallersOf(clients []Client, merges bool) []loop.Caller {

@@ -30,6 +30,7 @@ const (
 	// The free space in each page lets an update leave the index alone.
 	schemaSQL = `CREATE TABLE users (id text PRIMARY KEY, name text, email text, "group" bigint, attributes jsonb)
 		WITH (fillfactor = 90)`
+	uniqueSQL = `CREATE UNIQUE INDEX ON users (email)`
 	createSQL = `INSERT INTO users VALUES ($1, $2, $3, $4, $5)`
 	updateSQL = `UPDATE users SET name = $2, email = $3, "group" = $4, attributes = attributes || $5 WHERE id = $1`
 	readSQL   = `SELECT id, name, email, "group", attributes FROM users WHERE id = $1`
@@ -47,7 +48,7 @@ func Postgres(bin string) System {
 		bin = filepath.Dir(slices.Max(installed))
 	}
 	return System{Name: "postgres", Binary: filepath.Join(bin, "postgres"), Start: startPostgres, ThroughputOnly: true,
-		Remedy: "install the package postgresql, set --postgres-bin, or leave it out of --systems"}
+		UniqueEmails: true, Remedy: "install the package postgresql, set --postgres-bin, or leave it out of --systems"}
 }
 
 type postgresCluster struct {
@@ -105,6 +106,9 @@ func startPostgres(ctx context.Context, binary string, at Site) (_ Cluster, proc
 	err = Await(ctx, processes, func(ctx context.Context) error { return c.primary.QueryRow(ctx, standbySQL).Scan() })
 	if err == nil {
 		_, err = c.primary.Exec(ctx, schemaSQL)
+	}
+	if err == nil && at.UniqueEmails {
+		_, err = c.primary.Exec(ctx, uniqueSQL)
 	}
 	if err == nil {
 		c.pids, err = postgresProcesses(ctx, pools)

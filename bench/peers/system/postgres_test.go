@@ -20,7 +20,7 @@ func TestPostgresServesARound(t *testing.T) {
 	}
 	defer os.RemoveAll(dir)
 
-	at := Site{Dir: dir, Port: 7720} // below the ports that the kernel gives to other tests
+	at := Site{Dir: dir, Port: 7720, UniqueEmails: true} // below the ports that the kernel gives to other tests
 	for CheckPorts(at) != nil && at.Port < 8000 {
 		at.Port += Ports
 	}
@@ -31,6 +31,10 @@ func TestPostgresServesARound(t *testing.T) {
 	}
 
 	callers, _ := c.Callers(t.Context(), 4)
+	if err := CheckUniqueEmails(t.Context(), callers[0]); err != nil {
+		t.Error(err)
+	}
+
 	samples, err := loop.Run(t.Context(), loop.Round{Callers: callers, Users: 8, Accounts: true, Servers: c.Servers(),
 		Operations: []string{loop.Read}, Duration: time.Second})
 	if err != nil || samples[0].Requests == 0 || samples[0].Failed > 0 {

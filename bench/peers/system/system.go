@@ -36,15 +36,18 @@ type System struct {
 	FailoverOnly bool // skip the throughput rounds, because only election timing sets it apart from another system
 
 	ThroughputOnly bool // skip the failover trials; otherwise the cluster must be Electing
+	UniqueEmails   bool // it supports Site.UniqueEmails
 
 	// Program, if set, runs the throughput rounds in a process of its own.
 	Program string
 }
 
-// Site is the directory and the ports that a cluster may use.
+// Site is where a cluster runs, and what it enforces.
 type Site struct {
 	Dir  string
 	Port int // the first of its ports
+
+	UniqueEmails bool
 }
 
 // Addr returns the loopback address with the site's i-th port.

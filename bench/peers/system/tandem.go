@@ -22,7 +22,7 @@ const tandemShards = 24
 
 // Tandem returns Tandem with its default settings, using the binaries in the directory bin.
 func Tandem(bin string) System {
-	return System{Name: "tandem", Binary: filepath.Join(bin, "bench"), Start: startTandem}
+	return System{Name: "tandem", Binary: filepath.Join(bin, "bench"), Start: startTandem, UniqueEmails: true}
 }
 
 // DirectTandem is Tandem, called through its Go client without the gateway. peersBin has the program that does so.
@@ -64,12 +64,12 @@ type replica struct {
 // startTandem runs "bench cluster" in the foreground. That command's guard process then stops the cluster even if this
 // process is killed.
 func startTandem(ctx context.Context, binary string, at Site) (Cluster, []Process, error) {
-	supervisor, err := Launch(Command{
-		Argv: []string{binary, "cluster", "--dir", at.Dir, "--restart", "0", "--shards", strconv.Itoa(tandemShards),
-			"--port", strconv.Itoa(at.Port), "--http", at.Addr(Nodes)},
-		Log:  filepath.Join(at.Dir, "bench.txt"),
-		Stop: syscall.SIGINT,
-	})
+	argv := []string{binary, "cluster", "--dir", at.Dir, "--restart", "0", "--shards", strconv.Itoa(tandemShards),
+		"--port", strconv.Itoa(at.Port), "--http", at.Addr(Nodes)}
+	if at.UniqueEmails {
+		argv = append(argv, "--indexes", "email:unique")
+	}
+	supervisor, err := Launch(Command{Argv: argv, Log: filepath.Join(at.Dir, "bench.txt"), Stop: syscall.SIGINT})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -94,8 +94,8 @@ func startTandem(ctx context.Context, binary string, at Site) (Cluster, []Proces
 	return c, processes, nil
 }
 
-// checkTandemReady returns nil if the gateway is healthy, and each node leads its share of the shards with in-sync
-// backups.
+// checkTandemReady returns nil if the gateway is healthy, each node leads its share of the shards with in-sync
+// backups, and any constraint is verified.
 func checkTandemReady(ctx context.Context, at Site) error {
 	for node := range Nodes {
 		replicas, err := queryReplicas(ctx, at.Addr(node))
@@ -115,7 +115,15 @@ func checkTandemReady(ctx context.Context, at Site) error {
 		}
 	}
 
-	_, err := newHTTPEndpoint(ctx, "http://"+at.Addr(Nodes)).send(ctx, http.MethodGet, "/healthz", nil)
+	gateway := newHTTPEndpoint(ctx, "http://"+at.Addr(Nodes))
+	if _, err := gateway.send(ctx, http.MethodGet, "/healthz", nil); err != nil || !at.UniqueEmails {
+		return err
+	}
+
+	indexes, err := gateway.send(ctx, http.MethodGet, "/admin/indexes", nil)
+	if err == nil && !strings.Contains(string(indexes), `"state":"verified"`) {
+		return fmt.Errorf("the unique constraint is not verified: %s", indexes)
+	}
 	return err
 }
 
