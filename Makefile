@@ -135,15 +135,14 @@ run: deps ## build what is needed, then run three nodes and a gateway locally; D
 	$(call build-programs,./gateway ./cli/tandem)
 	@exec bin/tandem dev --dir $(DATA) $(FROM_ENV) $(ARGS)
 
-bin/syncdelay: bench/fault/syncdelay/syncdelay.c | deps
+bin/peers/syncdelay: bench/fault/syncdelay/syncdelay.c | deps
+	@mkdir -p $(@D)
 	@$(CC) -O2 -o $@ $<
 
-# The prefix that runs a command on an emulated slow disk, if SYNC_DELAY is set.
-DELAYED := $(if $(SYNC_DELAY),bin/syncdelay '$(SYNC_DELAY)')
-verify compare: $(firstword $(DELAYED))
+verify compare: $(if $(SYNC_DELAY),bin/peers/syncdelay)
 
 verify: build ## check the six requirements on local clusters, in about five minutes; ONLY=crud, latency, outage, nodes, space or code, SYNC_DELAY=as for compare
-	@VERIFY_OUT="$(RESULTS)/verify" exec $(DELAYED) bench/verify.sh $(ONLY)
+	@VERIFY_OUT="$(RESULTS)/verify" exec $(if $(SYNC_DELAY),bin/peers/syncdelay '$(SYNC_DELAY)') bench/verify.sh $(ONLY)
 
 # make prints bench's exit code as "Error n": 2 latency budget missed, 3 wrong responses, 4 machine too busy for a verdict.
 bench: build ## run a minute of CRUD load with a node kill and restart, and check it; RATE=operations per second, ARGS=extra flags
@@ -158,7 +157,7 @@ compare: build ## compare with PostgreSQL, etcd and NATS, in about 20 minutes; S
 	@$(PEERS_GO) build -o ../../bin/peers/ . github.com/nats-io/nats-server/v2
 	@$(PEERS_GO) build -o ../../bin/peers/etcd go.etcd.io/etcd/server/v3
 	@go build -o bin/peers/ ./bench/callers/direct
-	@exec $(DELAYED) bin/peers/peers --out $(RESULTS)/compare $(ARGS)
+	@exec bin/peers/peers --sync-delay='$(SYNC_DELAY)' --out $(RESULTS)/compare $(ARGS)
 
 overload: build ## measure and check successful requests per second at 256 to 8,000 connections, and at a fixed rate of twice the peak; ARGS=extra flags
 	@bin/bench overload --out $(RESULTS)/overload $(ARGS)

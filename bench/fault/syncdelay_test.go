@@ -24,12 +24,14 @@ func TestSyncDelay(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 
+	stalled := []string{"STALLED_DIR=" + dir, os.Args[0], "-test.run=^TestSyncDelay$", "-test.timeout=5m"}
 	for _, c := range []struct {
 		args []string
 		code int
 		want string
 	}{
-		{[]string{"3600s", "env", "STALLED_DIR=" + dir, os.Args[0], "-test.run=^TestSyncDelay$", "-test.timeout=5m"}, 0, "PASS"},
+		{append([]string{"3600s", "env"}, stalled...), 0, "PASS"},
+		{append([]string{"--only-syncs", "3600s", "env", "SPARED=pwrite"}, stalled...), 0, "PASS"},
 		{[]string{"1.5ms", "sh", "-c", `sync "$0" && echo "synced after $ADDED_SYNC_DELAY"; exit 4`, dir}, 4, "synced after 1.5ms"},
 		{[]string{"2", "true"}, 1, "invalid delay"},
 		{[]string{"-2ms", "true"}, 1, "invalid delay"},
@@ -66,6 +68,12 @@ func writeToStalledDisk(t *testing.T, dir string) {
 	}
 	returned := make(chan string, len(writes))
 	for name, write := range writes {
+		if spared := os.Getenv("SPARED"); spared != "" && strings.HasPrefix(name, spared) {
+			if _, err := write(); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+			continue
+		}
 		go func() {
 			_, err := write()
 			returned <- fmt.Sprintf("%s returned %v", name, err)

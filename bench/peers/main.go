@@ -55,8 +55,10 @@ type flags struct {
 	Accounts bool          `help:"Use realistic accounts of about 720 bytes, which do not compress well."`
 	Trials   int           `help:"Number of failover trials for each fault." default:"3"`
 
+	SyncDelay string `help:"Emulate a slow disk by adding this time, such as 2ms, to each durable write of every server." placeholder:"DURATION"`
+
 	Bin         string `help:"Directory of Tandem's binaries." default:"bin" type:"path"`
-	PeersBin    string `help:"Directory of etcd, nats-server and direct." default:"bin/peers" type:"path"`
+	PeersBin    string `help:"Directory of etcd, nats-server, direct and syncdelay." default:"bin/peers" type:"path"`
 	PostgresBin string `help:"Directory of PostgreSQL's programs (default: the newest in /usr/lib/postgresql)." type:"path"`
 	Other       string `help:"Directory of another build's binaries, which adds the systems other and other-direct. The latter uses this build's Go client." type:"existingdir" placeholder:"BIN"`
 	Dir         string `help:"Directory on a disk, for the clusters' temporary data." default:"/var/tmp" type:"existingdir"`
@@ -100,11 +102,16 @@ func compare(ctx context.Context, f flags) error {
 		return err
 	}
 
-	p := plan{Site: system.Site{Dir: f.Dir, Port: f.Port}, Progress: os.Stderr,
+	disk := system.SlowDisk{Program: filepath.Join(f.PeersBin, "syncdelay"), Delay: f.SyncDelay}
+	if err := system.CheckSlowDisk(disk); err != nil {
+		return fmt.Errorf(`--sync-delay, as set by "make compare SYNC_DELAY=2ms": %w`, err)
+	}
+
+	p := plan{Site: system.Site{Dir: f.Dir, Port: f.Port, Disk: disk}, Progress: os.Stderr,
 		ClientEnv: []string{fmt.Sprint("GOGC=", gcPercent), fmt.Sprint("GOMAXPROCS=", runtime.GOMAXPROCS(0))}}
 	setup := measure.Setup{Cores: runtime.NumCPU(), Callers: f.Callers[0], CallerCounts: f.Callers, Users: f.Users,
 		Rounds: f.Rounds, Seconds: f.Duration.Seconds(), Trials: f.Trials, Accounts: f.Accounts,
-		SyncDelay: os.Getenv("ADDED_SYNC_DELAY")}
+		SyncDelay: f.SyncDelay}
 	known := []system.System{system.Tandem(f.Bin), system.DirectTandem(f.Bin, f.PeersBin), system.Etcd(f.PeersBin),
 		system.FastEtcd(f.PeersBin), system.NATS(f.PeersBin), system.Postgres(f.PostgresBin)}
 	known = slices.DeleteFunc(known, func(s system.System) bool { return !slices.Contains(f.Systems, s.Name) })

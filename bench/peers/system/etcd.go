@@ -78,6 +78,7 @@ func startEtcd(ctx context.Context, shared Command, at Site) (Cluster, []Process
 		clientURL, peerURL := "http://"+at.Addr(i), "http://"+at.Addr(Nodes+i)
 
 		member := shared
+		member.Disk = at.Disk
 		member.Log = filepath.Join(at.Dir, name+".log")
 		member.Argv = slices.Concat(shared.Argv, []string{"--name", name, "--data-dir", filepath.Join(at.Dir, name),
 			"--listen-client-urls", clientURL, "--advertise-client-urls", clientURL, "--listen-peer-urls", peerURL,

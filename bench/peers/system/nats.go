@@ -120,6 +120,7 @@ func launchNATS(binary string, at Site, i int) (Process, error) {
 		Env:  []string{"GOMAXPROCS=" + strconv.Itoa(threads), "GOGC=200"},
 		Log:  base + ".log",
 		Stop: syscall.SIGKILL,
+		Disk: at.Disk,
 	})
 }
 

@@ -82,7 +82,7 @@ func startPostgres(ctx context.Context, binary string, at Site) (_ Cluster, proc
 			return nil, processes, fmt.Errorf("%s: %w: %s", server.setUp[0], err, out)
 		}
 
-		p, err := Launch(Command{Owner: owner, Log: data + ".log", Stop: syscall.SIGQUIT, Argv: []string{
+		p, err := Launch(Command{Owner: owner, Disk: at.Disk, Log: data + ".log", Stop: syscall.SIGQUIT, Argv: []string{
 			binary, "-D", data, "-h127.0.0.1", fmt.Sprint("-p", at.Port+i), "--unix_socket_directories=",
 			"--synchronous_standby_names=*", "--shared_buffers=1GB", "--max_wal_size=8GB"}})
 		if err != nil {

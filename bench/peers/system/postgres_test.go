@@ -20,10 +20,8 @@ func TestPostgresServesARound(t *testing.T) {
 	}
 	defer os.RemoveAll(dir)
 
-	at := Site{Dir: dir, Port: 7720, UniqueEmails: true} // below the ports that the kernel gives to other tests
-	for CheckPorts(at) != nil && at.Port < 8000 {
-		at.Port += Ports
-	}
+	at := freeSite(dir)
+	at.UniqueEmails = true
 	c, processes, err := s.Start(t.Context(), s.Binary, at)
 	defer Stop(processes)
 	if err != nil {

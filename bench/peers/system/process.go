@@ -29,6 +29,40 @@ type Command struct {
 	Log   string              // the file for its output
 	Stop  syscall.Signal      // the signal that ends the process and its children
 	Owner *syscall.Credential // nil for the user of this process
+
+	Disk SlowDisk
+	// DSync says that the program relies on O_DSYNC, so a slow disk must inspect all its writes. That would be unfair to
+	// the others: NATS makes three plain writes for each request.
+	DSync bool
+}
+
+// SlowDisk is a disk that bench/fault/syncdelay emulates. Without a Delay, it is the real one.
+type SlowDisk struct{ Program, Delay string }
+
+// CheckSlowDisk tries the emulation, and prints the warnings and errors that a server's log would hide.
+func CheckSlowDisk(disk SlowDisk) error {
+	argv := commandLine(Command{Argv: []string{"true"}, Disk: disk})
+	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd.Stderr = os.Stderr
+	return cmd.Run()
+}
+
+// commandLine wraps a command in programs that keep its process id. The owner changes last, because the slow disk needs
+// root for its priority.
+func commandLine(c Command) []string {
+	var argv []string
+	if c.Disk.Delay != "" {
+		argv = append(argv, c.Disk.Program)
+		if !c.DSync {
+			argv = append(argv, "--only-syncs")
+		}
+		argv = append(argv, c.Disk.Delay)
+	}
+	if c.Owner != nil {
+		argv = append(argv, "setpriv", fmt.Sprint("--reuid=", c.Owner.Uid), fmt.Sprint("--regid=", c.Owner.Gid),
+			"--clear-groups", "--pdeathsig=keep")
+	}
+	return append(argv, c.Argv...)
 }
 
 // Launch starts a child, which the kernel kills if this process dies. The child gets its own session, like the
@@ -41,10 +75,11 @@ func Launch(c Command) (Process, error) {
 	}
 	defer log.Close()
 
-	cmd := exec.Command(c.Argv[0], c.Argv[1:]...)
+	argv := commandLine(c)
+	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = c.Env
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL, Credential: c.Owner}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		return Process{}, err
 	}

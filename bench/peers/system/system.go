@@ -46,6 +46,7 @@ type System struct {
 type Site struct {
 	Dir  string
 	Port int // the first of its ports
+	Disk SlowDisk
 
 	UniqueEmails bool
 }

@@ -27,6 +27,31 @@ func TestAwaitReportsAnExit(t *testing.T) {
 	}
 }
 
+// echo stands in for the slow disk's program. It exits at once, so the error has its arguments.
+func TestServersStartOnTheSlowDisk(t *testing.T) {
+	for want, s := range map[string]System{
+		"\n2ms bin/bench cluster":            Tandem("bin"),
+		"\n--only-syncs 2ms bin/etcd":        Etcd("bin"),
+		"\n--only-syncs 2ms bin/nats-server": NATS("bin"),
+	} {
+		at := freeSite(t.TempDir())
+		at.Disk = SlowDisk{"echo", "2ms"}
+		_, processes, err := s.Start(t.Context(), s.Binary, at)
+		Stop(processes)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", s.Name, err, want)
+		}
+	}
+}
+
+func freeSite(dir string) Site {
+	at := Site{Dir: dir, Port: 7720} // below the ports that the kernel gives to other tests
+	for CheckPorts(at) != nil && at.Port < 8000 {
+		at.Port += Ports
+	}
+	return at
+}
+
 func TestAPortInUseIsRejected(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -69,7 +69,8 @@ func startTandem(ctx context.Context, binary string, at Site) (Cluster, []Proces
 	if at.UniqueEmails {
 		argv = append(argv, "--indexes", "email:unique")
 	}
-	supervisor, err := Launch(Command{Argv: argv, Log: filepath.Join(at.Dir, "bench.txt"), Stop: syscall.SIGINT})
+	supervisor, err := Launch(Command{Argv: argv, Log: filepath.Join(at.Dir, "bench.txt"), Stop: syscall.SIGINT,
+		Disk: at.Disk, DSync: true})
 	if err != nil {
 		return nil, nil, err
 	}
