@@ -95,9 +95,14 @@ func startTandem(ctx context.Context, binary string, at Site) (Cluster, []Proces
 	return c, processes, nil
 }
 
-// checkTandemReady returns nil if the gateway is healthy, each node leads its share of the shards with in-sync
-// backups, and any constraint is verified.
+// checkTandemReady returns nil if the gateway is healthy, and each node leads its share of the shards with in-sync
+// backups.
 func checkTandemReady(ctx context.Context, at Site) error {
+	// "bench cluster" prints the URL once the protocol version is active and the constraints are verified.
+	if log, _ := os.ReadFile(filepath.Join(at.Dir, "bench.txt")); !strings.Contains(string(log), "/api/user/") {
+		return fmt.Errorf("it is still starting: %s", log)
+	}
+
 	for node := range Nodes {
 		replicas, err := queryReplicas(ctx, at.Addr(node))
 		if err != nil {
@@ -116,15 +121,7 @@ func checkTandemReady(ctx context.Context, at Site) error {
 		}
 	}
 
-	gateway := newHTTPEndpoint(ctx, "http://"+at.Addr(Nodes))
-	if _, err := gateway.send(ctx, http.MethodGet, "/healthz", nil); err != nil || !at.UniqueEmails {
-		return err
-	}
-
-	indexes, err := gateway.send(ctx, http.MethodGet, "/admin/indexes", nil)
-	if err == nil && !strings.Contains(string(indexes), `"state":"verified"`) {
-		return fmt.Errorf("the unique constraint is not verified: %s", indexes)
-	}
+	_, err := newHTTPEndpoint(ctx, "http://"+at.Addr(Nodes)).send(ctx, http.MethodGet, "/healthz", nil)
 	return err
 }
 
