@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -215,6 +216,31 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 	if again := c.retag(users[0]); again == lost {
 		t.Errorf("the ETag %s of a lost write was issued again", lost)
 	}
+}
+
+// A node measures a set-aside store in another process, which writes into that store's directory. Once the node is
+// gone, the directory counts as unused, so that process must be gone too.
+func TestMeasuringEndsWithItsNode(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+
+	// The measuring blocks on a named pipe, which can be opened in this mode only while it has a reader.
+	pipe := filepath.Join(c.dataDirs()[0], "set-aside-1", "CURRENT")
+	succeed(t, os.Mkdir(filepath.Dir(pipe), 0o700))
+	succeed(t, syscall.Mkfifo(pipe, 0o600))
+	measuring := func() (string, error) {
+		_, _ = dev.Query(c.plan.Addrs[0], "COPIES") // starts it, if the node runs
+		writer, err := os.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0)
+		if err != nil {
+			return err.Error(), nil
+		}
+		t.Cleanup(func() { _ = writer.Close() }) // closing it earlier would let the reader continue
+		return "running", nil
+	}
+
+	awaitText(t, "the state of the measuring", measuring, "running")
+	c.kill(0)
+	awaitText(t, "the state of the measuring", measuring, syscall.ENXIO.Error())
 }
 
 // TestRecoverFiveNodes writes between taking the copies, so one replica of each pair is behind. It then recovers from

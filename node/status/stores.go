@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"maps"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"tandem/node/bus"
@@ -43,8 +45,10 @@ func unread(node *bus.Node, path string, health shard.CopyHealth) textapi.Store 
 }
 
 // RunStoreMeasuring is like RunMeasuring, for the stores that AsideStores asks about. Another process opens them,
-// because RocksDB can abort on a full disk.
+// because RocksDB can abort on a full disk. That process writes into the store's directory, so it must not outlive this
+// run of the node: the next run, or "node recover", may move the store.
 func RunStoreMeasuring(node *bus.Node, storage *bus.Storage) {
+	runtime.LockOSThread() // Pdeathsig follows the thread, and a restart ends all threads but the one that calls exec
 	failedAt := map[string]time.Time{}
 
 	for path := range storage.MeasureStore {
@@ -59,6 +63,7 @@ func RunStoreMeasuring(node *bus.Node, storage *bus.Storage) {
 		ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 		command := exec.CommandContext(ctx, "/proc/self/exe", "copies", "--", path)
 		command.Stderr = &complaint
+		command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		out, err := command.Output()
 		cancel()
 		if err == nil {
