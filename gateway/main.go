@@ -9,8 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/google/uuid"
@@ -55,11 +53,9 @@ func main() {
 	proc.SetLog(output, c.LogSettings)
 	log := slog.Default()
 
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-
 	heapLimit := int64(c.BufferedMB)<<20 + baseHeapLimit
 	proc.TuneRuntime(gcPercent, heapLimit, 0)
+	signals := proc.Stops(output)
 	proc.UseHugePages()
 	go admission.AdjustMemoryLimit(gcPercent, heapLimit)
 	uuid.EnableRandPool()

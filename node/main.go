@@ -6,10 +6,8 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/signal"
 	"runtime"
 	"slices"
-	"syscall"
 
 	"github.com/alecthomas/kong"
 
@@ -44,9 +42,6 @@ func main() {
 	}
 	proc.SetLog(output, settings.LogSettings)
 
-	stop := make(chan os.Signal, 1)
-	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
-
 	log := slog.Default().With("node", settings.Name)
 	members, self, err := config.Check(settings)
 	proc.StopAs(output, err, proc.ExitCode(settings.FileSettings, err))
@@ -55,6 +50,7 @@ func main() {
 	proc.TuneMalloc()
 	// After a healing of three nodes, each survivor has every shard.
 	proc.TuneRuntime(gcPercent, heapLimit(&settings, settings.Shards), offHeap(&settings))
+	stop := proc.Stops(output)
 	defer runtime.KeepAlive(proc.Ballast())
 	proc.UseHugePages()
 	proc.ShareCPUs(settings.CPUSettings, members)
@@ -142,7 +138,7 @@ func awaitShutdown(wiring *bus.Wiring, stop <-chan os.Signal) {
 
 	leadership.HandOver(&wiring.Node, &wiring.Replicas, &wiring.Peers)
 
-	if restartReason != "" && len(stop) == 0 { // a signal during the handover cancels the restart
+	if restartReason != "" {
 		proc.StopIf(output, proc.StartAnew(output))
 	}
 }

@@ -26,6 +26,9 @@ type Output struct {
 	flushes     chan chan<- struct{}    // requests from Flush; runQueue closes each once the queue is empty
 	format      *atomic.Pointer[string] // "text" or "json"
 	level       *slog.LevelVar          // minimum level to log
+
+	// Both receive the signals of Stops. Nobody reads stopSeen, so StartAnew also finds one that is being handled.
+	stops, stopSeen chan os.Signal
 }
 
 // Start returns the program's Output, which writes to standard error. The Output also becomes the destination of the
@@ -51,6 +54,8 @@ func OpenOutput(program string, w io.Writer) Output {
 		flushes:     make(chan chan<- struct{}),
 		format:      &atomic.Pointer[string]{},
 		level:       &slog.LevelVar{},
+		stops:       make(chan os.Signal, 1),
+		stopSeen:    make(chan os.Signal, 1),
 	}
 	format := "text"
 	o.format.Store(&format)

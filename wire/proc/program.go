@@ -3,6 +3,7 @@ package proc
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -153,9 +154,27 @@ func StopAs(o Output, err error, code int) {
 	os.Exit(code)
 }
 
-// StartAnew restarts the program in place with the same arguments. It returns only if that fails.
+// Stops returns a channel that receives SIGTERM and SIGINT. Call it after TuneRuntime, whose exec would lose a signal
+// that has been caught.
+func Stops(o Output) <-chan os.Signal {
+	signal.Notify(o.stops, syscall.SIGTERM, syscall.SIGINT)
+	signal.Notify(o.stopSeen, syscall.SIGTERM, syscall.SIGINT)
+	return o.stops
+}
+
+// StartAnew restarts the program in place with the same arguments. It returns only if that fails. If Stops has caught a
+// signal, it exits instead, because the new program would not know of it.
 func StartAnew(o Output) error {
 	o.Flush(flushTimeout)
+
+	// Stop catching signals before the check, so that a later one kills the process.
+	signal.Stop(o.stops)
+	signal.Stop(o.stopSeen)
+	if len(o.stopSeen) > 0 {
+		slog.Info("stopped instead of restarting")
+		o.Flush(flushTimeout)
+		os.Exit(0)
+	}
 
 	// Ignore SIGHUP, which would otherwise kill the new program until it calls Reloads. A signal stays ignored across
 	// exec. No reload is lost, since the new program reads all settings anyway.

@@ -2,7 +2,10 @@ package proc
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -48,5 +51,27 @@ func TestTyped(t *testing.T) {
 		if got := Typed(c.dir + "/tandem"); got != c.want {
 			t.Errorf("in %s: got %s, want %s", c.here, got, c.want)
 		}
+	}
+}
+
+// One goroutine may restart a node while another hands its shards over after SIGTERM.
+func TestRestartDoesNotLoseAStopSignal(t *testing.T) {
+	const stage = "PROC_TEST_STAGE"
+	switch os.Getenv(stage) {
+	case "first":
+		t.Setenv(stage, "restarted")
+		output := Start("test")
+		stops := Stops(output)
+		_ = syscall.Kill(os.Getpid(), syscall.SIGTERM) // a process may always signal itself
+		<-stops
+		t.Fatal(StartAnew(output))
+	case "restarted":
+		t.Fatal("the process has restarted after SIGTERM")
+	}
+
+	t.Setenv(stage, "first")
+	out, err := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$").CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "stopped") {
+		t.Errorf("got error %v, want a clean stop:\n%s", err, out)
 	}
 }
