@@ -156,9 +156,6 @@ func mergeReports(router *Router, running map[string]int) {
 				lastWarning = time.Now()
 			}
 
-			for _, c := range changes {
-				router.metrics.ViewChanged(shard.ViewChangeNames[c.Change])
-			}
 			unlogged = append(unlogged, changes...)
 			if logDue == nil && len(unlogged) > 0 {
 				logDue = time.After(groupWindow)
@@ -202,6 +199,7 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 		for _, s := range changed {
 			v := views[s]
 			change := shard.ChangeToward(old.Topology.Targets[s][0], old.Views[s], v)
+			router.metrics.ViewChanged(shard.ViewChangeNames[change]) // before any request can use the view
 			changes = append(changes, ViewChange{At: now, Shard: s, Change: change,
 				Leader: old.Nodes[v.Leader].Name, Backup: old.Nodes[v.Backup].Name})
 		}
