@@ -25,6 +25,7 @@ import (
 	"tandem/bench/workload"
 	"tandem/cli/dev"
 	"tandem/gateway/gatewaytest"
+	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -36,6 +37,10 @@ const patience = 60 * time.Second
 
 // binaries is the directory that TestMain creates for buildAll.
 var binaries string
+
+// failedLogs holds the ends of failed tests' logs for TestMain to print last. A test's own message thus stays next to
+// its "--- FAIL" line, where excerpts of the output show it.
+var failedLogs = make(chan string, 1000)
 
 // watchdog is a script that waits for its input to close, then kills every process whose binary is in a directory and
 // removes the directory. This works even if the tests are killed or time out, when no cleanup function runs.
@@ -72,6 +77,9 @@ func TestMain(m *testing.M) {
 	}
 	binaries = dir
 	code := m.Run()
+	for len(failedLogs) > 0 {
+		fmt.Println(<-failedLogs)
+	}
 	_ = alive.Close()
 	_ = guard.Wait()
 	os.Exit(code)
@@ -215,7 +223,7 @@ func adoptUnsettled(t *testing.T, plan dev.Plan, processes []dev.Process, err er
 			if err != nil || bytes.Contains(text, []byte("panic")) || bytes.Contains(text, []byte("fatal error")) {
 				t.Errorf("%s is unreadable (error: %v) or contains a panic:\n%s", log, err, text[:min(len(text), 8000)])
 			} else if t.Failed() {
-				t.Logf("the end of %s:\n%s", log, text[max(0, len(text)-3000):])
+				bus.Offer(failedLogs, fmt.Sprintf("the end of %s:\n%s", log, text[max(0, len(text)-3000):]))
 			}
 		}
 	})
