@@ -31,6 +31,11 @@
 // The gateway's own retries at slow or busy nodes draw on the retry budget, which each finished request refills a
 // little.
 //
+// # Bulk work
+//
+// Bulk work runs in steps, and pauses after each according to a [Duty], which falls when a read or write has waited and
+// otherwise grows back. Each node has one for its own jobs, and each gateway one for bulk requests; see [Turns].
+//
 // # Direct clients
 //
 // No gate sees all direct clients. Each slows down by itself when a node refuses its writes; see [Pace].

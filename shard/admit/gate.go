@@ -52,6 +52,7 @@ type Ticket struct {
 	Cost      int   // how much of its lane's capacity the work takes, in a unit that depends on Class; at least 1
 	Deadline  int64 // the time by which the work must be finished, in ns
 	Impatient bool  // the request immediately followed a rejection on the same connection
+	Bulk      bool  // the request is part of bulk work; see Turns
 }
 
 // Waiter is a ticket in a queue.

@@ -1,0 +1,138 @@
+package admit
+
+import (
+	"math"
+	"slices"
+)
+
+const (
+	// Waited is the latency, in ns, from which a read or write has waited for other work.
+	Waited = 40e6
+
+	// CutEvery is the least time between two cuts of a Duty, so that one stall counts once. It is also the usual period
+	// of a CPU quota.
+	CutEvery = 100e6
+
+	cutTo       = 0.75
+	doubleEvery = 3e9
+	leastDuty   = 0.2 // of the limit, so that bulk work never starves
+	maxPause    = 1e9 // a step that hung says nothing about the cost of the next one
+
+	// quotaPerJob lets a flush and a compaction run together within a CPU quota. A process that exceeds its quota is
+	// stopped for the rest of the period, with its requests and lease renewals.
+	quotaPerJob = 0.4
+)
+
+// Duty is the share of its time for which a bulk job may work. The zero value has never been cut.
+type Duty struct {
+	share float64
+	cutAt int64
+}
+
+// ShareAt returns a duty's share, which grows back to limit after a cut.
+func ShareAt(d Duty, limit float64, now int64) float64 {
+	if d.share == 0 {
+		return limit
+	}
+	return min(d.share*math.Exp2(float64(now-d.cutAt)/doubleEvery), limit)
+}
+
+// Cut returns the duty after a request has waited.
+func Cut(d Duty, limit float64, now int64) Duty {
+	if now-d.cutAt < CutEvery {
+		return d
+	}
+	return Duty{max(cutTo*ShareAt(d, limit, now), leastDuty*min(limit, 1)), now}
+}
+
+// Pause returns how many ns a job with the given share rests after a step that took worked ns.
+func Pause(share float64, worked int64) int64 {
+	return int64(min(float64(worked)*max(1/share-1, 0), maxPause))
+}
+
+// JobLimit returns the highest share of a job on a node with a quota of so many CPUs, or 0 for none.
+func JobLimit(quota float64) float64 {
+	if quota == 0 {
+		return 1
+	}
+	return min(quotaPerJob*quota, 1)
+}
+
+// CompactionShare returns the share of compactions, given how many flushes have begun since they last had nothing to
+// do. Each flush adds old versions, so compactions yield to requests only until the first, and get all of a quota from
+// the third on.
+func CompactionShare(share, limit float64, flushes int) float64 {
+	if flushes == 0 {
+		return share
+	}
+	return min(limit*float64(flushes), 1)
+}
+
+const (
+	firstShare = 0.5 // bulk requests start slowly, because nothing is known about the nodes' capacity
+	maxTurns   = 4   // bulk requests that may run at once beside an application
+	quietAfter = 2e9
+
+	// maxTurnWait is well below the time after which the command-line tools give a request up.
+	maxTurnWait = 4e9
+)
+
+// Turns is a gateway's queue of bulk requests, which share one Duty; above 1, it lets several run at once. Without an
+// application, they all start immediately. The zero value is ready for use.
+type Turns struct {
+	duty      Duty
+	queue     []Waiter
+	running   int
+	restUntil int64
+	usedUntil int64 // an application counts as present until then
+}
+
+// IsInteractive reports whether bulk requests yield to a ticket's work.
+func IsInteractive(t Ticket) bool {
+	return !t.Bulk && (t.Class == Read || t.Class == Write || t.Class == Large || t.Class == Lookup)
+}
+
+// NoteRequest records that an application's read or write has ended, took ns after its arrival.
+func NoteRequest(t Turns, took, now int64) Turns {
+	isUntried := t.running == 0 && now > t.restUntil+quietAfter
+	if isUntried || now >= t.usedUntil {
+		t.duty = Duty{firstShare, now}
+	} else if took >= Waited {
+		t.duty = Cut(t.duty, maxTurns, now)
+	}
+	t.usedUntil = now + quietAfter
+
+	return t
+}
+
+// AskTurn queues a bulk request.
+func AskTurn(t Turns, who any, now int64) Turns {
+	t.queue = append(t.queue, Waiter{Who: who, StartBy: now + maxTurnWait})
+	return t
+}
+
+// EndTurn records that a bulk request has ended after running for took ns.
+func EndTurn(t Turns, took, now int64) Turns {
+	t.running--
+	t.restUntil = max(t.restUntil, now+Pause(ShareAt(t.duty, maxTurns, now), took))
+	return t
+}
+
+// StartTurns returns the bulk requests that start now. Call it after AskTurn and EndTurn, and at again if not 0.
+func StartTurns(t Turns, now int64) (_ Turns, started []Waiter, again int64) {
+	for len(t.queue) > 0 {
+		due := min(t.queue[0].StartBy, t.usedUntil)
+		if t.running < max(1, int(ShareAt(t.duty, maxTurns, now))) {
+			due = min(due, t.restUntil)
+		}
+		if now < due {
+			return t, started, due
+		}
+
+		started = append(started, t.queue[0])
+		t.queue = slices.Delete(t.queue, 0, 1)
+		t.running++
+	}
+
+	return t, started, 0
+}

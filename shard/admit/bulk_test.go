@@ -1,0 +1,73 @@
+package admit
+
+import "testing"
+
+func TestDutyFallsToAFloorAndRecovers(t *testing.T) {
+	for _, quota := range []float64{0, 0.3, 8} {
+		limit, now := JobLimit(quota), int64(1000*ms)
+		d := Cut(Duty{}, limit, now)
+		if again := Cut(d, limit, now+ms); again != d || ShareAt(d, limit, now) >= limit {
+			t.Errorf("quota %v: got %v and then %v, want one cut for one stall", quota, d, again)
+		}
+
+		for range 100 {
+			now += CutEvery
+			d = Cut(d, limit, now)
+		}
+		if low, later := ShareAt(d, limit, now), ShareAt(d, limit, now+10_000*ms); low != leastDuty*limit || later != limit {
+			t.Errorf("quota %v: got the share %v and later %v, with a limit of %v", quota, low, later, limit)
+		}
+	}
+}
+
+func TestCompactionsThatFallBehindStopYielding(t *testing.T) {
+	if got := Pause(CompactionShare(leastDuty, JobLimit(0), 1), ms); got != 0 {
+		t.Errorf("without a quota: got a pause of %d ns, want none", got)
+	}
+	if got := CompactionShare(0.01, JobLimit(0.3), 3); got < 0.3 {
+		t.Errorf("got the share %v, want the whole quota", got)
+	}
+}
+
+// batchesBeside returns how many batches of 20 ms four senders start in a minute, beside requests of the given latency.
+func batchesBeside(latency int64) (count int) {
+	var turns Turns
+	ends := map[int64]int{}
+	for range 4 {
+		turns = AskTurn(turns, nil, 0)
+	}
+
+	for now := int64(0); now < 60_000*ms; now += ms {
+		if latency > 0 {
+			turns = NoteRequest(turns, latency, now)
+		}
+		for range ends[now] {
+			turns = AskTurn(EndTurn(turns, 20*ms, now), nil, now)
+		}
+
+		var started []Waiter
+		turns, started, _ = StartTurns(turns, now)
+		ends[now+20*ms] = len(started)
+		count += len(started)
+	}
+	return count
+}
+
+func TestBulkRequestsYieldOnlyToRequestsThatWait(t *testing.T) {
+	alone, quick, slow := batchesBeside(0), batchesBeside(ms), batchesBeside(Waited)
+	if alone != 12_000 || quick < 9_000 || slow < 550 || slow > 700 {
+		t.Errorf("got %d batches alone, %d beside quick requests and %d beside slow ones; want 12,000, most of those, "+
+			"and about 600", alone, quick, slow)
+	}
+}
+
+func TestHungBulkRequestBlocksNoOtherForever(t *testing.T) {
+	turns := AskTurn(AskTurn(NoteRequest(Turns{}, ms, 0), "hung", 0), "next", 0)
+	for now := int64(0); now <= maxTurnWait; now += CutEvery {
+		var started []Waiter
+		turns, started, _ = StartTurns(NoteRequest(turns, Waited, now), now)
+		if want := now == 0 || now == maxTurnWait; want != (len(started) == 1) {
+			t.Fatalf("at %d ms, started %v", now/ms, started)
+		}
+	}
+}
