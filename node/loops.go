@@ -83,6 +83,7 @@ func startLoops(loaded startup.Loaded) {
 	go status.RunRepairProgress(node, handles)
 	go status.RunMeasuring(node, handles, storage)
 	go status.RunStoreMeasuring(node, storage)
+	go runBulkPace(node, storage, os.DirFS("/"))
 	go walk.RunScrub(node, handles, verdicts)
 	go walk.RunIndexer(node, handles, storage)
 	go reserve.RunWalks(wiring)

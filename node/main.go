@@ -53,7 +53,7 @@ func main() {
 	stop := proc.Stops(output)
 	defer runtime.KeepAlive(proc.Ballast())
 	proc.UseHugePages()
-	proc.ShareCPUs(settings.CPUSettings, members)
+	config.FitThreads(settings, members, os.DirFS("/"))
 
 	listener, err := proc.Listen(settings.Listen)
 	proc.StopIf(output, err)

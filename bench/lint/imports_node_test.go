@@ -2,7 +2,7 @@ package lint
 
 // nodeBase is what every package above the storage layer may import.
 var nodeBase = []string{"wire/...", "shard", "shard/replica", "shard/lease", "shard/views", "shard/index",
-	"shard/attributes", "shard/search", "shard/unique", "shard/healing", "node/store", "node/wal"}
+	"shard/attributes", "shard/search", "shard/unique", "shard/healing", "shard/admit", "node/store", "node/wal"}
 
 var nodeRows = map[string]row{
 	"node/wal": {pure: true},
@@ -13,7 +13,9 @@ var nodeRows = map[string]row{
 	"node/recovery": {tool: true, imports: []string{"shard", "shard/views", "shard/index", "node/store", "node/wal",
 		"wire"}, banned: []string{"net"}},
 
-	"node/config":     {imports: nodeBase},
+	"node/internal/cgroup": {},
+
+	"node/config":     {imports: with(nodeBase, "node/internal/cgroup")},
 	"node/bus":        {imports: with(nodeBase, "node/config")},
 	"node/disk":       {imports: with(nodeBase, "node/bus", "shard/pipeline")},
 	"node/walk":       {imports: with(nodeBase, "node/bus")},

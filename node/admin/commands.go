@@ -122,6 +122,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 		"index": raft.State.Index, "silent": raft.Unhealthy}
 	fields["repairs"] = len(status.Repairs(&wiring.Node, replicas))
 	fields["disk"] = status.QueryDisk(&wiring.Storage)
+	fields["cpu"] = wiring.CPU.Load()
 	fields["oneReplica"] = bus.QueryOneReplica(&wiring.Node)
 	if last := wiring.Standstill.Load(); last.By > 0 {
 		fields["clockStood"] = map[string]int64{"milliseconds": last.By / 1e6, "secondsAgo": (host.Clock() - last.At) / 1e9}

@@ -12,6 +12,9 @@ import (
 
 // Storage holds the store and the channels of the loops that write to it.
 type Storage struct {
+	// To the loop that paces bulk work, with one slot each: a request has waited, or a flush of all shards begins.
+	Waited, Flushing chan struct{}
+
 	DB store.DB
 	// Marks has the corruption marks by shard. They record the replicas that were known to be corrupt at start-up.
 	Marks map[int]shard.Mark

@@ -89,6 +89,7 @@ type Node struct {
 	Recovery    *atomic.Pointer[uint64]        // the latest in an accepted handshake; see SharesRoster
 	Walks       *atomic.Pointer[[]Walk]        // this node's part in the current checks of unique constraints
 
+	CPU     *atomic.Pointer[CPU]
 	Healing *atomic.Pointer[[]textapi.Healing] // empty unless this node is the Raft leader
 	// Pressed lists the shards for which this node, as their witness, has reached half of a limit. A shard stays listed
 	// until it is in sync again, even if the witness gives up.
@@ -150,6 +151,7 @@ func NewWiring(node Node) *Wiring {
 	node.EventLogs = published(new([]EventLog))
 	node.Sweeps = make(chan SweepRequest)
 	node.Healing = published(new([]textapi.Healing))
+	node.CPU = published(&CPU{BulkShare: 1})
 	node.Pressed = published(new([]int))
 	node.Walks = published(new([]Walk))
 	node.Witnesses = config.LeaseTiming(*c).AloneAfter > 0
@@ -208,6 +210,8 @@ func NewWiring(node Node) *Wiring {
 			Purges:         NewPurges(),
 			WALHolds:       make(chan WALHold, shard.MaxNodes),
 			FlushWanted:    make(chan struct{}, 1),
+			Flushing:       make(chan struct{}, 1),
+			Waited:         make(chan struct{}, 1),
 			FormerStores:   published(new([]string)),
 			Aside:          published(new([]store.AsideCopy)),
 			OptionalWAL:    published(new(uint64)),

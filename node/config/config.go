@@ -3,13 +3,16 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"math"
+	"os"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"tandem/node/internal/cgroup"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/lease"
@@ -180,6 +183,17 @@ func LayoutOf(c Config, members []proc.Member) shard.Layout {
 	return shard.Layout{Nodes: len(members), Shards: c.Shards}
 }
 
+// FitThreads lowers GOMAXPROCS for colocated processes, and to the CPU quota that it finds below root. Go itself keeps
+// at least two threads, which use up a small quota twice as fast, and so are stopped for longer.
+func FitThreads(c Config, members []proc.Member, root fs.FS) {
+	proc.ShareCPUs(c.CPUSettings, members)
+
+	threads := int(math.Ceil(cgroup.Read(root).Quota))
+	if os.Getenv("GOMAXPROCS") == "" && threads > 0 && threads < runtime.GOMAXPROCS(0) {
+		runtime.GOMAXPROCS(threads)
+	}
+}
+
 // LoopCount returns how many loops share the node's replicas. The default is half of GOMAXPROCS, which respects a
 // container's CPU quota.
 func LoopCount(c *Config) int {
@@ -189,7 +203,7 @@ func LoopCount(c *Config) int {
 // Automatic returns the values that the node would choose, for --print-config. Like a start, it may lower GOMAXPROCS.
 func (c Config) Automatic() map[string]int {
 	members, _ := proc.ParseNodes(cmp.Or(c.Join, c.Nodes)) // incomplete settings can be printed too
-	proc.ShareCPUs(c.CPUSettings, members)
+	FitThreads(c, members, os.DirFS("/"))
 
 	return map[string]int{
 		"cache-mb":  int(StoreOptions(c).CacheMB),

@@ -83,6 +83,7 @@ func RunRocksDB(storage *bus.Storage) {
 		if work.Flush {
 			pending.due = append(allDue(pending), flushMarker)
 			flushing = work.Sequence
+			bus.Offer(storage.Flushing, struct{}{})
 		}
 
 		if drain && resume != nil { // the backlog must be written now, so wait for the pause to end

@@ -33,8 +33,8 @@ type catchUpSession struct {
 }
 
 // RunCatchUp sends WAL entries or snapshots to a peer, one chunk at a time, in the order that shard.Repairs decides.
-// After the peer has stored a chunk, it pauses for as long as the chunk took, or longer if the rate limit requires it.
-// The pause leaves capacity for client requests (rule R17).
+// After the peer has stored a chunk, it pauses for as long as the chunk took, or longer if the rate limit or
+// bus.BulkPause requires it. The pause leaves capacity for client requests (rule R17).
 func RunCatchUp(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, peer int) {
 	link := peers.Links[peer].Load()
 	c := catchUpSession{
@@ -61,7 +61,7 @@ func RunCatchUp(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 				if wasInFlight && c.repairs.Under.Stream == 0 {
 					took := time.Duration(host.Clock() - c.lastSentAt)
 					atRateLimit := time.Duration(c.lastBytes) * time.Second / time.Duration(node.Config.RepairMB<<20)
-					timer.Reset(max(took, atRateLimit-took))
+					timer.Reset(max(took, atRateLimit-took, bus.BulkPause(node, took)))
 					paused = true
 				}
 

@@ -7,6 +7,7 @@ import (
 	"tandem/node/store"
 	"tandem/node/walk"
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/wire"
@@ -132,6 +133,7 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 		peer.SetOutcome(m, &fx.Reply)
 		if e.Now-client.ReceivedAt >= minTimedResponse {
 			m.Times = responseTimes(r, fx.Reply.Result, m.Record.LSN, e, client.ReceivedAt)
+			box.waited = box.waited || e.Now-client.ReceivedAt >= admit.Waited
 		}
 		if fx.Reply.Refusal != 0 {
 			m.Kind = wire.Error

@@ -17,6 +17,8 @@ const (
 
 // outbox collects the output of one batch of events, grouped by receiver.
 type outbox struct {
+	waited bool // a response is so late that bulk work should yield
+
 	parts     []store.Part
 	fetches   []bus.Fetch
 	outbound  [][]bus.Outbound // by node number; grown on demand
@@ -62,6 +64,11 @@ func streamBuffer(box *outbox, peer int, stream uint64) *bus.Outbound {
 
 // flushOutbox sends everything in the outbox. It blocks only if the queue for WAL writes or for disk reads is full.
 func flushOutbox(storage *bus.Storage, peers *bus.Peers, box *outbox) {
+	if box.waited {
+		box.waited = false
+		bus.Offer(storage.Waited, struct{}{})
+	}
+
 	if len(box.parts) > 0 {
 		storage.Disk <- slices.Clone(box.parts)
 		clear(box.parts)

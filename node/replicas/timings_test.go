@@ -10,7 +10,9 @@ import (
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/shard/replica"
+	"tandem/wire"
 )
 
 // A write that was stored late is logged once, with the time that the backup and the disk took.
@@ -64,6 +66,19 @@ func TestSlowResponsesCarryTimings(t *testing.T) {
 	} {
 		if got := responseTimes(r, c.result, c.lsn, c.event, 1000*ms); [4]uint64(got) != c.want {
 			t.Errorf("%s: got %v, want %v", what, got, c.want)
+		}
+	}
+}
+
+func TestLateResponseSlowsBulkWork(t *testing.T) {
+	codec := wire.NewCodec()
+	for took, want := range map[int64]int{admit.Waited - 1: 0, admit.Waited: 1} {
+		box, storage := outbox{scratch: &wire.Message{}}, &bus.Storage{Waited: make(chan struct{}, 1)}
+		answer := &replica.Effect{Kind: replica.Answer, Caller: &bus.Caller{Conn: &bus.Conn{Codec: codec}}}
+		queueFrames(&box, &Replica{codec: codec}, answer, &replica.Event{Now: took})
+		flushOutbox(storage, nil, &outbox{waited: box.waited})
+		if len(storage.Waited) != want {
+			t.Errorf("after %d ns: got %d reports, want %d", took, len(storage.Waited), want)
 		}
 	}
 }

@@ -87,8 +87,8 @@ func ask(wiring *bus.Wiring, e *replica.Event, wait time.Duration) shard.Reply {
 	}
 }
 
-// runAll runs jobs concurrently, and returns their results, or the first refusal. It then pauses for as long as they
-// took, to leave capacity for requests.
+// runAll runs jobs concurrently, and returns their results, or the first refusal. It then pauses for at least as long
+// as they took, to leave capacity for requests.
 func runAll(wiring *bus.Wiring, jobs []unique.Job) ([]unique.Next, error) {
 	began := host.Clock()
 	pending := make([]chan unique.Next, len(jobs))
@@ -101,7 +101,8 @@ func runAll(wiring *bus.Wiring, jobs []unique.Job) ([]unique.Next, error) {
 	for i := range results {
 		results[i] = <-pending[i]
 	}
-	time.Sleep(min(time.Duration(host.Clock()-began), retryPause))
+	took := min(time.Duration(host.Clock()-began), retryPause)
+	time.Sleep(max(took, bus.BulkPause(&wiring.Node, took)))
 
 	for i := range results {
 		if results[i].Reply.Refusal != 0 {

@@ -18,6 +18,9 @@ import (
 // other replica.
 const searchTime = 20 * time.Millisecond
 
+// maxSearchPause keeps a short page within the ordinary deadline.
+const maxSearchPause = 4 * searchTime
+
 // serveSearch responds to a search with the matching users in the next part of its shard. It has the limits of a list,
 // and likewise responds only once the replica has confirmed that the scan has only committed writes (rules R1, R2).
 func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
@@ -47,6 +50,7 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	if response == nil {
 		response = reserveScan(clients, m.ID, nil)
 	}
+	began := time.Now()
 	if response == nil {
 		var hits wire.Message
 		_, cursor, err := walk.StartPage(node.Layout, &scanned, m)
@@ -66,6 +70,8 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	}
 	store.CloseScan(scanned.Scan)
 
+	// A scan continues when it gets the response, so delaying that slows it down.
+	time.Sleep(min(bus.BulkPause(node, time.Since(began)), maxSearchPause))
 	deliverPage(conn, encodePage(conn.Codec, response))
 }
 

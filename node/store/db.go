@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/linxGnu/grocksdb"
 
@@ -24,6 +25,7 @@ type DB struct {
 	raft       *family                  // the column family of Raft's saved state
 	raftID     uint32
 	options    *grocksdb.Options
+	pauses     unsafe.Pointer    // see SetPauses
 	uncached   *grocksdb.Options // for extracts: without a block cache, and tolerating unreadable files
 	read       *grocksdb.ReadOptions
 	cachedRead *grocksdb.ReadOptions // reads from memory only

@@ -96,21 +96,6 @@ func flushFamily(db DB, f *family, wait bool) error {
 	return db.rocks.FlushCF(f.handle, options)
 }
 
-// compactRange rewrites the files of a column family that overlap a range of keys.
-func compactRange(db DB, f *family, keys grocksdb.Range) {
-	if f == nil {
-		return
-	}
-	defer runtime.KeepAlive(f)
-
-	options := grocksdb.NewCompactRangeOptions()
-	defer options.Destroy()
-	options.SetExclusiveManualCompaction(false)
-	options.SetBottommostLevelCompaction(grocksdb.KForceOptimized) // otherwise the last level would keep its tombstones
-
-	db.rocks.CompactRangeCFOpt(f.handle, keys, options)
-}
-
 // FamilyID returns the column family id of shard s, or 0 if there is none. Ids are never reused, so the id
 // distinguishes a replica from earlier replicas of the same shard.
 func FamilyID(db DB, s int) uint32 {

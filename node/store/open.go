@@ -58,10 +58,12 @@ func Open(c Options, lenient, compactions, create bool) (DB, error) {
 	// Enable insert hints. The keys of a batch are sorted, so a memtable insert can start its search at the previous
 	// key with the same prefix. grocksdb has no setter for this option.
 	hints := fmt.Sprintf("memtable_insert_with_hint_prefix_extractor=capped:%d", hintPrefixSize)
-	options, err := grocksdb.GetOptionsFromString(base, hints)
+	options, err := grocksdb.GetOptionsFromString(base, hints+";"+smallWrites)
 	if err != nil {
 		panic("store: enabling RocksDB's insert hints: " + err.Error())
 	}
+
+	pauses := addPauses(options)
 
 	names := []string{"default"}
 	if !create {
@@ -77,7 +79,10 @@ func Open(c Options, lenient, compactions, create bool) (DB, error) {
 		return DB{}, fmt.Errorf("%w: opening %s: %w", ErrStore, c.Data, err)
 	}
 
-	return newDB(c, options, rocks, names, handles), nil
+	db := newDB(c, options, rocks, names, handles)
+	db.pauses = pauses
+
+	return db, nil
 }
 
 // Close closes a database that is no longer in use, and releases its lock. A serving node never calls Close, and simply

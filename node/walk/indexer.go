@@ -16,8 +16,9 @@ const (
 
 	taskUsers = 1000 // one task indexes whole buckets, until it has covered this many users
 
-	// indexPauseRatio is how many times longer the pause after a task is than the task's read. It is this high because the
-	// read is the smaller cost: storing and compacting the index records takes about five times as much CPU.
+	// The cost of a task and the least pause after it, in times its read. Storing and compacting the index records
+	// takes about five times as much CPU as the read.
+	indexCost       = 6
 	indexPauseRatio = 19
 )
 
@@ -58,7 +59,8 @@ func RunIndexer(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 				time.Sleep(retryAfter)
 			case canStart:
 				handles.ByShard[s].IndexTasks <- bus.IndexTask{Shard: s, Task: task}
-				time.Sleep(min(indexPauseRatio*time.Since(began), time.Second))
+				read := time.Since(began)
+				time.Sleep(min(indexPauseRatio*read+bus.BulkPause(node, indexCost*read), time.Second))
 			}
 			// The replica's next task cannot start until RocksDB has the result of this one.
 			bus.PrioritizeShard(storage, s)

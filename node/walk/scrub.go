@@ -120,7 +120,7 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 
 		took := time.Since(began)
 		paced := time.Duration(size) * time.Second / time.Duration(node.Config.ScrubMB<<20)
-		time.Sleep(max(min(pauseRatio*took, time.Second), paced-took))
+		time.Sleep(max(min(pauseRatio*took, time.Second), paced-took, bus.BulkPause(node, took)))
 
 		// An open scan keeps obsolete files on the disk, so stop if the comparison that it belongs to has ended.
 		if time.Since(checked) > time.Second {
