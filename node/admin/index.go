@@ -47,6 +47,13 @@ func handleIndexList(wiring *bus.Wiring, _ []string) any {
 	return list
 }
 
+// Compressing a sample is bulk work, which a watched status starts on all nodes at once. Its pauses end well before the
+// gateway gives up.
+const (
+	sampleStep     = 2 * time.Millisecond
+	samplePacedFor = 700 * time.Millisecond
+)
+
 // handleIndexSample measures the sizes of a sample of users. It takes the first users of each local replica in turn,
 // until the sample is large enough. The fields in args count as unique.
 func handleIndexSample(wiring *bus.Wiring, args []string) any {
@@ -72,10 +79,18 @@ func handleIndexSample(wiring *bus.Wiring, args []string) any {
 		}
 	}
 
+	began, rested := time.Now(), time.Now()
+	yield := func() {
+		if worked := time.Since(rested); worked >= sampleStep && time.Since(began) < samplePacedFor {
+			time.Sleep(max(worked, bus.BulkPause(&wiring.Node, worked)))
+			rested = time.Now()
+		}
+	}
+
 	response := textapi.IndexSample{Users: uint64(len(sample.Users)), JSON: sample.JSON,
-		Stored: store.TableBytes(sample.Users, 1), Indexes: map[string]uint64{}, Exempt: map[string]uint64{}}
+		Stored: store.TableBytes(sample.Users, 1, yield), Indexes: map[string]uint64{}, Exempt: map[string]uint64{}}
 	for i, name := range shard.IndexNames {
-		response.Indexes[name] = store.TableBytes(sample.Indexes[i], store.FilterEntries[i])
+		response.Indexes[name] = store.TableBytes(sample.Indexes[i], store.FilterEntries[i], yield)
 	}
 	for i, c := range constraints {
 		response.Exempt[c.Field] = response.Users

@@ -34,7 +34,7 @@ func IndexBytes(db DB, s int, i shard.Index) uint64 {
 // A Sample is full at this many users, or when their JSON reaches this many bytes.
 const (
 	sampleUsers = 4000
-	sampleBytes = 2 << 20
+	sampleBytes = 512 << 10
 )
 
 // SampleRecord is a key and its value.
@@ -86,8 +86,8 @@ var FilterEntries = [shard.NumIndexes]int{2, 1}
 
 // TableBytes sorts records, and estimates their size in a fully compacted table file. It lays them out in blocks as
 // RocksDB does. It compresses the blocks with Deflate, which gives about the same size as the Zstandard that RocksDB
-// uses for its last level.
-func TableBytes(records []SampleRecord, filterEntries int) uint64 {
+// uses for its last level. It calls yield after each block.
+func TableBytes(records []SampleRecord, filterEntries int, yield func()) uint64 {
 	const (
 		restartInterval = 16 // RocksDB stores every sixteenth key in full
 		// trailer is what RocksDB appends to a key: the type "put", and the sequence number, which is 0 after a full
@@ -118,6 +118,7 @@ func TableBytes(records []SampleRecord, filterEntries int) uint64 {
 			_, _ = compressor.Write(block)
 			_ = compressor.Close()
 			block = block[:0]
+			yield()
 		}
 	}
 

@@ -66,8 +66,8 @@ func TestSampleProjectsTheTableFiles(t *testing.T) {
 		mustDo(t, AddToSample(&sample, scan))
 		CloseScan(scan)
 
-		email := TableBytes(sample.Indexes[shard.EmailIndex], FilterEntries[shard.EmailIndex])
-		group := TableBytes(sample.Indexes[shard.GroupIndex], FilterEntries[shard.GroupIndex])
+		email := TableBytes(sample.Indexes[shard.EmailIndex], FilterEntries[shard.EmailIndex], func() {})
+		group := TableBytes(sample.Indexes[shard.GroupIndex], FilterEntries[shard.GroupIndex], func() {})
 		files, _ := db.rocks.GetIntPropertyCF("rocksdb.live-sst-files-size", family)
 		reserved, _ := db.rocks.GetIntPropertyCF("rocksdb.live-sst-files-size", reservations)
 
@@ -76,7 +76,7 @@ func TestSampleProjectsTheTableFiles(t *testing.T) {
 			tolerance       float64
 		}{
 			"the JSON":        {sample.JSON, uint64(asJSON), 0.02},
-			"everything":      {TableBytes(sample.Users, 1) + email + group, files, 0.15},
+			"everything":      {TableBytes(sample.Users, 1, func() {}) + email + group, files, 0.15},
 			"reservations":    {group + sampleUsers*shard.ReservationExtra, reserved, 0.15},
 			"the email index": {email, IndexBytes(db, 0, shard.EmailIndex), 0.35}, // IndexBytes counts whole blocks
 			"the group index": {group, IndexBytes(db, 0, shard.GroupIndex), 0.35},
