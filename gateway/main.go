@@ -156,7 +156,7 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 	incarnation := func() [16]byte { return nodes.Views.Load().Cluster }
 	aggregators := forward.Start(c.Aggregators, incarnation, source, m.Registry, log)
 
-	monitor := admin.StartMonitor(nodes, aggregators, source, exposure(c), m, log)
+	monitor := admin.StartMonitor(nodes, aggregators, source, exposure(c), m, &gate.LateAt, log)
 	admin.FollowOperation(admin.Cluster{Router: nodes, Certs: source}, m.Registry, &monitor.NodeOperation)
 
 	var hasKeys chan struct{}

@@ -154,7 +154,7 @@ func newClient(flags Flags, timeout time.Duration, template *http.Transport, hoo
 				"https://host:port, such as %s", address, localGateway)
 		}
 
-		t := &transport{flags, hooks, target, template, new(atomic.Pointer[credentials])}
+		t := &transport{flags, hooks, target, template, new(atomic.Pointer[credentials]), false}
 		c.gateways = append(c.gateways, gateway{http: &http.Client{Transport: t}, transport: t,
 			base: strings.TrimSuffix(base, "/"), timeout: timeout, health: new(health)})
 	}
@@ -176,7 +176,8 @@ func newClient(flags Flags, timeout time.Duration, template *http.Transport, hoo
 }
 
 // NewBulk returns a client for large requests and responses. A transfer has no overall time limit: it times out only
-// when no byte has been sent or received for the duration timeout.
+// when no byte has been sent or received for the duration timeout. Its batches and lists yield to other clients'
+// requests, for up to 4 s each.
 func NewBulk(flags Flags, timeout time.Duration) (Client, error) {
 	template := newTemplate(timeout)
 	template.HTTP2 = nil // pings would count as progress
@@ -189,7 +190,12 @@ func NewBulk(flags Flags, timeout time.Duration) (Client, error) {
 		return progressConn{conn, timeout}, nil
 	}
 
-	return newClient(flags, 0, template, Hooks{})
+	c, err := newClient(flags, 0, template, Hooks{})
+	for _, g := range c.gateways {
+		g.transport.bulk = true
+	}
+
+	return c, err
 }
 
 // progressConn extends both its read and its write deadline on every Read or Write.

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"unicode"
 
+	"tandem/gateway/api"
 	"tandem/shard/feed"
 	"tandem/wire/textfile"
 )
@@ -37,6 +38,7 @@ type transport struct {
 	gateway  *url.URL
 	template *http.Transport
 	latest   *atomic.Pointer[credentials]
+	bulk     bool // see NewBulk
 }
 
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -52,6 +54,11 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if now.token != "" && isSafe && r.URL.Host == t.gateway.Host {
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+now.token)
+	}
+
+	if t.bulk {
+		r = r.Clone(r.Context())
+		r.Header.Set("Priority", api.BulkPriority)
 	}
 
 	if t.hooks.Transport != nil {

@@ -31,6 +31,7 @@ type Monitor struct {
 	certs       certs.Source
 	exposure    string
 	metrics     metrics.Metrics
+	lateAt      *atomic.Pointer[time.Time] // see admission.Gate
 	log         *slog.Logger
 }
 
@@ -43,7 +44,7 @@ type Subscription struct {
 // StartMonitor starts the goroutine that builds overviews. exposure is a security warning for the overview: it
 // describes what unauthenticated clients could do to this gateway, and is empty if there is nothing to warn about.
 func StartMonitor(r *router.Router, aggregators forward.Pool, source certs.Source, exposure string, m metrics.Metrics,
-	log *slog.Logger) *Monitor {
+	lateAt *atomic.Pointer[time.Time], log *slog.Logger) *Monitor {
 	monitor := &Monitor{
 		Subscriptions: make(chan Subscription),
 		router:        r,
@@ -51,6 +52,7 @@ func StartMonitor(r *router.Router, aggregators forward.Pool, source certs.Sourc
 		certs:         source,
 		exposure:      exposure,
 		metrics:       m,
+		lateAt:        lateAt,
 		log:           log,
 	}
 	go runMonitor(monitor)

@@ -40,10 +40,12 @@ func buildOverview(monitor *Monitor) api.Overview {
 	o.Exposures = listExposures(monitor, set.Topology.Slots, reports)
 	o.Nodes = describeNodes(set, links, reports)
 	o.Hints = waitingNodeHints(set.Topology.Slots, reports, o.Nodes)
+	timedOut := *monitor.lateAt.Load()
 	for i := range reports {
 		o.Hints = append(o.Hints, droppedCopyHints(reports[i].Status)...)
 		o.Hints = append(o.Hints, formerStoreHints(reports[i].Status)...)
 		o.Hints = append(o.Hints, standstillHints(reports[i].Status)...)
+		o.Hints = append(o.Hints, throttlingHints(reports[i].Status, o.At.Sub(timedOut))...)
 		o.LostWrites = append(o.LostWrites, lostWriteFindings(reports[i].Status)...)
 	}
 	placement := latestZones(reports)

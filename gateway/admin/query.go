@@ -134,6 +134,7 @@ type nodeStatus struct {
 	Healing                    []textapi.Healing
 
 	Time         time.Time // the node's wall clock
+	CPU          cpuStatus
 	ClockStood   standstill
 	Started      bool
 	Ready        bool

@@ -51,6 +51,8 @@ type Config struct {
 
 // Gate limits the requests in flight: each request must Enter it, and is started, queued or rejected.
 type Gate struct {
+	LateAt atomic.Pointer[time.Time] // when an application's read or write last reached its deadline
+
 	inbox     chan message         // to runGate
 	busy      atomic.Pointer[bool] // published by runGate, so that the router need not wait for it
 	laneNodes int
@@ -62,6 +64,7 @@ type Gate struct {
 func NewGate(c Config, m metrics.Metrics) *Gate {
 	g := &Gate{inbox: make(chan message, 1<<10), laneNodes: max(c.Nodes, minLaneNodes), metrics: newGateMetrics(m)}
 	g.busy.Store(new(false))
+	g.LateAt.Store(&time.Time{})
 	go runGate(g, admit.Limits{
 		Nodes:    g.laneNodes,
 		InFlight: cmp.Or(c.MaxRequests, DefaultMaxRequests()),
@@ -154,6 +157,16 @@ func Leave(g *Gate, p *Pass) {
 		p.Started = 0
 	}
 }
+
+// AwaitTurn waits until a bulk request may begin, and returns that time, which the caller must pass to EndTurn.
+func AwaitTurn(g *Gate) (began int64) {
+	reply := make(chan decision, 1)
+	g.inbox <- message{kind: askTurn, reply: reply}
+	return (<-reply).at
+}
+
+// EndTurn records that a bulk request has finished.
+func EndTurn(g *Gate, began int64) { g.inbox <- message{kind: endTurn, took: host.Clock() - began} }
 
 // AllowRetry reports whether the retry budget allows one more retry, and if so deducts it from the budget. Retries that
 // are needed for failover skip this check.

@@ -12,7 +12,7 @@ import (
 type message struct {
 	kind     messageKind
 	ticket   admit.Ticket
-	took     int64           // for finish: how long the work ran, in ns
+	took     int64           // for finish and endTurn: how long the work ran, in ns
 	reply    chan decision   // has room for every reply, and identifies a waiter
 	snapshot chan admit.Gate // for inspect
 }
@@ -26,6 +26,8 @@ const (
 	hold
 	retry
 	inspect
+	askTurn
+	endTurn
 )
 
 // decision is the reply to a message. Its times are in ns on the boot-time clock.
@@ -39,17 +41,34 @@ type decision struct {
 func runGate(g *Gate, limits admit.Limits) {
 	gate := admit.New(limits)
 	var releases <-chan time.Time // nil while no request is held
+	var turns admit.Turns
+	var turnDue <-chan time.Time // nil while no bulk request waits
 
 	for {
 		select {
 		case m := <-g.inbox:
-			gate = handle(gate, m)
+			now := host.Clock()
+			gate = handle(gate, m, now)
+			switch {
+			case m.kind == finish && admit.IsInteractive(m.ticket):
+				turns = admit.NoteRequest(turns, now-(m.ticket.Deadline-limits.Deadline), now)
+				if now >= m.ticket.Deadline {
+					g.LateAt.Store(new(time.Now()))
+				}
+			case m.kind == askTurn:
+				turns, turnDue = startTurns(admit.AskTurn(turns, m.reply, now), now)
+			case m.kind == endTurn:
+				turns, turnDue = startTurns(admit.EndTurn(turns, m.took, now), now)
+			}
 			if m.kind == hold && releases == nil {
 				releases = time.Tick(admit.ReleaseEvery)
 			}
 			if busy := gate.InFlight >= router.BusyFrom; busy != *g.busy.Load() {
 				g.busy.Store(new(busy))
 			}
+
+		case <-turnDue:
+			turns, turnDue = startTurns(turns, host.Clock())
 
 		case <-releases:
 			var released admit.Released
@@ -64,9 +83,22 @@ func runGate(g *Gate, limits admit.Limits) {
 	}
 }
 
+// startTurns wakes the bulk requests that may start, and returns the timer for the next one.
+func startTurns(turns admit.Turns, now int64) (admit.Turns, <-chan time.Time) {
+	turns, started, again := admit.StartTurns(turns, now)
+	for _, waiter := range started {
+		waiter.Who.(chan decision) <- decision{at: now}
+	}
+	if again == 0 {
+		return turns, nil
+	}
+
+	return turns, time.After(time.Duration(again - now))
+}
+
 // handle applies a message to the gate, and sends the replies that are due.
-func handle(gate admit.Gate, m message) admit.Gate {
-	d := decision{at: host.Clock()}
+func handle(gate admit.Gate, m message, now int64) admit.Gate {
+	d := decision{at: now}
 
 	switch m.kind {
 	case arrive:

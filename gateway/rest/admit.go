@@ -1,6 +1,9 @@
 package rest
 
 import (
+	"slices"
+	"time"
+
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
 	"tandem/shard/admit"
@@ -15,6 +18,7 @@ const noShard = -1
 func ticketFor(service *Service, c *call, class admit.Class, shard, bytes int) admit.Ticket {
 	ticket := admit.Ticket{Class: class, Cost: 1, Deadline: c.start + int64(service.Config.Deadline)}
 	ticket.Impatient = c.peer != nil && admit.IsImpatient(c.peer.RejectedAt, c.start)
+	ticket.Bulk = isBulk(c)
 
 	if shard != noShard {
 		ticket.Node = service.Router.Views.Load().Views[shard].Leader
@@ -25,6 +29,17 @@ func ticketFor(service *Service, c *call, class admit.Class, shard, bytes int) a
 	}
 
 	return ticket
+}
+
+// isBulk reports whether a request has asked to yield to others.
+func isBulk(c *call) bool { return slices.Contains(c.req.Header["Priority"], api.BulkPriority) }
+
+// awaitTurn delays a bulk request. The client has asked for that, so it counts neither against the deadline nor as
+// latency. The caller must call admission.EndTurn.
+func awaitTurn(service *Service, c *call) {
+	asked := host.Clock()
+	c.start = admission.AwaitTurn(service.Gate)
+	c.yielded = time.Duration(c.start - asked)
 }
 
 // admitted wraps a handler that calls admission.Enter. It frees the request's slot afterwards, and delays the rejection

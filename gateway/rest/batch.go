@@ -68,6 +68,10 @@ func writeBatch(service *Service, c *call) response {
 	}
 
 	c.start = admission.ArrivalTime(c.peer, c.intakeWait, host.Clock())
+	if isBulk(c) {
+		awaitTurn(service, c)
+		defer admission.EndTurn(service.Gate, c.start)
+	}
 	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.Batch, noShard, 0), c.req) {
 		return *rejectionFor(&c.pass)
 	}

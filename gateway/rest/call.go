@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -29,6 +30,7 @@ type call struct {
 	badParams []api.FieldError
 
 	intakeWait admission.IntakeWait
+	yielded    time.Duration // see awaitTurn
 	pass       admission.Pass
 	slot       chan struct{} // the semaphore of which a query holds a slot, if any
 	// start is the time from which the deadline is counted, in ns on the boot-time clock. It is 0 until the body, if

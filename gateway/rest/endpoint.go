@@ -125,7 +125,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		}
 		c.lines = nil // an idle connection must not keep a batch's lines in memory
 
-		durations.Observe(elapsed.Seconds())
+		durations.Observe((elapsed - c.yielded).Seconds())
 		nodesTouched.Observe(float64(resp.nodesTouched))
 		requests[resp.status].Inc()
 	}

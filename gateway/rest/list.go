@@ -55,6 +55,11 @@ func queryUsers(service *Service, c *call) response {
 		return *denied
 	}
 
+	if isBulk(c) && !q.IsSearch { // a search could keep its turn for seconds, and the nodes pace it
+		awaitTurn(service, c)
+		defer admission.EndTurn(service.Gate, c.start)
+	}
+
 	timeout := service.Config.Deadline
 	job := router.NewJob(&q, router.Caller{Began: c.start, Timeout: timeout, Round: timeout,
 		ScanTimeout: service.Config.ScanDeadline, NoLookup: c.req.Header.Get(api.NoLookupHeader) != ""})

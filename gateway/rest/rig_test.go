@@ -69,7 +69,7 @@ func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool, m
 
 	r.service = Start(Service{
 		Config: Config{Deadline: deadline, SlowRequest: time.Hour, Lists: 32, Scans: 2, ScanDeadline: time.Hour, UnreadMB: 64, SlowKB: 1024},
-		Router: nodes, Monitor: admin.StartMonitor(nodes, nil, certs.Source{}, "", m, log), Gate: gate, Intake: intake,
+		Router: nodes, Monitor: admin.StartMonitor(nodes, nil, certs.Source{}, "", m, &gate.LateAt, log), Gate: gate, Intake: intake,
 		Draining: make(chan struct{}), Metrics: m, Log: log})
 	handler, stopping := Routes(r.service), make(chan struct{})
 	server := httptest.NewUnstartedServer(front.Linger(handler))

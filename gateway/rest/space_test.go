@@ -63,7 +63,7 @@ func TestStatusSaysWhatToDropAndStaysHealthy(t *testing.T) {
 	}
 
 	service := startService(t, members, 24)
-	service.Monitor = admin.StartMonitor(service.Router, nil, certs.Source{}, "", service.Metrics, service.Log)
+	service.Monitor = admin.StartMonitor(service.Router, nil, certs.Source{}, "", service.Metrics, &service.Gate.LateAt, service.Log)
 	client := gatewaytest.Client{T: t, Handler: Routes(service)}
 
 	var o api.Overview

@@ -1,0 +1,44 @@
+package rest
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"tandem/client/httpapi"
+	"tandem/gateway/api"
+	"tandem/wire/host"
+)
+
+func TestOnlyABulkClientWaitsForItsTurn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+
+	yielded := make(chan bool, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		c := newCall(w, req, "", [16]byte{})
+		c.start, c.yielded = host.Clock(), -1
+		serve := queryUsers
+		if req.Header.Get("Content-Type") == api.NDJSON {
+			serve = writeBatch
+		}
+		_, _ = w.Write(admitted(serve)(r.service, c).body)
+		yielded <- c.yielded >= 0
+	}))
+	defer server.Close()
+
+	plain, _ := httpapi.New(httpapi.Flags{Gateway: server.URL}, ample)
+	bulk, _ := httpapi.NewBulk(httpapi.Flags{Gateway: server.URL}, ample)
+	for want, client := range map[bool]httpapi.Client{false: plain, true: bulk} {
+		_, err := httpapi.PostBatch(client, strings.NewReader(`{"op":"delete","user":{"id":"ada"}}`), 1)
+		if got := <-yielded; err != nil || got != want {
+			t.Errorf("batch: took a turn: %v, want %v; error: %v", got, want, err)
+		}
+
+		_, _, err = httpapi.ReadUsers(client, nil)
+		if got := <-yielded; err != nil || got != want {
+			t.Errorf("list: took a turn: %v, want %v; error: %v", got, want, err)
+		}
+	}
+}
