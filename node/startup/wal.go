@@ -3,6 +3,7 @@ package startup
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"tandem/node/bus"
 	"tandem/node/disk"
@@ -29,6 +30,11 @@ func readWAL(wiring *bus.Wiring, shards []int) (walContents, error) {
 	}
 
 	verdict, err := store.VerifyWAL(dir, recovery, shards)
+	garbled := slices.ContainsFunc(recovery.Pieces, func(p wal.Piece) bool { return p.Kind == wal.Bad })
+	if garbled && verdict.End == shard.TornEnd {
+		wiring.Log.Warn("the WAL ends in a block with a bad checksum; discarding it as an interrupted write")
+	}
+
 	return walContents{recovery, verdict, summary}, err
 }
 

@@ -88,35 +88,27 @@ func overlappedStore(t *testing.T) (dir string, segment []byte, a Appender) {
 	return dir, segment[:header.Blocks*wal.BlockSize], a
 }
 
-// cutPower returns the segment after a power failure, and the batches before its first gap. Each digit of outcome, in
-// the given base, says whether a block in flight is written (0), lost (1) or torn (2).
-func cutPower(segment []byte, outcome, base int) (left []byte, kept []uint64, torn bool) {
+// cutPower returns the segment without the blocks in flight whose bits are set in lost, and the batches before the
+// first gap.
+func cutPower(segment []byte, lost int) (left []byte, kept []uint64) {
 	left, kept = slices.Clone(segment), []uint64{1, 2, 3, 4, 5, 6}
 	for i, batch := range tailBlocks {
-		block := left[(firstTailBlock+i)*wal.BlockSize:][:wal.BlockSize]
-		switch outcome % base {
-		case 1:
-			clear(block)
-		case 2:
-			copy(block[i%2*512:], strings.Repeat("old data", 64))
-			torn = true
-		}
-		if outcome%base > 0 {
+		if lost>>i&1 == 1 {
+			clear(left[(firstTailBlock+i)*wal.BlockSize:][:wal.BlockSize])
 			kept = kept[:min(len(kept), int(batch)-1)]
 		}
-		outcome /= base
 	}
 
-	return left, kept, torn
+	return left, kept
 }
 
 func TestEveryOutcomeOfOverlappingWrites(t *testing.T) {
 	t.Parallel()
 	_, segment, _ := overlappedStore(t)
 
-	for outcome := range 3 * 3 * 3 * 3 * 3 {
-		left, kept, torn := cutPower(segment, outcome, 3)
-		known := shard.LogKnown{Synced: shard.BatchHead{Start: 1, Number: 2}, SameBoot: !torn,
+	for outcome := range 1 << len(tailBlocks) {
+		left, kept := cutPower(segment, outcome)
+		known := shard.LogKnown{Synced: shard.BatchHead{Start: 1, Number: 2}, SameBoot: true,
 			Broken: recovered(left).Damage != ""}
 		if got, v := numbersIn(left), judged(left, known); !slices.Equal(got, kept) || v.End == shard.DamagedEnd {
 			t.Fatalf("outcome %d: got batches %v and %+v, want %v and no corruption", outcome, got, v, kept)
@@ -141,13 +133,22 @@ func TestEveryOutcomeOfOverlappingWrites(t *testing.T) {
 			}
 		}
 	}
+}
 
-	// A killed process leaves gaps, but no bad checksums.
-	for i := range tailBlocks {
-		flipped := slices.Clone(segment)
-		flipped[(firstTailBlock+i)*wal.BlockSize+100] ^= 1
-		if v := judged(flipped, shard.LogKnown{SameBoot: true}); v.End != shard.DamagedEnd {
-			t.Errorf("a flipped bit in block %d of the tail, without a reboot: got %+v, want corruption", i, v)
+// Batches that were in flight together may all have been acknowledged. So even after a reboot, damage to any but the
+// last is corruption, of only the shards that it wrote to.
+func TestFlippedBitAmongOverlappingWrites(t *testing.T) {
+	t.Parallel()
+	_, segment, _ := overlappedStore(t)
+
+	for i := range len(tailBlocks) - 1 {
+		for _, at := range []int{0, 5, 17, 35, 100, wal.BlockSize - 1} {
+			flipped := slices.Clone(segment)
+			flipped[(firstTailBlock+i)*wal.BlockSize+at] ^= 1
+			v := shard.JudgeLog(LogPieces(recovered(flipped).Pieces), []int{0}, shard.LogKnown{})
+			if !slices.Equal(v.Missing, []int{0}) {
+				t.Errorf("byte %d of block %d of the tail: got %+v, want shard 0 corrupt", at, i, v)
+			}
 		}
 	}
 }
@@ -202,7 +203,7 @@ func TestPowerLossDuringOverlappingWritesAndRecovery(t *testing.T) {
 	for lost := range 1 << len(tailBlocks) {
 		t.Run(fmt.Sprintf("%05b", lost), func(t *testing.T) {
 			dir := t.TempDir()
-			left, want, _ := cutPower(segment, lost, 2)
+			left, want := cutPower(segment, lost)
 			mustSucceed(t, os.CopyFS(dir, os.DirFS(original)), os.WriteFile(SegmentPath(dir, 1), left, 0o600))
 
 			for start := range uint64(4) {

@@ -25,7 +25,7 @@ type State struct {
 // MayStart reports whether a write may start now. If not, the caller must wait for one to finish.
 //
 // A write that holds the only copy of something must be exclusive. It then proves to recovery that all earlier writes
-// were durable, and the next write proves the same of it, so damage to any of them cannot pass as a torn tail.
+// were durable, and the next write proves the same of it, so the loss of any of them cannot pass as a torn tail.
 func MayStart(s State, exclusive bool, now int64) bool {
 	if s.InFlight == 0 {
 		return true

@@ -79,9 +79,9 @@ func (w *simWorld) tear(n *simNode) {
 	}
 	t.overlap(rng, shard.BatchHead{Start: start, Number: l.number})
 
-	for _, write := range t.writes {
+	for i, write := range t.writes {
 		missing := write.from + rng.IntN((write.to-write.from)/wal.BlockSize)*wal.BlockSize
-		garbled := n.lost == n.process && rng.IntN(3) == 0
+		garbled := n.lost == n.process && i == len(t.writes)-1 && rng.IntN(3) == 0
 		for at := write.from; at < write.to && !write.finished; at += wal.BlockSize {
 			switch {
 			case at == missing && garbled: // a mix of old and new sectors
@@ -95,7 +95,7 @@ func (w *simWorld) tear(n *simNode) {
 
 	w.checkEnd(n, t)
 	if t.stored > len(log) {
-		w.checkDamagedEnd(n, t, len(log)+rng.IntN(t.stored-len(log)))
+		w.checkDamagedEnd(n, t, len(log)+rng.IntN(t.stored-len(log)), rng.IntN(2) == 0)
 	}
 }
 
@@ -138,16 +138,21 @@ func (w *simWorld) checkEnd(n *simNode, t *walTail) {
 	}
 }
 
-// checkDamagedEnd damages an acknowledged batch too. An only copy may vanish unnoticed only if it is that batch, and
-// nothing follows it.
-func (w *simWorld) checkDamagedEnd(n *simNode, t *walTail, damaged int) {
-	t.segment[t.writes[damaged].from] ^= 1
+// checkDamagedEnd also flips a bit in an acknowledged batch, or erases a block of it. Only the final batch may then
+// vanish unnoticed, or, after an erasure, batches that another node has too.
+func (w *simWorld) checkDamagedEnd(n *simNode, t *walTail, damaged int, erase bool) {
+	block := t.segment[t.writes[damaged].from:][:wal.BlockSize]
+	block[0] ^= 1
+	if erase {
+		clear(block)
+	}
 	replayed, last, verdict := w.recoverTail(n, t)
 
 	for i, write := range t.writes[:t.stored] {
 		unnoticed := !slices.Contains(replayed, i) && verdict.End != shard.DamagedEnd
-		if write.exclusive && unnoticed && (i != damaged || last > i) {
-			w.fail("node %d: batch %d held an only copy, and its loss passed as a torn tail", n.number, write.head.Number)
+		final := i == damaged && last <= i
+		if unnoticed && !final && (write.exclusive || !erase) {
+			w.fail("node %d: the loss of the acknowledged batch %d passed as a torn tail", n.number, write.head.Number)
 		}
 	}
 }
