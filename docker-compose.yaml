@@ -53,7 +53,15 @@ x-node: &node
   ports:
     - "127.0.0.1::7400"
   healthcheck:
-    test: ["CMD", "node", "--health"]
+    # Starting a second node program takes tens of ms from the container's CPU quota, which can make requests late.
+    # So it runs only to speak TLS, or to say what is wrong.
+    test:
+      - CMD
+      - bash
+      - -c
+      - >-
+        [[ -z $$TANDEM_CERTS ]] && { echo READY >&0 && read -rt 1; } <>/dev/tcp/127.0.0.1/7400 &&
+        [[ $$REPLY == *'"ready":true'* ]] || exec node --health
     interval: 3s
     timeout: 2s
     retries: 5
