@@ -1,7 +1,7 @@
 package rest
 
 import (
-	"slices"
+	"strings"
 	"time"
 
 	"tandem/gateway/admission"
@@ -31,8 +31,19 @@ func ticketFor(service *Service, c *call, class admit.Class, shard, bytes int) a
 	return ticket
 }
 
-// isBulk reports whether a request has asked to yield to others.
-func isBulk(c *call) bool { return slices.Contains(c.req.Header["Priority"], api.BulkPriority) }
+// isBulk reports whether a request has asked to yield to others. Of several urgencies, the last counts.
+func isBulk(c *call) (bulk bool) {
+	for _, line := range c.req.Header["Priority"] {
+		for member := range strings.SplitSeq(line, ",") {
+			member, _, _ = strings.Cut(strings.TrimSpace(member), ";")
+			if strings.HasPrefix(member, "u=") {
+				bulk = member == api.BulkPriority
+			}
+		}
+	}
+
+	return bulk
+}
 
 // awaitTurn delays a bulk request. The client has asked for that, so it counts neither against the deadline nor as
 // latency. The caller must call admission.EndTurn.

@@ -42,3 +42,12 @@ func TestOnlyABulkClientWaitsForItsTurn(t *testing.T) {
 		}
 	}
 }
+
+func TestSpellingsOfThePriorityHeader(t *testing.T) {
+	for value, want := range map[string]bool{"u=7": true, "u=7, i": true, "i=?0,u=7;x=1": true, "u=3, u=7": true,
+		"u=7, u=3": false, "u=70": false, "i;u=7": false, "": false} {
+		if got := isBulk(&call{req: &http.Request{Header: http.Header{"Priority": {value}}}}); got != want {
+			t.Errorf("Priority: %s: got bulk = %v", value, got)
+		}
+	}
+}
