@@ -2,7 +2,6 @@ package main
 
 import (
 	"io/fs"
-	"slices"
 	"time"
 
 	"tandem/node/bus"
@@ -12,12 +11,15 @@ import (
 	"tandem/wire/host"
 )
 
+// minThrottled is the least throttling in a second that is reported: three nodes' worth can use up a request's time.
+const minThrottled = 80 * time.Millisecond
+
 // runBulkPace sets the pace of all bulk work on this node, from its CPU quota and from the requests that have waited.
 // It reads the quota below root every second, because a container can be resized while it runs.
 func runBulkPace(node *bus.Node, storage *bus.Storage, root fs.FS) {
 	var duty admit.Duty
-	var flushes int                // see admit.CompactionShare
-	throttled := make([]int64, 60) // ms in each of the last seconds
+	var flushes int       // see admit.CompactionShare
+	var throttled []int64 // see bus.CPU
 	cpu := cgroup.Read(root)
 	seconds := time.Tick(time.Second)
 
@@ -30,8 +32,7 @@ func runBulkPace(node *bus.Node, storage *bus.Storage, root fs.FS) {
 		compactions := admit.CompactionShare(share, limit, flushes)
 		// Flushes do not yield to requests, because memory and the WAL would grow meanwhile.
 		rested := store.SetPauses(storage.DB, admit.Pause(limit, 1e6), admit.Pause(compactions, 1e6))
-		node.CPU.Store(&bus.CPU{Quota: cpu.Quota, Throttled: slices.Max(throttled), BulkShare: share,
-			Rested: rested / 1e6})
+		node.CPU.Store(&bus.CPU{Quota: cpu.Quota, Throttled: throttled, BulkShare: share, Rested: rested / 1e6})
 
 		select {
 		case <-storage.Waited:
@@ -41,7 +42,26 @@ func runBulkPace(node *bus.Node, storage *bus.Storage, root fs.FS) {
 		case <-seconds:
 			before := cpu
 			cpu = cgroup.Read(root)
-			throttled = append(throttled[1:], (cpu.Throttled - before.Throttled).Milliseconds())
+			throttled = ageByASecond(throttled)
+			if cpu.Throttled-before.Throttled < minThrottled {
+				continue
+			}
+
+			if len(throttled) == 0 { // a node that is throttled badly cannot tell the status
+				node.Log.Warn("this node is throttled by its CPU quota, so requests may be late", "cpus", cpu.Quota)
+			}
+			throttled = append(throttled, 0)
 		}
 	}
+}
+
+// ageByASecond returns a new list of the ages, in seconds, that are still under a minute.
+func ageByASecond(ages []int64) (older []int64) {
+	for _, age := range ages {
+		if age+1 < 60 {
+			older = append(older, age+1)
+		}
+	}
+
+	return older
 }

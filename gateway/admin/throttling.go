@@ -2,24 +2,23 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
-// cpuStatus is a node's CPU quota, and for how long it was throttled in the worst second of the last minute.
+// cpuStatus is a node's CPU quota, and when in the last minute it was throttled.
 type cpuStatus struct {
-	Quota       float64
-	ThrottledMs int64
+	Quota               float64
+	ThrottledSecondsAgo []int64
 }
 
-// minThrottledMs is the least throttling that is blamed: three nodes' worth of it can use up a request's time.
-const minThrottledMs = 80
-
-// throttlingHints blames a node's CPU quota if it was throttled in the same minute in which a request timed out.
+// throttlingHints blames a node's CPU quota if the node was throttled when a request last timed out.
 func throttlingHints(status nodeStatus, sinceTimeout time.Duration) []string {
-	if sinceTimeout > time.Minute || status.CPU.ThrottledMs < minThrottledMs {
+	coincides := func(ago int64) bool { return (sinceTimeout - time.Duration(ago)*time.Second).Abs() < 3*time.Second }
+	if status.CPU.Quota == 0 || !slices.ContainsFunc(status.CPU.ThrottledSecondsAgo, coincides) {
 		return nil
 	}
 
-	return []string{fmt.Sprintf("requests timed out in the last minute, and %s was throttled for up to %d ms a second "+
-		"by its CPU quota of %.3g: raise or remove the quota", status.Node, status.CPU.ThrottledMs, status.CPU.Quota)}
+	return []string{fmt.Sprintf("requests timed out while %s was throttled by its quota of %.3g CPUs: raise or remove "+
+		"the quota", status.Node, status.CPU.Quota)}
 }

@@ -5,13 +5,19 @@ import (
 	"time"
 )
 
-func TestThrottlingIsBlamedOnlyForRecentTimeouts(t *testing.T) {
+func TestThrottlingIsBlamedOnlyForTimeoutsAtTheSameTime(t *testing.T) {
 	for _, c := range []struct {
-		throttledMs  int64
+		cpu          cpuStatus
 		sinceTimeout time.Duration
 		hints        int
-	}{{600, time.Second, 1}, {600, time.Hour, 0}, {5, time.Second, 0}} {
-		if got := throttlingHints(nodeStatus{CPU: cpuStatus{0.3, c.throttledMs}}, c.sinceTimeout); len(got) != c.hints {
+	}{
+		{cpuStatus{0.3, []int64{30, 0}}, 31 * time.Second, 1},
+		{cpuStatus{0.3, []int64{30}}, time.Second, 0},
+		{cpuStatus{0.3, []int64{0}}, time.Since(time.Time{}), 0},
+		{cpuStatus{0.3, nil}, time.Second, 0},
+		{cpuStatus{0, []int64{1}}, time.Second, 0},
+	} {
+		if got := throttlingHints(nodeStatus{CPU: c.cpu}, c.sinceTimeout); len(got) != c.hints {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}

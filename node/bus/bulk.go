@@ -8,10 +8,10 @@ import (
 
 // CPU describes a node's CPU quota and the pace of its bulk work.
 type CPU struct {
-	Quota     float64 `json:"quota,omitempty"`       // in CPUs
-	Throttled int64   `json:"throttledMs,omitempty"` // in the worst second of the last minute
-	BulkShare float64 `json:"bulkShare"`             // see admit.Duty
-	Rested    int64   `json:"restedMs"`              // by flushes and compactions, since the start
+	Quota     float64 `json:"quota,omitempty"`               // in CPUs
+	Throttled []int64 `json:"throttledSecondsAgo,omitempty"` // when the quota ran out, within the last minute
+	BulkShare float64 `json:"bulkShare"`                     // see admit.Duty
+	Rested    int64   `json:"restedMs"`                      // by flushes and compactions, since the start
 }
 
 // BulkPause returns how long a bulk job must rest after a step, so that it yields to requests.
