@@ -159,14 +159,16 @@ func Leave(g *Gate, p *Pass) {
 }
 
 // AwaitTurn waits until a bulk request may begin, and returns that time, which the caller must pass to EndTurn.
-func AwaitTurn(g *Gate) (began int64) {
+func AwaitTurn(g *Gate, lines int) (began int64) {
 	reply := make(chan decision, 1)
-	g.inbox <- message{kind: askTurn, reply: reply}
+	g.inbox <- message{kind: askTurn, ticket: admit.Ticket{Cost: lines}, reply: reply}
 	return (<-reply).at
 }
 
 // EndTurn records that a bulk request has finished.
-func EndTurn(g *Gate, began int64) { g.inbox <- message{kind: endTurn, took: host.Clock() - began} }
+func EndTurn(g *Gate, lines int, began int64) {
+	g.inbox <- message{kind: endTurn, ticket: admit.Ticket{Cost: lines}, took: host.Clock() - began}
+}
 
 // AllowRetry reports whether the retry budget allows one more retry, and if so deducts it from the budget. Retries that
 // are needed for failover skip this check.

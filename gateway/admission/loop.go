@@ -56,9 +56,9 @@ func runGate(g *Gate, limits admit.Limits) {
 					g.LateAt.Store(new(time.Now()))
 				}
 			case m.kind == askTurn:
-				turns, turnDue = startTurns(admit.AskTurn(turns, m.reply, now), now)
+				turns, turnDue = startTurns(admit.AskTurn(turns, m.reply, m.ticket.Cost, now), now)
 			case m.kind == endTurn:
-				turns, turnDue = startTurns(admit.EndTurn(turns, m.took, now), now)
+				turns, turnDue = startTurns(admit.EndTurn(turns, m.ticket.Cost, m.took, now), now)
 			}
 			if m.kind == hold && releases == nil {
 				releases = time.Tick(admit.ReleaseEvery)

@@ -47,9 +47,9 @@ func isBulk(c *call) (bulk bool) {
 
 // awaitTurn delays a bulk request. The client has asked for that, so it counts neither against the deadline nor as
 // latency. The caller must call admission.EndTurn.
-func awaitTurn(service *Service, c *call) {
+func awaitTurn(service *Service, c *call, lines int) {
 	asked := host.Clock()
-	c.start = admission.AwaitTurn(service.Gate)
+	c.start = admission.AwaitTurn(service.Gate, lines)
 	c.yielded = time.Duration(c.start - asked)
 }
 

@@ -68,16 +68,16 @@ func writeBatch(service *Service, c *call) response {
 	}
 
 	c.start = admission.ArrivalTime(c.peer, c.intakeWait, host.Clock())
+	maxCount := min(maxLines, 1+bytes.Count(body, []byte("\n")))
 	if isBulk(c) {
-		awaitTurn(service, c)
-		defer admission.EndTurn(service.Gate, c.start)
+		awaitTurn(service, c, maxCount)
+		defer admission.EndTurn(service.Gate, maxCount, c.start)
 	}
 	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.Batch, noShard, 0), c.req) {
 		return *rejectionFor(&c.pass)
 	}
 
 	// Reserve space for the response first: once lines have been applied, the client must get their results.
-	maxCount := min(maxLines, 1+bytes.Count(body, []byte("\n")))
 	reserved, failed := reserve(service, len(body)+resultOverhead*maxCount, c.start+int64(service.Config.Deadline))
 	if failed != nil {
 		return *failed

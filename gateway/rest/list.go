@@ -56,8 +56,8 @@ func queryUsers(service *Service, c *call) response {
 	}
 
 	if isBulk(c) && !q.IsSearch { // a search could keep its turn for seconds, and the nodes pace it
-		awaitTurn(service, c)
-		defer admission.EndTurn(service.Gate, c.start)
+		awaitTurn(service, c, admit.TurnLines)
+		defer admission.EndTurn(service.Gate, admit.TurnLines, c.start)
 	}
 
 	timeout := service.Config.Deadline

@@ -68,9 +68,12 @@ func CompactionShare(share, limit float64, flushes int) float64 {
 	return min(limit*float64(flushes), 1)
 }
 
+// TurnLines is the size of a turn. Smaller batches share one, because they mostly wait for the disk.
+const TurnLines = 520
+
 const (
-	firstShare = 0.5 // bulk requests start slowly, because nothing is known about the nodes' capacity
-	maxTurns   = 4   // bulk requests that may run at once beside an application
+	firstShare = leastDuty // bulk requests start slowly, because nothing is known about the nodes' capacity
+	maxTurns   = 4         // turns that may run at once beside an application
 	quietAfter = 2e9
 
 	// maxTurnWait is well below the time after which the command-line tools give a request up.
@@ -82,7 +85,7 @@ const (
 type Turns struct {
 	duty      Duty
 	queue     []Waiter
-	running   int
+	running   int // lines
 	restUntil int64
 	usedUntil int64 // an application counts as present until then
 }
@@ -106,14 +109,14 @@ func NoteRequest(t Turns, took, now int64) Turns {
 }
 
 // AskTurn queues a bulk request.
-func AskTurn(t Turns, who any, now int64) Turns {
-	t.queue = append(t.queue, Waiter{Who: who, StartBy: now + maxTurnWait})
+func AskTurn(t Turns, who any, lines int, now int64) Turns {
+	t.queue = append(t.queue, Waiter{Who: who, Cost: lines, StartBy: now + maxTurnWait})
 	return t
 }
 
 // EndTurn records that a bulk request has ended after running for took ns.
-func EndTurn(t Turns, took, now int64) Turns {
-	t.running--
+func EndTurn(t Turns, lines int, took, now int64) Turns {
+	t.running -= lines
 	t.restUntil = max(t.restUntil, now+Pause(ShareAt(t.duty, maxTurns, now), took))
 	return t
 }
@@ -122,7 +125,8 @@ func EndTurn(t Turns, took, now int64) Turns {
 func StartTurns(t Turns, now int64) (_ Turns, started []Waiter, again int64) {
 	for len(t.queue) > 0 {
 		due := min(t.queue[0].StartBy, t.usedUntil)
-		if t.running < max(1, int(ShareAt(t.duty, maxTurns, now))) {
+		room := max(1, ShareAt(t.duty, maxTurns, now)) * TurnLines
+		if t.running == 0 || t.running+t.queue[0].Cost <= int(room) {
 			due = min(due, t.restUntil)
 		}
 		if now < due {
@@ -130,8 +134,8 @@ func StartTurns(t Turns, now int64) (_ Turns, started []Waiter, again int64) {
 		}
 
 		started = append(started, t.queue[0])
+		t.running += t.queue[0].Cost
 		t.queue = slices.Delete(t.queue, 0, 1)
-		t.running++
 	}
 
 	return t, started, 0

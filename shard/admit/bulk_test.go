@@ -34,7 +34,7 @@ func batchesBeside(latency int64) (count int) {
 	var turns Turns
 	ends := map[int64]int{}
 	for range 4 {
-		turns = AskTurn(turns, nil, 0)
+		turns = AskTurn(turns, nil, TurnLines, 0)
 	}
 
 	for now := int64(0); now < 60_000*ms; now += ms {
@@ -42,7 +42,7 @@ func batchesBeside(latency int64) (count int) {
 			turns = NoteRequest(turns, latency, now)
 		}
 		for range ends[now] {
-			turns = AskTurn(EndTurn(turns, 20*ms, now), nil, now)
+			turns = AskTurn(EndTurn(turns, TurnLines, 20*ms, now), nil, TurnLines, now)
 		}
 
 		var started []Waiter
@@ -62,12 +62,24 @@ func TestBulkRequestsYieldOnlyToRequestsThatWait(t *testing.T) {
 }
 
 func TestHungBulkRequestBlocksNoOtherForever(t *testing.T) {
-	turns := AskTurn(AskTurn(NoteRequest(Turns{}, ms, 0), "hung", 0), "next", 0)
+	turns := AskTurn(AskTurn(NoteRequest(Turns{}, ms, 0), "hung", TurnLines, 0), "next", TurnLines, 0)
 	for now := int64(0); now <= maxTurnWait; now += CutEvery {
 		var started []Waiter
 		turns, started, _ = StartTurns(NoteRequest(turns, Waited, now), now)
 		if want := now == 0 || now == maxTurnWait; want != (len(started) == 1) {
 			t.Fatalf("at %d ms, started %v", now/ms, started)
+		}
+	}
+}
+
+func TestSmallBatchesShareATurn(t *testing.T) {
+	for lines, want := range map[int]int{TurnLines / 4: 4, TurnLines: 1, 2 * TurnLines: 1} {
+		turns := NoteRequest(Turns{}, ms, 0)
+		for sender := range 12 {
+			turns = AskTurn(turns, sender, lines, 0)
+		}
+		if _, started, _ := StartTurns(turns, 0); len(started) != want {
+			t.Errorf("batches of %d lines: %d started, want %d", lines, len(started), want)
 		}
 	}
 }
