@@ -208,7 +208,7 @@ const (
 
 // DiskReport is a message from a disk loop to the disk health loop. It reports one of three things: the loop is
 // starting a turn (one iteration of work), the loop is idle (Turn is zero), or the disk has begun or ceased to reject
-// writes.
+// writes. While WAL writes are in flight, Turn is the turn that started the oldest.
 type DiskReport struct {
 	Loop        DiskLoop
 	Turn        shard.DiskTurn

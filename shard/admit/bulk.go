@@ -68,7 +68,8 @@ func CompactionShare(share, limit float64, flushes int) float64 {
 	return min(limit*float64(flushes), 1)
 }
 
-// TurnLines is the size of a turn. Smaller batches share one, because they mostly wait for the disk.
+// TurnLines is the size of a turn, in lines of a batch: one batch of an import, or four of a restore. Small batches
+// share a turn, because they mostly wait for the disk.
 const TurnLines = 520
 
 const (
@@ -85,7 +86,7 @@ const (
 type Turns struct {
 	duty      Duty
 	queue     []Waiter
-	running   int // lines
+	running   int // total lines of the requests that have started
 	restUntil int64
 	usedUntil int64 // an application counts as present until then
 }
