@@ -199,7 +199,7 @@ upgrade: build ## test a rolling upgrade from each supported release to this bui
 # - go vet is left to "make lint".
 # - Many tests wait for timeouts, so more packages and tests run at a time than there are CPUs.
 GOTEST = GOGC=400 go test -exec "env -u GOGC $(TEST_RUNNER)" -vet=off -parallel 8 \
-  $(if $(FULL),,-tags noopenapi -short -skip '^($(subst $() ,|,$(SLOW_TESTS)))$$')
+  $(if $(FULL),-tags openapi,-short -skip '^($(subst $() ,|,$(SLOW_TESTS)))$$')
 # The packages whose tests take longest start first, so that the others compile meanwhile.
 SLOWEST := ./gateway/rest ./node ./cli ./node/store ./shard/sim ./shard/views
 
@@ -221,7 +221,7 @@ storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=
 e2e: deps ## run the end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
 	@$(MAKE) build-release RELEASE=9d73a358
 	@$(MAKE) build-release RELEASE=fc060840
-	@go test -count=1 -timeout 30m $(TESTFLAGS) ./bench/e2e
+	@go test -count=1 -tags openapi -timeout 30m $(TESTFLAGS) ./bench/e2e
 
 # These packages import the clients of etcd and NATS, but not their servers, which take minutes to compile.
 peers-test: ## run the unit tests of the comparison with PostgreSQL, etcd and NATS; TESTFLAGS=go test flags
@@ -233,16 +233,16 @@ manifest-test: ## check the Kubernetes manifest against the API's types
 # A test binary rejects unknown flags, so this selects the packages whose tests define -bylibrary.
 nethttp-test: deps ## run the gateway's tests with net/http serving every request, instead of the gateway's own HTTP front
 	@packages=$$(grep -rl --include='*_test.go' '"bylibrary"' ./gateway ./cli | xargs dirname | sort -u); \
-	go test -count=1 $$packages -bylibrary
+	go test -count=1 -tags openapi $$packages -bylibrary
 
 openapi-test: deps ## generate clients from the OpenAPI description with ogen and oapi-codegen, and run them against a cluster
-	@go test -count=1 -vet=off -tags generators ./bench/e2e -run 'TestGeneratedClients$$'
+	@go test -count=1 -vet=off -tags openapi,generators ./bench/e2e -run 'TestGeneratedClients$$'
 
 # "go mod tidy" skips files with the constraint "ignore", and "go test" compiles them if they are named.
 console-test: test-deps ## test the gateway's console and an HTML report in headless Chromium; SHOTS=directory for screenshots
 	@node/store/binding.sh modfile bin/console.mod
 	@go get -modfile=bin/console.mod $(CHROMEDP)
-	@go test -modfile=bin/console.mod -count=1 bench/e2e/*.go -run 'TestConsole$$|InBrowser$$' $(if $(SHOTS),-console.shots $(abspath $(SHOTS)))
+	@go test -modfile=bin/console.mod -count=1 -tags openapi bench/e2e/*.go -run 'TestConsole$$|InBrowser$$' $(if $(SHOTS),-console.shots $(abspath $(SHOTS)))
 
 # -vet=off saves time: "make lint" already runs go vet, and the race build would repeat it for every dependency.
 race: deps ## run the tests under the race detector; RACE=packages
@@ -257,10 +257,10 @@ race-build: deps
 lint: deps lint-scripts ## run gofmt, go vet, staticcheck, lint-scripts and the project's own rules (bench/lint)
 	@odd=$$(gofmt -l $(SOURCES)); if [ -n "$$odd" ]; then echo "not formatted (gofmt -w): $$odd"; exit 1; fi
 	@go vet ./...
-	@go vet -tags noopenapi ./gateway/gatewaytest
+	@go vet -tags openapi ./gateway/gatewaytest
 	@echo '{"Replace": {"go.mod": "bin/build.mod", "go.sum": "bin/build.sum"}}' >bin/overlay.json
 	@staticcheck=$$($(TOOLS_GO) tool -n staticcheck); \
-	GOFLAGS='-buildvcs=false -overlay=bin/overlay.json $(BUILDFLAGS)' "$$staticcheck" ./...; \
+	GOFLAGS='-buildvcs=false -overlay=bin/overlay.json $(BUILDFLAGS)' "$$staticcheck" -tags openapi ./...; \
 	export GOFLAGS='-buildvcs=false $(BUILDFLAGS)'; \
 	for module in bench/peers bench/tools; do (cd $$module; go vet ./...; "$$staticcheck" ./...); done
 	@go test -count=1 ./bench/lint
@@ -279,7 +279,7 @@ fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or
 	tmp=$$(mktemp -d); binary=$$tmp/fuzz log=$$tmp/log fuzzer=; \
 	trap '[ -z "$$fuzzer" ] || kill "$$fuzzer" 2>/dev/null; rm -rf "$$tmp"' EXIT; \
 	for dir in $$dirs; do \
-	  GOGC=400 go test -c -vet=off -tags noopenapi -gcflags='tandem/...=-d=libfuzzer -dwarf=false' -ldflags='-s -w' -o "$$binary" "./$$dir"; \
+	  GOGC=400 go test -c -vet=off -gcflags='tandem/...=-d=libfuzzer -dwarf=false' -ldflags='-s -w' -o "$$binary" "./$$dir"; \
 	  cache=$$(go env GOCACHE)/fuzz/$$(go list "./$$dir"); \
 	  targets=$$(cd "$$dir" && "$$binary" -test.list '^Fuzz'); \
 	  [ -n "$$targets" ] || { echo "$$dir has no fuzz targets"; exit 1; }; \

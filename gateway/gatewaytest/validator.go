@@ -1,4 +1,4 @@
-//go:build !race && !noopenapi
+//go:build openapi
 
 package gatewaytest
 
