@@ -1,4 +1,4 @@
-// Go listens with Multipath TCP by default, whose sockets reject the socket filter that front.EmptyBacklog attaches.
+// front.EmptyBacklog needs plain TCP, but Go listens with Multipath TCP by default.
 //go:debug multipathtcp=0
 
 package main
@@ -104,7 +104,9 @@ func main() {
 	case received := <-signals:
 		log.Info("stopping", "signal", received.String())
 		front.Drain(service.Draining, c.Drain, received, signals)
-		front.EmptyBacklog(listener)
+		if err = front.EmptyBacklog(listener); err != nil {
+			log.Warn("closing the port may reset new connections", "error", err)
+		}
 		if !front.Shutdown(server) {
 			log.Warn("closing connections with unfinished requests", "waited", front.ShutdownTimeout)
 		}

@@ -1,6 +1,9 @@
 package front
 
 import (
+	"errors"
+	"fmt"
+	"math"
 	"net"
 	"time"
 
@@ -10,58 +13,45 @@ import (
 const (
 	handshakeWait  = 5 * time.Millisecond // enough time for a TCP handshake to complete on a local network
 	backlogTimeout = time.Second          // the longest wait for the connections in the backlog to be accepted
+	noInterface    = math.MaxInt32        // an index that no network interface has
 )
 
-// EmptyBacklog prepares a listener for being closed, by dropping new SYNs and waiting until its backlog is empty.
-// Closing a listener resets the connections in its backlog, whose clients may already have sent a request and cannot
-// know whether it ran. In contrast, a client whose SYN was dropped resends it after a second and gets "connection
-// refused", so it can safely retry elsewhere. If the kernel cannot filter SYNs, EmptyBacklog does nothing.
+// EmptyBacklog prepares a TCP listener for being closed, by refusing new connections and waiting until its backlog is
+// empty. Closing a listener resets the connections in its backlog, whose clients may already have sent a request and
+// cannot know whether it ran. In contrast, a client that gets "connection refused" can safely retry elsewhere.
 //
-// Multipath TCP sockets do not support socket filters, so the program must be built with the GODEBUG setting
-// multipathtcp=0.
-func EmptyBacklog(listener net.Listener) {
-	tcp, isTCP := listener.(*net.TCPListener)
-	if !isTCP {
-		return
-	}
-	raw, err := tcp.SyscallConn()
+// It binds the listener to an interface that does not exist, so that no SYN finds it, while handshakes that have begun
+// still complete. Since Linux 5.7 that needs no privilege, unlike a socket filter. Multipath TCP passes a listener's
+// options on to its connections, so the program must be built with the GODEBUG setting multipathtcp=0.
+func EmptyBacklog(listener net.Listener) error {
+	raw, err := listener.(*net.TCPListener).SyscallConn()
 	if err != nil {
-		return
+		return err
 	}
 
-	_ = raw.Control(func(fd uintptr) {
-		if dropSYNs(int(fd)) != nil {
-			return
+	var bindErr, waitErr error
+	err = raw.Control(func(fd uintptr) {
+		if err := unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_BINDTOIFINDEX, noInterface); err != nil {
+			bindErr = fmt.Errorf("refuse new connections, which needs Linux 5.7: %w", err)
 		}
-
-		for end := time.Now().Add(backlogTimeout); time.Now().Before(end); {
-			time.Sleep(handshakeWait)
-
-			// For a listener, Unacked is the length of the backlog.
-			info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-			if err != nil || info.Unacked == 0 {
-				return
-			}
-		}
+		waitErr = awaitAccepted(int(fd)) // even if connections keep arriving, this saves most
 	})
+
+	return errors.Join(err, bindErr, waitErr)
 }
 
-// dropSYNs attaches a socket filter that drops every segment with the SYN flag. The filter's offsets count from the
-// start of the TCP header.
-func dropSYNs(fd int) error {
-	const (
-		flagsOffset = 13
-		syn         = 0x02
-		keepAll     = 0xffffffff
-	)
+// awaitAccepted waits until a listener's backlog is empty.
+func awaitAccepted(fd int) error {
+	for end := time.Now().Add(backlogTimeout); ; {
+		time.Sleep(handshakeWait)
 
-	program := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: flagsOffset},
-		{Code: unix.BPF_JMP | unix.BPF_JSET | unix.BPF_K, K: syn, Jf: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: 0},
-		{Code: unix.BPF_RET | unix.BPF_K, K: keepAll},
+		// For a listener, Unacked is the length of the backlog.
+		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		if err != nil || info.Unacked == 0 {
+			return err
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("%d connections were not accepted within %v", info.Unacked, backlogTimeout)
+		}
 	}
-
-	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER,
-		&unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
 }

@@ -1,4 +1,4 @@
-// Go listens with Multipath TCP by default, and such sockets do not support the filter of front.EmptyBacklog.
+// front.EmptyBacklog needs plain TCP, but Go listens with Multipath TCP by default.
 //go:debug multipathtcp=0
 
 package rest
@@ -74,7 +74,7 @@ func newStoppable(t *testing.T, period time.Duration) stoppable {
 		make(chan os.Signal), make(chan struct{})}
 	go func() {
 		front.Drain(w.Draining, period, <-g.signals, g.signals)
-		front.EmptyBacklog(socket)
+		_ = front.EmptyBacklog(socket) // the tests' clients notice a reset
 		if front.Shutdown(g.serving) {
 			close(g.stopped)
 		}
