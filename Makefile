@@ -32,9 +32,7 @@ SOURCES := bench cli client gateway node shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
 RACE := ./wire/... ./node/... ./gateway/... ./client/... ./cli/...
 RACEFLAGS := -race -gcflags=all=-dwarf=false
-# The end-to-end tests that "make test" includes.
-SMOKE := TestUsersThroughREST|TestARunOnAClusterOfItsOwn|TestSettingsPage|TestARightServerPasses|TestWrongAnswersAreFound
-# Tests in other packages that take seconds of CPU time. Most run external programs, or repeat one check many times.
+# Unit tests that take seconds of CPU time. Most run external programs, or repeat one check many times.
 SLOW_TESTS := TestPowerLoss.* TestFlippedBitInTheWALIsCorruption TestAGetNeverHidesAnUnreadableBlock \
   TestReplayMatchesTheVerdict TestCopiesFromAnyMomentsOfAnOperation TestAPurgeRemovesStaleReservations \
   TestAPurgeStartsByItselfAndWaitsForScans TestBothReplicasCompactAfterAMassDelete \
@@ -66,21 +64,21 @@ BASE :=
 TLS :=
 RESULTS := results
 # The releases that support a rolling upgrade to this build, oldest first.
-RELEASES := ad09b6c 9d73a358 fc060840 00331e70
+RELEASES := ad09b6c 9d73a358 fc060840 00331e70 9a4e891a
 RELEASE := $(firstword $(RELEASES))
+ARCH := arm64
 PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build install uninstall deb run verify bench compare overload chaos soak drill resize build-release upgrade test unit-test smoke-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim sim-all sim-search planted base-images images build-image release-image sbom compose-test images-storage-test install-test deploy-test clean
+.PHONY: help deps test-deps build macos install uninstall deb run verify bench compare overload chaos soak drill resize build-release upgrade test unit-test smoke-test container-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim sim-all sim-search planted base-images images build-image release-image sbom compose-test images-storage-test install-test deploy-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
 
 # Checks before installing, so a machine that has everything needs neither root nor a network.
 deps: ## install the build dependencies that are missing: g++ and librocksdb-dev
-	@command -v go >/dev/null || { echo "Go is not installed, or not in PATH; see go.mod for the required version."; \
-	  echo "Without Go, run Tandem in containers: docker compose up --build"; exit 1; }
+	@node/store/binding.sh system
 	@installed() { [ "$$(dpkg-query -W -f '$${db:Status-Status}' "$$1" 2>/dev/null)" = installed ]; }; \
 	command -v apt-get >/dev/null || exit 0; \
 	missing=; for p in $(PACKAGES); do installed $$p || missing="$$missing $$p"; done; \
@@ -93,6 +91,7 @@ deps: ## install the build dependencies that are missing: g++ and librocksdb-dev
 	echo "installing:$$missing"; \
 	$(SUDO) env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing >/dev/null
 	@node/store/binding.sh modfile "$(MODFILE)"
+	@node/store/binding.sh workspace
 
 # Debian starts a package's service when it installs the package, so this stops and disables each service that it adds.
 test-deps: deps ## install the programs that some tests need, such as tshark, Prometheus and Chromium
@@ -113,6 +112,9 @@ endef
 
 build: deps ## build bin/node, bin/gateway, bin/bench and bin/tandem
 	$(call build-programs,./gateway ./bench ./cli/tandem)
+
+macos: ## build the tandem command for macOS, as bin/macos/tandem; ARCH=arm64 or amd64
+	@CGO_ENABLED=0 GOOS=darwin GOARCH=$(ARCH) go build -ldflags "-X $(PROC).commit=$(COMMIT)" -o bin/macos/ ./cli/tandem
 
 # Builds only if a source has changed, so that "sudo make install" after "make build" needs no Go in root's PATH.
 # "make run" renews bin/node but not bin/bench.
@@ -211,17 +213,24 @@ unit-test:
 	@$(GOTEST) -p $$(($$(nproc) + 3)) -timeout 20m $(TESTFLAGS) $(SLOWEST) $$(go list ./... | grep -Ev '^tandem/bench$(if $(FULL),/(lint|e2e)$$)')
 
 smoke-test:
-	@$(GOTEST) -count=1 -run '^($(SMOKE))$$' $(TESTFLAGS) ./bench/e2e
+	@$(GOTEST) -count=1 $(TESTFLAGS) ./bench/e2e
+
+# The image has Go, RocksDB and the compiled libraries. SELinux's label would keep it from reading the checkout.
+container-test: build-image ## run "make test" in a container, on any system with Docker; FULL, TESTFLAGS as there
+	@mkdir -p bin
+	@docker run --rm --init --security-opt label=disable -v "$(CURDIR):/repo:ro" --tmpfs /repo/bin -v /tmp -v /var/tmp \
+	  -w /repo -e MAKEFLAGS tandem-build sh -c 'exec make test BUILDFLAGS="$$BUILDFLAGS"'
 
 storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=go test flags
 	@go test -timeout 20m $(TESTFLAGS) $(STORAGE)
 
 # -count=1 because go test's cache does not see the sources of the binaries that these tests build.
-# Two tests run released gateways, which know no unique constraints, or no options for them.
+# Some tests run released programs.
 e2e: deps ## run the end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
 	@$(MAKE) build-release RELEASE=9d73a358
 	@$(MAKE) build-release RELEASE=fc060840
-	@go test -count=1 -tags openapi -timeout 30m $(TESTFLAGS) ./bench/e2e
+	@$(MAKE) build-release RELEASE=9a4e891a
+	@go test -count=1 -tags openapi -run . -timeout 30m $(TESTFLAGS) ./bench/e2e
 
 # These packages import the clients of etcd and NATS, but not their servers, which take minutes to compile.
 peers-test: ## run the unit tests of the comparison with PostgreSQL, etcd and NATS; TESTFLAGS=go test flags
@@ -296,7 +305,7 @@ fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or
 	done
 
 # These targets do not link RocksDB, so they run without MODFILE.
-sim sim-all sim-search planted sbom: GOFLAGS := $(COMMON_FLAGS)
+sim sim-all sim-search planted sbom macos: GOFLAGS := $(COMMON_FLAGS)
 
 # A failing seed is printed with the command that replays it step by step.
 SIM := go test ./shard/sim -count=1 -timeout 0 -v

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -47,6 +48,11 @@ const watchdog = `cat; for p in /proc/[0-9]*; do
 	case $(readlink "$p/exe") in "$1"/*) kill -9 "${p#/proc/}";; esac
 done; rm -rf "$1"`
 
+// smokeTests are the tests that run unless -run selects others, because all together take longer than the default
+// timeout of "go test". "make e2e" runs them all.
+const smokeTests = "^(TestUsersThroughREST|TestARunOnAClusterOfItsOwn|TestSettingsPage|TestARightServerPasses|" +
+	"TestWrongAnswersAreFound)$"
+
 func TestMain(m *testing.M) {
 	if address := os.Getenv(trickleVariable); address != "" {
 		trickleAll(address)
@@ -75,6 +81,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	binaries = dir
+	_ = flag.Set("test.run", smokeTests) // m.Run parses the command line, which overrides this
 	code := m.Run()
 	for len(failedLogs) > 0 {
 		fmt.Println(<-failedLogs)
