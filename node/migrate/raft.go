@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"tandem/internal/unpack"
 	"tandem/shard"
 	"tandem/shard/views"
 )
@@ -91,7 +92,7 @@ func convertEntry(value []byte) ([]byte, error) {
 
 	// Format 2 treated any entry that is not a list of proposed views as an empty list, so do the same.
 	var numbers []uint64
-	err := msgpack.Unmarshal(entry.GetData(), &numbers)
+	_, err := unpack.First(entry.GetData(), &numbers)
 	entry.Data = nil
 	if err == nil && len(numbers) > 0 && len(numbers)%proposalFields == 0 {
 		entry.Data = views.EncodeEntry(views.EntryViews, numbers...)
@@ -111,7 +112,7 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 	}
 
 	var old []uint64
-	if err := msgpack.Unmarshal(snapshot.GetData(), &old); err != nil {
+	if _, err := unpack.First(snapshot.GetData(), &old); err != nil {
 		return nil, err
 	}
 

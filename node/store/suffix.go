@@ -9,6 +9,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"tandem/internal/unpack"
 	"tandem/shard"
 	"tandem/shard/replica"
 )
@@ -102,7 +103,7 @@ func ReadSuffix(scan Scan) (shard.Suffix, error) {
 	}
 
 	var suffix shard.Suffix
-	if err := msgpack.Unmarshal(w.Value, &suffix); err != nil {
+	if _, err := unpack.First(w.Value, &suffix); err != nil {
 		return shard.Suffix{}, fmt.Errorf("%w: decoding its description: %w", ErrSuffix, err)
 	}
 	if suffix.Named == 0 || suffix.Base > suffix.End {

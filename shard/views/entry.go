@@ -1,16 +1,15 @@
 package views
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math/bits"
 	"slices"
 
-	"github.com/vmihailenco/msgpack/v5"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"tandem/internal/unpack"
 	"tandem/shard"
 )
 
@@ -281,13 +280,13 @@ func hasPayload(entry *raftpb.Entry) bool {
 // unknown format or kind. Other binaries may be able to read such an entry, so it must not be skipped.
 func nextState(rules map[uint64]EntryRule, state State, data []byte) (State, error) {
 	var numbers []uint64
-	rest := bytes.NewReader(data)
-	if err := msgpack.NewDecoder(rest).Decode(&numbers); err != nil {
+	rest, err := unpack.First(data, &numbers)
+	if err != nil {
 		return state, fmt.Errorf(unreadableEntry+"%w", ErrVersion, err)
 	}
-	if rest.Len() > 0 || len(numbers) < 2 || numbers[0] != entryFormat {
+	if len(rest) > 0 || len(numbers) < 2 || numbers[0] != entryFormat {
 		return state, fmt.Errorf(unreadableEntry+"expected format %d, a kind and no trailing bytes, found %v and %d trailing bytes",
-			ErrVersion, entryFormat, numbers[:min(len(numbers), 2)], rest.Len())
+			ErrVersion, entryFormat, numbers[:min(len(numbers), 2)], len(rest))
 	}
 
 	rule, ok := rules[numbers[1]]

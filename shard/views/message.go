@@ -1,15 +1,14 @@
 package views
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
-	"github.com/vmihailenco/msgpack/v5"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"tandem/internal/unpack"
 	"tandem/shard"
 )
 
@@ -172,9 +171,8 @@ func allowsMessage(c Service, m *raftpb.Message) bool {
 		}
 
 		var numbers []uint64
-		rest := bytes.NewReader(entry.GetData())
-		err := msgpack.NewDecoder(rest).Decode(&numbers)
-		if err != nil || rest.Len() > 0 || len(numbers) < 2 || numbers[0] != entryFormat {
+		rest, err := unpack.First(entry.GetData(), &numbers)
+		if err != nil || len(rest) > 0 || len(numbers) < 2 || numbers[0] != entryFormat {
 			return false
 		}
 

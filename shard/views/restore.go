@@ -5,9 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"tandem/internal/unpack"
 	"tandem/shard"
-
-	"github.com/vmihailenco/msgpack/v5"
 )
 
 // LastState returns the cluster state after the last entry of a loaded service's log, committed or not, and its Raft
@@ -46,7 +45,7 @@ func SavedLayout(saved []SavedEntry, shards int) shard.Layout {
 
 	const nodesField = 5 // see stateNumbers
 	var numbers []uint64
-	err = msgpack.Unmarshal(snapshot.GetData(), &numbers)
+	_, err = unpack.First(snapshot.GetData(), &numbers)
 	_, _, numbers = cutProgress(numbers, shards)
 	_, numbers = cutZones(numbers)
 	_, numbers = cutPrivate(numbers)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/internal/unpack"
 	"tandem/shard"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -249,12 +250,12 @@ func stateNumbers(state State) []uint64 {
 // changed. Every error wraps ErrState. If the data has a newer format than this binary reads, it also wraps ErrVersion.
 func readState(data []byte, l shard.Layout) (State, error) {
 	var numbers []uint64
-	reader := bytes.NewReader(data)
-	if err := msgpack.NewDecoder(reader).Decode(&numbers); err != nil {
+	trailing, err := unpack.First(data, &numbers)
+	if err != nil {
 		return State{}, fmt.Errorf("%w: decoding %d bytes as an array of numbers: %w", ErrState, len(data), err)
 	}
-	if reader.Len() > 0 {
-		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, reader.Len())
+	if len(trailing) > 0 {
+		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, len(trailing))
 	}
 
 	checkpoints, tenures, numbers := cutProgress(numbers, l.Shards)
@@ -262,7 +263,6 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	private, numbers := cutPrivate(numbers)
 	var constraints shard.Constraints
 	if len(numbers) > 0 && numbers[0] == constrainedFormat {
-		var err error
 		constraints, numbers, err = cutConstraints(numbers)
 		if err != nil {
 			return State{}, err
@@ -338,7 +338,6 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		}
 	}
 
-	var err error
 	if resized {
 		state.Topology, err = readTopology(numbers[length:], l.Shards)
 	}

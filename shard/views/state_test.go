@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -108,5 +109,22 @@ func TestNextGeneration(t *testing.T) {
 		if next, ok := shard.NextGeneration(c.generation, c.before); next != c.next || ok != c.ok {
 			t.Errorf("NextGeneration(%d, %d): got the wrong result %d, %v", c.generation, c.before, next, ok)
 		}
+	}
+}
+
+func TestFalseLengthIsNotAllocated(t *testing.T) {
+	data := []byte("\xdd\x01\x00\x00\x00") // announces 128 MiB of numbers
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, stateErr := readState(data, shard.Layout{})
+	_, entryErr := nextState(nil, State{}, data)
+	runtime.ReadMemStats(&after)
+
+	if !errors.Is(stateErr, ErrState) || !errors.Is(entryErr, ErrVersion) {
+		t.Errorf("got the errors %v and %v", stateErr, entryErr)
+	}
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 16<<20 {
+		t.Errorf("allocated %d bytes", allocated)
 	}
 }

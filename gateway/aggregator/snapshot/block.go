@@ -13,6 +13,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"tandem/gateway/aggregator/fold"
+	"tandem/internal/unpack"
 )
 
 // A snapshot file is a sequence of blocks. Each has the length and the CRC-32C of its body, as big-endian 32-bit
@@ -159,18 +160,16 @@ func readBlock(in io.Reader) (b block, size int64, err error) {
 		return b, 0, fmt.Errorf("%w: wrong checksum", errCorrupt)
 	}
 
-	rest := bytes.NewReader(body)
-	decoder := msgpack.NewDecoder(rest)
-	err = decoder.Decode(&b)
-	if err == nil && rest.Len() > 0 {
-		err = decoder.Decode(&b.Digests)
+	rest, err := unpack.First(body, &b)
+	if err == nil && len(rest) > 0 {
+		rest, err = unpack.First(rest, &b.Digests)
 	}
 	b.Times = make([]times, len(b.Users))
-	if err == nil && rest.Len() > 0 {
-		err = decoder.Decode(&b.Times)
+	if err == nil && len(rest) > 0 {
+		rest, err = unpack.First(rest, &b.Times)
 	}
-	if err == nil && rest.Len() > 0 && b.Position != nil {
-		err = decoder.Decode(&b.Position.Private)
+	if err == nil && len(rest) > 0 && b.Position != nil {
+		_, err = unpack.First(rest, &b.Position.Private)
 	}
 	if err != nil || b.Format != format || len(b.Times) != len(b.Users) {
 		return b, 0, fmt.Errorf("%w: cannot be decoded as snapshot format version %d", errCorrupt, format)
