@@ -1,6 +1,6 @@
 package store
 
-// #cgo CXXFLAGS: -std=c++17 -fno-rtti
+// #cgo CXXFLAGS: -std=c++20 -fno-rtti
 // #include <rocksdb/c.h>
 //
 // void *add_pauses(rocksdb_options_t *options);
