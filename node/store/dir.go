@@ -130,7 +130,7 @@ func CheckUsable(dir string) error {
 // A process that has the database open itself must not call InUse: closing any descriptor of LOCK releases the
 // process's lock (see fcntl(2)).
 func InUse(dir string) error {
-	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_RDWR, 0)
+	f, err := os.Open(filepath.Join(dir, "LOCK"))
 	if err != nil {
 		return nil // without the file there is no lock
 	}

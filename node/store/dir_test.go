@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestCurrentIsRepairedIfThereIsOneManifest(t *testing.T) {
@@ -134,5 +136,19 @@ func TestOnlyACodeSaysThatAStoreIsEmptied(t *testing.T) {
 		if err != nil || !errors.Is(got, ErrUnreadable) || errors.Is(got, ErrEmptiedStore) != (reason == ErrEmptiedStore) {
 			t.Errorf("marked with %#v, error %v: got %#v", reason, err, got)
 		}
+	}
+}
+
+func TestInUseNeedsNoWritePermission(t *testing.T) {
+	dir := t.TempDir()
+	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_CREATE|os.O_RDWR, 0o444)
+	mustDo(t, err)
+	defer f.Close()
+	mustDo(t, InUse(dir))
+
+	// Unlike RocksDB's, this kind of lock also conflicts within one process.
+	mustDo(t, unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}))
+	if err := InUse(dir); !errors.Is(err, ErrDataDir) {
+		t.Errorf("got %v, want the store to be in use", err)
 	}
 }
