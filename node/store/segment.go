@@ -96,10 +96,10 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	header := wal.Header{LogID: l.note.LogID, Segment: l.segment, Flushed: l.headerFlushed, Blocks: l.blocks}
 	l.buffer = wal.AppendHeader(l.buffer[:0], header)
 
-	// Write the header. A file system without direct I/O fails the open or the write with EINVAL.
+	// Write the header. Most file systems without direct I/O fail the open or the write with EINVAL.
 	var flags int
 	var err error
-	for _, flags = range [...]int{directFlags, bufferedFlags} {
+	for _, flags = range flagChoices(temp) {
 		var f file
 		f, err = openFile(temp, flags)
 		if err == nil {
@@ -152,6 +152,28 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	}
 
 	return l, nil
+}
+
+// buffersDirectWrites reports whether writes to a file are known to pass through the page cache even if O_DIRECT is
+// accepted. ext4 with data=journal says so from Linux 6.1 on. btrfs does it for files with checksums, without saying.
+func buffersDirectWrites(system *unix.Statfs_t, stat *unix.Statx_t) bool {
+	saysSo := stat.Mask&unix.STATX_DIOALIGN != 0 && stat.Dio_offset_align == 0
+
+	return saysSo || system.Type == unix.BTRFS_SUPER_MAGIC
+}
+
+// flagChoices returns the flags to try for writing a segment, best first.
+func flagChoices(path string) []int {
+	var system unix.Statfs_t
+	var stat unix.Statx_t
+	_ = unix.Statfs(path, &system) // after an error of either call, its result says nothing
+	_ = unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_DIOALIGN, &stat)
+
+	if buffersDirectWrites(&system, &stat) {
+		return []int{bufferedFlags}
+	}
+
+	return []int{directFlags, bufferedFlags}
 }
 
 // takeSpare renames the spare file, if there is one, to path, where the pruning loop does not touch it. It reports

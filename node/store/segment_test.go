@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"tandem/node/wal"
 )
 
@@ -184,6 +186,24 @@ func TestYieldSegmentsKeepsWhatAStartNeeds(t *testing.T) {
 		}
 		if c.garbled == 0 && found.Damage != "" {
 			t.Errorf("%s: recovery reports: %s", name, found.Damage)
+		}
+	}
+}
+
+func TestBuffersDirectWrites(t *testing.T) {
+	ext4 := unix.Statfs_t{Type: unix.EXT4_SUPER_MAGIC}
+	for name, c := range map[string]struct {
+		system unix.Statfs_t
+		stat   unix.Statx_t
+		want   bool
+	}{
+		"ext4":                   {ext4, unix.Statx_t{Mask: unix.STATX_DIOALIGN, Dio_offset_align: 512}, false},
+		"ext4 before Linux 6.1":  {ext4, unix.Statx_t{}, false},
+		"ext4 with data=journal": {ext4, unix.Statx_t{Mask: unix.STATX_DIOALIGN}, true},
+		"btrfs":                  {unix.Statfs_t{Type: unix.BTRFS_SUPER_MAGIC}, unix.Statx_t{}, true},
+	} {
+		if got := buffersDirectWrites(&c.system, &c.stat); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 }
