@@ -86,7 +86,7 @@ func openReadable(stopped store.Stopped, s int) (db store.DB, release func(), er
 	}
 
 	_ = store.FlushShard(stopped.DB, s) // if RocksDB rejects that, its files still have all but the latest writes
-	dir, err := store.Extract(stopped.DB, s)
+	dir, err := store.Extract(stopped.DB, s, nil)
 	if err == nil {
 		db, err = store.SalvageExtract(stopped.DB, dir)
 	}

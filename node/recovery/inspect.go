@@ -113,8 +113,7 @@ func Inspect(dir string) ([]Found, error) {
 	return all, nil
 }
 
-// InspectStore reads one store through a copy made of hard links, so that replaying the WAL does not change the
-// original.
+// InspectStore reads one store through a store.LinkedCopy, so that replaying the WAL does not change the original.
 func InspectStore(path string) (Found, error) {
 	o, err := open(path, true)
 	if err != nil {

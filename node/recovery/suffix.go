@@ -163,7 +163,7 @@ func suffixNotes(p Plan, s int) []string {
 }
 
 // complete appends a witness's suffix to the winning replica of shard s. It reads the witness's store through a copy
-// made of hard links, so that the original stays unchanged.
+// (store.LinkedCopy), so that the original stays unchanged.
 func complete(winner Found, s int, c Completion) error {
 	from, err := open(c.From.Name, true)
 	if err != nil {

@@ -1,6 +1,7 @@
 package replicas
 
 import (
+	"sync"
 	"time"
 
 	"tandem/node/bus"
@@ -17,8 +18,19 @@ const progressInterval = 500 * time.Millisecond
 func readBack(node *bus.Node, loops *bus.Replicas, db store.DB, s int, fx replica.Effect, flushed <-chan struct{}) {
 	<-flushed
 
+	partial := replica.Event{Kind: replica.SnapshotRead, Shard: s, Serial: fx.Serial, Partial: true}
+	copying := make(chan struct{})
+	var reporter sync.WaitGroup
+	reporter.Go(func() {
+		for range copying {
+			loops.ByShard[s].In <- []*replica.Event{new(partial)}
+		}
+	})
+	files, err := store.OpenFlushed(db, s, fx.Staged, copying)
+	close(copying)
+	reporter.Wait()
+
 	var scan store.Scan
-	files, err := store.OpenFlushed(db, s, fx.Staged)
 	if err == nil {
 		defer store.Close(files)
 		scan = store.OpenScan(files, s)
@@ -45,7 +57,7 @@ func readBack(node *bus.Node, loops *bus.Replicas, db store.DB, s int, fx replic
 				return
 			}
 			reported = time.Now()
-			loops.ByShard[s].In <- []*replica.Event{{Kind: result.Kind, Shard: s, Serial: fx.Serial, Partial: true}}
+			loops.ByShard[s].In <- []*replica.Event{new(partial)}
 		}
 	}
 

@@ -64,7 +64,7 @@ func RunMeasuring(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 
 		var extract store.DB
 		var left store.Leftover
-		dir, err := store.Extract(storage.DB, s)
+		dir, err := store.Extract(storage.DB, s, nil)
 		if err == nil {
 			extract, err = store.SalvageExtract(storage.DB, dir)
 		}

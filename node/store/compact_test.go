@@ -110,7 +110,7 @@ func TestGarbageIsCountedAcrossARestartAndCompacted(t *testing.T) {
 
 	mustDo(t, FlushShard(db, 0))
 	c.Data = t.TempDir()
-	mustDo(t, linkFiles(db.dir, c.Data, ""))
+	mustDo(t, cloneFiles(db.dir, c.Data))
 	db, err := Open(c, false, false, false)
 	mustDo(t, err)
 

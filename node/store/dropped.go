@@ -32,7 +32,7 @@ func IsDroppedCopyOf(name string, s int) bool {
 
 // SetCopyAside makes a lasting extract of shard s, and returns its path. The shard must have been flushed.
 func SetCopyAside(db DB, s int, worth replica.Worth) (string, error) {
-	temp, err := Extract(db, s)
+	temp, err := Extract(db, s, nil)
 	defer os.RemoveAll(temp)
 	if err != nil {
 		return "", err
@@ -40,7 +40,7 @@ func SetCopyAside(db DB, s int, worth replica.Worth) (string, error) {
 
 	names, err := ListDir(temp)
 	for _, name := range append(names, ".") {
-		if !strings.HasSuffix(name, tableSuffix) { // RocksDB has synced those
+		if !strings.HasSuffix(name, tableSuffix) { // those are synced already
 			err = errors.Join(err, SyncDir(filepath.Join(temp, name)))
 		}
 	}
@@ -145,7 +145,7 @@ func OpenAsideCopy(dir string) (s Stopped, err error) {
 	s.isCopy = true
 	s.Path, err = os.MkdirTemp(dir, extractPrefix)
 	if err == nil {
-		err = linkFiles(dir, s.Path, "")
+		err = cloneFiles(dir, s.Path)
 	}
 	if err == nil {
 		s.DB, err = SalvageExtract(newDB(Options{}, nil, nil, nil, nil), s.Path)

@@ -14,7 +14,7 @@ import (
 	"tandem/shard"
 )
 
-// An extract is a subdirectory with one copy of one shard: hard links to its table files, and a copy of the manifest.
+// An extract is a subdirectory with one copy of one shard: its table files, hard-linked if possible, and the manifest.
 // It is opened as a database of its own, without a cache, so it shows what the files hold, and a read error in it does
 // not affect the store.
 const (
@@ -26,8 +26,9 @@ const (
 func IsExtract(names []string) bool { return slices.Contains(names, extractNote) }
 
 // Extract makes a temporary extract of what shard s has flushed. The store may be in use. The caller must remove the
-// directory, whose path may be set even if there is an error.
-func Extract(db DB, s int) (dir string, err error) {
+// directory, whose path may be set even if there is an error. If files have to be copied, which takes long, it keeps
+// signalling progress, unless that is nil.
+func Extract(db DB, s int, progress chan<- struct{}) (dir string, err error) {
 	f := db.families[s].Load()
 	if f == nil {
 		return "", fmt.Errorf("%w: there is no copy of shard %d", ErrStore, s)
@@ -38,13 +39,16 @@ func Extract(db DB, s int) (dir string, err error) {
 		return "", err
 	}
 
+	refused := unlinkable{}
+	defer closeAll(refused)
+
 	// Link before and after reading the manifest, because a compaction may replace files meanwhile.
-	before := linkFiles(db.dir, dir, tableSuffix)
+	before := linkFiles(db.dir, dir, tableSuffix, refused)
 	name, manifest, err := readManifest(db.dir)
 	if err != nil {
 		return dir, err
 	}
-	linkErr := errors.Join(before, linkFiles(db.dir, dir, tableSuffix))
+	linkErr := errors.Join(before, linkFiles(db.dir, dir, tableSuffix, refused))
 
 	files := map[string][]byte{name: manifest, "CURRENT": []byte(name + "\n"), extractNote: []byte(f.name)}
 	for name, text := range files {
@@ -58,9 +62,19 @@ func Extract(db DB, s int) (dir string, err error) {
 	if err != nil {
 		return dir, errors.Join(err, linkErr)
 	}
+
+	needed := unlinkable{}
+	for _, table := range tables {
+		if name := filepath.Base(table.Name); refused[name] != nil {
+			needed[name] = refused[name]
+		}
+	}
+	if err := copyFiles(needed, dir, progress); err != nil {
+		return dir, err
+	}
 	names, err := ListDir(dir)
 
-	// A file that cannot be linked, as one that a command has written as root, matters only if this copy needs it.
+	// A file that cannot be read, as one that a command has written as root, matters only if this copy needs it.
 	isMissing := func(table grocksdb.LiveFileMetadata) bool {
 		return table.ColumnFamilyName == f.name && !slices.Contains(names, filepath.Base(table.Name))
 	}

@@ -117,7 +117,7 @@ func TestPowerLossKeepsTheWALWithoutUnsyncedNames(t *testing.T) {
 		live := filepath.Join(root, scriptData)
 		if tables, _ := filepath.Glob(filepath.Join(live, "*.sst")); !slices.Equal(tables, opened) {
 			copied := t.TempDir()
-			if err = linkFiles(live, copied, ""); err != nil {
+			if err = cloneFiles(live, copied); err != nil {
 				return err
 			}
 			if db, err = Open(Options{Data: copied, Shards: 1, CacheMB: 1}, false, false, false); err != nil {

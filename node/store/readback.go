@@ -10,8 +10,8 @@ import (
 )
 
 // OpenFlushed opens the table files of shard s, or of its staged copy, as a second database, whose reads come from the
-// device and not from a cache. It fails unless every file opens.
-func OpenFlushed(db DB, s int, staged bool) (flushed DB, err error) {
+// device and not from a cache. It fails unless every file opens. For progress, see Extract.
+func OpenFlushed(db DB, s int, staged bool, progress chan<- struct{}) (flushed DB, err error) {
 	if staged {
 		db.families = db.staged // only in this copy of db, for Extract
 	}
@@ -30,13 +30,15 @@ func OpenFlushed(db DB, s int, staged bool) (flushed DB, err error) {
 		}
 	}
 
+	var dir string
+	defer func() { _ = os.RemoveAll(dir) }() // once open, the files stay readable
+
 	// A compaction may remove a new file before it is linked.
 	for try := range 4 {
 		time.Sleep(time.Duration(try) * 50 * time.Millisecond)
 
-		var dir string
-		dir, err = Extract(db, s)
-		defer os.RemoveAll(dir) // once open, the files stay readable
+		_ = os.RemoveAll(dir) // the previous try's files may be copies, which take space
+		dir, err = Extract(db, s, progress)
 		if err != nil {
 			continue
 		}

@@ -15,7 +15,7 @@ func TestReadBackIsApartFromTheLiveDirectory(t *testing.T) {
 	mustDo(t, WriteBatch(db, JoinParts(nil, []Part{someUsers(db, 1, 100, true)})))
 	mustDo(t, FlushShard(db, 2))
 
-	flushed, err := OpenFlushed(db, 2, false)
+	flushed, err := OpenFlushed(db, 2, false, nil)
 	mustDo(t, err)
 	defer Close(flushed)
 	if left, _ := ForeignDirs(db.dir); flushed.rocks.Name() == db.dir || len(left) > 0 {

@@ -153,7 +153,7 @@ func flipIn(t *testing.T, path string, at int) {
 func corruptCopy(t *testing.T, db DB, name string, at int) DB {
 	t.Helper()
 	dir := t.TempDir()
-	if err := linkFiles(db.dir, dir, ""); err != nil {
+	if err := cloneFiles(db.dir, dir); err != nil {
 		t.Fatal(err)
 	}
 

@@ -20,12 +20,12 @@ import (
 const SalvagePrefix = "salvage-"
 
 // Salvage copies the store in directory from to directory to, leaving out the unreadable table files. The copy
-// consists of hard links, and its manifest keeps every other file on its level.
+// is made by cloneFiles, and its manifest keeps every other file on its level.
 //
 // RocksDB's own repair is no substitute. It puts all files on level 0, where files are ordered by their sequence
 // numbers. The sequence number ranges of compacted files overlap, so the repair fails, or older values hide newer ones.
 func Salvage(from, to string) error {
-	if err := linkFiles(from, to, ""); err != nil {
+	if err := cloneFiles(from, to); err != nil {
 		return err
 	}
 
@@ -39,7 +39,8 @@ func Salvage(from, to string) error {
 	return omitUnreadable(to, options, names)
 }
 
-// omitUnreadable removes the unreadable table files of the named column families from the manifest in dir.
+// omitUnreadable removes the unreadable table files of the named column families from dir and its manifest. dir must
+// be a temporary copy, because an error may leave it incomplete.
 func omitUnreadable(dir string, options *grocksdb.Options, names []string) error {
 	tables, families, err := listTables(dir, options, names)
 	if err != nil {
@@ -103,7 +104,7 @@ func listTables(dir string, options *grocksdb.Options,
 
 // isReadable reports whether RocksDB can read a table file of a directory. RocksDB's C interface cannot read a single
 // file, so isReadable runs a repair on a scratch store that has only this file. If the file is unreadable, the repair
-// moves it away.
+// moves it away, and dir loses it.
 func isReadable(dir, name string, options *grocksdb.Options) (bool, error) {
 	scratch, err := os.MkdirTemp(dir, "check-")
 	if err != nil {
@@ -111,13 +112,13 @@ func isReadable(dir, name string, options *grocksdb.Options) (bool, error) {
 	}
 	defer os.RemoveAll(scratch)
 
-	linked := filepath.Join(scratch, name)
-	err = os.Link(filepath.Join(dir, name), linked)
+	path, moved := filepath.Join(dir, name), filepath.Join(scratch, name)
+	err = os.Rename(path, moved)
 	if err == nil {
 		err = grocksdb.RepairDb(scratch, options)
 	}
 	if err == nil {
-		_, err = os.Stat(linked)
+		err = os.Rename(moved, path)
 	}
 
 	if errors.Is(err, fs.ErrNotExist) {
@@ -154,7 +155,7 @@ func appendDeletion(manifest []byte, family uint32, level int, number uint64) []
 // linkedCopyPrefix starts the name of each directory that LinkedCopy creates.
 const linkedCopyPrefix = "look-"
 
-// LinkedCopy creates a copy of a data directory's database in a new subdirectory, from hard links, and returns its
+// LinkedCopy creates a copy of a data directory's database in a new subdirectory, with cloneFiles, and returns its
 // path. Opening and writing to the copy does not change the original. The path may be set even if there is an error.
 func LinkedCopy(dir string) (string, error) {
 	if _, err := CheckFormat(dir); err != nil {
@@ -166,26 +167,5 @@ func LinkedCopy(dir string) (string, error) {
 		return "", err
 	}
 
-	return linked, linkFiles(dir, linked, "")
-}
-
-// linkFiles hard-links the regular files of a database or an extract whose names end in suffix into another directory,
-// except those that are there already.
-func linkFiles(from, to, suffix string) error {
-	entries, err := os.ReadDir(from)
-
-	errs := []error{err}
-	for _, entry := range entries {
-		isOwn := databaseFile.MatchString(entry.Name()) || entry.Name() == extractNote
-		if !isOwn || !entry.Type().IsRegular() || !strings.HasSuffix(entry.Name(), suffix) {
-			continue
-		}
-
-		err := os.Link(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name()))
-		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) { // RocksDB may have just removed it
-			errs = append(errs, err)
-		}
-	}
-
-	return errors.Join(errs...)
+	return linked, cloneFiles(dir, linked)
 }

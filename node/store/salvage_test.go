@@ -106,7 +106,7 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			dir, err := Extract(db, 2)
+			dir, err := Extract(db, 2, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

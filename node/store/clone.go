@@ -1,0 +1,104 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// copyStep is how many bytes of a copy are written between syncs, so that the WAL's syncs never wait for more.
+const copyStep = 4 << 20
+
+// unlinkable has, by name, the files that must be copied because a hard link was refused, as it always is on some file
+// systems. They are open, so they stay readable if a compaction removes them.
+type unlinkable map[string]*os.File
+
+func closeAll(files unlinkable) {
+	for _, f := range files {
+		f.Close()
+	}
+}
+
+// cloneFiles gives another directory the files of a database or an extract, as hard links or else as copies.
+func cloneFiles(from, to string) error {
+	refused := unlinkable{}
+	defer closeAll(refused)
+
+	if err := linkFiles(from, to, "", refused); err != nil {
+		return err
+	}
+
+	return copyFiles(refused, to, nil)
+}
+
+// linkFiles hard-links the regular files of a database or an extract whose names end in suffix into another directory,
+// except those that are there already. It adds those that it cannot link to refused.
+func linkFiles(from, to, suffix string, refused unlinkable) error {
+	entries, err := os.ReadDir(from)
+
+	errs := []error{err}
+	for _, entry := range entries {
+		name := entry.Name()
+		isOwn := databaseFile.MatchString(name) || name == extractNote
+		if !isOwn || !entry.Type().IsRegular() || !strings.HasSuffix(name, suffix) || refused[name] != nil {
+			continue
+		}
+
+		path := filepath.Join(from, name)
+		if err := os.Link(path, filepath.Join(to, name)); err == nil || errors.Is(err, fs.ErrExist) {
+			continue
+		}
+		if f, err := os.Open(path); err == nil {
+			refused[name] = f
+		} else if !errors.Is(err, fs.ErrNotExist) { // RocksDB may have just removed it
+			errs = append(errs, err)
+		}
+	}
+
+	return errors.Join(errs...)
+}
+
+// copyFiles writes synced copies into dir, and signals progress, unless it is nil, after each step. It returns ErrFull
+// unless they fit with a margin, which keeps a large copy from using up Reserve and making writes wait.
+func copyFiles(files unlinkable, dir string, progress chan<- struct{}) error {
+	var need uint64
+	for _, source := range files {
+		if info, err := source.Stat(); err == nil {
+			need += uint64(info.Size())
+		}
+	}
+	need += min(need, 2*Reserve.maxBytes)
+
+	var disk unix.Statfs_t
+	_ = unix.Statfs(dir, &disk) // a disk of unknown size sets no limit
+	if free, size := fileSystemBytes(&disk); size > 0 && free < need {
+		return fmt.Errorf("%w: no space left: %d KiB are free in %s, but without hard links a copy needs %d KiB",
+			ErrFull, free>>10, dir, need>>10)
+	}
+
+	for name, source := range files {
+		target, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+		if err != nil {
+			return err
+		}
+
+		for n := int64(copyStep); n == copyStep && err == nil; {
+			n, err = io.Copy(target, io.LimitReader(source, copyStep))
+			err = errors.Join(err, target.Sync())
+			if progress != nil {
+				progress <- struct{}{}
+			}
+		}
+		if err = errors.Join(err, target.Close()); err != nil {
+			return fmt.Errorf("copying %s, because a hard link was refused: %w", source.Name(), err)
+		}
+	}
+
+	return nil
+}
