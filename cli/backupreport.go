@@ -7,12 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"tandem/cli/backup"
 	"tandem/cli/backup/manifest"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/scratch"
 	"tandem/shard"
 )
 
@@ -128,14 +127,13 @@ func warnWithoutRetention(gateway httpapi.Client, log io.Writer) {
 
 // warnIfInMemory prints a warning if a directory, which need not exist yet, is on a file system without a disk.
 func warnIfInMemory(dir string, log io.Writer) {
-	var system unix.Statfs_t
-	for path := dir; unix.Statfs(path, &system) != nil; path = filepath.Dir(path) {
-		if path == filepath.Dir(path) {
-			return
-		}
+	inMemory, err := scratch.InMemory(dir)
+	for path := dir; err != nil && path != filepath.Dir(path); {
+		path = filepath.Dir(path)
+		inMemory, err = scratch.InMemory(path)
 	}
 
-	if kind := uint32(system.Type); kind == unix.TMPFS_MAGIC || kind == unix.RAMFS_MAGIC {
+	if inMemory {
 		fmt.Fprintf(log, "warning: %s is in memory (tmpfs or ramfs), so the backup is lost when this machine or "+
 			"container stops; choose a directory on a disk\n", dir)
 	}

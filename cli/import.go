@@ -16,6 +16,7 @@ import (
 	"tandem/cli/userfile/codec"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/scratch"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
@@ -97,7 +98,7 @@ func (given importFlags) Run(std streams) error {
 
 	// Remove the temporary directory here, although only the goroutine that reads the input uses it. An interrupted
 	// import exits without waiting for that goroutine, so cleanup there might never run.
-	tempDir := filepath.Join(os.TempDir(), "tandem-import-"+rand.Text())
+	tempDir := filepath.Join(scratch.Dir(), "tandem-import-"+rand.Text())
 	defer os.RemoveAll(tempDir)
 
 	ctx, cancel := cancelOnSignal()

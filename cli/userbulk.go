@@ -16,6 +16,7 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/scratch"
 )
 
 // An update or delete by filter first saves the id and ETag of every match, and then writes those versions only. So it
@@ -61,7 +62,7 @@ func runBulk(std streams, user *userCommands, flags selectionFlags, write bulkWr
 		gateway = httpapi.WithPrivate(gateway)
 	}
 
-	matches, err := os.CreateTemp("", "tandem-matches-")
+	matches, err := os.CreateTemp(scratch.Dir(), "tandem-matches-")
 	if err == nil {
 		defer matches.Close()
 		err = os.Remove(matches.Name()) // so that not even a kill leaves it behind

@@ -3,11 +3,11 @@ package rig
 import (
 	"cmp"
 	"context"
-	"os"
 	"path/filepath"
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/internal/scratch"
 	"tandem/shard"
 )
 
@@ -19,8 +19,9 @@ type BinFlag struct {
 	Bin string `help:"Directory of the binaries node and gateway (default: the directory of bench)." type:"path"`
 }
 
-// TempDir returns the value of --dir, or else the named directory in the temporary one.
-func TempDir(flag, name string) string { return cmp.Or(flag, filepath.Join(os.TempDir(), name)) }
+// TempDir returns the value of --dir, or else the named directory in a temporary one on a disk, where syncs
+// are not free.
+func TempDir(flag, name string) string { return cmp.Or(flag, filepath.Join(scratch.Dir(), name)) }
 
 // Cluster is a disposable cluster and the URL of its gateway.
 type Cluster struct {

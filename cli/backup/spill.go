@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"strconv"
+
+	"tandem/internal/scratch"
 )
 
 const (
@@ -31,7 +33,7 @@ type spillFile struct {
 func writeSpill(f *spillFile, user User) (err error) {
 	if len(f.buffer) > 0 && len(f.buffer)+len(user.ID)+len(user.JSON)+spillOverhead > spillBufferBytes {
 		if f.file == nil {
-			f.file, err = os.CreateTemp("", "tandem-restore-")
+			f.file, err = os.CreateTemp(scratch.Dir(), "tandem-restore-")
 			if err == nil {
 				err = os.Remove(f.file.Name())
 			}
