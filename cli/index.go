@@ -14,6 +14,7 @@ import (
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/wire/host"
 )
@@ -73,7 +74,8 @@ func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
 
 	for _, c := range all.Unique {
 		if c.State == api.ConstraintConflicts {
-			fmt.Fprintf(&advice, "\"tandem index create %s --unique\" checks again, and lists the conflicts\n", c.Field)
+			fmt.Fprintf(&advice, "\"tandem index create %s --unique\" checks again, and lists the conflicts\n",
+				shell.Word(c.Field))
 		}
 	}
 	for _, failure := range all.Unreachable {

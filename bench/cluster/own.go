@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"tandem/cli/dev"
+	"tandem/internal/shell"
 )
 
 // OwnSettings configures a disposable cluster.
@@ -148,7 +149,7 @@ func resetDir(dir string, keep bool) error {
 	}
 	if running := dev.Running(dir); len(running) > 0 {
 		return fmt.Errorf("%w: a cluster is running in %s (%s, pid %d); stop it with %s stop --dir %s", dev.ErrPlan, dir,
-			running[0].Name, running[0].PID, dev.TypedBench(), dir)
+			running[0].Name, running[0].PID, dev.TypedBench(), shell.Word(dir))
 	}
 
 	if keep && len(entries) > 0 {

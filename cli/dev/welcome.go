@@ -11,6 +11,7 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/wire/proc"
 )
@@ -18,7 +19,7 @@ import (
 // TypedBench returns what a user types to run the bench in this program's directory.
 func TypedBench() string {
 	own, _ := proc.OwnDir() // on failure, commands are shown without a directory
-	return proc.Typed(proc.Binary(own, "bench"))
+	return shell.Word(proc.Typed(proc.Binary(own, "bench")))
 }
 
 // stopHint returns the command that stops the cluster in dir. If this process was started by "tandem dev", the hint
@@ -26,17 +27,17 @@ func TypedBench() string {
 func stopHint(dir string) string {
 	own, _ := proc.OwnDir() // on failure, the command is shown without a directory
 	if strings.HasSuffix(proc.Program(), "bench") {
-		return proc.Typed(proc.Binary(own, "bench")) + " stop --dir " + dir
+		return shell.Word(proc.Typed(proc.Binary(own, "bench"))) + " stop --dir " + shell.Word(dir)
 	}
 
-	return proc.Typed(filepath.Join(own, "tandem")) + " dev --stop --dir " + dir
+	return shell.Word(proc.Typed(filepath.Join(own, "tandem"))) + " dev --stop --dir " + shell.Word(dir)
 }
 
 // welcome returns the text shown once a cluster is running: its addresses, some commands to try, and how to stop it.
 // restart is the delay after which a cluster in the foreground restarts a process that has exited, or 0 for never.
 func welcome(p Plan, detached bool, restart time.Duration) string {
 	own, _ := proc.OwnDir() // on failure, commands are shown without a directory
-	tandem := proc.Typed(filepath.Join(own, "tandem"))
+	tandem := shell.Word(proc.Typed(filepath.Join(own, "tandem")))
 	clients := tandem
 	if _, err := os.Stat(proc.Binary(own, "bench")); err == nil { // "make run" does not build it
 		clients += " and " + TypedBench() + " run"
@@ -114,16 +115,16 @@ func ignoredIndexesNote(flag, enabled string) string {
 	// Drops come first, because the number of constraints is limited.
 	for _, field := range haveUnique {
 		if !hasField(wantUnique, field) {
-			note += "  tandem index drop " + field + " --unique\n"
+			note += "  tandem index drop " + shell.Word(field) + " --unique\n"
 		}
 	}
 	for _, field := range wantUnique {
 		switch {
 		case slices.Contains(haveUnique, field):
 		case hasField(haveUnique, field):
-			note += "  tandem index create " + field + " --unique --force\n"
+			note += "  tandem index create " + shell.Word(field) + " --unique --force\n"
 		default:
-			note += "  tandem index create " + field + " --unique\n"
+			note += "  tandem index create " + shell.Word(field) + " --unique\n"
 		}
 	}
 

@@ -8,6 +8,7 @@ import (
 
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
+	"tandem/internal/shell"
 )
 
 // Notes for the user that the readers of several file formats share.
@@ -156,18 +157,8 @@ func noteSecrets(r reading, scanner *members.Scanner, e *entry) {
 			}
 		}
 		r.Note(fmt.Sprintf("%.80q looks like a secret; %s every reader sees it: hide it with `tandem private add %.80s`, "+
-			"or leave it out with --omit %.80[3]s", strings.Join(path, "."), state, shellQuote(key)))
+			"or leave it out with --omit %.80[3]s", strings.Join(path, "."), state, shell.Word(key)))
 	}
-}
-
-var shellWord = regexp.MustCompile(`^[\w.:=+-]+$`)
-
-// shellQuote returns a text as one word of a command.
-func shellQuote(text string) string {
-	if shellWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // noteAbsences reports, at the end of a file, what it should have had.

@@ -12,6 +12,7 @@ import (
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/systems"
+	"tandem/internal/shell"
 )
 
 // A preset cannot know a team's own fields, or a system's next version. So accounts that lack a name, an email or a
@@ -138,7 +139,7 @@ func noteSurprises(r reading, s surprises, system systems.System) {
 			}
 			mapping := strings.Join(slices.Insert(sources, position, leads[0]), "|")
 			r.Note(fmt.Sprintf("%s, but %.80q seems to have one; to read it, add --map %.300s", start, leads[0],
-				shellQuote(name+"="+mapping)))
+				shell.Word(name+"="+mapping)))
 		case isPassword && (system.HashesApart || total > 0):
 			continue // many accounts log in through another provider
 		case isCommon, hasWrongOnes && field == fields.Email:

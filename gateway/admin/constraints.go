@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tandem/gateway/api"
+	"tandem/internal/shell"
 	"tandem/wire/textapi"
 )
 
@@ -52,8 +53,8 @@ func constraintFindings(all []api.ConstraintStatus) (findings []api.Finding) {
 		case c.State == api.ConstraintConflicts:
 			findings = append(findings, degraded(
 				fmt.Sprintf("%s: users share a value, or have one that is not a string (conflicts: %d)", what, c.Conflicts),
-				"run `tandem index create "+c.Field+" --unique` to list them, change or delete them, and run it again; "+
-					"new duplicates are already refused"))
+				"run `tandem index create "+shell.Word(c.Field)+" --unique` to list them, change or delete them, "+
+					"and run it again; new duplicates are already refused"))
 		case c.AfterLoss:
 			findings = append(findings, degraded(
 				fmt.Sprintf("%s: its reservations are being rebuilt and checked (%d %%)", what, int(100*c.Done)),

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tandem/gateway/api"
+	"tandem/internal/shell"
 	"tandem/shard"
 )
 
@@ -112,7 +113,7 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 // lossCondition returns what to try before a verdict's remedy, as the start of a sentence.
 func lossCondition(v Verdict) (condition string) {
 	if v.choice.Obstacle != "" {
-		condition = exportAdvice(v)
+		condition = exportAdvice(v, shell.Word(v.best.Store))
 	}
 	if names := absentWith(v, shard.CopyUnknown); len(names) > 0 {
 		condition += "fix what keeps " + strings.Join(names, " and ") + " from measuring a copy, such as a full disk " +

@@ -96,9 +96,9 @@ func reviveCommand(v Verdict) string {
 	return fmt.Sprintf("REVIVE %d %s", v.member, name)
 }
 
-// exportAdvice says how to save the users of a best copy that cannot lead.
-func exportAdvice(v Verdict) string {
-	export := "run `node export --shards " + theShards + " " + v.best.Store + " FILE`"
+// exportAdvice says how to save the users of a best copy that cannot lead. store is its path, quoted for a shell.
+func exportAdvice(v Verdict, store string) string {
+	export := "run `node export --shards " + theShards + " " + store + " FILE`"
 	if v.choice.Best.Running {
 		export = "stop it, " + export + ", keep that directory, and give the node an empty one unless it was drained"
 	}

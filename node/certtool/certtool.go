@@ -14,6 +14,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/wire/certs"
 	"tandem/wire/proc"
@@ -101,8 +102,8 @@ func (c initCerts) Run() error {
 		return err
 	}
 
-	fmt.Printf("%s has one directory for each process's --certs; list them with %s certs show --dir %[1]s\n", c.Dir,
-		filepath.Base(os.Args[0]))
+	fmt.Printf("%s has one directory for each process's --certs; list them with %s certs show --dir %s\n", c.Dir,
+		filepath.Base(os.Args[0]), shell.Word(c.Dir))
 	return nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/linxGnu/grocksdb"
+
+	"tandem/internal/shell"
 )
 
 // Format is the version of a new data directory's layout: the keys and values in RocksDB, and the WAL. A directory of
@@ -68,7 +70,8 @@ func formatError(dir string, format int) error {
 		return nil
 	case format == MigratableFormat:
 		return fmt.Errorf("%w: %s has format %d, but this program reads format %d: stop the cluster and run "+
-			"`node migrate --data %s`, then do the same on every other node", ErrDataDir, dir, format, Format, dir)
+			"`node migrate --data %s`, then do the same on every other node", ErrDataDir, dir, format, Format,
+			shell.Word(dir))
 	case format < Format:
 		return fmt.Errorf("%w: %s has format %d, which this program no longer reads (it reads format %d): "+
 			"open it with the older program that wrote it", ErrDataDir, dir, format, Format)
