@@ -179,7 +179,10 @@ func fieldBit(name []byte) uint8 {
 func setField(user *wire.Record, bit uint8, value jsontext.Value) string {
 	if bit == wire.HasGroup {
 		group, err := strconv.ParseInt(string(value), 10, 64)
-		if value.Kind() != '0' || err != nil {
+		if err != nil {
+			if _, err := strconv.ParseInt(strings.Trim(string(value), `"`), 10, 64); err == nil {
+				return "expected an integer, found a string; omit the quotes"
+			}
 			return "expected an integer from -9223372036854775808 to 9223372036854775807, without fraction or exponent"
 		}
 		user.Group = group

@@ -52,7 +52,7 @@ func changeNodes(service *Service, c *call) response {
 	var change api.NodeChange
 	if err := strictjson.Unmarshal(body, &change, strictjson.RejectUnknownMembers(true)); err != nil {
 		return problem(api.CodeMalformed, "expected a JSON object with the strings action, node, name and address, "+
-			"and the boolean dryRun: "+err.Error())
+			"and the boolean dryRun: "+err.Error()+quotingAdvice(body))
 	}
 	request, invalid := admin.ValidateChange(change)
 	if invalid != nil {
@@ -104,7 +104,7 @@ func acceptLoss(service *Service, c *call) response {
 	var request *api.LossRequest
 	switch err := strictjson.Unmarshal(body, &request, strictjson.RejectUnknownMembers(true)); {
 	case err != nil:
-		return problem(api.CodeMalformed, expected+": "+err.Error())
+		return problem(api.CodeMalformed, expected+": "+err.Error()+quotingAdvice(body))
 	case request == nil:
 		return problem(api.CodeMalformed, expected)
 	}

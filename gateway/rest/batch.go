@@ -196,7 +196,7 @@ func parseLine(text []byte, parsed *lineJSON) (writeKind, *response) {
 			err = semantic.Err // the outer error would show the client our Go type names
 		}
 
-		detail := `malformed line, expected {"op": "create", "user": {…}}: ` + err.Error()
+		detail := `malformed line, expected {"op": "create", "user": {…}}: ` + err.Error() + quotingAdvice(text)
 		return writeKind{}, newProblem(api.CodeMalformed, detail)
 	}
 

@@ -8,6 +8,9 @@ import (
 	"mime"
 	"net/http"
 	"os"
+	"regexp"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/gateway/api"
 )
@@ -117,4 +120,20 @@ func bodyProblem(r *http.Request, code, detail string) *response {
 		resp.acceptPatch = patchTypes
 	}
 	return resp
+}
+
+// misquoted matches a single, typographic or escaped quote, or a key without quotes.
+var misquoted = regexp.MustCompile(`^(['‘“”„]|\\"|[\pL\w$.-]{1,64} ?:)`)
+
+// quotingAdvice returns an addition to the error for a rejected body, or "" unless its quotes are at fault. Often a
+// shell has changed them: cmd.exe keeps single quotes, and both it and Windows PowerShell remove double ones.
+func quotingAdvice(body []byte) string {
+	_, err := jsontext.NewDecoder(bytes.NewBuffer(body)).ReadValue()
+	syntax, ok := errors.AsType[*jsontext.SyntacticError](err)
+	if !ok || !misquoted.Match(body[syntax.ByteOffset:]) {
+		return ""
+	}
+
+	return "; JSON needs double quotes around keys and strings. If your shell changes them, as cmd.exe and " +
+		"PowerShell can, send the body from a file"
 }

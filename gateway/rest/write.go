@@ -2,6 +2,7 @@ package rest
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -123,6 +124,9 @@ func readUser(service *Service, c *call, kind writeKind, mediaType string, user 
 	c.start = admission.ArrivalTime(c.peer, c.intakeWait, host.Clock()) // the upload is not part of the deadline
 
 	decoded, fields, badFields, err := api.DecodeUser(&c.decoder, body, kind.required)
+	if err != nil {
+		err = fmt.Errorf("%w%s", err, quotingAdvice(body))
+	}
 	*user = decoded
 	fields, badFields = api.PrepareWrite(kind.op, user, fields, badFields)
 	if kind == patchKind {
