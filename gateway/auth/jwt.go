@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -169,6 +170,10 @@ func callerOf(claims map[string]any) string {
 	return "jwt " + string(text)
 }
 
+// claimStep matches one name in a path of claims, and the dot after it. A name with dots stands in double quotes.
+// Guessing which dots belong to a name would let a claim grant roles that the operator did not choose.
+var claimStep = regexp.MustCompile(`(?:"([^"]*\.[^"]*)"|([^.]*))\.`)
+
 // roleWords returns the words of a claim, for parseGrant. The claim is a list, a space-separated string or ZITADEL's
 // object. name is the claim's name, or a dotted path to a nested claim. If roleMap has entries, only the values that it
 // lists grant roles, because a provider's "admin" may be meant for another service.
@@ -176,9 +181,9 @@ func roleWords(claims map[string]any, name string, roleMap map[string]string) []
 	value, found := claims[name]
 	if !found {
 		value = claims
-		for part := range strings.SplitSeq(name, ".") {
+		for _, step := range claimStep.FindAllStringSubmatch(name+".", -1) {
 			within, _ := value.(map[string]any)
-			value = within[part]
+			value = within[cmp.Or(step[1], step[2])]
 		}
 	}
 

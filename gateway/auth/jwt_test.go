@@ -160,6 +160,21 @@ func TestRolesOfClaims(t *testing.T) {
 	}
 }
 
+func TestClaimNamesWithDots(t *testing.T) {
+	type object = map[string]any
+	claims := object{"https://x.y/app": object{"roles": "write"}, "clients": object{
+		"a.b": object{"roles": "read"}, "a": object{"b": object{"roles": "admin"}, "c": object{"roles": "admin"}},
+		"c.d": object{"roles": "admin"}, `"e"`: object{"": "read"}}}
+
+	for name, want := range map[string]int{`clients."a.b".roles`: Read, `clients.a.b.roles`: Admin,
+		`"https://x.y/app".roles`: Write, `clients."e".`: Read,
+		`clients."a.c".roles`: None, `clients.c.d.roles`: None, `clients."a.b.roles`: None, `clients."a.b"roles`: None} {
+		if got := parseGrant(roleWords(claims, name, nil)...).role; got != want {
+			t.Errorf("%s: role %d, expected %d", name, got, want)
+		}
+	}
+}
+
 // Only an issued token or JWT authenticates, and only as its own identity.
 func FuzzAuthorization(f *testing.F) {
 	key, set := signer(f, "k1")
