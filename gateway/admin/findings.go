@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,10 @@ import (
 
 // minFreeDisk is the fraction of a node's disk that must be free; less is reported as a problem.
 const minFreeDisk = 0.1
+
+// buildDetails matches what may differ between two builds of one commit (see proc.Build): the digits of its hash after
+// the first seven, which depend on the clone, and the versions of Go and RocksDB, which depend on the machine.
+var buildDetails = regexp.MustCompile(`([0-9a-f]{7})[0-9a-f]+| go1\..*`)
 
 // diagnose returns the health of the cluster and its problems, most severe first. The survey and its verdicts are
 // needed only while a shard is down.
@@ -53,7 +58,7 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []Verdict) (health st
 		}
 	}
 
-	var builds []string
+	var builds, sources []string
 	for _, n := range o.Nodes {
 		if n.State == stateStandby && n.Membership == shard.SlotStatusNames[shard.SlotLeaving] {
 			continue // a drained node's disk and build no longer matter
@@ -80,7 +85,8 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []Verdict) (health st
 				removalAction(tryFreeing, n.Name, o.Ring)))
 		}
 
-		if n.Build != "" && !slices.Contains(builds, n.Build) {
+		if source := buildDetails.ReplaceAllString(n.Build, "$1"); source != "" && !slices.Contains(sources, source) {
+			sources = append(sources, source)
 			builds = append(builds, n.Build)
 		}
 	}

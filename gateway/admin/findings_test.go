@@ -226,3 +226,20 @@ func TestAConnectedLeaderNeedNotServe(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnotherSourceIsAnUpgrade(t *testing.T) {
+	for build, want := range map[string]string{
+		"v0.1.0 1234abcd go1.26.0 RocksDB 9.10.0-1+b1":    api.HealthOK,
+		"v0.1.0 1234abc go1.27.3 RocksDB 7.8.3-2":         api.HealthOK,
+		"v0.1.0 1234abcd5678 go1.26.0":                    api.HealthOK,
+		"v0.1.0 5678abcd go1.26.0 RocksDB 9.10.0-1":       api.HealthDegraded,
+		"v0.1.0 1234abcd-dirty go1.26.0 RocksDB 9.10.0-1": api.HealthDegraded,
+		"v0.2.0 go1.26.0 RocksDB 9.10.0-1":                api.HealthDegraded,
+	} {
+		o := api.Overview{Nodes: []api.NodeOverview{{State: stateLive, Build: build},
+			{State: stateLive, Build: "v0.1.0 1234abcd go1.26.0 RocksDB 9.10.0-1"}}}
+		if got, findings := diagnose(&o, CopySurvey{}, nil); got != want {
+			t.Errorf("%s: got %s, want %s: %v", build, got, want, findings)
+		}
+	}
+}
