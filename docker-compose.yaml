@@ -155,7 +155,7 @@ services:
     <<: *container
     profiles:
       - observability
-    image: prom/prometheus:v3.5.0
+    image: docker.io/prom/prometheus:v3.5.0
     command:
       - --config.file=/etc/prometheus/prometheus.yaml
       - --storage.tsdb.path=/prometheus
@@ -170,7 +170,7 @@ services:
     <<: *container
     profiles:
       - observability
-    image: grafana/grafana:12.1.0
+    image: docker.io/grafana/grafana:12.1.0
     depends_on:
       - prometheus
     environment:
