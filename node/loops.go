@@ -76,6 +76,7 @@ func startLoops(loaded startup.Loaded) {
 	go disk.RunSyncNotes(node, storage)
 	go disk.RunCorruptionMarks(node, storage)
 	go replicas.RunFetches(node, handles, storage, peers)
+	go replicas.RunSnapshotStarts(handles, storage)
 	go status.RunReadiness(node, handles, storage, peers)
 	go disk.RunHealth(node, storage, peers)
 	go disk.RunWALIndex(storage, loaded.IndexPoints)
@@ -206,7 +207,6 @@ func startLinks(wiring *bus.Wiring) {
 // refuse to open the store and its WAL.
 func runRoster(wiring *bus.Wiring) {
 	identity := wiring.Identity
-	mayStage := false
 
 	for {
 		state := wiring.State.Load()
@@ -227,9 +227,8 @@ func runRoster(wiring *bus.Wiring) {
 		if err == nil && identity.Format < format {
 			identity, err = store.Extend(wiring.DB, identity, format)
 		}
-		if !mayStage && identity.Format >= store.StagingFormat {
-			mayStage = true
-			wiring.StagingTurn <- struct{}{}
+		if identity.Format >= store.StagingFormat && !host.IsClosed(wiring.MayStage) {
+			close(wiring.MayStage)
 		}
 		if identity.Format >= store.OverlapFormat && !host.IsClosed(wiring.MayOverlap) {
 			close(wiring.MayOverlap)

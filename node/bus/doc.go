@@ -24,6 +24,8 @@
 //	link             Link.RelayEvents               relay
 //	relay            Conn.Out                       connection
 //	relay            ReplicaLoop.In                 replicas, if this node has become the leader
+//	connection       Storage.SnapshotStarts         snapshot starts
+//	snapshot starts  ReplicaLoop.In                 replicas
 //
 // Leases and Raft have a control connection of their own, so that they never queue behind data:
 //
@@ -75,8 +77,8 @@
 //
 //   - A replica loop blocks only on the WAL loop's queue, which has room for every write that can be pending, and on
 //     the loops for file reads, relaying and WATCH, which never block. Its other sends always find room: a corruption
-//     report, the staging turn, and the reply to a request.
-//   - The lease loop blocks only on replica loops.
+//     report, ReplicaLoop.SnapshotSeen, and the reply to a request.
+//   - The lease loop and the loop for snapshot starts block only on replica loops.
 //   - The WAL loop and the view service publish results on one-slot channels, where the newest value wins.
 //   - Messages that are retried anyway (proposals, pings, Raft messages) are dropped when their queue is full.
 //   - Nothing blocks on a client. A connection whose queue is full is closed.

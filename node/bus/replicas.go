@@ -37,6 +37,8 @@ type ReplicaLoop struct {
 	Inspect    chan chan<- []ReplicaInfo
 	Scans      chan ScanRequest
 	IndexTasks chan IndexTask
+
+	SnapshotSeen chan struct{} // one slot: the loop has taken the event of a SnapshotStart from In
 }
 
 // NewReplicaLoop creates the channels of a replica loop.
@@ -50,6 +52,8 @@ func NewReplicaLoop() *ReplicaLoop {
 		Inspect:    make(chan chan<- []ReplicaInfo),
 		Scans:      make(chan ScanRequest, scanQueue),
 		IndexTasks: make(chan IndexTask),
+
+		SnapshotSeen: make(chan struct{}, 1),
 	}
 }
 
@@ -90,6 +94,19 @@ func EventsFor(replicas *Replicas, loop *ReplicaLoop, events []*replica.Event) (
 	}
 
 	return batch
+}
+
+// SnapshotStart is a replica.SnapshotBegun event on its way to the replica.
+type SnapshotStart struct {
+	Event  *replica.Event
+	Queued chan struct{} // closed once later events cannot overtake it
+}
+
+// StartSnapshot is like SendEvents for a replica.SnapshotBegun event, which must be sent in no other way.
+func StartSnapshot(storage *Storage, e *replica.Event) {
+	start := SnapshotStart{e, make(chan struct{})}
+	storage.SnapshotStarts <- start
+	<-start.Queued
 }
 
 // ScanRequest asks a replica loop to open a scan, which the caller must close. Opened and Confirmed must each have a

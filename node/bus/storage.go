@@ -51,10 +51,9 @@ type Storage struct {
 	PeerFaster chan struct{}         // one slot: signals that a neighbour's disk is faster than this node's
 	DiskStats  chan chan<- DiskStats // queries the write statistics
 
-	// StagingTurn holds one token, which a replica keeps for as long as it stages a snapshot (rule R57). The token is
-	// put in once the store's format allows staged copies.
-	StagingTurn chan struct{}
-	MayOverlap  chan struct{} // closed once the store's format allows several WAL writes in flight
+	SnapshotStarts chan SnapshotStart
+	MayStage       chan struct{} // closed once the store's format allows staged copies
+	MayOverlap     chan struct{} // closed once the store's format allows several WAL writes in flight
 
 	IndexUpdates chan IndexUpdate
 	IndexLookups chan IndexLookup

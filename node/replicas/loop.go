@@ -74,7 +74,9 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 						queueFrames(&l.box, r, fx, event)
 					}
 				}
-				finishStep(storage, l, r)
+				if r.wantsTick && l.ticks == nil {
+					l.ticks = time.After(replica.TellEvery)
+				}
 			}
 			resumeScans(storage, l)
 		}
@@ -144,7 +146,7 @@ func prepareStep(node *bus.Node, storage *bus.Storage, l *loop, r *Replica, even
 
 	switch {
 	case event.Kind == replica.SnapshotBegun:
-		event.Snapshot.Occupied = !takeStagingTurn(storage, r, event)
+		l.Loop.SnapshotSeen <- struct{}{}
 	case event.Kind == replica.StreamUp:
 		r.versions[event.Node] = uint8(event.Version)
 	case event.Kind == replica.ViewLearnt:
@@ -159,17 +161,6 @@ func prepareStep(node *bus.Node, storage *bus.Storage, l *loop, r *Replica, even
 	event.Users = r.users
 	event.Indexed = l.cluster.Indexes != 0
 	r.enabled = l.cluster.Indexes
-}
-
-// finishStep gives back a staging turn that the replica no longer needs, and schedules the tick that it wants.
-func finishStep(storage *bus.Storage, l *loop, r *Replica) {
-	if r.hasStagingTurn && !r.state.Backing.Staged {
-		r.hasStagingTurn = false
-		storage.StagingTurn <- struct{}{}
-	}
-	if r.wantsTick && l.ticks == nil {
-		l.ticks = time.After(replica.TellEvery)
-	}
 }
 
 // resumeScans opens the waiting scans that the batch has unblocked. Their events, if any, replace the batch.

@@ -22,8 +22,7 @@ type Replica struct {
 	versions [shard.MaxNodes]uint8 // by node: protocol version of the last stream to it
 
 	contents
-	staged         *contents // of the staged copy; nil if there is none
-	hasStagingTurn bool      // the replica holds the token of Storage.StagingTurn
+	staged *contents // of the staged copy; nil if there is none
 
 	enabled shard.IndexSet // the cluster's indexes, as of the current event
 

@@ -1,23 +1,30 @@
 package replicas
 
 import (
+	"slices"
+
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/wire/host"
 )
 
-// takeStagingTurn tries to get the node's staging turn for a snapshot that needs it, and reports whether the replica
-// may go ahead. It must be called before the SnapshotBegun event is passed to replica.Step.
-func takeStagingTurn(storage *bus.Storage, r *Replica, e *replica.Event) bool {
-	if r.hasStagingTurn || !replica.MustStage(&r.state, e) {
-		return true
+// RunSnapshotStarts passes the beginning of each incoming snapshot on to its replica, and tells it whether the node can
+// stage it (rule R57). Only such an event makes a replica stage, so none can start between the inspection and the step.
+func RunSnapshotStarts(loops *bus.Replicas, storage *bus.Storage) {
+	for start := range storage.SnapshotStarts {
+		e := start.Event
+		stagesAnother := func(info bus.ReplicaInfo) bool { return info.State.Backing.Staged && info.State.Shard != e.Shard }
+		infos := bus.InspectReplicas(loops)
+		e.Snapshot.Occupied = !host.IsClosed(storage.MayStage) || slices.ContainsFunc(infos, stagesAnother)
+
+		loop := loops.ByShard[e.Shard]
+		loop.In <- []*replica.Event{e}
+		close(start.Queued)
+		<-loop.SnapshotSeen // the loop finishes that batch before it responds to the next inspection
 	}
-
-	_, r.hasStagingTurn = bus.Poll(storage.StagingTurn)
-
-	return r.hasStagingTurn
 }
 
 // targetOf returns the contents that an effect of a snapshot writes to.

@@ -122,7 +122,12 @@ func serveFrames(c client) {
 					free, total := store.DiskSpace(wiring.DB) // here, because a replica loop must not wait for the disk
 					event.Snapshot.Room = bus.RoomOf(&wiring.Storage, free, total)
 				}
-				events = append(events, event)
+				if event.Kind == replica.SnapshotBegun {
+					events = bus.SendEvents(&wiring.Replicas, events)
+					bus.StartSnapshot(&wiring.Storage, event)
+				} else {
+					events = append(events, event)
+				}
 			}
 		}
 
