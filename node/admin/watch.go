@@ -60,18 +60,13 @@ func streamEvents(hub *bus.WatchHub, raw net.Conn, sub bus.Watcher) error {
 	}
 	defer func() { <-hub.Slots }()
 
-	if sub.Writes {
-		hub.Writes <- struct{}{}
-		defer func() { <-hub.Writes }()
-	}
-
 	hub.Joins <- sub
 	defer func() { hub.Joins <- bus.Watcher{Lines: sub.Lines, Cancel: true} }()
 
 	alive := time.NewTicker(keepAliveInterval)
 	defer alive.Stop()
 
-	err := encoder.Encode(bus.WatchHeader{At: time.Now(), Event: "watching"})
+	var err error
 	for err == nil {
 		var line any
 		select {

@@ -44,13 +44,13 @@ type Link struct {
 	Raft        chan []byte        // Raft messages; dropped when full
 	Break       chan uint64        // one slot: number of the stream (data connection) to close
 	Opened      chan struct{}      // one slot: the data connection was established
-	Connected   chan struct{}      // one slot, full while the data connection is up
 	CatchUps    chan CatchUp       // requests to the catch-up loop
 	QueueDelay  chan int64         // one slot: the longest time that a recent ping was queued behind data, in ns
 	Relays      chan Relay         // requests for shards that the peer leads
 	RelayEvents chan RelayEvent    // responses and connection changes, for the relay
 
-	Clock atomic.Pointer[shard.ClockSample] // from the latest pong; it outlasts the connection, which a pause breaks
+	Connected *atomic.Pointer[bool]             // whether the data connection is up
+	Clock     atomic.Pointer[shard.ClockSample] // from the latest pong; it outlasts the connection, which a pause breaks
 }
 
 // NewLink creates the channels of a link.
@@ -61,7 +61,7 @@ func NewLink() *Link {
 		Raft:        make(chan []byte, raftQueue),
 		Break:       make(chan uint64, 1),
 		Opened:      make(chan struct{}, 1),
-		Connected:   make(chan struct{}, 1),
+		Connected:   published(new(false)),
 		CatchUps:    make(chan CatchUp, CatchUpQueueSize),
 		QueueDelay:  make(chan int64, 1),
 		Relays:      make(chan Relay, MaxRelayed),
@@ -72,7 +72,7 @@ func NewLink() *Link {
 // Connected reports whether the data connection to a node is up.
 func Connected(peers *Peers, node int) bool {
 	link := peers.Links[node].Load()
-	return link != nil && len(link.Connected) > 0
+	return link != nil && *link.Connected.Load()
 }
 
 // BreakLink asks the link to close the data connection with the given stream number. The link then reconnects.

@@ -2,6 +2,7 @@ package bus
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"tandem/shard"
@@ -20,14 +21,14 @@ type WatchHub struct {
 	Published chan []WatchEvent
 	Joins     chan Watcher
 	Slots     chan struct{} // a semaphore for MaxWatchers: holds one element per subscriber
-	// Writes holds one element for each subscriber that watches writes. While it is empty, no write events are built.
-	Writes chan struct{}
+	// WantsWrites is whether any subscriber watches writes. If none does, no write events are built.
+	WantsWrites *atomic.Pointer[bool]
 }
 
 // newWatchHub returns a hub without subscribers. Start RunWatch to serve it.
 func newWatchHub() WatchHub {
 	return WatchHub{Published: make(chan []WatchEvent, 1<<10), Joins: make(chan Watcher),
-		Slots: make(chan struct{}, MaxWatchers), Writes: make(chan struct{}, MaxWatchers)}
+		Slots: make(chan struct{}, MaxWatchers), WantsWrites: published(new(false))}
 }
 
 // WatchEvent is a line for WATCH, with the shard and user that subscribers filter on.
@@ -76,7 +77,7 @@ func Publish(hub *WatchHub, events ...WatchEvent) { hub.Published <- events }
 // PublishWrites publishes an event for each write that fx, a replica.Persist effect, stores. It does nothing for other
 // effects, or if no subscriber wants writes.
 func PublishWrites(hub *WatchHub, s int, fx *replica.Effect) {
-	if len(hub.Writes) == 0 || fx.Kind != replica.Persist {
+	if fx.Kind != replica.Persist || !*hub.WantsWrites.Load() {
 		return
 	}
 
@@ -105,6 +106,10 @@ func RunWatch(hub *WatchHub) {
 			if sub.Cancel {
 				sameQueue := func(other Watcher) bool { return other.Lines == sub.Lines }
 				subscribers = slices.DeleteFunc(subscribers, sameQueue)
+			}
+			hub.WantsWrites.Store(new(slices.ContainsFunc(subscribers, func(w Watcher) bool { return w.Writes })))
+			if !sub.Cancel { // only now is every later write reported
+				Offer[any](sub.Lines, WatchHeader{time.Now(), "watching"})
 			}
 
 		case events := <-hub.Published:

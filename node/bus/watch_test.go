@@ -40,3 +40,23 @@ func TestSlowSubscriberIsToldOfLostLines(t *testing.T) {
 		t.Errorf("got %d lines in a second and %d lost, want maxLinesPerSecond and 5", len(sub.Lines), sub.lost)
 	}
 }
+
+func TestWritesAreWantedWhileSomebodyWatchesThem(t *testing.T) {
+	hub := newWatchHub()
+	go RunWatch(&hub)
+	join := func(writes, want bool) chan any {
+		t.Helper()
+		lines := make(chan any, 1)
+		hub.Joins <- Watcher{Writes: writes, Lines: lines}
+		<-lines
+		if got := *hub.WantsWrites.Load(); got != want {
+			t.Errorf("writes are wanted: %v, want %v", got, want)
+		}
+		return lines
+	}
+
+	lines := join(true, true)
+	join(false, true)
+	hub.Joins <- Watcher{Lines: lines, Cancel: true}
+	join(false, false)
+}

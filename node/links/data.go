@@ -38,7 +38,7 @@ func beginStream(e *endpoint) {
 	link := e.link
 	bus.Offer(link.Opened, struct{}{})
 
-	bus.Offer(link.Connected, struct{}{})
+	link.Connected.Store(new(true))
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: e.stream, Offset: e.conn.Offset}
 
 	version := e.conn.Codec.Version()
@@ -49,7 +49,7 @@ func beginStream(e *endpoint) {
 // endStream announces the end of the data connection to the relay and the replicas.
 func endStream(e *endpoint) {
 	link := e.link
-	bus.Poll(link.Connected)
+	link.Connected.Store(new(false))
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamDown}
 
 	notify(e.replicas, replica.Event{Kind: replica.StreamDown, Node: e.other, Stream: e.stream})

@@ -87,7 +87,7 @@ func TestPongsReportQueueDelay(t *testing.T) {
 		pongs = wire.NewCodec().AppendFrame(pongs, &wire.Message{Kind: wire.Pong,
 			ID: uint64(host.Clock() - int64(ago))})
 	}
-	link := &bus.Link{RelayEvents: make(chan bus.RelayEvent, 3), QueueDelay: make(chan int64, 1)}
+	link := bus.NewLink()
 	node := &bus.Node{Config: config.Config{PeerTimeout: time.Second}}
 	raw := lateConn{late: new(int)}
 	failed := make(chan error, 1)
