@@ -53,9 +53,8 @@ func writeBatch(service *Service, c *call) response {
 		return resp
 	}
 
-	// Give readBody its own semaphore instead of the shared one that limits large bodies, because maxBatches already
-	// limits how many batches are read at a time.
-	body, invalid := readBody(bodyLimits{api.NDJSON, api.MaxBatchBytes, make(chan struct{}, 1)}, c.req)
+	// maxBatches already limits how many batches are read at a time.
+	body, invalid := readBody(bodyLimits{api.NDJSON, api.MaxBatchBytes, nil}, c.req)
 	if invalid != nil {
 		return *invalid
 	}

@@ -23,7 +23,7 @@ const byteOrderMark = "\ufeff"
 type bodyLimits struct {
 	mediaType string
 	maxBytes  int64
-	large     chan struct{} // semaphore for reading bodies longer than api.SmallBodyBytes
+	large     chan struct{} // semaphore for reading bodies longer than api.SmallBodyBytes; may be nil
 }
 
 // readBody returns the body of a request, or an error response. It does not trust Content-Length: beyond
@@ -53,15 +53,17 @@ func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 	}
 
 	if err == nil && body.Len() > api.SmallBodyBytes {
-		select {
-		case limits.large <- struct{}{}:
-			_, err = body.ReadFrom(io.LimitReader(r.Body, limits.maxBytes-api.SmallBodyBytes))
-			<-limits.large
-		default:
-			detail := fmt.Sprintf("too many large requests: already reading %d bodies of more than %d bytes",
-				cap(limits.large), api.SmallBodyBytes)
-			return nil, bodyProblem(r, api.CodeOverloaded, detail)
+		if limits.large != nil {
+			select {
+			case limits.large <- struct{}{}:
+				defer func() { <-limits.large }()
+			default:
+				detail := fmt.Sprintf("too many large requests: already reading %d bodies of more than %d bytes",
+					cap(limits.large), api.SmallBodyBytes)
+				return nil, bodyProblem(r, api.CodeOverloaded, detail)
+			}
 		}
+		_, err = body.ReadFrom(io.LimitReader(r.Body, limits.maxBytes-api.SmallBodyBytes))
 	}
 
 	switch {
