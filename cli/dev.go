@@ -2,9 +2,11 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -58,6 +60,11 @@ func (devFlags) Help() string {
 
 // Run runs "tandem dev".
 func (flags devFlags) Run(std streams) error {
+	if runtime.GOOS != "linux" {
+		return exitError{exitFailed, errors.New("dev needs Linux, as the nodes do; start a local cluster with " +
+			"\"docker compose up --build\" in a checkout instead")}
+	}
+
 	ctx := dev.UntilStopped(exitFailed)
 
 	dir, err := devDir(flags.Dir)

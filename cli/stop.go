@@ -26,9 +26,6 @@ const (
 	writeGrace = time.Second
 
 	readerPollInterval = 100 * time.Millisecond
-
-	// atomicWriteBytes is the most that Linux writes to a pipe either whole or not at all (PIPE_BUF).
-	atomicWriteBytes = 4096
 )
 
 var (
@@ -156,26 +153,10 @@ func (p pipe) Write(text []byte) (written int, err error) {
 	return written, err
 }
 
-// writeLimit returns how much can be written without blocking, once there is room. An empty pipe accepts its whole
-// capacity, which saves a fast reader from being woken for every page.
-func writeLimit(p pipe) int {
-	limit := atomicWriteBytes
-	if raw, err := p.file.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			if unread, err := unix.IoctlGetInt(int(fd), unix.TIOCINQ); err == nil && unread == 0 {
-				capacity, _ := unix.FcntlInt(fd, unix.F_GETPIPE_SZ, 0) // negative for a socket
-				limit = max(limit, capacity)
-			}
-		})
-	}
-
-	return limit
-}
-
 // watchReader stops the command when the pipe's reader has gone. An idle command would not notice until it next writes.
 func watchReader(p pipe) {
 	for p.ctx.Err() == nil {
-		if poll(p.file, 0, 0) != 0 {
+		if isReaderGone(p) {
 			p.stop(errOutputClosed)
 		}
 		time.Sleep(readerPollInterval)
@@ -185,13 +166,15 @@ func watchReader(p pipe) {
 // lostBytes returns how much of an output nobody will read, because it was still in a pipe when the reader left.
 func lostBytes(out io.Writer) int64 {
 	p, isPipe := out.(pipe)
-	if !isPipe || poll(p.file, 0, 0) == 0 {
+	if !isPipe || !isReaderGone(p) {
 		return 0
 	}
-	unread, _ := unix.IoctlGetInt(int(p.file.Fd()), unix.TIOCINQ) // 0 if the system does not say
 
-	return int64(unread)
+	return unreadBytes(p)
 }
+
+// isReaderGone asks for POLLOUT only because macOS reports nothing about a file for which no event was requested.
+func isReaderGone(p pipe) bool { return poll(p.file, unix.POLLOUT, 0)&^unix.POLLOUT != 0 }
 
 // poll waits for some events of a file, and returns those that occurred. The loss of a pipe's reader is always
 // reported.

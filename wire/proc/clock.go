@@ -42,7 +42,7 @@ func CoarseTimers() {
 	var fileLimit unix.Rlimit
 	err := errors.Join(
 		unix.Getrlimit(unix.RLIMIT_NOFILE, &fileLimit),
-		unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlack, 0, 0, 0),
+		setTimerSlack(timerSlack),
 		os.Setenv(slackEnv, "1"))
 	if err != nil {
 		return

@@ -8,7 +8,6 @@ import (
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
-	"golang.org/x/sys/unix"
 )
 
 // TuneRuntime calls CoarseTimers, and sets the garbage collector's target percentage and soft heap limit. It lowers
@@ -89,10 +88,9 @@ func MemoryLimit() int64 {
 
 // AvailableMemory returns the smaller of MemoryLimit and the machine's memory, or 0 if the latter is unknown.
 func AvailableMemory() int64 {
-	var machine unix.Sysinfo_t
-	_ = unix.Sysinfo(&machine)
+	machine, _ := memlimit.FromSystem()
 
-	return min(MemoryLimit(), int64(machine.Totalram)*int64(machine.Unit))
+	return min(MemoryLimit(), int64(machine))
 }
 
 // fitHeap lowers the wanted heap limit so that the heap plus offHeap bytes stay within a memory limit.
@@ -144,6 +142,6 @@ func UseHugePages() {
 		return
 	}
 
-	_ = unix.Madvise(make([]byte, hugeHeapBytes), unix.MADV_HUGEPAGE) // fails if the kernel lacks the feature
+	_ = adviseHugePages(make([]byte, hugeHeapBytes)) // fails if the kernel lacks the feature
 	debug.FreeOSMemory()
 }
