@@ -71,10 +71,13 @@ func warnOfMissingConstraints(job restoreJob) {
 	for _, field := range recorded {
 		if known && !slices.Contains(present, field) {
 			fmt.Fprintf(job.log, "warning: %s was unique at that time, but the cluster has no such constraint; to create "+
-				"it, run\n  %s index create %s --unique %s\n", printable(field), proc.Program(), printable(shellWord(field)),
-				targetFlags(job))
+				"it, run\n  %s\n", printable(field), constraintCommand(field, targetFlags(job)))
 		}
 	}
+}
+
+func constraintCommand(field, flags string) string {
+	return fmt.Sprintf("%s index create %s --unique %s", proc.Program(), progress.Printable(shellWord(field)), flags)
 }
 
 // restoreConstraints creates the unique constraints that the backup has recorded for the restored time, and waits for
@@ -82,8 +85,7 @@ func warnOfMissingConstraints(job restoreJob) {
 // or wait for.
 func restoreConstraints(ctx context.Context, job restoreJob, resume string) (failure error) {
 	for _, field := range manifest.IndexesAt(job.plan.Manifest, job.plan.At).Unique {
-		command := fmt.Sprintf("%s index create %s --unique %s", proc.Program(), printable(shellWord(field)),
-			targetFlags(job))
+		command := constraintCommand(field, targetFlags(job))
 		status, err := makeUnique(ctx, job, field)
 
 		switch {

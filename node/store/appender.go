@@ -119,7 +119,7 @@ func forwardResults(results *os.File, dir string, done chan<- Appended) {
 // number of earlier batches that do not count as stored yet. It must be 0 unless the store has OverlapFormat and the
 // segment uses direct I/O.
 func Submit(a Appender, l Log, batch []byte, ahead int) (Log, error) {
-	l.buffer = wal.AppendBatch(roomFor(l.buffer, batch), l.note.LogID, l.segment, l.sequence, ahead, batch)
+	l.buffer = wal.AppendBatch(roomFor(l.buffer, LogBytes(batch)), l.note.LogID, l.segment, l.sequence, ahead, batch)
 	request := C.append_request{
 		sequence: C.uint64_t(l.sequence),
 		fd:       l.file.fd,

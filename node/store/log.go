@@ -146,7 +146,7 @@ func NeedsSegment(l Log, batch []byte) (blocks int, needed bool) {
 // Append durably writes a batch from EncodeBatch to the current segment, which must have room for it (see
 // NeedsSegment). After an error the log must not be written again, because any part of the batch may be on disk.
 func Append(l Log, batch []byte) (Log, error) {
-	l.buffer = wal.AppendBatch(roomFor(l.buffer, batch), l.note.LogID, l.segment, l.sequence, 0, batch)
+	l.buffer = wal.AppendBatch(roomFor(l.buffer, LogBytes(batch)), l.note.LogID, l.segment, l.sequence, 0, batch)
 
 	err := writeAt(l.file, l.buffer, int64(l.next)*wal.BlockSize)
 	if err == nil && !l.direct {
@@ -157,10 +157,10 @@ func Append(l Log, batch []byte) (Log, error) {
 	return l, err
 }
 
-// roomFor returns an empty, aligned buffer for the blocks of a batch. It reuses buffer if that is large enough.
-func roomFor(buffer, batch []byte) []byte {
-	if size := wal.BlocksOf(len(batch)) * wal.BlockSize; cap(buffer) < size {
-		return alignedBuffer(2 * size)
+// roomFor returns an empty, aligned buffer for size bytes. It reuses buffer if that is large enough.
+func roomFor(buffer []byte, size int64) []byte {
+	if int64(cap(buffer)) < size {
+		return alignedBuffer(2 * int(size))
 	}
 
 	return buffer[:0]
