@@ -49,15 +49,12 @@ func (t directTransport) query(ctx context.Context, values url.Values, count boo
 				if job.Err != nil {
 					return Page{}, 0, job.Err
 				}
+				continue
 			case router.StepLookup:
 				wave = router.LookupWave(r, wave, &job)
 				router.Do(r, wave, caller.Began)
-				job.Err = router.FinishLookup(r, &job, wave)
-			case router.StepList:
-				job.Err = router.ReadList(r, &job)
-			case router.StepScan:
-				job.Err = router.ReadScan(r, &job)
 			}
+			job.Err = job.Read(r, &job)
 		}
 		giveBack(held, wave) // before any pause, which other queries must not wait for
 	}

@@ -45,13 +45,9 @@ func queryUsers(service *Service, c *call) response {
 	if c.pathID == "count" {
 		api.MakeCount(&q)
 	}
-	if invalid := parameterProblem(append(c.badParams, bad...)); invalid != nil {
-		if q.Position > 0 {
-			invalid.body = api.WithPosition(api.EncodeProblem(invalid.code, invalid.detail, invalid.fields), q.Position)
-		}
-		return *invalid
+	if bad := append(c.badParams, bad...); len(bad) > 0 {
+		return invalidQuery(bad, q.Position)
 	}
-
 	if denied := forbiddenQuery(service, c, &q); denied != nil {
 		return *denied
 	}
@@ -75,18 +71,15 @@ func queryUsers(service *Service, c *call) response {
 		switch job.Step {
 		case router.StepAdmit:
 			job.Err = admitQuery(service, c, &job)
+			continue
 		case router.StepLookup:
 			c.wave = router.LookupWave(service.Router, c.wave, &job)
 			router.Do(service.Router, c.wave, c.start)
-			job.Err = router.FinishLookup(service.Router, &job, c.wave)
 			if c.slot != nil {
 				c.wave = nil // an idle connection must not keep a page of users
 			}
-		case router.StepList:
-			job.Err = router.ReadList(service.Router, &job)
-		case router.StepScan:
-			job.Err = router.ReadScan(service.Router, &job)
 		}
+		job.Err = job.Read(service.Router, &job)
 	}
 
 	result := &job.Result
@@ -98,22 +91,43 @@ func queryUsers(service *Service, c *call) response {
 		return *parameterProblem(bad)
 	}
 
+	var page []byte
+	if job.Err == nil && !q.Search.Count {
+		page, _ = api.EncodePage(result.Users, includeOf(service, c.include))
+	}
+
+	return queryResponse(service, c, &q, &job, page)
+}
+
+// invalidQuery returns the response to bad parameters. position is that of an error in the filter, or 0.
+func invalidQuery(bad []api.FieldError, position int) response {
+	resp := parameterProblem(bad)
+	if position > 0 {
+		resp.body = api.WithPosition(api.EncodeProblem(resp.code, resp.detail, resp.fields), position)
+	}
+
+	return *resp
+}
+
+// queryResponse returns the response to a finished job. page has the encoded users of a list.
+func queryResponse(service *Service, c *call, q *api.ListQuery, job *router.Job, page []byte) response {
+	result := &job.Result
 	resp := response{status: http.StatusOK, nodesTouched: result.NodesTouched, source: string(result.Source)}
 	if q.Warning.Detail != "" {
 		resp.warning = q.Warning.Field + ": " + q.Warning.Detail
 	}
 	switch {
 	case job.Err != nil:
-		resp = queryProblem(c, &q, job.Err)
+		resp = queryProblem(c, q, job.Err)
 	case q.Search.Count:
 		resp.body = append(strconv.AppendUint([]byte(`{"count":`), result.Total, 10), "}\n"...)
 		resp.unique = uniqueFields(service)
 	default:
-		resp.body, _ = api.EncodePage(result.Users, includeOf(service, c.include))
+		resp.body = page
 		if c.private && service.Audit != nil {
 			c.page = newAuditPage(result.Users)
 		}
-		resp.link = api.LinkHeader(&q, result.Total, uint64(len(result.Users)), result.Next)
+		resp.link = api.LinkHeader(q, result.Total, uint64(len(result.Users)), result.Next)
 		if len(resp.link) > api.MaxLinkBytes {
 			return problem(api.CodeInvalidParameter,
 				fmt.Sprintf("the query is too long: the link to its next page would exceed %d bytes", api.MaxLinkBytes))
@@ -125,7 +139,8 @@ func queryUsers(service *Service, c *call) response {
 		// Like a GET by id, a lookup needs no buffer reservation if its response is small.
 		var failed *response
 		if c.slot != nil || len(resp.body) > api.SmallBodyBytes {
-			resp.reservation, failed = reserve(service, len(resp.body), min(job.Deadline, host.Clock()+int64(timeout)))
+			deadline := min(job.Deadline, host.Clock()+int64(service.Config.Deadline))
+			resp.reservation, failed = reserve(service, len(resp.body), deadline)
 		}
 		if failed != nil {
 			return *failed

@@ -8,9 +8,9 @@ import (
 	"tandem/wire"
 )
 
-// ReadList serves a query from the shards' stored counts or from an index. It counts the users of each shard, plans the
+// readList serves a query from the shards' stored counts or from an index. It counts the users of each shard, plans the
 // page from those counts, and reads it from the nodes that supplied them.
-func ReadList(router *Router, j *Job) (err error) {
+func readList(router *Router, j *Job) (err error) {
 	q, result := j.query, &j.Result
 	if j.counts.nodes == nil { // otherwise the attempt resumes after errLargePage
 		j.counts, err = CountAll(router, j.plan.indexed, j.excluded, j.turn, j.attemptEnd)

@@ -17,6 +17,7 @@ import (
 func LookupWave(router *Router, last *Wave, j *Job) *Wave {
 	w := NextWave(last, len(j.plan.lookups))
 	w.Cancel = j.Cancel
+	j.wave = w
 
 	for i, l := range j.plan.lookups {
 		s, _ := shard.ShardOf(router.Layout, l.id)
@@ -32,8 +33,9 @@ func LookupWave(router *Router, last *Wave, j *Job) *Wave {
 	return w
 }
 
-// FinishLookup serves a query from the outcomes of its LookupWave.
-func FinishLookup(router *Router, j *Job, w *Wave) error {
+// finishLookup serves a query from the outcomes of its LookupWave.
+func finishLookup(router *Router, j *Job) error {
+	w := j.wave
 	w.Cancel = nil // later requests reuse the wave
 	if err := checkLookups(&j.Result, w); err != nil {
 		return err

@@ -25,14 +25,17 @@ const (
 // Step is what the caller of Advance does next.
 type Step uint8
 
-// The steps.
+// The steps. For the unexported ones, the caller only calls Job.Read.
 const (
 	noStep     Step = iota
 	StepAdmit       // wait until work of Job.Cost may begin
-	StepLookup      // pass LookupWave to Do, and then to FinishLookup
-	StepList        // call ReadList
-	StepScan        // call ReadScan
+	StepLookup      // pass LookupWave to Do, and then call Job.Read
+	stepList
+	stepScan
 )
+
+// readers has the Job.Read of each step.
+var readers = [...]func(*Router, *Job) error{StepLookup: finishLookup, stepList: readList, stepScan: readScan}
 
 // Cost is a kind of work that the caller may want to limit.
 type Cost uint8
@@ -101,7 +104,7 @@ func planQuery(j *Job, uniques []uniqueField) plan {
 		return plan{source: FromUnique}
 	}
 
-	p := plan{source: FromScan, step: StepScan, costs: CostList | CostPage, start: q.After, rest: q.Search,
+	p := plan{source: FromScan, step: stepScan, costs: CostList | CostPage, start: q.After, rest: q.Search,
 		fullPages: mayScanAll, mayFallBack: mayScanAll, cursorIfFull: !q.IsSearch}
 	if mayScanAll {
 		p.costs = CostScan
@@ -170,11 +173,11 @@ func planQuery(j *Job, uniques []uniqueField) plan {
 	case !isCovered: // the scan examines only the index's users
 		p.costs = CostList | CostPage
 	case IsLookup(indexed):
-		p.step, p.costs = StepList, CostLookup
+		p.step, p.costs = stepList, CostLookup
 	case q.Search.Count:
-		p.step, p.costs = StepList, CostList
+		p.step, p.costs = stepList, CostList
 	default:
-		p.step, p.costs = StepList, CostList|CostPage
+		p.step, p.costs = stepList, CostList|CostPage
 	}
 
 	return p

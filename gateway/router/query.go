@@ -46,6 +46,8 @@ type Job struct {
 	Deadline   int64
 	Cancel     <-chan struct{} // checked between frames; the caller may set it
 
+	Read func(*Router, *Job) error // reads the source that Advance has chosen
+
 	Step    Step
 	Cost    Cost // what StepAdmit waits for
 	Shard   int  // the shard at which the attempt begins
@@ -61,7 +63,8 @@ type Job struct {
 	plan       plan
 	revision   uint64 // of the constraints behind the plan
 	attemptEnd int64
-	counts     ShardCounts // of ReadList
+	counts     ShardCounts // of readList
+	wave       *Wave       // of finishLookup
 
 	// What outlasts an attempt.
 	admitted   Cost
@@ -127,6 +130,7 @@ func Advance(router *Router, j *Job) bool {
 	}
 
 	j.Step, j.Err = j.plan.step, j.plan.refusal
+	j.Read = readers[j.plan.step]
 	if missing := j.plan.costs &^ j.admitted; missing != 0 {
 		j.Step, j.Cost = StepAdmit, missing&-missing // the lowest bit
 	}

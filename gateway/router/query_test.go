@@ -21,20 +21,20 @@ func TestStepsOfAQuery(t *testing.T) {
 		r.store.Put(wire.Record{ID: strconv.Itoa(i), Email: "many", Group: 7})
 	}
 	costs := map[Cost]string{CostRead: "read", CostLookup: "lookup", CostList: "list", CostPage: "page", CostScan: "scan"}
-	steps := map[Step]string{StepLookup: "Do", StepList: "ReadList", StepScan: "ReadScan"}
+	steps := map[Step]string{StepLookup: "Do", stepList: "readList", stepScan: "readScan"}
 
 	for text, want := range map[string]struct {
 		steps         string
 		counts, users int
 	}{
-		"":                      {"list page ReadList", 1, 10},
+		"":                      {"list page readList", 1, 10},
 		"filter=id=ada":         {"read Do", 0, 1},
-		"email=one":             {"lookup ReadList", 1, 1},
-		"email=many":            {"lookup ReadList page ReadList", 1, 9},
-		"q=many":                {"list page ReadScan", 1, 9},
-		"order_by=id":           {"scan ReadScan", 1, 10},
-		"email=one&order_by=id": {"list page ReadScan", 1, 1},
-		"filter=group=7":        {"list page ReadList scan ReadScan", 2, 9}, // without its index
+		"email=one":             {"lookup readList", 1, 1},
+		"email=many":            {"lookup readList page readList", 1, 9},
+		"q=many":                {"list page readScan", 1, 9},
+		"order_by=id":           {"scan readScan", 1, 10},
+		"email=one&order_by=id": {"list page readScan", 1, 1},
+		"filter=group=7":        {"list page readList scan readScan", 2, 9}, // without its index
 	} {
 		values, _ := url.ParseQuery(text)
 		q, _ := api.ParseListQuery(values)
@@ -43,15 +43,11 @@ func TestStepsOfAQuery(t *testing.T) {
 		var taken []string
 		for Advance(r.router, &j) {
 			taken = append(taken, cmp.Or(steps[j.Step], costs[j.Cost]))
-			switch j.Step {
-			case StepLookup:
-				w := LookupWave(r.router, nil, &j)
-				Do(r.router, w, host.Clock())
-				j.Err = FinishLookup(r.router, &j, w)
-			case StepList:
-				j.Err = ReadList(r.router, &j)
-			case StepScan:
-				j.Err = ReadScan(r.router, &j)
+			if j.Step == StepLookup {
+				Do(r.router, LookupWave(r.router, nil, &j), host.Clock())
+			}
+			if j.Step != StepAdmit {
+				j.Err = j.Read(r.router, &j)
 			}
 		}
 

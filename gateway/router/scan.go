@@ -46,9 +46,9 @@ type ranked struct {
 	user wire.Record
 }
 
-// ReadScan serves a query by examining all users, or those that an index finds. It first counts them, which finds a
+// readScan serves a query by examining all users, or those that an index finds. It first counts them, which finds a
 // node that can serve each shard. Nodes work only on the frame at hand, so a scan ends when its frames stop.
-func ReadScan(router *Router, j *Job) error {
+func readScan(router *Router, j *Job) error {
 	patience := int64(j.caller.Round)
 	if j.plan.costs == CostScan {
 		patience = int64(scanPatience)
