@@ -17,7 +17,7 @@ import (
 type offsiteFlags struct {
 	Dir        string     `arg:"" help:"Directory of the backup."`
 	MaxAge     keepPeriod `help:"Fail if the backup's newest restorable time is older than this. Its last state is still copied." default:"15m"`
-	KeepWithin string     `help:"Expire this cluster's copies that are this much older than its newest, such as 36h or 30d." default:"7d"`
+	KeepWithin string     `help:"Expire this cluster's copies that are this much older than its newest, such as 36h, 30d, 2w, 6mo or 1y. Here, m also means months." default:"7d"`
 	CopyTo     string     `help:"Temporary directory for the verified copy that restic reads, and so its path in the repository. It must not exist." default:"/var/tmp/tandem" type:"path" env:"-"`
 	summaryFlags
 }
@@ -37,6 +37,13 @@ func (flags offsiteFlags) Run(std streams) error {
 		return unusableBackup(err)
 	}
 	_ = directory.RecordOffsite(flags.Dir, time.Time{}) // a full disk must not prevent the copy
+
+	// This follows the record of the attempt, so that a bad value raises the alert.
+	keepHours, period, err := parseKeepWithin(flags.KeepWithin, start)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(std.log, "--keep-within %q means %s\n", flags.KeepWithin, period)
 
 	ctx, cancel := cancelOnSignal()
 	defer cancel()
@@ -75,7 +82,7 @@ func (flags offsiteFlags) Run(std streams) error {
 		}
 	}
 
-	if err = errors.Join(upload(ctx, std, flags, copies, ours.Incarnation), stopped); err != nil {
+	if err = errors.Join(upload(ctx, std, flags, copies, ours.Incarnation, keepHours), stopped); err != nil {
 		return err
 	}
 
@@ -101,7 +108,8 @@ func checkOwner(ctx context.Context, log io.Writer, copies []snapshot, incarnati
 }
 
 // upload adds a copy to the repository, and expires the old ones of the same cluster.
-func upload(ctx context.Context, std streams, flags offsiteFlags, copies []snapshot, incarnation string) error {
+func upload(ctx context.Context, std streams, flags offsiteFlags, copies []snapshot, incarnation string,
+	keepHours int) error {
 	tag := clusterTag + incarnation
 
 	_, err := restic(ctx, std.log, "unlock") // removes only stale locks, which a killed run leaves
@@ -126,8 +134,10 @@ func upload(ctx context.Context, std streams, flags offsiteFlags, copies []snaps
 		untagged = cmp.Or(untagged, err)
 	}
 
-	_, err = restic(ctx, std.log, "forget", "--host", resticHost, "--tag", tag, "--group-by", "host",
-		"--keep-within", flags.KeepWithin, "--prune", "--max-unused", "0")
+	if keepHours > 0 {
+		_, err = restic(ctx, std.log, "forget", "--host", resticHost, "--tag", tag, "--group-by", "host",
+			"--keep-within", fmt.Sprint(keepHours, "h"), "--prune", "--max-unused", "0")
+	}
 
 	return errors.Join(untagged, err)
 }

@@ -37,6 +37,8 @@ func hasClusterTag(s snapshot) bool {
 // restic runs a command of restic, and returns its output.
 func restic(ctx context.Context, log io.Writer, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, "restic", append(args, "--quiet")...)
+	// RESTIC_HOST would hide snapshots. None of restic's other variables selects any.
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RESTIC_HOST=") })
 	cmd.Stderr = log
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // lets it remove its lock
 
@@ -51,7 +53,11 @@ func restic(ctx context.Context, log io.Writer, args ...string) ([]byte, error) 
 // checkLocalRepository fails if the repository is a directory that cannot be written. restic would retry for minutes,
 // and does not know the remedy.
 func checkLocalRepository() error {
-	dir := strings.TrimPrefix(os.Getenv("RESTIC_REPOSITORY"), "local:")
+	repository := os.Getenv("RESTIC_REPOSITORY")
+	if text, err := os.ReadFile(os.Getenv("RESTIC_REPOSITORY_FILE")); err == nil { // restic reports an unreadable one
+		repository = strings.TrimSpace(string(text))
+	}
+	dir := strings.TrimPrefix(repository, "local:")
 	if !path.IsAbs(dir) {
 		return nil
 	}

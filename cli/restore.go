@@ -264,8 +264,8 @@ func stoppedRestore(ctx context.Context, err error, next string) error {
 
 // emptyWarning takes the incarnation. An empty state is valid, but rarely the one that was meant.
 const emptyWarning = "warning: NO USERS TO RESTORE: in the cluster %s, there were no users at that time; choose an " +
-	"earlier one with --at. If that cluster has replaced a lost one, use the lost one's backup: \"restic snapshots\" " +
-	"lists the off-site copies\n"
+	"earlier one with --at. If that cluster has replaced a lost one, use the lost one's backup: " +
+	"\"restic snapshots --host tandem\" lists the off-site copies\n"
 
 // countBackup prints how many users a restore would create.
 func countBackup(ctx context.Context, job restoreJob) error {

@@ -176,6 +176,7 @@ func TestOffsiteKeepsTheCopiesThatARescueNeeds(t *testing.T) {
 	run("", "restic", "backup", "--host", "tandem", "--time", "2020-02-01 12:00:00", ours)
 	offsite("belongs to another cluster", 2, theirs)
 	offsite("exists", 2, ours, "--copy-to", ours)
+	offsite("--keep-within", 2, ours, "--keep-within", "90min")
 
 	// The last state of a stopped backup is uploaded once. An idle cluster's backup has a new one after each run.
 	c.tandemSays(0, []string{"backup", ours})
