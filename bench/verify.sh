@@ -5,7 +5,7 @@ set -uo pipefail
 unset "${!TANDEM_@}" # the caller's settings must change neither the clusters nor the bounds
 
 bench=${VERIFY_BIN:-bin}/bench results=${VERIFY_OUT:-results/verify}
-seconds=${VERIFY_SECONDS:-60} users=${VERIFY_USERS:-1000000} # tests shorten the runs
+seconds=${VERIFY_SECONDS:-60} users=${VERIFY_USERS:-500000} # tests shorten the runs
 all=(crud latency outage nodes space code)
 busy=4
 

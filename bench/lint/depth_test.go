@@ -14,13 +14,13 @@ const maxCalls = 3
 // kongMethods are the methods that kong calls on a command or its flags.
 var kongMethods = []string{"Run", "Validate", "BeforeReset", "BeforeResolve", "BeforeApply", "AfterApply", "AfterRun"}
 
-// isStartUp reports whether the call chains from a root of the call graph are start-up code or part of a command-line
-// tool. All other roots are goroutines, handlers and Step functions, whose chains are serving code.
-func isStartUp(f *function) bool {
-	if f.startUp || isTool(f.pkg) || isDial(f) {
+// isPerPackage reports whether the call chains from a root of the call graph are counted within each package. All other
+// roots are goroutines, handlers and Step functions, whose chains are serving code.
+func isPerPackage(f *function) bool {
+	if f.startUp || isExempt(f.pkg) || isDial(f) {
 		return true
 	}
-	if f.object == nil {
+	if f.object == nil || (f.object.Pkg().Name() != "main" && f.pkg != "wire/proc") { // proc has the hooks for settings
 		return false
 	}
 
@@ -38,8 +38,8 @@ func isStep(f *function) bool {
 	return f.object != nil && f.object.Name() == "Step" && allRows()[f.pkg].pure
 }
 
-// isDial reports whether a function sets up a connection to a node. That is the start-up of a link, which no handler
-// waits for, so the depth count restarts there.
+// isDial reports whether a function sets up a connection to a node. The depth count restarts there. Links and
+// administrative requests wait for that, but no request for users does.
 func isDial(f *function) bool {
 	return f.object != nil && f.pkg == "wire/peer" && slices.Contains([]string{"Dial", "Reach"}, f.object.Name())
 }
@@ -55,12 +55,12 @@ func (c call) counts() bool {
 	return !(c.kind == direct && c.callee.inlined && leaf) && !isStep(c.callee) && !isDial(c.callee)
 }
 
-// extend returns a copy of a call chain with more functions appended. In start-up code, a call into another package
+// extend returns a copy of a call chain with more functions appended. With perPackage, a call into another package
 // starts a new chain.
-func (s *depthSearch) extend(chain []*function, startUp bool, more ...*function) []*function {
+func (s *depthSearch) extend(chain []*function, perPackage bool, more ...*function) []*function {
 	chain = slices.Clone(chain)
 	for _, f := range more {
-		if startUp && len(chain) > 0 && len(chain) <= s.calls+1 && chain[len(chain)-1].pkg != f.pkg {
+		if perPackage && len(chain) > 0 && len(chain) <= s.calls+1 && chain[len(chain)-1].pkg != f.pkg {
 			chain = nil
 		}
 		chain = append(chain, f)
@@ -84,14 +84,14 @@ type visit struct {
 	caller, callee *function
 	origin         string // the package in which the chain starts
 	depth          int
-	startUp        bool
+	perPackage     bool
 }
 
 // follow reports the calls at which the chains through a call become too deep. The chain so far ends with its
 // callee.
-func (s *depthSearch) follow(last call, chain []*function, startUp bool) {
+func (s *depthSearch) follow(last call, chain []*function, perPackage bool) {
 	f := last.callee
-	key := visit{pos: last.pos, callee: f, depth: len(chain), startUp: startUp}
+	key := visit{pos: last.pos, callee: f, depth: len(chain), perPackage: perPackage}
 	if len(chain) > 0 {
 		key.origin = chain[0].pkg
 	}
@@ -105,34 +105,34 @@ func (s *depthSearch) follow(last call, chain []*function, startUp bool) {
 			continue
 		}
 
-		next := s.extend(chain, startUp, slices.Concat(c.via, []*function{c.callee})...)
+		next := s.extend(chain, perPackage, slices.Concat(c.via, []*function{c.callee})...)
 		if !s.graph.mayFollow(last, c) || !s.graph.inOneProgram(next) {
 			continue
 		}
 		if len(next) <= s.calls+1 {
-			s.follow(c, next, startUp)
+			s.follow(c, next, perPackage)
 			continue
 		}
 
 		if edge := (visit{pos: last.pos, caller: f, callee: c.callee, origin: next[0].pkg}); !s.reported[edge] {
 			s.reported[edge] = true
-			s.found = append(s.found, s.graph.chainFinding(c.pos, "depth", longestChain(next, startUp)))
+			s.found = append(s.found, s.graph.chainFinding(c.pos, "depth", longestChain(next, perPackage)))
 		}
 	}
 }
 
 // longestChain extends a chain as far as possible, so that a finding shows how many levels must be removed.
-func longestChain(chain []*function, startUp bool) []*function {
+func longestChain(chain []*function, perPackage bool) []*function {
 	last := chain[len(chain)-1]
 	longest := chain
 	seen := map[*function]bool{}
 	for _, c := range last.calls {
-		if !c.counts() || seen[c.callee] || slices.Contains(chain, c.callee) || startUp && c.callee.pkg != last.pkg {
+		if !c.counts() || seen[c.callee] || slices.Contains(chain, c.callee) || perPackage && c.callee.pkg != last.pkg {
 			continue
 		}
 		seen[c.callee] = true
 
-		if next := longestChain(slices.Concat(chain, c.via, []*function{c.callee}), startUp); len(next) > len(longest) {
+		if next := longestChain(slices.Concat(chain, c.via, []*function{c.callee}), perPackage); len(next) > len(longest) {
 			longest = next
 		}
 	}
@@ -173,7 +173,7 @@ func (g *callGraph) findRecursion(path []*function, done map[*function]bool) []f
 }
 
 // checkDepth reports call chains that are too deep, calls that cannot be resolved, recursion, and stage tables. Serving
-// code is counted across packages; start-up code and tools are counted within each package.
+// code is counted across packages; the exemptions are counted within each package.
 func checkDepth(g *callGraph, calls int) []finding {
 	hasCaller := map[*function]bool{}
 	for _, f := range g.functions {
@@ -185,9 +185,9 @@ func checkDepth(g *callGraph, calls int) []finding {
 	search := &depthSearch{calls: calls, graph: g, visited: map[visit]bool{}, reported: map[visit]bool{}}
 	for _, f := range g.functions {
 		if f.name == "" {
-			search.follow(call{callee: f}, nil, isStartUp(f))
+			search.follow(call{callee: f}, nil, isPerPackage(f))
 		} else if f.root || !hasCaller[f] || isStep(f) || isDial(f) {
-			search.follow(call{callee: f}, []*function{f}, isStartUp(f))
+			search.follow(call{callee: f}, []*function{f}, isPerPackage(f))
 		}
 	}
 	found := search.found

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -61,13 +62,16 @@ func TestProgramsKeepTheCodeRules(t *testing.T) {
 		stateful = slices.Concat(stateful, checkState(p), checkSync(p))
 	}
 	graph := buildCallGraph(packages)
-	deep := slices.Concat(checkDepth(graph, maxCalls), checkDispatchers(graph))
+	deep := slices.Concat(checkDepth(graph, maxCalls), checkDispatchers(graph), checkExemptions(packages),
+		checkRequestPaths(graph, requestPaths))
 	for _, p := range packages {
 		deep = append(deep, checkNesting(p)...)
 	}
 
-	fmt.Printf("code rules: in %d packages, stateful objects: %d; places with more than %d nested calls: %d\n",
-		len(packages), len(stateful), maxCalls, len(deep))
+	fmt.Printf("code rules: in %d Go packages, locks, mutable package variables and pointer receivers: %d; "+
+		"places with more than %d nested calls: %d (counted per package: %s; a count restarts at %d dispatchers and "+
+		"%d middleware calls; not checked: C and C++ in %d files)\n", len(packages), len(stateful), maxCalls, len(deep),
+		strings.Join(exemptions(), ", "), len(dispatchers), len(middleware), len(nativeFiles(readTree(t, os.DirFS(root)))))
 	for _, f := range sortFindings(slices.Concat(stateful, deep)) {
 		t.Error(f)
 	}

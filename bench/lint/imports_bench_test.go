@@ -7,7 +7,8 @@ var benchBase = []string{"wire", "wire/host", "wire/proc", "shard", "cli/dev", "
 var benchLoad = with(benchBase, "bench/rig", "bench/workload", "bench/target", "bench/load")
 
 var benchRows = map[string]row{
-	"bench/cluster":  {imports: []string{"shard", "wire", "wire/host", "wire/proc", "wire/textapi", "node/wal", "cli/dev"}},
+	"bench/cluster": {imports: []string{"shard", "wire", "wire/host", "wire/proc", "wire/textapi", "node/wal", "cli/dev",
+		"internal/shell"}},
 	"bench/httpload": {},
 	"bench/inspect":  {imports: []string{"wire/...", "shard", "cli/dev", "bench/cluster", "bench/inspect/frametext"}},
 	"bench/lint":     {},
@@ -25,7 +26,7 @@ var benchRows = map[string]row{
 
 	"bench":          {imports: with(benchBase, "bench/...", "client/httpapi", "gateway/api")},
 	"bench/e2e":      {},
-	"bench/rig":      {imports: benchBase},
+	"bench/rig":      {imports: with(benchBase, "internal/scratch")},
 	"bench/workload": {imports: []string{"shard/attributes", "bench/callers/loop"}},
 	"bench/target": {imports: with(benchBase, "wire/textfile", "gateway/api", "client", "bench/rig",
 		"bench/workload", "client/httpapi")},

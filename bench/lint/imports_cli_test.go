@@ -2,7 +2,8 @@ package lint
 
 // cliRows describes the client and the command line.
 var cliRows = map[string]row{
-	"cli/userfile":       {tool: true, imports: []string{"gateway/api", "cli/moment", "cli/userfile/..."}},
+	"cli/userfile": {tool: true, imports: []string{"gateway/api", "cli/moment", "cli/userfile/...",
+		"internal/shell"}},
 	"cli/userfile/codec": {tool: true},
 	"cli/userfile/fields": {tool: true, imports: []string{"wire", "shard", "shard/attributes", "cli/moment",
 		"cli/userfile/members", "cli/userfile/systems"}},
@@ -13,22 +14,25 @@ var cliRows = map[string]row{
 	"cli/moment": {tool: true},
 
 	"cli/backup": {tool: true, imports: []string{"wire", "shard", "gateway/api", "client/httpapi", "cli/progress",
-		"cli/backup/..."}},
+		"cli/backup/...", "internal/scratch"}},
 	"cli/backup/manifest":  {tool: true, imports: []string{"shard"}},
 	"cli/backup/directory": {tool: true, imports: []string{"gateway/api", "cli/backup/manifest"}},
 	"cli/uniques": {tool: true, imports: []string{"shard", "shard/attributes", "shard/unique", "gateway/api",
 		"cli/backup"}},
 	"cli/progress": {tool: true},
 
-	"client": {tool: true, imports: []string{"client/httpapi", "gateway/api", "gateway/router", "shard", "shard/attributes",
-		"wire", "wire/certs", "wire/host", "wire/textapi"}},
-	"client/clienttest": {tool: true, imports: []string{"client"}},
-	"client/example":    {tool: true, imports: []string{"client"}},
-	"client/httpapi":    {tool: true, imports: []string{"wire/textfile", "shard", "shard/feed", "gateway/api"}},
+	"client": {perPackage: "the Go client", imports: []string{"client/httpapi", "gateway/api", "gateway/router",
+		"shard", "shard/attributes", "wire", "wire/certs", "wire/host", "wire/textapi"}},
+	"client/clienttest": {perPackage: "the Go client", imports: []string{"client"}},
+	"client/example":    {perPackage: "the example application", imports: []string{"client"}},
+	"client/httpapi": {perPackage: "the Go client", imports: []string{"wire/textfile", "shard", "shard/feed",
+		"gateway/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...", "cli/moment",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
-		"shard/attributes", "cli/uniques", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev")},
-	"cli/dev":    {tool: true, imports: []string{"shard", "wire/host", "wire/proc", "wire/textapi", "gateway/api", "client/httpapi"}},
+		"shard/attributes", "cli/uniques", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev",
+		"internal/...")},
+	"cli/dev": {tool: true, imports: []string{"shard", "wire/host", "wire/proc", "wire/textapi", "gateway/api", "client/httpapi",
+		"internal/shell"}},
 	"cli/tandem": {tool: true, imports: []string{"cli"}},
 	"cli/sink":   {tool: true, imports: []string{"wire/proc", "gateway/api", "client/httpapi", "gateway/kafka", "cli/progress"}},
 }

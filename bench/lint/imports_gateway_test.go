@@ -13,18 +13,19 @@ var gatewayRows = map[string]row{
 	"gateway/front":     {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
 	"gateway/router": {imports: []string{"wire", "wire/host", "wire/certs", "wire/peer", "shard", "shard/feed", "shard/unique",
 		"shard/search", "shard/admit", "gateway/api"}},
-	"gateway/admin": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward")},
+	"gateway/admin": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward",
+		"internal/shell")},
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/auth", "gateway/admission",
 		"gateway/front", "gateway/router", "gateway/admin", "gateway/forward")},
 
 	"gateway/aggregator": {imports: with(gatewayBase, "gateway/api", "client/httpapi", "gateway/forward",
 		"gateway/kafka", "gateway/metrics", "gateway/aggregator/...")},
 	"gateway/aggregator/fold": {pure: true, imports: []string{"shard", "shard/feed"}},
-	"gateway/aggregator/snapshot": {tool: true, imports: []string{"wire", "gateway/api", "gateway/kafka",
-		"gateway/aggregator/fold"}},
+	"gateway/aggregator/snapshot": {perPackage: "the aggregator's snapshots", imports: []string{"wire", "gateway/api",
+		"gateway/kafka", "gateway/aggregator/fold", "internal/unpack"}},
 	"gateway/forward": {imports: with(gatewayBase, "gateway/api", "gateway/aggregator/fold")},
 
-	"gateway/kafka":            {tool: true, imports: []string{"wire/textfile"}},
+	"gateway/kafka":            {perPackage: "Kafka", imports: []string{"wire/textfile"}},
 	"gateway/gatewaytest":      {tool: true, imports: []string{"gateway/api", "gateway/router", "gateway/gatewaytest/fake"}},
 	"gateway/gatewaytest/fake": {imports: with(gatewayBase, "gateway/gatewaytest/ports")},
 

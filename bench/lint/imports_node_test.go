@@ -6,12 +6,13 @@ var nodeBase = []string{"wire/...", "shard", "shard/replica", "shard/lease", "sh
 
 var nodeRows = map[string]row{
 	"node/wal": {pure: true},
-	"node/store": {imports: []string{"shard", "shard/replica", "shard/views", "shard/index", "node/wal"},
+	"node/store": {imports: []string{"shard", "shard/replica", "shard/views", "shard/index", "node/wal",
+		"internal/shell", "internal/unpack"},
 		libraries: []string{rocksDB}, banned: []string{"net"}},
-	"node/migrate": {tool: true, imports: []string{"shard", "shard/views", "node/store", "wire/proc"},
+	"node/migrate": {tool: true, imports: []string{"shard", "shard/views", "node/store", "wire/proc", "internal/unpack"},
 		libraries: []string{rocksDB, raft}, banned: []string{"net"}},
 	"node/recovery": {tool: true, imports: []string{"shard", "shard/views", "shard/index", "node/store", "node/wal",
-		"wire"}, banned: []string{"net"}},
+		"wire", "internal/shell"}, banned: []string{"net"}},
 
 	"node/internal/cgroup": {},
 
@@ -31,7 +32,8 @@ var nodeRows = map[string]row{
 
 	"node/offline":  {tool: true, imports: with(nodeBase, "node/migrate", "node/recovery")},
 	"node/nodetest": {tool: true, imports: with(nodeBase, "node/bus", "node/config")},
-	"node/certtool": {tool: true, imports: []string{"wire/...", "shard", "node/internal/machines"}},
+	"node/certtool": {tool: true, imports: []string{"wire/...", "shard", "node/internal/machines",
+		"internal/shell"}},
 
 	"node/internal/machines": {tool: true, imports: []string{"wire/..."}},
 

@@ -2,6 +2,10 @@ package lint
 
 // sharedRows describes the packages that all programs build on.
 var sharedRows = map[string]row{
+	"internal/unpack":  {pure: true},
+	"internal/shell":   {},
+	"internal/scratch": {tool: true},
+
 	"wire":          {},
 	"wire/textfile": {},
 	"wire/textapi":  {imports: []string{"shard"}},
@@ -16,7 +20,7 @@ var sharedRows = map[string]row{
 	"shard/feed":     {pure: true, imports: []string{"shard"}},
 	"shard/lease":    {pure: true, imports: []string{"shard"}},
 	"shard/replica":  {pure: true, imports: []string{"shard", "shard/attributes", "shard/unique"}},
-	"shard/views":    {pure: true, imports: []string{"shard"}, libraries: []string{raft}},
+	"shard/views":    {pure: true, imports: []string{"shard", "internal/unpack"}, libraries: []string{raft}},
 	"shard/healing":  {pure: true, imports: []string{"shard", "shard/views"}},
 	"shard/pipeline": {pure: true},
 	"shard/spare":    {pure: true, imports: []string{"shard"}},

@@ -13,7 +13,10 @@ import (
 // row describes one package: its kind and what it may import.
 type row struct {
 	pure bool // no clock, I/O, randomness, goroutines or atomics
-	tool bool // never serves requests, so even its goroutines count as start-up code; always true under bench/
+
+	// Either exempts the package from counting depth across packages; see checkExemptions.
+	tool       bool   // only command-line tools and tests use it; always true under bench/
+	perPackage string // the README's name for other such code
 
 	imports   []string // permitted packages of this module; "wire/..." means wire and everything below it
 	libraries []string // permitted entries of restrictedLibraries
@@ -50,7 +53,7 @@ func allRows() map[string]row {
 	return all
 }
 
-// isTool reports whether all code in a package is start-up code or part of a command-line tool.
+// isTool reports whether all code in a package is part of a command-line tool.
 func isTool(name string) bool {
 	return isUnder(name, "bench") || allRows()[name].tool
 }

@@ -25,10 +25,10 @@ type channelFlow struct {
 	bodies  map[types.Object]*ast.BlockStmt
 }
 
-// checkLocks reports what imitates a mutex: a semaphore of size one, and a channel with one slot that a goroutine waits
-// to empty and then fills, or waits to fill with a token and then empties. Either half may be in a callee.
+// checkLocks reports what imitates a mutex: a semaphore of size one, and a channel with one slot that a goroutine
+// empties and then fills, or fills with a token and then empties. Either half may be in a callee.
 //
-// Replacing an unread message is not locking, because it waits for nobody.
+// Replacing an unread message is not locking, because it waits for nobody. Trying to get a token is.
 func checkLocks(packages []sourcePackage) []finding {
 	flow := channelFlow{packages[0].info, map[types.Object][]ast.Expr{}, map[types.Object]*ast.BlockStmt{}}
 	for _, p := range packages {
@@ -54,7 +54,8 @@ func checkLocks(packages []sourcePackage) []finding {
 
 			for i, use := range uses {
 				if acquires(uses, i) && flow.hasOneSlot(use.channel, map[types.Object]bool{}) {
-					found = append(found, p.finding(use.pos, "lock", "this channel is a lock; give its state to one goroutine"))
+					found = append(found, p.finding(use.pos, "lock", "the channel %s is a lock; give its state to one goroutine",
+						use.channel.Name()))
 				}
 			}
 		}
@@ -62,11 +63,26 @@ func checkLocks(packages []sourcePackage) []finding {
 	return sortFindings(found)
 }
 
-// acquires reports whether uses[i] waits for a channel's content or slot, which the channel's next use gives back.
+// acquires reports whether uses[i] takes a channel's content or slot, which the channel's next use gives back.
 func acquires(uses []channelUse, i int) bool {
 	use, later := uses[i], uses[i+1:]
 	next := slices.IndexFunc(later, func(other channelUse) bool { return other.channel == use.channel })
-	return use.waits && !use.isData && next >= 0 && later[next].waits && later[next].sends != use.sends
+	if next < 0 || later[next].sends == use.sends {
+		return false
+	}
+	if carriesTokens(use.channel) || use.sends && !use.isData {
+		return !use.waits || later[next].waits // otherwise a loop wakes itself up
+	}
+	return use.waits && !use.isData && later[next].waits
+}
+
+// carriesTokens reports whether o is a channel of struct{}.
+func carriesTokens(o types.Object) bool {
+	if o == nil {
+		return false
+	}
+	c, ok := o.Type().Underlying().(*types.Chan)
+	return ok && c.Elem().Underlying().String() == "struct{}"
 }
 
 // named returns the variable, field or function that an expression names, indexes or calls, or nil.
@@ -221,6 +237,8 @@ func take[T any](c chan T) T { return <-c }
 func put[T any](c chan T, value T) { c <- value }
 func (h hub) lock() { h.turn <- struct{}{} }
 func (h hub) unlock() { <-h.turn }
+func poll[T any](c chan T) bool { select { case <-c: return true; default: return false } }
+func offer[T any](c chan T, value T) bool { select { case c <- value: return true; default: return false } }
 func NewWeighted(int64) {}
 `
 	for _, c := range []struct {
@@ -237,6 +255,9 @@ func NewWeighted(int64) {}
 		{"a token", `c := make(chan bool, 1); c <- true; println(); <-c`, 1},
 		{"methods", `h.lock(); defer h.unlock()`, 1},
 		{"a semaphore of one", `NewWeighted(1)`, 1},
+		{"a try-lock", `select { case h.turn <- struct{}{}: h.unlock(); default: }`, 1},
+		{"a try-lock that takes the token", `if poll(h.turn) { put(h.turn, struct{}{}) }`, 1},
+		{"a try-lock that never waits", `if offer(h.turn, struct{}{}) { poll(h.turn) }`, 1},
 
 		{"larger semaphores", `NewWeighted(2); h.slots <- struct{}{}; <-h.slots`, 0},
 		{"the newest message wins", `select { case <-h.count: default: }; h.count <- 1`, 0},

@@ -13,7 +13,7 @@ import (
 )
 
 // foreignWords are mixed-case words that look like identifiers but are not.
-var foreignWords = map[string]bool{"OpenTelemetry": true, "PowerShell": true,
+var foreignWords = map[string]bool{"OpenTelemetry": true, "PowerShell": true, "macOS": true,
 	"LogData": true, "PacificA": true, "HdrHistogram": true, "OpenAPI": true, "RocksDB": true,
 	"KiB": true, "MiB": true, "GiB": true, "TiB": true, "SipHash": true, "GitHub": true, "W3C": true, "McKenney": true,
 	"gRPC": true, "minReadySeconds": true, "RequiresMountsFor": true}
