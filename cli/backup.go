@@ -17,6 +17,7 @@ import (
 	"tandem/cli/moment"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
+	"tandem/internal/shell"
 	"tandem/wire/proc"
 )
 
@@ -137,11 +138,11 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 		return exitError{exitCorrupt, fmt.Errorf("%w\nback up to a new directory", err)}
 	case errors.Is(err, backup.ErrOtherCluster):
 		dir := filepath.Clean(options.Dir)
-		aside := shellWord(dir + start.Format("-20060102-150405"))
+		aside := shell.Quote(dir + start.Format("-20060102-150405"))
 		return fmt.Errorf("%w\nIf the gateway is the right one, use a new directory, or move the old backup aside:\n"+
 			"  mv %s %s\nA service then starts a new backup by itself. To give the new cluster the old one's users, run:\n"+
 			"  tandem restore %[3]s\nOff-site copies of the new cluster need a new RESTIC_REPOSITORY",
-			err, shellWord(dir), aside)
+			err, shell.Quote(dir), aside)
 	case errors.Is(err, backup.ErrUnreachable):
 		return exitError{ExitUnreachable, err}
 	case errors.Is(err, backup.ErrIncomplete):

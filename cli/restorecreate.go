@@ -16,6 +16,7 @@ import (
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/wire/proc"
 )
@@ -185,10 +186,8 @@ func targetFlags(job restoreJob) string {
 		return "--gateway " + job.flags.Gateway
 	}
 
-	return "--gateway " + job.flags.Gateway + " --ca " + shellWord(job.flags.CA)
+	return "--gateway " + job.flags.Gateway + " --ca " + shell.Quote(job.flags.CA)
 }
-
-func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // restoreReaders is how many shards of the backup are read concurrently. The users of one shard mostly go to the same
 // node, so mixing several shards spreads the load. Each reader holds one backup.Part in memory.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/wire/textfile"
 )
@@ -60,7 +61,7 @@ func exceptedIDs(flags restoreFlags, std streams) (ids []string, _ error) {
 // exceptFlags returns the flags without which a suggested command would bring erased users back.
 func exceptFlags(flags restoreFlags) (text string) {
 	for _, path := range flags.ExceptIDsFrom {
-		text += " --except-ids-from " + shellWord(path)
+		text += " --except-ids-from " + shell.Quote(path)
 	}
 
 	return text

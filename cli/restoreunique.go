@@ -14,6 +14,7 @@ import (
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/wire/proc"
 )
@@ -77,7 +78,7 @@ func warnOfMissingConstraints(job restoreJob) {
 }
 
 func constraintCommand(field, flags string) string {
-	return fmt.Sprintf("%s index create %s --unique %s", proc.Program(), progress.Printable(shellWord(field)), flags)
+	return fmt.Sprintf("%s index create %s --unique %s", proc.Program(), progress.Printable(shell.Quote(field)), flags)
 }
 
 // restoreConstraints creates the unique constraints that the backup has recorded for the restored time, and waits for

@@ -17,6 +17,7 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire/proc"
@@ -111,7 +112,7 @@ func (flags getFlags) Run(std streams, user *userCommands, gateway httpapi.Clien
 
 // findOnlyOwner returns the user that has an email. It fails unless there is exactly one.
 func findOnlyOwner(gateway httpapi.Client, email string) (api.User, error) {
-	selection := "--email " + shellWord(email)
+	selection := "--email " + shell.Quote(email)
 	owners, _, err := httpapi.ReadUsers(gateway, url.Values{"email": {email}, "limit": {"2"}})
 
 	// A filter needs no index. It comes second, because earlier releases reject it.
@@ -121,7 +122,7 @@ func findOnlyOwner(gateway httpapi.Client, email string) (api.User, error) {
 		found, _, scanErr := httpapi.ReadUsers(gateway, url.Values{"filter": {filter}, "limit": {"2"}})
 		if httpapi.StatusOf(scanErr) != http.StatusBadRequest {
 			owners, err = found, scanErr
-			selection = "--filter " + shellWord(filter)
+			selection = "--filter " + shell.Quote(filter)
 		}
 	}
 
