@@ -51,7 +51,7 @@ spec:
             - name: tmp # a restore needs temporary files
               mountPath: /tmp
         - name: tools # idle; has restic, a shell and tar for a restore, also while the backup cannot start
-          image: restic/restic:0.18.0
+          image: docker.io/restic/restic:0.18.0
           command: [sh, -c, "trap exit TERM; while true; do sleep 3600 & wait; done"]
           env:
             - name: RESTIC_CACHE_DIR
@@ -120,7 +120,7 @@ spec:
               type: RuntimeDefault
           initContainers:
             - name: restic
-              image: restic/restic:0.18.0
+              image: docker.io/restic/restic:0.18.0
               command: [cp, /usr/bin/restic, /var/tmp/restic] # a static binary
               securityContext: &confined
                 allowPrivilegeEscalation: false
