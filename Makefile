@@ -28,9 +28,9 @@ PACKAGES := g++ librocksdb-dev
 LINTERS := shellcheck /usr/share/nodejs/eslint/bin/eslint.js:eslint
 # What tests run, as PROGRAM or PROGRAM:PACKAGE.
 TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat restic curl jq python3 node:nodejs systemd-analyze:systemd pg_createcluster:postgresql $(LINTERS)
-SOURCES := bench cli client gateway node shard wire
+SOURCES := bench cli client gateway internal node shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
-RACE := ./wire/... ./node/... ./gateway/... ./client/... ./cli/...
+RACE := ./wire/... ./node/... ./gateway/... ./client/... ./cli/... ./internal/...
 RACEFLAGS := -race -gcflags=all=-dwarf=false
 # Unit tests that take seconds of CPU time. Most run external programs, or repeat one check many times.
 SLOW_TESTS := TestPowerLoss.* TestFlippedBitInTheWALIsCorruption TestAGetNeverHidesAnUnreadableBlock \
@@ -384,7 +384,7 @@ deploy-test: deb build-release ## run docs/deploy.md on hosts with a real system
 	  SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct $(RELEASE)) $(MAKE) -C bin/release-$(RELEASE) -o build deb
 	@$(SUDO) .ci/deploy bin/tandem_*.deb bin/release-$(RELEASE)/bin/tandem_*.deb
 
-# "bench space --users" leaves its cluster in $TMPDIR. The marker file shows that bench created the directory.
+# "bench space --users" leaves its cluster in $TMPDIR or /var/tmp. The marker file shows that bench created the directory.
 clean: ## remove bin, results, and the data of "make run" and "bench space"
 	@rm -rf bin $(DATA) $(RESULTS)
-	@space=$${TMPDIR:-/tmp}/tandem-space; [ ! -e "$$space/.made-by-bench" ] || rm -rf "$$space"
+	@for space in {"$${TMPDIR:-/tmp}",/var/tmp}/tandem-space; do [ ! -e "$$space/.made-by-bench" ] || rm -rf "$$space"; done

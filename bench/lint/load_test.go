@@ -73,8 +73,8 @@ func listPackages(t *testing.T, dir string, patterns ...string) ([]listedPackage
 	var diagnostics bytes.Buffer
 	list := exec.Command("go", append(args, patterns...)...)
 	list.Dir = filepath.Join(root, dir)
-	if dir == peersModule { // the main module's -modfile does not apply
-		list.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false")
+	if dir == peersModule { // the main module's -modfile and go.work do not apply
+		list.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false", "GOWORK=off")
 	}
 	list.Stderr = &diagnostics
 	out, err := list.Output()
