@@ -98,7 +98,11 @@ func (w *simWorld) leaveCopy(n *simNode, s int, epoch uint64) {
 		w.counters["resize: a learner has a leftover copy"]++
 
 		stray := shard.Entry{LSN: 1, ID: "stray", Result: shard.Created, Request: shard.RequestID{3: 2}}
-		parts := []simPart{{shard: s, effect: replica.Effect{Kind: replica.Drop}},
+		empty := replica.Drop
+		if n.disk.shards[s].suffix.Named > 0 { // this fault must not also erase what the learner stores as the witness
+			empty = replica.Wipe
+		}
+		parts := []simPart{{shard: s, effect: replica.Effect{Kind: empty}},
 			{shard: s, effect: replica.Effect{Kind: replica.Persist, Entries: []shard.Entry{stray}}}}
 		for i := range parts {
 			n.disk.apply(w, n, &parts[i])
