@@ -111,11 +111,14 @@ func shouldDropBackup(p *Session, s *Share, now int64) (bool, Cause) {
 	promiseEnds := s.Answered + p.Timing.Grace
 	early := p.PeerThere && now < promiseEnds-p.Timing.AskEvery && silence < timeout+p.Timing.Grace/2
 
+	// A backup that suspends itself is not readmitted, and was promised nothing. Requests already wait for it (rule R7).
+	withdrawn := s.AckRequired && p.PeerUnhealthy && !p.Unhealthy && !sharesStall(p)
+
 	needsBackup := s.View.InSync || s.AckRequired
-	unresponsive := (timedOut && !early) || isOverdue(p, s, now)
+	unresponsive := (timedOut && !early) || isOverdue(p, s, now) || withdrawn
 	due := needsBackup && unresponsive && !yields(p, s, now)
 
-	if timedOut {
+	if timedOut || withdrawn {
 		return due, NoLease
 	}
 	return due, LateAck

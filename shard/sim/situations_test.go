@@ -131,6 +131,10 @@ func TestSimRareSituations(t *testing.T) {
 			run{withHealing, 1876028217480}},
 		{"a node is full after a healing, and blocks a replacement",
 			run{withHealing, 1876028217516}},
+		{"a learner with a leftover copy is also the witness",
+			run{withResize, 1803068812062}},
+		{"a backup suspends itself during its readmission",
+			run{product, 1798773845463}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
 	}
