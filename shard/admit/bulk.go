@@ -73,8 +73,7 @@ func CompactionShare(share, limit float64, flushes int) float64 {
 const TurnLines = 520
 
 const (
-	firstShare = leastDuty // bulk requests start slowly, because nothing is known about the nodes' capacity
-	maxTurns   = 4         // turns that may run at once beside an application
+	maxTurns   = 4 // turns that may run at once beside an application
 	quietAfter = 2e9
 
 	// maxTurnWait is well below the time after which the command-line tools give a request up.
@@ -98,10 +97,13 @@ func IsInteractive(t Ticket) bool {
 
 // NoteRequest records that an application's read or write has ended, took ns after its arrival.
 func NoteRequest(t Turns, took, now int64) Turns {
-	isUntried := t.running == 0 && now > t.restUntil+quietAfter
-	if isUntried || now >= t.usedUntil {
-		t.duty = Duty{firstShare, now}
-	} else if took >= Waited {
+	isIdle := t.running == 0 && now > t.restUntil+quietAfter
+	switch {
+	case isIdle:
+		t.duty = Duty{}
+	case took >= Waited && t.duty == Duty{}:
+		t.duty = Duty{leastDuty, now} // the job may be far beyond the nodes' capacity, and cuts would take many waits
+	case took >= Waited:
 		t.duty = Cut(t.duty, maxTurns, now)
 	}
 	t.usedUntil = now + quietAfter

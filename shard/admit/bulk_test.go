@@ -29,8 +29,9 @@ func TestCompactionsThatFallBehindStopYielding(t *testing.T) {
 	}
 }
 
-// batchesBeside returns how many batches of 20 ms four senders start in a minute, beside requests of the given latency.
-func batchesBeside(latency int64) (count int) {
+// batchesBeside returns how many batches of 20 ms four senders start in a minute, beside requests of the given latency
+// and interval.
+func batchesBeside(latency, every int64) (count int) {
 	var turns Turns
 	ends := map[int64]int{}
 	for range 4 {
@@ -38,7 +39,7 @@ func batchesBeside(latency int64) (count int) {
 	}
 
 	for now := int64(0); now < 60_000*ms; now += ms {
-		if latency > 0 {
+		if latency > 0 && now%every == 0 {
 			turns = NoteRequest(turns, latency, now)
 		}
 		for range ends[now] {
@@ -54,15 +55,23 @@ func batchesBeside(latency int64) (count int) {
 }
 
 func TestBulkRequestsYieldOnlyToRequestsThatWait(t *testing.T) {
-	alone, quick, slow := batchesBeside(0), batchesBeside(ms), batchesBeside(Waited)
-	if alone != 12_000 || quick < 9_000 || slow < 550 || slow > 700 {
-		t.Errorf("got %d batches alone, %d beside quick requests and %d beside slow ones; want 12,000, most of those, "+
-			"and about 600", alone, quick, slow)
+	alone, slow := batchesBeside(0, ms), batchesBeside(Waited, ms)
+	if alone != 12_000 || slow < 550 || slow > 700 {
+		t.Errorf("got %d batches alone and %d beside slow requests, want 12,000 and about 600", alone, slow)
+	}
+
+	for _, every := range []int64{ms, 500 * ms, 2200 * ms, 10_000 * ms} {
+		if got := batchesBeside(Waited-1, every); got != alone {
+			t.Errorf("got %d batches beside a quick request every %d ms, want %d", got, every/ms, alone)
+		}
+	}
+	if got := batchesBeside(Waited, 10_000*ms); got < alone*9/10 {
+		t.Errorf("got %d batches beside a slow request every 10 s, want nearly %d", got, alone)
 	}
 }
 
 func TestHungBulkRequestBlocksNoOtherForever(t *testing.T) {
-	turns := AskTurn(AskTurn(NoteRequest(Turns{}, ms, 0), "hung", TurnLines, 0), "next", TurnLines, 0)
+	turns := AskTurn(AskTurn(NoteRequest(Turns{}, Waited, 0), "hung", TurnLines, 0), "next", TurnLines, 0)
 	for now := int64(0); now <= maxTurnWait; now += CutEvery {
 		var started []Waiter
 		turns, started, _ = StartTurns(NoteRequest(turns, Waited, now), now)
@@ -74,7 +83,7 @@ func TestHungBulkRequestBlocksNoOtherForever(t *testing.T) {
 
 func TestSmallBatchesShareATurn(t *testing.T) {
 	for lines, want := range map[int]int{TurnLines / 4: 4, TurnLines: 1, 2 * TurnLines: 1} {
-		turns := NoteRequest(Turns{}, ms, 0)
+		turns := NoteRequest(Turns{}, Waited, 0)
 		for sender := range 12 {
 			turns = AskTurn(turns, sender, lines, 0)
 		}
