@@ -68,7 +68,7 @@ func startLoops(loaded startup.Loaded) {
 		wiring.Log.Warn("cannot read the saved results of comparing replicas; all shards will be compared again",
 			"error", err)
 	}
-	shares := assignReplicas(wiring, loaded.Replicas, verdicts)
+	shares := assignReplicas(loaded, verdicts)
 
 	// The wiring is complete, and read-only from here on.
 	go disk.RunWAL(node, handles, storage, loaded.Log)
@@ -91,6 +91,7 @@ func startLoops(loaded startup.Loaded) {
 	go reserve.RunSweeper(wiring)
 	go replicas.RunSuffixLimits(node, handles, storage)
 	go replicas.RunSuffixCleanup(node, handles)
+	go replicas.RunDoubts(handles, storage, loaded.Doubtful)
 	go purge.RunAges(node, handles)
 	go purge.RunReclaim(node, handles)
 	go purge.Run(node, handles, storage)
@@ -104,7 +105,7 @@ func startLoops(loaded startup.Loaded) {
 	go links.RunStandstills(node, peers)
 	go runRoster(wiring)
 	go admin.RunHealing(wiring)
-	go leadership.RunLeases(node, handles, storage, peers, newSessions(wiring, loaded.Replicas))
+	go leadership.RunLeases(node, handles, storage, peers, newSessions(loaded))
 	go leadership.RunViewService(node, storage, peers)
 
 	wiring.Current.Store(wiring)
@@ -112,9 +113,10 @@ func startLoops(loaded startup.Loaded) {
 }
 
 // newSessions returns the lease sessions for the saved views.
-func newSessions(wiring *bus.Wiring, stored []startup.Replica) lease.Sessions {
+func newSessions(loaded startup.Loaded) lease.Sessions {
+	wiring, stored := loaded.Wiring, loaded.Replicas
 	c := lease.Config{Nodes: wiring.Layout.Nodes, Self: wiring.Self, Number: wiring.Start.Number,
-		Timing: config.LeaseTiming(wiring.Config)}
+		Timing: config.LeaseTiming(wiring.Config), Doubtful: loaded.Doubtful}
 	for s := range stored {
 		c.Shards = append(c.Shards, s)
 		c.LastEntries = append(c.LastEntries, shard.Position{Epoch: newestEpoch(stored[s].History), LSN: stored[s].Last})
@@ -131,7 +133,8 @@ func newSessions(wiring *bus.Wiring, stored []startup.Replica) lease.Sessions {
 // assignReplicas adds the replica loops to wiring, and returns the replicas of each loop. It creates a replica for
 // every shard, because any shard may later move to this node. The shards that the node holds now are assigned first,
 // round-robin, so that the actual load is spread evenly.
-func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[int]store.Verdict) [][]replicas.Replica {
+func assignReplicas(loaded startup.Loaded, verdicts map[int]store.Verdict) [][]replicas.Replica {
+	wiring, stored := loaded.Wiring, loaded.Replicas
 	wiring.ByShard = slices.Clone(wiring.ByShard) // connections that were accepted early still read the old slice
 
 	loops := config.LoopCount(&wiring.Config)
@@ -156,7 +159,7 @@ func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[i
 		holders := bus.Holders(&wiring.Node, s)
 		c := replica.Config{Shard: s, Self: wiring.Self, Name: wiring.Config.Name, LSN: r.Last, History: r.History,
 			Peer:   bus.NodeName(&wiring.Node, shard.PeerIn(shard.View{Leader: holders[0], Backup: holders[1]}, wiring.Self)),
-			Window: r.Window, Suffix: r.Suffix, CacheSize: cacheSize,
+			Window: r.Window, Suffix: r.Suffix, CacheSize: cacheSize, Doubtful: slices.Contains(loaded.Doubtful, s),
 			Scrub: replica.Scrub{Dispute: verdicts[s].Dispute, Compared: verdicts[s].Compared}}
 		switch {
 		case !store.HasShard(wiring.DB, s):

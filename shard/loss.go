@@ -28,6 +28,7 @@ type KnownCopy struct {
 	Suffix   Position // the last write that the node stores as a witness
 	Moving   bool     `json:"-"` // replicas are changing nodes, so a node without a role may have a former copy
 	Stranded bool     // it is a backup that cannot be completed from the witness's suffix (rule R47)
+	Doubtful bool     `json:",omitempty"` // it may have lost its last writes, and awaits a comparison (rule R102)
 }
 
 // Remedy says how a shard gets a leader again. The values appear in JSON.
@@ -56,7 +57,7 @@ func JudgeLoss(v View, learner int, copies []KnownCopy) Loss {
 	backup := copies[v.Backup]
 	hasSuffix := Witnessed(v) && copies[v.Witness.Node].Health == CopyIntact && !backup.Stranded
 	takesOver := canLead(backup) && (v.InSync || hasSuffix)
-	if canLead(copies[v.Leader]) || takesOver {
+	if (canLead(copies[v.Leader]) || takesOver) && !lacksComparison(v, copies) {
 		return Loss{Keep: NoNode}
 	}
 
@@ -102,6 +103,16 @@ func JudgeLoss(v View, learner int, copies []KnownCopy) Loss {
 	}
 
 	return loss
+}
+
+// lacksComparison reports whether a doubtful replica waits for a node that does not respond.
+func lacksComparison(v View, copies []KnownCopy) bool {
+	waits := func(node, second int) bool { return copies[node].Doubtful && copies[second].Health == CopyUnreachable }
+	if v.InSync {
+		return waits(v.Leader, v.Backup) || waits(v.Backup, v.Leader)
+	}
+
+	return Witnessed(v) && waits(v.Leader, v.Witness.Node)
 }
 
 func canLead(c KnownCopy) bool { return c.Health == CopyIntact || c.Health == CopySalvaged }

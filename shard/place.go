@@ -161,7 +161,7 @@ const (
 	AckRequired                      // readmission has begun, so writes now need the backup's ack (rule R7)
 	CaughtUp                         // the backup has every write, so the leader wants it readmitted
 	Drained                          // no write is pending, so the leadership can be handed over
-	LogsCompared                     // the leader has found that this backup's log matches its own
+	LogsCompared                     // this backup's log matches its leader's, or this leader's has the whole suffix
 	CopyDamaged                      // this replica is corrupt
 	CopyRestored                     // this replica's corrupt data has been dropped
 	ReadsFail                        // this node cannot read some file of the shard, so the peer should lead it

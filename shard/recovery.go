@@ -62,6 +62,10 @@ const (
 type LogVerdict struct {
 	End     LogEnd
 	Missing []int // the shards that may have lost writes, in order; may include RaftShard
+
+	// Doubtful means that a TornEnd has bytes that fail their checksum. They may instead be an acknowledged batch that
+	// the disk has garbled (rule R102).
+	Doubtful bool
 }
 
 // JudgeLog distinguishes a torn tail from corruption. pieces describes the WAL in order, and held lists the shards of
@@ -157,6 +161,7 @@ func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
 		verdict.End = DamagedEnd
 	case bad || begun:
 		verdict.End = TornEnd
+		verdict.Doubtful = garbled
 	}
 
 	return verdict

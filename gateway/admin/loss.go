@@ -48,6 +48,7 @@ type Verdict struct {
 	leftOut  bool          // a recovery has left the leader without a store
 	outdated bool          // one of the absent nodes runs, but cannot report its copy
 
+	doubtful  string   // a node whose replica is doubtful; "" if there is none
 	silent    []string // the absent nodes that do not respond
 	condition string   // from lossCondition
 }
@@ -164,6 +165,9 @@ func describeLoss(survey CopySurvey, s int, copies []shard.KnownCopy, loss shard
 		}
 
 		v.Copies = append(v.Copies, described)
+		if c.Doubtful {
+			v.doubtful = described.Node
+		}
 		if node == loss.Keep {
 			v.Keep = &described
 		}

@@ -44,6 +44,9 @@ func lossFindings(survey CopySurvey, verdicts []Verdict, shards []int) (findings
 			if c.Store != "" {
 				c.Health += " in the former store " + c.Store
 			}
+			if c.Store == "" && c.Node == v.doubtful {
+				c.Health += " except for a torn or garbled last write"
+			}
 			copies = append(copies, c.Role+" "+c.Node+": "+c.Health)
 		}
 		f := api.Finding{Severity: api.HealthDown, Action: lossAction(v, verdicts, survey.Latest.Version),

@@ -67,6 +67,7 @@ func applyLeaseEffects(node *bus.Node, storage *bus.Storage, peers *bus.Peers, p
 			e.Learnt = &replica.NewView{View: fx.View, FreeFrom: fx.FreeFrom, Restarted: fx.Restarted,
 				Learning: fx.Learning, Peer: bus.NodeName(node, shard.PeerIn(fx.View, node.Self))}
 			e.Learnt.Stores = [2]uint64{state.Members[fx.View.Leader], state.Members[fx.View.Backup]}
+			e.Learnt.Doubtful = fx.Doubtful
 			e.Learnt.Tenure = views.TenureOf(state, fx.Shard)
 
 			fields := []any{"shard", fx.Shard, "epoch", fx.View.Epoch, "leader", bus.NodeName(node, fx.View.Leader),

@@ -22,9 +22,10 @@ var ErrStopped = errors.New("start-up interrupted by a signal")
 type Recovered struct {
 	Segments []bus.Segment // WAL segments written before this start
 
-	log     store.Log
-	summary walSummary
-	raft    []views.SavedEntry // Raft's saved state; empty if the store has yet to join the cluster
+	log      store.Log
+	doubtful []int
+	summary  walSummary
+	raft     []views.SavedEntry // Raft's saved state; empty if the store has yet to join the cluster
 }
 
 // Open opens and recovers the data directory, and records the store and its identity in wiring. If a signal is waiting
@@ -90,6 +91,10 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 		return Recovered{}, err
 	}
 
+	doubtful, err := store.RecordDoubts(wiring.DB, found.verdict)
+	if err = orStopped(err, stop); err != nil {
+		return Recovered{}, err
+	}
 	if err = orStopped(replayWAL(wiring, found.recovery), stop); err != nil {
 		return Recovered{}, err
 	}
@@ -120,7 +125,7 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 		return Recovered{}, err
 	}
 
-	return Recovered{Segments: segments, log: log, summary: found.summary, raft: raft}, nil
+	return Recovered{Segments: segments, log: log, doubtful: doubtful, summary: found.summary, raft: raft}, nil
 }
 
 // orStopped returns the error of a step, or ErrStopped if the step succeeded and a signal is waiting.
@@ -154,6 +159,7 @@ type Loaded struct {
 	Log         store.Log
 	Segments    []bus.Segment       // WAL segments written before this start
 	IndexPoints [][]disk.IndexPoint // by shard: where its entries are in the WAL
+	Doubtful    []int               // the shards whose logs may have lost their last writes (rule R102)
 }
 
 // Load waits until the cluster is bootstrapped, and loads the views and the replicas. The node must already accept
@@ -214,5 +220,5 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	}
 	restoreWindows(replicas, summary.recent)
 
-	return Loaded{&wiring, replicas, log, recovered.Segments, summary.points}, nil
+	return Loaded{&wiring, replicas, log, recovered.Segments, summary.points, recovered.doubtful}, nil
 }

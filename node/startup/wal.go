@@ -3,7 +3,6 @@ package startup
 import (
 	"cmp"
 	"math"
-	"slices"
 
 	"tandem/node/bus"
 	"tandem/node/disk"
@@ -30,9 +29,8 @@ func readWAL(wiring *bus.Wiring, shards []int) (walContents, error) {
 	}
 
 	verdict, err := store.VerifyWAL(dir, recovery, shards)
-	garbled := slices.ContainsFunc(recovery.Pieces, func(p wal.Piece) bool { return p.Kind == wal.Bad })
-	if garbled && verdict.End == shard.TornEnd {
-		wiring.Log.Warn("the WAL ends in a block with a bad checksum; discarding it as an interrupted write")
+	if verdict.Doubtful {
+		wiring.Log.Warn("the WAL ends in a block with a bad checksum; discarding it, and comparing logs before leading")
 	}
 
 	return walContents{recovery, verdict, summary}, err

@@ -135,20 +135,63 @@ func TestEveryOutcomeOfOverlappingWrites(t *testing.T) {
 	}
 }
 
-// Batches that were in flight together may all have been acknowledged. So even after a reboot, damage to any but the
-// last is corruption, of only the shards that it wrote to.
+// Batches that were in flight together may all have been acknowledged. So damage to one is corruption, unless the
+// machine has rebooted and may have torn it. It then raises a doubt.
 func TestFlippedBitAmongOverlappingWrites(t *testing.T) {
 	t.Parallel()
 	_, segment, _ := overlappedStore(t)
 
-	for i := range len(tailBlocks) - 1 {
+	for i := range tailBlocks {
 		for _, at := range []int{0, 5, 17, 35, 100, wal.BlockSize - 1} {
 			flipped := slices.Clone(segment)
 			flipped[(firstTailBlock+i)*wal.BlockSize+at] ^= 1
-			v := shard.JudgeLog(LogPieces(recovered(flipped).Pieces), []int{0}, shard.LogKnown{})
-			if !slices.Equal(v.Missing, []int{0}) {
-				t.Errorf("byte %d of block %d of the tail: got %+v, want shard 0 corrupt", at, i, v)
+			for _, sameBoot := range []bool{false, true} {
+				v := shard.JudgeLog(LogPieces(recovered(flipped).Pieces), []int{0}, shard.LogKnown{SameBoot: sameBoot})
+				if slices.Contains(v.Missing, 0) != sameBoot || v.Doubtful == sameBoot {
+					t.Errorf("byte %d of block %d of the tail, same boot %v: got %+v", at, i, sameBoot, v)
+				}
 			}
+		}
+	}
+}
+
+// A block's sectors matter only in whether they are all new, all old, or mixed with a new or an old header. This tries
+// all 256 patterns in each block in flight, and then those four kinds in all blocks at once.
+func TestEveryPatternOfTornSectors(t *testing.T) {
+	t.Parallel()
+	const sector, allOld = 512, 0xff
+	_, segment, _ := overlappedStore(t)
+	recycled := wal.AppendBatch(nil, 1, 0, 1, 0, []byte(strings.Repeat("o", wal.BlockSize)))[:wal.BlockSize]
+
+	var patterns [][5]uint8 // by block in flight: a bit for each sector that was not written
+	for n := range len(tailBlocks) << 8 {
+		var pattern [5]uint8
+		pattern[n>>8] = uint8(n)
+		patterns = append(patterns, pattern)
+	}
+	for n := range 1 << (2 * len(tailBlocks)) {
+		var pattern [5]uint8
+		for i := range pattern {
+			pattern[i] = []uint8{0, allOld, 0x01, 0xfe}[n>>(2*i)&3]
+		}
+		patterns = append(patterns, pattern)
+	}
+
+	for _, pattern := range patterns {
+		left, kept, torn := slices.Clone(segment), []uint64{1, 2, 3, 4, 5, 6}, false
+		for i, old := range pattern {
+			for s := range wal.BlockSize / sector {
+				if old>>s&1 == 1 {
+					copy(left[(firstTailBlock+i)*wal.BlockSize+s*sector:][:sector], recycled[s*sector:])
+					kept = kept[:min(len(kept), int(tailBlocks[i])-1)]
+					torn = torn || old != allOld
+				}
+			}
+		}
+
+		v := judged(left, shard.LogKnown{Synced: shard.BatchHead{Start: 1, Number: 2}, Broken: recovered(left).Damage != ""})
+		if got := numbersIn(left); !slices.Equal(got, kept) || v.End == shard.DamagedEnd || (v.Doubtful && !torn) {
+			t.Fatalf("sectors %x: got batches %v and %+v, want %v, no corruption and no needless doubt", pattern, got, v, kept)
 		}
 	}
 }

@@ -99,6 +99,9 @@ func OpenStopped(dir string, options StoppedOptions) (s Stopped, err error) {
 		return s, err
 	}
 
+	if _, err = RecordDoubts(s.DB, verdict); err != nil {
+		return s, err
+	}
 	if err = Replay(s.DB, s.Recovery); err != nil {
 		return s, err
 	}

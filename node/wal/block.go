@@ -5,8 +5,7 @@ import (
 	"hash/crc32"
 )
 
-// BlockSize is the size of a block in bytes. Disks write a block of this size atomically, and the size is a valid
-// alignment for direct I/O.
+// BlockSize is the size of a block in bytes. It is a valid alignment for direct I/O.
 const BlockSize = 4096
 
 // A block is a blockHeader, then the payload, padded with zeros.

@@ -29,16 +29,16 @@
 //
 // # Torn or corrupt
 //
-// Several appends may be in flight, and a crash leaves any of their blocks unwritten. So each block also records how
-// many batches before its own were still in flight, which proves that all earlier ones were durable. An unwritten block
-// in such a batch is corruption. In any other, it ends the log: that batch and all later ones are a torn tail, and were
-// never acknowledged. For example, if batch 9 was written while 7 and 8 were in flight, the absence of 6 is corruption,
-// but without 7 the log ends at 6. Before that end, a block that fails its CRC is corruption if another batch follows.
+// Several appends may be in flight, and a crash leaves any of their sectors unwritten. So each block also records how
+// many batches before its own were still in flight, which proves that all earlier ones were durable. A block of such a
+// batch that is unwritten, or fails its CRC, is corruption. In any other batch, it ends the log: that batch and all
+// later ones are a torn tail. For example, if batch 9 was written while 7 and 8 were in flight, the absence of 6 is
+// corruption, but without 7 the log ends at 6.
 //
 // The end depends only on the segment's bytes, which recovery never changes. Every later reader therefore discards the
 // same batches, however often recovery is interrupted.
 //
-// One case is ambiguous: after the machine went down, a block in or next to the last append fails its CRC. The disk may
-// have torn that block, or corrupted an acknowledged one. Scan reports the block as Bad, and shard.JudgeLog uses other
-// evidence to decide between the two causes.
+// A tail with only unwritten blocks was never acknowledged. A block that fails its CRC is ambiguous: the disk may have
+// torn it, or garbled an acknowledged one. Scan reports it as Bad, and unless other evidence shows corruption,
+// shard.JudgeLog calls the end doubtful.
 package wal

@@ -144,7 +144,7 @@ func addPieces(r Recovery, s Segment) Recovery {
 
 	for _, p := range s.Pieces {
 		// The batches from an unfinished one on were in flight together, and count as one.
-		if p.Kind == Begun && r.next > s.Proven && startsUnfinished(r.Pieces[r.confirmed:]) {
+		if p.Kind == Begun && r.next > s.Proven && len(r.Pieces) > r.confirmed {
 			continue
 		}
 		if p.Kind != Whole {
@@ -167,13 +167,6 @@ func addPieces(r Recovery, s Segment) Recovery {
 	}
 
 	return r
-}
-
-// startsUnfinished reports whether the first defect among pieces is a block that was never written.
-func startsUnfinished(pieces []Piece) bool {
-	first := slices.IndexFunc(pieces, func(p Piece) bool { return p.Kind != Begun })
-
-	return first >= 0 && pieces[first].Kind == Cut
 }
 
 // checkEnd reports damage if a segment ends in a defect that cannot be a torn append.

@@ -114,12 +114,12 @@ func Scan(segment []byte, b Blocks) Content {
 		c.Proven = c.Last
 	}
 
-	// Batches are acknowledged in order, so those after an unfinished one never were (rule R101). A Bad block is no
-	// sign of an unfinished batch.
+	// Batches are acknowledged in order, so those after an unfinished one never were (rule R101). A Bad block may be
+	// torn, so it ends the log too (rule R102).
 	next, unfinished := c.Proven+1, false
 	for i, p := range c.Pieces {
 		switch {
-		case p.Kind == Cut:
+		case p.Kind == Cut, p.Kind == Bad:
 			unfinished = true
 		case p.Sequence > next && unfinished:
 			c.Pieces[i] = Piece{Kind: Begun, Block: p.Block}
@@ -174,7 +174,7 @@ func joinPayloads(blocks []byte, size int) []byte {
 // where the log may have written something: at index at itself, within a partly written batch, or before a block of a
 // later batch.
 func defectsAt(b Blocks, at int) (pieces []Piece, next int) {
-	var begun, bad, sawUnknown, cutFirst bool
+	var begun, bad, sawUnknown bool
 	end := at + 1 // end of the range of blocks that must have been written
 
 	for next = at; next < len(b.states); next++ {
@@ -184,8 +184,6 @@ func defectsAt(b Blocks, at int) (pieces []Piece, next int) {
 		}
 
 		switch b.states[next] {
-		case unwritten:
-			cutFirst = cutFirst || (!bad && !sawUnknown)
 		case written:
 			begun = true
 			bad = bad || sawUnknown
@@ -204,9 +202,6 @@ func defectsAt(b Blocks, at int) (pieces []Piece, next int) {
 	}
 	switch {
 	case bad || laterBatch && sawUnknown:
-		if cutFirst && laterBatch { // the log may end before the bad block
-			pieces = append(pieces, Piece{Kind: Cut, Block: at})
-		}
 		pieces = append(pieces, Piece{Kind: Bad, Block: at})
 	case begun || laterBatch:
 		pieces = append(pieces, Piece{Kind: Cut, Block: at})

@@ -9,7 +9,8 @@ type Claim struct {
 }
 
 // LastEntry is a write that a shard's backup must have in order to take over in Epoch (rule R24). It is either the last
-// write of a restarted leader, or a write that the leader has found to be missing from the backup's log.
+// write of a restarted leader, or a write that the leader has found to be missing from the backup's log. A restarted
+// backup names its last write too, for a doubtful leader (rule R102).
 type LastEntry struct {
 	Shard int
 	Epoch uint64
@@ -46,7 +47,7 @@ type Event struct {
 	At          int64 // when the ping was sent, on the clock of the node that sent it; see also Notice
 	Lease       int64 // PingReceived: how long the peer's leases last
 	Claims      []Claim
-	LastEntries []LastEntry  // PingReceived: writes that this node, as backup, must have in order to take over
+	LastEntries []LastEntry  // PingReceived: writes that this node must have in order to lead
 	Views       []shard.View // indexed by shard
 	Shard       int
 	Epoch       uint64
@@ -112,6 +113,7 @@ type Effect struct {
 	Until       int64
 	FreeFrom    int64 // when this node's last promise for Shard ends (rule R5)
 	Restarted   bool
+	Doubtful    bool // TellView: as in Share
 	Unhealthy   bool
 	Leaving     bool
 	Unanswered  bool

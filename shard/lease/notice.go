@@ -14,6 +14,7 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 		switch e.Notice {
 		case shard.LogsCompared:
 			s.Unverified = false
+			s.Doubtful = false
 		case shard.CopyDamaged, shard.CopyRestored:
 			s.Damaged = e.Notice == shard.CopyDamaged
 			s.DamagedIn = e.Epoch

@@ -27,13 +27,16 @@ func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 	var required []LastEntry
 	for i := range p.Shares {
 		s := &p.Shares[i]
+		if s.Damaged && s.View.InSync { // a doubtful peer need not wait for this log
+			required = append(required, LastEntry{Shard: s.Shard, Epoch: s.View.Epoch})
+		}
 		if !s.Known || s.Damaged {
 			continue
 		}
 
-		// Tell the backup which write it must have before it may take over (rule R24).
+		// Tell the peer which write it must have before it may lead (rules R24, R102).
 		switch {
-		case s.View.InSync && s.Restarted:
+		case s.View.InSync && s.Restarted, s.Unverified:
 			required = append(required, LastEntry{s.Shard, s.View.Epoch, s.Last})
 		case s.View.InSync && s.Lacked.LSN > 0:
 			required = append(required, LastEntry{s.Shard, s.View.Epoch, s.Lacked})

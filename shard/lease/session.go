@@ -1,6 +1,10 @@
 package lease
 
-import "tandem/shard"
+import (
+	"slices"
+
+	"tandem/shard"
+)
 
 // Session is a node's lease state for one neighbour, the peer. A single goroutine owns it, so granting a lease can
 // never race with proposing a view change (rule R3).
@@ -98,6 +102,7 @@ type Share struct {
 
 	// This node's copy of the shard.
 	Last       shard.Position // where the replica's log ended when this process started
+	Doubtful   bool           // the log may have lost its last writes, and has not been compared since (rule R102)
 	Damaged    bool           // the replica is corrupt, so for this shard the node acts as if it were down
 	DamagedIn  uint64         // the epoch in which the corruption was found
 	Unreadable int64          // time at which a file of the replica became unreadable; 0 while all are readable
@@ -140,6 +145,7 @@ type Config struct {
 	Self, Peer  int
 	Shards      []int            // the shards that both nodes hold
 	LastEntries []shard.Position // where this node's logs end, indexed by shard; nil if all are empty
+	Doubtful    []int            // the shards whose replicas are doubtful
 	Number      uint64           // how many times a process has started on this store, counting this one
 	Timing      Timing
 }
@@ -158,7 +164,7 @@ func New(c Config, now int64) Session {
 	}
 
 	for _, s := range c.Shards {
-		share := Share{Shard: s, Answered: now}
+		share := Share{Shard: s, Answered: now, Doubtful: slices.Contains(c.Doubtful, s)}
 		if len(c.LastEntries) > 0 {
 			share.Last = c.LastEntries[s]
 		}

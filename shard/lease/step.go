@@ -57,6 +57,7 @@ func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 	case PingReceived:
 		p, out = onPing(p, e, out)
 		p, out = checkLastEntries(p, e, out)
+		p = resolveDoubts(p, e)
 		if peerIsFaster(&p, e) {
 			out = append(out, Effect{Kind: Outrun})
 		}

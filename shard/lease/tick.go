@@ -34,6 +34,8 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 			s.AskedAt = 0
 		case !s.Known || s.Damaged || dropProposed:
 			// This node cannot lead the shard, or has already proposed a view without a backup.
+		case s.Doubtful && s.View.InSync:
+			continue // the peer may have acknowledged writes that this log has lost (rule R102)
 		case leads && s.Restarted:
 			// A restarted leader may serve only in a new epoch. Before it proposes one, it gives an in-sync backup time
 			// to take over (rules R8, R9). In a view with a witness the backup can take over too, so it gets the same

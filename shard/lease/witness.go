@@ -64,8 +64,9 @@ func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
 		return out
 	}
 
-	// If this node has a slow disk, it may itself be the reason why the witness seems late.
-	excused := p.Disk != shard.DiskHealthy
+	// If this node has a slow disk, it may itself be the reason why the witness seems late. A doubtful leader must
+	// wait for the witness, however late it is (rule R102).
+	excused := p.Disk != shard.DiskHealthy || s.Doubtful
 	backupMayReturn := p.PeerThere && e.Now-s.Since <= p.Timing.Silent && s.Heard >= s.Since
 	next := shard.View{Epoch: s.View.Epoch + 1, Leader: p.Self, Backup: p.Peer}
 	cause := NoWitness

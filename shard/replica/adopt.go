@@ -19,6 +19,9 @@ func awaitsSuffix(r *State, now int64) bool {
 	if w == nil || !r.Leading.Inherited || w.Error != "" || r.Repair.AckRequired {
 		return false
 	}
+	if r.Doubtful { // rule R102
+		return true
+	}
 
 	return linkTo(r, r.View.Witness.Node).Stream != 0 && now-max(w.Since, w.AdoptedAt) < adoptTimeout
 }

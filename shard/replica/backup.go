@@ -85,6 +85,7 @@ func receiveEntries(r *State, e *Event, out []Effect) []Effect {
 	r.Backing.Matched = true
 	if !r.Verified && !r.Learning {
 		r.Verified = true
+		r.Doubtful = false
 		out = append(out, notify(r, shard.LogsCompared))
 	}
 

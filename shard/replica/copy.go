@@ -19,6 +19,7 @@ func Describe(r *State, users uint64) shard.KnownCopy {
 	}
 
 	c := shard.KnownCopy{Health: shard.CopyIntact, Stranded: shard.WhyNoTakeover(r.Backing.Fetch.Fit) != ""}
+	c.Doubtful = r.Doubtful
 	if last := r.Log.Submitted; last > 0 { // otherwise any users are those of an unfinished snapshot
 		c.At, c.Users = shard.Position{Epoch: shard.EpochAt(r.Log.History, last), LSN: last}, users
 	}

@@ -213,6 +213,7 @@ type Lookup struct {
 // NewView is a view that this node has learned, with what it means for this node.
 type NewView struct {
 	Restarted bool  // as in State
+	Doubtful  bool  // as in State
 	Learning  bool  // this node is the learner
 	FreeFrom  int64 // as in State
 	View      shard.View

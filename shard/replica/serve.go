@@ -27,6 +27,8 @@ func NotServing(r *State, now int64) string {
 		return "this node's replica of the shard is corrupt: " + r.Damage.Reason
 	case !isLeader && !r.View.InSync:
 		return "this replica is not in sync"
+	case r.Doubtful:
+		return "this node's WAL ended in a torn or garbled write; waiting to compare logs with the shard's second disk"
 	case r.Restarted:
 		return "this node restarted while it was the leader; waiting for the backup " + r.Peer + " to take over"
 	case isLeader && r.Leading.Draining && r.Learner != nil && r.Learner.Drain > 0:

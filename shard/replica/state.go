@@ -43,6 +43,7 @@ type State struct {
 	Damage    Damage
 	ReadError string // why a file of this replica cannot be read; "" if no such file is known
 	Verified  bool   // since start-up, this replica has led, or its leader has found that both logs match (rule R24)
+	Doubtful  bool   // the log may have lost its last writes, and has not been compared since (rule R102)
 	Alarm     bool   // a Ticked event was requested with SetAlarm and has not arrived yet
 	ReadBacks uint64 // the serial of the last ReadBack effect
 	Limits    Limits
@@ -309,6 +310,7 @@ type Config struct {
 	Name      string           // name of this node
 	Scrub     Scrub            // Scrub.Dispute and Scrub.Compared as the previous process saved them
 	Copy      Copy
+	Doubtful  bool
 	Suffix    shard.Suffix // the log suffix that this node has stored as the shard's witness, if any
 }
 
@@ -324,14 +326,15 @@ func New(c Config, _ int64) State {
 	remember(&window, c.Window, 2)
 
 	return State{
-		Shard:   c.Shard,
-		Self:    c.Self,
-		Name:    c.Name,
-		Peer:    c.Peer,
-		Scrub:   c.Scrub,
-		Copy:    c.Copy,
-		Keeping: keeping,
-		Cache:   Cache{Size: c.CacheSize},
+		Shard:    c.Shard,
+		Self:     c.Self,
+		Name:     c.Name,
+		Peer:     c.Peer,
+		Scrub:    c.Scrub,
+		Copy:     c.Copy,
+		Keeping:  keeping,
+		Doubtful: c.Doubtful,
+		Cache:    Cache{Size: c.CacheSize},
 		Log: Log{
 			Applied:   c.LSN,
 			Submitted: c.LSN,

@@ -92,6 +92,7 @@ func applyView(r *State, next *NewView, now int64, out []Effect) []Effect {
 	r.Known = true
 	r.Learning = next.Learning
 	r.Restarted = next.Restarted
+	r.Doubtful = r.Doubtful && next.Doubtful // the lease session may have yet to get LogsCompared
 	r.FreeFrom = next.FreeFrom
 	r.LeaseUntil = 0 // a lease is valid for one epoch (rule R3)
 	r.CompleteSince = now

@@ -67,6 +67,10 @@ func onWitnessEvent(r *State, e *Event, out []Effect) []Effect {
 // shard.HealingSince, it also deletes those that a restarted leader does not have.
 func openWitness(r *State, e *Event, out []Effect) []Effect {
 	w := r.Witness
+	if r.Doubtful {
+		r.Doubtful = false
+		out = append(out, notify(r, shard.LogsCompared))
+	}
 
 	// Only writes in the request-id window can be sent, so find how far back its writes are consecutive. The window has
 	// the pending writes, and normally also the earlier ones that the backup may lack.

@@ -20,6 +20,7 @@ type simDisk struct {
 	entries     map[string][]byte // the view service's saved entries, by key
 	writeAhead  simLog
 	marks       map[int]shard.Mark // corruption marks, by shard
+	doubtful    []int              // the shards whose replicas are doubtful; immutable
 	queue       []simPart
 	writing     bool
 	hungUntil   int64           // no sync completes before this time

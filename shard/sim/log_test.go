@@ -234,6 +234,9 @@ func (w *simWorld) recover(n *simNode) {
 			before.suffix, before.kept, before.events, before.indexes = found.suffix, found.kept, found.events, found.indexes
 		}
 		d.entries = entries
+		if verdict.Doubtful {
+			w.doubt(n)
+		}
 		for _, s := range verdict.Missing {
 			d.marks[s] = shard.Mark{Store: n.member, Copy: d.copyOf(s), Reason: "the WAL is corrupt"}
 		}

@@ -25,7 +25,7 @@ func (w *simWorld) kill(n *simNode, down int64) {
 	if w.chance(50) {
 		n.lost = n.process
 	}
-	if w.recovery == nil { // too slow for those runs
+	if w.recovery == nil || w.options.has(withTears) { // it would slow the other runs with a recovery too much
 		w.tear(n)
 	}
 	for _, m := range w.nodes {

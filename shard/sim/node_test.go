@@ -172,7 +172,7 @@ func (w *simWorld) boot(number int) {
 		r := replica.New(replica.Config{Shard: s, Self: number, Name: fmt.Sprint("db-", number),
 			Peer: fmt.Sprint("db-", peer), LSN: d.last,
 			History: append([]shard.Position(nil), d.history...), CacheSize: s % 3, Window: d.window(),
-			Suffix: d.suffix}, w.clock(n))
+			Suffix: d.suffix, Doubtful: slices.Contains(n.disk.doubtful, s)}, w.clock(n))
 		if !w.plan.single {
 			r.Limits.BackoffLeast, r.Limits.NearEnd = w.delay(40*ms), w.plan.near
 		}
@@ -194,7 +194,7 @@ func (w *simWorld) boot(number int) {
 		n.links[peer], n.controls[peer] = nil, nil
 		if list != nil {
 			p := lease.New(lease.Config{Nodes: w.plan.layout.Nodes, Self: number, Peer: peer, Shards: list,
-				LastEntries: ends, Number: n.start.Number, Timing: n.timing}, w.clock(n))
+				LastEntries: ends, Doubtful: n.disk.doubtful, Number: n.start.Number, Timing: n.timing}, w.clock(n))
 			n.sessions[peer] = &p
 		}
 	}
@@ -439,7 +439,7 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 			}
 			w.sendToReplica(n, peer, &replica.Event{Kind: replica.ViewLearnt, Shard: fx.Shard,
 				Learnt: &replica.NewView{View: fx.View, FreeFrom: fx.FreeFrom, Restarted: fx.Restarted, Learning: fx.Learning,
-					Tenure: views.TenureOf(&n.learnt[n.number], fx.Shard),
+					Doubtful: fx.Doubtful, Tenure: views.TenureOf(&n.learnt[n.number], fx.Shard),
 					Stores: [2]uint64{memberOf(&n.learnt[n.number], fx.View.Leader), memberOf(&n.learnt[n.number], fx.View.Backup)}}})
 		case lease.TellLearner:
 			w.moving = fx.Shard

@@ -27,6 +27,7 @@ const (
 	noWitness                             // as with --alone-after 0
 	previous                              // protocol 6 is not active
 	static                                // a shard knows only its first two nodes, as before protocol 4
+	withTears                             // a power failure that tears a block makes the replicas doubtful
 
 	product options = 0
 )
@@ -34,7 +35,7 @@ const (
 // optionNames is in the order of the constants.
 var optionNames = strings.Fields(
 	"resize feed events index attributes unique unique-options recovery zones healing unattended protocol-6 " +
-		"no-witness previous static")
+		"no-witness previous static tears")
 
 // has reports whether o has any of the given options.
 func (o options) has(some options) bool { return o&some != 0 }
@@ -63,9 +64,9 @@ func (o *options) Set(list string) error {
 	for _, c := range [][2]options{
 		{withZones, ^(withZones | protocol6)},
 		{withHealing, ^(withHealing | noWitness)},
-		{unattended, ^(unattended | protocol6)},
+		{unattended, ^(unattended | withTears | protocol6)},
 		{previous, protocol6},
-		{withRecovery, ^(withRecovery | noWitness | protocol6)},
+		{withRecovery, ^(withRecovery | withTears | noWitness | protocol6)},
 		{static, withResize},
 		{previous, withUniqueOptions},
 	} {
@@ -109,6 +110,10 @@ var modes = []struct {
 	{withHealing, 200},
 	{unattended, 120},
 	{protocol6 | withResize, 60},
+	{withTears, 100},
+	{withTears | withResize, 40},
+	{withTears | withRecovery, 40},
+	{withTears | unattended, 60},
 }
 
 func TestOptionsAloneChooseTheFeatures(t *testing.T) {

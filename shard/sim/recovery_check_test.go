@@ -212,6 +212,7 @@ func (w *simWorld) watchShards() {
 		if shard.Witnessed(v) {
 			able = able && (has(v.Witness.Node) || has(v.Backup) && !w.nodes[v.Backup].cramped)
 		}
+		able = able && !w.awaitsComparison(s, v)
 
 		k := &w.recovery.shards[s]
 		k.dueSince = shard.Since(k.dueSince, majority && able && !w.serves(w.nodes[v.Leader], s), w.now)

@@ -78,6 +78,9 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	before := *r
 	var out []replica.Effect
 	*r, out = replica.Step(*r, e, nil)
+	if before.Doubtful && !r.Doubtful {
+		w.on(n, 50*ms, func() { n.disk.forgetDoubt(r.Shard) })
+	}
 	if err := replica.CheckStep(&before, r); err != nil {
 		w.fail("node %d shard %d: invariant violated: %v", n.number, e.Shard, err)
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"slices"
 
@@ -65,10 +66,9 @@ func (w *simWorld) tear(n *simNode) {
 	l := &n.disk.writeAhead
 	log := l.log[max(0, len(l.log)-1-rng.IntN(6)):]
 	first := l.number + 1 - uint64(len(log))
-	var old []byte
-	for number := first - min(first, 40); len(old) < 64*wal.BlockSize; number++ {
-		old = wal.AppendBatch(old, n.member, tornSegment-1, number+1, 0, anyBatch(rng))
-	}
+
+	// Every old sector differs from a new one, or a mix of them could be an intact block.
+	old := wal.AppendBatch(nil, n.member, tornSegment-1, 1, 0, bytes.Repeat([]byte{'o'}, 64*wal.BlockSize))
 
 	header := wal.Header{LogID: n.member, Segment: tornSegment, Flushed: first - 1, Blocks: len(old) / wal.BlockSize}
 	t := &walTail{logID: n.member, segment: wal.AppendHeader(nil, header), stored: len(log)}
@@ -79,13 +79,15 @@ func (w *simWorld) tear(n *simNode) {
 	}
 	t.overlap(rng, shard.BatchHead{Start: start, Number: l.number})
 
-	for i, write := range t.writes {
+	for _, write := range t.writes {
 		missing := write.from + rng.IntN((write.to-write.from)/wal.BlockSize)*wal.BlockSize
-		garbled := n.lost == n.process && i == len(t.writes)-1 && rng.IntN(3) == 0
+		garbled := n.lost == n.process && rng.IntN(3) == 0
 		for at := write.from; at < write.to && !write.finished; at += wal.BlockSize {
 			switch {
 			case at == missing && garbled: // a mix of old and new sectors
-				copy(t.segment[at:at+sector*(1+rng.IntN(7))], old[at:])
+				for _, s := range rng.Perm(wal.BlockSize / sector)[:1+rng.IntN(7)] {
+					copy(t.segment[at+s*sector:][:sector], old[at+s*sector:])
+				}
 			case at == missing || rng.IntN(2) == 0:
 				copy(t.segment[at:at+wal.BlockSize], old[at:])
 			}
@@ -136,10 +138,16 @@ func (w *simWorld) checkEnd(n *simNode, t *walTail) {
 	if verdict.End == shard.TornEnd {
 		w.counters["crash: a torn write at the end of the WAL"]++
 	}
+
+	// A doubtful replica whose peer is lost for good needs accept-loss, which only the operator of a recovery runs.
+	resolvable := w.recovery != nil || !slices.Contains(w.plan.faults, lostNode)
+	if verdict.Doubtful && w.options.has(withTears) && resolvable {
+		w.doubt(n)
+	}
 }
 
-// checkDamagedEnd also flips a bit in an acknowledged batch, or erases a block of it. Only the final batch may then
-// vanish unnoticed, or, after an erasure, batches that another node has too.
+// checkDamagedEnd also flips a bit in an acknowledged batch, or erases a block of it. A flipped bit must at least
+// raise a doubt. Unless the verdict is corruption, only the final batch may vanish, or batches that another node has too.
 func (w *simWorld) checkDamagedEnd(n *simNode, t *walTail, damaged int, erase bool) {
 	block := t.segment[t.writes[damaged].from:][:wal.BlockSize]
 	block[0] ^= 1
@@ -151,7 +159,7 @@ func (w *simWorld) checkDamagedEnd(n *simNode, t *walTail, damaged int, erase bo
 	for i, write := range t.writes[:t.stored] {
 		unnoticed := !slices.Contains(replayed, i) && verdict.End != shard.DamagedEnd
 		final := i == damaged && last <= i
-		if unnoticed && !final && (write.exclusive || !erase) {
+		if unnoticed && ((write.exclusive && !final) || (!erase && !verdict.Doubtful)) {
 			w.fail("node %d: the loss of the acknowledged batch %d passed as a torn tail", n.number, write.head.Number)
 		}
 	}

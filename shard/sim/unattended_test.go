@@ -46,6 +46,10 @@ func (w *simWorld) runUnattended() {
 		w.outlastOutage()
 	case lossInMove:
 		w.loseLeaderInMove()
+	case garbledWrite:
+		w.garbleLastWrite()
+	case cleanOutage:
+		w.outlastPowerFailure()
 	case oldSnapshot:
 		w.restoreOldSnapshot()
 	case freshSnapshot:

@@ -1,0 +1,35 @@
+package lease
+
+import "tandem/shard"
+
+// After a power failure, a WAL may end in a block with a bad checksum. That write was either interrupted, or
+// acknowledged and then garbled. Only the shard's second disk can tell, so the replica is doubtful, and does not lead
+// until the logs are compared (rule R102).
+
+// staysDoubtful reports whether a replica's doubt lasts into the view v. An out-of-sync backup is compared anyway before
+// it counts again, and a leader that is alone has nothing to compare with.
+func staysDoubtful(v shard.View, self int) bool {
+	if v.InSync {
+		return shard.HasRole(v, self)
+	}
+
+	return v.Leader == self && shard.Witnessed(v)
+}
+
+// resolveDoubts ends the doubt of each replica whose log is at least as long as the one that the peer's ping reports.
+func resolveDoubts(p Session, e *Event) Session {
+	for i := range p.Shares {
+		s := &p.Shares[i]
+		if !s.Doubtful || ignoresPing(&p, e) {
+			continue
+		}
+
+		for _, last := range e.LastEntries {
+			if last.Shard == s.Shard && last.Epoch == s.View.Epoch {
+				s.Doubtful = shard.ComparePositions(last.At, s.Last) > 0
+			}
+		}
+	}
+
+	return p
+}
