@@ -236,10 +236,13 @@ func runRoster(wiring *bus.Wiring) {
 		if identity.Format >= store.OverlapFormat && !host.IsClosed(wiring.MayOverlap) {
 			close(wiring.MayOverlap)
 		}
+		if err == nil && identity.Slot != nil {
+			err = startup.SaveOwnSince(wiring)
+		}
 
 		var retry <-chan time.Time
 		if err != nil {
-			wiring.Log.Error("cannot save this node's number in the cluster or its store's format version; retrying",
+			wiring.Log.Error("cannot save this node's place in the cluster or its store's format version; retrying",
 				"error", err)
 			retry = time.After(time.Second)
 		}

@@ -105,6 +105,12 @@ func resume(p Plan) Plan {
 		return p
 	}
 
+	// With another --port, a founder's busy address may belong to the original of a copied directory. That must fail the
+	// start, instead of passing for a node of this cluster that runs already.
+	otherPorts := !slices.ContainsFunc(listed.Nodes, func(n textapi.Node) bool {
+		return slices.Contains(founding, n.Address)
+	})
+
 	var members []string
 	p.Names, p.Addrs = nil, nil
 	p.Metrics = nil
@@ -112,7 +118,8 @@ func resume(p Plan) Plan {
 		members = append(members, node.Name+"="+node.Address)
 
 		i := slices.Index(founders, node.Name)
-		own := i >= 0 && founding[i] == node.Address
+		suspect := otherPorts && proc.OnLoopback(node.Address) && hasData(node)
+		own := i >= 0 && (founding[i] == node.Address || suspect)
 		if !own && (!node.Member || !proc.OnLoopback(node.Address) || !hasData(node) || CheckFree(node.Address) != nil) {
 			continue
 		}

@@ -1,11 +1,30 @@
 package dev
 
 import (
+	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 )
+
+func TestACopiedDirectoryDoesNotServeItsOriginal(t *testing.T) {
+	original, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer original.Close()
+
+	p := Plan{Dir: t.TempDir(), Names: NodeNames(1), Addrs: []string{"127.0.0.1:1"}}
+	record := `{"revision": 9, "nodes": [{"name": "db-0", "address": "` + original.Addr().String() + `", "member": true}]}`
+	err = errors.Join(os.WriteFile(filepath.Join(p.Dir, nodesFile), []byte(record), 0o600),
+		os.Mkdir(DataDir(p, "db-0"), 0o700))
+
+	if got := resume(p); err != nil || len(got.Addrs) != 1 || CheckFree(got.Addrs[0]) == nil {
+		t.Errorf("got %+v, %v; want a plan whose start fails on the busy address", got, err)
+	}
+}
 
 func TestResumeFollowsChangedNodes(t *testing.T) {
 	p := Plan{Dir: t.TempDir(), Nodes: 3, Names: NodeNames(3), Addrs: []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}}

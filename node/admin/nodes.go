@@ -44,8 +44,10 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 }
 
 // withTopology returns state with its topology filled in. A cluster whose nodes have never changed stores no topology,
-// so in that case it is derived from this node's settings.
+// so in that case it is derived from this node's settings. So are the addresses of a copy, whose first change therefore
+// replaces all inherited ones at once (rule R103).
 func withTopology(node *bus.Node, state views.State) views.State {
+	state.Topology.Roster = shard.Disinherit(state.Topology.Roster, *node.OwnSince.Load(), node.Configured)
 	if state.Topology.Revision == 0 {
 		zones := state.Topology.Zones
 		state.Topology = shard.FoundingTopology(node.Layout, node.Founders)

@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -8,14 +9,34 @@ import (
 	"tandem/shard/views"
 )
 
+// NoRevision is Node.OwnSince while the addresses of every roster may be inherited.
+const NoRevision uint64 = math.MaxUint64
+
+// OwnAddresses records that the rosters from a revision on have this cluster's addresses, and not those of a cluster
+// from which its stores were copied (rule R103).
+func OwnAddresses(node *Node, since uint64) {
+	for old := node.OwnSince.Load(); since < *old; old = node.OwnSince.Load() {
+		if node.OwnSince.CompareAndSwap(old, new(since)) {
+			Offer(node.RosterChanged, struct{}{})
+		}
+	}
+}
+
 // AdoptRoster publishes a roster (the list of the cluster's nodes), unless the node already has the same or a later
 // revision. Rosters come from the cluster state, and also from handshakes. Handshakes are needed because the Raft
 // leader may have been added while this node was down: this node must learn of that leader before it can get the
 // cluster state from it.
+//
+// Addresses that may be inherited are left out, so the node neither dials them nor passes them on (rule R103).
 func AdoptRoster(node *Node, roster shard.Roster) {
+	if shard.Agrees(roster, node.Configured) {
+		OwnAddresses(node, roster.Revision)
+	}
+	roster = shard.Disinherit(roster, *node.OwnSince.Load(), nil)
+
 	for {
 		old := node.Roster.Load()
-		if roster.Revision <= old.Revision {
+		if !shard.Supersedes(roster, *old) {
 			return
 		}
 		if node.Roster.CompareAndSwap(old, &roster) {
@@ -28,7 +49,8 @@ func AdoptRoster(node *Node, roster shard.Roster) {
 
 // SharesRoster reports whether the list of nodes in a peer's handshake may be passed to AdoptRoster. The handshake must
 // have passed shard.Fits. That rejects nodes from before a recovery only once this store has joined, so SharesRoster
-// remembers the latest recovery, and restarts a process that has adopted a list from before it (rule R99).
+// remembers the latest recovery, and restarts a process that has adopted a list from before it (rule R99). It
+// also notes if the list has addresses, because a node sends only those of its own cluster (rule R103).
 func SharesRoster(node *Node, theirs *shard.Greeting) bool {
 	heard := *node.Recovery.Load()
 	outdated := theirs.Most >= shard.HealingSince && theirs.Recovered < heard
@@ -41,6 +63,9 @@ func SharesRoster(node *Node, theirs *shard.Greeting) bool {
 		if theirs.Roster.Revision < node.Roster.Load().Revision {
 			Offer(node.Restart, "the list of nodes that this process has adopted predates a recovery")
 		}
+	}
+	if shard.HasAddresses(theirs.Roster) {
+		OwnAddresses(node, theirs.Roster.Revision)
 	}
 
 	return true

@@ -37,6 +37,7 @@ type Node struct {
 	Config       config.Config
 	Layout       shard.Layout
 	Members      []proc.Member // the nodes in the settings; use Roster to look up a node number
+	Configured   []shard.Slot  // Members; then, as an empty slot, --listen, which others may be unable to dial
 	Founders     []shard.Slot  // the cluster's original nodes, before any were added or drained
 	Self         int           // the number of this node
 	Identity     store.Identity
@@ -69,7 +70,7 @@ type Node struct {
 
 	Sweeps chan SweepRequest // to reserve.RunSweeper
 
-	RosterChanged   chan struct{} // one slot: Roster has been replaced
+	RosterChanged   chan struct{} // one slot: Roster or OwnSince has been replaced
 	FeaturesChanged chan struct{} // one slot: State has a new protocol version, or a new revision of the indexes
 
 	// Values that change while the node runs. Each is immutable, and is replaced as a whole.
@@ -87,6 +88,7 @@ type Node struct {
 	Ages        *atomic.Pointer[shard.Ages]    // from purge.RunAges
 	SlowRequest *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
 	Recovery    *atomic.Pointer[uint64]        // the latest in an accepted handshake; see SharesRoster
+	OwnSince    *atomic.Pointer[uint64]        // see OwnAddresses
 	Walks       *atomic.Pointer[[]Walk]        // this node's part in the current checks of unique constraints
 
 	CPU     *atomic.Pointer[CPU]
@@ -158,6 +160,8 @@ func NewWiring(node Node) *Wiring {
 
 	roster := peer.FoundingRoster(node.Members)
 	node.Founders = roster.Slots
+	node.Configured = append(slices.Clone(roster.Slots), shard.Slot{Name: c.Name, Address: c.Listen})
+	node.OwnSince = published(new(NoRevision))
 	node.Roster = published(&roster)
 	node.RosterChanged = make(chan struct{}, 1)
 	node.FeaturesChanged = make(chan struct{}, 1)

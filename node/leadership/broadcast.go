@@ -51,8 +51,9 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 			bus.RecordOrigin(node.Origin, state) // a newly joined store learns here which cluster it belongs to
 
 			var changed *wire.Message
-			if t := &state.Topology; t.Revision > 0 && (cluster == nil || t.Revision > cluster.Revision) {
-				cluster = peer.ClusterFrame(t)
+			if t := state.Topology; t.Revision > 0 && (cluster == nil || t.Revision > cluster.Revision) {
+				t.Roster = shard.Disinherit(t.Roster, *node.OwnSince.Load(), nil)
+				cluster = peer.ClusterFrame(&t)
 				changed = cluster
 			}
 

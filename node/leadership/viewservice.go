@@ -74,6 +74,9 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 		// Publish the state before any loop learns of its views. They refer to its nodes' names, and no replica may lead
 		// in them without knowing its constraints (see replica.Cluster).
 		if old := node.State.Load(); service.State.Index != old.Index {
+			if !service.CatchingUp && service.State.Topology.Revision == 0 { // there is no roster to inherit
+				bus.OwnAddresses(node, 0)
+			}
 			bus.AdoptRoster(node, service.State.Topology.Roster)
 			bus.AdoptPrivate(node, service.State.Private)
 			node.State.Store(new(service.State))

@@ -18,6 +18,8 @@ import (
 // It also publishes which cluster the store belongs to, because the node's very first handshake must say so. Otherwise
 // nodes with empty stores could assume that this store is empty too, and found another cluster with it (rule R14).
 func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
+	bus.OwnAddresses(&wiring.Node, recallOwnSince(wiring))
+
 	var cluster views.State
 	saved, err := store.ReadRaftState(wiring.DB)
 	if err == nil && len(saved) > 0 {

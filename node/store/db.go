@@ -145,6 +145,9 @@ const RetentionKey = "retention"
 // FoundingKey is the local key that stores, as JSON, the settings with which the store founded its cluster, if it did.
 const FoundingKey = "founding"
 
+// AddressesKey is the local key that stores, as JSON, with which settings the node may dial the roster's addresses.
+const AddressesKey = "addresses"
+
 // GetLocal returns the value of a local key, or nil if it is not set.
 func GetLocal(db DB, key string) ([]byte, error) {
 	value, err := db.rocks.GetBytes(db.read, []byte(key))

@@ -69,6 +69,9 @@ func AskNameServer(ctx context.Context, name string) ([]netip.Addr, error) {
 
 // Next returns the address to dial next. If none is known yet, it waits up to timeout. Errors wrap ErrName.
 func (n Names) Next(timeout time.Duration) (string, error) {
+	if n.host == "" {
+		return "", fmt.Errorf("%w: add the node to --nodes", ErrName)
+	}
 	if n.requests == nil {
 		return n.host, nil
 	}
