@@ -47,6 +47,7 @@ func TestAMajorityThatARecoveryLeftOutStaysOut(t *testing.T) {
 		c.relaunch(i)
 	}
 	c.awaitAdvice("no node serves shards 0 1 2 3 4 5", "has left db-1 out", "has left db-2 out")
+	c.neverAdvises("it with an empty directory")
 	c.eventually(503, "GET", "/api/user/"+users[0].ID, "")
 
 	c.kill(1)

@@ -22,11 +22,16 @@ const (
 		"start it with an empty one; if that node was drained, or replaced by another node, just stop it. " +
 		"Keep the directory until the cluster is healthy"
 
+	bestCopyAdvice = "follow the advice above first: the store that is no longer a member may have the best copy of " +
+		"a shard"
+
 	certificateAdvice = "give each side a valid certificate for this cluster and its role and name " +
 		"(see `node certs`); if one has expired, " + renewAdvice
 
 	layoutAdvice = "use the same --nodes, --shards and --cluster on both sides; a data directory keeps the values of " +
-		"its first start, so a node that started with wrong ones also needs an empty directory"
+		"its first start, so a node that started with wrong ones also needs an empty directory" + keepAdvice
+
+	keepAdvice = " (but not while any user is missing: it may have the only copy)"
 )
 
 // checkActions has the default advice for each of a node's health checks, by the check's name.
@@ -51,7 +56,7 @@ var mismatchActions = []struct {
 	{shard.OtherRing, layoutAdvice},
 	{shard.OtherShards, layoutAdvice},
 	{shard.OtherIncarnation, "restart the node that has another cluster's data, using its own directory or an empty " +
-		"one; for a gateway, check --incarnation"},
+		"one" + keepAdvice + "; for a gateway, check --incarnation"},
 	{shard.OtherLease, "restart the node whose --lease or --grace differs, using the values of the others"},
 	{shard.OtherName, "check --name, and the addresses in --nodes, on both sides; stop a node that was drained, " +
 		"and add a new one with `tandem nodes add`"},
@@ -123,13 +128,13 @@ func checkAction(n api.NodeOverview, check string, majorityLost, down bool) stri
 		return "free up space on the disk of " + n.Name + ", or repair it, and keep the data directory as it is; the " +
 			"node retries by itself"
 	case needsEmptyStore(n):
-		return leftOutAction(n)
+		return leftOutAction(n, down)
 	case majorityLost && down && (check == "views" || check == "shards" || rejectsStore):
 		return "recover the cluster as described above"
 	case majorityLost && (nonMember || rejectsStore):
 		return lostMajorityAdvice
 	case down && (rejectsStore || (nonMember && n.Cause == shard.CauseReplaced)):
-		return "follow the advice above first: the store that is no longer a member may have the best copy of a shard"
+		return bestCopyAdvice
 	case nonMember && n.Cause == shard.CauseReplaced:
 		return replacedAdvice
 	case nonMember && down:
@@ -181,7 +186,7 @@ func nodeAction(n api.NodeOverview, ring []string, down bool) string {
 	case n.State == stateSuspect && len(n.FailingChecks) > 0:
 		return "see its failing checks below"
 	case needsEmptyStore(n):
-		return leftOutAction(n)
+		return leftOutAction(n, down)
 	case n.State == stateSuspect:
 		return "wait a moment; if this persists, check its log"
 	case down:
@@ -198,8 +203,13 @@ func unservedAction(nodes []api.NodeOverview, copies CopySurvey, majorityLost bo
 		return lostMajorityAdvice
 	}
 
+	isFenced := func(n api.NodeOverview) bool { return needsEmptyStore(n) && !n.Forked }
+	if slices.ContainsFunc(nodes, isFenced) && copies.Latest == nil {
+		return noRecoveredAdvice
+	}
+
 	action := "follow the advice below"
-	if slices.ContainsFunc(nodes, func(n api.NodeOverview) bool { return n.BadCertificate || needsEmptyStore(n) }) {
+	if slices.ContainsFunc(nodes, func(n api.NodeOverview) bool { return n.BadCertificate || isFenced(n) }) {
 		return action
 	}
 	if slices.ContainsFunc(nodes, func(n api.NodeOverview) bool { return n.State == stateDead }) {

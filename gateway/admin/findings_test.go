@@ -214,6 +214,20 @@ func TestAFormerStoreIsReportedOnce(t *testing.T) {
 	}
 }
 
+func TestNoFormerStoreIsEmptiedWhileAShardIsDown(t *testing.T) {
+	for _, n := range []api.NodeOverview{{}, {LeftOut: true}, {LeftOut: true, Forked: true}} {
+		n.State, n.Cause = stateSuspect, shard.CauseReplaced
+		n.FailingChecks = []api.CheckResult{{Name: "views"}}
+		o := api.Overview{Nodes: []api.NodeOverview{n, n, {State: stateLive}}, Shards: []api.ShardOverview{{}}}
+
+		_, got := diagnose(&o, CopySurvey{}, nil)
+		empties := slices.ContainsFunc(got, func(f api.Finding) bool { return strings.Contains(f.Action, "empty") })
+		if empties || !strings.Contains(got[0].Action, "node recover") {
+			t.Errorf("got %+v, want a recovery from all directories, and none emptied", got)
+		}
+	}
+}
+
 func TestAConnectedLeaderNeedNotServe(t *testing.T) {
 	set := &router.ViewSet{Nodes: make([]router.Node, 2), Views: []shard.View{{Backup: 1, InSync: true}}}
 	for name, leader := range map[string]nodeReport{

@@ -7,6 +7,11 @@ import (
 	"tandem/shard"
 )
 
+// noRecoveredAdvice is for left-out stores without the cluster that has left them out. They may be all that there is.
+const noRecoveredAdvice = "keep every data directory, and start the nodes that were recovered. If those are gone for " +
+	"good, or were only a rehearsal on copies, " + recoverAdvice + ". That needs --allow-loss, to give up the writes " +
+	"of the recovered cluster"
+
 // isLeftOut reports whether a node needs a new store since a recovery (rule R99). A node without a Raft leader may not
 // know that another one has got its store meanwhile.
 func isLeftOut(name string, reports []nodeReport) bool {
@@ -20,8 +25,14 @@ func needsEmptyStore(n api.NodeOverview) bool {
 	return n.LeftOut && (n.State == stateDead || n.Cause == shard.CauseReplaced)
 }
 
-func leftOutAction(n api.NodeOverview) string {
-	if n.Forked {
+// leftOutAction returns the advice for a node that needs an empty store. down says whether any shard is unserved.
+func leftOutAction(n api.NodeOverview, down bool) string {
+	switch {
+	case down && n.Forked:
+		return bestCopyAdvice
+	case down:
+		return "a recovery has left " + n.Name + " out; keep any directory that it has, and " + bestCopyAdvice
+	case n.Forked:
 		return "stop " + n.Name + ", move its data directory away, and start it with an empty one. Then bring the lost " +
 			"users back with `node export DIR FILE` and `tandem import FILE --on-conflict skip`"
 	}

@@ -101,8 +101,9 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 	case len(v.silent) > 0:
 		return condition + "use an empty directory, and check the status again"
 	case remedy == shard.Await && !slices.ContainsFunc(all, func(other Verdict) bool { return other.choice.Best != nil }):
-		return condition + "give any node whose store was replaced an empty directory, wait until one of the new stores " +
-			"has joined, and check the status again"
+		return condition + "give any node whose store was replaced or left out an empty directory, and keep the former " +
+			"one, whose users `node export DIR FILE` reads. Wait until one of the new stores has joined, and " +
+			"check the status again"
 	case remedy == shard.Await:
 		return condition + "wait until one of the new stores has joined, and check the status again"
 	case suitsAll:
