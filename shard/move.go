@@ -34,13 +34,15 @@ func NextMove(t *Topology, v View, s int) (m Move, ok bool) {
 }
 
 // Moves lists the moves that remain, in the order in which they are made: first the shard whose learner is already
-// being filled, then the shards that need one move, then those that need two.
+// being filled, then the shards that need one move, then those that need two. A node that a healing has taken out of
+// the ring keeps the replicas that it has in sync (rule R97).
 func Moves(t *Topology, views []View) []Move {
 	var begun, single, double []Move
 
 	for s, v := range views {
 		first, ok := NextMove(t, v, s)
-		if !ok {
+		kept := t.Operation.Healing && v.InSync && !(slices.Contains(t.Ring, v.Leader) && slices.Contains(t.Ring, v.Backup))
+		if !ok || kept {
 			continue
 		}
 

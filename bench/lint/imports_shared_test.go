@@ -21,7 +21,7 @@ var sharedRows = map[string]row{
 	"shard/lease":    {pure: true, imports: []string{"shard"}},
 	"shard/replica":  {pure: true, imports: []string{"shard", "shard/attributes", "shard/unique"}},
 	"shard/views":    {pure: true, imports: []string{"shard", "internal/unpack"}, libraries: []string{raft}},
-	"shard/healing":  {pure: true, imports: []string{"shard", "shard/views"}},
+	"shard/healing":  {pure: true, imports: []string{"shard", "shard/replica", "shard/views"}},
 	"shard/pipeline": {pure: true},
 	"shard/spare":    {pure: true, imports: []string{"shard"}},
 	"shard/sim":      {},

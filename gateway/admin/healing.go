@@ -23,7 +23,7 @@ func addHealing(o *api.Overview, reports []nodeReport) {
 	for i, n := range o.Nodes {
 		h, listed := byNode[n.Name]
 		returned := h.State == textapi.HealingReturned
-		if !listed || returned != (n.State == stateLive) { // the report can be a second old
+		if !listed || (!h.Sick && returned != (n.State == stateLive)) { // the report can be a second old
 			continue
 		}
 
@@ -40,12 +40,17 @@ func healingDetail(h textapi.Healing) string {
 	switch {
 	case h.State == textapi.HealingOff:
 		return "healing is off (--heal-after never), so the replicas of " + h.Node + " are not rebuilt"
+	case h.State == textapi.HealingPending && h.Sick:
+		return fmt.Sprintf("%s is not catching up; unless it does, healing begins in %v, and rebuilds its replicas on "+
+			"the other nodes", h.Node, left)
 	case h.State == textapi.HealingPending:
 		return fmt.Sprintf("healing begins within %v, and rebuilds the replicas of %s on the other nodes", left, h.Node)
 	case h.State == textapi.HealingWaiting:
 		return "healing cannot rebuild the replicas of " + h.Node + " yet, because " + h.Reason
 	case h.State == textapi.HealingRunning:
 		return "healing is rebuilding the replicas of " + h.Node + " on the other nodes"
+	case h.State == textapi.HealingDone && h.Sick:
+		return "healing has rebuilt the replicas that " + h.Node + " did not keep in sync; check its disk, network and log"
 	case h.State == textapi.HealingDone:
 		return "healing has rebuilt the replicas of " + h.Node + " on the other nodes, but its vote is missing"
 	case h.Reason != "":
@@ -58,7 +63,7 @@ func healingDetail(h textapi.Healing) string {
 // healingActions has the advice for each state of a dead node's healing, as a format for its name.
 var healingActions = map[string]string{
 	textapi.HealingOff:     "start or replace %s before its witnesses give up",
-	textapi.HealingPending: "nothing; no replica moves if %s is back by then",
+	textapi.HealingPending: "nothing; no replica moves if %s is back in sync by then",
 	textapi.HealingWaiting: "remove that cause, and healing begins by itself; or start or replace %s",
 	textapi.HealingRunning: "keep the other nodes running; %s can be started or replaced at any time",
 	textapi.HealingDone:    "keep more than half of all nodes running; once %s is back, it gets its share by itself",

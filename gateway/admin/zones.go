@@ -33,6 +33,10 @@ func zoneAdvice(p textapi.Placement) (lines []string) {
 				" can report one: every node must run with --zone, and have joined"}
 		case !z.Majority:
 			lines = append(lines, unsafe+", because the other nodes are no majority: "+spread)
+			if z.Shards > 0 {
+				lines = append(lines, fmt.Sprintf("zone %s has both replicas of %d of the shards, which is still safer "+
+					"than one disk", z.Name, z.Shards))
+			}
 		case z.Shards > 0:
 			lines = append(lines, fmt.Sprintf("%s, which has both replicas of %d of the shards", unsafe, z.Shards))
 		default:

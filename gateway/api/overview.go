@@ -101,7 +101,7 @@ type NodeOverview struct {
 
 	ClockSkew int64 `json:"clockSkewSeconds,omitempty"` // as in Overview
 
-	Healing *Healing `json:"healing,omitempty"` // nil unless the node is dead, or waits for its share of the replicas
+	Healing *Healing `json:"healing,omitempty"` // nil unless the node is dead or sick, or waits for its share
 
 	// Only the findings use these.
 	Events     EventSpace     `json:"-"`

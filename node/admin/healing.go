@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"log/slog"
 	"slices"
 	"time"
@@ -16,8 +17,8 @@ import (
 // healingTick is the time between two looks at the nodes.
 const healingTick = time.Second
 
-// RunHealing keeps track of which nodes respond. On the Raft leader it also does what an operator would: it takes dead
-// nodes out of the ring, and puts them back once they have returned.
+// RunHealing keeps track of which nodes respond and keep up. On the Raft leader it also does what an operator would: it
+// takes dead and sick nodes out of the ring, and puts them back once they have returned.
 func RunHealing(wiring *bus.Wiring) {
 	timing := healing.TimingOf(config.HealAfter(wiring.Config))
 	var watch healing.Watch
@@ -31,20 +32,29 @@ func RunHealing(wiring *bus.Wiring) {
 		// A new Raft leader takes every connected node for present, even one whose disk has failed.
 		leads := report.Lead == report.Member && report.Term == term
 		term = report.Term
-		if report.Responding == nil || !leads {
+		if report.Responding == nil {
 			wiring.Healing.Store(new([]textapi.Healing))
 			continue
 		}
 
 		state := withTopology(&wiring.Node, report.State)
 		var survey healingSurvey
-		if healing.MayChange(&state, &watch, timing) {
+		if leads && healing.MayChange(&state, &watch, timing) {
 			survey = surveyNodes(wiring, state.Topology.Slots, report.Responding)
+		}
+		healing.ObserveReplicas(&watch, &state, survey.progress, timing, int64(healingTick))
+		wiring.Blocked.Store(new(healing.Blocked(&watch, len(state.Views), timing)))
+		if !leads {
+			wiring.Healing.Store(new([]textapi.Healing))
+			continue
 		}
 
 		wish := healing.Wanted(&state, &watch, timing, survey.pressed)
 		next, waiting := healing.Plan(&state, wish, survey.Survey)
-		obstacle := survey.err
+		for _, node := range wish.Without {
+			survey.errs[node] = nil // a sick node must not prevent its own healing
+		}
+		obstacle := cmp.Or(survey.errs[:]...)
 		if next != nil && next.Revision == 0 && obstacle == nil {
 			obstacle = checkReleases(wiring, &state)
 		}
@@ -55,38 +65,41 @@ func RunHealing(wiring *bus.Wiring) {
 			state.Topology = *next
 		}
 
-		list := describeHealing(&state, &watch, wish, waiting)
+		list := describeHealing(&state, &watch, timing, wish, waiting)
 		logHealing(wiring.Log, *wiring.Healing.Swap(&list), list)
 	}
 }
 
-// describeHealing lists the nodes that are silent or out of the ring. waiting is why the wish is not fulfilled.
-func describeHealing(state *views.State, watch *healing.Watch, wish healing.Wish, waiting string) []textapi.Healing {
+// describeHealing lists the nodes that are silent, sick or out of the ring. waiting is why the wish is unfulfilled.
+func describeHealing(state *views.State, watch *healing.Watch, timing healing.Timing, wish healing.Wish,
+	waiting string) []textapi.Healing {
 	var list []textapi.Healing
 	t := &state.Topology
 
 	for _, node := range shard.Unhealed(*t).Ring {
 		inRing, unwanted := slices.Contains(t.Ring, node), slices.Contains(wish.Without, node)
 		silent := watch.Silent[node] > 0
-		if (inRing && !silent) || t.Slots[node].Status != shard.SlotActive {
+		sick := !silent && healing.IsSick(watch, node, timing)
+		if (inRing && !silent && !sick) || t.Slots[node].Status != shard.SlotActive {
 			continue
 		}
 
-		h := textapi.Healing{Node: t.Slots[node].Name, Seconds: (wish.Left[node] + 1e9 - 1) / 1e9}
-		if inRing == unwanted {
+		h := textapi.Healing{Node: t.Slots[node].Name, Sick: sick, Seconds: (wish.Left[node] + 1e9 - 1) / 1e9}
+		lacks := slices.ContainsFunc(state.Views, func(v shard.View) bool { return shard.HasRole(v, node) && !v.InSync })
+		if inRing == unwanted || (unwanted && lacks) {
 			h.Reason = waiting
 		}
 
 		switch {
-		case !silent:
+		case !silent && !sick:
 			h.State = textapi.HealingReturned
-		case inRing && unwanted:
+		case unwanted && (inRing || h.Reason != ""):
 			h.State = textapi.HealingWaiting
 		case inRing && h.Seconds > 0:
 			h.State = textapi.HealingPending
 		case inRing:
 			h.State = textapi.HealingOff
-		case slices.ContainsFunc(state.Views, func(v shard.View) bool { return shard.HasRole(v, node) }):
+		case lacks:
 			h.State = textapi.HealingRunning
 		default:
 			h.State = textapi.HealingDone
@@ -114,9 +127,9 @@ func logHealing(log *slog.Logger, before, after []textapi.Healing) {
 		case h.State == old.State:
 			continue
 		case h.State == textapi.HealingRunning:
-			log.Warn("healing: rebuilding a dead node's replicas on the other nodes", "peer", h.Node)
+			log.Warn("healing: rebuilding a dead or sick node's replicas on the other nodes", "peer", h.Node)
 		case h.State == textapi.HealingDone:
-			log.Info("healing: the other nodes have all replicas of a dead node", "peer", h.Node)
+			log.Info("healing: the other nodes have all replicas of a dead or sick node", "peer", h.Node)
 		case h.State == textapi.HealingReturned:
 			log.Info("healing: a node is back, and will get its share", "peer", h.Node, "seconds left", h.Seconds)
 		}

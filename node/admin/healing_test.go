@@ -31,17 +31,21 @@ func TestDescribeHealing(t *testing.T) {
 		{whole, shard.Forever, 99e9, 0, false, textapi.Healing{State: "off"}},
 		{whole, 60e9, 1e9, 0, false, textapi.Healing{State: "pending", Seconds: 59}},
 		{whole, 60e9, 60e9, 0, true, textapi.Healing{State: "waiting", Reason: "full"}},
-		{running, 60e9, 61e9, 0, false, textapi.Healing{State: "running"}},
+		{running, 60e9, 61e9, 0, true, textapi.Healing{State: "running"}},
+		{running, 60e9, 61e9, 0, true, textapi.Healing{State: "waiting", Reason: "full"}},
+		{running, 60e9, 0, 0, true, textapi.Healing{State: "running", Sick: true}},
 		{healed, 60e9, 99e9, 0, false, textapi.Healing{State: "done"}},
 		{healed, 60e9, 0, 20e9, false, textapi.Healing{State: "returned", Seconds: 40}},
 		{healed, 60e9, 0, 60e9, true, textapi.Healing{State: "returned", Reason: "full"}},
 	} {
 		var watch healing.Watch
+		watch.Present[0], watch.Present[2] = 1, 1
 		watch.Silent[1], watch.Present[1] = c.silent, c.present
 		timing := healing.TimingOf(c.after)
+		healing.ObserveReplicas(&watch, &c.state, nil, timing, 0)
 		c.want.Node = "b"
 
-		got := describeHealing(&c.state, &watch, healing.Wanted(&c.state, &watch, timing, nil), "full")
+		got := describeHealing(&c.state, &watch, timing, healing.Wanted(&c.state, &watch, timing, nil), c.want.Reason)
 		surveys := healing.MayChange(&c.state, &watch, timing)
 		if !slices.Equal(got, []textapi.Healing{c.want}) || surveys != c.surveys {
 			t.Errorf("got %+v and a survey: %t; want %+v, %t", got, surveys, c.want, c.surveys)

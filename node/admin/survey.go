@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"fmt"
 	"sync"
 
@@ -14,8 +13,9 @@ import (
 // healingSurvey is what the nodes that respond have reported.
 type healingSurvey struct {
 	healing.Survey
-	pressed []int // see bus.Node.Pressed
-	err     error // why a report is missing; it might have shown a dispute
+	pressed  []int                 // see bus.Node.Pressed
+	progress []healing.Progress    // by shard
+	errs     [shard.MaxNodes]error // by node: why its report, with the sizes of its shards, is missing
 }
 
 // nodeReport has the parts of a node's STATUS and SHARDS that healing needs.
@@ -41,10 +41,11 @@ func surveyNodes(wiring *bus.Wiring, slots []shard.Slot, responding []bool) heal
 
 	var survey healingSurvey
 	survey.Shards = make([]shard.Transfer, wiring.Layout.Shards)
+	survey.progress = make([]healing.Progress, wiring.Layout.Shards)
 	survey.Room = map[int]int64{}
 	for node, report := range reports {
 		if report.err != nil {
-			survey.err = fmt.Errorf("cannot query %s: %w", slots[node].Name, report.err)
+			survey.errs[node] = fmt.Errorf("cannot query %s: %w", slots[node].Name, report.err)
 			continue
 		}
 		if report.Room != nil {
@@ -53,11 +54,9 @@ func surveyNodes(wiring *bus.Wiring, slots []shard.Slot, responding []bool) heal
 		survey.pressed = append(survey.pressed, report.Witness.Pressed...)
 
 		for _, r := range report.replicas {
-			t := &survey.Shards[r.Shard]
-			t.Differs = cmp.Or(t.Differs, r.Differs)
 			if r.Role == bus.RoleNames[true] {
-				t.Sized = true
-				t.Bytes, t.Raw = r.Bytes, r.RawBytes
+				survey.Shards[r.Shard] = shard.Transfer{Sized: true, Bytes: r.Bytes, Raw: r.RawBytes}
+				survey.progress[r.Shard] = r.Progress
 			}
 		}
 	}

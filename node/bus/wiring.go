@@ -93,6 +93,7 @@ type Node struct {
 
 	CPU     *atomic.Pointer[CPU]
 	Healing *atomic.Pointer[[]textapi.Healing] // empty unless this node is the Raft leader
+	Blocked *atomic.Pointer[[]int]             // see views.Event
 	// Pressed lists the shards for which this node, as their witness, has reached half of a limit. A shard stays listed
 	// until it is in sync again, even if the witness gives up.
 	Pressed *atomic.Pointer[[]int]
@@ -152,6 +153,7 @@ func NewWiring(node Node) *Wiring {
 	node.Ages = published(new(shard.Ages))
 	node.EventLogs = published(new([]EventLog))
 	node.Sweeps = make(chan SweepRequest)
+	node.Blocked = published(new([]int))
 	node.Healing = published(new([]textapi.Healing))
 	node.CPU = published(&CPU{BulkShare: 1})
 	node.Pressed = published(new([]int))

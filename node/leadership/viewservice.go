@@ -29,6 +29,7 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 		select {
 		case <-timer.C:
 			_, e.Wrote = bus.Poll(storage.Wrote)
+			e.Blocked = *node.Blocked.Load()
 		case e.Data = <-loop.In:
 			e.Kind = views.MessageReceived
 		case e.Proposals = <-loop.Proposals:

@@ -78,7 +78,7 @@ var nodeMetrics = [...]metric{
 		whenServing(func(s *scrape) float64 { return float64(s.witness.Bytes) })},
 	{"tandem_witness_max_bytes", "Limit for the writes that this node stores as a witness (--witness-mb).", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.witness.MaxBytes) })},
-	{"tandem_healing", "1 for each node that is dead or waits for its share, by state. Only the Raft leader has it.",
+	{"tandem_healing", "1 for each node that is dead, sick or awaits its share, by state. Only the Raft leader has it.",
 		gauge, []string{"peer", "state"}, func(s *scrape) (all []sample) {
 			for _, h := range *s.wiring.Healing.Load() {
 				all = append(all, sample{1, []string{h.Node, h.State}})

@@ -8,6 +8,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/shard"
+	"tandem/shard/healing"
 	"tandem/shard/index"
 	"tandem/shard/replica"
 )
@@ -42,6 +43,8 @@ type Replica struct {
 	WhyAlone string `json:"whyAlone,omitempty"`
 	// NoTakeover is why a backup could not take over, even with the witness's writes.
 	NoTakeover string `json:"noTakeover,omitempty"`
+
+	Progress healing.Progress `json:"progress,omitzero"` // only on a leader
 
 	Building map[string]float64 `json:"building,omitempty"` // the progress of each enabled index that is not ready
 
@@ -100,6 +103,7 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 		}
 		if entry.Role == bus.RoleNames[true] {
 			entry.Lag = backupLag(r, info.ViewCounts.PeerStored)
+			entry.Progress = healing.ProgressOf(r, info.Users+info.Reserved, entry.Lag)
 		}
 
 		if entry.Error == "" && r.ReadError != "" {

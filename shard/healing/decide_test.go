@@ -83,12 +83,10 @@ func TestANodeGetsItsShareAfterTenMinutes(t *testing.T) {
 func TestWhyHealingWaits(t *testing.T) {
 	for want, change := range map[string]func(*views.State, Survey){
 		"":                  func(s *views.State, _ Survey) { s.Topology.Zones = shard.Zones{"a", "b", "c", "b"} },
-		"in the zone a":     func(s *views.State, _ Survey) { s.Topology.Zones = shard.Zones{"a", "b", "a", "c"} },
 		"not active":        func(s *views.State, _ Survey) { s.Version = shard.RecoverySince },
 		"another operation": func(s *views.State, _ Survey) { s.Topology.Operation.Kind = shard.AddNode },
-		"db-2 needs":        func(_ *views.State, s Survey) { s.Room[2] = 1 << 20 },
-		"does not respond":  func(_ *views.State, s Survey) { delete(s.Room, 2) },
-		"replicas differ":   func(_ *views.State, s Survey) { s.Shards[0].Differs = "by a user" },
+		"db-0 needs":        func(_ *views.State, s Survey) { s.Room[0], s.Room[2], s.Room[3] = 1<<20, 0, 0 },
+		"does not respond":  func(_ *views.State, s Survey) { clear(s.Room) },
 	} {
 		state, survey := withDeadNode(4)
 		change(state, survey)
@@ -96,6 +94,103 @@ func TestWhyHealingWaits(t *testing.T) {
 			t.Errorf("got %+v and the reason %q, want %q", next, got, want)
 		}
 	}
+}
+
+func TestShardsGoWhereThereIsRoom(t *testing.T) {
+	for nodes, wantLeft := range map[int]int{3: 8, 5: 0} {
+		state, survey := withDeadNode(nodes)
+		plan := func(room int64) (left int, waiting string) {
+			survey.Room[2] = room
+			next, waiting := Plan(state, Wish{Without: []int{1}}, survey)
+			if next != nil {
+				state.Topology = *next
+			}
+			for _, pair := range state.Topology.Targets {
+				if slices.Contains(pair[:], 1) {
+					left++
+				}
+			}
+			return left, waiting
+		}
+
+		left, waiting := plan(0)
+		fills := slices.ContainsFunc(shard.Moves(&state.Topology, state.Views), func(m shard.Move) bool { return m.To == 2 })
+		if left != wantLeft || fills || (left > 0 && !strings.Contains(waiting, "db-2 needs")) {
+			t.Errorf("%d nodes: %d shards wait because %q, want %d: %v", nodes, left, waiting, wantLeft, state.Topology.Targets)
+		}
+		if left, waiting := plan(1 << 40); left > 0 || waiting != "" {
+			t.Errorf("%d nodes with room: %d shards wait because %q", nodes, left, waiting)
+		}
+	}
+}
+
+// zonings returns every way to divide nodes into zones of at most largest nodes.
+func zonings(nodes, largest int) (all []shard.Zones) {
+	if nodes == 0 {
+		return []shard.Zones{nil}
+	}
+	for size := 1; size <= min(nodes, largest); size++ {
+		for _, rest := range zonings(nodes-size, size) {
+			all = append(all, slices.Concat(rest, slices.Repeat(shard.Zones{fmt.Sprint(nodes)}, size)))
+		}
+	}
+
+	return all
+}
+
+func TestAnyNodeCanBeHealed(t *testing.T) {
+	most := shard.MaxGrownNodes
+	if testing.Short() {
+		most = 9
+	}
+	for nodes := shard.MinNodes; nodes <= most; nodes++ {
+		for _, zones := range zonings(nodes, nodes) {
+			state, survey := withDeadNode(nodes)
+			state.Topology.Zones = zones
+			for improves := true; improves; {
+				state.Topology, improves = shard.Reorder(shard.Finish(state.Topology))
+			}
+			for dead := range nodes {
+				if err := healAndReturn(*state, survey, dead); err != nil {
+					t.Errorf("node %d of the ring %v in the zones %v: %v", dead, state.Topology.Ring, zones, err)
+				}
+			}
+		}
+	}
+}
+
+// healAndReturn checks the placement without a node, and the nodes that a count needs as it gets its share back.
+func healAndReturn(state views.State, survey Survey, dead int) error {
+	whole := state.Topology
+	for s, pair := range whole.Targets {
+		state.Views[s] = shard.View{Leader: pair[0], Backup: pair[1], InSync: true}
+		if other := shard.PeerIn(state.Views[s], dead); other != shard.NoNode {
+			state.Views[s] = shard.View{Leader: other, Backup: dead}
+		}
+	}
+	healed, waiting := Plan(&state, Wish{Without: []int{dead}}, survey)
+	if healed == nil || waiting != "" {
+		return fmt.Errorf("it waits, because %s", waiting)
+	}
+
+	unsafe := slices.ContainsFunc(shard.JudgeZones(&whole, whole.Targets), func(z shard.ZoneRisk) bool { return !z.Survives })
+	for s, pair := range healed.Targets {
+		if slices.Contains(pair[:], dead) || (!unsafe && whole.Zones[pair[0]] == whole.Zones[pair[1]]) {
+			return fmt.Errorf("shard %d moves to %v", s, pair)
+		}
+		state.Views[s] = shard.View{Leader: pair[0], Backup: pair[1], InSync: true}
+	}
+
+	l := shard.Layout{Nodes: len(whole.Ring), Shards: len(state.Views)}
+	for _, m := range shard.Moves(&whole, state.Views) {
+		state.Views[m.Shard] = shard.View{Leader: shard.PeerIn(state.Views[m.Shard], m.From), Backup: m.To, InSync: true}
+		cover, _ := shard.Cover(l, state.Views, make([]bool, l.Nodes), nil, 0)
+		if slices.Sort(cover); len(slices.Compact(cover)) > l.Nodes/2+1 {
+			return fmt.Errorf("a count needs too many nodes after the move %+v from %v", m, healed.Ring)
+		}
+	}
+
+	return nil
 }
 
 func TestADrainKeepsWhatAHealingHasMoved(t *testing.T) {

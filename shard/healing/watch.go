@@ -1,12 +1,41 @@
-// Package healing decides when a dead node's replicas are rebuilt on the other nodes, and when it gets them back
-// (rules R97, R98). It only chooses the ring. The planner of package views then moves the replicas, as in a drain.
+// Package healing decides when the replicas of a dead or sick node are rebuilt on the other nodes, and when it gets
+// them back (rules R97, R98). The planner of package views then moves them, as in a drain. This package also tells the
+// planner which shards are blocked (rule R39).
 package healing
 
-import "tandem/shard"
+import (
+	"slices"
 
-// Watch has, by node, how long it has been silent or present without interruption, in ns. Every node keeps one, so that
-// elections do not postpone a healing.
-type Watch struct{ Silent, Present [shard.MaxNodes]int64 }
+	"tandem/shard"
+	"tandem/shard/views"
+)
+
+// Watch has the timers of healing, in ns. Every node keeps one, so that elections do not postpone a healing.
+type Watch struct {
+	// By node: how long it has been silent, or present with its replicas in sync, without interruption.
+	Silent, Present [shard.MaxNodes]int64
+
+	nodes  [shard.MaxNodes]nodeWatch
+	shards [shard.MaxShards]shardWatch
+}
+
+type nodeWatch struct {
+	lagging  int64  // time with a replica out of sync, less the time without
+	stalled  int64  // surveyed time out of sync since its repair last advanced
+	leastLag uint64 // the fewest writes that it has lacked, plus 1; 0 if unknown
+	out      bool   // it is out of the ring
+	ailing   bool   // it has been out of sync for much longer than it has been silent
+	sickness int    // how often it has lately left the ring without being dead
+}
+
+type shardWatch struct {
+	mostSent float64 // the highest Progress.Sent
+	blocked  int64   // time for which it was blocked, less the time for which it was not
+	rests    int64   // time until a move that was blocked is worth another try
+}
+
+// maxDoublings limits the wait of a node that keeps falling sick to 64 times Timing.Back.
+const maxDoublings = 6
 
 // Observe returns the watch after elapsed ns. heard is the result of views.Responding, which is nil without a majority.
 // That time does not count, or the last node to start after a long power failure would be taken for dead.
@@ -24,15 +53,120 @@ func Observe(w Watch, heard []bool, elapsed int64) Watch {
 	return w
 }
 
+// ObserveReplicas follows each call of Observe with a majority. progress is by shard, and nil without a survey.
+func ObserveReplicas(w *Watch, state *views.State, progress []Progress, timing Timing, elapsed int64) {
+	ring := shard.Unhealed(state.Topology).Ring
+	lags := laggards(w, state.Views, progress)
+	unwell := 0
+	for _, node := range ring {
+		if lags[node] || w.Silent[node] > 0 {
+			w.Present[node] = 0
+			unwell++
+		}
+	}
+
+	for _, node := range ring {
+		n := &w.nodes[node]
+		switch {
+		case lags[node] && 2*unwell < len(ring): // if most nodes are slow, copying would only add to their load
+			n.lagging += elapsed
+		case w.Present[node] < timing.Stall: // a sick node is in sync now and then
+			n.lagging = max(0, n.lagging-elapsed)
+		default:
+			n.lagging = 0
+		}
+
+		if lags[node] && progress != nil {
+			n.stalled += elapsed
+		}
+		if advances(w, state.Views, node, progress, timing) || n.lagging == 0 {
+			n.stalled = 0
+		}
+
+		out := !slices.Contains(state.Topology.Ring, node)
+		if out && !n.out && n.ailing {
+			n.sickness = min(n.sickness+1, maxDoublings)
+		} else if w.Present[node] > 2*timing.Back<<maxDoublings {
+			n.sickness = 0
+		}
+		n.out, n.ailing = out, w.Silent[node] < n.lagging/2
+	}
+
+	watchMoves(w, state, progress, timing, elapsed)
+}
+
+// laggards reports, by node, whether it has a replica out of sync for which the shard's leader is not to blame.
+func laggards(w *Watch, all []shard.View, progress []Progress) (lags [shard.MaxNodes]bool) {
+	var behind [shard.MaxNodes][shard.MaxNodes]bool // by backup and leader
+	for s, v := range all {
+		canRepair := w.Silent[v.Leader] == 0 && (progress == nil || progress[s].Intact)
+		if !v.InSync && canRepair {
+			behind[v.Backup][v.Leader] = true
+		}
+	}
+
+	for _, v := range all {
+		// The ends of a broken link can each be behind the other. That is one fault, so they take turns.
+		waits := behind[v.Leader][v.Backup] && v.Backup < v.Leader
+		if behind[v.Backup][v.Leader] && !waits {
+			lags[v.Backup] = true
+		}
+	}
+
+	return lags
+}
+
+// advances records how far a node's repair has got, and reports whether that is further than ever. So a repair that
+// keeps starting over does not advance.
+func advances(w *Watch, all []shard.View, node int, progress []Progress, timing Timing) bool {
+	n := &w.nodes[node]
+	forgets := n.lagging == 0 || w.Silent[node] >= timing.Stall
+	lag := uint64(1)
+	for s, v := range all {
+		switch {
+		case v.Backup != node:
+			continue
+		case forgets:
+			n.leastLag, w.shards[s].mostSent = 0, 0
+		case progress != nil && !v.InSync:
+			lag += progress[s].Lag
+			if progress[s].Sent > w.shards[s].mostSent { // the lag grows during a snapshot
+				n.leastLag, w.shards[s].mostSent = 0, progress[s].Sent
+			}
+		}
+	}
+
+	measured := !forgets && progress != nil && w.Silent[node] == 0
+	if !measured || (n.leastLag > 0 && lag >= n.leastLag) {
+		return false
+	}
+	n.leastLag = lag
+
+	return true
+}
+
+// IsSick reports whether a node that responds is, or has just been, unable to keep its replicas in sync.
+func IsSick(w *Watch, node int, timing Timing) bool {
+	n := &w.nodes[node]
+	if n.out {
+		return w.Present[node] == 0 || (n.sickness > 0 && n.lagging > 0)
+	}
+
+	return w.Present[node] == 0 && n.stalled >= timing.Brief
+}
+
 // Timing says how long healing waits, in ns.
 type Timing struct {
-	After   int64 // for a silent node; shard.Forever turns healing off
+	After   int64 // for a node that is silent or out of sync; shard.Forever turns healing off
 	Alone   int64 // at most, if one of its shards is on one disk
 	Pressed int64 // at most, if a witness is about to give up; it outlasts a restart
 	Back    int64 // before a node that has returned gets its share
+	Stall   int64 // at least, after a repair has last advanced
+	Brief   int64 // before a replica that is out of sync, or a shard that is blocked, gets any attention
 }
 
 // TimingOf returns the timing for a value of --heal-after.
 func TimingOf(after int64) Timing {
-	return Timing{After: after, Alone: 120e9, Pressed: 5e9, Back: min(after, 600e9)}
+	return Timing{After: after, Alone: 120e9, Pressed: 5e9, Back: min(after, 600e9), Stall: min(after, 60e9),
+		Brief: min(after/2, 5e9)}
 }

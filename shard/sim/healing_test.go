@@ -15,16 +15,32 @@ const (
 
 // runHealing is a process's loop that watches the other nodes, and on the Raft leader heals the cluster.
 func (w *simWorld) runHealing(n *simNode, watch healing.Watch) {
-	watch = healing.Observe(watch, views.Responding(&n.service, w.clock(n)), healEvery)
+	heard := views.Responding(&n.service, w.clock(n))
+	watch = healing.Observe(watch, heard, healEvery)
 	w.on(n, healEvery, func() { w.runHealing(n, watch) })
-	if n.service.Lead != n.member || n.service.CatchingUp {
+	if heard == nil {
 		return
 	}
 
+	timing := healing.TimingOf(healAfter)
+	if w.options.has(sick) {
+		timing = sickTiming
+	}
 	state := n.service.State
 	if state.Topology.Revision == 0 {
 		state.Topology = shard.FoundingTopology(w.plan.layout, w.founders())
 	}
+	var progress []healing.Progress
+	surveys := n.service.Lead == n.member && healing.MayChange(&state, &watch, timing)
+	if surveys {
+		progress = w.surveyLeaders(state.Views, heard)
+	}
+	healing.ObserveReplicas(&watch, &state, progress, timing, healEvery)
+	n.blocked = healing.Blocked(&watch, len(state.Views), timing)
+	if !surveys {
+		return
+	}
+
 	survey := healing.Survey{Shards: make([]shard.Transfer, len(state.Views)), Room: map[int]int64{}}
 	for _, m := range w.nodes {
 		if w.responds(m) {
@@ -35,12 +51,26 @@ func (w *simWorld) runHealing(n *simNode, watch healing.Watch) {
 		}
 	}
 
-	wish := healing.Wanted(&state, &watch, healing.TimingOf(healAfter), nil)
+	wish := healing.Wanted(&state, &watch, timing, w.recovery.pressed)
 	if next, _ := healing.Plan(&state, wish, survey); next != nil {
 		w.counters["healing: the ring changes"]++
 		w.tracef("node %d heals with the topology %+v", n.number, *next)
 		w.stepService(n, &views.Event{Kind: views.ProposalAsked, Entry: views.TopologyEntry(next)})
 	}
+}
+
+// surveyLeaders returns the progress of each shard whose leader is heard.
+func (w *simWorld) surveyLeaders(all []shard.View, heard []bool) []healing.Progress {
+	progress := make([]healing.Progress, len(all))
+	for s, v := range all {
+		if n := w.nodes[v.Leader]; heard[v.Leader] && n.up {
+			last := n.disk.shards[s].last
+			lag := last - min(last, w.nodes[v.Backup].disk.shards[s].last)
+			progress[s] = healing.ProgressOf(n.replicas[s], uint64(n.users[s]), lag)
+		}
+	}
+
+	return progress
 }
 
 // isHealed reports whether every shard is in sync without node n, and no replica is left to move.

@@ -52,6 +52,7 @@ type simNode struct {
 	rolledBack      bool             // its store was replaced by a stale copy
 	outdated        bool             // its disk has gone back in time, and the checks count its data as lost
 	wrote           bool             // see views.Event.Wrote
+	blocked         []int            // see views.Event.Blocked
 	rollbackPending bool             // it was rolled back, and the cluster has not been healthy since
 	undetectable    bool             // the stale copy is from its latest start, so start numbers cannot reveal it
 	maxVersion      uint64           // the highest protocol version that its binary supports
@@ -256,7 +257,7 @@ func (w *simWorld) arm(n *simNode, peer int) {
 func (w *simWorld) ticks(n *simNode) {
 	var service, disk func()
 	service = func() {
-		w.stepService(n, &views.Event{Kind: views.Ticked, Wrote: n.wrote})
+		w.stepService(n, &views.Event{Kind: views.Ticked, Wrote: n.wrote, Blocked: n.blocked})
 		n.wrote = false
 		w.renew(n)
 		w.on(n, views.TickAfter(&n.service, w.clock(n))+w.delay(ms/2), service)

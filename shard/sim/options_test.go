@@ -23,6 +23,7 @@ const (
 	withZones                             // a cluster grows to six or nine nodes in three zones, and loses a zone
 	withHealing                           // like withRecovery, but the cluster also heals itself
 	unattended                            // nodes stay away and volumes are restored, with no operator
+	sick                                  // nodes stay slow, keep crashing or block a healing, with no operator
 	protocol6                             // protocol 7 is not active
 	noWitness                             // as with --alone-after 0
 	previous                              // protocol 6 is not active
@@ -34,7 +35,7 @@ const (
 
 // optionNames is in the order of the constants.
 var optionNames = strings.Fields(
-	"resize feed events index attributes unique unique-options recovery zones healing unattended protocol-6 " +
+	"resize feed events index attributes unique unique-options recovery zones healing unattended sick protocol-6 " +
 		"no-witness previous static tears")
 
 // has reports whether o has any of the given options.
@@ -65,6 +66,7 @@ func (o *options) Set(list string) error {
 		{withZones, ^(withZones | protocol6)},
 		{withHealing, ^(withHealing | noWitness)},
 		{unattended, ^(unattended | withTears | protocol6)},
+		{sick, ^sick},
 		{previous, protocol6},
 		{withRecovery, ^(withRecovery | withTears | noWitness | protocol6)},
 		{static, withResize},
@@ -110,6 +112,7 @@ var modes = []struct {
 	{withHealing, 200},
 	{unattended, 120},
 	{protocol6 | withResize, 60},
+	{sick, 80},
 	{withTears, 100},
 	{withTears | withResize, 40},
 	{withTears | withRecovery, 40},

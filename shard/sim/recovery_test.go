@@ -42,6 +42,7 @@ type simRecovery struct {
 	latest   views.Service // the one that has applied the most; its node may have lost it since
 	shards   []simStake
 	accepted []shard.Proposal // the shards and epochs for which a loss was proposed
+	pressed  []int            // the shards whose witness is half full, or was
 
 	volume *simVolume // a store that is no member, until the operator revives it or moves it away
 
@@ -81,6 +82,12 @@ func planRecovery(o options, seed uint64, rng *rand.Rand) plan {
 	}
 	if o.has(withZones) {
 		return planZones(p, rng)
+	}
+	if o.has(unattended) && o.has(withTears) {
+		return planPowerFailure(p, seed)
+	}
+	if o.has(sick) {
+		return planSick(p, seed)
 	}
 	if o.has(unattended) {
 		return planUnattended(p, seed)

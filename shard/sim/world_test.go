@@ -249,7 +249,7 @@ func drawPlan(rng *rand.Rand, single bool) plan {
 func planOf(r run) (p plan, rng, times *rand.Rand) {
 	seed := r.seed % variantStride
 	rng, times = rand.New(rand.NewPCG(seed, 17)), rand.New(rand.NewPCG(seed, 23))
-	if r.has(withRecovery | withZones | withHealing | unattended) {
+	if r.has(withRecovery | withZones | withHealing | sick | unattended) {
 		return planRecovery(r.options, seed, rng), rng, times
 	}
 
@@ -371,6 +371,10 @@ func (w *simWorld) run() *simWorld {
 	w.tracef("plan %+v", w.plan)
 	if w.plan.zones != nil {
 		w.runZones()
+		return w
+	}
+	if w.options.has(sick) {
+		w.runSick()
 		return w
 	}
 	if w.options.has(unattended) {

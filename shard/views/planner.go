@@ -123,6 +123,30 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 	return PlannerStep{Remove: state.Members[leaving]}
 }
 
+// withoutBlocked returns the state as it would be if the blocked shards had reached their targets.
+func withoutBlocked(state State, blocked []int) State {
+	t := &state.Topology
+	state.Views, t.Learners = slices.Clone(state.Views), slices.Clone(t.Learners)
+	for _, s := range blocked {
+		state.Views[s] = shard.View{Leader: t.Targets[s][0], Backup: t.Targets[s][1], InSync: true}
+		t.Learners[s] = shard.NoNode
+	}
+
+	return state
+}
+
+// overtake returns the step to take, given the one that the shards which are not blocked could take. A blocked shard
+// first loses its learner, because the cluster can have only one (rule R39).
+func overtake(state *State, blocked []int, other PlannerStep) PlannerStep {
+	for _, s := range blocked {
+		if other.Entry != nil && state.Topology.Learners[s] != shard.NoNode {
+			return PlannerStep{Entry: renewalEntry(s, state.Views[s])}
+		}
+	}
+
+	return other
+}
+
 // isUrgent reports whether the backup of shard s is out of sync, and has to move anyway.
 func isUrgent(t *shard.Topology, v shard.View, s int) bool {
 	return !v.InSync && v.Backup != t.Targets[s][0] && v.Backup != t.Targets[s][1]
@@ -132,6 +156,9 @@ func isUrgent(t *shard.Topology, v shard.View, s int) bool {
 func urgentEntry(state *State, m shard.Move, presence []Presence) []uint64 {
 	t, v := &state.Topology, state.Views[m.Shard]
 	gone := presence[v.Backup] == Gone
+	if t.Operation.Healing && !slices.Contains(t.Ring, v.Backup) {
+		gone = true // it has had its time to catch up
+	}
 
 	switch {
 	case !isUrgent(t, v, m.Shard):

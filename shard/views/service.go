@@ -206,6 +206,7 @@ type Event struct {
 	Proposals []shard.Proposal
 	Entry     []byte // ProposalAsked: an encoded entry to propose instead of Proposals
 	Wrote     bool   // Ticked: the store has synced some shard's writes since the last tick
+	Blocked   []int  // Ticked: the shards whose move or repair cannot advance, so that the others go first
 	Unhealthy bool
 	Member    uint64
 	To        int

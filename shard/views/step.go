@@ -43,7 +43,14 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		c = recordProgress(c, e)
 		if plans(&c, e.Now) {
 			moves := shard.Moves(&c.State.Topology, c.State.Views)
-			step := NextStep(&c.State, moves, presenceOf(&c, e.Now))
+			presence := presenceOf(&c, e.Now)
+			step := NextStep(&c.State, moves, presence)
+			if len(e.Blocked) > 0 {
+				rest := withoutBlocked(c.State, e.Blocked)
+				if others := shard.Moves(&rest.Topology, rest.Views); len(others) > 0 {
+					step = overtake(&c.State, e.Blocked, NextStep(&rest, others, presence))
+				}
+			}
 			c = takeStep(c, step, e.Now)
 		}
 

@@ -5,6 +5,7 @@ package textapi
 type Healing struct {
 	Node    string `json:"node"`
 	State   string `json:"state"`
+	Sick    bool   `json:"sick,omitempty"`    // the node responds, but does not keep its replicas in sync
 	Seconds int64  `json:"seconds,omitempty"` // until HealingPending or HealingReturned ends
 	Reason  string `json:"reason,omitempty"`  // why the replicas cannot move, although it is time
 }
@@ -12,9 +13,9 @@ type Healing struct {
 // Values of Healing.State.
 const (
 	HealingOff      = "off"      // --heal-after is "never"
-	HealingPending  = "pending"  // the node has not been silent for long enough
+	HealingPending  = "pending"  // the node has not been silent or out of sync for long enough
 	HealingWaiting  = "waiting"  // it has, but something is in the way
 	HealingRunning  = "running"  // its replicas are being rebuilt on other nodes
-	HealingDone     = "done"     // it has no replicas, and is still silent
+	HealingDone     = "done"     // they have been, and it is still silent or sick
 	HealingReturned = "returned" // it responds again, and has yet to get its share
 )

@@ -570,7 +570,7 @@ paths:
         `witnessed` or `alone`, if known.
         `noTakeover` says why a backup cannot take over although the shard has a witness.
         A node's `eventRetention` is `0` if it keeps no events, and absent if the node has not reported it.
-        A node that is dead, or waits for its share of the replicas, has `healing`: a `state` (`off`, `pending`, `waiting`,
+        A node that is dead or sick, or waits for its share of the replicas, has `healing`: a `state` (`off`, `pending`, `waiting`,
         `running`, `done` or `returned`), the `seconds` until `pending` or `returned` ends, and a `detail` in words.
         `unique` lists the unique constraints as `GET /admin/indexes` does, without `examples`.
         `hints` lists next steps that do not affect `health`, such as adding a waiting node, or saving space.

@@ -1,0 +1,70 @@
+package healing
+
+import (
+	"slices"
+
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/shard/views"
+)
+
+// Progress is what a shard's leader reports of its repair and its move. The zero value, as from an earlier release,
+// neither starts a healing nor interrupts a move.
+type Progress struct {
+	Intact  bool    `json:"intact,omitempty"`  // the leader's replica can be copied
+	Blocked bool    `json:"blocked,omitempty"` // it cannot, or the learner does not accept it
+	Lag     uint64  `json:"lag,omitempty"`     // writes that the backup lacks
+	Sent    float64 `json:"sent,omitempty"`    // the fraction of a snapshot that the backup was sent
+}
+
+// ProgressOf returns the progress of a leader that has the given number of records.
+func ProgressOf(r *replica.State, records, lag uint64) Progress {
+	p := Progress{Intact: r.Damage.Reason == "" && r.Scrub.Dispute == "" && !r.Restarted, Lag: lag}
+	p.Sent = min(1, float64(r.Repair.Users)/float64(max(1, records)))
+	p.Blocked = !p.Intact || (r.Learner != nil && replica.LearnerBlocked(r) != "")
+
+	return p
+}
+
+// watchMoves advances the timers for Blocked.
+func watchMoves(w *Watch, state *views.State, progress []Progress, timing Timing, elapsed int64) {
+	t := &state.Topology
+	for s, v := range state.Views {
+		blocked := w.Silent[v.Leader] > 0 || (progress != nil && progress[s].Blocked)
+		m, moves := shard.NextMove(t, v, s)
+		if moves {
+			awaitsHandover := v.InSync && m.From == v.Leader
+			blocked = blocked || awaitsHandover || w.Silent[m.To] > 0
+		}
+		if !v.InSync && slices.Contains(t.Targets[s][:], v.Backup) { // it awaits a repair, which may never end
+			blocked = blocked || w.nodes[v.Backup].stalled >= timing.Stall
+		}
+
+		timers := &w.shards[s]
+		timers.rests = max(0, timers.rests-elapsed)
+		if blocked {
+			timers.blocked = min(timing.Brief, timers.blocked+elapsed)
+		} else {
+			timers.blocked = max(0, timers.blocked-elapsed)
+		}
+
+		// Only a learner shows whether its node accepts the shard, and each one costs an epoch.
+		learns := t.Learners[s] != shard.NoNode
+		if learns && timers.blocked == timing.Brief {
+			timers.rests = timing.Back / 2
+		} else if !moves || (learns && timers.blocked == 0) {
+			timers.rests = 0
+		}
+	}
+}
+
+// Blocked returns the shards that must not hold up the moves of the others; see views.Event.
+func Blocked(w *Watch, shards int, timing Timing) (blocked []int) {
+	for s, timers := range w.shards[:shards] {
+		if timers.blocked == timing.Brief || timers.rests > 0 {
+			blocked = append(blocked, s)
+		}
+	}
+
+	return blocked
+}
