@@ -2,8 +2,8 @@ package shard
 
 import "slices"
 
-// Agrees reports whether a roster has some node at the address that a process's settings give it. The settings of a copy
-// that runs at its own addresses never agree with a roster of its original (rule R103).
+// Agrees reports whether a roster has some node at the address that a process's settings give it. The settings of a
+// copy that runs at its own addresses never agree with a roster of its original (rule R103).
 func Agrees(r Roster, settings []Slot) bool {
 	return slices.ContainsFunc(settings, func(s Slot) bool {
 		return s.Address != "" && s.Address == SlotAt(r.Slots, SlotOf(r.Slots, s.Name)).Address
@@ -13,16 +13,6 @@ func Agrees(r Roster, settings []Slot) bool {
 // HasAddresses reports whether a roster is a stored one whose addresses are not withheld (rule R103).
 func HasAddresses(r Roster) bool {
 	return r.Revision > 0 && slices.ContainsFunc(r.Slots, func(s Slot) bool { return s.Address != "" })
-}
-
-// Supersedes reports whether a node should replace the roster old with r. It never gives its addresses up for a peer
-// that withholds them: the same handshake tells that peer that it is no copy.
-func Supersedes(r, old Roster) bool {
-	if HasAddresses(r) != HasAddresses(old) {
-		return HasAddresses(r) && r.Revision >= old.Revision
-	}
-
-	return r.Revision > old.Revision
 }
 
 // Disinherit returns a roster without the addresses that may be another cluster's. Unless its revision is at least

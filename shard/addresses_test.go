@@ -21,9 +21,4 @@ func TestACopyInheritsNoAddress(t *testing.T) {
 	if HasAddresses(Disinherit(roster, 5, nil)) || !HasAddresses(Disinherit(roster, 4, nil)) {
 		t.Error("want addresses exactly from the first own revision on")
 	}
-
-	withheld := Disinherit(roster, 5, nil)
-	if !Supersedes(roster, withheld) || Supersedes(Roster{5, withheld.Slots}, roster) {
-		t.Error("want a node to gain withheld addresses, and to lose none")
-	}
 }

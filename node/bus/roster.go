@@ -12,14 +12,13 @@ import (
 // NoRevision is Node.OwnSince while the addresses of every roster may be inherited.
 const NoRevision uint64 = math.MaxUint64
 
-// OwnAddresses records that the rosters from a revision on have this cluster's addresses, and not those of a cluster
-// from which its stores were copied (rule R103).
-func OwnAddresses(node *Node, since uint64) {
-	for old := node.OwnSince.Load(); since < *old; old = node.OwnSince.Load() {
-		if node.OwnSince.CompareAndSwap(old, new(since)) {
-			Offer(node.RosterChanged, struct{}{})
-		}
+// AdoptStored is AdoptRoster for the roster of a cluster state, which may have been copied from another cluster. It
+// leaves out any inherited addresses, so that the node neither dials them nor passes them on (rule R103).
+func AdoptStored(node *Node, roster shard.Roster) {
+	if !shard.Agrees(roster, node.Configured) {
+		roster = shard.Disinherit(roster, *node.OwnSince.Load(), nil)
 	}
+	AdoptRoster(node, roster)
 }
 
 // AdoptRoster publishes a roster (the list of the cluster's nodes), unless the node already has the same or a later
@@ -27,16 +26,22 @@ func OwnAddresses(node *Node, since uint64) {
 // leader may have been added while this node was down: this node must learn of that leader before it can get the
 // cluster state from it.
 //
-// Addresses that may be inherited are left out, so the node neither dials them nor passes them on (rule R103).
+// Any addresses in the roster count as this cluster's own. The node never gives its addresses up for a peer that
+// withholds them: the same handshake tells that peer that it is no copy (rule R103).
 func AdoptRoster(node *Node, roster shard.Roster) {
-	if shard.Agrees(roster, node.Configured) {
-		OwnAddresses(node, roster.Revision)
+	isOwn := shard.HasAddresses(roster)
+	for since := node.OwnSince.Load(); isOwn && roster.Revision < *since; since = node.OwnSince.Load() {
+		node.OwnSince.CompareAndSwap(since, new(roster.Revision))
+		Offer(node.RosterChanged, struct{}{})
 	}
-	roster = shard.Disinherit(roster, *node.OwnSince.Load(), nil)
 
 	for {
 		old := node.Roster.Load()
-		if !shard.Supersedes(roster, *old) {
+		supersedes := roster.Revision > old.Revision
+		if isOwn != shard.HasAddresses(*old) {
+			supersedes = isOwn && roster.Revision >= old.Revision
+		}
+		if !supersedes {
 			return
 		}
 		if node.Roster.CompareAndSwap(old, &roster) {
@@ -49,8 +54,7 @@ func AdoptRoster(node *Node, roster shard.Roster) {
 
 // SharesRoster reports whether the list of nodes in a peer's handshake may be passed to AdoptRoster. The handshake must
 // have passed shard.Fits. That rejects nodes from before a recovery only once this store has joined, so SharesRoster
-// remembers the latest recovery, and restarts a process that has adopted a list from before it (rule R99). It
-// also notes if the list has addresses, because a node sends only those of its own cluster (rule R103).
+// remembers the latest recovery, and restarts a process that has adopted a list from before it (rule R99).
 func SharesRoster(node *Node, theirs *shard.Greeting) bool {
 	heard := *node.Recovery.Load()
 	outdated := theirs.Most >= shard.HealingSince && theirs.Recovered < heard
@@ -63,9 +67,6 @@ func SharesRoster(node *Node, theirs *shard.Greeting) bool {
 		if theirs.Roster.Revision < node.Roster.Load().Revision {
 			Offer(node.Restart, "the list of nodes that this process has adopted predates a recovery")
 		}
-	}
-	if shard.HasAddresses(theirs.Roster) {
-		OwnAddresses(node, theirs.Roster.Revision)
 	}
 
 	return true

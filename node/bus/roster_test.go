@@ -43,6 +43,28 @@ func TestAdoptRosterKeepsTheLatest(t *testing.T) {
 	}
 }
 
+func TestAStoredAddressIsWithheldUntilAPeerSendsIt(t *testing.T) {
+	node := newFounder()
+	for i, step := range []struct {
+		adopt         func(*Node, shard.Roster)
+		revision      uint64
+		address, want string
+	}{
+		{AdoptStored, 1, "a:1", ""},
+		{AdoptRoster, 2, "", ""}, // from another node of a copy
+		{AdoptStored, 3, "a:1", ""},
+		{AdoptRoster, 3, "a:1", "a:1"},
+		{AdoptRoster, 4, "", "a:1"},
+		{AdoptStored, 4, "b:1", "b:1"},
+	} {
+		slot := shard.Slot{Name: "db-0", Address: step.address, Status: shard.SlotActive}
+		step.adopt(node, shard.Roster{Revision: step.revision, Slots: []shard.Slot{slot}})
+		if got := Handshake(node).Roster.Slots[0].Address; got != step.want {
+			t.Fatalf("step %d: got the address %q, want %q", i, got, step.want)
+		}
+	}
+}
+
 func TestOnlyANodeOfAKnownClusterSharesItsRoster(t *testing.T) {
 	node := newFounder()
 	for i, c := range []struct {

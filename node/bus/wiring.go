@@ -88,7 +88,7 @@ type Node struct {
 	Ages        *atomic.Pointer[shard.Ages]    // from purge.RunAges
 	SlowRequest *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
 	Recovery    *atomic.Pointer[uint64]        // the latest in an accepted handshake; see SharesRoster
-	OwnSince    *atomic.Pointer[uint64]        // see OwnAddresses
+	OwnSince    *atomic.Pointer[uint64]        // the first revision of the roster that has no inherited address
 	Walks       *atomic.Pointer[[]Walk]        // this node's part in the current checks of unique constraints
 
 	CPU     *atomic.Pointer[CPU]

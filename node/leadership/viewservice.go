@@ -76,9 +76,9 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 		// in them without knowing its constraints (see replica.Cluster).
 		if old := node.State.Load(); service.State.Index != old.Index {
 			if !service.CatchingUp && service.State.Topology.Revision == 0 { // there is no roster to inherit
-				bus.OwnAddresses(node, 0)
+				node.OwnSince.Store(new(uint64(0)))
 			}
-			bus.AdoptRoster(node, service.State.Topology.Roster)
+			bus.AdoptStored(node, service.State.Topology.Roster)
 			bus.AdoptPrivate(node, service.State.Private)
 			node.State.Store(new(service.State))
 

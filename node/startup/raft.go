@@ -18,7 +18,7 @@ import (
 // It also publishes which cluster the store belongs to, because the node's very first handshake must say so. Otherwise
 // nodes with empty stores could assume that this store is empty too, and found another cluster with it (rule R14).
 func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
-	bus.OwnAddresses(&wiring.Node, recallOwnSince(wiring))
+	wiring.OwnSince.Store(new(recallOwnSince(wiring)))
 
 	var cluster views.State
 	saved, err := store.ReadRaftState(wiring.DB)
@@ -46,7 +46,7 @@ func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
 	}
 
 	bus.RecordOrigin(wiring.Origin, cluster)
-	bus.AdoptRoster(&wiring.Node, cluster.Topology.Roster)
+	bus.AdoptStored(&wiring.Node, cluster.Topology.Roster)
 
 	return saved, nil
 }

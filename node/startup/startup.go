@@ -200,7 +200,7 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	wiring.Founded = len(recovered.raft) == 0 && len(raft) > 0 && service.FirstVersion > 0
 	wiring.Started = true
 	bus.RecordOrigin(wiring.Origin, service.State)
-	bus.AdoptRoster(&wiring.Node, service.State.Topology.Roster)
+	bus.AdoptStored(&wiring.Node, service.State.Topology.Roster)
 	wiring.State.Store(&service.State)
 	wiring.Views = bus.NewViewService(service)
 
