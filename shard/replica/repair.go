@@ -238,7 +238,10 @@ func advanceRepair(r *State, now int64, out []Effect) []Effect {
 		if now < r.Backoff.Until || now >= r.LeaseUntil {
 			return out
 		}
-		if awaitsSuffix(r, now) {
+		// The new epoch would remove the learner, so a backup that keeps failing could never be replaced (rule R37).
+		keepsFailing := r.Backoff.Delay > 0 && r.Backoff.Until > 0
+		replaced := keepsFailing && r.Learner != nil && LearnerBlocked(r) == "" && !isWitnessAway(r, now)
+		if replaced || awaitsSuffix(r, now) {
 			return out
 		}
 

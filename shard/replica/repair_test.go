@@ -447,3 +447,20 @@ func TestABackupsDiskErrorEndsWithItsConnection(t *testing.T) {
 		t.Errorf("the leader still refuses writes: %s", reason)
 	}
 }
+
+func TestFailingBackupDoesNotInterruptItsReplacement(t *testing.T) {
+	for _, reachable := range []bool{false, true} {
+		r := replicaAt(0, inSync, 1)
+		r.Backoff.Drops = freeDrops
+		r, _ = drive(r, Event{Kind: ViewLearnt, Now: 1, Learnt: &NewView{View: shard.View{Epoch: 2, Leader: 0, Backup: 1}}},
+			Event{Kind: LeaseCame, Epoch: 2, Until: 3 * BackoffFor, Now: 1}, Event{Kind: StreamUp, Stream: 1, Now: 1},
+			Event{Kind: PeerPosition, Stream: 1, Epoch: 2, LSN: 7, LastEpoch: 1, Now: 1},
+			Event{Kind: LearnerNamed, Epoch: 2, Node: 2, Now: 1})
+		if reachable {
+			r, _ = drive(r, Event{Kind: StreamUp, Node: 2, Stream: 2, Now: 1})
+		}
+		if r, _ = drive(r, Event{Kind: Ticked, Now: 2 * BackoffFor}); r.Repair.AckRequired == reachable {
+			t.Errorf("the learner is reachable: %t; the readmission has begun: %t", reachable, r.Repair.AckRequired)
+		}
+	}
+}
