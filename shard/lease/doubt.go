@@ -6,8 +6,8 @@ import "tandem/shard"
 // acknowledged and then garbled. Only the shard's second disk can tell, so the replica is doubtful, and does not lead
 // until the logs are compared (rule R102).
 
-// staysDoubtful reports whether a replica's doubt lasts into the view v. An out-of-sync backup is compared anyway before
-// it counts again, and a leader that is alone has nothing to compare with.
+// staysDoubtful reports whether a replica's doubt lasts into the view v. An out-of-sync backup is compared anyway
+// before it counts again, and a leader that is alone has nothing to compare with.
 func staysDoubtful(v shard.View, self int) bool {
 	if v.InSync {
 		return shard.HasRole(v, self)
