@@ -128,6 +128,7 @@ type Share struct {
 	Resealing bool // witness only: it restarted in this view and may have sealed before, so grants no leases
 
 	// After a restart, a takeover through the witness waits until SuspectUntil for a leader that pings (rule R24).
+	// A restarted leader waits as long for its backup, however often the planner renews the view (rule R9).
 	SuspectUntil int64
 
 	// Set only on an in-sync backup. In a view with a witness, LeaderRestarted is also set on the backup and the

@@ -41,7 +41,7 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 			// to take over (rules R8, R9). In a view with a witness the backup can take over too, so it gets the same
 			// time as long as it keeps pinging (rule R47). A backup that starts later gets that time from its start.
 			backupAway := !s.View.InSync && now-max(s.Since, p.Pinged) > p.Timing.Silent
-			waitedEnough := now-max(s.Since, p.PeerSince) > p.Timing.FreshFor
+			waitedEnough := now > max(s.SuspectUntil, p.PeerSince+p.Timing.FreshFor)
 			due = shard.Alone(s.View) || backupAway || waitedEnough
 			cause = Restart
 		case leads && s.BackupFailed && mayDropBackup(&p, s, now):

@@ -135,6 +135,8 @@ func TestSimRareSituations(t *testing.T) {
 			run{withResize, 1803068812062}},
 		{"a backup suspends itself during its readmission",
 			run{product, 1798773845463}},
+		{"the planner keeps renewing the view of a restarted leader",
+			run{withHealing, 1876100443392}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
 	}
