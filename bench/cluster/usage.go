@@ -19,7 +19,7 @@ func DiskUsage(dirs ...string) (bytes uint64, err error) {
 	add := func(path string, _ fs.DirEntry, err error) error {
 		var stat syscall.Stat_t
 		if syscall.Lstat(path, &stat) == nil { // or else RocksDB has just deleted the file
-			bytes += uint64(stat.Blocks) * 512
+			bytes += uint64(max(stat.Blocks*512, stat.Size)) // FUSE reports too few blocks for a new file
 		}
 		return err
 	}

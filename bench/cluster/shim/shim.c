@@ -234,8 +234,11 @@ size_t(fread_unlocked)(void *to, size_t size, size_t n, FILE *file) {
 static uint64_t used, measuredAt; /* the bytes in the directory, and when it was last walked, in ms */
 static __thread uint64_t walked;
 
+/* FUSE, as in a rootless container, reports no blocks for a file that was just written. */
+static uint64_t bytesOf(const struct stat *file) { return file->st_blocks ? file->st_blocks * 512 : file->st_size; }
+
 static int addFile(const char *path, const struct stat *file, int type, struct FTW *at) {
-  if (type == FTW_F) walked += (uint64_t)file->st_blocks * 512;
+  if (type == FTW_F) walked += bytesOf(file);
   return 0;
 }
 
@@ -262,7 +265,7 @@ static int takeSpace(int fd, off_t at, size_t n) {
   struct stat file;
   int kind = kindAt(fd);
   if (!capacity || !kind || kind & (FILE_OPTIONS | FILE_INFO_LOG) || fstat(fd, &file) != 0) return 1;
-  uint64_t end = ((at < 0 ? file.st_size : at) + n + BLOCK - 1) / BLOCK * BLOCK, has = (uint64_t)file.st_blocks * 512;
+  uint64_t end = ((at < 0 ? file.st_size : at) + n + BLOCK - 1) / BLOCK * BLOCK, has = bytesOf(&file);
   if (end <= has) return 1;
   if (end - has > freeBytes()) {
     errno = ENOSPC;
