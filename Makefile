@@ -272,7 +272,7 @@ lint: deps lint-scripts ## run gofmt, go vet, staticcheck, lint-scripts and the 
 	GOFLAGS='-buildvcs=false -overlay=bin/overlay.json $(BUILDFLAGS)' "$$staticcheck" -tags openapi ./...; \
 	export GOFLAGS='-buildvcs=false $(BUILDFLAGS)'; \
 	for module in bench/peers bench/tools; do (cd $$module; go vet ./...; "$$staticcheck" ./...); done
-	@go test -count=1 ./bench/lint
+	@go test -count=1 -timeout 30m -run . ./bench/lint
 	@echo "lint: no findings"
 
 lint-scripts: ## run ShellCheck and ESLint on the scripts that .ci/unlinted does not list; installs them if missing

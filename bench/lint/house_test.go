@@ -13,6 +13,16 @@ import (
 var only = flag.String("lint.only", "",
 	`report only findings that involve these comma-separated path prefixes; "node/." omits the subdirectories of node`)
 
+// The tests that compile the whole project again can take minutes, so they run only if -run selects them, as
+// "make lint" does.
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == "" {
+		_ = flag.Set("test.skip", "^(TestHouseRules|TestProgramsKeepTheCodeRules)$")
+	}
+	m.Run()
+}
+
 // checkCode applies all rules except those on the layout of lines.
 func checkCode(packages []sourcePackage, calls int) []finding {
 	found := append(checkDepth(buildCallGraph(packages), calls), checkLocks(packages)...)
