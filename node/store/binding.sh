@@ -19,7 +19,7 @@ refuse() {
 # binding VERSION: prints the grocksdb release for that version of RocksDB and its two go.sum checksums. It prints
 # nothing if go.mod already names that release. For an unsupported version, it prints advice and fails.
 binding() {
-  case $1 in
+  case $1. in
     7.8.*) ;;
     8.9.*) echo v1.8.12 h1:1/pCztQUOa3BX/1gR3jSZDoaKFpeHFvQ1XrqZpSvZVo= h1:xZCIb5Muw+nhbDK4Y5UJuOrin5MceOuiXkVUR7vp4WY= ;;
     9.10.*) echo v1.9.8 h1:vOIKv9/+HKiqJAElJIEYv3ZLcihRxyP7Suu/Mu8Dxjs= h1:C3CNe9UYc9hlEM2pC82AqiGS3LRW537u9LFV4wIZuHk= ;;
