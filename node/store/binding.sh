@@ -12,7 +12,8 @@ module=github.com/linxGnu/grocksdb
 
 # refuse REASON: says why this system cannot build Tandem and what to do instead, and exits.
 refuse() {
-  printf '%s\n' "$1" 'Run Tandem in containers instead: docker compose up --build' 'Run its tests in a container: make container-test' >&2
+  printf '%s\n' "$1" 'Run Tandem in containers instead: docker compose up --build (or docker-compose)' \
+    'Run its tests in a container: make container-test' >&2
   exit 1
 }
 
@@ -69,8 +70,8 @@ case ${1:-} in
   workspace) workspace ;;
   check) binding "${2:-}" >/dev/null ;;
   system)
-    [ "$(uname)" = Linux ] || refuse "The node needs Linux; this system is $(uname)."
-    command -v go >/dev/null || refuse 'Go is not installed, or not in PATH; see go.mod for the required version.'
+    [ "$(uname)" = Linux ] || refuse "The node needs Linux; this system is $(uname). \"make macos\" builds only the tandem command."
+    command -v go >/dev/null || refuse "Go $(sed -n 's/^go //p' go.mod) or later is not in PATH; get it from https://go.dev/dl/."
     ;;
   *) sed -n '2,5s/^# //p' "$0" >&2; exit 2 ;;
 esac
