@@ -93,15 +93,13 @@ func followOperation(cluster Cluster, g operationGauges, published *atomic.Point
 	}
 }
 
-// isRebalancing reports whether some shard is not on its target pair. The gateway's topology omits the operation.
+// isRebalancing reports whether some replica must move, although no node joins or leaves. The gateway's topology omits
+// the operation, but a node outside the ring is then one that was healed.
 func isRebalancing(set *router.ViewSet) bool {
-	for s, pair := range set.Topology.Targets {
-		if !shard.HasRole(set.Views[s], pair[0]) || !shard.HasRole(set.Views[s], pair[1]) {
-			return true
-		}
-	}
+	t := set.Topology
+	t.Operation.Healing = true
 
-	return false
+	return len(shard.Moves(&t, set.Views)) > 0
 }
 
 // pollOperation pauses, and then sends the running operation to result, or nil if no node reports one. It also

@@ -102,3 +102,14 @@ func TestTheRebuildOfADeadNodesReplicaCountsAsWorkLeft(t *testing.T) {
 		t.Errorf("got %+v", o)
 	}
 }
+
+// The alert on a stalled operation would otherwise fire while a node that has returned waits for its share.
+func TestReplicasThatAHealedNodeKeepsAreNoOperation(t *testing.T) {
+	for _, inSync := range []bool{false, true} {
+		set := &router.ViewSet{Views: []shard.View{{Leader: 0, Backup: 2, InSync: inSync}},
+			Topology: shard.Topology{Ring: []int{0, 1}, Targets: [][2]int{{0, 1}}, Learners: []int{shard.NoNode}}}
+		if isRebalancing(set) == inSync {
+			t.Errorf("the replica is in sync: %t; an operation runs: %[1]t", inSync)
+		}
+	}
+}
