@@ -43,4 +43,14 @@
 // or if it needs several steps on a slow disk or after a lost race. A shard skips checks after more faults than the
 // protocol tolerates, or after a silent or accepted loss. The other shards are still checked, except for unique values,
 // which span them all. exemptions_test.go names each case, with the share of runs above which the simulator fails.
+//
+// # Known failures
+//
+// These runs fail TestSimReplay. None loses a write. A change of the protocol alters every run, so a seed that
+// passes again proves no fix.
+//
+//   - -sim.with=unique -sim.seed=1824560835929: a write that takes over two stale reservations needs nine steps, and
+//     is late if one of them meets a disk's stall.
+//   - -sim.with=resize -sim.seed=1803086000523, and -sim.with=resize,previous -sim.seed=1863215541537: a node of a
+//     new cluster crashes before witnesses are active, which leaves a shard on one disk.
 package sim
