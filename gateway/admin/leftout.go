@@ -43,5 +43,5 @@ func leftOutAction(n api.NodeOverview, down bool) string {
 	}
 
 	return "a recovery has left " + n.Name + " out, so " + start + " it with an empty directory. Keep any former one " +
-		"elsewhere: `node export DIR FILE` reads its users"
+		"elsewhere: `node export DIR FILE` reads its users. If that recovery was a rehearsal, stop its copies first"
 }
