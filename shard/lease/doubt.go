@@ -6,14 +6,12 @@ import "tandem/shard"
 // acknowledged and then garbled. Only the shard's second disk can tell, so the replica is doubtful, and does not lead
 // until the logs are compared (rule R102).
 
-// staysDoubtful reports whether a replica's doubt lasts into the view v. An out-of-sync backup is compared anyway
-// before it counts again, and a leader that is alone has nothing to compare with.
-func staysDoubtful(v shard.View, self int) bool {
-	if v.InSync {
-		return shard.HasRole(v, self)
-	}
+// staysDoubtful reports whether a replica's doubt lasts into the view v. A backup that is readmitted has been repaired.
+// If the leader is alone, it has nothing to compare with, and its backup cannot take over.
+func staysDoubtful(s *Share, v shard.View, self int) bool {
+	readmitted := s.Known && !s.View.InSync && v.InSync && s.View.Backup == self
 
-	return v.Leader == self && shard.Witnessed(v)
+	return s.Doubtful && shard.HasRole(v, self) && !shard.Alone(v) && !readmitted
 }
 
 // resolveDoubts ends the doubt of each replica whose log is at least as long as the one that the peer's ping reports.

@@ -24,6 +24,7 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 
 		takesOver := e.Notice == shard.SuffixJoined && e.Epoch == s.View.Epoch && s.Proposed.Epoch == 0
 		if takesOver && !abstains(&p, s) && !p.Leaving && !s.Damaged {
+			s.Doubtful = false
 			s.Proposed, _ = withoutPeer(&p, s, e.Now)
 			s.AskedAt = 0
 			out = append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: refineCause(&p, NoLease)})

@@ -43,7 +43,7 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		inherited := !s.Known && !(p.First && v.Epoch == shard.InitialEpoch)
 		mustYield := inherited || (s.Restarted && v.InSync)
 		uncompared := !s.Known || s.Unverified || s.Cutover.Inherited
-		s.Doubtful = s.Doubtful && staysDoubtful(v, p.Self)
+		s.Doubtful = staysDoubtful(s, v, p.Self)
 		if s.Doubtful { // a proposal from before the power failure may only now have changed the roles
 			mustYield = mustYield || v.InSync || s.View.Leader != p.Self
 			uncompared = true

@@ -81,9 +81,10 @@ func receiveEntries(r *State, e *Event, out []Effect) []Effect {
 
 	// The leader sends entries or its applied LSN only after it has compared its log with this backup's. So this event
 	// shows that the logs match (rule R24). A learner does not count as compared, because it may still be missing
-	// writes. Its log is compared again once it has become the backup.
+	// writes. Its log is compared again once it has become the backup. The same goes for a doubtful backup that is
+	// out of sync (rule R102).
 	r.Backing.Matched = true
-	if !r.Verified && !r.Learning {
+	if !r.Verified && !r.Learning && (!r.Doubtful || r.View.InSync) {
 		r.Verified = true
 		r.Doubtful = false
 		out = append(out, notify(r, shard.LogsCompared))
@@ -150,6 +151,9 @@ func receiveSuffix(r *State, e *Event, out []Effect) []Effect {
 
 	f.AskedAt = 0
 	f.Fit = shard.FitSuffix(e.Suffix, r.Log.History, r.Log.Submitted)
+	if r.Doubtful && e.Suffix.Marker == 0 { // such a suffix does not show where the leader's log ends (rule R102)
+		f.Fit = shard.LogLacks
+	}
 	f.Wanted = f.Fit == shard.LogShorter
 	if f.Fit == shard.LogComplete {
 		r.Log.Shared = max(r.Log.Shared, e.Suffix.End)

@@ -137,6 +137,8 @@ func TestSimRareSituations(t *testing.T) {
 			run{product, 1798773845463}},
 		{"the planner keeps renewing the view of a restarted leader",
 			run{withHealing, 1876100443392}},
+		{"a doubtful backup finds an empty suffix",
+			run{unattended | withTears, 1906165214604}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
 	}

@@ -311,6 +311,8 @@ func (w *simWorld) checkRefusal(n *simNode, r *replica.State) {
 	switch {
 	case diverged:
 		w.counters["witness: a backup has an abandoned write"]++
+	case r.Doubtful:
+		w.counters["witness: a doubtful backup cannot use the suffix"]++
 	case !w.trustsDisks(r.Shard):
 		w.counters["witness: a backup cannot use the suffix after a disk has lost writes"]++
 	case w.ledgers[r.Shard].view != r.View:
