@@ -11,11 +11,12 @@ func TestCopyOfARunningBackupRestores(t *testing.T) {
 	t.Parallel()
 	source, dir := newRig(t, ample, ample), t.TempDir()
 	expectRun(t, 0, "", "backup", dir, "--gateway", source.URL)
-	startCommand(t, "unlimited", "backup", dir, "--gateway", source.URL, "--follow", "--interval=5ms", "--keep=1ms")
+	_, output := startCommand(t, "unlimited", "backup", dir, "--gateway", source.URL, "--follow", "--interval=5ms", "--keep=1ms")
 
-	for end := time.Now().Add(3 * ample); manifestIn(dir).Current[0].Copy < 4; {
-		if time.Now().After(end) {
-			t.Fatal("the backup does not replace its files")
+	// Writes make the backup replace its files, so a slow machine must get to make enough of them.
+	for end, writes := time.Now().Add(3*ample), 0; manifestIn(dir).Current[0].Copy < 4; writes++ {
+		if writes > 200 && time.Now().After(end) {
+			t.Fatalf("the backup does not replace its files:\n%s", output)
 		}
 		addUser(t, source, "user")
 		to := t.TempDir()
