@@ -114,6 +114,9 @@ func Wiring(t *testing.T, dir string, l shard.Layout, self int, shards ...int) *
 	}
 	wiring.DB = db
 
+	// Loops may outlive the test, so the store stays open, and a flush can add a file until the directory is gone.
+	t.Cleanup(func() { Await(t, "the removal of "+dir, func() bool { return os.RemoveAll(dir) == nil }) })
+
 	// The loops that read the next two channels are not running. Replace the channels, so that senders do not block.
 	wiring.DiskHealth = DiscardDiskReports()
 	wiring.IndexUpdates = make(chan bus.IndexUpdate, 1<<16)
