@@ -31,6 +31,7 @@ func startOnSmallDisk(t *testing.T) *testCluster {
 		t.Skipf("cannot create a mount namespace: %v: %s", err, out)
 	}
 	plan := planTest(t, 3)
+	plan.Flags = append(plan.Flags, "--heal-after", "never") // a healing would relieve the small disk, and move shards
 	processes := []dev.Process{}
 	var nodes errgroup.Group
 	for i, argv := range dev.Commands(plan) {
