@@ -83,3 +83,20 @@ func TestRemovingALearnerDoesNotDelayATakeover(t *testing.T) {
 		t.Errorf("a grace period after the last promise: got %+v, want a takeover", out)
 	}
 }
+
+func TestSuspendedBackupIsNotReadmitted(t *testing.T) {
+	for _, suspended := range []bool{false, true} {
+		_, out := stepAll(sessionAt(0, shard.View{Epoch: 2, Leader: 0, Backup: 1}, 1000*ms),
+			Event{Kind: NoticeGiven, Now: 1001 * ms, Notice: shard.AckRequired, Epoch: 2},
+			Event{Kind: PingReceived, Now: 1001 * ms, Store: 7, Start: 1, At: 1001 * ms, Lease: 100 * ms, Unhealthy: suspended},
+			Event{Kind: NoticeGiven, Now: 1001 * ms, Notice: shard.CaughtUp, Epoch: 2})
+
+		readmits := false
+		for _, fx := range out {
+			readmits = readmits || (fx.Kind == Propose && fx.Proposals[0].View.InSync)
+		}
+		if readmits == suspended {
+			t.Errorf("the backup is suspended: %t; its readmission is proposed: %t", suspended, readmits)
+		}
+	}
+}
