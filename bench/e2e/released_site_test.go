@@ -13,7 +13,7 @@ import (
 	"tandem/cli/dev"
 )
 
-// The release's binaries write the files of these tests anew, because they contain keys and depend on the date.
+// The release's binaries write the files of these tests each time, because they contain keys and depend on the date.
 
 // siteRelease returns the directory of the binaries of the first release with "certs pack" and "offsite".
 func siteRelease(t *testing.T) string {

@@ -42,7 +42,7 @@ func TestANodeStagesOneSnapshotAtATime(t *testing.T) {
 		}
 		senders.Wait()
 
-		// One from a stranger is ignored, but only after the others were handled.
+		// One from an unknown sender is ignored, but only after the others were handled.
 		bus.StartSnapshot(&w.Storage, &replica.Event{Kind: replica.SnapshotBegun, Snapshot: &replica.SnapshotPart{}})
 		for _, info := range bus.InspectReplicas(loops) {
 			if info.State.Backing.Staged {
