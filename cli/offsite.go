@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"tandem/cli/backup/directory"
@@ -18,7 +17,7 @@ type offsiteFlags struct {
 	Dir        string     `arg:"" help:"Directory of the backup."`
 	MaxAge     keepPeriod `help:"Fail if the backup's newest restorable time is older than this. Its last state is still copied." default:"15m"`
 	KeepWithin string     `help:"Expire this cluster's copies that are this much older than its newest, such as 36h, 30d, 2w, 6mo or 1y. Here, m also means months." default:"7d"`
-	CopyTo     string     `help:"Temporary directory for the verified copy that restic reads, and so its path in the repository. It must not exist." default:"/var/tmp/tandem" type:"path" env:"-"`
+	CopyTo     string     `help:"Temporary directory for the verified copy that restic reads, and so its path in the repository. It must not exist, unless a killed run left it." default:"/var/tmp/tandem" type:"path" env:"-"`
 	summaryFlags
 }
 
@@ -48,13 +47,11 @@ func (flags offsiteFlags) Run(std streams) error {
 	ctx, cancel := cancelOnSignal()
 	defer cancel()
 
-	// Creating the directory shuts out a second run, and proves that it is ours to delete.
-	if err := os.Mkdir(flags.CopyTo, 0o700); errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("%s exists: another run is using it, or a killed one has left it for you to delete", flags.CopyTo)
-	} else if err != nil {
+	remove, err := directory.Stage(flags.Dir, flags.CopyTo)
+	if err != nil {
 		return fmt.Errorf("--copy-to: %w", err)
 	}
-	defer os.RemoveAll(flags.CopyTo)
+	defer remove()
 
 	verify := verifyFlags{flags.Dir, &flags.CopyTo}
 	if err := verify.Run(std, &backupCommands{summaryFlags: flags.summaryFlags}); err != nil {
@@ -114,7 +111,9 @@ func upload(ctx context.Context, std streams, flags offsiteFlags, copies []snaps
 
 	_, err := restic(ctx, std.log, "unlock") // removes only stale locks, which a killed run leaves
 	if err == nil {
-		_, err = restic(ctx, std.log, "backup", "--host", resticHost, "--tag", tag, flags.CopyTo)
+		// With the lock's file, a restored copy would pass for a temporary one.
+		_, err = restic(ctx, std.log, "backup", "--host", resticHost, "--tag", tag, "--exclude", directory.StagingLock,
+			flags.CopyTo)
 	}
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -68,4 +69,57 @@ func TestRepositoryNamedInAFileIsChecked(t *testing.T) {
 	if err := checkLocalRepository(); err == nil || !strings.Contains(err.Error(), "ReadWritePaths="+dir+" ") {
 		t.Errorf("got %v, want the remedy for %s", err, dir)
 	}
+}
+
+func TestOffsiteTakesOverOnlyFromADeadRun(t *testing.T) {
+	source, dir, bin := newRig(t, ample, ample), t.TempDir(), t.TempDir()
+	addUser(t, source, "first")
+	expectRun(t, 0, "", "backup", dir, "--gateway", source.URL)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	await := func(what string, done func() bool) {
+		for end := time.Now().Add(ample); !done(); time.Sleep(5 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatal("timed out waiting for ", what)
+			}
+		}
+	}
+
+	// This restic uploads until the file "uploading" is deleted, but only the first time.
+	must(os.WriteFile(bin+"/restic", []byte(`#!/bin/sh
+cd "${0%/*}"
+[ "$1" = snapshots ] && echo []
+[ "$1" = backup ] && mkdir once || exit 0
+exec >uploading 2>&1
+while [ -e uploading ]; do sleep 0.02; done`), 0o700))
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	stage := bin + "/stage"
+	args := []string{"offsite", dir, "--copy-to", stage}
+
+	first, _ := startCommand(t, "unlimited", args...)
+	await("the upload", func() bool { return syscall.Access(bin+"/uploading", 0) == nil })
+	expectRun(t, 1, "is using it", args...)
+	must(first.Process.Kill())
+	_ = first.Wait()
+	expectRun(t, 1, "is using it", args...) // its restic lives on
+
+	expectRun(t, 1, "may be more", "offsite", stage, "--copy-to", stage)
+	must(os.Remove(stage + "/offsite"))
+	must(os.Symlink(stage, bin+"/link"))
+	expectRun(t, 0, "", "backup", "verify", stage, "--copy-to", bin+"/kept")
+	must(os.Mkdir(bin+"/shared", 0o700))
+	must(os.Chmod(bin+"/shared", 0o777))
+	for _, other := range []string{"/link", "/kept", "/shared"} {
+		expectRun(t, 1, "may be more", "offsite", dir, "--copy-to", bin+other)
+	}
+
+	must(os.Remove(bin + "/uploading"))
+	await("a run that succeeds", func() bool { return Run(args, nil, io.Discard, io.Discard) == 0 })
+
+	must(os.Mkdir(stage, 0o700)) // as after a kill before the lock
+	expectRun(t, 0, "copied off the site", args...)
 }

@@ -136,6 +136,9 @@ func TestRestoreFromResticAlone(t *testing.T) {
 	offsite("restore it first")
 
 	run("restic restore latest --host tandem --no-lock --target /srv/rescue")
+	if exists(filepath.Join(site, "rescue", site, "tmp/tandem/*.lock")) {
+		t.Error("the restored copy is marked as temporary")
+	}
 	target.tandemSays(0, []string{"restore", filepath.Join(site, "rescue", site, "tmp/tandem")}, "email is unique")
 	target.expectAccounts(users...)
 }

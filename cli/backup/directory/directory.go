@@ -17,7 +17,7 @@ var ErrNoBackup = errors.New("no backup")
 
 // harmless lists the entries that a directory may have before its first backup. lost+found exists if the directory is a
 // mount point.
-var harmless = []string{lockName, offsiteName, manifest.TempName, "lost+found"}
+var harmless = []string{lockName, offsiteName, StagingLock, manifest.TempName, "lost+found"}
 
 // Dir is an open and locked backup directory. It stays the same directory if it is renamed, or another takes its name.
 type Dir struct {
