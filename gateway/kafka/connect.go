@@ -10,8 +10,11 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -123,7 +126,7 @@ func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client,
 		if err != nil {
 			return nil, err
 		}
-		login = append(login, mechanisms[strings.ToLower(flags.SASL)](flags.User, password))
+		login = append(login, rereading{mechanisms[strings.ToLower(flags.SASL)](flags.User, password), flags})
 	}
 
 	brokers := strings.Fields(strings.ReplaceAll(flags.Brokers, ",", " "))
@@ -143,9 +146,13 @@ func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client,
 		common = append(common, kgo.MaxVersions(versions))
 	}
 
-	client, err := kgo.NewClient(append(common, options...)...)
-	if err != nil {
+	if err := kgo.ValidateOpts(common...); err != nil {
 		return nil, fmt.Errorf("--kafka %s: %w", flags.Brokers, err)
+	}
+	dialing := dialOptions(withPorts(brokers), tlsConfig, common)
+	client, err := kgo.NewClient(slices.Concat(common, dialing, options)...)
+	if err != nil {
+		return nil, err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -218,18 +225,51 @@ func loadPassword(flags Flags) (string, error) {
 	return password, nil
 }
 
+// rereading is a SASL mechanism that reads the password for each login, so that a new one needs no restart.
+type rereading struct {
+	sasl.Mechanism // has the first password, which serves while the file cannot be read
+	flags          Flags
+}
+
+// Authenticate implements sasl.Mechanism.
+func (r rereading) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
+	if password, err := loadPassword(r.flags); err == nil {
+		r.Mechanism = mechanisms[strings.ToLower(r.flags.SASL)](r.flags.User, password)
+	}
+
+	return r.Mechanism.Authenticate(ctx, host)
+}
+
+// namePermission adds the permission that a request needs to Kafka's refusal. It leaves other errors as they are.
+func namePermission(err error, permission string) error {
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return fmt.Errorf("this needs the permission %s on the topic: %w", permission, err)
+	}
+
+	return err
+}
+
+// certificateAlert matches the alerts with which a server refuses a client's certificate. crypto/tls hides their type.
+var certificateAlert = regexp.MustCompile(`remote error: tls: .*(certificate|handshake failure)`)
+
 // explainConnect wraps a connection error with a hint at the flag that probably corrects it.
 func explainConnect(flags Flags, err error) error {
 	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, rejected := errors.AsType[*kerr.Error](err)
 	_, closedEarly := errors.AsType[*kgo.ErrFirstReadEOF](err)
+	wasCut := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 
 	// franz-go has no error type for a failed version negotiation, but its message always names the ApiVersions
 	// request.
 	tooNew := errors.Is(err, kerr.UnsupportedVersion) || strings.Contains(err.Error(), "ApiVersions")
 
 	switch {
+	case strings.Contains(err.Error(), "speaking to a tls endpoint"):
+		return fmt.Errorf("%w at %s: the broker expects TLS; use --kafka-tls", ErrUnreachable, flags.Brokers)
+	case certificateAlert.MatchString(err.Error()):
+		return fmt.Errorf("connect to Kafka at %s: %w; check that --kafka-cert is given, has not expired, and is from "+
+			"a CA that the broker trusts", flags.Brokers, err)
 	case tooNew:
 		return fmt.Errorf("negotiate protocol versions with Kafka at %s: %w; if the broker is old, give its "+
 			"release with --kafka-max-version, such as 2.3", flags.Brokers, err)
@@ -240,9 +280,9 @@ func explainConnect(flags Flags, err error) error {
 	case rejected:
 		return fmt.Errorf("log in to Kafka at %s as %s: %w; check --kafka-sasl, --kafka-user and the password",
 			flags.Brokers, cmp.Or(flags.User, "nobody"), err)
-	case closedEarly || errors.Is(err, io.EOF):
-		return fmt.Errorf("%w at %s: %w; if the broker is up, check --kafka-tls, --kafka-sasl and the password",
-			ErrUnreachable, flags.Brokers, err)
+	case closedEarly || wasCut:
+		return fmt.Errorf("%w at %s: %w; if the broker is up, check --kafka-tls, --kafka-cert, --kafka-sasl and the "+
+			"password", ErrUnreachable, flags.Brokers, err)
 	}
 
 	return fmt.Errorf("%w at %s: %w", ErrUnreachable, flags.Brokers, err)

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -9,7 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -63,9 +66,10 @@ func TestTLSAndSASL(t *testing.T) {
 		"no TLS":            {func(f *Flags) { f.CA, f.Cert, f.Key = "", "", "" }, "--kafka-tls"},
 		"unknown CA":        {func(f *Flags) { f.CA = "" }, "--kafka-ca"},
 		"no PEM":            {func(f *Flags) { f.CA = f.PasswordFile }, "no PEM certificates"},
-		"no certificate":    {func(f *Flags) { f.Cert, f.Key = "", "" }, "certificate"},
+		"no certificate":    {func(f *Flags) { f.Cert, f.Key = "", "" }, "--kafka-cert"},
 		"no key":            {func(f *Flags) { f.Key = "" }, "together"},
 		"version":           {func(f *Flags) { f.MaxVersion = "new" }, "expected a Kafka release"},
+		"two addresses":     {func(f *Flags) { f.Brokers = startStub(t, "") + "," + f.Brokers }, ""},
 		"URL":               {func(f *Flags) { f.Brokers = "kafka://" + f.Brokers }, "expected host:port"},
 		"no brokers":        {func(f *Flags) { f.Brokers = " , " }, "expected host:port"},
 	} {
@@ -93,5 +97,27 @@ func TestFailedNegotiationNamesTheFlag(t *testing.T) {
 
 	if _, err := Connect(t.Context(), flags); err == nil || !strings.Contains(err.Error(), "--kafka-max-version") {
 		t.Errorf("got %v, want advice to limit the version", err)
+	}
+}
+
+func TestRotatedPasswordIsRead(t *testing.T) {
+	t.Parallel()
+	_, flags := startBrokers(t, kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-256", "ada", "first"))
+	flags.SASL, flags.User = "scram-sha-256", "ada"
+	flags.PasswordFile = writeFile(t, []byte("first"))
+	w, _ := open(t, flags, Topic{Name: "T", Partitions: 1})
+
+	change := []kadm.UpsertSCRAM{{User: "ada", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "second"}}
+	if results, err := w.admin.AlterUserSCRAMs(t.Context(), nil, change); err != nil || results.Error() != nil {
+		t.Fatal(results, err)
+	}
+	if err := os.WriteFile(flags.PasswordFile, []byte("second"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := Write(ctx, w, numbered(0, 1, 1)); err != nil { // the first write logs in
+		t.Error(err)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 )
 
 // ReadToEnd is like ReadFrom, for all records of one partition.
@@ -55,7 +57,7 @@ func ReadFrom(ctx context.Context, flags Flags, topic string, from map[int32]int
 		fetches := client.PollFetches(poll)
 		cancel()
 		if err := fetches.Err(); err != nil {
-			return fmt.Errorf("read the topic %s: %w", topic, err)
+			return fmt.Errorf("read the topic %s: %w", topic, namePermission(err, "READ"))
 		}
 
 		for record := range fetches.RecordsAll() {
@@ -78,6 +80,7 @@ func ReadFrom(ctx context.Context, flags Flags, topic string, from map[int32]int
 type Extent struct {
 	ID           string  // changes if the topic is deleted and created again; "" before Kafka 2.8
 	Starts, Ends []int64 // by partition: the offset of the oldest record, and the one that the next record will get
+	epochs       []int32 // by partition: the leader epoch of the broker that gave the end, or -1
 }
 
 // Inspect returns the extent of a writer's topic. If the topic no longer exists, the error matches ErrLost.
@@ -106,7 +109,7 @@ func inspect(ctx context.Context, admin *kadm.Client, topic string) (Extent, err
 			continue
 		}
 
-		return Extent{}, fmt.Errorf("find the offsets of the topic %s: %w", topic, err)
+		return Extent{}, fmt.Errorf("find the offsets of the topic %s: %w", topic, namePermission(err, "WRITE"))
 	}
 }
 
@@ -131,7 +134,41 @@ func requestExtent(ctx context.Context, admin *kadm.Client, topic string) (exten
 			err = kerr.UnknownTopicOrPartition
 		}
 		extent.Starts, extent.Ends = append(extent.Starts, start.Offset), append(extent.Ends, end.Offset)
+		extent.epochs = append(extent.epochs, end.LeaderEpoch)
 	}
 
 	return extent, err
+}
+
+// witnessTimeout is how long CheckCurrent waits for the brokers.
+const witnessTimeout = 5 * time.Second
+
+// CheckCurrent returns a temporary error if any broker knows a later leader than one that gave an extent. A broker that
+// is cut off from the controller keeps responding as the leader, and its old offsets look like a loss.
+func CheckCurrent(ctx context.Context, w Writer, topic string, extent Extent) error {
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
+	defer cancel()
+
+	var witnesses errgroup.Group
+	for _, broker := range w.client.DiscoveredBrokers() {
+		witnesses.Go(func() error {
+			request := kmsg.NewPtrMetadataRequest()
+			request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+			response, err := request.RequestWith(ctx, broker)
+			if err != nil || len(response.Topics) == 0 {
+				return nil // a dead broker must not hide a real loss
+			}
+
+			for _, p := range response.Topics[0].Partitions {
+				hasEpoch := int(p.Partition) < len(extent.epochs) && extent.epochs[p.Partition] >= 0
+				if hasEpoch && extent.epochs[p.Partition] < p.LeaderEpoch {
+					return fmt.Errorf("a former leader responded for partition %d of the topic %s: %w", p.Partition,
+						topic, kerr.NotLeaderForPartition)
+				}
+			}
+			return nil
+		})
+	}
+
+	return witnesses.Wait()
 }

@@ -124,3 +124,17 @@ func TestImpossibleSettingsAreRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestBrokersThatAreDownGetReplicas(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ brokers, down, minInSync int }{{3, 1, 2}, {3, 2, 2}, {2, 1, 1}} {
+		cluster, flags := startBrokers(t, kfake.NumBrokers(c.brokers))
+		listBrokers(cluster, cluster.ListenAddrs()[c.down:]...)
+
+		open(t, flags, Topic{Name: "T", Partitions: 1})
+		want := fmt.Sprint(c.brokers, " cleanup.policy=delete min.insync.replicas=", c.minInSync)
+		if got := describe(cluster); !strings.HasPrefix(got, want) {
+			t.Errorf("%+v: got %s, want %s", c, got, want)
+		}
+	}
+}

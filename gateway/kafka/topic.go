@@ -78,6 +78,19 @@ func confirmDeletion(ctx context.Context, admin *kadm.Client, topic string, caus
 	return cause
 }
 
+// countBrokers returns how many brokers a new topic can use, given the number that metadata lists. That omits brokers
+// that are down, although a KRaft controller places replicas on them.
+func countBrokers(ctx context.Context, admin *kadm.Client, topic string, listed int) int {
+	for brokers := maxReplicas; brokers > listed; brokers-- {
+		results, _ := admin.ValidateCreateTopics(ctx, 1, int16(brokers), nil, topic) // a failure leaves no result
+		if result, found := results[topic]; found && result.Err == nil {
+			return brokers
+		}
+	}
+
+	return listed
+}
+
 // createTopic creates a topic, without those of the wanted settings that the brokers reject. It also succeeds if
 // another process has just created the topic.
 func createTopic(ctx context.Context, admin *kadm.Client, topic Topic, wanted settings, flags Flags) error {

@@ -71,9 +71,13 @@ func Write(ctx context.Context, w Writer, records []*kgo.Record) error {
 		}
 
 		isTooLarge := errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
-		if !isTooLarge || p.limit <= largestBatch(failed) {
+		if !isTooLarge {
 			resetProducer(w, p.limit)
 			return explainWrite(w.Topic, confirmDeletion(ctx, w.admin, w.Topic, err))
+		}
+		if p.limit <= largestBatch(failed) {
+			resetProducer(w, p.limit)
+			return explainTooLarge(ctx, w, failed, err)
 		}
 
 		resetProducer(w, p.limit/2)
@@ -173,17 +177,30 @@ func send(ctx context.Context, p *producer, records []*kgo.Record) (failed []*kg
 	return failed, cmp.Or(errs...)
 }
 
+// explainTooLarge names the largest of the failed records, and the topic's current limit.
+func explainTooLarge(ctx context.Context, w Writer, failed []*kgo.Record, err error) error {
+	limit := maxMessageBytes
+	if errors.Is(err, kerr.RecordListTooLarge) {
+		limit = "segment.bytes"
+	}
+	if configs, _ := readConfigs(ctx, w.admin, w.Topic); configs[limit] != "" { // needs an optional permission
+		limit += "=" + configs[limit]
+	}
+	largest := slices.MaxFunc(failed, func(a, b *kgo.Record) int { return len(a.Value) - len(b.Value) })
+
+	return fmt.Errorf("write to the topic %s: the record with the key %q needs up to %d bytes, which exceeds %s: %w",
+		w.Topic, largest.Key, largestBatch(failed), limit, err)
+}
+
 // explainWrite wraps the error of a record with its probable cause.
 func explainWrite(topic string, err error) error {
 	switch {
 	case slices.ContainsFunc(lossErrors, func(loss error) bool { return errors.Is(err, loss) }):
 		return fmt.Errorf("%w of the topic %s: %w", ErrLost, topic, err)
-	case errors.Is(err, kerr.MessageTooLarge):
-		return fmt.Errorf("write to the topic %s: a single record exceeds its %s: %w", topic, maxMessageBytes, err)
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return fmt.Errorf("write to the topic %s: %w; before Kafka 2.8, this needs the permission IDEMPOTENT_WRITE "+
 			"on the cluster", topic, err)
 	}
 
-	return fmt.Errorf("write to the topic %s: %w", topic, err)
+	return fmt.Errorf("write to the topic %s: %w", topic, namePermission(err, "WRITE"))
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -81,8 +82,9 @@ func TestBatchesFitTheLimit(t *testing.T) {
 			}
 
 			large := append(numbered(13_000, 1, 9000), numbered(13_001, 1, 100)...)
-			if err := Write(t.Context(), w, large); err == nil || !strings.Contains(err.Error(), maxMessageBytes) {
-				t.Errorf("a record above the limit: got %v, want an error that names the limit", err)
+			if err := Write(t.Context(), w, large); err == nil || !strings.Contains(err.Error(), `"13000"`) ||
+				!strings.Contains(err.Error(), "max.message.bytes=8192") {
+				t.Errorf("a record above the limit: got %v, want an error that names it and the limit", err)
 			}
 			setLimit(w, "16384")
 			write(t, w, large)
@@ -182,5 +184,47 @@ func TestMissingPermissionIsNamed(t *testing.T) {
 	cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.InitProducerID}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
 	if err := Write(t.Context(), w, numbered(0, 1, 1)); err == nil || !strings.Contains(err.Error(), "IDEMPOTENT_WRITE") {
 		t.Errorf("got %v, want an error that names the permission", err)
+	}
+}
+
+func TestMissingTopicPermissionIsNamed(t *testing.T) {
+	t.Parallel()
+	for key, want := range map[kmsg.Key]string{kmsg.Metadata: "WRITE", kmsg.CreateTopics: "CREATE",
+		kmsg.Produce: "WRITE", kmsg.Fetch: "READ"} {
+		cluster, flags := startBrokers(t, kfake.NumBrokers(1))
+		cluster.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Topic: "T", Err: kerr.TopicAuthorizationFailed, Count: -1})
+
+		w, err := OpenWriter(t.Context(), flags, Topic{Name: "T", Partitions: 1}, func(string) {})
+		if err == nil {
+			err = Write(t.Context(), w, numbered(0, 1, 1))
+		}
+		if err == nil {
+			err = ReadToEnd(t.Context(), flags, "T", 0, func(*kgo.Record) error { return nil })
+		}
+		Close(w)
+		if err == nil || !strings.Contains(err.Error(), "permission "+want) {
+			t.Errorf("%s: got %v, want the permission %s", key.Name(), err, want)
+		}
+	}
+}
+
+// A broker acknowledges the write that exceeds a quota, and the next one waits.
+func TestThrottlingIsNamed(t *testing.T) {
+	t.Parallel()
+	cluster, flags := startBrokers(t, kfake.NumBrokers(1))
+	w, _ := open(t, flags, Topic{Name: "T", Partitions: 1})
+	cluster.ControlKey(kmsg.Produce.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+		response := request.ResponseKind().(*kmsg.ProduceResponse)
+		response.ThrottleMillis = 600_000
+		response.Topics = []kmsg.ProduceResponseTopic{{Topic: "T", TopicID: request.(*kmsg.ProduceRequest).Topics[0].TopicID,
+			Partitions: []kmsg.ProduceResponseTopicPartition{{}}}}
+		return response, nil, true
+	})
+	write(t, w, numbered(0, 1, 1))
+
+	defer watchWrite(w)()
+	w.watch.began.Store(new(time.Now().Add(-stallAfter)))
+	if got := Stall(w); !strings.Contains(got, "quota") {
+		t.Errorf("got %q, want the quota as the cause", got)
 	}
 }

@@ -19,7 +19,8 @@ import (
 type Writer struct {
 	Topic      string
 	Partitions int32 // for an existing topic, this may differ from the number that OpenWriter was given
-	Created    bool  // the topic did not exist before OpenWriter
+	Replicas   int
+	Created    bool // the topic did not exist before OpenWriter
 
 	flags    Flags
 	warn     func(string)
@@ -55,19 +56,25 @@ func prepareTopic(ctx context.Context, w Writer, topic Topic) (Writer, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
+	if err := checkAdvertised(ctx, w.client); err != nil {
+		return w, err
+	}
+
 	metadata, err := awaitTopic(ctx, w.admin, topic.Name, false)
 	wanted := chooseSettings(w.flags, topic, len(metadata.Brokers))
 	w.Created = errors.Is(err, kerr.UnknownTopicOrPartition)
 	if w.Created {
+		wanted = chooseSettings(w.flags, topic, countBrokers(ctx, w.admin, topic.Name, len(metadata.Brokers)))
 		if err := createTopic(ctx, w.admin, topic, wanted, w.flags); err != nil {
-			return w, fmt.Errorf("create the topic %s: %w", topic.Name, err)
+			return w, fmt.Errorf("create the topic %s: %w", topic.Name, namePermission(err, "CREATE"))
 		}
 		metadata, err = awaitTopic(ctx, w.admin, topic.Name, true)
 	}
 	if err != nil {
-		return w, fmt.Errorf("look up the topic %s: %w", topic.Name, err)
+		return w, fmt.Errorf("look up the topic %s: %w", topic.Name, namePermission(err, "WRITE"))
 	}
 	w.Partitions = int32(len(metadata.Topics[topic.Name].Partitions))
+	w.Replicas = metadata.Topics[topic.Name].Partitions.NumReplicas()
 
 	configs, err := readConfigs(ctx, w.admin, topic.Name)
 	if err != nil {
@@ -114,9 +121,13 @@ var retriedError = regexp.MustCompile(`retrying@-?\d+,\d+\((.*?)\)}`)
 type watch struct {
 	began *atomic.Pointer[time.Time] // the start of the write, or its last acknowledgement; nil between writes
 	cause *atomic.Pointer[string]
+
+	throttledUntil *atomic.Pointer[time.Time] // outlasts a write, because a quota delays the next one
 }
 
-func newWatch() watch { return watch{&atomic.Pointer[time.Time]{}, &atomic.Pointer[string]{}} }
+func newWatch() watch {
+	return watch{&atomic.Pointer[time.Time]{}, &atomic.Pointer[string]{}, &atomic.Pointer[time.Time]{}}
+}
 
 // Level implements kgo.Logger.
 func (watch) Level() kgo.LogLevel { return kgo.LogLevelDebug }
@@ -140,6 +151,14 @@ func (w watch) Log(_ kgo.LogLevel, message string, pairs ...any) {
 func (w watch) OnProduceBatchWritten(kgo.BrokerMetadata, string, int32, kgo.ProduceBatchMetrics) {
 	if began := w.began.Load(); began != nil {
 		w.began.CompareAndSwap(began, new(time.Now()))
+	}
+}
+
+// OnBrokerThrottle is a hook of franz-go. It keeps the latest end of the brokers' pauses.
+func (w watch) OnBrokerThrottle(_ kgo.BrokerMetadata, pause time.Duration, _ bool) {
+	until := time.Now().Add(pause)
+	if known := w.throttledUntil.Load(); known == nil || until.After(*known) {
+		w.throttledUntil.Store(&until)
 	}
 }
 
@@ -184,7 +203,10 @@ func Stall(w Writer) string {
 	}
 
 	waited := time.Since(*began).Round(time.Second)
+	cause := *w.watch.cause.Load()
+	if until := w.watch.throttledUntil.Load(); until != nil && time.Now().Before(*until) {
+		cause = "a broker is throttling this client, which has exceeded its quota"
+	}
 
-	return fmt.Sprintf("Kafka has not acknowledged records of the topic %s for %v: %s", w.Topic, waited,
-		*w.watch.cause.Load())
+	return fmt.Sprintf("Kafka has not acknowledged records of the topic %s for %v: %s", w.Topic, waited, cause)
 }

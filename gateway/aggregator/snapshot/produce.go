@@ -70,7 +70,7 @@ func planRepair(ctx context.Context, t topic, snapshot *fold.Snapshot) (topic, i
 	for _, warning := range warnings { // not before, or every failed attempt would repeat them
 		t.log.Warn(warning)
 	}
-	t.log.Warn("writing all users to the topic again", "topic", t.wanted.Name)
+	t.log.Warn("writing all users to the topic again", "topic", t.wanted.Name, "replicas", creator.Replicas)
 
 	return t, func(yield func(fold.Key, fold.User) bool) {
 		for key := range surplus {

@@ -95,6 +95,9 @@ func OpenTopic(ctx context.Context, flags kafka.Flags, name string, partition fo
 		return Store{}, err
 	}
 	t.writer = writer
+	if writer.Created {
+		log.Info("created the topic", "topic", name, "replicas", writer.Replicas)
+	}
 
 	store := newStore(partition)
 	t, err = readTopic(ctx, t, func(key fold.Key, user fold.User) { fold.Put(store.Users, key, user) })

@@ -1,0 +1,132 @@
+package kafka
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// anySeed stands for whichever address of --kafka responds. Given the addresses themselves, every client would keep
+// returning to a frozen one, and wait 10 s each time.
+const anySeed = "seed.invalid:9092"
+
+const (
+	dialTimeout = 10 * time.Second       // as in franz-go
+	headStart   = 100 * time.Millisecond // of each address over the next, so that usually only one is tried
+)
+
+// dialOptions returns the options with which a client finds its brokers. direct are those for probing one address.
+func dialOptions(seeds []string, config *tls.Config, direct []kgo.Opt) []kgo.Opt {
+	tcp := &net.Dialer{Timeout: dialTimeout}
+	dial := tcp.DialContext
+	if config != nil {
+		dial = (&tls.Dialer{NetDialer: tcp, Config: config}).DialContext
+	}
+
+	dialAny := func(ctx context.Context, network, address string) (net.Conn, error) {
+		if address == anySeed {
+			address = seeds[0]
+			if len(seeds) > 1 {
+				address, _ = findResponsive(ctx, seeds, direct) // the client meets the same error, and classifies it
+			}
+		}
+
+		conn, err := dial(ctx, network, address)
+		if isSilence(err) && !slices.Contains(seeds, address) {
+			err = fmt.Errorf("%w at %s, an address from its advertised.listeners: %w", ErrUnreachable, address, err)
+		}
+		return conn, err
+	}
+
+	return []kgo.Opt{kgo.SeedBrokers(anySeed), kgo.DialTLSConfig(nil), kgo.Dialer(dialAny)}
+}
+
+// withPorts returns addresses with Kafka's default port where they have none.
+func withPorts(addresses []string) (complete []string) {
+	for _, address := range addresses {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			address = net.JoinHostPort(strings.Trim(address, "[]"), "9092")
+		}
+		complete = append(complete, address)
+	}
+
+	return complete
+}
+
+// findResponsive returns the first address at which a broker serves a request. If there is none, it returns one with
+// its error, preferring a rejection to silence.
+func findResponsive(ctx context.Context, addresses []string, options []kgo.Opt) (string, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	errs, done := make([]error, len(addresses)), make(chan int, len(addresses))
+	for i, address := range addresses {
+		go func() {
+			select {
+			case <-time.After(time.Duration(i) * headStart):
+				errs[i] = ping(ctx, address, options)
+			case <-ctx.Done():
+				errs[i] = ctx.Err()
+			}
+			done <- i
+		}()
+	}
+
+	best := 0
+	for range addresses {
+		switch i := <-done; {
+		case errs[i] == nil:
+			return addresses[i], nil
+		case !isSilence(errs[i]):
+			best = i
+		}
+	}
+
+	return addresses[best], errs[best]
+}
+
+func ping(ctx context.Context, address string, options []kgo.Opt) error {
+	client, err := kgo.NewClient(append(slices.Clone(options), kgo.SeedBrokers(address), kgo.WithContext(ctx))...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	return client.Ping(ctx)
+}
+
+// isSilence reports whether an error means that nothing responds at an address.
+func isSilence(err error) bool {
+	failed, isNetwork := errors.AsType[*net.OpError](err)
+
+	return isNetwork && (failed.Op == "dial" || failed.Timeout())
+}
+
+// checkAdvertised fails if nothing responds at any address that the brokers give for themselves. It leaves other
+// failures to the requests that follow, which retry.
+func checkAdvertised(ctx context.Context, client *kgo.Client) error {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{} // nil would mean all
+	response, err := request.RequestWith(ctx, client.SeedBrokers()[0])
+	if err != nil || len(response.Brokers) == 0 {
+		return nil
+	}
+
+	var addresses []string
+	for _, broker := range response.Brokers {
+		addresses = append(addresses, net.JoinHostPort(broker.Host, fmt.Sprint(broker.Port)))
+	}
+	if _, err := findResponsive(ctx, addresses, client.Opts()); errors.Is(err, ErrUnreachable) {
+		return err
+	}
+
+	return nil
+}
