@@ -153,7 +153,8 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 
 	if !flags.Follow {
 		signal.Reset(syscall.SIGPIPE) // the work is saved
-		defer warnWithoutRetention(gateway, std.log)
+		defer warnWithoutRetention(gateway, std.log, "restore --at cannot reach the times between two backups; use "+
+			"backup --follow, or start the nodes with --event-retention")
 	}
 	reportBackup(std, parent.summaryFlags, summary, start)
 

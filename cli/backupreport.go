@@ -107,9 +107,8 @@ func printRanges(out io.Writer, ranges []manifest.Range) {
 	}
 }
 
-// warnWithoutRetention prints a warning if a node retains no events, because the next backup run then cannot get the
-// writes since this one.
-func warnWithoutRetention(gateway httpapi.Client, log io.Writer) {
+// warnWithoutRetention prints a warning if a node retains no events, with the consequence for the command.
+func warnWithoutRetention(gateway httpapi.Client, log io.Writer, consequence string) {
 	_, overview, _ := httpapi.Status(gateway) // if this fails, the warning is just omitted
 
 	var nodes []string
@@ -120,8 +119,7 @@ func warnWithoutRetention(gateway httpapi.Client, log io.Writer) {
 	}
 
 	if len(nodes) > 0 {
-		fmt.Fprintf(log, "warning: no events are kept on %s, so restore --at cannot reach the times between two "+
-			"backups; use backup --follow, or start the nodes with --event-retention\n", strings.Join(nodes, ", "))
+		fmt.Fprintf(log, "warning: no events are kept on %s, so %s\n", strings.Join(nodes, ", "), consequence)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"tandem/cli/sink"
@@ -14,6 +15,8 @@ import (
 
 // exitSinkGap is the exit code of "tandem sink" after a gap in the feed or in the topic.
 const exitSinkGap = 4
+
+const tableAdvice = "A new copy does not remove deleted users from a table by key; see docs/kafka.md#consuming"
 
 // sinkFlags are the flags of "tandem sink".
 type sinkFlags struct {
@@ -83,6 +86,14 @@ func (flags sinkFlags) Run(std streams) error {
 	}
 
 	ctx, cancel := untilStopped(&std.out.to, &std.log)
+
+	// A slow status must not delay the feed, least of all when the nodes keep no events.
+	var warner sync.WaitGroup
+	warner.Go(func() {
+		warnWithoutRetention(httpapi.WithContext(ctx, gateway), std.log, "an outage of the sink or of Kafka of over "+
+			"10 s can lose events, including deletes; start the nodes with --event-retention")
+	})
+	defer warner.Wait()
 	defer cancel()
 
 	retention, _ := parseTopicRetention(flags.Retention) // Validate has checked it
@@ -96,12 +107,12 @@ func (flags sinkFlags) Run(std streams) error {
 		return nil
 	case errors.Is(err, sink.ErrMismatch):
 		return exitError{exitSinkGap, fmt.Errorf("%w\nUse --on-gap copy to publish a new copy of all users, or delete "+
-			"the topics %s and %[2]s%s to start over", err, flags.Topic, sink.PositionSuffix)}
+			"the topics %s and %[2]s%s to start over\n%s", err, flags.Topic, sink.PositionSuffix, tableAdvice)}
 	case errors.Is(err, kafka.ErrUnreachable):
 		return exitError{ExitUnreachable, err}
 	case errors.Is(err, httpapi.ErrGap):
 		return exitError{exitSinkGap, fmt.Errorf("%w\nIf the topic was filled from another cluster, such as the "+
-			"one before a restore, use a new --topic", gapAdvice(err))}
+			"one before a restore, use a new --topic\n%s", gapAdvice(err), tableAdvice)}
 	}
 
 	return err

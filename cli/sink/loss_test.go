@@ -113,7 +113,8 @@ func (r lossRig) expectNewCopy() {
 	}
 
 	for partition := range int32(3) {
-		if got, want := resets[partition], `{"op":"reset","shard":0}{"op":"reset","shard":1}`; got != want {
+		want := fmt.Sprintf(`{"op":"reset","shard":0,"partition":%d}{"op":"reset","shard":1,"partition":%[1]d}`, partition)
+		if got := resets[partition]; got != want {
 			r.t.Errorf("partition %d has the resets %s, want %s", partition, got, want)
 		}
 	}
@@ -350,5 +351,43 @@ func TestReleasedPositionIsResumedAndExtended(t *testing.T) {
 	}
 
 	r.cut()
+	r.expectMismatch(r.startToFail()(), "has lost the offsets")
+}
+
+// A broker that is cut off from the controller responds without an error, with its old end and leader epoch.
+func TestFormerLeaderIsNoLoss(t *testing.T) {
+	t.Parallel()
+	r := newLossRig(t, "")
+	r.config.Partitions = 1
+	r.fill()
+	if err := r.cluster.MoveTopicPartition("Events", 0, (r.cluster.LeaderFor("Events", 0)+1)%3); err != nil {
+		t.Fatal(err)
+	}
+	respondOnce := func(epoch int32) {
+		r.cluster.ControlKey(kmsg.ListOffsets.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+			asked := request.(*kmsg.ListOffsetsRequest).Topics[0]
+			response := request.ResponseKind().(*kmsg.ListOffsetsResponse)
+			response.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "Events",
+				Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: 10, LeaderEpoch: epoch}}}}
+			return response, nil, asked.Topic == "Events" && asked.Partitions[0].Timestamp == -1
+		})
+	}
+
+	respondOnce(0)
+	r.config.CheckEvery = 50 * time.Millisecond
+	stop := r.start()
+	r.awaitLog("resuming from")
+	respondOnce(0)
+	r.await("a former leader at the start and in a check", func() bool {
+		return strings.Count(r.log.String(), "a former leader") == 2
+	})
+	stop()
+	if strings.Contains(r.log.String(), "has lost") {
+		t.Error("a loss was reported")
+	}
+
+	r.config.CheckEvery = time.Hour
+	respondOnce(1) // the current leader, as after an unclean election
+	respondOnce(1) // the stopped sink may still have had a request under way
 	r.expectMismatch(r.startToFail()(), "has lost the offsets")
 }

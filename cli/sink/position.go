@@ -114,7 +114,7 @@ func findLoss(ctx context.Context, s session, at position) (string, error) {
 	}
 
 	if loss := compareExtent(at, extent); loss != "" {
-		return loss, nil
+		return loss, kafka.CheckCurrent(ctx, s.positions, s.Topic, extent)
 	}
 
 	loss, err := compareTails(ctx, s.Config, at)

@@ -187,6 +187,11 @@ func check(ctx context.Context, s session, at position) error {
 	defer cancel()
 
 	extent, err := kafka.Inspect(limited, s.events)
+	loss := compareExtent(at, extent)
+	if err == nil && loss != "" {
+		err = kafka.CheckCurrent(ctx, s.events, s.Topic, extent)
+	}
+
 	switch {
 	case ctx.Err() != nil:
 		return nil
@@ -195,9 +200,7 @@ func check(ctx context.Context, s session, at position) error {
 	case err != nil:
 		reportKafka(s.monitor, err.Error()+"; still trying")
 		return nil
-	}
-
-	if loss := compareExtent(at, extent); loss != "" {
+	case loss != "":
 		return fmt.Errorf("%w of the topic %s: %s", kafka.ErrLost, s.Topic, loss)
 	}
 	reportKafka(s.monitor, "")
@@ -215,11 +218,12 @@ func userRecord(line httpapi.Line, partitions int32) *kgo.Record {
 	return record
 }
 
-// appendReset appends a shard's reset line for each partition.
+// appendReset appends a shard's reset line for each partition. Kafka has no order across partitions, so the line names
+// the one whose users it forgets: a consumer may already have read the new copy from the others.
 func appendReset(records []*kgo.Record, shard int, partitions int32) []*kgo.Record {
 	key := fmt.Appendf(nil, "reset/%d", shard) // cannot collide with a user's key, because ids contain no slash
-	value := bytes.TrimSpace(api.AppendFeedReset(nil, shard))
 	for partition := range partitions {
+		value := fmt.Appendf(nil, `{"op":"reset","shard":%d,"partition":%d}`, shard, partition)
 		records = append(records, &kgo.Record{Partition: partition, Key: key, Value: value})
 	}
 

@@ -159,6 +159,11 @@ func resume(ctx context.Context, s session) (session, error) {
 	reportKafka(s.monitor, "")
 
 	isChecked := s.start.Tails != nil
+	if hasRecords(s.start) && len(extent.Ends) > len(s.start.Tails) {
+		fmt.Fprintf(s.Log, "warning: the topic %s has grown from %d to %d partitions, so a user's new records can be "+
+			"read before the old ones, which brings back old versions and deleted users; publish to a new --topic, "+
+			"and rebuild the consumers from it\n", s.Topic, len(s.start.Tails), len(extent.Ends))
+	}
 	s.start = adopt(s.start, extent)
 
 	switch isEmpty := !hasRecords(s.start); {
@@ -183,7 +188,12 @@ func resume(ctx context.Context, s session) (session, error) {
 }
 
 func openWriter(ctx context.Context, c Config, topic kafka.Topic) (kafka.Writer, error) {
-	return kafka.OpenWriter(ctx, c.Kafka, topic, func(warning string) { fmt.Fprintln(c.Log, warning) })
+	w, err := kafka.OpenWriter(ctx, c.Kafka, topic, func(warning string) { fmt.Fprintln(c.Log, warning) })
+	if w.Created {
+		fmt.Fprintf(c.Log, "created the topic %s (replicas: %d)\n", w.Topic, w.Replicas)
+	}
+
+	return w, err
 }
 
 // The limits of what is read ahead while the sink waits for Kafka.
