@@ -129,7 +129,7 @@ func TestSealRemovesTheSpareSegment(t *testing.T) {
 	marker := rand.Text()
 
 	plantSpare := func() {
-		content := bytes.Repeat([]byte(marker), store.SegmentBytes/len(marker)+1)[:store.SegmentBytes]
+		content := bytes.Repeat([]byte(marker), shard.MinSegmentBytes/len(marker)+1)[:shard.MinSegmentBytes]
 		staged := filepath.Join(t.TempDir(), "spare")
 		if err := os.WriteFile(staged, content, 0o600); err != nil {
 			t.Fatal(err)
@@ -139,7 +139,7 @@ func TestSealRemovesTheSpareSegment(t *testing.T) {
 		}
 	}
 
-	// The first call only waits until the pruning loop has created its initial spare file.
+	// The first call only waits until the pruning loop is idle.
 	if _, err := bus.SealWAL(&w.Storage); err != nil {
 		t.Fatal(err)
 	}

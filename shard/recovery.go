@@ -226,51 +226,6 @@ func MarkHolds(m Mark, self uint64, at uint32) bool {
 // unresponsive disk, do not mean corruption and must not be counted.
 func NextOpen(failed int) (lenient, ok bool) { return failed > 0, failed < 2 }
 
-// WAL retention, and when RocksDB is flushed.
-const (
-	KeepLogFor    = 2 * RememberFor        // ns to keep a closed segment, since start-up reads its request ids
-	FlushBytes    = 32 << 20               // unflushed bytes of the WAL that trigger a flush of a small store
-	MaxFlushBytes = 128 << 20              // the threshold for a large store; it bounds the replay after a crash
-	FlushIdle     = 5 * 1000 * 1000 * 1000 // ns without a write that trigger a flush
-)
-
-// NeedsFlush reports whether RocksDB should be flushed. bytes is how much of the WAL is not in RocksDB's files yet,
-// stored is the size of those files, and idle is the time in ns since the last write.
-//
-// Every few flushes of a shard start a compaction that rewrites its first level, which for all but the largest shards
-// is the whole shard. So a larger store flushes less often, which keeps the compaction cost per write from growing.
-func NeedsFlush(bytes, stored, idle int64) bool {
-	return bytes >= min(max(FlushBytes, stored/3), MaxFlushBytes) || bytes > 0 && idle >= FlushIdle
-}
-
-// LogSegment is a closed segment of the WAL.
-type LogSegment struct {
-	Last   uint64 // sequence number of its last batch
-	Bytes  int64
-	Closed int64 // time of its last write, in ns
-}
-
-// PruneLog returns how many of the oldest segments may be deleted (rule R17). A segment may be deleted once its writes
-// are in RocksDB's files and its request ids have expired. While some backup is out of sync, up to keep bytes of WAL
-// are also retained for its repair.
-func PruneLog(segments []LogSegment, flushed uint64, now int64, inSync bool, keep int64) (pruned int) {
-	total := int64(0)
-	for _, s := range segments {
-		total += s.Bytes
-	}
-
-	for _, s := range segments {
-		keptForRepair := !inSync && total <= keep
-		if s.Last > flushed || now-s.Closed < KeepLogFor || keptForRepair {
-			break
-		}
-		total -= s.Bytes
-		pruned++
-	}
-
-	return pruned
-}
-
 // Replays reports whether start-up must replay the WAL batch with this sequence number into a column family. applied is
 // the sequence number of the last batch that the column family's files contain.
 func Replays(applied, sequence uint64) bool { return applied < sequence }

@@ -1,95 +1,52 @@
 package shard
 
-import (
-	"cmp"
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
-)
+// The policy on disk space is in this file, which has the guarantee, and in those named after it. Nodes only measure
+// and act.
+//
+//	space_wal.go      the size of WAL segments, and when they are flushed and pruned
+//	space_tables.go   when flushed files are compacted
+//	space_garbage.go  when deleted and overwritten users are compacted away
+//	space_room.go     what yields on a full disk, and the space of retained events
+//	space_advice.go   what the status advises if indexes and constraints do not fit
 
 const (
 	// MaxSpaceRatio is how many times the size of its users' JSON a cluster should take at most.
 	MaxSpaceRatio = 2
 
-	// smallCluster is the size in bytes up to which any ratio is accepted: it is unreliable, and does not matter.
-	smallCluster = 64 << 20
+	// RecentFor is how long a write has an allowance of space, in ns. It covers KeepLogFor and a compaction.
+	RecentFor = KeepLogFor + LoadPeriod
 
-	// uncompacted allows for the WAL and for files that await compaction. After writes, they add 10 to 16 % to the
-	// compacted size, for a million users with indexes or a constraint.
-	uncompacted = 1.125
+	// The fixed files of a node are a WAL segment, and RocksDB's options, log and manifest, which list every replica.
+	nodeBytes    = 1 << 20
+	replicaBytes = 64 << 10
 
-	// ReservationExtra is how many bytes a reservation takes beyond a record of the group index. Both have the user's
-	// id, but a reservation also has a hash and a version.
-	ReservationExtra = reservationHashBytes + 4
+	// On each replica, a write takes a block of the WAL, and its user exists in the WAL and in two table files.
+	writeBytes  = 4 << 10
+	writeCopies = 3
 
-	// EventsPart is the name of the retained events in Space.Parts.
-	EventsPart = "events"
+	// One in untidyShare bytes may wait indefinitely for a flush or a compaction, which rewrites all the others.
+	untidyShare = 16
 )
 
-// Space has a cluster's sizes in bytes. Those on disk are for both replicas, after compaction.
-type Space struct {
-	JSON, Users uint64            // the users as JSON, and on disk
-	Parts       map[string]uint64 // what an operator has added: EventsPart, and the names of ParseIndexList
-	EmailLookup bool              // the constraint on emails is verified, so queries do not need their index
+// SpaceLimit returns the bytes that all data directories of a cluster may take. json is the size of all users. writes
+// is the number of writes within RecentFor, and written the size of their users.
+func SpaceLimit(nodes, shards int, json, writes, written uint64) uint64 {
+	const replicas = 2
+
+	limit := MaxSpaceRatio*json + uint64(max(nodes*nodeBytes, replicas*shards*replicaBytes))
+	if writes == 0 {
+		return limit
+	}
+
+	prepared := uint64(nodes) * 2 * MaxSegmentBytes // the current segment and the spare
+
+	return limit + prepared + replicas*(writes*writeBytes+writeCopies*written)
 }
 
-// JudgeSpace returns a cluster's size after compaction, and a warning with advice if it needs more than MaxSpaceRatio.
-// needsForce is for a new index. It counts only users and indexes, so that no command fails that a release accepted.
-func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
-	// Keep each part that still fits, beginning with those that cannot simply be built again.
-	rest := []string{EventsPart, IndexNames[GroupIndex], IndexNames[EmailIndex]}
-	names := slices.SortedFunc(maps.Keys(s.Parts), func(a, b string) int {
-		return cmp.Or(slices.Index(rest, a)-slices.Index(rest, b), cmp.Compare(b, a)) // email before attributes
-	})
+// untidyAllowance returns how many bytes of a shard of total bytes may await a compaction because of its load. It is the
+// part of SpaceLimit that the WAL leaves unused. Compacting for less would slow the writes down.
+func untidyAllowance(l Load, total uint64) uint64 {
+	const periods = RecentFor / LoadPeriod
 
-	limit := uint64(MaxSpaceRatio * float64(s.JSON) / uncompacted)
-	total, kept := s.Users, s.Users
-	var excess []string
-	for _, name := range names {
-		total += s.Parts[name]
-		if kept+s.Parts[name] <= limit {
-			kept += s.Parts[name]
-		} else {
-			excess = append(excess, name)
-		}
-	}
-	if s.JSON == 0 || total <= max(limit, smallCluster) {
-		return total, false, ""
-	}
-
-	advice := "The users alone need more, because they compress poorly"
-	if kept <= limit {
-		advice = "To stay within that, " + spaceAdvice(excess, limit-kept, s.EmailLookup)
-	}
-	warning = fmt.Sprintf("with its WAL and uncompacted files, the cluster needs about %.2f times the size of its "+
-		"users' JSON, which is more than twice. %s", uncompacted*float64(total)/float64(s.JSON), advice)
-	indexed := s.Users + s.Parts[IndexNames[EmailIndex]] + s.Parts[IndexNames[GroupIndex]]
-
-	return total, indexed > max(MaxSpaceRatio*s.JSON, smallCluster), warning
-}
-
-// spaceAdvice says how to give up some parts, last one first, and at what price. room is what is left for events.
-func spaceAdvice(parts []string, room uint64, emailLookup bool) string {
-	findsEmails := func(part string) bool { return strings.Replace(part, IgnoreCase, "", 1) == EmailField+UniqueSuffix }
-
-	var steps []string
-	for _, name := range slices.Backward(parts) {
-		switch field, isUnique := strings.CutSuffix(name, UniqueSuffix); {
-		case isUnique:
-			steps = append(steps, "run `tandem index drop "+field+" --unique` if you need neither uniqueness nor lookups")
-		case name == EventsPart:
-			step := fmt.Sprintf("share %d MiB among the nodes' --event-retention-mb", room>>20)
-			if room < smallCluster/2 { // too little to share, and 0 would mean no limit
-				step = "restart the nodes with --event-retention 0"
-			}
-			steps = append(steps, step+" if no consumer, aggregator or `restore --at` needs older events")
-		case name == EmailField && emailLookup && !slices.ContainsFunc(parts, findsEmails):
-			steps = append(steps, "run `tandem index drop email`, since the unique constraint also finds users by email")
-		default:
-			steps = append(steps, "run `tandem index drop "+name+"` if no client filters by "+name)
-		}
-	}
-
-	return strings.Join(steps, "; and ")
+	return l.Writes * (writeBytes/2 + periods*(writeCopies-1)*total/max(l.Records, 1))
 }

@@ -14,7 +14,6 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/cli/dev"
-	"tandem/node/wal"
 	"tandem/shard"
 )
 
@@ -139,17 +138,21 @@ func flip(t *testing.T, path string, place func(size int) int) {
 // segments is the glob pattern for a node's WAL files.
 const segments = "wal/0*.wal"
 
-// offsetInWAL returns an offset in a node's newest WAL segment, inside a batch that is not the last.
-func offsetInWAL(t *testing.T, dir string) int {
+// flipInWAL flips a bit in a node's WAL, in the name of the first of the users that it has.
+func flipInWAL(t *testing.T, dir string, users []workload.User) {
 	t.Helper()
-	segment, err := os.ReadFile(newestFile(t, dir, segments))
-	h, ok := wal.ReadHeader(segment)
-	batches := wal.Scan(segment, wal.Classify(segment, h.LogID, h.Segment, 0)).Pieces
-	if err != nil || !ok || len(batches) < 3 {
-		t.Fatalf("got error %v, valid header = %v and %d batches; want a segment with at least 3 batches",
-			err, ok, len(batches))
+	paths, _ := filepath.Glob(filepath.Join(dir, segments))
+	for _, user := range users {
+		for _, path := range paths {
+			segment, err := os.ReadFile(path)
+			succeed(t, err)
+			if at := bytes.Index(segment, []byte(user.Name)); at >= 0 {
+				flip(t, path, func(int) int { return at })
+				return
+			}
+		}
 	}
-	return batches[len(batches)/2].Block*wal.BlockSize + 100
+	t.Fatalf("none of %d users is in %v", len(users), paths)
 }
 
 // newestFile returns the newest file in dir that matches pattern.
@@ -177,7 +180,7 @@ func TestNodeSurvivesCorruptionOfAnyFile(t *testing.T) {
 	}
 	for _, hit := range []struct {
 		name, says string
-		tables     bool // the case corrupts table files, so the WAL is flushed to them first
+		tables     bool // the WAL is first flushed to table files, so that they exist and no flush is due
 		damage     func(*testing.T)
 	}{
 		{"footers of tables", dropped, true, tables(end(20))},
@@ -189,9 +192,7 @@ func TestNodeSurvivesCorruptionOfAnyFile(t *testing.T) {
 				}
 			}
 		}},
-		{"the log", "the WAL is damaged", false, func(t *testing.T) {
-			flip(t, newestFile(t, dir, segments), func(int) int { return offsetInWAL(t, dir) })
-		}},
+		{"the log", "the WAL is damaged", true, func(t *testing.T) { flipInWAL(t, dir, users[len(users)-30:]) }},
 		{"the end of the log is missing", "the WAL is damaged", false, func(t *testing.T) {
 			if err := os.Remove(newestFile(t, dir, segments)); err != nil {
 				t.Fatal(err)
@@ -291,18 +292,7 @@ func TestCorruptWALOfALeaderWithoutBackup(t *testing.T) {
 	c.kill(1)
 	users = append(users, createMany(t, c, 100, 600)...)
 	c.kill(0)
-	log := newestFile(t, dir, segments)
-	text, err := os.ReadFile(log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := bytes.Index(text, []byte("name 550"))
-	if at < 0 {
-		for i := 540; i < 600 && at < 0; i++ { // user 550 is not in this WAL, so look for a nearby user
-			at = bytes.Index(text, []byte(fmt.Sprint("name ", i)))
-		}
-	}
-	flip(t, log, func(int) int { return at })
+	flipInWAL(t, dir, users[550:])
 	c.start(0)
 	c.relaunch(1)
 	c.awaitLog(t, "db-0", "the WAL is damaged")

@@ -98,6 +98,7 @@ func runDiskTrial(r trialRun) error {
 	}
 
 	log := logAndStatus(plan, t.Node, logOffset)
+	result.MustReport = result.MustReport && !wasFlushed(string(log), flip.Sequence)
 	result.Reported = findReport(log, t.Kind)
 	result.FalseReport = findFalseReport(log, t.Kind)
 	result.Abort = findAbort(log)
@@ -301,4 +302,15 @@ func logAndStatus(p dev.Plan, node string, offset int64) []byte {
 	status, _ := dev.Query(addr, "STATUS") // empty if the node is down
 
 	return append(log, status...)
+}
+
+// wasFlushed reports whether a batch of the WAL was in RocksDB's files at the first start in a node's log, so that the
+// node did not need it. The WAL's own headers learn of a flush only with the next segment.
+func wasFlushed(log string, sequence uint64) bool {
+	var flushed uint64
+	_, rest, _ := strings.Cut(log, `msg="read the WAL"`)
+	_, rest, _ = strings.Cut(rest, " flushed=")
+	_, _ = fmt.Sscan(rest, &flushed)
+
+	return sequence > 0 && sequence <= flushed
 }

@@ -243,3 +243,10 @@ func TestLastLine(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAFlushedBatchNeedsNoReport(t *testing.T) {
+	const log = `msg="read the WAL" node=db-0 flushed=7 last=9` + "\n" + `msg="read the WAL" node=db-0 flushed=9 last=9`
+	if !wasFlushed(log, 7) || wasFlushed(log, 8) || wasFlushed(log, 0) || wasFlushed("", 7) {
+		t.Error("exactly the batches 1 to 7 were flushed at the first start")
+	}
+}

@@ -11,7 +11,8 @@ import (
 // ProjectSpace estimates the cluster's size from the samples of a survey, with the part that the survey is to add.
 func ProjectSpace(survey IndexSurvey) api.IndexProjection {
 	p := api.IndexProjection{Users: countUsers(survey)}
-	space := shard.Space{Parts: map[string]uint64{}}
+	space := shard.Space{Parts: map[string]uint64{}, Nodes: len(survey.Reports) + len(survey.Silent),
+		Shards: survey.Shards}
 	var sampled uint64
 	for _, r := range survey.Reports {
 		sampled += r.Sample.Users

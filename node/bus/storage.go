@@ -160,19 +160,11 @@ type Segment struct {
 	Number   uint64
 	Last     uint64 // sequence number of the segment's last batch
 	Bytes    int64
-	ClosedAt int64  // when the next segment was started, in ns on the node's clock
-	Flushed  uint64 // sequence number up to which RocksDB had flushed all batches at ClosedAt
+	ClosedAt int64  // no batch was written to it after this time, in ns on the node's clock
+	Flushed  uint64 // the next segment's record of the last batch that RocksDB had flushed
+	Spare    int64  // the size that the segment after the next should have
 	Sealed   bool   // a purge closed the segment
 	Retired  bool   // a purge needs the segment deleted: it is neither reused nor kept for a backup that is down
-}
-
-// NotifySegmentClosed compares two states of the WAL. If the WAL has moved on to a new segment, it reports the old
-// segment to the pruning loop.
-func NotifySegmentClosed(storage *Storage, before, after store.LogState, now int64) {
-	if before.Segment != after.Segment {
-		storage.ClosedSegments <- Segment{Number: before.Segment, Last: before.Sequence, Bytes: before.Bytes,
-			ClosedAt: now, Flushed: after.Flushed}
-	}
 }
 
 // WALHold names the part of the WAL that must not be pruned, because the repair of a peer's replicas needs it.

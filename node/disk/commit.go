@@ -109,6 +109,9 @@ func finishCommit(replicas *bus.Replicas, storage *bus.Storage, w *walLoop) {
 	}
 	bus.Replace(storage.Synced, w.synced)
 
+	if w.flush.bytes == 0 {
+		w.flush.firstWrite = now
+	}
 	w.flush.bytes += c.bytes
 	w.flush.payload += c.payload
 	w.flush.lastWrite = now

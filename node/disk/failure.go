@@ -63,7 +63,7 @@ func awaitSpace(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, w 
 func flushFits(flush flushState, free uint64) bool {
 	const manifest = 512 << 10
 
-	return free >= uint64(flush.payload)+store.SegmentBytes+manifest
+	return free >= uint64(flush.payload)+shard.MaxSegmentBytes+manifest
 }
 
 // restartAfterFailure runs in place of the WAL loop after a failed write. Nothing more may be appended to the WAL,

@@ -1,20 +1,32 @@
 package disk
 
 import (
+	"cmp"
+
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/wire/host"
 )
 
 // flushState tracks how far RocksDB's table files are behind the WAL.
 type flushState struct {
-	bytes     int64 // bytes appended to the WAL since the last flush was requested
-	payload   int64 // those bytes without their padding, which bounds the size of the flush
-	stored    int64 // size of the table files after the last flush
-	inFlight  bool
-	due       bool  // the next check starts a flush, however little was appended
-	freeing   bool  // the pruning loop waits for a flush, and for a new segment whose header records it
-	lastWrite int64 // time of the last append, in ns on the node's clock
+	bytes    int64 // bytes appended to the WAL since the last flush was requested
+	payload  int64 // those bytes without their padding, which bounds the size of the flush
+	inFlight bool
+	due      bool // the next check starts a flush, however little was appended
+	freeing  bool // the pruning loop waits for a flush, and for a new segment whose header records it
+
+	firstWrite int64 // time of the first append that bytes counts, in ns on the node's clock
+	lastWrite  int64 // time of the last append
+
+	last  bus.Flush  // the last flush that RocksDB has finished
+	noted chan error // receives the result of noteFlush
+}
+
+// noteFlush stores the end of a flush in the database. It has its own goroutine, so that no write waits for its syncs.
+func noteFlush(log store.Log, flush flushState) {
+	flush.noted <- store.NoteFlushed(log, flush.last.Sequence)
 }
 
 // advanceFlush handles the work that concerns flushes and seals. It reports whether the WAL loop must start a new
@@ -22,15 +34,12 @@ type flushState struct {
 func advanceFlush(storage *bus.Storage, w *walLoop, work *walWork) (rotate bool) {
 	switch {
 	case work.flushed:
-		w.log = store.SetFlushed(w.log, work.flush.Sequence)
-		w.flush.stored = work.flush.StoredBytes
+		w.log = store.SetFlushed(w.log, w.flush.last.Sequence)
 		w.flush.inFlight = false
-		w.sealing.flushed = work.flush.Sequence >= w.sealing.sequence
+		w.sealing.flushed = w.flush.last.Sequence >= w.sealing.sequence
 
-		// If writes have stopped or space is short, start a new segment. Its header records the flush, which allows
-		// all earlier segments to be pruned.
-		idle := work.began-w.flush.lastWrite >= shard.FlushIdle && !store.StateOf(w.log).Unused && w.flush.bytes == 0
-		if idle || (w.flush.freeing && !w.flush.due) {
+		// If space is short, start a new segment. Its header records the flush, so that earlier ones can be pruned.
+		if w.flush.freeing && !w.flush.due {
 			w.flush.freeing = false
 			return true
 		}
@@ -43,7 +52,7 @@ func advanceFlush(storage *bus.Storage, w *walLoop, work *walWork) (rotate bool)
 
 	case work.tick:
 		w.flush = flushIfDue(storage, w.flush, w.synced.Sequence, work.began)
-		return w.sealing.reply != nil && w.sealing.flushed
+		return isSealed(w.sealing) || shard.EndsSegmentEarly(work.began-w.rotatedAt, store.StateOf(w.log).Outdated)
 	}
 
 	// A purge needs the current segment closed even if it has no batch yet: its file may be a reused one that still
@@ -53,7 +62,10 @@ func advanceFlush(storage *bus.Storage, w *walLoop, work *walWork) (rotate bool)
 
 // flushIfDue asks the RocksDB loop to flush all batches up to sequence, if a flush is due and none is in flight.
 func flushIfDue(storage *bus.Storage, flush flushState, sequence uint64, now int64) flushState {
-	if !flush.inFlight && (flush.due || shard.NeedsFlush(flush.bytes, flush.stored, now-flush.lastWrite)) {
+	stored := flush.last.StoredBytes
+	due := flush.due || shard.NeedsFlush(flush.bytes, stored, now-flush.lastWrite) ||
+		shard.FlushFreesLog(flush.bytes, stored, now-flush.firstWrite)
+	if due && !flush.inFlight {
 		flush.inFlight = true
 		flush.due = false
 		flush.bytes, flush.payload = 0, 0
@@ -73,16 +85,29 @@ type seal struct {
 	flushed  bool          // RocksDB has flushed all batches of that segment
 }
 
+// isSealed reports whether a purge waits only for the last step of its seal.
+func isSealed(s seal) bool { return s.reply != nil && s.flushed }
+
+// reportFullSegment tells RunPruning about a segment that had no room for the next batch.
+func reportFullSegment(storage *bus.Storage, w *walLoop, closed store.LogState, began int64) {
+	next := store.StateOf(w.log)
+	storage.ClosedSegments <- bus.Segment{Number: closed.Segment, Last: closed.Sequence, Bytes: closed.Bytes,
+		ClosedAt: host.Clock(), Flushed: next.Flushed,
+		Spare: shard.NextSegmentBytes(next.Bytes, closed.Bytes, began-w.rotatedAt)}
+	w.rotatedAt = began
+}
+
 // reportRotation tells RunPruning about the segment that advanceFlush wanted closed, which may begin or end a seal.
 func reportRotation(storage *bus.Storage, w *walLoop, work *walWork, closed store.LogState) {
 	storage.ClosedSegments <- bus.Segment{Number: closed.Segment, Last: closed.Sequence, Bytes: closed.Bytes,
-		ClosedAt: work.began, Flushed: store.StateOf(w.log).Flushed, Sealed: work.seal != nil}
+		ClosedAt: cmp.Or(w.flush.lastWrite, work.began), Flushed: store.StateOf(w.log).Flushed, Sealed: work.seal != nil}
+	w.rotatedAt = work.began
 
 	switch {
 	case work.seal != nil:
 		w.sealing = seal{reply: work.seal, segment: closed.Segment, sequence: closed.Sequence}
 		w.flush.due = true
-	case work.tick:
+	case work.tick && isSealed(w.sealing):
 		w.sealing.reply <- w.sealing.segment
 		w.sealing = seal{}
 	}

@@ -11,15 +11,10 @@ import (
 	"tandem/wire/host"
 )
 
-const (
-	pruneInterval = time.Second
-	// keepSpareFor is how long the file of a pruned segment is kept for reuse, in ns, counted from the start of the
-	// newest segment.
-	keepSpareFor = int64(10 * time.Second)
-)
+const pruneInterval = time.Second
 
-// RunPruning removes the WAL segments that are no longer needed (shard.PruneLog), oldest first. While new segments are
-// started often, it keeps the file of one pruned segment, called the spare, for reuse as the next segment. The
+// RunPruning removes the WAL segments that are no longer needed (shard.PruneLog), oldest first. While writes fill the
+// segments, it keeps one file, called the spare, ready to be the next: a pruned segment's, or else a new one. The
 // parameter segments lists the segments found at start-up.
 //
 // When the disk is short of room (shard.Room), it also gives up the spare and the segments that are kept for repairs.
@@ -30,10 +25,10 @@ const (
 // purge.
 func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, states <-chan views.State) {
 	var (
-		inSync       bool   // all of this node's shards are in sync
-		flushed      uint64 // sequence number up to which RocksDB has flushed all batches
-		lastRotation int64  // when the last segment was started, in ns on the node's clock
-		retiring     bool   // a purge has begun, and the last segment that it removes is not closed yet
+		inSync     bool   // all of this node's shards are in sync
+		flushed    uint64 // sequence number up to which RocksDB has flushed all batches
+		spareBytes int64  // see bus.Segment.Spare
+		retiring   bool   // a purge has begun, and the last segment that it removes is not closed yet
 	)
 	holds := make([]shard.LogHold, shard.MaxNodes)
 	ticker := time.NewTicker(pruneInterval)
@@ -52,7 +47,6 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 			}
 
 			dropErr = store.DropSpare(node.Config.Data)
-			lastRotation = host.Clock()
 
 		case state := <-states:
 			inSync = true
@@ -67,7 +61,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 
 		case closed := <-storage.ClosedSegments:
 			flushed = closed.Flushed
-			lastRotation = closed.ClosedAt
+			spareBytes = closed.Spare
 			closed.Retired = retiring
 			retiring = retiring && !closed.Sealed
 
@@ -83,15 +77,17 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 		pruneAside(node, storage)
 
 		room := shard.Room(store.DiskSpace(storage.DB))
-		keepSpare := room >= 0 && (!tick || host.Clock()-lastRotation < keepSpareFor)
-		segments = Prune(node, segments, Pruning{Flushed: flushed, InSync: inSync, KeepSpare: keepSpare, Holds: holds,
-			Shortfall: store.SegmentBytes - room})
+		if room < 0 || spareBytes <= shard.MinSegmentBytes { // the WAL loop zeroes so small a file in one write
+			spareBytes = 0
+		}
+		segments = Prune(node, segments, Pruning{Flushed: flushed, InSync: inSync, Spare: spareBytes, Holds: holds,
+			Shortfall: shard.MaxSegmentBytes - room})
 
 		room = shard.Room(store.DiskSpace(storage.DB))
 		publishOptional(storage, segments, flushed, room)
 
-		if path, missing := store.NeedsSpare(node.Config.Data); missing && !tick && room >= store.SegmentBytes {
-			err := store.KeepSpare(node.Config.Data, store.CreateZeroFile(path, store.SegmentBytes))
+		if path, missing := store.NeedsSpare(node.Config.Data); missing && !tick && spareBytes > 0 && room >= spareBytes {
+			err := store.KeepSpare(node.Config.Data, store.CreateZeroFile(path, spareBytes))
 			if err != nil { // the WAL loop then creates the file itself, or reports why it cannot
 				node.Log.Warn("preparing a spare WAL segment failed", "error", err)
 			}
@@ -107,7 +103,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 // others.
 func pruneAside(node *bus.Node, storage *bus.Storage) {
 	keepFor := shard.AsideFor(int64(node.Config.PurgeWithin))
-	shortfall := store.SegmentBytes - shard.Room(store.DiskSpace(storage.DB))
+	shortfall := shard.MaxSegmentBytes - shard.Room(store.DiskSpace(storage.DB))
 
 	kept, removed, err := store.PruneAsideCopies(node.Config.Data, *node.Ages.Load(), keepFor, shortfall)
 	storage.Aside.Store(&kept)
@@ -123,9 +119,9 @@ func pruneAside(node *bus.Node, storage *bus.Storage) {
 
 // Pruning is what decides which segments are still needed.
 type Pruning struct {
-	Flushed   uint64 // sequence number up to which RocksDB has flushed all batches
-	InSync    bool   // all of this node's shards are in sync
-	KeepSpare bool
+	Flushed uint64 // sequence number up to which RocksDB has flushed all batches
+	InSync  bool   // all of this node's shards are in sync
+	Spare   int64  // the size of the spare; 0 if there must be none
 	// Holds protect the segments that each peer needs in order to catch up, except those that a purge must delete.
 	Holds []shard.LogHold
 	// Shortfall is how many bytes must be freed to leave room for the next segment. It overrides Holds.
@@ -143,7 +139,7 @@ func Prune(node *bus.Node, segments []bus.Segment, p Pruning) []bus.Segment {
 	}
 
 	var err error
-	if !p.KeepSpare {
+	if p.Spare == 0 {
 		err = store.DropSpare(node.Config.Data)
 	}
 
@@ -154,7 +150,7 @@ func Prune(node *bus.Node, segments []bus.Segment, p Pruning) []bus.Segment {
 	n = max(n, yielded, shard.PruneLog(list[:retired], p.Flushed, now, p.InSync, 0))
 
 	for ; n > 0 && err == nil; n-- {
-		reuse := p.KeepSpare && n == 1 && !segments[0].Retired
+		reuse := n == 1 && p.Spare > 0 && segments[0].Bytes == p.Spare && !segments[0].Retired
 		err = store.PruneSegment(store.SegmentPath(node.Config.Data, segments[0].Number), reuse)
 		if err == nil {
 			segments = segments[1:]

@@ -77,13 +77,13 @@ func TestRetiredSegmentsAreNeitherReusedNorKeptForABackup(t *testing.T) {
 		segments = append(segments, bus.Segment{Number: n, Last: n, Bytes: 1, ClosedAt: -2 * shard.KeepLogFor, Retired: n <= 2})
 	}
 
-	left := Prune(node, segments, Pruning{Flushed: 4, KeepSpare: true})
+	left := Prune(node, segments, Pruning{Flushed: 4, Spare: 1})
 	if files := nodetest.FilesContaining(node.Config.Data, "batch"); len(left) != 2 || len(files) != 2 {
 		t.Errorf("left: %+v in %v", left, files)
 	}
 }
 
-// The writes are too few for a flush and too steady for an idle one, so only the shortage of room can cause it.
+// The writes are steady, so only the shortage of room can close a segment before it is full.
 func TestAShortageFlushesTheSegmentsThatCouldYield(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	stored := startDisk(t, w)
@@ -94,17 +94,16 @@ func TestAShortageFlushesTheSegmentsThatCouldYield(t *testing.T) {
 		t.Fatalf("with room: got %d optional bytes and %d requests to flush, want 7 and 0", got, len(w.FlushWanted))
 	}
 
-	for lsn := uint64(1); len(w.ClosedSegments) < 2; lsn++ { // the first report is for the start of the WAL
+	for lsn := uint64(1); lsn < 600; lsn++ {
 		w.Disk <- []store.Part{writePart(w.DB, 0, lsn)}
 		awaitReports(t, stored, 1)
 		if lsn == 1 {
 			publishOptional(&w.Storage, old, 0, -1)
 		}
+		if closed, _ := bus.Poll(w.ClosedSegments); closed.Spare == 0 && closed.Flushed > 0 {
+			return
+		}
 		time.Sleep(50 * time.Millisecond)
 	}
-
-	<-w.ClosedSegments
-	if closed := <-w.ClosedSegments; closed.Flushed == 0 {
-		t.Errorf("the segment was closed without a flush: %+v", closed)
-	}
+	t.Error("no segment was closed for a flush")
 }

@@ -30,6 +30,7 @@ type walLoop struct {
 	commits  []commit       // the writes in flight, oldest first
 	appended store.Appended // a result that awaitCommits has yet to handle, or the zero value
 
+	rotatedAt      int64 // when the current segment was started, in ns on the node's clock
 	flush          flushState
 	sealing        seal
 	dropping       drop
@@ -47,6 +48,7 @@ type walLoop struct {
 func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log store.Log) {
 	appender, err := store.StartAppender(storage.DB, pipeline.MaxWrites)
 	w := &walLoop{log: log, synced: store.LastSynced(log, store.BootID()), appender: appender}
+	w.flush.noted = make(chan error, 1)
 	ticks := time.Tick(flushCheckInterval)
 
 	for err == nil {
@@ -81,7 +83,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 
 		if rotate {
 			closed := store.StateOf(w.log)
-			w.log, err = store.NextSegment(w.log, 1)
+			w.log, err = store.NextSegment(store.Resize(w.log, shard.MinSegmentBytes), 1)
 			if err != nil { // the old segment may be pruned only if the new segment's header was written
 				break
 			}
@@ -102,11 +104,12 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			if err = awaitCommits(replicas, storage, w, true); err != nil {
 				break
 			}
-			w.log, err = store.NextSegment(w.log, blocks)
+			size := shard.NextSegmentBytes(before.Bytes, before.Bytes, work.began-w.rotatedAt)
+			w.log, err = store.NextSegment(store.Resize(w.log, size), blocks)
 			if err != nil {
 				break
 			}
-			bus.NotifySegmentClosed(storage, before, store.StateOf(w.log), host.Clock())
+			reportFullSegment(storage, w, before, work.began)
 		}
 
 		err = startCommit(storage, w)
@@ -118,8 +121,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 // walWork is the event that one iteration of the WAL loop handles.
 type walWork struct {
 	began       int64                // when the iteration began, in ns on the node's clock
-	flushed     bool                 // RocksDB has finished a flush
-	flush       bus.Flush            // the result of that flush; valid if flushed is set
+	flushed     bool                 // RocksDB has finished a flush, and the database has a note of it
 	written     []bus.StoredPosition // each shard's last position written to RocksDB
 	rocksDBErr  error
 	tick        bool
@@ -154,7 +156,9 @@ func awaitWork(storage *bus.Storage, w *walLoop, ticks <-chan time.Time) (work w
 		// and two nodes with slow disks would trigger each other's probes forever.
 		blocking = len(w.group) > 1
 	case w.appended = <-w.appender.Done:
-	case work.flush = <-storage.Flushed:
+	case w.flush.last = <-storage.Flushed:
+		go noteFlush(w.log, w.flush)
+	case work.rocksDBErr = <-w.flush.noted:
 		work.flushed = true
 	case work.written = <-storage.Written:
 	case work.rocksDBErr = <-storage.RocksDBFailed:

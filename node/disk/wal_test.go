@@ -4,10 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
+	"tandem/shard"
 )
 
 // A group of writes that wipes a shard is in RocksDB by the time its positions are reported. Raft's writes get no
@@ -46,5 +48,39 @@ func TestFailedIdleRotationClosesNoSegment(t *testing.T) {
 
 	if len(wiring.ClosedSegments) > 0 {
 		t.Errorf("reported as closed: %+v", <-wiring.ClosedSegments)
+	}
+}
+
+// The writes never pause for an idle flush, and are too few for one by size.
+func TestTheWALGrowsWithABurstAndShrinksUnderATrickle(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	stored := startDisk(t, w)
+
+	var closed bus.Segment
+	var lsn uint64
+	writeUntil := func(pause time.Duration, done func() bool) {
+		for end := time.Now().Add(2 * time.Minute); !done(); time.Sleep(pause) {
+			if time.Now().After(end) {
+				t.Fatalf("with pauses of %v, the last closed segment is %+v", pause, closed)
+			}
+			lsn++
+			w.Disk <- []store.Part{writePart(w.DB, 0, lsn)}
+			awaitReports(t, stored, 1)
+			if segment, ok := bus.Poll(w.ClosedSegments); ok {
+				closed = segment
+			}
+		}
+	}
+
+	writeUntil(0, func() bool { return closed.Bytes > shard.MinSegmentBytes && closed.Spare > closed.Bytes })
+	writeUntil(time.Second, func() bool { return closed.Flushed > 0 && closed.Spare <= shard.MinSegmentBytes })
+
+	current, err := os.Stat(store.SegmentPath(w.Config.Data, closed.Number+1))
+	if err != nil || current.Size() != shard.MinSegmentBytes {
+		t.Errorf("got the segment %+v and the error %v, want the smallest size", current, err)
+	}
+	if found, _, err := store.RecoverLog(w.DB, w.Config.Data, 0, nil); err != nil || found.Damage != "" {
+		t.Errorf("recovery fails with %v, or reports %q", err, found.Damage)
 	}
 }

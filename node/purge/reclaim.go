@@ -24,6 +24,7 @@ type reclaimState struct {
 	family      uint32 // the column family to which the other fields apply
 	decision    shard.Reclaiming
 	overwriting shard.Overwriting
+	bias        uint64 // see shard.ReclaimAtRest
 	// stamp is the arrival time (store.SnapshotTime) of the last snapshot that settleRefill has cleaned up after.
 	stamp int64
 	// refilled means that a compaction is needed, because the files still hold a cleared index or suffix, or data that a
@@ -99,7 +100,8 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 			if err == nil && info.Now-r.pace.at >= shard.LoadPeriod && info.Now >= pausedUntil {
 				r.pace, err = nextPace(r.pace, info)
 				if r.pace.flushes < shard.UsualFlushes {
-					pausedUntil = info.Now + shard.CatchUpPause(store.TablesOf(info.DB, s).Bytes)
+					pausedUntil = max(pausedUntil, info.Now-int64(reclaimInterval)) // small shards share one check
+					pausedUntil += shard.CatchUpPause(store.TablesOf(info.DB, s).Bytes)
 				}
 			}
 			if err == nil && settled {
@@ -125,26 +127,6 @@ func reportCorruption(handles *bus.Replicas, s int, suspects map[int]shard.Mark)
 	if reason := suspects[s].Reason; reason != "" {
 		handles.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: reason}}
 	}
-}
-
-// pace is the state of a replica at the start of a shard.LoadPeriod.
-type pace struct {
-	at           int64
-	lsn, records uint64
-	flushes      int // the result of store.PaceCompactions
-}
-
-// nextPace ends a period, and fits the replica's compactions to its load.
-func nextPace(last pace, info bus.ReplicaInfo) (next pace, err error) {
-	next = pace{info.Now, info.State.Log.Applied, info.Users + info.Reserved, shard.UsualFlushes}
-	if last.at > 0 {
-		load := shard.Load{Writes: next.lsn - min(next.lsn, last.lsn), Records: next.records,
-			Added: next.records - min(next.records, last.records)}
-		room := shard.Room(store.DiskSpace(info.DB))
-		next.flushes, err = store.PaceCompactions(info.DB, info.State.Shard, load, room, last.flushes)
-	}
-
-	return next, err
 }
 
 // forgetReplaced resets the state of each shard whose replica has left, or has a new column family.
@@ -250,21 +232,27 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	r.decision, action = shard.NextReclaim(r.decision, garbage, node.Layout.Shards, host.Clock())
 
 	buckets := shard.AllBuckets()
-	due := action == shard.CompactShard
-	if action == shard.SampleShard {
+	due := action == shard.CompactShard || r.pace.compact
+	var unexplained uint64
+	if !due && action == shard.SampleShard {
 		sample, err := store.SampleShard(db, s, indexes)
 		size, sizeErr := store.ReservationBytes(db, s, info.Reserved)
 		if err := errors.Join(err, sizeErr); err != nil {
 			return 0, err
 		}
-		buckets, due = shard.ReclaimSampled(shard.WithoutReservations(garbage, info.Reserved, size), sample,
-			node.Layout.Shards)
+
+		users := shard.WithoutReservations(garbage, info.Reserved, size)
+		unexplained = shard.Unexplained(users, sample)
+		if due = shard.ReclaimAtRest(users, sample, r.pace.load, r.bias); !due {
+			buckets, due = shard.ReclaimSampled(users, sample, node.Layout.Shards)
+		}
 	}
 	if !due {
 		return 0, nil
 	}
 
 	r.decision.Sampled = 0 // forget the sample, so that the next check takes a new one if this compaction fails
+	r.pace.compact = false
 
 	before := store.TablesOf(db, s)
 	space, err := store.EventSpaceOf(db, s, first)
@@ -295,6 +283,9 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 
 	if buckets == shard.AllBuckets() {
 		r.overwriting.Compacted = superseded
+		left, _ := store.GarbageOf(db, s, 0) // an error leaves no bias
+		freed := r.overwriting.Bytes - min(r.overwriting.Bytes, left.Bytes)
+		r.bias = unexplained - min(unexplained, freed)
 	}
 	r.refilled = false
 	r.events.dueAt = 0 // measure the event log again

@@ -45,6 +45,43 @@ func TestOverwrittenUsersAreReclaimedOnce(t *testing.T) {
 	}
 }
 
+func TestASmallShardIsCompactedOnceAtRest(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	writeAndFlush(t, w.DB, store.EntriesPart(nodetest.EmptyCopy(w.DB, 0), nodetest.Log(0, 1, 30, 1), true, 1))
+	info := bus.ReplicaInfo{State: serving, Users: 30, DB: w.DB, Now: 1}
+
+	var r reclaimState
+	for period, want := range []bool{false, true, false} {
+		var paceErr error
+		r.pace, paceErr = nextPace(r.pace, info)
+		if took, err := reclaim(&w.Node, &r, info); err != nil || paceErr != nil || took > 0 != want {
+			t.Fatalf("period %d: compacted for %v, errors %v, %v; want a compaction: %v", period, took, err, paceErr, want)
+		}
+	}
+}
+
+// The replica reports too few users, so that every sample finds a fifth of it dead.
+func TestAWrongSampleCostsOneCompaction(t *testing.T) {
+	const users = 3000
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	writeAndFlush(t, w.DB, store.EntriesPart(nodetest.EmptyCopy(w.DB, 0), nodetest.Log(0, 1, users, 1), true, 1))
+	info := bus.ReplicaInfo{State: serving, Users: users * 4 / 5, DB: w.DB}
+
+	var r reclaimState
+	for check, want := range []bool{false, false, true, false, false, false} {
+		info.State.Log.Applied += users
+		r.pace.load = shard.Load{Records: users}
+		if check == 1 { // writes put it off
+			r.pace.load.Writes = users
+		}
+		if took, err := reclaim(&w.Node, &r, info); err != nil || took > 0 != want {
+			t.Fatalf("check %d: compacted for %v, error %v; want a compaction: %v", check, took, err, want)
+		}
+		r.overwriting.ChangedAt -= shard.ReclaimEvery
+		r.decision.SampledAt = 0
+	}
+}
+
 func TestReclaimReportsACorruptFile(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1)
 	w.Retention.For = int64(time.Hour)

@@ -12,7 +12,6 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
-	"tandem/wire/host"
 )
 
 func mustReadWAL(t *testing.T, wiring *bus.Wiring, shards ...int) walContents {
@@ -87,10 +86,17 @@ func TestSegmentsFromBeforeARestartArePruned(t *testing.T) {
 		t.Fatalf("got segments %+v, want 4", segments)
 	}
 	before := store.StateOf(log)
-	bus.NotifySegmentClosed(&wiring.Storage, before, store.StateOf(nodetest.Store(t, wiring, log, part)), host.Clock())
+	log = nodetest.Store(t, wiring, log, part)
 	node := &bus.Node{Config: wiring.Config, Log: wiring.Log}
-	pruning := disk.Pruning{Flushed: (<-wiring.ClosedSegments).Flushed, InSync: true}
+	pruning := disk.Pruning{Flushed: store.StateOf(log).Flushed, InSync: true}
 	if left := disk.Prune(node, segments, pruning); len(left) > 0 {
 		t.Errorf("got remaining segments %+v, want none", left)
+	}
+
+	for store.StateOf(log).Segment < 7 {
+		log = nodetest.Store(t, wiring, log, part)
+	}
+	if filled := withFilled(nil, before, store.StateOf(log)); len(filled) != 2 || filled[0].Number != 5 {
+		t.Errorf("got %+v as the segments that start-up has filled, want 5 and 6", filled)
 	}
 }

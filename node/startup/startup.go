@@ -157,7 +157,7 @@ type Loaded struct {
 	Wiring      *bus.Wiring // a copy of Load's argument, plus the view service; no connection uses it yet
 	Replicas    []Replica   // by shard
 	Log         store.Log
-	Segments    []bus.Segment       // WAL segments written before this start
+	Segments    []bus.Segment       // the closed WAL segments
 	IndexPoints [][]disk.IndexPoint // by shard: where its entries are in the WAL
 	Doubtful    []int               // the shards whose logs may have lost their last writes (rule R102)
 }
@@ -220,5 +220,7 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	}
 	restoreWindows(replicas, summary.recent)
 
-	return Loaded{&wiring, replicas, log, recovered.Segments, summary.points, recovered.doubtful}, nil
+	segments := withFilled(recovered.Segments, store.StateOf(recovered.log), store.StateOf(log))
+
+	return Loaded{&wiring, replicas, log, segments, summary.points, recovered.doubtful}, nil
 }

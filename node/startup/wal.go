@@ -28,6 +28,7 @@ func readWAL(wiring *bus.Wiring, shards []int) (walContents, error) {
 		return walContents{}, err
 	}
 
+	wiring.Log.Info("read the WAL", "flushed", recovery.Note.Flushed, "last", recovery.Last)
 	verdict, err := store.VerifyWAL(dir, recovery, shards)
 	if verdict.Doubtful {
 		wiring.Log.Warn("the WAL ends in a block with a bad checksum; discarding it, and comparing logs before leading")
@@ -83,6 +84,15 @@ func beginWAL(wiring *bus.Wiring, found walContents, shards []int) (store.Log, [
 		segments = append(segments, segment)
 	}
 	return log, segments, nil
+}
+
+// withFilled adds the segments that start-up's own writes have filled between two states of the WAL.
+func withFilled(segments []bus.Segment, before, after store.LogState) []bus.Segment {
+	for n := before.Segment + 1; n < after.Segment; n++ {
+		segments = append(segments, bus.Segment{Number: n, Last: after.Sequence, Bytes: shard.MinSegmentBytes})
+	}
+
+	return segments
 }
 
 // walSummary is what the loops need to know about the WAL's entries.

@@ -22,6 +22,9 @@ import (
 // tableSuffix is the extension of RocksDB's table files.
 const tableSuffix = ".sst"
 
+// keyTrailer is the size of the sequence number and the type that RocksDB appends to a key.
+const keyTrailer = 8
+
 // GarbageOf estimates the dead data (tombstones and obsolete values) in shard s from RocksDB's counters and the shard's
 // user count. It reads no file.
 func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
@@ -67,37 +70,35 @@ func tableSums(db DB, f *family, suffix string) (sums [4]uint64, err error) {
 	return sums, nil
 }
 
-// PaceCompactions has RocksDB compact shard s after as many flushes as shard.FlushesUnderLoad allows, and returns that
-// number. current is the previous result, or shard.UsualFlushes.
-func PaceCompactions(db DB, s int, load shard.Load, room int64, current int) (int, error) {
+// FlushedFiles returns the number and the size of the files of shard s that await their first compaction, and the size
+// of all its files. Sizes are before compression.
+func FlushedFiles(db DB, s int) (files, flushed, total uint64, err error) {
 	f := db.families[s].Load()
 	if f == nil {
-		return current, nil
+		return 0, 0, 0, nil
+	}
+
+	files, _ = strconv.ParseUint(db.rocks.GetPropertyCF("rocksdb.num-files-at-level0", f.handle), 10, 64)
+	first, firstErr := tableSums(db, f, "-at-level0")
+	all, err := tableSums(db, f, "")
+
+	return files, first[2] + first[3], all[2] + all[3], cmp.Or(firstErr, err)
+}
+
+// PaceCompactions has RocksDB compact shard s after the given number of flushes. It writes an options file.
+func PaceCompactions(db DB, s, flushes int) error {
+	f := db.families[s].Load()
+	if f == nil {
+		return nil
 	}
 	defer runtime.KeepAlive(f)
 
-	files, _ := strconv.ParseUint(db.rocks.GetPropertyCF("rocksdb.num-files-at-level0", f.handle), 10, 64)
-	if files == 0 && current >= shard.UsualFlushes {
-		return current, nil
-	}
-
-	flushed, flushedErr := tableSums(db, f, "-at-level0")
-	all, err := tableSums(db, f, "")
-	if err := cmp.Or(flushedErr, err); err != nil {
-		return current, err
-	}
-
-	flushes := shard.FlushesUnderLoad(load, files, flushed[2]+flushed[3], all[2]+all[3], room)
-	if flushes == current {
-		return current, nil
-	}
-
-	err = db.rocks.SetOptionsCF(f.handle, []string{"level0_file_num_compaction_trigger"}, []string{strconv.Itoa(flushes)})
+	err := db.rocks.SetOptionsCF(f.handle, []string{"level0_file_num_compaction_trigger"}, []string{strconv.Itoa(flushes)})
 	if err != nil {
-		return current, fmt.Errorf("%w: setting when shard %d is compacted: %w", ErrStore, s, err)
+		return fmt.Errorf("%w: setting when shard %d is compacted: %w", ErrStore, s, err)
 	}
 
-	return flushes, nil
+	return nil
 }
 
 // SampleShard measures the size of the users in the first buckets of shard s. It also reads the start of each remaining
@@ -130,7 +131,7 @@ func SampleShard(db DB, s, indexes int) (shard.Sample, error) {
 		it.Seek(prefix)
 		for n := 0; (measure || n < shard.SampleRun) && it.Valid() && bytes.HasPrefix(it.Key().Data(), prefix); n++ {
 			if measure {
-				key := it.Key().Size()
+				key := it.Key().Size() + keyTrailer
 				sample.Users += uint64(1 + indexes)
 				sample.Bytes += uint64(key + it.Value().Size() + indexes*(emailPrefixSize+key))
 			}
@@ -153,8 +154,6 @@ func SampleShard(db DB, s, indexes int) (shard.Sample, error) {
 // ReservationBytes estimates how much the n live reservations of shard s add to Garbage.Bytes. It reads the first ones,
 // which are representative because their keys are hashes.
 func ReservationBytes(db DB, s int, n uint64) (uint64, error) {
-	const keyTrailer = 8 // RocksDB's sequence number and type
-
 	if n == 0 {
 		return 0, nil
 	}

@@ -136,7 +136,7 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 
 	deleteUsers(t, db, 0, garbageUsers, 50)
 	sample, err := SampleShard(db, 0, 0)
-	if err != nil || len(sample.Hollow) > 0 || sample.Users < shard.SampleUsers || sample.Bytes != 107*sample.Users {
+	if err != nil || len(sample.Hollow) > 0 || sample.Users < shard.SampleUsers || sample.Bytes != 115*sample.Users {
 		t.Fatalf("with scattered deletes: got sample %+v, error %v; want no hollow buckets", sample, err)
 	}
 
@@ -263,15 +263,15 @@ func TestCompactionsArePacedByTheSizeOfFlushes(t *testing.T) {
 	db, c := layeredShard(t)
 	defer Close(db)
 
-	flushes := shard.UsualFlushes
 	for _, step := range []struct{ users, want int }{{garbageUsers / 50, 8}, {garbageUsers / 4, 4}} {
 		for n := range step.users {
 			mustDo(t, db.rocks.PutCF(db.write, firstHandle(db), garbageKey(n), noise(n+1, 100)))
 		}
 		mustDo(t, FlushShard(db, 0))
 
-		var err error
-		flushes, err = PaceCompactions(db, 0, shard.Load{Writes: 2, Records: 1000}, 1<<30, flushes)
+		files, flushed, total, err := FlushedFiles(db, 0)
+		flushes := shard.FlushesPerCompaction(files, flushed, total)
+		mustDo(t, PaceCompactions(db, 0, flushes))
 		saved, globErr := filepath.Glob(filepath.Join(c.Data, "OPTIONS-*"))
 		mustDo(t, err, globErr)
 		options, err := os.ReadFile(slices.Max(saved))

@@ -14,9 +14,9 @@ import (
 
 // Log is the state of the WAL's single writer. Functions that write take a Log and return the updated one.
 type Log struct {
-	db      DB
-	note    wal.Note // the database's record of this WAL, as last stored
-	flushed uint64   // db has flushed all batches up to this sequence number; may exceed note.Flushed
+	db     DB
+	note   wal.Note // the database's record of this WAL, as last stored
+	wanted int64    // see Resize
 
 	// The fields below describe the current segment.
 	file          file
@@ -56,7 +56,6 @@ func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 	l := Log{
 		db:       db,
 		note:     note,
-		flushed:  r.Last,
 		segment:  lastSegment,
 		sequence: r.Last,
 		start:    start,
@@ -166,10 +165,29 @@ func roomFor(buffer []byte, size int64) []byte {
 	return buffer[:0]
 }
 
-// SetFlushed tells the log that RocksDB has durably flushed all batches up to a sequence number. NextSegment later
-// records that number in the database, and then in the new segment's header.
+// Resize sets the size of later segments, in bytes. A spare of up to twice that size is used as it is.
+func Resize(l Log, bytes int64) Log {
+	l.wanted = bytes
+	return l
+}
+
+// NoteFlushed records in the database that RocksDB has durably flushed all batches up to a sequence number. That takes
+// several syncs, so it may run on a copy of the log while the original is written.
+func NoteFlushed(l Log, sequence uint64) error {
+	if sequence == l.note.Flushed { // always so before the first segment, for which NextSegment writes the note
+		return nil
+	}
+
+	l.note.Flushed = sequence
+	l.note.Begun = l.segment
+
+	return PutLocal(l.db, logNoteKey, encodeLogNote(l.note))
+}
+
+// SetFlushed has later segments' headers record a flush. NoteFlushed must have succeeded first: if a header had the
+// higher number, recovery would mistake the database for an outdated copy.
 func SetFlushed(l Log, sequence uint64) Log {
-	l.flushed = sequence
+	l.note.Flushed = sequence
 	return l
 }
 
@@ -179,7 +197,7 @@ type LogState struct {
 	Segment  uint64 // number of the current segment; 0 if the store never had one
 	Flushed  uint64 // the segment header's record of the last batch that RocksDB had flushed
 	Bytes    int64  // size of the segment
-	Unused   bool   // the segment has no batch yet
+	Outdated bool   // RocksDB has flushed more since the segment was started
 	Direct   bool   // the segment is written with direct I/O
 }
 
@@ -190,7 +208,7 @@ func StateOf(l Log) LogState {
 		Segment:  l.segment,
 		Flushed:  l.headerFlushed,
 		Bytes:    int64(l.blocks) * wal.BlockSize,
-		Unused:   l.next <= 1,
+		Outdated: l.open && l.note.Flushed > l.headerFlushed,
 		Direct:   l.direct,
 	}
 }

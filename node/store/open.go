@@ -129,11 +129,13 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetWriteBufferSize(memtableMB << 20)
 	o.SetMaxWriteBufferNumber(maxMemtables)
 	o.SetDbWriteBufferSize(64 << 20)
-	o.SetManifestPreallocationSize(64 << 10)  // the default reserves 4 MiB
-	o.SetMaxManifestFileSize(16 << 20)        // the manifest grows with every flush, by default to 1 GiB
 	o.SetAllowConcurrentMemtableWrites(false) // there is only one writer
 	o.SetMaxBackgroundJobs(2)
 	o.SetBytesPerSync(1 << 20) // otherwise syncing a large new file delays the WAL's syncs
+
+	// The manifest grows with every flush, by default to 1 GiB in steps of 4 MiB. Each new one lists all table files.
+	o.SetMaxManifestFileSize(uint64(max(c.Shards, 32)) << 12)
+	o.SetManifestPreallocationSize(16 << 10)
 
 	// Level 0 starts with RocksDB's default of compacting after four flushes; see PaceCompactions. All shards become
 	// due together, and more flushes pile up while each awaits its turn. That must not stall writes.
@@ -151,7 +153,7 @@ func databaseOptions(c Options) *grocksdb.Options {
 	// Log as little as possible: RocksDB's info log is in the data directory, and RocksDB fails an assertion if a full
 	// disk truncates a line.
 	o.SetInfoLogLevel(grocksdb.FatalInfoLogLevel)
-	o.SetKeepLogFileNum(4)
+	o.SetKeepLogFileNum(1)
 	o.SetMaxLogFileSize(16 << 20)
 
 	return o

@@ -36,7 +36,8 @@ const (
 )
 
 // walScript writes one batch to each segment of a new store, and prints its sequence number. It gets its segment files
-// in every way that a node does: zeroed on demand, zeroed in advance, and recycled.
+// in every way that a node does: zeroed on demand, zeroed in advance, and recycled. They grow and shrink, and the last
+// rejects a spare that is too large.
 func walScript(root string) error {
 	dir := filepath.Join(root, scriptData)
 	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
@@ -52,8 +53,9 @@ func walScript(root string) error {
 	}
 
 	for n := uint64(1); n <= scriptBatches; n++ {
-		if l, err = NextSegment(l, 1); err != nil {
-			return err
+		size := [...]int64{1, 4, 8, 1, 4, 1}[n-1] * shard.MinSegmentBytes
+		if l, err = NextSegment(Resize(l, size), 1); err != nil || StateOf(l).Bytes != size {
+			return errors.Join(fmt.Errorf("got %+v, want a segment of %d bytes", StateOf(l), size), err)
 		}
 		part := RaftPart(RaftFamilyID(db), []views.SavedEntry{{Key: "h", Value: []byte{byte(n)}}}, nil)
 		if l, err = Commit(db, l, part); err != nil {
@@ -64,14 +66,17 @@ func walScript(root string) error {
 		switch n {
 		case 1:
 			path, _ := NeedsSpare(dir)
-			err = KeepSpare(dir, CreateZeroFile(path, SegmentBytes))
+			err = KeepSpare(dir, CreateZeroFile(path, 4*shard.MinSegmentBytes))
 		case 3:
-			err = Flush(db, true)
+			err = errors.Join(Flush(db, true), NoteFlushed(l, n))
 			l = SetFlushed(l, n)
 		case 4:
 			err = errors.Join(PruneSegment(SegmentPath(dir, 1), false), PruneSegment(SegmentPath(dir, 2), true))
 		case 5:
-			err = errors.Join(PruneSegment(SegmentPath(dir, 3), true), DropSpare(dir))
+			err = PruneSegment(SegmentPath(dir, 3), true)
+		case 6:
+			path, _ := NeedsSpare(dir)
+			err = errors.Join(KeepSpare(dir, CreateZeroFile(path, size)), DropSpare(dir))
 		}
 		if err != nil {
 			return err
@@ -239,7 +244,7 @@ func TestRecycledHeaderUnderTheOldNameIsNotCorruption(t *testing.T) {
 	_, l := storeWithSegments(t, 4, 2, func(string, int) {})
 	header := func(flushed uint64) []byte {
 		return wal.AppendHeader(nil, wal.Header{LogID: l.note.LogID, Segment: 5, Flushed: flushed,
-			Blocks: SegmentBytes / wal.BlockSize})
+			Blocks: shard.MinSegmentBytes / wal.BlockSize})
 	}
 
 	for _, c := range []struct {

@@ -37,7 +37,7 @@ func writerEntry(sequence uint64, lsn uint64) shard.Entry {
 }
 
 // runWriter writes batches of one user each until it is killed, and prints each sequence number once it is durable.
-// Like a node, it flushes and prunes.
+// Like a node, it flushes and prunes, and its segments grow and shrink.
 func runWriter(dir string) error {
 	held := heldBy(testLayout, 0)
 	db, err := openForTest(Options{Data: dir, Shards: testLayout.Shards, CacheMB: 1})
@@ -57,6 +57,7 @@ func runWriter(dir string) error {
 	}
 	begun, oldest, bytes := uint64(0), uint64(1), 0
 	counts, lsns := map[int]*Buckets{}, map[int]uint64{}
+	lasts := map[uint64]uint64{} // by segment
 	var batch []byte
 	for err == nil {
 		n := writerEntry(l.sequence+1, 0)
@@ -71,7 +72,8 @@ func runWriter(dir string) error {
 		before := StateOf(l)
 		l, batch = EncodeBatch(db, l, []Part{part}, batch)
 		if blocks, needed := NeedsSegment(l, batch); needed {
-			l, err = NextSegment(l, blocks)
+			lasts[before.Segment] = before.Sequence
+			l, err = NextSegment(Resize(l, shard.MinSegmentBytes<<(before.Segment%5)), blocks)
 		}
 		if err == nil {
 			l, err = Append(l, batch)
@@ -83,14 +85,15 @@ func runWriter(dir string) error {
 			break
 		}
 		fmt.Println(StateOf(l).Sequence)
-		if bytes += len(batch); bytes > 3<<20 && begun == 0 {
+		if bytes += len(batch); bytes > 1<<20 && begun == 0 {
 			begun, bytes = StateOf(l).Sequence, 0
 			err = Flush(db, false)
 		}
 		if begun > 0 && Flushed(db) {
+			err = errors.Join(err, NoteFlushed(l, begun))
 			l, begun = SetFlushed(l, begun), 0
 		}
-		if after := StateOf(l); after.Segment != before.Segment && after.Segment > oldest+4 {
+		if after := StateOf(l); after.Segment > oldest && lasts[oldest] <= after.Flushed {
 			err = errors.Join(err, PruneSegment(SegmentPath(dir, oldest), oldest%2 == 0))
 			oldest++
 		}

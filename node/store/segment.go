@@ -16,9 +16,6 @@ import (
 	"tandem/shard"
 )
 
-// SegmentBytes is the size of a WAL segment, unless it was created for a larger batch.
-const SegmentBytes = 4 << 20
-
 // The WAL's directory within the data directory, and the files in it.
 const (
 	logDirName    = "wal"
@@ -44,8 +41,8 @@ func SegmentPath(dir string, number uint64) string {
 	return filepath.Join(dir, logDirName, fmt.Sprintf(segmentFormat, number))
 }
 
-// NextSegment closes the current segment and starts the next, with at least the given number of blocks. After an error
-// the log must not be written again.
+// NextSegment closes the current segment and starts the next, with at least the given number of blocks (see also
+// Resize). After an error the log must not be written again.
 //
 // Recovery depends on the order of the steps. The new file gets its header before it is renamed to its segment name.
 // Before the new segment receives a batch, its existence is recorded in the previous segment's footer or in the
@@ -58,7 +55,6 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	l := previous
 	l.open = false
 	l.segment++
-	l.blocks = max(blocks, SegmentBytes/wal.BlockSize)
 	l.next = 1
 
 	fail := func(err error) (Log, error) {
@@ -69,25 +65,19 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	// slow their syncs.
 	logDir := filepath.Join(l.db.dir, logDirName)
 	temp := filepath.Join(logDir, newSegmentName)
-	size := int64(l.blocks) * wal.BlockSize
 	if err := clearPath(temp); err != nil { // a killed process may have left a file at this path
 		return fail(err)
 	}
-	if !takeSpare(logDir, temp, size) {
+	least := max(int64(blocks)*wal.BlockSize, shard.MinSegmentBytes)
+	wanted := max(least, l.wanted)
+	size := takeSpare(logDir, temp)
+	if size < least || size > 2*wanted {
+		size = wanted
 		if err := CreateZeroFile(temp, size); err != nil {
 			return fail(err)
 		}
 	}
-
-	// Store the flushed sequence number in the database before writing it into the segment's header. If a header had
-	// the higher number, recovery would mistake the database for an outdated copy.
-	if l.flushed != l.note.Flushed {
-		l.note.Flushed = l.flushed
-		l.note.Begun = previous.segment
-		if err := PutLocal(l.db, logNoteKey, encodeLogNote(l.note)); err != nil {
-			return fail(err)
-		}
-	}
+	l.blocks = int(size / wal.BlockSize)
 
 	if cap(l.buffer) < wal.BlockSize {
 		l.buffer = alignedBuffer(256 << 10)
@@ -176,16 +166,19 @@ func flagChoices(path string) []int {
 	return []int{directFlags, bufferedFlags}
 }
 
-// takeSpare renames the spare file, if there is one, to path, where the pruning loop does not touch it. It reports
-// whether path is then a regular file of the given size.
-func takeSpare(logDir, path string, size int64) bool {
+// takeSpare renames the spare file, if there is one, to path, where the pruning loop does not touch it. It returns the
+// file's size, or 0 if there is no regular file.
+func takeSpare(logDir, path string) int64 {
 	if err := os.Rename(filepath.Join(logDir, spareName), path); err != nil {
-		return false
+		return 0
 	}
 
 	info, err := os.Lstat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return 0
+	}
 
-	return err == nil && info.Mode().IsRegular() && info.Size() == size
+	return info.Size()
 }
 
 // clearPath removes the file or link at path, if any. The WAL creates no directories there, so a directory is someone
@@ -226,7 +219,7 @@ func CreateZeroFile(path string, size int64) error {
 }
 
 // NeedsSpare reports whether the WAL lacks a spare: a preallocated file that saves the writer from zeroing its next
-// segment itself. To create a spare, call CreateZeroFile with the returned path and SegmentBytes, then KeepSpare.
+// segment itself. To create a spare, call CreateZeroFile with the returned path, then KeepSpare.
 func NeedsSpare(dir string) (path string, lacks bool) {
 	_, err := os.Lstat(filepath.Join(dir, logDirName, spareName))
 

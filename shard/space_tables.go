@@ -25,9 +25,8 @@ const (
 	// should be rare.
 	LoadPeriod = 10 * 1000 * 1000 * 1000
 
-	// A shard is busy or resting if a period writes more or less than one in so many records.
-	busyShare    = 250
-	restingShare = 1000
+	busyShare  = 250     // a shard is busy if a period writes more than one in so many records
+	smallShard = 2 << 20 // uncompressed bytes that take only milliseconds to compact
 )
 
 // Load is what a replica has applied in one LoadPeriod.
@@ -39,13 +38,14 @@ type Load struct {
 // FlushesUnderLoad adapts FlushesPerCompaction to a shard's load.
 //
 // A busy shard waits until old versions would take a third of it, so an import, which leaves none, waits longest. A
-// resting shard catches up, because flushed files are larger and slower to scan. Both are optional, and so need Room.
+// shard catches up once its flushed files, which are larger and slower to scan, exceed what its load explains. Both are
+// optional, and so need Room.
 func FlushesUnderLoad(l Load, files, flushed, total uint64, room int64) int {
 	usual := FlushesPerCompaction(files, flushed, total)
 
 	switch {
 	case room < int64(total):
-	case l.Writes*restingShare <= l.Records && flushed >= max(toleratedBytes, total/16):
+	case flushed >= max(toleratedBytes, total/untidyShare)+untidyAllowance(l, total):
 		return 1
 	case l.Writes*busyShare > l.Records && files > 0:
 		replacedPerFlush := flushed / files * (l.Writes - min(l.Writes, l.Added)) / l.Writes
@@ -58,6 +58,15 @@ func FlushesUnderLoad(l Load, files, flushed, total uint64, room int64) int {
 	}
 
 	return usual
+}
+
+// CompactsAtRest reports whether the node itself must compact a shard, given the arguments of FlushesUnderLoad. In a
+// small shard every file counts. And RocksDB would move a shard's only file down without compressing it.
+func CompactsAtRest(l Load, files, flushed, total uint64, room int64) bool {
+	small := l.Writes == 0 && total <= smallShard
+	single := files == 1 && flushed == total && flushed > untidyAllowance(l, total)
+
+	return files > 0 && room >= int64(total) && (small || single)
 }
 
 // CatchUpPause returns how many ns a node's other shards wait after one with files of that size has begun to catch up.

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// benchSpace returns the compacted sizes of the users of "bench fill", with the named parts.
+// benchSpace returns the compacted sizes of the users of "bench space", with the named parts.
 func benchSpace(users uint64, names string) Space {
 	perUser := map[string]uint64{"email": 50, "group": 42, "email:unique": 82, "attributes.a:unique": 82, EventsPart: 150}
-	s := Space{JSON: 123 * users, Users: 103 * users, Parts: map[string]uint64{},
+	s := Space{JSON: 125 * users, Users: 118 * users, Nodes: 3, Shards: 24, Parts: map[string]uint64{},
 		EmailLookup: strings.Contains(names, "email:unique")}
 	for name := range strings.FieldsSeq(names) {
 		s.Parts[name] = perUser[name] * users
@@ -20,12 +20,12 @@ func benchSpace(users uint64, names string) Space {
 }
 
 func TestTheEstimateOfSpaceMatchesMeasurements(t *testing.T) {
-	for names, measured := range map[string]float64{"email": 1.38, "email:unique": 1.68, "email group": 1.75,
-		"email group email:unique": 2.60} {
+	for names, measured := range map[string]float64{"email": 1.37, "email:unique": 1.59, "email group": 1.72,
+		"group email:unique": 1.93} {
 		s := benchSpace(1e6, names)
 		total, needsForce, warning := JudgeSpace(s)
-		ratio := uncompacted * float64(total) / float64(s.JSON)
-		if math.Abs(ratio-measured) > 0.1 || needsForce || (warning != "") != (measured > MaxSpaceRatio) {
+		ratio := float64(total) / float64(s.JSON)
+		if math.Abs(ratio-measured) > 0.1 || needsForce || (warning != "") != (uncompacted*measured > MaxSpaceRatio) {
 			t.Errorf("%s: got %.2f, needsForce %t and %q, but measured %.2f", names, ratio, needsForce, warning, measured)
 		}
 	}
@@ -71,12 +71,13 @@ func TestSpaceAtTheEdges(t *testing.T) {
 		needsForce bool
 		says       string
 	}{
-		"a small cluster": {benchSpace(1e5, "email group email:unique events"), false, ""},
-		"only events":     {Space{Parts: map[string]uint64{EventsPart: 1e9}}, false, ""},
-		"no lookups yet":  {unverified, false, "if no client filters by email"},
-		"no lookups later": {Space{JSON: 1e9, Users: 17e8, Parts: map[string]uint64{"email": 1e8, "email:unique": 2e8},
+		"a small cluster":                    {benchSpace(1e4, "email group email:unique"), false, ""},
+		"one that has outgrown its constant": {benchSpace(3e4, "email group email:unique"), false, "drop email"},
+		"only events":                        {Space{Parts: map[string]uint64{EventsPart: 1e9}}, false, ""},
+		"no lookups yet":                     {unverified, false, "if no client filters by email"},
+		"no lookups later": {Space{JSON: 1e9, Users: 18e8, Parts: map[string]uint64{"email": 1e8, "email:unique": 2e8},
 			EmailLookup: true}, false, "if no client filters by email"},
-		"room for events":    {benchSpace(1e6, "email events"), false, "share 62 MiB"},
+		"room for events":    {benchSpace(1e6, "email events"), false, "share 65 MiB"},
 		"no room for events": {benchSpace(1e6, "email group events"), false, "--event-retention 0"},
 		"random attributes":  {Space{JSON: 1e9, Users: 19e8}, false, "users alone"},
 		"exactly twice":      {Space{JSON: 1e9, Users: 1e9, Parts: map[string]uint64{"group": 1e9}}, false, "drop group"},

@@ -136,12 +136,7 @@ func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, Re
 // share of the shard's users is deleted. Compaction is then worthwhile only if a third of its data is dead all the
 // same, because of overwrites or large deleted users, or if the deleted users were adjacent in key order.
 func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due bool) {
-	live := g.Users * s.Bytes / max(1, s.Users)
-
-	// A sample can miss a few large live users and so overestimate the garbage. Limit the estimate to what the deletes
-	// and overwrites can account for.
-	dead := min(g.Bytes-min(g.Bytes, live), (g.Deletes+g.Overwrites)*MaxText)
-	if dead >= toleratedBytes && 3*dead >= g.Bytes {
+	if dead := deadBytes(g, s); dead >= toleratedBytes && 3*dead >= g.Bytes {
 		return AllBuckets(), true
 	}
 
@@ -151,6 +146,27 @@ func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due b
 	}
 
 	return BucketRange{}, false
+}
+
+// Unexplained returns the bytes of a shard that its live users do not account for, by a sample. Just after a compaction,
+// that is the sample's error.
+func Unexplained(g Garbage, s Sample) uint64 {
+	return g.Bytes - min(g.Bytes, g.Users*s.Bytes/max(1, s.Users))
+}
+
+// deadBytes estimates a shard's garbage. A sample can miss a few large live users and so overestimate it, so the result
+// is limited to what the deletes and overwrites can account for.
+func deadBytes(g Garbage, s Sample) uint64 {
+	return min(Unexplained(g, s), (g.Deletes+g.Overwrites)*MaxText)
+}
+
+// ReclaimAtRest reports whether to compact a shard for less garbage than ReclaimSampled asks, because its load does not
+// explain it. bias is what stayed Unexplained after the last such compaction, and must not cause another.
+func ReclaimAtRest(g Garbage, s Sample, l Load, bias uint64) bool {
+	tolerated := max(toleratedBytes, 2*g.Bytes/untidyShare) + untidyAllowance(l, g.Bytes)
+	g.Bytes -= min(g.Bytes, bias)
+
+	return deadBytes(g, s) >= tolerated
 }
 
 // WithoutSuffix adjusts the garbage estimate of a column family that has a witness's suffix, so that the suffix's

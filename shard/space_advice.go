@@ -1,0 +1,97 @@
+package shard
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+const (
+	// forceAbove is the size in bytes up to which no index needs to be forced, as in every release.
+	forceAbove = 64 << 20
+
+	// minEventRoom is the least room for events that is worth sharing among the nodes. 0 would mean no limit.
+	minEventRoom = 32 << 20
+
+	// uncompacted allows for the files that await compaction at rest.
+	uncompacted = 1 + 1.0/untidyShare
+
+	// ReservationExtra is how many bytes a reservation takes beyond a record of the group index. Both have the user's
+	// id, but a reservation also has a hash and a version.
+	ReservationExtra = reservationHashBytes + 4
+
+	// EventsPart is the name of the retained events in Space.Parts.
+	EventsPart = "events"
+)
+
+// Space has a cluster's sizes in bytes. Those on disk are for both replicas, after compaction.
+type Space struct {
+	JSON, Users uint64            // the users as JSON, and on disk
+	Parts       map[string]uint64 // what an operator has added: EventsPart, and the names of ParseIndexList
+	EmailLookup bool              // the constraint on emails is verified, so queries do not need their index
+
+	Nodes, Shards int
+}
+
+// JudgeSpace returns a cluster's size after compaction, and a warning with advice if it needs more than SpaceLimit.
+// needsForce is for a new index. It counts only users and indexes, so that no command fails that a release accepted.
+func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
+	// Keep each part that still fits, beginning with those that cannot simply be built again.
+	rest := []string{EventsPart, IndexNames[GroupIndex], IndexNames[EmailIndex]}
+	names := slices.SortedFunc(maps.Keys(s.Parts), func(a, b string) int {
+		return cmp.Or(slices.Index(rest, a)-slices.Index(rest, b), cmp.Compare(b, a)) // email before attributes
+	})
+
+	fixed := SpaceLimit(s.Nodes, s.Shards, 0, 0, 0) / 2 // the fixed files take about half of their allowance
+	limit := uint64(float64(SpaceLimit(s.Nodes, s.Shards, s.JSON, 0, 0)-fixed) / uncompacted)
+	total, kept := s.Users, s.Users
+	var excess []string
+	for _, name := range names {
+		total += s.Parts[name]
+		if kept+s.Parts[name] <= limit {
+			kept += s.Parts[name]
+		} else {
+			excess = append(excess, name)
+		}
+	}
+	if s.JSON == 0 || total <= limit {
+		return total, false, ""
+	}
+
+	advice := "The users alone need more, because they compress poorly"
+	if kept <= limit {
+		advice = "To stay within that, " + spaceAdvice(excess, limit-kept, s.EmailLookup)
+	}
+	warning = fmt.Sprintf("with its WAL and uncompacted files, the cluster may need %.2f times the size of its "+
+		"users' JSON, which is more than twice. %s", (uncompacted*float64(total)+float64(fixed))/float64(s.JSON), advice)
+	indexed := s.Users + s.Parts[IndexNames[EmailIndex]] + s.Parts[IndexNames[GroupIndex]]
+
+	return total, indexed > max(MaxSpaceRatio*s.JSON, forceAbove), warning
+}
+
+// spaceAdvice says how to give up some parts, last one first, and at what price. room is what is left for events.
+func spaceAdvice(parts []string, room uint64, emailLookup bool) string {
+	findsEmails := func(part string) bool { return strings.Replace(part, IgnoreCase, "", 1) == EmailField+UniqueSuffix }
+
+	var steps []string
+	for _, name := range slices.Backward(parts) {
+		switch field, isUnique := strings.CutSuffix(name, UniqueSuffix); {
+		case isUnique:
+			steps = append(steps, "run `tandem index drop "+field+" --unique` if you need neither uniqueness nor lookups")
+		case name == EventsPart:
+			step := fmt.Sprintf("share %d MiB among the nodes' --event-retention-mb", room>>20)
+			if room < minEventRoom {
+				step = "restart the nodes with --event-retention 0"
+			}
+			steps = append(steps, step+" if no consumer, aggregator or `restore --at` needs older events")
+		case name == EmailField && emailLookup && !slices.ContainsFunc(parts, findsEmails):
+			steps = append(steps, "run `tandem index drop email`, since the unique constraint also finds users by email")
+		default:
+			steps = append(steps, "run `tandem index drop "+name+"` if no client filters by "+name)
+		}
+	}
+
+	return strings.Join(steps, "; and ")
+}

@@ -1,0 +1,75 @@
+package shard
+
+import "math/bits"
+
+// WAL retention, and when RocksDB is flushed.
+const (
+	KeepLogFor    = 2 * RememberFor        // ns to keep a closed segment, since start-up reads its request ids
+	FlushBytes    = 32 << 20               // unflushed bytes of the WAL that trigger a flush of a small store
+	MaxFlushBytes = 128 << 20              // the threshold for a large store; it bounds the replay after a crash
+	FlushIdle     = 5 * 1000 * 1000 * 1000 // ns without a write that trigger a flush
+)
+
+// The sizes of WAL segments. Only a single larger batch gets more than MaxSegmentBytes.
+const (
+	MinSegmentBytes = 64 << 10
+	MaxSegmentBytes = 4 << 20
+
+	segmentSpan   = 2 * 1000 * 1000 * 1000 // ns of writes that a segment should hold; starting one costs three syncs
+	segmentGrowth = 4                      // a few quick writes must not get the largest segments
+)
+
+// NextSegmentBytes returns the size of the segment that follows one of current bytes, if the WAL has just filled the
+// given bytes in took ns. Sizes are powers of two, so that a steady load can reuse its files.
+func NextSegmentBytes(current, filled, took int64) int64 {
+	size := min(filled*segmentSpan/max(took, 1), segmentGrowth*current, MaxSegmentBytes)
+
+	return 1 << (bits.Len64(uint64(max(size, MinSegmentBytes))) - 1)
+}
+
+// EndsSegmentEarly reports whether to replace a segment of the given age in ns by the smallest one, before it is full.
+// Only a new segment's header lets the WAL be pruned up to a flush, and writes may have slowed down or stopped.
+func EndsSegmentEarly(age int64, flushedSince bool) bool { return flushedSince && age >= FlushIdle }
+
+// NeedsFlush reports whether RocksDB should be flushed. bytes is how much of the WAL is not in RocksDB's files yet,
+// stored is the size of those files, and idle is the time in ns since the last write.
+//
+// Every few flushes of a shard start a compaction that rewrites its first level, which for all but the largest shards
+// is the whole shard. So a larger store flushes less often, which keeps the compaction cost per write from growing.
+func NeedsFlush(bytes, stored, idle int64) bool {
+	return bytes >= min(max(FlushBytes, stored/3), MaxFlushBytes) || bytes > 0 && idle >= FlushIdle
+}
+
+// FlushFreesLog reports whether to flush under writes that are too light for NeedsFlush. age is that of the oldest
+// unflushed write, in ns. The flush comes in time for KeepLogFor, unless the WAL is negligible beside the store.
+func FlushFreesLog(bytes, stored, age int64) bool {
+	return bytes > stored/untidyShare && age >= KeepLogFor-FlushIdle
+}
+
+// LogSegment is a closed segment of the WAL.
+type LogSegment struct {
+	Last   uint64 // sequence number of its last batch
+	Bytes  int64
+	Closed int64 // time of its last write, in ns
+}
+
+// PruneLog returns how many of the oldest segments may be deleted (rule R17). A segment may be deleted once its writes
+// are in RocksDB's files and its request ids have expired. While some backup is out of sync, up to keep bytes of WAL
+// are also retained for its repair.
+func PruneLog(segments []LogSegment, flushed uint64, now int64, inSync bool, keep int64) (pruned int) {
+	total := int64(0)
+	for _, s := range segments {
+		total += s.Bytes
+	}
+
+	for _, s := range segments {
+		keptForRepair := !inSync && total <= keep
+		if s.Last > flushed || now-s.Closed < KeepLogFor || keptForRepair {
+			break
+		}
+		total -= s.Bytes
+		pruned++
+	}
+
+	return pruned
+}
