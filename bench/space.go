@@ -30,15 +30,16 @@ type spaceCommand struct {
 	rig.BinFlag
 	Baseline string        `help:"Directory of other binaries, such as an earlier release's, to measure first and compare with; needs --users." type:"path" placeholder:"BIN"`
 	Dir      string        `help:"The cluster's data directory (default: data; with --users, tandem-space in the temporary directory)." type:"path"`
-	Rest     time.Duration `help:"Pause between creating the users and measuring, with --users. The nodes free their WAL within 40s." default:"0s"`
+	Rest     time.Duration `help:"Pause between creating the users and measuring, with --users. The nodes free their WAL within 30s." default:"0s"`
+	Write    time.Duration `help:"After the rest, create, update and delete users for this long, and fail if the guarantee on space does not hold throughout; needs --users." default:"0s"`
+	Rate     uint64        `help:"Writes per second, with --write." default:"100"`
 	Target   string        `help:"URL of the gateway (default: the one that runs in --dir, otherwise ${gateway})."`
 	Strict   bool          `help:"Fail if the data takes more than twice the size of its JSON."`
 }
 
 // Help describes the method.
 func (spaceCommand) Help() string {
-	return `The result includes both replicas and the WAL. Use several hundred thousand users and --rest 40s, or the WAL
-dominates.`
+	return `The result includes both replicas and the WAL. Use --rest 30s, or the WAL of creating the users dominates.`
 }
 
 // Run measures the cluster, and with --baseline compares it with one of other binaries.
@@ -84,14 +85,16 @@ func measureSpace(ctx context.Context, c spaceCommand) (float64, error) {
 	err = cmp.Or(err,
 		rig.CheckRange("--users", c.Users, 0, rig.MaxUsers),
 		rig.CheckDuration("--rest", c.Rest, 0, rig.MaxWait),
+		rig.CheckDuration("--write", c.Write, 0, rig.MaxWait),
+		rig.CheckRange("--rate", c.Rate, 1, maxSpaceRate),
 		rig.CheckNodes(nodes))
 	if err != nil {
 		return 0, err
 	}
-	describesCluster := c.Nodes != 0 || c.Accounts || c.Bin+c.Indexes != ""
+	describesCluster := c.Nodes != 0 || c.Accounts || c.Write > 0 || c.Bin+c.Indexes != ""
 	if (ownCluster && c.Target != "") || (!ownCluster && describesCluster) {
-		return 0, fmt.Errorf("%w: use either --users (with --accounts, --nodes, --indexes and --bin) to measure "+
-			"a new cluster, or --target to measure a running one", rig.ErrSettings)
+		return 0, fmt.Errorf("%w: use either --users (with --accounts, --nodes, --indexes, --write and --bin) to "+
+			"measure a new cluster, or --target to measure a running one", rig.ErrSettings)
 	}
 
 	if ownCluster {
@@ -107,10 +110,8 @@ func measureSpace(ctx context.Context, c spaceCommand) (float64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if err = rig.Sleep(ctx, c.Rest); err != nil {
-			return 0, err
-		}
 	}
+	filled := time.Now()
 
 	nodeDirs, _ := filepath.Glob(filepath.Join(dir, "db-*"))
 	nodeDirs = slices.DeleteFunc(nodeDirs, func(path string) bool {
@@ -121,6 +122,9 @@ func measureSpace(ctx context.Context, c spaceCommand) (float64, error) {
 	}
 
 	users, jsonBytes, err := jsonSize(ctx, service)
+	if err == nil && ownCluster {
+		err = rig.Sleep(ctx, c.Rest-time.Since(filled))
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -148,7 +152,10 @@ func measureSpace(ctx context.Context, c spaceCommand) (float64, error) {
 		_, err = fmt.Printf("events        %d of those bytes, %.2f times the JSON; ratio without them %.2f\n",
 			events, float64(events)/float64(jsonBytes), float64(diskBytes-events)/float64(jsonBytes))
 	}
-	if c.Strict && ratio > 2 {
+	if err == nil && c.Write > 0 {
+		err = watchSpace(ctx, c, filledCluster{service, nodeDirs, jsonBytes, filled})
+	}
+	if err == nil && c.Strict && ratio > 2 {
 		err = check.Announce([]check.Verdict{{Code: check.ExitAssert, Summary: "FAIL: more than twice the JSON"}})
 	}
 	return ratio, err

@@ -61,10 +61,18 @@ check_nodes() {
   figure '(of 9 nodes.*)' '\1'
 }
 
+# space USERS SECONDS: the rest just outlasts the WAL of the creates, and the writes fill the WAL to its peak.
+space() {
+  "${patient[@]}" "$bench" space --indexes email --users "$1" --rest 22s --write "$2s" --dir "$out/cluster/$1"
+}
+
+# The small cluster writes for longer, in the time that the large one needs for its creates.
 check_space() {
-  "${patient[@]}" "$bench" space --strict --indexes email --users "$users" --rest $((seconds * 2 / 3))s --dir "$out/cluster"
+  space 3000 30 &
+  space "$users" 21
   code=$?
-  figure 'ratio +(.*)' "$users users and their email index take \\1 times their JSON (limit 2)"
+  wait $! || code=$?
+  figure 'guarantee +(3000 .*)' '\1' && figure "guarantee +($users .*)" '\1'
 }
 
 check_code() {
@@ -81,8 +89,8 @@ mkdir -p "$results" && exec 9<"$results" || exit 1
 flock -n 9 || { echo "another run is using $results" >&2; exit 1; }
 
 # Ctrl-C reaches bench too, which stops its cluster before these traps run. The clusters' logs stay.
-trap 'exit 130' INT TERM HUP
-trap 'rm -rf "$results"/*/cluster/db-*/' EXIT
+trap 'wait; exit 130' INT TERM HUP
+trap 'rm -rf "$results"/*/cluster/{,*/}db-*/' EXIT
 
 [ -z "${ADDED_SYNC_DELAY:-}" ] || echo "The disk is emulated: each durable write takes $ADDED_SYNC_DELAY longer."
 

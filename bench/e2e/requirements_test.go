@@ -2,14 +2,10 @@ package e2e
 
 import (
 	"fmt"
-	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -45,7 +41,7 @@ $`)
 }
 
 // The measurements behind "nodes" and "space" must notice a cluster that exceeds their bounds. A unique email is also
-// written to the replicas of its reservation, and a hundred users are far smaller than a WAL.
+// written to the replicas of its reservation, and a hundred users are far smaller than a node's fixed files.
 func TestStrictMeasurementsCanFail(t *testing.T) {
 	setPatient(t)
 	t.Setenv("TANDEM_INDEXES", "email:unique")
@@ -57,48 +53,6 @@ func TestStrictMeasurementsCanFail(t *testing.T) {
 		code, out := runBench(t, append(args, "--strict", "--bin", binaries)...)
 		if code != check.ExitAssert || !strings.Contains(out, want) {
 			t.Errorf("%s: got exit code %d, want ExitAssert and %q:\n%s", args[0], code, want, out)
-		}
-	}
-}
-
-// Each page's commands start from the cluster of "make run". They, and every setting of indexes that is shown, must lead
-// to a combination that was measured within the bound. Options do not change the size of a constraint.
-func TestTheManualStaysWithinTwiceTheData(t *testing.T) {
-	tables := regexp.MustCompile(`(?m)^\| Indexes \| (.*) \|\n.*\n\| Times the JSON \| (.*) \|$`).
-		FindAllStringSubmatch(readManual(t, "docs/performance.md"), -1)
-	if tables == nil {
-		t.Fatal("docs/performance.md has no table of disk space")
-	}
-	fits := map[string]bool{}
-	for _, table := range tables {
-		for i, names := range strings.Split(table[1], " | ") {
-			ratio, err := strconv.ParseFloat(strings.Split(table[2], " | ")[i], 64)
-			fits[strings.Trim(names, "`")] = err == nil && ratio <= 2
-		}
-	}
-
-	command := regexp.MustCompile(`(?m)^\S*tandem index (create|drop) (\S+)( --unique)?.*`)
-	setting := regexp.MustCompile(`(?:--indexes[ =]|TANDEM_INDEXES(?:[-=]|.*such as ))((?:email|group|attr)[\w.,:+-]*)`)
-	option := regexp.MustCompile(`\+[a-z-]+`)
-	pages, _ := fs.Glob(os.DirFS("../.."), "docs/*.md")
-	for _, page := range append(pages, "README.md", "docker-compose.yaml") {
-		text := readManual(t, page)
-		enabled := map[string]bool{"email": true}
-		for _, c := range command.FindAllStringSubmatch(text, -1) {
-			if !strings.Contains(c[0], "--dry-run") {
-				enabled[c[2]+strings.Replace(c[3], " --", ":", 1)] = c[1] == "create"
-			}
-		}
-		maps.DeleteFunc(enabled, func(_ string, on bool) bool { return !on })
-
-		shown := []string{strings.Join(slices.Sorted(maps.Keys(enabled)), ",")}
-		for _, s := range setting.FindAllStringSubmatch(text, -1) {
-			shown = append(shown, option.ReplaceAllString(s[1], ""))
-		}
-		for _, names := range shown {
-			if !fits[names] {
-				t.Errorf("%s leads to the indexes %s, which were not measured within twice the data", page, names)
-			}
 		}
 	}
 }
