@@ -1,29 +1,38 @@
 package store
 
+// #include <string.h>
 // #include <rocksdb/c.h>
 //
-// typedef struct { const char *key, *value; size_t key_size, value_size; } entry;
-//
-// // Returns the next entry, or one without a key. It prefetches the bytes that follow in the block.
-// static entry next_entry(rocksdb_iterator_t *it) {
-//     entry e = {0};
-//     rocksdb_iter_next(it);
-//     if (rocksdb_iter_valid(it)) {
-//         e.key = rocksdb_iter_key(it, &e.key_size);
-//         e.value = rocksdb_iter_value(it, &e.value_size);
-//         for (size_t i = 0; i < e.value_size; i += 64) __builtin_prefetch(e.value + e.value_size + i);
+// // Advances over the entries that fit in a buffer, and returns the bytes used. Each is two sizes, a key and a value.
+// static size_t copy_entries(rocksdb_iterator_t *it, char *buffer, size_t room) {
+//     rocksdb_set_perf_level(rocksdb_disable); // nothing reads this thread's counters, which cost 4% of a scan
+//     size_t used = 0, key_size, value_size;
+//     for (; rocksdb_iter_valid(it); rocksdb_iter_next(it)) {
+//         const char *key = rocksdb_iter_key(it, &key_size), *value = rocksdb_iter_value(it, &value_size);
+//         uint32_t sizes[] = {key_size, value_size};
+//         if (used + sizeof sizes + key_size + value_size > room) break;
+//         for (size_t i = 0; i < value_size; i += 64) __builtin_prefetch(value + value_size + i); // the next entry
+//         memcpy(buffer + used, sizes, sizeof sizes);
+//         memcpy(buffer + used + sizeof sizes, key, key_size);
+//         memcpy(buffer + used + sizeof sizes + key_size, value, value_size);
+//         used += sizeof sizes + key_size + value_size;
 //     }
-//     return e;
+//     return used;
 // }
 import "C"
 
 import (
+	"encoding/binary"
 	"fmt"
+	"slices"
 	"unsafe"
 )
 
+// copyAhead is how many bytes AdvanceRaw reads beyond the entry that it needs.
+const copyAhead = 16 << 10
+
 // AdvanceRaw replaces Advance for a whole walk. It also returns keys that a WipePart has deleted, until a compaction
-// drops them. In return it needs one iterator instead of two, and one call into C for each key instead of seven.
+// drops them. In return it needs one iterator instead of two, and saves seven calls into C for most keys.
 func AdvanceRaw(w *Walk) bool {
 	if !w.started {
 		w.scan.live = nil
@@ -31,18 +40,25 @@ func AdvanceRaw(w *Walk) bool {
 			return false
 		}
 		w.native = nativeHandle(w.scan.all)
-		return true
 	}
 
-	e := C.next_entry((*C.rocksdb_iterator_t)(w.native))
-	if e.key == nil {
-		if err := w.scan.all.Err(); err != nil {
-			w.Err = fmt.Errorf("%w: scanning a shard: %w", ErrStore, err)
+	if all := w.scan.all; len(w.unread) == 0 {
+		if !all.Valid() {
+			if err := all.Err(); err != nil {
+				w.Err = fmt.Errorf("%w: scanning a shard: %w", ErrStore, err)
+			}
+			return false
 		}
-		return false
+		room := all.Key().Size() + all.Value().Size() + copyAhead
+		w.buffer = slices.Grow(w.buffer[:0], room)[:room]
+		to := (*C.char)(unsafe.Pointer(&w.buffer[0]))
+		w.unread = w.buffer[:C.copy_entries((*C.rocksdb_iterator_t)(w.native), to, C.size_t(room))]
 	}
-	w.Key = unsafe.Slice((*byte)(unsafe.Pointer(e.key)), e.key_size)
-	w.Value = unsafe.Slice((*byte)(unsafe.Pointer(e.value)), e.value_size)
+
+	keyEnd := 8 + binary.NativeEndian.Uint32(w.unread)
+	end := keyEnd + binary.NativeEndian.Uint32(w.unread[4:])
+	w.Key, w.Value = w.unread[8:keyEnd], w.unread[keyEnd:end]
+	w.unread = w.unread[end:]
 
 	return true
 }

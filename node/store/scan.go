@@ -116,8 +116,11 @@ type Walk struct {
 	scan    Scan
 	start   []byte
 	started bool
-	aligned bool           // the iterator scan.live is positioned at Key
-	native  unsafe.Pointer // the C iterator of scan.all, for AdvanceRaw
+	aligned bool // the iterator scan.live is positioned at Key
+
+	// For AdvanceRaw.
+	native         unsafe.Pointer // the C iterator of scan.all
+	buffer, unread []byte         // copies of entries; those after Key
 }
 
 // NewWalk returns a walk whose first key will be start, or the next one after it.

@@ -54,10 +54,10 @@ func SearchPage(scan store.Scan, cursor Cursor, q *search.Query, until int64, ra
 		}
 		last = append(last[:0], w.Key...)
 
-		// Most users do not match, so look at each in RocksDB's memory, and copy only those that do.
+		// Most users do not match, so look at each in the walk's memory, and copy only those that do.
 		user, err := store.DecodeValue(unsafe.String(unsafe.SliceData(w.Value), len(w.Value)))
 		if matcher.NeedsID {
-			user.ID, _ = shard.KeyID(w.Key)
+			matcher.StoredKey = w.Key
 		}
 		if matches := err == nil && search.Matches(matcher, &user); matches && q.Count {
 			hits.Users++

@@ -20,6 +20,9 @@ func storeUsers(t *testing.T, db store.DB, stored store.Copy, ids []string) (mat
 	var entries []shard.Entry
 	for i, id := range ids {
 		name := strings.Repeat("n", 1000)
+		if i%500 == 0 { // more than a raw walk reads ahead
+			name = strings.Repeat(name, 40)
+		}
 		if i%3 == 0 {
 			name += "Lovelace"
 			matching = append(matching, id)
@@ -70,6 +73,33 @@ func TestSearchContinuesAfterEachLimit(t *testing.T) {
 	for _, raw := range []bool{false, true} {
 		if _, _, err := searchShard(db, stored, 7, 0, raw); !errors.Is(err, shard.ErrScan) {
 			t.Errorf("raw %v, with a user lost: got error %v, want ErrScan", raw, err)
+		}
+	}
+}
+
+// A search decodes an id only where it matters. All users tie in the order by group.
+func TestSearchComparesIDs(t *testing.T) {
+	db := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2).DB
+	stored, ids := nodetest.EmptyCopy(db, 2), nodetest.IDs(2, 9)
+	storeUsers(t, db, stored, ids)
+	slices.Sort(ids)
+	scanned := bus.ShardScan{Scan: store.OpenScan(db, 2), Counts: stored.Counts}
+	defer store.CloseScan(scanned.Scan)
+	_, cursor, _ := StartPage(nodetest.Layout, &scanned, &wire.Message{Limit: 9})
+
+	rank := func(order, id string) []byte {
+		m := search.NewMatcher(&search.Query{Order: order})
+		search.Matches(m, &shard.Record{ID: id})
+		return m.Rank
+	}
+	for _, q := range []search.Query{
+		{Terms: []search.Term{{Field: "id", Op: search.Equal, Value: search.Quote(ids[4]), Then: 1}}},
+		{Order: "id", Above: rank("id", ids[3]), Below: rank("id", ids[5])},
+		{Order: "group", Above: rank("group", ids[3]), Below: rank("group", ids[5])},
+	} {
+		hits, err := SearchPage(scanned.Scan, cursor, &q, math.MaxInt64, true)
+		if err != nil || len(hits.Records) != 1 || hits.Records[0].ID != ids[4] {
+			t.Errorf("order %q: got %.20v and error %v, want %s", q.Order, hits.Records, err, ids[4])
 		}
 	}
 }

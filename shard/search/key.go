@@ -103,10 +103,10 @@ func appendIntegerKey(b []byte, n int64) []byte {
 // maxRankedBytes is how much of a value decides the order, because a cursor contains it.
 const maxRankedBytes = 256
 
-// appendRank appends the rank of a user whose value has the given key, or none.
-func appendRank(b, key []byte, descending bool, id string) []byte {
+// appendRank appends the rank of a user whose value has the given key, or none, up to the id that ends it.
+func appendRank(b, key []byte, descending bool) []byte {
 	if len(key) == 0 || key[0] == otherKey {
-		return append(append(b, otherKey), id...)
+		return append(b, otherKey)
 	}
 
 	// Two zeros end the key, so that it precedes the keys that begin with it.
@@ -122,7 +122,7 @@ func appendRank(b, key []byte, descending bool, id string) []byte {
 		invert(b[start:])
 	}
 
-	return append(b, id...)
+	return b
 }
 
 func invert(b []byte) {

@@ -13,8 +13,9 @@ import (
 
 // Matcher is a query that is prepared for Matches. It is not safe for concurrent use.
 type Matcher struct {
-	NeedsID bool   // otherwise, Matches does not look at a user's id
-	Rank    []byte // in an ordered query, where the last user that matched belongs; ranks compare as bytes
+	NeedsID   bool   // otherwise, Matches does not look at a user's id
+	StoredKey []byte // of a user that comes without its id, which Matches then decodes only if it must
+	Rank      []byte // in an ordered query, where the last user that matched belongs; ranks compare as bytes
 
 	query *Query
 	steps []step
@@ -97,6 +98,9 @@ func Matches(m *Matcher, user *shard.Record) bool {
 			holds = len(s.key) > 0 && bytes.Contains(m.folded, s.key)
 
 		case s.path == nil:
+			if s.Field == "id" && user.ID == "" {
+				user.ID, _ = shard.KeyID(m.StoredKey)
+			}
 			m.key = appendFieldKey(m.key, s.Field, user)
 			if s.caseless && s.Field == "email" {
 				m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, user.Email, 0)...)
@@ -111,6 +115,10 @@ func Matches(m *Matcher, user *shard.Record) bool {
 			members := Has <= s.Op && s.Op <= HasLooseText
 			m.values = appendValues(m.values[:0], fromKey(attributes, s.path[0]), s.path[1:], members)
 			for _, value := range m.values {
+				if s.Op == Present {
+					holds = holds || (value != "null" && value != `""` && value != "[]" && value != "{}")
+					continue
+				}
 				m.key = appendKey(m.key[:0], value)
 				if s.caseless && m.key[0] == stringKey {
 					m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, string(m.key[1:]), 0)...)
@@ -121,8 +129,12 @@ func Matches(m *Matcher, user *shard.Record) bool {
 		}
 
 		if q := m.query; s.Op == isInBounds {
-			m.Rank = appendRank(m.Rank[:0], m.key, q.Descending, user.ID)
-			holds = (len(q.Below) == 0 || bytes.Compare(m.Rank, q.Below) < 0) && bytes.Compare(m.Rank, q.Above) > 0
+			m.Rank = appendRank(m.Rank[:0], m.key, q.Descending)
+			if user.ID == "" && isBelow(m.Rank, q.Below) {
+				user.ID, _ = shard.KeyID(m.StoredKey)
+			}
+			m.Rank = append(m.Rank, user.ID...)
+			holds = isBelow(m.Rank, q.Below) && bytes.Compare(m.Rank, q.Above) > 0
 		}
 
 		advance := s.Else
@@ -138,14 +150,15 @@ func Matches(m *Matcher, user *shard.Record) bool {
 	return true
 }
 
+func isBelow(rank, bound []byte) bool { return len(bound) == 0 || bytes.Compare(rank, bound) < 0 }
+
 // satisfies reports whether a value, given by its key and for an attribute also as JSON, passes a step's test.
 func satisfies(s *step, key []byte, value string) bool {
 	switch s.Op {
 	case isInBounds: // Matches decides
 		return false
-	case Present:
-		isBlank := len(key) == 1 && key[0] == stringKey
-		return !isBlank && value != "[]" && value != "{}"
+	case Present: // Matches decides for an attribute
+		return len(key) > 1
 	case HasText, HasLooseText:
 		return bytes.Equal(key, s.key) || (key[0] < stringKey && value == string(s.key[1:]))
 	case Equal, Has:

@@ -30,6 +30,12 @@ func fromKey(text, name string) string {
 			continue
 		}
 
+		// Often no nested object precedes the key. An unescaped quote before a letter can only begin a string.
+		isLetter := (name[1]|0x20)-'a' < 26
+		if read == 0 && isLetter && text[at-2] != '\\' && strings.IndexByte(text[1:at], '{') < 0 {
+			return text[at+colon:]
+		}
+
 		// Without escapes, a byte is outside strings if an even number of quotes precede it.
 		between := text[read : at-1]
 		if strings.Contains(between, `\`) || strings.Count(between, `"`)%2 != 0 { // in doubt, read each member
