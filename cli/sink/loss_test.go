@@ -357,7 +357,14 @@ func TestReleasedPositionIsResumedAndExtended(t *testing.T) {
 // A broker that is cut off from the controller responds without an error, with its old end and leader epoch.
 func TestFormerLeaderIsNoLoss(t *testing.T) {
 	t.Parallel()
-	r := newLossRig(t, "")
+	for _, version := range []string{"", "2.4"} {
+		t.Run("max version "+version, func(t *testing.T) { testFormerLeader(t, version) })
+	}
+}
+
+func testFormerLeader(t *testing.T, version string) {
+	t.Parallel()
+	r := newLossRig(t, version)
 	r.config.Partitions = 1
 	r.fill()
 	if err := r.cluster.MoveTopicPartition("Events", 0, (r.cluster.LeaderFor("Events", 0)+1)%3); err != nil {

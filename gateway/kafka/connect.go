@@ -138,9 +138,11 @@ func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client,
 	if flags.MaxVersion != "" {
 		versions := kversion.FromString(flags.MaxVersion)
 
-		// librdkafka's mock cluster garbles newer responses that list several partitions. Nothing here needs them.
+		// librdkafka's mock cluster garbles newer responses that list several partitions. It needs a limit of 2.3,
+		// which means ApiVersions 2. Higher limits keep those responses, because CheckCurrent needs their epochs.
 		listOffsets := kmsg.ListOffsets.Int16()
-		if newest, _ := versions.LookupMaxKeyVersion(listOffsets); newest > 3 {
+		negotiation, _ := versions.LookupMaxKeyVersion(kmsg.ApiVersions.Int16())
+		if newest, _ := versions.LookupMaxKeyVersion(listOffsets); newest > 3 && negotiation <= 2 {
 			versions.SetMaxKeyVersion(listOffsets, 3)
 		}
 		common = append(common, kgo.MaxVersions(versions))
