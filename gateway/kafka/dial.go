@@ -106,8 +106,11 @@ func ping(ctx context.Context, address string, options []kgo.Opt) error {
 // isSilence reports whether an error means that nothing responds at an address.
 func isSilence(err error) bool {
 	failed, isNetwork := errors.AsType[*net.OpError](err)
+	if !isNetwork {
+		return errors.Is(err, context.DeadlineExceeded) // as in a TLS handshake
+	}
 
-	return isNetwork && (failed.Op == "dial" || failed.Timeout())
+	return failed.Op == "dial" || failed.Timeout()
 }
 
 // checkAdvertised fails if nothing responds at any address that the brokers give for themselves. It leaves other

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -91,6 +92,16 @@ func TestNoRequestWaitsForAFrozenAddress(t *testing.T) {
 				t.Fatalf("got %s, want only connections to %s", address, live)
 			}
 		}
+	}
+}
+
+// Otherwise a frozen address would hide that another broker rejects the certificate or the password.
+func TestUnansweredHandshakeIsSilence(t *testing.T) {
+	t.Parallel()
+	options := []kgo.Opt{kgo.DialTLSConfig(&tls.Config{}), kgo.DialTimeout(200 * time.Millisecond)}
+
+	if err := ping(t.Context(), startStub(t, ""), options); !isSilence(err) {
+		t.Errorf("%v does not count as silence", err)
 	}
 }
 
