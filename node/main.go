@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"time"
 
 	"github.com/alecthomas/kong"
 
@@ -137,10 +138,32 @@ func awaitShutdown(wiring *bus.Wiring, stop <-chan os.Signal) {
 		proc.StopIf(output, proc.StartAnew(output))
 	}
 
-	leadership.HandOver(&wiring.Node, &wiring.Replicas, &wiring.Peers)
+	abort := make(chan struct{})
+	go abortOnSecondSignal(wiring.Log, stop, restartReason == "", abort)
+	leadership.HandOver(&wiring.Node, &wiring.Replicas, &wiring.Peers, abort)
 
 	if restartReason != "" {
 		proc.StopIf(output, proc.StartAnew(output))
+	}
+}
+
+// duplicateWithin is how long after a signal another one counts as the same. A wrapper such as timeout(1) signals both
+// its child and the process group.
+const duplicateWithin = 250 * time.Millisecond
+
+// abortOnSecondSignal closes abort at the second request to stop. signalled says whether the first has just arrived.
+func abortOnSecondSignal(log *slog.Logger, stop <-chan os.Signal, signalled bool, abort chan<- struct{}) {
+	if !signalled {
+		<-stop
+	}
+
+	first := time.Now()
+	for sig := range stop {
+		if time.Since(first) >= duplicateWithin {
+			log.Warn("stopping without waiting for the handover", "signal", sig.String())
+			close(abort)
+			return
+		}
 	}
 }
 

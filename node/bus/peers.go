@@ -21,6 +21,9 @@ type Peers struct {
 	Rejected   chan Rejection
 	Rejections chan chan<- Rejections // queries the current rejections
 
+	// CalledAt is when each node's last keep-alive ping arrived, or nil if the connection to it has broken since.
+	CalledAt []atomic.Pointer[int64]
+
 	Leaps      chan lease.Leap             // to links.RunStandstills
 	Standstill *atomic.Pointer[lease.Leap] // the latest that was the fault of this node's clock, or zero
 }

@@ -2,6 +2,7 @@ package leadership
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/node/bus"
@@ -9,64 +10,102 @@ import (
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
+	"tandem/wire/host"
 )
 
-// unreachableAfter is how long a disconnected peer still counts as reachable. It leaves time to reconnect.
-const unreachableAfter = 4 * links.MaxRedialDelay
+const (
+	// unreachableAfter is how long a disconnected peer still counts as reachable. It leaves time to reconnect.
+	unreachableAfter = 4 * links.MaxRedialDelay
 
-// HandOver prepares a graceful shutdown. It transfers leadership to the backups, waiting for those that are catching
-// up. Then it stops serving, and releases the neighbours from their lease promises, so that they can continue without
-// this node at once.
-func HandOver(node *bus.Node, loops *bus.Replicas, peers *bus.Peers) {
+	firstWaitLog = time.Second // most handovers are over by then
+	waitLogEvery = 10 * time.Second
+)
+
+// HandOver prepares a graceful shutdown. It transfers leadership to the backups, and waits for that while waiting can
+// help, or until abort is closed. Then it stops serving, and releases the neighbours from their lease promises, so that
+// they can continue without this node at once.
+func HandOver(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, abort <-chan struct{}) {
 	close(node.Stopping)
 	peers.Leases.Commands <- lease.LeaveAsked
-	awaitTransfers(node, loops, peers)
+	reasons := awaitTransfers(node, loops, peers, abort)
 
 	stopReplicas(node, loops)
 	peers.Leases.Commands <- lease.GoodbyeAsked
 	time.Sleep(20 * time.Millisecond) // lets the queued frames go out
 
 	if led := ledShards(bus.InspectReplicas(loops), node.Self); len(led) > 0 {
-		node.Log.Warn("handover incomplete: the backups are unreachable, stopping or still catching up; "+
-			"these shards are unavailable until this node restarts", "shards", led)
+		node.Log.Warn("handover incomplete: these shards may be unavailable until this node restarts",
+			"shards", led, "reasons", strings.Join(reasons, "; "))
 		return
 	}
 
 	node.Log.Info("handover complete")
 }
 
-// awaitTransfers waits until this node leads no shard that a peer could take over, or until --handover-timeout has
-// passed.
-func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers) {
+// awaitTransfers waits until no shard that this node leads or witnesses can gain from more time (rule R104),
+// --handover-timeout has passed, or abort is closed. It returns why shards still need the node.
+func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, abort <-chan struct{}) (reasons []string) {
 	started := time.Now()
-	lastConnected := slices.Repeat([]time.Time{started}, shard.MaxNodes)
+	polled := host.Clock()
+	logAfter := firstWaitLog
+	waited := make([]lease.Waited, node.Layout.Shards)
 
-	for waiting := true; waiting && time.Since(started) < node.Config.HandoverTimeout; {
-		time.Sleep(5 * time.Millisecond)
+	for time.Since(started) < node.Config.HandoverTimeout && !host.Await(abort, 5*time.Millisecond) {
+		now := host.Clock()
+		elapsed := min(now-polled, int64(links.MaxRedialDelay)) // a pause of this process says nothing about its peers
+		polled = now
 
-		waiting = false
-		leaving := bus.Query(peers.Leases.PeersLeaving)
-
+		sessions := bus.Query(peers.Leases.Inspect)
+		var awaited []int
+		reasons = nil
 		for _, info := range bus.InspectReplicas(loops) {
-			if !replica.HasRole(&info.State) {
+			r := &info.State
+			witness := shard.IsWitness(r.View, node.Self)
+			if !r.Known || (r.View.Leader != node.Self && !witness) {
 				continue
 			}
 
-			peer := shard.PeerIn(info.State.View, node.Self)
-			if info.State.Stream.Number != 0 {
-				lastConnected[peer] = time.Now()
+			leader, backup := sessions[r.View.Leader], sessions[r.View.Backup]
+			contact := contactWith(peers, r.View.Backup, now)
+			contact.Stuck = replica.CannotRepair(r)
+			obstacle := lease.ObstacleTo(&backup, contact, now)
+			name := bus.NodeName(node, r.View.Backup)
+			if witness {
+				toLeader := lease.ObstacleTo(&leader, contactWith(peers, r.View.Leader, now), now)
+				obstacle = lease.WitnessObstacle(toLeader, obstacle)
+				if obstacle == toLeader {
+					name = bus.NodeName(node, r.View.Leader)
+				}
+			}
+			if obstacle == lease.SelfSuspended {
+				name = bus.NodeName(node, node.Self)
 			}
 
-			if shouldWait(&info.State, node.Self, leaving[peer], time.Since(lastConnected[peer])) {
-				waiting = true
+			if lease.KeepsWaiting(&waited[r.Shard], obstacle, elapsed, int64(unreachableAfter)) {
+				awaited = append(awaited, r.Shard)
+			}
+			if reason := name + ": " + string(obstacle); !slices.Contains(reasons, reason) {
+				reasons = append(reasons, reason)
 			}
 		}
+
+		if len(awaited) == 0 {
+			break
+		}
+		if time.Since(started) >= logAfter {
+			logAfter = time.Since(started) + waitLogEvery
+			slices.Sort(awaited)
+			node.Log.Info("waiting to hand shards over; a second SIGTERM or SIGINT ends the wait",
+				"shards", awaited, "reasons", strings.Join(reasons, "; "), "timeout", node.Config.HandoverTimeout)
+		}
 	}
+
+	return reasons
 }
 
-// shouldWait reports whether this node still leads a shard that the peer can be expected to take over.
-func shouldWait(state *replica.State, self int, peerLeaving bool, disconnectedFor time.Duration) bool {
-	return state.Known && state.View.Leader == self && !peerLeaving && disconnectedFor < unreachableAfter
+func contactWith(peers *bus.Peers, peer int, now int64) lease.Contact {
+	at := peers.CalledAt[peer].Load()
+	return lease.Contact{Connected: bus.Connected(peers, peer), Calls: at != nil && now-*at < int64(unreachableAfter)}
 }
 
 // stopReplicas tells all replicas to stop serving, and waits until they have.

@@ -78,8 +78,8 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 		case <-loop.Probed:
 			inputs = append(inputs, leaseInput{peer: probing[0], event: lease.Event{Kind: lease.Probed}})
 			probing = probing[1:]
-		case reply := <-loop.PeersLeaving:
-			reply <- leavingPeers(sessions)
+		case reply := <-loop.Inspect:
+			reply <- copySessions(sessions)
 		}
 
 		for i := range inputs {
@@ -164,12 +164,16 @@ func publishSlack(loop *bus.LeaseLoop, peer int, slack time.Duration) {
 	}
 }
 
-// leavingPeers reports, by node, which neighbours are shutting down and so cannot take over.
-func leavingPeers(sessions lease.Sessions) []bool {
-	leaving := make([]bool, len(sessions))
+// copySessions returns the sessions, by peer, in a form that another goroutine may read.
+func copySessions(sessions lease.Sessions) map[int]lease.Session {
+	copies := map[int]lease.Session{}
 	for peer, session := range sessions {
-		leaving[peer] = session != nil && session.PeerLeaves
+		if session != nil {
+			c := *session
+			c.Shares, c.Witnessed = nil, nil
+			copies[peer] = c
+		}
 	}
 
-	return leaving
+	return copies
 }

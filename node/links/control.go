@@ -50,6 +50,7 @@ func beginControl(peers *bus.Peers, other int, known views.Start, tally views.Ta
 
 // endControl reports a lost control connection to the view service and the lease session.
 func endControl(peers *bus.Peers, other int, cause error) {
+	peers.CalledAt[other].Store(nil)
 	peers.Views.Connections <- bus.PeerConnection{Node: other}
 
 	timedOut := errors.Is(cause, os.ErrDeadlineExceeded)

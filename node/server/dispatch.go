@@ -8,6 +8,7 @@ import (
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/wire"
+	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 
@@ -148,6 +149,7 @@ func forwardControl(node *bus.Node, peers *bus.Peers, conn *bus.Conn, m *wire.Me
 	case m.Kind == wire.Ping && node.Started:
 		// Report the peer's store to the view service, because it may be a new store that must join Raft.
 		bus.Offer(peers.Views.Joins, bus.PeerProcess{Member: conn.Store})
+		peers.CalledAt[conn.Peer].Store(new(host.Clock()))
 	case m.Kind == wire.LeasePing:
 		ping := lease.Event{
 			Kind:        lease.PingReceived,

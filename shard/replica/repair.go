@@ -95,6 +95,13 @@ func onPostponed(repair *Repair, e *Event) {
 	repair.RetryAt = e.Now + max(retrySnapshotAfter, e.Now-repair.SnapshotAt-repair.Stalled)
 }
 
+// CannotRepair reports whether a leader's repair of its backup is held up by something that may need an operator.
+func CannotRepair(r *State) bool {
+	refused := r.Repair.Postponed != "" && r.Repair.Postponed != occupied
+
+	return refused || r.Repair.Blocked || r.Restarted || r.Damage.Reason != "" || r.ReadError != ""
+}
+
 // onRepairSent records how far the node has sent repair data. If the WAL could not supply the entries, it falls back to
 // the view's witness (rule R58), or else to a snapshot (rule R16).
 func onRepairSent(r *State, e *Event, out []Effect) []Effect {

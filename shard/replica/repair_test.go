@@ -464,3 +464,11 @@ func TestFailingBackupDoesNotInterruptItsReplacement(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAWaitForAnotherSnapshotEndsByItself(t *testing.T) {
+	for reason, want := range map[string]bool{"": false, occupied: false, Disputed: true, noRoom(1): true} {
+		if got := CannotRepair(&State{Repair: Repair{Postponed: reason}}); got != want {
+			t.Errorf("postponed with %q: got %v, want %v", reason, got, want)
+		}
+	}
+}

@@ -13,6 +13,9 @@ const Disputed = "the two replicas differ; first remove the wrong one with node 
 // takingOver is the reason that a backup gives for postponing a snapshot while it uses the witness's writes.
 const takingOver = "it is taking over with the witness's writes"
 
+// occupied is the reason that a backup gives for postponing a snapshot while its node stages another.
+const occupied = "it is receiving the snapshot of another shard"
+
 // Incoming is the state of the snapshot that a backup or a learner is receiving.
 type Incoming struct {
 	// Filling means that a snapshot is being received, and Staged that it goes into a staged copy (rule R57).
@@ -102,7 +105,7 @@ func beginSnapshot(r *State, e *Event, out []Effect) []Effect {
 		r.Backing.Incoming = Incoming{Filling: true}
 		return append(out, Effect{Kind: Wipe})
 	case e.Snapshot.Occupied:
-		return append(out, postpone(r, "it is receiving the snapshot of another shard"))
+		return append(out, postpone(r, occupied))
 	}
 
 	r.Backing.Incoming = Incoming{Filling: true, Staged: true, ProgressAt: e.Now}

@@ -111,14 +111,20 @@ func (w *simWorld) stopGracefully(n *simNode, down int64) {
 			w.stepSession(n, peer, &lease.Event{Kind: lease.LeaveAsked})
 		}
 	})
+	const timeout = 1500 * ms // also for a peer that is down, so that more faults hit a node while it stops
+	waited := make([]lease.Waited, len(n.replicas))
 	var poll func()
 	poll = func() {
-		leads := false
+		waits := false
 		for s, r := range n.replicas {
-			leads = leads || r != nil && r.Known && r.View.Leader == n.number &&
-				!n.sessions[lease.Holder(n.sessions, s)].PeerLeaves
+			if r != nil && r.Known && r.View.Leader == n.number {
+				session := n.sessions[lease.Holder(n.sessions, s)]
+				contact := lease.Contact{Connected: r.Stream.Number != 0, Stuck: replica.CannotRepair(r)}
+				obstacle := lease.ObstacleTo(session, contact, session.LastTick)
+				waits = lease.KeepsWaiting(&waited[s], obstacle, 5*ms, timeout) || waits
+			}
 		}
-		if leads && w.now-began < 1500*ms {
+		if waits && w.now-began < timeout {
 			w.on(n, 5*ms, poll)
 			return
 		}

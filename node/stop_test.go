@@ -1,0 +1,81 @@
+package main
+
+import (
+	"log/slog"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/shard"
+	"tandem/wire/host"
+)
+
+func TestOnlyASecondRequestEndsTheHandover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stop, abort := make(chan os.Signal, 1), make(chan struct{})
+		go abortOnSecondSignal(slog.New(slog.DiscardHandler), stop, false, abort)
+
+		// The first signal arrives during a restart. It is followed by its duplicate, and then by the operator's second.
+		for i, pause := range []time.Duration{time.Second, time.Millisecond, time.Second} {
+			time.Sleep(pause)
+			stop <- syscall.SIGTERM
+			synctest.Wait()
+			if got := host.IsClosed(abort); got != (i == 2) {
+				t.Fatalf("after signal %d: aborted = %v", i+1, got)
+			}
+		}
+	})
+}
+
+// logLines receives the lines of a log, as long as it has room.
+type logLines chan string
+
+func (l logLines) Write(line []byte) (int, error) {
+	bus.Offer(l, string(line))
+	return len(line), nil
+}
+
+func TestStopWaitsForAPeerThatItCannotDial(t *testing.T) {
+	configs, listeners := configsOf(t)
+	configs[0].HandoverTimeout = time.Hour
+	node := *startConfigured(t, configs, listeners)[0]
+	lines := make(logLines, 16)
+	node.Log = slog.New(slog.NewTextHandler(lines, nil))
+
+	// As at a new address, db-1 keeps the connections that it has dialled.
+	listeners[1].Close()
+	eventually(t, "db-0 has lost its connection to db-1", func() bool {
+		for _, info := range bus.InspectReplicas(&node.Replicas) {
+			if shard.PeerIn(info.State.View, 0) == 1 && info.State.Stream.Number != 0 {
+				bus.BreakLink(node.Links[1].Load(), info.State.Stream.Number)
+				return false
+			}
+		}
+		return true
+	})
+
+	stop := make(chan os.Signal)
+	go awaitShutdown(&node, stop)
+	expect := func(text string) {
+		t.Helper()
+		select {
+		case line := <-lines:
+			if !strings.Contains(line, text) {
+				t.Fatalf("got the log line %q, want %q", line, text)
+			}
+		case <-time.After(time.Minute):
+			t.Fatalf("got no log line, want %q", text)
+		}
+	}
+
+	stop <- syscall.SIGTERM
+	expect("stopping")
+	expect("waiting to hand shards over")
+	stop <- syscall.SIGTERM
+	expect("stopping without waiting")
+	expect("complete") // or incomplete: db-1 is in sync, and takes over soon after the goodbye
+}
