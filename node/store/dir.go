@@ -139,7 +139,11 @@ func InUse(dir string) error {
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	err = unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock)
 	if err == nil && lock.Type != unix.F_UNLCK {
-		return fmt.Errorf("%w: %s is in use by process %d: stop that node first", ErrDataDir, dir, lock.Pid)
+		holder := fmt.Sprintf("process %d", lock.Pid)
+		if lock.Pid <= 0 { // the holder is outside this PID namespace
+			holder = "a process outside this container or machine, such as an earlier pod"
+		}
+		return fmt.Errorf("%w: %s is in use by %s: stop that node first", ErrDataDir, dir, holder)
 	}
 
 	return nil

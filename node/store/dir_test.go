@@ -147,8 +147,9 @@ func TestInUseNeedsNoWritePermission(t *testing.T) {
 	mustDo(t, InUse(dir))
 
 	// Unlike RocksDB's, this kind of lock also conflicts within one process.
+	// Like one of another container, it has no PID.
 	mustDo(t, unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}))
-	if err := InUse(dir); !errors.Is(err, ErrDataDir) {
-		t.Errorf("got %v, want the store to be in use", err)
+	if err := InUse(dir); !errors.Is(err, ErrDataDir) || !strings.Contains(err.Error(), "outside this container") {
+		t.Errorf("got %v, want the store to be in use by an unknown process", err)
 	}
 }
