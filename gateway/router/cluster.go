@@ -26,6 +26,7 @@ type clusterReport struct {
 	incarnation [16]byte
 	roster      shard.Roster
 	recovered   uint64
+	unlisted    bool            // the address is from a roster, and not in --nodes
 	done        chan<- struct{} // signaled once mergeReports has updated the ViewSet with this report
 }
 
@@ -46,6 +47,15 @@ func chooseCluster(router *Router, reports map[string]clusterReport, late bool) 
 		}
 	}
 	chosen := shard.ChooseCluster(votes, set.Cluster, late)
+
+	// The addresses in a roster may have been given to another cluster since, so one in --nodes must lead there too.
+	listed := false
+	for _, report := range reports {
+		listed = listed || (report.incarnation == chosen && !report.unlisted)
+	}
+	if !listed {
+		chosen = set.Cluster
+	}
 	if router.Config.Incarnation != "" {
 		chosen = uuid.MustParse(router.Config.Incarnation) // validated at start-up
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"tandem/gateway/api"
@@ -162,9 +163,10 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 	}
 	sampleClock(link, &s, began, host.Clock())
 
+	isDialed := func(m host.Member) bool { return m.Address == down.route.Address }
 	merged := make(chan struct{}, 1)
 	router.clusterReports <- clusterReport{node: link.name, incarnation: s.incarnation, roster: c.Theirs.Roster,
-		recovered: s.recovered, done: merged}
+		recovered: s.recovered, unlisted: !slices.ContainsFunc(router.Members, isDialed), done: merged}
 	rejectUntil(link, down.err, merged, nil)
 
 	s.views = router.Views.Load()

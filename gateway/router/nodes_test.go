@@ -136,3 +136,16 @@ func TestExpectedOutagesAreNotLogged(t *testing.T) {
 		t.Errorf("got log %q, want %q", got, want)
 	}
 }
+
+func TestRosterAloneLeadsToNoOtherCluster(t *testing.T) {
+	router := &Router{Layout: shard.Layout{Nodes: 3, Shards: 3}, Views: NewViews(resizedSet())}
+	listed := clusterReport{incarnation: [16]byte{2}}
+	unlisted := clusterReport{incarnation: [16]byte{2}, unlisted: true}
+
+	if chooseCluster(router, map[string]clusterReport{"db-0": unlisted, "db-3": unlisted}, true).Cluster[0] != 1 {
+		t.Error("the gateway serves a cluster that has no address of --nodes")
+	}
+	if chooseCluster(router, map[string]clusterReport{"db-0": listed, "db-3": unlisted}, true).Cluster[0] != 2 {
+		t.Error("the gateway does not follow a cluster that was rebuilt and has grown again")
+	}
+}

@@ -13,6 +13,9 @@ import (
 // ErrName means that no address is known for a host name.
 var ErrName = errors.New("no address")
 
+// ErrTaken is passed to Tell if a process of another cluster responded.
+var ErrTaken = errors.New("the address belongs to another cluster")
+
 // Lookup resolves a host name to its addresses.
 type Lookup func(ctx context.Context, name string) ([]netip.Addr, error)
 
@@ -21,16 +24,17 @@ type Lookup func(ctx context.Context, name string) ([]netip.Addr, error)
 type Names struct {
 	host, port string
 	lookup     Lookup
-	// requests carries the calls of Next. It is nil if the address needs no lookup; host then has the whole address,
-	// including the port.
+	// requests carries the calls of Next and Confirm. It is nil if the address needs no lookup; host then has the whole
+	// address, including the port.
 	requests chan chan<- choice
 	dials    chan dialResult
 }
 
 // choice is the address to dial, or the reason why none is known.
 type choice struct {
-	addr netip.Addr
-	err  error
+	current []netip.Addr // see currentAddrs
+	addr    netip.Addr
+	err     error
 }
 
 type dialResult struct {
@@ -90,6 +94,29 @@ func (n Names) Next(timeout time.Duration) (string, error) {
 	}
 }
 
+// Confirm returns an error if an address from Next is only remembered, and so may have been given to another process.
+// The error wraps ErrName.
+func (n Names) Confirm(address string, timeout time.Duration) error {
+	if n.requests == nil {
+		return nil
+	}
+
+	reply := make(chan choice, 1)
+	n.requests <- reply
+
+	select {
+	case c := <-reply:
+		for _, addr := range c.current {
+			if net.JoinHostPort(addr.String(), n.port) == address {
+				return nil
+			}
+		}
+	case <-time.After(timeout):
+	}
+
+	return fmt.Errorf("%w: DNS no longer confirms that %s is at %s", ErrName, n.host, address)
+}
+
 // Tell reports the result of dialing an address returned by Next. Pass a nil dialErr only if the expected peer
 // responded at that address.
 func (n Names) Tell(address string, dialErr error) {
@@ -103,8 +130,8 @@ func (n Names) Tell(address string, dialErr error) {
 	}
 }
 
-// RunNames runs the loop that serves Next and Tell until ctx ends; after that, they must not be called. The loop never
-// blocks on DNS. If there is no name to resolve, RunNames returns immediately.
+// RunNames runs the loop that serves the methods of n until ctx ends; after that, they must not be called. The loop
+// never blocks on DNS. If there is no name to resolve, RunNames returns immediately.
 func RunNames(ctx context.Context, n Names) {
 	if n.requests == nil {
 		return
@@ -125,7 +152,7 @@ func RunNames(ctx context.Context, n Names) {
 
 		// Respond to the waiting callers of Next as soon as an address is known or a lookup has failed.
 		if addr, ok := nextAddr(r); ok || r.Err != nil {
-			c := choice{addr: addr}
+			c := choice{addr: addr, current: currentAddrs(r)}
 			if !ok {
 				c.err = r.Err
 			}
@@ -142,6 +169,9 @@ func RunNames(ctx context.Context, n Names) {
 			r = recordDial(r, dial.addr, dial.err)
 		case result := <-results:
 			r = recordLookup(r, result.seq, result.addrs, result.err)
+			if result.seq == r.Newest {
+				r.ResolvedAt = time.Now()
+			}
 		case <-ticker.C:
 		case <-ctx.Done():
 			return
@@ -171,6 +201,7 @@ const (
 // route is the state of one peer's name resolution. The functions that take one are pure; RunNames does the I/O.
 type route struct {
 	Resolved   []netip.Addr // addresses from the newest successful lookup, in the order returned
+	ResolvedAt time.Time    // when that lookup finished
 	LastGood   netip.Addr   // where the peer was last reached; zero if never
 	Failed     []netip.Addr // addresses that failed since the last successful dial, oldest failure first
 	LastLookup time.Time    // when the latest lookup started
@@ -178,6 +209,14 @@ type route struct {
 	InFlight   int          // number of lookups still running
 	Newest     int          // sequence number of the newest successful lookup
 	Err        error        // error of the lookup that finished last; nil if it succeeded
+}
+
+// currentAddrs returns the addresses that DNS still gives. There are none while lookups fail or get no response.
+func currentAddrs(r route) []netip.Addr {
+	if r.Err != nil || r.LastLookup.Sub(r.ResolvedAt) > lookupTimeout {
+		return nil
+	}
+	return r.Resolved
 }
 
 // candidates returns the addresses that may be dialed, best first. The last good address comes first, unless the name
@@ -211,7 +250,7 @@ func nextAddr(r route) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// recordDial records the result of dialing addr.
+// recordDial records the result of dialing addr. It forgets a remembered address that another cluster has taken.
 func recordDial(r route, addr netip.Addr, err error) route {
 	if err == nil {
 		r.LastGood = addr
@@ -219,8 +258,16 @@ func recordDial(r route, addr netip.Addr, err error) route {
 		return r
 	}
 
-	others := slices.DeleteFunc(slices.Clone(r.Failed), func(a netip.Addr) bool { return a == addr })
-	r.Failed = append(others, addr)
+	isDialed := func(a netip.Addr) bool { return a == addr }
+	r.Failed = append(slices.DeleteFunc(slices.Clone(r.Failed), isDialed), addr)
+
+	// The other cluster would report every further dial as a problem of its own.
+	if errors.Is(err, ErrTaken) && !slices.Contains(currentAddrs(r), addr) {
+		r.Resolved = slices.DeleteFunc(slices.Clone(r.Resolved), isDialed)
+		if r.LastGood == addr {
+			r.LastGood = netip.Addr{}
+		}
+	}
 	return r
 }
 

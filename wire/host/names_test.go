@@ -267,3 +267,15 @@ func TestLookupSchedule(t *testing.T) {
 		}
 	}
 }
+
+func TestOldLookupConfirmsNothingWhileDNSHangs(t *testing.T) {
+	now := time.Now()
+	r := route{Resolved: []netip.Addr{netip.MustParseAddr("10.0.0.1")}, ResolvedAt: now}
+
+	if got := currentAddrs(startLookup(r, now.Add(retryInterval))); len(got) != 1 {
+		t.Errorf("soon after a response: got %v, want its address", got)
+	}
+	if got := currentAddrs(startLookup(r, now.Add(refreshInterval))); len(got) != 0 {
+		t.Errorf("long after a response: got %v, want none", got)
+	}
+}

@@ -36,8 +36,9 @@ type Conn struct {
 // step: the DNS lookup, the TCP connection, the TLS handshake, and the exchange of hello and welcome. greeting is
 // called only once the connection is established, so that its result is current.
 //
-// Conn.Err is host.ErrName if no address is known yet, and a MisfitError if either side rejects the other or the
-// response is not a welcome. It may also be wire.ErrFrame, wire.ErrChecksum or an I/O error.
+// Conn.Err is host.ErrName if no address is known yet, or if the greeting has no incarnation and the address is only
+// remembered. It is a MisfitError if either side rejects the other or the response is not a welcome.
+// It may also be wire.ErrFrame, wire.ErrChecksum or an I/O error.
 func Dial(names host.Names, timeout time.Duration, greeting func() shard.Greeting, nodeName string,
 	source certs.Source) Conn {
 	address, err := names.Next(timeout)
@@ -51,8 +52,22 @@ func Dial(names host.Names, timeout time.Duration, greeting func() shard.Greetin
 		return Conn{Err: err}
 	}
 
-	conn, err := handshake(raw, timeout, greeting(), nodeName)
-	names.Tell(address, err)
+	// Any cluster of the same name accepts a greeting without an incarnation, so only DNS can vouch for the node.
+	var conn Conn
+	mine := greeting()
+	if mine.Incarnation == [16]byte{} {
+		err = names.Confirm(address, timeout)
+	}
+	if err == nil {
+		conn, err = handshake(raw, timeout, mine, nodeName)
+	}
+
+	told := err
+	misfit, _ := errors.AsType[MisfitError](err)
+	if misfit.In == shard.OtherCluster || misfit.In == shard.OtherIncarnation {
+		told = host.ErrTaken
+	}
+	names.Tell(address, told)
 	if err != nil {
 		raw.Close()
 		return Conn{Err: err}
