@@ -335,9 +335,9 @@ base-images: ## create the Go and Debian base images locally, for a machine with
 # A --build-arg without a value comes from the environment, or else from the Dockerfile's default.
 images build-image: export COMMIT := $(COMMIT)
 images: base-images ## build the container images tandem-gateway, tandem-db and tandem-load; BASE=as for base-images
-	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE -f Dockerfile.gateway -t tandem-gateway .
+	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE -f Dockerfile.gateway -t tandem-gateway -t tandem-gateway:local .
 	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE -f Dockerfile.gateway --target load -t tandem-load .
-	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE --build-arg DEBIAN_IMAGE -f Dockerfile.db -t tandem-db .
+	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE --build-arg DEBIAN_IMAGE -f Dockerfile.db -t tandem-db -t tandem-db:local .
 
 # Tags the Dockerfile's build stage as tandem-build. Tests that run in that image reuse its compiled packages.
 build-image: base-images

@@ -70,6 +70,10 @@ func TestManifest(t *testing.T) {
 	for program, pod := range map[string]corev1.PodTemplateSpec{"node": nodes.Spec.Template, "gateway": gateways.Spec.Template} {
 		// TestSettingsPage keeps this page equal to the programs' help.
 		known := string(find(t, "docs/settings.md", "\n## `"+program+"`\n(.*?)\n## "))
+		image := pod.Spec.Containers[0].Image
+		if !bytes.Contains(find(t, "Makefile", "-t ("+image+") "), []byte(":")) {
+			t.Errorf("%s has no tag, so every start of a pod pulls it again", image)
+		}
 		told := []string{}
 		for _, one := range pod.Spec.Containers[0].Env {
 			told = append(told, one.Name)
@@ -113,6 +117,10 @@ func TestManifest(t *testing.T) {
 		!labels.Equals(term.LabelSelector.MatchLabels, gateways.Spec.Template.Labels) {
 		t.Error("nothing keeps the gateways on different machines")
 	}
+	isTmp := func(m corev1.VolumeMount) bool { return m.MountPath == "/tmp" }
+	if !slices.ContainsFunc(gateways.Spec.Template.Spec.Containers[0].VolumeMounts, isTmp) {
+		t.Error("tandem cannot create temporary files in a gateway's pod")
+	}
 	checkAdmission(t, policy, nodes.Spec.Template.Labels, gateways.Spec.Template.Labels)
 	checkPlannedStops(t, nodes.Spec.Template.Spec, gateways.Spec.Template.Spec)
 }
@@ -127,6 +135,13 @@ func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
 
 	if probe := node.Containers[0].ReadinessProbe.Exec.Command; !slices.Equal(probe, []string{"node", "--caught-up"}) {
 		t.Errorf("the readiness probe %v does not wait for repairs", probe)
+	}
+
+	if delay := node.Containers[0].ReadinessProbe.InitialDelaySeconds; delay <= 30 {
+		t.Errorf("a node is ready after %d s, while a gateway's DNS cache may still have its old address", delay)
+	}
+	if slices.ContainsFunc(node.Volumes, func(v corev1.Volume) bool { return v.EmptyDir != nil }) {
+		t.Error("a node has an emptyDir, which makes kubectl drain refuse")
 	}
 
 	leaveFor := time.Duration(0)

@@ -26,7 +26,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: backup
-          image: tandem-gateway
+          image: tandem-gateway:local
           command: [tandem, backup, /backups/tandem, --follow]
           args: [--keep=7d, "--gateway=http://gateway:80", "--metrics-listen=0.0.0.0:7600"]
           envFrom:
@@ -132,7 +132,7 @@ spec:
                   mountPath: /var/tmp
           containers:
             - name: offsite
-              image: tandem-gateway
+              image: tandem-gateway:local
               command: [tandem, offsite, /backups/tandem]
               env:
                 - name: PATH

@@ -4,7 +4,7 @@ kind: ConfigMap
 metadata:
   name: tandem
 data: # shared by nodes and gateways; TANDEM_NODES lists the initial nodes; the rest is fixed at the first start
-  TANDEM_CLUSTER: tandem
+  TANDEM_CLUSTER: tandem # give each cluster its own name
   TANDEM_SHARDS: "24"
   TANDEM_NODES: db-0=db-0.db:7400,db-1=db-1.db:7400,db-2=db-2.db:7400
 ---
@@ -68,7 +68,7 @@ spec:
               app: tandem-db
       containers:
         - name: node
-          image: tandem-db
+          image: tandem-db:local
           envFrom:
             - configMapRef:
                 name: tandem
@@ -102,6 +102,7 @@ spec:
           readinessProbe: # fails until the node has caught up, so that rollouts and evictions wait for that
             exec:
               command: [node, --caught-up]
+            initialDelaySeconds: 35 # a gateway's DNS cache may keep the pod's old address for 30 s
             periodSeconds: 5
             timeoutSeconds: 3
           livenessProbe: # checks only the port: a node must not be killed for being unready
@@ -121,11 +122,6 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/tandem
-            - name: tmp
-              mountPath: /tmp
-      volumes:
-        - name: tmp
-          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -178,6 +174,7 @@ spec:
         runAsNonRoot: true
         runAsUser: 10001
         runAsGroup: 10001
+        fsGroup: 10001 # makes mounted secrets readable
         seccompProfile:
           type: RuntimeDefault
       topologySpreadConstraints:
@@ -198,7 +195,7 @@ spec:
                     app: tandem-gateway
       containers:
         - name: gateway
-          image: tandem-gateway
+          image: tandem-gateway:local
           envFrom:
             - configMapRef:
                 name: tandem
@@ -233,6 +230,12 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+          volumeMounts:
+            - name: tmp # for tandem commands under "kubectl exec"
+              mountPath: /tmp
+      volumes:
+        - name: tmp
+          emptyDir: {}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
