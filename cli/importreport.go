@@ -18,6 +18,7 @@ import (
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
 	"tandem/gateway/api"
+	"tandem/internal/ndjson"
 	"tandem/shard"
 )
 
@@ -243,7 +244,7 @@ func saveRejected(path string, lines []rejectedLine) error {
 		if err != nil {
 			return err
 		}
-		text = append(append(text, one...), '\n')
+		text = append(append(text, ndjson.Escape(one)...), '\n')
 	}
 
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"tandem/internal/ndjson"
 )
 
 // outputFlags choose the form of a command's result.
@@ -58,7 +60,7 @@ func (o output) failed() bool { return *o.failure != nil }
 // printSummary prints a summary if the flags ask for JSON.
 func printSummary(out output, flags summaryFlags, summary any) {
 	if flags.Output == "json" {
-		_ = json.NewEncoder(out).Encode(summary) // out remembers a failure
+		_ = json.NewEncoder(ndjson.Writer{To: out}).Encode(summary) // out remembers a failure
 	}
 }
 
@@ -85,7 +87,7 @@ func printResult(p printer, value any, text, advice string) error {
 		return err
 	}
 
-	err := json.NewEncoder(p.out).Encode(value)
+	err := json.NewEncoder(ndjson.Writer{To: p.out}).Encode(value)
 	_, _ = io.WriteString(p.log, printableLines(advice)) // there is nowhere else to report a failure
 
 	return err

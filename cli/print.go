@@ -15,6 +15,7 @@ import (
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/ndjson"
 )
 
 // maxAlignedWidth limits a column's width, in terminal cells. A wider value shifts the rest of its own row instead, so
@@ -25,7 +26,7 @@ const maxAlignedWidth = 60
 func printUser(out io.Writer, flags *userCommands, user httpapi.TaggedUser) error {
 	user.ETag = bareTag(user.ETag)
 	if flags.Output == "json" {
-		encoder := json.NewEncoder(out)
+		encoder := json.NewEncoder(ndjson.Writer{To: out})
 		encoder.SetEscapeHTML(false)
 		return encoder.Encode(user)
 	}

@@ -22,7 +22,7 @@ var benchRows = map[string]row{
 	"bench/callers/loop":   {},
 	"bench/callers/direct": {imports: []string{"bench/callers"}},
 
-	"bench/inspect/frametext": {imports: []string{"wire"}},
+	"bench/inspect/frametext": {imports: []string{"wire", "internal/ndjson"}},
 
 	"bench":          {imports: with(benchBase, "bench/...", "client/httpapi", "gateway/api")},
 	"bench/e2e":      {},

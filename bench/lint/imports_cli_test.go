@@ -3,7 +3,7 @@ package lint
 // cliRows describes the client and the command line.
 var cliRows = map[string]row{
 	"cli/userfile": {tool: true, imports: []string{"gateway/api", "cli/moment", "cli/userfile/...",
-		"internal/shell"}},
+		"internal/shell", "internal/ndjson"}},
 	"cli/userfile/codec": {tool: true},
 	"cli/userfile/fields": {tool: true, imports: []string{"wire", "shard", "shard/attributes", "cli/moment",
 		"cli/userfile/members", "cli/userfile/systems"}},

@@ -16,7 +16,7 @@ var gatewayRows = map[string]row{
 	"gateway/admin": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward",
 		"internal/shell")},
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/auth", "gateway/admission",
-		"gateway/front", "gateway/router", "gateway/admin", "gateway/forward")},
+		"gateway/front", "gateway/router", "gateway/admin", "gateway/forward", "internal/ndjson")},
 
 	"gateway/aggregator": {imports: with(gatewayBase, "gateway/api", "client/httpapi", "gateway/forward",
 		"gateway/kafka", "gateway/metrics", "gateway/aggregator/...")},

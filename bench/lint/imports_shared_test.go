@@ -3,6 +3,7 @@ package lint
 // sharedRows describes the packages that all programs build on.
 var sharedRows = map[string]row{
 	"internal/unpack":  {pure: true},
+	"internal/ndjson":  {},
 	"internal/shell":   {},
 	"internal/scratch": {tool: true},
 
@@ -10,7 +11,7 @@ var sharedRows = map[string]row{
 	"wire/textfile": {},
 	"wire/textapi":  {imports: []string{"shard"}},
 	"wire/host":     {},
-	"wire/proc":     {imports: []string{"wire/host", "wire/textfile"}},
+	"wire/proc":     {imports: []string{"wire/host", "wire/textfile", "internal/ndjson"}},
 	"wire/certs":    {imports: []string{"wire/host", "wire/textfile", "shard"}},
 	"wire/peer":     {imports: []string{"wire", "wire/host", "wire/certs", "shard"}},
 

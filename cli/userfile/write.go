@@ -21,6 +21,7 @@ import (
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/merge"
 	"tandem/gateway/api"
+	"tandem/internal/ndjson"
 )
 
 // guard is the prefix that keeps a spreadsheet from running an exported value as a formula.
@@ -101,7 +102,7 @@ func NewEncoder(form Form, written int) Encoder {
 			written += len(users)
 		case form.Format == NDJSON:
 			for _, text := range users {
-				page = append(append(page, text...), '\n')
+				page = append(append(page, ndjson.Escape(text)...), '\n')
 			}
 		default:
 			page, err = encodeDelimited(form, rows)
@@ -121,7 +122,7 @@ func ArrayPage(users []jsontext.Value, written int, isLast bool) (page []byte) {
 		if written+i == 0 {
 			separator = "[\n"
 		}
-		page = append(append(page, separator...), user...)
+		page = append(append(page, separator...), ndjson.Escape(user)...)
 	}
 
 	switch {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"fmt"
 	"strconv"
 	"time"
@@ -84,7 +85,7 @@ type FeedProblem struct {
 // DecodeFeedLine decodes one line of the feed. The result shares no memory with the line. Unknown fields and kinds of
 // line are not errors, since a later release may add some.
 func DecodeFeedLine(text []byte) (FeedLine, error) {
-	if line, ok := scanUserLine(text); ok {
+	if line, ok := scanUserLine(text); ok && !bytes.Contains(line.User.Attributes, []byte(`\u`)) {
 		return line, nil
 	}
 
@@ -94,6 +95,11 @@ func DecodeFeedLine(text []byte) (FeedLine, error) {
 	}
 	if line.Op == "" {
 		return FeedLine{}, fmt.Errorf("malformed line in the feed: no op in %.80q", text)
+	}
+
+	// The feed escapes line separators. Attributes are compared and hashed as text, so they need their stored form back.
+	if line.User.Attributes != nil {
+		line.User.Attributes, _ = jsontext.AppendFormat(nil, line.User.Attributes) // they were just decoded
 	}
 
 	return line, nil

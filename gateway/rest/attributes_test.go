@@ -93,6 +93,9 @@ func TestAttributesComeBackAsTheyWereSent(t *testing.T) {
 		r.mustHave("b"+id, c.want)
 
 		for _, path := range []string{"/api/user", "/api/user?id=" + id, api.FeedPath} {
+			if path == api.FeedPath {
+				c.want = strings.ReplaceAll(c.want, "\u2028", `\u2028`)
+			}
 			if got := r.Must(200, "GET", path, "").Body; !strings.Contains(got, withAttributes(id, c.want)) {
 				t.Errorf("%s lacks %s: %s", path, c.want, got)
 			}

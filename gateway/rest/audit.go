@@ -16,6 +16,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"tandem/gateway/api"
+	"tandem/internal/ndjson"
 	"tandem/wire"
 	"tandem/wire/proc"
 )
@@ -126,7 +127,7 @@ func runAuditLog(a *AuditLog, file *os.File, reopen <-chan os.Signal, log *slog.
 		case entry = <-a.lines:
 			if entry.flushed == nil {
 				text, _ := json.Marshal(entry) // cannot fail for these field types
-				pending = append(append(pending, text...), '\n')
+				pending = append(append(pending, ndjson.Escape(text)...), '\n')
 			}
 		case <-reopen:
 			rotate = true

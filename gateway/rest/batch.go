@@ -13,6 +13,7 @@ import (
 
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
+	"tandem/internal/ndjson"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"
@@ -255,5 +256,5 @@ func encodeResults(lines []batchLine) []byte {
 		}
 		body = append(body, "}\n"...)
 	}
-	return body
+	return ndjson.Escape(body)
 }

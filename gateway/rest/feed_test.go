@@ -355,3 +355,25 @@ func TestTheFeedRecipeRuns(t *testing.T) {
 	r.store.Expire()
 	expect("248 users\n")
 }
+
+func TestNoTextSplitsALine(t *testing.T) {
+	t.Parallel()
+	const separators, escaped = "\u0085\u2028\u2029", `\u0085\u2028\u2029`
+	const attributes = `{"` + separators + `":"\\u2028 \u0000"}`
+	r := newRig(t, ample, ample/2)
+	r.Must(201, "POST", "/api/user", withAttributes("a", attributes))
+	r.Must(201, "POST", "/api/user", withAttributes("b", attributes))
+	r.Must(200, "PATCH", "/api/user/b", `{"name":"`+separators+`"}`)
+
+	results := r.Must(200, "POST", "/api/user/batch", `{"op":"update","user":`+attributes+"}", "Content-Type", api.NDJSON)
+	for _, body := range []string{results.Body, r.Must(200, "GET", api.FeedPath, "").Body} {
+		if strings.ContainsAny(body, separators) || !strings.Contains(body, escaped) {
+			t.Errorf("got %q, want the separators escaped", body)
+		}
+	}
+	for _, line := range r.readFeed("") {
+		if got := string(line.User.Attributes); line.Op == api.OpCopy && got != attributes {
+			t.Errorf("user %s: decoded %q, want the stored %q", line.User.ID, got, attributes)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/front"
+	"tandem/internal/ndjson"
 	"tandem/shard"
 	"tandem/shard/feed"
 	"tandem/wire"
@@ -144,7 +145,7 @@ func awaitWrite(out *feedWriter, timeout <-chan time.Time) error {
 // sendLines writes lines to the client, and reports the outcome on written.
 func sendLines(w http.ResponseWriter, lines []byte, written chan<- error) {
 	controller := http.NewResponseController(w)
-	for chunk := range slices.Chunk(lines, writeChunkBytes) {
+	for chunk := range slices.Chunk(ndjson.Escape(lines), writeChunkBytes) {
 		// A stuck client must not count towards maxFeeds forever.
 		_ = controller.SetWriteDeadline(time.Now().Add(front.StallTimeout)) // fails only for a test's recorder
 		if _, err := w.Write(chunk); err != nil {

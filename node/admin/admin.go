@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/ndjson"
 	"tandem/node/bus"
 	"tandem/shard"
 )
@@ -150,7 +151,7 @@ func Serve(wiring *bus.Wiring, raw net.Conn, in *bufio.Reader, isGateway bool) {
 		var writeErr error
 		if response != nil {
 			_ = raw.SetWriteDeadline(time.Now().Add(bus.WriteStallTimeout))
-			writeErr = json.NewEncoder(raw).Encode(response)
+			writeErr = json.NewEncoder(ndjson.Writer{To: raw}).Encode(response)
 		}
 		if holdsSlot {
 			<-wiring.LongResponses

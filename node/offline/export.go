@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/ndjson"
 	"tandem/node/store"
 	"tandem/shard"
 )
@@ -147,7 +148,7 @@ func applySuffix(db store.DB, s int, users map[string]shard.Record, out io.Write
 // writeUsers writes users, ordered by id.
 func writeUsers(file io.Writer, users map[string]shard.Record) (err error) {
 	buffer := bufio.NewWriter(file)
-	lines := json.NewEncoder(buffer)
+	lines := json.NewEncoder(ndjson.Writer{To: buffer})
 	lines.SetEscapeHTML(false)
 	for _, id := range slices.Sorted(maps.Keys(users)) {
 		u := users[id]

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"tandem/internal/ndjson"
 	"tandem/wire/host"
 )
 
@@ -185,7 +186,7 @@ type handler struct {
 
 func newHandler(o Output) slog.Handler {
 	options := &slog.HandlerOptions{Level: o.level}
-	return handler{o.format, slog.NewTextHandler(o, options), slog.NewJSONHandler(o, options)}
+	return handler{o.format, slog.NewTextHandler(o, options), slog.NewJSONHandler(ndjson.Writer{To: o}, options)}
 }
 
 // Enabled implements slog.Handler.

@@ -14,6 +14,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/vmihailenco/msgpack/v5"
 
+	"tandem/internal/ndjson"
 	"tandem/wire"
 )
 
@@ -78,7 +79,7 @@ func Show(codec wire.Codec, body []byte, notes ...Note) []byte {
 	}
 
 	_ = out.WriteToken(jsontext.EndObject)
-	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
+	return bytes.TrimSuffix(ndjson.Escape(text.Bytes()), []byte("\n"))
 }
 
 // bodyShape returns the names and types of all elements of a frame body. For an unknown kind, it returns only those of
