@@ -201,6 +201,18 @@ func CheckPage(q *ListQuery, users []wire.Record) []FieldError {
 	return nil
 }
 
+// WarnOfPlus sets the warning about a + in a unique value. It returns that as an error only if a strict query has found
+// nobody, because programs rely on finding values such as +4712345 this way.
+func WarnOfPlus(q *ListQuery, found bool) []FieldError {
+	q.Warning = FieldError{"attributes", "a + in a unique value is read as a plus; write a space as %20 and a plus as " +
+		"%2B, or use the parameter filter"}
+	if found {
+		return nil
+	}
+
+	return strictErrors(q)
+}
+
 // strictErrors returns the warning of a strict query as an error.
 func strictErrors(q *ListQuery) []FieldError {
 	if !q.strict || q.Warning.Detail == "" {

@@ -87,7 +87,11 @@ func queryUsers(service *Service, c *call) response {
 	if denied := forbiddenQuery(service, c, &q); denied != nil {
 		return *denied
 	}
-	if bad := api.CheckPage(&q, result.Users); bad != nil {
+	bad = api.CheckPage(&q, result.Users)
+	if bad == nil && job.Err == nil && result.LiteralPlus {
+		bad = api.WarnOfPlus(&q, result.Total > 0 || len(result.Users) > 0 || result.Next != "")
+	}
+	if bad != nil {
 		return *parameterProblem(bad)
 	}
 

@@ -168,6 +168,41 @@ func (r *rig) requestsOfLists() (n int) {
 	return n
 }
 
+func TestABarePlusInAUniqueValueGetsAWarning(t *testing.T) {
+	t.Parallel()
+	r := newUniqueRig(t)
+	r.Must(201, "POST", "/api/user", account("space", "a@x", "Ada King"))
+	r.Must(201, "POST", "/api/user", account("plus", "a+b@x", "+47"))
+
+	for _, c := range []struct {
+		query  string
+		status int
+		body   string
+		warns  bool
+	}{
+		{"?" + username + "=Ada+King", 200, "[]", true},
+		{"/count?" + username + "=Ada+King", 200, ":0", true},
+		{"?strict=true&" + username + "=Ada+King", 400, "%20", false},
+		{"?strict=true&" + username + "=+47", 200, `"plus"`, true},
+		{"/count?strict=true&" + username + "=+47", 200, ":1", true},
+		{"?" + username + "=%2B47", 200, `"plus"`, false},
+		{"?" + username + "=Ada%20King", 200, `"space"`, false},
+		{"?filter=" + username + "=%22Ada+King%22", 200, `"space"`, false},
+		{"?email=a+b@x", 200, `"plus"`, false},
+		{"/count?attributes.team=a+b", 200, ":0", false},
+	} {
+		got := r.Must(c.status, "GET", "/api/user"+c.query, "")
+		if warning := got.Header.Get(api.WarningHeader); !strings.Contains(got.Body, c.body) || (warning != "") != c.warns {
+			t.Errorf("got %s with the warning %q, want %+v", got.Body, warning, c)
+		}
+	}
+
+	r.constrain(shard.Checking, "email", username)
+	if got := r.Must(200, "GET", "/api/user?after=&"+username+"=Ada+King", ""); got.Header.Get(api.WarningHeader) == "" {
+		t.Error("the scan that stands in for a lookup has no warning")
+	}
+}
+
 func TestALookupRespondsLikeAnIndexOrAScan(t *testing.T) {
 	t.Parallel()
 	r := newUniqueRig(t)

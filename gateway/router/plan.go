@@ -63,6 +63,7 @@ type plan struct {
 	fullPages    bool // a scan fills its page, however long that takes
 	mayFallBack  bool // a scan replaces an index that is missing or not ready
 	cursorIfFull bool // a lookup that fills its page returns a cursor, like any list
+	literalPlus  bool // see Result
 
 	field string // the constraint under which the query requires a value, if it is not verified
 }
@@ -140,6 +141,7 @@ func planQuery(j *Job, uniques []uniqueField) plan {
 		}
 	}
 
+	p.literalPlus = at >= 0 && p.rest.Terms[at].Op&^search.Caseless == search.HasLooseText
 	if verified && !slices.Contains(j.unsuitable, FromUnique) {
 		p.rest.Terms = slices.Concat(p.rest.Terms[:at], p.rest.Terms[at+1:]) // no jump passes a required term
 		return asLookups(p, []lookup{{p.field, canonical, shard.ReservationID(p.field, canonical)}})

@@ -171,5 +171,5 @@ func asLookups(p plan, lookups []lookup) plan {
 	}
 
 	return plan{source: FromUnique, step: StepLookup, costs: costs, start: lookups[0].id, lookups: lookups, rest: p.rest,
-		cursorIfFull: p.cursorIfFull}
+		cursorIfFull: p.cursorIfFull, literalPlus: p.literalPlus}
 }

@@ -34,6 +34,10 @@ type Result struct {
 	Next   string // the cursor of the next page; "" on the last one
 	Total  uint64 // of all pages; unknown for the page of a search
 
+	// LiteralPlus means that a + in a unique value was read as a plus, although it may stand for a space. Trying both
+	// could give a login another user's account.
+	LiteralPlus bool
+
 	NodesTouched int
 	Timing       *Timing // of a lookup; see Outcome
 	Phases       []Phase // of the other sources
@@ -150,6 +154,7 @@ func currentConstraints(router *Router, j *Job) []shard.Constraint {
 // startAttempt prepares a job for its new plan.
 func startAttempt(l shard.Layout, j *Job) {
 	j.Result.Source = j.plan.source
+	j.Result.LiteralPlus = j.plan.literalPlus
 	j.Lookups = len(j.plan.lookups)
 	j.counts = ShardCounts{}
 	j.admitted &^= CostRead // another lookup may begin at another node
