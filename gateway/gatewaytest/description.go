@@ -13,7 +13,8 @@ import (
 var pagesFile embed.FS
 
 // CompleteDescription turns the published OpenAPI description into the one that tests hold a gateway to, in JSON. That
-// one also has the routes of pages.yaml, and forbids every field that is not described.
+// one also has the routes of pages.yaml, and forbids every field that is not described. It undoes two concessions to
+// generators: the schema of an NDJSON body is that of one line, and attributes may be null.
 func CompleteDescription(published []byte) ([]byte, error) {
 	var document, pages map[string]any
 	text, err := pagesFile.ReadFile("pages.yaml")
@@ -31,6 +32,15 @@ func CompleteDescription(published []byte) ([]byte, error) {
 		object := queue[0]
 		if object["properties"] != nil && object["additionalProperties"] == nil {
 			object["additionalProperties"] = false
+		}
+		if body, ok := object[ndjson+"; charset=utf-8"]; ok {
+			object[ndjson] = body
+		}
+		if schema, _ := object["schema"].(map[string]any); schema["contentSchema"] != nil {
+			object["schema"] = schema["contentSchema"]
+		}
+		if attributes, _ := object["Attributes"].(map[string]any); attributes["type"] == "object" {
+			attributes["type"] = []string{"object", "null"}
 		}
 		for _, value := range object {
 			if inner, ok := value.(map[string]any); ok {

@@ -3,6 +3,7 @@ package rest
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"os"
 	"regexp"
 	"slices"
@@ -64,6 +65,50 @@ func TestEveryRouteIsDescribed(t *testing.T) {
 	}
 }
 
+// TestTheDescriptionSuitsGenerators looks for the forms that have broken clients in Python, TypeScript and Java.
+func TestTheDescriptionSuitsGenerators(t *testing.T) {
+	var document map[string]any
+	text, err := os.ReadFile("page/openapi.yaml")
+	if err := errors.Join(err, yaml.Unmarshal(text, &document)); err != nil {
+		t.Fatal(err)
+	}
+
+	if schemes := document["security"].([]any); schemes[len(schemes)-1].(map[string]any)["token"] == nil {
+		t.Error("hey-api sends a token by the last scheme, which is not the bearer's")
+	}
+	checkForGenerators(t, "", document)
+}
+
+var sizeOrLSN = regexp.MustCompile(`(?i)(bytes\w*|lsn)$`)
+
+func checkForGenerators(t *testing.T, path string, value any) {
+	list, _ := value.([]any)
+	for _, member := range list {
+		checkForGenerators(t, path, member)
+	}
+	v, _ := value.(map[string]any)
+	for key, member := range v {
+		checkForGenerators(t, path+" "+key, member)
+	}
+
+	schema, _ := v["schema"].(map[string]any)
+	isLines, isRequest := schema != nil && strings.Contains(path, api.NDJSON), strings.Contains(path, "requestBody")
+	switch {
+	case strings.HasSuffix(path, "schemas Attributes") && v["type"] != "object":
+		t.Errorf("%s: Python sends null for an unset field that allows it, which erases all attributes", path)
+	case v["type"] == "boolean" && (v["const"] != nil || v["enum"] != nil):
+		t.Errorf("%s: Java does not compile with a constant boolean", path)
+	case v["type"] == "integer" && sizeOrLSN.MatchString(path) && v["format"] != "int64":
+		t.Errorf("%s: Java overflows without int64", path)
+	case isLines && (schema["type"] != "string" || (schema["format"] == "binary") == isRequest):
+		t.Errorf("%s: clients handle several lines only as a string, which is binary only in a response", path)
+	case isLines && isRequest && !strings.HasSuffix(path, "charset=utf-8"):
+		t.Errorf("%s: Spring sends Latin-1 without a charset", path)
+	case v["in"] == "query" && v["name"] == "id" && schema["minItems"] == nil:
+		t.Errorf("%s: without minItems, an empty list of ids lists everybody", path)
+	}
+}
+
 // TestTheExamplesRun runs the examples in the OpenAPI description unchanged, from create to delete.
 func TestTheExamplesRun(t *testing.T) {
 	t.Parallel()
@@ -86,7 +131,7 @@ func TestTheExamplesRun(t *testing.T) {
 			}
 			for kind, body := range operation.RequestBody.Content {
 				text := string(body.Example)
-				if kind == api.NDJSON {
+				if strings.HasPrefix(kind, api.NDJSON) {
 					if err := json.Unmarshal(body.Example, &text); err != nil {
 						t.Fatal(err)
 					}

@@ -28,7 +28,7 @@ func TestOgenUsers(t *testing.T) {
 	text := ogen.NewOptString
 
 	user := ogen.NewUser{Name: "Grace", Email: "grace@example.org", Group: 1<<53 + 1,
-		Attributes: ogen.NewOptNilAttributes(ogen.Attributes{"rank": []byte(`"rear admiral"`)})}
+		Attributes: ogen.NewOptAttributes(ogen.Attributes{"rank": []byte(`"rear admiral"`)})}
 	created := as[*ogen.UserHeaders](c.CreateUser(ctx, &user, ogen.CreateUserParams{}))
 	id := created.Response.ID
 
@@ -47,7 +47,7 @@ func TestOgenUsers(t *testing.T) {
 	equal(t, found[0].Attributes.Value["rank"].String(), `"rear admiral"`)
 
 	var removal ogen.PatchUserApplicationJSON
-	removal.Attributes.SetToNull()
+	removal.Attributes.SetTo(ogen.Attributes{"rank": []byte("null")})
 	as[*ogen.ChangedHeaders](c.PatchUser(ctx, &removal, ogen.PatchUserParams{ID: id}))
 	as[*ogen.Done](c.UpdateUser(ctx, &ogen.Update{ID: id}, ogen.UpdateUserParams{Prefer: text("return=minimal")}))
 	equal(t, as[*ogen.GetUserOKHeaders](c.GetUser(ctx, ogen.GetUserParams{ID: id})).Response.Attributes.Set, false)
