@@ -73,6 +73,7 @@ func TestWritesOfDirectClientsAreValidated(t *testing.T) {
 	type message = wire.Message
 	for want, spoil := range map[string]func(*message){
 		"belongs to shard 1":    func(m *message) { m.Record.ID = nodetest.IDs(1, 1)[0] },
+		"belongs to shard 2":    func(m *message) { m.Op, m.Record = wire.Delete, wire.Record{ID: nodetest.IDs(2, 1)[0]} },
 		"only letters":          func(m *message) { m.Record.ID = "a/b" },
 		"in UTF-8":              func(m *message) { m.Record.Name = "\xff" },
 		"name and email":        func(m *message) { m.Record.Name = strings.Repeat("n", shard.MaxText+1) },
@@ -94,6 +95,28 @@ func TestWritesOfDirectClientsAreValidated(t *testing.T) {
 
 	if got := c.ask(validCreate()); got.Result != wire.Created {
 		t.Errorf("valid create: got %+v", got)
+	}
+}
+
+func TestAGatewayCanOnlyDeleteInTheWrongShard(t *testing.T) {
+	nodes := startCluster(t)
+	stray := wire.Record{ID: nodetest.IDs(1, 1)[0]}
+
+	for _, node := range nodes[:2] { // the leader of shard 0, and the backup that relays to it
+		c := connect(t, node)
+		for _, m := range []wire.Message{{Kind: wire.Get}, {Kind: wire.Write, Op: wire.Create},
+			{Kind: wire.Write, Op: wire.Update}, {Kind: wire.Write, Op: wire.Replace}} {
+			m.ID, m.Record = 2, stray
+			if got := c.ask(&m); got.Code != wire.BadRequest || got.Text != "the id belongs to shard 1, not 0" {
+				t.Errorf("kind %d, operation %d: got code %d with %q, want a bad request", m.Kind, m.Op, got.Code, got.Text)
+			}
+		}
+
+		removal := write(stray.ID, wire.Delete, 3)
+		removal.Shard = 0
+		if got := c.askServed(removal); got.Result != wire.Missing {
+			t.Errorf("delete: got %+v, want the replica's result", got)
+		}
 	}
 }
 

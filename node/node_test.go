@@ -220,7 +220,9 @@ func digest(t *testing.T, wiring *bus.Wiring, s int) string {
 func TestTextCommands(t *testing.T) {
 	wirings := startCluster(t)
 	id := "13AE742"
-	connect(t, wirings[leaderOf(id)]).ask(write(id, wire.Create, 1))
+	create := write(id, wire.Create, 1)
+	create.Record.Name = "name\u00851"
+	connect(t, wirings[leaderOf(id)]).ask(create)
 	lead := wirings[leaderOf(id)]
 	s, _ := shard.ShardOf(nodetest.Layout, id)
 	for text, want := range map[string]string{
@@ -232,7 +234,7 @@ func TestTextCommands(t *testing.T) {
 		"status ":                                `"underReplicated":0`,
 		"VIEW":                                   `"leader":"db-`,
 		"SHARDS":                                 `"role":"backup"`,
-		"GET 13AE742":                            `"name":"name 1"`,
+		"GET 13AE742":                            `"name":"name\u00851"`,
 		"GET nobody-" + strings.Repeat("x", 200): "expected 1 to 128 characters",
 		"COUNT":                                  `"leader":1`,
 		"LIST 0 10":                              `"id":"13AE742"`,
@@ -275,7 +277,8 @@ func TestMalformedFramesGetAnErrorAndAffectNoOtherClient(t *testing.T) {
 		"append by a client": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Append, Shard: 2})...), "holds no replica of shard 2"},
 		"shard of another node": {append(hello, wire.NewCodec().AppendFrame(nil,
-			&wire.Message{Kind: wire.Get, Shard: 1, Record: wire.Record{ID: "a"}})...), "holds no replica of shard 1"},
+			&wire.Message{Kind: wire.Get, Shard: 1, Record: wire.Record{ID: nodetest.IDs(1, 1)[0]}})...),
+			"holds no replica of shard 1"},
 		"unknown shard": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Get, Shard: 1 << 60})...), "holds no replica"},
 		"a response frame": {append(hello, wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Page})...),
@@ -341,7 +344,7 @@ func TestCorruptUserIsServedByTheNeighbour(t *testing.T) {
 	if a := c.askServed(write("13AE742", wire.Update, 2)); a.Result != wire.Updated {
 		t.Errorf("update after the takeover: got %+v, want Updated", a)
 	}
-	other := &wire.Message{Kind: wire.Get, ID: 6, Shard: uint64(s), Record: wire.Record{ID: "nobody"}}
+	other := &wire.Message{Kind: wire.Get, ID: 6, Shard: uint64(s), Record: wire.Record{ID: nodetest.IDs(s, 1)[0]}}
 	if a := c.askServed(other); a.Result != wire.Missing { // leadership may be moving back
 		t.Errorf("get of another user of the shard: got %+v, want Missing", a)
 	}

@@ -1,6 +1,6 @@
 // Package wire implements the protocol between Tandem's processes: msgpack frames over TCP. It converts a Message to
 // bytes and back, and has no connections, state or goroutines of its own. This comment specifies the protocol in enough
-// detail to implement it in another language.
+// detail to implement it in another language. docs/wire.md has the part that a simple client needs.
 //
 // To add a frame kind, add its constant in message.go, its name in shape.go, its row in layout.go and in the frame
 // table below, and a sample in wire_test.go. In layout.go, also list it in hasChecksum if it needs a checksum, and
@@ -202,7 +202,8 @@
 // # Fields
 //
 //	shard epoch lsn applied touched offset limit
-//	                        unsigned integers
+//	                        unsigned integers. In a get or a write, shard is the upper half of the 128-bit product of the
+//	                        id's xxhash64 (seed 0) and the number of shards
 //	named marker base       unsigned integers that describe a witness's suffix. named is the epoch in which the node
 //	                        became the witness (0 if it has stored nothing). marker is the last epoch in which it had
 //	                        stored up to the end of the leader's log. base is the LSN just before the suffix

@@ -208,7 +208,7 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 		}
 	}
 	// A flipped bit in data that a checksum covers.
-	create := wire.Message{Kind: wire.Write, ID: 9, Op: wire.Create, Record: wire.Record{ID: "x", Name: "n"}}
+	create := wire.Message{Kind: wire.Write, ID: 9, Shard: 3, Op: wire.Create, Record: wire.Record{ID: "13AE742"}}
 	write := wire.NewCodec().AppendFrame(nil, &create)
 	write[len(write)-8] ^= 1
 	if m := lastFrame(sendRaw(t, c.plan.Addrs[0], append(c.hello(), write...), false)); m == nil || m.Kind != wire.Error {

@@ -18,6 +18,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/wire"
+	"tandem/wire/host"
 )
 
 // hexLine is a frame of a transcript in docs/wire.md: > goes to the node, < comes from it.
@@ -25,8 +26,8 @@ var hexLine = regexp.MustCompile(`(?m)^    ([<>]) ([0-9a-f]+)$`)
 
 // changing matches the parts of a response that differ between clusters or runs.
 var changing = regexp.MustCompile(
-	`"(clock|build|touched|incarnation|store|start|nonce|founders|known|lease|grace|epoch|lsn|times|crc)":` +
-		`("[^"]*"|\{[^}]*\}|\[[^\]]*\]|[0-9]+)`)
+	`"(clock|build|touched|incarnation|store|start|nonce|founders|known|lease|grace|epoch|lsn|times|crc|` +
+		`created|updated|reached|resumed)":("[^"]*"|\{[^}]*\}|\[[^\]]*\]|[0-9]+)`)
 
 // stableText decodes a frame, given in hexadecimal, without the parts that change.
 func stableText(t *testing.T, frame string) string {
@@ -45,6 +46,19 @@ func TestTranscriptsAllowSlowResponses(t *testing.T) {
 	if got, want := stableText(t, slow), stableText(t, fast); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
+}
+
+// withFreshDeadline returns a frame with a deadline that a node on this machine accepts, if it is a write.
+func withFreshDeadline(t *testing.T, frame []byte) []byte {
+	var m wire.Message
+	codec, _ := wire.NewCodec().Agree(wire.Greeting{Least: 7, Most: 7}) // as on the page
+	succeed(t, codec.Decode(&m, frame[5:]))
+	if m.Kind != wire.Write {
+		return frame
+	}
+
+	m.Deadline = host.Clock() + int64(8*time.Second)
+	return codec.AppendFrame(nil, &m)
 }
 
 // TestTranscripts sends a node the bytes that docs/wire.md shows, and checks its responses against that page.
@@ -68,7 +82,7 @@ func TestTranscripts(t *testing.T) {
 			t.Fatal(err)
 		}
 		if seen[m[1]]++; m[1] == ">" {
-			if _, err = conn.Write(frame); err != nil {
+			if _, err = conn.Write(withFreshDeadline(t, frame)); err != nil {
 				t.Fatal(err)
 			}
 			continue

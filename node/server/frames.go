@@ -102,8 +102,11 @@ func serveFrames(c client) {
 		if rejection == nil {
 			rejection = validateUnique(m)
 		}
+		if rejection == nil {
+			rejection = validateShard(wiring.Layout, m, conn.Direct)
+		}
 		if rejection == nil && conn.Direct {
-			rejection = validateDirect(wiring.Layout, m, receivedAt)
+			rejection = validateDirect(m, receivedAt)
 		}
 		if rejection == nil && conn.Peer >= 0 && conn.Store != 0 {
 			forwardControl(&wiring.Node, &wiring.Peers, conn, m)

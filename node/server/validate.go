@@ -129,15 +129,23 @@ func validateUnique(m *wire.Message) *wire.Message {
 	return bus.ErrorFrame(m.ID, wire.BadRequest, text)
 }
 
-// validateDirect is like validateFrame, for what holds by construction in the gets and writes of a gateway.
-func validateDirect(layout shard.Layout, m *wire.Message, now int64) *wire.Message {
-	if m.Kind != wire.Get && m.Kind != wire.Write {
+// validateShard is like validateFrame, for the shard of a user or a reservation. Earlier releases stored a user in any
+// shard that a gateway named, so a gateway may still delete one there, also through a node that relays the write.
+func validateShard(layout shard.Layout, m *wire.Message, isDirect bool) *wire.Message {
+	mayCleanUp := m.Kind == wire.Write && m.Op == wire.Delete && !isDirect
+	if mayCleanUp || (m.Kind != wire.Get && m.Kind != wire.Write) {
 		return nil
 	}
 	if s, _ := shard.ShardOf(layout, m.Record.ID); uint64(s) != m.Shard {
 		return bus.ErrorFrame(m.ID, wire.BadRequest, fmt.Sprintf("the id belongs to shard %d, not %d", s, m.Shard))
 	}
-	if m.Kind == wire.Get || m.Op >= wire.Reserve {
+
+	return nil
+}
+
+// validateDirect is like validateFrame, for what holds by construction in the writes of a gateway.
+func validateDirect(m *wire.Message, now int64) *wire.Message {
+	if m.Kind != wire.Write || m.Op >= wire.Reserve {
 		return nil
 	}
 
