@@ -64,6 +64,37 @@ func TestAScanIsCompleteOrFails(t *testing.T) {
 	}
 }
 
+func TestAScanGoesOnBesideASlowNode(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/4)
+	r.fillForSearch()
+
+	// The first node that gets a frame responds only after another has had several rounds.
+	var slow atomic.Pointer[fake.Node]
+	var others atomic.Int64
+	wentOn := make(chan struct{})
+	for _, node := range r.nodes {
+		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			if m.Kind != wire.Search {
+				return fake.Respond, nil
+			}
+			if slow.CompareAndSwap(nil, node) {
+				<-wentOn
+			} else if slow.Load() != node && others.Add(1) == 5 {
+				close(wentOn)
+			}
+			return fake.Respond, nil
+		})
+	}
+
+	if got := r.Must(200, "GET", countJoses, "").Body; got != `{"count":30}`+"\n" {
+		t.Errorf("got %s, want 30", got)
+	}
+	if n := len(slow.Load().Requests()); n < 5 {
+		t.Errorf("the slow node got only %d requests, so the scan went on only by giving it up", n)
+	}
+}
+
 // scanForever makes every shard endless.
 func (r *rig) scanForever() {
 	for _, node := range r.nodes {

@@ -46,6 +46,14 @@ type ranked struct {
 	user wire.Record
 }
 
+// scanStep is the frames that a node gets at once, and the results of awaitAll for them.
+type scanStep struct {
+	exchange
+	responses []*wire.Message
+	failed    int
+	err       error
+}
+
 // readScan serves a query by examining all users, or those that an index finds. It first counts them, which finds a
 // node that can serve each shard. Nodes work only on the frame at hand, so a scan ends when its frames stop.
 func readScan(router *Router, j *Job) error {
@@ -68,6 +76,8 @@ func readScan(router *Router, j *Job) error {
 	rest := j.plan.rest
 	matcher := search.NewMatcher(&rest)
 	due := j.caller.Began + int64(j.caller.Round/3)
+	var working [shard.MaxNodes]bool
+	ended := make(chan scanStep, len(working))
 
 	for parallel := rest.Count || rest.Order != ""; ; parallel = j.plan.fullPages {
 		frames := planScan(j, nodes, parallel)
@@ -79,7 +89,18 @@ func readScan(router *Router, j *Job) error {
 			return FailureError(true, errScanUnfinished)
 		}
 
-		responses, failed, err := readHits(router, &j.scan, frames, min(j.Deadline, host.Clock()+patience))
+		// No node waits for another. But its own frames start together, or one would work through the other's pause.
+		for _, f := range frames {
+			if !working[f.node] {
+				working[f.node] = true
+				own := slices.DeleteFunc(slices.Clone(frames), func(g NodeFrame) bool { return g.node != f.node })
+				go awaitStep(router, sendFrames(router, own), min(j.Deadline, host.Clock()+patience), ended)
+			}
+		}
+		step := <-ended
+		working[step.frames[0].node] = false
+
+		responses, failed, err := advanceScan(&j.scan, step)
 		for _, hits := range responses {
 			for _, user := range hits.Records {
 				matches := search.Matches(matcher, (*shard.Record)(&user))
@@ -95,7 +116,7 @@ func readScan(router *Router, j *Job) error {
 		if err != nil && mayEnd && !IsFinal(err) {
 			break // the next page continues at another node
 		} else if err != nil {
-			return retryWithout(router, j, frames[failed], err)
+			return retryWithout(router, j, step.frames[failed], err)
 		}
 	}
 
@@ -178,15 +199,16 @@ func searchVersion(m *wire.Message) uint64 {
 	return wire.Selections
 }
 
-// readHits sends a scan's frames, and advances the scan by their responses. It returns those that it has advanced by,
-// even with an error. failed is then the index of the frame that caused it.
-func readHits(router *Router, progress *scan, frames []NodeFrame, deadline int64) (
-	responses []*wire.Message, failed int, err error) {
-	sent := sendFrames(router, frames)
-	responses, failed, err = awaitAll(router, sent, deadline)
+func awaitStep(router *Router, sent exchange, deadline int64, ended chan<- scanStep) {
+	responses, failed, err := awaitAll(router, sent, deadline)
+	ended <- scanStep{sent, responses, failed, err}
+}
 
-	for i, hits := range responses {
-		m, n := frames[i].message, uint64(len(hits.Records))
+// advanceScan advances a scan by the responses of a step. It returns those that it has advanced by, even with an error.
+// failed is then the index of the frame that caused it.
+func advanceScan(progress *scan, step scanStep) (responses []*wire.Message, failed int, err error) {
+	for i, hits := range step.responses {
+		m, n := step.frames[i].message, uint64(len(hits.Records))
 		if m.Kind == wire.ListBy && hits.Kind == wire.Page {
 			hits = &wire.Message{Kind: wire.Hits, Shard: hits.Shard, Records: hits.Records, More: n == m.Limit}
 			if n > 0 {
@@ -196,15 +218,15 @@ func readHits(router *Router, progress *scan, frames []NodeFrame, deadline int64
 
 		lacksCursor := len(hits.After) == 0 && (hits.More || n > 0)
 		if hits.Kind != wire.Hits || hits.Shard != m.Shard || n > m.Limit || lacksCursor {
-			node := sent.nodes[frames[i].node].Name
-			return responses[:i], i, fmt.Errorf("%s did not return the requested search results", node)
+			node := step.nodes[step.frames[i].node].Name
+			return step.responses[:i], i, fmt.Errorf("%s did not return the requested search results", node)
 		}
 		progress.after[m.Shard] = cmp.Or(string(hits.After), progress.after[m.Shard])
 		progress.done[m.Shard] = !hits.More
 		progress.count += hits.Users
 	}
 
-	return responses, failed, err
+	return step.responses, step.failed, step.err
 }
 
 // addMatch adds a user to a scan. It copies the texts, which share their memory with the whole frame.
