@@ -150,7 +150,7 @@ func checkPrivateSink(c *testCluster) {
 		sink.Stderr = &log
 		succeed(c.t, sink.Start())
 		awaitText(c.t, "the topic", func() (string, error) {
-			err := kafka.ReadToEnd(c.t.Context(), flags, fmt.Sprint(private), 0, func(r *kgo.Record) error { return errOf(topic.Write(r.Value)) })
+			err := kafka.ReadFrom(c.t.Context(), flags, fmt.Sprint(private), map[int32]int64{0: 0}, func(r *kgo.Record) error { return errOf(topic.Write(r.Value)) })
 			return topic.String(), err
 		}, markedID)
 		_ = sink.Process.Kill()

@@ -46,7 +46,7 @@ func TestSinkIsKilledAndResumes(t *testing.T) {
 	awaitUsers := func(want int) {
 		for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 			users := map[string]bool{}
-			err := kafka.ReadToEnd(t.Context(), flags, "Events", 0, func(r *kgo.Record) error {
+			err := kafka.ReadFrom(t.Context(), flags, "Events", map[int32]int64{0: 0}, func(r *kgo.Record) error {
 				line, err := api.DecodeFeedLine(r.Value)
 				users[string(r.Key)] = true
 				if line.Op == api.OpDelete {
@@ -88,7 +88,7 @@ func TestSinkIsKilledAndResumes(t *testing.T) {
 		awaitUsers(80 + i)
 	}
 	published := map[string]bool{}
-	succeed(t, kafka.ReadToEnd(t.Context(), flags, "Events", 0, func(r *kgo.Record) error {
+	succeed(t, kafka.ReadFrom(t.Context(), flags, "Events", map[int32]int64{0: 0}, func(r *kgo.Record) error {
 		if published[string(r.Value)] {
 			t.Errorf("the record at offset %d is a repeat: %s", r.Offset, r.Value)
 		}

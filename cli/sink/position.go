@@ -38,7 +38,7 @@ type tail struct {
 // readPosition returns the saved position.
 func readPosition(ctx context.Context, c Config) (position, error) {
 	last := &kgo.Record{}
-	err := kafka.ReadToEnd(ctx, c.Kafka, c.Topic+PositionSuffix, 0, func(r *kgo.Record) error {
+	err := kafka.ReadFrom(ctx, c.Kafka, c.Topic+PositionSuffix, map[int32]int64{0: 0}, func(r *kgo.Record) error {
 		if string(r.Key) == c.Topic {
 			last = r
 		}

@@ -172,7 +172,7 @@ func (r rig) start() (stop func()) {
 // read returns the records of a topic, partition after partition.
 func (r rig) read(topic string, partitions int32) (records []*kgo.Record, err error) {
 	for partition := int32(0); partition < partitions && err == nil; partition++ {
-		err = kafka.ReadToEnd(r.t.Context(), r.config.Kafka, topic, partition, func(record *kgo.Record) error {
+		err = kafka.ReadFrom(r.t.Context(), r.config.Kafka, topic, map[int32]int64{partition: 0}, func(record *kgo.Record) error {
 			records = append(records, record)
 			return nil
 		})

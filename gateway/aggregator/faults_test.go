@@ -118,7 +118,7 @@ func TestShardIsCopiedAgainIfKafkaLostRecords(t *testing.T) {
 			stop()
 
 			var kept []*kgo.Record
-			must(t, kafka.ReadToEnd(t.Context(), r.settings.Kafka, "Users", 0, func(record *kgo.Record) error {
+			must(t, kafka.ReadFrom(t.Context(), r.settings.Kafka, "Users", map[int32]int64{0: 0}, func(record *kgo.Record) error {
 				if !isLost(string(record.Key), record.Value == nil) {
 					kept = append(kept, kgo.KeySliceRecord(record.Key, record.Value))
 				}

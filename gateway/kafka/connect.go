@@ -236,7 +236,7 @@ type rereading struct {
 // Authenticate implements sasl.Mechanism.
 func (r rereading) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
 	if password, err := loadPassword(r.flags); err == nil {
-		r.Mechanism = mechanisms[strings.ToLower(r.flags.SASL)](r.flags.User, password)
+		return mechanisms[strings.ToLower(r.flags.SASL)](r.flags.User, password).Authenticate(ctx, host)
 	}
 
 	return r.Mechanism.Authenticate(ctx, host)

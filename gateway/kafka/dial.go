@@ -67,30 +67,32 @@ func findResponsive(ctx context.Context, addresses []string, options []kgo.Opt) 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	errs, done := make([]error, len(addresses)), make(chan int, len(addresses))
+	type outcome struct {
+		address string
+		err     error
+		silent  bool
+	}
+	outcomes := make(chan outcome, len(addresses))
 	for i, address := range addresses {
 		go func() {
 			select {
 			case <-time.After(time.Duration(i) * headStart):
-				errs[i] = ping(ctx, address, options)
+				err := ping(ctx, address, options)
+				outcomes <- outcome{address, err, isSilence(err)}
 			case <-ctx.Done():
-				errs[i] = ctx.Err()
+				outcomes <- outcome{address, ctx.Err(), true}
 			}
-			done <- i
 		}()
 	}
 
-	best := 0
-	for range addresses {
-		switch i := <-done; {
-		case errs[i] == nil:
-			return addresses[i], nil
-		case !isSilence(errs[i]):
-			best = i
+	best := <-outcomes
+	for left := len(addresses) - 1; left > 0 && best.err != nil; left-- {
+		if next := <-outcomes; !next.silent {
+			best = next
 		}
 	}
 
-	return addresses[best], errs[best]
+	return best.address, best.err
 }
 
 func ping(ctx context.Context, address string, options []kgo.Opt) error {

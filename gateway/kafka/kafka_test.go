@@ -46,7 +46,7 @@ func TestCompactedTopicIsCreatedAndReadToItsEnd(t *testing.T) {
 	}
 
 	read := func() (got []string) {
-		err := ReadToEnd(t.Context(), flags, "Users", 0, func(r *kgo.Record) error {
+		err := ReadFrom(t.Context(), flags, "Users", map[int32]int64{0: 0}, func(r *kgo.Record) error {
 			got = append(got, string(r.Key)+"="+string(r.Value))
 			return nil
 		})

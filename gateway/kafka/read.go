@@ -15,11 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// ReadToEnd is like ReadFrom, for all records of one partition.
-func ReadToEnd(ctx context.Context, flags Flags, topic string, partition int32, visit func(*kgo.Record) error) error {
-	return ReadFrom(ctx, flags, topic, map[int32]int64{partition: 0}, visit)
-}
-
 // ReadFrom calls visit for the records that some partitions have at the time of the call, in order within each. It
 // begins at the offsets in from, or at the oldest records if those are later. A tombstone has a nil Value. ReadFrom
 // stops at visit's first error, and uses connections of its own.

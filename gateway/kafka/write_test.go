@@ -36,7 +36,7 @@ func checkNumbered(t *testing.T, flags Flags, n int) {
 	t.Helper()
 
 	next := 0
-	err := ReadToEnd(t.Context(), flags, "T", 0, func(r *kgo.Record) error {
+	err := ReadFrom(t.Context(), flags, "T", map[int32]int64{0: 0}, func(r *kgo.Record) error {
 		if string(r.Key) != fmt.Sprint(next) {
 			return fmt.Errorf("found the record %s", r.Key)
 		}
@@ -102,7 +102,7 @@ func TestCompression(t *testing.T) {
 		write(t, w, numbered(0, 1, 1000))
 
 		got := uint8(99)
-		err := ReadToEnd(t.Context(), flags, w.Topic, 0, func(r *kgo.Record) error {
+		err := ReadFrom(t.Context(), flags, w.Topic, map[int32]int64{0: 0}, func(r *kgo.Record) error {
 			got = r.Attrs.CompressionType()
 			return nil
 		})
@@ -199,7 +199,7 @@ func TestMissingTopicPermissionIsNamed(t *testing.T) {
 			err = Write(t.Context(), w, numbered(0, 1, 1))
 		}
 		if err == nil {
-			err = ReadToEnd(t.Context(), flags, "T", 0, func(*kgo.Record) error { return nil })
+			err = ReadFrom(t.Context(), flags, "T", map[int32]int64{0: 0}, func(*kgo.Record) error { return nil })
 		}
 		Close(w)
 		if err == nil || !strings.Contains(err.Error(), "permission "+want) {

@@ -134,7 +134,7 @@ func readTopic(ctx context.Context, t topic, put func(fold.Key, fold.User)) (top
 	t.marks, t.end = map[fold.Partition]mark{}, 0
 	shards := map[string]int{} // each user's shard, by id, because a tombstone does not name its shard
 
-	err := kafka.ReadToEnd(ctx, t.flags, t.wanted.Name, 0, func(r *kgo.Record) error {
+	err := kafka.ReadFrom(ctx, t.flags, t.wanted.Name, map[int32]int64{0: 0}, func(r *kgo.Record) error {
 		t.end = r.Offset + 1
 		key := string(r.Key)
 		name, isPosition := strings.CutPrefix(key, positionPrefix)
