@@ -43,8 +43,8 @@ func SpaceLimit(nodes, shards int, json, writes, written uint64) uint64 {
 	return limit + prepared + replicas*(writes*writeBytes+writeCopies*written)
 }
 
-// untidyAllowance returns how many bytes of a shard of total bytes may await a compaction because of its load. It is the
-// part of SpaceLimit that the WAL leaves unused. Compacting for less would slow the writes down.
+// untidyAllowance returns how many bytes of a shard of total bytes may await a compaction because of its load. It is
+// the part of SpaceLimit that the WAL leaves unused. Compacting for less would slow the writes down.
 func untidyAllowance(l Load, total uint64) uint64 {
 	const periods = RecentFor / LoadPeriod
 

@@ -148,8 +148,8 @@ func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due b
 	return BucketRange{}, false
 }
 
-// Unexplained returns the bytes of a shard that its live users do not account for, by a sample. Just after a compaction,
-// that is the sample's error.
+// Unexplained returns the bytes of a shard that its live users do not account for, by a sample. Just after a
+// compaction, that is the sample's error.
 func Unexplained(g Garbage, s Sample) uint64 {
 	return g.Bytes - min(g.Bytes, g.Users*s.Bytes/max(1, s.Users))
 }

@@ -65,7 +65,7 @@ func TestEveryRouteIsDescribed(t *testing.T) {
 	}
 }
 
-// TestTheDescriptionSuitsGenerators looks for the forms that have broken clients in Python, TypeScript and Java.
+// TestTheDescriptionSuitsGenerators looks for the forms that have broken clients in other languages.
 func TestTheDescriptionSuitsGenerators(t *testing.T) {
 	var document map[string]any
 	text, err := os.ReadFile("page/openapi.yaml")

@@ -243,7 +243,8 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 
 		users := shard.WithoutReservations(garbage, info.Reserved, size)
 		unexplained = shard.Unexplained(users, sample)
-		if due = shard.ReclaimAtRest(users, sample, r.pace.load, r.bias); !due {
+		due = shard.ReclaimAtRest(users, sample, r.pace.load, r.bias)
+		if !due {
 			buckets, due = shard.ReclaimSampled(users, sample, node.Layout.Shards)
 		}
 	}
