@@ -38,9 +38,9 @@ const (
 // Help returns the details that kong prints for the command.
 func (purgeFlags) Help() string {
 	return "Removes deleted users, and earlier values of changed ones, from the files of all nodes. It waits for the " +
-		"result, at least 20 s, and reports on each node. Exit code: 0 all nodes purged, 1 a node is not purged, " +
-		"2 all nodes purged, but the data may remain in retained events or in the listed paths, such as set-aside " +
-		"stores (delete them when no longer needed), 3 the gateway cannot be queried."
+		"result, usually for 20 s or more, and reports on each node. Exit code: 0 all nodes purged, 1 a node is not " +
+		"purged, 2 all nodes purged, but the data may remain in retained events or in the listed paths, such as " +
+		"set-aside stores (delete them when no longer needed), 3 the gateway cannot be queried."
 }
 
 // Run runs "tandem purge".
