@@ -16,7 +16,9 @@ import (
 var foreignWords = map[string]bool{"OpenTelemetry": true, "PowerShell": true, "macOS": true,
 	"LogData": true, "PacificA": true, "HdrHistogram": true, "OpenAPI": true, "RocksDB": true,
 	"KiB": true, "MiB": true, "GiB": true, "TiB": true, "SipHash": true, "GitHub": true, "W3C": true, "McKenney": true,
-	"gRPC": true, "minReadySeconds": true, "RequiresMountsFor": true}
+	"gRPC": true, "minReadySeconds": true, "RequiresMountsFor": true,
+	// in generated clients
+	"OptNilAttributes": true, "OptAttributes": true, "AttributesType0": true, "Live200JSONResponseBodyLive": true}
 
 // A mixed-case word counts as an identifier anywhere in a comment, and between backquotes in Markdown.
 var (
