@@ -140,7 +140,7 @@ func awaitShutdown(wiring *bus.Wiring, stop <-chan os.Signal) {
 
 	abort := make(chan struct{})
 	go abortOnSecondSignal(wiring.Log, stop, restartReason == "", abort)
-	leadership.HandOver(&wiring.Node, &wiring.Replicas, &wiring.Peers, abort)
+	leadership.HandOver(wiring, abort)
 
 	if restartReason != "" {
 		proc.StopIf(output, proc.StartAnew(output))

@@ -2,6 +2,7 @@ package main
 
 import (
 	"log/slog"
+	"net"
 	"os"
 	"strings"
 	"syscall"
@@ -11,6 +12,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/shard"
+	"tandem/shard/lease"
 	"tandem/wire/host"
 )
 
@@ -39,15 +41,29 @@ func (l logLines) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+// As at a new address, the peer keeps the connections that it has dialled.
 func TestStopWaitsForAPeerThatItCannotDial(t *testing.T) {
+	checkStopWaits(t, "waiting to hand shards over", func(_ *bus.Wiring, l net.Listener) { l.Close() })
+}
+
+func TestStopWaitsForAPeerThatOpensItsStore(t *testing.T) {
+	checkStopWaits(t, "db-1: "+string(lease.PeerStarting), func(peer *bus.Wiring, _ net.Listener) {
+		unopened := *peer
+		unopened.Opening, unopened.Started, unopened.Opened = true, false, nil
+		peer.Current.Store(&unopened)
+	})
+}
+
+// checkStopWaits stops db-0 after obstruct has kept it from reconnecting to db-1.
+func checkStopWaits(t *testing.T, logs string, obstruct func(*bus.Wiring, net.Listener)) {
 	configs, listeners := configsOf(t)
 	configs[0].HandoverTimeout = time.Hour
-	node := *startConfigured(t, configs, listeners)[0]
+	wirings := startConfigured(t, configs, listeners)
+	node := *wirings[0]
 	lines := make(logLines, 16)
 	node.Log = slog.New(slog.NewTextHandler(lines, nil))
 
-	// As at a new address, db-1 keeps the connections that it has dialled.
-	listeners[1].Close()
+	obstruct(wirings[1], listeners[1])
 	eventually(t, "db-0 has lost its connection to db-1", func() bool {
 		for _, info := range bus.InspectReplicas(&node.Replicas) {
 			if shard.PeerIn(info.State.View, 0) == 1 && info.State.Stream.Number != 0 {
@@ -74,7 +90,7 @@ func TestStopWaitsForAPeerThatItCannotDial(t *testing.T) {
 
 	stop <- syscall.SIGTERM
 	expect("stopping")
-	expect("waiting to hand shards over")
+	expect(logs)
 	stop <- syscall.SIGTERM
 	expect("stopping without waiting")
 	expect("complete") // or incomplete: db-1 is in sync, and takes over soon after the goodbye

@@ -23,6 +23,8 @@ type Peers struct {
 
 	// CalledAt is when each node's last keep-alive ping arrived, or nil if the connection to it has broken since.
 	CalledAt []atomic.Pointer[int64]
+	// Replaying is lease.Contact.Opening for each node. It is kept up only while this node stops.
+	Replaying []atomic.Pointer[bool]
 
 	Leaps      chan lease.Leap             // to links.RunStandstills
 	Standstill *atomic.Pointer[lease.Leap] // the latest that was the fault of this node's clock, or zero

@@ -224,6 +224,7 @@ func NewWiring(node Node) *Wiring {
 			OptionalWAL:    published(new(uint64)),
 		},
 		Peers: Peers{
+			Replaying:  make([]atomic.Pointer[bool], shard.MaxNodes),
 			CalledAt:   make([]atomic.Pointer[int64], shard.MaxNodes),
 			Links:      make([]atomic.Pointer[Link], shard.MaxNodes),
 			Leases:     NewLeaseLoop(),

@@ -24,7 +24,17 @@ const (
 // HandOver prepares a graceful shutdown. It transfers leadership to the backups, and waits for that while waiting can
 // help, or until abort is closed. Then it stops serving, and releases the neighbours from their lease promises, so that
 // they can continue without this node at once.
-func HandOver(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, abort <-chan struct{}) {
+func HandOver(wiring *bus.Wiring, abort <-chan struct{}) {
+	node := &wiring.Node
+	loops, peers := &wiring.Replicas, &wiring.Peers
+	done := make(chan struct{})
+	defer close(done)
+	for peer, slot := range node.Roster.Load().Slots {
+		if peer != node.Self && slot.Status != shard.SlotEmpty {
+			go watchOpening(wiring, peer, slot, done)
+		}
+	}
+
 	close(node.Stopping)
 	peers.Leases.Commands <- lease.LeaveAsked
 	reasons := awaitTransfers(node, loops, peers, abort)
@@ -103,9 +113,26 @@ func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, abort
 	return reasons
 }
 
+// watchOpening polls the status of a peer while it is disconnected. Nothing else tells a peer that is replaying its WAL
+// from a frozen one, because neither responds to a handshake.
+func watchOpening(wiring *bus.Wiring, peer int, slot shard.Slot, done <-chan struct{}) {
+	for ended := false; !ended; ended = host.Await(done, links.MaxRedialDelay) {
+		var status struct {
+			Opening bool
+			Cause   shard.Cause
+		}
+		if !bus.Connected(&wiring.Peers, peer) {
+			_ = bus.QueryPeer(wiring, slot, &status, nil) // a peer that does not respond is not opening
+		}
+		wiring.Replaying[peer].Store(new(status.Opening && status.Cause == ""))
+	}
+}
+
 func contactWith(peers *bus.Peers, peer int, now int64) lease.Contact {
-	at := peers.CalledAt[peer].Load()
-	return lease.Contact{Connected: bus.Connected(peers, peer), Calls: at != nil && now-*at < int64(unreachableAfter)}
+	at, opening := peers.CalledAt[peer].Load(), peers.Replaying[peer].Load()
+
+	return lease.Contact{Connected: bus.Connected(peers, peer), Calls: at != nil && now-*at < int64(unreachableAfter),
+		Opening: opening != nil && *opening}
 }
 
 // stopReplicas tells all replicas to stop serving, and waits until they have.

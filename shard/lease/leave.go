@@ -29,6 +29,7 @@ const (
 type Contact struct {
 	Connected bool // this node's data connection to the peer is up
 	Calls     bool // keep-alive pings arrive on the peer's connections, which need neither a session nor a known store
+	Opening   bool // its status says that it is opening its store, and has not failed to
 	Stuck     bool // see replica.CannotRepair
 }
 
@@ -39,6 +40,8 @@ func ObstacleTo(p *Session, c Contact, now int64) Obstacle {
 	switch {
 	case p.PeerLeaves:
 		return PeerStopping
+	case !c.Connected && c.Opening:
+		return PeerStarting
 	case !c.Connected && c.Calls: // comes before NoMajority, which the same address may cause
 		return PeerUndialled
 	case !c.Connected:
