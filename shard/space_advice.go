@@ -44,7 +44,8 @@ func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
 		return cmp.Or(slices.Index(rest, a)-slices.Index(rest, b), cmp.Compare(b, a)) // email before attributes
 	})
 
-	fixed := SpaceLimit(s.Nodes, s.Shards, 0, 0, 0) / 2 // the fixed files take about half of their allowance
+	constant := SpaceLimit(s.Nodes, s.Shards, 0, 0, 0)
+	fixed := constant / 2 // the fixed files take about half of their allowance
 	limit := uint64(float64(SpaceLimit(s.Nodes, s.Shards, s.JSON, 0, 0)-fixed) / uncompacted)
 	total, kept := s.Users, s.Users
 	var excess []string
@@ -65,7 +66,8 @@ func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
 		advice = "To stay within that, " + spaceAdvice(excess, limit-kept, s.EmailLookup)
 	}
 	warning = fmt.Sprintf("with its WAL and uncompacted files, the cluster may need %.2f times the size of its "+
-		"users' JSON, which is more than twice. %s", (uncompacted*float64(total)+float64(fixed))/float64(s.JSON), advice)
+		"users' JSON, which is more than twice plus the nodes' %d MiB. %s",
+		(uncompacted*float64(total)+float64(fixed))/float64(s.JSON), constant>>20, advice)
 	indexed := s.Users + s.Parts[IndexNames[EmailIndex]] + s.Parts[IndexNames[GroupIndex]]
 
 	return total, indexed > max(MaxSpaceRatio*s.JSON, forceAbove), warning
