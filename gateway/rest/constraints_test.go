@@ -111,8 +111,8 @@ func TestConstraintsAndEventsBeyondTwiceTheDataGetAWarning(t *testing.T) {
 	expect("indexes/email?dryRun=true", 1.4, "")
 
 	fake.SetScript(script{"STATUS": map[string]any{"node": "db-0", "cluster": "tandem",
-		"events": map[string]int{"bytes": 600e6}}}, r.nodes[0])
-	expect("indexes/email", 2.4, "--event-retention-mb", "db-0: INDEX CREATE email")
+		"events": map[string]int{"bytes": 720e6}}}, r.nodes[0])
+	expect("indexes/email", 2.6, "--event-retention-mb", "db-0: INDEX CREATE email")
 
 	fake.SetScript(script{"INDEX SAMPLE": fake.NoResponse}, r.nodes...)
 	expect("unique/email", 0, "", "db-0: UNIQUE CREATE email")

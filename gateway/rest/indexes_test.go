@@ -59,8 +59,8 @@ func TestAnIndexBeyondTwiceTheDataNeedsForce(t *testing.T) {
 	r.setIndexes(1e6, true, textapi.IndexReplica{})
 	got := decodeAs[api.IndexChange](t, r.Must(200, "PUT", indexesPath+"/group?dryRun=true", "").Body)
 	want := api.IndexProjection{Users: 6e6, JSONBytes: 600e6, IndexBytes: 600e6, TotalBytes: 1440e6, Ratio: 2.4, NeedsForce: true}
-	if want.Warning = got.Projection.Warning; !strings.Contains(want.Warning, "drop group") {
-		t.Errorf("got the warning %q, want advice against the index", want.Warning)
+	if want.Warning = got.Projection.Warning; !strings.Contains(want.Warning, "drop email") {
+		t.Errorf("got the warning %q, want advice against one index, since the other fits", want.Warning)
 	}
 	if got.Applied || *got.Projection != want || r.realChanges() != nil {
 		t.Errorf("a dry run: got %+v with %+v, want %+v and no change", got, got.Projection, want)
