@@ -24,6 +24,6 @@ func TestLineSeparatorsAreEscapedAndComeBack(t *testing.T) {
 	source.run(t, 0, "", "backup", dir)
 	target := newRig(t, ample, ample)
 	target.run(t, 0, "restored and verified", "restore", dir)
-	target.run(t, 0, "1 unchanged", "import", file, "--on-conflict", "merge")
+	target.run(t, 0, "0 changed, 1 skipped", "import", file, "--on-conflict", "merge")
 	target.expectWholeUsers(t, source.wholeUsers(t))
 }
