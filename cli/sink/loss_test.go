@@ -395,6 +395,6 @@ func testFormerLeader(t *testing.T, version string) {
 
 	r.config.CheckEvery = time.Hour
 	respondOnce(1) // the current leader, as after an unclean election
-	respondOnce(1) // the stopped sink may still have had a request under way
+	respondOnce(1) // the stopped sink may still have had a request in flight
 	r.expectMismatch(r.startToFail()(), "has lost the offsets")
 }

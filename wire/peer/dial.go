@@ -63,8 +63,8 @@ func Dial(names host.Names, timeout time.Duration, greeting func() shard.Greetin
 	}
 
 	told := err
-	misfit, _ := errors.AsType[MisfitError](err)
-	if misfit.In == shard.OtherCluster || misfit.In == shard.OtherIncarnation {
+	mismatch, _ := errors.AsType[MisfitError](err)
+	if mismatch.In == shard.OtherCluster || mismatch.In == shard.OtherIncarnation {
 		told = host.ErrTaken
 	}
 	names.Tell(address, told)
