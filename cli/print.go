@@ -83,9 +83,8 @@ func userColumns(fields string, times, attributes bool) []api.Column {
 // userRows returns the cells of a table of users.
 func userRows(users []api.User, columns []api.Column, withHeader bool) [][]string {
 	rows := make([][]string, 1+len(users))
+	rows[0] = columnTitles(columns)
 	for _, column := range columns {
-		title := strings.ToUpper(strings.TrimPrefix(column.Name, "attributes."))
-		rows[0] = append(rows[0], printable(title))
 		for i := range users {
 			rows[1+i] = append(rows[1+i], printable(userCell(&users[i], column)))
 		}
@@ -95,6 +94,15 @@ func userRows(users []api.User, columns []api.Column, withHeader bool) [][]strin
 		return rows
 	}
 	return rows[1:]
+}
+
+func columnTitles(columns []api.Column) (titles []string) {
+	for _, column := range columns {
+		title := strings.ToUpper(strings.TrimPrefix(column.Name, "attributes."))
+		titles = append(titles, printable(title))
+	}
+
+	return titles
 }
 
 // userCell returns a user's value in a column. A dash stands for an optional value that is absent.

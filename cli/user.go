@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -51,7 +52,8 @@ func (userCommands) Help() string {
 	return "Exit code: 0 done, 1 invalid request, 3 the gateway or the user's shard is unavailable, 4 no such user, " +
 		"5 the user exists, its ETag differs, another user has a value that must be unique, or several have the " +
 		"email to get, 6 the token is missing or insufficient, 80 invalid flags. An update or delete with --filter " +
-		"also has: 1 not confirmed, 2 incomplete (repeat it), 5 some users had changed or were rejected."
+		"also has: 1 not confirmed or the filter is doubtful, 2 incomplete (repeat it), 5 some users had changed or " +
+		"were rejected."
 }
 
 // ProvideClient is called by kong, which passes the result to the subcommand's Run.
@@ -171,6 +173,8 @@ type selectionFlags struct {
 	Filter  *exactText `help:"Write all users that match this filter, after showing their number and a sample, and asking." placeholder:"FILTER" env:"-"`
 	Yes     bool       `help:"With --filter, do not ask." env:"-"`
 	DryRun  bool       `help:"With --filter, only show the number and the sample." env:"-"`
+
+	TrustFilter bool `help:"With --filter, go on even if it seems to select users by accident, as by comparing a text with a number." env:"-"`
 }
 
 // Validate is called by kong.
@@ -184,11 +188,11 @@ func (flags selectionFlags) Validate(parsed *kong.Context) error {
 		return errors.New("--filter: expected a condition; to select all users, write 'id:*'")
 	case byFilter && flags.IfMatch != "":
 		return errors.New("--if-match needs an id; --filter always skips the users that have changed")
-	case !byFilter && (flags.Yes || flags.DryRun):
-		return errors.New("--yes and --dry-run need --filter")
+	case !byFilter && (flags.Yes || flags.DryRun || flags.TrustFilter):
+		return errors.New("--yes, --dry-run and --trust-filter need --filter")
 	}
 
-	return refuseRepeats(parsed, "filter")
+	return refuseRepeats(parsed, "filter", "attributes")
 }
 
 // updateFlags are the flags of "tandem user update". A nil flag leaves that field of the user unchanged.
@@ -199,6 +203,9 @@ type updateFlags struct {
 	Group      *decimal   `help:"New group." placeholder:"N" env:"-"`
 	Attributes jsonObject `help:"JSON object to merge into the attributes. A key with the value null is removed; null alone removes all public ones, and with --private also the private ones." placeholder:"JSON" env:"-"`
 }
+
+// dottedKey matches a key that looks like a path, unlike the URLs that some systems use as keys.
+var dottedKey = regexp.MustCompile(`^\w+(\.\w+)+$`)
 
 // Run runs "tandem user update".
 func (flags updateFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
@@ -212,6 +219,11 @@ func (flags updateFlags) Run(std streams, user *userCommands, gateway httpapi.Cl
 
 	change := httpapi.Fields{Name: (*string)(flags.Name), Email: (*string)(flags.Email), Group: (*int64)(flags.Group),
 		Attributes: flags.Attributes.value()}
+	for _, key := range changedKeys(change) {
+		if dottedKey.MatchString(key) {
+			fmt.Fprintf(std.log, `warning: %q is read as one key; write a path as in {"address":{"city":"Oslo"}}`+"\n", key)
+		}
+	}
 	if flags.Filter != nil {
 		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: "update", User: change})
 	}

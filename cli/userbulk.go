@@ -5,15 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json"
 	"golang.org/x/term"
 
+	"tandem/cli/internal/filtercheck"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/internal/scratch"
@@ -39,8 +38,10 @@ type bulkSummary struct {
 	Rejected  int64      `json:"rejected"`
 	Uncertain int64      `json:"uncertain"` // may have been written
 	Remaining int64      `json:"remaining"` // the other matches
-	Sample    []api.User `json:"sample"`    // the first users to write, without their attributes
+	Sample    []api.User `json:"sample"`    // the first users to write, with the attributes that are shown
 	DryRun    bool       `json:"dryRun"`
+
+	Doubt *filtercheck.Doubt `json:"doubt,omitzero"`
 	outcome
 }
 
@@ -72,7 +73,16 @@ func runBulk(std streams, user *userCommands, flags selectionFlags, write bulkWr
 	}
 
 	start := time.Now()
-	summary, err := saveMatches(gateway, string(*flags.Filter), write, matches, std.log)
+	conditions := api.ConditionsOf(string(*flags.Filter)) // the gateway explains an invalid filter
+	job := &bulkJob{filter: string(*flags.Filter), write: write, erasesPrivate: user.Private,
+		columns: sampleColumns(conditions, write.User, user.Meta)}
+	if !flags.TrustFilter {
+		if job.check, err = startCheck(gateway, conditions, write.User, std.log); err != nil {
+			return requestFailure(err)
+		}
+	}
+
+	summary, err := saveMatches(gateway, job, matches, std.log)
 	switch {
 	case lacksStrict(err):
 		return errors.New("the gateway's release cannot check a filter strictly, so nothing was written; upgrade it")
@@ -85,19 +95,24 @@ func runBulk(std streams, user *userCommands, flags selectionFlags, write bulkWr
 	format := summaryFlags(user.outputFlags)
 	text := textOutput(std, format)
 	if summary.Remaining > 0 {
-		rows := userRows(summary.Sample, userColumns("", user.Meta, false), true)
-		fmt.Fprint(text, alignRows(rows, columnWidths(nil, rows)))
+		fmt.Fprint(text, sampleTable(summary.Sample, job))
 	}
 	if _, err = io.WriteString(text, bulkPlanText(write, summary)); err != nil {
 		return err
 	}
 
-	// NOT and a misspelt key select everybody.
-	query, _ := api.ParseListQuery(url.Values{"filter": {string(*flags.Filter)}}) // the gateway has accepted it
-	keys := api.AttributeKeys(&query)
-	slices.Sort(keys)
-	for _, key := range slices.Compact(keys) {
-		noteUnused(gateway, key, std.log)
+	if email := write.User.Email; email != nil && *email != "" && summary.Matched > 1 {
+		fmt.Fprintln(std.log, "warning: all these users would have the same email")
+	}
+	if doubt := summary.Doubt; doubt != nil {
+		fmt.Fprintf(std.log, "\nwarning: the filter may select this user by accident: %s\n%s\n", printable(doubt.Reason),
+			sampleTable([]api.User{doubt.User}, job))
+
+		const advice = "correct the filter, or confirm it with --trust-filter"
+		if !flags.DryRun {
+			return errors.New("nothing was written; " + advice)
+		}
+		fmt.Fprintln(std.log, "Without --dry-run, the command would stop here; "+advice)
 	}
 
 	if summary.Remaining > 0 && !flags.DryRun {

@@ -113,7 +113,7 @@ func noteHiddenColumns(gateway httpapi.Client, columns []api.Column, log io.Writ
 
 	private, _ := httpapi.PrivateKeys(gateway) // the list is complete without the note
 	for _, column := range columns {
-		if len(column.Keys) > 0 && slices.Contains(private, column.Keys[0]) {
+		if isPrivateColumn(column, private) {
 			fmt.Fprintf(log, "note: %s is private, so its values are hidden; to show them, use --private\n",
 				printable(column.Name))
 		}

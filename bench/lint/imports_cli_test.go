@@ -19,7 +19,11 @@ var cliRows = map[string]row{
 	"cli/backup/directory": {tool: true, imports: []string{"gateway/api", "cli/backup/manifest"}},
 	"cli/uniques": {tool: true, imports: []string{"shard", "shard/attributes", "shard/unique", "gateway/api",
 		"cli/backup"}},
+	"cli/internal/lookup": {tool: true, imports: []string{"shard", "shard/unique", "gateway/api", "client/httpapi",
+		"cli/userfile/members", "internal/shell"}},
 	"cli/progress": {tool: true},
+
+	"cli/internal/filtercheck": {tool: true, imports: []string{"shard", "shard/attributes", "shard/search", "gateway/api"}},
 
 	"client": {perPackage: "the Go client", imports: []string{"client/httpapi", "gateway/api", "gateway/router",
 		"shard", "shard/attributes", "wire", "wire/certs", "wire/host", "wire/textapi"}},
@@ -28,9 +32,9 @@ var cliRows = map[string]row{
 	"client/httpapi": {perPackage: "the Go client", imports: []string{"wire/textfile", "shard", "shard/feed",
 		"gateway/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...", "cli/moment",
-		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
+		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress", "cli/internal/lookup",
 		"shard/attributes", "cli/uniques", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev",
-		"internal/...")},
+		"internal/...", "cli/internal/...")},
 	"cli/dev": {tool: true, imports: []string{"shard", "wire/host", "wire/proc", "wire/textapi", "gateway/api", "client/httpapi",
 		"internal/shell"}},
 	"cli/tandem": {tool: true, imports: []string{"cli"}},

@@ -1,0 +1,147 @@
+// Package filtercheck finds users that a valid filter selects by accident. A filter's text cannot show that a stored
+// value has another type, or that a key is misspelt, so it looks at the matches.
+package filtercheck
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/shard/search"
+)
+
+// Check is the state of the check of one filter.
+type Check []condition
+
+type condition struct {
+	api.Condition
+	matcher  *search.Matcher
+	operands []search.Term // of all conditions that test the same field in the same way
+	unused   bool          // no user is known to have its key
+	doubt    Doubt         // the first user that it has selected by accident
+}
+
+// Doubt is a user that was probably not meant. The reason quotes no stored value, which may be private.
+type Doubt struct {
+	User   api.User `json:"user"`
+	Reason string   `json:"reason"`
+}
+
+// New starts a check. unused names the fields in which a query has found no value.
+func New(conditions []api.Condition, unused []string) (check Check) {
+	for _, c := range conditions {
+		terms := slices.Clone(c.Terms)
+		for i := range terms {
+			remaining := uint64(len(terms) - i)
+			terms[i].Then, terms[i].Else = remaining, min(remaining-1, 1)
+		}
+
+		next := condition{Condition: c, matcher: search.NewMatcher(&search.Query{Terms: terms}),
+			unused: slices.Contains(unused, c.Name)}
+		for _, other := range conditions {
+			if slices.Equal(other.Keys, c.Keys) && testOf(other.Terms[0]) == testOf(c.Terms[0]) {
+				next.operands = append(next.operands, other.Terms...)
+			}
+		}
+		check = append(check, next)
+	}
+
+	return check
+}
+
+// NoteKeys must see every match, because no query finds a key whose value is null.
+func NoteKeys(check Check, user *api.User) {
+	for i, c := range check {
+		if c.unused && len(ValuesAt(string(user.Attributes), c.Keys, true)) > 0 {
+			check[i].unused, check[i].doubt = false, Doubt{}
+		}
+	}
+}
+
+// Inspect records a doubt about a match, unless the filter also selects it with every doubtful condition against it.
+func Inspect(check Check, user *api.User) {
+	record := (*shard.Record)(api.RecordOf(user))
+	record.Created, _ = api.ParseTime(user.Meta.Created) // a gateway has written both
+	record.Updated, _ = api.ParseTime(user.Meta.Updated)
+
+	holds, reasons := make([]bool, len(check)), make([]string, len(check))
+	for i, c := range check {
+		holds[i] = search.Matches(c.matcher, record)
+		if favoursUser := holds[i] != c.Negated; favoursUser {
+			reasons[i] = doubtCondition(&c, record)
+		}
+	}
+
+	at := 0
+	for 0 <= at && at < len(check) {
+		if isDoubtful := reasons[at] != ""; holds[at] != isDoubtful {
+			at = check[at].Then
+		} else {
+			at = check[at].Else
+		}
+	}
+
+	for i, reason := range reasons {
+		if at < 0 && reason != "" && check[i].doubt.Reason == "" {
+			check[i].doubt = Doubt{*user, reason}
+		}
+	}
+}
+
+// Result returns a doubt, or nil, once all matches have been inspected.
+func Result(check Check) *Doubt {
+	for _, c := range check {
+		if c.doubt.Reason != "" {
+			return &c.doubt
+		}
+	}
+
+	return nil
+}
+
+// wholeAddress matches a term's value that is an email address, but not a deliberate part such as +test@example.org.
+var wholeAddress = regexp.MustCompile(`^"[\pL\pN][^@\s]*@[^@\s]+\.\pL+"$`)
+
+// doubtCondition explains why a condition that favours a user probably does so by accident, or returns "".
+func doubtCondition(c *condition, user *shard.Record) (reason string) {
+	term := c.Terms[0]
+	if term.Op == search.Contains && !c.Negated && wholeAddress.MatchString(term.Value) {
+		address := strings.Trim(term.Value, `"`)
+		if !strings.EqualFold(address, strings.TrimSpace(user.Email)) && !strings.EqualFold(address, user.Name) {
+			return fmt.Sprintf("a bare address also finds those that contain it; write email=%s", term.Value)
+		}
+	}
+	if c.unused {
+		return fmt.Sprintf("no user has the attribute %q; check its spelling and case", strings.Join(c.Keys, "."))
+	}
+	if c.Keys == nil || term.Value == "" {
+		return ""
+	}
+
+	for _, value := range ValuesAt(user.Attributes, c.Keys, testOf(term) == equality) {
+		if isBlank(value) && (c.Negated || testOf(term) == equality) {
+			continue // it is selected for having no value, whatever the type
+		}
+
+		// A filter for mixed data has an operand for each type. But that cannot mend the wrong order of two texts.
+		operands := c.operands
+		if testOf(term) == order && !c.Negated {
+			operands = c.Terms
+		}
+		if mismatch(value, term) == "" {
+			return ""
+		}
+		for _, operand := range operands {
+			if !isBlank(operand.Value) && mismatch(value, operand) == "" {
+				return ""
+			}
+		}
+		reason = cmp.Or(reason, "its "+c.Name+" "+mismatch(value, term))
+	}
+
+	return reason
+}

@@ -1,0 +1,131 @@
+package filtercheck
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"tandem/shard/attributes"
+	"tandem/shard/search"
+)
+
+// test is a family of operators.
+type test int
+
+const (
+	equality test = iota
+	order
+	affix
+)
+
+func testOf(term search.Term) test {
+	switch term.Op {
+	case search.Equal, search.NotEqual, search.Has, search.Present:
+		return equality
+	case search.StartsWith, search.EndsWith:
+		return affix
+	}
+
+	return order
+}
+
+// These match JSON.
+var (
+	date         = regexp.MustCompile(`^"\d{4}-\d\d-\d\d`)
+	sortsAsDate  = regexp.MustCompile(`^"(\d{4}-\d\d-\d\d|(19|20)\d\d(-\d\d)?")`)
+	yearLastDate = regexp.MustCompile(`^"\d\d?[-/.]\d\d?[-/.](19|20)\d\d\b`)
+)
+
+// mismatch says why a stored value cannot be compared with that of a term, as the rest of a sentence about the stored
+// one. It returns "" if it can.
+func mismatch(stored string, term search.Term) string {
+	seeksKey := term.Op == search.Has && stored[0] == '{'
+	if seeksKey || isBlank(term.Value) {
+		return ""
+	}
+	if typeOf(stored) != typeOf(term.Value) {
+		return fmt.Sprintf("is %s, but %s is %s", typeOf(stored), term.Value, typeOf(term.Value))
+	}
+
+	ordersTexts := testOf(term) == order && stored[0] == '"'
+	a, errA := strconv.ParseFloat(strings.Trim(stored, `"`), 64)
+	b, errB := strconv.ParseFloat(strings.Trim(term.Value, `"`), 64)
+	areNumerals := errA == nil && errB == nil
+	expectsDate := date.MatchString(term.Value) || (ordersTexts && !areNumerals && sortsAsDate.MatchString(term.Value))
+
+	switch {
+	case expectsDate && !sortsAsDate.MatchString(stored):
+		return "is not a date in the form of " + term.Value
+	case !ordersTexts:
+		return ""
+	case date.MatchString(stored) && !expectsDate:
+		return "is a date in the form YYYY-MM-DD, but " + term.Value + " is not"
+	case yearLastDate.MatchString(stored):
+		return "is a date that ends with its year, but texts are compared letter by letter"
+	case areNumerals && a != b && cmp.Compare(a, b) != cmp.Compare(stored, term.Value):
+		return "is a number in a text, and so is compared with " + term.Value + " digit by digit"
+	}
+
+	return ""
+}
+
+func typeOf(value string) string {
+	switch value[0] {
+	case '"':
+		return "a text"
+	case 't', 'f':
+		return "a boolean"
+	case '[':
+		return "an array"
+	case '{':
+		return "an object"
+	}
+
+	return "a number"
+}
+
+func isBlank(value string) bool {
+	return value == "" || value == "null" || value == `""` || value == "[]" || value == "{}"
+}
+
+// ValuesAt returns the JSON that attributes in normal form have under a path. With members, an array stands for its
+// members. Without, an array ends the path, so there is at most one value.
+func ValuesAt(text string, keys []string, members bool) []string {
+	values := []string{text}
+	for _, key := range keys {
+		var found []string
+		for _, parent := range values {
+			value := childOf(parent, search.Quote(key))
+			switch isArray := strings.HasPrefix(value, "["); {
+			case isArray && !members:
+				return []string{value}
+			case isArray && value != "[]":
+				for value != "]" {
+					member, rest := attributes.Next(value)
+					found, value = append(found, member), rest
+				}
+			case value != "":
+				found = append(found, value)
+			}
+		}
+		values = found
+	}
+
+	return values
+}
+
+// childOf returns the value under a quoted key, or "" if the parent is not an object with that key.
+func childOf(parent, key string) string {
+	for rest := parent; strings.HasPrefix(parent, "{") && attributes.HasMember(rest); {
+		name, afterName := attributes.Next(rest)
+		value, afterValue := attributes.Next(afterName)
+		if name == key {
+			return value
+		}
+		rest = afterValue
+	}
+
+	return ""
+}
