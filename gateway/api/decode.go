@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -183,6 +184,9 @@ func setField(user *wire.Record, bit uint8, value jsontext.Value) string {
 			if _, err := strconv.ParseInt(strings.Trim(string(value), `"`), 10, 64); err == nil {
 				return "expected an integer, found a string; omit the quotes"
 			}
+			if value.Kind() == '"' {
+				return "expected an integer, found a string"
+			}
 			return "expected an integer from -9223372036854775808 to 9223372036854775807, without fraction or exponent"
 		}
 		user.Group = group
@@ -231,10 +235,17 @@ func AttributeFaults(err error, root jsontext.Pointer) []FieldError {
 	return nil
 }
 
+// unquotedText matches the decoder's message about a bare word or another kind of quote, which has no error value.
+var unquotedText = regexp.MustCompile(`^invalid character '(\pL|\\'|[“”‘])' (at start of|in literal)`)
+
 // syntaxError wraps a decoder's error in errJSON, and adds the byte offset. size is the length of the body.
 func syntaxError(err error, size int) error {
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		return fmt.Errorf("%w: byte %d: %w", errJSON, syntax.ByteOffset, syntax.Err)
+		advice := ""
+		if unquotedText.MatchString(syntax.Err.Error()) {
+			advice = "; JSON needs straight double quotes around keys and texts"
+		}
+		return fmt.Errorf("%w: byte %d: %w%s", errJSON, syntax.ByteOffset, syntax.Err, advice)
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w: byte %d: unexpected end of the body", errJSON, size)

@@ -23,6 +23,7 @@ var (
 	otherTime = regexp.MustCompile(`(?i)^["']?((now|today|yesterday)\b|\$|\d\d?[/.]\d\d?[/.]\d{4}|` +
 		`-?\d+ ?([dhwy]|days?|hours?|weeks?|months?|years?)\b)`)
 	wildcard   = regexp.MustCompile(`\*|^["']?%|%["']?$`)
+	usualSign  = regexp.MustCompile(`^["']?([\d.]+ ?%|[\w:]+:\*)["']?$`) // a percentage, or a permission
 	dateOrTime = regexp.MustCompile(`^\d{4}-\d\d(-\d\d(T.*)?)?$`)
 
 	arrayPosition   = regexp.MustCompile(`^attributes(\.` + keyPattern + `)+\.\d+(\.|$)`)
@@ -49,7 +50,7 @@ func filterWarning(branches []branch, text string) (warning FieldError, position
 		}
 		for _, value := range b.Values {
 			if doubt == "" {
-				doubt, at = doubtValue(b.operand, value), value
+				doubt, at = doubtValue(b, value), value
 			}
 		}
 
@@ -63,18 +64,19 @@ func filterWarning(branches []branch, text string) (warning FieldError, position
 }
 
 // doubtValue explains how a value of a comparison is read, if it looks like something else.
-func doubtValue(o *operand, w *word) string {
-	isAttribute := strings.HasPrefix(o.Subject.Text, AttributePrefix)
-	isTime := o.Subject.Text == "created" || o.Subject.Text == "updated"
-	ranksAttribute := isAttribute && strings.ContainsAny(o.Op, "<>")
+func doubtValue(b branch, w *word) string {
+	isAttribute := strings.HasPrefix(b.Subject.Text, AttributePrefix)
+	isTime := b.Subject.Text == "created" || b.Subject.Text == "updated"
+	ranksAttribute := isAttribute && strings.ContainsAny(b.Op, "<>")
 	isQuoted := w.literal != w.Text
 	hasWildcard := w.Text != "*" && strings.ContainsAny(w.Text, "*%") && wildcard.MatchString(w.Text)
+	requiresAttribute := isAttribute && !b.negated && (b.Op == "=" || b.Op == ":") // a slip would select too few
 
 	switch {
-	case isTime && slices.Contains([]string{"=", "!=", "<="}, o.Op) && onlyDate.MatchString(w.Text):
+	case isTime && slices.Contains([]string{"=", "!=", "<="}, b.Op) && onlyDate.MatchString(w.Text):
 		return "a date is read as its first instant in UTC, not as the whole day; for a day, write a range such as " +
 			"created>=2026-01-31 AND created<2026-02-01"
-	case hasWildcard:
+	case hasWildcard && !(requiresAttribute && usualSign.MatchString(w.Text)):
 		return `* and % are read as ordinary characters; write starts_with(FIELD, "text") or ends_with(FIELD, "text"), ` +
 			`or \u002a and \u0025 for these characters`
 	case ranksAttribute && otherTime.MatchString(w.Text):

@@ -20,7 +20,8 @@ func TestASlipWarnsOrIsRefused(t *testing.T) {
 		`updated<=^"2025-01-31"`, `email!=^"*@acme.example"`, `email!=^'%@acme.example'`, `NOT ^"*@acme.example"`,
 		`^attributes.roles.0="admin"`, `ada ^or grace`, `plan ^is pro`, `attributes.city=New ^York`, `created<2025-01-31 -^90d`,
 		`^- group=7`, `^name~ada`, `NOT ^verified`, `group!=1 OR ^group!=2`, `NOT id=a OR NOT ^id=b`, `group=1 OR -^1`,
-		`attributes.seen<^"90 days ago"`, `attributes.seen<^"31/01/2025"`, `attributes.seen>^"$CUTOFF"`, `email!=^"a%"`} {
+		`attributes.seen<^"90 days ago"`, `attributes.seen<^"31/01/2025"`, `attributes.seen>^"$CUTOFF"`, `email!=^"a%"`,
+		`attributes.zip!=^"10%"`, `NOT attributes.may:^"users:*"`} {
 		before, after, _ := strings.Cut(marked, "^")
 		lax, bad := ParseListQuery(url.Values{"filter": {before + after}})
 		if bad != nil || lax.Warning.Detail == "" || lax.Position != 0 {
@@ -47,7 +48,8 @@ func TestAnOrdinaryFilterIsStrict(t *testing.T) {
 		`attributes.seen<2025-01-31`, `attributes.born=2025-01-31`, `attributes.n>=-1.5`, `attributes.a<"b"`, `name="Null"`,
 		`created>=2025-01-31 created<2025-02-01`, `group=(7 OR 8) ada`, `group=7 ada`, `group=7 OR (8)`, `ada OR grace`, `or`,
 		`-ada`, `NOT "ada"`, `NOT attributes.a:*`, `attributes.a."0"=1`, `attributes.2025=1`, `name="\u002a"`, `name=""`,
-		`NOT (group=1 OR group=2)`, `group!=1 group!=2`, `attributes.a=true(id=a)`} {
+		`NOT (group=1 OR group=2)`, `group!=1 group!=2`, `attributes.a=true(id=a)`, `attributes.off="10%"`,
+		`attributes.may:"users:*"`} {
 		if _, bad := parseStrictly("filter", filter); bad != nil {
 			t.Errorf("%s: got %v", filter, bad)
 		}

@@ -36,6 +36,10 @@ func TestRoutesExplainWrongQuotes(t *testing.T) {
 		{200, "POST", "/api/user/batch", `{op:create}`, "double quotes"},
 		{400, "POST", "/admin/nodes", `{dryRun:true}`, "double quotes"},
 		{400, "POST", "/admin/loss", `{dryRun:true}`, "double quotes"},
+		{400, "PUT", "/api/user/a", `{id: "a"}`, "double quotes"},
+		{400, "PUT", "/api/user/a", `{name: "a"}`, "double quotes"},
+		{400, "PUT", "/api/user/a", `{"name":'a'}`, "double quotes"},
+		{422, "PUT", "/api/user/a", `{"group":"staff"}`, "found a string"},
 		{422, "PUT", "/api/user/a", `{"group":"3"}`, "found a string"},
 		{200, "POST", "/api/user/batch", `{"op":"update","user":{"id":"a","group":"3"}}`, "found a string"},
 	} {
