@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 
+	"tandem/cli/internal/lookup"
 	"tandem/cli/userfile"
 	"tandem/cli/userfile/codec"
 	"tandem/client/httpapi"
@@ -42,14 +43,16 @@ type importFlags struct {
 	DateOrder   string       `help:"dmy or mdy. Needed if a date is ambiguous, such as 05/04/2023." enum:",dmy,mdy" default:"" placeholder:"ORDER"`
 	Decimal     string       `help:"Decimal mark in the file: point or comma. Needed if a group value is ambiguous, such as 1,200." enum:",point,comma" default:"" placeholder:"MARK"`
 	Sheet       string       `help:"Sheet to read from an xlsx file. Needed if several sheets have the columns name, email and group." placeholder:"NAME"`
-	DryRun      bool         `name:"dry-run" help:"Check the file and show its first users, without contacting the gateway. For edits, --on-conflict merge, or replace with --from, read the stored users and show the differences."`
-	OnConflict  conflictMode `help:"What to do if a user exists: fail rejects the line, skip keeps the user, merge changes only what the file has, replace overwrites all of it but its private attributes and, with --from, its group. The default is fail, or merge with --from. By default, a file from export --editable has its edits applied." enum:",fail,skip,merge,replace" default:"" placeholder:"MODE"`
+	DryRun      bool         `name:"dry-run" help:"Check the file and show its first users, without contacting the gateway. For edits, --match, --on-conflict merge, or replace with --from, read the stored users and show the differences."`
+	Match       string       `help:"Find existing users by email, or by a unique attribute such as attributes.username, instead of by id. They keep their ids, and other lines create users." placeholder:"FIELD" env:"-"`
+	OnConflict  conflictMode `help:"What to do if a user exists: fail rejects the line, skip keeps the user, merge changes only what the file has, replace overwrites all of it but its private attributes and, with --from, its group. The default is fail, or merge with --from or --match. By default, a file from export --editable has its edits applied." enum:",fail,skip,merge,replace" default:"" placeholder:"MODE"`
 	TrustEdits  bool         `help:"In a file from export --editable, also apply the edits that look like accidents in a spreadsheet, such as moved cells or lost zeros." env:"-"`
 	First       int          `help:"Line number to start at. An interrupted import prints the value to resume with." default:"1"`
 	Rejected    string       `help:"File to which rejected lines are appended, with the reasons." default:"rejected.ndjson"`
 	summaryFlags
 
-	isImplied bool // --on-conflict was not given
+	isImplied  bool         // --on-conflict was not given, nor --match
+	matchField lookup.Field // from openMatch
 }
 
 const (
@@ -104,8 +107,19 @@ func (given importFlags) Run(std streams) error {
 	ctx, cancel := cancelOnSignal()
 	defer cancel()
 
+	flags.matchField, err = openMatch(gateway, flags)
+	if err != nil {
+		return exitError{ExitIncomplete, fmt.Errorf("--match %q: %w", flags.Match, err)}
+	}
+	senders := importSenders
+	if flags.Match != "" && flags.matchField.Scans {
+		senders = 1 // a gateway runs few scans at once
+		fmt.Fprintln(std.log, "note: matching scans all users many times; in a large cluster, first run "+
+			"`tandem index create email`")
+	}
+
 	defer runtime.KeepAlive(proc.Ballast())
-	pool := startSenders(ctx, importSenders, gateway, flags)
+	pool := startSenders(ctx, senders, gateway, flags)
 	askUnique := func() ([]string, bool, error) { return httpapi.UniqueFields(httpapi.WithContext(ctx, gateway)) }
 	go cutBatches(ctx, readInput(ctx, in, gateway, flags, tempDir, pool.notes), askUnique, flags, pool.batches)
 
@@ -115,8 +129,11 @@ func (given importFlags) Run(std streams) error {
 	return err
 }
 
-// withDefaults fills in the flags whose defaults depend on --from.
+// withDefaults fills in the flags whose defaults depend on --from or --match.
 func withDefaults(flags importFlags) importFlags {
+	if flags.Match != "" {
+		flags.OnConflict = cmp.Or(flags.OnConflict, conflictMerge)
+	}
 	flags.isImplied = flags.OnConflict == ""
 	if flags.From != "" {
 		flags.OnConflict, flags.KeepCreated = cmp.Or(flags.OnConflict, conflictMerge), true
@@ -227,7 +244,8 @@ func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags 
 			user.offset = offset
 		}
 
-		if user.Malformed == nil && user.Invalid == nil && (flags.DryRun || !anyValid || user.OnlyChanges) {
+		mustValidate := flags.DryRun || !anyValid || user.OnlyChanges || flags.Match != ""
+		if user.Malformed == nil && user.Invalid == nil && mustValidate {
 			user.Invalid = validateUser(&decoder, user.Text)
 		}
 		isValid := user.Malformed == nil && user.Invalid == nil
@@ -244,7 +262,7 @@ func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags 
 		if isValid && err == nil {
 			err = markSecrets(httpapi.WithContext(ctx, gateway), user.Secrets, secrets, flags, options.Note)
 		}
-		user.mayBeKnown = isValid && user.FormerID != "" && !wasEmpty
+		user.mayBeKnown = isValid && user.FormerID != "" && !wasEmpty && flags.Match == ""
 
 		if user.HashOf != "" && links == nil && (isOnline || options.Replaces) {
 			links = readLinks(ctx, flags.Flags, options.Note)

@@ -39,6 +39,7 @@ type importLine struct {
 	warning      string // what may be wrong, if the line is not rejected
 	taken        string // the unique field whose value another user had in the last attempt
 
+	match   lineMatch
 	merges  bool          // the line is to be merged into its user, if that exists
 	merged  []byte        // the user to send in place of Text
 	preview *plannedWrite // what a dry run found that the merge would write
@@ -50,19 +51,20 @@ type importLine struct {
 
 // importBatch holds the lines of one batch request. The last batch is empty and has last or err set.
 type importBatch struct {
-	number int
-	lines  []importLine
-	bytes  int
-	ids    map[string]bool
-	values map[string]bool // by uniques.Value.Key
-	done   chan struct{}   // closed when every line has a final state
-	last   bool            // the input was read to its end
-	err    error
+	number  int
+	lines   []importLine
+	bytes   int
+	ids     map[string]bool
+	matches map[string]bool // by lookup.Value.Key
+	values  map[string]bool // by uniques.Value.Key
+	done    chan struct{}   // closed when every line has a final state
+	last    bool            // the input was read to its end
+	err     error
 }
 
 func newImportBatch(number int) importBatch {
 	return importBatch{number: number, ids: map[string]bool{}, values: map[string]bool{},
-		done: make(chan struct{})}
+		matches: map[string]bool{}, done: make(chan struct{})}
 }
 
 // cutBatches groups the input into batches. Lines with the same user id must be applied in file order. A batch
@@ -76,12 +78,16 @@ func cutBatches(ctx context.Context, next userReader, askUnique func() ([]string
 	var inFlight []importBatch
 	var uniqueFields []string
 	mustAsk := !flags.DryRun
+	recent := map[uint64]int{}
 
 	for {
 		user, err := next()
-		id := user.ID
+		line := newImportLine(user, flags)
+		if flags.matchField.Name != "" {
+			prepareMatch(&line, flags, recent)
+		}
 
-		if err != nil || len(batch.lines) == maxBatchLines || batch.bytes >= maxBatchBytes || batch.ids[id] {
+		if err != nil || len(batch.lines) == maxBatchLines || batch.bytes >= maxBatchBytes || hasUser(&batch, &line) {
 			if !submit(ctx, batches, batch) {
 				return
 			}
@@ -108,16 +114,19 @@ func cutBatches(ctx context.Context, next userReader, askUnique func() ([]string
 		}
 
 		values := uniques.Values(uniqueFields, user.Text)
-		if !awaitUser(ctx, inFlight, id, values) {
+		if !awaitUser(ctx, inFlight, &line, values) {
 			return
 		}
 		for _, v := range values {
 			batch.values[v.Key] = true
 		}
 
-		batch.lines = append(batch.lines, newImportLine(user, flags))
+		batch.lines = append(batch.lines, line)
 		batch.bytes += max(len(user.Text), len(user.Original))
-		batch.ids[id] = id != ""
+		batch.ids[line.ID] = line.ID != ""
+		if line.match.Key != "" {
+			batch.matches[line.match.Key] = true
+		}
 	}
 }
 
@@ -145,7 +154,7 @@ func newImportLine(user fileUser, flags importFlags) importLine {
 	readsFirst := user.OnlyChanges || user.Change.Replaces
 	merges := readsFirst || flags.OnConflict == conflictMerge || (user.IsAdded && flags.isImplied)
 	mustKeep := !flags.isImplied && (flags.OnConflict == conflictFail || flags.OnConflict == conflictSkip)
-	isOffline := flags.DryRun && (!merges || flags.From != "" && flags.isImplied)
+	isOffline := flags.DryRun && flags.Match == "" && (!merges || flags.From != "" && flags.isImplied)
 
 	accident := ""
 	if (user.IsAdded || replacesWithEdits(user)) && !flags.TrustEdits {
@@ -163,7 +172,7 @@ func newImportLine(user fileUser, flags importFlags) importLine {
 		reject(&line, http.StatusPreconditionFailed, "user "+line.ID+" "+accident+trustAdvice)
 	case isOffline:
 		line.state = lineCreated
-	case readsFirst || flags.DryRun:
+	case readsFirst, flags.DryRun && merges:
 		line.state, line.merges = lineUnread, true
 	default:
 		line.merges = merges
@@ -184,11 +193,17 @@ func submit(ctx context.Context, batches chan<- importBatch, batch importBatch) 
 
 func isBatchDone(batch importBatch) bool { return host.IsClosed(batch.done) }
 
-// awaitUser waits until every batch that contains id or one of the values is done. It returns false if the import is
-// canceled first.
-func awaitUser(ctx context.Context, inFlight []importBatch, id string, values []uniques.Value) bool {
+// hasUser reports whether a batch has a line about the same user as another line.
+func hasUser(batch *importBatch, line *importLine) bool {
+	return batch.ids[line.ID] || batch.matches[line.match.Key]
+}
+
+// awaitUser waits until every batch that has a line's user or one of the values is done. It returns false if the import
+// is canceled first.
+func awaitUser(ctx context.Context, inFlight []importBatch, line *importLine, values []uniques.Value) bool {
 	for _, batch := range inFlight {
-		if !batch.ids[id] && !slices.ContainsFunc(values, func(v uniques.Value) bool { return batch.values[v.Key] }) {
+		hasValue := slices.ContainsFunc(values, func(v uniques.Value) bool { return batch.values[v.Key] })
+		if !hasValue && !hasUser(&batch, line) {
 			continue
 		}
 

@@ -58,23 +58,28 @@ func identify(gateway httpapi.Client, lines []importLine, flags importFlags) err
 
 // withID returns a user with another id.
 func withID(user []byte, id string) []byte {
-	all := members.Of(user)
-	if i := members.Index(all, fields.Names[fields.ID]); i >= 0 {
-		all[i].Value = members.Quote(id)
+	return withMember(user, fields.Names[fields.ID], members.Quote(id))
+}
+
+// withMember returns an object with another value for one of its members.
+func withMember(object []byte, name string, value []byte) []byte {
+	all := members.Of(object)
+	if i := members.Index(all, name); i >= 0 {
+		all[i].Value = value
 	}
 	return members.Object(all)
 }
 
 // doubtIdentity rejects a line, or warns about it, if its derived id may make one person two, or two people one.
 func doubtIdentity(line *importLine, stored map[string]api.User, flags importFlags) {
-	const unmatched = "it has no id and matches no user, so it is a new person, or one whose name or email has changed"
+	const unmatched = "it has no id and matches no user, so it is a new person, or one who has another id"
 	user, exists := stored[line.ID]
 
 	switch {
 	case !exists && flags.OnConflict == conflictMerge && !flags.isImplied:
-		reject(line, http.StatusNotFound, unmatched+"; give it that user's id, or create it with --on-conflict skip")
+		reject(line, http.StatusNotFound, unmatched+"; add that id, or use --match email")
 	case !exists:
-		line.warning = unmatched + " and who now has two users"
+		line.warning = unmatched + " and who now has two users; --match email finds users by their emails"
 	case !line.LacksGroup && userOf(line).Group != user.Group:
 		doubt := fmt.Sprintf("it has no id, and user %s is like it but in group %d; give it that id if they are one "+
 			"person, and a new one if not", user.ID, user.Group)

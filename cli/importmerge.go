@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"tandem/cli/internal/lookup"
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/merge"
@@ -107,6 +108,8 @@ func planMerges(gateway httpapi.Client, lines []*importLine, flags importFlags) 
 		before, exists := stored[line.ID]
 		write := plannedWrite{Op: "create", ID: line.ID, After: &users[i]}
 		switch {
+		case line.match.isFound && lookup.ValueOf(flags.matchField, before).Key != line.match.Key:
+			reject(line, http.StatusPreconditionFailed, "user "+line.ID+" lost its "+flags.Match+" during the import")
 		case !exists && merge.IsUntouched(line.Change):
 			line.state = lineUnchanged
 		case !exists && line.Change.Base != "":

@@ -81,6 +81,9 @@ func sendBatches(ctx context.Context, gateway httpapi.Client, flags importFlags,
 		}
 
 		err := identify(gateway, batch.lines, flags)
+		if err == nil && flags.matchField.Name != "" {
+			err = matchLines(gateway, batch, flags)
+		}
 		if err == nil && !flags.TrustEdits {
 			err = rejectDamaged(gateway, batch.lines)
 		}

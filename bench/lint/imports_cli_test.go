@@ -7,6 +7,8 @@ var cliRows = map[string]row{
 	"cli/userfile/codec": {tool: true},
 	"cli/userfile/fields": {tool: true, imports: []string{"wire", "shard", "shard/attributes", "cli/moment",
 		"cli/userfile/members", "cli/userfile/systems"}},
+	"cli/userfile/internal/lists": {tool: true, imports: []string{"cli/userfile/codec", "cli/userfile/fields",
+		"cli/userfile/members", "cli/userfile/systems"}},
 	"cli/userfile/members": {tool: true},
 	"cli/userfile/systems": {tool: true, imports: []string{"cli/userfile/members"}},
 	"cli/userfile/merge": {tool: true, imports: []string{"shard/attributes", "gateway/api", "cli/userfile/fields",
