@@ -32,16 +32,25 @@ func TestMovedCellsAreToldFromEdits(t *testing.T) {
 		{"shared address", fields.Email, "1123", "1113", "...."},
 		{"filled and emptied", fields.Email, "1 3", " 23", "..."},
 		{"sort", fields.Name, "3214", "1234", "x.x."},
-		{"namesake", fields.Name, "123", "113", "..."},
-		{"sort", fields.Group, "2211", "1122", "xxxx"},
+		{"common name", fields.Name, "1123", "1113", "...."},
+		{"fill", fields.Name, "123", "111", ".xx"},
+		{"cleared column", fields.Email, "123", "   ", "xxx"},
+		{"sort", fields.Group, "2121", "1122", "x..x"},
+		{"sort of single users", fields.Group, "231", "123", "xxx"},
+		{"exchange of shared values", fields.Group, "2211", "1122", "...."},
 		{"deleted cell", fields.Group, "1122", "122 ", ".x.x"},
 		{"sort that moves one value", fields.Group, "1211", "1112", ".x.x"},
-		{"edit, then a sort", fields.Group, "21212121", "11112229", "x.x..x.x"},
+		{"shared values and a new one", fields.Group, "21212121", "11112229", "........"},
 		{"reassignments", fields.Group, "12312312", "21312332", "........"},
 		{"swap", fields.Group, "123", "213", "..."},
+		{"emptied cell beside an edit", fields.Group, "1122", "3 22", "...."},
 		{"promotion", fields.Group, "12345", "23456", "....."},
 		{"deleted cell", fields.Attributes, "  1 ", " 1  ", ".xx."},
-		{"fill", fields.Attributes, "12  ", "1111", "...."},
+		{"fill", fields.Attributes, "12  ", "1111", ".xxx"},
+		{"edit, then a fill", fields.Attributes, "1 22", "9992", "xxx."},
+		{"fill with a shared value", fields.Attributes, "11  ", "1111", "...."},
+		{"new plan", fields.Attributes, "1122 ", "91929", "....."},
+		{"changed plans", fields.Attributes, "123123", "231123", "......"},
 	} {
 		text := "id,name,email,group,attributes,meta.base\n"
 		for i := range c.was {
@@ -102,7 +111,7 @@ func movedLines(t *testing.T, next userfile.Reader, rows int) (lines []int) {
 
 func TestASwapIsFoundAmongMoreEditsThanFitInMemory(t *testing.T) {
 	t.Parallel()
-	const rows = valuesPerPass + 2
+	const rows = merge.EditsPerPass + 2
 
 	var line uint64
 	got := movedLines(t, func() (userfile.Record, error) {

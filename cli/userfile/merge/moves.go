@@ -3,126 +3,152 @@ package merge
 import (
 	"cmp"
 	"fmt"
+	"iter"
 
 	"tandem/cli/userfile/fields"
 )
 
-// Sorting only some columns, or deleting or inserting one cell, moves values to other rows. Each row then looks edited,
-// and only the checksums of the other rows show where its values came from.
+// Sorting only some columns, or deleting, inserting or filling down a cell, gives rows the values of others. A value
+// that was exported in a single row shows this. One that users share does not, because ordinary edits pass it around.
 
 const (
-	minShifted = 3      // fewer values that change rows say nothing about the rest of their column
+	// EditsPerPass is about how many edited cells are in memory at once.
+	EditsPerPass = 100_000
+
+	minShifted = 3      // fewer cells say nothing about the rest of their column
 	maxPairs   = 10_000 // with more lines to remember in a column, all of its edits are in doubt
 )
 
-// Value is what the rows of a file have done with one value of a column.
-type Value struct {
-	Kept, Left, Arrived int // how many rows still have it, no longer have it, and have it newly
-	From, To            int // a line that was exported with it, and one that has it newly
-}
-
-// Column sums up the edits in one column of a file.
+// Column has the accidents in one column of a file.
 type Column struct {
-	Arrived int // edited cells that are not empty
-	Emptied int // and those that are
-
-	moved    int         // how many of Arrived have a value that left another row
-	distinct int         // the different values among those
-	pairs    map[int]int // by line, one with which it has exchanged a name or an email
-
-	last             Sums
-	runsWas, runsNow int // the stretches of equal cells, of which a sort leaves few
+	pairs     map[int]int // by line, the one whose value it has, or that has its value
+	isDamaged bool        // all of its edits are in doubt
 }
 
-// AddCell returns a column with the cell of its next row.
-func AddCell(c Column, cell Sums) Column {
-	if cell.Now != cell.Was && cell.Now == EmptySum {
-		c.Emptied++
-	} else if cell.Now != cell.Was {
-		c.Arrived++
-	}
-
-	if cell.Was != c.last.Was {
-		c.runsWas++
-	}
-	if cell.Now != c.last.Now {
-		c.runsNow++
-	}
-	c.last = cell
-
-	return c
+// value is what the rows of a file have done with one value of a column.
+type value struct {
+	had, got    int  // how many rows were exported with it, and how many have it newly
+	owner       int  // a line that was exported with it
+	first, last int  // of the lines that have it newly
+	replacesOwn bool // in one of those, it replaces a value that no other row had
 }
 
-// AddOrigin returns a value with one more line that was exported with it.
-func AddOrigin(v Value, line int, isKept bool) Value {
-	if isKept {
-		v.Kept++
-		v.From = cmp.Or(v.From, line)
-	} else {
-		v.Left++
-		v.From = line
-	}
-	return v
+// outline sums up a column.
+type outline struct {
+	lines, edited, emptied int
+	runsWas, runsNow       int    // the stretches of equal cells, of which a sort leaves few
+	balance                uint64 // 0 if the cells have only changed places
 }
 
-// AddValue returns a column with one more of the values that have arrived in it.
-func AddValue(c Column, v Value) Column {
-	if v.Left > 0 {
-		c.moved += min(v.Left, v.Arrived)
-		c.distinct++
+// Compare finds the accidents in a field's cells, which it reads several times, with their line numbers.
+func Compare(cells iter.Seq2[int, Sums], field int) Column {
+	o := outlineOf(cells)
+	passes := uint64(o.edited+EditsPerPass-1) / EditsPerPass
+
+	hadOwn := make([]bool, o.lines+1)
+	for pass := range passes {
+		values := countValues(cells, hadOwn, pass, passes)
+		for line, cell := range cells {
+			hadOwn[line] = hadOwn[line] || values[cell.Was].had == 1
+		}
 	}
-	return c
+
+	pairs, moved := map[int]int{}, 0
+	anyPassedOn := false
+	for pass := range passes {
+		values := countValues(cells, hadOwn, pass, passes)
+		for line, cell := range cells {
+			if cell.Now == cell.Was || len(pairs) == maxPairs {
+				continue
+			}
+
+			lost, taken := values[cell.Was], values[cell.Now]
+			anyPassedOn = anyPassedOn || lost.got > 0
+			if lost.had == 1 && lost.got > 0 {
+				pairs[line] = lost.first
+				moved++
+			}
+
+			isFilled := taken.had == 0 && taken.got > 1 && taken.replacesOwn // a user's cell was edited, then copied
+			switch {
+			case taken.had == 1:
+				pairs[line] = taken.owner
+			case isFilled && line == taken.first:
+				pairs[line] = taken.last
+			case isFilled:
+				pairs[line] = taken.first
+			}
+		}
+	}
+
+	isSorted := o.balance == 0 && (moved >= minShifted || 3*o.runsNow <= 2*o.runsWas)
+	if field == fields.Group { // anybody may join a group of one, but only a shift leaves a row without any
+		return Column{isDamaged: isSorted || (o.emptied > 0 && anyPassedOn)}
+	}
+	isShifted := moved >= minShifted && 2*moved >= o.edited-o.emptied
+	isCleared := field != fields.Attributes && o.emptied >= minShifted && o.runsNow == 1
+
+	return Column{pairs, isSorted || isShifted || isCleared || len(pairs) == maxPairs}
 }
 
-// AddPair returns a column that remembers if an edited line has taken a personal value from another line, or lost one
-// to it. People share names, so a name must have left its row. An email that one user had may also have been copied.
-func AddPair(c Column, field, line int, lost, taken Value) Column {
-	if field > fields.Email || len(c.pairs) == maxPairs {
-		return c
-	}
-	if c.pairs == nil {
-		c.pairs = map[int]int{}
+func outlineOf(cells iter.Seq2[int, Sums]) (o outline) {
+	var last Sums
+	for line, cell := range cells {
+		if cell.Now != cell.Was {
+			o.edited++
+		}
+		if cell.Now != cell.Was && cell.Now == EmptySum {
+			o.emptied++
+		}
+		if cell.Was != last.Was {
+			o.runsWas++
+		}
+		if cell.Now != last.Now {
+			o.runsNow++
+		}
+		o.balance += cell.Now - cell.Was
+		o.lines, last = line, cell
 	}
 
-	isCopy := field == fields.Email && taken.Kept == 1
-	if taken.Left > 0 || isCopy {
-		c.pairs[line] = taken.From
-	} else if lost.Arrived > 0 && c.pairs[line] == 0 {
-		c.pairs[line] = lost.To
-	}
-
-	return c
+	return o
 }
 
-// isShifted reports whether the cells of a column have changed rows. Then even a value that is new may be in a wrong
-// row. Users share groups and attributes, and ordinary edits exchange them, so those need more evidence.
-func isShifted(c Column, field int) bool {
-	onlyMoved := c.moved > 0 && c.moved == c.Arrived
-	mostlyMoved := c.distinct >= minShifted && 2*c.moved >= c.Arrived
-	mostlyExchanged := c.distinct >= 2 && 2*c.moved > c.Arrived
-	isSorted := mostlyExchanged && 3*c.runsNow <= 2*c.runsWas
-
-	switch field {
-	case fields.Group:
-		hasGap := c.moved > 0 && c.Emptied > 0 // no edit leaves a group empty
-		return hasGap || isSorted || (onlyMoved && c.moved >= minShifted)
-	case fields.Attributes:
-		return mostlyMoved || isSorted || (onlyMoved && (c.moved >= minShifted || c.Emptied > 0))
+// countValues returns one pass's share of the values that edits have set or removed, by checksum.
+func countValues(cells iter.Seq2[int, Sums], hadOwn []bool, pass, passes uint64) map[uint64]value {
+	values := map[uint64]value{}
+	for _, cell := range cells {
+		for _, sum := range []uint64{cell.Was, cell.Now} {
+			if cell.Now != cell.Was && sum != EmptySum && sum%passes == pass {
+				values[sum] = value{}
+			}
+		}
 	}
 
-	return mostlyMoved || len(c.pairs) == maxPairs
+	for line, cell := range cells {
+		if v, found := values[cell.Was]; found {
+			v.had, v.owner = v.had+1, line
+			values[cell.Was] = v
+		}
+		if v, found := values[cell.Now]; found && cell.Now != cell.Was {
+			v.got++
+			v.first, v.last = cmp.Or(v.first, line), line
+			v.replacesOwn = v.replacesOwn || hadOwn[line]
+			values[cell.Now] = v
+		}
+	}
+
+	return values
 }
 
 // Moved returns the value of Change.Moved for a line that sets some fields. columns are by field.
 func Moved(columns []Column, line int, edited fields.Set) string {
-	const cause = ", as after sorting only some columns, or deleting or copying a cell"
-
 	for field, c := range columns {
 		if other, found := c.pairs[line]; found {
-			return fmt.Sprintf("has its %s mixed up with that of line %d%s", fields.Names[field], other, cause)
+			return fmt.Sprintf("has its %s mixed up with that of line %d, as after sorting only some columns, or "+
+				"deleting or copying a cell", fields.Names[field], other)
 		}
-		if edited[field] && isShifted(c, field) {
-			return "may have the " + fields.Names[field] + " of another row" + cause
+		if edited[field] && c.isDamaged {
+			return "has its " + fields.Names[field] + " in a column that seems to be shifted, cleared or sorted alone"
 		}
 	}
 
