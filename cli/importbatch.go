@@ -32,7 +32,7 @@ type importLine struct {
 	op           string
 	condition    string // a precondition, as a member of the line's JSON object with a leading comma
 	created      string // for a replace, the creation time from httpapi.CreatedValue; "" leaves it to the cluster
-	maybeCreated bool   // an earlier attempt or an earlier import may have created the user
+	maybeCreated bool   // an earlier attempt or an earlier import may have written the user
 	lacksReplace bool   // the last attempt was a replace, which the gateway or the cluster does not have
 	status       int    // the HTTP status that goes with reason
 	reason       string // why the line was rejected
@@ -44,6 +44,8 @@ type importLine struct {
 	merged  []byte        // the user to send in place of Text
 	preview *plannedWrite // what a dry run found that the merge would write
 	private []string      // the cluster's private attributes, once the user has been read
+
+	etag string // set by a bulk command, whose Text is a whole line of a batch with this precondition
 
 	restored backup.User // set by a restore, which sends a user again without a value that is taken
 	yielded  []string    // the fields that were left out

@@ -59,6 +59,18 @@ func TestBatchesShrinkToFitThePath(t *testing.T) {
 	}
 }
 
+func TestBulkBatchesShrinkToFitThePath(t *testing.T) {
+	t.Parallel()
+	proxy := newBulkRig(t, 100).behind(func(q *http.Request) int {
+		if q.ContentLength > 2000 {
+			return http.StatusRequestEntityTooLarge
+		}
+		return 0
+	})
+
+	expectRun(t, 0, "100 deleted", "user", "delete", "--filter=id:*", "--yes", "--gateway", proxy)
+}
+
 func TestPagesShrinkToFitThePath(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)

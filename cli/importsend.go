@@ -31,11 +31,15 @@ const maxLookup = 50
 // twice as much.
 const quickRequest = requestTimeout / 5
 
-// requestSize is how many bytes of users a request may carry. It adapts to the speed of the network and to the size
-// limits of the gateway and its proxies.
-type requestSize struct {
-	current int
-	ceiling int // upper limit for current; an HTTP 413 response lowers it
+// sender is how one goroutine of an import, a restore or a bulk command sends its batches.
+type sender struct {
+	post     func(httpapi.Client, []*importLine, importFlags) error // leaves the lines pending that are to be sent again
+	flags    importFlags
+	note     func(string)
+	patience time.Duration // how long a gateway may be unreachable
+
+	size    int // how many bytes of users a request may carry; it adapts to the speed of the network
+	maxSize int // an HTTP 413 response lowers it
 }
 
 // senders are the channels of some goroutines that send batches to a gateway.
@@ -67,7 +71,7 @@ func startSenders(ctx context.Context, n int, gateway httpapi.Client, flags impo
 
 // sendBatches is one sender. It imports one batch after another.
 func sendBatches(ctx context.Context, gateway httpapi.Client, flags importFlags, pool senders) {
-	size := requestSize{maxBatchBytes, maxBatchBytes}
+	s := sender{postLines, flags, func(note string) { pool.notes <- note }, requestTimeout, maxBatchBytes, maxBatchBytes}
 
 	for {
 		var batch importBatch
@@ -93,7 +97,7 @@ func sendBatches(ctx context.Context, gateway httpapi.Client, flags importFlags,
 			if flags.DryRun {
 				acceptLines(batch.lines)
 			} else {
-				err = sendLines(writer, batch.lines, flags, &size, pool.notes)
+				err = sendLines(context.WithoutCancel(ctx), &s, writer, batch.lines)
 			}
 
 			open := unreadLines(batch.lines, flags)
@@ -127,61 +131,56 @@ func acceptLines(lines []importLine) {
 }
 
 // sendLines sends lines until each has a final state. Under overload this can take many attempts, so only attempts
-// that finish no line count toward maxRetries.
-func sendLines(gateway httpapi.Client, lines []importLine, flags importFlags, size *requestSize,
-	notes chan<- string) error {
-	remaining := len(lines)
-	stalled := 0
+// that finish no line count toward maxRetries. Once ctx has ended, it finishes the attempt, but repeats none.
+func sendLines(ctx context.Context, s *sender, gateway httpapi.Client, lines []importLine) error {
+	remaining, stalled := len(lines), 0
 	reached := time.Now()
 
-	for {
-		pending := pendingLines(lines)
-		if len(pending) == 0 {
-			return nil
-		}
+	for pending := pendingLines(lines); len(pending) > 0; pending = pendingLines(lines) {
 		if len(pending) < remaining {
-			remaining = len(pending)
-			stalled = 0
+			remaining, stalled = len(pending), 0
 		}
 
-		pending, sent := takeLines(pending, size.current)
+		taken, sent := takeLines(pending, s.size)
 		start := time.Now()
-		err := postLines(gateway, pending, sent)
-		*size = resize(*size, sent, time.Since(start), err)
+		err := s.post(gateway, taken, s.flags)
+		if httpapi.MayBeTooSlow(err) {
+			s.size = sent / 4
+		} else if err == nil && time.Since(start) < quickRequest {
+			s.size = min(2*max(s.size, sent), s.maxSize)
+		}
 
 		switch {
-		case errors.Is(err, httpapi.ErrTooLarge) && len(pending) > 1:
-			notes <- "a request was too large for the gateway or its proxy, so batches are now smaller"
+		case errors.Is(err, httpapi.ErrTooLarge) && len(taken) > 1:
+			s.size, s.maxSize = sent/2, sent/2
+			s.note("a request was too large for the gateway or its proxy, so batches are now smaller")
 			continue
 		case errors.Is(err, httpapi.ErrTooLarge):
-			reject(pending[0], http.StatusRequestEntityTooLarge, err.Error())
+			reject(taken[0], http.StatusRequestEntityTooLarge, err.Error())
 			continue
 		case !errors.Is(err, httpapi.ErrUnreachable):
 			reached = time.Now()
-		case time.Since(reached) > requestTimeout:
+		case time.Since(reached) > s.patience:
 			return err
 		default:
-			notes <- unreachableNote(err)
+			s.note(unreachableNote(err))
 		}
 
-		if stalled == maxRetries || errors.Is(err, httpapi.ErrPermanent) {
+		isFinal := errors.Is(err, httpapi.ErrPermanent) || errors.Is(err, errNoTimes)
+		if stalled == maxRetries || isFinal || (err != nil && ctx.Err() != nil) {
 			return cmp.Or(err, errNoProgress)
 		}
 		stalled++
 
-		if slices.ContainsFunc(pending, isUncertain) {
-			time.Sleep(retryDelay)
-		}
-
-		for _, line := range pending {
-			planRetry(line, flags)
-		}
-
-		if flags.KeepCreated && slices.ContainsFunc(pending, func(line *importLine) bool { return line.lacksReplace }) {
-			return errNoTimes // a create in place of the replace would give the user a wrong time
+		if err != nil || slices.ContainsFunc(taken, isBusy) {
+			time.Sleep(s.patience / maxRetries)
 		}
 	}
+
+	return nil
 }
+
+func isBusy(line *importLine) bool { return line.status == http.StatusServiceUnavailable }
 
 // unreachableNote returns the message for a gateway that does not accept connections. Import and export keep retrying
 // for a while, because the gateway may be starting.
@@ -220,25 +219,13 @@ func takeLines(lines []*importLine, limit int) (taken []*importLine, size int) {
 	return lines, size
 }
 
-// resize returns the size limit for the next request, given the bytes sent, duration and error of the last request.
-func resize(size requestSize, sent int, took time.Duration, err error) requestSize {
-	switch {
-	case errors.Is(err, httpapi.ErrTooLarge):
-		return requestSize{sent / 2, sent / 2}
-	case httpapi.MayBeTooSlow(err):
-		size.current = sent / 4
-	case err == nil && took < quickRequest:
-		size.current = min(2*max(size.current, sent), size.ceiling)
-	}
-
-	return size
-}
-
-// postLines sends lines as one batch request and records the response to each. size is that of their users.
-func postLines(gateway httpapi.Client, lines []*importLine, size int) error {
+// postLines sends lines as one batch request, and records the response to each. It uses no idempotency key, which the
+// nodes would have to remember for every user.
+func postLines(gateway httpapi.Client, lines []*importLine, flags importFlags) error {
 	const envelope = 64 // about the bytes around a user
 
 	var body bytes.Buffer
+	_, size := takeLines(lines, maxBatchBytes)
 	body.Grow(size + envelope*len(lines))
 	for _, line := range lines {
 		fmt.Fprintf(&body, `{"op":%q,"user":%s`, line.op, bodyOf(line))
@@ -259,6 +246,16 @@ func postLines(gateway httpapi.Client, lines []*importLine, size int) error {
 		}
 		for _, e := range result.Problem.Errors {
 			line.reason += "; " + strings.TrimPrefix(e.Field+": "+e.Detail, ": ")
+		}
+	}
+	if errors.Is(err, httpapi.ErrPermanent) {
+		return err
+	}
+
+	for _, line := range lines {
+		planRetry(line, flags)
+		if flags.KeepCreated && line.lacksReplace {
+			err = errNoTimes // a create in place of the replace would give the user a wrong time
 		}
 	}
 

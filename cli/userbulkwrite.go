@@ -28,12 +28,6 @@ const (
 // bulkPatience is how long the writes of a batch are repeated. It outlasts the restart of a gateway or a node.
 const bulkPatience = 30 * time.Second
 
-// matchWrite is the write of one match, with its result.
-type matchWrite struct {
-	id string
-	httpapi.Write
-}
-
 // writeMatches writes the users in a file from saveMatches, and adds the results to s. After a signal or a failure it
 // still awaits the batches in flight, so that the counts are exact.
 func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, file io.ReaderAt, s bulkSummary,
@@ -44,7 +38,7 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 	defer progress.Stop(display)
 
 	matches := bufio.NewReader(io.NewSectionReader(file, 0, math.MaxInt64))
-	finished := make(chan []matchWrite)
+	finished := make(chan importBatch)
 	total, unsent := s.Remaining, s.Remaining
 
 	for inFlight := 0; ; inFlight-- {
@@ -54,18 +48,24 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 				stop(err)
 			}
 			unsent -= int64(len(batch))
-			go func() { finished <- sendMatches(ctx, gateway, batch) }()
+			go func() {
+				retrying, cancel := context.WithTimeout(ctx, bulkPatience)
+				defer cancel()
+				via := sender{postMatches, importFlags{}, func(string) {}, bulkPatience, maxBatchBytes, maxBatchBytes}
+				finished <- importBatch{lines: batch, err: sendLines(retrying, &via, gateway, batch)}
+			}()
 		}
 		if inFlight == 0 {
 			break
 		}
 
 		progress.Set(display, progress.Update{Phase: "writing", Unit: "users", Done: total - s.Remaining, Total: total})
-		for _, result := range <-finished {
-			s = countMatch(s, result, display)
-			if result.Err != nil && !concernsOneUser(httpapi.StatusOf(result.Err)) {
-				stop(result.Err)
-			}
+		batch := <-finished
+		for i := range batch.lines {
+			s = countMatch(s, &batch.lines[i], display)
+		}
+		if batch.err != nil {
+			stop(batch.err)
 		}
 	}
 
@@ -77,7 +77,8 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 }
 
 // readMatches returns the writes of the next n matches, or of fewer if they are large.
-func readMatches(matches *bufio.Reader, write bulkWrite, n int64) (batch []matchWrite, _ error) {
+func readMatches(matches *bufio.Reader, write bulkWrite, n int64) ([]importLine, error) {
+	batch := make([]importLine, 0, n)
 	for size := 0; n > 0 && size < bulkBatchBytes; n-- {
 		match, err := matches.ReadString('\n')
 		if err != nil {
@@ -86,69 +87,55 @@ func readMatches(matches *bufio.Reader, write bulkWrite, n int64) (batch []match
 
 		id, etag, _ := strings.Cut(strings.TrimSpace(match), " ")
 		write.User.ID, write.IfMatch = &id, etag
-		line, _ := json.Marshal(&write) // the flags were validated
-		batch = append(batch, matchWrite{id, httpapi.Write{Line: line, IfMatch: etag}})
-		size += len(line)
+		line := importLine{etag: etag}
+		line.ID = id
+		line.Text, _ = json.Marshal(&write) // the flags were validated
+		batch = append(batch, line)
+		size += len(line.Text)
 	}
 
 	return batch, nil
 }
 
-// sendMatches sends a batch, and returns its writes with their results. It retries for longer than an idempotency key
-// lasts, which the ETags make safe. But a write may then fail because of its own earlier attempt, so a doubt remains.
-func sendMatches(ctx context.Context, gateway httpapi.Client, pending []matchWrite) (done []matchWrite) {
-	for start := time.Now(); len(pending) > 0; {
-		writes := make([]httpapi.Write, len(pending))
-		for i, match := range pending {
-			writes[i] = match.Write
-		}
-		httpapi.WriteAll(gateway, writes)
+// postMatches sends lines with an idempotency key, so that the counts are exact. Their ETags make it safe to repeat
+// them after the key has expired. But a write may then fail because of its own earlier attempt, so a doubt remains.
+func postMatches(gateway httpapi.Client, lines []*importLine, _ importFlags) (err error) {
+	writes := make([]httpapi.Write, len(lines))
+	for i, line := range lines {
+		writes[i] = httpapi.Write{Line: line.Text, IfMatch: line.etag}
+	}
+	httpapi.WriteAll(gateway, writes)
 
-		var again []matchWrite
-		mayRetry := ctx.Err() == nil && time.Since(start) < bulkPatience
-		for i, match := range pending {
-			err := writes[i].Err
-			if err != nil && errors.Is(match.Err, httpapi.ErrUncertain) {
-				err = httpapi.Uncertain(err)
-			}
-
-			match.Err = err
-			if err != nil && httpapi.IsTemporary(err) && mayRetry {
-				again = append(again, match)
-			} else {
-				done = append(done, match)
-			}
-		}
-
-		pending = again
-		if len(pending) > 0 {
-			time.Sleep(time.Second) // what a gateway asks for in Retry-After
+	for i, write := range writes {
+		line, status := lines[i], httpapi.StatusOf(write.Err)
+		line.maybeCreated = line.maybeCreated || errors.Is(write.Err, httpapi.ErrUncertain)
+		switch {
+		case write.Err == nil:
+			line.state = lineChanged
+		case status == http.StatusPreconditionFailed, status == http.StatusConflict, status == http.StatusUnprocessableEntity:
+			reject(line, status, write.Err.Error())
+		default: // the other users would fare no better
+			err = write.Err
 		}
 	}
 
-	return done
-}
-
-// concernsOneUser reports whether the writes of other users may succeed although one has failed with a status.
-func concernsOneUser(status int) bool {
-	return status == http.StatusPreconditionFailed || status == http.StatusConflict ||
-		status == http.StatusUnprocessableEntity
+	return err
 }
 
 // countMatch adds the result of a write to s, and reports a user that needs attention.
-func countMatch(s bulkSummary, result matchWrite, display progress.Display) bulkSummary {
-	switch err := result.Err; {
-	case err == nil:
+func countMatch(s bulkSummary, line *importLine, display progress.Display) bulkSummary {
+	switch {
+	case isWritten(line):
 		s.Written++
-	case errors.Is(err, httpapi.ErrUncertain):
+	case line.maybeCreated:
 		s.Uncertain++
-		progress.Note(display, "uncertain "+result.id+": the write may have been applied")
-	case httpapi.StatusOf(err) == http.StatusPreconditionFailed:
+		progress.Note(display, "uncertain "+line.ID+": the write may have been applied")
+	case line.status == http.StatusPreconditionFailed:
 		s.Skipped++
-		progress.Note(display, "skipped "+result.id+": the user was changed or deleted after it matched")
-	case concernsOneUser(httpapi.StatusOf(err)):
+		progress.Note(display, "skipped "+line.ID+": the user was changed or deleted after it matched")
+	case line.state == lineRejected:
 		s.Rejected++
-		progress.Note(display, "rejected "+result.id+": "+err.Error())
+		progress.Note(display, "rejected "+line.ID+": "+line.reason)
 	default:
 		return s
 	}
