@@ -23,4 +23,6 @@ const (
 	// restart of the leader and through a move.
 	HealingSince = 7
 	OverlapSince = 7 // a node can have several WAL writes in flight
+
+	ElementsSince = 8 // constraints can have the option Each
 )

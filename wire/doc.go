@@ -62,7 +62,7 @@
 // Version 5 adds attributes and times to each record, and the kinds from 39 on. Version 6 adds those from 41 on,
 // and the selection of a search. Version 7 adds those from 42 on: a witness that is also a learner uses position and
 // stored for its suffix, and copyend and copied for its new replica. A former replica sends the leader a fetch, and
-// gets stored if the shard is served and in sync.
+// gets stored if the shard is served and in sync. Version 8 has the same frames, and allows unique arrays.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
@@ -252,7 +252,7 @@
 //	match unless            preconditions. [] is none, [1] matches a user of any version, and
 //	                        [2 epoch lsn epoch lsn …], at most 16 pairs, matches a user with one of these versions.
 //	                        The write is applied only if the user satisfies match and does not satisfy unless
-//	tokens                  from version 5: [reservation epoch lsn upto …], at most 32; see Token
+//	tokens                  from version 5: [reservation epoch lsn upto …], at most 512 (32 before version 8); see Token
 //	constraints             from version 5: [field state …], at most 32 (4 in version 5); see Constraint. With it, and in
 //	                        get and write, revision is that of the constraints, and also exists only from version 5
 //	shards                  [shard shard …], at most 4096

@@ -25,8 +25,11 @@ type Constraint struct {
 // MaxConstraintsIn5 is how many constraints a peer with protocol version 5 can decode.
 const MaxConstraintsIn5 = 4
 
-// maxConstraints allows for eight fields, each with every set of options.
+// maxConstraints allows for eight fields, each with four sets of options.
 const maxConstraints = 8 * 4
+
+// maxTokens allows for a full array under each constraint. Before version 8, a write needs at most maxConstraints.
+const maxTokens = 16 * maxConstraints
 
 var (
 	tokenElements      = append([]Shape{{Name: "reservation", Type: String}}, uintElements("epoch", "lsn", "upto")...)
@@ -35,7 +38,7 @@ var (
 
 	constraintRevision = addedIn(Unique, revision)
 
-	tokens = addedIn(Unique, listField("tokens", tokenElements, maxConstraints, writeToken, readToken,
+	tokens = addedIn(Unique, listField("tokens", tokenElements, maxTokens, writeToken, readToken,
 		func(m *Message) *[]Token { return &m.Tokens }))
 	constraints = addedIn(Unique, listField("constraints", constraintElements, maxConstraints, writeConstraint,
 		readConstraint, func(m *Message) *[]Constraint { return &m.Constraints }))

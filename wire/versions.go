@@ -3,7 +3,7 @@ package wire
 // The lowest and highest protocol version that this build supports.
 const (
 	Least = 3
-	Most  = 7
+	Most  = 8
 )
 
 // The first protocol version with each addition to the frames. A connection has those of the version that it has
