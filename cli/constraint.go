@@ -45,7 +45,7 @@ type sharedValue struct {
 
 // createConstraint runs "tandem index create --unique".
 func createConstraint(out printer, gateway httpapi.Client, flags indexCreateFlags) error {
-	field := shard.WithOptions(flags.Name, flags.IgnoreCase, flags.PerGroup)
+	field := constraintName(flags)
 	create := httpapi.CreateConstraint
 	if flags.DryRun {
 		create = httpapi.ProjectConstraint

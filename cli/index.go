@@ -92,6 +92,7 @@ type indexCreateFlags struct {
 	Force  bool   `help:"Create the index even if users and indexes then take more than twice the users' JSON. With --unique: remove the field's options." env:"-"`
 	DryRun bool   `help:"Show the projected space, and change nothing." xor:"mode" env:"-"`
 
+	Each       bool `help:"With --unique: the attribute is an array of up to 16 strings, each of which only one user may have." env:"-"`
 	IgnoreCase bool `help:"With --unique: values are the same if they differ only in case or Unicode composition." env:"-"`
 	PerGroup   bool `help:"With --unique: only users of the same group must differ. A lookup then needs the group." env:"-"`
 	waitFlags
@@ -99,11 +100,24 @@ type indexCreateFlags struct {
 
 // Validate is called by kong.
 func (flags indexCreateFlags) Validate() error {
-	if !flags.Unique && (flags.IgnoreCase || flags.PerGroup) {
-		return errors.New("--ignore-case and --per-group need --unique")
+	if !flags.Unique && (flags.Each || flags.IgnoreCase || flags.PerGroup) {
+		return errors.New("--each, --ignore-case and --per-group need --unique")
 	}
 
-	return checkIndexName(flags.Name, flags.Unique)
+	if err := checkIndexName(flags.Name, flags.Unique); err != nil {
+		return err
+	}
+
+	return checkIndexName(constraintName(flags), flags.Unique)
+}
+
+// constraintName returns the field with all options that are asked for.
+func constraintName(flags indexCreateFlags) string {
+	if flags.Each {
+		flags.Name += shard.Each
+	}
+
+	return shard.WithOptions(flags.Name, flags.IgnoreCase, flags.PerGroup)
 }
 
 // Run runs "tandem index create". With JSON output it prints the gateway's response to the change and, after waiting,
@@ -112,7 +126,7 @@ func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
 	var err error
 	name := flags.Name
 	if flags.Unique {
-		name = shard.WithOptions(name, flags.IgnoreCase, flags.PerGroup) + shard.UniqueSuffix
+		name = constraintName(flags) + shard.UniqueSuffix
 		err = createConstraint(out, gateway, flags)
 	} else {
 		err = createIndex(out, gateway, flags)

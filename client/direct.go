@@ -24,6 +24,7 @@ import (
 	"tandem/wire"
 	"tandem/wire/certs"
 	"tandem/wire/host"
+	"tandem/wire/peer"
 )
 
 const (
@@ -264,7 +265,7 @@ func errorOf(ctx context.Context, op *Op, outcome *router.Outcome) error {
 		return e
 	}
 
-	id, field := op.record.ID, outcome.Message.Record.Name // see router.Do for the field
+	id := op.record.ID
 	switch outcome.Message.Result {
 	case wire.Found, wire.Created, wire.Updated, wire.Deleted:
 		return nil
@@ -273,9 +274,10 @@ func errorOf(ctx context.Context, op *Op, outcome *router.Outcome) error {
 	case wire.Exists:
 		return Error{Class: ErrExists, Detail: "user " + id + " already exists"}
 	case wire.Taken:
-		return Error{Class: ErrNotUnique, Field: field, Detail: "another user has this value of " + field}
+		detail, faults := api.NotUnique(peer.OutcomeOf(outcome.Message))
+		return Error{Class: ErrNotUnique, Field: faults[0].Field, Detail: detail}
 	case wire.NotString:
-		return invalidFields(api.FieldError{Field: field, Detail: "expected a string, because the attribute is unique"})
+		return invalidFields(api.NotAllowed(peer.OutcomeOf(outcome.Message)))
 	case wire.Mismatch:
 		return Error{Class: ErrPreconditionFailed, Detail: "user " + id + " has changed, or does not exist"}
 	case wire.Oversized:

@@ -15,8 +15,15 @@ const MaxConstraints = 8
 
 const earlyMaxConstraints = 4
 
+// maxNames is how many constraints a gateway can be told of. A field has several while its options change.
+const maxNames = 4 * MaxConstraints
+
+// MaxElements is how long an array under a constraint with the option Each can be.
+const MaxElements = 16
+
 // The options of a constraint. Its name is its field, followed by its options in this order.
 const (
+	Each       = "+each"
 	IgnoreCase = "+ignore-case"
 	PerGroup   = "+per-group"
 )
@@ -38,6 +45,9 @@ func HasOption(name, option string) bool { return strings.Contains(name, option)
 // WithOptions returns a constraint's name with further options.
 func WithOptions(name string, ignoreCase, perGroup bool) string {
 	full := FieldOf(name)
+	if HasOption(name, Each) {
+		full += Each
+	}
 	if ignoreCase || HasOption(name, IgnoreCase) {
 		full += IgnoreCase
 	}
@@ -83,9 +93,13 @@ func CheckField(field string) error {
 func CheckConstraint(name string) error { return cmp.Or(checkOptions(name), CheckField(FieldOf(name))) }
 
 func checkOptions(name string) error {
-	if strings.TrimSuffix(strings.TrimSuffix(name, PerGroup), IgnoreCase) != FieldOf(name) {
-		return fmt.Errorf("%q %w: expected only %s, %s or both, in this order, after the field", name, ErrField,
+	rest, hasEach := strings.CutSuffix(strings.TrimSuffix(strings.TrimSuffix(name, PerGroup), IgnoreCase), Each)
+	if rest != FieldOf(name) {
+		return fmt.Errorf("%q %w: expected only %s, %s and %s, in this order, after the field", name, ErrField, Each,
 			IgnoreCase, PerGroup)
+	}
+	if hasEach && rest == EmailField {
+		return fmt.Errorf("%q %w: a user has one email; keep several in an attribute", name, ErrField)
 	}
 
 	return nil
@@ -141,11 +155,16 @@ func VersionToAdd(all *Constraints, name string) (version uint64, ok bool) {
 	for _, c := range all.List {
 		fields[FieldOf(c.Field)] = true
 	}
-	if name == FieldOf(name) && len(fields) <= earlyMaxConstraints {
-		return UniqueSince, true
+	ok = len(fields) <= MaxConstraints && (len(all.List) < maxNames || ConstraintOn(all, name).State != 0)
+
+	switch {
+	case HasOption(name, Each):
+		return ElementsSince, ok
+	case name == FieldOf(name) && len(fields) <= earlyMaxConstraints:
+		return UniqueSince, ok
 	}
 
-	return OptionsSince, len(fields) <= MaxConstraints
+	return OptionsSince, ok
 }
 
 // UniqueSuffix follows the name of a constraint in a list of indexes, to ask for a constraint instead of an index.

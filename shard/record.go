@@ -55,7 +55,7 @@ const (
 	// Unreserved means that the write lacks a valid token for the reservation Record.ID, of the field Reply.Field. With
 	// an empty record, it means that the request's revision of the constraints is outdated.
 	Unreserved
-	NotString // the unique attribute Reply.Field would not be a string
+	NotString // the unique attribute Reply.Field would not be a string, or an array that its constraint allows
 	Taken     // another user has the value, of the field Reply.Field; for a Fence, the user has it
 	Forbidden // the change has NoPrivate, and names the private attribute Reply.Field
 )
@@ -150,6 +150,10 @@ type Reply struct {
 	Field   string // for the results from Unreserved on: the field or attribute concerned
 	Touched int    // how many nodes took part in serving the request
 	Users   uint64 // for a count: the number of users in the shard
+
+	// Detail may say more about Field. For Unreserved, it lists all values that need a token. For an array, it has the
+	// index of the element that is Taken, or for NotString what is expected.
+	Detail string
 
 	Changes *Changes // for a read of the change feed
 }

@@ -61,5 +61,5 @@ func sampledBytes(sample textapi.IndexSample, name string) uint64 {
 	}
 
 	all := sample.Indexes[shard.IndexNames[shard.GroupIndex]] + sample.Users*shard.ReservationExtra
-	return all - all*sample.Exempt[field]/sample.Users
+	return all - all*sample.Exempt[field]/sample.Users + all*sample.Further[field]/sample.Users
 }

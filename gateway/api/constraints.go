@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"tandem/shard"
 )
 
 // ConstraintStatus describes one unique constraint.
@@ -63,4 +65,26 @@ func GroupConflicts(conflicts []Conflict) (groups [][]string, notStrings []strin
 	slices.Sort(notStrings)
 
 	return slices.CompactFunc(groups, func(a, b []string) bool { return a[0] == b[0] }), notStrings
+}
+
+// NotAllowed returns the fault of a write with the result NotString.
+func NotAllowed(reply shard.Reply) FieldError {
+	const expectedString = "expected a string, because the attribute is unique"
+
+	return FieldError{Field: reply.Field, Detail: cmp.Or(reply.Detail, expectedString)}
+}
+
+// NotUnique describes a write with the result Taken. The first fault names the field. For an array, a second one names
+// the element, as in attributes.logins.0.
+func NotUnique(reply shard.Reply) (detail string, faults []FieldError) {
+	const expected = "expected a value that no other user has"
+
+	detail = "another user has this value of " + reply.Field
+	faults = []FieldError{{Field: reply.Field, Detail: expected}}
+	if reply.Detail != "" {
+		detail += ", at index " + reply.Detail
+		faults = append(faults, FieldError{Field: reply.Field + "." + reply.Detail, Detail: expected})
+	}
+
+	return detail, faults
 }

@@ -16,7 +16,8 @@ import (
 
 // A batch's lines for one shard are sent in groups called waves, and each wave passes admission control separately.
 // Admission is first come, first served, so limiting the cost of a wave lets other batches take turns. A line costs 1,
-// plus 1 for every bytesPerCost bytes, because a long line delays other requests more.
+// or as much as it has unique values, plus 1 for every bytesPerCost bytes, because a long line delays other requests
+// more.
 const (
 	maxWaveCost  = 32
 	bytesPerCost = 1024
@@ -36,6 +37,7 @@ type batchLine struct {
 	user       wire.Record
 	fields     uint8 // see wire.Message.Fields
 	shard      int
+	values     int // how many reservations it may request at once
 	conditions api.Preconditions
 
 	hasRandomID bool
@@ -58,7 +60,7 @@ const (
 
 // deferRivals moves each line that has the same unique value as another user's earlier line to the second round, with
 // all later lines of its user. The earlier line then gets the value, and the two do not void each other's reservations.
-// It reports whether it has moved any.
+// It counts each line's values, and reports whether it has moved any line.
 func deferRivals(constraints []shard.Constraint, lines []batchLine) bool {
 	if len(constraints) == 0 {
 		return false
@@ -69,6 +71,7 @@ func deferRivals(constraints []shard.Constraint, lines []batchLine) bool {
 	for i := range lines {
 		line, id := &lines[i], lines[i].user.ID
 		for _, v := range unique.Gained(constraints, &shard.Record{}, (*shard.Record)(&line.user)) {
+			line.values++
 			if first, claimed := claimants[v.Reservation]; !claimed {
 				claimants[v.Reservation] = id
 			} else if first != id && v.Reservation != "" {
@@ -180,7 +183,7 @@ func executeShard(service *Service, c *call, queue []*batchLine, start int64, do
 // nextWaveSize returns how many lines from the front of a queue fit into one wave, and their cost.
 func nextWaveSize(queue []*batchLine) (n, cost int) {
 	for _, line := range queue {
-		lineCost := min(1+len(line.text)/bytesPerCost, maxWaveCost)
+		lineCost := min(max(1, line.values)+len(line.text)/bytesPerCost, maxWaveCost)
 		if cost+lineCost > maxWaveCost {
 			break
 		}

@@ -10,6 +10,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
+	"tandem/wire/peer"
 )
 
 // outcomeResponse returns the response to a finished get or write of the user with the given id. success is the HTTP
@@ -62,12 +63,11 @@ func outcomeResponse(id string, op *router.Operation, success int, include api.I
 		if denied := forbiddenWrite(op.Message.Fields, &op.Message.Record, include.Hidden); denied != nil {
 			return *denied
 		}
-		resp = problem(api.CodeNotUnique, "another user has this value of "+record.Name,
-			api.FieldError{Field: record.Name, Detail: "expected a value that no other user has"})
+		detail, faults := api.NotUnique(peer.OutcomeOf(outcome.Message))
+		resp = problem(api.CodeNotUnique, detail, faults...)
 
 	case wire.NotString:
-		resp = problem(api.CodeInvalidField, "the user has invalid fields",
-			api.FieldError{Field: record.Name, Detail: "expected a string, because the attribute is unique"})
+		resp = problem(api.CodeInvalidField, "the user has invalid fields", api.NotAllowed(peer.OutcomeOf(outcome.Message)))
 
 	case wire.Mismatch:
 		conditions := &op.Conditions

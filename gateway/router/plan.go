@@ -142,13 +142,24 @@ func planQuery(j *Job, uniques []uniqueField) plan {
 	}
 
 	p.literalPlus = at >= 0 && p.rest.Terms[at].Op&^search.Caseless == search.HasLooseText
-	if verified && !slices.Contains(j.unsuitable, FromUnique) {
-		p.rest.Terms = slices.Concat(p.rest.Terms[:at], p.rest.Terms[at+1:]) // no jump passes a required term
-		return asLookups(p, []lookup{{p.field, canonical, shard.ReservationID(p.field, canonical)}})
-	}
-	if at >= 0 { // what stands in for a lookup finds only the exact value
+	if at >= 0 { // a lookup, and what stands in for one, finds only the exact value
+		exact := p.rest.Terms[at]
+		hasElements := shard.HasOption(p.field, shard.Each)
+		excludesArrays := hasElements && exact.Op&^search.Caseless == search.Equal
+
+		if verified && !slices.Contains(j.unsuitable, FromUnique) {
+			if !excludesArrays {
+				p.rest.Terms = slices.Concat(p.rest.Terms[:at], p.rest.Terms[at+1:]) // no jump passes a required term
+			}
+			return asLookups(p, []lookup{{p.field, canonical, shard.ReservationID(p.field, canonical)}})
+		}
+
+		op := search.Equal
+		if hasElements && !excludesArrays {
+			op = search.Has
+		}
 		p.rest.Terms = slices.Clone(p.rest.Terms)
-		p.rest.Terms[at].Op = search.Equal | (p.rest.Terms[at].Op & search.Caseless)
+		p.rest.Terms[at].Op = op | (exact.Op & search.Caseless)
 	}
 
 	// The email index ignores only ASCII case. A list that is no search has nothing else, and logins must go on.

@@ -86,7 +86,8 @@ func groupsIn(terms []search.Term) []string {
 func identifyingFields(terms []search.Term, uniques []uniqueField, group string) []string {
 	fields := make([]string, len(terms))
 	for i, t := range terms {
-		if t.Op&^search.Caseless != search.Equal || t.Value[0] != '"' {
+		op := t.Op &^ search.Caseless
+		if (op != search.Equal && op != search.Has) || t.Value[0] != '"' {
 			continue
 		}
 
@@ -121,6 +122,9 @@ func chooseTerms(terms []search.Term, fields []string, group string) (chosen []i
 		}
 		if t.Else == 0 || (isDecided && t.Value == group) {
 			fails[i] = rejected
+		}
+		if fields[i] != "" && t.Op&^search.Caseless == search.Has {
+			fails[i] = fails[i+1] // the next term looks for the key of an object, which a unique attribute cannot be
 		}
 
 		needed[i] = needed[holds[i]]

@@ -11,11 +11,12 @@ import (
 	"tandem/wire/peer"
 )
 
-// work is the state of an operation that takes several requests (steps) because of a unique constraint.
+// work is the state of an operation that takes several steps because of a unique constraint.
 type work struct {
 	job      unique.Job
 	touched  uint64 // one bit for each node that has taken part in a step
 	bypassed uint64 // as for unique.FirstNode
+	round    round  // the current step, if it has several requests
 }
 
 // AwaitConstraints returns the cluster's constraints. If no node has reported them yet, it waits for that until the
@@ -49,38 +50,35 @@ func workFor(op *Operation, set *ViewSet) *work {
 func needsStep(op *Operation) bool {
 	m := op.Outcome.Message
 
-	return m != nil && (op.work != nil || m.Result == wire.Unreserved)
+	return m != nil && (op.work != nil || (m.Result == wire.Unreserved && writesUser(op)))
 }
 
-// takeStep passes an operation's response, if it has one, to its job. It then either schedules the job's next request,
-// or leaves the job's result in op.Outcome.
-func takeStep(op *Operation, set *ViewSet, now int64) {
+// takeStep passes the responses to operation i's last step, if any, to its job. It then either schedules the job's next
+// step, or leaves the job's result in the operation's Outcome.
+func takeStep(router *Router, wave *Wave, i int, e *event) {
+	op := &wave.Operations[i]
 	if op.work == nil {
 		op.work = &work{job: unique.Written(op.Message.Record.ID)}
 	}
 	w, response := op.work, op.Outcome.Message
 
-	known := unique.Known{Constraints: &set.Constraints, Views: set.Views}
-	if response != nil && op.stepSent == 1 { // the time of a failover says nothing about the next step
-		known.Took = now - response.At
+	var answered []Operation
+	if isInRound(op) {
+		answered, w.round = w.round.wave.Operations, round{}
+	} else if response != nil {
+		answered = wave.Operations[i : i+1]
 	}
 
-	var reply *shard.Reply
-	if response != nil {
-		reply = new(peer.OutcomeOf(response))
-		w.touched |= 1 << op.Outcome.node
-		w.bypassed |= 1 << op.retry.view.Leader
-		w.bypassed &^= 1 << op.Outcome.node
-		if other := shard.PeerIn(op.retry.view, op.Outcome.node); response.Touched > 1 && other != shard.NoNode {
-			w.touched |= 1 << other
-		}
+	replies := make([]shard.Reply, 0, 1)
+	for j := range answered {
+		replies = append(replies, peer.OutcomeOf(answered[j].Outcome.Message))
+		noteNodes(w, &answered[j])
 	}
 
 	var next unique.Next
-	w.job, next = unique.Step(w.job, known, reply)
-
-	switch next.Kind {
-	case 0:
+	known := unique.Known{Constraints: &e.set.Constraints, Views: e.set.Views, Took: timeTaken(answered, e.now)}
+	w.job, next = unique.Step(w.job, known, replies)
+	if next.Kind == 0 {
 		if response == nil {
 			response = &wire.Message{Kind: wire.Outcome}
 		}
@@ -88,22 +86,52 @@ func takeStep(op *Operation, set *ViewSet, now int64) {
 		response.Touched = uint64(bits.OnesCount64(w.touched))
 		op.Outcome.Message = response
 		return
-	case unique.WriteUser:
+	}
+
+	first := &next.Requests[0]
+	switch {
+	case len(next.Requests) > 1 && e.now < e.deadline: // otherwise Do gives up before it sends anything
+		startRound(router, wave, i, next)
+	case next.Kind == unique.WriteUser:
 		op.step = new(op.Message)
-		op.step.Revision, op.step.Tokens = next.Change.Revision, next.Change.Tokens
+		op.step.Revision, op.step.Tokens = first.Change.Revision, first.Change.Tokens
 	default:
-		op.step = peer.RequestFrame(next.Shard, &next.Change)
+		op.step = peer.RequestFrame(first.Shard, &first.Change)
 	}
 
 	// The previous step is settled. Its attempts that are still pending count only against maxPendingAttempts.
-	view := set.Views[next.Shard]
-	op.retry = retryState{view: view, node: unique.FirstNode(view, w.bypassed), due: now + next.Pause}
+	view := e.set.Views[first.Shard]
+	op.retry = retryState{view: view, node: unique.FirstNode(view, w.bypassed), due: e.now + next.Pause}
 	op.steps++
 	op.stepSent, op.byNode = 0, [shard.MaxNodes]nodeTally{}
 	op.open, op.uncertain = op.open[:0], false
 	op.reported = none
 	op.timing.LastError = errUnfinished
 	op.Outcome = Outcome{}
+}
+
+// noteNodes records which nodes have served a request of some work.
+func noteNodes(w *work, op *Operation) {
+	node := op.Outcome.node
+	w.touched |= 1 << node
+	w.bypassed |= 1 << op.retry.view.Leader
+	w.bypassed &^= 1 << node
+	if other := shard.PeerIn(op.retry.view, node); op.Outcome.Message.Touched > 1 && other != shard.NoNode {
+		w.touched |= 1 << other
+	}
+}
+
+// timeTaken returns how long the requests of a step took, or 0 if one was retried: the time of a failover says nothing
+// about the next step.
+func timeTaken(answered []Operation, now int64) (took int64) {
+	for i := range answered {
+		if answered[i].stepSent > 1 {
+			return 0
+		}
+		took = max(took, now-answered[i].Outcome.Message.At)
+	}
+
+	return took
 }
 
 // writesUser reports whether an operation's current request can change a user.

@@ -8,6 +8,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/shard/admit"
+	"tandem/shard/unique"
 	"tandem/wire"
 	"tandem/wire/host"
 )
@@ -21,6 +22,9 @@ type Wave struct {
 	replies chan reply // has room for a reply to every attempt that can be pending, so links never block
 	timer   *time.Timer
 	shared  bool // a link or a Timing still refers to this wave, so it must not be reused
+
+	isRound  bool   // its operations are the requests of another operation's step
+	bypassed uint64 // in a round, as for unique.FirstNode
 }
 
 // Operation is a get or a write. The caller sets Message and Conditions, and Do sets Outcome. Message and Conditions
@@ -92,7 +96,7 @@ func NextWave(last *Wave, n int) *Wave {
 
 	return &Wave{
 		Operations: make([]Operation, n),
-		replies:    make(chan reply, maxPendingAttempts*n),
+		replies:    make(chan reply, (maxPendingAttempts+1)*n), // one for the end of a round
 		timer:      time.NewTimer(time.Hour),
 	}
 }
@@ -104,10 +108,10 @@ func NextWave(last *Wave, n int) *Wave {
 // it is sent again with the same request id, to the replica that planRetry chooses. A late response to an earlier
 // attempt can still finish the operation.
 //
-// A write that gives a user a unique value also reserves it, and may end in wire.Taken or wire.NotString. The name in
-// the outcome's record is then the field.
+// A write that gives a user a unique value also reserves it, and may end in wire.Taken or wire.NotString. The
+// outcome then names the field; see peer.OutcomeOf.
 func Do(router *Router, w *Wave, began int64) []Operation {
-	deadline := min(began+int64(router.Config.Deadline), cmp.Or(w.Expires, math.MaxInt64))
+	deadline := deadlineOf(router, w, began)
 	e := event{to: len(w.Operations), set: router.Views.Load(), now: host.Clock(), deadline: deadline, wakeAt: deadline}
 	defer w.timer.Stop()
 
@@ -115,8 +119,11 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 	for i := range w.Operations {
 		op := &w.Operations[i]
 		resetOperation(op, e.set, began, e.now)
+		if w.isRound { // like any later step, it waits for no burst
+			op.retry.node, op.retry.due = unique.FirstNode(op.retry.view, w.bypassed), e.now
+		}
 		if op.work != nil {
-			takeStep(op, e.set, e.now)
+			takeStep(router, w, i, &e)
 		}
 		if !isFinished(op) {
 			unfinished++
@@ -131,8 +138,14 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 			}
 
 			failed := checkAttempt(op, i, &e)
+			if isInRound(op) {
+				collectRound(op, &e)
+			}
 			if needsStep(op) {
-				takeStep(op, e.set, e.now)
+				takeStep(router, w, i, &e)
+			}
+			if isInRound(op) && !isFinished(op) {
+				continue
 			}
 			if !isFinished(op) {
 				overBudget := needsBudget(&op.retry, failed, &e) && !router.gate.AllowRetry()
@@ -141,7 +154,9 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 
 			if isFinished(op) {
 				op.Outcome.UncertainAttempts = uncertainAttempts(op)
-				op.Outcome.Timing = finishTiming(router, e.set, op, e.now)
+				if !w.isRound {
+					op.Outcome.Timing = finishTiming(router, e.set, op, e.now)
+				}
 				w.shared = w.shared || op.pending > 0 || op.Outcome.Timing != nil
 				unfinished--
 				continue
@@ -158,6 +173,10 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 
 		awaitEvent(router, w, &e)
 	}
+}
+
+func deadlineOf(router *Router, w *Wave, began int64) int64 {
+	return min(began+int64(router.Config.Deadline), cmp.Or(w.Expires, math.MaxInt64))
 }
 
 // resetOperation clears the state left by an earlier use of the wave, and schedules an operation's first attempt at

@@ -88,16 +88,21 @@ func handleIndexSample(wiring *bus.Wiring, args []string) any {
 	}
 
 	response := textapi.IndexSample{Users: uint64(len(sample.Users)), JSON: sample.JSON,
-		Stored: store.TableBytes(sample.Users, 1, yield), Indexes: map[string]uint64{}, Exempt: map[string]uint64{}}
+		Stored: store.TableBytes(sample.Users, 1, yield), Indexes: map[string]uint64{}, Exempt: map[string]uint64{},
+		Further: map[string]uint64{}}
 	for i, name := range shard.IndexNames {
 		response.Indexes[name] = store.TableBytes(sample.Indexes[i], store.FilterEntries[i], yield)
 	}
 	for i, c := range constraints {
 		response.Exempt[c.Field] = response.Users
+		delete(response.Further, c.Field) // args may repeat a constraint
 		for _, record := range sample.Users {
 			user, _ := store.DecodeValue(record.Value) // AddToSample has checked it
 			values := unique.Gained(constraints[i:i+1], &shard.Record{}, &user)
-			response.Exempt[c.Field] -= uint64(len(values))
+			response.Exempt[c.Field] -= uint64(min(len(values), 1))
+			if len(values) > 1 {
+				response.Further[c.Field] += uint64(len(values) - 1)
+			}
 		}
 	}
 

@@ -13,6 +13,7 @@ import (
 const (
 	noConstraintsYet = "unique constraints need protocol 5" + becomesActive
 	noOptionsYet     = "options, and more than four unique fields, need protocol 6" + becomesActive
+	noElementsYet    = "unique elements need protocol 8" + becomesActive
 	becomesActive    = ", which becomes active ten minutes after the last node was upgraded or started"
 )
 
@@ -44,9 +45,13 @@ func handleUniqueList(wiring *bus.Wiring, _ []string) any {
 
 // constraintStep returns the changeStep of a constraint. Creating one that is not verified repeats its check. With
 // keepOptions, it refuses to remove all options of a field, which a tool that does not know of them would otherwise do.
+// Nor does it then remove shard.Each, without which every write of an array would fail.
 func constraintStep(keepOptions bool) changeStep {
 	return func(first, now *views.State, name string, create bool) (_ []byte, result *textapi.IndexResult) {
-		if latest := latestEnabled(&now.Constraints, name); keepOptions && latest != "" && latest != name {
+		latest := latestEnabled(&now.Constraints, shard.FieldOf(name))
+		losesAll := name == shard.FieldOf(name) && latest != shard.FieldOf(latest)
+		losesEach := shard.HasOption(latest, shard.Each) && !shard.HasOption(name, shard.Each)
+		if keepOptions && (losesAll || losesEach) {
 			return nil, &textapi.IndexResult{Code: textapi.Refused, Error: "the field has the constraint " + latest +
 				"; name its options, or remove them with force=true (--force on the command line)"}
 		}
@@ -73,6 +78,8 @@ func constraintStep(keepOptions bool) changeStep {
 		case !fits:
 			result = &textapi.IndexResult{Code: textapi.Refused,
 				Error: fmt.Sprintf("at most %d fields can be unique; drop a constraint first", shard.MaxConstraints)}
+		case now.Version < needs && needs == shard.ElementsSince:
+			result = &textapi.IndexResult{Code: textapi.Refused, Error: noElementsYet}
 		case now.Version < needs:
 			result = &textapi.IndexResult{Code: textapi.Refused, Error: noOptionsYet}
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"tandem/shard"
+	"tandem/shard/search"
 	"tandem/wire"
 )
 
@@ -13,9 +14,15 @@ import (
 // A gateway with version 5 takes a name with options for an attribute that nobody has. Its writes still succeed,
 // because the user's leader names each missing reservation. Names that its frame has no room for share one entry:
 // a backup through that gateway splits them at the commas, and so records all.
+//
+// Before version 8, a gateway's lookup would miss the elements of an array. It is therefore never told that such a
+// constraint is verified (rule R106).
 func ConstraintsFor(all *shard.Constraints, version uint64) (list []wire.Constraint) {
 	crowded := version < shard.OptionsSince && len(all.List) > wire.MaxConstraintsIn5
 	for _, c := range all.List {
+		if version < shard.ElementsSince && c.State == shard.Verified && shard.HasOption(c.Field, shard.Each) {
+			c.State = shard.Checking
+		}
 		if !crowded || c.State != shard.Dropping {
 			list = append(list, wire.Constraint{Field: c.Field, State: c.State})
 		}
@@ -37,16 +44,26 @@ func ConstraintsFor(all *shard.Constraints, version uint64) (list []wire.Constra
 // RefuseOldLookup returns the error frame for a search that stands in for a lookup which the sender's protocol version
 // cannot make, or nil. Its caller would take an empty page to mean that nobody has the value.
 func RefuseOldLookup(all *shard.Constraints, version uint64, m *wire.Message) *wire.Message {
-	if m.Kind != wire.Search || version >= shard.OptionsSince {
+	if m.Kind != wire.Search || version >= shard.ElementsSince {
 		return nil
 	}
 
 	known := ConstraintsFor(all, version)
-	for _, a := range m.Query.Attributes {
-		field := shard.AttributePrefix + a.Key
-		isOn := func(c shard.Constraint) bool { return c.State != shard.Dropping && shard.FieldOf(c.Field) == field }
-		isUsable := func(c wire.Constraint) bool { return c.State != shard.Dropping && c.Field == field }
-		if slices.ContainsFunc(all.List, isOn) && !slices.ContainsFunc(known, isUsable) {
+	for _, c := range all.List {
+		field := shard.FieldOf(c.Field)
+		isSought := func(a search.Attribute) bool { return shard.AttributePrefix+a.Key == field }
+		isUsable := func(k wire.Constraint) bool { return k.State != shard.Dropping && k.Field == field }
+
+		var misses bool
+		if version < shard.OptionsSince {
+			misses = c.State != shard.Dropping && slices.ContainsFunc(m.Query.Attributes, isSought) &&
+				!slices.ContainsFunc(known, isUsable)
+		} else if shard.HasOption(c.Field, shard.Each) && m.Selection != nil { // the sender compares the whole array
+			path := search.Path("", strings.TrimPrefix(field, shard.AttributePrefix))
+			at, _ := search.Required(m.Selection.Terms, path)
+			misses = at >= 0
+		}
+		if misses {
 			return ErrorFrame(m.ID, wire.Stuck, "the release of this gateway or client cannot look up "+field+"; upgrade it")
 		}
 	}

@@ -20,7 +20,7 @@ const (
 )
 
 // Run runs a job to its result. change is the caller's write, for a job that has one. A refusal of that write is the
-// result, and Unavailable leaves open whether it is applied. Other requests are repeated until the deadline, after
+// result, and Unavailable leaves open whether it is applied. Other rounds are repeated until the deadline, after
 // which the result is Busy.
 func Run(wiring *bus.Wiring, job unique.Job, change *shard.Change, deadline int64) unique.Next {
 	state := wiring.State.Load()
@@ -29,16 +29,20 @@ func Run(wiring *bus.Wiring, job unique.Job, change *shard.Change, deadline int6
 	for next.Kind != 0 {
 		time.Sleep(time.Duration(next.Pause))
 
-		e := &replica.Event{Kind: replica.WriteAsked, Shard: next.Shard, Change: next.Change, Deadline: deadline}
 		wait := time.Duration(deadline - host.Clock())
 		if next.Kind == unique.WriteUser {
-			e.Change = *change
-			e.Change.Revision, e.Change.Tokens = next.Change.Revision, next.Change.Tokens
-			wait = replica.WaitFor
+			write, granted := *change, &next.Requests[0].Change
+			write.Revision, write.Tokens = granted.Revision, granted.Tokens
+			*granted, wait = write, replica.WaitFor
+		}
+		events := make([]*replica.Event, len(next.Requests))
+		for i, r := range next.Requests {
+			events[i] = &replica.Event{Kind: replica.WriteAsked, Shard: r.Shard, Change: r.Change, Deadline: deadline}
 		}
 
 		began := host.Clock()
-		reply := ask(wiring, e, wait)
+		replies := ask(wiring, wait, events...)
+		reply := replies[len(replies)-1]
 		state = wiring.State.Load()
 		known := unique.Known{Constraints: &state.Constraints, Views: state.Views, Took: host.Clock() - began}
 
@@ -46,7 +50,7 @@ func Run(wiring *bus.Wiring, job unique.Job, change *shard.Change, deadline int6
 		case reply.Refusal != 0 && next.Kind == unique.WriteUser:
 			return unique.Next{Reply: reply}
 		case reply.Refusal == 0:
-			job, next = unique.Step(job, known, &reply)
+			job, next = unique.Step(job, known, replies)
 		default:
 			next.Pause = int64(retryPause)
 		}
@@ -63,28 +67,39 @@ func Run(wiring *bus.Wiring, job unique.Job, change *shard.Change, deadline int6
 	return next
 }
 
-// ask sends a request to the leader of its shard, and waits for the response.
-func ask(wiring *bus.Wiring, e *replica.Event, wait time.Duration) shard.Reply {
-	reply := make(chan shard.Reply, 1)
-	e.Caller = reply
+// ask sends each request to the leader of its shard, and returns the responses in order, up to the first refusal.
+func ask(wiring *bus.Wiring, wait time.Duration, requests ...*replica.Event) (replies []shard.Reply) {
+	pending := make([]chan shard.Reply, len(requests))
+	for i, e := range requests {
+		pending[i] = make(chan shard.Reply, 1)
+		e.Caller = pending[i]
 
-	leader := wiring.State.Load().Views[e.Shard].Leader
-	link := wiring.Links[leader].Load()
-	if leader == wiring.Self || e.Kind == replica.BarrierAsked {
-		wiring.ByShard[e.Shard].Requests <- []*replica.Event{e}
-	} else if link == nil || !bus.Offer(link.Relays, bus.Relay{Request: e}) {
-		return shard.Reply{Refusal: shard.Busy, Reason: "too many requests are being relayed to the leader"}
+		leader := wiring.State.Load().Views[e.Shard].Leader
+		link := wiring.Links[leader].Load()
+		if leader == wiring.Self || e.Kind == replica.BarrierAsked {
+			wiring.ByShard[e.Shard].Requests <- []*replica.Event{e}
+		} else if link == nil || !bus.Offer(link.Relays, bus.Relay{Request: e}) {
+			pending[i] <- shard.Reply{Refusal: shard.Busy, Reason: "too many requests are being relayed to the leader"}
+		}
 	}
 
 	timeout := time.NewTimer(wait)
 	defer timeout.Stop()
 
-	select {
-	case r := <-reply:
-		return r
-	case <-timeout.C:
-		return shard.Reply{Refusal: shard.Unavailable, Reason: "the leader of a shard is not responding"}
+	for _, response := range pending {
+		reply := shard.Reply{Refusal: shard.Unavailable, Reason: "the leader of a shard is not responding"}
+		select {
+		case reply = <-response:
+		case <-timeout.C:
+		}
+
+		replies = append(replies, reply)
+		if reply.Refusal != 0 {
+			break
+		}
 	}
+
+	return replies
 }
 
 // runAll runs jobs concurrently, and returns their results, or the first refusal. It then pauses for at least as long

@@ -22,7 +22,8 @@ var errNotCurrent = errors.New("the replica is not in sync")
 func RunSweeper(wiring *bus.Wiring) {
 	started := host.Clock()
 	sweptAt := map[int]int64{}
-	prunedIn := map[int]uint64{} // the revision of the constraints
+	kept := map[int]unique.Counts{} // by the last sweep
+	prunedIn := map[int]uint64{}    // the revision of the constraints
 	ticks := time.Tick(sweepInterval)
 
 	for {
@@ -43,9 +44,13 @@ func RunSweeper(wiring *bus.Wiring) {
 			info := &infos[i]
 			s := info.State.Shard
 			idle := info.Now - max(sweptAt[s], started)
-			due := s == request.Shard || shard.SweepDue(info.Reserved, info.Users, len(all.List), idle)
-			leads := info.State.Known && info.State.View.Leader == wiring.Self
 			unpruned := prunedIn[s] != all.Revision
+			if unpruned {
+				delete(kept, s)
+			}
+			counts := unique.Counts{Reserved: info.Reserved, Users: info.Users}
+			due := s == request.Shard || unique.SweepDue(counts, kept[s], len(all.List), idle)
+			leads := info.State.Known && info.State.View.Leader == wiring.Self
 			routine := request.Done == nil && leads && (due || unpruned)
 			if s != request.Shard && !routine {
 				continue
@@ -60,7 +65,7 @@ func RunSweeper(wiring *bus.Wiring) {
 				cursor, err = store.NewCursor(scanned.Scan)
 			}
 			if err == nil {
-				err = sweep(wiring, s, scanned.Scan, cursor, !due)
+				counts.Reserved, err = sweep(wiring, s, scanned.Scan, cursor, !due)
 			}
 			store.CloseScan(scanned.Scan)
 
@@ -69,7 +74,7 @@ func RunSweeper(wiring *bus.Wiring) {
 				prunedIn[s] = all.Revision
 			}
 			if err == nil && due {
-				sweptAt[s] = host.Clock()
+				sweptAt[s], kept[s] = host.Clock(), counts
 			}
 		}
 
@@ -80,14 +85,14 @@ func RunSweeper(wiring *bus.Wiring) {
 }
 
 // sweep deletes the stale reservations in a scan of shard s. If onlyShared is set, it examines only those with several
-// owners.
-func sweep(wiring *bus.Wiring, s int, scan store.Scan, cursor store.Cursor, onlyShared bool) (err error) {
+// owners. It returns how many it has examined and kept.
+func sweep(wiring *bus.Wiring, s int, scan store.Scan, cursor store.Cursor, onlyShared bool) (kept uint64, err error) {
 	for left := cursor.Reserved; left > 0 && err == nil; {
 		var reservations []shard.Record
 		reservations, cursor, err = store.ReadUsers(scan, cursor, int(min(left, batchRecords)), batchBytes)
 		if err != nil {
 			bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, scan, err, store.IsCorruption(err))
-			return err
+			return 0, err
 		}
 		left -= uint64(len(reservations))
 
@@ -97,8 +102,15 @@ func sweep(wiring *bus.Wiring, s int, scan store.Scan, cursor store.Cursor, only
 				jobs = append(jobs, unique.Sweep(r))
 			}
 		}
-		_, err = runAll(wiring, jobs)
+
+		var results []unique.Next
+		results, err = runAll(wiring, jobs)
+		for i := range results {
+			if len(results[i].Holders) > 0 {
+				kept++
+			}
+		}
 	}
 
-	return err
+	return kept, err
 }

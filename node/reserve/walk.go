@@ -110,7 +110,7 @@ func walkShard(wiring *bus.Wiring, all shard.Constraints, w bus.Walk, reports ch
 
 	c := shard.ConstraintOn(&all, w.Field)
 	request := &replica.Event{Kind: replica.BarrierAsked, Shard: w.Shard, Change: shard.Change{Revision: all.Revision}}
-	barrier := ask(wiring, request, jobTimeout)
+	barrier := ask(wiring, jobTimeout, request)[0]
 	if barrier.Result != shard.Found {
 		err = errors.New(cmp.Or(barrier.Reason, errChanged.Error()))
 	}
@@ -137,12 +137,14 @@ func walkShard(wiring *bus.Wiring, all shard.Constraints, w bus.Walk, reports ch
 			return
 		}
 
-		var results []unique.Next
 		jobs, ids := jobsFor(&w.Walk, c, users)
-		results, err = runAll(wiring, jobs)
-		for i := range results {
-			if len(results[i].Holders) > 1 {
-				addConflict(&w.Walk, ids[i], results[i].Holders)
+		for done := 0; err == nil && (done == 0 || done < len(jobs)); done += batchRecords { // runAll also paces the scan
+			var results []unique.Next
+			results, err = runAll(wiring, jobs[done:min(done+batchRecords, len(jobs))])
+			for i := range results {
+				if len(results[i].Holders) > 1 {
+					addConflict(&w.Walk, ids[done+i], results[i].Holders)
+				}
 			}
 		}
 

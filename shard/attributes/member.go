@@ -2,6 +2,7 @@ package attributes
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -52,20 +53,51 @@ func FirstOf(text string, keys []string) string {
 	return ""
 }
 
-// Text returns the string that attributes in normal form have under a top-level key, which needs no escapes. If the key
-// is missing or null, the string is empty. If it has any other value, isText is false and text is that value's JSON.
-func Text(attributes, key string) (text string, isText bool) {
+// Get returns the JSON that attributes in normal form have under a top-level key, which needs no escapes. If the key is
+// missing or null, it returns "".
+func Get(attributes, key string) (value string) {
 	for HasMember(attributes) {
 		name, afterName := Next(attributes)
-		text, attributes = Next(afterName)
-		if keyOf(name) != key || text == "null" {
-			continue
+		value, attributes = Next(afterName)
+		if keyOf(name) == key && value != "null" {
+			return value
 		}
-		if unquoted, err := jsontext.AppendUnquote(nil, text); err == nil {
-			return string(unquoted), true
-		}
-		return text, false
 	}
 
-	return "", true
+	return ""
+}
+
+// Text returns the string under a key, as for Get. For any other value, isText is false and text is its JSON.
+func Text(attributes, key string) (text string, isText bool) {
+	value := Get(attributes, key)
+	if unquoted, err := jsontext.AppendUnquote(nil, value); err == nil {
+		return string(unquoted), true
+	}
+
+	return value, value == ""
+}
+
+// Strings returns the texts in a result of Get. ok is false unless that is empty, a string, or an array of strings with
+// at most maxElements of them. With 0, no array is accepted.
+func Strings(value string, maxElements int) (texts []string, ok bool) {
+	if maxElements == 0 || !strings.HasPrefix(value, "[") {
+		value, maxElements = "["+value+"]", 1
+	}
+
+	texts = make([]string, 0, min(maxElements, 1+strings.Count(value, ",")))
+	for len(value) > len("[]") {
+		element, rest := Next(value)
+		if element[0] != '"' || len(texts) == maxElements {
+			return nil, false
+		}
+
+		text := keyOf(element)
+		if strings.Contains(text, `\`) {
+			unquoted, _ := jsontext.AppendUnquote(nil, element) // the normal form is valid
+			text = string(unquoted)
+		}
+		texts, value = append(texts, text), rest
+	}
+
+	return texts, true
 }

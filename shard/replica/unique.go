@@ -48,7 +48,8 @@ func checkRevision(r *State, e *Event) *shard.Reply {
 func checkTokens(r *State, e *Event, gained []unique.Value) *shard.Reply {
 	for _, v := range gained {
 		if v.Reservation == "" {
-			return &shard.Reply{Result: shard.NotString, Field: v.Field, Touched: 1}
+			expected := unique.Expected(constraintsOf(e), v.Field)
+			return &shard.Reply{Result: shard.NotString, Field: v.Field, Detail: expected, Touched: 1}
 		}
 	}
 
@@ -63,7 +64,8 @@ func checkTokens(r *State, e *Event, gained []unique.Value) *shard.Reply {
 		s, _ := shard.ShardOf(shard.Layout{Shards: len(e.Cluster.Views)}, v.Reservation)
 		fenced := s < len(r.Leading.Floors) && !isAbove(token, r.Leading.Floors[s])
 		if fenced || token.UpTo < r.View.Epoch || e.Change.Revision != e.Cluster.Constraints.Revision {
-			return &shard.Reply{Result: shard.Unreserved, Record: shard.Record{ID: v.Reservation}, Field: v.Field, Touched: 1}
+			return &shard.Reply{Result: shard.Unreserved, Record: shard.Record{ID: v.Reservation}, Field: v.Field,
+				Detail: unique.Listed(gained), Touched: 1}
 		}
 	}
 

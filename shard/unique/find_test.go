@@ -22,13 +22,13 @@ func TestLookupFindsNobodyOnlyUnderItsRevision(t *testing.T) {
 		"dropped":        {dropped, &shard.Reply{Result: shard.Unreserved}, shard.Unreserved},
 	} {
 		job, _ := Step(Find(shard.EmailField, "ada@example.org"), verified, nil)
-		job, _ = Step(job, verified, reservation)
-		job, next := Step(job, c.known, &shard.Reply{Result: shard.Found, Record: shard.Record{ID: "ada"}})
-		if next.Kind != ReadReservation || next.Change.Revision != 2 {
+		job, _ = after(job, verified, reservation)
+		job, next := after(job, c.known, &shard.Reply{Result: shard.Found, Record: shard.Record{ID: "ada"}})
+		if next.Kind != ReadReservation || next.Requests[0].Change.Revision != 2 {
 			t.Fatalf("%s: after an owner without the value, got %+v, want a read of the reservation in revision 2", name, next)
 		}
 
-		if _, next = Step(job, c.known, c.reply); next.Kind != 0 || next.Reply.Result != c.want {
+		if _, next = after(job, c.known, c.reply); next.Kind != 0 || next.Reply.Result != c.want {
 			t.Errorf("%s: got %+v, want the result %d", name, next, c.want)
 		}
 	}

@@ -15,7 +15,7 @@ const (
 // Job is the state of a piece of work between two steps.
 type Job struct {
 	goal     goal
-	asked    Kind   // the request that awaits its response; 0 before the first
+	asked    Kind   // of the round that awaits its responses; 0 before the first
 	revision uint64 // of the constraints, in all requests since the job last began
 	epoch    uint64 // of the user's shard, as last known; its tokens are valid up to it (rule R69)
 	setbacks int    // how often the job has had to repeat a step under this revision
@@ -23,15 +23,24 @@ type Job struct {
 	delayed  bool   // it has paused, or one of its requests has needed a retry
 
 	user    shard.Record // only the id is set, unless the write is a create
-	wanted  []Value      // the values that remain to be reserved; the job works on the first
+	wanted  []Value      // only a write can want several
 	tokens  []shard.Token
-	written bool   // the user's leader has found that the write lacks only tokens
-	taken   string // the field whose value another user has
+	written bool  // the user's leader has found that the write lacks only tokens
+	taken   Value // one that another user has
 
-	reservation shard.Reservation // as it was last read
-	unasked     []string          // the users that remain to be asked for its value, the current one first
-	holders     []string          // those that have it
-	vacant      bool              // a lookup has found that none has it
+	met     []owner  // the users to fence before the wanted values can be taken over
+	owners  []string // of the reservation that was read last; a lookup removes those that it has asked
+	holders []string // those that have its value
+
+	constraint, sought string // of a lookup
+	vacant             bool   // it has found that no owner has the value
+}
+
+// owner is a user that the reservation of a wanted value names.
+type owner struct {
+	id    string
+	value int // the index in Job.wanted
+	token shard.Token
 }
 
 // Write returns the job that applies a change. The caller keeps the change, and sends it for each request of the kind
@@ -51,7 +60,7 @@ func Written(id string) Job { return Job{goal: writing, asked: WriteUser, user: 
 // Find returns the job that reads the user with a value, given in its Canonical form. Its result is Found, Missing, or
 // Unreserved if the named constraint is not verified.
 func Find(name, value string) Job {
-	return Job{goal: finding, wanted: []Value{{name, shard.ReservationID(name, value)}}}
+	return Job{goal: finding, constraint: name, sought: value}
 }
 
 // Walk returns the job that reserves the value of an existing user. Its result has Holders.
@@ -61,7 +70,10 @@ func Walk(id string, v Value) Job {
 
 // Sweep returns the job that deletes a reservation if it is stale.
 func Sweep(r shard.Record) Job {
-	return Job{goal: sweeping, wanted: []Value{{Reservation: r.ID}}, reservation: shard.ReservationOf(&r)}
+	job := Job{goal: sweeping, wanted: []Value{{Reservation: r.ID}}}
+	meetOwners(&job, 0, shard.ReservationOf(&r))
+
+	return job
 }
 
 // Known is what the caller of Step knows of the cluster. It may be outdated.
@@ -69,7 +81,7 @@ type Known struct {
 	Constraints *shard.Constraints
 	Views       []shard.View
 
-	Took int64 // ns that the job's last request took, if it needed no retry; otherwise 0
+	Took int64 // ns that the job's last round took, if it needed no retry; otherwise 0
 }
 
 // Kind is the kind of a job's request.
@@ -77,20 +89,29 @@ type Kind uint8
 
 // The kinds of request.
 const (
-	WriteUser       Kind = iota + 1 // the caller's own change, with the Revision and Tokens of Next.Change
-	ReadUser                        // a get, so Next.Change has no operation
+	WriteUser       Kind = iota + 1 // the caller's own change, with the Revision and Tokens of Request.Change
+	ReadUser                        // a get, so Request.Change has no operation
 	ReadReservation                 // likewise
 	Reserve
 	Fence
 )
 
-// Next is a job's next request or, if Kind is 0, its result.
-type Next struct {
-	Kind   Kind
+// Request is a change or a read for the leader of a shard.
+type Request struct {
 	Shard  int
 	Change shard.Change
-	Pause  int64 // ns to wait before sending, so that jobs that race for a value do not undo each other for ever
+}
+
+// Next is a job's next round of requests or, if Kind is 0, its result.
+type Next struct {
+	Kind     Kind
+	Requests []Request // to be sent together; only Reserve and Fence can have several
+	Pause    int64     // ns to wait before sending, so that jobs that race for a value do not undo each other for ever
 
 	Reply   shard.Reply // the result of a write or a lookup
 	Holders []string    // the result of a walk; more than one means that the value is shared
+}
+
+func single(kind Kind, c shard.Change) Next {
+	return Next{Kind: kind, Requests: []Request{{Change: c}}}
 }

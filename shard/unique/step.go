@@ -15,33 +15,34 @@ const (
 	maxTook    = 25 * firstPause // the longest request that a pause allows for
 )
 
-// Step takes the result of a job's last request, and returns the job and what follows. reply is nil in a job's first
-// step, and never a refusal: the caller repeats a refused request, or gives up. The job that was passed in must not be
-// used again.
-func Step(job Job, known Known, reply *shard.Reply) (Job, Next) {
+// Step takes the results of a job's last round, in the order of its requests, and returns the job and what follows.
+// There are none in a job's first step, and none is a refusal: the caller repeats a refused request, or gives up. The
+// job that was passed in must not be used again.
+func Step(job Job, known Known, replies []shard.Reply) (Job, Next) {
 	var next Next
 	before := job
 	layout := shard.Layout{Shards: len(known.Views)}
 	own, _ := shard.ShardOf(layout, job.user.ID)
 	job.epoch = known.Views[own].Epoch
 	job.slowest = max(job.slowest, min(known.Took, maxTook))
-	job.delayed = job.delayed || (reply != nil && known.Took == 0)
-	outdated := reply != nil && reply.Result == shard.Unreserved && job.asked != WriteUser
+	job.delayed = job.delayed || (len(replies) > 0 && known.Took == 0)
+	isUnreserved := func(r shard.Reply) bool { return r.Result == shard.Unreserved }
+	outdated := job.asked != WriteUser && slices.ContainsFunc(replies, isUnreserved)
 
 	switch {
 	case job.asked == 0:
 		next = begin(&job, known)
 	case job.asked == WriteUser:
-		next = onWritten(&job, known, reply)
+		next = onWritten(&job, known, &replies[0])
 	case outdated: // the constraints have changed (rule R70)
 		job.setbacks++
 		next = begin(&job, known)
 	case job.asked == Reserve:
-		next = onReserved(&job, reply)
+		next = onReserved(&job, replies)
 	case job.asked == Fence:
-		next = onFenced(&job, reply)
+		next = onFenced(&job, replies)
 	default:
-		next = onRead(&job, reply)
+		next = onRead(&job, &replies[0])
 	}
 
 	if job.revision != before.revision { // the job has caught up, so it has nothing to wait for
@@ -52,9 +53,12 @@ func Step(job Job, known Known, reply *shard.Reply) (Job, Next) {
 		return job, next
 	}
 
-	next.Shard, _ = shard.ShardOf(layout, next.Change.ID)
-	if next.Kind != ReadUser {
-		next.Change.Revision = job.revision
+	for i := range next.Requests {
+		r := &next.Requests[i]
+		r.Shard, _ = shard.ShardOf(layout, r.Change.ID)
+		if next.Kind != ReadUser {
+			r.Change.Revision = job.revision
+		}
 	}
 	next.Pause = pauseBefore(&before, &job, outdated)
 	job.delayed = job.delayed || next.Pause > 0
@@ -72,7 +76,7 @@ func FirstNode(v shard.View, bypassed uint64) int {
 	return v.Leader
 }
 
-// pauseBefore returns the pause before a job's next request, given the job before and after a step. A writer that is
+// pauseBefore returns the pause before a job's next round, given the job before and after a step. A writer that is
 // about to fence an owner, or has been fenced, first leaves its rival the time for a request. On a slow cluster the two
 // would otherwise void each other's tokens until their deadlines. Most owners are not rivals, so a writer that has
 // been delayed once keeps the time that it has left, until it loses a race.
@@ -81,6 +85,9 @@ func pauseBefore(before, job *Job, outdated bool) int64 {
 	meetsOwner := before.asked == Reserve && job.asked == Fence
 	hurries := job.delayed && job.setbacks == 0
 	yields := (setBack || meetsOwner) && !hurries
+	if meetsOwner && goesFirst(job) {
+		return 0
+	}
 
 	var pause int64
 	if setBack {
@@ -96,7 +103,13 @@ func pauseBefore(before, job *Job, outdated bool) int64 {
 	return pause + int64(xxhash.Sum64String(job.user.ID)>>(before.setbacks%32)%uint64(pause))
 }
 
-// begin returns a job's first request under the known constraints. What it has learned under others is void.
+// goesFirst reports whether a writer has some of its tokens, and a lower id than the owners of its other values. If
+// writers have divided the values among them, none can finish, so one must not wait for the others (rule R105).
+func goesFirst(job *Job) bool {
+	return len(job.tokens) > 0 && !slices.ContainsFunc(job.met, func(o owner) bool { return o.id < job.user.ID })
+}
+
+// begin returns a job's first round under the known constraints. What it has learned under others is void.
 func begin(job *Job, known Known) Next {
 	job.revision = known.Constraints.Revision
 	job.tokens, job.holders = nil, nil
@@ -104,161 +117,45 @@ func begin(job *Job, known Known) Next {
 
 	switch job.goal {
 	case finding:
-		if shard.ConstraintOn(known.Constraints, job.wanted[0].Field).State != shard.Verified { // rule R72
+		if shard.ConstraintOn(known.Constraints, job.constraint).State != shard.Verified { // rule R72
 			return Next{Reply: shard.Reply{Result: shard.Unreserved}}
 		}
-		return Next{Kind: ReadReservation, Change: shard.Change{ID: job.wanted[0].Reservation}}
+		return readReservation(job)
 	case sweeping:
-		job.unasked = job.reservation.Owners
-		return fenceNext(job)
+		return fenceAll(job)
 	case writing:
 		job.wanted = slices.DeleteFunc(Gained(known.Constraints.List, &shard.Record{}, &job.user),
 			func(v Value) bool { return v.Reservation == "" }) // the leader rejects those
 	}
+	job.met = nil
 
-	return reserveNext(job)
+	return reserveAll(job)
 }
 
-// reserveNext returns the request for the next wanted value, or for the user's write once there is none.
-func reserveNext(job *Job) Next {
-	if len(job.wanted) == 0 {
-		return Next{Kind: WriteUser, Change: shard.Change{ID: job.user.ID, Tokens: slices.Clip(job.tokens)}}
-	}
-
-	return Next{Kind: Reserve, Change: shard.ReserveFor(job.wanted[0].Reservation, []string{job.user.ID}, job.epoch)}
-}
-
-// onWritten handles the response of the user's leader, which names one value at a time that lacks a token.
-func onWritten(job *Job, known Known, reply *shard.Reply) Next {
-	switch {
-	case reply.Result != shard.Unreserved:
-		return Next{Reply: *reply}
-	case job.taken != "":
-		return Next{Reply: shard.Reply{Result: shard.Taken, Field: job.taken}}
-	}
-
-	lacking := Value{Field: reply.Field, Reservation: reply.Record.ID}
-	isVoid := func(t shard.Token) bool { return t.Reservation == lacking.Reservation }
-	kept := slices.DeleteFunc(slices.Clone(job.tokens), isVoid)
-	isExpired := func(t shard.Token) bool { return t.UpTo < job.epoch }
-	if len(kept) < len(job.tokens) && !slices.ContainsFunc(job.tokens, isExpired) { // a view change is not a lost race
-		job.setbacks++
-	}
-	if job.revision != known.Constraints.Revision {
-		job.revision, kept = known.Constraints.Revision, nil
-	}
-	job.tokens, job.wanted = kept, []Value{lacking}
-	job.written = true
-
-	return reserveNext(job)
-}
-
-// onReserved handles the response of the reservation's leader.
-func onReserved(job *Job, reply *shard.Reply) Next {
-	r := shard.ReservationOf(&reply.Record)
-
-	switch {
-	case reply.Result == shard.Mismatch && job.goal != sweeping:
-		// Another job was faster, unless the reservation names this user. Then the request has met its own earlier
-		// attempt, as after a failover, which leaves no time for a pause.
-		if !slices.Equal(r.Owners, []string{job.user.ID}) {
-			job.setbacks++
-		}
-		job.holders = nil
-		return reserveNext(job)
-
-	case reply.Result == shard.Exists:
-		job.reservation, job.holders = r, nil
-		job.unasked = slices.Clone(r.Owners)
-		if i := slices.Index(job.unasked, job.user.ID); i < 0 && job.goal == walking {
-			job.unasked = append(job.unasked, job.user.ID) // it may have lost the value since the scan
-		} else if i >= 0 && job.goal == writing {
-			job.unasked = slices.Delete(job.unasked, i, i+1)
-		}
-		return fenceNext(job)
-
-	case job.goal != writing:
-		return Next{Holders: job.holders}
-	}
-
-	job.tokens = append(job.tokens, r.Token)
-	job.wanted = job.wanted[1:]
-
-	return reserveNext(job)
-}
-
-// fenceNext returns the request that fences the next of a reservation's owners. Only the first owner can have a token.
-func fenceNext(job *Job) Next {
-	token := job.reservation.Token
-	if job.unasked[0] != job.reservation.Owners[0] {
-		token.UpTo = 0
-	}
-
-	return Next{Kind: Fence, Change: shard.Change{Op: shard.Fence, ID: job.unasked[0], Tokens: []shard.Token{token}}}
-}
-
-// onFenced records whether an owner has the value. After the last owner, it replaces those that do not, provided that
-// the reservation is still the one that was fenced.
-func onFenced(job *Job, reply *shard.Reply) Next {
-	if reply.Result == shard.Taken && job.goal == writing {
-		// The write may be the retry of one that has succeeded, or fail for a reason that takes precedence. Only the
-		// user's leader knows.
-		job.taken, job.wanted = job.wanted[0].Field, nil
-		if job.written {
-			return Next{Reply: shard.Reply{Result: shard.Taken, Field: job.taken}}
-		}
-		return reserveNext(job)
-	}
-
-	if reply.Result == shard.Taken {
-		job.holders = append(job.holders, job.unasked[0])
-	}
-	job.unasked = job.unasked[1:]
-	if len(job.unasked) > 0 {
-		return fenceNext(job)
-	}
-
-	owners := job.holders[:min(len(job.holders), shard.MaxOwners)]
-	if job.goal == writing {
-		owners = []string{job.user.ID}
-	} else if slices.Equal(owners, job.reservation.Owners) {
-		return Next{Holders: job.holders}
-	}
-
-	var upTo uint64
-	if slices.Equal(owners, []string{job.user.ID}) {
-		upTo = job.epoch
-	}
-	fenced := job.reservation.Token
-	change := shard.ReserveFor(fenced.Reservation, owners, upTo)
-	change.Match = shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{Epoch: fenced.Epoch, LSN: fenced.LSN}}}
-
-	return Next{Kind: Reserve, Change: change}
+func readReservation(job *Job) Next {
+	return single(ReadReservation, shard.Change{ID: shard.ReservationID(job.constraint, job.sought)})
 }
 
 // onRead continues a lookup. An owner without the value means that nobody had it at some moment since the reservation
 // was read, because nobody else can take it until the owner has given it up (rule R72). That holds only if the
 // constraint was not dropped meanwhile, so the reservation's leader is then asked again, under the same revision.
 func onRead(job *Job, reply *shard.Reply) Next {
-	wanted := job.wanted[0]
-
 	switch {
 	case job.asked == ReadUser:
-		values := Gained([]shard.Constraint{{Field: wanted.Field}}, &shard.Record{}, &reply.Record)
-		if reply.Result == shard.Found && Includes(values, wanted.Reservation) {
+		if reply.Result == shard.Found && hasValue(&reply.Record, job.constraint, job.sought) {
 			return Next{Reply: *reply}
 		}
-		job.unasked = job.unasked[1:]
+		job.owners = job.owners[1:]
 	case reply.Result == shard.Found && !job.vacant:
-		job.unasked = shard.ReservationOf(&reply.Record).Owners
+		job.owners = shard.ReservationOf(&reply.Record).Owners
 	default:
 		return Next{Reply: shard.Reply{Result: shard.Missing}}
 	}
 
-	if len(job.unasked) == 0 {
+	if len(job.owners) == 0 {
 		job.vacant = true
-		return Next{Kind: ReadReservation, Change: shard.Change{ID: wanted.Reservation}}
+		return readReservation(job) // to confirm the revision
 	}
 
-	return Next{Kind: ReadUser, Change: shard.Change{ID: job.unasked[0]}}
+	return single(ReadUser, shard.Change{ID: job.owners[0]})
 }

@@ -14,11 +14,16 @@ func knownIn(epoch uint64) Known {
 		Constraints: &shard.Constraints{Revision: 2, List: []shard.Constraint{{Field: "email", State: shard.Verified}}}}
 }
 
+// after is Step for a round of one request.
+func after(job Job, known Known, reply *shard.Reply) (Job, Next) {
+	return Step(job, known, []shard.Reply{*reply})
+}
+
 // signUp returns the create of a user after the given response to its first Reserve.
 func signUp(result shard.Result, owner string) (Job, Next) {
 	job, next := Step(Write(shard.Create, &shard.Record{ID: "a", Email: "e"}), knownIn(1), nil)
-	return Step(job, knownIn(1), &shard.Reply{Result: result,
-		Record: shard.Record{ID: next.Change.ID, Name: owner, Group: 1, Epoch: 1, LSN: 1}})
+	return after(job, knownIn(1), &shard.Reply{Result: result,
+		Record: shard.Record{ID: next.Requests[0].Change.ID, Name: owner, Group: 1, Epoch: 1, LSN: 1}})
 }
 
 func TestWriterLeavesItsRivalTheTimeForARequest(t *testing.T) {
@@ -33,8 +38,8 @@ func TestWriterLeavesItsRivalTheTimeForARequest(t *testing.T) {
 		}
 
 		void := &shard.Reply{Result: shard.Unreserved,
-			Record: shard.Record{ID: next.Change.Tokens[0].Reservation}, Field: "email"}
-		if _, next = Step(job, knownIn(epoch), void); next.Kind != Reserve || next.Pause < least || next.Pause > 2*least {
+			Record: shard.Record{ID: next.Requests[0].Change.Tokens[0].Reservation}, Field: "email"}
+		if _, next = after(job, knownIn(epoch), void); next.Kind != Reserve || next.Pause < least || next.Pause > 2*least {
 			t.Errorf("with a void token in epoch %d: got %+v, want to reserve after %d ns or more", epoch, next, least)
 		}
 	}
@@ -44,24 +49,24 @@ func TestWriterDoesNotPauseWithoutARival(t *testing.T) {
 	job, _ := signUp(shard.Exists, "b")
 	later := knownIn(1)
 	later.Constraints.Revision++
-	if _, next := Step(job, later, &shard.Reply{Result: shard.Unreserved}); next.Kind != Reserve || next.Pause != 0 {
+	if _, next := after(job, later, &shard.Reply{Result: shard.Unreserved}); next.Kind != Reserve || next.Pause != 0 {
 		t.Errorf("after the constraints changed: got %+v, want to reserve at once", next)
 	}
 
-	job, _ = Step(Written("a"), knownIn(1), &shard.Reply{Result: shard.Unreserved, Record: shard.Record{ID: "#1"}})
+	job, _ = after(Written("a"), knownIn(1), &shard.Reply{Result: shard.Unreserved, Record: shard.Record{ID: "#1"}})
 	retried := knownIn(2)
 	retried.Took = 0
 	owned := &shard.Reply{Result: shard.Exists, Record: shard.Record{ID: "#1", Name: "b"}}
-	if _, next := Step(job, retried, owned); next.Kind != Fence || next.Pause != 0 {
+	if _, next := after(job, retried, owned); next.Kind != Fence || next.Pause != 0 {
 		t.Errorf("after a failover: got %+v, want to fence at once", next)
 	}
 
-	for owner, pauses := range map[string]bool{"a": false, "c": true} {
+	for owner, kind := range map[string]Kind{"a": Reserve, "c": Fence} {
 		job, _ = signUp(shard.Exists, "b")
-		job, _ = Step(job, knownIn(1), &shard.Reply{Result: shard.Missing})
+		job, _ = after(job, knownIn(1), &shard.Reply{Result: shard.Missing})
 		changed := &shard.Reply{Result: shard.Mismatch, Record: shard.Record{ID: "#1", Name: owner}}
-		if _, next := Step(job, retried, changed); next.Kind != Reserve || (next.Pause > 0) != pauses {
-			t.Errorf("after a takeover for %s: got %+v, want to reserve, with a pause: %v", owner, next, pauses)
+		if _, next := after(job, retried, changed); next.Kind != kind || (next.Pause > 0) != (kind == Fence) {
+			t.Errorf("after a takeover for %s: got %+v, want the kind %d, and a pause only for a rival", owner, next, kind)
 		}
 	}
 }

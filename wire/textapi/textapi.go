@@ -158,6 +158,9 @@ type IndexSample struct {
 
 	// Exempt counts the users that need no reservation, by unique field. Earlier releases report none.
 	Exempt map[string]uint64 `json:"exempt,omitempty"`
+
+	// Further counts the reservations that arrays need beyond one for each user.
+	Further map[string]uint64 `json:"further,omitempty"`
 }
 
 // IndexResult is the response to INDEX CREATE and INDEX DROP.
