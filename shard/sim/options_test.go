@@ -29,6 +29,7 @@ const (
 	previous                              // protocol 6 is not active
 	static                                // a shard knows only its first two nodes, as before protocol 4
 	withTears                             // a power failure that tears a block makes the replicas doubtful
+	withUniqueArrays                      // four fields are unique, one of them by its elements
 
 	product options = 0
 )
@@ -36,7 +37,7 @@ const (
 // optionNames is in the order of the constants.
 var optionNames = strings.Fields(
 	"resize feed events index attributes unique unique-options recovery zones healing unattended sick protocol-6 " +
-		"no-witness previous static tears")
+		"no-witness previous static tears unique-arrays")
 
 // has reports whether o has any of the given options.
 func (o options) has(some options) bool { return o&some != 0 }
@@ -71,6 +72,7 @@ func (o *options) Set(list string) error {
 		{withRecovery, ^(withRecovery | withTears | noWitness | protocol6)},
 		{static, withResize},
 		{previous, withUniqueOptions},
+		{withUniqueArrays, previous | protocol6},
 	} {
 		if o.has(c[0]) && o.has(c[1]) {
 			return fmt.Errorf("the option %s does not combine with %s", c[0], *o&c[1])
@@ -117,6 +119,8 @@ var modes = []struct {
 	{withTears | withResize, 40},
 	{withTears | withRecovery, 40},
 	{withTears | unattended, 60},
+	{withUniqueArrays, 60},
+	{withUniqueArrays | withUniqueOptions | withResize, 30},
 }
 
 func TestOptionsAloneChooseTheFeatures(t *testing.T) {

@@ -68,6 +68,11 @@ func TestSimUniqueOptions(t *testing.T) {
 		"a change of options is abandoned", "a move is refused", "a lookup finds a user")
 }
 
+func TestSimUniqueArrays(t *testing.T) {
+	runModes(t, map[options]uint64{withUniqueArrays: 8}).require(t, "unique: ", "writes race for a full array",
+		"an element is taken", "a lookup finds a user")
+}
+
 func TestSimRecovery(t *testing.T) {
 	report := newReport().runSeeds(run{withRecovery, 0}, 60, 1).log(t)
 	report.require(t, "operator: ", string(shard.Promote), string(shard.Salvage), "extends an operation")

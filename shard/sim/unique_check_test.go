@@ -154,7 +154,7 @@ func (t simTimeline) holders(field string, at int64) map[string][]string {
 	holders := map[string][]string{}
 	for _, h := range t {
 		for id, u := range h.during(at, at)[0] {
-			if value := valueOf(field, u); value != "" {
+			for _, value := range valuesOf(field, u) {
 				holders[value] = append(holders[value], id)
 				slices.Sort(holders[value])
 			}
@@ -164,21 +164,33 @@ func (t simTimeline) holders(field string, at int64) map[string][]string {
 	return holders
 }
 
-// valueOf returns a user's value of a field in the form in which it is compared, or "" if it has none. It does not use
-// package unique, so that it does not share its bugs.
-func valueOf(field string, u shard.Record) string {
-	if strings.HasPrefix(field, shard.EmailField) {
-		return comparedAs(field, u.Email, u.Group)
-	}
+// valuesOf returns a user's values under a constraint, in the form in which they are compared. It does not use package
+// unique, so that it does not share its bugs. No simulated text has an escape or a comma.
+func valuesOf(name string, u shard.Record) (values []string) {
+	key, isAttribute := strings.CutPrefix(shard.FieldOf(name), shard.AttributePrefix)
+	_, rest, found := strings.Cut(u.Attributes, `"`+key+`":`)
 
-	switch _, rest, found := strings.Cut(u.Attributes, `"`+handleKey+`":`); {
+	elements := []string{rest}
+	switch {
+	case !isAttribute:
+		elements[0] = `"` + u.Email + `"`
 	case !found || strings.HasPrefix(rest, "null"):
-		return ""
-	case rest[0] == '"':
-		return comparedAs(field, strings.Split(rest, `"`)[1], u.Group)
+		return nil
+	case rest[0] == '[' && strings.Contains(name, shard.Each):
+		elements = strings.FieldsFunc(rest[1:strings.Index(rest, "]")], func(r rune) bool { return r == ',' })
 	}
 
-	return notText
+	for _, element := range elements {
+		if element[0] != '"' || len(elements) > shard.MaxElements {
+			return []string{notText}
+		}
+		text, _, _ := strings.Cut(element[1:], `"`)
+		if value := comparedAs(name, text, u.Group); value != "" && !slices.Contains(values, value) {
+			values = append(values, value)
+		}
+	}
+
+	return values
 }
 
 func comparedAs(name, text string, group int64) string {
@@ -257,7 +269,7 @@ func (w *simWorld) verifyLookup(t simTimeline, l simLookup) {
 	if l.reply.Result == shard.Found {
 		w.counters["unique: a lookup finds a user"]++
 		s, _ := shard.ShardOf(w.plan.layout, user.ID)
-		right = valueOf(l.field, user) == value && slices.ContainsFunc(
+		right = slices.Contains(valuesOf(l.field, user), value) && slices.ContainsFunc(
 			t[s].during(l.invoked, l.respondedAt), func(state map[string]shard.Record) bool { return state[user.ID] == user })
 	} else {
 		w.counters["unique: a lookup finds nobody"]++
@@ -296,6 +308,9 @@ func (w *simWorld) verifyViolation(t simTimeline, op *simOp) {
 		w.counters["unique: a value is not a string"]++
 	case op.reply.Result == shard.Taken && isTaken:
 		w.counters["unique: a value is taken"]++
+		if op.reply.Detail != "" {
+			w.counters["unique: an element is taken"]++
+		}
 		if op.change.Op == shard.Update && field == shard.EmailField && op.change.Fields&shard.HasEmail == 0 {
 			w.counters["unique: a move is refused"]++
 		}

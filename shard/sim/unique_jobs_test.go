@@ -19,7 +19,8 @@ type simJob struct {
 	process  int    // of node
 	write    *simOp // the client's request, if the job is a write
 	began    int64
-	step     *simOp   // the current request
+	step     *simOp   // the first request of the round without a response, or else the last to get one
+	round    []*simOp // the current requests
 	steps    []*simOp // all so far
 	revision uint64   // of the constraints, when a write began
 	bypassed uint64   // as for unique.FirstNode
@@ -65,21 +66,26 @@ func (w *simWorld) startJob(j *simJob, first *unique.Next) {
 	})
 
 	if first != nil {
-		w.sendStep(j, *first)
+		w.sendRound(j, *first)
 		return
 	}
-	w.advance(j, nil)
+	w.advance(j)
 }
 
-// advance passes a response to a job, and sends its next request.
-func (w *simWorld) advance(j *simJob, reply *shard.Reply) {
+// advance passes the responses of a round to a job, and sends its next requests.
+func (w *simWorld) advance(j *simJob) {
 	var next unique.Next
 	gate := j.sender()
 	known := unique.Known{Constraints: &gate.constraints, Views: gate.views}
-	if w.plan.single && reply != nil && j.step.attempts == 1 { // the router's pauses count towards the budget
+	retried := slices.ContainsFunc(j.round, func(s *simOp) bool { return s.attempts > 1 })
+	if w.plan.single && len(j.round) > 0 && !retried { // the router's pauses count towards the budget
 		known.Took = w.now - j.step.sentAt
 	}
-	j.state, next = unique.Step(j.state, known, reply)
+	var replies []shard.Reply
+	for _, step := range j.round {
+		replies = append(replies, step.reply)
+	}
+	j.state, next = unique.Step(j.state, known, replies)
 	if next.Kind == 0 {
 		j.over = true
 		j.done(next)
@@ -90,18 +96,18 @@ func (w *simWorld) advance(j *simJob, reply *shard.Reply) {
 	if !w.loadEnded && w.chance(w.plan.unique.stalls) {
 		pause += w.delay(w.plan.unique.stall)
 	}
-	if w.plan.unique.handsOver && next.Kind == unique.WriteUser && len(next.Change.Tokens) > 0 && w.healthy() &&
-		w.chance(20) {
+	if w.plan.unique.handsOver && next.Kind == unique.WriteUser && len(next.Requests[0].Change.Tokens) > 0 &&
+		w.healthy() && w.chance(20) {
 		w.sendAfterHandover(j, next)
 		return
 	}
-	w.later(j, pause, func() { w.sendStep(j, next) })
+	w.later(j, pause, func() { w.sendRound(j, next) })
 }
 
 // sendAfterHandover gives other jobs time to fence a write's tokens, then stops the leader that has the floors, and
 // sends the write to its successor.
 func (w *simWorld) sendAfterHandover(j *simJob, next unique.Next) {
-	view := j.gate.views[next.Shard]
+	view := j.gate.views[next.Requests[0].Shard]
 	w.after(20*ms+w.delay(60*ms), func() {
 		if !w.loadEnded && w.healthy() {
 			w.inject(gracefulStop, view.Leader, view.Backup, ", while a write holds its tokens")
@@ -111,52 +117,65 @@ func (w *simWorld) sendAfterHandover(j *simJob, next unique.Next) {
 	var send func()
 	until := w.now + 250*ms
 	send = func() {
-		if j.gate.views[next.Shard].Leader == view.Leader && w.now < until {
+		if j.gate.views[next.Requests[0].Shard].Leader == view.Leader && w.now < until {
 			w.later(j, ms, send)
 			return
 		}
-		w.sendStep(j, next)
+		w.sendRound(j, next)
 	}
 	send()
 }
 
+// sendRound sends the requests of a job's next round.
+func (w *simWorld) sendRound(j *simJob, next unique.Next) {
+	j.round = nil
+	for _, r := range next.Requests {
+		w.sendStep(j, next.Kind, r)
+	}
+	j.setStep(j.round[0])
+
+	if j.write != nil && !w.loadEnded && w.chance(w.plan.unique.deaths) {
+		w.later(j, w.delay(8*ms), func() { w.killGateway(j) })
+	}
+}
+
+func (j *simJob) setStep(step *simOp) {
+	j.step = step
+	if j.write != nil {
+		j.write.step = step
+	}
+}
+
 // sendStep sends a job's request, with the retries of any other.
-func (w *simWorld) sendStep(j *simJob, next unique.Next) {
-	step := &simOp{job: j, shard: next.Shard, change: next.Change, invoked: j.began, sentAt: w.now}
+func (w *simWorld) sendStep(j *simJob, kind unique.Kind, r unique.Request) {
+	step := &simOp{job: j, shard: r.Shard, change: r.Change, invoked: j.began, sentAt: w.now}
 	switch {
-	case next.Kind == unique.WriteUser:
+	case kind == unique.WriteUser:
 		step.change, step.overdue = j.write.change, j.write.overdue
-		step.change.Revision, step.change.Tokens = next.Change.Revision, next.Change.Tokens
-	case next.Kind == unique.ReadUser, next.Kind == unique.ReadReservation:
+		step.change.Revision, step.change.Tokens = r.Change.Revision, r.Change.Tokens
+	case kind == unique.ReadUser, kind == unique.ReadReservation:
 		step.kind = opGet
-	case next.Kind == unique.Reserve && next.Change.Name == "":
+	case kind == unique.Reserve && r.Change.Name == "":
 		w.counters["unique: a stale reservation is swept"]++
-	case next.Kind == unique.Reserve && next.Change.Match.Kind != 0 && j.write != nil:
+	case kind == unique.Reserve && r.Change.Match.Kind != 0 && j.write != nil:
 		w.counters["unique: a stale reservation is taken over"]++
 	}
 
 	gate := j.sender()
 	if w.trace != nil {
-		w.tracef("gateway %d: step %d of the job begun at %.3f, to shard %d: %+v", gate.number, next.Kind,
-			float64(j.began)/float64(ms), next.Shard, step.change)
+		w.tracef("gateway %d: step %d of the job begun at %.3f, to shard %d: %+v", gate.number, kind,
+			float64(j.began)/float64(ms), r.Shard, step.change)
 	}
 
 	node := unique.FirstNode(gate.views[step.shard], j.bypassed)
 	if w.chance(w.plan.misrouted) {
 		node = w.other(gate, step, node)
 	}
-	j.step, j.steps = step, append(j.steps, step)
-	if j.write != nil {
-		j.write.step = step
-	}
-	if next.Kind == unique.Reserve && next.Change.Name != "" {
-		w.unique.claims[next.Change.ID] = append(w.unique.claims[next.Change.ID], step)
+	j.round, j.steps = append(j.round, step), append(j.steps, step)
+	if kind == unique.Reserve && r.Change.Name != "" {
+		w.unique.claims[r.Change.ID] = append(w.unique.claims[r.Change.ID], step)
 	}
 	w.attempt(step, gate, node)
-
-	if j.write != nil && !w.loadEnded && w.chance(w.plan.unique.deaths) {
-		w.later(j, w.delay(8*ms), func() { w.killGateway(j) })
-	}
 }
 
 // onStepReply handles the final response to a job's request.
@@ -180,7 +199,11 @@ func (w *simWorld) onStepReply(t *simAttempt, reply shard.Reply) {
 		w.counters["unique: a write loses a race"]++
 		j.write.lostRace = true
 	}
-	w.later(j, 0, func() { w.advance(j, &reply) })
+	if i := slices.IndexFunc(j.round, func(s *simOp) bool { return s.respondedAt == 0 }); i >= 0 {
+		j.setStep(j.round[i])
+		return
+	}
+	w.later(j, 0, func() { w.advance(j) })
 }
 
 // startWrite runs a client's write at a gateway. As in the router, only a create begins with its reservations.
@@ -199,7 +222,7 @@ func (w *simWorld) startWrite(op *simOp, gate *simGateway) {
 		return
 	}
 	j.state = unique.Written(c.ID)
-	w.startJob(j, &unique.Next{Kind: unique.WriteUser, Shard: op.shard})
+	w.startJob(j, &unique.Next{Kind: unique.WriteUser, Requests: []unique.Request{{Shard: op.shard}}})
 }
 
 // killGateway ends a write's job, whose requests may still arrive. The client gives up, or retries at any gateway with
@@ -227,6 +250,9 @@ func (w *simWorld) lookUpValues() {
 	l := simLookup{field: shard.EmailField, value: simEmails[1+w.rng.IntN(w.plan.unique.emails-1)], invoked: w.now}
 	if w.plan.unique.fields > 1 && w.chance(40) {
 		l.field, l.value = handleField, []string{"ada", "Ada"}[w.rng.IntN(2)]
+	}
+	if w.options.has(withUniqueArrays) && w.chance(60) {
+		l.field, l.value = loginsField, simLogins[w.rng.IntN(len(simLogins)-1)]
 	}
 
 	if w.plan.unique.options {
@@ -330,32 +356,27 @@ func (w *simWorld) scanLed(n *simNode, s int, lsn uint64) (records []shard.Recor
 		func(a, b shard.Record) int { return strings.Compare(a.ID, b.ID) }), true
 }
 
-// walkUsers reserves the values of a shard's users, one user after the other.
+// walkUsers reserves the values of a shard's users, one after the other.
 func (w *simWorld) walkUsers(n *simNode, key walkKey, c shard.Constraint, barrier uint64) {
 	walk := n.walks[key]
 	records, ok := w.scanLed(n, key.shard, barrier)
 
+	var user shard.Record
+	var values []unique.Value // those of user that remain
 	var proceed func()
 	proceed = func() {
 		switch {
 		case !ok:
 			delete(n.walks, key)
-			return
-		case len(records) == 0:
+		case len(values) == 0 && len(records) == 0:
 			walk.done = true
 			w.noteWalk(key)
-			return
-		}
-
-		user := records[0]
-		records = records[1:]
-		values := unique.Gained([]shard.Constraint{c}, &shard.Record{}, &user)
-
-		switch {
 		case len(values) == 0:
+			user, records = records[0], records[1:]
+			values = unique.Gained([]shard.Constraint{c}, &shard.Record{}, &user)
 			proceed()
 		case values[0].Reservation == "":
-			walk.conflicts = append(walk.conflicts, user.ID)
+			walk.conflicts, values = append(walk.conflicts, user.ID), nil
 			proceed()
 		default:
 			w.startOnNode(n, unique.Walk(user.ID, values[0]), func(next unique.Next) {
@@ -363,6 +384,7 @@ func (w *simWorld) walkUsers(n *simNode, key walkKey, c shard.Constraint, barrie
 					w.counters["unique: a walk finds a shared value"]++
 					walk.conflicts = append(walk.conflicts, next.Holders[1:]...)
 				}
+				values = values[1:]
 				proceed()
 			})
 		}

@@ -35,7 +35,7 @@ func (w *simWorld) drawConstraint(all *shard.Constraints, field string) (name st
 
 	var live []string
 	for _, c := range all.List {
-		if shard.FieldOf(c.Field) == field && c.State != shard.Dropping {
+		if shard.FieldOf(c.Field) == shard.FieldOf(field) && c.State != shard.Dropping {
 			live = append(live, c.Field)
 		}
 	}
@@ -75,12 +75,12 @@ func (w *simWorld) checkProtection(before, after []shard.Constraint) {
 func writtenValues(t simTimeline, op *simOp, name string) (values []string) {
 	c := &op.change
 	if c.Op != shard.Update || !shard.HasOption(name, shard.PerGroup) {
-		return []string{valueOf(name, shard.Record{Email: c.Email, Group: c.Group, Attributes: c.Attributes})}
+		return valuesOf(name, shard.Record{Email: c.Email, Group: c.Group, Attributes: c.Attributes})
 	}
 
 	for _, state := range t[op.shard].during(op.invoked, op.respondedAt) {
 		if user, exists := state[c.ID]; exists {
-			values = append(values, valueOf(name, afterChange(c, user)))
+			values = append(values, valuesOf(name, afterChange(c, user))...)
 		}
 	}
 

@@ -24,7 +24,7 @@ var simHandles = []string{"", `{"handle":null}`, `{"handle":"ada"}`, `{"handle":
 // uniquePlan is the part of a plan that concerns constraints. It is zero in runs without them. Durations are in
 // nanoseconds.
 type uniquePlan struct {
-	fields int   // 1 for only the email, 2 for the handle too
+	fields int   // 1 for only the email, 2 for the handle too, 4 with arrays
 	emails int   // how many of simEmails are in use
 	every  int64 // maximum time between two commands of the operator
 	drops  int   // percentage of those that drop the constraint
@@ -57,7 +57,7 @@ type simUnique struct {
 
 // planUnique gives a run constraints, if its options ask for them.
 func planUnique(o options, seed uint64, p plan) plan {
-	if !o.has(withUnique | withUniqueOptions) {
+	if !o.has(withUnique | withUniqueOptions | withUniqueArrays) {
 		return p
 	}
 
@@ -92,6 +92,9 @@ func planUnique(o options, seed uint64, p plan) plan {
 	}
 
 	p.unique.options = o.has(withUniqueOptions)
+	if o.has(withUniqueArrays) {
+		p.unique.fields = 4
+	}
 
 	// A reservation can name all users that share its value.
 	if p.layout.Shards > shard.MaxOwners {
@@ -108,7 +111,7 @@ func planUnique(o options, seed uint64, p plan) plan {
 func (w *simWorld) hasUnique() bool { return w.plan.unique != uniquePlan{} }
 
 func (w *simWorld) uniqueFields() []string {
-	return []string{shard.EmailField, handleField}[:w.plan.unique.fields]
+	return []string{shard.EmailField, handleField, phoneField, loginsField}[:w.plan.unique.fields]
 }
 
 // newSimUnique returns the state with which a run begins.
@@ -213,6 +216,9 @@ func (w *simWorld) drawUnique(op *simOp) {
 			c.Attributes = `{"handle":"` + simAccented[w.rng.IntN(2)] + `"}`
 		}
 	}
+	if w.options.has(withUniqueArrays) && c.Op != shard.Delete {
+		c.Attributes = w.drawLogins(c.Attributes)
+	}
 	if c.Op == shard.Update && c.Attributes != "" {
 		c.Fields |= shard.HasAttributes
 	}
@@ -304,14 +310,27 @@ func (w *simWorld) probeValues() {
 			changes = append(changes, shard.Change{Op: shard.Replace, ID: id, Attributes: attributes})
 		}
 	}
-
-	for _, c := range changes {
-		op := w.operatorWrite(c)
-		for w.failure == "" && op.respondedAt == 0 && !op.unsupported && !w.anyLost() {
-			if w.until(w.now + 5*ms); w.now > op.invoked+w.plan.budget {
-				w.fail("R68: a value is blocked: the write %+v gets no response from a healthy cluster", c)
-			}
+	if w.options.has(withUniqueArrays) {
+		for i, login := range simLogins {
+			changes = append(changes, shard.Change{Op: shard.Replace, ID: id, Attributes: `{"logins":["` + login + `"]}`},
+				shard.Change{Op: shard.Replace, ID: id, Attributes: fmt.Sprintf(`{"phone":"%d"}`, i)})
 		}
 	}
+
+	for _, c := range changes {
+		w.awaitWrite(w.operatorWrite(c))
+	}
+	if w.options.has(withUniqueArrays) && w.plan.single { // other runs have no latency budget
+		w.raceForValues()
+	}
 	w.settle()
+}
+
+// awaitWrite runs a healthy cluster until a write has its response.
+func (w *simWorld) awaitWrite(op *simOp) {
+	for w.failure == "" && op.respondedAt == 0 && !op.unsupported && !w.anyLost() {
+		if w.until(w.now + 5*ms); w.now > op.invoked+w.plan.budget {
+			w.fail("R68: a value is blocked: the write %+v gets no response from a healthy cluster", op.change)
+		}
+	}
 }

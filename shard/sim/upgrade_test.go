@@ -45,7 +45,7 @@ func (w *simWorld) load(n *simNode) {
 	}
 	upgrading := w.plan.raise > 0 || w.plan.oldPeers || w.seed%16 == 6
 	if !w.options.has(previous) && (n.maxVersion >= shard.SafeRepairSince || !upgrading) {
-		n.maxVersion = shard.HealingSince
+		n.maxVersion = shard.ElementsSince
 		if w.options.has(protocol6) {
 			n.maxVersion = shard.RecoverySince
 		}
