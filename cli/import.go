@@ -33,15 +33,17 @@ type importFlags struct {
 	Encoding    string       `help:"Encoding of the file, such as windows-1251. UTF-8, UTF-16 and Windows-1252 are detected." placeholder:"NAME"`
 	Map         []string     `help:"Where the id, name, email, group, attributes, time created or, with --from, password is: a column as in 'name=Full name', a path as in email=contact.mail, or several as in name=first+last. 'id=' ignores the file's ids. Repeatable." placeholder:"FIELD=COLUMN"`
 	Columns     []string     `help:"Titles for a table that has no header, such as id,name,email." placeholder:"TITLE" env:"-"`
-	Array       string       `help:"Path of the users in a JSON object, such as data.people. The default is detected." placeholder:"PATH" env:"-"`
+	Array       string       `help:"Path of the users in a JSON document, such as data.people. The default is detected." placeholder:"PATH" env:"-"`
 	Model       string       `help:"Model of the accounts in a dump of Django, such as shop.user. Needed if several look like accounts." placeholder:"NAME" env:"-"`
 	Omit        []string     `help:"Column, top-level JSON field or attribute to leave out. Repeatable." placeholder:"NAME"`
 	Attributes  bool         `help:"Keep all other columns or JSON fields as attributes. One named attributes is always read."`
+	Type        []string     `help:"Type of a column or top-level JSON field that becomes an attribute: number, boolean, time or json, as in logins=number. Repeatable." placeholder:"COLUMN=TYPE" env:"-"`
+	Null        []string     `help:"Text that stands for no value, such as NULL. Repeatable." placeholder:"TEXT" sep:"none" env:"-"`
 	Group       *decimal     `help:"Group for the users whose group is missing, empty or null." placeholder:"N" env:"-"`
 	KeepCreated bool         `help:"Give the users the creation times that export --meta wrote, or those in --map created=COLUMN."`
 	TimeZone    string       `help:"Zone of the times that have none, such as UTC, Europe/Berlin or +01:00." placeholder:"ZONE"`
 	DateOrder   string       `help:"dmy or mdy. Needed if a date is ambiguous, such as 05/04/2023." enum:",dmy,mdy" default:"" placeholder:"ORDER"`
-	Decimal     string       `help:"Decimal mark in the file: point or comma. Needed if a group value is ambiguous, such as 1,200." enum:",point,comma" default:"" placeholder:"MARK"`
+	Decimal     string       `help:"Decimal mark in the file: point or comma. Needed if a number is ambiguous, such as 1,200." enum:",point,comma" default:"" placeholder:"MARK"`
 	Sheet       string       `help:"Sheet to read from an xlsx file. Needed if several sheets have the columns name, email and group." placeholder:"NAME"`
 	DryRun      bool         `name:"dry-run" help:"Check the file and show its first users, without contacting the gateway. For edits, --match, --on-conflict merge, or replace with --from, read the stored users and show the differences."`
 	Match       string       `help:"Find existing users by email, or by a unique attribute such as attributes.username, instead of by id. They keep their ids, and other lines create users." placeholder:"FIELD" env:"-"`
@@ -187,7 +189,9 @@ func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags 
 		Sheet: flags.Sheet, Map: flags.Map, TempDir: tempDir, Group: (*int64)(flags.Group),
 		Attributes: flags.Attributes, KeepCreated: flags.KeepCreated, Replaces: flags.OnConflict == conflictReplace,
 		Merges: flags.OnConflict == conflictMerge && !flags.isImplied, From: flags.From, Columns: flags.Columns,
-		Array: flags.Array, Model: flags.Model, Omit: flags.Omit, TimeZone: flags.TimeZone, DateOrder: flags.DateOrder}
+		Array: flags.Array, Model: flags.Model, Omit: flags.Omit, TimeZone: flags.TimeZone, DateOrder: flags.DateOrder,
+		Types: flags.Type, Nulls: flags.Null}
+	options.Match = flags.Match
 	options.Note = func(note string) {
 		select {
 		case notes <- note:

@@ -140,6 +140,9 @@ func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, n
 					width = 0
 					continue
 				}
+				if row.Malformed == nil && startsOtherTable(t.header, row.Cells) {
+					return entry{}, fmt.Errorf("line %d: %w", line, errOtherTable)
+				}
 			}
 			codec.ResetGap(text)
 			isEmpty = false
@@ -211,15 +214,12 @@ func checkWidth(r reading, h header, line, width, previous int) error {
 }
 
 // noteDumpedValues warns about values that look like artifacts of a database or data frame dump: backslash escapes,
-// NULL, and ids such as 12.0. They are imported unchanged, because a real user may have such values.
+// and ids such as 12.0. They are imported unchanged, because a real user may have such values.
 func noteDumpedValues(r reading, line int, values []string) {
 	for _, value := range values {
 		if strings.Contains(value, `\`) {
 			note(r, `line %d: backslashes are kept, so \N or \t is not an escape; export from a database as CSV `+
 				"without escapes", line)
-		}
-		if value == "NULL" {
-			note(r, "line %d: NULL is kept as text; leave the cell empty if it has no value", line)
 		}
 	}
 

@@ -42,7 +42,7 @@ func findHeader(candidates []candidate, rules fields.Rules) (header, int, error)
 	for i, row := range candidates {
 		layout := fields.Match(row.titles, rules)
 		absent := fields.Missing(layout, rules)
-		if len(absent) == 0 && slices.Max(layout.Columns[:]) >= 0 {
+		if len(absent) == 0 && (slices.Max(layout.Columns[:]) >= 0 || layout.CanMatch) {
 			return headerOf(row, layout), i, layout.Err
 		}
 
@@ -74,8 +74,8 @@ func findHeader(candidates []candidate, rules fields.Rules) (header, int, error)
 	}
 
 	return header{}, -1, fmt.Errorf("expected a header with the columns name, email, group and optionally id, but "+
-		"line %d has %s and lacks %q; if a column has another title, use --map, as in --map 'name=Full name', or "+
-		"--map FIELD= if there is none; --columns names those of a file without a header%s",
+		"line %d has %s and lacks %q; if a column has another title, use --map, as in --map 'name=Full name' or "+
+		"--map name=first+last, or --map FIELD= if there is none; --columns names those of a file without a header%s",
 		closest.line, found, missing, advice)
 }
 
@@ -117,6 +117,9 @@ func titleOf(h header, column int) string {
 	}
 	return fmt.Sprint("column ", column+1)
 }
+
+// isGuessed reports whether the name or the email has another title than its own.
+func isGuessed(h header) bool { return h.Guessed != [fields.Group]string{} }
 
 func hasBase(row candidate) bool { return slices.ContainsFunc(row.titles, merge.IsBase) }
 

@@ -5,20 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/internal/lists"
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/systems"
 	"tandem/gateway/api"
 )
-
-// lenient has decoder options that accept invalid UTF-8 and duplicate names. Each user is checked for both later, so
-// that one bad user does not stop the reading of a whole document.
-var lenient = []jsontext.Options{jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)}
 
 // maxLayouts bounds the memory for a file whose users have ever new members.
 const maxLayouts = 1024
@@ -62,7 +60,7 @@ func readLines(r reading, text codec.Text) entryReader {
 
 			if len(raw) > 0 {
 				isEmpty = false
-				return objectEntry(r, text, o, line, raw), nil
+				return objectEntry(r, text, o, line, "", raw), nil
 			}
 		}
 
@@ -75,12 +73,19 @@ func readLines(r reading, text codec.Text) entryReader {
 func readDocument(r reading, text codec.Text, s shape) entryReader {
 	o := newObjects(r)
 	var unread bytes.Buffer // a copy of the input that the decoder has read beyond offset, for counting lines
-	decoder := jsontext.NewDecoder(io.TeeReader(text.Reader, &unread), lenient...)
+	decoder := jsontext.NewDecoder(io.TeeReader(text.Reader, &unread), lists.Lenient...)
 	var offset int64
 	line, previous := 1, 0
 
 	return func() (entry, error) {
-		value, err := nextElement(r, text, decoder, &s)
+		key, value, err := nextElement(r, text, decoder, &s)
+		for value == nil && err == nil {
+			skipped := unread.Next(int(decoder.InputOffset() - offset))
+			line += codec.CountLines(skipped, text.CREndings)
+			offset = decoder.InputOffset()
+			codec.ResetGap(text)
+			key, value, err = nextElement(r, text, decoder, &s)
+		}
 		if errors.Is(err, codec.ErrGap) {
 			return entry{}, fmt.Errorf("after line %d: %w", line, codec.ErrGap)
 		}
@@ -88,7 +93,7 @@ func readDocument(r reading, text codec.Text, s shape) entryReader {
 			line += codec.CountLines(unread.Next(int(max(syntax.ByteOffset-offset, 0))), text.CREndings)
 			return entry{}, fmt.Errorf("line %d: malformed JSON: %w", line, syntax.Err)
 		}
-		if err == io.EOF && s.isWrapped && !r.noted[topic{kind: noteList}] {
+		if err == io.EOF && s.isWrapped && !s.isFound {
 			err = errors.New("found no array of users; give its path with --array, as in --array data.people")
 		}
 		if err == io.EOF && previous == 0 {
@@ -106,12 +111,12 @@ func readDocument(r reading, text codec.Text, s shape) entryReader {
 		// resume between them with --first.
 		previous = max(line, previous+1)
 
-		return objectEntry(r, text, o, previous, value), nil
+		return objectEntry(r, text, o, previous, key, value), nil
 	}
 }
 
-// objectEntry converts a JSON value.
-func objectEntry(r reading, text codec.Text, o *objects, line int, raw []byte) (e entry) {
+// objectEntry converts a JSON value. A key that is not empty is its id, unless it has one.
+func objectEntry(r reading, text codec.Text, o *objects, line int, key string, raw []byte) (e entry) {
 	codec.ResetGap(text)
 	e.Line, e.Text = line, bytes.Clone(raw)
 	if len(raw) > codec.MaxRecord {
@@ -150,6 +155,10 @@ func objectEntry(r reading, text codec.Text, o *objects, line int, raw []byte) (
 	}
 
 	layout := layoutOf(r, o, all)
+	if key != "" && layout.Columns[fields.ID] < 0 && members.Index(all, "id") < 0 {
+		all = slices.Insert(all, 0, members.Member{Name: "id", Value: members.Quote(key)})
+		layout, decoded = layoutOf(r, o, all), members.Object(all)
+	}
 	e.Text, e.Invalid = decoded, layout.Err
 	if e.Invalid != nil {
 		return e

@@ -19,6 +19,7 @@ const (
 		"finds such users only with the same spaces"
 	noteWindows1252 = "line %d is not UTF-8, so the file is read as Windows-1252, as in %q; " +
 		"if that looks wrong, use --encoding"
+	noteNull   = "line %d: %s is kept as text, here and in later lines; if it means no value, add --null %s"
 	noteSystem = "this looks like an export of %s; --from %[1]s reads its ids, names and times, and keeps its " +
 		"credentials private"
 )
@@ -69,6 +70,15 @@ func noteLosses(r reading, e *entry) {
 	for _, name := range unnoted(r, "omitted", user.Omitted...) {
 		r.noted[topic{"matched", strings.ToLower(name)}] = true
 		r.Note(fmt.Sprintf("leaving out %.40q", name))
+	}
+
+	for field, titles := range e.layout.Guessed {
+		if titles != "" && user.Found[field] && unnoted(r, "guessed", titles) != nil {
+			r.Note(fmt.Sprintf("reading the %s from %.80q; --map %[1]s=COLUMN chooses another", fields.Names[field], titles))
+		}
+	}
+	if user.Null != "" && unnoted(r, noteNull, user.Null) != nil {
+		r.Note(fmt.Sprintf(noteNull, e.Line, user.Null, shell.Word(user.Null)))
 	}
 
 	if user.Foreign != "" {

@@ -43,8 +43,11 @@ type Options struct {
 	Array     string   // the path of the users' array, if the file is a JSON object
 	Columns   []string // the titles of a table that has no header
 	Omit      []string
-	From      string // the system that wrote the file; implies Attributes and KeepCreated
-	Model     string // the model of the accounts, in a dump of Django
+	Types     []string // the values of --type, each COLUMN=TYPE
+	Nulls     []string // the texts that stand for no value
+	From      string   // the system that wrote the file; implies Attributes and KeepCreated
+	Model     string   // the model of the accounts, in a dump of Django
+	Match     string   // the field that identifies users in place of the id
 	TimeZone  string
 	DateOrder string
 	TempDir   string // a directory that Open may create, and that the caller removes
@@ -115,7 +118,11 @@ func Open(in io.Reader, options Options) (Reader, error) {
 	}
 
 	if next == nil {
-		if s := inspectJSON(r, text); r.Format == JSON || r.Format == "" && s.isDocument {
+		s, err := inspectJSON(r, &text)
+		if err != nil {
+			return nil, err
+		}
+		if r.Format == JSON || r.Format == "" && s.isDocument {
 			next = readDocument(r, text, s)
 		} else {
 			next = readLines(r, text)
@@ -165,8 +172,18 @@ func newReading(o Options) (reading, error) {
 	}
 	rules := fields.Rules{Mapping: mapping, From: o.From, Omit: o.Omit, Decimal: o.Decimal, DateOrder: o.DateOrder,
 		Group: o.Group, KeepOthers: o.Attributes, KeepCreated: o.KeepCreated, Merges: o.Merges, Replaces: o.Replaces}
+	rules.Match = o.Match
 	if fields.IsMapped(rules, fields.Created) && !o.KeepCreated {
 		return reading{}, errors.New("--map created=COLUMN needs --keep-created")
+	}
+
+	rules.Nulls = o.Nulls
+	rules.Types, err = fields.ParseTypes(o.Types)
+	if err != nil {
+		return reading{}, err
+	}
+	if rules.Types != nil && !o.Attributes {
+		return reading{}, errors.New("--type needs --attributes")
 	}
 
 	if o.TimeZone != "" {

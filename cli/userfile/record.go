@@ -57,8 +57,9 @@ type entry struct {
 	layout *fields.Layout // nil if the record was not converted
 	user   fields.Object
 
-	isSkipped bool  // the record is not meant to be a user
-	refusal   error // the record shows that the whole file was misunderstood
+	isRewritten bool  // the user was converted from other values than those in all
+	isSkipped   bool  // the record is not meant to be a user
+	refusal     error // the record shows that the whole file was misunderstood
 }
 
 // entryReader returns the next entry, or io.EOF at the end. Any error is final.
@@ -71,8 +72,10 @@ func recordOf(r reading, e *entry) Record {
 		if !user.IsNamed && !user.LacksGroup && user.Values[fields.Attributes] == nil {
 			user.Invalid = errors.New("found no id, name or email")
 		}
-		note(r, "line %d has no id, so it gets one from its name and email, and changing either makes a second user; "+
-			"--map id=COLUMN names what identifies a user, such as id=email", e.Line)
+		if r.Match == "" {
+			note(r, "line %d has no id, so it gets one from its name and email, and changing either makes a second user; "+
+				"--match email finds existing users by their emails, and --map id=COLUMN names a column of ids", e.Line)
+		}
 		user.Text[fields.ID], record.IsDerived = deriveID(r, e), true
 		user.Values[fields.ID] = members.Quote(user.Text[fields.ID])
 	}
@@ -80,7 +83,8 @@ func recordOf(r reading, e *entry) Record {
 	record.Text, record.ID = fields.Encode(user), user.Text[fields.ID]
 	record.Created, record.LacksGroup = user.Created, user.LacksGroup
 	record.Change = merge.Change{Fields: user.Filled, Mirrors: r.From != "", Cleared: user.Cleared}
-	record.OnlyChanges = fields.IsPartial(e.layout, r.rules) && (user.LacksGroup || !user.IsNamed && r.From == "")
+	lacksName := !user.IsNamed || (r.Match != "" && !user.Found[fields.Name] && !fields.IsDeclined(r.rules, "name"))
+	record.OnlyChanges = fields.IsPartial(e.layout, r.rules) && (user.LacksGroup || (lacksName && r.From == ""))
 	record.Origin, record.HasBadHash = user.Origin, user.HasBadHash
 	record.IsAdded = user.Found[fields.Base] && user.Base == ""
 
@@ -113,8 +117,15 @@ func recordOf(r reading, e *entry) Record {
 // Records of one file are always different users, so r.seen counts those that are alike, by a hash.
 func deriveID(r reading, e *entry) string {
 	name, email := e.user.Text[fields.Name], e.user.Text[fields.Email]
-	if r.From != "" {
+	if r.From != "" || len(r.Nulls) > 0 || e.isRewritten {
 		name, email = fields.AsWritten(e.all, e.layout, fields.Name), fields.AsWritten(e.all, e.layout, fields.Email)
+	}
+	// Earlier releases imported JSON without these fields, and its users must keep their ids.
+	if e.Original != nil && e.layout.Guessed[fields.Name] != "" {
+		name = ""
+	}
+	if e.Original != nil && e.layout.Guessed[fields.Email] != "" {
+		email = ""
 	}
 
 	parts := []string{name, strings.ToLower(email)}
@@ -132,7 +143,9 @@ func deriveID(r reading, e *entry) string {
 		seed = append(append(strconv.AppendInt(seed, int64(len(part)), 10), ':'), part...)
 	}
 	key := xxhash.Sum64(seed)
-	r.seen[key]++
+	if r.Match == "" { // otherwise the import replaces the id
+		r.seen[key]++
+	}
 
 	return hashID(int(r.seen[key]), seed)
 }

@@ -31,6 +31,7 @@ type survey struct {
 	hasUsers     bool // some record would be written
 	hasAddresses bool // some record has an email address
 	surprises    surprises
+	types        columnTypes
 }
 
 // heldRecord is the little that is kept of an entry while it is held back.
@@ -59,6 +60,7 @@ func readRecords(r reading, next entryReader) Reader {
 			if err == nil && e.layout != nil {
 				addEntry(r, &s, &e)
 				noteLosses(r, &e)
+				e.refusal = tryTypes(r, &s.types, &e)
 				noteSecrets(r, &scanner, &e)
 				e.Record = recordOf(r, &e)
 				s.hasUsers = s.hasUsers || e.OnlyChanges || !e.LacksGroup
@@ -90,6 +92,7 @@ func readRecords(r reading, next entryReader) Reader {
 			case err == io.EOF:
 				noteSurprises(r, s.surprises, s.system)
 				noteAbsences(r, s)
+				noteTypes(r, s.types)
 			}
 		}
 		if len(held) == 0 || lack != nil {
@@ -171,6 +174,7 @@ func findLack(r reading, s survey) error {
 	_, mapsEmail := r.rules.Mapping[fields.Email]
 	hasLogins := fields.HasHash(s.found) || (s.hasAddresses && !s.system.NeedsSigns)
 	isVouchedFor := isKnown || isMapped || mapsEmail || r.Merges
+	mayBeTeams := !s.found[fields.Email] && !s.found[fields.Group] && !isVouchedFor
 	switch {
 	case r.Model == "" && systems.HasSigns(s.titles, s.system.NotAccounts):
 		return fmt.Errorf("--from %s: this is not the table of accounts; it has %.40q", r.From, titles)
@@ -180,8 +184,8 @@ func findLack(r reading, s survey) error {
 	case isRecognized && !systems.HasSigns(s.titles, s.system.Signs) && s.recognized != r.From:
 		// Its credentials would become public.
 		return fmt.Errorf("--from %s: this looks like an export of %s", r.From, s.recognized)
-	case !s.isNamed && !isKnown && !isMapped && slices.Contains(s.titles, "users"):
-		return fmt.Errorf("%s a name or an email, but the first has users of its own; read those with --array 0.users, "+
+	case (!s.isNamed || mayBeTeams) && !isKnown && !isMapped && slices.Contains(s.titles, "users"):
+		return fmt.Errorf("%s an email, but the first has users of its own; read those with --array 0.users, "+
 			"or the next one's with --array 1.users", start)
 	case !s.isNamed && !isKnown && !(isMapped && name == ""):
 		return fmt.Errorf("%s a name or an email; the first has %.40q; say where they are, as in "+

@@ -30,6 +30,15 @@ var totalLabel = regexp.MustCompile(`(?i)^(grand |sub)?(totals?|sum|summe|gesamt
 
 var errTotals = errors.New("this is a row of totals, not a user")
 
+var errOtherTable = errors.New("this is the header of another table, which lacks the columns of users; put the users " +
+	"in a file of their own")
+
+// startsOtherTable reports whether a row that is neither a user nor their header repeats the title of the ids.
+func startsOtherTable(h header, cells []codec.Cell) bool {
+	column := h.Columns[fields.ID]
+	return column >= 0 && h.Columns[fields.Email] >= 0 && cells[column].Text == h.titles[column]
+}
+
 // isUser reports whether a row cannot be a header, because it has an email address, a base, or a number as its group.
 func isUser(t table, cells []codec.Cell) bool {
 	group := cellOf(t.header, cells, fields.Group)

@@ -18,6 +18,8 @@ type Tally struct {
 	Email    map[string]int `json:"email"`
 	Password map[string]int `json:"password"`
 	Blocked  int            `json:"blocked"`
+
+	SecondFactor int `json:"secondFactor"`
 }
 
 // Count adds an account to a tally.
@@ -29,6 +31,9 @@ func Count(t *Tally, origin fields.Origin) {
 	t.Accounts++
 	if origin.IsBlocked {
 		t.Blocked++
+	}
+	if origin.HasSecondFactor {
+		t.SecondFactor++
 	}
 	for i, counts := range countsOf(t) {
 		if source := origin.Sources[i]; source != "" {
@@ -62,7 +67,12 @@ func Describe(t Tally) (lines []string) {
 		lines = append(lines, line)
 	}
 
-	return append(lines, fmt.Sprintf("blocked:  %d of %d", t.Blocked, t.Accounts))
+	factors := "none found, but not every export shows second factors"
+	if t.SecondFactor > 0 {
+		factors = fmt.Sprintf("%d of %d had a second factor, which your login must enforce", t.SecondFactor, t.Accounts)
+	}
+
+	return append(lines, fmt.Sprintf("blocked:  %d of %d", t.Blocked, t.Accounts), "2FA:      "+factors)
 }
 
 // ranked returns the keys of counts, the most frequent first, and their sum.

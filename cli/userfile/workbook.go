@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
 )
 
 // openWorkbook returns a reader of the sheet that --sheet names, or else of the only visible sheet whose header has the
@@ -24,9 +28,9 @@ func openWorkbook(r reading, in io.Reader) (entryReader, error) {
 		sheets = []string{r.Sheet}
 	}
 
-	var chosen string
+	var chosen, rival string
 	var h header
-	var first int
+	var top []candidate
 	var headerErr error
 	for _, sheet := range sheets {
 		candidates, err := firstRows(book, sheet)
@@ -46,12 +50,15 @@ func openWorkbook(r reading, in io.Reader) (entryReader, error) {
 			headerErr = cmp.Or(headerErr, fmt.Errorf("sheet %q: %w", sheet, err))
 		case err != nil:
 			return nil, fmt.Errorf("sheet %q: %w", sheet, err)
-		case chosen != "":
-			return nil, fmt.Errorf("the sheets %q and %q both have users; choose one with --sheet", chosen, sheet)
-		default:
-			chosen, h = sheet, found
-			first = firstUserLine(r, h, candidates)
+		case chosen == "", isGuessed(h) && !isGuessed(found):
+			chosen, rival = sheet, ""
+			h, top = found, candidates
+		case isGuessed(h) == isGuessed(found):
+			rival = sheet
 		}
+	}
+	if rival != "" {
+		return nil, fmt.Errorf("the sheets %q and %q both have users; choose one with --sheet", chosen, rival)
 	}
 	if chosen == "" {
 		return nil, cmp.Or(headerErr, errors.New("the workbook has no visible sheet; name one with --sheet"))
@@ -62,7 +69,7 @@ func openWorkbook(r reading, in io.Reader) (entryReader, error) {
 	}
 
 	rows, err := codec.SheetRows(book, chosen)
-	return readSheet(r, book, h, first, rows), err
+	return readSheet(r, book, h, firstUserLine(r, h, top), rows), err
 }
 
 // firstRows returns the rows of a sheet that may be its header.
@@ -88,7 +95,7 @@ func firstRows(book codec.Workbook, sheet string) ([]candidate, error) {
 }
 
 // readSheet reads the rows from first on. It takes the group and the time as stored, without their formats, and
-// all other cells as a spreadsheet displays them.
+// other cells as storedCells decides.
 func readSheet(r reading, book codec.Workbook, h header, first int, next func() (codec.SheetRow, error)) entryReader {
 	t := table{header: h}
 	isEmpty := true
@@ -121,6 +128,9 @@ func readSheet(r reading, book codec.Workbook, h header, first int, next func() 
 					t.header = later
 					continue
 				}
+				if startsOtherTable(t.header, cells) {
+					return entry{}, fmt.Errorf("line %d: %w", row.Number, errOtherTable)
+				}
 			}
 			isEmpty = false
 
@@ -139,7 +149,39 @@ func readSheet(r reading, book codec.Workbook, h header, first int, next func() 
 			}
 
 			all := readCells(r, &t, row.Number, trimCells(r, t.header, row.Number, cells))
-			return rowEntry(r, &t, row.Number, cells, all), nil
+			e := rowEntry(r, &t, row.Number, cells, storedCells(r, book, t.header, row, all))
+			e.all, e.isRewritten = all, true // a derived id depends on the cells as they are displayed
+
+			return e, nil
 		}
 	}
+}
+
+// storedCells returns a row with the stored values in place of the displayed ones, where a column has a type or a
+// format distorts a number. Other formats, such as 00000 for postal codes, are part of what a cell means.
+func storedCells(r reading, book codec.Workbook, h header, row codec.SheetRow, all []members.Member) []members.Member {
+	all = slices.Clone(all)
+
+	for column := range min(len(all), len(row.Shown), len(row.Values)) {
+		stored := row.Values[column]
+		isFormatted := stored != row.Shown[column]
+		isNumeric := h.Types[column] == fields.Number && (isFormatted || r.Decimal == "")
+
+		switch {
+		case column == h.Columns[fields.Group], column == h.Columns[fields.Created]:
+			continue
+		case isNumeric && jsontext.Value(stored).Kind() == '0' && jsontext.Value(stored).IsValid():
+			all[column].Value = jsontext.Value(codec.NumberText(stored))
+		case isFormatted && h.Types[column] == fields.Time:
+			text := codec.TimeText(book, row, column)
+			if !strings.Contains(row.Shown[column], ":") {
+				text = strings.TrimSuffix(text, " 00:00:00.000")
+			}
+			all[column].Value = members.Quote(text)
+		case isFormatted && codec.IsDistorted(row.Shown[column], stored):
+			all[column].Value = members.Quote(codec.NumberText(stored))
+		}
+	}
+
+	return all
 }

@@ -22,10 +22,16 @@ func otherMembers(user *Object, record []members.Member, l *Layout, rules Rules,
 
 	for i, member := range record {
 		member.Name = cmp.Or(l.spellings[i], member.Name)
+		if l.paths[i] != nil && rules.KeepOthers {
+			member.Name = l.paths[i][0]
+		}
 
 		switch {
 		case l.omitted[i]:
 			user.Omitted = append(user.Omitted, record[i].Name)
+			if l.paths[i] != nil && IsAmong(rules.Omit, l.paths[i][0]) {
+				user.Omitted = append(user.Omitted, l.paths[i][0])
+			}
 		case user.uses[i] == taken || isMeta(member):
 		case !rules.KeepOthers || l.System.OnlyHash:
 			if user.uses[i] == unused {
@@ -35,11 +41,61 @@ func otherMembers(user *Object, record []members.Member, l *Layout, rules Rules,
 			user.Cleared = append(slices.Grow(user.Cleared, len(record)-i), member.Name)
 		default:
 			member.Value = systems.Typed(l.System, member)
-			others = append(slices.Grow(others, len(record)-i), member)
+			if isRow && isNull(member.Value) {
+				user.Null = members.Text(member.Value)
+			} else if l.Types[i] == "" && member.Value.Kind() == record[i].Value.Kind() {
+				user.uses[i] = verbatim
+			}
+			if l.Types[i] != "" {
+				value, assumesUTC, err := Cast(member.Value, l.Types[i], rules)
+				if err != nil {
+					user.Invalid = cmp.Or(user.Invalid, fmt.Errorf("%.40q: %w", record[i].Name, err))
+				} else {
+					member.Value, user.AssumesUTC = value, user.AssumesUTC || assumesUTC
+				}
+			}
+
+			if len(l.paths[i]) > 1 {
+				others = addNested(others, l.paths[i], member.Value)
+			} else {
+				others = append(slices.Grow(others, len(record)-i), member)
+			}
 		}
 	}
 
 	return others
+}
+
+// addNested adds a value at a path. If another is in its way, a key is repeated, which makes the user invalid.
+func addNested(others []members.Member, path []string, value jsontext.Value) []members.Member {
+	levels := [][]members.Member{others}
+	for depth, key := range path[:len(path)-1] {
+		var inner []members.Member
+		if i := members.Index(levels[depth], key); i >= 0 && levels[depth][i].Value.Kind() == '{' {
+			inner = members.Of(levels[depth][i].Value)
+			if inner != nil {
+				levels[depth] = slices.Delete(levels[depth], i, i+1)
+			}
+		}
+		levels = append(levels, inner)
+	}
+
+	for depth := len(path) - 1; depth > 0; depth-- {
+		value = members.Object(append(levels[depth], members.Member{Name: path[depth], Value: value}))
+	}
+
+	return append(levels[0], members.Member{Name: path[0], Value: value})
+}
+
+// Untyped returns the texts and objects of a record that became a user's attributes unchanged.
+func Untyped(user *Object, record []members.Member) (untyped []members.Member) {
+	for i, member := range record {
+		kind := member.Value.Kind()
+		if user.uses[i] == verbatim && (kind == '"' || kind == '{') && !members.IsEmpty(member.Value) {
+			untyped = append(untyped, member)
+		}
+	}
+	return untyped
 }
 
 // Credentials returns the private attributes that an import from a system writes.

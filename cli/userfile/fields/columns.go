@@ -15,9 +15,14 @@ type Columns [count]int
 
 // Layout says where the fields are in the records that have certain titles.
 type Layout struct {
-	Columns Columns
-	System  systems.System
-	Err     error // two titles could be the same field
+	Columns  Columns
+	System   systems.System
+	CanMatch bool  // a column may have the field of Rules.Match
+	Err      error // two titles could be the same field
+
+	Guessed     [Group]string // for a name or an email under another of its usual titles, those in the syntax of --map
+	Types       []string      // by column
+	AbsentTypes []string      // the titles in Rules.Types that have no column
 
 	wanted  [count]string
 	sources [count][]source // the first one that is not empty counts
@@ -26,6 +31,8 @@ type Layout struct {
 	omitted []bool          // by column
 	hasName []bool          // by column
 	blocks  []int           // the column of each of System.Blocks, or -1
+	factors []place         // those of System.Factors that have a column
+	paths   [][]string      // by column: the keys in a title such as attributes.address.city
 
 	// spellings has, by column, the system's own title for one that was retyped. Only that is private, or has a type.
 	spellings map[int]string
@@ -52,18 +59,10 @@ func Match(titles []string, rules Rules) *Layout {
 		keys[i] = normalize(title)
 		l.omitted = append(l.omitted, IsAmong(rules.Omit, title))
 	}
+	matchAttributes(l, titles, keys, rules)
+	matchSystem(l, system, titles, keys)
 
-	l.spellings = map[int]string{}
-	for _, title := range slices.Concat(system.Private, system.JSON, system.Booleans) {
-		if found := findTitle(titles, keys, title); found != nil && titles[found[0]] != title {
-			l.spellings[found[0]] = title
-		}
-	}
-
-	for _, flag := range system.Blocks {
-		l.blocks = append(l.blocks, slices.Index(keys, normalize(flag.Title)))
-	}
-
+	guesses := guessTitles(titles, keys, rules)
 	more := [count]string{Name: system.MoreNames, Email: system.MoreEmails}
 	if slices.Contains(titles, systems.ModelKey) {
 		more[ID] = system.NaturalKey
@@ -77,7 +76,9 @@ func Match(titles []string, rules Rules) *Layout {
 		l.wanted[field], l.Columns[field] = wanted, -1
 
 		alternatives := [][]string{{wanted}}
-		if findTitle(titles, keys, wanted) == nil {
+		if guess := guesses[field]; guess != nil {
+			alternatives[0], l.Guessed[field] = guess, strings.Join(guess, "+")
+		} else if findTitle(titles, keys, wanted) == nil {
 			alternatives = splitMapping(wanted)
 		}
 		l.usual[field] = len(alternatives)
@@ -105,7 +106,57 @@ func Match(titles []string, rules Rules) *Layout {
 	}
 	l.hasName = nameColumns(keys, l.sources[Name])
 
+	l.CanMatch = rules.Match == Names[Email] && l.Columns[Email] >= 0
+	if _, key, isAttribute := strings.Cut(rules.Match, "."); isAttribute {
+		l.CanMatch = l.Columns[Attributes] >= 0 || IsAmong(titles, key) || IsAmong(titles, rules.Match)
+	}
+
 	return l
+}
+
+// matchAttributes finds the columns that have a type, or the path of an attribute as their title.
+func matchAttributes(l *Layout, titles, keys []string, rules Rules) {
+	const prefix = "attributes."
+
+	l.paths, l.Types = make([][]string, len(titles)), make([]string, len(titles))
+	for i, title := range titles {
+		title = strings.TrimSpace(title)
+		if len(title) > len(prefix) && strings.EqualFold(title[:len(prefix)], prefix) {
+			l.paths[i] = strings.Split(title[len(prefix):], ".")
+			l.omitted[i] = l.omitted[i] || IsAmong(rules.Omit, l.paths[i][0])
+		}
+	}
+
+	for _, given := range rules.Types {
+		found := append(findTitle(titles, keys, given.Title), findTitle(titles, keys, prefix+given.Title)...)
+		if found == nil {
+			l.AbsentTypes = append(l.AbsentTypes, given.Title)
+		}
+		for _, column := range found {
+			l.Types[column] = given.Type
+		}
+	}
+}
+
+// matchSystem finds the columns that mean something in a system, besides those of the fields.
+func matchSystem(l *Layout, system systems.System, titles, keys []string) {
+	l.spellings = map[int]string{}
+	for _, title := range slices.Concat(system.Private, system.JSON, system.Booleans) {
+		if found := findTitle(titles, keys, title); found != nil && titles[found[0]] != title {
+			l.spellings[found[0]] = title
+		}
+	}
+
+	for _, flag := range system.Blocks {
+		l.blocks = append(l.blocks, slices.Index(keys, normalize(flag.Title)))
+	}
+
+	for _, path := range system.Factors {
+		steps := strings.Split(path, ".")
+		if found := findTitle(titles, keys, steps[0]); found != nil {
+			l.factors = append(l.factors, place{found[0], steps[1:]})
+		}
+	}
 }
 
 // splitMapping returns the paths of each alternative in a mapping.
@@ -162,6 +213,9 @@ func IsAmong(list []string, name string) bool {
 
 // IsPartial reports whether records need no more than an id, because they change stored users.
 func IsPartial(l *Layout, rules Rules) bool {
+	if l.CanMatch && rules.Merges {
+		return true
+	}
 	return l.Columns[ID] >= 0 && (rules.Merges || l.System.OnlyHash || l.Columns[Base] >= 0 && !rules.Replaces)
 }
 

@@ -2,6 +2,7 @@ package fields
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math/big"
 	"regexp"
@@ -28,6 +29,11 @@ var notations = map[string]*regexp.Regexp{
 	Comma: regexp.MustCompile(`^([+-]?)(\d+|[1-9]\d{0,2}(?:[.'’\p{Zs}]\d{3})+)(?:,(\d*))?(?:[eE]([+-]?\d{1,3}))?$`),
 }
 
+var nonDigit = regexp.MustCompile(`\D`)
+
+var errAmbiguous = errors.New("is ambiguous: it has either a thousands separator or a decimal mark; name the decimal " +
+	"mark with --decimal point or --decimal comma")
+
 // ParseInteger parses a whole number, also in forms such as 3.0, 1 200 and 1.2E+03. decimal is Point, Comma, or empty
 // if unknown. It refuses numbers whose value depends on the unknown decimal mark, such as 1,200, and numbers that a
 // spreadsheet has probably rounded.
@@ -39,22 +45,11 @@ func ParseInteger(text, decimal string) (int64, error) {
 
 	var value *big.Rat
 	var rounded bool
-	for mark, notation := range notations {
-		if cmp.Or(decimal, mark) != mark || len(text) > maxNumberLength {
-			continue
-		}
-
-		parts := notation.FindStringSubmatch(text)
-		// A number with an exponent, such as 1.200E+03, never has a thousands separator.
-		if parts == nil || parts[4] != "" && strings.ContainsAny(parts[2], ".,") {
-			continue
-		}
-
+	for _, parts := range splitNumber(text, decimal) {
 		other := value
 		value, rounded = evaluate(parts[1], parts[2], parts[3], parts[4])
 		if other != nil && other.Cmp(value) != 0 {
-			return 0, fmt.Errorf("%q is ambiguous: it has either a thousands separator or a decimal mark; "+
-				"name the decimal mark with --decimal point or --decimal comma", text)
+			return 0, fmt.Errorf("%q %w", text, errAmbiguous)
 		}
 	}
 
@@ -68,9 +63,27 @@ func ParseInteger(text, decimal string) (int64, error) {
 	return value.Num().Int64(), nil
 }
 
+// splitNumber returns the submatches of each notation that fits a number, without thousands separators.
+func splitNumber(text, decimal string) (readings [][]string) {
+	for mark, notation := range notations {
+		if cmp.Or(decimal, mark) != mark || len(text) > maxNumberLength {
+			continue
+		}
+
+		parts := notation.FindStringSubmatch(text)
+		// A number with an exponent, such as 1.200E+03, never has a thousands separator.
+		if parts == nil || (parts[4] != "" && strings.ContainsAny(parts[2], ".,")) {
+			continue
+		}
+		parts[2] = nonDigit.ReplaceAllString(parts[2], "")
+		readings = append(readings, parts)
+	}
+
+	return readings
+}
+
 // evaluate returns the exact value of a number's parts, and whether digits may have been lost when it was written.
 func evaluate(sign, whole, fraction, exponent string) (value *big.Rat, rounded bool) {
-	whole = strings.Join(strings.FieldsFunc(whole, func(r rune) bool { return r < '0' || r > '9' }), "")
 	value, _ = new(big.Rat).SetString(sign + whole + "." + fraction + "0e" + cmp.Or(exponent, "0"))
 	if !value.IsInt() || fraction == "" && exponent == "" {
 		return value, false

@@ -28,7 +28,8 @@ const (
 // named meta too, with other content.
 func isMeta(member members.Member) bool {
 	if member.Name != metaName {
-		return strings.EqualFold(member.Name, CreatedTitle) || strings.EqualFold(member.Name, UpdatedTitle)
+		return strings.EqualFold(member.Name, CreatedTitle) || strings.EqualFold(member.Name, UpdatedTitle) ||
+			member.Name == metaName+".etag"
 	}
 
 	isForeign := func(m members.Member) bool { return m.Name != "etag" && m.Name != "created" && m.Name != "updated" }
@@ -55,7 +56,7 @@ func setCreated(user *Object, l *Layout, rules Rules) error {
 	case ms < 1 || ms > shard.MaxTime:
 		err = errors.New("expected a time later than the start of 1970")
 	default:
-		user.Created, user.AssumesUTC = wire.FormatTime(ms), lacksZone
+		user.Created, user.AssumesUTC = wire.FormatTime(ms), user.AssumesUTC || lacksZone
 	}
 
 	quoted := members.Quote(cmp.Or(user.Created, text))

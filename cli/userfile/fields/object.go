@@ -34,6 +34,7 @@ type Object struct {
 	Ignored     []string // the members that are left out unasked, except the meta
 	Omitted     []string // those that the rules leave out
 	Cleared     []string // the attributes that are left out because they are empty
+	Null        string   // a text that is kept, but looks like a database's NULL
 
 	// Of an account from a system.
 	Origin        Origin
@@ -54,6 +55,7 @@ const (
 	unused use = iota
 	copied     // a field has its text, but the member cannot be recovered from that
 	taken
+	verbatim // it is an attribute, with the value that it has in the file
 )
 
 // Convert finds a user in a record, whose names are those that the layout was made for. In a row, all values are
@@ -62,6 +64,9 @@ func Convert(record []members.Member, l *Layout, rules Rules, isRow bool) Object
 	user := Object{uses: make([]use, len(record))}
 	if isRow && l.System.Null != "" {
 		record = withoutNulls(&user, record, l)
+	}
+	if len(rules.Nulls) > 0 {
+		record = withoutTexts(record, rules.Nulls, isRow)
 	}
 	var chosen [count]int
 	for field, column := range l.Columns {
@@ -82,7 +87,13 @@ func Convert(record []members.Member, l *Layout, rules Rules, isRow bool) Object
 	}
 	user.Base = strings.TrimSpace(members.Text(user.Values[Base]))
 
+	if user.Values[Name].Kind() == '{' {
+		joinName(&user, l)
+	}
 	for field := Name; field < Group; field++ {
+		if l.Guessed[field] != "" && (!isRow || rules.Merges) {
+			keepGuessed(&user, l, field)
+		}
 		value := user.Values[field]
 		user.IsNamed = user.IsNamed || value != nil && value.Kind() != 'n'
 		if !user.Filled[field] {
@@ -90,15 +101,22 @@ func Convert(record []members.Member, l *Layout, rules Rules, isRow bool) Object
 		} else if value.Kind() == '"' {
 			user.Text[field] = members.Text(value)
 		}
+		if isRow && isNull(value) {
+			user.Null = user.Text[field]
+		}
 	}
 
 	user.Invalid = cmp.Or(setID(&user, record, l, rules), setGroup(&user, rules))
+	if isRow && isNull(user.Values[ID]) {
+		user.Null = user.Text[ID]
+	}
 	others := otherMembers(&user, record, l, rules, isRow)
 	others, hashErr := addPassword(&user, others, l, rules)
 	if rules.From != "" {
 		others = addBlock(&user, others, record, l, rules)
 		dropScrambledEmail(&user, l)
 		user.Origin.Sources = sourcesOf(&user, l, chosen)
+		user.Origin.HasSecondFactor = hasSecondFactor(record, l)
 	}
 	user.Invalid = cmp.Or(user.Invalid, hashErr, setAttributes(&user, others, rules, isRow), setCreated(&user, l, rules))
 
@@ -174,11 +192,13 @@ func readField(user *Object, field int, record []members.Member, sources []sourc
 	return -1
 }
 
+var mongoWrappers = []string{"$oid", "$date", "$numberInt", "$numberLong", "$numberDouble", "$numberDecimal"}
+
 // unwrap returns the value inside a mongoexport wrapper such as {"$oid": …}. It returns any other value unchanged.
 func unwrap(value jsontext.Value) jsontext.Value {
 	for value.Kind() == '{' {
 		inner := members.Of(value)
-		if len(inner) != 1 || !slices.Contains([]string{"$oid", "$date", "$numberInt", "$numberLong"}, inner[0].Name) {
+		if len(inner) != 1 || !slices.Contains(mongoWrappers, inner[0].Name) {
 			break
 		}
 		value = inner[0].Value

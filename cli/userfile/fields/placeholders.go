@@ -15,10 +15,10 @@ import (
 func withoutNulls(user *Object, row []members.Member, l *Layout) []members.Member {
 	empty := jsontext.Value(`""`)
 	for i, cell := range row {
-		isWord := string(cell.Value) == `"null"` || string(cell.Value) == `"NULL"`
-		if !isWord && string(cell.Value) != `"\\N"` {
+		if !isNull(cell.Value) {
 			continue
 		}
+		isWord := !slices.Contains(cell.Value, '\\')
 		if isWord && l.hasName[i] && members.Text(cell.Value) != l.System.Null {
 			continue
 		}
@@ -31,6 +31,28 @@ func withoutNulls(user *Object, row []members.Member, l *Layout) []members.Membe
 	}
 
 	return row
+}
+
+// isNull reports whether a value is a text with which databases write NULL.
+func isNull(value jsontext.Value) bool {
+	return string(value) == `"NULL"` || string(value) == `"null"` || string(value) == `"\\N"`
+}
+
+// withoutTexts returns a copy of a record with no value in place of certain texts.
+func withoutTexts(record []members.Member, texts []string, isRow bool) []members.Member {
+	empty := jsontext.Value("null")
+	if isRow {
+		empty = jsontext.Value(`""`)
+	}
+
+	record = slices.Clone(record)
+	for i, member := range record {
+		if slices.Contains(texts, members.Text(member.Value)) {
+			record[i].Value = empty
+		}
+	}
+
+	return record
 }
 
 // dropPlaceholders empties an account's email and creation time if they only stand for one.

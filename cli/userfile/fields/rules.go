@@ -45,6 +45,8 @@ const TracedPassword = Email + 1
 type Origin struct {
 	Sources   [len(Traced)]string // in the syntax of --map; empty if the account lacks the field
 	IsBlocked bool
+
+	HasSecondFactor bool
 }
 
 // Set is a set of fields.
@@ -59,8 +61,11 @@ type Mapping map[int]string
 // Rules say how columns or members become a user.
 type Rules struct {
 	Mapping     Mapping
-	From        string         // the system that wrote the file, if given
-	Omit        []string       // the columns, members and attributes to leave out
+	From        string   // the system that wrote the file, if given
+	Match       string   // the field that identifies users in place of the id
+	Omit        []string // the columns, members and attributes to leave out
+	Types       []ColumnType
+	Nulls       []string       // the texts that stand for no value
 	Decimal     string         // Point, Comma, or empty if unknown
 	DateOrder   string         // as in package moment
 	Zone        *time.Location // if not nil, the zone of the times that have none

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -18,6 +19,16 @@ var (
 		`salt|hash|digest|otp|(api|private|token|otp).?(key|seed)|otp.?(base32|hex|(auth.?)?ur[il])|(\b|_)(pw|pass|pin)|` +
 		`(recovery|backup|login|auth|access|session|reset|activation|confirm(ation)?|verif(y|ication)|security|signing|` +
 		`encryption|otp|[m2]fa).?(key|code|answer))s?$`)
+
+	// A password is one wherever its title has the word, unless the title is only about it.
+	passwordName  = regexp.MustCompile(`(?i)pass[ _-]?w(or)?[dt]|passphrase|kennwort|(\b|_)pwd(\b|_)`)
+	aboutPassword = regexp.MustCompile(`(At|[ _]at|[ _]on)$|(?i:change|date|time|expir|last|set\b|reset|polic|length|` +
+		`strength|function|hasher|algo|type|format|less|enabled|required|attempt|count$)`)
+
+	// ignoredPart matches remarks such as [Required], and words that only resemble those of secrets.
+	ignoredPart = regexp.MustCompile(`(?i)\s*[\[(](required|optional|upload only)[\])]|\] required$|[\s*:]+$|` +
+		`secretar|(mail|daily|weekly|monthly|news).?digest`)
+
 	anyHash   = regexp.MustCompile(hashPattern)
 	hashValue = regexp.MustCompile(`^"\w*\$?` + hashPattern)
 )
@@ -51,7 +62,7 @@ func Secrets(s *Scanner, object []byte) (paths [][]string) {
 		name, err = decoder.ReadValue()
 		isSecret, known := s.verdicts[string(name)]
 		if !known {
-			isSecret = secretName.MatchString(Text(name))
+			isSecret = isSecretName(Text(name))
 			s.verdicts[string(name)] = isSecret
 		}
 
@@ -68,6 +79,14 @@ func Secrets(s *Scanner, object []byte) (paths [][]string) {
 	}
 
 	return paths
+}
+
+func isSecretName(name string) bool {
+	name = ignoredPart.ReplaceAllString(name, "")
+	start, _, _ := strings.Cut(strings.ReplaceAll(name, " (", " ["), " [")
+	isPassword := passwordName.MatchString(name) && !aboutPassword.MatchString(name)
+
+	return isPassword || secretName.MatchString(name) || secretName.MatchString(start)
 }
 
 // HideHashes removes password hashes from a message. A row whose cells have shifted can have one in any field.

@@ -40,6 +40,7 @@ type System struct {
 	NaturalKey, MoreNames, MoreEmails string
 
 	Blocks   []Block  // the main flag comes first
+	Factors  []string // paths at which an account with a second factor has a value
 	Private  []string // the credentials besides the password, and what only administrators see
 	JSON     []string // text that holds JSON
 	Booleans []string // as text or numbers, false would pass for true in most languages
@@ -63,6 +64,7 @@ var all = []System{{
 	Private: []string{"identities"}, JSON: []string{"app_metadata", "user_metadata", "identities"},
 	Booleans: []string{"email_verified", "phone_verified", "blocked"},
 	Blocks:   []Block{{Title: "blocked", Unless: "false"}, {Title: "deleted", Unless: "false"}},
+	Factors:  []string{"multifactor", "mfa_factors"},
 	Remark:   "Auth0's support sends the password hashes in a separate file; import it next, with the same command",
 }, {
 	From: "auth0", Signs: "_id+connection|_id+tenant|_id+passwordHash+email_verified", OnlyHash: true,
@@ -79,18 +81,21 @@ var all = []System{{
 		"gameCenterId,gameCenterEmail,gameCenterName,gameCenterPhotoUrl," +
 		"playGamesId,playGamesEmail,playGamesName,playGamesPhotoUrl," +
 		"linkedinId,linkedinEmail,linkedinName,linkedinPhotoUrl,yahooId,yahooEmail,yahooName,yahooPhotoUrl",
-	Blocks: []Block{{Title: "disabled", Unless: "false"}},
-	Remark: "save the password hash parameters from Firebase's console; no hash can be verified without them",
+	Blocks:  []Block{{Title: "disabled", Unless: "false"}},
+	Factors: []string{"mfaInfo", "multiFactor.enrolledFactors"},
+	Remark:  "save the password hash parameters from Firebase's console; no hash can be verified without them",
 }, {
 	From: "keycloak", Signs: "username+createdTimestamp|username+credentials|username+realmRoles",
 	ID: "id|username", Name: "firstName+lastName", Created: "createdTimestamp",
-	Hash: "credentials.password", Private: []string{"credentials"}, Blocks: []Block{{Title: "enabled", Unless: "true"}},
+	Factors: []string{"totp", "credentials.otp", "credentials.totp", "credentials.hotp", "credentials.webauthn"},
+	Hash:    "credentials.password", Private: []string{"credentials"}, Blocks: []Block{{Title: "enabled", Unless: "true"}},
 }, {
 	From: "cognito", Signs: "Username+Attributes|Username+UserStatus|cognito:username", Lift: "Attributes",
 	ID: "sub|cognito:username|Username", Name: "name|given_name+middle_name+family_name", Created: "UserCreateDate",
 	Booleans: []string{"email_verified", "phone_number_verified", "cognito:mfa_enabled", "Enabled"},
 	Blocks:   []Block{{Title: "Enabled", Unless: "true"}}, MoreEmails: "UserAttributes.email.Value",
 	MoreNames: "UserAttributes.name.Value|UserAttributes.given_name.Value+UserAttributes.family_name.Value",
+	Factors:   []string{"MFAOptions", "UserMFASettingList", "cognito:mfa_enabled"},
 	Remark:    "Cognito's list of users has no password hashes, so they need new passwords",
 }, {
 	From: "supabase", Signs: "raw_user_meta_data|aud+encrypted_password", NotAccounts: "identity_data", Null: "null",
@@ -103,6 +108,7 @@ var all = []System{{
 	Private: []string{"confirmation_token", "recovery_token", "email_change_token_new", "email_change_token_current",
 		"phone_change_token", "reauthentication_token"},
 	JSON:     []string{"raw_user_meta_data", "raw_app_meta_data"},
+	Factors:  []string{"factors"},
 	Booleans: []string{"is_super_admin", "is_sso_user", "is_anonymous"},
 }, {
 	From: "clerk", Signs: "primary_email_address|password_digest+password_hasher|primary_email_address_id",
@@ -111,6 +117,7 @@ var all = []System{{
 	MoreEmails: "email_addresses|verified_email_addresses",
 	Blocks: []Block{{Title: "banned", Unless: "false"},
 		{Title: "locked", Unless: "false", SecondsLeft: LockSecondsKey}},
+	Factors: []string{"totp_secret", "two_factor_enabled"},
 	Private: []string{"totp_secret", "backup_codes", "private_metadata"},
 	JSON:    []string{"public_metadata", "private_metadata", "unsafe_metadata"},
 }, {
@@ -118,6 +125,7 @@ var all = []System{{
 	Name:  "traits.name.first+traits.name.last|traits.first_name+traits.last_name|traits.name",
 	Email: "traits.email|traits.emails.0", Created: "created_at",
 	Hash: "credentials.password.config.hashed_password", Private: []string{"credentials", "metadata_admin"},
+	Factors:   []string{"credentials.totp", "credentials.lookup_secret", "credentials.webauthn.config.credentials"},
 	MoreNames: "traits.firstName+traits.lastName|traits.given_name+traits.family_name",
 	Blocks:    []Block{{Title: "state", Unless: "active"}},
 }, {

@@ -1,0 +1,134 @@
+package lists
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"tandem/cli/userfile/codec"
+	"tandem/cli/userfile/fields"
+)
+
+const (
+	maxChoices = 20      // lists in one message
+	maxSpooled = 1 << 30 // bytes
+)
+
+// Found is the result of searching the first value of a document.
+type Found struct {
+	Best    List // the first of the highest rank, unless all are unlikely
+	IsFinal bool // the rest of the document need not be searched
+	IsDump  bool // the value itself is no list
+
+	isTied  bool
+	choices []string
+}
+
+// InSample searches the start of a document.
+func InSample(sample []byte, rules fields.Rules) Found {
+	in := bufio.NewReaderSize(bytes.NewReader(sample), codec.SampleSize)
+	return search(jsontext.NewDecoder(in, Lenient...), in, rules)
+}
+
+// InText searches a document of any size, and gives text a reader that starts again. It may create the directory dir.
+func InText(text *codec.Text, dir string, rules fields.Rules) (found Found, failure error) {
+	spool, in := codec.NewSpool(dir), text.Reader
+	var decoder *jsontext.Decoder
+	var offset int64
+
+	decoder = jsontext.NewDecoder(codec.ReaderFunc(func(p []byte) (int, error) {
+		if decoder.InputOffset() > offset {
+			offset = decoder.InputOffset()
+			codec.ResetGap(*text)
+		}
+		n, err := in.Read(p)
+		spool.Tail.Write(p[:n])
+		failure = cmp.Or(failure, codec.Spill(&spool))
+		if offset > maxSpooled {
+			failure = errors.New("the file is too large")
+		}
+		return n, cmp.Or(failure, err)
+	}), Lenient...)
+
+	found = search(decoder, in, rules)
+	if failure != nil {
+		return found, fmt.Errorf("search for the users: %w; give their path with --array", failure)
+	}
+	text.Reader = bufio.NewReaderSize(io.MultiReader(codec.ReadSpool(spool), in), in.Size())
+
+	return found, nil
+}
+
+// search ends silently at an error, which the reader of the users will meet again, and report with its line.
+func search(decoder *jsontext.Decoder, in *bufio.Reader, rules fields.Rules) (found Found) {
+	var previous, table string
+
+	for err := error(nil); err == nil && !found.IsFinal; {
+		kind, depth := decoder.PeekKind(), decoder.StackDepth()
+		var list List
+		isList := false
+		if kind == '[' || kind == '{' {
+			list, isList = Inspect(decoder, in, table, rules)
+		}
+
+		if isList {
+			add(&found, list)
+			if list.Rank == Certain {
+				found.IsFinal = true
+				break
+			}
+			err = decoder.SkipValue()
+		} else {
+			var token jsontext.Token
+			token, err = decoder.ReadToken()
+			parent, _ := decoder.StackIndex(max(depth-1, 0))
+			if kind == '"' && parent == '[' && (previous == "name" || previous == "table") {
+				table = token.String()
+			} else if kind == '}' {
+				table = ""
+			}
+			previous, found.IsDump = token.String(), true
+		}
+		found.IsFinal = err == nil && decoder.StackDepth() == 0
+	}
+
+	// An API's response has only one list, so a large one is not read twice.
+	isResponse := found.Best.Rank == Likely && responseName.MatchString(found.Best.Path)
+	found.IsFinal = found.IsFinal || isResponse || !found.IsDump
+
+	return found
+}
+
+func add(found *Found, list List) {
+	if list.Rank > found.Best.Rank {
+		found.Best, found.isTied = list, false
+	} else if list.Rank == found.Best.Rank {
+		found.isTied = true
+	}
+
+	if (list.HasRecords || list.Rank > Unlikely) && len(found.choices) < maxChoices {
+		choice := fmt.Sprintf("%.60q", list.Path)
+		if list.Table != "" {
+			choice += fmt.Sprintf(" (table %.40q)", list.Table)
+		}
+		found.choices = append(found.choices, choice)
+	}
+}
+
+// Choose returns the path of the users, or "" if no list may have any. It fails if only the user can tell.
+func Choose(found Found) (string, error) {
+	isEmpty := !found.Best.HasRecords && !found.isTied // a realm without users still has roles
+	isDoubtful := found.Best.Rank == Possible && len(found.choices) > 1 && !isEmpty
+	if isDoubtful || (found.Best.Rank == Likely && found.isTied) {
+		return "", fmt.Errorf("the file has several lists: %s; choose that of the users with --array",
+			strings.Join(found.choices, ", "))
+	}
+
+	return found.Best.Path, nil
+}

@@ -1,0 +1,158 @@
+package userfile
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/xuri/excelize/v2"
+
+	"tandem/cli/userfile/members"
+)
+
+func TestColumnTypes(t *testing.T) {
+	const start = "id;name;email;v\na;n;e;"
+	for kind, cells := range map[string]map[string]string{
+		"number": {"007": "7", "-1.50": "-1.50", "1.234,5": "1234.5", "12345678901234567890": "12345678901234567890",
+			"1,200": "", "many": ""},
+		"boolean": {"TRUE": "true", "0": "false", "maybe": ""},
+		"time": {"1600000000000": `"2020-09-13T12:26:40.000Z"`, "12/30/1950": `"1950-12-30"`, "01/02/2020": "",
+			"2020-01-02 03:04": `"2020-01-02T01:04:00.000Z"`},
+		"json": {`[1, "a"]`: `[1,"a"]`, "['a']": ""},
+	} {
+		cases := []accountCase{{"", start + "NULL", `"group":1}`, "--null"}, {"", plainCSV, `no column "V"`, `"id"`}}
+		for cell, value := range cells {
+			want := `{"v":` + value + "}"
+			if value == "" {
+				want = `rejected 2: "v"`
+			}
+			cases = append(cases, accountCase{"", start + cell, want, "--type"})
+		}
+		checkAccounts(t, Options{Attributes: true, Types: []string{"V=" + kind}, Nulls: []string{"NULL"}, TimeZone: "+02:00"},
+			cases)
+	}
+
+	checkAccounts(t, Options{Attributes: true, Types: []string{"v=time"}}, []accountCase{
+		{"", `{"name":"n","v":{"$date":{"$numberLong":"-1000"}}}`, `{"v":"1969-12-31T23:59:59.000Z"}`, ""},
+		{"", first, `--type "v" had no effect`, ""},
+	})
+}
+
+func TestEvidentTypesAreNamed(t *testing.T) {
+	checkAccounts(t, Options{Attributes: true}, []accountCase{
+		{"", "name,email,active,n,seen,tags\nn,e,1,1,01/02/2020,[]\nn,e,0,NULL,12/30/2020,",
+			"--type active=boolean --type n=number --type seen=time --type tags=json --date-order mdy", ""},
+		{"", "name,email,seen\nn,e,01/02/2020", "--date-order (dmy or mdy)", ""},
+		{"", "name,email,zip,a,b,sex,day\nn,e,12345,1,1,F,2020-01-02\nn,e,12345,02,x,F,", `"a":"1"`, "--type"},
+		{"", "name,email,gone\nn,e,NULL", "--null NULL", "--type"},
+		{"", `{"name":"n","v":{"$date":"2020-01-02T00:00:00Z"},"o":{"a":1}}`, "add --type v=time\n", ""},
+		{"firebase", `{"localId":"a","disabled":"false","lastSignedInAt":"1600000000000"}`, "add --type lastSignedInAt=time\n", ""},
+	})
+}
+
+func TestUsualTitles(t *testing.T) {
+	const mo = `"name":"Mo Ek","email":"mo@x"`
+	checkAccounts(t, Options{}, []accountCase{
+		{"", "Last Name [Required],First Name [Required],Email Address [Required]\nEk,Mo,mo@x", mo, "ignoring"},
+		{"", "name,first_name,mail,email\nMo Ek,M,m@x,mo@x", mo, "reading"},
+		{"", `{"givenName":"Mo","surname":"Ek","mail":"mo@x"}`, mo, "ignoring"},
+		{"", `{"name":{"title":"Dr","first":"Mo","last":"Ek"},"email":"mo@x"}`, mo, ""},
+		{"", `{"name":"n","mail":true}`, `"email":""`, "reading"},
+		{"", "name,Manager email\nn,m@x", `lacks ["email"]`, ""},
+	})
+	checkAccounts(t, Options{Merges: true, Attributes: true, Omit: []string{"x"}}, []accountCase{
+		{"", "id,first_name,work_email\na,Mo,w@x", `"name":"","email":""`, ""},
+		{"", "id,attributes.plan,attributes.a.b.c,attributes.a.b.d,attributes.x,meta.etag\na,pro,c,d,x,t",
+			`"attributes":{"plan":"pro","a":{"b":{"c":"c","d":"d"}}}`, "nothing out"},
+		{"", "id,attributes.a,attributes.a.b\na,1,2", "rejected 2: attributes.a: repeated", ""},
+	})
+}
+
+func TestBetterReadingKeepsDerivedIDs(t *testing.T) {
+	for file, before := range map[string][]string{
+		`{"first_name":"Mo","last_name":"Ek","email":"mo@x","group":1}`: {"name="},
+		`{"name":"Mo","mail":"mo@x","group":1}`:                         {"email="},
+		"first,last,mail,group\nMo,Ek,mo@x,1":                           {"name=first+last", "email=mail"},
+		"name,email,group\nMo,NULL,1":                                   nil,
+	} {
+		got, want := readText(t, file, Options{Nulls: []string{"NULL"}}), readText(t, file, Options{Map: before})
+		if got.users[0].ID != want.users[0].ID {
+			t.Errorf("%s: got %+v, want %+v", file, got, want)
+		}
+	}
+}
+
+func TestTitlesOfSecrets(t *testing.T) {
+	for title, want := range map[string]bool{
+		"Password [Required]": true, "Initial password [passwordProfile] Required": true, "password_plain": true,
+		"API key (live)": true, "clientSecret": true, "remember_digest": true, "Password (required)": true,
+		"secretary": false, "email_digest": false, "password_changed_at": false, "Change Password at Next Sign-In": false,
+	} {
+		object := members.Object([]members.Member{{Name: title, Value: members.Quote("text")}})
+		if got := members.Secrets(new(members.Scanner), object) != nil; got != want {
+			t.Errorf("%s: got %v", title, got)
+		}
+	}
+}
+
+func TestDumpsGiveTheirUsers(t *testing.T) {
+	const junk, ask = `{"name":"junk","email":"j@x"}`, "choose that of the users with --array"
+	const keyed = `{"k1":{"name":"n","email":"e"},"k2":{"name":"n","email":"e"}}`
+	many := "[" + strings.Repeat(replace(junk, "j@x", strings.Repeat("j", 3000))+",\n", 1000) + junk + "]"
+	tables := `[{"type":"header","version":"5"},{"type":"database","name":"junk"},` +
+		`{"type":"table","name":"notes","data":[` + junk + `]},{"type":"table","name":"wp_users","data":[` + first + "]}]"
+
+	checkAccounts(t, Options{}, []accountCase{
+		{"", tables, first, "junk"},
+		{"", replace(tables, "notes", "staff"), `"2.data" (table "staff"), "3.data"`, "junk"},
+		{"", `{"name":"junk","tables":[{"name":"users","rows":[` + first + "]}]}", first, "junk"},
+		{"", `{"comments":` + many + `,"users":[` + first + ",{]}", "line 1001: malformed", "junk"},
+		{"", `{"comments":` + many + `,"customers":[` + first + "]}", first, "junk"},
+		{"", `{"contacts":` + many + `,"customers":[` + first + "]}", ask, "junk"},
+		{"", `{"comments":[` + junk + `],"users":[]}`, ask, "junk"},
+		{"", `{"posts":[{"id":1}],"comments":[` + junk + "]}", ask, "junk"},
+		{"", `{"roles":[{"name":"junk"}],"users":[]}`, noteEmpty, "junk"},
+		{"", `[{"name":"junk","users":[` + first + "]}]", "--array 0.users", "junk"},
+		{"", "id,name,email\n1,n,e\nid,name,price\n2,junk,3", "line 3: this is the header of another table", "junk"},
+		{"", keyed, `"id":"k2"`, ""},
+		{"", `{"posts":{"p":{"name":"junk"}},"users":` + keyed + "}", `"id":"k2"`, "junk"},
+		{"", `{"users":{"0":` + first + "}}", first, ""},
+		{"", `{"id":"a","name":"n","contacts":` + keyed + "}", `"id":"a"`, "k2"},
+	})
+}
+
+func TestFormatsDoNotDistortNumbers(t *testing.T) {
+	book := excelize.NewFile()
+	_ = book.SetSheetRow("Sheet1", "A1", &[]any{"id", "name", "email", "zip", "score", "share", "day"})
+	_ = book.SetSheetRow("Sheet1", "A2", &[]any{1000, "n", "e", 123, 1.2345, 1.125, 44259})
+	for cell, format := range map[string]string{"A2": "#,##0", "D2": "00000", "E2": "0.0", "F2": "0%", "G2": "d/m/yy"} {
+		style, _ := book.NewStyle(&excelize.Style{CustomNumFmt: &format})
+		_ = book.SetCellStyle("Sheet1", cell, cell, style)
+	}
+	file, _ := book.WriteToBuffer()
+
+	options := Options{Attributes: true, Group: new(int64(1)), Types: []string{"share=number", "day=time"}}
+	const want = `{"id":"1000","name":"n","email":"e","group":1,` +
+		`"attributes":{"zip":"00123","score":"1.2345","share":1.125,"day":"2021-03-04"}}`
+	if got := transcript(t, file.String(), options); !strings.Contains(got, want) {
+		t.Error(got)
+	}
+}
+
+func TestSecondFactorsAreCounted(t *testing.T) {
+	for _, c := range []struct{ from, with, without string }{
+		{"keycloak", `"credentials":[{"type":"otp"}]`, `"totp":false`},
+		{"auth0", `"multifactor":["guardian"]`, `"multifactor":[ ]`},
+		{"clerk", `"totp_secret":"s"`, `"totp_secret":""`},
+		{"kratos", `"credentials":{"totp":{"type":"totp"}}`, `"credentials":{"webauthn":{"config":{}}}`},
+	} {
+		file := `{"id":"a",` + c.with + "}\n" + `{"id":"b",` + c.without + "}"
+		next, _ := Open(strings.NewReader(file), Options{From: c.from, Merges: true, Note: func(string) {}})
+		var tally Tally
+		for record, err := next(); err == nil; record, err = next() {
+			Count(&tally, record.Origin)
+		}
+		if got := strings.Join(Describe(tally), "\n"); !strings.Contains(got, "1 of 2 had a second factor") {
+			t.Errorf("%s: %s", c.from, got)
+		}
+	}
+}
