@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"text/tabwriter"
 
 	"tandem/cli/progress"
+	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -33,14 +33,8 @@ func checkIndexName(name string, unique bool) error {
 // checkResult is the outcome of a constraint's check, as "tandem index create --unique" prints it.
 type checkResult struct {
 	api.ConstraintStatus
-	Shared     []sharedValue `json:"shared"`
-	NotStrings []string      `json:"notStrings"` // the ids of the users whose attribute is not a string
-}
-
-// sharedValue names users that have the same value.
-type sharedValue struct {
-	Value string   `json:"value,omitempty"` // as the first user has it; "" if that user cannot be read
-	IDs   []string `json:"ids"`
+	Shared     []uniques.Shared `json:"shared"`
+	NotStrings []string         `json:"notStrings"` // the ids of the users whose attribute is not allowed
 }
 
 // createConstraint runs "tandem index create --unique".
@@ -58,7 +52,7 @@ func createConstraint(out printer, gateway httpapi.Client, flags indexCreateFlag
 	isUnknown := httpapi.StatusOf(err) == http.StatusBadRequest // the request is valid in this release
 	switch {
 	case isUnknown && (flags.Force || field != shard.FieldOf(field)):
-		return requestFailure(errors.New("the gateway or a node has a release without options for a constraint; upgrade it"))
+		return requestFailure(errors.New("the gateway or a node has a release that lacks one of these options; upgrade it"))
 	case isUnknown && flags.DryRun:
 		return requestFailure(errors.New("the gateway's release has no dry run for a constraint; upgrade it"))
 	case err != nil:
@@ -84,14 +78,13 @@ func createConstraint(out printer, gateway httpapi.Client, flags indexCreateFlag
 		return exitError{exitConflict, fmt.Errorf("the constraint on %s has been dropped meanwhile", field)}
 	}
 
-	groups, notStrings := api.GroupConflicts(status.Examples)
-	result := checkResult{status, readSharedValues(gateway, field, groups), append([]string{}, notStrings...)}
+	result := explainCheck(gateway, status)
 	if err = printResult(out, result, describeCheck(result), ""); err != nil || status.State == api.ConstraintVerified {
 		return err
 	}
 
-	return exitError{exitConflict, fmt.Errorf("the constraint on %s is not verified. New duplicates, and values that are "+
-		"not strings, are already refused; change or delete the listed users, and repeat this command", field)}
+	return exitError{exitConflict, fmt.Errorf("the constraint on %s is not verified. New conflicts are already "+
+		"refused; change or delete the listed users, and repeat this command", field)}
 }
 
 // dropConstraint runs "tandem index drop --unique".
@@ -162,41 +155,18 @@ func watchConstraint(gateway httpapi.Client, field string, revision uint64, log 
 		printable(err.Error()))}
 }
 
-// readSharedValues adds its value to each group of ids. The nodes report none, and the ids suffice if a read fails.
-func readSharedValues(gateway httpapi.Client, field string, groups [][]string) []sharedValue {
-	shared := []sharedValue{}
+// explainCheck groups the conflicts of a check by value. The nodes report no values, and the ids suffice if a read
+// fails. The client must not read private attributes.
+func explainCheck(gateway httpapi.Client, status api.ConstraintStatus) checkResult {
+	groups, notStrings := api.GroupConflicts(status.Field, status.Examples)
 
-	for chunk := range slices.Chunk(groups, api.MaxIDs) {
-		query := url.Values{}
-		for _, ids := range chunk {
-			query.Add("id", ids[0])
-		}
-
-		users, _, _ := httpapi.ReadUsers(gateway, query)
-		values := map[string]string{} // by id
-		for _, user := range users {
-			values[user.ID] = uniqueValue(user, shard.FieldOf(field))
-		}
-		for _, ids := range chunk {
-			shared = append(shared, sharedValue{values[ids[0]], ids})
-		}
+	var users []api.User
+	for ids := range slices.Chunk(slices.Concat(groups...), maxLookup) {
+		page, _, _ := httpapi.ReadUsers(gateway, url.Values{"id": ids})
+		users = append(users, page...)
 	}
 
-	return shared
-}
-
-// uniqueValue returns a user's value of a field that can be unique, or "" if that is missing or not a string.
-func uniqueValue(user api.User, field string) (value string) {
-	key, isAttribute := strings.CutPrefix(field, shard.AttributePrefix)
-	if !isAttribute {
-		return user.Email
-	}
-
-	var attributes map[string]json.RawMessage
-	_ = json.Unmarshal(user.Attributes, &attributes)
-	_ = json.Unmarshal(attributes[key], &value)
-
-	return value
+	return checkResult{status, uniques.SharedValues(status.Field, groups, users), append([]string{}, notStrings...)}
 }
 
 // describeCheck returns the lines that show the outcome of a check.
@@ -209,9 +179,15 @@ func describeCheck(r checkResult) string {
 		return fmt.Sprintf("The unique constraint on %s is verified: no two %s have the same value.\n", r.Field, who)
 	}
 
+	field, value := shard.FieldOf(r.Field), r.Field
+	allowed := "a string"
+	if shard.HasOption(r.Field, shard.Each) {
+		value, allowed = "element of "+field, fmt.Sprintf("a string or an array of at most %d strings", shard.MaxElements)
+	}
+
 	var text strings.Builder
 	if len(r.Shared) > 0 {
-		fmt.Fprintf(&text, "Users that have the same %s:\n", r.Field)
+		fmt.Fprintf(&text, "Users that have the same %s:\n", value)
 	}
 	for _, s := range r.Shared {
 		label := ""
@@ -222,7 +198,7 @@ func describeCheck(r checkResult) string {
 	}
 
 	if len(r.NotStrings) > 0 {
-		fmt.Fprintf(&text, "Users whose %s is not a string:\n  %s\n", r.Field, strings.Join(r.NotStrings, "\n  "))
+		fmt.Fprintf(&text, "Users whose %s is not %s:\n  %s\n", field, allowed, strings.Join(r.NotStrings, "\n  "))
 	}
 	if r.Conflicts > uint64(len(r.Examples)) {
 		fmt.Fprintf(&text, "These are %d of %d conflicts; the next check lists more.\n", len(r.Examples), r.Conflicts)

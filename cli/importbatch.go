@@ -38,6 +38,7 @@ type importLine struct {
 	reason       string // why the line was rejected
 	warning      string // what may be wrong, if the line is not rejected
 	taken        string // the unique field whose value another user had in the last attempt
+	takenPath    string // the same, followed by the index if the value is an element
 
 	match   lineMatch
 	merges  bool          // the line is to be merged into its user, if that exists
@@ -47,8 +48,8 @@ type importLine struct {
 
 	etag string // set by a bulk command, whose Text is a whole line of a batch with this precondition
 
-	restored backup.User // set by a restore, which sends a user again without a value that is taken
-	yielded  []string    // the fields that were left out
+	restored backup.User     // set by a restore, which sends a user again without a value that is taken
+	yielded  []uniques.Value // those that were left out
 }
 
 // importBatch holds the lines of one batch request. The last batch is empty and has last or err set.

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/shard"
 )
@@ -131,7 +130,7 @@ func acceptLines(lines []importLine) {
 }
 
 // sendLines sends lines until each has a final state. Under overload this can take many attempts, so only attempts
-// that finish no line count toward maxRetries. Once ctx has ended, it finishes the attempt, but repeats none.
+// that advance no line count toward maxRetries. Once ctx has ended, it finishes the attempt, but repeats none.
 func sendLines(ctx context.Context, s *sender, gateway httpapi.Client, lines []importLine) error {
 	remaining, stalled := len(lines), 0
 	reached := time.Now()
@@ -170,7 +169,9 @@ func sendLines(ctx context.Context, s *sender, gateway httpapi.Client, lines []i
 		if stalled == maxRetries || isFinal || (err != nil && ctx.Err() != nil) {
 			return cmp.Or(err, errNoProgress)
 		}
-		stalled++
+		if err != nil || !slices.ContainsFunc(taken, hasYielded) {
+			stalled++
+		}
 
 		if err != nil || slices.ContainsFunc(taken, isBusy) {
 			time.Sleep(s.patience / maxRetries)
@@ -179,6 +180,8 @@ func sendLines(ctx context.Context, s *sender, gateway httpapi.Client, lines []i
 
 	return nil
 }
+
+func hasYielded(line *importLine) bool { return line.state == linePending && line.taken != "" }
 
 func isBusy(line *importLine) bool { return line.status == http.StatusServiceUnavailable }
 
@@ -240,12 +243,14 @@ func postLines(gateway httpapi.Client, lines []*importLine, flags importFlags) e
 		line := lines[i]
 		line.state, line.status = stateAfter(result), result.Status
 		line.lacksReplace = line.op == "replace" && httpapi.LacksReplace(result)
-		line.reason, line.taken = result.Problem.Detail, ""
-		if line.state == lineTaken {
-			line.taken = result.Problem.Field
-		}
+		line.reason, line.taken = result.Problem.Detail, result.Problem.Field
+		line.takenPath = line.taken
 		for _, e := range result.Problem.Errors {
-			line.reason += "; " + strings.TrimPrefix(e.Field+": "+e.Detail, ": ")
+			if line.state == lineTaken { // the detail has said it all
+				line.takenPath = e.Field
+			} else {
+				line.reason += "; " + strings.TrimPrefix(e.Field+": "+e.Detail, ": ")
+			}
 		}
 	}
 	if errors.Is(err, httpapi.ErrPermanent) {
@@ -277,7 +282,8 @@ func planRetry(line *importLine, flags importFlags) {
 		line.status, line.reason = http.StatusConflict, "user "+line.ID+" already exists"
 		return
 	case line.state == lineTaken && line.restored.Exists():
-		line.Text, line.yielded = uniques.Without(line.Text, line.taken), append(line.yielded, line.taken)
+		yieldValue(line)
+		return
 	case line.state == lineExists && flags.OnConflict == conflictReplace:
 		line.op = "update"
 	case line.status == http.StatusNotFound && line.op == "update": // deleted in the meantime

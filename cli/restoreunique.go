@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"tandem/cli/backup"
 	"tandem/cli/backup/manifest"
@@ -18,6 +17,16 @@ import (
 	"tandem/shard"
 	"tandem/wire/proc"
 )
+
+// yieldValue lets a refused line be sent again without the value that is taken. If the gateway has not said which
+// element of an array that is, it rejects the line rather than drop them all.
+func yieldValue(line *importLine) {
+	line.state = lineRejected
+	if v, ok := uniques.At(line.Text, line.taken, line.takenPath); ok {
+		line.Text, line.yielded = uniques.Without(line.Text, v), append(line.yielded, v)
+		line.state = linePending
+	}
+}
 
 // countYielded adds the users of a finished batch that were created without some unique values to the result.
 func countYielded(r restoreResult, plan backup.Plan, lines []importLine) restoreResult {
@@ -34,7 +43,7 @@ func countYielded(r restoreResult, plan backup.Plan, lines []importLine) restore
 		if r.yielded.count > rejectionsShown {
 			continue
 		}
-		for _, v := range uniques.Values(line.yielded, line.restored.JSON) {
+		for _, v := range line.yielded {
 			r.owners, r.values = append(r.owners, line.ID), append(r.values, v)
 		}
 	}
@@ -50,7 +59,11 @@ func reportYielded(job restoreJob, r restoreResult, held uniques.Holders) error 
 	}
 
 	for i, v := range r.values {
-		fmt.Fprintf(job.text, "user %q was restored without its %s: %s\n", r.owners[i], printable(v.Field),
+		what := "its " + v.Field
+		if v.Index != "" {
+			what = "one element of " + what
+		}
+		fmt.Fprintf(job.text, "user %q was restored without %s: %s\n", r.owners[i], printable(what),
 			printable(uniques.Describe(v, held[v.Key], job.private)))
 	}
 	fmt.Fprintf(job.text, "Give these users other values. Or free the values, or drop the constraint, and run restore "+
@@ -87,7 +100,7 @@ func constraintCommand(field, flags string) string {
 func restoreConstraints(ctx context.Context, job restoreJob, resume string) (failure error) {
 	for _, field := range manifest.IndexesAt(job.plan.Manifest, job.plan.At).Unique {
 		command := constraintCommand(field, targetFlags(job))
-		status, err := makeUnique(ctx, job, field)
+		check, err := makeUnique(ctx, job, field)
 
 		switch {
 		case ctx.Err() != nil:
@@ -95,18 +108,15 @@ func restoreConstraints(ctx context.Context, job restoreJob, resume string) (fai
 		case err != nil:
 			fmt.Fprintf(job.log, "warning: %s is not known to be unique: %s\ncreate and check the constraint with an "+
 				"admin token:\n  %s\n", printable(field), printable(err.Error()), command)
-		case status.State == api.ConstraintVerified:
+		case check.State == api.ConstraintVerified:
 			fmt.Fprintf(job.text, "%s is unique\n", printable(field))
 			job.summary.Unique = append(job.summary.Unique, field)
 		default:
-			for _, line := range describeViolations(status) {
-				fmt.Fprintln(job.text, printable(line))
-			}
+			fmt.Fprint(job.text, describeCheck(check))
 			fmt.Fprintf(job.text, "All of them were restored, and new duplicates are refused. Change or delete users "+
 				"until each value has one, and then run\n  %s\n", command)
 			failure = cmp.Or[error](failure, exitError{exitDiffers,
-				fmt.Errorf("the constraint on %s is violated by %s", printable(field),
-					shard.Quantity(status.Conflicts, "restored user"))})
+				fmt.Errorf("the constraint on %s has %s", printable(field), shard.Quantity(check.Conflicts, "conflict"))})
 		}
 	}
 
@@ -114,22 +124,22 @@ func restoreConstraints(ctx context.Context, job restoreJob, resume string) (fai
 }
 
 // makeUnique creates a constraint, and returns the result of its check.
-func makeUnique(ctx context.Context, job restoreJob, field string) (status api.ConstraintStatus, err error) {
+func makeUnique(ctx context.Context, job restoreJob, field string) (checkResult, error) {
 	gateway, err := httpapi.New(job.flags.Flags, changeTimeout)
 	if err != nil {
-		return status, err
+		return checkResult{}, err
 	}
 	gateway = httpapi.WithContext(ctx, gateway)
 
 	change, err := httpapi.CreateConstraint(gateway, field)
 	if err != nil {
-		return status, err
+		return checkResult{}, err
 	}
 
 	display := progress.Start(job.log)
 	defer progress.Stop(display)
 
-	status, err = httpapi.AwaitConstraint(gateway, field, change.Revision, indexPatience.stalled,
+	status, err := httpapi.AwaitConstraint(gateway, field, change.Revision, indexPatience.stalled,
 		func(s api.ConstraintStatus) {
 			progress.Set(display, progress.Update{Phase: "checking", Unit: "users", Done: int64(s.Walked),
 				Total: int64(s.Users)})
@@ -138,18 +148,5 @@ func makeUnique(ctx context.Context, job restoreJob, field string) (status api.C
 		err = errors.New("the constraint has been dropped meanwhile")
 	}
 
-	return status, err
-}
-
-// describeViolations returns a line for each group of users that violate a constraint.
-func describeViolations(status api.ConstraintStatus) (lines []string) {
-	groups, notStrings := api.GroupConflicts(status.Examples)
-	for _, group := range groups {
-		lines = append(lines, "users with the same "+status.Field+": "+strings.Join(group, ", "))
-	}
-	if len(notStrings) > 0 {
-		lines = append(lines, "users whose "+status.Field+" is not a string: "+strings.Join(notStrings, ", "))
-	}
-
-	return lines
+	return explainCheck(gateway, status), err
 }

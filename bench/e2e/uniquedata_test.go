@@ -165,7 +165,7 @@ func TestRestoreRecreatesConstraintsAndNamesDuplicates(t *testing.T) {
 	t.Run("into a cluster without the constraint", func(t *testing.T) {
 		c := startTest(t, 3)
 		for _, restore := range [][]string{{"restore", dir}, {"restore", dir, "--resume"}} {
-			c.tandemSays(5, restore, "users with the same email: a, b", "index create 'email' --unique")
+			c.tandemSays(5, restore, `"both@x": a b`, "index create 'email' --unique")
 			c.expectAccounts(users...)
 		}
 		c.eventually(http.StatusConflict, "POST", "/api/user", account("d", "c@x", ""))

@@ -85,7 +85,7 @@ func findBlocked(waiters []waiter, held Holders) map[string]Blocked {
 		for _, v := range gained {
 			for _, holder := range held[v.Key] {
 				theirs, isWaiter := wanted[holder]
-				if !isWaiter || slices.ContainsFunc(theirs, func(t Value) bool { return t.Key == v.Key }) {
+				if !isWaiter || includes(theirs, v) {
 					block(claim{w.ID, v}, held[v.Key]...)
 				}
 				dependents[holder] = append(dependents[holder], claim{w.ID, v})
@@ -171,7 +171,7 @@ func orderSwaps(waiters []waiter, held Holders) (steps []Step) {
 func interimPair(w waiter, held Holders) backup.Pair {
 	for _, v := range w.wanted {
 		if ids := held[v.Key]; len(ids) > 0 && !slices.Contains(ids, w.ID) {
-			w.JSON = Without(w.JSON, v.Field)
+			w.JSON = Without(w.JSON, v)
 		}
 	}
 

@@ -1,6 +1,7 @@
 package uniques
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -10,16 +11,17 @@ import (
 	"tandem/cli/backup"
 )
 
-var swapFields = []string{"email", "attributes.nick"}
+var swapFields = []string{"email", "attributes.nick", "attributes.logins+each+ignore-case"}
 
 // dealValues returns users with distinct, randomly assigned values of swapFields. Some of the ids get no user.
 func dealValues(random *rand.Rand, n int) map[string][]byte {
 	users := map[string][]byte{}
 	emails, nicks := random.Perm(n+1), random.Perm(n+1)
+	logins := random.Perm(4 * n)
 	for i := range n {
 		if id := fmt.Sprint("u", i); random.IntN(8) > 0 {
-			users[id] = fmt.Appendf(nil, `{"id":%q,"name":"","email":"e%d","group":0,"attributes":{"nick":"n%d"}}`, id,
-				emails[i], nicks[i])
+			users[id] = fmt.Appendf(nil, `{"id":%q,"name":"","email":"e%d","group":0,"attributes":{"logins":`+
+				`["own:%[1]s","l%[3]d","l%[4]d","L%[3]d"],"nick":"n%[5]d"}}`, id, emails[i], logins[i], logins[n+i], nicks[i])
 		}
 	}
 
@@ -71,6 +73,9 @@ func TestSwapsNeverNeedATakenValue(t *testing.T) {
 					if ids := held[v.Key]; len(ids) > 0 && ids[0] != step.ID {
 						t.Fatalf("seed %d: %s needs %s, which %v has", seed, step.ID, v.Text, ids)
 					}
+				}
+				if step.Interim && step.Exists() && !bytes.Contains(step.JSON, []byte("own:")) {
+					t.Fatalf("seed %d: %s lacks an element that nobody else has", seed, step.JSON)
 				}
 				if step.Seen != (backup.User{JSON: before[step.ID]}).Fingerprint() {
 					t.Fatalf("seed %d: the write of %s expects another version", seed, step.ID)

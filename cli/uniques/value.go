@@ -17,10 +17,11 @@ import (
 	"tandem/shard/unique"
 )
 
-// Value is a user's value of a unique field.
+// Value is a user's value of a unique field, or one element of it.
 type Value struct {
 	Field, Text string
 	Key         string // equal for the values that a constraint takes for equal
+	Index       string // see unique.Value
 
 	Constraint string // its name
 	Group      int64  // the user's
@@ -44,7 +45,7 @@ func HoldersAmong(users iter.Seq2[api.User, error], values []Value) (Holders, er
 		if err != nil {
 			return nil, err
 		}
-		for _, v := range Values(fields, api.AppendUser(nil, api.RecordOf(&user), api.Include{})) {
+		for _, v := range valuesOf(fields, user) {
 			if ids, isWanted := found[v.Key]; isWanted && !slices.Contains(ids, user.ID) {
 				found[v.Key] = append(ids, user.ID)
 			}
@@ -72,7 +73,7 @@ func Describe(v Value, holders, private []string) string {
 
 // Values returns the values that a user, given as JSON, has under the named constraints. It leaves out those that are
 // exempt or invalid.
-func Values(names []string, userJSON []byte) (values []Value) {
+func Values(names []string, userJSON []byte) []Value {
 	if len(names) == 0 {
 		return nil
 	}
@@ -80,22 +81,34 @@ func Values(names []string, userJSON []byte) (values []Value) {
 	// The gateway rejects an invalid user, whatever its values, so save the check for repeated names.
 	var user api.User
 	_ = json.Unmarshal(userJSON, &user, jsontext.AllowDuplicateNames(true))
+
+	return valuesOf(names, user)
+}
+
+func valuesOf(names []string, user api.User) (values []Value) {
 	record := shard.Record{Email: user.Email, Group: user.Group}
 	record.Attributes, _ = attributes.Normalize(user.Attributes)
 
 	for _, name := range names {
-		field, text := shard.FieldOf(name), user.Email
-		if key, isAttribute := strings.CutPrefix(field, shard.AttributePrefix); isAttribute {
-			text, _ = attributes.Text(record.Attributes, key)
-		}
 		for _, v := range unique.Gained([]shard.Constraint{{Field: name}}, &shard.Record{}, &record) {
 			if v.Reservation != "" {
-				values = append(values, Value{field, text, v.Reservation, name, user.Group})
+				values = append(values, Value{v.Field, v.Text, v.Reservation, v.Index, name, user.Group})
 			}
 		}
 	}
 
 	return values
+}
+
+// At returns a user's value at a path such as email or attributes.logins.2. A whole array is no value.
+func At(userJSON []byte, field, path string) (_ Value, ok bool) {
+	for _, v := range Values([]string{field + shard.Each}, userJSON) {
+		if path == strings.TrimSuffix(field+"."+v.Index, ".") {
+			return v, true
+		}
+	}
+
+	return Value{}, false
 }
 
 // Under returns a value as the oldest of the named constraints on its field compares it.
@@ -110,15 +123,24 @@ func Under(names []string, v Value) Value {
 	return v
 }
 
-// Without returns the JSON of a backup's user with an empty email, or without one attribute.
-func Without(userJSON []byte, field string) []byte {
+// Without returns the JSON of a backup's user without one of its values. An array keeps its other elements.
+func Without(userJSON []byte, v Value) []byte {
 	var user api.User
 	_ = json.Unmarshal(userJSON, &user) // it was encoded by the fold
 	record := api.RecordOf(&user)
 
-	if key, isAttribute := strings.CutPrefix(field, shard.AttributePrefix); isAttribute {
+	key, isAttribute := strings.CutPrefix(v.Field, shard.AttributePrefix)
+	switch {
+	case v.Index != "":
+		elements, _ := attributes.Strings(attributes.Get(record.Attributes, key), shard.MaxElements)
+		elements = slices.DeleteFunc(elements, func(text string) bool {
+			return unique.Canonical(v.Constraint, text, v.Group) == unique.Canonical(v.Constraint, v.Text, v.Group)
+		})
+		patch, _ := json.Marshal(map[string][]string{key: elements}) // in normal form, which has the fewest escapes
+		record.Attributes = attributes.Merge(record.Attributes, string(patch))
+	case isAttribute:
 		record.Attributes = attributes.Merge(record.Attributes, `{"`+key+`":null}`) // such a key needs no escapes
-	} else {
+	default:
 		record.Email = ""
 	}
 

@@ -20,7 +20,7 @@ type ConstraintStatus struct {
 	Waiting []int   `json:"waiting"`         // the shards that have not finished, or have conflicts
 	Error   string  `json:"error,omitempty"` // why the walk of some shard has failed; it is repeated
 
-	// Conflicts counts the users that have the value of a user checked earlier, or an attribute that is not a string.
+	// Conflicts counts the values that a user checked earlier has too, and the attributes that are not allowed.
 	Conflicts uint64     `json:"conflicts"`
 	Examples  []Conflict `json:"examples,omitzero"` // up to 100 of them for each shard; absent from an Overview
 }
@@ -37,12 +37,12 @@ const (
 // Conflict names a user that violates a constraint.
 type Conflict struct {
 	ID      string   `json:"id"`
-	Holders []string `json:"holders"` // some users with the same value, this one included; none if it is not a string
+	Holders []string `json:"holders"` // some users with the same value, this one included; none if it is not allowed
 }
 
-// GroupConflicts returns the ids of the users that share a value, one group for each value, and the ids of those whose
-// attribute is not a string. Everything is sorted.
-func GroupConflicts(conflicts []Conflict) (groups [][]string, notStrings []string) {
+// GroupConflicts returns groups of users that share a value under the named constraint, and the users whose attribute
+// it does not allow. Everything is sorted. Overlapping groups are merged, unless they may be about different elements.
+func GroupConflicts(name string, conflicts []Conflict) (groups [][]string, notStrings []string) {
 	groupOf := map[string][]string{}
 	for _, c := range conflicts {
 		if len(c.Holders) == 0 {
@@ -56,15 +56,20 @@ func GroupConflicts(conflicts []Conflict) (groups [][]string, notStrings []strin
 		}
 		slices.Sort(group)
 		group = slices.Compact(group)
+		if shard.HasOption(name, shard.Each) {
+			groups = append(groups, group)
+			continue
+		}
 		for _, id := range group {
 			groupOf[id] = group
 		}
 	}
 
-	groups = slices.SortedFunc(maps.Values(groupOf), func(a, b []string) int { return cmp.Compare(a[0], b[0]) })
+	groups = slices.AppendSeq(groups, maps.Values(groupOf))
+	slices.SortFunc(groups, slices.Compare)
 	slices.Sort(notStrings)
 
-	return slices.CompactFunc(groups, func(a, b []string) bool { return a[0] == b[0] }), notStrings
+	return slices.CompactFunc(groups, slices.Equal), notStrings
 }
 
 // NotAllowed returns the fault of a write with the result NotString.
