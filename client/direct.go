@@ -24,7 +24,6 @@ import (
 	"tandem/wire"
 	"tandem/wire/certs"
 	"tandem/wire/host"
-	"tandem/wire/peer"
 )
 
 const (
@@ -274,10 +273,10 @@ func errorOf(ctx context.Context, op *Op, outcome *router.Outcome) error {
 	case wire.Exists:
 		return Error{Class: ErrExists, Detail: "user " + id + " already exists"}
 	case wire.Taken:
-		detail, faults := api.NotUnique(peer.OutcomeOf(outcome.Message))
+		detail, faults := api.NotUnique(router.ReplyOf(outcome))
 		return Error{Class: ErrNotUnique, Field: faults[0].Field, Detail: detail}
 	case wire.NotString:
-		return invalidFields(api.NotAllowed(peer.OutcomeOf(outcome.Message)))
+		return invalidFields(api.NotAllowed(router.ReplyOf(outcome)))
 	case wire.Mismatch:
 		return Error{Class: ErrPreconditionFailed, Detail: "user " + id + " has changed, or does not exist"}
 	case wire.Oversized:

@@ -14,7 +14,8 @@ func TestParseIndexList(t *testing.T) {
 	}
 
 	for _, field := range []string{"group", "attributes.", "attributes.a.b", "attributes.a b", "attributes.\xff",
-		"attributes." + strings.Repeat("k", 129), "email+", "email+per-group+per-group", "email+ignorecase",
+		"attributes." + strings.Repeat("k", 129), "email+", "email+each", "attributes.k+per-group+each",
+		"email+per-group+per-group", "email+ignorecase",
 		"email:unique,email+per-group", strings.Join(strings.Fields("email a b c d e f g h"), ":unique,attributes.")} {
 		if _, _, err := ParseIndexList(field + UniqueSuffix); !errors.Is(err, ErrField) {
 			t.Errorf("%q: got %v, want ErrField", field, err)

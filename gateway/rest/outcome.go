@@ -10,7 +10,6 @@ import (
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
-	"tandem/wire/peer"
 )
 
 // outcomeResponse returns the response to a finished get or write of the user with the given id. success is the HTTP
@@ -63,11 +62,11 @@ func outcomeResponse(id string, op *router.Operation, success int, include api.I
 		if denied := forbiddenWrite(op.Message.Fields, &op.Message.Record, include.Hidden); denied != nil {
 			return *denied
 		}
-		detail, faults := api.NotUnique(peer.OutcomeOf(outcome.Message))
+		detail, faults := api.NotUnique(router.ReplyOf(outcome))
 		resp = problem(api.CodeNotUnique, detail, faults...)
 
 	case wire.NotString:
-		resp = problem(api.CodeInvalidField, "the user has invalid fields", api.NotAllowed(peer.OutcomeOf(outcome.Message)))
+		resp = problem(api.CodeInvalidField, "the user has invalid fields", api.NotAllowed(router.ReplyOf(outcome)))
 
 	case wire.Mismatch:
 		conditions := &op.Conditions

@@ -28,6 +28,7 @@ func planFor(q *api.ListQuery, constraints []shard.Constraint, nodes int) plan {
 func TestAlternativesBecomeLookups(t *testing.T) {
 	t.Parallel()
 	constraints := []shard.Constraint{{Field: "attributes.code", State: shard.Checking},
+		{Field: "attributes.logins+each", State: shard.Verified},
 		{Field: "attributes.nick+per-group", State: shard.Verified}, {Field: "email", State: shard.Verified}}
 	values := func(n int) string {
 		list := "(0"
@@ -48,6 +49,8 @@ func TestAlternativesBecomeLookups(t *testing.T) {
 		{`group=(1 OR 2) email=a OR attributes.nick=a`, 3, 3}, {`email=a OR attributes.nick=a`, 3, none},
 		{`NOT group=7 attributes.nick=a`, 3, none}, {`email=a OR attributes.code=a`, 3, none}, {`id=a OR name=a`, 3, none},
 		{`id=a OR NOT id=b`, 3, none}, {`email="" OR NOT email:*`, 3, none},
+		{`attributes.logins:"a"`, 3, 1}, {`email=a OR attributes.logins:(a OR b)`, 3, 3}, {`attributes.code:a`, 3, none},
+		{`NOT attributes.logins:a`, 3, none}, {`attributes.logins:a OR attributes.logins.a:*`, 3, none},
 		{"email=" + values(100), 20, 100}, {"email=" + values(10), 21, 10}, {"email=" + values(11), 21, none},
 		{"attributes.nick=(a OR b) group=" + values(51), 3, none},
 	} {
@@ -82,7 +85,7 @@ func TestCaseIsIgnoredInEveryEquality(t *testing.T) {
 		`email="åda@x" id=a`:                          FromUnique,
 		`email="åda@x"`:                               FromScan,
 		`attributes.nick=(Bob OR ADA)`:                FromUnique,
-		`attributes.nick:ADA attributes.nick!=7`:      FromScan,
+		`attributes.nick:ADA attributes.nick!=7`:      FromUnique,
 
 		`starts_with(email, "åD") ends_with(attributes.nick, DA) -starts_with(email, a)`: FromScan,
 
@@ -98,5 +101,15 @@ func TestCaseIsIgnoredInEveryEquality(t *testing.T) {
 				t.Errorf("%s: got %t from %s", text, got, p.source)
 			}
 		}
+	}
+}
+
+func TestElementIsFoundWhileItsConstraintIsChecked(t *testing.T) {
+	t.Parallel()
+	q, _ := api.ParseListQuery(url.Values{"attributes.logins": {"A"}})
+	p := planFor(&q, []shard.Constraint{{Field: "attributes.logins+each+ignore-case", State: shard.Checking}}, 3)
+
+	if !search.Matches(search.NewMatcher(&p.rest), &shard.Record{Attributes: `{"logins":["b","a"]}`}) {
+		t.Errorf("the scan %+v misses the element", p.rest)
 	}
 }

@@ -62,10 +62,9 @@ func takeStep(router *Router, wave *Wave, i int, e *event) {
 	}
 	w, response := op.work, op.Outcome.Message
 
-	var answered []Operation
-	if isInRound(op) {
-		answered, w.round = w.round.wave.Operations, round{}
-	} else if response != nil {
+	answered := w.round.ended
+	w.round.ended = nil
+	if answered == nil && response != nil {
 		answered = wave.Operations[i : i+1]
 	}
 
@@ -91,7 +90,7 @@ func takeStep(router *Router, wave *Wave, i int, e *event) {
 	first := &next.Requests[0]
 	switch {
 	case len(next.Requests) > 1 && e.now < e.deadline: // otherwise Do gives up before it sends anything
-		startRound(router, wave, i, next)
+		startRound(router, wave, i, next, e)
 	case next.Kind == unique.WriteUser:
 		op.step = new(op.Message)
 		op.step.Revision, op.step.Tokens = first.Change.Revision, first.Change.Tokens
@@ -133,6 +132,9 @@ func timeTaken(answered []Operation, now int64) (took int64) {
 
 	return took
 }
+
+// ReplyOf returns the response in an outcome. That of a rejected write names the field.
+func ReplyOf(o *Outcome) shard.Reply { return peer.OutcomeOf(o.Message) }
 
 // writesUser reports whether an operation's current request can change a user.
 func writesUser(op *Operation) bool { return op.step.Kind == wire.Write && op.step.Op < wire.Reserve }

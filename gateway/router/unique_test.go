@@ -272,12 +272,13 @@ func TestLaterStepsBypassASilentLeader(t *testing.T) {
 	set := &ViewSet{Views: []shard.View{view}, Constraints: shard.Constraints{Revision: 1, List: []shard.Constraint{uniqueEmail}}}
 
 	for _, answered := range []int{view.Leader, view.Backup} {
-		op := lookUpEmail("ada@example.org")
-		op.work = workFor(&op, set)
-		takeStep(&op, set, 0)
+		w := &Wave{Operations: []Operation{lookUpEmail("ada@example.org")}}
+		op := &w.Operations[0]
+		op.work = workFor(op, set)
+		takeStep(nil, w, 0, &event{set: set})
 
 		op.Outcome = Outcome{Message: &wire.Message{Result: wire.Found, Record: wire.Record{Name: "ada"}}, node: answered}
-		if takeStep(&op, set, 1); op.retry.node != answered {
+		if takeStep(nil, w, 0, &event{set: set, now: 1}); op.retry.node != answered {
 			t.Errorf("node %d answered the first step, but the second goes to node %d", answered, op.retry.node)
 		}
 	}

@@ -108,10 +108,9 @@ func NextWave(last *Wave, n int) *Wave {
 // it is sent again with the same request id, to the replica that planRetry chooses. A late response to an earlier
 // attempt can still finish the operation.
 //
-// A write that gives a user a unique value also reserves it, and may end in wire.Taken or wire.NotString. The
-// outcome then names the field; see peer.OutcomeOf.
+// A write that gives a user a unique value also reserves it, and may end in wire.Taken or wire.NotString; see ReplyOf.
 func Do(router *Router, w *Wave, began int64) []Operation {
-	deadline := deadlineOf(router, w, began)
+	deadline := min(began+int64(router.Config.Deadline), cmp.Or(w.Expires, math.MaxInt64))
 	e := event{to: len(w.Operations), set: router.Views.Load(), now: host.Clock(), deadline: deadline, wakeAt: deadline}
 	defer w.timer.Stop()
 
@@ -139,12 +138,12 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 
 			failed := checkAttempt(op, i, &e)
 			if isInRound(op) {
-				collectRound(op, &e)
+				collectRound(op, i, &e)
 			}
 			if needsStep(op) {
 				takeStep(router, w, i, &e)
 			}
-			if isInRound(op) && !isFinished(op) {
+			if isInRound(op) {
 				continue
 			}
 			if !isFinished(op) {
@@ -173,10 +172,6 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 
 		awaitEvent(router, w, &e)
 	}
-}
-
-func deadlineOf(router *Router, w *Wave, began int64) int64 {
-	return min(began+int64(router.Config.Deadline), cmp.Or(w.Expires, math.MaxInt64))
 }
 
 // resetOperation clears the state left by an earlier use of the wave, and schedules an operation's first attempt at

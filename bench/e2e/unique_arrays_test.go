@@ -1,0 +1,56 @@
+package e2e
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/cli/dev"
+)
+
+func userWithLogins(id, logins string) string {
+	return fmt.Sprintf(`{"id":%q,"name":"n","email":"%[1]s@x","group":1,"attributes":{"logins":%s}}`, id, logins)
+}
+
+func TestElementsAreUniqueAndLookedUp(t *testing.T) {
+	t.Parallel()
+	c := startWithIndexes(t, "email:unique")
+	c.setAccounts(userWithLogins("a", `["g:1","g:2","g:1"]`), userWithLogins("b", `"g:3"`), userWithLogins("c", `["7"]`))
+
+	scans := map[string]string{}
+	for _, filter := range []string{`L:"g:2"`, `L:"g:3"`, `L="g:2"`, `L="g:3"`, `L:"g:9"`, `L:("g:1" OR "g:2" OR "7")`,
+		`L:"g:1" OR email="b@x"`, `L:"g:1" NOT L:"g:2"`, `L:"g:1" L:"g:2"`, `L:7`, `NOT L:"g:1"`, `L:"g:1" OR group=1`} {
+		path := "/api/user?filter=" + url.QueryEscape(strings.ReplaceAll(filter, "L", "attributes.logins"))
+		scanned, _ := c.ask("GET", path, "")
+		scans[path] = string(scanned.body)
+	}
+	const create = "index create attributes.logins --unique"
+	c.expectTandem(create+" --each", 0, "is verified")
+	for path, want := range scans {
+		c.expectBody(200, want, "GET", path, "")
+	}
+	c.expectTandem(create+" --ignore-case", 5, "has the constraint attributes.logins+each")
+
+	c.expectBody(409, `"field":"attributes.logins.1"`, "PUT", "/api/user", userWithLogins("c", `["7","g:2"]`))
+	c.expectBody(422, "at most 16", "POST", "/api/user", userWithLogins("d", `[""`+strings.Repeat(`,""`, 16)+`]`))
+	c.eventually(200, "PUT", "/api/user", userWithLogins("a", `["g:1"]`))
+	c.expectBody(200, `"g:2"`, "PUT", "/api/user", userWithLogins("c", `["7","g:2"]`))
+	c.expectBody(200, `[{"id":"c"`, "GET", "/api/user?attributes.logins=g:2", "")
+
+	released, _ := filepath.Abs("../../bin/release-9a4e891a/bin/gateway")
+	if _, err := os.Stat(released); err != nil {
+		t.Skip("the rest needs make build-release RELEASE=9a4e891a")
+	}
+	argv := dev.Commands(c.plan)[3]
+	argv[slices.Index(argv, filepath.Join(c.plan.Bin, "gateway"))] = released
+	c.restartWith(3, argv)
+
+	c.eventually(201, "POST", "/api/user", userWithLogins("d", `["g:4","g:5"]`))
+	c.expectBody(409, `"field":"attributes.logins"`, "POST", "/api/user", userWithLogins("e", `["g:6","g:5"]`))
+	c.expectBody(503, "cannot look up attributes.logins", "GET", "/api/user?attributes.logins=g:5", "")
+	c.expectBody(200, `[{"id":"d"`, "GET", "/api/user?filter=attributes.logins:%22g:5%22", "")
+}
