@@ -94,6 +94,7 @@ func planUnique(o options, seed uint64, p plan) plan {
 	p.unique.options = o.has(withUniqueOptions)
 	if o.has(withUniqueArrays) {
 		p.unique.fields = 4
+		p.unique.drops /= 3 // for each field, so that the constraints change about as often as in other runs
 	}
 
 	// A reservation can name all users that share its value.
