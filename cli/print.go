@@ -99,7 +99,7 @@ func userRows(users []api.User, columns []api.Column, withHeader bool) [][]strin
 func columnTitles(columns []api.Column) (titles []string) {
 	for _, column := range columns {
 		title := strings.ToUpper(strings.TrimPrefix(column.Name, "attributes."))
-		titles = append(titles, printable(title))
+		titles = append(titles, progress.Printable(title))
 	}
 
 	return titles

@@ -77,9 +77,15 @@ func runBulk(std streams, user *userCommands, flags selectionFlags, write bulkWr
 	job := &bulkJob{filter: string(*flags.Filter), write: write, erasesPrivate: user.Private,
 		columns: sampleColumns(conditions, write.User, user.Meta)}
 	if !flags.TrustFilter {
-		if job.check, err = startCheck(gateway, conditions, write.User, std.log); err != nil {
+		excluded, required := expectedKeys(conditions, write.User)
+		for _, key := range required {
+			noteUnused(gateway, key, std.log)
+		}
+		unused, err := unusedFields(gateway, excluded, std.log)
+		if err != nil {
 			return requestFailure(err)
 		}
+		job.check = filtercheck.New(conditions, unused)
 	}
 
 	summary, err := saveMatches(gateway, job, matches, std.log)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -31,11 +32,10 @@ type bulkJob struct {
 	private       []string          // set by saveMatches
 }
 
-// startCheck asks which keys of a filter nobody has. Under NOT, such a key selects everybody, which is meant only if
-// the change introduces it. Elsewhere it selects nobody, as in the repeat of a finished job, so a note suffices.
-func startCheck(gateway httpapi.Client, conditions []api.Condition, change httpapi.Fields, log io.Writer) (
-	filtercheck.Check, error) {
-	var excluded, required []string
+// expectedKeys returns the attributes of a filter that somebody should have, because the change does not introduce
+// them. If nobody has an excluded field, NOT selects everybody. If nobody has a required key, it selects nobody, as in
+// the repeat of a finished job.
+func expectedKeys(conditions []api.Condition, change httpapi.Fields) (excluded, required []string) {
 	introduced := attributes.Merge("", string(change.Attributes))
 	for _, c := range conditions {
 		if c.Keys == nil || filtercheck.ValuesAt(introduced, c.Keys, false) != nil {
@@ -43,15 +43,20 @@ func startCheck(gateway httpapi.Client, conditions []api.Condition, change httpa
 		}
 		if c.Negated {
 			excluded = append(excluded, c.Name)
-		} else if !slices.Contains(required, c.Keys[0]) {
+		} else {
 			required = append(required, c.Keys[0])
-			noteUnused(gateway, c.Keys[0], log)
 		}
 	}
-
-	var unused []string
 	slices.Sort(excluded)
-	for _, field := range slices.Compact(excluded) {
+	slices.Sort(required)
+
+	return slices.Compact(excluded), slices.Compact(required)
+}
+
+// unusedFields returns the fields in which no user has anything but null.
+func unusedFields(gateway httpapi.Client, fields []string, log io.Writer) ([]string, error) {
+	var unused []string
+	for _, field := range fields {
 		query := url.Values{"filter": {field + ":* OR " + field + "!=0"}, "fields": {"id"}} // != finds empty values
 		page, _, err := fetchPage(context.Background(), gateway, query, "", 1, log)
 		if err != nil {
@@ -62,7 +67,7 @@ func startCheck(gateway httpapi.Client, conditions []api.Condition, change httpa
 		}
 	}
 
-	return filtercheck.New(conditions, unused), nil
+	return unused, nil
 }
 
 // saveMatches writes a line with the id and the ETag of each user that matches a filter, and that a write would change.
@@ -76,16 +81,8 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 		return s, err
 	}
 
-	query := url.Values{"filter": {job.filter}, "strict": {"true"}, "fields": {"id,name,email,group,meta"}}
-	for _, column := range job.columns {
-		if strings.HasPrefix(column.Name, "attributes") {
-			query.Set("fields", "id,name,email,group,meta,attributes")
-		}
-		if isPrivateColumn(column, job.private) { // unless it is read, it would seem to be missing
-			gateway = httpapi.WithPrivate(gateway)
-		}
-	}
-
+	gateway, query := matchQuery(gateway, job)
+	lines := bufio.NewWriter(file)
 	display := progress.Start(log)
 	defer progress.Stop(display)
 
@@ -93,11 +90,33 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 	for limit, more := maxPageUsers, true; more; more = page.Next != "" {
 		progress.Set(display, progress.Update{Phase: "matching", Unit: "users", Done: s.Matched})
 		page, limit, err = fetchPage(context.Background(), gateway, query, page.Next, limit, progress.Notes(display))
-		if err == nil {
-			s, err = savePage(s, page, job, file)
-		}
 		if err != nil {
 			return s, err
+		}
+
+		for _, text := range page.Users {
+			var user api.User
+			if json.Unmarshal(text, &user) != nil || user.Meta.ETag == "" {
+				return s, errors.New("the server is not a gateway (--gateway): expected users with ETags")
+			}
+
+			s.Matched++
+			filtercheck.NoteKeys(job.check, &user)
+			if updated := applyChange(user, job); job.write.Op == "update" && api.SameUser(&user, &updated) {
+				s.Unchanged++
+				continue
+			}
+
+			s.Remaining++
+			filtercheck.Inspect(job.check, &user)
+			fmt.Fprintln(lines, user.ID, user.Meta.ETag)
+			if len(s.Sample) < sampleUsers {
+				user.Attributes = shownAttributes(user.Attributes, job.columns, job.private)
+				s.Sample = append(s.Sample, user)
+			}
+		}
+		if err = lines.Flush(); err != nil {
+			return s, fmt.Errorf("%w: %w", errMatchFile, err)
 		}
 	}
 
@@ -114,51 +133,31 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 	return s, err
 }
 
-// savePage does the work of saveMatches for one page.
-func savePage(s bulkSummary, page httpapi.Page, job *bulkJob, file io.Writer) (bulkSummary, error) {
-	var lines []byte
-
-	for _, text := range page.Users {
-		var user api.User
-		if json.Unmarshal(text, &user) != nil || user.Meta.ETag == "" {
-			return s, errors.New("the server is not a gateway (--gateway): expected users with ETags")
+// matchQuery returns the client and the query that read what a job needs of its matches.
+func matchQuery(gateway httpapi.Client, job *bulkJob) (httpapi.Client, url.Values) {
+	query := url.Values{"filter": {job.filter}, "strict": {"true"}, "fields": {"id,name,email,group,meta"}}
+	for _, column := range job.columns {
+		if strings.HasPrefix(column.Name, "attributes") {
+			query.Set("fields", "id,name,email,group,meta,attributes")
 		}
-
-		updated := applyChange(user, job.write.User)
-		keepsOnlyPrivate := string(job.write.User.Attributes) == attributes.RemoveAll && !job.erasesPrivate
-		if keepsOnlyPrivate {
-			updated.Attributes = []byte(attributes.Keep("", string(user.Attributes), job.private))
-		}
-
-		s.Matched++
-		filtercheck.NoteKeys(job.check, &user)
-		if job.write.Op == "update" && api.SameUser(&user, &updated) {
-			s.Unchanged++
-			continue
-		}
-
-		s.Remaining++
-		filtercheck.Inspect(job.check, &user)
-		lines = fmt.Appendln(lines, user.ID, user.Meta.ETag)
-		if len(s.Sample) < sampleUsers {
-			user.Attributes = shownAttributes(user.Attributes, job.columns, job.private)
-			s.Sample = append(s.Sample, user)
+		if isPrivateColumn(column, job.private) { // unless it is read, it would seem to be missing
+			gateway = httpapi.WithPrivate(gateway)
 		}
 	}
 
-	if _, err := file.Write(lines); err != nil {
-		return s, fmt.Errorf("%w: %w", errMatchFile, err)
-	}
-
-	return s, nil
+	return gateway, query
 }
 
 // applyChange returns a user as an update would leave it, apart from its meta.
-func applyChange(user api.User, change httpapi.Fields) api.User {
+func applyChange(user api.User, job *bulkJob) api.User {
+	change, current := job.write.User, string(user.Attributes)
 	user.Name = *cmp.Or(change.Name, &user.Name)
 	user.Email = *cmp.Or(change.Email, &user.Email)
 	user.Group = *cmp.Or(change.Group, &user.Group)
-	user.Attributes = []byte(attributes.Merge(string(user.Attributes), string(change.Attributes)))
+	user.Attributes = []byte(attributes.Merge(current, string(change.Attributes)))
+	if string(change.Attributes) == attributes.RemoveAll && !job.erasesPrivate {
+		user.Attributes = []byte(attributes.Keep("", current, job.private))
+	}
 
 	return user
 }

@@ -73,11 +73,14 @@ func shownAttributes(all jsontext.Value, columns []api.Column, private []string)
 func sampleTable(users []api.User, job *bulkJob) string {
 	rows := [][]string{columnTitles(job.columns)}
 	for _, user := range users {
-		updated := applyChange(user, job.write.User)
+		updated := applyChange(user, job)
 
 		var row []string
 		for _, column := range job.columns {
-			cell, after := sampleCell(&user, column), sampleCell(&updated, column)
+			cell, after := userCell(&user, column), userCell(&updated, column)
+			if len(column.Keys) > 0 {
+				cell, after = attributeCell(&user, column), attributeCell(&updated, column)
+			}
 			if isPrivateColumn(column, job.private) {
 				cell = "(private)"
 			} else if after != cell {
@@ -91,11 +94,8 @@ func sampleTable(users []api.User, job *bulkJob) string {
 	return alignRows(rows, columnWidths(nil, rows))
 }
 
-// sampleCell shows an attribute as JSON, because its type decides what a filter selects.
-func sampleCell(user *api.User, column api.Column) string {
-	if len(column.Keys) == 0 {
-		return userCell(user, column)
-	}
+// attributeCell shows an attribute as JSON, because its type decides what a filter selects.
+func attributeCell(user *api.User, column api.Column) string {
 	values := filtercheck.ValuesAt(string(user.Attributes), column.Keys, false)
 
 	return cmp.Or(strings.Join(values, ""), "-")
