@@ -5,6 +5,8 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
@@ -23,6 +25,12 @@ func readCells(r reading, t *table, line int, cells []codec.Cell) []members.Memb
 		t.guardsAll = isGuarded && !needsGuard(email, true) || r.From == "auth0" || slices.ContainsFunc(cells, isAuth0ID)
 	}
 
+	size := 0
+	for _, cell := range cells {
+		size += len(cell.Text) + len(`""`)
+	}
+	quoted := make([]byte, 0, size) // one allocation for all values
+
 	all := make([]members.Member, t.named)
 	for column, cell := range cells[:t.named] {
 		if text, found := strings.CutPrefix(cell.Text, guard); found {
@@ -34,7 +42,8 @@ func readCells(r reading, t *table, line int, cells []codec.Cell) []members.Memb
 				note(r, doubt, line, titleOf(t.header, column))
 			}
 		}
-		all[column] = members.Member{Name: titleOf(t.header, column), Value: members.Quote(cell.Text)}
+		quoted, _ = jsontext.AppendQuote(quoted[len(quoted):], cell.Text) // fails only on invalid UTF-8
+		all[column] = members.Member{Name: titleOf(t.header, column), Value: slices.Clip(quoted)}
 	}
 
 	return all

@@ -88,8 +88,11 @@ func TestTitlesOfSecrets(t *testing.T) {
 		"secretary": false, "email_digest": false, "password_changed_at": false, "Change Password at Next Sign-In": false,
 	} {
 		object := members.Object([]members.Member{{Name: title, Value: members.Quote("text")}})
-		if got := members.Secrets(new(members.Scanner), object) != nil; got != want {
-			t.Errorf("%s: got %v", title, got)
+		var scanner members.Scanner
+		for range 2 { // the second time, the name is known
+			if got := members.Secrets(&scanner, object) != nil; got != want {
+				t.Errorf("%s: got %v", title, got)
+			}
 		}
 	}
 }
@@ -113,10 +116,14 @@ func TestDumpsGiveTheirUsers(t *testing.T) {
 		{"", `{"roles":[{"name":"junk"}],"users":[]}`, noteEmpty, "junk"},
 		{"", `[{"name":"junk","users":[` + first + "]}]", "--array 0.users", "junk"},
 		{"", "id,name,email\n1,n,e\nid,name,price\n2,junk,3", "line 3: this is the header of another table", "junk"},
+		{"", `{"users":[null,` + first + "]}", first, ""},
 		{"", keyed, `"id":"k2"`, ""},
 		{"", `{"posts":{"p":{"name":"junk"}},"users":` + keyed + "}", `"id":"k2"`, "junk"},
 		{"", `{"users":{"0":` + first + "}}", first, ""},
 		{"", `{"id":"a","name":"n","contacts":` + keyed + "}", `"id":"a"`, "k2"},
+	})
+	checkAccounts(t, Options{Array: "data"}, []accountCase{
+		{"", `{"data":{"owner":` + junk + `,"users":[]}}`, "found no array", "junk"},
 	})
 }
 

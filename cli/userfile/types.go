@@ -17,8 +17,8 @@ import (
 
 // Trying all types costs far more than a conversion, so only the first records and a sample of the rest are tried.
 const (
-	triedFirst = 500
-	triedEvery = 499
+	triedFirst = 200
+	triedEvery = 1999
 
 	maxTriedColumns = 200
 )
@@ -68,7 +68,7 @@ func tryTypes(r reading, c *columnTypes, e *entry) error {
 		return nil
 	}
 
-	for _, member := range fields.Untyped(&e.user, e.all) {
+	for _, member := range fields.Untyped(&e.user) {
 		guesses, isKnown := c.guesses[member.Name]
 		if sortableTime.Match(member.Value) || (!isKnown && len(c.guesses) == maxTriedColumns) {
 			continue

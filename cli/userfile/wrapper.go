@@ -160,6 +160,9 @@ func enterList(r reading, text codec.Text, decoder *jsontext.Decoder, s *shape) 
 	case isChosen && decoder.PeekKind() == '[':
 		format = "reading the users in the array %.40q, and ignoring the rest of the file"
 	case isChosen:
+		if list, _ := lists.Inspect(decoder, text.Reader, "", r.rules); !list.HasRecords {
+			return ""
+		}
 		format = "reading the users in the object %.40q; a key is the id of a user that has none"
 	case depth == 0, strings.HasPrefix(s.list, path+"."):
 		return ""

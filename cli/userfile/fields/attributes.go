@@ -88,8 +88,8 @@ func addNested(others []members.Member, path []string, value jsontext.Value) []m
 }
 
 // Untyped returns the texts and objects of a record that became a user's attributes unchanged.
-func Untyped(user *Object, record []members.Member) (untyped []members.Member) {
-	for i, member := range record {
+func Untyped(user *Object) (untyped []members.Member) {
+	for i, member := range user.record {
 		kind := member.Value.Kind()
 		if user.uses[i] == verbatim && (kind == '"' || kind == '{') && !members.IsEmpty(member.Value) {
 			untyped = append(untyped, member)

@@ -44,6 +44,7 @@ type Object struct {
 	IsWithheld    bool   // a placeholder stands for its hash
 	Placeholder   string // a text that was read as no value
 
+	record   []members.Member
 	uses     []use            // by column
 	unjoined []members.Member // those that could not become attributes
 }
@@ -68,6 +69,8 @@ func Convert(record []members.Member, l *Layout, rules Rules, isRow bool) Object
 	if len(rules.Nulls) > 0 {
 		record = withoutTexts(record, rules.Nulls, isRow)
 	}
+	user.record = record
+
 	var chosen [count]int
 	for field, column := range l.Columns {
 		if column >= 0 && field != foreignID {

@@ -48,6 +48,10 @@ func Secrets(s *Scanner, object []byte) (paths [][]string) {
 	if s.verdicts == nil || len(s.verdicts) > maxVerdicts {
 		s.verdicts = map[string]bool{}
 	}
+	if isHarmless(s, object) {
+		return nil
+	}
+
 	decoder := &s.decoder
 	decoder.Reset(bytes.NewBuffer(object), jsontext.AllowDuplicateNames(true))
 
@@ -79,6 +83,29 @@ func Secrets(s *Scanner, object []byte) (paths [][]string) {
 	}
 
 	return paths
+}
+
+// isHarmless reports whether a compact object has no hash, and only names that are known not to be those of secrets.
+// Most are like that, and this is much faster than parsing them.
+func isHarmless(s *Scanner, object []byte) bool {
+	start := -1 // of the string that is open
+	for i, b := range object {
+		switch {
+		case b == '$', b == '\\', b <= ' ' && start < 0:
+			return false
+		case b == '"' && start < 0:
+			start = i
+		case b == '"':
+			if i+1 < len(object) && object[i+1] == ':' {
+				if isSecret, known := s.verdicts[string(object[start:i+1])]; isSecret || !known {
+					return false
+				}
+			}
+			start = -1
+		}
+	}
+
+	return true
 }
 
 func isSecretName(name string) bool {

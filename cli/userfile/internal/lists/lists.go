@@ -53,8 +53,11 @@ type List struct {
 	Table      string // the name that a dump gives it
 	Rank       Rank
 	IsKeyed    bool
-	HasRecords bool // it starts with an object
+	HasRecords bool // it starts with an object; if it is keyed, it has nothing else
 }
+
+// enoughEmails ends the reading of a list that evidently has them.
+const enoughEmails = 10
 
 // content is what the first elements of an array or object are.
 type content struct {
@@ -71,7 +74,7 @@ func Inspect(decoder *jsontext.Decoder, in *bufio.Reader, table string, rules fi
 	unread := bytes.TrimLeft(decoder.UnreadBuffer(), ":, \t\r\n")
 	ahead, _ := in.Peek(codec.SampleSize) // an error comes again
 	c := readContent(io.MultiReader(bytes.NewReader(unread), bytes.NewReader(ahead)), rules)
-	l.HasRecords = c.records > 0
+	l.HasRecords = c.records > 0 && !(l.IsKeyed && c.hasOthers)
 
 	name := cmp.Or(table, l.Path)
 	isUsers := usersName.MatchString(name)
@@ -103,6 +106,10 @@ func readContent(in io.Reader, rules fields.Rules) (c content) {
 		if isKeyed && decoder.PeekKind() == '"' {
 			_, _ = decoder.ReadToken() // an error comes again
 		}
+		if !isKeyed && decoder.PeekKind() == 'n' { // Firebase's database writes numbered users as an array with gaps
+			_, err = decoder.ReadToken()
+			continue
+		}
 		if kind := decoder.PeekKind(); kind != '{' {
 			c.hasOthers = kind != '}' && kind != ']' && kind != 0
 			break
@@ -121,6 +128,9 @@ func readContent(in io.Reader, rules fields.Rules) (c content) {
 		}
 		if columns[fields.Email] >= 0 {
 			c.withEmail++
+		}
+		if c.withEmail == enoughEmails {
+			break
 		}
 	}
 
