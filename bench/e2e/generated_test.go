@@ -12,12 +12,12 @@ import (
 )
 
 // TestGeneratedClients generates two clients with the commands in docs/recipes.md, which pin the generators' versions.
-// It then runs that page's program, and the tests in testdata/generated.
+// It then runs the program that it links to, and the tests in testdata/generated.
 func TestGeneratedClients(t *testing.T) {
-	blocks := regexp.MustCompile("(?s)## Generate a client.*?```sh\n(.*?)```.*?```go\n(.*?)```").
+	blocks := regexp.MustCompile("(?s)## Generate a client.*?```sh\n(.*?)```").
 		FindStringSubmatch(readManual(t, "docs/recipes.md"))
 	if blocks == nil {
-		t.Fatal("docs/recipes.md does not show how to generate and use a client")
+		t.Fatal("docs/recipes.md does not show how to generate a client")
 	}
 
 	c, dir := startPatient(t, 3), t.TempDir()
@@ -33,7 +33,8 @@ func TestGeneratedClients(t *testing.T) {
 	}
 
 	run(blocks[1])
-	succeed(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(here.Replace(blocks[2])), 0o600))
+	program := readManual(t, "bench/testdata/oapi_main.go")
+	succeed(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(here.Replace(program)), 0o600))
 	if got, want := run("go build && ./app && ./app"), "created ada\nexists\n"; got != want {
 		t.Errorf("the program printed %q, want %q", got, want)
 	}

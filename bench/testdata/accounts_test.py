@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import accounts
-from recipe import API, call
+from recipe import API, call, update
 
 
 def sign_up(id: str, username: str) -> None:
@@ -25,7 +25,7 @@ class Recipes(unittest.TestCase):
         self.assertIsNone(accounts.log_in(odd, "twin's password"))
         self.assertIsNone(accounts.log_in(" ", "nameless's password"))
         for typed in ['x" OR id="ada', "*", "\0", "x" * 898, "é" * 149, "x" * 5000]:
-            self.assertEqual(accounts.find(typed, "email", "attributes.username"), [])
+            self.assertEqual(accounts.find(typed, "email=", "attributes.username="), [])
 
     def test_other_algorithm(self) -> None:
         sign_up("di", "di")
@@ -42,10 +42,41 @@ class Recipes(unittest.TestCase):
         self.assertIsNone(accounts.sign_in("google", "", "Nobody", "nobody@example.org"))
         self.assertIsNone(accounts.log_in("mo@example.org", ""))
 
+    def test_linking(self) -> None:
+        def owner(provider: str, subject: str) -> str | None:
+            return accounts.sign_in(provider, subject, "", "ed@example.org")  # the taken email prevents a sign-up
+
+        sign_up("ed", "ed")
+        call("POST", API, {"id": "flo", "name": "", "email": "", "group": 1})
+        subjects = [str(n) for n in range(100, 116)]
+        with ThreadPoolExecutor(32) as pool:
+            self.assertTrue(all(pool.map(lambda subject: accounts.link("ed", "github", subject), 2 * subjects)))
+        self.assertEqual({owner("github", subject) for subject in subjects}, {"ed"})
+        self.assertEqual({owner("google", "100"), owner("github", "10"), owner("github", "*")}, {None})
+
+        self.assertRaisesRegex(RuntimeError, r"^\(422", accounts.link, "ed", "github", "116")
+        self.assertRaisesRegex(RuntimeError, r"^\(409", accounts.link, "flo", "github", "100")
+        self.assertFalse(accounts.link("nobody", "github", "116"))
+
+        accounts.unlink("flo", "github", "101")
+        accounts.unlink("ed", "github", "100")
+        self.assertIsNone(owner("github", "100"))
+        call("PATCH", API + "/flo", {"attributes": {"logins": "github:99"}})  # as a spreadsheet would set it
+        accounts.link("flo", "github", "100")
+        self.assertEqual([owner("github", subject) for subject in ("99", "100", "101")], ["flo", "flo", "ed"])
+
+    def test_concurrent_updates(self) -> None:
+        sign_up("gil", "gil")
+        with ThreadPoolExecutor(32) as pool:
+            users = pool.map(lambda _: update("gil", lambda user: {"group": user["group"] + 1}), range(32))
+        self.assertEqual(sorted(user["group"] for user in users), list(range(2, 34)))
+
     def test_blocked(self) -> None:
         sign_up("cy", "cy")
-        for blocked, id in [(True, None), ("2999-01-01T00:00:00.000Z", None), ("2020-01-01T00:00:00Z", "cy")]:
-            call("PATCH", API + "/cy", {"attributes": {"google": "3", "login_blocked": blocked}})
+        blocks = [True, "true", "TRUE", "1801010100000", "2999-01-01T00:00:00.000Z"]
+        for blocked in blocks + [False, None, "2020-01-01T00:00:00Z"]:
+            id = None if blocked in blocks else "cy"
+            call("PATCH", API + "/cy", {"attributes": {"logins": ["google:3"], "login_blocked": blocked}})
             self.assertEqual(accounts.log_in("cy", "cy's password"), id)
             self.assertEqual(accounts.sign_in("google", "3", "Cy", "cy@example.org"), id)
 
@@ -56,15 +87,16 @@ class Recipes(unittest.TestCase):
         self.assertEqual(address, "bo@example.org")
         self.assertEqual(call("GET", API + "/bo")[2]["attributes"], {"username": "bo"})
 
+        self.assertFalse(accounts.finish_reset("not a token", "guessed"))
         with mock.patch("time.time", return_value=time.time() + 7200):
             self.assertFalse(accounts.finish_reset(token, "expired"))
             self.assertFalse(accounts.finish_reset("9" + token, "prolonged"))
 
         # The second use has found the user before the first clears the token.
-        found = accounts.find(accounts.digest(token), "attributes.reset")
+        found = accounts.find(accounts.digest(token), "attributes.reset=")
         self.assertTrue(accounts.finish_reset(token, "first"))
-        cleared = accounts.find(accounts.digest(token), "attributes.reset")
-        with mock.patch("accounts.find", side_effect=[found, cleared]):
+        cleared = accounts.find(accounts.digest(token), "attributes.reset=")
+        with mock.patch("accounts.find", side_effect=[found, found, cleared]):
             self.assertFalse(accounts.finish_reset(token, "second"))
         self.assertEqual(accounts.log_in("bo", "first"), "bo")
 
