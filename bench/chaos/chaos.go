@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/bench/check"
@@ -16,7 +15,6 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/report"
 	"tandem/bench/rig"
-	"tandem/bench/workload"
 	"tandem/cli/dev"
 	"tandem/shard"
 )
@@ -33,6 +31,7 @@ type Command struct {
 	Indexes       string   `help:"Indexes that the cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
 	Unique        bool     `help:"Make emails and the attribute username unique, and race for their values."`
 	UniqueOptions bool     `help:"Like --unique, with emails that are unique per group, and usernames that ignore case."`
+	UniqueArrays  bool     `help:"Like --unique, with four unique fields, of which one is an array. Combines with --unique-options."`
 	rig.BinFlag
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a fault for all shards to be in sync." default:"60s"`
 	Strict      bool          `help:"Also fail if a request exceeds the latency budget, except in a double fault or while the gateway is down. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of the time that the disks are slow."`
@@ -98,11 +97,6 @@ func (flags Command) Run(ctx context.Context) error {
 		return err
 	}
 	c.Connections = connections
-	if c.UniqueOptions {
-		c.Indexes = strings.TrimPrefix(c.Indexes+","+workload.ConstraintsWithOptions, ",")
-	} else if c.Unique {
-		c.Indexes = strings.TrimPrefix(c.Indexes+","+workload.Constraints, ",")
-	}
 
 	trials := fault.PlanTrials(c.Seed, kinds, c.Each, dev.NodeNames(nodes))
 	if c.Brief {

@@ -31,6 +31,8 @@ type ResizeCommand struct {
 	Rest    time.Duration `help:"How long the load runs before each step, to measure the undisturbed p99 latency. A drained node gets the same time to free its disk space." default:"10s"`
 	Nodes   int           `help:"Number of nodes at the start." default:"3"`
 	Indexes string        `help:"Indexes that the cluster starts with: email, group or both, comma-separated." placeholder:"email,group"`
+
+	UniqueArrays bool `help:"Make four fields unique, of which one is an array, and race for their values."`
 	rig.BinFlag
 	SyncTimeout time.Duration `name:"sync-timeout" help:"How long an operation may make no progress, and how long to wait for all shards to be in sync." default:"60s"`
 	Direct      bool          `help:"Send the load straight to the nodes with the Go client, instead of through the gateway."`
@@ -63,7 +65,7 @@ func (c ResizeCommand) Run(ctx context.Context) error {
 	}
 
 	chaos := Command{Flags: c.Flags, Rate: c.Rate, Nodes: c.Nodes, Indexes: c.Indexes, BinFlag: c.BinFlag,
-		SyncTimeout: c.SyncTimeout, Direct: c.Direct}
+		SyncTimeout: c.SyncTimeout, Direct: c.Direct, UniqueArrays: c.UniqueArrays}
 	chaos.Connections = connections
 	trials := fault.PlanResize(steps, c.Kills, c.Rest, c.Seed)
 	total, err := runTrials(ctx, chaos, trials, nil)
@@ -72,7 +74,7 @@ func (c ResizeCommand) Run(ctx context.Context) error {
 	}
 
 	v := resizeVerdict(total, c, len(trials))
-	summary := resizesText(total) + killsText(total, c.Kills) + chaosText(total)
+	summary := resizesText(total) + killsText(total, c.Kills) + chaosText(total) + racesText(total.Races)
 
 	return publishChaos(total, summary, v, filepath.Join(c.Out, "resize.json"))
 }

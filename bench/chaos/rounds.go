@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/term"
@@ -38,6 +39,13 @@ type roundResult struct {
 // because it may have lost data. Its files are kept for inspection, and any further rounds use a new cluster.
 func runTrials(ctx context.Context, c Command, trials []fault.Trial, upgrade *upgradeChecks) (chaosReport, error) {
 	w := load.NewWorkload(c.Flags, "crud")
+	races := c.Unique || c.UniqueOptions || c.UniqueArrays
+	if races {
+		w.Mix = workload.Mixes["unique"]
+		w.Options, w.Arrays = c.UniqueOptions, c.UniqueArrays
+		c.Indexes = strings.TrimPrefix(c.Indexes+","+workload.Constraints(w), ",")
+	}
+
 	total := chaosReport{Began: time.Now(), Seed: c.Seed, UsersSeed: w.Users, Budget: c.Budget,
 		Kinds: map[string]faultCost{}, Disks: map[string]diskFaultCost{}}
 	disks := slices.ContainsFunc(trials, func(t fault.Trial) bool {
@@ -81,9 +89,7 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, upgrade *up
 			}
 			break
 		}
-		if c.Unique || c.UniqueOptions {
-			w.Mix, w.Options = workload.Mixes["unique"], c.UniqueOptions
-		} else if hasAttributes(own) {
+		if !races && hasAttributes(own) {
 			w.Mix = workload.Mixes["attributes"]
 		}
 

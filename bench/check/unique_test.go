@@ -1,6 +1,7 @@
 package check
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -55,6 +56,70 @@ func TestUniqueReportsOnlyWhatNoOrderExplains(t *testing.T) {
 			if (len(got) == 0) != (c.want == "") || !strings.Contains(strings.Join(got, "\n"), c.want) {
 				t.Errorf("%s, %s: got %q, want %q", field, name, got, c.want)
 			}
+		}
+	}
+}
+
+func TestUniqueChecksEachElement(t *testing.T) {
+	request := func(kind, id string, elements ...string) target.Sample {
+		u := workload.WithValue(workload.User{ID: id}, workload.ArrayField, elements...)
+		return target.Sample{Op: workload.Operation{Kind: kind, User: u}, Status: 200, Read: u}
+	}
+	refused := func(elements ...string) target.Sample {
+		return target.Sample{Op: request("update", "b", elements...).Op, Status: 409, Taken: workload.ArrayField}
+	}
+
+	for name, c := range map[string]struct {
+		last target.Sample
+		want string
+	}{
+		"shares a kept element":   {request("update", "b", "own", "kept"), `shared attributes.linked "kept"`},
+		"shares an added element": {request("create", "b", "added", "own"), `shared attributes.linked "added"`},
+		"takes a removed element": {request("update", "b", "own", "removed"), ""},
+		"refused for one element": {refused("own", "kept"), ""},
+		"stays blocked":           {refused("own", "removed"), "was free"},
+		"misses a kept element":   {request("lookup", "", "kept"), "missed"},
+		"misses a removed one":    {request("lookup", "", "removed"), ""},
+	} {
+		samples := []target.Sample{
+			request("create", "a", "removed", "kept"), request("update", "a", "kept", "added"), c.last,
+		}
+		for i := range samples {
+			samples[i].Sent, samples[i].Done = time.Duration(2*i), time.Duration(2*i+1)
+		}
+		if got := strings.Join(Unique(samples), "\n"); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestEveryValueOfARaceIsProbed(t *testing.T) {
+	for arrays, want := range map[bool]int{false: 2, true: 4} {
+		w, most := workload.Workload{Records: 100, Options: true, Arrays: arrays}, 0
+		for number := range uint64(30) {
+			var samples []target.Sample
+			for _, op := range workload.Racers(w, workload.Operation{Number: number}) {
+				samples = append(samples, target.Sample{Op: op, Phase: workload.PhaseRun, Failed: true})
+			}
+
+			probed := map[string][]string{}
+			for lookup := range racedFor(samples) {
+				field, value := workload.Sought(lookup)
+				probed[field] = append(probed[field], value)
+			}
+			most = max(most, len(probed))
+
+			for _, field := range workload.UniqueFields {
+				for _, value := range workload.ValuesOf(samples[len(samples)-1].Op.User, field) {
+					contested := field != workload.EmailField || strings.Contains(value, "@tenants.")
+					if slices.Contains(probed[field], value) != contested {
+						t.Errorf("race %d: %s %q: want probed = %t", number, field, value, contested)
+					}
+				}
+			}
+		}
+		if most != want {
+			t.Errorf("arrays %t: the largest race has %d fields, want %d", arrays, most, want)
 		}
 	}
 }

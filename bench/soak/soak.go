@@ -58,7 +58,7 @@ func (Command) Help() string {
 within the cluster's guarantees. Meanwhile it uses attributes, unique values, indexes, searches, the feed,
 an aggregator, a backup, scrubs and purges. Then the cluster must become healthy, and each feature must
 agree with the users that are read back. Latency is not judged, so the machine may be busy. The disk faults
-need a C compiler.
+need a C compiler. Unique arrays are left out with --bin, which may name a release that lacks them.
 
 The run exits with 3 at the first failed check, or if a feature never succeeded. The cluster's directory
 under --out then has the logs, the data, and the faults' times in faults.txt. A seed repeats the users and
@@ -80,8 +80,9 @@ func (c Command) Run(ctx context.Context) error {
 		return err
 	}
 
+	constraints := workload.Constraints(workload.Workload{Arrays: hasArrays(c)})
 	own, err := rig.Start(ctx, cluster.OwnSettings{Nodes: shard.MinNodes, Shards: shards, Bin: c.Bin,
-		Dir: filepath.Join(c.Out, "cluster"), Indexes: "email,group," + workload.Constraints, Env: settings,
+		Dir: filepath.Join(c.Out, "cluster"), Indexes: "email,group," + constraints, Env: settings,
 		Disks: true, Direct: true})
 	if err != nil {
 		return err
@@ -157,6 +158,9 @@ func (c Command) Run(ctx context.Context) error {
 	fmt.Print(describe(s.did), v.Summary, "\n")
 	return check.ErrorOf(v, nil)
 }
+
+// hasArrays reports whether a run races for unique arrays, which the release that --bin names may lack.
+func hasArrays(c Command) bool { return c.Bin == "" }
 
 // errFinished ends a run in which nothing has failed.
 var errFinished = errors.New("finished")

@@ -114,7 +114,7 @@ func lookUpDirect(ctx context.Context, c *client.Client, op workload.Operation) 
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case workload.ValueOf(fromClient(user), field) != value:
+	case !workload.HasValue(fromClient(user), field, value):
 		return nil, client.Error{Class: client.ErrInvalid, Detail: fmt.Sprintf("a lookup of %q found %+v", value, user)}
 	}
 	return []workload.User{fromClient(user)}, nil

@@ -176,7 +176,7 @@ func parseCount(body []byte) (uint64, error) {
 func parseLookup(op workload.Operation, body []byte) ([]workload.User, error) {
 	found, err := decodeUsers(body)
 	field, value := workload.Sought(op)
-	if len(found) > 1 || len(found) == 1 && workload.ValueOf(found[0], field) != value {
+	if len(found) > 1 || len(found) == 1 && !workload.HasValue(found[0], field, value) {
 		return nil, fmt.Errorf("expected at most one user, with %s %q", field, value)
 	}
 	return found, err

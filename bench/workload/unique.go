@@ -3,26 +3,46 @@ package workload
 import (
 	"encoding/json"
 	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
 	"strings"
+
+	"tandem/shard/attributes"
 )
 
 // The fields that the mix unique expects to be unique.
 const (
 	EmailField    = "email"
 	UsernameField = "attributes.username"
-
-	// Constraints is the value of --indexes that makes them so.
-	Constraints = EmailField + ":unique," + UsernameField + ":unique"
-
-	// ConstraintsWithOptions replaces it for Workload.Options.
-	ConstraintsWithOptions = EmailField + "+per-group:unique," + UsernameField + "+ignore-case:unique"
+	BadgeField    = "attributes.badge"  // only with Workload.Arrays
+	ArrayField    = "attributes.linked" // likewise; an array
 )
 
-// tenantDomain marks the emails that users of different groups share, so that a sample says how it is compared.
-const tenantDomain = "@tenants.example.org"
+// Constraints returns the value of --indexes that a workload's races expect.
+func Constraints(w Workload) string {
+	names := []string{EmailField, UsernameField}
+	if w.Options {
+		names = []string{EmailField + "+per-group", UsernameField + "+ignore-case"}
+	}
+	if w.Arrays {
+		names = append(names, BadgeField, ArrayField+"+each")
+	}
+	return strings.Join(names, ":unique,") + ":unique"
+}
 
-// UniqueFields lists these fields. It is read-only.
-var UniqueFields = [...]string{EmailField, UsernameField}
+// The domains of contested emails. Users of different groups share those of tenantDomain, so a sample says how it is
+// compared.
+const (
+	raceDomain   = "@race.example.org"
+	tenantDomain = "@tenants.example.org"
+)
+
+// UniqueFields lists the fields that can be raced for. It is read-only.
+var UniqueFields = [...]string{EmailField, UsernameField, BadgeField, ArrayField}
+
+// providers are the prefixes that turn a contested value into elements of ArrayField.
+var providers = [...]string{"github:", "google:", "passkey:"}
 
 // Races are run in heats, each with its own users and values. A heat is long enough for a value to be contested again
 // after a fault, and short enough that no user collects more writes without a response than its check can handle.
@@ -32,47 +52,83 @@ const (
 	heatValues     = 16 // of each field
 )
 
-// ValueOf returns a user's value of a unique field as the cluster compares it, or "".
-func ValueOf(u User, field string) string {
-	if field == EmailField {
-		email := strings.ToLower(u.Email)
-		if strings.HasSuffix(email, tenantDomain) {
-			return fmt.Sprint(email, " in group ", u.Group)
+// ValuesOf returns a user's values of a unique field as the cluster compares them. Only an array has several.
+func ValuesOf(u User, field string) (values []string) {
+	key, isAttribute := strings.CutPrefix(field, "attributes.")
+	switch {
+	case !isAttribute && isTenant(u):
+		return []string{fmt.Sprint(strings.ToLower(u.Email), " in group ", u.Group)}
+	case !isAttribute && u.Email != "":
+		return []string{strings.ToLower(u.Email)}
+	case !isAttribute || !strings.Contains(u.Attributes, key):
+		return nil
+	}
+
+	var members map[string]any
+	_ = json.Unmarshal([]byte(u.Attributes), &members) // anything but a string counts as no value
+	elements, isArray := members[key].([]any)
+	if !isArray {
+		elements = []any{members[key]}
+	}
+	for _, element := range elements {
+		if text, _ := element.(string); text != "" {
+			// Values differ in case or composition only where the cluster ignores that.
+			values = append(values, strings.ReplaceAll(strings.ToLower(text), "e\u0301", "é"))
 		}
-		return email
 	}
-	if !strings.Contains(u.Attributes, "username") {
-		return ""
-	}
-
-	var attributes struct{ Username string }
-	_ = json.Unmarshal([]byte(u.Attributes), &attributes) // anything but a string counts as no value
-
-	// Usernames differ in case or composition only where the cluster ignores that.
-	return strings.ReplaceAll(strings.ToLower(attributes.Username), "e\u0301", "é")
+	return values
 }
 
-// WithValue returns u with a value of a unique field. A username replaces all attributes.
-func WithValue(u User, field, value string) User {
-	if field == EmailField {
-		u.Email = value
-	} else {
-		u.Attributes = fmt.Sprintf(`{"username":%q}`, value)
+func isTenant(u User) bool { return strings.HasSuffix(strings.ToLower(u.Email), tenantDomain) }
+
+// HasValue reports whether a value is among those that ValuesOf returns.
+func HasValue(u User, field, value string) bool { return slices.Contains(ValuesOf(u, field), value) }
+
+// WithValue returns u with a unique field replaced. Only ArrayField takes more than one value.
+func WithValue(u User, field string, values ...string) User {
+	key, isAttribute := strings.CutPrefix(field, "attributes.")
+	if !isAttribute {
+		u.Email = values[0]
+		return u
 	}
+
+	members := map[string]any{key: values[0]}
+	if field == ArrayField {
+		members[key] = values
+	}
+	patch, _ := json.Marshal(members) // strings always encode
+	u.Attributes = attributes.Merge(u.Attributes, string(patch))
 	return u
+}
+
+// Lookups returns an OpLookup for each unique value of a user, except for an email that no race is about.
+func Lookups(u User) (lookups []Operation) {
+	for _, field := range UniqueFields {
+		for _, value := range ValuesOf(u, field) {
+			sought := WithValue(User{}, field, value)
+			if field == EmailField && isTenant(u) {
+				sought = User{Email: strings.ToLower(u.Email), Group: u.Group}
+			} else if field == EmailField && !strings.HasSuffix(value, raceDomain) {
+				continue // it does not tell whether its lookup needs a group
+			}
+			lookups = append(lookups, Operation{Kind: OpLookup, User: sought})
+		}
+	}
+	return lookups
 }
 
 // Sought returns the field and the value that an OpLookup asks for.
 func Sought(op Operation) (field, value string) {
-	field = UsernameField
-	if op.User.Email != "" {
-		field = EmailField
+	for _, field := range UniqueFields {
+		if values := ValuesOf(op.User, field); len(values) > 0 {
+			return field, values[0]
+		}
 	}
-	return field, ValueOf(op.User, field)
+	return "", ""
 }
 
 // Racers returns the concurrent operations that an OpRace consists of. Two users are created with, or changed to, the
-// same email, the same username or both. Meanwhile one of these is looked up, and a third user is deleted or read.
+// same values of some unique fields. Meanwhile one of these is looked up, and a third user is deleted or read.
 func Racers(w Workload, race Operation) []Operation {
 	heat := race.Number / heatOperations
 	draw := func(n, below uint64) uint64 { return hash(hash(w.Seed+race.Number*golden64)+n) % below }
@@ -81,8 +137,12 @@ func Racers(w Workload, race Operation) []Operation {
 		return Operation{Number: race.Number, Kind: kind, Key: key, User: User{ID: userOf(w, key).ID}}
 	}
 
-	fields := [][]string{{EmailField}, {UsernameField}, UniqueFields[:]}[draw(0, 3)]
-	value := fmt.Sprintf("%d.%d.%d@race.example.org", w.Users, heat, draw(1, heatValues))
+	contests := [][]string{{EmailField}, {UsernameField}, {EmailField, UsernameField}}
+	if w.Arrays {
+		contests = append(contests, []string{ArrayField}, UniqueFields[:], UniqueFields[:])
+	}
+	fields := contests[draw(0, uint64(len(contests)))]
+	value := fmt.Sprintf("%d.%d.%d%s", w.Users, heat, draw(1, heatValues), raceDomain)
 	usernames := []string{value, value}
 	if w.Options { // with fewer values, an update often changes only the group
 		value = fmt.Sprintf("%d.%d.%d%s", w.Users, heat, draw(1, heatValues/2), tenantDomain)
@@ -90,8 +150,13 @@ func Racers(w Workload, race Operation) []Operation {
 	}
 	emails := []string{value, strings.ToUpper(value)}
 	spelled := func(u User, field string, n uint64) User {
-		if field == UsernameField {
+		switch field {
+		case UsernameField:
 			return WithValue(u, field, usernames[n])
+		case BadgeField:
+			return WithValue(u, field, value)
+		case ArrayField:
+			return WithValue(u, field, elementsOf(u, value, draw(11+n, math.MaxUint64))...)
 		}
 		if w.Options {
 			u.Group = int64(1 + draw(9+n, 2))
@@ -116,4 +181,19 @@ func Racers(w Workload, race Operation) []Operation {
 		ops = append(ops, op)
 	}
 	return ops
+}
+
+// elementsOf returns a racer's array, or the one element of a lookup. Two racers' arrays overlap in any part and order.
+// Each also has its user's id, an element that an update must keep while it adds and frees others.
+func elementsOf(u User, value string, seed uint64) (elements []string) {
+	random := rand.New(rand.NewPCG(seed, 0))
+	for _, i := range random.Perm(len(providers)) {
+		elements = append(elements, providers[i]+value)
+	}
+	if u.ID == "" {
+		return elements[:1]
+	}
+
+	linked := 1 + random.IntN(len(elements))
+	return slices.Insert(elements[:linked], random.IntN(linked+1), u.ID)
 }
