@@ -18,6 +18,7 @@ export const userOf = tree => ({id: plain(tree.get('id')), name: plain(tree.get(
 export const failure = problem => Object.assign(
   new Error([problem.detail, ...(problem.errors ?? []).map(e => `${e.field}: ${e.detail}`)].join('; ')),
   {status: problem.status, position: problem.position, reason: problem.errors?.[0]?.detail,
+    element: problem.code === 'not_unique' ? problem.errors?.[1]?.field : undefined,
     field: problem.code === 'exists' ? 'id' : problem.errors?.[0]?.field});
 
 // send calls the gateway, and throws on an error response. The Tandem-Page header proves to the gateway that the

@@ -39,6 +39,22 @@ export const suggestedColumns = users => {
   return [...leading, ...fitting.slice(0, maxSuggested).map(([path]) => path).sort(), 'created'];
 };
 
+// A text in quotes is matched too, so that a path inside it is skipped.
+const pathOrText = /\battributes((?:\.(?:"(?:\\.|[^"\\])*"|[^\s.,"()<>=!:]+))+)|"(?:\\.|[^"\\])*"|(?<!\w)'[^']*'/g;
+const pathKey = /"(?:\\.|[^"\\])*"|[^."]+/g;
+
+// withFiltered adds the public attributes that a valid filter names, which show why each user was selected. A path
+// into an array shows the whole array.
+export const withFiltered = (columns, filter, users, privateKeys) => {
+  const values = users.flatMap(user => pathsIn(user.attributes));
+  const arrays = new Set(values.filter(([, tree]) => Array.isArray(tree)).map(([path]) => path));
+  const named = [...filter.matchAll(pathOrText)]
+    .map(([, path]) => path?.match(pathKey).map(key => key.startsWith('"') ? plain(key) : key))
+    .filter(keys => keys && !privateKeys.includes(keys[0]))
+    .map(keys => keys.reduce((path, key) => arrays.has(path) ? path : pathOf(path, key), 'attributes'));
+  return [...new Set([...columns.filter(column => !isTime(column)), ...named, ...columns])];
+};
+
 // offeredColumns returns the columns to choose from, in the order of the table.
 export const offeredColumns = (users, chosen) => {
   const paths = [...attributesOf(users).slice(0, maxOffered).map(([path]) => path), ...chosen.filter(c => !isTime(c))];

@@ -3,7 +3,7 @@
 import {readUser, request, userOf} from './api.js';
 import {confirmed, onDismiss} from './confirm.js';
 import {$} from './dom.js';
-import {format, isObject, merged, parse, patchBetween} from './json.js';
+import {format, isObject, merged, parse, patchBetween, plain} from './json.js';
 import {loadSession, session} from './session.js';
 
 const fields = ['name', 'email', 'group'], inputs = $('user').elements;
@@ -127,6 +127,11 @@ const save = async () => {
       {body: format(tree), headers: editing && {'If-Match': editing.etag}})).body);
     return [user, `${user.id} saved`];
   } catch (e) {
+    if (e.element) {
+      const [, key, index] = e.element.split('.');
+      const elements = plain(attributes.get(key) ?? stored.attributes.get(key)); // a move to another group sends none
+      if (elements) e.message = `Another user has ${JSON.stringify(elements[index])} in ${key}.`;
+    }
     if (e.status !== 412) throw e;
     load(await readUser(id), edited, attributes);
     throw new Error('This user was changed meanwhile. What you did not edit is now current; save again to apply your edits.');

@@ -12,7 +12,7 @@ import {count} from './units.js';
  */
 export const confirmDelete = users => confirmed(
   users.length === 1 ? 'Delete this user?' : `Delete these ${users.length} users?`,
-  users.map(user => [user.id, user.name || user.email].filter(Boolean).join(', ').replace(/\s+/g, ' ')).join('\n'), 'Delete');
+  users.map(user => [user.name, user.email, user.id].filter(Boolean).join(', ').replace(/\s+/g, ' ')).join('\n'), 'Delete');
 
 /**
  * @param {{status?: number, hasETag?: boolean, message: string}} error

@@ -6,7 +6,8 @@ import {pathOf} from './columns.js';
 const fields = 'id|name|email|group|created|updated';
 const condition = new RegExp(`(^|[\\s(-])(attributes\\.|(${fields})\\s*[!=<>:]|\\w+_with\\()`);
 const syntax = /["=<>:(]|\b(AND|OR|NOT|IN|IS|LIKE|null)\b/; // an attempt at a filter, whose error the gateway explains
-const fieldAsWord = new RegExp(`(?<=^|\\s)(${fields})(?=$|\\s)`, 'g');
+// The gateway would take these words of a name, as in Kim In Su, for parts of a condition.
+const reservedWord = new RegExp(`(?<=^|\\s)(${fields}|In|Is|Or|And|Like|[&+/–-])(?=$|\\s)`, 'g');
 const mailbox = /^[^<>=]*<([^\s<>]+@[^\s<>]+)>[,;]?$/; // Ann <ann@example.org>
 const id = /^\w[\w.~-]{0,127}$/, email = /^[^\s"=]+@\S+\.\S+$/, phone = /^[+(]*\d[\d\s().-]{6,}$/;
 const personalName = /^[\p{L}\p{M} '’]+$/u;
@@ -66,12 +67,16 @@ export const searchFor = async (text, session, signal) => {
   const value = text.trim().replace(mailbox, '$1');
   if (!value || condition.test(value)) return {filter: value && text};
 
+  const pasted = value.split(/[\s,;]+/).filter(Boolean);
+  const isEmailList = pasted.length > 1 && pasted.every(word => email.test(word) && !/^[-(]/.test(word));
+  if (isEmailList) return {filter: `email=(${pasted.map(quote).join(' OR ')})`};
+
   const {lookups, scans} = conditionsFor(value, session), mayBeName = personalName.test(value);
   const found = await satisfied(lookups, signal);
   if (mayBeName || found.length === 0) found.push(...await satisfied(scans, signal));
 
   const isLiteral = id.test(value) || phone.test(value);
-  const words = isLiteral ? quote(value) : syntax.test(value) ? text : value.replace(fieldAsWord, '"$1"');
+  const words = isLiteral ? quote(value) : syntax.test(value) ? text : value.replace(reservedWord, '"$1"');
   if (found.length === 0) return {filter: words};
 
   const exact = found.join(' OR ');

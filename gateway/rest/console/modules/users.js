@@ -1,7 +1,7 @@
 // The users: loading the view that the URL describes, and acting on its controls.
 
 import {countUsers, readUsers} from './api.js';
-import {offeredColumns, suggestedColumns} from './columns.js';
+import {offeredColumns, suggestedColumns, withFiltered} from './columns.js';
 import {$, setText, withCode} from './dom.js';
 import {editUser, startEditor} from './editor.js';
 import {clearFilterError, showFilterError, startFilter} from './filter.js';
@@ -13,6 +13,7 @@ import {count, integer, sentence} from './units.js';
 import {readView, rememberColumns, writeView} from './view.js';
 
 const pageSize = 50;
+const attributeEquals = /\battributes\.[^\s=<>!:]+\s*=/;
 
 const state = {
   view: {},
@@ -36,10 +37,14 @@ const say = text => $('said').replaceChildren(...withCode(text));
 const warn = text => setText('warning', sentence(text));
 const sayError = error => say(sentence(error.message));
 const columns = () => state.view.columns ?? suggestedColumns(state.users);
-const showUsers = () => showTable(state.users, columns(), state.view.order, {sort: order => go({order, page: 1}), change, remove});
+const showUsers = () => {
+  const shown = withFiltered(columns(), state.rows ? state.view.filter : '', state.users, session.privateKeys);
+  showTable(state.users, shown, state.view.order, {sort: order => go({order, page: 1}), change, remove});
+};
 
 const describePage = ({view, rows, total, failed}) => {
   if (rows === null) return failed ? '' : 'Loading …';
+  if (rows === 0 && attributeEquals.test(view.filter)) return 'No users match. To look into an array, write : instead of =';
   if (rows === 0) return view.filter ? 'No users match' : 'No users yet';
   const before = (view.page - 1) * pageSize, range = `${integer.format(before + 1)}–${integer.format(before + rows)}`;
   if (total instanceof Error) return `${range}; no total: ${total.message}`;
