@@ -10,6 +10,7 @@ const syntax = /["=<>:(]|\b(AND|OR|NOT|IN|IS|LIKE|null)\b/; // an attempt at a f
 const reservedWord = new RegExp(`(?<=^|\\s)(${fields}|In|Is|Or|And|Like|[&+/–-])(?=$|\\s)`, 'g');
 const mailbox = /^[^<>=]*<([^\s<>]+@[^\s<>]+)>[,;]?$/; // Ann <ann@example.org>
 const id = /^\w[\w.~-]{0,127}$/, email = /^[^\s"=]+@\S+\.\S+$/, phone = /^[+(]*\d[\d\s().-]{6,}$/;
+const login = /^[\w-]+:[^\s"]+$/; // such as apple-id:7100, which also looks like a condition
 const personalName = /^[\p{L}\p{M} '’]+$/u;
 
 /**
@@ -36,7 +37,8 @@ const conditionsFor = (value, {unique, privateKeys}) => {
     const [, key] = constraint.match(/^attributes\.([^+]+)/) || [];
     if (!key || privateKeys.includes(key)) continue;
     const conditions = constraint.endsWith('+per-group') ? scans : lookups;
-    for (const spelling of spellings) conditions.push(`${pathOf('attributes', key)}=${quote(spelling)}`);
+    const operator = constraint.includes('+each') ? ':' : '=';
+    for (const spelling of spellings) conditions.push(pathOf('attributes', key) + operator + quote(spelling));
   }
   return {lookups, scans};
 };
@@ -65,7 +67,8 @@ const satisfied = async (conditions, signal) => {
  */
 export const searchFor = async (text, session, signal) => {
   const value = text.trim().replace(mailbox, '$1');
-  if (!value || condition.test(value)) return {filter: value && text};
+  const mayBeLogin = login.test(value) && session.unique.some(constraint => constraint.includes('+each'));
+  if (!value || (condition.test(value) && !mayBeLogin)) return {filter: value && text};
 
   const pasted = value.split(/[\s,;]+/).filter(Boolean);
   const isEmailList = pasted.length > 1 && pasted.every(word => email.test(word) && !/^[-(]/.test(word));
