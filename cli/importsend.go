@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/shard"
 )
@@ -282,8 +283,12 @@ func planRetry(line *importLine, flags importFlags) {
 		line.status, line.reason = http.StatusConflict, "user "+line.ID+" already exists"
 		return
 	case line.state == lineTaken && line.restored.Exists():
-		yieldValue(line)
-		return
+		value, isNamed := uniques.At(line.Text, line.taken, line.takenPath)
+		if !isNamed { // without the element's index, the user would lose its whole array
+			line.state = lineRejected
+			return
+		}
+		line.Text, line.yielded = uniques.Without(line.Text, value), append(line.yielded, value)
 	case line.state == lineExists && flags.OnConflict == conflictReplace:
 		line.op = "update"
 	case line.status == http.StatusNotFound && line.op == "update": // deleted in the meantime

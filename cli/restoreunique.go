@@ -18,16 +18,6 @@ import (
 	"tandem/wire/proc"
 )
 
-// yieldValue lets a refused line be sent again without the value that is taken. If the gateway has not said which
-// element of an array that is, it rejects the line rather than drop them all.
-func yieldValue(line *importLine) {
-	line.state = lineRejected
-	if v, ok := uniques.At(line.Text, line.taken, line.takenPath); ok {
-		line.Text, line.yielded = uniques.Without(line.Text, v), append(line.yielded, v)
-		line.state = linePending
-	}
-}
-
 // countYielded adds the users of a finished batch that were created without some unique values to the result.
 func countYielded(r restoreResult, plan backup.Plan, lines []importLine) restoreResult {
 	for _, line := range lines {
@@ -98,9 +88,15 @@ func constraintCommand(field, flags string) string {
 // their checks. It fails if users violate one. Like restoreIndexes, it prints the command for one that it cannot create
 // or wait for.
 func restoreConstraints(ctx context.Context, job restoreJob, resume string) (failure error) {
+	gateway, err := httpapi.New(job.flags.Flags, changeTimeout) // unlike job.gateway, it reads no private values
+	if err != nil {
+		return err
+	}
+	gateway = httpapi.WithContext(ctx, gateway)
+
 	for _, field := range manifest.IndexesAt(job.plan.Manifest, job.plan.At).Unique {
 		command := constraintCommand(field, targetFlags(job))
-		check, err := makeUnique(ctx, job, field)
+		status, err := makeUnique(gateway, job, field)
 
 		switch {
 		case ctx.Err() != nil:
@@ -108,15 +104,15 @@ func restoreConstraints(ctx context.Context, job restoreJob, resume string) (fai
 		case err != nil:
 			fmt.Fprintf(job.log, "warning: %s is not known to be unique: %s\ncreate and check the constraint with an "+
 				"admin token:\n  %s\n", printable(field), printable(err.Error()), command)
-		case check.State == api.ConstraintVerified:
+		case status.State == api.ConstraintVerified:
 			fmt.Fprintf(job.text, "%s is unique\n", printable(field))
 			job.summary.Unique = append(job.summary.Unique, field)
 		default:
-			fmt.Fprint(job.text, describeCheck(check))
+			fmt.Fprint(job.text, describeCheck(explainCheck(gateway, status)))
 			fmt.Fprintf(job.text, "All of them were restored, and new duplicates are refused. Change or delete users "+
 				"until each value has one, and then run\n  %s\n", command)
 			failure = cmp.Or[error](failure, exitError{exitDiffers,
-				fmt.Errorf("the constraint on %s has %s", printable(field), shard.Quantity(check.Conflicts, "conflict"))})
+				fmt.Errorf("the listed users violate the constraint on %s", printable(field))})
 		}
 	}
 
@@ -124,22 +120,16 @@ func restoreConstraints(ctx context.Context, job restoreJob, resume string) (fai
 }
 
 // makeUnique creates a constraint, and returns the result of its check.
-func makeUnique(ctx context.Context, job restoreJob, field string) (checkResult, error) {
-	gateway, err := httpapi.New(job.flags.Flags, changeTimeout)
-	if err != nil {
-		return checkResult{}, err
-	}
-	gateway = httpapi.WithContext(ctx, gateway)
-
+func makeUnique(gateway httpapi.Client, job restoreJob, field string) (status api.ConstraintStatus, err error) {
 	change, err := httpapi.CreateConstraint(gateway, field)
 	if err != nil {
-		return checkResult{}, err
+		return status, err
 	}
 
 	display := progress.Start(job.log)
 	defer progress.Stop(display)
 
-	status, err := httpapi.AwaitConstraint(gateway, field, change.Revision, indexPatience.stalled,
+	status, err = httpapi.AwaitConstraint(gateway, field, change.Revision, indexPatience.stalled,
 		func(s api.ConstraintStatus) {
 			progress.Set(display, progress.Update{Phase: "checking", Unit: "users", Done: int64(s.Walked),
 				Total: int64(s.Users)})
@@ -148,5 +138,5 @@ func makeUnique(ctx context.Context, job restoreJob, field string) (checkResult,
 		err = errors.New("the constraint has been dropped meanwhile")
 	}
 
-	return explainCheck(gateway, status), err
+	return status, err
 }
