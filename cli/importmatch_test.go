@@ -37,6 +37,9 @@ func TestMatchByEmail(t *testing.T) {
 		r.expectUser("b", "Desk@x")
 		r.expectUser("c", "c@x")
 
+		r.expectImport("email,group\nc@x,4\ntypo@x,4\n", "--match=email", "0 created, 1 changed", "a new user needs a name")
+		r.expectUser("c", `"name":"C","email":"c@x","group":4`)
+
 		const byID = "name,email,group\nInes,ines@x,1\nLate,late@x,1\n"
 		r.expectImport(byID, "--map=id=email --on-conflict=merge", "1 created", "user ines has its email")
 		r.expectImport(byID, "--map=id=email --on-conflict=replace", "0 created, 1 changed, 0 skipped, 1 rejected")
@@ -54,6 +57,8 @@ func TestMatchFollowsTheConstraint(t *testing.T) {
 
 	r.expectImport(text, "--match=attributes.login --attributes", "400 created")
 	r.expectImport(text, "--match=attributes.login --attributes", "0 created, 0 changed, 400 skipped")
+	r.expectImport("login,plan\nl1,pro\n", "--match=attributes.login --attributes", "it has no group")
+	r.expectImport("login,plan\nl1,pro\n", "--match=attributes.login --attributes --group=1", "1 changed")
 	r.expectImport(text, "--match=attributes.login", "400 rejected", "--attributes reads")
 	r.expectImport(text, "--match=attributes.keys", "is an array")
 	r.expectImport(text, "--match=attributes.logn", "is not unique")

@@ -63,7 +63,7 @@ func Open(gateway httpapi.Client, name string) (Field, error) {
 	key, isAttribute := strings.CutPrefix(name, shard.AttributePrefix)
 	oldest := slices.IndexFunc(constraints, func(c string) bool { return shard.FieldOf(c) == name })
 	switch {
-	case oldest >= 0 && shard.HasOption(constraints[oldest], "+each"):
+	case oldest >= 0 && shard.HasOption(constraints[oldest], shard.Each):
 		return Field{}, errors.New("the attribute is an array, whose elements could belong to several users; choose a " +
 			"field with one value")
 	case oldest >= 0:
