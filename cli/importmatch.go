@@ -60,6 +60,8 @@ func prepareMatch(line *importLine, flags importFlags, recent map[uint64]int) {
 	switch {
 	case value.Key == "" && field.Name == shard.EmailField:
 		problem = "it has no email to match"
+	case value.Key == "" && flags.Attributes:
+		problem = "it has no string in " + field.Name + " to match; the column's title must have the same case"
 	case value.Key == "":
 		problem = "it has no string in " + field.Name + " to match; --attributes reads other columns as attributes"
 	case len(members.Quote(value.Text)) > lookup.MaxValueBytes:

@@ -60,6 +60,7 @@ func TestMatchFollowsTheConstraint(t *testing.T) {
 	r.expectImport("login,plan\nl1,pro\n", "--match=attributes.login --attributes", "it has no group")
 	r.expectImport("login,plan\nl1,pro\n", "--match=attributes.login --attributes --group=1", "1 changed")
 	r.expectImport(text, "--match=attributes.login", "400 rejected", "--attributes reads")
+	r.expectImport("Login,group\nl1,1\n", "--match=attributes.login --attributes", "the same case")
 	r.expectImport(text, "--match=attributes.keys", "is an array")
 	r.expectImport(text, "--match=attributes.logn", "is not unique")
 	r.expectImport(text, "--match=name", "expected email")
@@ -92,4 +93,16 @@ func TestMatchSparesAUserThatHasJustLostTheValue(t *testing.T) {
 
 	r.expectImport("name,email,group\nA,old@x,1\n", "--match=email --gateway="+proxy, "user a lost its email")
 	r.expectUser("a", "new@x")
+}
+
+func TestMergeByIDGuessesOnlyForNewUsers(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+	r.store.Put(wire.Record{ID: "a", Name: "Dr Ek", Email: "a@x"})
+	const text = "id,first_name,last_name,work_email,group\na,Mo,Ek,w@x,1\nb,Al,Oz,b@x,1\n"
+
+	r.expectImport(text, "--on-conflict=merge --attributes", "1 created, 1 changed", "only new users get their name")
+	r.expectUser("a", `"name":"Dr Ek","email":"a@x"`)
+	r.expectUser("a", `"first_name":"Mo","last_name":"Ek","work_email":"w@x"`)
+	r.expectUser("b", `"name":"Al Oz","email":"b@x"`)
 }

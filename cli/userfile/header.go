@@ -43,7 +43,14 @@ func findHeader(candidates []candidate, rules fields.Rules) (header, int, error)
 		layout := fields.Match(row.titles, rules)
 		absent := fields.Missing(layout, rules)
 		if len(absent) == 0 && (slices.Max(layout.Columns[:]) >= 0 || layout.CanMatch) {
-			return headerOf(row, layout), i, layout.Err
+			h := headerOf(row, layout)
+			if isGuessed(h) { // it may belong to a letterhead, as "Contact name" does
+				later, n, err := findHeader(candidates[i+1:], rules)
+				if err == nil && !isGuessed(later) && isLaterHeader(h, later) {
+					return later, i + 1 + n, nil
+				}
+			}
+			return h, i, layout.Err
 		}
 
 		if i == 0 || cmp.Or(len(absent)-len(missing), len(closest.titles)-len(row.titles)) < 0 {

@@ -1,6 +1,7 @@
 package userfile
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -38,6 +39,9 @@ func TestColumnTypes(t *testing.T) {
 }
 
 func TestEvidentTypesAreNamed(t *testing.T) {
+	checkAccounts(t, Options{Merges: true, Attributes: true, Match: "attributes.badge"}, []accountCase{
+		{"", "badge,n\n17,2", "--type n=number", "badge=number"},
+	})
 	checkAccounts(t, Options{Attributes: true}, []accountCase{
 		{"", "name,email,active,n,seen,tags\nn,e,1,1,01/02/2020,[]\nn,e,0,NULL,12/30/2020,",
 			"--type active=boolean --type n=number --type seen=time --type tags=json --date-order mdy", ""},
@@ -57,7 +61,14 @@ func TestUsualTitles(t *testing.T) {
 		{"", `{"givenName":"Mo","surname":"Ek","mail":"mo@x"}`, mo, "ignoring"},
 		{"", `{"name":{"title":"Dr","first":"Mo","last":"Ek"},"email":"mo@x"}`, mo, ""},
 		{"", `{"name":"n","mail":true}`, `"email":""`, "reading"},
+		{"", `{"name":"n","mail":"weekly"}`, `"email":""`, "reading"},
+		{"", `{"email":"e","first":1,"last":9}`, `"name":""`, "reading"},
+		{"", `{"first_name":"Mo","firstName":"Mo","last_name":"Ek","email":"mo@x"}`, `"email":"mo@x"`, "rejected"},
+		{"", "Contact name,Contact email\nBoss,b@x\n\nname,email\nMo Ek,mo@x", mo, "Boss"},
 		{"", "name,Manager email\nn,m@x", `lacks ["email"]`, ""},
+	})
+	checkAccounts(t, Options{Merges: true, Attributes: true, Match: "email"}, []accountCase{
+		{"", "Email Address,plan\nmo@x,pro", `"attributes":{"plan":"pro"}`, ""},
 	})
 	checkAccounts(t, Options{Merges: true, Attributes: true, Omit: []string{"x"}}, []accountCase{
 		{"", "id,first_name,work_email\na,Mo,w@x", `"name":"","email":""`, ""},
@@ -113,6 +124,10 @@ func TestDumpsGiveTheirUsers(t *testing.T) {
 		{"", `{"contacts":` + many + `,"customers":[` + first + "]}", ask, "junk"},
 		{"", `{"comments":[` + junk + `],"users":[]}`, ask, "junk"},
 		{"", `{"posts":[{"id":1}],"comments":[` + junk + "]}", ask, "junk"},
+		{"", `{"books":[{"name":"junk"}],"authors":[` + first + `],"reviews":[` + junk + "]}", first, "junk"},
+		{"", `{"authors":[` + first + `],"contacts":[` + junk + "]}", ask, "junk"},
+		{"", `{"name":"junk","contact_email":"j@x","customers":[` + first + "]}", first, "junk"},
+		{"", strings.Repeat(`{"first":true,"last":false,"content":[`+first+"]}\n", 2), first, "true"},
 		{"", `{"roles":[{"name":"junk"}],"users":[]}`, noteEmpty, "junk"},
 		{"", `[{"name":"junk","users":[` + first + "]}]", "--array 0.users", "junk"},
 		{"", "id,name,email\n1,n,e\nid,name,price\n2,junk,3", "line 3: this is the header of another table", "junk"},
@@ -125,6 +140,26 @@ func TestDumpsGiveTheirUsers(t *testing.T) {
 	checkAccounts(t, Options{Array: "data"}, []accountCase{
 		{"", `{"data":{"owner":` + junk + `,"users":[]}}`, "found no array", "junk"},
 	})
+}
+
+func TestLargeListIsNotSearchedToItsEnd(t *testing.T) {
+	text := `{"customers":[` + strings.Repeat(first+strings.Repeat(" ", 1000)+",", 8000) + first + "]}"
+
+	for _, dir := range []string{t.TempDir(), os.DevNull} { // the second cannot be created
+		in := strings.NewReader(text)
+		next, err := Open(in, Options{TempDir: dir, Note: func(string) {}})
+		if err != nil || in.Len() == 0 {
+			t.Fatalf("%s: %v, with %d bytes left", dir, err, in.Len())
+		}
+
+		users := 0
+		for _, err = next(); err == nil; _, err = next() {
+			users++
+		}
+		if users != 8001 {
+			t.Errorf("%s: %v after %d users", dir, err, users)
+		}
+	}
 }
 
 func TestFormatsDoNotDistortNumbers(t *testing.T) {

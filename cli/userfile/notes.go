@@ -74,7 +74,11 @@ func noteLosses(r reading, e *entry) {
 
 	for field, titles := range e.layout.Guessed {
 		if titles != "" && user.Found[field] && unnoted(r, "guessed", titles) != nil {
-			r.Note(fmt.Sprintf("reading the %s from %.80q; --map %[1]s=COLUMN chooses another", fields.Names[field], titles))
+			format := "reading the %s from %.80q; --map %[1]s=COLUMN chooses another"
+			if fields.GuessesOnlyCreate(r.rules) {
+				format = "only new users get their %s from %.80q; to change stored ones too, give that in --map %[1]s=COLUMN"
+			}
+			r.Note(fmt.Sprintf(format, fields.Names[field], titles))
 		}
 	}
 	if user.Null != "" && unnoted(r, noteNull, user.Null) != nil {
@@ -128,7 +132,8 @@ func noteLosses(r reading, e *entry) {
 		note(r, "line %d: an empty value leaves the stored one as it is, here and in later lines", e.Line)
 	}
 	if !r.Merges && !user.LacksGroup && !(user.Found[fields.Name] && user.Found[fields.Email]) {
-		note(r, "line %d lacks a name or an email, which is left empty, here and in later lines", e.Line)
+		note(r, "line %d lacks a name or an email, which is left empty, here and in later lines; if it is elsewhere, "+
+			"use --map, as in --map email=contact.mail", e.Line)
 	}
 }
 

@@ -83,6 +83,11 @@ func recordOf(r reading, e *entry) Record {
 	record.Text, record.ID = fields.Encode(user), user.Text[fields.ID]
 	record.Created, record.LacksGroup = user.Created, user.LacksGroup
 	record.Change = merge.Change{Fields: user.Filled, Mirrors: r.From != "", Cleared: user.Cleared}
+	for field, titles := range e.layout.Guessed {
+		if titles != "" && fields.GuessesOnlyCreate(r.rules) {
+			record.Change.Fields[field] = false
+		}
+	}
 	lacksName := !user.IsNamed || (r.Match != "" && !user.Found[fields.Name] && !fields.IsDeclined(r.rules, "name"))
 	record.OnlyChanges = fields.IsPartial(e.layout, r.rules) && (user.LacksGroup || (lacksName && r.From == ""))
 	record.Origin, record.HasBadHash = user.Origin, user.HasBadHash

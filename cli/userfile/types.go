@@ -122,7 +122,8 @@ func noteTypes(r reading, c columnTypes) {
 	needed := map[string]string{} // the values of further flags
 	for _, title := range slices.Sorted(maps.Keys(c.guesses)) {
 		guesses := c.guesses[title]
-		if len(guesses) == 0 {
+		isMatched := r.Match == title || r.Match == "attributes."+title // only strings are
+		if len(guesses) == 0 || isMatched {
 			continue
 		}
 

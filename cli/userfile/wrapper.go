@@ -77,16 +77,16 @@ func inspectObject(r reading, text codec.Text, sample []byte) (shape, lists.Foun
 	end := decoder.InputOffset()
 
 	// A user can have an array of objects with emails too.
-	columns := fields.Match(names, r.rules).Columns
 	found := lists.InSample(sample, r.rules)
 	list := found.Best.Path
 	isFollowed := err == nil && len(bytes.TrimSpace(sample[end:])) > 0
+	columns := ownColumns(fields.Match(names, r.rules), found.Best, isFollowed)
 	isIdentified := columns[fields.ID] >= 0 || columns[fields.Name] >= 0 || slices.Contains(names, "user_id")
 	mayBeUser := columns[fields.Email] >= 0 || systems.Recognize(names) != "" || isFollowed && isIdentified
 	if list == "" && columns[fields.Name] >= 0 && columns[fields.Name] == len(names)-1 {
 		mayBeUser = true // whose name is too long
 	}
-	isRecord := isFollowed || columns[fields.ID] >= 0 || (isIdentified && found.Best.Rank == lists.Possible)
+	isRecord := isFollowed || columns[fields.ID] >= 0 || (isIdentified && found.Best.Rank < lists.Likely)
 	if found.Best.IsKeyed && found.Best.Rank < lists.Certain && isRecord {
 		mayBeUser = true // with addresses for billing and shipping, say
 	}
@@ -105,6 +105,24 @@ func inspectObject(r reading, text codec.Text, sample []byte) (shape, lists.Foun
 	sharesLine := bytes.HasPrefix(bytes.TrimLeft(sample[end:], " \t"), []byte("{"))
 
 	return shape{isDocument: spansLines || sharesLine}, found
+}
+
+// ownColumns returns the fields of an object that count as signs of a user. Beside an array of users, guessed ones
+// are usually something else: a shop's "contact_email", or a page's "first" and "last".
+func ownColumns(layout *fields.Layout, list lists.List, isFollowed bool) fields.Columns {
+	columns := layout.Columns
+	if list.Path == "" || list.IsKeyed {
+		return columns
+	}
+
+	if layout.Guessed[fields.Name] != "" {
+		columns[fields.Name] = -1
+	}
+	if layout.Guessed[fields.Email] != "" && !isFollowed {
+		columns[fields.Email] = -1
+	}
+
+	return columns
 }
 
 // nextElement reads the next value that should be a user, with any key. Instead, it may skip a small part of what

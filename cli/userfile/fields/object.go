@@ -94,7 +94,7 @@ func Convert(record []members.Member, l *Layout, rules Rules, isRow bool) Object
 		joinName(&user, l)
 	}
 	for field := Name; field < Group; field++ {
-		if l.Guessed[field] != "" && (!isRow || rules.Merges) {
+		if l.Guessed[field] != "" && (!isRow || GuessesOnlyCreate(rules)) {
 			keepGuessed(&user, l, field)
 		}
 		value := user.Values[field]

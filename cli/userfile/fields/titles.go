@@ -60,6 +60,10 @@ func guessTitles(titles, keys []string, rules Rules) (guesses [count][]string) {
 	return guesses
 }
 
+// GuessesOnlyCreate reports whether stored users keep their names and emails if the file's were only guessed. Scripts
+// merge columns such as first_name by id to set attributes.
+func GuessesOnlyCreate(rules Rules) bool { return rules.Merges && rules.Match == "" }
+
 // findName returns the columns whose texts make up a person's name.
 func findName(keys []string) (columns []int, isWhole bool) {
 	if full := findFirst(keys, fullNameTitles); full != nil {
@@ -90,12 +94,22 @@ func findFirst(keys, wanted []string) []int {
 }
 
 // keepGuessed leaves a member in which a field was guessed among the attributes, where applications may read it. It
-// takes the guess back for a value such as "mail": true.
+// takes the guess back for a value such as "mail": true or "mail": "weekly".
 func keepGuessed(user *Object, l *Layout, field int) {
-	user.uses[l.Columns[field]] = copied
-	if user.Filled[field] && user.Values[field].Kind() != '"' {
-		user.Values[field], user.uses[l.Columns[field]] = nil, unused
-		user.Found[field], user.Filled[field] = false, false
+	places := l.sources[field][0]
+	hasOtherType := slices.ContainsFunc(places, func(p place) bool {
+		kind := user.record[p.column].Value.Kind()
+		return kind != '"' && kind != 'n'
+	})
+	lacksAddress := field == Email && user.Filled[field] && !strings.Contains(members.Text(user.Values[field]), "@")
+	if !hasOtherType && !lacksAddress {
+		user.uses[l.Columns[field]] = copied
+		return
+	}
+
+	user.Values[field], user.Found[field], user.Filled[field] = nil, false, false
+	for _, p := range places {
+		user.uses[p.column] = unused
 	}
 }
 

@@ -32,7 +32,8 @@ type Rank int
 // The ranks, in rising order.
 const (
 	Unlikely Rank = iota
-	Possible      // by its name or by its emails, which comments and orders have too
+	Doubtful      // it has emails, but is named for things that have them too; or it is named users, but empty
+	Possible      // by its name or by its emails
 	Likely        // by both
 	Certain       // it is named users
 )
@@ -42,6 +43,8 @@ var (
 	responseName = regexp.MustCompile(`(?i)^(data\.)?(items|data|results?|records|rows|value)$`)
 	peopleName   = regexp.MustCompile(`(?i)(user|account|people|person|member|customer|employee|staff|student|` +
 		`contact|subscriber)s?$`)
+	thingsName = regexp.MustCompile(`(?i)(comment|review|feedback|post|note|message|mail|ticket|order|invoice|payment|` +
+		`transaction|booking|reservation|invite|invitation|reset|token|session|event|log|store|compan(y|ie))s?$`)
 )
 
 // tableSigns are the members of an object that describes a table, or that starts a dump of several.
@@ -89,7 +92,9 @@ func Inspect(decoder *jsontext.Decoder, in *bufio.Reader, table string, rules fi
 		l.Rank = Certain
 	case c.hasAccounts, isWellNamed && c.withEmail > 0:
 		l.Rank = Likely
-	case c.withEmail > 0, isUsual && l.HasRecords, isUsers && !c.hasOthers:
+	case c.withEmail > 0 && thingsName.MatchString(name), isUsers && !c.hasOthers:
+		l.Rank = Doubtful
+	case c.withEmail > 0, isUsual && l.HasRecords:
 		l.Rank = Possible
 	}
 

@@ -18,6 +18,9 @@ import (
 const (
 	maxChoices = 20      // lists in one message
 	maxSpooled = 1 << 30 // bytes
+
+	// maxPastLikely is how many bytes are searched for a rival of a likely list, so that a large one is not read twice.
+	maxPastLikely = 4 << 20
 )
 
 // Found is the result of searching the first value of a document.
@@ -26,14 +29,17 @@ type Found struct {
 	IsFinal bool // the rest of the document need not be searched
 	IsDump  bool // the value itself is no list
 
+	offset  int64 // of Best
 	isTied  bool
 	choices []string
 }
 
 // InSample searches the start of a document.
-func InSample(sample []byte, rules fields.Rules) Found {
+func InSample(sample []byte, rules fields.Rules) (found Found) {
 	in := bufio.NewReaderSize(bytes.NewReader(sample), codec.SampleSize)
-	return search(jsontext.NewDecoder(in, Lenient...), in, rules)
+	search(&found, jsontext.NewDecoder(in, Lenient...), in, rules)
+
+	return found
 }
 
 // InText searches a document of any size, and gives text a reader that starts again. It may create the directory dir.
@@ -50,14 +56,17 @@ func InText(text *codec.Text, dir string, rules fields.Rules) (found Found, fail
 		n, err := in.Read(p)
 		spool.Tail.Write(p[:n])
 		failure = cmp.Or(failure, codec.Spill(&spool))
-		if offset > maxSpooled {
+		if offset > maxSpooled || (found.Best.Rank == Likely && offset > found.offset+maxPastLikely) {
 			failure = errors.New("the file is too large")
 		}
-		return n, cmp.Or(failure, err)
+		if failure != nil {
+			return 0, failure // a decoder ignores an error that comes with data
+		}
+		return n, err
 	}), Lenient...)
 
-	found = search(decoder, in, rules)
-	if failure != nil {
+	search(&found, decoder, in, rules)
+	if failure != nil && found.Best.Rank < Possible {
 		return found, fmt.Errorf("search for the users: %w; give their path with --array", failure)
 	}
 	text.Reader = bufio.NewReaderSize(io.MultiReader(codec.ReadSpool(spool), in), in.Size())
@@ -66,7 +75,7 @@ func InText(text *codec.Text, dir string, rules fields.Rules) (found Found, fail
 }
 
 // search ends silently at an error, which the reader of the users will meet again, and report with its line.
-func search(decoder *jsontext.Decoder, in *bufio.Reader, rules fields.Rules) (found Found) {
+func search(found *Found, decoder *jsontext.Decoder, in *bufio.Reader, rules fields.Rules) {
 	var previous, table string
 
 	for err := error(nil); err == nil && !found.IsFinal; {
@@ -78,7 +87,7 @@ func search(decoder *jsontext.Decoder, in *bufio.Reader, rules fields.Rules) (fo
 		}
 
 		if isList {
-			add(&found, list)
+			add(found, list, decoder.InputOffset())
 			if list.Rank == Certain {
 				found.IsFinal = true
 				break
@@ -101,13 +110,13 @@ func search(decoder *jsontext.Decoder, in *bufio.Reader, rules fields.Rules) (fo
 	// An API's response has only one list, so a large one is not read twice.
 	isResponse := found.Best.Rank == Likely && responseName.MatchString(found.Best.Path)
 	found.IsFinal = found.IsFinal || isResponse || !found.IsDump
-
-	return found
 }
 
-func add(found *Found, list List) {
+func add(found *Found, list List, offset int64) {
 	if list.Rank > found.Best.Rank {
-		found.Best, found.isTied = list, false
+		// A better name alone must not turn a script from one list of people to another.
+		found.isTied = found.Best.Rank == Possible && list.Rank == Likely
+		found.Best, found.offset = list, offset
 	} else if list.Rank == found.Best.Rank {
 		found.isTied = true
 	}
@@ -124,8 +133,8 @@ func add(found *Found, list List) {
 // Choose returns the path of the users, or "" if no list may have any. It fails if only the user can tell.
 func Choose(found Found) (string, error) {
 	isEmpty := !found.Best.HasRecords && !found.isTied // a realm without users still has roles
-	isDoubtful := found.Best.Rank == Possible && len(found.choices) > 1 && !isEmpty
-	if isDoubtful || (found.Best.Rank == Likely && found.isTied) {
+	isDoubtful := found.Best.Rank == Doubtful && len(found.choices) > 1 && !isEmpty
+	if isDoubtful || (found.Best.Rank > Doubtful && found.isTied) {
 		return "", fmt.Errorf("the file has several lists: %s; choose that of the users with --array",
 			strings.Join(found.choices, ", "))
 	}
