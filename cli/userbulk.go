@@ -85,7 +85,7 @@ func runBulk(std streams, user *userCommands, flags selectionFlags, write bulkWr
 		if err != nil {
 			return requestFailure(err)
 		}
-		job.check = filtercheck.New(conditions, unused)
+		job.check = filtercheck.New(conditions, unused, string(write.User.Attributes))
 	}
 
 	summary, err := saveMatches(gateway, job, matches, std.log)
@@ -107,6 +107,9 @@ func runBulk(std streams, user *userCommands, flags selectionFlags, write bulkWr
 		return err
 	}
 
+	if summary.Matched == 0 {
+		noteArrays(gateway, conditions, std.log)
+	}
 	if email := write.User.Email; email != nil && *email != "" && summary.Matched > 1 {
 		fmt.Fprintln(std.log, "warning: all these users would have the same email")
 	}

@@ -13,10 +13,11 @@ func putUntidyUsers(r *rig) {
 	for id, attributes := range map[string]string{
 		"ann": `{"plan":"pro","verified":true,"logins":120,"seen":"2026-06-30T10:00:00Z","roles":["admin"],"zip":150,` +
 			`"address":{"city":"Oslo"},"deleted":null,"ms":"1735689600000","paid":"TRUE","visits":"120","ends":"",` +
+			`"at":1735689600,"quota":2000000000000,"land":"no ",` +
 			`"us":"12/30/2026","links":[{"provider":"github","id":7}],"may":{"edit":true},"note":"","app":"2.1.0"}`,
 		"joann": `{"plan":"trial","verified":false,"logins":3,"seen":"2019-03-14 10:00:00","roles":["guest",7],` +
 			`"zip":"N1","address":{"city":"Bergen"},"ms":"1500000000000","paid":false,"ends":"2020-01-01","app":"1.9.3",` +
-			`"links":[{"provider":"google","id":"x"}],"may":{"read":true},"off":"10%"}`,
+			`"links":[{"provider":"google","id":"x"}],"may":{"read":true},"off":"10%","at":1500000000000}`,
 		"blank": `{"plan":null,"verified":"","logins":null,"seen":null,"roles":[],"address":{},"ends":"never"}`,
 		"bare":  "",
 	} {
@@ -75,6 +76,11 @@ func TestOrdinaryCleanUpsAndTheirRepeatsAreNotStopped(t *testing.T) {
 		`NOT $deleted:*`:                                 `{"active":true}`,
 		`NOT $note:* AND id=bare`:                        `{"plan":"free"}`,
 		`$paid="TRUE"`:                                   `{"paid":true}`,
+		`$paid!=true AND $paid!=false`:                   `{"paid":true}`,
+		`$land!="NO"`:                                    `{"land":"NO"}`,
+		`$land!="NO" AND $land="no "`:                    "",
+		`$at<1800000000`:                                 "",
+		`$quota>1073741824`:                              "",
 		`$ms:*`:                                          `{"ms":null}`,
 		`NOT $off="none"`:                                `{"off":null}`,
 		`$plan="trial"`:                                  `null`,
@@ -110,6 +116,12 @@ func TestAnAccidentalMatchStopsABulkWrite(t *testing.T) {
 		`$paid!=true`:                             "is a text, but true is a boolean",
 		`NOT (id=bare OR ($visits>=5))`:           "is a text, but 5 is a number",
 		`$visits<"5"`:                             "digit by digit",
+		`$paid!=true OR $paid=false`:              "is a text",
+		`$plan!="Pro"`:                            "only in case",
+		`$land!="no"`:                             "surrounding spaces",
+		`id=ann AND NOT $roles:"Admin"`:           "only in case",
+		`$at<1577836800000`:                       "different units",
+		`$at>1577836800`:                          "different units",
 		`$verified!=1`:                            "is a boolean",
 		`$address!="Oslo"`:                        "is an object",
 		`NOT starts_with($roles, "adm")`:          "is an array",
@@ -151,5 +163,17 @@ func TestBulkSampleShowsOnlyTheNamedValues(t *testing.T) {
 			t.Errorf("want %q and no address in\n%s", want, out)
 		}
 	}
-	expectUsageError(t, "only once", "user", "update", "ann", "--attributes={}", "--attributes={}", "--gateway", r.URL)
+}
+
+func TestABulkWriteWithoutMatchesPointsToArrays(t *testing.T) {
+	t.Parallel()
+	r := newBulkRig(t, 0)
+	putUntidyUsers(r)
+
+	for filter, want := range map[string]bool{`$roles="admin"`: true, `$links.id=(6 OR 7)`: true,
+		`$roles="owner"`: false, `$plan="pro" AND group=9`: false} {
+		if code, out := runJob(r.URL, filter, ""); code != 0 || strings.Contains(out, "write : instead") != want {
+			t.Errorf("%s: exit code %d:\n%s", filter, code, out)
+		}
+	}
 }

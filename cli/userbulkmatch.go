@@ -18,6 +18,7 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard/attributes"
+	"tandem/shard/search"
 )
 
 const sampleUsers = 10
@@ -68,6 +69,26 @@ func unusedFields(gateway httpapi.Client, fields []string, log io.Writer) ([]str
 	}
 
 	return unused, nil
+}
+
+// noteArrays says if = has missed a value in an array. Otherwise a job that matches nobody would seem to be done.
+func noteArrays(gateway httpapi.Client, conditions []api.Condition, log io.Writer) {
+	var missed []string
+	for _, c := range conditions {
+		for _, term := range c.Terms {
+			if c.Keys != nil && !c.Negated && term.Op == search.Equal {
+				missed = append(missed, fmt.Sprintf("(%s:%s AND NOT %[1]s=%[2]s)", c.Name, term.Value))
+			}
+		}
+	}
+	if len(missed) == 0 {
+		return
+	}
+
+	query := url.Values{"filter": {strings.Join(missed, " OR ")}, "limit": {"1"}, "fields": {"id"}}
+	if page, _ := httpapi.ListUsers(gateway, query); len(page.Users) > 0 { // the result is right without the note
+		fmt.Fprintln(log, "note: a user has such a value inside an array or object; to find it, write : instead of =")
+	}
 }
 
 // saveMatches writes a line with the id and the ETag of each user that matches a filter, and that a write would change.

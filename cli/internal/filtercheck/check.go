@@ -21,6 +21,8 @@ type condition struct {
 	api.Condition
 	matcher  *search.Matcher
 	operands []search.Term // of all conditions that test the same field in the same way
+	excluded []string      // the operands that those conditions rule out
+	written  []string      // what an update sets the field to
 	unused   bool          // no user is known to have its key
 	doubt    Doubt         // the first user that it has selected by accident
 }
@@ -31,8 +33,8 @@ type Doubt struct {
 	Reason string   `json:"reason"`
 }
 
-// New starts a check. unused names the fields in which a query has found no value.
-func New(conditions []api.Condition, unused []string) (check Check) {
+// New starts a check. unused names the fields in which a query has found no value, and patch is an update's attributes.
+func New(conditions []api.Condition, unused []string, patch string) (check Check) {
 	for _, c := range conditions {
 		terms := slices.Clone(c.Terms)
 		for i := range terms {
@@ -41,16 +43,28 @@ func New(conditions []api.Condition, unused []string) (check Check) {
 		}
 
 		next := condition{Condition: c, matcher: search.NewMatcher(&search.Query{Terms: terms}),
-			unused: slices.Contains(unused, c.Name)}
+			unused: slices.Contains(unused, c.Name), written: ValuesAt(patch, c.Keys, true)}
 		for _, other := range conditions {
 			if slices.Equal(other.Keys, c.Keys) && testOf(other.Terms[0]) == testOf(c.Terms[0]) {
 				next.operands = append(next.operands, other.Terms...)
+				next.excluded = append(next.excluded, excludedBy(other)...)
 			}
 		}
 		check = append(check, next)
 	}
 
 	return check
+}
+
+// excludedBy returns the values that a condition rules out, with != or with NOT.
+func excludedBy(c api.Condition) (values []string) {
+	for _, term := range c.Terms {
+		if testOf(term) == equality && (term.Op == search.NotEqual) != c.Negated {
+			values = append(values, term.Value)
+		}
+	}
+
+	return values
 }
 
 // NoteKeys must see every match, because no query finds a key whose value is null.
@@ -118,11 +132,17 @@ func doubtCondition(c *condition, user *shard.Record) (reason string) {
 	if c.unused {
 		return fmt.Sprintf("no user has the attribute %q; check its spelling and case", strings.Join(c.Keys, "."))
 	}
-	if c.Keys == nil || term.Value == "" {
+	seeksOtherTypes := slices.Contains(c.excluded, "true") && slices.Contains(c.excluded, "false")
+	if c.Keys == nil || term.Value == "" || seeksOtherTypes {
 		return ""
 	}
 
-	for _, value := range ValuesAt(user.Attributes, c.Keys, testOf(term) == equality) {
+	values := ValuesAt(user.Attributes, c.Keys, testOf(term) == equality)
+	if missed := missedSpelling(c, values); missed != "" {
+		return fmt.Sprintf("its %s differs from %s only in case or surrounding spaces", c.Name, missed)
+	}
+
+	for _, value := range values {
 		if isBlank(value) && (c.Negated || testOf(term) == equality) {
 			continue // it is selected for having no value, whatever the type
 		}
@@ -144,4 +164,19 @@ func doubtCondition(c *condition, user *shard.Record) (reason string) {
 	}
 
 	return reason
+}
+
+// missedSpelling returns an excluded text that one of the values spells differently, or "". That is no accident if the
+// filter names the other spelling too, or if the update corrects it.
+func missedSpelling(c *condition, values []string) string {
+	for _, value := range values {
+		isNamed := slices.ContainsFunc(c.operands, func(term search.Term) bool { return term.Value == value })
+		for _, excluded := range c.excluded {
+			if !isNamed && looksAlike(value, excluded) && !slices.Contains(c.written, excluded) {
+				return excluded
+			}
+		}
+	}
+
+	return ""
 }

@@ -54,8 +54,11 @@ func mismatch(stored string, term search.Term) string {
 	b, errB := strconv.ParseFloat(strings.Trim(term.Value, `"`), 64)
 	areNumerals := errA == nil && errB == nil
 	expectsDate := date.MatchString(term.Value) || (ordersTexts && !areNumerals && sortsAsDate.MatchString(term.Value))
+	mixesUnits := isUnixTime(min(a, b)) && isUnixTime(max(a, b)/1000)
 
 	switch {
+	case mixesUnits && testOf(term) == order && !ordersTexts:
+		return "and " + term.Value + " look like times in different units, seconds and milliseconds"
 	case expectsDate && !sortsAsDate.MatchString(stored):
 		return "is not a date in the form of " + term.Value
 	case !ordersTexts:
@@ -69,6 +72,18 @@ func mismatch(stored string, term search.Term) string {
 	}
 
 	return ""
+}
+
+// isUnixTime accepts only the years 2008 to 2039, so that few amounts pass for times.
+func isUnixTime(seconds float64) bool {
+	return 1.2e9 < seconds && seconds < 2.2e9
+}
+
+// looksAlike reports whether two values are texts that differ at most in case and surrounding spaces.
+func looksAlike(a, b string) bool {
+	areTexts := !isBlank(a) && !isBlank(b) && a[0] == '"' && b[0] == '"'
+
+	return areTexts && strings.EqualFold(strings.Trim(a, `" `), strings.Trim(b, `" `))
 }
 
 func typeOf(value string) string {
