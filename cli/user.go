@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -152,7 +153,9 @@ type createFlags struct {
 }
 
 // Run runs "tandem user create".
-func (flags createFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
+func (flags createFlags) Run(std streams, parsed *kong.Context, user *userCommands, gateway httpapi.Client) error {
+	warnOfAttributes(parsed, flags.Attributes, std.log)
+
 	id := cmp.Or((*string)(flags.ID), new(uuid.NewString()))
 	created, err := httpapi.CreateUser(gateway, httpapi.Fields{ID: id, Name: (*string)(&flags.Name),
 		Email: (*string)(&flags.Email), Group: (*int64)(&flags.Group), Attributes: flags.Attributes.value()})
@@ -192,7 +195,7 @@ func (flags selectionFlags) Validate(parsed *kong.Context) error {
 		return errors.New("--yes, --dry-run and --trust-filter need --filter")
 	}
 
-	return refuseRepeats(parsed, "filter", "attributes")
+	return refuseRepeats(parsed, "filter")
 }
 
 // updateFlags are the flags of "tandem user update". A nil flag leaves that field of the user unchanged.
@@ -207,23 +210,31 @@ type updateFlags struct {
 // dottedKey matches a key that looks like a path, unlike the URLs that some systems use as keys.
 var dottedKey = regexp.MustCompile(`^\w+(\.\w+)+$`)
 
+// warnOfAttributes names likely slips in --attributes. They are no errors, because released scripts may rely on them.
+func warnOfAttributes(parsed *kong.Context, object jsonObject, log io.Writer) {
+	if refuseRepeats(parsed, "attributes") != nil {
+		fmt.Fprintln(log, "warning: only the last --attributes is used; put all keys in one JSON object")
+	}
+	for _, key := range changedKeys(httpapi.Fields{Attributes: object.value()}) {
+		if dottedKey.MatchString(key) {
+			fmt.Fprintf(log, `warning: %q is read as one key; write a path as in {"address":{"city":"Oslo"}}`+"\n", key)
+		}
+	}
+}
+
 // Run runs "tandem user update".
-func (flags updateFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
+func (flags updateFlags) Run(std streams, parsed *kong.Context, user *userCommands, gateway httpapi.Client) error {
 	if flags.Name == nil && flags.Email == nil && flags.Group == nil && flags.Attributes == "" {
 		return errors.New("nothing to change: give --name, --email, --group or --attributes")
 	}
 
+	warnOfAttributes(parsed, flags.Attributes, std.log)
 	if user.Private && flags.Attributes == attributes.RemoveAll {
 		fmt.Fprintln(std.log, "warning: with --private, --attributes null also erases the private attributes")
 	}
 
 	change := httpapi.Fields{Name: (*string)(flags.Name), Email: (*string)(flags.Email), Group: (*int64)(flags.Group),
 		Attributes: flags.Attributes.value()}
-	for _, key := range changedKeys(change) {
-		if dottedKey.MatchString(key) {
-			fmt.Fprintf(std.log, `warning: %q is read as one key; write a path as in {"address":{"city":"Oslo"}}`+"\n", key)
-		}
-	}
 	if flags.Filter != nil {
 		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: "update", User: change})
 	}

@@ -251,3 +251,17 @@ func TestUserAttributesAndTimes(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLastAttributesWinWithAWarning(t *testing.T) {
+	t.Parallel()
+	r := newBulkRig(t, 0)
+
+	for _, command := range []string{"create ann --name=Ann --email=ann@example.org --group=1", "update ann"} {
+		args := append(strings.Fields(command), `--attributes={"first":1}`, `--attributes={"a.b":2}`)
+		code, out, log := runUser(r.URL, args...)
+		warns := strings.Contains(log, "only the last") && strings.Contains(log, "one key")
+		if code != 0 || !strings.Contains(out, `{"a.b":2}`) || !warns {
+			t.Errorf("%s: exit code %d:\n%s%s", command, code, out, log)
+		}
+	}
+}
