@@ -19,6 +19,15 @@ func TestUniqueValuesInBrowser(t *testing.T) {
 	b.lists("a")
 	b.find("github:7100")
 	b.lists("b")
+	for _, unknown := range []string{"github:9999", "apple-id:2", "google.com:55"} {
+		b.find(unknown)
+		b.lists()
+		b.says("page", "No users match")
+		b.find("attributes.login:b")
+		b.lists("b")
+	}
+	b.find("email:*")
+	b.lists("a", "b")
 	b.find("ADA@example.org") // a scan for the text would find both users
 	b.says("page", "1–1 of 1 user")
 	b.lists("a")

@@ -10,7 +10,9 @@ const syntax = /["=<>:(]|\b(AND|OR|NOT|IN|IS|LIKE|null)\b/; // an attempt at a f
 const reservedWord = new RegExp(`(?<=^|\\s)(${fields}|In|Is|Or|And|Like|[&+/–-])(?=$|\\s)`, 'g');
 const mailbox = /^[^<>=]*<([^\s<>]+@[^\s<>]+)>[,;]?$/; // Ann <ann@example.org>
 const id = /^\w[\w.~-]{0,127}$/, email = /^[^\s"=]+@\S+\.\S+$/, phone = /^[+(]*\d[\d\s().-]{6,}$/;
-const login = /^[\w-]+:[^\s"]+$/; // such as apple-id:7100, which also looks like a condition
+// A login, such as apple-id:7100, looks like a condition, but does not start with a field.
+export const login = new RegExp(`^(?!-?(attributes\\.|(${fields}):))[\\w.-]+:[^\\s"]+$`);
+const fieldOrLogin = /^\w+:[^\s"]+$/; // such as email:ann@example.org
 const personalName = /^[\p{L}\p{M} '’]+$/u;
 
 /**
@@ -67,7 +69,8 @@ const satisfied = async (conditions, signal) => {
  */
 export const searchFor = async (text, session, signal) => {
   const value = text.trim().replace(mailbox, '$1');
-  const mayBeLogin = login.test(value) && session.unique.some(constraint => constraint.includes('+each'));
+  const hasArrays = session.unique.some(constraint => constraint.includes('+each'));
+  const mayBeLogin = login.test(value) || (hasArrays && fieldOrLogin.test(value));
   if (!value || (condition.test(value) && !mayBeLogin)) return {filter: value && text};
 
   const pasted = value.split(/[\s,;]+/).filter(Boolean);
@@ -75,6 +78,9 @@ export const searchFor = async (text, session, signal) => {
   if (isEmailList) return {filter: `email=(${pasted.map(quote).join(' OR ')})`};
 
   const {lookups, scans} = conditionsFor(value, session), mayBeName = personalName.test(value);
+  const all = [...lookups, ...scans];
+  if (login.test(value) && all.length > 0) return {filter: all.join(' OR ')};
+
   const found = await satisfied(lookups, signal);
   if (mayBeName || found.length === 0) found.push(...await satisfied(scans, signal));
 

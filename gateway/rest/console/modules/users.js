@@ -6,7 +6,7 @@ import {$, setText, withCode} from './dom.js';
 import {editUser, startEditor} from './editor.js';
 import {clearFilterError, showFilterError, startFilter} from './filter.js';
 import {confirmDelete, deleteUsers} from './remove.js';
-import {searchFor} from './search.js';
+import {login, searchFor} from './search.js';
 import {loadSession, session} from './session.js';
 import {select, selectedIDs, showChoices, showTable, startTable} from './table.js';
 import {count, integer, sentence} from './units.js';
@@ -45,6 +45,7 @@ const showUsers = () => {
 const describePage = ({view, rows, total, failed}) => {
   if (rows === null) return failed ? '' : 'Loading …';
   if (rows === 0 && attributeEquals.test(view.filter)) return 'No users match. To look into an array, write : instead of =';
+  if (rows === 0 && login.test(view.filter)) return 'No users match. To filter by an attribute, write attributes.KEY:VALUE';
   if (rows === 0) return view.filter ? 'No users match' : 'No users yet';
   const before = (view.page - 1) * pageSize, range = `${integer.format(before + 1)}–${integer.format(before + rows)}`;
   if (total instanceof Error) return `${range}; no total: ${total.message}`;
