@@ -57,6 +57,7 @@ class Recipes(unittest.TestCase):
         self.assertRaisesRegex(RuntimeError, r"^\(422", accounts.link, "ed", "github", "116")
         self.assertRaisesRegex(RuntimeError, r"^\(409", accounts.link, "flo", "github", "100")
         self.assertFalse(accounts.link("nobody", "github", "116"))
+        self.assertFalse(accounts.link("flo", "github", ""))
 
         accounts.unlink("flo", "github", "101")
         accounts.unlink("ed", "github", "100")
