@@ -203,6 +203,9 @@ func describeCheck(r checkResult) string {
 	if r.Conflicts > uint64(len(r.Examples)) {
 		fmt.Fprintf(&text, "These are %d of %d conflicts; the next check lists more.\n", len(r.Examples), r.Conflicts)
 	}
+	if len(r.NotStrings) > 0 && !shard.HasOption(r.Field, shard.Each) {
+		text.WriteString("If these are arrays, create the constraint with --each.\n")
+	}
 
 	return text.String()
 }

@@ -50,6 +50,7 @@ func TestConstraintCommands(t *testing.T) {
 			"attributes.login is not a string:\n  n\nThese are 3 of 6 conflicts"},
 		{create, []any{changed, conflicts, http.StatusForbidden}, exitConflict, "login:\n  a b c\n"},
 		{create, []any{changed, conflicts, users}, exitConflict, "are already refused"},
+		{create, []any{changed, conflicts, users}, exitConflict, "with --each"},
 		{create + " -o json", []any{changed, conflicts, users}, exitConflict,
 			`"shared":[{"value":"ada\u001b","ids":["a","b","c"]}],"notStrings":["n"]}`},
 		{create, []any{changed, off}, exitConflict, "dropped meanwhile"},

@@ -52,7 +52,7 @@ func constraintFindings(all []api.ConstraintStatus) (findings []api.Finding) {
 		switch {
 		case c.State == api.ConstraintConflicts:
 			findings = append(findings, degraded(
-				fmt.Sprintf("%s: users share a value, or have one that is not a string (conflicts: %d)", what, c.Conflicts),
+				fmt.Sprintf("%s: users share a value, or have one that it does not allow (conflicts: %d)", what, c.Conflicts),
 				"run `tandem index create "+shell.Word(c.Field)+" --unique` to list them, change or delete them, "+
 					"and run it again; new duplicates are already refused"))
 		case c.AfterLoss:

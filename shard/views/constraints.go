@@ -76,14 +76,17 @@ func applyConstraint(state State, numbers []uint64) (State, error) {
 	}
 
 	// Rule R89: a constraint replaces the earlier ones on its field only once it is verified. Asking for an earlier one
-	// again abandons the change.
+	// again abandons the change. But one that has failed on arrays must give way to shard.Each at once, or nobody could
+	// change the arrays that conflict.
 	at := slices.IndexFunc(list, isNamed)
 	if at >= 0 {
 		list[at] = c
 	}
 	for i, other := range list {
 		replaced := i < at && c.State == shard.Verified
-		abandoned := i > at && action == createAction
+		blocksArrays := shard.HasOption(field, shard.Each) && !shard.HasOption(other.Field, shard.Each) &&
+			other.State == shard.Checking
+		abandoned := (i > at || blocksArrays) && action == createAction
 		dropped := action == dropAction && (i == at || field == shard.FieldOf(field))
 		isSibling := shard.FieldOf(other.Field) == shard.FieldOf(field)
 		if isSibling && other.State != shard.Dropping && (replaced || abandoned || dropped) {

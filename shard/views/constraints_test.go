@@ -141,7 +141,7 @@ func TestConstraintsAreEncodedWithEveryKindOfState(t *testing.T) {
 func TestChangeOfOptions(t *testing.T) {
 	const grouped, caseless = "email" + shard.PerGroup, "email" + shard.IgnoreCase
 	state := someState()
-	state.Version = shard.OptionsSince
+	state.Version = shard.ElementsSince
 
 	for i, step := range []struct{ action, name, want string }{
 		{"create", grouped, "[email+per-group checking]"},
@@ -154,6 +154,13 @@ func TestChangeOfOptions(t *testing.T) {
 		{"create", grouped, "[email+ignore-case verified email+per-group checking]"},
 		{"drop", grouped, "[email+ignore-case verified email+per-group dropping]"},
 		{"drop", "email", "[email+ignore-case dropping email+per-group dropping]"},
+		{"confirm", caseless, "[email+per-group dropping]"},
+		{"confirm", grouped, "[]"},
+		{"create", "attributes.k", "[attributes.k checking]"},
+		{"create", "attributes.k+each", "[attributes.k dropping attributes.k+each checking]"},
+		{"create", "attributes.k", "[attributes.k+each checking attributes.k checking]"},
+		{"confirm", "attributes.k", "[attributes.k+each dropping attributes.k verified]"},
+		{"create", "attributes.k+each", "[attributes.k verified attributes.k+each checking]"},
 	} {
 		revision := state.Constraints.Revision
 		state = after(t, state, map[string][][]byte{"create": {CreateEntry(revision, step.name)},
