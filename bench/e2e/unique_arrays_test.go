@@ -41,6 +41,10 @@ func TestElementsAreUniqueAndLookedUp(t *testing.T) {
 	c.expectBody(200, `"g:2"`, "PUT", "/api/user", userWithLogins("c", `["7","g:2"]`))
 	c.expectBody(200, `[{"id":"c"`, "GET", "/api/user?attributes.logins=g:2", "")
 
+	c.expectTandem(create+" --each --per-group", 0, "is verified")
+	c.eventually(200, "PUT", "/api/user", `{"id":"b","group":2,"attributes":{"logins":["7"]}}`)
+	c.expectBody(409, `value of attributes.logins"`, "PUT", "/api/user", `{"id":"b","group":1}`) // without the index
+
 	released, _ := filepath.Abs("../../bin/release-9a4e891a/bin/gateway")
 	if _, err := os.Stat(released); err != nil {
 		t.Skip("the rest needs make build-release RELEASE=9a4e891a")

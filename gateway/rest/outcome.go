@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"tandem/gateway/api"
 	"tandem/gateway/router"
@@ -62,7 +63,11 @@ func outcomeResponse(id string, op *router.Operation, success int, include api.I
 		if denied := forbiddenWrite(op.Message.Fields, &op.Message.Record, include.Hidden); denied != nil {
 			return *denied
 		}
-		detail, faults := api.NotUnique(router.ReplyOf(outcome))
+		taken := router.ReplyOf(outcome)
+		if attributes.Get(op.Message.Record.Attributes, strings.TrimPrefix(taken.Field, api.AttributePrefix)) == "" {
+			taken.Detail = "" // a change of the group must not reveal an index in a private array
+		}
+		detail, faults := api.NotUnique(taken)
 		resp = problem(api.CodeNotUnique, detail, faults...)
 
 	case wire.NotString:
