@@ -67,16 +67,6 @@ func Get(attributes, key string) (value string) {
 	return ""
 }
 
-// Text returns the string under a key, as for Get. For any other value, isText is false and text is its JSON.
-func Text(attributes, key string) (text string, isText bool) {
-	value := Get(attributes, key)
-	if unquoted, err := jsontext.AppendUnquote(nil, value); err == nil {
-		return string(unquoted), true
-	}
-
-	return value, value == ""
-}
-
 // Strings returns the texts in a result of Get. ok is false unless that is empty, a string, or an array of strings with
 // at most maxElements of them. With 0, no array is accepted.
 func Strings(value string, maxElements int) (texts []string, ok bool) {

@@ -39,10 +39,8 @@ func checkMembers(t *testing.T, text string) {
 	for _, m := range got {
 		var want string
 		err := json.Unmarshal([]byte(m.value), &want)
-		if err != nil {
-			want = m.value
-		}
-		if value, isText := Text(text, keyOf(m.name)); value != want || isText != (err == nil) {
+		value, isText := Strings(Get(text, keyOf(m.name)), 0)
+		if strings.Join(value, "") != want || isText != (err == nil) {
 			t.Errorf("%s of %s: got %q and %t, want %q", m.name, text, value, isText, want)
 		}
 	}
