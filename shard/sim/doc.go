@@ -49,8 +49,8 @@
 // These runs fail TestSimReplay. None loses a write. A change of the protocol alters every run, so a seed that
 // passes again proves no fix.
 //
-//   - -sim.with=unique -sim.seed=1824560835929: a write that takes over two stale reservations needs nine steps, and
-//     is late if one of them meets a disk's stall.
+//   - -sim.with=unique-arrays -sim.seed=289: the takeover after a disk's stall takes over 200 ms, which can leave too
+//     little time for the other steps of a write of unique values.
 //   - -sim.with=resize -sim.seed=1803086000523, and -sim.with=resize,previous -sim.seed=1863215541537: a node of a
 //     new cluster crashes before witnesses are active, which leaves a shard on one disk.
 package sim

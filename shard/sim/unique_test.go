@@ -94,7 +94,9 @@ func planUnique(o options, seed uint64, p plan) plan {
 	p.unique.options = o.has(withUniqueOptions)
 	if o.has(withUniqueArrays) {
 		p.unique.fields = 4
-		p.unique.drops /= 3 // for each field, so that the constraints change about as often as in other runs
+		if p.single { // with four fields, some constraint would be changing during most faults
+			p.unique.drops = 0
+		}
 	}
 
 	// A reservation can name all users that share its value.
