@@ -13,6 +13,7 @@ import (
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/admit"
+	"tandem/shard/unique"
 	"tandem/wire"
 	"tandem/wire/host"
 )
@@ -84,7 +85,9 @@ func writeUser(service *Service, c *call) response {
 		return *stale
 	}
 	s, _ := shard.ShardOf(service.Router.Layout, user.ID)
-	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.Write, s, size), c.req) {
+	values := unique.MostGained(service.Router.Views.Load().Constraints.List, (*shard.Record)(&user))
+	ticket := admit.WithRequests(ticketFor(service, c, admit.Write, s, size), values)
+	if !admission.Enter(service.Gate, &c.pass, ticket, c.req) {
 		return *rejectionFor(&c.pass)
 	}
 

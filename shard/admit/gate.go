@@ -55,6 +55,14 @@ type Ticket struct {
 	Bulk      bool  // the request is part of bulk work; see Turns
 }
 
+// WithRequests returns the ticket of a write that may have n requests in flight at once, because it reserves that many
+// unique values. Each counts as a write, or together they would overfill the connections, which reads share.
+func WithRequests(t Ticket, n int) Ticket {
+	t.Cost = max(t.Cost, n*shares[t.Class].normal/shares[Write].normal)
+
+	return t
+}
+
 // Waiter is a ticket in a queue.
 type Waiter struct {
 	Who     any // the caller's identifier for the waiter; must be comparable and unique

@@ -53,7 +53,7 @@ func TestElementsThatAWriteGains(t *testing.T) {
 		for _, v := range Gained(eachLogin, withLogins(c[0]), withLogins(c[1])) {
 			got = append(got, v.Index+"="+v.Text)
 		}
-		if strings.Join(got, " ") != c[2] {
+		if strings.Join(got, " ") != c[2] || MostGained(eachLogin, withLogins(c[1])) < len(got) {
 			t.Errorf("from %s to %s: got %q, want %s", c[0], c[1], got, c[2])
 		}
 	}

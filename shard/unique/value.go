@@ -71,6 +71,21 @@ func Gained(constraints []shard.Constraint, before, after *shard.Record) (gained
 	return gained
 }
 
+// MostGained returns a quick upper bound on the values that a write of a user's email and attributes gains.
+func MostGained(constraints []shard.Constraint, user *shard.Record) (n int) {
+	for _, c := range constraints {
+		value := user.Email
+		if key, isAttribute := strings.CutPrefix(shard.FieldOf(c.Field), shard.AttributePrefix); isAttribute {
+			value = attributes.Get(user.Attributes, key)
+		}
+		if value != "" {
+			n += min(1+strings.Count(value, `","`), shard.MaxElements)
+		}
+	}
+
+	return n
+}
+
 // maxElements returns how long an array the named constraint allows, or 0 if it allows none.
 func maxElements(name string) int {
 	if shard.HasOption(name, shard.Each) {
