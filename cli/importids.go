@@ -58,16 +58,7 @@ func identify(gateway httpapi.Client, lines []importLine, flags importFlags) err
 
 // withID returns a user with another id.
 func withID(user []byte, id string) []byte {
-	return withMember(user, fields.Names[fields.ID], members.Quote(id))
-}
-
-// withMember returns an object with another value for one of its members.
-func withMember(object []byte, name string, value []byte) []byte {
-	all := members.Of(object)
-	if i := members.Index(all, name); i >= 0 {
-		all[i].Value = value
-	}
-	return members.Object(all)
+	return members.With(user, fields.Names[fields.ID], members.Quote(id))
 }
 
 // doubtIdentity rejects a line, or warns about it, if its derived id may make one person two, or two people one.

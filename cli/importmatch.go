@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -32,6 +33,11 @@ type lineMatch struct {
 // openMatch returns the field by which an import looks users up, if any. Without --match, that is the email if it gives
 // the lines their ids and users are expected, because those that were created otherwise would get duplicates.
 func openMatch(gateway httpapi.Client, flags importFlags) (lookup.Field, error) {
+	overwrites := flags.OnConflict == conflictMerge || flags.OnConflict == conflictReplace
+	if flags.Match != "" && flags.From != "" && overwrites {
+		return lookup.Field{}, errors.New("with --from, expected --on-conflict skip or fail; otherwise an account with " +
+			"somebody else's unconfirmed address would set that user's password")
+	}
 	if flags.Match != "" {
 		return lookup.Open(gateway, flags.Match)
 	}
@@ -169,14 +175,14 @@ func planUnmatched(line *importLine, isIDTaken bool, flags importFlags) {
 // planMatched makes a line one about a stored user, which keeps its spelling of the value.
 func planMatched(line *importLine, holder lookup.Holder, flags importFlags) {
 	line.ID, line.match.isFound = holder.ID, true
-	line.Text = withMember(line.Text, fields.Names[fields.ID], members.Quote(holder.ID))
+	line.Text = members.With(line.Text, fields.Names[fields.ID], members.Quote(holder.ID))
 
 	name, key, isAttribute := strings.Cut(flags.Match, ".")
 	value := members.Quote(holder.Text)
 	if isAttribute {
-		value = withMember(members.At(line.Text, name), key, value)
+		value = members.With(members.At(line.Text, name), key, value)
 	}
-	line.Text = withMember(line.Text, name, value)
+	line.Text = members.With(line.Text, name, value)
 
 	if line.merges {
 		line.state = lineUnread

@@ -56,10 +56,7 @@ func startSenders(ctx context.Context, n int, gateway httpapi.Client, flags impo
 	var running sync.WaitGroup
 	running.Add(n)
 	for range n {
-		go func() {
-			defer running.Done()
-			sendBatches(ctx, gateway, flags, pool)
-		}()
+		go sendBatches(ctx, gateway, flags, pool, &running)
 	}
 	go func() {
 		running.Wait()
@@ -70,7 +67,9 @@ func startSenders(ctx context.Context, n int, gateway httpapi.Client, flags impo
 }
 
 // sendBatches is one sender. It imports one batch after another.
-func sendBatches(ctx context.Context, gateway httpapi.Client, flags importFlags, pool senders) {
+func sendBatches(ctx context.Context, gateway httpapi.Client, flags importFlags, pool senders,
+	running *sync.WaitGroup) {
+	defer running.Done()
 	s := sender{postLines, flags, func(note string) { pool.notes <- note }, requestTimeout, maxBatchBytes, maxBatchBytes}
 
 	for {

@@ -38,19 +38,21 @@ type header struct {
 func findHeader(candidates []candidate, rules fields.Rules) (header, int, error) {
 	var closest candidate
 	var missing []string
+	var guessed header // the first with all columns under other titles; it may be a letterhead, as "Contact name" is
+	guessedAt := -1
 
 	for i, row := range candidates {
 		layout := fields.Match(row.titles, rules)
 		absent := fields.Missing(layout, rules)
 		if len(absent) == 0 && (slices.Max(layout.Columns[:]) >= 0 || layout.CanMatch) {
 			h := headerOf(row, layout)
-			if isGuessed(h) { // it may belong to a letterhead, as "Contact name" does
-				later, n, err := findHeader(candidates[i+1:], rules)
-				if err == nil && !isGuessed(later) && isLaterHeader(h, later) {
-					return later, i + 1 + n, nil
-				}
+			isBest := guessedAt < 0 || (layout.Err == nil && isLaterHeader(guessed, h))
+			if isBest && !isGuessed(h) {
+				return h, i, layout.Err
 			}
-			return h, i, layout.Err
+			if guessedAt < 0 {
+				guessed, guessedAt = h, i
+			}
 		}
 
 		if i == 0 || cmp.Or(len(absent)-len(missing), len(closest.titles)-len(row.titles)) < 0 {
@@ -58,6 +60,9 @@ func findHeader(candidates []candidate, rules fields.Rules) (header, int, error)
 		}
 	}
 
+	if guessedAt >= 0 {
+		return guessed, guessedAt, guessed.Err
+	}
 	if i := slices.IndexFunc(candidates, hasBase); i >= 0 && !slices.ContainsFunc(candidates, hasBaseTitle) {
 		return header{}, -1, fmt.Errorf("line %d is an exported user, but has no header above it; if that was sorted "+
 			"among the rows, move it back to the top", candidates[i].line)

@@ -107,7 +107,8 @@ func keepGuessed(user *Object, l *Layout, field int) {
 		return
 	}
 
-	user.Values[field], user.Found[field], user.Filled[field] = nil, false, false
+	user.Values[field] = nil
+	user.Found[field], user.Filled[field] = false, false
 	for _, p := range places {
 		user.uses[p.column] = unused
 	}

@@ -205,3 +205,12 @@ func Text(value jsontext.Value) string {
 func IsEmpty(value jsontext.Value) bool {
 	return len(value) == 0 || string(value) == "null" || string(value) == `""`
 }
+
+// With returns an object with another value for one of its members.
+func With(object []byte, name string, value []byte) []byte {
+	all := Of(object)
+	if i := Index(all, name); i >= 0 {
+		all[i].Value = value
+	}
+	return Object(all)
+}
