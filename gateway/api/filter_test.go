@@ -68,7 +68,8 @@ func TestAnInvalidFilterHasAPosition(t *testing.T) {
 
 func TestAnErrorShowsTheRightForm(t *testing.T) {
 	for filter, form := range map[string]string{`name==x`: "write = for equal", `name<>x`: "!= for not equal",
-		`id IN ("a","b")`: expectedList, `id not in (a, b)`: expectedList, `id=("a","b")`: expectedList,
+		`attributes.logins:github:7100`: "double quotes",
+		`id IN ("a","b")`:               expectedList, `id not in (a, b)`: expectedList, `id=("a","b")`: expectedList,
 		`id=("a", "b")`: expectedList, `group=(1,2)`: expectedList, `plan=pro`: "attributes.plan",
 		`email=*@acme.example`: "ends_with", `created<now()`: expectedFunction, `contains(name, "a")`: expectedFunction} {
 		if _, bad := selects(filter, zoe); len(bad) != 1 || !strings.Contains(bad[0].Detail, form) {

@@ -82,6 +82,8 @@ func syntaxFault(text string, err error) *fault {
 		f.expected = "a value; write = for equal, != for not equal, and <= or >= for a bound"
 	case strings.TrimRight(before, "<>=:") != before:
 		f.expected = "a value"
+	case strings.HasPrefix(rest, ":") && strings.ContainsAny(before, "<>=:"):
+		f.expected = "double quotes around a value with a colon"
 	case endsInCall.MatchString(before):
 		f.expected = expectedFunction
 	case endsInConnective.MatchString(before):
