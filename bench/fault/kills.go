@@ -130,7 +130,7 @@ func ballast() [][]workload.User {
 	for i, left := 0, layout.Shards*ballastPerShard; left > 0; i++ {
 		id := "ballast-" + strconv.Itoa(i)
 		if s, _ := shard.ShardOf(layout, id); len(users[s]) < ballastPerShard {
-			users[s] = append(users[s], workload.User{ID: id, Name: name, Email: "ballast@example.org"})
+			users[s] = append(users[s], workload.User{ID: id, Name: name, Email: id + "@example.org"})
 			left--
 		}
 	}

@@ -46,3 +46,9 @@ func TestChooseAimsAtTheTargetThatNeedsMostKills(t *testing.T) {
 		killed = append(killed, target)
 	}
 }
+
+func TestBallastFitsUnderUniqueEmails(t *testing.T) {
+	if users := ballast()[0]; users[0].Email == users[1].Email {
+		t.Errorf("two users have the email %s", users[0].Email)
+	}
+}
