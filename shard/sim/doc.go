@@ -1,6 +1,7 @@
 // Package sim is a deterministic simulator, and consists only of tests. Each run simulates a cluster of 3 to 8 nodes,
 // in virtual time and on one goroutine, and injects network, disk and clock faults. Its options and its seed determine
-// it completely. Without options, the cluster is the product's: it has witnesses and the latest protocol.
+// it completely. Without options, the cluster is the product's: it has witnesses and the latest protocol,
+// except that only runs with unique arrays activate version 8.
 //
 // The nodes run the real state machines (replica.Step, lease.Step and views.Step). The simulator checks their
 // invariants after every step, and the clients' history for linearizability at the end.
@@ -53,4 +54,6 @@
 //     little time for the other steps of a write of unique values.
 //   - -sim.with=resize -sim.seed=1803086000523, and -sim.with=resize,previous -sim.seed=1863215541537: a node of a
 //     new cluster crashes before witnesses are active, which leaves a shard on one disk.
+//   - -sim.with=healing -sim.seed=607987825723234440: after four faults, a replacement waits for a nearly full node,
+//     whose own replacement is refused meanwhile. The operator of this run frees no space.
 package sim

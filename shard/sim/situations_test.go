@@ -69,8 +69,8 @@ func TestSimUniqueOptions(t *testing.T) {
 }
 
 func TestSimUniqueArrays(t *testing.T) {
-	runModes(t, map[options]uint64{withUniqueArrays: 8}).require(t, "unique: ", "writes race for a full array",
-		"an element is taken", "a lookup finds a user")
+	report := newReport().runSeeds(run{withUniqueArrays, 0}, 8, 1).log(t)
+	report.require(t, "unique: ", "writes race for a full array", "an element is taken", "a lookup finds a user")
 }
 
 func TestSimRecovery(t *testing.T) {
