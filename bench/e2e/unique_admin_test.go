@@ -36,7 +36,7 @@ func TestConstraintIsVerifiedAfterACleanUp(t *testing.T) {
 	}
 
 	c.expectTandem("index create email --unique", 5, "email:\n  \"ada@example.org\": a b c\ntandem", "already refused")
-	c.expectTandem("index create attributes.login --unique", 5, "\"ada\": a b\n", "not a string:\n  d\ntandem")
+	c.expectTandem("index create attributes.login --unique", 5, "\"ada\": a b\n", "not a string:\n  d\nIf these")
 	c.expectTandem("user create f --name n --email ada@example.org --group 1", 5, "another user has this value of email")
 	c.expectTandem("index list", 0, "email             conflicts  100 %")
 	c.awaitAdvice("DEGRADED", "tandem index create email --unique")
