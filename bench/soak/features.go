@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -144,13 +145,16 @@ func purge(s scene) (finalCheck, error) {
 				s.did[didPurge]++
 			default:
 				err = errors.Join(err, fmt.Errorf("%+v", node))
+				if node.State == shard.PurgeFailed && strings.Contains(node.Detail, "repeat") {
+					id = uuid.NewString() // follow that advice, because a node keeps the result of an id
+				}
 			}
 		}
 		return err
 	}
 
 	for wait := upTo(s.random, 8*time.Second); pause(s.busy, wait); wait = time.Second {
-		_ = poll() // a purge may fail while a node is down or a replica moves; the node tries again
+		_ = poll() // a purge may fail while a node is down or a replica moves
 	}
 
 	return func(users) error {
