@@ -20,3 +20,20 @@ func TestASuffixIsSetAsideUnlessItsShardIsInSync(t *testing.T) {
 		}
 	}
 }
+
+// The leader may have lost its own data since it asked.
+func TestCorruptCopyGoesOnlyOnARecentRequest(t *testing.T) {
+	for age, goes := range map[int64]bool{AskEvery - 1: true, AskEvery: false} {
+		var r State
+		r.Known, r.Self = true, 1
+		r.View = shard.View{Epoch: 2, Leader: 0, Backup: 1}
+		r.Damage = Damage{Reason: "corrupt", Epoch: 1}
+		r.Inquiry = Inquiry{Newest: Question{Epoch: 2}, RepeatedAt: 1}
+		r.Stream.Number = 1
+
+		out := dropCorruptCopy(&r, &Event{Now: 1 + age, Features: FeaturesOf(shard.RecoverySince)}, nil)
+		if dropped := len(out) > 0 && out[0].Kind == Drop; dropped != goes {
+			t.Errorf("%d ns after the request: got dropped = %t, want %t", age, dropped, goes)
+		}
+	}
+}
