@@ -244,7 +244,7 @@ services:
     volumes:
       - db-3:/var/lib/tandem
 
-  # The event-sourced read side (docs/events.md): docker compose --env-file events.env up --build
+  # The event-sourced read side (docs/internals/events.md): docker compose --env-file events.env up --build
   aggregator-0:
     <<: *aggregator
     container_name: ${TANDEM_PREFIX:-}aggregator-0

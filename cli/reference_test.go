@@ -12,10 +12,10 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-var updateReference = flag.Bool("update", false, "regenerate docs/cli.md")
+var updateReference = flag.Bool("update", false, "regenerate docs/reference/cli.md")
 
 const (
-	referencePath = "../docs/cli.md"
+	referencePath = "../docs/reference/cli.md"
 	referenceMark = "<!-- Generated from --help. Do not edit; run: go test ./cli -run TestReferencePage -update -->\n"
 )
 

@@ -16,7 +16,7 @@ import (
 // exitSinkGap is the exit code of "tandem sink" after a gap in the feed or in the topic.
 const exitSinkGap = 4
 
-const tableAdvice = "A new copy does not remove deleted users from a table by key; see docs/kafka.md#consuming"
+const tableAdvice = "A new copy does not remove deleted users from a table by key; see docs/feed.md#consuming"
 
 // sinkFlags are the flags of "tandem sink".
 type sinkFlags struct {

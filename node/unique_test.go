@@ -85,7 +85,7 @@ func TestAPurgeRemovesStaleReservations(t *testing.T) {
 	})
 	for what, text := range traces {
 		for _, path := range nodetest.FilesContaining(w.Config.Data, text) {
-			// The manifest has the last key of each former table file, which can be a hash (see docs/storage.md).
+			// The manifest has the last key of each former table file, which can be a hash (see docs/internals/storage.md).
 			if text == deleted || !strings.Contains(path, "MANIFEST") {
 				t.Errorf("after the purge: got %s in %s", what, path)
 			}

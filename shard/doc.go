@@ -50,7 +50,7 @@
 //
 // # Invariants
 //
-// docs/protocol.md explains these, and docs/rules.md has the rules (R1 and up) that comments cite.
+// docs/internals/protocol.md explains these, and docs/internals/rules.md has the rules (R1 and up) that comments cite.
 //
 //	I1  Backup first. The leader submits a write to its disk only after the backup has stored it, and responds only
 //	    after its own disk has. So the leader's RocksDB holds only committed writes, and a backup that is in sync has

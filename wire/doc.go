@@ -1,6 +1,6 @@
 // Package wire implements the protocol between Tandem's processes: msgpack frames over TCP. It converts a Message to
 // bytes and back, and has no connections, state or goroutines of its own. This comment specifies the protocol in enough
-// detail to implement it in another language. docs/wire.md has the part that a simple client needs.
+// detail to implement it in another language. docs/internals/wire.md has the part that a simple client needs.
 //
 // To add a frame kind, add its constant in message.go, its name in shape.go, its row in layout.go and in the frame
 // table below, and a sample in wire_test.go. In layout.go, also list it in hasChecksum if it needs a checksum, and

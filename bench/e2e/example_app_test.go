@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// TestExampleApplication runs the commands of docs/example.md without cgo, on a cluster like that of "make run", and
+// TestExampleApplication runs the commands of docs/client.md without cgo, on a cluster like that of "make run", and
 // compares their output with the page's.
 func TestExampleApplication(t *testing.T) {
 	t.Parallel()
-	page := regexp.MustCompile("(?s)```sh\n(.*?)```.*?```text\n(.*?)```").FindStringSubmatch(readManual(t, "docs/example.md"))
+	page := regexp.MustCompile("(?s)```sh\n(.*?)```.*?```text\n(.*?)```").FindStringSubmatch(readManual(t, "docs/client.md"))
 	if page == nil {
-		t.Fatal("docs/example.md shows no commands with their output")
+		t.Fatal("docs/client.md shows no commands with their output")
 	}
 
 	plan := planPatient(t, 3)

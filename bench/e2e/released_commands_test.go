@@ -19,7 +19,7 @@ var (
 
 // surveyCommands returns the commands of a build, their flags, and the environment variable of each flag.
 func surveyCommands(t *testing.T, source, bin string) offers {
-	// In ad09b6c, --help does not list the subcommands of node and gateway, but docs/settings.md does. The first
+	// In ad09b6c, --help does not list the subcommands of node and gateway, but its page of settings does. The first
 	// release has neither that page nor such subcommands.
 	page, err := os.ReadFile(filepath.Join(source, "docs", "settings.md"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

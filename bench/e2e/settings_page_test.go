@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-var updateSettings = flag.Bool("update", false, "regenerate the flag tables in docs/settings.md")
+var updateSettings = flag.Bool("update", false, "regenerate the flag tables in docs/reference/settings.md")
 
-// generatedMark separates the written part of docs/settings.md from the generated part.
+// generatedMark separates the written part of docs/reference/settings.md from the generated part.
 const generatedMark = "<!-- Generated from --help. Do not edit; run: go test ./bench/e2e -run TestSettingsPage -update -->\n"
 
 // servers are the commands that have a flag table on the page. The other commands rely on --help.
@@ -133,12 +133,12 @@ func renderFlags(rows map[string][]string) string {
 	return page.String()
 }
 
-// The flag tables in docs/settings.md match what the programs print for --help.
+// The flag tables in docs/reference/settings.md match what the programs print for --help.
 func TestSettingsPage(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join("..", "..", "docs", "settings.md")
+	path := filepath.Join("..", "..", "docs", "reference", "settings.md")
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -21,7 +21,7 @@ import (
 	"tandem/wire/host"
 )
 
-// hexLine is a frame of a transcript in docs/wire.md: > goes to the node, < comes from it.
+// hexLine is a frame of a transcript in docs/internals/wire.md: > goes to the node, < comes from it.
 var hexLine = regexp.MustCompile(`(?m)^    ([<>]) ([0-9a-f]+)$`)
 
 // changing matches the parts of a response that differ between clusters or runs.
@@ -61,10 +61,10 @@ func withFreshDeadline(t *testing.T, frame []byte) []byte {
 	return codec.AppendFrame(nil, &m)
 }
 
-// TestTranscripts sends a node the bytes that docs/wire.md shows, and checks its responses against that page.
+// TestTranscripts sends a node the bytes that docs/internals/wire.md shows, and checks its responses against that page.
 func TestTranscripts(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "wire.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "internals", "wire.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestTranscripts(t *testing.T) {
 		}
 	}
 	if seen[">"] < 4 || seen["<"] != seen[">"] {
-		t.Errorf("got the frame counts %v in docs/wire.md, want at least 4 requests, each with a response", seen)
+		t.Errorf("got the frame counts %v in docs/internals/wire.md, want at least 4 requests, each with a response", seen)
 	}
 }
 

@@ -90,7 +90,7 @@ func visit(address string, v exposedProcess) (net.Conn, error) {
 	return conn, err
 }
 
-// TestMemoryOfUnauthenticatedConnections measures the memory that each such connection uses. docs/performance.md has
+// TestMemoryOfUnauthenticatedConnections measures the memory that each such connection uses. docs/reference/performance.md has
 // the figures.
 func TestMemoryOfUnauthenticatedConnections(t *testing.T) {
 	for _, v := range []exposedProcess{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},

@@ -21,7 +21,7 @@ var (
 	notInAnchor = regexp.MustCompile(`\]\([^)]*\)|[^\pL\pN _-]`)
 
 	// pageMention matches a page's path from the repository's root, in any kind of file.
-	pageMention = regexp.MustCompile(`\b(?:docs/[\w-]+|ARCHITECTURE|CHANGELOG|CONTRIBUTING|SECURITY)\.md(?:#[\w-]+)?`)
+	pageMention = regexp.MustCompile(`\b(?:docs/[\w/-]+|ARCHITECTURE|CHANGELOG|CONTRIBUTING|SECURITY)\.md(?:#[\w-]+)?`)
 )
 
 // unchecked lists what git and the Makefile create, and this file, whose examples are broken on purpose.

@@ -26,7 +26,7 @@ func TestBackupManifest(t *testing.T) {
 	follower, job := backup.Spec.Template.Spec.Containers[0], offsite.Spec.JobTemplate.Spec.Template.Spec
 	for _, arg := range slices.Concat(follower.Command[3:], follower.Args) {
 		flag, _, _ := strings.Cut(arg, "=")
-		find(t, "docs/cli.md", "`("+flag+`)\b`)
+		find(t, "docs/reference/cli.md", "`("+flag+`)\b`)
 	}
 
 	claim := backup.Spec.VolumeClaimTemplates[0].Name + "-" + backup.Name + "-0"

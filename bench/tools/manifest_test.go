@@ -69,7 +69,7 @@ func TestManifest(t *testing.T) {
 	}
 	for program, pod := range map[string]corev1.PodTemplateSpec{"node": nodes.Spec.Template, "gateway": gateways.Spec.Template} {
 		// TestSettingsPage keeps this page equal to the programs' help.
-		known := string(find(t, "docs/settings.md", "\n## `"+program+"`\n(.*?)\n## "))
+		known := string(find(t, "docs/reference/settings.md", "\n## `"+program+"`\n(.*?)\n## "))
 		image := pod.Spec.Containers[0].Image
 		if !bytes.Contains(find(t, "Makefile", "-t ("+image+") "), []byte(":")) {
 			t.Errorf("%s has no tag, so every start of a pod pulls it again", image)
@@ -155,7 +155,7 @@ func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
 			leaveFor, grace(node))
 	}
 
-	// how long a stopping gateway drains, then finishes requests; see docs/install.md
+	// how long a stopping gateway drains, then finishes requests; see docs/deploy.md
 	const drain, finish = 5 * time.Second, 16 * time.Second
 	preStop := time.Duration(gateway.Containers[0].Lifecycle.PreStop.Sleep.Seconds) * time.Second
 	if preStop == 0 || preStop+drain+finish >= grace(gateway) {

@@ -92,13 +92,13 @@ func TestReadinessAndMetricsFollowTheFeed(t *testing.T) {
 	r.awaitPage(url+"/metrics", http.StatusOK, "tandem_sink_shards_copying 1\n")
 	page := r.awaitPage(url+"/metrics", http.StatusOK, "tandem_sink_caught_up_timestamp_seconds 100.5\n")
 
-	manual, err := os.ReadFile("../../docs/kafka.md")
+	manual, err := os.ReadFile("../../docs/feed.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range regexp.MustCompile(`tandem_sink_\w+`).FindAllString(page, -1) {
 		if !strings.Contains(string(manual), "`"+name) {
-			t.Errorf("docs/kafka.md lacks the metric %s", name)
+			t.Errorf("docs/feed.md lacks the metric %s", name)
 		}
 	}
 }

@@ -1,5 +1,5 @@
 // Command example is a small application on the Go client. It takes one account through its life: sign-up, login, a
-// change of the profile, and deletion, while a cache follows the change feed. docs/example.md walks through it.
+// change of the profile, and deletion, while a cache follows the change feed. docs/client.md walks through it.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Package router sends reads and writes to the nodes that hold their shards. It maintains the connections (links),
-// tracks the views, and retries until the deadline, by the rules in docs/rules.md.
+// tracks the views, and retries until the deadline, by the rules in docs/internals/rules.md.
 //
 // [Do] runs gets and writes, and a [Job] lists, searches, looks up and counts users. [ReadChanges] and
 // [ReadFeedPage] send the requests of a change feed. These functions run on the caller's goroutine and pass requests to

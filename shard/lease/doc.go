@@ -8,5 +8,5 @@
 // suspends itself while its disk is slow or one of its replica loops hangs. A suspended node lets its peer take over.
 //
 // The package is pure. Step applies an event to a Session and returns the effects for the node to carry out. Rule
-// numbers refer to docs/rules.md.
+// numbers refer to docs/internals/rules.md.
 package lease

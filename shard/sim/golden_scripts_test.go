@@ -20,7 +20,7 @@ var goldenScripts = map[string][]scene{
 
 			Left out: what says the same as a line before (pings, pongs, leases, tries of a request), and ticks
 			and heartbeats of which nothing comes. Where that leaves a gap of 20 ms, a line counts it. R3, I1 and
-			so on are the rules and invariants of docs/rules.md. This file is written by: go test ./shard/sim
+			so on are the rules and invariants of docs/internals/rules.md. This file is written by: go test ./shard/sim
 			-run TestTraces -update`},
 		{text: `1. All is well. A write goes to the backup first: the leader hands it to its own disk when the backup
 			has stored it, and answers when its own disk has stored it, too (I1). Meanwhile leases are renewed:

@@ -114,10 +114,10 @@ func TestPlantedBugsApply(t *testing.T) {
 
 var ruleHeading = regexp.MustCompile(`(?m)^### (\w+): `)
 
-// Each rule has exactly one heading in docs/rules.md, and a planted bug.
+// Each rule has exactly one heading in docs/internals/rules.md, and a planted bug.
 func TestPlantedPage(t *testing.T) {
 	headings := map[string]int{}
-	for _, m := range ruleHeading.FindAllStringSubmatch(readText(t, "../../docs/rules.md"), -1) {
+	for _, m := range ruleHeading.FindAllStringSubmatch(readText(t, "../../docs/internals/rules.md"), -1) {
 		headings[m[1]]++
 	}
 
@@ -128,14 +128,14 @@ func TestPlantedPage(t *testing.T) {
 			t.Errorf("duplicate planted bug: %s", name)
 		}
 		if headings[bug.rule] == 0 {
-			t.Errorf("docs/rules.md has no heading for the rule of %s", bug.file)
+			t.Errorf("docs/internals/rules.md has no heading for the rule of %s", bug.file)
 		}
 		hasBug[bug.rule], seen[name] = true, true
 	}
 
 	for rule, n := range headings {
 		if n != 1 {
-			t.Errorf("docs/rules.md has %d headings for %s, want 1", n, rule)
+			t.Errorf("docs/internals/rules.md has %d headings for %s, want 1", n, rule)
 		}
 		if !hasBug[rule] {
 			t.Errorf("%s has no planted bug", rule)
