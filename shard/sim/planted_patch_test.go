@@ -102,9 +102,15 @@ func plant(t *testing.T, bug planted) map[string]string {
 }
 
 func TestPlantedBugsApply(t *testing.T) {
-	for _, bug := range readBugs(t) {
-		if len(plant(t, bug)) == 0 {
+	bugs := readBugs(t)
+	checker := newTypeChecker(t, bugs)
+	for _, bug := range bugs {
+		texts := plant(t, bug)
+		if len(texts) == 0 {
 			t.Errorf("%s changes nothing", bug.file)
+		}
+		if err := checker.check(texts); err != nil {
+			t.Errorf("%s does not compile:\n%v", bug.file, err)
 		}
 		if bug.test != "" && bug.unreached == "" {
 			t.Errorf("%s does not say why the simulator cannot find it", bug.file)
