@@ -130,8 +130,8 @@ func unlistedPages(tree map[string]string) (problems []string) {
 // releaseList matches the file that records the interfaces of a release, and captures its shortest commit hash.
 var releaseList = regexp.MustCompile(`^bench/testdata/released/([0-9a-f]{7})[0-9a-f]*\.txt$`)
 
-// strayReleases reports pages that name a release, so that all advice on upgrades stays on one page. Code may name the
-// release that it is compatible with.
+// strayReleases reports pages that name a release by its commit, which only the upgrade guide and the changelog's
+// headings may do. Code may name the release that it is compatible with.
 func strayReleases(tree map[string]string) (problems []string) {
 	var releases []string
 	for name := range tree {
@@ -159,8 +159,28 @@ func strayReleases(tree map[string]string) (problems []string) {
 	return problems
 }
 
+var (
+	numberedRule    = regexp.MustCompile(`^docs/internals/rules\.md#[ir]\d`)
+	maintainersPage = regexp.MustCompile(`^docs/internals/|^(ARCHITECTURE|CONTRIBUTING)\.md$|testdata/`)
+)
+
+// linksToRules reports users' pages that link to a numbered rule, because such a page must explain itself.
+func linksToRules(tree map[string]string) (problems []string) {
+	for name, text := range tree {
+		if path.Ext(name) != ".md" || maintainersPage.MatchString(name) {
+			continue
+		}
+		for _, target := range linksOf(name, text) {
+			if numberedRule.MatchString(target) {
+				problems = append(problems, name+": state the fact instead of linking to "+target)
+			}
+		}
+	}
+	return problems
+}
+
 func pageProblems(tree map[string]string) []string {
-	problems := slices.Concat(brokenLinks(tree), unlistedPages(tree), strayReleases(tree))
+	problems := slices.Concat(brokenLinks(tree), unlistedPages(tree), strayReleases(tree), linksToRules(tree))
 	slices.Sort(problems)
 	return slices.Compact(problems)
 }
@@ -168,6 +188,15 @@ func pageProblems(tree map[string]string) []string {
 func TestPages(t *testing.T) {
 	for _, problem := range pageProblems(readTree(t, os.DirFS(root))) {
 		t.Error(problem)
+	}
+}
+
+func TestVersionFollowsChangelog(t *testing.T) {
+	tree := readTree(t, os.DirFS(root))
+	_, releases, _ := strings.Cut(tree["CHANGELOG.md"], "\n## ")
+	newest, _, _ := strings.Cut(releases, " ")
+	if want := fmt.Sprintf("const version = %q", newest); !strings.Contains(tree["wire/proc/program.go"], want) {
+		t.Errorf("wire/proc/program.go: want %s, as in the first release heading of CHANGELOG.md", want)
 	}
 }
 
@@ -194,10 +223,11 @@ func TestPagesFindsProblems(t *testing.T) {
 		"docs/upgrade.md": "# A node's `data`\n## A node's data\n<a id=\"r1\"></a> [a](#r1) [b](#comment) abcdef12\n" +
 			"```sh\n# comment\n[c](code)\n```\n",
 		"docs/lost.md":       "# abcdef1\n[a](../README.md) [b](CHANGELOG.md)",
-		"docs/README.md":     "[a](upgrade.md#r1)",
+		"docs/README.md":     "[a](upgrade.md#r1) [b](internals/rules.md#retries) [c](internals/rules.md#r1)",
 		"deploy/alerts.yaml": "# See docs/upgrade.md#r1, docs/upgrade.md#r2 and docs/gone.md. For abcdef12.",
 		"bin/old.md":         "[a](gone)",
 
+		"docs/internals/rules.md":              "# Retries\n## R1\n[a](#r1)",
 		"bench/testdata/README.md":             "abcdef12",
 		"bench/testdata/released/abcdef12.txt": "",
 		"bench/testdata/released/1234567.txt":  "",
@@ -211,6 +241,7 @@ func TestPagesFindsProblems(t *testing.T) {
 		"deploy/alerts.yaml: docs/gone.md does not exist",
 		"deploy/alerts.yaml: docs/upgrade.md#r2 does not exist",
 		"docs/README.md: no link to docs/lost.md",
+		"docs/README.md: state the fact instead of linking to docs/internals/rules.md#r1",
 		"docs/lost.md: docs/CHANGELOG.md does not exist",
 		"docs/lost.md: release abcdef1 belongs in docs/upgrade.md",
 		"docs/upgrade.md: docs/upgrade.md#comment does not exist",

@@ -18,7 +18,7 @@ maintainer=${DEBEMAIL:+${DEBFULLNAME:-$DEBEMAIL} <$DEBEMAIL>}
 : "${maintainer:=$(last '%an <%ae>')}"
 : "${maintainer:=$(id -un) <$(id -un)@localhost>}"
 
-# A development version such as v0.1.0-dev becomes 0.1.0~devCOMMIT_TIME, which sorts before the release and by commit
+# A development version such as v0.7.0-dev becomes 0.7.0~devCOMMIT_TIME, which sorts before the release and by commit
 # time. A suffix such as +debian13 names the OS release, so that the package for a newer OS release is an upgrade.
 version=$(bin/tandem version | sed -n '1s/.*\bv\([0-9][-0-9a-z.]*\).*/\1/p')
 [ -n "$version" ] || { echo 'bin/tandem does not report its version' >&2; exit 1; }

@@ -70,8 +70,8 @@ func Typed(binary string) string {
 	return below
 }
 
-// version names the upcoming release that this source leads to.
-const version = "v0.1.0-dev"
+// version is that of the first heading in CHANGELOG.md. It ends in -dev until the release.
+const version = "v0.7.0-dev"
 
 // The linker sets these variables, as in -X tandem/wire/proc.commit=…. They are empty otherwise.
 var (
