@@ -12,7 +12,8 @@ import (
 // compares their output with the page's.
 func TestExampleApplication(t *testing.T) {
 	t.Parallel()
-	page := regexp.MustCompile("(?s)```sh\n(.*?)```.*?```text\n(.*?)```").FindStringSubmatch(readManual(t, "docs/client.md"))
+	_, section, _ := strings.Cut(readManual(t, "docs/client.md"), "\n## Example application\n")
+	page := regexp.MustCompile("(?s)```sh\n(.*?)```.*?```text\n(.*?)```").FindStringSubmatch(section)
 	if page == nil {
 		t.Fatal("docs/client.md shows no commands with their output")
 	}

@@ -80,7 +80,7 @@ func TestREADMEExamples(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	pages := readManual(t, "docs/rest.md", "docs/import-export.md", "docs/import-export.md", "docs/operations.md")
+	pages := readManual(t, "docs/rest.md", "docs/import-export.md", "docs/operations.md")
 	examples := regexp.MustCompile(`(?m)^(curl|bin/tandem (ex|im)port) (.*\\\n)*.*`).FindAllString(pages, -1)
 	if len(examples) < 10 {
 		t.Fatalf("got examples %q, want at least 10", examples)
