@@ -38,7 +38,7 @@ type config struct {
 	MaxRequests       int              `name:"max-requests" help:"Maximum number of requests to read or write users that run at once. Further ones wait, and get 503 if they cannot meet their deadline. 0 means 1000 per available CPU." default:"0"`
 	Lists             int              `help:"Maximum number of lists read from the nodes concurrently. Each takes memory for up to 1,000 users." default:"32"`
 	Scans             int              `help:"Maximum number of concurrent scans for a filter, an order or a count. Each keeps up to two cores of a node busy." default:"2"`
-	ScanDeadline      time.Duration    `help:"Deadline of such a scan, of which it may wait a quarter for its turn." default:"30s"`
+	ScanDeadline      time.Duration    `help:"Deadline of a scan, of which it may wait a quarter for its turn." default:"30s"`
 	BufferedMB        int              `name:"buffered-mb" aliases:"unread-mb" help:"Memory for list responses that clients have not read yet, in MiB. A quarter is reserved for lists of at most 256 KiB." default:"64"`
 	SlowKB            int              `name:"slow-kb" help:"Disconnect a client that reads a list at less than this many KiB per second, after the first second." default:"1024"`
 	CorsOrigins       []string         `name:"cors-origins" help:"Comma-separated origins allowed to call the API from a browser (CORS), or * for all. The default is none." placeholder:"ORIGIN"`
@@ -60,7 +60,7 @@ type config struct {
 	JWTIssuer   string            `name:"jwt-issuer" help:"Required JWT issuer (iss)." placeholder:"TEXT"`
 	JWTRoles    string            `name:"jwt-roles" help:"JWT claim that contains the role (monitor, read, write or admin) and the permission private." default:"roles"`
 	JWTRoleMap  map[string]string `name:"jwt-role-map" help:"Maps values of the --jwt-roles claim to roles, as comma-separated pairs such as read:users=read. If set, unlisted values grant no role." placeholder:"VALUE=ROLE" mapsep:","`
-	AuditLog    string            `name:"audit-log" help:"File that receives a JSON line for each write and each rejected request. Reopened on SIGHUP." placeholder:"FILE"`
+	AuditLog    string            `name:"audit-log" help:"File that receives a JSON line for each write, administrative change, read of private attributes and rejected request. Reopened on SIGHUP." placeholder:"FILE"`
 	OpenMetrics bool              `name:"open-metrics" help:"Serve /metrics without a token."`
 	OpenConsole bool              `name:"open-console" help:"Serve the console and /status without a token. User data still requires one."`
 	certs.Settings

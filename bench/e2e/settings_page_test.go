@@ -113,20 +113,24 @@ func cell(value string) string {
 	return "`" + value + "`"
 }
 
-// renderFlags returns a table for each server, followed by one of the flags that all servers have.
+// renderFlags returns a table for each server, followed by one of the flags that gateways and nodes share.
 func renderFlags(rows map[string][]string) string {
 	const header = "\n| Flag | Variable | Default | Description |\n| --- | --- | --- | --- |\n"
 
-	shared := slices.Clone(rows[servers[0]])
-	for _, name := range servers {
-		shared = slices.DeleteFunc(shared, func(row string) bool { return !slices.Contains(rows[name], row) })
+	without := func(all, some []string) []string {
+		return slices.DeleteFunc(slices.Clone(all), func(row string) bool { return slices.Contains(some, row) })
 	}
+	shared := without(rows["gateway"], without(rows["gateway"], rows["node"]))
 
 	var page strings.Builder
 	for _, name := range servers {
-		own := slices.DeleteFunc(slices.Clone(rows[name]), func(row string) bool { return slices.Contains(shared, row) })
-		fmt.Fprintf(&page, "\n## `%s`\n\nIt also has the [shared flags](#shared-flags).\n", name)
-		page.WriteString(header + strings.Join(own, ""))
+		fmt.Fprintf(&page, "\n## `%s`\n\nIt also has the [shared flags](#shared-flags)", name)
+		separator := ", except "
+		for _, row := range without(shared, rows[name]) {
+			page.WriteString(separator + strings.Fields(row)[1])
+			separator = ", "
+		}
+		page.WriteString(".\n" + header + strings.Join(without(rows[name], shared), ""))
 	}
 
 	page.WriteString("\n## Shared flags\n" + header + strings.Join(shared, ""))

@@ -18,7 +18,7 @@ const (
 	counter = prometheus.CounterValue
 )
 
-// nodeMetrics defines a node's metrics, except the histograms. docs/monitoring.md documents them. The
+// nodeMetrics defines a node's metrics, except the histograms. docs/reference/metrics.md documents them. The
 // table never changes.
 var nodeMetrics = [...]metric{
 	{"tandem_node_lacks", "1 if a readiness check fails, by node and check.", gauge,
