@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"tandem/bench/internal/httpresponse"
 )
 
 // connState is the state of a connection.
@@ -174,28 +176,28 @@ func read(l *loop, i int) {
 	if c.received != nil {
 		data = append(c.received, data...)
 	}
-	r, err := parseResponse(data)
+	r, err := httpresponse.Parse(data)
 	if err != nil {
 		end(l, i, err.Error())
 		return
 	}
-	if r.status == 0 {
+	if r.Status == 0 {
 		c.received = append([]byte(nil), data...)
 		return
 	}
 
 	now := time.Since(l.begin)
-	outcome := classify(l, c, r.status, now)
+	outcome := classify(l, c, r.Status, now)
 	if count(l, c.due, outcome) && outcome.Good > 0 {
 		_ = l.result.Latency.RecordValue((now - c.due).Microseconds()) // Load.Timeout keeps the value in range
 	}
 	if outcome.Failed > 0 {
-		recordFailure(l, "status "+strconv.Itoa(r.status))
+		recordFailure(l, "status "+strconv.Itoa(r.Status))
 	}
 	l.result.Acknowledged += outcome.Good
 	l.inFlight--
 
-	if r.closes {
+	if r.Closes {
 		end(l, i, "")
 		return
 	}

@@ -9,14 +9,17 @@ var benchLoad = with(benchBase, "bench/rig", "bench/workload", "bench/target", "
 var benchRows = map[string]row{
 	"bench/cluster": {imports: []string{"shard", "wire", "wire/host", "wire/proc", "wire/textapi", "node/wal", "cli/dev",
 		"internal/shell"}},
-	"bench/httpload": {},
+	"bench/httpload": {imports: []string{"bench/internal/httpresponse"}},
 	"bench/inspect":  {imports: []string{"wire/...", "shard", "cli/dev", "bench/cluster", "bench/inspect/frametext"}},
 	"bench/lint":     {},
 
 	"bench/peers":         {imports: []string{"bench/peers/..."}},
-	"bench/peers/system":  {imports: []string{"bench/peers/loop"}},
+	"bench/peers/system":  {imports: []string{"bench/peers/loop", "bench/peers/httpresponse"}},
 	"bench/peers/measure": {imports: []string{"bench/peers/system", "bench/peers/loop"}},
 	"bench/peers/loop":    {},
+
+	"bench/internal/httpresponse": {},
+	"bench/peers/httpresponse":    {},
 
 	"bench/callers":        {imports: []string{"client", "bench/callers/loop"}},
 	"bench/callers/loop":   {},

@@ -2,8 +2,11 @@ module tandem/bench/peers
 
 go 1.26.0
 
-// A link to ../callers/loop, which the main module tests.
-ignore ./loop
+// Links to packages of the main module, which tests them.
+ignore (
+	./httpresponse
+	./loop
+)
 
 require (
 	github.com/alecthomas/kong v1.17.0

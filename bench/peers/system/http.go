@@ -1,7 +1,6 @@
 package system
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"fmt"
@@ -10,6 +9,8 @@ import (
 	"net/http"
 	"runtime"
 	"strconv"
+
+	"tandem/bench/peers/httpresponse"
 )
 
 const (
@@ -22,28 +23,28 @@ const (
 // Unlike wrk, it returns the response bodies, and lets all systems be measured by the same code.
 type httpCaller struct {
 	conn    net.Conn
-	in      *bufio.Reader
+	in      []byte // holds the latest response
 	request []byte // always empty; its capacity is reused to build each request
 }
 
 func newHTTPCaller(conn net.Conn) httpCaller {
-	return httpCaller{conn, bufio.NewReaderSize(conn, bufferSize), make([]byte, 0, bufferSize)}
+	return httpCaller{conn, make([]byte, bufferSize), make([]byte, 0, bufferSize)}
 }
 
 func (c httpCaller) Create(_ context.Context, _ string, value []byte) error {
-	_, err := c.exchange(appendWrite(c.request, "POST", value), "HTTP/1.1 201 ")
+	_, err := c.exchange(appendWrite(c.request, "POST", value), http.StatusCreated)
 	return err
 }
 
 func (c httpCaller) Update(_ context.Context, _ string, value []byte) error {
-	_, err := c.exchange(appendWrite(c.request, "PUT", value), "HTTP/1.1 200 ")
+	_, err := c.exchange(appendWrite(c.request, "PUT", value), http.StatusOK)
 	return err
 }
 
 func (c httpCaller) Read(_ context.Context, key string) ([]byte, error) {
 	b := append(c.request, "GET /api/user/"...)
 	b = append(b, key...)
-	return c.exchange(append(b, readHeader...), "HTTP/1.1 200 ")
+	return c.exchange(append(b, readHeader...), http.StatusOK)
 }
 
 func appendWrite(b []byte, method string, value []byte) []byte {
@@ -54,8 +55,8 @@ func appendWrite(b []byte, method string, value []byte) []byte {
 	return append(b, value...)
 }
 
-// exchange sends a request and returns the body of its response, whose first line must start with status.
-func (c httpCaller) exchange(request []byte, status string) ([]byte, error) {
+// exchange sends a request and returns the body of its response, which must have the given status.
+func (c httpCaller) exchange(request []byte, status int) ([]byte, error) {
 	// Yield first, so that the other callers read the responses that have arrived before any caller sends again, as in
 	// wrk. Requests then reach the gateway in larger batches.
 	runtime.Gosched()
@@ -64,33 +65,23 @@ func (c httpCaller) exchange(request []byte, status string) ([]byte, error) {
 		return nil, err
 	}
 
-	line, err := c.in.ReadSlice('\n')
-	if err != nil {
-		return nil, err
-	}
-	var failure error
-	if !bytes.HasPrefix(line, []byte(status)) {
-		failure = fmt.Errorf("unexpected response %q", bytes.TrimSpace(line))
-	}
-
-	length := -1
-	for len(line) > len("\r\n") {
-		line, err = c.in.ReadSlice('\n')
+	for received := 0; received < len(c.in); {
+		n, err := c.conn.Read(c.in[received:])
 		if err != nil {
 			return nil, err
 		}
-		if digits, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
-			// The error is ignored: after an invalid length, the next response fails to parse.
-			length, _ = strconv.Atoi(string(bytes.TrimSpace(digits)))
+		received += n
+
+		switch r, err := httpresponse.Parse(c.in[:received]); {
+		case err != nil:
+			return nil, err
+		case r.Status == status:
+			return bytes.TrimSuffix(r.Body, []byte("\n")), nil
+		case r.Status != 0:
+			return nil, fmt.Errorf("unexpected response %d %s", r.Status, http.StatusText(r.Status))
 		}
 	}
-
-	body, err := c.in.Peek(length)
-	if err != nil {
-		return nil, fmt.Errorf("read a response body of %d bytes: %w", length, err)
-	}
-	_, _ = c.in.Discard(length) // cannot fail, because Peek has buffered these bytes
-	return bytes.TrimSuffix(body, []byte("\n")), failure
+	return nil, fmt.Errorf("the response has more than %d bytes", len(c.in))
 }
 
 // idleConnections is the size of the connection pool. It exceeds the number of probes in flight, so that probes can
