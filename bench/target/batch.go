@@ -33,7 +33,8 @@ func StatusLine(code int) string { return fmt.Sprintf("%d %s", code, http.Status
 
 // PostWrites creates, updates or deletes users in one request, and returns a result for each. If the whole batch is
 // rejected, every result has the status of the response. An error means that the connection failed or the response was
-// truncated.
+// truncated. Unlike httpapi.PostBatch, it adds no Idempotency-Key and never repeats a request, which would hide
+// failures from a measurement.
 func PostWrites(client *http.Client, baseURL, op string, users []workload.User) ([]BatchResult, error) {
 	const typicalLineSize = 160
 	buffer := make([]byte, 0, typicalLineSize*len(users))

@@ -34,9 +34,10 @@ type Sample struct {
 	ClientMemory float64 `json:"clientPeakMiB,omitzero"` // the peak resident memory of this process so far
 }
 
-// tally is the result of one caller in a phase.
+// tally is the result of one caller in a phase. It counts as the client's memory, so its histogram is sparse: an
+// HdrHistogram would take 20 KB for each of up to 4,000 callers.
 type tally struct {
-	latencies map[int]int // requests by bucketOf; a list of all latencies would count as the client's memory
+	latencies map[int]int // requests by bucketOf
 	max       time.Duration
 	failed    int
 	failure   string
