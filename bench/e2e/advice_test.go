@@ -139,29 +139,6 @@ func TestAdviceWhenBothCopiesAreCorrupt(t *testing.T) {
 	c.awaitAdvice("HEALTHY")
 }
 
-func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
-	t.Parallel()
-	c := startSmall(t, 3)
-	users := createMany(t, c, 0, 40)
-	c.settle()
-	c.flushAndKillNodes()
-
-	corruptTables(t, c.dataDirs()[0], func(int64) int64 { return 20 })
-	c.wipe(1)
-	c.relaunch(0)
-	c.relaunch(2)
-	c.awaitAdvice("shards [0 3] are corrupt on this node",
-		"start db-1 with its data; only if that is gone for good, stop db-0, run `node accept-loss --data DIR --shards 0,3")
-
-	c.stop(0)
-	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0], "--shards", "0,3"}, 0, "the loss is accepted")
-	c.relaunch(0)
-	c.relaunch(1)
-	c.settle()
-	c.awaitAdvice("HEALTHY")
-	c.readAll(t, c.usersOf(users, 1, 2))
-}
-
 func TestAdviceForMismatchedNodes(t *testing.T) {
 	t.Parallel()
 	c, other := startSmall(t, 3), startSmall(t, 3)

@@ -151,14 +151,22 @@ func TestBackupThroughKillsRestoresOntoAnotherLayout(t *testing.T) {
 	plan.Shards = 11
 	target := startPlan(t, plan)
 
-	// The restores go through a proxy. At the 3rd and the 12th batch, the proxy kills the process that it receives from
-	// the channel doomed. The first kill hits the first restore, and the second hits a node during the second restore.
+	target.restoreThroughKills(3, 12, []string{"restore", dir}, []string{"restore", dir, "--resume"})
+	if got := target.exportedUsers(); !slices.Equal(got, want) {
+		t.Errorf("the %d restored users differ from the %d backed up", len(got), len(want))
+	}
+}
+
+// restoreThroughKills runs two commands through a proxy that counts their batches. It kills the first command at batch
+// killTool, and a node at batch killNode, during the second command, which must succeed.
+func (c *testCluster) restoreThroughKills(killTool, killNode int64, first, second []string) {
+	c.t.Helper()
 	var batches atomic.Int64
 	doomed := make(chan *os.Process, 1)
-	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: plan.HTTP})
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.plan.HTTP})
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
-			if n := batches.Add(1); n == 3 || n == 12 {
+			if n := batches.Add(1); n == killTool || n == killNode {
 				_ = (<-doomed).Kill()
 			}
 		}
@@ -166,19 +174,17 @@ func TestBackupThroughKillsRestoresOntoAnotherLayout(t *testing.T) {
 	}))
 	defer proxy.Close()
 
-	killed := target.tandemCommand("restore", dir, "--gateway", proxy.URL)
-	if err := killed.Start(); err != nil {
-		t.Fatal(err)
-	}
+	killed := c.tandemCommand(append(first, "--gateway", proxy.URL)...)
+	succeed(c.t, killed.Start())
 	doomed <- killed.Process
 	if err := killed.Wait(); killed.ProcessState.Exited() {
-		t.Fatalf("the first restore ended by itself: %v", err)
+		c.t.Fatalf("the first restore ended by itself: %v", err)
 	}
-	doomed <- target.processes[2].Cmd.Process
-	target.mustTandem("restore", dir, "--gateway", proxy.URL, "--resume")
 
-	if got := target.exportedUsers(); !slices.Equal(got, want) || len(doomed) > 0 {
-		t.Errorf("the %d restored users differ from the %d backed up, or no node was killed", len(got), len(want))
+	doomed <- c.processes[2].Cmd.Process
+	c.mustTandem(append(second, "--gateway", proxy.URL)...)
+	if len(doomed) > 0 {
+		c.t.Error("no node was killed")
 	}
 }
 

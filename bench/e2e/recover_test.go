@@ -1,9 +1,7 @@
 package e2e
 
 import (
-	"crypto/sha256"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
@@ -150,29 +148,6 @@ func (c *testCluster) retag(u workload.User) string {
 	return c.eventually(200, "PUT", "/api/user", userJSON(u)).header.Get("ETag")
 }
 
-// checksums returns the checksum of every file below some directories, and a zero one for every directory.
-func checksums(t *testing.T, dirs []string) map[string][32]byte {
-	t.Helper()
-	sums := map[string][32]byte{}
-	for _, dir := range dirs {
-		err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() {
-				sums[path] = [32]byte{}
-				return err
-			}
-
-			content, err := os.ReadFile(path)
-			sums[path] = sha256.Sum256(content)
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	return sums
-}
-
 // TestRecoverAfterAFailedStart restores copies that were taken one after another, starts the nodes, and follows the
 // advice. The gateway keeps running throughout.
 func TestRecoverAfterAFailedStart(t *testing.T) {
@@ -194,9 +169,9 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 	c.killNodes()
 	nodeCommand(t, []string{"accept-loss", "--dry-run", "--data", c.dataDirs()[0]}, 0, "node recover")
 
-	before := checksums(t, c.dataDirs())
+	before := directoryContents(t, c.dataDirs()...)
 	nodeCommand(t, recoverArgs(c.dataDirs(), "--dry-run"), 0, "winner", "is moved back", "4 users in 6 complete shards")
-	if !maps.Equal(before, checksums(t, c.dataDirs())) {
+	if !maps.EqualFunc(before, directoryContents(t, c.dataDirs()...), sameBytes) {
 		t.Fatal("the dry run changed the data directories")
 	}
 
@@ -426,7 +401,7 @@ func TestRecoverRejectsWrongDirectories(t *testing.T) {
 	other.killNodes()
 
 	dirs, foreign, twin, empty := c.dataDirs(), other.dataDirs()[2], c.copyDataDir(1), t.TempDir()
-	before := checksums(t, append(c.dataDirs(), foreign))
+	before := directoryContents(t, append(c.dataDirs(), foreign)...)
 
 	for want, given := range map[string][]string{
 		fmt.Sprintf("%s: it belongs to a different cluster than %s", foreign, dirs[0]): {dirs[0], dirs[1], foreign},
@@ -441,7 +416,7 @@ func TestRecoverRejectsWrongDirectories(t *testing.T) {
 		}
 	}
 
-	if !maps.Equal(before, checksums(t, append(c.dataDirs(), foreign))) {
+	if !maps.EqualFunc(before, directoryContents(t, append(c.dataDirs(), foreign)...), sameBytes) {
 		t.Error("a rejected command changed the data directories")
 	}
 }

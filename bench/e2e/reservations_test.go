@@ -167,6 +167,7 @@ func TestReservationsAreCheckedAfterALostStore(t *testing.T) {
 	c.resolveAfterLoss(append(c.usersOf(users[20:], 1, 2), users[:20]...), heir)
 }
 
+// One copy is corrupt and the other is lost. The test follows the advice, which is to salvage the corrupt one.
 func TestReservationsAreCheckedAfterASalvage(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
@@ -179,7 +180,8 @@ func TestReservationsAreCheckedAfterASalvage(t *testing.T) {
 	c.wipe(1)
 	c.relaunch(0)
 	c.relaunch(2)
-	c.awaitAdvice("shards [0 3] are corrupt on this node")
+	c.awaitAdvice("shards [0 3] are corrupt on this node",
+		"start db-1 with its data; only if that is gone for good, stop db-0, run `node accept-loss --data DIR --shards 0,3")
 
 	c.stop(0)
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0], "--shards", "0,3"}, 0, "the loss is accepted")
@@ -187,6 +189,8 @@ func TestReservationsAreCheckedAfterASalvage(t *testing.T) {
 	c.relaunch(1)
 	c.settle()
 	c.awaitConstraint(func(u textapi.Constraint) bool { return isVerified(u) && u.Since > before.Since })
+	c.awaitAdvice("HEALTHY")
+	c.readAll(t, c.usersOf(users, 1, 2))
 
 	left, _ := c.sort(t, users, http.StatusNotFound)
 	c.holdsConstraint(left)

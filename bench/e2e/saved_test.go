@@ -180,11 +180,19 @@ func (c *testCluster) acceptsSavedETag(t *testing.T, saved savedUser) {
 	c.must(412, "PUT", "/api/user/", update, "If-Match", saved.ETag)
 }
 
-// directoryContents returns the hash and modification time of every file below a directory, by path.
-func directoryContents(t *testing.T, dir string) map[string]string {
+type fileState struct {
+	hash     [sha256.Size]byte
+	modified int64
+}
+
+// sameBytes ignores the times, which change when a command opens a store through a temporary copy of hard links.
+func sameBytes(a, b fileState) bool { return a.hash == b.hash }
+
+// directoryContents returns the state of every file below some directories, by path.
+func directoryContents(t *testing.T, dirs ...string) map[string]fileState {
 	t.Helper()
-	contents := map[string]string{}
-	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+	contents := map[string]fileState{}
+	record := func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -198,11 +206,11 @@ func directoryContents(t *testing.T, dir string) map[string]string {
 		if !entry.IsDir() {
 			content, err = os.ReadFile(path)
 		}
-		contents[path] = fmt.Sprintf("%x %v", sha256.Sum256(content), info.ModTime())
+		contents[path] = fileState{sha256.Sum256(content), info.ModTime().UnixNano()}
 		return err
-	})
-	if err != nil {
-		t.Fatal(err)
+	}
+	for _, dir := range dirs {
+		succeed(t, filepath.WalkDir(dir, record))
 	}
 
 	return contents
