@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"tandem/shard/search"
 )
 
 var update = flag.Bool("update", false, "write the golden bytes instead of comparing with them")
@@ -142,5 +144,18 @@ func TestGoldenBytes(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("testdata", "golden", "*", "*"))
 	if err != nil || len(files) != len(used) {
 		t.Errorf("%d golden files, of which %d are used: %v", len(files), len(used), err)
+	}
+}
+
+// A node rejects an operator that it does not know, so no released version may gain one.
+func TestOperatorVersions(t *testing.T) {
+	released := map[uint64][2]search.Op{Selections: {1, 11}, Affixes: {12, 13}} // the first and last that each added
+	for _, o := range search.Operators {
+		added := released[o.Since]
+		isNew := o.Op > released[Affixes][1] && lastReleased < o.Since && o.Since <= Most
+		if !isNew && (o.Op < added[0] || o.Op > added[1]) {
+			t.Errorf("operator %d %q has Since %d; a new one needs version %d, and so does Most", o.Op, o.Name, o.Since,
+				lastReleased+1)
+		}
 	}
 }

@@ -71,7 +71,7 @@ func TestAnErrorShowsTheRightForm(t *testing.T) {
 		`attributes.logins:github:7100`: "double quotes",
 		`id IN ("a","b")`:               expectedList, `id not in (a, b)`: expectedList, `id=("a","b")`: expectedList,
 		`id=("a", "b")`: expectedList, `group=(1,2)`: expectedList, `plan=pro`: "attributes.plan",
-		`email=*@acme.example`: "ends_with", `created<now()`: expectedFunction, `contains(name, "a")`: expectedFunction} {
+		`email=*@acme.example`: "ends_with", `created<now()`: expectedFunction, `no_such(name, "a")`: expectedFunction} {
 		if _, bad := selects(filter, zoe); len(bad) != 1 || !strings.Contains(bad[0].Detail, form) {
 			t.Errorf("%s: got %v, want %s", filter, bad, form)
 		}

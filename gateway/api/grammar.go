@@ -39,15 +39,14 @@ type (
 const (
 	quotedPattern = `"(?:\\.|[^"\\])*"`
 	timePattern   = `\d{4}-\d\d-\d\d[Tt]\d\d:[\w:.+-]*`
-	callPattern   = `-?(?:starts|ends)_with\s*\(\s*\w+(?:\.` + keyPattern + `)*\s*,`
 )
 
 var (
 	filterLexer = lexer.MustSimple([]lexer.SimpleRule{
 		{Name: "Space", Pattern: `[\s\p{Z}]+`},
 		{Name: "Parenthesis", Pattern: `-?\(|\)`},
-		{Name: "Operator", Pattern: `[<>!]=|[<>=:]`},
-		{Name: "Call", Pattern: callPattern},
+		{Name: "Operator", Pattern: anyOf(signs)},
+		{Name: "Call", Pattern: `-?` + anyOf(functions) + `\s*\(\s*\w+(?:\.` + keyPattern + `)*\s*,`},
 		{Name: "Word", Pattern: timePattern + `|'[^'\\]*'|(?:` + quotedPattern + `|[^\s\p{Z}()<>=!:"])+`},
 		{Name: "Other", Pattern: `.`},
 	})
@@ -57,7 +56,7 @@ var (
 		participle.UseLookahead(0))
 
 	endsInConnective = regexp.MustCompile(`(^|\(|\b(AND|OR|NOT))$`)
-	endsInCall       = regexp.MustCompile(`([a-z]\(|_with\s*\([^()]*)$`)
+	endsInCall       = regexp.MustCompile(`([a-z]\(|(_with|` + anyOf(functions) + `)\s*\([^()]*)$`) // or a misspelt one
 	endsInList       = regexp.MustCompile(`[=:]\s*\([^()]+$`)
 )
 

@@ -14,12 +14,9 @@ import (
 )
 
 const (
-	expectedField    = "id, name, email, group, created, updated or attributes.KEY, with an unusual key in double quotes"
-	expectedTime     = "a time in RFC 3339, such as 2026-01-31T09:30:00Z, or a date such as 2026-01-31"
-	expectedList     = `several values in the form FIELD=("a" OR "b")`
-	expectedFunction = `starts_with(FIELD, "text") or ends_with(FIELD, "text"); there are no other functions`
-
-	noWildcards = `there are no wildcards, but starts_with(FIELD, "text") and ends_with(FIELD, "text")`
+	expectedField = "id, name, email, group, created, updated or attributes.KEY, with an unusual key in double quotes"
+	expectedTime  = "a time in RFC 3339, such as 2026-01-31T09:30:00Z, or a date such as 2026-01-31"
+	expectedList  = `several values in the form FIELD=("a" OR "b")`
 )
 
 var (
@@ -27,10 +24,6 @@ var (
 	numeral      = regexp.MustCompile(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?$`)
 	identifier   = regexp.MustCompile(`^[A-Za-z_][\w.]{0,40}$`)
 	startsWithIn = regexp.MustCompile(`(?i)^\s+(not\s+)?in\b`)
-
-	operators = map[string]search.Op{"=": search.Equal, "!=": search.NotEqual, ":": search.Has,
-		"<": search.Less, "<=": search.Less | search.Equal, ">": search.Greater, ">=": search.Greater | search.Equal,
-		"starts_with": search.StartsWith, "ends_with": search.EndsWith}
 
 	// foreignConnectives are those of other languages. Searching names for them would find the wrong users.
 	foreignConnectives = []string{"and", "or", "not", "&&", "||", "&", "|"}
@@ -94,7 +87,7 @@ func parseBareWord(w *word, filter string) (string, *fault) {
 	case isField && startsWithIn.MatchString(filter[end:]):
 		return "", &fault{end, expectedList}
 	case isField:
-		return "", &fault{end, "one of = != < <= > >= : after a field, or quotes to search for this word"}
+		return "", &fault{end, "one of " + signList + " after a field, or quotes to search for this word"}
 	case slices.Contains(foreignConnectives, strings.ToLower(w.Text)) && strings.ContainsAny(filter, "<>=:"):
 		return "", &fault{w.Pos.Offset, "AND, OR or NOT in capitals, or quotes to search for this word"}
 	case strings.HasPrefix(filter[end:], "("):

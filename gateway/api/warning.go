@@ -77,8 +77,7 @@ func doubtValue(b branch, w *word) string {
 		return "a date is read as its first instant in UTC, not as the whole day; for a day, write a range such as " +
 			"created>=2026-01-31 AND created<2026-02-01"
 	case hasWildcard && !(requiresAttribute && usualSign.MatchString(w.Text)):
-		return `* and % are read as ordinary characters; write starts_with(FIELD, "text") or ends_with(FIELD, "text"), ` +
-			`or \u002a and \u0025 for these characters`
+		return "* and % are read as ordinary characters; write " + anyCall + `, or \u002a and \u0025 for these characters`
 	case ranksAttribute && otherTime.MatchString(w.Text):
 		return `the value is read as a text, not as a time; write the time as it is stored, such as "2026-01-31T09:30:00Z"`
 	case isQuoted, isAttribute && (w.Text == "true" || w.Text == "false"):
@@ -131,7 +130,7 @@ func doubtWord(branches []branch, i int, text string) string {
 	case b.Subject.literal != b.Subject.Text:
 		return ""
 	case len(branches) > 1 && (isKeyword || isSign), strings.Contains(lower, "~"):
-		return searched + "write AND, OR or NOT in capitals, compare with = != < <= > >= :, or quote the word"
+		return searched + "write AND, OR or NOT in capitals, compare with " + signList + ", or quote the word"
 	case continuesValue:
 		return searched + "quote a value that has spaces, or write AND before the word"
 	case b.Not && identifier.MatchString(lower):

@@ -190,13 +190,13 @@ func searchVersion(m *wire.Message) uint64 {
 	if m.Query != nil {
 		return wire.Attributes
 	}
+
+	version := uint64(wire.Selections)
 	for _, t := range m.Selection.Terms {
-		if op := t.Op &^ search.Caseless; op == search.StartsWith || op == search.EndsWith {
-			return wire.Affixes
-		}
+		version = max(version, search.OperatorOf(t.Op).Since)
 	}
 
-	return wire.Selections
+	return version
 }
 
 func awaitStep(router *Router, sent exchange, deadline int64, ended chan<- scanStep) {

@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/text/unicode/norm"
-
 	"tandem/shard"
 	"tandem/shard/unique"
 )
@@ -28,6 +26,7 @@ type Matcher struct {
 // step is a prepared term.
 type step struct {
 	Term
+	operator Operator
 	caseless bool     // replaces the flag in Op
 	path     []string // of an attribute, as for fromKey
 	key      []byte   // of the value
@@ -51,7 +50,7 @@ func NewMatcher(q *Query) *Matcher {
 			t.Field, t.Value = strings.ReplaceAll(t.Field, "+", " "), strings.ReplaceAll(t.Value, "+", " ")
 		}
 
-		s := step{Term: t}
+		s := step{Term: t, operator: OperatorOf(t.Op)}
 		if t.Value != "" {
 			s.key = appendKey(nil, t.Value)
 		}
@@ -105,15 +104,14 @@ func Matches(m *Matcher, user *shard.Record) bool {
 			if s.caseless && s.Field == "email" {
 				m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, user.Email, 0)...)
 			}
-			holds = len(m.key) > 0 && satisfies(s, m.key, "")
+			holds = s.Op != isInBounds && len(m.key) > 0 && s.operator.test(s, m.key, "")
 
 		default:
 			attributes := user.Attributes
 			if s.Op == HasLooseText {
 				attributes = strings.ReplaceAll(attributes, "+", " ")
 			}
-			members := Has <= s.Op && s.Op <= HasLooseText
-			m.values = appendValues(m.values[:0], fromKey(attributes, s.path[0]), s.path[1:], members)
+			m.values = appendValues(m.values[:0], fromKey(attributes, s.path[0]), s.path[1:], s.operator.members)
 			for _, value := range m.values {
 				if s.Op == Present {
 					holds = holds || (value != "null" && value != `""` && value != "[]" && value != "{}")
@@ -123,7 +121,7 @@ func Matches(m *Matcher, user *shard.Record) bool {
 				if s.caseless && m.key[0] == stringKey {
 					m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, string(m.key[1:]), 0)...)
 				}
-				holds = holds || (value != "null" && satisfies(s, m.key, value))
+				holds = holds || (s.Op != isInBounds && value != "null" && s.operator.test(s, m.key, value))
 			}
 			clear(m.values) // the user may be in RocksDB's memory
 		}
@@ -151,27 +149,3 @@ func Matches(m *Matcher, user *shard.Record) bool {
 }
 
 func isBelow(rank, bound []byte) bool { return len(bound) == 0 || bytes.Compare(rank, bound) < 0 }
-
-// satisfies reports whether a value, given by its key and for an attribute also as JSON, passes a step's test.
-func satisfies(s *step, key []byte, value string) bool {
-	switch s.Op {
-	case isInBounds: // Matches decides
-		return false
-	case Present: // Matches decides for an attribute
-		return len(key) > 1
-	case HasText, HasLooseText:
-		return bytes.Equal(key, s.key) || (key[0] < stringKey && value == string(s.key[1:]))
-	case Equal, Has:
-		return bytes.Equal(key, s.key)
-	case StartsWith:
-		rest, found := bytes.CutPrefix(key, s.key)
-		splitsLetter := s.caseless && len(rest) > 0 && !norm.NFC.Properties(rest).BoundaryBefore() // such keys are in NFD
-		return found && !splitsLetter
-	case EndsWith:
-		return key[0] == stringKey && bytes.HasSuffix(key[1:], s.key[1:])
-	case NotEqual:
-		return !bytes.Equal(key, s.key)
-	}
-
-	return key[0] == s.key[0] && s.Op&(Less<<(bytes.Compare(key, s.key)+1)) != 0
-}

@@ -28,31 +28,6 @@ type Term = struct {
 	Then, Else uint64
 }
 
-// Op is the operator of a term.
-type Op = uint8
-
-// The operators. A missing value satisfies none. The first three are bits, so Less|Equal is one too.
-const (
-	Less     Op = 1
-	Equal    Op = 2
-	Greater  Op = 4
-	NotEqual Op = Less | Greater // or of another type
-	Contains Op = 7              // the name or the email, once folded
-
-	// These also look at the members of arrays.
-	Has          Op = 8  // otherwise like Equal
-	Present      Op = 9  // and not empty
-	HasText      Op = 10 // a string, number or boolean that is spelt like the term's string
-	HasLooseText Op = 11 // likewise, but a plus and a space are the same, also in keys
-
-	// These test a string, and need protocol version 7.
-	StartsWith Op = 12
-	EndsWith   Op = 13
-
-	// Caseless is a flag on another operator: strings compare as under a unique constraint that ignores case.
-	Caseless Op = 16
-)
-
 // Fields are the fields other than attributes.
 var Fields = []string{"id", "name", "email", "group", "created", "updated"}
 
@@ -108,12 +83,11 @@ func Required(terms []Term, field string) (index int, value string) {
 	return -1, ""
 }
 
-// IgnoreCase returns terms in which each test of a field for equality, inequality or an affix is Caseless.
+// IgnoreCase returns terms in which each test of a field is Caseless, if its operator can be.
 func IgnoreCase(terms []Term, field string) []Term {
-	affected := []Op{Equal, NotEqual, Has, HasText, HasLooseText, StartsWith, EndsWith}
 	terms = slices.Clone(terms)
 	for i, t := range terms {
-		if t.Field == field && slices.Contains(affected, t.Op) {
+		if t.Field == field && OperatorOf(t.Op).folds {
 			terms[i].Op |= Caseless
 		}
 	}
@@ -130,7 +104,7 @@ func IsValid(q *Query) bool {
 	for i, t := range q.Terms {
 		t.Op &^= Caseless
 		hasOperands := (t.Op == Contains || isField(t.Field)) && (t.Op == Present || jsontext.Value(t.Value).IsValid())
-		if !hasOperands || t.Op < Less || t.Op > EndsWith || max(t.Then, t.Else) > uint64(len(q.Terms)-i) {
+		if !hasOperands || OperatorOf(t.Op).Since == 0 || max(t.Then, t.Else) > uint64(len(q.Terms)-i) {
 			return false
 		}
 	}

@@ -45,7 +45,7 @@ func New(conditions []api.Condition, unused []string, patch string) (check Check
 		next := condition{Condition: c, matcher: search.NewMatcher(&search.Query{Terms: terms}),
 			unused: slices.Contains(unused, c.Name), written: ValuesAt(patch, c.Keys, true)}
 		for _, other := range conditions {
-			if slices.Equal(other.Keys, c.Keys) && testOf(other.Terms[0]) == testOf(c.Terms[0]) {
+			if slices.Equal(other.Keys, c.Keys) && familyOf(other.Terms[0]) == familyOf(c.Terms[0]) {
 				next.operands = append(next.operands, other.Terms...)
 				next.excluded = append(next.excluded, excludedBy(other)...)
 			}
@@ -59,7 +59,7 @@ func New(conditions []api.Condition, unused []string, patch string) (check Check
 // excludedBy returns the values that a condition rules out, with != or with NOT.
 func excludedBy(c api.Condition) (values []string) {
 	for _, term := range c.Terms {
-		if testOf(term) == equality && (term.Op == search.NotEqual) != c.Negated {
+		if familyOf(term) == search.Equality && (term.Op == search.NotEqual) != c.Negated {
 			values = append(values, term.Value)
 		}
 	}
@@ -137,19 +137,19 @@ func doubtCondition(c *condition, user *shard.Record) (reason string) {
 		return ""
 	}
 
-	values := ValuesAt(user.Attributes, c.Keys, testOf(term) == equality)
+	values := ValuesAt(user.Attributes, c.Keys, familyOf(term) == search.Equality)
 	if missed := missedSpelling(c, values); missed != "" {
 		return fmt.Sprintf("its %s differs from %s only in case or surrounding spaces", c.Name, missed)
 	}
 
 	for _, value := range values {
-		if isBlank(value) && (c.Negated || testOf(term) == equality) {
+		if isBlank(value) && (c.Negated || familyOf(term) == search.Equality) {
 			continue // it is selected for having no value, whatever the type
 		}
 
 		// A filter for mixed data has an operand for each type. But that cannot mend the wrong order of two texts.
 		operands := c.operands
-		if testOf(term) == order && !c.Negated {
+		if familyOf(term) == search.Ordering && !c.Negated {
 			operands = c.Terms
 		}
 		if mismatch(value, term) == "" {

@@ -11,25 +11,7 @@ import (
 	"tandem/shard/search"
 )
 
-// test is a family of operators.
-type test int
-
-const (
-	equality test = iota
-	order
-	affix
-)
-
-func testOf(term search.Term) test {
-	switch term.Op {
-	case search.Equal, search.NotEqual, search.Has, search.Present:
-		return equality
-	case search.StartsWith, search.EndsWith:
-		return affix
-	}
-
-	return order
-}
+func familyOf(term search.Term) search.Family { return search.OperatorOf(term.Op).Family }
 
 // These match JSON.
 var (
@@ -49,7 +31,7 @@ func mismatch(stored string, term search.Term) string {
 		return fmt.Sprintf("is %s, but %s is %s", typeOf(stored), term.Value, typeOf(term.Value))
 	}
 
-	ordersTexts := testOf(term) == order && stored[0] == '"'
+	ordersTexts := familyOf(term) == search.Ordering && stored[0] == '"'
 	a, errA := strconv.ParseFloat(strings.Trim(stored, `"`), 64)
 	b, errB := strconv.ParseFloat(strings.Trim(term.Value, `"`), 64)
 	areNumerals := errA == nil && errB == nil
@@ -57,7 +39,7 @@ func mismatch(stored string, term search.Term) string {
 	mixesUnits := isUnixTime(min(a, b)) && isUnixTime(max(a, b)/1000)
 
 	switch {
-	case mixesUnits && testOf(term) == order && !ordersTexts:
+	case mixesUnits && familyOf(term) == search.Ordering && !ordersTexts:
 		return "and " + term.Value + " look like times in different units, seconds and milliseconds"
 	case expectsDate && !sortsAsDate.MatchString(stored):
 		return "is not a date in the form of " + term.Value

@@ -1,0 +1,44 @@
+package api
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"tandem/shard/search"
+)
+
+// How filters spell search.Operators, for the lexer and for messages.
+var (
+	operators, signs, functions = spellOperators()
+
+	signList         = strings.Join(signs, " ")
+	anyCall          = strings.Join(functions, arguments+" or ") + arguments
+	expectedFunction = anyCall + "; there are no other functions"
+	noWildcards      = "there are no wildcards, but " + strings.Join(functions, arguments+" and ") + arguments
+)
+
+const arguments = `(FIELD, "text")`
+
+func spellOperators() (byName map[string]search.Op, signs, functions []string) {
+	byName = map[string]search.Op{}
+	for _, o := range search.Operators {
+		if o.Family == search.Function {
+			byName[o.Name], functions = o.Op, append(functions, o.Name)
+		} else if o.Name != "" {
+			byName[o.Name], signs = o.Op, append(signs, o.Name)
+		}
+	}
+
+	return byName, signs, functions
+}
+
+// anyOf returns a pattern for some names. They are in descending order, so that <= is tried before <.
+func anyOf(names []string) string {
+	var patterns []string
+	for _, name := range slices.Backward(slices.Sorted(slices.Values(names))) {
+		patterns = append(patterns, regexp.QuoteMeta(name))
+	}
+
+	return "(?:" + strings.Join(patterns, "|") + ")"
+}
