@@ -8,6 +8,7 @@ import (
 
 // Reservation assigns a unique value to a user (rule R68). It is stored, replicated and repaired as a Record, in the
 // shard that its id hashes to, but no client ever sees it. Its owners are in the record's Name, and UpTo in its Group.
+// Only this file knows that encoding.
 type Reservation struct {
 	Owners []string // several only while a check has found users that share the value
 	Token  Token    // the first owner's, with the reservation's id and version
@@ -22,6 +23,21 @@ func ReservationOf(r *Record) Reservation {
 // the first user's token.
 func ReserveFor(id string, owners []string, upTo uint64) Change {
 	return Change{Op: Reserve, ID: id, Name: strings.Join(owners, ","), Group: int64(upTo)}
+}
+
+// ReservationIn is the inverse of ReserveFor.
+func ReservationIn(c *Change) Reservation {
+	r := Reservation{Token: Token{Reservation: c.ID, UpTo: uint64(c.Group)}}
+	if c.Name != "" {
+		r.Owners = strings.Split(c.Name, ",")
+	}
+
+	return r
+}
+
+// ReservationEntry returns the log entry that stores a reservation.
+func ReservationEntry(r Reservation, result Result) Entry {
+	return Entry{Result: result, ID: r.Token.Reservation, Name: strings.Join(r.Owners, ","), Group: int64(r.Token.UpTo)}
 }
 
 const (

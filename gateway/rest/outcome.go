@@ -56,7 +56,7 @@ func outcomeResponse(id string, op *router.Operation, success int, include api.I
 		resp = problem(api.CodeExists, "user "+id+" already exists")
 
 	case wire.Forbidden:
-		resp = problem(api.CodeForbidden, writesPrivate+record.Name+needsPrivate)
+		resp = problem(api.CodeForbidden, writesPrivate+router.ReplyOf(outcome).Field+needsPrivate)
 
 	case wire.Taken:
 		// The attribute may have become private since the write was checked.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -104,11 +105,14 @@ func validateUnique(m *wire.Message) *wire.Message {
 		return nil
 	}
 
-	var owners []string
-	if m.Op == wire.Reserve && (m.Record.Name != "" || m.Match.Kind != wire.OneOf) {
-		owners = shard.Owners((*shard.Record)(&m.Record))
+	var r shard.Reservation
+	if m.Op == wire.Reserve {
+		r = shard.ReservationOf((*shard.Record)(&m.Record))
 	}
-	for _, id := range owners {
+	if m.Match.Kind == wire.OneOf && slices.Equal(r.Owners, []string{""}) { // only a known version may be deleted
+		r.Owners = nil
+	}
+	for _, id := range r.Owners {
 		if err := shard.CheckID(id); err != nil && !shard.IsLegacyID(id) {
 			return bus.ErrorFrame(m.ID, wire.BadRequest, "the owner of a reservation: "+err.Error())
 		}
@@ -120,7 +124,7 @@ func validateUnique(m *wire.Message) *wire.Message {
 		text = "expected one token for a reservation in a fence"
 	case m.Op != wire.Fence && !shard.IsReservationID(m.Record.ID):
 		text = fmt.Sprintf("expected the id of a reservation, found %q", m.Record.ID)
-	case len(owners) > shard.MaxOwners || m.Record.Group < 0:
+	case len(r.Owners) > shard.MaxOwners || r.Token.UpTo > math.MaxInt64:
 		text = fmt.Sprintf("expected a reservation with at most %d owners and an epoch", shard.MaxOwners)
 	default:
 		return nil

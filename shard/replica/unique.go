@@ -134,23 +134,23 @@ func onReserve(r *State, e *Event, out []Effect) []Effect {
 // decideReservation returns the entry for a Reserve, given the current reservation, whose id is empty if there is none.
 // A result from Missing on rejects the change.
 func decideReservation(c *shard.Change, current shard.Record) shard.Entry {
-	entry := shard.Entry{Result: shard.Updated, ID: c.ID, Name: c.Name, Group: c.Group}
-	before, after := shard.Owners(&current), shard.Owners(&shard.Record{Name: c.Name})
+	before, after := shard.ReservationOf(&current), shard.ReservationIn(c)
+	result := shard.Updated
 
 	switch {
 	case shard.Weigh(c.Match, shard.Condition{}, current) != 0:
-		entry.Result = shard.Mismatch
+		result = shard.Mismatch
 	case current.ID == "":
-		entry.Result = shard.Created
-	case c.Match.Kind == 0 && !slices.Equal(before, after):
-		entry.Result = shard.Exists
-	case c.Name == "":
-		entry.Result = shard.Deleted
-	case before[0] == after[0]: // the owner's earlier tokens are not fenced
-		entry.Group = max(c.Group, current.Group)
+		result = shard.Created
+	case c.Match.Kind == 0 && !slices.Equal(before.Owners, after.Owners):
+		result = shard.Exists
+	case after.Owners == nil:
+		result = shard.Deleted
+	case before.Owners[0] == after.Owners[0]: // the owner's earlier tokens are not fenced
+		after.Token.UpTo = max(after.Token.UpTo, before.Token.UpTo)
 	}
 
-	return entry
+	return shard.ReservationEntry(after, result)
 }
 
 // onBarrier responds once every write that this leader accepted under earlier constraints is applied. The response has

@@ -111,6 +111,6 @@ func (w *simWorld) losesRace(step *simOp, reply shard.Reply) bool {
 
 	return (voided || overtaken) && slices.ContainsFunc(w.unique.claims[reservation], func(rival *simOp) bool {
 		concurrent := !rival.job.ended() || rival.job.step.respondedAt > j.began
-		return concurrent && rival.change.Name != j.write.change.ID
+		return concurrent && !slices.Equal(shard.ReservationIn(&rival.change).Owners, []string{j.write.change.ID})
 	})
 }

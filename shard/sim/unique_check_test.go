@@ -251,7 +251,7 @@ func (w *simWorld) verifyPromise(t simTimeline, p simPromise, moments []int64) {
 			case len(ids) > 1 && gains:
 				problem = "has gained a holder, although every shard was walked"
 			case p.promise == reserved && !slices.Contains(shard.Owners(&reservation), ids[0]):
-				problem = fmt.Sprintf("is reserved for %q, although the constraint is verified", reservation.Name)
+				problem = fmt.Sprintf("is reserved for %q, although the constraint is verified", shard.Owners(&reservation))
 			default:
 				continue
 			}

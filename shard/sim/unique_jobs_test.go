@@ -155,7 +155,7 @@ func (w *simWorld) sendStep(j *simJob, kind unique.Kind, r unique.Request) {
 		step.change.Revision, step.change.Tokens = r.Change.Revision, r.Change.Tokens
 	case kind == unique.ReadUser, kind == unique.ReadReservation:
 		step.kind = opGet
-	case kind == unique.Reserve && r.Change.Name == "":
+	case kind == unique.Reserve && shard.ReservationIn(&r.Change).Owners == nil:
 		w.counters["unique: a stale reservation is swept"]++
 	case kind == unique.Reserve && r.Change.Match.Kind != 0 && j.write != nil:
 		w.counters["unique: a stale reservation is taken over"]++
@@ -172,7 +172,7 @@ func (w *simWorld) sendStep(j *simJob, kind unique.Kind, r unique.Request) {
 		node = w.other(gate, step, node)
 	}
 	j.round, j.steps = append(j.round, step), append(j.steps, step)
-	if kind == unique.Reserve && r.Change.Name != "" {
+	if kind == unique.Reserve && shard.ReservationIn(&r.Change).Owners != nil {
 		w.unique.claims[r.Change.ID] = append(w.unique.claims[r.Change.ID], step)
 	}
 	w.attempt(step, gate, node)

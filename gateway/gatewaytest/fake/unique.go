@@ -6,6 +6,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/unique"
 	"tandem/wire"
+	"tandem/wire/peer"
 )
 
 // SetConstraints replaces the unique constraints, and has the nodes announce them. Existing users get no reservations.
@@ -55,29 +56,34 @@ func (s *Store) uniqueStep(m *wire.Message) *wire.Message {
 		}
 	case m.Match.Kind != 0 && !matches(m.Match, current):
 		response.Result = wire.Mismatch
-	case m.Match.Kind == 0 && exists && current.Name != m.Record.Name:
+	case m.Match.Kind == 0 && exists && !slices.Equal(ownersOf(current), ownersOf(m.Record)):
 		response.Result = wire.Exists
 	default:
 		s.Last++
-		s.reservations[id] = wire.Record{ID: id, Name: m.Record.Name, Group: m.Record.Group, Epoch: 1, LSN: s.Last}
+		next := m.Record
+		next.Epoch, next.LSN = 1, s.Last
+		s.reservations[id] = next
 		response.Result, response.Record, response.Touched = wire.Updated, s.reservations[id], 2
 	}
 	return response
 }
 
+func ownersOf(r wire.Record) []string { return shard.Owners((*shard.Record)(&r)) }
+
 // checkTokens returns the rejection of a write that lacks a valid token for a value that it gives a user, or nil.
 func (s *Store) checkTokens(m *wire.Message, before, after wire.Record) *wire.Message {
 	for _, v := range unique.Gained(s.constraints.List, (*shard.Record)(&before), (*shard.Record)(&after)) {
-		rejection := &wire.Message{Kind: wire.Outcome, Result: wire.Unreserved, Touched: 1,
-			Record: wire.Record{ID: v.Reservation, Name: v.Field}}
+		reply := shard.Reply{Result: shard.Unreserved, Touched: 1, Record: shard.Record{ID: v.Reservation}, Field: v.Field}
 		isValid := func(t shard.Token) bool {
 			return t.Reservation == v.Reservation && t.LSN > s.floors[after.ID+t.Reservation]
 		}
 
 		if v.Reservation == "" {
-			rejection.Result = wire.NotString
+			reply.Result = shard.NotString
 		}
 		if m.Revision != s.constraints.Revision || !slices.ContainsFunc(m.Tokens, isValid) {
+			rejection := &wire.Message{Kind: wire.Outcome}
+			peer.SetOutcome(rejection, &reply)
 			return rejection
 		}
 	}
