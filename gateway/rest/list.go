@@ -37,11 +37,8 @@ var queryClasses = map[router.Cost]admit.Class{
 
 // queryUsers handles GET /api/user and GET /api/user/count.
 func queryUsers(service *Service, c *call) response {
-	var loose []string
-	if strings.Contains(c.req.URL.RawQuery, "+") {
-		_, loose, _ = api.DecodeQuery(c.req.URL.RawQuery)
-	}
-	q, bad := api.ParseListQuery(c.query, loose...)
+	// Check the request.
+	q, bad := api.ParseListQuery(c.query, looseParameters(c)...)
 	if c.pathID == "count" {
 		api.MakeCount(&q)
 	}
@@ -52,55 +49,52 @@ func queryUsers(service *Service, c *call) response {
 		return *denied
 	}
 
+	// Run it.
 	if isBulk(c) && !q.IsSearch { // a search could keep its turn for seconds, and the nodes pace it
 		awaitTurn(service, c, admit.TurnLines)
 		defer admission.EndTurn(service.Gate, admit.TurnLines, c.start)
 	}
-
-	timeout := service.Config.Deadline
-	job := router.NewJob(&q, router.Caller{Began: c.start, Timeout: timeout, Round: timeout,
-		ScanTimeout: service.Config.ScanDeadline, NoLookup: c.req.Header.Get(api.NoLookupHeader) != ""})
+	job, stop := startJob(service, c, &q)
 	defer releaseSlot(c)
-	if job.MayScanAll {
-		gone, stop := front.Prolong(c.writer, c.req, service.Config.ScanDeadline)
-		defer stop()
-		job.Cancel = gone
-	}
-
+	defer stop()
 	for router.Advance(service.Router, &job) {
 		switch job.Step {
 		case router.StepAdmit:
 			job.Err = admitQuery(service, c, &job)
 			continue
 		case router.StepLookup:
-			c.wave = router.LookupWave(service.Router, c.wave, &job)
-			router.Do(service.Router, c.wave, c.start)
-			if c.slot != nil {
-				c.wave = nil // an idle connection must not keep a page of users
-			}
+			router.Do(service.Router, lookupWave(service, c, &job), c.start)
 		}
 		job.Err = job.Read(service.Router, &job)
 	}
+	c.phases = job.Result.Phases
 
-	result := &job.Result
-	c.phases = result.Phases
+	// Check what only the result can show.
 	if denied := forbiddenQuery(service, c, &q); denied != nil {
 		return *denied
 	}
-	bad = api.CheckPage(&q, result.Users)
-	if bad == nil && job.Err == nil && result.LiteralPlus {
-		bad = api.WarnOfPlus(&q, result.Total > 0 || len(result.Users) > 0 || result.Next != "")
+	if bad := api.CheckPage(&q, job.Result.Users); bad != nil {
+		return *parameterProblem(bad)
 	}
-	if bad != nil {
+	if bad := warnOfPlus(&q, &job); bad != nil {
 		return *parameterProblem(bad)
 	}
 
 	var page []byte
 	if job.Err == nil && !q.Search.Count {
-		page, _ = api.EncodePage(result.Users, includeOf(service, c.include))
+		page, _ = api.EncodePage(job.Result.Users, includeOf(service, c.include))
 	}
 
 	return queryResponse(service, c, &q, &job, page)
+}
+
+// looseParameters names the parameters in which a plus may be a space.
+func looseParameters(c *call) (names []string) {
+	if strings.Contains(c.req.URL.RawQuery, "+") {
+		_, names, _ = api.DecodeQuery(c.req.URL.RawQuery)
+	}
+
+	return names
 }
 
 // invalidQuery returns the response to bad parameters. position is that of an error in the filter, or 0.
@@ -111,6 +105,40 @@ func invalidQuery(bad []api.FieldError, position int) response {
 	}
 
 	return *resp
+}
+
+// startJob returns the job for a query. Until stop is called, a scan is canceled if its client leaves.
+func startJob(service *Service, c *call, q *api.ListQuery) (job router.Job, stop func()) {
+	timeout := service.Config.Deadline
+	job = router.NewJob(q, router.Caller{Began: c.start, Timeout: timeout, Round: timeout,
+		ScanTimeout: service.Config.ScanDeadline, NoLookup: c.req.Header.Get(api.NoLookupHeader) != ""})
+	if !job.MayScanAll {
+		return job, func() {}
+	}
+	job.Cancel, stop = front.Prolong(c.writer, c.req, service.Config.ScanDeadline)
+
+	return job, stop
+}
+
+// lookupWave returns the wave for a job's lookups. The connection reuses it, unless it would keep a page of users.
+func lookupWave(service *Service, c *call, job *router.Job) *router.Wave {
+	wave := router.LookupWave(service.Router, c.wave, job)
+	c.wave = wave
+	if c.slot != nil {
+		c.wave = nil
+	}
+
+	return wave
+}
+
+// warnOfPlus warns of a plus that a lookup has read literally. It returns the errors of a strict query.
+func warnOfPlus(q *api.ListQuery, job *router.Job) []api.FieldError {
+	result := &job.Result
+	if job.Err != nil || !result.LiteralPlus {
+		return nil
+	}
+
+	return api.WarnOfPlus(q, result.Total > 0 || len(result.Users) > 0 || result.Next != "")
 }
 
 // queryResponse returns the response to a finished job. page has the encoded users of a list.
