@@ -78,27 +78,32 @@ func awaitCommits(replicas *bus.Replicas, storage *bus.Storage, w *walLoop, drai
 		w.pipeline, stored = pipeline.Finish(w.pipeline, int(result.Sequence-w.commits[0].note.Sequence), result.Took)
 		for range stored {
 			// Only an exclusive write needs its batch here, so w.batch has not been reused.
-			if err := sendToRocksDB(storage, w.commits[0].group, w.batch, w.commits[0].note.Sequence); err != nil {
+			c := w.commits[0]
+			if err := sendToRocksDB(storage, c.group, w.batch, c.note.Sequence); err != nil {
 				return err
 			}
-			finishCommit(replicas, storage, w)
+
+			// The positions that the RocksDB loop published earlier go first: the group may have wiped a shard, and a
+			// position from before the wipe must not arrive after it.
+			now, positions := host.Clock(), storedPositions(c.group)
+			unreported, _ := bus.Poll(storage.Written)
+			notifyReplicas(replicas, append(unreported, positions...))
+
+			report := finishCommit(storage, w, positions, now)
+			w.flush = flushIfDue(storage, w.flush, c.note.Sequence, now)
+			storage.DiskHealth <- report
 		}
 	}
 }
 
-// finishCommit tells the other loops that the oldest commit is stored, and counts it towards the next flush.
-func finishCommit(replicas *bus.Replicas, storage *bus.Storage, w *walLoop) {
-	now := host.Clock()
+// finishCommit tells the remaining loops that the oldest commit is stored, and counts it towards the next flush. It
+// returns the report for RunHealth.
+func finishCommit(storage *bus.Storage, w *walLoop, positions []bus.StoredPosition, now int64) bus.DiskReport {
 	c := w.commits[0]
 	w.commits = slices.Delete(w.commits, 0, 1)
 	w.synced = c.note
 	report := bus.DiskReport{Took: now - c.turn.Began, Bytes: c.bytes}
 
-	// The positions that the RocksDB loop published earlier go first: the group may have wiped a shard, and a position
-	// from before the wipe must not arrive after it.
-	positions := storedPositions(c.group)
-	unreported, _ := bus.Poll(storage.Written)
-	notifyReplicas(replicas, append(unreported, positions...))
 	storage.IndexUpdates <- bus.IndexUpdate{Sequence: c.note.Sequence, Positions: positions}
 	for i := range c.group {
 		report.Entries += c.group[i].Entries
@@ -115,12 +120,12 @@ func finishCommit(replicas *bus.Replicas, storage *bus.Storage, w *walLoop) {
 	w.flush.bytes += c.bytes
 	w.flush.payload += c.payload
 	w.flush.lastWrite = now
-	w.flush = flushIfDue(storage, w.flush, c.note.Sequence, now)
 
 	// Begin a new turn, so that this write and the one that has waited for it do not look like one slow write.
 	w.turn = shard.WatchTurn(shard.DiskTurn{Began: now}, w.turn.Blocking > 0 && len(w.group) > 0, now)
 	report.Turn = oldestTurn(w)
-	storage.DiskHealth <- report
+
+	return report
 }
 
 // oldestTurn returns the turn that RunHealth must time: that of the oldest write in flight, or else the current one.

@@ -52,70 +52,83 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 	ticks := time.Tick(flushCheckInterval)
 
 	for err == nil {
-		// A shard's earlier writes must reach the RocksDB loop before its column family changes.
-		changeDue := len(w.dropping.deferred) > 0 && w.dropping.done == nil
-		if err = awaitCommits(replicas, storage, w, changeDue); err != nil {
+		var work walWork
+		if work, err = takeWork(node, replicas, storage, w, ticks); err != nil {
 			break
 		}
-		if changeDue {
-			w.dropping.done = make(chan error, 1)
-			go changeFamily(node, storage, w.dropping.deferred[0], w.dropping.done)
-		}
 
-		work := awaitWork(storage, w, ticks)
-		if err = work.rocksDBErr; err != nil {
-			break
-		}
-		if work.written != nil {
-			notifyReplicas(replicas, work.written)
-		}
-
+		// Make room. A new segment lets the older ones be pruned, but only once its header is written.
 		rotate := advanceFlush(storage, w, &work)
 		lacksSpace := len(w.group) > 0 && !hasSpace(node, storage, w, work.began)
-		if len(w.commits) > 0 && (rotate || lacksSpace || isExclusive(storage, w)) {
-			if err = awaitCommits(replicas, storage, w, true); err != nil {
-				break
-			}
-			if w.turn.Blocking > 0 { // the writes that have arrived meanwhile need not wait for yet another sync
-				w.group = collectGroup(w.group, nil, storage.Disk)
-			}
-		}
-
-		if rotate {
+		err = settleCommits(replicas, storage, w, rotate || lacksSpace)
+		if err == nil && rotate {
 			closed := store.StateOf(w.log)
-			w.log, err = store.NextSegment(store.Resize(w.log, shard.MinSegmentBytes), 1)
-			if err != nil { // the old segment may be pruned only if the new segment's header was written
-				break
+			if w.log, err = store.NextSegment(store.Resize(w.log, shard.MinSegmentBytes), 1); err == nil {
+				reportRotation(storage, w, &work, closed)
 			}
-			reportRotation(storage, w, &work, closed)
 		}
-
-		if lacksSpace && !awaitSpace(node, replicas, storage, w) {
+		if err != nil || (lacksSpace && !awaitSpace(node, replicas, storage, w)) {
 			continue
 		}
+
+		// Encode the parts that need not wait as one batch.
 		w.dropping, w.group = deferParts(storage.DB, w.dropping, w.group)
 		if len(w.group) == 0 {
 			continue
 		}
-
 		before := store.StateOf(w.log)
 		w.log, w.batch = store.EncodeBatch(storage.DB, w.log, w.group, w.batch)
+
+		// Write it, to the next segment if this one is full.
 		if blocks, needed := store.NeedsSegment(w.log, w.batch); needed {
 			if err = awaitCommits(replicas, storage, w, true); err != nil {
 				break
 			}
 			size := shard.NextSegmentBytes(before.Bytes, before.Bytes, work.began-w.rotatedAt)
-			w.log, err = store.NextSegment(store.Resize(w.log, size), blocks)
-			if err != nil {
+			if w.log, err = store.NextSegment(store.Resize(w.log, size), blocks); err != nil {
 				break
 			}
 			reportFullSegment(storage, w, before, work.began)
 		}
-
 		err = startCommit(storage, w)
 	}
 
 	go restartAfterFailure(node, replicas, storage, w.synced, err)
+}
+
+// takeWork waits until another write may start, and then for work.
+func takeWork(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, w *walLoop,
+	ticks <-chan time.Time) (walWork, error) {
+	// A shard's earlier writes must reach the RocksDB loop before its column family changes.
+	changeDue := len(w.dropping.deferred) > 0 && w.dropping.done == nil
+	if err := awaitCommits(replicas, storage, w, changeDue); err != nil {
+		return walWork{}, err
+	}
+	if changeDue {
+		w.dropping.done = make(chan error, 1)
+		go changeFamily(node, storage, w.dropping.deferred[0], w.dropping.done)
+	}
+
+	work := awaitWork(storage, w, ticks)
+	if work.written != nil {
+		notifyReplicas(replicas, work.written)
+	}
+
+	return work, work.rocksDBErr
+}
+
+// settleCommits waits for the writes in flight, if the caller needs that or the group's write may overlap no other.
+func settleCommits(replicas *bus.Replicas, storage *bus.Storage, w *walLoop, needed bool) error {
+	if len(w.commits) == 0 || (!needed && !isExclusive(storage, w)) {
+		return nil
+	}
+
+	err := awaitCommits(replicas, storage, w, true)
+	if err == nil && w.turn.Blocking > 0 { // the writes that have arrived meanwhile need not wait for yet another sync
+		w.group = collectGroup(w.group, nil, storage.Disk)
+	}
+
+	return err
 }
 
 // walWork is the event that one iteration of the WAL loop handles.
