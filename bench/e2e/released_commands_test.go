@@ -20,8 +20,11 @@ var (
 // surveyCommands returns the commands of a build, their flags, and the environment variable of each flag.
 func surveyCommands(t *testing.T, source, bin string) offers {
 	// In ad09b6c, --help does not list the subcommands of node and gateway, but its page of settings does. The first
-	// release has neither that page nor such subcommands.
-	page, err := os.ReadFile(filepath.Join(source, "docs", "settings.md"))
+	// release has neither that page nor such subcommands, and the page has moved since.
+	page, err := os.ReadFile(filepath.Join(source, "docs", "reference", "settings.md"))
+	if errors.Is(err, os.ErrNotExist) {
+		page, err = os.ReadFile(filepath.Join(source, "docs", "settings.md"))
+	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -84,10 +85,11 @@ func TestNamesInCommentsAndPagesExist(t *testing.T) {
 	}
 	pages, _ := filepath.Glob(filepath.Join(root, "*.md"))
 	more, _ := filepath.Glob(filepath.Join(root, "docs", "*.md"))
-	if len(pages) == 0 || len(more) == 0 {
+	deeper, _ := filepath.Glob(filepath.Join(root, "docs", "*", "*.md"))
+	if len(pages) == 0 || len(more) == 0 || len(deeper) == 0 {
 		t.Fatal("no pages were found")
 	}
-	for _, page := range append(pages, more...) {
+	for _, page := range slices.Concat(pages, more, deeper) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

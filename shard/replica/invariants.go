@@ -9,8 +9,8 @@ import (
 
 // CheckStep checks the invariants that are documented at the fields of State, and returns the first violation. before
 // is a shallow copy of the state that went into Step, and after is the state that Step returned. Step reuses slices and
-// maps, so only the scalar fields of before are read. An error names the rule (R) or invariant (I) of docs/internals/rules.md
-// that was violated, if there is one.
+// maps, so only the scalar fields of before are read. An error names the rule (R) or invariant (I) of
+// docs/internals/rules.md that was violated, if there is one.
 //
 // Only the simulator calls CheckStep, after every step. Production nodes do not.
 func CheckStep(before, after *State) error {

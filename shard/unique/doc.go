@@ -1,4 +1,5 @@
-// Package unique decides the steps that keep values unique across shards, by the rules from R68 on in docs/internals/rules.md.
+// Package unique decides the steps that keep values unique across shards, by the rules from R68 on in
+// docs/internals/rules.md.
 //
 // A [Job] is one piece of work that spans several shards: a write, a lookup, the check of one user's value, or the
 // removal of one stale reservation. [Step] takes the responses to the job's last round of requests, and returns its

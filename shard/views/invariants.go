@@ -11,8 +11,8 @@ import (
 
 // CheckStep checks the invariants that are documented at the fields of Service and State, and returns the first
 // violation. before is a shallow copy of the service that went into Step, and after is the service that Step returned.
-// Only the scalar fields of before and its immutable State are read. An error names the rule of docs/internals/rules.md that
-// was violated, if there is one.
+// Only the scalar fields of before and its immutable State are read. An error names the rule of docs/internals/rules.md
+// that was violated, if there is one.
 //
 // Only the simulator calls CheckStep, after every step. Production nodes do not.
 // accepted lists the shards and epochs for which an operator has proposed a LossEntry.
