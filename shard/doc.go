@@ -3,16 +3,7 @@
 // means. Like its subpackages, it has no clock, disk, network or goroutine. Time is an argument, and the caller acts on
 // the result.
 //
-// The subpackages hold the state machines:
-//
-//   - replica: one replica of a shard
-//   - lease: the leases between two neighbours, and when to propose a new view
-//   - views: the Raft-based agreement on the views, and the planner that moves replicas
-//   - feed: one consumer's change feed
-//   - index: a replica's secondary indexes
-//   - unique: the steps that keep a value unique across shards
-//   - admit: a gateway's admission control
-//   - sim: a simulator that runs whole clusters of them in virtual time
+// The state machines of replication are in the subpackages replica, lease and views. ARCHITECTURE.md lists the others.
 //
 // Each Step function takes a state and returns the next one. The two states share slices and maps, so the old state
 // must not be used again. That makes a step as cheap as a mutation.

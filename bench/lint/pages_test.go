@@ -200,17 +200,28 @@ func TestVersionFollowsChangelog(t *testing.T) {
 	}
 }
 
-// The README follows a write through files, and names a function in each. A link stays valid if that function moves.
-func TestREADMENamesRealFunctions(t *testing.T) {
+// The map of the code names a declaration in each file of the core, whose link would stay valid if that moved. It also
+// has a place for every package.
+func TestMapOfTheCode(t *testing.T) {
 	tree := readTree(t, os.DirFS(root))
-	steps := regexp.MustCompile(`(?m)^\d\. \[(.+)\]\((.+\.go)\): .(\w+)`).FindAllStringSubmatch(tree["README.md"], -1)
+	page, _, _ := strings.Cut(tree["ARCHITECTURE.md"], "\n## Advantages")
+	steps := regexp.MustCompile("\\[`(\\w+)`\\]\\((.+?)\\)").FindAllStringSubmatch(page, -1)
 	if len(steps) < 5 {
 		t.Fatalf("got the steps %q, want at least five", steps)
 	}
 	for _, step := range steps {
-		shown, file, function := step[1], step[2], step[3]
-		if shown != file || !strings.Contains(tree[file], "\nfunc "+function+"(") {
-			t.Errorf("README.md: %s, linked to %s, has no function %s", shown, file, function)
+		if name, file := step[1], step[2]; !regexp.MustCompile(`\n(func|type) ` + name + `\b`).MatchString(tree[file]) {
+			t.Errorf("ARCHITECTURE.md: %s does not declare %s", file, name)
+		}
+	}
+
+	for file := range tree {
+		listed := path.Ext(file) != ".go" || strings.Contains(page, "`"+path.Dir(file)+"`")
+		for dir := path.Dir(file); dir != "." && !listed; dir = path.Dir(dir) {
+			listed = strings.Contains(page, "`"+dir+"/…`")
+		}
+		if !listed {
+			t.Errorf("ARCHITECTURE.md does not list the package of %s", file)
 		}
 	}
 }
