@@ -10,6 +10,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -46,8 +47,8 @@ func (flags acceptLossFlags) Validate(parsed *kong.Context) error {
 }
 
 // Run runs "tandem accept-loss".
-func (flags acceptLossFlags) Run(std streams) error {
-	gateway, err := newClient(flags.Flags, changeTimeout)
+func (flags acceptLossFlags) Run(std command.Streams) error {
+	gateway, err := newClient(flags.Flags, command.ChangeTimeout)
 	if err != nil {
 		return err
 	}
@@ -89,7 +90,7 @@ func (flags acceptLossFlags) Run(std streams) error {
 
 	err = printResult(printer{std, flags.Output == "json"}, result, text, advice)
 	if err == nil && !flags.DryRun && len(remaining) > 0 {
-		return exitError{exitConflict, fmt.Errorf("shards %v need another step first", remaining)}
+		return command.Exit(exitConflict, fmt.Errorf("shards %v need another step first", remaining))
 	}
 
 	return err

@@ -6,6 +6,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"tandem/cli/internal/command"
 	"tandem/gateway/aggregator"
 	"tandem/gateway/api"
 	"tandem/wire/proc"
@@ -26,10 +27,10 @@ func (aggregatorFlags) Help() string {
 }
 
 // Run runs the aggregator until a signal stops it, or checks a running one.
-func (flags aggregatorFlags) Run(s streams) error {
+func (flags aggregatorFlags) Run(s command.Streams) error {
 	if flags.Health {
 		readiness, err := aggregator.Probe(flags.Settings)
-		return exitError{code: ReportProbe(api.Readiness{Ready: readiness.Ready, Checks: readiness.Checks}, err, s.log)}
+		return command.Exit(ReportProbe(api.Readiness{Ready: readiness.Ready, Checks: readiness.Checks}, err, s.Log), nil)
 	}
 
 	proc.TuneRuntime(aggregatorGCPercent, math.MaxInt64, 0)
@@ -37,7 +38,7 @@ func (flags aggregatorFlags) Run(s streams) error {
 	proc.SetLog(output, flags.Log)
 	signal.Ignore(syscall.SIGHUP) // like a gateway, it survives a request to reload, although it needs none
 
-	ctx, cancel := cancelOnSignal()
+	ctx, cancel := command.CancelOnSignal()
 	defer cancel()
 
 	proc.StopIf(output, aggregator.Run(ctx, flags.Settings, slog.Default()))

@@ -14,6 +14,7 @@ import (
 	"tandem/cli/backup"
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
+	"tandem/cli/internal/command"
 	"tandem/cli/moment"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
@@ -24,7 +25,7 @@ import (
 // backupCommands is the grammar of "tandem backup".
 type backupCommands struct {
 	httpapi.Flags
-	summaryFlags
+	command.SummaryFlags
 
 	Create backupFlags `cmd:"" default:"withargs" help:"Back up all users to a directory, or update the backup in it. The word create is optional."`
 	Verify verifyFlags `cmd:"" help:"Check a backup's files, and list the times that can be restored."`
@@ -54,12 +55,6 @@ type verifyFlags struct {
 	Dir    string  `arg:"" help:"Directory of the backup."`
 	CopyTo *string `name:"copy-to" help:"First copy the backup to this new directory, and check that copy. A running backup does not disturb it." placeholder:"DIR" env:"-"`
 }
-
-// The exit codes of backups and restores, beside 0, exitFailed, ExitIncomplete and ExitUnreachable.
-const (
-	exitCorrupt = 4
-	exitDiffers = 5
-)
 
 const backupExitHelp = "Exit code: 0 done, 1 refused (such as a directory that is in use or belongs to another " +
 	"cluster), 2 incomplete (run it again), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing."
@@ -104,20 +99,20 @@ func (flags verifyFlags) Validate() error {
 }
 
 // Run runs "tandem backup DIR".
-func (flags backupFlags) Run(std streams, parent *backupCommands) error {
-	gateway, err := httpapi.New(parent.Flags, requestTimeout)
+func (flags backupFlags) Run(std command.Streams, parent *backupCommands) error {
+	gateway, err := httpapi.New(parent.Flags, command.RequestTimeout)
 	if err != nil {
 		return err
 	}
 
-	outputs := []*io.Writer{&std.log}
+	outputs := []*io.Writer{&std.Log}
 	if flags.Follow { // a single run finishes even if nobody will read its summary
-		outputs = append(outputs, &std.out.to)
+		outputs = append(outputs, &std.Out.To)
 	}
-	ctx, cancel := untilStopped(outputs...)
+	ctx, cancel := command.UntilStopped(outputs...)
 	defer cancel()
 
-	warnIfInMemory(string(flags.Dir), std.log)
+	warnIfInMemory(string(flags.Dir), std.Log)
 	if flags.MetricsListen != "" {
 		server, err := serveBackupMetrics(flags.MetricsListen, string(flags.Dir))
 		if err != nil {
@@ -129,13 +124,13 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 	options := backup.Options{Dir: string(flags.Dir), Follow: flags.Follow, Interval: flags.Interval, Wait: flags.Wait,
 		Keep: time.Duration(flags.Keep)}
 	start := time.Now()
-	display := progress.Start(std.log)
+	display := progress.Start(std.Log)
 	summary, err := backup.Take(ctx, gateway, options, display)
 	progress.Stop(display)
 
 	switch {
 	case errors.Is(err, manifest.ErrCorrupt):
-		return exitError{exitCorrupt, fmt.Errorf("%w\nback up to a new directory", err)}
+		return command.Exit(command.Corrupt, fmt.Errorf("%w\nback up to a new directory", err))
 	case errors.Is(err, backup.ErrOtherCluster):
 		dir := filepath.Clean(options.Dir)
 		aside := shell.Quote(dir + start.Format("-20060102-150405"))
@@ -144,66 +139,57 @@ func (flags backupFlags) Run(std streams, parent *backupCommands) error {
 			"  tandem restore %[3]s\nOff-site copies of the new cluster need a new RESTIC_REPOSITORY",
 			err, shell.Quote(dir), aside)
 	case errors.Is(err, backup.ErrUnreachable):
-		return exitError{ExitUnreachable, err}
+		return command.Exit(ExitUnreachable, err)
 	case errors.Is(err, backup.ErrIncomplete):
-		return exitError{ExitIncomplete, fmt.Errorf("%w; the saved data is kept; repeat the command to resume", err)}
+		return command.Exit(ExitIncomplete, fmt.Errorf("%w; the saved data is kept; repeat the command to resume", err))
 	case err != nil:
 		return err
 	}
 
 	if !flags.Follow {
 		signal.Reset(syscall.SIGPIPE) // the work is saved
-		defer warnWithoutRetention(gateway, std.log, "restore --at cannot reach the times between two backups; use "+
+		defer warnWithoutRetention(gateway, std.Log, "restore --at cannot reach the times between two backups; use "+
 			"backup --follow, or start the nodes with --event-retention")
 	}
-	reportBackup(std, parent.summaryFlags, summary, start)
+	reportBackup(std, parent.SummaryFlags, summary, start)
 
 	return nil
 }
 
 // Run runs "tandem backup verify".
-func (flags verifyFlags) Run(std streams, parent *backupCommands) error {
+func (flags verifyFlags) Run(std command.Streams, parent *backupCommands) error {
 	dir, err := directory.OpenToRead(flags.Dir)
 	if err != nil {
-		return unusableBackup(err)
+		return command.UnusableBackup(err)
 	}
 	defer dir.Close()
 
 	if flags.CopyTo != nil {
 		copied, err := directory.Copy(dir, *flags.CopyTo)
 		if err != nil {
-			return unusableBackup(err)
+			return command.UnusableBackup(err)
 		}
 		defer copied.Close()
 		dir = copied
 	}
 
-	display := progress.Start(std.log)
+	display := progress.Start(std.Log)
 	report, err := backup.Verify(dir.Root, display)
 	progress.Stop(display)
 	if err != nil {
-		return unusableBackup(err)
+		return command.UnusableBackup(err)
 	}
 
-	reportVerified(std, parent.summaryFlags, report)
+	reportVerified(std, parent.SummaryFlags, report)
 
 	switch {
 	case len(report.Problems) > 0:
-		return unusableBackup(errors.Join(report.Problems...))
+		return command.UnusableBackup(errors.Join(report.Problems...))
 	case len(report.Intact) == 0:
-		return exitError{ExitIncomplete, manifest.ErrNoRange}
+		return command.Exit(ExitIncomplete, manifest.ErrNoRange)
 	}
 
 	return nil
-}
-
-// unusableBackup wraps an error from reading a backup with its exit code.
-func unusableBackup(err error) error {
-	if errors.Is(err, manifest.ErrCorrupt) {
-		return exitError{exitCorrupt, err}
-	}
-
-	return err
 }
 
 // backupDir is the directory in "tandem backup DIR".

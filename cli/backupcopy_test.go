@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"tandem/cli/internal/command"
 )
 
 func TestCopyOfARunningBackupRestores(t *testing.T) {
@@ -37,7 +39,7 @@ func TestCopySparesAnEarlierOneAndReportsDamage(t *testing.T) {
 		if err := os.WriteFile(files[0], make([]byte, size), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		expectRun(t, exitCorrupt, filepath.Base(files[0]), "backup", "verify", dir, "--copy-to", t.TempDir())
+		expectRun(t, command.Corrupt, filepath.Base(files[0]), "backup", "verify", dir, "--copy-to", t.TempDir())
 	}
 	expectRun(t, 1, "is not empty", "backup", "verify", dir, "--copy-to", to)
 	expectRestored(t, map[string]int{"first": 1}, to)

@@ -10,6 +10,7 @@ import (
 
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
+	"tandem/cli/internal/command"
 	"tandem/wire/proc"
 )
 
@@ -35,7 +36,7 @@ func serveBackupMetrics(address, dir string) (*http.Server, error) {
 
 	routes := http.NewServeMux()
 	routes.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-	server := &http.Server{Handler: routes, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout}
+	server := &http.Server{Handler: routes, ReadTimeout: command.RequestTimeout, WriteTimeout: command.RequestTimeout}
 	go func() { _ = server.Serve(listener) }() // it retries after a temporary error
 
 	return server, nil

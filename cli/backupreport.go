@@ -9,6 +9,7 @@ import (
 
 	"tandem/cli/backup"
 	"tandem/cli/backup/manifest"
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/internal/scratch"
@@ -54,8 +55,8 @@ func periodsOf(ranges []manifest.Range) []period {
 }
 
 // reportBackup prints the result of a backup that has finished.
-func reportBackup(std streams, flags summaryFlags, summary backup.Summary, start time.Time) {
-	text := textOutput(std, flags)
+func reportBackup(std command.Streams, flags command.SummaryFlags, summary backup.Summary, start time.Time) {
+	text := command.TextOutput(std, flags)
 	fmt.Fprintf(text, "%s copied and %s saved in %v\n", shard.Quantity(summary.Copied, "user"),
 		shard.Quantity(summary.Changes, "change"), time.Since(start).Round(time.Millisecond))
 	if len(summary.Recopied) > 0 {
@@ -73,14 +74,14 @@ func reportBackup(std streams, flags summaryFlags, summary backup.Summary, start
 		fmt.Fprintf(text, "  earlier periods: %d (\"backup verify\" lists them)\n", len(ranges)-1)
 	}
 
-	printSummary(std.out, flags, backupSummary{Copied: summary.Copied, Changes: summary.Changes,
+	command.PrintSummary(std.Out, flags, backupSummary{Copied: summary.Copied, Changes: summary.Changes,
 		RecopiedShards: append([]int{}, summary.Recopied...), Renewed: summary.Renewed, Pruned: summary.Pruned,
-		Restorable: periodsOf(ranges), Seconds: secondsSince(start)})
+		Restorable: periodsOf(ranges), Seconds: command.SecondsSince(start)})
 }
 
 // reportVerified prints what the check of a backup has found.
-func reportVerified(std streams, flags summaryFlags, report backup.Report) {
-	text := textOutput(std, flags)
+func reportVerified(std command.Streams, flags command.SummaryFlags, report backup.Report) {
+	text := command.TextOutput(std, flags)
 	fmt.Fprintf(text, "cluster %s, %s\n%s, %s, %d bytes\n", report.Manifest.Incarnation,
 		shard.Quantity(len(report.Manifest.Current), "shard"), shard.Quantity(report.Files, "intact file"),
 		shard.Quantity(report.Lines, "line"), report.Bytes)
@@ -95,7 +96,7 @@ func reportVerified(std streams, flags summaryFlags, report backup.Report) {
 	for _, problem := range report.Problems {
 		summary.Problems = append(summary.Problems, problem.Error())
 	}
-	printSummary(std.out, flags, summary)
+	command.PrintSummary(std.Out, flags, summary)
 }
 
 func printRanges(out io.Writer, ranges []manifest.Range) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/wire/proc"
 )
@@ -26,9 +27,6 @@ type changesFlags struct {
 	RetryFor    time.Duration `name:"retry-for" help:"How long to keep reconnecting without progress before giving up. 0 means forever." default:"1m" env:"-"`
 	Output      string        `help:"Output format: always json." default:"json" enum:"json" short:"o" env:"-"`
 }
-
-// maxPipeBytes is the most that a pipe holds, unless the system's limit has been raised.
-const maxPipeBytes = 1 << 20
 
 // mark is a point in the output from which the feed can resume.
 type mark struct {
@@ -51,8 +49,8 @@ func (changesFlags) Validate(parsed *kong.Context) error {
 }
 
 // Run runs "tandem changes".
-func (flags changesFlags) Run(std streams) error {
-	gateway, err := httpapi.New(flags.Flags, requestTimeout)
+func (flags changesFlags) Run(std command.Streams) error {
+	gateway, err := httpapi.New(flags.Flags, command.RequestTimeout)
 	if err != nil {
 		return err
 	}
@@ -60,29 +58,29 @@ func (flags changesFlags) Run(std streams) error {
 		gateway = httpapi.WithPrivate(gateway)
 	}
 
-	ctx, cancel := untilStopped(&std.out.to, &std.log)
+	ctx, cancel := command.UntilStopped(&std.Out.To, &std.Log)
 	defer cancel()
 
 	marks, printed, err := printFeed(ctx, gateway, flags, std)
-	if token := lastToken(marks, printed-lostBytes(std.out.to)); token != "" {
-		fmt.Fprintf(std.log, "%s: continue with --since %s\n", proc.Program(), token)
+	if token := lastToken(marks, printed-command.LostBytes(std.Out.To)); token != "" {
+		fmt.Fprintf(std.Log, "%s: continue with --since %s\n", proc.Program(), token)
 	}
 
-	_, hasCode := errors.AsType[exitError](err)
+	_, hasCode := errors.AsType[command.ExitError](err)
 	switch {
 	case err == nil, hasCode:
 		return err
 	case ctx.Err() != nil && flags.Follow:
 		return nil
 	case ctx.Err() != nil:
-		return exitError{ExitIncomplete, context.Cause(ctx)}
+		return command.Exit(ExitIncomplete, context.Cause(ctx))
 	case errors.Is(err, httpapi.ErrGap):
-		return exitError{ExitIncomplete, gapAdvice(err)}
+		return command.Exit(ExitIncomplete, gapAdvice(err))
 	case httpapi.StatusOf(err) == http.StatusBadRequest, httpapi.IsDenied(err):
 		return err
 	}
 
-	return exitError{ExitUnreachable, err}
+	return command.Exit(ExitUnreachable, err)
 }
 
 // gapAdvice rewrites the gateway's error about a gap, so that it recommends the flag --on-gap instead of the query
@@ -93,7 +91,7 @@ func gapAdvice(gap error) error {
 
 // printFeed prints the feed. It returns the latest marks, as far back as a pipe may hold unread lines, and the number
 // of bytes printed.
-func printFeed(ctx context.Context, gateway httpapi.Client, flags changesFlags, std streams) (marks []mark,
+func printFeed(ctx context.Context, gateway httpapi.Client, flags changesFlags, std command.Streams) (marks []mark,
 	printed int64, err error) {
 	query := httpapi.FeedQuery{Since: flags.Since, Follow: flags.Follow, Partition: flags.Partition, OnGap: flags.OnGap,
 		Patience: flags.RetryFor}
@@ -111,13 +109,13 @@ func printFeed(ctx context.Context, gateway httpapi.Client, flags changesFlags, 
 			return nil, 0, batch.Broken
 		}
 		if batch.Notice != "" {
-			fmt.Fprintf(std.log, "%s: %s\n", proc.Program(), printable(batch.Notice))
+			fmt.Fprintf(std.Log, "%s: %s\n", proc.Program(), printable(batch.Notice))
 		}
 		if batch.Broken != nil {
 			continue
 		}
 		if batch.First {
-			fmt.Fprint(std.log, printableLines(httpapi.LeftOut(gateway, batch.Private)))
+			fmt.Fprint(std.Log, command.PrintableLines(httpapi.LeftOut(gateway, batch.Private)))
 		}
 
 		text = text[:0]
@@ -129,10 +127,10 @@ func printFeed(ctx context.Context, gateway httpapi.Client, flags changesFlags, 
 			text = append(text, batch.Checkpoint.Raw...)
 		}
 		if len(text) > 0 {
-			n, err := std.out.record(std.out.to.Write(text))
+			n, err := std.Out.Record(std.Out.To.Write(text))
 			printed += int64(n)
 			if err != nil && ctx.Err() == nil {
-				err = exitError{exitFailed, err}
+				err = command.Exit(command.Failed, err)
 			}
 			if err != nil {
 				return marks, printed, err
@@ -149,7 +147,7 @@ func addMark(marks []mark, latest mark) []mark {
 	if n := len(marks); n > 0 && marks[n-1].offset == latest.offset {
 		marks = marks[:n-1]
 	}
-	for len(marks) > 1 && marks[1].offset <= latest.offset-maxPipeBytes {
+	for len(marks) > 1 && marks[1].offset <= latest.offset-command.MaxPipeBytes {
 		marks = marks[1:]
 	}
 

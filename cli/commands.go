@@ -13,50 +13,22 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli/dev"
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/wire/proc"
 )
 
-// Timing and retries of imports and exports.
-const (
-	requestTimeout   = 10 * time.Second
-	maxRetries       = 50 // consecutive attempts without progress
-	retryDelay       = 200 * time.Millisecond
-	progressInterval = 2 * time.Second
-)
-
 // Exit codes that several commands share.
 const (
-	ExitIncomplete  = 2 // import, export, changes, index, backup and restore
-	ExitUnreachable = 3 // user, status, changes, sink, purge, nodes, index, backup and restore
+	ExitIncomplete  = command.Incomplete  // import, export, changes, index, backup and restore
+	ExitUnreachable = command.Unreachable // user, status, changes, sink, purge, nodes, index, backup and restore
 )
-
-// exitFailed is the exit code of a failure that has no code of its own.
-const exitFailed = 1
-
-// errInterrupted ends an import or an export after a signal.
-var errInterrupted = errors.New("interrupted by a signal")
-
-// streams are a command's standard input, output and error.
-type streams struct {
-	in  io.Reader
-	out output
-	log io.Writer
-}
-
-// exitError ends a command with an exit code. Run prints the cause, if there is one. Any other error means exitFailed.
-type exitError struct {
-	code  int
-	cause error
-}
-
-func (e exitError) Error() string { return fmt.Sprintf("exit code %d: %v", e.code, e.cause) }
 
 // newClient returns the client of a command whose exit code for an unusable gateway is ExitUnreachable.
 func newClient(flags httpapi.Flags, timeout time.Duration) (httpapi.Client, error) {
 	gateway, err := httpapi.New(flags, timeout)
 	if err != nil {
-		return gateway, exitError{ExitUnreachable, err}
+		return gateway, command.Exit(ExitUnreachable, err)
 	}
 
 	return gateway, nil
@@ -64,7 +36,8 @@ func newClient(flags httpapi.Flags, timeout time.Duration) (httpapi.Client, erro
 
 // requestFailure wraps a request's error with the exit code for its HTTP status.
 func requestFailure(err error) error {
-	return exitError{failureCode(err), errors.New(printable(err.Error()))}
+	text := printable(err.Error())
+	return command.Exit(failureCode(err), errors.New(text))
 }
 
 // failureCode returns the exit code for a request's error.
@@ -79,7 +52,7 @@ func failureCode(err error) int {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		code = exitDenied
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
-		code = exitFailed
+		code = command.Failed
 	}
 
 	return code
@@ -125,27 +98,9 @@ func Run(args []string, in io.Reader, out, log io.Writer) int {
 	parser.FatalIfErrorf(err)
 	preferTokenFile(parsed)
 
-	std := streams{in, output{out, new(error)}, log}
+	std := command.NewStreams(in, out, log)
 
-	return reportExit(std, parsed.Run(std))
-}
-
-// reportExit prints why a command has failed, if it has, and returns its exit code.
-func reportExit(std streams, err error) int {
-	exit, hasCode := errors.AsType[exitError](err)
-	if err != nil && !hasCode {
-		exit = exitError{exitFailed, err}
-	}
-	if exit.cause != nil {
-		fmt.Fprintf(std.log, "%s: %v\n", proc.Program(), printableLines(exit.cause.Error()))
-	}
-
-	if std.out.failed() && !errors.Is(exit.cause, errOutput) {
-		fmt.Fprintf(std.log, "%s: %v\n", proc.Program(), *std.out.failure)
-		return max(exit.code, exitFailed)
-	}
-
-	return exit.code
+	return command.ReportExit(std, parsed.Run(std))
 }
 
 // grammarOptions configures the parser of the subcommands.
@@ -266,14 +221,14 @@ type versionFlags struct {
 }
 
 // Run runs "tandem version".
-func (flags versionFlags) Run(std streams) error {
+func (flags versionFlags) Run(std command.Streams) error {
 	if flags.Output == "json" {
 		labels := proc.BuildLabels(proc.Program())
 		delete(labels, "rocksdb") // only the node program is linked with RocksDB
-		return json.NewEncoder(std.out).Encode(labels)
+		return json.NewEncoder(std.Out).Encode(labels)
 	}
 
-	_, err := fmt.Fprintln(std.out, versionLine())
+	_, err := fmt.Fprintln(std.Out, versionLine())
 
 	return err
 }

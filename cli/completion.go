@@ -7,6 +7,8 @@ import (
 
 	"github.com/alecthomas/kong"
 	"github.com/spf13/cobra"
+
+	"tandem/cli/internal/command"
 )
 
 // Kong has no shell completion, but cobra does, so we copy kong's commands and flags into cobra. Cobra's scripts run
@@ -24,16 +26,16 @@ func (completionFlags) Help() string {
 }
 
 // Run runs "tandem completion".
-func (flags completionFlags) Run(std streams, parsed *kong.Context) error {
+func (flags completionFlags) Run(std command.Streams, parsed *kong.Context) error {
 	root := &cobra.Command{Use: parsed.Model.Name}
 
 	switch flags.Shell {
 	case "bash":
-		return root.GenBashCompletionV2(std.out, true)
+		return root.GenBashCompletionV2(std.Out, true)
 	case "zsh":
-		return root.GenZshCompletion(std.out)
+		return root.GenZshCompletion(std.Out)
 	default:
-		return root.GenFishCompletion(std.out, true)
+		return root.GenFishCompletion(std.Out, true)
 	}
 }
 
@@ -67,7 +69,7 @@ func complete(grammar *kong.Application, args []string, out io.Writer) int {
 	root.SetOut(out)
 	root.SetErr(io.Discard)
 	if root.Execute() != nil {
-		return exitFailed
+		return command.Failed
 	}
 
 	return 0

@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
-	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 
+	"tandem/cli/internal/command"
+	"tandem/cli/internal/constraint"
 	"tandem/cli/progress"
-	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -28,13 +26,6 @@ func checkIndexName(name string, unique bool) error {
 	}
 
 	return shard.CheckIndex(name)
-}
-
-// checkResult is the outcome of a constraint's check, as "tandem index create --unique" prints it.
-type checkResult struct {
-	api.ConstraintStatus
-	Shared     []uniques.Shared `json:"shared"`
-	NotStrings []string         `json:"notStrings"` // the ids of the users whose attribute is not allowed
 }
 
 // createConstraint runs "tandem index create --unique".
@@ -70,21 +61,22 @@ func createConstraint(out printer, gateway httpapi.Client, flags indexCreateFlag
 		return err
 	}
 
-	status, err := watchConstraint(gateway, field, change.Revision, out.log)
+	status, err := watchConstraint(gateway, field, change.Revision, out.Log)
 	switch {
 	case err != nil:
 		return err
 	case status.State == api.ConstraintOff:
-		return exitError{exitConflict, fmt.Errorf("the constraint on %s has been dropped meanwhile", field)}
+		return command.Exit(exitConflict, fmt.Errorf("the constraint on %s has been dropped meanwhile", field))
 	}
 
-	result := explainCheck(gateway, status)
-	if err = printResult(out, result, describeCheck(result), ""); err != nil || status.State == api.ConstraintVerified {
+	result := constraint.Explain(gateway, status)
+	err = printResult(out, result, constraint.Describe(result), "")
+	if err != nil || status.State == api.ConstraintVerified {
 		return err
 	}
 
-	return exitError{exitConflict, fmt.Errorf("the constraint on %s is not verified. New conflicts are already "+
-		"refused; change or delete the listed users, and repeat this command", field)}
+	return command.Exit(exitConflict, fmt.Errorf("the constraint on %s is not verified. New conflicts are already "+
+		"refused; change or delete the listed users, and repeat this command", field))
 }
 
 // dropConstraint runs "tandem index drop --unique".
@@ -96,7 +88,7 @@ func dropConstraint(out printer, gateway httpapi.Client, field string, wait bool
 
 	status := api.ConstraintStatus{State: api.ConstraintDropping}
 	if wait {
-		status, err = watchConstraint(gateway, field, change.Revision, out.log)
+		status, err = watchConstraint(gateway, field, change.Revision, out.Log)
 	}
 
 	text := "is dropped. The nodes free its space in the background"
@@ -104,7 +96,7 @@ func dropConstraint(out printer, gateway httpapi.Client, field string, wait bool
 	case err != nil:
 		return err
 	case wait && status.State != api.ConstraintOff:
-		return exitError{exitConflict, fmt.Errorf("the constraint on %s has been created again meanwhile", field)}
+		return command.Exit(exitConflict, fmt.Errorf("the constraint on %s has been created again meanwhile", field))
 	case !change.Changed:
 		text = "was not enabled"
 	case !wait:
@@ -129,7 +121,7 @@ func explainOldGateway(gateway httpapi.Client, err error) error {
 // watchConstraint shows the progress of a check or a drop until it ends.
 func watchConstraint(gateway httpapi.Client, field string, revision uint64, log io.Writer) (
 	api.ConstraintStatus, error) {
-	ctx, cancel := cancelOnSignal()
+	ctx, cancel := command.CancelOnSignal()
 	defer cancel()
 	display := progress.Start(log)
 	defer progress.Stop(display)
@@ -139,75 +131,20 @@ func watchConstraint(gateway httpapi.Client, field string, revision uint64, log 
 			progress.Set(display, progress.Update{Phase: s.State, Unit: "users", Done: int64(s.Walked), Total: int64(s.Users)})
 		}
 	}
-	status, err := httpapi.AwaitConstraint(httpapi.WithContext(ctx, gateway), field, revision, indexPatience.stalled, show)
+	status, err := httpapi.AwaitConstraint(httpapi.WithContext(ctx, gateway), field, revision, command.StallTimeout, show)
 
 	code := ExitIncomplete
 	switch {
 	case err == nil:
 		return status, nil
 	case ctx.Err() != nil:
-		err = errInterrupted
+		err = command.ErrInterrupted
 	case !errors.Is(err, httpapi.ErrNoProgress):
 		code = failureCode(err)
 	}
 
-	return status, exitError{code, fmt.Errorf("%s; the cluster continues, and \"tandem index list\" shows its progress",
-		printable(err.Error()))}
-}
-
-// explainCheck groups the conflicts of a check by value. The nodes report no values, and the ids suffice if a read
-// fails. The client must not read private attributes.
-func explainCheck(gateway httpapi.Client, status api.ConstraintStatus) checkResult {
-	groups, notStrings := api.GroupConflicts(status.Field, status.Examples)
-
-	var users []api.User
-	for ids := range slices.Chunk(slices.Concat(groups...), maxLookup) {
-		page, _, _ := httpapi.ReadUsers(gateway, url.Values{"id": ids})
-		users = append(users, page...)
-	}
-
-	return checkResult{status, uniques.SharedValues(status.Field, groups, users), append([]string{}, notStrings...)}
-}
-
-// describeCheck returns the lines that show the outcome of a check.
-func describeCheck(r checkResult) string {
-	if r.State == api.ConstraintVerified {
-		who := "users"
-		if shard.HasOption(r.Field, shard.PerGroup) {
-			who = "users of a group"
-		}
-		return fmt.Sprintf("The unique constraint on %s is verified: no two %s have the same value.\n", r.Field, who)
-	}
-
-	field, value := shard.FieldOf(r.Field), r.Field
-	allowed := "a string"
-	if shard.HasOption(r.Field, shard.Each) {
-		value, allowed = "element of "+field, fmt.Sprintf("a string or an array of at most %d strings", shard.MaxElements)
-	}
-
-	var text strings.Builder
-	if len(r.Shared) > 0 {
-		fmt.Fprintf(&text, "Users that have the same %s:\n", value)
-	}
-	for _, s := range r.Shared {
-		label := ""
-		if s.Value != "" {
-			label = strconv.Quote(s.Value) + ": "
-		}
-		fmt.Fprintf(&text, "  %s%s\n", label, strings.Join(s.IDs, " "))
-	}
-
-	if len(r.NotStrings) > 0 {
-		fmt.Fprintf(&text, "Users whose %s is not %s:\n  %s\n", field, allowed, strings.Join(r.NotStrings, "\n  "))
-	}
-	if r.Conflicts > uint64(len(r.Examples)) {
-		fmt.Fprintf(&text, "These are %d of %d conflicts; the next check lists more.\n", len(r.Examples), r.Conflicts)
-	}
-	if len(r.NotStrings) > 0 && !shard.HasOption(r.Field, shard.Each) {
-		text.WriteString("If these are arrays, create the constraint with --each.\n")
-	}
-
-	return text.String()
+	err = fmt.Errorf("%s; the cluster continues, and \"tandem index list\" shows its progress", printable(err.Error()))
+	return status, command.Exit(code, err)
 }
 
 // constraintTable returns the constraints as a table after an empty line, or "" if there are none.

@@ -12,6 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli/dev"
+	"tandem/cli/internal/command"
 )
 
 // devFlags are the flags of "tandem dev". They are not read from the usual TANDEM_* environment variables, because
@@ -26,7 +27,7 @@ type devFlags struct {
 
 	EventRetention string `name:"event-retention" help:"How long the nodes keep every write for the change feed, such as 24h, or \"forever\". 0 deletes the stored events. The default is the last value given, at first 0; with aggregators it is forever." placeholder:"DURATION" env:"-"`
 	dev.Flags
-	summaryFlags
+	command.SummaryFlags
 }
 
 // devSummary says where a cluster that has started can be found.
@@ -59,13 +60,13 @@ func (devFlags) Help() string {
 }
 
 // Run runs "tandem dev".
-func (flags devFlags) Run(std streams) error {
+func (flags devFlags) Run(std command.Streams) error {
 	if runtime.GOOS != "linux" {
-		return exitError{exitFailed, errors.New("dev needs Linux, as the nodes do; start a local cluster with " +
-			"\"docker compose up --build\" in a checkout instead")}
+		return command.Exit(command.Failed, errors.New("dev needs Linux, as the nodes do; start a local cluster with "+
+			"\"docker compose up --build\" in a checkout instead"))
 	}
 
-	ctx := dev.UntilStopped(exitFailed)
+	ctx := dev.UntilStopped(command.Failed)
 
 	dir, err := devDir(flags.Dir)
 	if err != nil {
@@ -79,15 +80,16 @@ func (flags devFlags) Run(std streams) error {
 		err = dev.Stop(dir, dev.StopGrace)
 	} else {
 		ready := func(p dev.Plan) {
-			printSummary(std.out, flags.summaryFlags, devSummary{Gateway: "http://" + p.HTTP, Nodes: p.Addrs, Dir: p.Dir})
+			command.PrintSummary(std.Out, flags.SummaryFlags,
+				devSummary{Gateway: "http://" + p.HTTP, Nodes: p.Addrs, Dir: p.Dir})
 		}
 		err = dev.Run(ctx, dev.Settings{Flags: flags.Flags, Dir: dir, HTTP: flags.HTTP, Nodes: flags.Nodes,
 			Port: flags.Port, Detach: flags.Detach, DefaultIndexes: "email",
-			Text: textOutput(std, flags.summaryFlags), Ready: ready})
+			Text: command.TextOutput(std, flags.SummaryFlags), Ready: ready})
 	}
 	if err != nil {
-		dev.Warn("%v\n", err) // unlike the printing of an exitError, this cannot block
-		return exitError{code: exitFailed}
+		dev.Warn("%v\n", err) // unlike the printing of a command.ExitError, this cannot block
+		return command.Exit(command.Failed, nil)
 	}
 
 	return nil

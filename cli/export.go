@@ -6,15 +6,15 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"maps"
 	"net/url"
 	"os"
 	"regexp"
-	"strconv"
 	"time"
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/internal/bulk"
+	"tandem/cli/internal/command"
 	"tandem/cli/progress"
 	"tandem/cli/userfile"
 	"tandem/client/httpapi"
@@ -34,7 +34,7 @@ type exportFlags struct {
 	Editable   bool   `help:"Write a table with attributes and checksums, from which import applies only what was edited." env:"-"`
 	After      string `help:"Checkpoint to resume at, as printed by an interrupted export." placeholder:"CHECKPOINT"`
 	searchFlags
-	summaryFlags
+	command.SummaryFlags
 }
 
 // exportSummary is the result of "tandem export".
@@ -45,11 +45,8 @@ type exportSummary struct {
 	AttributesLeftOut int    `json:"attributesLeftOut"` // how many users of this run lost their attributes
 
 	PrivateLeftOut []string `json:"privateLeftOut,omitempty"` // keys
-	outcome
+	command.Outcome
 }
-
-// maxPageUsers is the largest page that a gateway returns.
-const maxPageUsers = 1000
 
 // Help returns the details that kong prints for the command.
 func (exportFlags) Help() string {
@@ -80,19 +77,19 @@ var (
 )
 
 // Run runs "tandem export".
-func (flags exportFlags) Run(std streams) error {
-	filter, timeout := searchQuery(flags.searchFlags), requestTimeout
+func (flags exportFlags) Run(std command.Streams) error {
+	filter, timeout := searchQuery(flags.searchFlags), command.RequestTimeout
 	if filter.Has("filter") || filter.Has("order_by") {
 		timeout += api.ScanTimeout // a scan sends nothing until its page is full
 	}
 	gateway, err := httpapi.NewBulk(flags.Flags, timeout)
 	if err != nil {
-		return exitError{ExitIncomplete, err}
+		return command.Exit(ExitIncomplete, err)
 	}
 
 	at, err := parseCheckpoint(flags.After)
 	if err != nil {
-		return exitError{ExitIncomplete, err}
+		return command.Exit(ExitIncomplete, err)
 	}
 
 	// An export must not be resumed with a different filter or other columns. So the checksum in a printed checkpoint is
@@ -119,15 +116,15 @@ func (flags exportFlags) Run(std streams) error {
 		gateway = httpapi.WithMeta(gateway)
 	}
 	if form.Format == userfile.XLSX && at.cursor != "" {
-		return exitError{ExitIncomplete, errors.New("--after: a workbook cannot be resumed; start again without --after")}
+		return command.Exit(ExitIncomplete, errors.New("--after: a workbook cannot be resumed; start again without --after"))
 	}
 
 	var file *os.File
-	out := std.out.to // an export reports a failed write itself
+	out := std.Out.To // an export reports a failed write itself
 	if flags.File != "-" {
 		file, err = openExport(flags.File, at)
 		if err != nil {
-			return exitError{ExitIncomplete, err}
+			return command.Exit(ExitIncomplete, err)
 		}
 		defer file.Close()
 		out = file
@@ -139,41 +136,41 @@ func (flags exportFlags) Run(std streams) error {
 	if isPart && at.cursor != "" {
 		begun := userfile.FormOfPart(file, form)
 		if begun != form {
-			fmt.Fprintf(std.log, "note: resuming %s in its existing format: %s, gzip %t\n",
+			fmt.Fprintf(std.Log, "note: resuming %s in its existing format: %s, gzip %t\n",
 				file.Name(), begun.Format, begun.Gzip)
 		}
 		form = begun
 	}
 
 	if flags.Format == "" && form.Format == userfile.NDJSON && jsonName.MatchString(flags.File) {
-		fmt.Fprintf(std.log, "note: %s gets one JSON object per line; for a single array, use --format json\n", flags.File)
+		fmt.Fprintf(std.Log, "note: %s gets one JSON object per line; for a single array, use --format json\n", flags.File)
 	}
 
 	if flags.Private {
-		warnUnmarked(gateway, std.log)
+		warnUnmarked(gateway, std.Log)
 	}
 
 	start := time.Now()
-	at, summary, err := exportUsers(showingWarnings(gateway, std.log), filter, form, at, out, std.log)
+	at, summary, err := exportUsers(showingWarnings(gateway, std.Log), filter, form, at, out, std.Log)
 	if summary.AttributesLeftOut > 0 {
-		fmt.Fprintf(std.log, "warning: left out the attributes of %d of the users; to keep them, use --attributes\n",
+		fmt.Fprintf(std.Log, "warning: left out the attributes of %d of the users; to keep them, use --attributes\n",
 			summary.AttributesLeftOut)
 	}
 	if err == nil && !flags.Private { // asked last, because an attribute may become private during the export
-		summary.PrivateLeftOut = notePrivate(gateway, std.log)
+		summary.PrivateLeftOut = notePrivate(gateway, std.Log)
 	}
 	if err == nil && isPart {
 		err = publishExport(file)
 	}
 
 	summary.File = flags.File
-	summary.outcome = outcome{Complete: err == nil, Seconds: secondsSince(start)}
+	summary.Outcome = command.Outcome{Complete: err == nil, Seconds: command.SecondsSince(start)}
 	if err == nil {
-		printSummary(std.out, flags.summaryFlags, summary)
+		command.PrintSummary(std.Out, flags.SummaryFlags, summary)
 		return nil
 	}
 
-	fmt.Fprintln(std.log, proc.Program()+": export incomplete:", printable(err.Error()))
+	fmt.Fprintln(std.Log, proc.Program()+": export incomplete:", printable(err.Error()))
 	if form.Format == userfile.XLSX {
 		at = checkpoint{}
 	}
@@ -183,14 +180,14 @@ func (flags exportFlags) Run(std streams) error {
 		_ = os.Remove(file.Name()) // there is nothing to resume
 	// A failed write may leave a partial last line. Resuming can truncate that line only in a .part file, so any other
 	// output gets no checkpoint after such a failure.
-	case at.cursor != "" && (isPart || !errors.Is(err, errOutput)):
+	case at.cursor != "" && (isPart || !errors.Is(err, command.ErrOutput)):
 		after := fmt.Sprintf(checkpointFormat, at.users, at.bytes, at.crc^filterSum, at.cursor)
-		fmt.Fprintf(std.log, "resume with --after '%s'\n", after)
+		fmt.Fprintf(std.Log, "resume with --after '%s'\n", after)
 		summary.Resume = []string{"--after", after}
 	}
-	printSummary(std.out, flags.summaryFlags, summary)
+	command.PrintSummary(std.Out, flags.SummaryFlags, summary)
 
-	return exitError{code: ExitIncomplete}
+	return command.Exit(ExitIncomplete, nil)
 }
 
 // exportUsers writes the users after a checkpoint, page by page, and counts them. After an error, it returns the
@@ -202,18 +199,18 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 	ctx := context.Background()
 	if !mayBlock(out) {
 		var cancel context.CancelFunc
-		ctx, cancel = cancelOnSignal()
+		ctx, cancel = command.CancelOnSignal()
 		defer cancel()
 	}
 
 	start := time.Now()
 	resumedAt := at.users
-	nextReport := start.Add(progressInterval)
+	nextReport := start.Add(command.ProgressInterval)
 	encode := userfile.NewEncoder(form, at.users)
 	summary := exportSummary{Format: form.Format, Exported: at.users}
 
-	for limit := maxPageUsers; ; {
-		page, nextLimit, err := fetchPage(ctx, gateway, filter, at.cursor, limit, log)
+	for limit := bulk.MaxPageUsers; ; {
+		page, nextLimit, err := bulk.FetchPage(ctx, gateway, filter, at.cursor, limit, log)
 		if err != nil {
 			return at, summary, err
 		}
@@ -229,7 +226,7 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 			_, err = out.Write(text)
 		}
 		if err != nil {
-			return at, summary, fmt.Errorf("%w: %w", errOutput, err)
+			return at, summary, fmt.Errorf("%w: %w", command.ErrOutput, err)
 		}
 
 		users := at.users + len(page.Users)
@@ -244,49 +241,9 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 		if now := time.Now(); now.After(nextReport) {
 			update := progress.Update{Unit: "users", Done: int64(users), Total: int64(page.Total), Resumed: int64(resumedAt)}
 			fmt.Fprintln(log, progress.Describe(update, now.Sub(start)))
-			nextReport = now.Add(progressInterval)
+			nextReport = now.Add(command.ProgressInterval)
 		}
 	}
-}
-
-// fetchPage returns the page after a cursor, and how many users to request for the next page. It retries temporary
-// failures, with smaller pages if the connection seems too slow.
-func fetchPage(ctx context.Context, gateway httpapi.Client, filter url.Values, cursor string, limit int,
-	log io.Writer) (
-	httpapi.Page, int, error) {
-	reached := time.Now()
-	noted := false
-
-	for retries := 0; ctx.Err() == nil; retries++ {
-		start := time.Now()
-		query := url.Values{"limit": {strconv.Itoa(limit)}, "after": {cursor}}
-		if filter.Has("id") { // such a list is not paged
-			clear(query)
-		}
-		maps.Copy(query, filter)
-		page, err := httpapi.ListUsers(gateway, query)
-
-		switch {
-		case err == nil && retries == 0 && time.Since(start) < quickRequest:
-			return page, min(2*limit, maxPageUsers), nil
-		case err == nil || retries >= maxRetries || errors.Is(err, httpapi.ErrPermanent):
-			return page, limit, err
-		case !errors.Is(err, httpapi.ErrUnreachable):
-			reached = time.Now()
-		case time.Since(reached) > requestTimeout:
-			return page, limit, err
-		case !noted:
-			fmt.Fprintln(log, "note:", unreachableNote(err))
-			noted = true
-		}
-
-		if httpapi.MayBeTooSlow(err) {
-			limit = max(limit/4, 1)
-		}
-		time.Sleep(retryDelay)
-	}
-
-	return httpapi.Page{}, limit, errInterrupted
 }
 
 // mayBlock reports whether a write can block indefinitely, as on a pipe.

@@ -90,16 +90,18 @@ func TestExportAppendsToDescriptor(t *testing.T) {
 	}
 }
 
+func refuseLaterPages(q *http.Request) int {
+	if q.URL.Query().Get("after") != "" {
+		return http.StatusUnauthorized
+	}
+	return 0
+}
+
 func TestResumedExportKeepsItsForm(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	r.store.Fill(1100)
-	onePage := r.behind(func(q *http.Request) int {
-		if q.URL.Query().Get("after") != "" {
-			return http.StatusUnauthorized
-		}
-		return 0
-	})
+	onePage := r.behind(refuseLaterPages)
 
 	for name, format := range map[string]string{"users.txt": "csv", "users.gz": "tsv", "users.csv": "ndjson",
 		"users.json": "json", "users.json.gz": "json"} {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/internal/command"
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire"
@@ -24,7 +25,7 @@ func TestFilterFlags(t *testing.T) {
 	r.store.Put(wire.Record{ID: "plus", Email: "a+b@example.org", Group: -1},
 		wire.Record{ID: "space", Email: "a b@example.org"})
 
-	if code, _, log := runUser(r.URL, "list", "--group=0"); code != exitFailed ||
+	if code, _, log := runUser(r.URL, "list", "--group=0"); code != command.Failed ||
 		!strings.Contains(log, "tandem index create group") {
 		t.Errorf("without the index: exit code %d: %s", code, log)
 	}

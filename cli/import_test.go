@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"testing/iotest"
+
+	"tandem/cli/internal/command"
 )
 
 // unreadable is a marker in a test's input: the reader returns an I/O error when it gets there.
@@ -85,14 +87,14 @@ func TestLinesThatAreRejected(t *testing.T) {
 		code, output, rejected := r.runImport(text, "--on-conflict", k.policy)
 		lines := strings.Split(strings.TrimSpace(rejected), "\n")
 		same := slices.EqualFunc(lines, k.lines, strings.HasPrefix)
-		if code != exitRejected || !strings.Contains(output, k.output) || !same || !strings.Contains(rejected, "group: required") {
+		if code != command.Failed || !strings.Contains(output, k.output) || !same || !strings.Contains(rejected, "group: required") {
 			t.Errorf("%s: %d %s%s", k.policy, code, output, rejected)
 		}
 		if got := r.Must(200, "GET", "/api/user/13AE742", "").Body; !strings.Contains(got, k.group) {
 			t.Errorf("%s: %s", k.policy, got)
 		}
 	}
-	if code, output, _ := r.runImport("name,id,group,email\nn,c,x,e\nn,d,1,e\n", "--format", "csv"); code != exitRejected ||
+	if code, output, _ := r.runImport("name,id,group,email\nn,c,x,e\nn,d,1,e\n", "--format", "csv"); code != command.Failed ||
 		!strings.Contains(output, "1 created, 0 changed, 0 skipped, 1 rejected") {
 		t.Errorf("%d %s", code, output)
 	}
@@ -160,7 +162,7 @@ func TestImportDetectsConflictAfterLostResponse(t *testing.T) {
 		policy, output string
 		code           int
 	}{
-		{"fail", "1 created, 0 changed, 0 skipped, 1 rejected", exitRejected},
+		{"fail", "1 created, 0 changed, 0 skipped, 1 rejected", command.Failed},
 		// with skip, a user that the lost attempt created counts as skipped too
 		{"skip", "0 created, 0 changed, 2 skipped, 0 rejected", 0},
 	} {
@@ -199,7 +201,7 @@ func TestResumedImportAcceptsFinishedLines(t *testing.T) {
 	runCommand("import", flags, strings.NewReader("{\"id\":\"a\"}\n"), nil, &log)
 	code := runCommand("import", append(flags, "--first", "2"), strings.NewReader(text), nil, &log)
 	rejected, _ := os.ReadFile(out)
-	if lines := bytes.Count(rejected, []byte("\n")); code != exitRejected || lines != 2 ||
+	if lines := bytes.Count(rejected, []byte("\n")); code != command.Failed || lines != 2 ||
 		!strings.Contains(log.String(), "2 created, 0 changed, 0 skipped, 1 rejected") {
 		t.Errorf("%d %s%s", code, log.String(), rejected)
 	}

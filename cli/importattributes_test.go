@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"tandem/cli/internal/command"
 	"tandem/gateway/api"
 	"tandem/wire"
 )
@@ -158,7 +159,7 @@ func TestRejectedLinesNameTheCauseAndLoseNothing(t *testing.T) {
 		"name,email,group,attributes,role\nn,e,1,{x,admin": `"attributes":"{x","role":"admin"}`,
 		"name,email,group,role,role\nn,e,1,a,b":            `\"role\":\"a\",\"role\":\"b\"`,
 	} {
-		if code, _, rejected := r.runImport(text, "--attributes"); code != exitRejected || !strings.Contains(rejected, want) {
+		if code, _, rejected := r.runImport(text, "--attributes"); code != command.Failed || !strings.Contains(rejected, want) {
 			t.Errorf("%q: exit code %d, want %s in %s", text, code, want, rejected)
 		}
 	}

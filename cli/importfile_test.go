@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"context"
 	"strings"
 	"testing"
-	"testing/synctest"
 
-	"tandem/client/httpapi"
+	"tandem/cli/internal/command"
 )
 
 func TestMalformedLineDoesNotAffectOthers(t *testing.T) {
@@ -21,7 +19,7 @@ func TestMalformedLineDoesNotAffectOthers(t *testing.T) {
 		{"ndjson", last + `,"if_none_match":"*"` + "\n" + last, "expected a JSON object"},
 	} {
 		code, output, rejected := newRig(t, ample, ample/2).runImport(c.text, "--format", c.format)
-		if code != exitRejected || !strings.Contains(output, "\n1 created") || !strings.Contains(rejected, c.rejected) {
+		if code != command.Failed || !strings.Contains(output, "\n1 created") || !strings.Contains(rejected, c.rejected) {
 			t.Errorf("%.80q: %d %s%.200s", c.text, code, output, rejected)
 		}
 	}
@@ -43,51 +41,4 @@ func TestUsersWithoutAnIDAreCreatedOnce(t *testing.T) {
 	if count := r.Must(200, "GET", "/api/user/count", "").Body; code != 0 || count != "{\"count\":3}\n" {
 		t.Errorf("%d %s%s", code, output, count)
 	}
-}
-
-func uniqueEmail() ([]string, bool, error) { return []string{"email"}, true, nil }
-
-func TestLinesWithOneUniqueValueKeepTheirOrder(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		text := strings.Repeat(`{"email":""}`+"\n", maxBatchLines-1) + `{"email":"a@x"}` + "\n" + `{"email":"A@x"}`
-		batches := make(chan importBatch, 10)
-		next := readInput(t.Context(), strings.NewReader(text), httpapi.Client{}, importFlags{}, "", make(chan string, 2*maxBatchLines))
-		go cutBatches(t.Context(), next, uniqueEmail, importFlags{}, batches)
-		first := <-batches
-		if synctest.Wait(); len(first.lines) != maxBatchLines || len(batches) > 0 {
-			t.Fatalf("a batch of %d lines, and %d more before it is done", len(first.lines), len(batches))
-		}
-		close(first.done)
-		if second := <-batches; len(second.lines) != 1 {
-			t.Errorf("then %+v", second)
-		}
-	})
-}
-
-func TestLinesForOneUserKeepTheirOrder(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		text, batches := `{"id":"a"}`+"\n"+`{"id":"b"}`+"\n"+`{"id":"\u0061"}`, make(chan importBatch, 10)
-		next := readInput(t.Context(), strings.NewReader(text), httpapi.Client{}, importFlags{}, "", nil)
-		go cutBatches(t.Context(), next, uniqueEmail, importFlags{}, batches)
-		first := <-batches
-		if synctest.Wait(); len(first.lines) != 2 || len(batches) > 0 {
-			t.Fatalf("a batch of %d lines, and %d more before it is done", len(first.lines), len(batches))
-		}
-		close(first.done)
-		if second := <-batches; len(second.lines) != 1 || second.lines[0].Line != 3 {
-			t.Errorf("then %+v", second)
-		}
-	})
-}
-
-func TestImportStopsWhileInputIsIdle(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		stop, end := context.WithCancel(t.Context())
-		pool := startSenders(stop, importSenders, httpapi.Client{}, importFlags{})
-		end()
-		<-pool.results // if a sender does not stop, synctest reports a deadlock
-	})
 }

@@ -169,3 +169,25 @@ func TestImportNeverQuotesASecret(t *testing.T) {
 		}
 	}
 }
+
+func TestAccidentsAreWrittenOnlyIfTrusted(t *testing.T) {
+	t.Parallel()
+	r, file := newRig(t, ample, ample), bytes.Buffer{}
+	r.store.Put(wire.Record{ID: "a", Email: "a@x"}, wire.Record{ID: "b", Email: "b@x"}, wire.Record{ID: "c", Name: "007"},
+		wire.Record{ID: "d", Name: "Di"})
+	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
+	text := strings.NewReplacer("a@x", "b@x", "b@x", "a@x", ",007,", ",7,", "Di", "Dina").Replace(file.String())
+	const added = "e,#REF!,e@x,1,,\n"
+
+	r.expectImport(strings.Replace(file.String(), ",Di,,", ",,Di,", 1), "", "user d has its name in place of its email")
+	r.expectImport(text+added, "--dry-run", "1 to change, 0 unchanged, 4 rejected")
+	r.expectImport(text+added, "", "0 created, 1 changed, 0 skipped, 4 rejected", "user a has its email mixed up",
+		"user c has lost zeros", "user e has the error value", "--trust-edits")
+	r.expectImport(text+added, "--first=3", "0 created, 0 changed")
+	r.expectImport(text+added, "--on-conflict=replace", "1 changed, 0 skipped, 4 rejected", "user c has lost zeros")
+	r.expectImport(strings.Replace(text, "\nd,", "\nf,", 1), "--on-conflict=replace", "user f has the meta.base of another")
+	r.expectUser("a", "a@x")
+
+	r.expectImport(text+added, "--trust-edits", "1 created, 3 changed, 1 skipped, 0 rejected")
+	r.expectImport(text, "", "4 skipped, 0 rejected")
+}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -12,8 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/client/httpapi"
-	"tandem/gateway/gatewaytest/ports"
+	"tandem/cli/internal/command"
 	"tandem/gateway/rest"
 )
 
@@ -89,29 +87,6 @@ func TestPagesShrinkToFitThePath(t *testing.T) {
 	}
 }
 
-// cancelingLog is a log that cancels a context when the first message is written to it.
-type cancelingLog struct {
-	text   *bytes.Buffer
-	cancel func()
-}
-
-func (l cancelingLog) Write(p []byte) (int, error) {
-	l.cancel()
-	return l.text.Write(p)
-}
-
-func TestUnreachableGatewayIsReportedAtTheFirstAttempt(t *testing.T) {
-	t.Parallel()
-	gateway, _ := httpapi.NewBulk(httpapi.Flags{Gateway: "http://" + ports.Reserve(t)}, ample)
-
-	ctx, cancel := context.WithCancel(t.Context())
-	log := cancelingLog{new(bytes.Buffer), cancel}
-	_, _, err := fetchPage(ctx, gateway, nil, "", 1, log)
-	if err != errInterrupted || !strings.Contains(log.text.String(), "cannot reach the gateway") {
-		t.Errorf("%v: %s", err, log.text)
-	}
-}
-
 func TestDryRunChangesNothing(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
@@ -122,7 +97,7 @@ func TestDryRunChangesNothing(t *testing.T) {
 			t.Errorf("no %q in %s", want, output)
 		}
 	}
-	if count := r.Must(200, "GET", "/api/user/count", "").Body; code != exitRejected || rejected != "" ||
+	if count := r.Must(200, "GET", "/api/user/count", "").Body; code != command.Failed || rejected != "" ||
 		count != "{\"count\":0}\n" {
 		t.Errorf("%d %s%s", code, rejected, count)
 	}
@@ -130,6 +105,7 @@ func TestDryRunChangesNothing(t *testing.T) {
 
 func TestImportStopsWhenNothingIsValid(t *testing.T) {
 	t.Parallel()
+	const maxInvalidStart, linesShown = 1000, 5
 	r, text := newRig(t, ample, ample/2), strings.Repeat(`{"title":"x"}`+"\n", maxInvalidStart+5)+ada
 
 	code, output, _ := r.runImport(text)
@@ -137,7 +113,7 @@ func TestImportStopsWhenNothingIsValid(t *testing.T) {
 		!strings.Contains(output, `["title"]`) || !strings.Contains(output, "--first 1001") {
 		t.Errorf("%d %s", code, output)
 	}
-	if code, output, _ = r.runImport(text, "--first", "1001"); code != exitRejected || !strings.Contains(output, "1 created") {
+	if code, output, _ = r.runImport(text, "--first", "1001"); code != command.Failed || !strings.Contains(output, "1 created") {
 		t.Errorf("%d %s", code, output)
 	}
 }
@@ -146,7 +122,7 @@ func TestDeeplyNestedLineIsRejected(t *testing.T) {
 	t.Parallel()
 	text := `{"id":"a","name":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + "}"
 	code, output, rejected := newRig(t, ample, ample/2).runImport(text)
-	if code != exitRejected || !strings.HasPrefix(rejected, `{"line":1,`) {
+	if code != command.Failed || !strings.HasPrefix(rejected, `{"line":1,`) {
 		t.Errorf("%d %s", code, output)
 	}
 }
@@ -155,12 +131,7 @@ func TestCompressedExportResumesButWorkbookDoesNot(t *testing.T) {
 	t.Parallel()
 	r, dir := newRig(t, ample, ample/2), t.TempDir()
 	r.store.Fill(1100)
-	onePage := r.behind(func(q *http.Request) int {
-		if q.URL.Query().Get("after") != "" {
-			return http.StatusUnauthorized
-		}
-		return 0
-	})
+	onePage := r.behind(refuseLaterPages)
 
 	var log bytes.Buffer
 	runCommand("export", []string{filepath.Join(dir, "users.xlsx"), "--gateway", onePage}, nil, nil, &log)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/internal/command"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
@@ -44,7 +45,7 @@ func (index indexCommands) ProvideClient(parsed *kong.Context) (httpapi.Client, 
 }
 
 // ProvidePrinter is like ProvideClient, for the chosen output format.
-func (index indexCommands) ProvidePrinter(std streams) printer {
+func (index indexCommands) ProvidePrinter(std command.Streams) printer {
 	return printer{std, index.JSON || index.Output == "json"}
 }
 
@@ -133,7 +134,7 @@ func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
 	}
 
 	if err == nil && makesIndexRedundant(gateway, name) {
-		fmt.Fprintln(out.log, "note: the index email is redundant once unique emails are verified; "+
+		fmt.Fprintln(out.Log, "note: the index email is redundant once unique emails are verified; "+
 			`"tandem index drop email" frees its space`)
 	}
 	return err
@@ -171,8 +172,8 @@ func createIndex(out printer, gateway httpapi.Client, flags indexCreateFlags) er
 
 	switch {
 	case refused:
-		return exitError{exitConflict, fmt.Errorf("the cluster would take more than %d times the size of its users' "+
-			"JSON; pass --force to create the index anyway", shard.MaxSpaceRatio)}
+		return command.Exit(exitConflict, fmt.Errorf("the cluster would take more than %d times the size of its users' "+
+			"JSON; pass --force to create the index anyway", shard.MaxSpaceRatio))
 	case flags.DryRun:
 		return nil
 	}
@@ -190,7 +191,7 @@ func createIndex(out printer, gateway httpapi.Client, flags indexCreateFlags) er
 		return err
 	}
 
-	all, err := watchIndex(gateway, flags.Name, api.IndexReady, change.Revision, indexPatience, out.log)
+	all, err := watchIndex(gateway, flags.Name, api.IndexReady, change.Revision, indexPatience, out.Log)
 	text = ""
 	if err == nil {
 		text = fmt.Sprintf("The index %s is ready on all %d replicas.\n", flags.Name, 2*all.Shards)
@@ -216,7 +217,7 @@ func describeProjection(what string, p *api.IndexProjection) string {
 // warnOfSpace logs the warning of a projection. A gateway of an earlier release sends none for a constraint.
 func warnOfSpace(out printer, p *api.IndexProjection) {
 	if p != nil && p.Warning != "" {
-		fmt.Fprintln(out.log, "warning:", printable(p.Warning))
+		fmt.Fprintln(out.Log, "warning:", printable(p.Warning))
 	}
 }
 
@@ -242,7 +243,7 @@ func (flags indexDropFlags) Run(out printer, gateway httpapi.Client) error {
 	}
 
 	if flags.waits(false) {
-		if _, err = watchIndex(gateway, flags.Name, api.IndexOff, change.Revision, indexPatience, out.log); err != nil {
+		if _, err = watchIndex(gateway, flags.Name, api.IndexOff, change.Revision, indexPatience, out.Log); err != nil {
 			return err
 		}
 	}
@@ -262,14 +263,14 @@ type patience struct {
 	stalled time.Duration // max time without progress in any other case
 }
 
-var indexPatience = patience{poll: 250 * time.Millisecond, absent: 10 * time.Second, stalled: 2 * time.Minute}
+var indexPatience = patience{poll: 250 * time.Millisecond, absent: 10 * time.Second, stalled: command.StallTimeout}
 
 // watchIndex shows the progress of an index until its state is goal, api.IndexReady or api.IndexOff, and returns the
 // last state that it saw. It ignores responses older than the given revision of the cluster state, because they do not
 // include the change yet.
 func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait patience, log io.Writer) (
 	api.ClusterIndexes, error) {
-	ctx, cancel := cancelOnSignal()
+	ctx, cancel := command.CancelOnSignal()
 	defer cancel()
 	display := progress.Start(log)
 	defer progress.Stop(display)
@@ -302,15 +303,17 @@ func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait
 		case index.State == goal:
 			return all, nil
 		case index.State != "" && isDropped != (goal == api.IndexOff):
-			return all, exitError{exitConflict, fmt.Errorf("the index %s has been %s meanwhile", name, opposite)}
+			return all, command.Exit(exitConflict, fmt.Errorf("the index %s has been %s meanwhile", name, opposite))
 		case httpapi.IsDenied(err), err != nil && idle > wait.stalled:
-			return all, exitError{failureCode(err), fmt.Errorf("%s; %s", printable(err.Error()), resume)}
+			why := printable(err.Error())
+			return all, command.Exit(failureCode(err), fmt.Errorf("%s; %s", why, resume))
 		case err == nil && index.State == api.IndexPartial && idle > wait.absent, idle > wait.stalled:
-			return all, exitError{ExitIncomplete, fmt.Errorf("%s; %s", printable(describeStall(all, index, name)), resume)}
+			why := printable(describeStall(all, index, name))
+			return all, command.Exit(ExitIncomplete, fmt.Errorf("%s; %s", why, resume))
 		}
 
 		if !host.Sleep(ctx, wait.poll) {
-			return all, exitError{ExitIncomplete, fmt.Errorf("%w; %s", errInterrupted, resume)}
+			return all, command.Exit(ExitIncomplete, fmt.Errorf("%w; %s", command.ErrInterrupted, resume))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 )
@@ -104,14 +105,14 @@ func TestWatchingAnIndexEndsWithoutProgress(t *testing.T) {
 		}))
 		defer server.Close()
 
-		gateway, err := httpapi.New(httpapi.Flags{Gateway: server.URL}, requestTimeout)
+		gateway, err := httpapi.New(httpapi.Flags{Gateway: server.URL}, command.RequestTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		_, err = watchIndex(gateway, "email", api.IndexReady, 1, wait, io.Discard)
 		const want = "32 of 48 replicas, in 24 of 24 shards, which is enough for queries; db-1: refused"
-		if exit, _ := errors.AsType[exitError](err); exit.code != ExitIncomplete || !strings.Contains(err.Error(), want) {
+		if exit, _ := errors.AsType[command.ExitError](err); exit.Code != ExitIncomplete || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want exit code %d and %q", state, err, ExitIncomplete, want)
 		}
 	}

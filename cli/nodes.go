@@ -9,6 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/wire/proc"
@@ -31,17 +32,13 @@ type nodesCommands struct {
 // exitCancelled is the exit code of --wait if the operation was undone.
 const exitCancelled = 2
 
-// changeTimeout is the request timeout for changing nodes or indexes. It exceeds the time that a gateway may need to
-// query the nodes, check the change with a dry run, and make it.
-const changeTimeout = 30 * time.Second
-
 // adminTimeout returns the request timeout for a subcommand of "tandem nodes" or "tandem index".
 func adminTimeout(parsed *kong.Context) time.Duration {
 	if parsed.Selected().Name == "list" {
-		return requestTimeout
+		return command.RequestTimeout
 	}
 
-	return changeTimeout
+	return command.ChangeTimeout
 }
 
 // Help returns the details that kong prints for the command.
@@ -118,7 +115,7 @@ type setAddressFlags struct {
 
 // Run runs a subcommand of "tandem nodes". It prints the nodes, or requests a change and prints its plan. It then
 // prints the next step, and follows the operation if the flags say so.
-func (nodes nodesCommands) Run(std streams, parsed *kong.Context) error {
+func (nodes nodesCommands) Run(std command.Streams, parsed *kong.Context) error {
 	change, flags, isChange := requestedChange(nodes, parsed.Selected().Name)
 	gateway, err := newClient(nodes.Flags, adminTimeout(parsed))
 	if err != nil {
@@ -186,7 +183,7 @@ const (
 // suits a pipe or a log as well as a terminal.
 func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNodes) error {
 	next := fmt.Sprintf(`"%s nodes list --watch" follows it, and "%[1]s nodes cancel" undoes it`, proc.Program())
-	defer noteOnSignal(out.log, stoppedWatching+"; "+next)()
+	defer command.NoteOnSignal(out.Log, stoppedWatching+"; "+next)()
 
 	watched := cluster.Operation
 	first, last := cluster, cluster
@@ -201,12 +198,12 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 		case err == nil:
 			failingSince = time.Time{}
 		case httpapi.IsDenied(err):
-			return exitError{exitDenied, fmt.Errorf("%s: %w", stoppedWatching, err)}
+			return command.Exit(exitDenied, fmt.Errorf("%s: %w", stoppedWatching, err))
 		case !failingSince.IsZero() && time.Since(failingSince) > watchPatience:
-			return exitError{ExitUnreachable, fmt.Errorf("%s: %w", stoppedWatching, err)}
+			return command.Exit(ExitUnreachable, fmt.Errorf("%s: %w", stoppedWatching, err))
 		case failingSince.IsZero():
 			failingSince = time.Now()
-			fmt.Fprintf(out.log, "cannot read the progress; retrying for up to %s: %q\n", watchPatience, err)
+			fmt.Fprintf(out.Log, "cannot read the progress; retrying for up to %s: %q\n", watchPatience, err)
 		}
 		// A lower revision means that only nodes with an outdated cluster state responded to the gateway.
 		if err != nil || latest.Revision < cluster.Revision {
@@ -221,7 +218,7 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 				return err
 			}
 			if cancelled {
-				return exitError{exitCancelled, errors.New("the operation was cancelled")}
+				return command.Exit(exitCancelled, errors.New("the operation was cancelled"))
 			}
 			return nil
 		}
@@ -230,7 +227,7 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 		}
 
 		line := progressLine(o)
-		if line != shown && time.Since(shownAt) >= progressInterval {
+		if line != shown && time.Since(shownAt) >= command.ProgressInterval {
 			shown = line
 			shownAt = time.Now()
 			if err := printResult(out, cluster, line, ""); err != nil {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/cli/internal/command"
 	"tandem/gateway/api"
 )
 
@@ -139,7 +140,7 @@ func TestNodesCommands(t *testing.T) {
 		"nothing to watch":      {"list --watch", []any{clusterOf(0, nil, three...)}, 0, []string{"No operation"}},
 		"token revoked":         {"list --watch", []any{adding, 401}, exitDenied, []string{"stopped watching, but"}},
 
-		"invalid":     {add, []any{400}, exitFailed, []string{"because"}},
+		"invalid":     {add, []any{400}, command.Failed, []string{"because"}},
 		"refused":     {add, []any{409}, exitConflict, []string{"because"}},
 		"wrong role":  {add, []any{403}, exitDenied, []string{"--token"}},
 		"unavailable": {add, []any{503}, ExitUnreachable, []string{"because"}},

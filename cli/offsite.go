@@ -10,6 +10,7 @@ import (
 
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
+	"tandem/cli/internal/command"
 )
 
 // offsiteFlags are the flags of "tandem offsite".
@@ -18,7 +19,7 @@ type offsiteFlags struct {
 	MaxAge     keepPeriod `help:"Fail if the backup's newest restorable time is older than this. Its last state is still copied." default:"15m"`
 	KeepWithin string     `help:"Expire this cluster's copies that are this much older than its newest, such as 36h, 30d, 2w, 6mo or 1y. Here, m also means months." default:"7d"`
 	CopyTo     string     `help:"Temporary directory for the verified copy that restic reads, and so its path in the repository. It must not exist, unless a killed run left it." default:"/var/tmp/tandem" type:"path" env:"-"`
-	summaryFlags
+	command.SummaryFlags
 }
 
 // Help returns the details that kong prints for the command.
@@ -30,10 +31,10 @@ func (offsiteFlags) Help() string {
 }
 
 // Run runs "tandem offsite".
-func (flags offsiteFlags) Run(std streams) error {
+func (flags offsiteFlags) Run(std command.Streams) error {
 	start := time.Now()
 	if _, err := readManifest(flags.Dir); err != nil {
-		return unusableBackup(err)
+		return command.UnusableBackup(err)
 	}
 	_ = directory.RecordOffsite(flags.Dir, time.Time{}) // a full disk must not prevent the copy
 
@@ -42,9 +43,9 @@ func (flags offsiteFlags) Run(std streams) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(std.log, "--keep-within %q means %s\n", flags.KeepWithin, period)
+	fmt.Fprintf(std.Log, "--keep-within %q means %s\n", flags.KeepWithin, period)
 
-	ctx, cancel := cancelOnSignal()
+	ctx, cancel := command.CancelOnSignal()
 	defer cancel()
 
 	remove, err := directory.Stage(flags.Dir, flags.CopyTo)
@@ -54,18 +55,18 @@ func (flags offsiteFlags) Run(std streams) error {
 	defer remove()
 
 	verify := verifyFlags{flags.Dir, &flags.CopyTo}
-	if err := verify.Run(std, &backupCommands{summaryFlags: flags.summaryFlags}); err != nil {
+	if err := verify.Run(std, &backupCommands{SummaryFlags: flags.SummaryFlags}); err != nil {
 		return err
 	}
 	ours, err := readManifest(flags.CopyTo)
 	if err = cmp.Or(err, checkLocalRepository()); err != nil {
 		return err
 	}
-	copies, err := listCopies(ctx, std.log)
+	copies, err := listCopies(ctx, std.Log)
 	if err != nil {
 		return err
 	}
-	copiedUntil, err := checkOwner(ctx, std.log, copies, ours.Incarnation)
+	copiedUntil, err := checkOwner(ctx, std.Log, copies, ours.Incarnation)
 	if err != nil {
 		return err
 	}
@@ -105,20 +106,20 @@ func checkOwner(ctx context.Context, log io.Writer, copies []snapshot, incarnati
 }
 
 // upload adds a copy to the repository, and expires the old ones of the same cluster.
-func upload(ctx context.Context, std streams, flags offsiteFlags, copies []snapshot, incarnation string,
+func upload(ctx context.Context, std command.Streams, flags offsiteFlags, copies []snapshot, incarnation string,
 	keepHours int) error {
 	tag := clusterTag + incarnation
 
-	_, err := restic(ctx, std.log, "unlock") // removes only stale locks, which a killed run leaves
+	_, err := restic(ctx, std.Log, "unlock") // removes only stale locks, which a killed run leaves
 	if err == nil {
 		// With the lock's file, a restored copy would pass for a temporary one.
-		_, err = restic(ctx, std.log, "backup", "--host", resticHost, "--tag", tag, "--exclude", directory.StagingLock,
+		_, err = restic(ctx, std.Log, "backup", "--host", resticHost, "--tag", tag, "--exclude", directory.StagingLock,
 			flags.CopyTo)
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(textOutput(std, flags.summaryFlags), "copied off the site, with the tag", tag)
+	fmt.Fprintln(command.TextOutput(std, flags.SummaryFlags), "copied off the site, with the tag", tag)
 
 	// Release 00331e70 set no tags. Its copies must expire too, because they hold users that have been erased since.
 	var untagged error
@@ -126,15 +127,15 @@ func upload(ctx context.Context, std streams, flags offsiteFlags, copies []snaps
 		if hasClusterTag(s) || ctx.Err() != nil {
 			continue
 		}
-		m, err := manifestOf(ctx, std.log, s)
+		m, err := manifestOf(ctx, std.Log, s)
 		if err == nil {
-			_, err = restic(ctx, std.log, "tag", "--add", clusterTag+m.Incarnation, s.ID)
+			_, err = restic(ctx, std.Log, "tag", "--add", clusterTag+m.Incarnation, s.ID)
 		}
 		untagged = cmp.Or(untagged, err)
 	}
 
 	if keepHours > 0 {
-		_, err = restic(ctx, std.log, "forget", "--host", resticHost, "--tag", tag, "--group-by", "host",
+		_, err = restic(ctx, std.Log, "forget", "--host", resticHost, "--tag", tag, "--group-by", "host",
 			"--keep-within", fmt.Sprint(keepHours, "h"), "--prune", "--max-unused", "0")
 	}
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/internal/command"
 	"tandem/cli/progress"
 )
 
@@ -43,7 +44,7 @@ func TestEveryCommandWithAResultTakesJSON(t *testing.T) {
 }
 
 // expectSummary runs a command with -o json, and checks that it prints one document with the given text in it.
-func expectSummary(t *testing.T, code int, has string, args ...string) (ended outcome) {
+func expectSummary(t *testing.T, code int, has string, args ...string) (ended command.Outcome) {
 	t.Helper()
 	var out, log strings.Builder
 	got := Run(append([]string{"-o", "json"}, args...), nil, &out, &log)
@@ -70,7 +71,7 @@ func TestSummariesOfExportAndImport(t *testing.T) {
 
 	expectSummary(t, 0, `"dryRun":true,"created":1001,"valid":1001`, "import", file, "--dry-run")
 	expectSummary(t, ExitIncomplete, `"resume":["--first","1"]`, "import", file, "--gateway", onePage)
-	expectSummary(t, exitRejected, `"rejected":1001,"rejectedFile":`, "import", file, "--rejected", file+".rejected",
+	expectSummary(t, command.Failed, `"rejected":1001,"rejectedFile":`, "import", file, "--rejected", file+".rejected",
 		"--gateway", r.URL)
 }
 
@@ -91,7 +92,7 @@ func TestSummariesOfBackupAndRestore(t *testing.T) {
 	r.Must(204, "DELETE", "/api/user/a", "")
 	r.Must(201, "POST", "/api/user/", ada)
 	restore(0, `"writes":[{"op":"create","id":"a","before":null,"after":{"id":"a"`, "--overwrite", "--dry-run")
-	restore(exitDiffers, `"unchanged":1,"differences":{"notInBackup":{"count":1,"examples":["13AE742"]}}`, "--resume")
+	restore(command.Differs, `"unchanged":1,"differences":{"notInBackup":{"count":1,"examples":["13AE742"]}}`, "--resume")
 	restore(0, `"deleted":1,"unchanged":2,"differences":{}`, "--overwrite", "--prune")
 }
 
@@ -117,7 +118,7 @@ func TestCommandsFailIfTheirOutputDoes(t *testing.T) {
 		}
 
 		var log strings.Builder
-		if code := Run(args, nil, full, &log); code == 0 || strings.Count(log.String(), errOutput.Error()) != 1 {
+		if code := Run(args, nil, full, &log); code == 0 || strings.Count(log.String(), command.ErrOutput.Error()) != 1 {
 			t.Errorf("%s: exit code %d: %s", line, code, &log)
 		}
 	}
@@ -132,8 +133,7 @@ func TestMessagesEscapeWhatTheyQuote(t *testing.T) {
 	progress.Note(display, raw)
 	fmt.Fprintln(progress.Notes(display), raw)
 	progress.Stop(display)
-	printExcerpts([]string{raw}, &log)
-	if want := strings.Repeat(shown+"\n", 3); log.String() != want {
+	if want := strings.Repeat(shown+"\n", 2); log.String() != want {
 		t.Errorf("got %q, want %q", &log, want)
 	}
 
@@ -141,7 +141,7 @@ func TestMessagesEscapeWhatTheyQuote(t *testing.T) {
 		http.Error(w, `{"detail":"\u001b[2J\u202e"}`, http.StatusBadRequest)
 	}))
 	defer server.Close()
-	for command, code := range map[string]int{"export": ExitIncomplete, "changes": exitFailed, "status": ExitUnreachable} {
+	for command, code := range map[string]int{"export": ExitIncomplete, "changes": command.Failed, "status": ExitUnreachable} {
 		expectRun(t, code, shown, command, "--gateway", server.URL)
 	}
 }
@@ -154,7 +154,7 @@ func TestSummariesOfOneUser(t *testing.T) {
 	expectRun(t, 0, "1 user copied and 0 changes", "backup", f.dir, "--gateway", f.url)
 	r.run(t, 0, "has 1 user\n", "restore", f.dir, "--dry-run")
 	r.run(t, 0, "1 user restored", "restore", f.dir)
-	r.run(t, exitFailed, "it has 1 user;", "restore", f.dir)
+	r.run(t, command.Failed, "it has 1 user;", "restore", f.dir)
 	r.run(t, 0, "0 users created; 1 existed already and was left", "restore", f.dir, "--resume")
 	r.run(t, 0, "1 is as in the backup", "restore", f.dir, "--overwrite", "--dry-run")
 }

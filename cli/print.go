@@ -12,6 +12,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/mattn/go-runewidth"
 
+	"tandem/cli/internal/command"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
@@ -24,7 +25,7 @@ const maxAlignedWidth = 60
 
 // printUser prints a user and its ETag as a table or as JSON.
 func printUser(out io.Writer, flags *userCommands, user httpapi.TaggedUser) error {
-	user.ETag = bareTag(user.ETag)
+	user.ETag = command.BareTag(user.ETag)
 	if flags.Output == "json" {
 		encoder := json.NewEncoder(ndjson.Writer{To: out})
 		encoder.SetEscapeHTML(false)
@@ -139,16 +140,6 @@ func userCell(u *api.User, column api.Column) string {
 
 func printable(text string) string { return progress.Printable(text) }
 
-// printableLines is progress.Printable for a text whose line breaks are meant.
-func printableLines(text string) string {
-	lines := strings.Split(text, "\n")
-	for i, line := range lines {
-		lines[i] = progress.Printable(line)
-	}
-
-	return strings.Join(lines, "\n")
-}
-
 // columnWidths returns a copy of the column widths, in terminal cells, widened to fit rows. widths is nil at first.
 func columnWidths(widths []int, rows [][]string) []int {
 	widths = slices.Clone(widths)
@@ -183,11 +174,27 @@ func alignRows(rows [][]string, widths []int) string {
 	return lines.String()
 }
 
-// agreeing returns a number and the words that agree with it: "1 was", "2 were".
-func agreeing(n int64, one, several string) string {
-	if n == 1 {
-		return "1 " + one
+// outputFlags choose the form of a command's result.
+type outputFlags struct {
+	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
+}
+
+// printer writes the output of "tandem nodes" and "tandem index".
+type printer struct {
+	command.Streams
+	isJSON bool
+}
+
+// printResult writes text and then advice to standard output. If p.isJSON is set, it instead writes value there as one
+// line of JSON, and advice to standard error.
+func printResult(p printer, value any, text, advice string) error {
+	if !p.isJSON {
+		_, err := io.WriteString(p.Out, command.PrintableLines(text+advice))
+		return err
 	}
 
-	return strconv.FormatInt(n, 10) + " " + several
+	err := json.NewEncoder(ndjson.Writer{To: p.Out}).Encode(value)
+	_, _ = io.WriteString(p.Log, command.PrintableLines(advice)) // there is nowhere else to report a failure
+
+	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -40,7 +41,7 @@ func (private privateCommands) ProvideClient(parsed *kong.Context) (httpapi.Clie
 }
 
 // ProvidePrinter is like ProvideClient, for the chosen output format.
-func (private privateCommands) ProvidePrinter(std streams) printer {
+func (private privateCommands) ProvidePrinter(std command.Streams) printer {
 	return printer{std, private.Output == "json"}
 }
 
@@ -80,7 +81,7 @@ func (flags privateChangeFlags) Run(out printer, gateway httpapi.Client, parsed 
 
 	switch err := httpapi.SetPrivate(gateway, key, adds); {
 	case httpapi.ProblemOf(err).Code == api.CodeUncertain:
-		return exitError{ExitIncomplete, err}
+		return command.Exit(ExitIncomplete, err)
 	case err != nil:
 		return requestFailure(err)
 	}
@@ -88,10 +89,10 @@ func (flags privateChangeFlags) Run(out printer, gateway httpapi.Client, parsed 
 	err := printResult(out, map[string]any{"key": key, "private": adds},
 		fmt.Sprintf("the attribute %s is %s\n", key, state), "")
 	if adds && fieldName.MatchString(flags.Key) {
-		fmt.Fprintf(out.log, "warning: this hides only attributes.%s; every reader still sees the field %s, which cannot "+
+		fmt.Fprintf(out.Log, "warning: this hides only attributes.%s; every reader still sees the field %s, which cannot "+
 			"be private\n", key, strings.ToLower(key))
 	} else if adds {
-		noteUnused(gateway, key, out.log)
+		noteUnused(gateway, key, out.Log)
 	}
 
 	return err
@@ -135,7 +136,7 @@ func notePrivate(gateway httpapi.Client, log io.Writer) []string {
 	if err != nil {
 		fmt.Fprintln(log, "note: any private attributes were left out; cannot list them:", printable(err.Error()))
 	}
-	fmt.Fprint(log, printableLines(httpapi.LeftOut(gateway, keys)))
+	fmt.Fprint(log, command.PrintableLines(httpapi.LeftOut(gateway, keys)))
 
 	return keys
 }

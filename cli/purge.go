@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -44,26 +45,26 @@ func (purgeFlags) Help() string {
 }
 
 // Run runs "tandem purge".
-func (flags purgeFlags) Run(std streams) error {
-	gateway, err := newClient(flags.Flags, requestTimeout)
+func (flags purgeFlags) Run(std command.Streams) error {
+	gateway, err := newClient(flags.Flags, command.RequestTimeout)
 	if err != nil {
 		return err
 	}
 
-	defer noteOnSignal(std.log, "stopped waiting, but a purge that has begun continues on the nodes")()
+	defer command.NoteOnSignal(std.Log, "stopped waiting, but a purge that has begun continues on the nodes")()
 
-	result, err := awaitPurge(gateway, flags, std.log)
+	result, err := awaitPurge(gateway, flags, std.Log)
 	if err != nil {
-		return exitError{ExitUnreachable, fmt.Errorf("cannot purge through %s: %w", flags.Gateway, err)}
+		return command.Exit(ExitUnreachable, fmt.Errorf("cannot purge through %s: %w", flags.Gateway, err))
 	}
 
 	if flags.Output == "json" {
-		_ = json.NewEncoder(std.out).Encode(result) // Run reports a failed write
+		_ = json.NewEncoder(std.Out).Encode(result) // Run reports a failed write
 	} else {
-		printPurge(std.out, result)
+		printPurge(std.Out, result)
 	}
 
-	return exitError{code: purgeExitCode(result)}
+	return command.Exit(purgeExitCode(result), nil)
 }
 
 // awaitPurge starts a purge and polls it until no node is working on it, or the time is up.

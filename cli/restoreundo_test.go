@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 
+	"tandem/cli/internal/bulk"
 	"tandem/gateway/gatewaytest/ports"
 	"tandem/gateway/rest"
 )
@@ -222,7 +223,7 @@ func TestInterruptedUndoIsRepeated(t *testing.T) {
 	said := expectRun(t, 2, "repeat the command with --at 2026-01-05T09:00:02.000Z\n", "restore", f.dir, atSecond(2),
 		"--overwrite", "--gateway", gateway)
 	done := namesIn(t, target.URL)["old"]
-	if done < maxBatchLines || done == 1200 || strings.Contains(said, "meanwhile") ||
+	if done < bulk.MaxBatchLines || done == 1200 || strings.Contains(said, "meanwhile") ||
 		!strings.Contains(said, fmt.Sprintf(" %d changed", done)) {
 		t.Fatalf("%d users were undone: %s", done, said)
 	}
@@ -245,15 +246,4 @@ func TestUndoExitCodesForTheGateway(t *testing.T) {
 
 	closed := "http://" + ports.Reserve(t)
 	expectRun(t, 3, "cannot reach", "restore", f.dir, "--overwrite", "--gateway", closed)
-}
-
-func TestIDsFromStandardInputBeginAtItsOffset(t *testing.T) {
-	t.Parallel()
-	stdin := strings.NewReader("u5\nu7\n")
-	_, _ = stdin.Seek(3, io.SeekStart) // as after the shell's "read"
-
-	ids, err := selectedIDs(restoreFlags{IDsFrom: []string{"-"}}, stdin)
-	if err != nil || len(ids) != 1 || ids[0] != "u7" {
-		t.Errorf("got %q, %v; want only u7", ids, err)
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"tandem/cli/internal/command"
 	"tandem/cli/sink"
 	"tandem/client/httpapi"
 	"tandem/gateway/kafka"
@@ -76,8 +77,8 @@ func parseTopicRetention(text string) (time.Duration, error) {
 }
 
 // Run runs "tandem sink".
-func (flags sinkFlags) Run(std streams) error {
-	gateway, err := httpapi.New(flags.Flags, requestTimeout)
+func (flags sinkFlags) Run(std command.Streams) error {
+	gateway, err := httpapi.New(flags.Flags, command.RequestTimeout)
 	if err != nil {
 		return err
 	}
@@ -85,12 +86,12 @@ func (flags sinkFlags) Run(std streams) error {
 		gateway = httpapi.WithPrivate(gateway)
 	}
 
-	ctx, cancel := untilStopped(&std.out.to, &std.log)
+	ctx, cancel := command.UntilStopped(&std.Out.To, &std.Log)
 
 	// A slow status must not delay the feed, least of all when the nodes keep no events.
 	var warner sync.WaitGroup
 	warner.Go(func() {
-		warnWithoutRetention(httpapi.WithContext(ctx, gateway), std.log, "an outage of the sink or of Kafka of over "+
+		warnWithoutRetention(httpapi.WithContext(ctx, gateway), std.Log, "an outage of the sink or of Kafka of over "+
 			"10 s can lose events, including deletes; start the nodes with --event-retention")
 	})
 	defer warner.Wait()
@@ -100,19 +101,19 @@ func (flags sinkFlags) Run(std streams) error {
 	err = sink.Run(ctx, sink.Config{Gateway: gateway, Since: flags.Since, OnGap: flags.OnGap, Kafka: flags.Kafka,
 		Topic: flags.Topic, Partitions: cmp.Or(flags.Partitions, kafka.BrokerDefault), Retention: retention,
 		SaveEvery: time.Second, CheckEvery: 5 * time.Second, StopGrace: 5 * time.Second,
-		MetricsListen: flags.MetricsListen, Log: std.log})
+		MetricsListen: flags.MetricsListen, Log: std.Log})
 
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, sink.ErrMismatch):
-		return exitError{exitSinkGap, fmt.Errorf("%w\nUse --on-gap copy to publish a new copy of all users, or delete "+
-			"the topics %s and %[2]s%s to start over\n%s", err, flags.Topic, sink.PositionSuffix, tableAdvice)}
+		return command.Exit(exitSinkGap, fmt.Errorf("%w\nUse --on-gap copy to publish a new copy of all users, or delete "+
+			"the topics %s and %[2]s%s to start over\n%s", err, flags.Topic, sink.PositionSuffix, tableAdvice))
 	case errors.Is(err, kafka.ErrUnreachable):
-		return exitError{ExitUnreachable, err}
+		return command.Exit(ExitUnreachable, err)
 	case errors.Is(err, httpapi.ErrGap):
-		return exitError{exitSinkGap, fmt.Errorf("%w\nIf the topic was filled from another cluster, such as the "+
-			"one before a restore, use a new --topic\n%s", gapAdvice(err), tableAdvice)}
+		return command.Exit(exitSinkGap, fmt.Errorf("%w\nIf the topic was filled from another cluster, such as the "+
+			"one before a restore, use a new --topic\n%s", gapAdvice(err), tableAdvice))
 	}
 
 	return err

@@ -11,6 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -46,7 +47,7 @@ func (statusFlags) Help() string {
 }
 
 // Run runs "tandem status".
-func (flags statusFlags) Run(std streams) error {
+func (flags statusFlags) Run(std command.Streams) error {
 	gateway, err := newClient(flags.Flags, statusTimeout)
 	if err != nil {
 		return err
@@ -60,21 +61,21 @@ func (flags statusFlags) Run(std streams) error {
 		}
 
 		if flags.Watch && flags.Output == "table" {
-			fmt.Fprint(std.out, clearScreen)
+			fmt.Fprint(std.Out, clearScreen)
 		}
 
 		switch {
 		case err != nil:
-			fmt.Fprintf(std.log, "%s: cannot query %s: %v\n", proc.Program(), flags.Gateway, printable(err.Error()))
+			fmt.Fprintf(std.Log, "%s: cannot query %s: %v\n", proc.Program(), flags.Gateway, printable(err.Error()))
 			code = ExitUnreachable
 		case flags.Output == "json":
-			fmt.Fprint(std.out, text)
+			fmt.Fprint(std.Out, text)
 		default:
-			PrintStatus(std.out, overview)
+			PrintStatus(std.Out, overview)
 		}
 
-		if !flags.Watch || std.out.failed() {
-			return exitError{code: code}
+		if !flags.Watch || std.Out.Failed() {
+			return command.Exit(code, nil)
 		}
 		time.Sleep(watchInterval)
 	}

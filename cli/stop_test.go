@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"tandem/cli/internal/command"
 	"tandem/gateway/api"
 )
 
@@ -165,10 +166,10 @@ func TestMarksReachBackAsFarAsAPipeHolds(t *testing.T) {
 	var marks []mark
 	for n := range 1000 {
 		for range 3 { // heartbeats
-			marks = addMark(marks, mark{strconv.Itoa(n), int64(n) * maxPipeBytes / 8})
+			marks = addMark(marks, mark{strconv.Itoa(n), int64(n) * command.MaxPipeBytes / 8})
 		}
 	}
-	if got := lastToken(marks, 991*maxPipeBytes/8); got != "991" || len(marks) != 9 {
+	if got := lastToken(marks, 991*command.MaxPipeBytes/8); got != "991" || len(marks) != 9 {
 		t.Errorf("got the token %q among %d marks, want 991 among 9", got, len(marks))
 	}
 }

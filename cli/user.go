@@ -17,10 +17,10 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
 
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/internal/shell"
-	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire/proc"
 )
@@ -41,7 +41,7 @@ type userCommands struct {
 	Count  countFlags  `cmd:"" help:"Print the number of users."`
 }
 
-// The exit codes of "tandem user", beside 0, exitFailed and ExitUnreachable.
+// The exit codes of "tandem user", beside 0, command.Failed and ExitUnreachable.
 const (
 	exitNotFound = 4
 	exitConflict = 5
@@ -59,7 +59,7 @@ func (userCommands) Help() string {
 
 // ProvideClient is called by kong, which passes the result to the subcommand's Run.
 func (user userCommands) ProvideClient() (httpapi.Client, error) {
-	gateway, err := newClient(user.Flags, requestTimeout)
+	gateway, err := newClient(user.Flags, command.RequestTimeout)
 	if user.Meta {
 		gateway = httpapi.WithMeta(gateway)
 	}
@@ -92,7 +92,7 @@ func parseIDOrEmail(text string) (user idOrEmail, err error) {
 }
 
 // Run runs "tandem user get".
-func (flags getFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
+func (flags getFlags) Run(std command.Streams, user *userCommands, gateway httpapi.Client) error {
 	id, email := string(flags.User.id), string(flags.User.email)
 	if email != "" {
 		owner, err := findOnlyOwner(gateway, email)
@@ -107,10 +107,10 @@ func (flags getFlags) Run(std streams, user *userCommands, gateway httpapi.Clien
 	case err != nil:
 		return requestFailure(err)
 	case email != "" && !strings.EqualFold(found.Email, email):
-		return exitError{exitNotFound, fmt.Errorf("user %q no longer has the email %q", id, email)}
+		return command.Exit(exitNotFound, fmt.Errorf("user %q no longer has the email %q", id, email))
 	}
 
-	return printUser(std.out, user, found)
+	return printUser(std.Out, user, found)
 }
 
 // findOnlyOwner returns the user that has an email. It fails unless there is exactly one.
@@ -133,10 +133,10 @@ func findOnlyOwner(gateway httpapi.Client, email string) (api.User, error) {
 	case err != nil:
 		return api.User{}, requestFailure(err)
 	case len(owners) == 0:
-		return api.User{}, exitError{exitNotFound, fmt.Errorf("no user has the email %q", email)}
+		return api.User{}, command.Exit(exitNotFound, fmt.Errorf("no user has the email %q", email))
 	case len(owners) > 1:
-		return api.User{}, exitError{exitConflict, fmt.Errorf("several users have this email; list them with: %s user "+
-			"list %s", proc.Program(), printable(selection))}
+		return api.User{}, command.Exit(exitConflict, fmt.Errorf("several users have this email; list them with: %s user "+
+			"list %s", proc.Program(), printable(selection)))
 	}
 
 	return owners[0], nil
@@ -153,8 +153,9 @@ type createFlags struct {
 }
 
 // Run runs "tandem user create".
-func (flags createFlags) Run(std streams, parsed *kong.Context, user *userCommands, gateway httpapi.Client) error {
-	warnOfAttributes(parsed, flags.Attributes, std.log)
+func (flags createFlags) Run(std command.Streams, parsed *kong.Context, user *userCommands,
+	gateway httpapi.Client) error {
+	warnOfAttributes(parsed, flags.Attributes, std.Log)
 
 	id := cmp.Or((*string)(flags.ID), new(uuid.NewString()))
 	created, err := httpapi.CreateUser(gateway, httpapi.Fields{ID: id, Name: (*string)(&flags.Name),
@@ -166,7 +167,7 @@ func (flags createFlags) Run(std streams, parsed *kong.Context, user *userComman
 		return requestFailure(err)
 	}
 
-	return printUser(std.out, user, created)
+	return printUser(std.Out, user, created)
 }
 
 // selectionFlags choose the users of an update or a delete.
@@ -223,14 +224,15 @@ func warnOfAttributes(parsed *kong.Context, object jsonObject, log io.Writer) {
 }
 
 // Run runs "tandem user update".
-func (flags updateFlags) Run(std streams, parsed *kong.Context, user *userCommands, gateway httpapi.Client) error {
+func (flags updateFlags) Run(std command.Streams, parsed *kong.Context, user *userCommands,
+	gateway httpapi.Client) error {
 	if flags.Name == nil && flags.Email == nil && flags.Group == nil && flags.Attributes == "" {
 		return errors.New("nothing to change: give --name, --email, --group or --attributes")
 	}
 
-	warnOfAttributes(parsed, flags.Attributes, std.log)
+	warnOfAttributes(parsed, flags.Attributes, std.Log)
 	if user.Private && flags.Attributes == attributes.RemoveAll {
-		fmt.Fprintln(std.log, "warning: with --private, --attributes null also erases the private attributes")
+		fmt.Fprintln(std.Log, "warning: with --private, --attributes null also erases the private attributes")
 	}
 
 	change := httpapi.Fields{Name: (*string)(flags.Name), Email: (*string)(flags.Email), Group: (*int64)(flags.Group),
@@ -245,14 +247,14 @@ func (flags updateFlags) Run(std streams, parsed *kong.Context, user *userComman
 		return requestFailure(err)
 	}
 
-	return printUser(std.out, user, updated)
+	return printUser(std.Out, user, updated)
 }
 
 // deleteFlags are the flags of "tandem user delete".
 type deleteFlags struct{ selectionFlags }
 
 // Run runs "tandem user delete".
-func (flags deleteFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
+func (flags deleteFlags) Run(std command.Streams, user *userCommands, gateway httpapi.Client) error {
 	if flags.Filter != nil {
 		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: "delete"})
 	}
@@ -265,7 +267,7 @@ func (flags deleteFlags) Run(std streams, user *userCommands, gateway httpapi.Cl
 	if user.Output == "json" {
 		format = `{"id":"%s","deleted":true}` + "\n" // a valid id needs no escapes
 	}
-	_, err := fmt.Fprintf(std.out, format, flags.ID)
+	_, err := fmt.Fprintf(std.Out, format, flags.ID)
 
 	return err
 }
@@ -274,8 +276,8 @@ func (flags deleteFlags) Run(std streams, user *userCommands, gateway httpapi.Cl
 type countFlags struct{ searchFlags }
 
 // Run runs "tandem user count".
-func (flags countFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
-	count, err := httpapi.CountUsers(showingWarnings(gateway, std.log), searchQuery(flags.searchFlags))
+func (flags countFlags) Run(std command.Streams, user *userCommands, gateway httpapi.Client) error {
+	count, err := httpapi.CountUsers(showingWarnings(gateway, std.Log), searchQuery(flags.searchFlags))
 	if err != nil {
 		return requestFailure(err)
 	}
@@ -284,7 +286,7 @@ func (flags countFlags) Run(std streams, user *userCommands, gateway httpapi.Cli
 	if user.Output == "json" {
 		format = `{"count":%d}` + "\n"
 	}
-	_, err = fmt.Fprintf(std.out, format, count)
+	_, err = fmt.Fprintf(std.Out, format, count)
 
 	return err
 }
@@ -333,16 +335,7 @@ func popValue(scan *kong.Scanner) (string, error) {
 	return token.String(), err
 }
 
-func parseUserID(id string) (userID, error) {
-	if strings.Contains(id, "@") {
-		return "", fmt.Errorf(`an id cannot contain '@'; "%s user get EMAIL" shows the id for an email`, proc.Program())
-	}
-	if shard.IsLegacyID(id) {
-		return userID(id), nil
-	}
-
-	return userID(id), shard.CheckID(id)
-}
+func parseUserID(id string) (userID, error) { return userID(id), command.CheckID(id) }
 
 func parseExactText(text string) (exactText, error) {
 	if !utf8.ValidString(text) {
@@ -373,18 +366,11 @@ func parseJSONObject(text string) (jsonObject, error) {
 // parseEntityTag accepts an ETag with or without its quotes, which a shell removes. It rejects an empty ETag, so that
 // an unset shell variable does not make a write unconditional.
 func parseEntityTag(text string) (entityTag, error) {
-	bare := bareTag(text)
+	bare := command.BareTag(text)
 	list, err := api.ParseTags(`"`+bare+`"`, false)
 	if err != nil || len(list.Tags) != 1 {
 		return "", fmt.Errorf("expected an ETag such as 1-7-5f3a9c01, found %.80q", text)
 	}
 
 	return entityTag(`"` + bare + `"`), nil
-}
-
-// bareTag returns an ETag without its quotes, and without the W/ prefix or gzip suffix that compression adds.
-func bareTag(tag string) string {
-	unquoted := strings.Trim(strings.TrimPrefix(tag, "W/"), `"`)
-
-	return strings.TrimSuffix(unquoted, api.GzipSuffix)
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/cli/internal/bulk"
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/ports"
@@ -62,8 +64,8 @@ func TestUserLifeCycle(t *testing.T) {
 		{[]string{"create", want.ID, "--name=", "--email=", "--group=1"}, exitConflict, "already exists"},
 		{[]string{"update", want.ID, "--group=2", "--if-match", created.ETag}, exitConflict, "If-Match"},
 		{[]string{"delete", want.ID, "--if-match", created.ETag}, exitConflict, "If-Match"},
-		{[]string{"update", want.ID}, exitFailed, "nothing to change"},
-		{[]string{"update", want.ID, "--name", strings.Repeat("x", 20000)}, exitFailed, "16384"},
+		{[]string{"update", want.ID}, command.Failed, "nothing to change"},
+		{[]string{"update", want.ID, "--name", strings.Repeat("x", 20000)}, command.Failed, "16384"},
 		{[]string{"get", want.ID}, 0, `A\x1b[2J\n<\u202e>`},
 		{[]string{"count"}, 0, "1\n"},
 		{[]string{"delete", want.ID, "--if-match", `W/"` + updated.ETag + `"`}, 0, "deleted a~1\n"},
@@ -81,7 +83,7 @@ func TestUserLifeCycle(t *testing.T) {
 func TestUserList(t *testing.T) {
 	t.Parallel()
 	url := newRig(t, ample, ample).URL
-	const total = maxPageUsers + 50
+	const total = bulk.MaxPageUsers + 50
 
 	var lines strings.Builder
 	for i := range total {

@@ -12,10 +12,12 @@ import (
 	"github.com/go-json-experiment/json"
 	"golang.org/x/term"
 
+	"tandem/cli/internal/command"
 	"tandem/cli/internal/filtercheck"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/internal/scratch"
+	"tandem/shard"
 )
 
 // An update or delete by filter first saves the id and ETag of every match, and then writes those versions only. So it
@@ -42,22 +44,22 @@ type bulkSummary struct {
 	DryRun    bool       `json:"dryRun"`
 
 	Doubt *filtercheck.Doubt `json:"doubt,omitzero"`
-	outcome
+	command.Outcome
 }
 
 var errMatchFile = errors.New("cannot keep the matches in a temporary file (TMPDIR)")
 
 // runBulk runs "tandem user update" or "tandem user delete" with a filter.
-func runBulk(std streams, user *userCommands, flags selectionFlags, write bulkWrite) error {
+func runBulk(std command.Streams, user *userCommands, flags selectionFlags, write bulkWrite) error {
 	asks := !flags.Yes && !flags.DryRun
-	if file, isFile := std.in.(*os.File); asks && isFile && !term.IsTerminal(int(file.Fd())) {
+	if file, isFile := std.In.(*os.File); asks && isFile && !term.IsTerminal(int(file.Fd())) {
 		return errors.New("cannot ask for confirmation without a terminal; see the matches with --dry-run, and " +
 			"confirm with --yes")
 	}
 
-	gateway, err := httpapi.NewBulk(user.Flags, requestTimeout+api.ScanTimeout) // a scan sends nothing until it ends
+	gateway, err := httpapi.NewBulk(user.Flags, command.RequestTimeout+api.ScanTimeout) // a scan is silent until it ends
 	if err != nil {
-		return exitError{ExitUnreachable, err}
+		return command.Exit(ExitUnreachable, err)
 	}
 	if user.Private {
 		gateway = httpapi.WithPrivate(gateway)
@@ -79,16 +81,16 @@ func runBulk(std streams, user *userCommands, flags selectionFlags, write bulkWr
 	if !flags.TrustFilter {
 		excluded, required := expectedKeys(conditions, write.User)
 		for _, key := range required {
-			noteUnused(gateway, key, std.log)
+			noteUnused(gateway, key, std.Log)
 		}
-		unused, err := unusedFields(gateway, excluded, std.log)
+		unused, err := unusedFields(gateway, excluded, std.Log)
 		if err != nil {
 			return requestFailure(err)
 		}
 		job.check = filtercheck.New(conditions, unused, string(write.User.Attributes))
 	}
 
-	summary, err := saveMatches(gateway, job, matches, std.log)
+	summary, err := saveMatches(gateway, job, matches, std.Log)
 	switch {
 	case lacksStrict(err):
 		return errors.New("the gateway's release cannot check a filter strictly, so nothing was written; upgrade it")
@@ -98,8 +100,8 @@ func runBulk(std streams, user *userCommands, flags selectionFlags, write bulkWr
 		return requestFailure(err)
 	}
 
-	format := summaryFlags(user.outputFlags)
-	text := textOutput(std, format)
+	format := command.SummaryFlags(user.outputFlags)
+	text := command.TextOutput(std, format)
 	if summary.Remaining > 0 {
 		fmt.Fprint(text, sampleTable(summary.Sample, job))
 	}
@@ -108,44 +110,44 @@ func runBulk(std streams, user *userCommands, flags selectionFlags, write bulkWr
 	}
 
 	if summary.Matched == 0 {
-		noteArrays(gateway, conditions, std.log)
+		noteArrays(gateway, conditions, std.Log)
 	}
 	if email := write.User.Email; email != nil && *email != "" && summary.Matched > 1 {
-		fmt.Fprintln(std.log, "warning: all these users would have the same email")
+		fmt.Fprintln(std.Log, "warning: all these users would have the same email")
 	}
 	if doubt := summary.Doubt; doubt != nil {
-		fmt.Fprintf(std.log, "\nwarning: the filter may select this user by accident: %s\n%s\n", printable(doubt.Reason),
+		fmt.Fprintf(std.Log, "\nwarning: the filter may select this user by accident: %s\n%s\n", printable(doubt.Reason),
 			sampleTable([]api.User{doubt.User}, job))
 
 		const advice = "correct the filter, or confirm it with --trust-filter"
 		if !flags.DryRun {
 			return errors.New("nothing was written; " + advice)
 		}
-		fmt.Fprintln(std.log, "Without --dry-run, the command would stop here; "+advice)
+		fmt.Fprintln(std.Log, "Without --dry-run, the command would stop here; "+advice)
 	}
 
 	if summary.Remaining > 0 && !flags.DryRun {
-		if asks && !confirm(std.in, text) {
+		if asks && !confirm(std.In, text) {
 			return errors.New("not confirmed; nothing was written")
 		}
 
-		ctx, release := untilStopped(&std.log) // until now, a signal may simply kill the command
+		ctx, release := command.UntilStopped(&std.Log) // until now, a signal may simply kill the command
 		defer release()
-		summary, err = writeMatches(ctx, gateway, write, matches, summary, std.log)
+		summary, err = writeMatches(ctx, gateway, write, matches, summary, std.Log)
 		fmt.Fprintln(text, bulkResultText(write, summary))
 	}
 
 	summary.DryRun = flags.DryRun
-	summary.outcome = outcome{Complete: err == nil, Seconds: secondsSince(start)}
-	printSummary(std.out, format, summary)
+	summary.Outcome = command.Outcome{Complete: err == nil, Seconds: command.SecondsSince(start)}
+	command.PrintSummary(std.Out, format, summary)
 
 	switch {
 	case httpapi.IsDenied(err):
 		return requestFailure(err)
 	case err != nil:
-		return exitError{ExitIncomplete, fmt.Errorf("%s incomplete: %w; repeat the command to finish it", write.Op, err)}
+		return command.Exit(ExitIncomplete, fmt.Errorf("%s incomplete: %w; repeat the command to finish it", write.Op, err))
 	case summary.Skipped+summary.Rejected > 0:
-		return exitError{code: exitConflict}
+		return command.Exit(exitConflict, nil)
 	}
 
 	return nil
@@ -166,15 +168,15 @@ func bulkPlanText(write bulkWrite, s bulkSummary) (text string) {
 		text = fmt.Sprintf("and %d more\n", more)
 	}
 
-	text += fmt.Sprintf("The filter matches %d of %s", s.Matched, agreeing(int64(s.Total), "user", "users"))
+	text += fmt.Sprintf("The filter matches %d of %s", s.Matched, shard.Quantity(s.Total, "user"))
 	if s.Unchanged > 0 {
-		text += "; " + agreeing(s.Unchanged, "has", "have") + " the new values already"
+		text += "; " + command.Agreeing(s.Unchanged, "has", "have") + " the new values already"
 	}
 	if s.Remaining == 0 {
 		return text + ". There is nothing to " + write.Op + ".\n"
 	}
 
-	text += ".\nTo " + write.Op + ": " + agreeing(s.Remaining, "user", "users")
+	text += ".\nTo " + write.Op + ": " + shard.Quantity(s.Remaining, "user")
 	if write.Op == "update" {
 		change, _ := json.Marshal(write.User) // the flags were validated
 		text += ", with " + printable(string(change))

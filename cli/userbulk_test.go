@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"tandem/cli/internal/command"
 	"tandem/gateway/rest"
 	"tandem/wire"
 )
@@ -79,11 +80,11 @@ func TestBulkWritesNothingUnconfirmed(t *testing.T) {
 	})
 
 	for _, answer := range []string{"", "\n", "n\n", "y", "yes?\n"} {
-		runBulkCommand(t, exitFailed, url, strings.NewReader(answer), "delete --filter=id:*")
+		runBulkCommand(t, command.Failed, url, strings.NewReader(answer), "delete --filter=id:*")
 	}
 	null, _ := os.Open(os.DevNull)
 	defer null.Close()
-	if _, log := runBulkCommand(t, exitFailed, url, null, "delete --filter=id:*"); !strings.Contains(log, "--yes") {
+	if _, log := runBulkCommand(t, command.Failed, url, null, "delete --filter=id:*"); !strings.Contains(log, "--yes") {
 		t.Errorf("without a terminal: %s", log)
 	}
 	if s, _ := runBulkCommand(t, 0, url, null, "delete --filter=id:* --yes --dry-run"); s.Remaining != 4 {
@@ -116,7 +117,7 @@ func TestBulkRefusesALaxGateway(t *testing.T) {
 	}))
 	defer earlier.Close()
 
-	expectRun(t, exitFailed, "upgrade it", "user", "delete", "--filter=id:*", "--yes", "--gateway", earlier.URL)
+	expectRun(t, command.Failed, "upgrade it", "user", "delete", "--filter=id:*", "--yes", "--gateway", earlier.URL)
 }
 
 func TestRepeatedBulkUpdateWritesOnlyTheRest(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/cli/internal/bulk"
+	"tandem/cli/internal/command"
 	"tandem/wire"
 )
 
@@ -130,7 +132,7 @@ func TestAnAccidentalMatchStopsABulkWrite(t *testing.T) {
 		`ann@example.org`:                         `email="ann@example.org"`,
 	} {
 		for _, patch := range []string{"", `{"blocked":true}`} {
-			if code, out := runJob(url, filter, patch); code != exitFailed || !strings.Contains(out, says) {
+			if code, out := runJob(url, filter, patch); code != command.Failed || !strings.Contains(out, says) {
 				t.Errorf("%s: exit code %d, want a stop with %q:\n%s", filter, code, says, out)
 			}
 		}
@@ -139,12 +141,12 @@ func TestAnAccidentalMatchStopsABulkWrite(t *testing.T) {
 
 func TestOneOddUserOnALaterPageStopsABulkWrite(t *testing.T) {
 	t.Parallel()
-	r := newBulkRig(t, maxPageUsers+1)
+	r := newBulkRig(t, bulk.MaxPageUsers+1)
 	_, list, _ := runUser(r.URL, "list", "--fields=id")
-	last := strings.Fields(list)[maxPageUsers+1]
+	last := strings.Fields(list)[bulk.MaxPageUsers+1]
 	r.Must(200, "PUT", "/api/user/"+last, `{"attributes":{"verified":"yes"}}`)
 
-	if code, out := runJob(r.URL, "NOT $verified=true", ""); code != exitFailed || !strings.Contains(out, `"yes"`) {
+	if code, out := runJob(r.URL, "NOT $verified=true", ""); code != command.Failed || !strings.Contains(out, `"yes"`) {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 	if _, out := runJob(r.URL, "NOT $verified=true", "", "--trust-filter"); !strings.Contains(out, "1001 deleted") {

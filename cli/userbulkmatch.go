@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"tandem/cli/internal/bulk"
 	"tandem/cli/internal/filtercheck"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
@@ -59,7 +60,7 @@ func unusedFields(gateway httpapi.Client, fields []string, log io.Writer) ([]str
 	var unused []string
 	for _, field := range fields {
 		query := url.Values{"filter": {field + ":* OR " + field + "!=0"}, "fields": {"id"}} // != finds empty values
-		page, _, err := fetchPage(context.Background(), gateway, query, "", 1, log)
+		page, _, err := bulk.FetchPage(context.Background(), gateway, query, "", 1, log)
 		if err != nil {
 			return nil, err
 		}
@@ -108,9 +109,9 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 	defer progress.Stop(display)
 
 	var page httpapi.Page
-	for limit, more := maxPageUsers, true; more; more = page.Next != "" {
+	for limit, more := bulk.MaxPageUsers, true; more; more = page.Next != "" {
 		progress.Set(display, progress.Update{Phase: "matching", Unit: "users", Done: s.Matched})
-		page, limit, err = fetchPage(context.Background(), gateway, query, page.Next, limit, progress.Notes(display))
+		page, limit, err = bulk.FetchPage(context.Background(), gateway, query, page.Next, limit, progress.Notes(display))
 		if err != nil {
 			return s, err
 		}

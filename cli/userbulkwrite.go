@@ -14,6 +14,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"tandem/cli/internal/bulk"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
 )
@@ -28,6 +29,13 @@ const (
 // bulkPatience is how long the writes of a batch are repeated. It outlasts the restart of a gateway or a node.
 const bulkPatience = 30 * time.Second
 
+// matchBatch has the writes of some matches, and the id of each.
+type matchBatch struct {
+	ids    []string
+	writes []*bulk.Write
+	err    error
+}
+
 // writeMatches writes the users in a file from saveMatches, and adds the results to s. After a signal or a failure it
 // still awaits the batches in flight, so that the counts are exact.
 func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, file io.ReaderAt, s bulkSummary,
@@ -38,7 +46,7 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 	defer progress.Stop(display)
 
 	matches := bufio.NewReader(io.NewSectionReader(file, 0, math.MaxInt64))
-	finished := make(chan importBatch)
+	finished := make(chan matchBatch)
 	total, unsent := s.Remaining, s.Remaining
 
 	for inFlight := 0; ; inFlight-- {
@@ -47,12 +55,13 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 			if err != nil {
 				stop(err)
 			}
-			unsent -= int64(len(batch))
+			unsent -= int64(len(batch.ids))
 			go func() {
 				retrying, cancel := context.WithTimeout(ctx, bulkPatience)
 				defer cancel()
-				via := sender{postMatches, importFlags{}, func(string) {}, bulkPatience, maxBatchBytes, maxBatchBytes}
-				finished <- importBatch{lines: batch, err: sendLines(retrying, &via, gateway, batch)}
+				via := bulk.NewSender(postMatches, bulkPatience, func(string) {})
+				batch.err = bulk.Send(retrying, via, gateway, batch.writes)
+				finished <- batch
 			}()
 		}
 		if inFlight == 0 {
@@ -61,8 +70,8 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 
 		progress.Set(display, progress.Update{Phase: "writing", Unit: "users", Done: total - s.Remaining, Total: total})
 		batch := <-finished
-		for i := range batch.lines {
-			s = countMatch(s, &batch.lines[i], display)
+		for i, id := range batch.ids {
+			s = countMatch(s, id, batch.writes[i], display)
 		}
 		if batch.err != nil {
 			stop(batch.err)
@@ -77,21 +86,19 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 }
 
 // readMatches returns the writes of the next n matches, or of fewer if they are large.
-func readMatches(matches *bufio.Reader, write bulkWrite, n int64) ([]importLine, error) {
-	batch := make([]importLine, 0, n)
+func readMatches(matches *bufio.Reader, write bulkWrite, n int64) (batch matchBatch, _ error) {
 	for size := 0; n > 0 && size < bulkBatchBytes; n-- {
 		match, err := matches.ReadString('\n')
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", errMatchFile, err)
+			return matchBatch{}, fmt.Errorf("%w: %w", errMatchFile, err)
 		}
 
 		id, etag, _ := strings.Cut(strings.TrimSpace(match), " ")
 		write.User.ID, write.IfMatch = &id, etag
-		line := importLine{etag: etag}
-		line.ID = id
-		line.Text, _ = json.Marshal(&write) // the flags were validated
-		batch = append(batch, line)
-		size += len(line.Text)
+		line := &bulk.Write{ETag: etag}
+		line.Body, _ = json.Marshal(&write) // the flags were validated
+		batch.ids, batch.writes = append(batch.ids, id), append(batch.writes, line)
+		size += len(line.Body)
 	}
 
 	return batch, nil
@@ -99,21 +106,21 @@ func readMatches(matches *bufio.Reader, write bulkWrite, n int64) ([]importLine,
 
 // postMatches sends lines with an idempotency key, so that the counts are exact. Their ETags make it safe to repeat
 // them after the key has expired. But a write may then fail because of its own earlier attempt, so a doubt remains.
-func postMatches(gateway httpapi.Client, lines []*importLine, _ importFlags) (err error) {
+func postMatches(gateway httpapi.Client, lines []*bulk.Write) (err error) {
 	writes := make([]httpapi.Write, len(lines))
 	for i, line := range lines {
-		writes[i] = httpapi.Write{Line: line.Text, IfMatch: line.etag}
+		writes[i] = httpapi.Write{Line: line.Body, IfMatch: line.ETag}
 	}
 	httpapi.WriteAll(gateway, writes)
 
 	for i, write := range writes {
 		line, status := lines[i], httpapi.StatusOf(write.Err)
-		line.maybeCreated = line.maybeCreated || errors.Is(write.Err, httpapi.ErrUncertain)
+		line.MaybeApplied = line.MaybeApplied || errors.Is(write.Err, httpapi.ErrUncertain)
 		switch {
 		case write.Err == nil:
-			line.state = lineChanged
+			line.State = bulk.Changed
 		case status == http.StatusPreconditionFailed, status == http.StatusConflict, status == http.StatusUnprocessableEntity:
-			reject(line, status, write.Err.Error())
+			bulk.Reject(line, status, write.Err.Error())
 		default: // the other users would fare no better
 			err = write.Err
 		}
@@ -123,19 +130,19 @@ func postMatches(gateway httpapi.Client, lines []*importLine, _ importFlags) (er
 }
 
 // countMatch adds the result of a write to s, and reports a user that needs attention.
-func countMatch(s bulkSummary, line *importLine, display progress.Display) bulkSummary {
+func countMatch(s bulkSummary, id string, line *bulk.Write, display progress.Display) bulkSummary {
 	switch {
-	case isWritten(line):
+	case bulk.IsWritten(line.State):
 		s.Written++
-	case line.maybeCreated:
+	case line.MaybeApplied:
 		s.Uncertain++
-		progress.Note(display, "uncertain "+line.ID+": the write may have been applied")
-	case line.status == http.StatusPreconditionFailed:
+		progress.Note(display, "uncertain "+id+": the write may have been applied")
+	case line.Status == http.StatusPreconditionFailed:
 		s.Skipped++
-		progress.Note(display, "skipped "+line.ID+": the user was changed or deleted after it matched")
-	case line.state == lineRejected:
+		progress.Note(display, "skipped "+id+": the user was changed or deleted after it matched")
+	case line.State == bulk.Rejected:
 		s.Rejected++
-		progress.Note(display, "rejected "+line.ID+": "+line.reason)
+		progress.Note(display, "rejected "+id+": "+line.Reason)
 	default:
 		return s
 	}

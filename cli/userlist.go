@@ -12,6 +12,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/internal/bulk"
+	"tandem/cli/internal/command"
 	"tandem/cli/userfile"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
@@ -68,17 +70,17 @@ func (flags listFlags) Validate(parsed *kong.Context) error {
 
 // Run runs "tandem user list". After a failure it leaves the JSON array unclosed, so that no parser mistakes the output
 // for a complete list.
-func (flags listFlags) Run(std streams, user *userCommands, gateway httpapi.Client) error {
+func (flags listFlags) Run(std command.Streams, user *userCommands, gateway httpapi.Client) error {
 	var widths []int
 	listed := 0
 	columns := userColumns(string(flags.Fields), user.Meta, flags.Attributes)
-	gateway = showingWarnings(gateway, std.log)
+	gateway = showingWarnings(gateway, std.Log)
 
 	for at := startOfList(flags); at.left > 0; {
 		users, next, err := httpapi.ReadUsers(gateway, pageQuery(flags, at))
 		if err != nil {
 			text := strings.Replace(err.Error(), api.AddPrivate, "add --private", 1)
-			return exitError{failureCode(err), errors.New(printable(text))}
+			return command.Exit(failureCode(err), errors.New(printable(text)))
 		}
 		at = advance(at, users, next)
 		if len(users) == 0 && at.left > 0 { // a search goes on; the header waits for the widths of the first users
@@ -93,13 +95,13 @@ func (flags listFlags) Run(std streams, user *userCommands, gateway httpapi.Clie
 			widths = columnWidths(widths, rows)
 			page = alignRows(rows, widths)
 		}
-		if _, err = io.WriteString(std.out, page); err != nil {
+		if _, err = io.WriteString(std.Out, page); err != nil {
 			return err
 		}
 		listed += len(users)
 	}
 	if !user.Private {
-		noteHiddenColumns(gateway, columns, std.log)
+		noteHiddenColumns(gateway, columns, std.Log)
 	}
 
 	return nil
@@ -147,7 +149,7 @@ func pageQuery(flags listFlags, at listPosition) url.Values {
 	if flags.Fields != "" {
 		query.Set("fields", string(flags.Fields)+",id") // advance needs the id
 	}
-	limit := strconv.FormatInt(min(at.left, maxPageUsers), 10)
+	limit := strconv.FormatInt(min(at.left, bulk.MaxPageUsers), 10)
 
 	switch {
 	case len(at.ids) > 0:

@@ -1,5 +1,9 @@
 package lint
 
+// cliWriter is what both an import and a restore may import.
+var cliWriter = []string{"wire", "wire/proc", "shard", "gateway/api", "client/httpapi", "internal/...", "cli/progress",
+	"cli/uniques", "cli/internal/command", "cli/internal/bulk", "cli/internal/preview"}
+
 // cliRows describes the client and the command line.
 var cliRows = map[string]row{
 	"cli/userfile": {tool: true, imports: []string{"gateway/api", "cli/moment", "cli/userfile/...",
@@ -25,6 +29,17 @@ var cliRows = map[string]row{
 		"cli/userfile/members", "internal/shell"}},
 	"cli/progress": {tool: true},
 
+	"cli/internal/command": {tool: true, imports: []string{"shard", "wire/proc", "gateway/api", "cli/backup/manifest",
+		"cli/progress", "internal/ndjson"}},
+	"cli/internal/bulk": {tool: true, imports: []string{"shard", "gateway/api", "client/httpapi", "cli/uniques",
+		"cli/internal/command"}},
+	"cli/internal/preview": {tool: true, imports: []string{"shard/attributes", "gateway/api", "cli/progress"}},
+	"cli/internal/constraint": {tool: true, imports: []string{"shard", "gateway/api", "client/httpapi", "cli/uniques",
+		"cli/internal/bulk"}},
+	"cli/internal/importer": {tool: true, imports: with(cliWriter, "wire/host", "shard/attributes", "cli/userfile/...",
+		"cli/internal/lookup")},
+	"cli/internal/restore": {tool: true, imports: with(cliWriter, "wire/textfile", "cli/backup/...", "cli/moment",
+		"cli/internal/constraint")},
 	"cli/internal/filtercheck": {tool: true, imports: []string{"shard", "shard/attributes", "shard/search", "gateway/api"}},
 
 	"client": {perPackage: "the Go client", imports: []string{"client/httpapi", "gateway/api", "gateway/router",
@@ -34,8 +49,8 @@ var cliRows = map[string]row{
 	"client/httpapi": {perPackage: "the Go client", imports: []string{"wire/textfile", "shard", "shard/feed",
 		"gateway/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...", "cli/moment",
-		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress", "cli/internal/lookup",
-		"shard/attributes", "cli/uniques", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev",
+		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
+		"shard/attributes", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev",
 		"internal/...", "cli/internal/...")},
 	"cli/dev": {tool: true, imports: []string{"shard", "wire/host", "wire/proc", "wire/textapi", "gateway/api", "client/httpapi",
 		"internal/shell"}},

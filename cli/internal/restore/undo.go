@@ -1,0 +1,268 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/cli/backup"
+	"tandem/cli/internal/bulk"
+	"tandem/cli/internal/command"
+	"tandem/cli/internal/preview"
+	"tandem/cli/progress"
+	"tandem/client/httpapi"
+	"tandem/shard"
+)
+
+// undoResult counts the selected users by what was done with them, or in a dry run would be.
+type undoResult struct {
+	equal, created, updated, deleted int64
+
+	newer    sample // they did not exist at the backup's time, and --prune was not given
+	unpruned sample // they would have been deleted, if their shard's file were intact
+	raced    sample // someone else wrote them after the census
+	rejected sample
+	unknown  sample // selected ids that neither side has
+	blocked  sample // another user keeps one of their unique values
+
+	waiting    []backup.Pair   // the users that need unique values which others may have yet to give up
+	incomplete map[string]bool // the users that have had an interim write, but not their last one
+}
+
+// undo makes the selected users of a cluster equal to the backup. Nothing is remembered between runs: a repeated undo
+// finds the differences that remain.
+type undo struct {
+	job     job
+	census  backup.Census
+	sender  *bulk.Sender
+	display progress.Display
+	repeat  string // the advice on how to continue
+	result  undoResult
+}
+
+// startUndo takes a census of the cluster. Unless it fails, finishUndo must follow.
+func startUndo(ctx context.Context, j job) (*undo, error) {
+	// Ask for one user, because a count would need shards that a selection does not.
+	_, _, err := httpapi.ReadUsers(j.gateway, url.Values{"id": {probeID(j.plan)}})
+	if err != nil {
+		return nil, unusableGateway(err)
+	}
+	j.plan.Plain, err = isPlainTarget(ctx, j)
+	if err == nil {
+		j, err = markPrivate(ctx, j)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	repeat := "repeat the command with " + backup.Selector(j.plan)
+	j.summary.Resume = strings.Fields(backup.Selector(j.plan))
+	if !j.flags.DryRun {
+		fmt.Fprintf(j.Log, "restoring the state at %s; if interrupted, %s\n", stateTime(j.plan), repeat)
+	}
+
+	display := progress.Start(j.Log)
+	census, err := backup.TakeCensus(j.plan, clusterUsers(ctx, j, display))
+	progress.Stop(display) // before a dry run's listing, which may go to the same terminal
+	if err != nil {
+		return nil, stopped(ctx, err, repeat)
+	}
+
+	sender := bulk.NewSender(bulk.Post, command.RequestTimeout, nil) // sendWrites sets where its notes go
+
+	return &undo{j, census, sender, progress.Start(j.Log), repeat, undoResult{incomplete: map[string]bool{}}}, nil
+}
+
+// finishUndo releases an undo and reports its result. err is what stopped it early, if anything.
+func finishUndo(ctx context.Context, u *undo, err error) error {
+	progress.Stop(u.display)
+	u.census.Close()
+
+	j, r := u.job, u.result
+	j.summary.Complete = err == nil
+	j.summary.Created, j.summary.Changed = r.created, r.updated
+	j.summary.Deleted, j.summary.Unchanged = r.deleted, r.equal
+	addDifferences(j.summary, map[string]sample{"unknownId": r.unknown, "notInBackup": r.newer,
+		"damagedShard": r.unpruned, "writtenMeanwhile": r.raced, "rejected": r.rejected, "valueTaken": r.blocked})
+
+	for _, id := range slices.Sorted(maps.Keys(r.incomplete)) {
+		fmt.Fprintf(j.Log, "user %q may lack a unique value until the undo is repeated\n", id)
+	}
+	if err != nil {
+		fmt.Fprintln(j.Log, "so far:", describeUndo(r, j.flags.DryRun))
+		return stopped(ctx, err, u.repeat)
+	}
+
+	warnOfMissingConstraints(j)
+	return reportUndo(j, r, u.repeat)
+}
+
+// writeDifferences writes the users that differ, or lists them in a dry run. It leaves those that need a unique value
+// of another in u.result.waiting.
+func writeDifferences(ctx context.Context, u *undo) error {
+	j := u.job
+
+	// Nothing refuses the writes of a dry run, so all of them are planned as if they had to wait.
+	allWait := false
+	if j.flags.DryRun {
+		fields, _, err := httpapi.UniqueFields(j.gateway)
+		if err != nil {
+			progress.Note(u.display, "warning: unique values are not checked: "+err.Error())
+		}
+		allWait = len(fields) > 0
+	}
+
+	for pairs, err := range pendingWrites(ctx, j, u.census, &u.result) {
+		if err != nil {
+			return err
+		}
+
+		writes, err := writeUsers(ctx, u, pairs)
+		if j.flags.DryRun && j.flags.Output == "json" {
+			j.summary.Writes = append(j.summary.Writes, planWrites(writes, j.private)...)
+		} else if j.flags.DryRun {
+			_, printErr := io.WriteString(j.text, preview.Describe(planWrites(writes, j.private)))
+			err = cmp.Or(printErr, err)
+		}
+
+		for _, w := range writes {
+			isTaken := w.line.State == bulk.Taken
+			if isTaken || (allWait && !isUnmet(w.line)) {
+				u.result.waiting = append(u.result.waiting, w.pair)
+			} else {
+				u.result = countWrite(u.result, w, u.display)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		showWritten(u)
+	}
+
+	return nil
+}
+
+func showWritten(u *undo) {
+	if r := u.result; !u.job.flags.DryRun { // a bar would run into the listing
+		progress.Set(u.display, progress.Update{Phase: "writing", Unit: "users", Done: r.created + r.updated + r.deleted})
+	}
+}
+
+// pendingWrites compares one part of the backup after another with a census, and yields the users to write in batches.
+// It counts all other users in r. An error ends the sequence.
+func pendingWrites(ctx context.Context, j job, census backup.Census, r *undoResult) iter.Seq2[[]backup.Pair,
+	error] {
+	return func(yield func([]backup.Pair, error) bool) {
+		known := make([]bool, len(j.plan.IDs))
+		var pending []backup.Pair
+		size := 0
+
+		for shard, source := range j.plan.Sources {
+			if source.IsLost() { // its users might get outdated values
+				continue
+			}
+
+			for pair, err := range backup.Compare(ctx, j.plan, census, shard) {
+				if err != nil {
+					yield(nil, err)
+					return
+				}
+				i, found := slices.BinarySearch(j.plan.IDs, pair.ID)
+				if found {
+					known[i] = true
+				}
+
+				switch {
+				case pair.Matches(pair.Seen):
+					r.equal++
+				case !pair.Exists() && !j.flags.Prune:
+					r.newer = r.newer.with(pair.ID)
+				case !pair.Exists() && source.Damage != nil:
+					r.unpruned = r.unpruned.with(pair.ID)
+				default:
+					pending = append(pending, pair)
+					size += len(pair.JSON)
+				}
+
+				if len(pending) == bulk.MaxBatchLines || size >= bulk.MaxBatchBytes {
+					if !yield(pending, nil) {
+						return
+					}
+					pending, size = nil, 0
+				}
+			}
+		}
+
+		for i, id := range j.plan.IDs {
+			if !known[i] && backup.IsSelected(j.plan, id) && !j.plan.Sources[backup.ShardOf(j.plan, id)].IsLost() {
+				r.unknown = r.unknown.with(id)
+			}
+		}
+		if len(pending) > 0 {
+			yield(pending, nil)
+		}
+	}
+}
+
+// describeUndo returns the line with the counts of an undo.
+func describeUndo(r undoResult, dryRun bool) string {
+	if dryRun {
+		return fmt.Sprintf("dry run: %s would be created, %d changed and %d deleted; %s as in the backup",
+			shard.Quantity(r.created, "user"), r.updated, r.deleted, command.Agreeing(r.equal, "is", "are"))
+	}
+
+	return fmt.Sprintf("%s created, %d changed and %d deleted; %s as in the backup",
+		shard.Quantity(r.created, "user"), r.updated, r.deleted, command.Agreeing(r.equal, "was", "were"))
+}
+
+// reportUndo prints the result of an undo that has finished. It fails unless every selected user equals the backup.
+func reportUndo(j job, r undoResult, repeat string) error {
+	fmt.Fprintf(j.text, "%s at %s (%v)\n", describeUndo(r, j.flags.DryRun), stateTime(j.plan),
+		time.Since(j.start).Round(time.Millisecond))
+	fmt.Fprint(j.text,
+		listSample("ids that neither the cluster nor the backup has", r.unknown),
+		listSample("users that did not exist then, which only --prune deletes", r.newer),
+		listSample("users that were not deleted, because their shard's file is damaged", r.unpruned),
+		listSample("users that were written meanwhile, and were left as they are", r.raced),
+		listSample("users that the gateway rejected", r.rejected),
+		listSample("users that were left, because others have their unique values", r.blocked))
+	if r.blocked.count > 0 {
+		fmt.Fprintln(j.text, "change or delete those others, or select them too (with --prune, if they are newer), "+
+			"and repeat the command")
+	}
+
+	// Without ids, the selection is the backup's users, so newer ones are no difference.
+	left := r.raced.count + r.rejected.count + r.blocked.count
+	if j.plan.IDs != nil {
+		left += r.newer.count
+	}
+
+	// With --prune, an earlier run may have deleted the user, and repeating an undo must succeed.
+	isMistyped := r.unknown.count > 0 && !j.flags.Prune
+
+	switch lost := lostShards(j.plan); {
+	case len(lost) > 0:
+		return command.Exit(command.Corrupt, fmt.Errorf("the users of the backup's shards %v (of %d) were left as they are, "+
+			"because their files are damaged", lost, len(j.plan.Sources)))
+	case r.unpruned.count > 0:
+		return command.Exit(command.Corrupt, nil)
+	case isMistyped && left == 0 && !j.flags.DryRun:
+		return command.Exit(command.Differs, fmt.Errorf("nothing was restored for %s",
+			shard.Quantity(r.unknown.count, "unknown id")))
+	case j.flags.DryRun || left == 0:
+		return nil
+	case r.raced.count > 0:
+		return command.Exit(command.Differs, fmt.Errorf("the cluster differs from the backup in %s; to overwrite those that "+
+			"were written meanwhile, %s", shard.Quantity(left, "selected user"), repeat))
+	}
+
+	return command.Exit(command.Differs, fmt.Errorf("the cluster differs from the backup in %s",
+		shard.Quantity(left, "selected user")))
+}

@@ -1,0 +1,260 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/go-json-experiment/json"
+	"golang.org/x/sync/errgroup"
+
+	"tandem/cli/backup"
+	"tandem/cli/internal/bulk"
+	"tandem/cli/internal/command"
+	"tandem/cli/internal/preview"
+	"tandem/cli/progress"
+	"tandem/client/httpapi"
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// undoReaders is how many users an undo reads at a time. Each takes a request: older gateways list no ETags.
+const undoReaders = 8
+
+// version is a user as the cluster has it. The zero value means that it does not exist.
+type version struct {
+	user *api.User
+	etag string
+}
+
+// sendWrites sends the pending lines, and sets their state. It outlasts ctx, so that the batch in flight is counted.
+func sendWrites(ctx context.Context, u *undo, lines []*bulk.Write) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+
+	last := ""
+	u.sender.Note = func(note string) {
+		if note != last {
+			progress.Note(u.display, "note: "+note)
+		}
+		last = note
+	}
+
+	return bulk.Send(context.WithoutCancel(ctx), u.sender, u.job.gateway, lines)
+}
+
+// createLine returns the write that creates a user of the backup, unless it exists. A creation time that the backup
+// lacks stays unknown.
+func createLine(plan backup.Plan, user backup.User) *bulk.Write {
+	line := &bulk.Write{Op: "replace", Body: user.JSON, Condition: `,"if_none_match":"*"`}
+	line.CreatedValue = httpapi.CreatedValue(wire.FormatTime(max(user.Created, 0)))
+	if plan.Plain || shard.IsLegacyID(user.ID) { // no new user may get such an id
+		line.Op = "create"
+	}
+
+	return line
+}
+
+// undoLine turns the line that creates a user into the conditional write that makes it equal to the backup. If the
+// user has changed since the census, the line has failed already.
+func undoLine(line *bulk.Write, plan backup.Plan, pair backup.Pair, current version) *bulk.Write {
+	if pair.Seen.Exists() {
+		line.Op, line.Condition = "replace", fmt.Sprintf(`,"if_match":%q`, current.etag)
+	}
+
+	switch {
+	case backup.FingerprintOf(current.user) != pair.Seen:
+		line.State = bulk.Unmet
+	case !pair.Seen.Exists():
+	case !pair.Exists():
+		line.Op, line.Body = "delete", fmt.Appendf(nil, `{"id":%q}`, pair.ID)
+	case plan.Plain && current.user.Attributes == nil: // it may have some if the protocol was activated since
+		line.Op = "update"
+	case pair.Created == backup.Unrecorded:
+		line.CreatedValue = "" // the user keeps its time
+	}
+
+	return line
+}
+
+func isUnmet(line *bulk.Write) bool { return line.State == bulk.Unmet }
+
+// undoWrite is the attempt to make a user equal to the backup.
+type undoWrite struct {
+	pair   backup.Pair
+	line   *bulk.Write
+	before *api.User
+	after  *version // the user after its precondition failed; nil if it could not be read
+
+	interim bool // see uniques.Step
+}
+
+// writeUsers writes each user if it is still as the census saw it: it compares the user's value, and then requires its
+// ETag. A dry run only pretends to. The result can be partial if there is an error.
+func writeUsers(ctx context.Context, u *undo, pairs []backup.Pair) ([]undoWrite, error) {
+	before, err := readVersions(ctx, u.job, pairs, func(i int) bool { return pairs[i].Seen.Exists() })
+	if err != nil {
+		return nil, err
+	}
+
+	lines := make([]*bulk.Write, len(pairs))
+	for i, pair := range pairs {
+		lines[i] = undoLine(createLine(u.job.plan, pair.User), u.job.plan, pair, before[i])
+		if u.job.flags.DryRun && !isUnmet(lines[i]) {
+			lines[i].State = bulk.Changed
+		}
+	}
+	if !u.job.flags.DryRun {
+		err = sendWrites(ctx, u, lines)
+	}
+
+	// A precondition also fails if an earlier attempt at the same line was applied, so look at the user.
+	var after []version
+	if err == nil {
+		after, err = readVersions(ctx, u.job, pairs, func(i int) bool { return isUnmet(lines[i]) })
+	}
+
+	writes := make([]undoWrite, len(pairs))
+	for i := range writes {
+		writes[i] = undoWrite{pair: pairs[i], line: lines[i], before: before[i].user}
+		if after != nil {
+			writes[i].after = &after[i]
+		}
+	}
+
+	return writes, err
+}
+
+// isApplied reports whether a user is known to be as a write wanted it.
+func isApplied(w undoWrite) bool {
+	if isUnmet(w.line) {
+		return w.after != nil && w.pair.Matches(backup.FingerprintOf(w.after.user))
+	}
+
+	return bulk.IsWritten(w.line.State)
+}
+
+// countWrite adds a write to the result, and prints the user if it was left.
+func countWrite(r undoResult, w undoWrite, display progress.Display) undoResult {
+	unmet, applied := isUnmet(w.line), isApplied(w)
+	isUncertain := w.line.State == bulk.Pending
+	if w.interim && (applied || isUncertain) {
+		r.incomplete[w.pair.ID] = true
+		return r
+	}
+	if applied {
+		delete(r.incomplete, w.pair.ID)
+	}
+
+	switch {
+	case isUncertain, unmet && w.after == nil:
+	case unmet && !applied:
+		r.raced = r.raced.with(w.pair.ID)
+		progress.Note(display, fmt.Sprintf("user %q was written meanwhile, and is left as it is", w.pair.ID))
+	case unmet && !w.line.MaybeApplied:
+		r.equal++
+	case !applied:
+		r.rejected = r.rejected.with(w.pair.ID)
+		progress.Note(display, fmt.Sprintf("user %q rejected: %s", w.pair.ID, w.line.Reason))
+	default:
+		r = countWritten(r, w.pair)
+	}
+
+	return r
+}
+
+// countWritten adds a user that the undo has made equal to the backup.
+func countWritten(r undoResult, pair backup.Pair) undoResult {
+	switch {
+	case !pair.Seen.Exists():
+		r.created++
+	case !pair.Exists():
+		r.deleted++
+	default:
+		r.updated++
+	}
+
+	return r
+}
+
+// readVersions reads the users of those pairs for whose index isNeeded is true, concurrently.
+func readVersions(ctx context.Context, j job, pairs []backup.Pair, isNeeded func(int) bool) ([]version,
+	error) {
+	versions := make([]version, len(pairs))
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(undoReaders)
+
+	for i, pair := range pairs {
+		if !isNeeded(i) {
+			continue
+		}
+		group.Go(func() error {
+			return bulk.KeepTrying(running, func() (err error) {
+				versions[i], err = readVersion(j, pair.ID)
+				return err
+			})
+		})
+	}
+
+	if err := cmp.Or(group.Wait(), ctx.Err()); err != nil {
+		return nil, err
+	}
+
+	return versions, nil
+}
+
+// readVersion reads a user from its shard.
+func readVersion(j job, id string) (version, error) {
+	if !j.plan.Plain || shard.IsLegacyID(id) { // such an id has no URL, and so no ETag without the meta
+		query := metaQuery(j.plan)
+		query.Set("id", id)
+		users, _, err := httpapi.ReadUsers(j.gateway, query)
+		if len(users) == 0 {
+			return version{}, err
+		}
+		return version{&users[0], cmp.Or(users[0].Meta.ETag, "*")}, err
+	}
+
+	tagged, err := httpapi.GetUser(j.gateway, id)
+	switch {
+	case httpapi.StatusOf(err) == http.StatusNotFound:
+		return version{}, nil
+	case err != nil:
+		return version{}, err
+	case tagged.ETag == "":
+		return version{}, fmt.Errorf("%w: user %q has no ETag; a proxy may have removed it", httpapi.ErrPermanent, id)
+	}
+
+	return version{&tagged.User, `"` + command.BareTag(tagged.ETag) + `"`}, nil
+}
+
+// planWrites returns what the writes of a dry run would do, without the values of private attributes.
+func planWrites(pretended []undoWrite, private []string) (writes []preview.Write) {
+	for _, w := range pretended {
+		pair := w.pair
+		if isUnmet(w.line) {
+			continue
+		}
+		var wanted api.User
+		_ = json.Unmarshal(pair.JSON, &wanted) // it is either empty, or was encoded by the fold
+		wanted.Meta.Created = wire.FormatTime(pair.Created)
+		if pair.Created == backup.Unrecorded {
+			wanted.Meta.Created = wire.FormatTime(pair.Seen.Created)
+		}
+
+		write := preview.Write{Op: "update", ID: pair.ID, Before: preview.Masked(w.before, nil, private),
+			After: preview.Masked(&wanted, w.before, private)}
+		switch {
+		case !pair.Seen.Exists():
+			write.Op, write.Before = "create", nil
+		case !pair.Exists():
+			write.Op, write.After = "delete", nil
+		}
+		writes = append(writes, write)
+	}
+
+	return writes
+}
