@@ -71,7 +71,8 @@ func Parse(b []byte) (Response, error) {
 		if err != nil {
 			return Response{}, fmt.Errorf("%w: %w", errResponse, err)
 		}
-		if r.Body, err = io.ReadAll(full.Body); err != nil {
+		r.Body, err = io.ReadAll(full.Body)
+		if err != nil {
 			return Response{}, nil // treat the response as incomplete; if the body is malformed, the request times out
 		}
 		r.Closes = full.Close
