@@ -84,9 +84,7 @@ func TestExampleAdministrationPage(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	example, err := dev.Launch(t.TempDir(), "example", []string{program, "--gateway", c.plan.HTTP, "--admin", port})
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	defer dev.StopProcesses([]dev.Process{example}, dev.StopGrace)
 	get := func(query string) string { return fetchText(c.client, "http://127.0.0.1:"+port+"/"+query) }
 	awaitText(t, "the page", func() (string, error) { return get(""), nil }, `rel="next"`)

@@ -128,9 +128,7 @@ func (c *aggregated) stop(i int) {
 }
 
 func (c *aggregated) signal(i int, signal syscall.Signal) {
-	if err := c.processes[i].Cmd.Process.Signal(signal); err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, c.processes[i].Cmd.Process.Signal(signal))
 }
 
 // TestAggregators checks each requirement of event-sourced reads. Each step continues with the state that the previous
@@ -138,9 +136,7 @@ func (c *aggregated) signal(i int, signal syscall.Signal) {
 func TestAggregators(t *testing.T) {
 	t.Parallel()
 	plan, err := dev.WithAggregators(planTest(t, 3), 3, freePorts(t, 3))
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	if !*timedAggregators {
 		settings := slices.Concat([]string{"env"}, patientSettings, []string{"TANDEM_DEADLINE=2s", "TANDEM_TRY=300ms"})
 		plan.Wraps = slices.Repeat([][]string{settings}, 4)

@@ -225,13 +225,9 @@ func promtoolCase(t *testing.T, c alertCase, expression string, cluster seriesVa
 // readAlerts returns the path of the alert rules, and their expressions by name.
 func readAlerts(t *testing.T) (string, map[string]string) {
 	path, err := filepath.Abs(filepath.Join(deployDir, "prometheus", "alerts.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 
 	var file struct {
 		Groups []struct {
@@ -290,9 +286,7 @@ func TestAlerts(t *testing.T) {
 	tests = append(tests, promtoolCase(t, lost, expressions[lost.alert], outage))
 
 	text, err := yaml.Marshal(map[string]any{"rule_files": []string{rules}, "evaluation_interval": "1m", "tests": tests})
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	file := filepath.Join(t.TempDir(), "tests.yaml")
 	if err = os.WriteFile(file, text, 0o644); err != nil {
 		t.Fatal(err)

@@ -30,9 +30,7 @@ func TestVerdictsForCI(t *testing.T) {
 		if err == nil {
 			err = xml.Unmarshal(xmlText, &suites)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		return code, text, suites
 	}
 	code, text, got := run("--budget", "0s", "--assert", "errors<50%", "--assert", "get.max<1us")

@@ -56,9 +56,7 @@ func (c *testCluster) importBenchUsers(from, to uint64) {
 		fmt.Fprintln(&users, userJSON(workload.MakeUser(1, i)))
 	}
 	file := filepath.Join(c.t.TempDir(), "users.ndjson")
-	if err := os.WriteFile(file, users.Bytes(), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, os.WriteFile(file, users.Bytes(), 0o600))
 	c.mustTandem("import", file)
 }
 
@@ -66,9 +64,7 @@ func (c *testCluster) importBenchUsers(from, to uint64) {
 func (c *testCluster) followBackup(dir string) *exec.Cmd {
 	c.t.Helper()
 	follower := c.tandemCommand("backup", dir, "--follow", "--interval=100ms")
-	if err := follower.Start(); err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, follower.Start())
 	awaitManifest(c.t, dir, func(manifest.Manifest) bool { return true })
 	return follower
 }

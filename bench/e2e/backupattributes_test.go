@@ -17,9 +17,7 @@ func (c *testCluster) usersWithCreation() map[string]string {
 	c.t.Helper()
 	gateway, _ := httpapi.New(httpapi.Flags{Gateway: "http://" + c.plan.HTTP}, patience)
 	users, _, err := httpapi.ReadUsers(gateway, url.Values{"include": {"meta"}})
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, err)
 
 	whole := map[string]string{}
 	for _, user := range users {

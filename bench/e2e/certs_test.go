@@ -59,9 +59,7 @@ func useUntil(stop <-chan struct{}, c restClient) {
 // TestCertificatesAreReplacedUnderLoad replaces the node, gateway and REST certificates and the CA while clients write
 // and read users over both existing and new connections. No request may fail.
 func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	dir := filepath.Join(t.TempDir(), "certs")
 	run := func(words ...string) {
 		t.Helper()
@@ -78,9 +76,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	args = append(args, "--listen", secured, "--https-cert", filepath.Join(rest, "tls.crt"), "--https-key",
 		filepath.Join(rest, "tls.key"))
 	gateway := exec.Command(args[0], args[1:]...)
-	if err := gateway.Start(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, gateway.Start())
 	defer func() { _ = gateway.Process.Kill(); _ = gateway.Wait() }()
 	awaitPort(t, secured)
 	trust := func() *tls.Config { // uses the current contents of the CA file

@@ -25,9 +25,7 @@ func (c *testCluster) clientURLs() map[string]string {
 func connect(t *testing.T, url string, options client.Options) *client.Client {
 	t.Helper()
 	c, err := client.Connect(t.Context(), url, options)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
 }

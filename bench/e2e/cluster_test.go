@@ -83,9 +83,7 @@ func TestBenchCluster(t *testing.T) {
 		command := benchCluster(plan, "--restart=200ms")
 		complaints := filepath.Join(t.TempDir(), "stderr")
 		stderr, err := os.Create(complaints)
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		defer stderr.Close()
 		output := func() string {
 			text, _ := os.ReadFile(complaints) // cannot fail: the file was created above
@@ -93,9 +91,7 @@ func TestBenchCluster(t *testing.T) {
 		}
 		command.Stderr = stderr
 		out, err := command.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		if err = command.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -154,9 +150,7 @@ func TestBenchCluster(t *testing.T) {
 	})
 	t.Run("port in use", func(t *testing.T) {
 		taken, err := net.Listen("tcp", plan.Addrs[2])
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		defer taken.Close()
 		out, err := benchCluster(plan).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), plan.Addrs[2]) || !strings.Contains(string(out), "db-2") ||

@@ -24,9 +24,7 @@ import (
 // runBench runs the bench binary and returns its exit code and output.
 func runBench(t *testing.T, args ...string) (int, string) {
 	t.Helper()
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	out, err := exec.Command(filepath.Join(binaries, "bench"), args...).CombinedOutput()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
@@ -39,9 +37,7 @@ func runBench(t *testing.T, args ...string) (int, string) {
 }
 
 func TestProgramsPrintTheirVersion(t *testing.T) {
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	for _, name := range []string{"node", "gateway", "bench"} {
 		out, err := exec.Command(filepath.Join(binaries, name), "--version").Output()
 		if err != nil || !strings.HasPrefix(string(out), name+" v") || !strings.Contains(string(out), runtime.Version()) {
@@ -140,9 +136,7 @@ func emptyNode(t *testing.T, told func()) string {
 func listenNode(t *testing.T, response func(line string) string) string {
 	t.Helper()
 	listen, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	t.Cleanup(func() { listen.Close() })
 	go func() {
 		for {

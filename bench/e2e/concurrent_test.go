@@ -36,9 +36,7 @@ func forEach(t *testing.T, n int, do func(i int) error) {
 	for range maxInFlight {
 		err = errors.Join(err, <-failed)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 }
 
 // createAll creates users concurrently.

@@ -25,9 +25,7 @@ func corruptTables(t *testing.T, dir string, place func(size int64) int64) {
 	t.Helper()
 	for _, path := range shardTables(t, dir) {
 		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		at := place(int64(len(text)))
 		for i := range text[at : at+16] {
 			text[at+int64(i)] ^= 0x55
@@ -50,9 +48,7 @@ func TestCorruptDataIsRebuilt(t *testing.T) {
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
 		c.readAll(t, users[:20])
 		log, err := os.ReadFile(filepath.Join(c.plan.Dir, "db-1.log"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		if strings.Contains(string(log), dropped) {
 			break
 		}
@@ -130,9 +126,7 @@ func flip(t *testing.T, path string, place func(size int) int) {
 		text[place(len(text))] ^= 1
 		err = os.WriteFile(path, text, 0o644)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 }
 
 // segments is the glob pattern for a node's WAL files.
@@ -187,29 +181,21 @@ func TestNodeSurvivesCorruptionOfAnyFile(t *testing.T) {
 		{"indexes of tables", dropped, true, tables(end(700))},
 		{"a table is missing", dropped, true, func(t *testing.T) {
 			for _, path := range shardTables(t, dir)[:1] {
-				if err := os.Remove(path); err != nil {
-					t.Fatal(err)
-				}
+				succeed(t, os.Remove(path))
 			}
 		}},
 		{"the log", "the WAL is damaged", true, func(t *testing.T) { flipInWAL(t, dir, users[len(users)-30:]) }},
 		{"the end of the log is missing", "the WAL is damaged", false, func(t *testing.T) {
-			if err := os.Remove(newestFile(t, dir, segments)); err != nil {
-				t.Fatal(err)
-			}
+			succeed(t, os.Remove(newestFile(t, dir, segments)))
 		}},
 		{"the log is missing", "the WAL is damaged", false, func(t *testing.T) {
-			if err := os.RemoveAll(filepath.Join(dir, "wal")); err != nil {
-				t.Fatal(err)
-			}
+			succeed(t, os.RemoveAll(filepath.Join(dir, "wal")))
 		}},
 		{"CURRENT", "point to the only manifest", false, func(t *testing.T) {
 			flip(t, filepath.Join(dir, "CURRENT"), middle)
 		}},
 		{"CURRENT is missing", "point to the only manifest", false, func(t *testing.T) {
-			if err := os.Remove(filepath.Join(dir, "CURRENT")); err != nil {
-				t.Fatal(err)
-			}
+			succeed(t, os.Remove(filepath.Join(dir, "CURRENT")))
 		}},
 		{"MANIFEST", "it is set aside, and a new one begins", false, func(t *testing.T) {
 			flip(t, newestFile(t, dir, "MANIFEST-*"), middle)
@@ -227,9 +213,7 @@ func TestNodeSurvivesCorruptionOfAnyFile(t *testing.T) {
 			awaitChange(t, filepath.Join(dir, "synced-to"), note) // the node records how far its WAL is synced
 			c.stop(1)
 			before, err := os.ReadFile(filepath.Join(c.plan.Dir, "db-1.log"))
-			if err != nil {
-				t.Fatal(err)
-			}
+			succeed(t, err)
 			hit.damage(t)
 			users = append(users, createMany(t, c, len(users), 40)...)
 			c.start(1)

@@ -41,9 +41,7 @@ func startOnSmallDisk(t *testing.T) *testCluster {
 		}
 		if i == 1 {
 			data := filepath.Join(plan.Dir, name)
-			if err := os.Mkdir(data, 0o755); err != nil {
-				t.Fatal(err)
-			}
+			succeed(t, os.Mkdir(data, 0o755))
 			mount := `mount -t tmpfs -o ` + smallDisk + ` tmpfs "$1" && shift && exec "$@"`
 			argv = append([]string{"unshare", "-rm", "sh", "-c", mount, "sh", data}, argv...)
 		}
@@ -67,9 +65,7 @@ func fillDisk(t *testing.T, c *testCluster) string {
 	t.Helper()
 	path := fmt.Sprintf("/proc/%d/root%s/ballast", c.processes[1].Cmd.Process.Pid, filepath.Join(c.plan.Dir, "db-1"))
 	file, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	defer file.Close()
 	block := make([]byte, 64<<10)
 	for err == nil {
@@ -92,9 +88,7 @@ func TestFullDisk(t *testing.T) {
 	create := func(i int) reply {
 		u := workload.User{ID: fmt.Sprintf("u%d", i), Name: name + fmt.Sprint(i), Email: "e", Group: int64(i)}
 		got, err := c.ask("POST", "/api/user/", userJSON(u))
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		r := record{u.ID, []workload.User{u}}
 		if got.status != 201 {
 			r.maybe = []workload.User{u, {}}
@@ -112,9 +106,7 @@ func TestFullDisk(t *testing.T) {
 	ballast := fillDisk(t, c)
 	silent := func() string {
 		line, err := dev.Query(c.plan.Addrs[1], "STATUS")
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		status := struct{ Raft struct{ Silent string } }{}
 		if err = json.Unmarshal([]byte(line), &status); err != nil {
 			t.Fatal(err)
@@ -144,9 +136,7 @@ func TestFullDisk(t *testing.T) {
 	for _, r := range written {
 		c.eventually(200, "GET", "/api/user/"+r.id, "")
 	}
-	if err := os.Remove(ballast); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.Remove(ballast))
 	c.settle() // db-1 catches up and leads its shards again
 	c.verify(t, records)
 }

@@ -28,9 +28,7 @@ func nameServer(t *testing.T, takes time.Duration) (server net.PacketConn, at st
 			break
 		}
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	go func() {
 		for {
 			b := make([]byte, 1500)

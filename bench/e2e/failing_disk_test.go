@@ -38,9 +38,7 @@ func TestStartupWaitsForAFailingDisk(t *testing.T) {
 		if err == nil {
 			err = cluster.SetRule(control, r)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		c.relaunch(0)
 		end := time.Now().Add(patience)
 		began := state.Loads // counts the node's starts, because each start loads the fault injection library
@@ -67,9 +65,7 @@ func TestStartupWaitsForAFailingDisk(t *testing.T) {
 		c.await(0)
 		c.settle()
 	}
-	if err := c.processes[0].Cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, c.processes[0].Cmd.Process.Signal(syscall.SIGTERM))
 	select {
 	case <-c.processes[0].Gone:
 	case <-time.After(patience):
@@ -86,9 +82,7 @@ func TestStatusExplainsAStartOnAFullDisk(t *testing.T) {
 
 	c.kill(0)
 	c.plan.Wraps[0] = append(c.plan.Wraps[0], fmt.Sprint(cluster.DiskSizeVariable, "=", diskMiB))
-	if err := cluster.TakeSpace(control, diskMiB<<20); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, cluster.TakeSpace(control, diskMiB<<20))
 	c.relaunch(0)
 
 	words := []string{"db-0 is suspect", shard.StartRetried, "no space left", "keep the data directory"}
@@ -104,9 +98,7 @@ func TestStatusExplainsAStartOnAFullDisk(t *testing.T) {
 		t.Errorf("got the nodes %s, want db-0 to be down because its data is not open", listed)
 	}
 
-	if err := cluster.TakeSpace(control, 0); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, cluster.TakeSpace(control, 0))
 	c.await(0)
 	c.settle()
 	c.checkAllUsers(t, users)
@@ -147,9 +139,7 @@ func TestFullDiskDoesNotCorruptTheWAL(t *testing.T) {
 		err = cluster.SetRule(control, cluster.Rule{Ops: cluster.OpsWrite, Files: cluster.FilesLog,
 			Action: cluster.ActFail, Error: syscall.ENOSPC, Most: 1})
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	for state, end := (cluster.ShimState{}), time.Now().Add(patience); state.Hits == 0; create(1) {
 		if state, err = cluster.ReadShim(control); err != nil || time.Now().After(end) {
 			t.Fatalf("the injected fault made no write fail (error: %v)", err)
@@ -173,9 +163,7 @@ func startWithShims(t *testing.T) (c *testCluster, control string) {
 	t.Helper()
 	plan := planTest(t, 3)
 	wraps, err := cluster.Shims(plan)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	plan.Wraps = wraps
 	return startPlan(t, plan), cluster.ControlFile(plan, plan.Names[0])
 }
@@ -185,14 +173,10 @@ func startWithShims(t *testing.T) (c *testCluster, control string) {
 func TestShimInterceptsRocksDB(t *testing.T) {
 	t.Parallel()
 	c, control := startWithShims(t)
-	if err := cluster.CheckShims(c.plan); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, cluster.CheckShims(c.plan))
 	for _, ops := range []uint64{cluster.OpsWrite, cluster.OpsSync} { // a delayed call shows that the rule matched
 		late := cluster.Rule{Ops: ops, Files: cluster.FilesLog, Action: cluster.ActSlow, Slow: time.Microsecond}
-		if err := cluster.SetRule(control, late); err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, cluster.SetRule(control, late))
 		for i, end := 0, time.Now().Add(patience); ; i++ {
 			// The outcome of the create does not matter.
 			_, _ = c.ask("POST", "/api/user/", userJSON(workload.User{ID: fmt.Sprintf("u%d-%d", ops, i), Name: "n", Email: "e", Group: 1}))

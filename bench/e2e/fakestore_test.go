@@ -176,9 +176,7 @@ func against(t *testing.T, f *fakeStore, change func(*load.Job)) report.Report {
 		flags.MaxStall = 100 * time.Millisecond
 	}
 	o, err := load.Run(t.Context(), j)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	r := report.Assess(t.Context(), o, j, flags, time.Now())
 	if r.Histories.Page != "" {
 		if page, err := os.ReadFile(r.Histories.Page); err != nil || !strings.Contains(string(page), "<html") {

@@ -16,9 +16,7 @@ func TestFeedThroughANodeKill(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	gateway, err := httpapi.New(httpapi.Flags{Gateway: "http://" + c.plan.HTTP}, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 
 	load := startLoad(c, 0, 4)
 	load.more(t, 300)

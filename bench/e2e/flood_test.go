@@ -27,9 +27,7 @@ func (c *testCluster) flood(conns int, stop chan struct{}, responses *atomic.Int
 	}
 	for range conns {
 		conn, err := net.Dial("tcp", c.plan.Addrs[0])
-		if err != nil {
-			c.t.Fatal(err)
-		}
+		succeed(c.t, err)
 		go func() {
 			<-stop
 			conn.Close()

@@ -28,9 +28,7 @@ const maxGrowth = 512 << 10
 func resident(t *testing.T, p dev.Process) int {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	_, rest, _ := strings.Cut(string(text), "VmRSS:")
 	n, err := strconv.Atoi(strings.Fields(rest + " x")[0])
 	if err != nil {
@@ -329,9 +327,7 @@ func (c *testCluster) slowClients(t *testing.T) {
 // idleClients opens many idle connections to a node and to the gateway, and checks that both still serve new clients.
 func (c *testCluster) idleClients(t *testing.T) {
 	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
 	each := int(min(10_000, limit.Cur/2) / 2)
 	idle := []net.Conn{}
 	defer func() {
@@ -354,9 +350,7 @@ func (c *testCluster) idleClients(t *testing.T) {
 		status := http.StatusServiceUnavailable
 		for end := time.Now().Add(patience); status == http.StatusServiceUnavailable && time.Now().Before(end); {
 			response, err := fresh.Get("http://" + c.plan.HTTP + "/api/user/count")
-			if err != nil {
-				t.Fatal(err)
-			}
+			succeed(t, err)
 			status = response.StatusCode
 			response.Body.Close()
 		}

@@ -46,9 +46,7 @@ func TestIdempotencyKeySurvivesLeaderAndGateway(t *testing.T) {
 		if time.Since(began) >= shard.RememberFor && got.status != 0 && got.status < http.StatusInternalServerError {
 			t.Skip("the idempotency keys expired, because this machine is too slow")
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		return got
 	}
 	for _, w := range writes {

@@ -17,9 +17,7 @@ import (
 func (c *testCluster) relaunchWith(i int, settings ...string) {
 	c.t.Helper()
 	p, err := dev.Launch(c.plan.Dir, c.processes[i].Name, append(dev.Commands(c.plan)[i], settings...))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, err)
 	c.processes[i] = p
 }
 
@@ -193,9 +191,7 @@ func TestLeaseTimesAreChangedNodeByNode(t *testing.T) {
 	waited := 0
 	for _, name := range append(slices.Clone(c.plan.Names), "gateway") {
 		log, err := os.ReadFile(filepath.Join(c.plan.Dir, name+".log"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		waited += strings.Count(string(log), "waiting for leases granted under a longer --grace to expire")
 		for _, bad := range []string{"handshake rejected", "granting no leases to a peer", "rejected this"} {
 			if at := strings.Index(string(log), bad); at >= 0 {

@@ -122,16 +122,12 @@ type testCluster struct {
 // planTest returns a complete cluster plan with its own directory.
 func planTest(t *testing.T, nodes int) dev.Plan {
 	t.Helper()
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	base := freePorts(t, nodes+1)
 	http := net.JoinHostPort("127.0.0.1", strconv.Itoa(base+nodes))
 	plan, err := dev.Settle(dev.Plan{Dir: t.TempDir(), Bin: binaries, HTTP: http, Nodes: nodes, Port: base,
 		Shards: 24})
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	return plan
 }
 
@@ -178,9 +174,7 @@ func planPatient(t *testing.T, nodes int) dev.Plan {
 func (c *testCluster) judged() *testCluster {
 	c.t.Helper()
 	by, err := gatewaytest.LoadJudge("../../gateway/rest/page/openapi.yaml")
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, err)
 	c.judge = by
 	return c
 }
@@ -211,9 +205,7 @@ func adoptUnsettled(t *testing.T, plan dev.Plan, processes []dev.Process, err er
 			}
 		}
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	return c
 }
 
@@ -222,9 +214,7 @@ func (c *testCluster) settle() {
 	c.t.Helper()
 	l, why := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}, ""
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		if err := cluster.AwaitSync(c.plan.Addrs, time.Minute); err != nil {
-			c.t.Fatal(err)
-		}
+		succeed(c.t, cluster.AwaitSync(c.plan.Addrs, time.Minute))
 		views, _ := cluster.AskSync(c.plan.Addrs[0])
 		why = ""
 		for _, v := range views {
@@ -249,9 +239,7 @@ func (c *testCluster) start(i int) {
 func (c *testCluster) relaunch(i int) {
 	c.t.Helper()
 	p, err := dev.Launch(c.plan.Dir, c.processes[i].Name, dev.Commands(c.plan)[i])
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, err)
 	c.processes[i] = p
 }
 
@@ -263,17 +251,13 @@ func (c *testCluster) await(i int) {
 	} else {
 		err = dev.AwaitGateway(context.Background(), c.processes[i], c.plan.HTTP)
 	}
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, err)
 }
 
 // kill sends SIGKILL to process i and waits for it to exit.
 func (c *testCluster) kill(i int) {
 	c.t.Helper()
-	if err := c.processes[i].Cmd.Process.Signal(syscall.SIGKILL); err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, c.processes[i].Cmd.Process.Signal(syscall.SIGKILL))
 	<-c.processes[i].Gone
 }
 

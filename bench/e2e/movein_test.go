@@ -13,9 +13,7 @@ func TestMoveIn(t *testing.T) {
 	c, file := startPatient(t, 3), filepath.Join(t.TempDir(), "users")
 	load := func(code int, text, flags, says string) {
 		t.Helper()
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, os.WriteFile(file, []byte(text), 0o600))
 		args := append([]string{"import", file, "--rejected", file + ".rejected"}, strings.Fields(flags)...)
 		if said := c.tandemSays(code, args, says); strings.Contains(said, "HUSH") {
 			t.Errorf("%s quotes a secret:\n%s", flags, said)

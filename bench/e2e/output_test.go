@@ -27,16 +27,12 @@ const pipeSize = 4096
 func fullPipe(t *testing.T) (reader, writer *os.File) {
 	t.Helper()
 	ends := [2]int{}
-	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, unix.Pipe2(ends[:], unix.O_CLOEXEC))
 	size, err := unix.FcntlInt(uintptr(ends[1]), unix.F_SETPIPE_SZ, pipeSize)
 	if err == nil {
 		_, err = unix.Write(ends[1], bytes.Repeat([]byte("\n"), size))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	return os.NewFile(uintptr(ends[0]), "reader"), os.NewFile(uintptr(ends[1]), "writer")
 }
 
@@ -48,9 +44,7 @@ func (c *testCluster) startInto(i int, output *os.File) {
 	p.Cmd, p.Gone = exec.Command(argv[0], argv[1:]...), make(chan struct{})
 	p.Cmd.Stdout, p.Cmd.Stderr = output, output
 	p.Cmd.Env = append(os.Environ(), "TANDEM_DRAIN=0s")
-	if err := p.Cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, p.Cmd.Start())
 	output.Close()
 	go func() {
 		_ = p.Cmd.Wait() // ProcessState has the outcome
@@ -63,9 +57,7 @@ func (c *testCluster) startInto(i int, output *os.File) {
 func (c *testCluster) leave(i int) {
 	c.t.Helper()
 	p := c.processes[i]
-	if err := p.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, p.Cmd.Process.Signal(syscall.SIGTERM))
 	select {
 	case <-p.Gone:
 	case <-time.After(patience):
@@ -148,9 +140,7 @@ func TestLogPipeWithoutAReader(t *testing.T) {
 	for _, i := range []int{0, c.plan.Nodes} {
 		c.kill(i)
 		reader, writer, err := os.Pipe()
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		reader.Close()
 		c.startInto(i, writer)
 		c.await(i)
@@ -177,9 +167,7 @@ func TestLogPipeWithoutAReader(t *testing.T) {
 // TestStartupErrorIsPrinted checks that a process that fails at startup prints the reason before it exits.
 func TestStartupErrorIsPrinted(t *testing.T) {
 	t.Parallel()
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	for _, c := range []struct {
 		program string
 		args    []string
@@ -201,9 +189,7 @@ func TestStartupErrorIsPrinted(t *testing.T) {
 // with TOSTOP set.
 func TestLoggingToATerminalFromTheBackground(t *testing.T) {
 	t.Parallel()
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	master, terminal := openTerminal(t)
 	defer master.Close()
 	go func() { _, _ = io.Copy(io.Discard, master) }()
@@ -219,9 +205,7 @@ func TestLoggingToATerminalFromTheBackground(t *testing.T) {
 		err = shell.Start()
 	}
 	terminal.Close()
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	defer func() {
 		alive.Close()
 		_ = shell.Wait()
@@ -243,9 +227,7 @@ func TestLoggingToATerminalFromTheBackground(t *testing.T) {
 func openTerminal(t *testing.T) (master, terminal *os.File) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	fd, number := int(master.Fd()), 0
 	if err = unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0); err == nil {
 		number, err = unix.IoctlGetInt(fd, unix.TIOCGPTN)
@@ -261,8 +243,6 @@ func openTerminal(t *testing.T) (master, terminal *os.File) {
 		settings.Lflag |= unix.TOSTOP
 		err = unix.IoctlSetTermios(int(terminal.Fd()), unix.TCSETS, settings)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	return master, terminal
 }

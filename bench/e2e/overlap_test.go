@@ -17,9 +17,7 @@ func (c *testCluster) setWALRule(rule cluster.Rule, nodes ...int) {
 	c.t.Helper()
 	rule.Ops, rule.Files = cluster.OpsWrite, cluster.FilesLog
 	for _, i := range nodes {
-		if err := cluster.SetRule(cluster.ControlFile(c.plan, c.plan.Names[i]), rule); err != nil {
-			c.t.Fatal(err)
-		}
+		succeed(c.t, cluster.SetRule(cluster.ControlFile(c.plan, c.plan.Names[i]), rule))
 	}
 }
 

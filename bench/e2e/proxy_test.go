@@ -95,15 +95,11 @@ func launchProxy(t *testing.T, program, config, gateway string) (string, int) {
 	if program == "nginx" {
 		argv, config = []string{"-e", "stderr", "-p", dir, "-c", file}, fmt.Sprintf(nginxMain, config)
 	}
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.WriteFile(file, []byte(config), 0o600))
 
 	proxy := exec.CommandContext(t.Context(), path, argv...)
 	proxy.Stderr, proxy.SysProcAttr = t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := proxy.Start(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, proxy.Start())
 	t.Cleanup(func() { _ = proxy.Wait() })
 
 	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {

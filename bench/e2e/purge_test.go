@@ -27,9 +27,7 @@ func newMarker() string { return rand.Text() + rand.Text() }
 // frame. The other levels use LZ4, which leaves the first occurrence of a random string unchanged.
 func unzstd(t *testing.T, content []byte) []byte {
 	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	defer decoder.Close()
 
 	magic, plain := []byte{0x28, 0xb5, 0x2f, 0xfd}, bytes.Buffer{}
@@ -170,9 +168,7 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 	c.restartWithOldLog()
 
 	c.lose(2)
-	if err := os.RemoveAll(filepath.Join(c.plan.Dir, "db-2")); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.RemoveAll(filepath.Join(c.plan.Dir, "db-2")))
 	c.writeMarked(201, "POST", "recent", inWindow, "e")
 	c.start(2)
 	c.settle()
@@ -243,9 +239,7 @@ func TestPurgeReportsUnreachableNodes(t *testing.T) {
 	c.deleteMarked("gone")
 
 	aside := filepath.Join(c.plan.Dir, "db-1", "aside-copy")
-	if err := os.Mkdir(aside, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.Mkdir(aside, 0o700))
 	for _, node := range c.plan.Names {
 		if found := whereIs(t, filepath.Join(c.plan.Dir, node), name); !slices.Contains(found, ".wal") {
 			t.Fatalf("before the purge, %s has the name in %v, want it in the WAL", node, found)

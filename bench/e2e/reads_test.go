@@ -30,9 +30,7 @@ func (c *testCluster) injectReadFault(nodes []string, r cluster.Rule) {
 	c.t.Helper()
 	r.Ops, r.Files = cluster.OpsRead, cluster.FilesTable
 	for _, name := range nodes {
-		if err := cluster.SetRule(cluster.ControlFile(c.plan, name), r); err != nil {
-			c.t.Fatal(err)
-		}
+		succeed(c.t, cluster.SetRule(cluster.ControlFile(c.plan, name), r))
 	}
 }
 
@@ -58,9 +56,7 @@ func TestSlowHangingAndFailingDiskReads(t *testing.T) {
 	t.Parallel()
 	plan := planTest(t, 3)
 	wraps, err := cluster.Shims(plan)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	const noScrubs = "TANDEM_SCRUB_EVERY=0" // a scrub can leave a whole shard in the cache, which then needs no disk
 	for i := range wraps {                  // views must change because of the disk, not because the machine is busy
 		wraps[i] = slices.Concat(wraps[i], patientSettings, []string{noScrubs})

@@ -46,9 +46,7 @@ func (c *testCluster) wipeAndRebuild(t *testing.T, users []workload.User, change
 	c.createAll(t, users)
 	c.settle()
 	c.kill(0)
-	if err := os.RemoveAll(filepath.Join(c.plan.Dir, c.plan.Names[0])); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.RemoveAll(filepath.Join(c.plan.Dir, c.plan.Names[0])))
 	slow()
 	time.Sleep(time.Second) // its neighbours continue without a backup
 	before, _ := epochsOf(t, c, 1)
@@ -75,9 +73,7 @@ func TestNodeWithASlowDiskIsRebuilt(t *testing.T) {
 	c.wipeAndRebuild(t, users, 6, func() {
 		err := cluster.SetRule(control, cluster.Rule{Ops: cluster.OpsWrite, Files: cluster.FilesLog, Action: cluster.ActSlow,
 			Rate: 8 << 20})
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 	})
 	c.readAll(t, users)
 }
@@ -87,9 +83,7 @@ func TestNodeWithASlowDiskIsRebuilt(t *testing.T) {
 func slowLink(t *testing.T, target string, rate *atomic.Int64) string {
 	t.Helper()
 	listen, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	t.Cleanup(func() { listen.Close() })
 	link := make(chan struct{}, 1)
 	carry := func(from, to net.Conn, slow bool) {

@@ -54,9 +54,7 @@ func TestRecoverDuringAReplacement(t *testing.T) {
 	c.kill(joined)
 	c.restoreDataDir(0, before)
 	c.restoreDataDir(1, during)
-	if err := os.RemoveAll(joinedDir); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.RemoveAll(joinedDir))
 
 	t.Log(nodeCommand(t, recoverArgs(c.dataDirs()), 0, `"rebalance"`, "start db-1 too"))
 	startAndVerify()

@@ -79,9 +79,7 @@ func (c *testCluster) awaitAdvice(words ...string) {
 func (c *testCluster) killNodes() {
 	c.t.Helper()
 	for _, node := range c.processes[:c.plan.Nodes] {
-		if err := node.Cmd.Process.Kill(); err != nil {
-			c.t.Fatal(err)
-		}
+		succeed(c.t, node.Cmd.Process.Kill())
 	}
 
 	for _, node := range c.processes[:c.plan.Nodes] {
@@ -117,9 +115,7 @@ func (c *testCluster) flushAndStop(i int) {
 // wipe removes the data directory of a stopped node.
 func (c *testCluster) wipe(i int) {
 	c.t.Helper()
-	if err := os.RemoveAll(c.dataDirs()[i]); err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, os.RemoveAll(c.dataDirs()[i]))
 }
 
 // coldCopy stops a node, copies its directory, and starts it again.
@@ -175,9 +171,7 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 		t.Fatal("the dry run changed the data directories")
 	}
 
-	if err := store.WriteVerdicts(c.dataDirs()[2], map[int]store.Verdict{1: {Compared: 1}}); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, store.WriteVerdicts(c.dataDirs()[2], map[int]store.Verdict{1: {Compared: 1}}))
 	nodeCommand(t, recoverArgs(c.dataDirs(2, 0, 1)), 0, "start all nodes")
 	if verdicts, err := store.ReadVerdicts(c.dataDirs()[2]); err != nil || len(verdicts) > 0 {
 		t.Errorf("got scrub results %v from before the restore (error: %v), want none", verdicts, err)
@@ -287,9 +281,7 @@ func TestRecoverKilledNodes(t *testing.T) {
 	for _, delay := range []time.Duration{0, 5 * time.Millisecond, 20 * time.Millisecond, 60 * time.Millisecond} {
 		started := time.Now()
 		command := exec.Command(filepath.Join(binaries, "node"), recoverArgs(dirs)...)
-		if err := command.Start(); err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, command.Start())
 		over := make(chan error, 1)
 		go func() { over <- command.Wait() }()
 

@@ -46,9 +46,7 @@ func surveySources(t *testing.T, source string) offers {
 			}
 			return err
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 	}
 
 	for _, name := range []string{"wire", "shard", "client", "client/httpapi"} {
@@ -92,9 +90,7 @@ func importPackage(t *testing.T, source, path string) *types.Package {
 	}
 
 	p, err := importer.ForCompiler(token.NewFileSet(), "gc", open).Import(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 
 	return p
 }

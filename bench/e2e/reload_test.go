@@ -14,9 +14,7 @@ import (
 // TestSettingsAreReloaded checks that both programs reload their settings on SIGHUP. Reloadable settings take effect
 // immediately, those that need a restart are logged, and an invalid file changes nothing.
 func TestSettingsAreReloaded(t *testing.T) {
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	port := freePorts(t, 2)
 	nodes := fmt.Sprintf("db-0=127.0.0.1:%d,db-1=127.0.0.1:1,db-2=127.0.0.1:2", port)
 	for program, args := range map[string][]string{
@@ -27,15 +25,11 @@ func TestSettingsAreReloaded(t *testing.T) {
 			dir := t.TempDir()
 			file, log := filepath.Join(dir, "settings.yaml"), filepath.Join(dir, "log")
 			set := func(text string) {
-				if err := os.WriteFile(file, []byte("nodes: "+nodes+"\n"+text), 0o644); err != nil {
-					t.Fatal(err)
-				}
+				succeed(t, os.WriteFile(file, []byte("nodes: "+nodes+"\n"+text), 0o644))
 			}
 			set("slow-request: 1s\n")
 			out, err := os.Create(log)
-			if err != nil {
-				t.Fatal(err)
-			}
+			succeed(t, err)
 			defer out.Close()
 			command := exec.Command(filepath.Join(binaries, program), append(args, "--config", file)...)
 			command.Stderr = out
@@ -71,19 +65,13 @@ func TestSettingsAreReloaded(t *testing.T) {
 // TestSIGHUPDuringStartupIsNotFatal checks that SIGHUP does not kill a program that is still reading its settings. The
 // settings file is a FIFO, so the program blocks opening it, and then rejects it.
 func TestSIGHUPDuringStartupIsNotFatal(t *testing.T) {
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	for _, program := range []string{"node", "gateway"} {
 		pipe, says := filepath.Join(t.TempDir(), "settings.yaml"), strings.Builder{}
-		if err := syscall.Mkfifo(pipe, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, syscall.Mkfifo(pipe, 0o644))
 		command := exec.Command(filepath.Join(binaries, program), "--config", pipe)
 		command.Stderr = &says
-		if err := command.Start(); err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, command.Start())
 		defer func() { _ = command.Process.Kill() }()
 		awaitText(t, program, func() (string, error) { // returns where its threads are blocked in the kernel
 			tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/wchan", command.Process.Pid))
@@ -94,13 +82,9 @@ func TestSIGHUPDuringStartupIsNotFatal(t *testing.T) {
 			}
 			return waits, err
 		}, "wait_for_partner")
-		if err := command.Process.Signal(syscall.SIGHUP); err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, command.Process.Signal(syscall.SIGHUP))
 		writer, err := os.OpenFile(pipe, os.O_RDWR, 0) // O_RDWR does not wait for a reader
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		defer writer.Close()
 		if err = command.Wait(); command.ProcessState.ExitCode() != 80 || !strings.Contains(says.String(), pipe+" is not a regular file") {
 			t.Errorf("%s: got %v with output %s, want exit code 80 and an error about the settings file",
@@ -111,18 +95,12 @@ func TestSIGHUPDuringStartupIsNotFatal(t *testing.T) {
 
 // TestReloadedOriginsApplyToExistingConnections checks that reloaded CORS origins also apply to existing connections.
 func TestReloadedOriginsApplyToExistingConnections(t *testing.T) {
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	address, file := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)), filepath.Join(t.TempDir(), "settings.yaml")
 	const nodes = "nodes: db-0=127.0.0.1:1,db-1=127.0.0.1:2,db-2=127.0.0.1:3\n"
-	if err := os.WriteFile(file, []byte(nodes), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.WriteFile(file, []byte(nodes), 0o644))
 	command := exec.Command(filepath.Join(binaries, "gateway"), "--listen", address, "--config", file)
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, command.Start())
 	defer func() { _ = command.Process.Kill(); _ = command.Wait() }()
 	awaitPort(t, address)
 	allowed := func() (string, error) {
@@ -139,11 +117,7 @@ func TestReloadedOriginsApplyToExistingConnections(t *testing.T) {
 		return "allowed: " + answer.Header.Get("Access-Control-Allow-Origin") + ".", nil
 	}
 	awaitText(t, "the gateway", allowed, "allowed: .")
-	if err := os.WriteFile(file, []byte(nodes+"cors-origins: [https://example.org]\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if err := command.Process.Signal(syscall.SIGHUP); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.WriteFile(file, []byte(nodes+"cors-origins: [https://example.org]\n"), 0o644))
+	succeed(t, command.Process.Signal(syscall.SIGHUP))
 	awaitText(t, "the gateway", allowed, "allowed: https://example.org.")
 }

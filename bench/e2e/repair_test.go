@@ -63,9 +63,7 @@ func TestWipedNodeIsRebuilt(t *testing.T) {
 	users := createMany(t, c, 0, 300)
 	c.settle() // on a busy machine a backup may have fallen out of sync by now
 	c.kill(1)
-	if err := os.RemoveAll(filepath.Join(c.plan.Dir, "db-1")); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.RemoveAll(filepath.Join(c.plan.Dir, "db-1")))
 	users = append(users, createMany(t, c, 300, 100)...)
 	c.start(1)
 	users = append(users, createMany(t, c, 400, 100)...)
@@ -81,9 +79,7 @@ func TestWipedNodeIsRebuilt(t *testing.T) {
 // stop sends SIGTERM to process i and waits for it to exit.
 func (c *testCluster) stop(i int) {
 	c.t.Helper()
-	if err := c.processes[i].Cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, c.processes[i].Cmd.Process.Signal(syscall.SIGTERM))
 	<-c.processes[i].Gone
 }
 
@@ -100,8 +96,6 @@ func (c *testCluster) awaitLog(t *testing.T, name, text string) {
 func (c *testCluster) hasLogged(t *testing.T, name, text string) bool {
 	t.Helper()
 	log, err := os.ReadFile(filepath.Join(c.plan.Dir, name+".log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	return strings.Contains(string(log), text)
 }

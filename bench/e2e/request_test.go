@@ -86,9 +86,7 @@ func (c *testCluster) must(want int, method, path, body string, headers ...strin
 func (c *testCluster) eventually(want int, method, path, body string, headers ...string) reply {
 	c.t.Helper()
 	got, err := c.retryUntil(want, method, path, body, headers...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, err)
 	return got
 }
 

@@ -27,9 +27,7 @@ func verifyRequirements(t *testing.T, bin string, names ...string) (int, string)
 
 // Verdicts on time depend on the machine, so only their figures are checked. .ci/run requires PASS of the other lines.
 func TestTimedRequirementsAreMeasured(t *testing.T) {
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 
 	_, out := verifyRequirements(t, binaries, "latency", "outage")
 	want := regexp.MustCompile(`^latency .* of \d+ requests took \d.*% failed.*
@@ -76,9 +74,7 @@ func TestRequirementsPassOnlyWithProof(t *testing.T) {
 	} {
 		bin := t.TempDir()
 		bench := fmt.Appendf(nil, "#!/bin/sh\necho '%s'; exit %d\n", c.log, c.exit)
-		if err := os.WriteFile(filepath.Join(bin, "bench"), bench, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, os.WriteFile(filepath.Join(bin, "bench"), bench, 0o755))
 		if code, out := verifyRequirements(t, bin, "outage"); code != c.want || !strings.Contains(out, c.verdict) {
 			t.Errorf("%s: got exit code %d and %q, want %d and %s", name, code, out, c.want, c.verdict)
 		}

@@ -86,9 +86,7 @@ func TestNodesChangeUnderTLS(t *testing.T) {
 	verify("restarts with updated --nodes", all...)
 
 	c.stop(joined)
-	if err := os.RemoveAll(filepath.Join(plan.Dir, "db-3")); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.RemoveAll(filepath.Join(plan.Dir, "db-3")))
 	c.processes[joined] = c.launch("db-3", join)
 	verify("wipe", all...)
 
@@ -161,9 +159,7 @@ func (c *testCluster) checkReplicas(users []workload.User) {
 func (c *testCluster) launch(name string, argv []string) dev.Process {
 	c.t.Helper()
 	p, err := dev.Launch(c.plan.Dir, name, argv)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, err)
 	return p
 }
 
@@ -183,13 +179,9 @@ func (c *testCluster) restartWith(i int, argv []string) {
 func (c *testCluster) dialAsVersion3(addr, certs string, want wire.Kind) net.Conn {
 	c.t.Helper()
 	pair, err := tls.LoadX509KeyPair(filepath.Join(certs, "gateway", "tls.crt"), filepath.Join(certs, "gateway", "tls.key"))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, err)
 	conn, err := tls.Dial("tcp", addr, &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true})
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, err)
 	c.t.Cleanup(func() { conn.Close() })
 	_ = conn.SetDeadline(time.Now().Add(patience))
 

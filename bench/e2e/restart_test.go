@@ -82,9 +82,7 @@ func (c *testCluster) walkByCursor(limit int) []string {
 func TestTenThousandUsersAreListedOnce(t *testing.T) {
 	t.Parallel()
 	c := startPatient(t, 3)
-	if err := fillOneByOne("http://"+c.plan.HTTP, 1, 0, manyUsers, 64); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, fillOneByOne("http://"+c.plan.HTTP, 1, 0, manyUsers, 64))
 	want := map[string]bool{}
 	for i := range uint64(manyUsers) {
 		want[workload.MakeUser(1, i).ID] = true
@@ -104,9 +102,7 @@ func TestTenThousandUsersAreListedOnce(t *testing.T) {
 		dev.StopProcesses(c.processes, dev.StopGrace)
 		again, err := dev.Start(t.Context(), c.plan)
 		c.processes = again
-		if err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, err)
 		if !slices.Equal(c.walkByOffset(1000), byOffset) || c.count() != manyUsers {
 			t.Errorf("after a restart, the list or the count (%d) differs", c.count())
 		}

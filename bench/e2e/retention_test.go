@@ -48,9 +48,7 @@ func TestEventsSurviveSnapshots(t *testing.T) {
 		t.Fatalf("the feed has %d events, want %d", len(want), users+3)
 	}
 
-	if err := cluster.AwaitPruned(t.Context(), cluster.Site{Plan: c.plan, Limit: 2 * time.Minute}); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, cluster.AwaitPruned(t.Context(), cluster.Site{Plan: c.plan, Limit: 2 * time.Minute}))
 	c.plan.Flags = nil
 	c.stop(2)
 	c.start(2)

@@ -22,9 +22,7 @@ func startSaved(t *testing.T, plan dev.Plan) *testCluster {
 	t.Helper()
 	processes, err := dev.Start(t.Context(), plan)
 	c := adoptUnsettled(t, plan, processes, err)
-	if err := cluster.AwaitSync(plan.Addrs, patience); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, cluster.AwaitSync(plan.Addrs, patience))
 	return c
 }
 
@@ -48,9 +46,7 @@ func TestSavedSuffixesReplaceALostLeader(t *testing.T) {
 			t.Parallel()
 			plan, users := unpackSaved(t, 6)
 			dir := func(name string) string { return filepath.Join(plan.Dir, name) }
-			if err := os.RemoveAll(dir("db-1")); err != nil {
-				t.Fatal(err)
-			}
+			succeed(t, os.RemoveAll(dir("db-1")))
 			if recovers {
 				nodeCommand(t, recoverArgs([]string{dir("db-0"), dir("db-2"), dir("db-3")}), 0, "shard 1 gains",
 					"shard 4 gains")
@@ -118,9 +114,7 @@ func (c *testCluster) hasSavedEvents(t *testing.T, format int) {
 func (c *testCluster) continuesSavedBackup(t *testing.T, name string, changes int) {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("../testdata/saved/"+name)); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.CopyFS(dir, os.DirFS("../testdata/saved/"+name)))
 
 	want := fmt.Sprintf("0 users copied and %d changes saved", changes)
 	if out, err := c.tandemCommand("backup", "create", dir).CombinedOutput(); err != nil ||

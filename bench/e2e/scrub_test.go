@@ -106,9 +106,7 @@ func editShard(t *testing.T, dir string, n int, edit func(store.DB, store.Cursor
 		t.Fatal(err, string(out))
 	}
 	db, err := store.Open(store.Options{Data: dir + ".open", Shards: scrubLayout.Shards, CacheMB: 1}, false, false, false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 
 	scan := store.OpenScan(db, 0)
 	defer store.CloseScan(scan)

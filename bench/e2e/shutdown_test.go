@@ -39,13 +39,9 @@ func startBench(t *testing.T, root string, command ...string) started {
 // startBenchWithStderr starts bench with its standard error going to errors, or to the output pipe if errors is nil.
 func startBenchWithStderr(t *testing.T, root string, errors *os.File, command ...string) started {
 	t.Helper()
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	far, near, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	defer near.Close()
 	s := started{exec.Command(command[0], command[1:]...), bufio.NewReader(far), far, root}
 	s.cmd.Stdout, s.cmd.Stderr = near, cmp.Or(errors, near)
@@ -157,9 +153,7 @@ func TestInterruptedRunShutsDownCleanly(t *testing.T) {
 			dir := t.TempDir()
 			s := startBench(t, dir, ownRun(dir, c.more...)...)
 			s.until(t, c.when)
-			if err := c.end(s); err != nil {
-				t.Fatal(err)
-			}
+			succeed(t, c.end(s))
 			if code, text := s.end(t); code != check.ExitUsage {
 				t.Errorf("got exit code %d, want ExitUsage: %s", code, text)
 			}
@@ -209,9 +203,7 @@ func TestNoProcessOutlivesBench(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			root, err := filepath.EvalSymlinks(t.TempDir())
-			if err != nil {
-				t.Fatal(err)
-			}
+			succeed(t, err)
 			if err = buildAll(); err != nil {
 				t.Fatal(err)
 			}
@@ -232,9 +224,7 @@ func TestNoProcessOutlivesBench(t *testing.T) {
 				s.until(t, " run ") // by now, requests are waiting for the gateway
 			}
 			for i, sign := range c.sign {
-				if err := s.cmd.Process.Signal(sign); err != nil {
-					t.Fatal(err)
-				}
+				succeed(t, s.cmd.Process.Signal(sign))
 				if len(c.sign) > 1 && sign == syscall.SIGINT && i == 0 {
 					s.until(t, "once more") // wait until bench has handled the first SIGINT, or the two could be merged
 				}
@@ -266,9 +256,7 @@ func TestStalledStderrReaderDoesNotBlockARun(t *testing.T) {
 		"--rate", "50", "--duration", "10m", "--records", "10")
 	writer.Close()
 	<-asked
-	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, s.cmd.Process.Signal(syscall.SIGTERM))
 	if code, text := s.end(t); code != check.ExitUsage || !strings.Contains(text, "ended early") {
 		t.Errorf("got exit code %d, want ExitUsage and a report that the run ended early: %s", code, text)
 	}
@@ -282,9 +270,7 @@ func TestIgnoredHangupStaysIgnored(t *testing.T) {
 	s := startBench(t, dir, "sh", "-c", `trap "" HUP; exec "$@"`, "sh", filepath.Join(binaries, "bench"), "run",
 		"--target", target, "--out", dir, "--rate", "50", "--duration", "2s", "--records", "10")
 	s.until(t, " run ")
-	if err := s.cmd.Process.Signal(syscall.SIGHUP); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, s.cmd.Process.Signal(syscall.SIGHUP))
 	if code, text := s.end(t); code == check.ExitUsage {
 		t.Errorf("got exit code %d, want the run to complete: %s", code, text)
 	}
@@ -310,12 +296,8 @@ func TestCommandsWithoutAClusterStopOnASignal(t *testing.T) {
 	defer close(release)
 	node := emptyNode(t, func() { asked <- "verify" })
 	data := t.TempDir()
-	if err := os.MkdirAll(filepath.Join(data, "db-0"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(data, "db-0", "file"), nil, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.MkdirAll(filepath.Join(data, "db-0"), 0o755))
+	succeed(t, os.WriteFile(filepath.Join(data, "db-0", "file"), nil, 0o644))
 	for name, args := range map[string][]string{ // each command has its own URL path
 		"fill":   {"fill", "--target", server.URL + "/fill", "--users", "100"},
 		"pages":  {"pages", "--target", server.URL + "/pages", "--samples", "1000000"},
@@ -326,9 +308,7 @@ func TestCommandsWithoutAClusterStopOnASignal(t *testing.T) {
 			s := startBench(t, t.TempDir(), append([]string{filepath.Join(binaries, "bench")}, args...)...)
 			for <-asked != name {
 			}
-			if err := s.cmd.Process.Signal(syscall.SIGHUP); err != nil {
-				t.Fatal(err)
-			}
+			succeed(t, s.cmd.Process.Signal(syscall.SIGHUP))
 			if code, text := s.end(t); code != check.ExitUsage || !strings.Contains(text, "ended early") {
 				t.Errorf("got exit code %d, want ExitUsage and a report that the command ended early: %s", code, text)
 			}

@@ -25,9 +25,7 @@ func TestSinkIsKilledAndResumes(t *testing.T) {
 	c := startPlan(t, plan)
 
 	brokers, err := kfake.NewCluster(kfake.SeedTopics(1, "Events"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	t.Cleanup(brokers.Close)
 	flags := kafka.Flags{Brokers: strings.Join(brokers.ListenAddrs(), ",")}
 
@@ -35,9 +33,7 @@ func TestSinkIsKilledAndResumes(t *testing.T) {
 		sink := exec.CommandContext(t.Context(), filepath.Join(binaries, "gateway"), "sink", "--gateway",
 			"http://"+c.plan.HTTP, "--kafka", flags.Brokers)
 		sink.Stderr = t.Output()
-		if err := sink.Start(); err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, sink.Start())
 		t.Cleanup(func() { _ = sink.Wait() })
 		return sink
 	}
@@ -96,9 +92,7 @@ func TestSinkIsKilledAndResumes(t *testing.T) {
 		return nil
 	}))
 
-	if err := brokers.DeleteTopic("Events"); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, brokers.DeleteTopic("Events"))
 	_ = sink.Wait()
 	if sink.ProcessState.ExitCode() != 4 {
 		t.Errorf("after the topic was deleted: %v, want exit code 4", sink.ProcessState)

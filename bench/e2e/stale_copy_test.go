@@ -26,12 +26,8 @@ func (c *testCluster) copyDataDir(i int) string {
 func (c *testCluster) restoreDataDir(i int, from string) {
 	c.t.Helper()
 	dir := filepath.Join(c.plan.Dir, c.plan.Names[i])
-	if err := os.RemoveAll(dir); err != nil {
-		c.t.Fatal(err)
-	}
-	if err := os.CopyFS(dir, os.DirFS(from)); err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, os.RemoveAll(dir))
+	succeed(c.t, os.CopyFS(dir, os.DirFS(from)))
 }
 
 // A data directory that is restored to its state before the last start is detected and set aside. No write acknowledged
@@ -76,9 +72,7 @@ func TestStaleCopyOfARunningNodeIsDetected(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := c.copyDataDir(0)
-	if err := node.Signal(syscall.SIGCONT); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, node.Signal(syscall.SIGCONT))
 	users = append(users, createMany(t, c, 200, 200)...)
 	c.settle()
 	c.kill(1) // causes view changes that the copy has not seen

@@ -23,18 +23,14 @@ func TestInstalledTandem(t *testing.T) {
 	// Install into a subdirectory of the built binaries. Hard links need the same file system, and the cleanup script
 	// (see watchdog) kills only processes whose binary is below that directory.
 	installed, err := os.MkdirTemp(binaries, "installed")
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	for built, name := range map[string]string{"node": "tandem-node", "gateway": "tandem-gateway", "tandem": "tandem"} {
 		if err := os.Link(filepath.Join(binaries, built), filepath.Join(installed, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	link := filepath.Join(t.TempDir(), "td")
-	if err := os.Symlink(filepath.Join(installed, "tandem"), link); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.Symlink(filepath.Join(installed, "tandem"), link))
 
 	command := func(args string) *exec.Cmd {
 		run := exec.Command(link, strings.Fields(args)...)

@@ -92,9 +92,7 @@ func serveForeign(t *testing.T, f *fakeStore) []string {
 	t.Cleanup(server.Close)
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	for name, text := range map[string][]byte{"ca.pem": authority, "fields.json": []byte(foreignNames)} {
-		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		succeed(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
 	return []string{"run", "--target", server.URL + "/team/v2", "--ca", filepath.Join(dir, "ca.pem"),
 		"--fields", filepath.Join(dir, "fields.json"), "-H", "X-Tenant: a:b", "--out", dir, "--records", "100",

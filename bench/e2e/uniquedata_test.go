@@ -100,9 +100,7 @@ func (c *testCluster) changeUniqueEmail(change func(httpapi.Client, string) (api
 	if err == nil {
 		_, err = httpapi.AwaitConstraint(gateway, "email", begun.Revision, time.Minute, nil)
 	}
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	succeed(c.t, err)
 }
 
 func TestImportRejectsSharedValuesInEveryMode(t *testing.T) {

@@ -16,15 +16,11 @@ func TestInvalidSettingsAreRejectedByName(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")
-	if err := os.WriteFile(file, nil, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.WriteFile(file, nil, 0o644))
 	odd, twice := filepath.Join(dir, "odd.json"), filepath.Join(dir, "twice.json")
 	err := cmp.Or(os.WriteFile(odd, []byte(`{"colour":"red"}`), 0o644),
 		os.WriteFile(twice, []byte(`{"email":"name"}`), 0o644))
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	out := filepath.Join(dir, "out")
 	cases := []struct {
 		args string

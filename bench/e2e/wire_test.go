@@ -19,9 +19,7 @@ import (
 // runWire runs a bench wire subcommand with the given standard input, and returns its standard output.
 func runWire(t *testing.T, input string, args ...string) string {
 	t.Helper()
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	command := exec.Command(filepath.Join(binaries, "bench"), append([]string{"wire"}, args...)...)
 	var stderr bytes.Buffer
 	command.Stdin, command.Stderr = strings.NewReader(input), &stderr
@@ -35,15 +33,11 @@ func runWire(t *testing.T, input string, args ...string) string {
 // beginWire starts a long-running bench wire subcommand. The returned function stops it and returns its output.
 func beginWire(t *testing.T, args ...string) (end func() string) {
 	t.Helper()
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 	command := exec.Command(filepath.Join(binaries, "bench"), append([]string{"wire"}, args...)...)
 	path := filepath.Join(t.TempDir(), "printed")
 	out, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	defer out.Close()
 	command.Stdout, command.Stderr = out, out
 	if err = command.Start(); err != nil {

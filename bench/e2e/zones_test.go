@@ -35,9 +35,7 @@ func TestAZoneIsLostAndDrained(t *testing.T) {
 
 	// Two nodes trade zones, so that the first two of the ring are in a. Only a command corrects that.
 	listed, err := cluster.ListNodes(plan)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	lost := []int{0, slices.Index(plan.Names, listed.Ring[1])}
 	c.restartWith(lost[1], append(dev.Commands(plan)[lost[1]], "--zone", "a"))
 	c.awaitNodes(plan.Names)
