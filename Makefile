@@ -305,7 +305,7 @@ fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or
 	done
 
 # These targets do not link RocksDB, so they run without MODFILE.
-sim sim-all sim-search planted sbom macos: GOFLAGS := $(COMMON_FLAGS)
+sim sim-all sim-search sbom macos: GOFLAGS := $(COMMON_FLAGS)
 
 # A failing seed is printed with the command that replays it step by step.
 SIM := go test ./shard/sim -count=1 -timeout 0 -v
@@ -326,7 +326,7 @@ sim-search: FROM = $(shell date +%s)000
 sim-search: ## search new seeds in all modes; SECONDS=time (1800), FROM=first seed (from the clock)
 	@$(SIM) -run 'TestSimMany$$' -sim.search -sim.with='$(WITH)' -sim.from=$(FROM) -sim.seconds=$(or $(SECONDS),1800) | $(SIM_LINES)
 
-planted: ## plant bugs in copies of the protocol and check that the simulator or a unit test finds each; PLANTED=short for the quick ones, at least one for each rule, ARGS=extra flags
+planted: deps ## plant bugs in copies of the protocol and check that the simulator or a unit test finds each; PLANTED=short for the quick ones, at least one for each rule, ARGS=extra flags
 	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) $(ARGS) | grep -E 'caught|FAIL|^ok|fails without'
 
 base-images: ## create the Go and Debian base images locally, for a machine without a registry; BASE=command that creates them, given a Debian release's name
