@@ -53,7 +53,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 
 	for err == nil {
 		var work walWork
-		if work, err = takeWork(node, replicas, storage, w, ticks); err != nil {
+		work, err = takeWork(node, replicas, storage, w, ticks)
+		if err != nil {
 			break
 		}
 
@@ -63,7 +64,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		err = settleCommits(replicas, storage, w, rotate || lacksSpace)
 		if err == nil && rotate {
 			closed := store.StateOf(w.log)
-			if w.log, err = store.NextSegment(store.Resize(w.log, shard.MinSegmentBytes), 1); err == nil {
+			w.log, err = store.NextSegment(store.Resize(w.log, shard.MinSegmentBytes), 1)
+			if err == nil {
 				reportRotation(storage, w, &work, closed)
 			}
 		}
@@ -85,7 +87,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 				break
 			}
 			size := shard.NextSegmentBytes(before.Bytes, before.Bytes, work.began-w.rotatedAt)
-			if w.log, err = store.NextSegment(store.Resize(w.log, size), blocks); err != nil {
+			w.log, err = store.NextSegment(store.Resize(w.log, size), blocks)
+			if err != nil {
 				break
 			}
 			reportFullSegment(storage, w, before, work.began)
