@@ -30,7 +30,7 @@ func parseSoughtEmail(text string) (soughtEmail, error) {
 type searchFlags struct {
 	Filter        *exactText  `help:"Only the users that match this filter, such as 'attributes.plan!=free AND group<7'. Needs no index." placeholder:"FILTER" env:"-"`
 	Email         soughtEmail `help:"Only the users with this email, ignoring ASCII case. Needs the email index, or unique emails." placeholder:"EMAIL" env:"-"`
-	Group         *decimal    `help:"Only the users of this group. Needs the group index, unless another filter is given too." placeholder:"N" env:"-"`
+	Group         *decimal    `help:"Only the users of this group. Needs the group index, unless another flag selects users too." placeholder:"N" env:"-"`
 	Search        *exactText  `help:"Only the users whose name or email contains these words, ignoring case and accents." short:"q" placeholder:"TEXT" env:"-"`
 	Where         []exactText `help:"Only the users whose attribute KEY is TEXT, or is an array that contains it. Repeatable." placeholder:"KEY=TEXT" sep:"none" env:"-"`
 	CreatedAfter  *exactText  `help:"Only the users created after this RFC 3339 time, or the start of this date in UTC." placeholder:"TIME" env:"-"`
