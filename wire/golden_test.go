@@ -154,7 +154,7 @@ func TestOperatorVersions(t *testing.T) {
 		added := released[o.Since]
 		isNew := o.Op > released[Affixes][1] && lastReleased < o.Since && o.Since <= Most
 		if !isNew && (o.Op < added[0] || o.Op > added[1]) {
-			t.Errorf("operator %d %q has Since %d; a new one needs version %d, and so does Most", o.Op, o.Name, o.Since,
+			t.Errorf("operator %d %q has Since %d; a new one needs %d, which wire.Most must include", o.Op, o.Name, o.Since,
 				lastReleased+1)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 
 func TestEachFunctionIsDescribedAndTested(t *testing.T) {
 	places := map[string]string{
-		"filterMeanings[true]":  strings.Join(filterMeanings[true], " "),
-		"filterMeanings[false]": strings.Join(filterMeanings[false], " "),
+		"filter_test.go: filterMeanings[true]":  strings.Join(filterMeanings[true], " "),
+		"filter_test.go: filterMeanings[false]": strings.Join(filterMeanings[false], " "),
 	}
 	for _, path := range []string{"docs/queries.md", "gateway/rest/page/openapi.yaml", "gateway/rest/console/index.html"} {
 		text, err := os.ReadFile("../../" + path)

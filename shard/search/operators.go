@@ -49,7 +49,8 @@ type Operator struct {
 	folds   bool // it ignores case if the field's unique constraint does
 	members bool // it also looks at the members of arrays
 
-	// test is given a user's value as a key (see appendKey), and for an attribute also as JSON.
+	// test is given a user's value as a key (see appendKey), and for an attribute also as JSON. A key's first
+	// byte is its type. In a caseless step, a letter and its accents are separate characters (NFD).
 	test func(s *step, key []byte, value string) bool
 }
 
@@ -98,7 +99,7 @@ func isSpeltAlike(s *step, key []byte, value string) bool {
 
 func startsWith(s *step, key []byte, _ string) bool {
 	rest, found := bytes.CutPrefix(key, s.key)
-	splitsLetter := s.caseless && len(rest) > 0 && !norm.NFC.Properties(rest).BoundaryBefore() // such keys are in NFD
+	splitsLetter := s.caseless && len(rest) > 0 && !norm.NFC.Properties(rest).BoundaryBefore()
 
 	return found && !splitsLetter
 }
