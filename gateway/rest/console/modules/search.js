@@ -4,7 +4,7 @@ import {countUsers} from './api.js';
 import {pathOf} from './columns.js';
 
 const fields = 'id|name|email|group|created|updated';
-const condition = new RegExp(`(^|[\\s(-])(attributes\\.|(${fields})\\s*[!=<>:]|\\w+_with\\()`);
+const condition = new RegExp(`(^|[\\s(-])(attributes\\.|(${fields})\\s*[!=<>:]|\\w+\\(\\s*(${fields})\\s*,)`);
 const syntax = /["=<>:(]|\b(AND|OR|NOT|IN|IS|LIKE|null)\b/; // an attempt at a filter, whose error the gateway explains
 // The gateway would take these words of a name, as in Kim In Su, for parts of a condition.
 const reservedWord = new RegExp(`(?<=^|\\s)(${fields}|In|Is|Or|And|Like|[&+/–-])(?=$|\\s)`, 'g');
