@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -178,8 +179,29 @@ func TestLinkPingsPeriodically(t *testing.T) {
 	})
 }
 
+// A node that stops reading has as much time as one that stops responding.
+func TestBlockedWriteWaitsForTheNodeTimeout(t *testing.T) {
+	for silence, want := range map[time.Duration]time.Duration{
+		time.Millisecond: 80 * time.Millisecond, 80 * time.Millisecond: 80 * time.Millisecond, time.Second: time.Second,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ours, _ := net.Pipe()
+			defer ours.Close()
+			link := newLink("db-0", silence/silenceTicks, nil)
+			link.Nudge <- struct{}{}
+
+			began := time.Now()
+			err := serveConn(link, ours, 0, 0)
+			if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || took != want {
+				t.Errorf("--node-timeout=%v: got %v after %v, want a timeout after %v", silence, err, took, want)
+			}
+		})
+	}
+}
+
 func TestBrokenConnectionFailsPendingRequests(t *testing.T) {
 	link := testLink()
+	link.tick = time.Hour // no heartbeat
 	theirs, ended := connectLink(t, link, 0)
 	r := request{message: &wire.Message{Kind: wire.Get, Record: wire.Record{ID: "a"}}, reply: make(chan reply, 1)}
 	link.requests <- r

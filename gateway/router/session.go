@@ -14,7 +14,8 @@ import (
 	"tandem/wire/host"
 )
 
-const writeTimeout = 80 * time.Millisecond
+// A socket write may block for Config.Silence, but at least this long, since a pause of this process counts against it.
+const minWriteTimeout = 80 * time.Millisecond
 
 // session is a connection to a node of the served cluster, after the handshake.
 type session struct {
@@ -148,7 +149,7 @@ func serveLink(router *Router, link *Link, s session) error {
 		}
 
 		if err == nil && len(frames) > 0 {
-			_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+			_ = s.conn.SetWriteDeadline(time.Now().Add(max(minWriteTimeout, link.tick*silenceTicks)))
 			_, err = s.conn.Write(frames)
 		}
 	}
