@@ -112,7 +112,7 @@ func TestPersistentRejectionIsReported(t *testing.T) {
 }
 
 func TestUncertainWriteIsReported(t *testing.T) {
-	r := newRig(t, 500*time.Millisecond, 200*time.Millisecond)
+	r := newRig(t, brief, 200*time.Millisecond)
 	id := r.idLedBy(0, "w")
 	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
 	got := r.Must(503, "DELETE", "/api/user/"+id, "")

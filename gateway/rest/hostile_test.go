@@ -175,7 +175,7 @@ func TestWalkSkipsEmptiedShards(t *testing.T) {
 
 // TestListsAreBounded checks that an excess list waits no longer than its deadline, and uses a slot that becomes free.
 func TestListsAreBounded(t *testing.T) {
-	r := newRig(t, 150*time.Millisecond, 50*time.Millisecond)
+	r := newRig(t, brief, ample)
 	for range cap(r.service.lists) {
 		r.service.lists <- struct{}{}
 	}

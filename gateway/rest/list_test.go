@@ -177,7 +177,7 @@ func TestOneNodeDown(t *testing.T) {
 // TestTwoNodesDown leaves some shards without a replica. Unless a node returns in time, the response arrives at the
 // deadline and names a missing node.
 func TestTwoNodesDown(t *testing.T) {
-	r := newRig(t, 400*time.Millisecond, 50*time.Millisecond)
+	r := newRig(t, brief, 50*time.Millisecond)
 	for _, i := range []int{0, 1} {
 		r.nodes[i].Stop()
 		r.await(i, false)
@@ -209,7 +209,7 @@ func TestTransientFailureOfAllNodes(t *testing.T) {
 // TestASlowListKeepsTheDeadline has a node send many pages, each within the attempt timeout. The request must still end
 // at its deadline.
 func TestASlowListKeepsTheDeadline(t *testing.T) {
-	r := newRig(t, 150*time.Millisecond, 50*time.Millisecond)
+	r := newRig(t, brief, ample)
 	r.store.Fill(1000)
 	r.store.MaxPage, r.store.Pause = 1, 20*time.Millisecond // about 40 users per shard, sent one at a time
 	if got := r.Must(503, "GET", "/api/user?limit=1000", ""); !strings.Contains(got.Body,

@@ -113,7 +113,7 @@ func TestScansHaveADeadlineAndALimit(t *testing.T) {
 	r := newRig(t, ample, ample/4)
 	r.scanForever()
 	service := *r.service
-	service.Config.ScanDeadline = 200 * time.Millisecond
+	service.Config.ScanDeadline = brief
 
 	short := httptest.NewRecorder()
 	Routes(&service).ServeHTTP(short, httptest.NewRequest("GET", "/api/user?"+joseFilter, nil))

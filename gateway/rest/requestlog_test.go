@@ -90,7 +90,7 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 
 // TestAFailedRequestIsLoggedOnce checks that a failure is logged once, whatever the threshold for slow requests.
 func TestAFailedRequestIsLoggedOnce(t *testing.T) {
-	r := newRig(t, 60*time.Millisecond, 50*time.Millisecond)
+	r := newRig(t, brief, 50*time.Millisecond)
 	for _, n := range r.nodes {
 		n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
 	}

@@ -114,7 +114,7 @@ func TestBothReplicasDown(t *testing.T) {
 			if how == "deaf" {
 				silence = 80 * time.Millisecond
 			}
-			r := newRigWithNodeTimeout(t, 500*time.Millisecond, 50*time.Millisecond, silence)
+			r := newRigWithNodeTimeout(t, brief, 50*time.Millisecond, silence)
 			id := r.idLedBy(1, "v")
 			leader, backup := r.replicas(id)
 			for _, n := range []*fake.Node{leader, backup} {
@@ -143,7 +143,7 @@ func TestBothReplicasDown(t *testing.T) {
 			if connected && (len(leader.Requests()) == 0 || len(backup.Requests()) == 0) {
 				t.Errorf("the leader was asked %d times, the backup %d times", len(leader.Requests()), len(backup.Requests()))
 			}
-			if most := 90; len(leader.Requests()) > most || len(backup.Requests()) > most {
+			if most := int(180 * brief.Seconds()); len(leader.Requests()) > most || len(backup.Requests()) > most {
 				t.Errorf("a busy loop: the leader was asked %d times, the backup %d times", len(leader.Requests()), len(backup.Requests()))
 			}
 		})
