@@ -31,6 +31,7 @@ func scripted(t *testing.T, n int, options Options, responses ...http.HandlerFun
 	for range n {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if !strings.HasPrefix(r.URL.Path, "/api/") { // a probe
+				w.Header().Set("Connection", "close") // if hangUp got a reused connection, net/http would retry by itself
 				w.WriteHeader(http.StatusServiceUnavailable)
 				return
 			}
