@@ -35,8 +35,8 @@ func newRig(t *testing.T, deadline, try time.Duration) *rig {
 	log, m := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: deadline}, m)
 	nodes := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 2, Deadline: deadline, Try: try,
-		Silence: ample, SlowRequest: time.Hour}, members, store.Layout, certs.Source{}, admission.ForRouter(gate),
-		metrics.ForRouter(m), log)
+		Silence: ample, SendTimeout: ample, SlowRequest: time.Hour}, members, store.Layout, certs.Source{},
+		admission.ForRouter(gate), metrics.ForRouter(m), log)
 	service := rest.Start(rest.Service{
 		Config: rest.Config{Deadline: deadline, SlowRequest: time.Hour, Lists: 32, UnreadMB: 64, SlowKB: 1024,
 			Scans: 2, ScanDeadline: ample},

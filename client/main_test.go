@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	quiet, counters := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: ample}, counters)
 	links := router.Start(router.Config{Cluster: "tandem", Links: 1, Deadline: ample, Try: ample, Silence: ample,
-		SlowRequest: time.Hour}, members, store.Layout, certs.Source{}, admission.ForRouter(gate), router.NoMetrics(), quiet)
+		SendTimeout: ample, SlowRequest: time.Hour}, members, store.Layout, certs.Source{}, admission.ForRouter(gate), router.NoMetrics(), quiet)
 	for i := range nodes {
 		gatewaytest.AwaitLinks(wholeRun{}, links, i, true)
 	}

@@ -54,7 +54,7 @@ func startService(t *testing.T, members []proc.Member, shards int) *Service {
 	log, m := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: ample}, m)
 	links := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 1, Deadline: ample, Try: ample,
-		Silence: ample}, members, layout, certs.Source{}, admission.ForRouter(gate),
+		SendTimeout: ample, Silence: ample}, members, layout, certs.Source{}, admission.ForRouter(gate),
 		metrics.ForRouter(m), log)
 	t.Cleanup(func() { router.Stop(links) })
 

@@ -58,8 +58,8 @@ func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool, m
 	log, m := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxRequests: maxRequests, MaxConnections: 100, Deadline: deadline}, m)
 	nodes := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 2, Deadline: deadline, Try: try,
-		Silence: silence, DialTimeout: silence, Leased: leased, SlowRequest: time.Hour}, members, r.store.Layout,
-		certs.Source{}, admission.ForRouter(gate), metrics.ForRouter(m), log)
+		Silence: silence, DialTimeout: silence, SendTimeout: silence, Leased: leased, SlowRequest: time.Hour}, members,
+		r.store.Layout, certs.Source{}, admission.ForRouter(gate), metrics.ForRouter(m), log)
 
 	intake, err := admission.StartIntake(0)
 	if err != nil {

@@ -40,7 +40,7 @@ func testLink() *Link { return newLink("db-0", 20*time.Millisecond, make(chan vi
 
 // serveConn runs serveLink on a connection that needs no handshake.
 func serveConn(link *Link, conn net.Conn, clockOffset int64, inFlight int) error {
-	router := &Router{Views: NewViews(ViewSet{}), gate: gateWith(inFlight)}
+	router := &Router{Config: Config{SendTimeout: ample}, Views: NewViews(ViewSet{}), gate: gateWith(inFlight)}
 	return serveLink(router, link, session{conn: conn, in: bufio.NewReader(conn), codec: wire.NewCodec(),
 		views: router.Views.Load(), clockOffset: clockOffset})
 }
@@ -179,21 +179,20 @@ func TestLinkPingsPeriodically(t *testing.T) {
 	})
 }
 
-// A node that stops reading has as much time as one that stops responding.
-func TestBlockedWriteWaitsForTheNodeTimeout(t *testing.T) {
-	for silence, want := range map[time.Duration]time.Duration{
-		time.Millisecond: 80 * time.Millisecond, 80 * time.Millisecond: 80 * time.Millisecond, time.Second: time.Second,
-	} {
+func TestBlockedWriteEndsAtTheSendTimeout(t *testing.T) {
+	for timeout, want := range map[time.Duration]time.Duration{0: 80 * time.Millisecond, time.Second: time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			ours, _ := net.Pipe()
 			defer ours.Close()
-			link := newLink("db-0", silence/silenceTicks, nil)
+			router := &Router{Config: Config{SendTimeout: timeout, Silence: ample}, Views: NewViews(ViewSet{})}
+			link := newLink("db-0", ample/silenceTicks, nil)
 			link.Nudge <- struct{}{}
 
 			began := time.Now()
-			err := serveConn(link, ours, 0, 0)
+			err := serveLink(router, link, session{conn: ours, in: bufio.NewReader(ours), codec: wire.NewCodec(),
+				views: router.Views.Load()})
 			if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || took != want {
-				t.Errorf("--node-timeout=%v: got %v after %v, want a timeout after %v", silence, err, took, want)
+				t.Errorf("got %v after %v, want a timeout after %v", err, took, want)
 			}
 		})
 	}

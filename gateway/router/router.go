@@ -23,6 +23,7 @@ type Config struct {
 	Build       string        // describes this program to the nodes
 	Links       int           // connections per node
 	DialTimeout time.Duration // for each step of connecting; 0 means defaultDialTimeout
+	SendTimeout time.Duration // for each socket write; 0 means defaultSendTimeout
 	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
 	Leased      bool          // ping often enough for HasLease, however long Silence is
 	Paced       bool          // slow down for an overloaded node (see admit.Pace); for an owner without admission control

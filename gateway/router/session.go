@@ -2,6 +2,7 @@ package router
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -14,8 +15,8 @@ import (
 	"tandem/wire/host"
 )
 
-// A socket write may block for Config.Silence, but at least this long, since a pause of this process counts against it.
-const minWriteTimeout = 80 * time.Millisecond
+// defaultSendTimeout does not grow with Config.Silence, because health checks wait for a link whose write is blocked.
+const defaultSendTimeout = 80 * time.Millisecond
 
 // session is a connection to a node of the served cluster, after the handshake.
 type session struct {
@@ -149,7 +150,7 @@ func serveLink(router *Router, link *Link, s session) error {
 		}
 
 		if err == nil && len(frames) > 0 {
-			_ = s.conn.SetWriteDeadline(time.Now().Add(max(minWriteTimeout, link.tick*silenceTicks)))
+			_ = s.conn.SetWriteDeadline(time.Now().Add(cmp.Or(router.Config.SendTimeout, defaultSendTimeout)))
 			_, err = s.conn.Write(frames)
 		}
 	}
