@@ -64,8 +64,10 @@ BASE :=
 TLS :=
 RESULTS := results
 # The releases that support a rolling upgrade to this build, oldest first.
-RELEASES := ad09b6c 9d73a358 fc060840 00331e70 9a4e891a
+RELEASES := ad09b6c 9d73a358 fc060840 00331e70 9a4e891a 457cfbfe
 RELEASE := $(firstword $(RELEASES))
+UPGRADE := long
+UPGRADE_FROM = $(if $(filter short,$(UPGRADE)),$(firstword $(RELEASES)) $(lastword $(RELEASES)),$(RELEASES))
 ARCH := arm64
 PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
@@ -188,8 +190,8 @@ build-release: ## build a released commit into bin/release-COMMIT, on Debian 12;
 	git archive "$$commit" | tar -x -C "$$dir"; \
 	$(MAKE) -C "$$dir" build COMMIT="$$commit"
 
-upgrade: build ## test a rolling upgrade from each supported release to this build, under load and with kills, then add a node; RELEASE=only this commit, ARGS=extra flags
-	@for release in $(if $(filter file,$(origin RELEASE)),$(RELEASES),$(RELEASE)); do \
+upgrade: build ## test a rolling upgrade from each supported release to this build, under load and with kills, then add a node; UPGRADE=short for the oldest and the newest, RELEASE=only this commit, ARGS=extra flags
+	@for release in $(if $(filter file,$(origin RELEASE)),$(UPGRADE_FROM),$(RELEASE)); do \
 	  $(MAKE) build-release RELEASE=$$release; \
 	  bin/bench upgrade --grow --from bin/release-$$release/bin --out $(RESULTS)/upgrade/$$release $(ARGS); \
 	done
