@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/delays"
 	"tandem/node/admin"
 	"tandem/node/bus"
 	"tandem/node/config"
@@ -85,6 +86,7 @@ func startLoops(loaded startup.Loaded) {
 	go status.RunMeasuring(node, handles, storage)
 	go status.RunStoreMeasuring(node, storage)
 	go runBulkPace(node, storage, os.DirFS("/"))
+	go delays.WatchCPU(node.CPUWaits)
 	go walk.RunScrub(node, handles, verdicts)
 	go walk.RunIndexer(node, handles, storage)
 	go reserve.RunWalks(wiring)

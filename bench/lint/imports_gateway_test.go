@@ -2,7 +2,7 @@ package lint
 
 // gatewayBase is what the packages of the gateway's server may import.
 var gatewayBase = []string{"wire/...", "shard", "shard/admit", "shard/feed", "shard/attributes", "shard/search",
-	"shard/unique", "shard/spare"}
+	"shard/unique", "shard/spare", "internal/delays"}
 
 var gatewayRows = map[string]row{
 	"gateway":           {imports: with(gatewayBase, "gateway/...", "cli")}, // "gateway import" and the like

@@ -3,7 +3,7 @@ package lint
 // nodeBase is what every package above the storage layer may import.
 var nodeBase = []string{"wire/...", "shard", "shard/replica", "shard/lease", "shard/views", "shard/index",
 	"shard/attributes", "shard/search", "shard/unique", "shard/healing", "shard/admit", "node/store", "node/wal",
-	"internal/ndjson"}
+	"internal/delays", "internal/ndjson"}
 
 var nodeRows = map[string]row{
 	"node/wal": {pure: true},

@@ -3,6 +3,7 @@ package lint
 // sharedRows describes the packages that all programs build on.
 var sharedRows = map[string]row{
 	"internal/unpack":  {pure: true},
+	"internal/delays":  {},
 	"internal/ndjson":  {},
 	"internal/shell":   {},
 	"internal/scratch": {tool: true},

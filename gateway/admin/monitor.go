@@ -13,6 +13,7 @@ import (
 	"tandem/gateway/forward"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
+	"tandem/internal/delays"
 	"tandem/shard"
 	"tandem/wire/certs"
 )
@@ -33,7 +34,7 @@ type Monitor struct {
 	certs       certs.Source
 	exposure    string
 	metrics     metrics.Metrics
-	lateAt      *atomic.Pointer[time.Time] // see admission.Gate
+	late        *atomic.Pointer[delays.Log] // see admission.Gate
 	log         *slog.Logger
 }
 
@@ -46,7 +47,7 @@ type Subscription struct {
 // StartMonitor starts the goroutine that builds overviews. exposure is a security warning for the overview: it
 // describes what unauthenticated clients could do to this gateway, and is empty if there is nothing to warn about.
 func StartMonitor(r *router.Router, aggregators forward.Pool, source certs.Source, exposure string, m metrics.Metrics,
-	lateAt *atomic.Pointer[time.Time], log *slog.Logger) *Monitor {
+	late *atomic.Pointer[delays.Log], log *slog.Logger) *Monitor {
 	monitor := &Monitor{
 		Subscriptions: make(chan Subscription),
 		router:        r,
@@ -54,10 +55,11 @@ func StartMonitor(r *router.Router, aggregators forward.Pool, source certs.Sourc
 		certs:         source,
 		exposure:      exposure,
 		metrics:       m,
-		lateAt:        lateAt,
+		late:          late,
 		log:           log,
 	}
 	go runMonitor(monitor)
+	go delays.WatchCPU(m.CPUWaits)
 
 	return monitor
 }

@@ -11,6 +11,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/forward"
 	"tandem/gateway/router"
+	"tandem/internal/delays"
 	"tandem/shard"
 	"tandem/wire/certs"
 	"tandem/wire/peer"
@@ -44,12 +45,12 @@ func buildOverview(monitor *Monitor) api.Overview {
 	o.Exposures = listExposures(monitor, set.Topology.Slots, reports)
 	o.Nodes = describeNodes(set, links, reports)
 	o.Hints = waitingNodeHints(set.Topology.Slots, reports, o.Nodes)
-	timedOut := *monitor.lateAt.Load()
+	late := delays.SecondsAgo(*monitor.late.Load(), o.At)
+	o.Hints = append(o.Hints, lateHints(late, delays.SecondsAgo(*monitor.metrics.CPUWaits.Load(), o.At), reports)...)
 	for i := range reports {
 		o.Hints = append(o.Hints, droppedCopyHints(reports[i].Status)...)
 		o.Hints = append(o.Hints, formerStoreHints(reports[i].Status)...)
 		o.Hints = append(o.Hints, standstillHints(reports[i].Status)...)
-		o.Hints = append(o.Hints, throttlingHints(reports[i].Status, o.At.Sub(timedOut))...)
 		o.LostWrites = append(o.LostWrites, lostWriteFindings(reports[i].Status)...)
 	}
 	placement := latestZones(reports)

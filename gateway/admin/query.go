@@ -135,6 +135,7 @@ type nodeStatus struct {
 
 	Time         time.Time // the node's wall clock
 	CPU          cpuStatus
+	Delays       delayStatus
 	ClockStood   standstill
 	Started      bool
 	Ready        bool

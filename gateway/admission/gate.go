@@ -11,6 +11,7 @@ import (
 
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
+	"tandem/internal/delays"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire/host"
@@ -51,7 +52,7 @@ type Config struct {
 
 // Gate limits the requests in flight: each request must Enter it, and is started, queued or rejected.
 type Gate struct {
-	LateAt atomic.Pointer[time.Time] // when an application's read or write last reached its deadline
+	LateAt atomic.Pointer[delays.Log] // when applications' reads or writes ended late
 
 	inbox     chan message         // to runGate
 	busy      atomic.Pointer[bool] // published by runGate, so that the router need not wait for it
@@ -64,7 +65,7 @@ type Gate struct {
 func NewGate(c Config, m metrics.Metrics) *Gate {
 	g := &Gate{inbox: make(chan message, 1<<10), laneNodes: max(c.Nodes, minLaneNodes), metrics: newGateMetrics(m)}
 	g.busy.Store(new(false))
-	g.LateAt.Store(&time.Time{})
+	g.LateAt.Store(&delays.Log{})
 	go runGate(g, admit.Limits{
 		Nodes:    g.laneNodes,
 		InFlight: cmp.Or(c.MaxRequests, DefaultMaxRequests()),

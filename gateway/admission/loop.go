@@ -4,9 +4,13 @@ import (
 	"time"
 
 	"tandem/gateway/router"
+	"tandem/internal/delays"
 	"tandem/shard/admit"
 	"tandem/wire/host"
 )
+
+// lateAfter is the latency target, which a longer --deadline does not change.
+const lateAfter = int64(250 * time.Millisecond)
 
 // message is what runGate receives. All kinds share a channel, so that it sees each caller's messages in order.
 type message struct {
@@ -51,9 +55,10 @@ func runGate(g *Gate, limits admit.Limits) {
 			gate = handle(gate, m, now)
 			switch {
 			case m.kind == finish && admit.IsInteractive(m.ticket):
-				turns = admit.NoteRequest(turns, now-(m.ticket.Deadline-limits.Deadline), now)
-				if now >= m.ticket.Deadline {
-					g.LateAt.Store(new(time.Now()))
+				took := now - (m.ticket.Deadline - limits.Deadline)
+				turns = admit.NoteRequest(turns, took, now)
+				if took >= min(limits.Deadline, lateAfter) {
+					g.LateAt.Store(new(delays.Note(*g.LateAt.Load(), time.Now())))
 				}
 			case m.kind == askTurn:
 				turns, turnDue = startTurns(admit.AskTurn(turns, m.reply, m.ticket.Cost, now), now)

@@ -3,12 +3,14 @@ package metrics
 
 import (
 	"crypto/tls"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"tandem/gateway/router"
+	"tandem/internal/delays"
 	"tandem/shard"
 	"tandem/wire/certs"
 	"tandem/wire/proc"
@@ -23,6 +25,8 @@ const (
 // Metrics holds the shared metrics. See New for their names, labels and descriptions.
 type Metrics struct {
 	Registry *prometheus.Registry // served at GET /metrics
+
+	CPUWaits *atomic.Pointer[delays.Log] // for delays.WatchCPU
 
 	// Metrics of client requests.
 	Requests     *prometheus.CounterVec
@@ -75,6 +79,7 @@ func New() Metrics {
 
 	m := Metrics{
 		Registry: registry,
+		CPUWaits: new(atomic.Pointer[delays.Log]),
 
 		Requests: counters("tandem_requests_total",
 			"Completed requests, by operation and status.", "operation", "status"),
@@ -130,7 +135,7 @@ func New() Metrics {
 	m.Durations = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "tandem_request_seconds",
 		Help:    "Request latency, by operation.",
-		Buckets: []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .15, .2, .25, .5, 1},
+		Buckets: []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .15, .2, .25, .5, 1, 2, 5},
 
 		// The console computes its percentiles from the native buckets, and Prometheus can scrape them too.
 		NativeHistogramBucketFactor:    NativeFactor,
@@ -159,7 +164,13 @@ func New() Metrics {
 		ConstLabels: proc.BuildLabels("gateway"),
 	}
 	clock := prometheus.GaugeOpts{Name: "tandem_clock_seconds", Help: "Unix time on the gateway's wall clock."}
+	cpuWaits := prometheus.CounterOpts{
+		Name: "tandem_cpu_waits_total",
+		Help: "Waits of 20 ms or more for a CPU; at most one per second is counted.",
+	}
+	m.CPUWaits.Store(&delays.Log{})
 	registry.MustRegister(
+		prometheus.NewCounterFunc(cpuWaits, func() float64 { return float64(m.CPUWaits.Load().Total) }),
 		prometheus.NewGaugeFunc(clock, func() float64 { return float64(time.Now().UnixMilli()) / 1000 }),
 		prometheus.NewGaugeFunc(build, func() float64 { return 1 }),
 		collectors.NewGoCollector(),

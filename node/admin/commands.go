@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"tandem/internal/delays"
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/status"
@@ -124,6 +125,10 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	fields["repairs"] = len(status.Repairs(&wiring.Node, replicas))
 	fields["disk"] = status.QueryDisk(&wiring.Storage)
 	fields["cpu"] = wiring.CPU.Load()
+	fields["delays"] = map[string][]int64{
+		"cpuSecondsAgo":  delays.SecondsAgo(*wiring.CPUWaits.Load(), time.Now()),
+		"diskSecondsAgo": delays.SecondsAgo(bus.Query(wiring.DiskStats).SlowSyncs, time.Now()),
+	}
 	fields["oneReplica"] = bus.QueryOneReplica(&wiring.Node)
 	if last := wiring.Standstill.Load(); last.By > 0 {
 		fields["clockStood"] = map[string]int64{"milliseconds": last.By / 1e6, "secondsAgo": (host.Clock() - last.At) / 1e9}

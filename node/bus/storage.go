@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/internal/delays"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
@@ -215,6 +216,7 @@ type DiskStats struct {
 	// Seconds has the duration of each synced WAL write, including the hand-off to the RocksDB loop. Entries has the
 	// number of user writes in each.
 	Seconds, Entries Histogram
+	SlowSyncs        delays.Log
 	Bytes            int64
 	State            shard.DiskState
 	Full             string

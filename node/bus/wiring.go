@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/internal/delays"
 	"tandem/node/config"
 	"tandem/node/store"
 	"tandem/shard"
@@ -89,6 +90,7 @@ type Node struct {
 	SlowRequest *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
 	Recovery    *atomic.Pointer[uint64]        // the latest in an accepted handshake; see SharesRoster
 	OwnSince    *atomic.Pointer[uint64]        // the first revision of the roster that has no inherited address
+	CPUWaits    *atomic.Pointer[delays.Log]    // see delays.WatchCPU
 	Walks       *atomic.Pointer[[]Walk]        // this node's part in the current checks of unique constraints
 
 	CPU     *atomic.Pointer[CPU]
@@ -156,6 +158,7 @@ func NewWiring(node Node) *Wiring {
 	node.Blocked = published(new([]int))
 	node.Healing = published(new([]textapi.Healing))
 	node.CPU = published(&CPU{BulkShare: 1})
+	node.CPUWaits = published(&delays.Log{})
 	node.Pressed = published(new([]int))
 	node.Walks = published(new([]Walk))
 	node.Witnesses = config.LeaseTiming(*c).AloneAfter > 0

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"tandem/internal/delays"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/wire/host"
@@ -94,12 +95,18 @@ func beginTurn(storage *bus.Storage, loop bus.DiskLoop, blocking bool) {
 	storage.DiskHealth <- bus.DiskReport{Loop: loop, Turn: shard.WatchTurn(shard.DiskTurn{Began: now}, blocking, now)}
 }
 
+// slowSync is half of a request's 250 ms, because a write waits for the sync in flight and then for its own.
+const slowSync = 125 * time.Millisecond
+
 // recordWrite adds the completed write in a report, if there is one, to the statistics.
 func recordWrite(stats *bus.DiskStats, report bus.DiskReport) {
 	if report.Took > 0 {
 		bus.Observe(&stats.Seconds, float64(report.Took)/1e9)
 		bus.Observe(&stats.Entries, float64(report.Entries))
 		stats.Bytes += report.Bytes
+	}
+	if time.Duration(report.Took) > slowSync {
+		stats.SlowSyncs = delays.Note(stats.SlowSyncs, time.Now())
 	}
 }
 

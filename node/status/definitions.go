@@ -204,6 +204,8 @@ var nodeMetrics = [...]metric{
 		})},
 	{"tandem_commit_bytes_total", "Bytes written and synced to the WAL.", counter, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.disk.Bytes) })},
+	{"tandem_cpu_waits_total", "Waits of 20 ms or more for a CPU; at most one per second is counted.", counter, nil,
+		whenServing(func(s *scrape) float64 { return float64(s.wiring.CPUWaits.Load().Total) })},
 	{"tandem_disk_state", "1 for the disk's current state, 0 for the others.", gauge, []string{"state"},
 		func(s *scrape) (all []sample) {
 			for state, name := range DiskStateNames {

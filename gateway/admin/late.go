@@ -1,0 +1,76 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	// minDelays is how often a cause must have coincided with late requests. A single pause counts once, or twice if
+	// the work behind it is slow too.
+	minDelays = 3
+
+	coincideWithin = 2 // seconds
+)
+
+// delayStatus says when in the last minute a process waited long for a CPU, and for a disk sync (see delays.Log).
+// Earlier releases report neither.
+type delayStatus struct{ CPUSecondsAgo, DiskSecondsAgo []int64 }
+
+// cpuStatus is a node's CPU quota, and when in the last minute it was throttled.
+type cpuStatus struct {
+	Quota               float64
+	ThrottledSecondsAgo []int64
+}
+
+// lateHints says why requests are late, if the machines are the cause. late and gatewayWaits say how many seconds ago
+// requests were late, and this gateway waited long for a CPU. These are hints, not findings: the cluster is intact.
+func lateHints(late, gatewayWaits []int64, reports []nodeReport) (hints []string) {
+	const because = "requests were late in the last minute, because "
+
+	var busyCPU, slowDisk []string
+	for _, r := range reports {
+		node := r.Status
+		switch {
+		case node.CPU.Quota > 0 && explains(node.CPU.ThrottledSecondsAgo, late):
+			hints = append(hints, fmt.Sprintf(because+"%s was throttled by its quota of %.3g CPUs: raise or remove "+
+				"the quota", node.Node, node.CPU.Quota))
+		case explains(node.Delays.CPUSecondsAgo, late):
+			busyCPU = append(busyCPU, node.Node)
+		}
+		if explains(node.Delays.DiskSecondsAgo, late) {
+			slowDisk = append(slowDisk, node.Node)
+		}
+	}
+	if explains(gatewayWaits, late) {
+		busyCPU = append(busyCPU, "this gateway")
+	}
+
+	if len(busyCPU) > 0 {
+		hints = append(hints, because+strings.Join(busyCPU, ", ")+" waited for a CPU: reduce other work on the "+
+			"machine, or add CPUs")
+	}
+	if len(slowDisk) > 0 {
+		hints = append(hints, because+"disk syncs were slow on "+strings.Join(slowDisk, ", ")+": reduce other work on "+
+			"the disk, or use a faster one")
+	}
+
+	return hints
+}
+
+// explains reports whether a cause and late requests have repeatedly coincided. Both lists have ages in seconds.
+func explains(cause, late []int64) bool {
+	return min(countNear(cause, late), countNear(late, cause)) >= minDelays
+}
+
+// countNear returns how many of the ages coincide with one of the others.
+func countNear(ages, others []int64) (count int) {
+	for _, age := range ages {
+		if slices.ContainsFunc(others, func(other int64) bool { return max(age-other, other-age) <= coincideWithin }) {
+			count++
+		}
+	}
+
+	return count
+}
