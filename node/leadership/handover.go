@@ -1,6 +1,7 @@
 package leadership
 
 import (
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -37,24 +38,38 @@ func HandOver(wiring *bus.Wiring, abort <-chan struct{}) {
 
 	close(node.Stopping)
 	peers.Leases.Commands <- lease.LeaveAsked
-	reasons := awaitTransfers(node, loops, peers, abort)
+	reasons, replaced := awaitTransfers(node, loops, peers, abort)
 
 	stopReplicas(node, loops)
 	peers.Leases.Commands <- lease.GoodbyeAsked
 	time.Sleep(20 * time.Millisecond) // lets the queued frames go out
 
-	if led := ledShards(bus.InspectReplicas(loops), node.Self); len(led) > 0 {
-		node.Log.Warn("handover incomplete: these shards may be unavailable until this node restarts",
-			"shards", led, "reasons", strings.Join(reasons, "; "))
-		return
-	}
+	led := ledShards(bus.InspectReplicas(loops), node.Self)
+	logHandover(node.Log, led, replaced, strings.Join(reasons, "; "))
+}
 
-	node.Log.Info("handover complete")
+// logHandover logs what becomes of the shards that this node still seems to lead. Its views of those in replaced (see
+// lease.SelfReplaced) may be outdated, so they are no evidence of an outage.
+func logHandover(log *slog.Logger, led, replaced []int, reasons string) {
+	stranded := slices.DeleteFunc(slices.Clone(led), func(s int) bool { return slices.Contains(replaced, s) })
+
+	switch {
+	case len(stranded) > 0:
+		log.Warn("handover incomplete: these shards may be unavailable until this node restarts",
+			"shards", stranded, "reasons", reasons)
+	case len(led) > 0:
+		log.Info("handover left to the other nodes; tandem status shows who leads these shards",
+			"shards", led, "reasons", reasons)
+	default:
+		log.Info("handover complete")
+	}
 }
 
 // awaitTransfers waits until no shard that this node leads or witnesses can gain from more time (rule R104),
-// --handover-timeout has passed, or abort is closed. It returns why shards still need the node.
-func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, abort <-chan struct{}) (reasons []string) {
+// --handover-timeout has passed, or abort is closed. It returns why shards still need the node, and the shards whose
+// obstacle is lease.SelfReplaced.
+func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers,
+	abort <-chan struct{}) (reasons []string, replaced []int) {
 	started := time.Now()
 	polled := host.Clock()
 	logAfter := firstWaitLog
@@ -67,7 +82,7 @@ func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, abort
 
 		sessions := bus.Query(peers.Leases.Inspect)
 		var awaited []int
-		reasons = nil
+		reasons, replaced = nil, nil
 		for _, info := range bus.InspectReplicas(loops) {
 			r := &info.State
 			witness := shard.IsWitness(r.View, node.Self)
@@ -78,17 +93,23 @@ func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, abort
 			leader, backup := sessions[r.View.Leader], sessions[r.View.Backup]
 			contact := contactWith(peers, r.View.Backup, now)
 			contact.Stuck = replica.CannotRepair(r)
+			contact.Suffices = r.View.InSync || witness
 			obstacle := lease.ObstacleTo(&backup, contact, now)
 			name := bus.NodeName(node, r.View.Backup)
 			if witness {
-				toLeader := lease.ObstacleTo(&leader, contactWith(peers, r.View.Leader, now), now)
+				contact = contactWith(peers, r.View.Leader, now)
+				contact.Suffices = true
+				toLeader := lease.ObstacleTo(&leader, contact, now)
 				obstacle = lease.WitnessObstacle(toLeader, obstacle)
 				if obstacle == toLeader {
 					name = bus.NodeName(node, r.View.Leader)
 				}
 			}
-			if obstacle == lease.SelfSuspended {
+			if obstacle == lease.SelfSuspended || obstacle == lease.SelfReplaced {
 				name = bus.NodeName(node, node.Self)
+			}
+			if obstacle == lease.SelfReplaced {
+				replaced = append(replaced, r.Shard)
 			}
 
 			if lease.KeepsWaiting(&waited[r.Shard], obstacle, elapsed, int64(unreachableAfter)) {
@@ -110,7 +131,7 @@ func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, abort
 		}
 	}
 
-	return reasons
+	return reasons, replaced
 }
 
 // watchOpening polls the status of a peer while it is disconnected. Nothing else tells a peer that is replaying its WAL

@@ -12,6 +12,7 @@ const (
 	PeerStarting  Obstacle = "the peer accepts connections, but has not finished starting"
 	PeerSuspended Obstacle = "the peer's disk is slow or full"
 	SelfSuspended Obstacle = "this node's disk is slow or full"
+	SelfReplaced  Obstacle = "this node's disk is slow or full, so the peer takes over by itself"
 	NoMajority    Obstacle = "no majority of the nodes can agree on a new leader"
 	Witnessing    Obstacle = "this node is a witness until the peer has caught up with another node"
 	RepairStuck   Obstacle = "the peer's replica cannot be repaired now (see tandem status)"
@@ -31,6 +32,7 @@ type Contact struct {
 	Calls     bool // keep-alive pings arrive on the peer's connections, which need neither a session nor a known store
 	Opening   bool // its status says that it is opening its store, and has not failed to
 	Stuck     bool // see replica.CannotRepair
+	Suffices  bool // the shard can go on without this node: the backup is in sync, or this node is only its witness
 }
 
 // ObstacleTo returns what delays the handover of a shard to the session's peer.
@@ -46,6 +48,8 @@ func ObstacleTo(p *Session, c Contact, now int64) Obstacle {
 		return PeerUndialled
 	case !c.Connected:
 		return PeerDown
+	case p.Unhealthy && c.Suffices && !p.PeerUnhealthy:
+		return SelfReplaced
 	case p.Unhealthy:
 		return SelfSuspended
 	case p.PeerUnhealthy && started: // otherwise the report may be from its previous process
@@ -100,7 +104,9 @@ func KeepsWaiting(w *Waited, obstacle Obstacle, elapsed, redial int64) bool {
 		return true
 	case PeerStopping:
 		return false
-	case PeerDown: // a dead peer must not slow a stop, but a short pause must not end a long wait either
+	case PeerDown, SelfReplaced:
+		// A dead peer must not slow a stop, but a short pause must not end a long wait either. A suspended node is out
+		// of Raft, so it would wait in vain to see that it has been replaced.
 		return spent < redial+min(w.Total-spent, maxExtraPatience)
 	case PeerUndialled, PeerStarting, Witnessing: // a witness cannot see whether the repair advances
 		return spent < restartPatience

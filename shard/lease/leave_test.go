@@ -21,7 +21,9 @@ func TestStopWaitsWhileThatCanHelp(t *testing.T) {
 	leaving, suspended := ping, ping
 	leaving.Leaving, suspended.Unhealthy = true, true
 	leaderless := Event{Kind: RaftLost}
+	full := Event{Kind: DiskChanged, Disk: shard.DiskSlow}
 	up := Contact{Connected: true, Calls: true}
+	inSync := Contact{Connected: true, Calls: true, Suffices: true}
 
 	for name, c := range map[string]struct {
 		events  []Event
@@ -37,7 +39,9 @@ func TestStopWaitsWhileThatCanHelp(t *testing.T) {
 		"two of four are dead":     {[]Event{ping, leaderless}, up, 5 * time.Second},
 		"two volumes are lost":     {[]Event{leaderless}, up, 5 * time.Second},
 		"the peer's disk is full":  {[]Event{suspended}, up, 15 * time.Second},
-		"this node's disk is full": {[]Event{ping, {Kind: DiskChanged, Disk: shard.DiskSlow}}, up, 15 * time.Second},
+		"this node's disk is full": {[]Event{ping, full}, inSync, 200 * time.Millisecond},
+		"so is the peer's":         {[]Event{suspended, full}, inSync, 15 * time.Second},
+		"the only copy is on it":   {[]Event{ping, full}, up, 15 * time.Second},
 		"the replicas differ":      {[]Event{ping}, Contact{Connected: true, Stuck: true}, 15 * time.Second},
 	} {
 		p := sessionAt(1, shard.View{Epoch: 2, Leader: 1}, 1000*ms)
