@@ -15,6 +15,10 @@ const (
 	MinSegmentBytes = 64 << 10
 	MaxSegmentBytes = 4 << 20
 
+	// lightSegmentBytes is the least size while writes fill segments. A write waits for the start of a segment, which
+	// must be too rare to show in the 99th percentile. The smallest segment holds 14 writes, and this one 254.
+	lightSegmentBytes = 1 << 20
+
 	segmentSpan   = 2 * 1000 * 1000 * 1000 // ns of writes that a segment should hold; starting one costs three syncs
 	segmentGrowth = 4                      // a few quick writes must not get the largest segments
 )
@@ -22,14 +26,24 @@ const (
 // NextSegmentBytes returns the size of the segment that follows one of current bytes, if the WAL has just filled the
 // given bytes in took ns. Sizes are powers of two, so that a steady load can reuse its files.
 func NextSegmentBytes(current, filled, took int64) int64 {
+	if filled == 0 {
+		return MinSegmentBytes
+	}
 	size := min(filled*segmentSpan/max(took, 1), segmentGrowth*current, MaxSegmentBytes)
 
-	return 1 << (bits.Len64(uint64(max(size, MinSegmentBytes))) - 1)
+	return 1 << (bits.Len64(uint64(max(size, lightSegmentBytes))) - 1)
 }
 
-// EndsSegmentEarly reports whether to replace a segment of the given age in ns by the smallest one, before it is full.
-// Only a new segment's header lets the WAL be pruned up to a flush, and writes may have slowed down or stopped.
+// EndsSegmentEarly reports whether to replace a segment of the given age in ns by the smallest one, before it is full,
+// if LogIsOversized. Only a new segment's header lets the WAL be pruned up to a flush.
 func EndsSegmentEarly(age int64, flushedSince bool) bool { return flushedSince && age >= FlushIdle }
+
+// LogIsOversized reports whether the WAL must shrink to stay within SpaceLimit, because writes have stopped or slowed
+// down. Steady writes never cause that, or they would keep waiting for new segments. idle is the time in ns since the
+// last write. overhead is the size of the current segment, the spare, and the segments that OverdueLog counts.
+func LogIsOversized(idle, overhead int64) bool {
+	return idle >= KeepLogFor || overhead > MaxSegmentBytes
+}
 
 // NeedsFlush reports whether RocksDB should be flushed. bytes is how much of the WAL is not in RocksDB's files yet,
 // stored is the size of those files, and idle is the time in ns since the last write.
@@ -72,4 +86,15 @@ func PruneLog(segments []LogSegment, flushed uint64, now int64, inSync bool, kee
 	}
 
 	return pruned
+}
+
+// OverdueLog returns the size of the segments that are old enough to be deleted, but are not known to be flushed.
+func OverdueLog(segments []LogSegment, flushed uint64, now int64) (bytes int64) {
+	for _, s := range segments {
+		if s.Last > flushed && now-s.Closed >= KeepLogFor {
+			bytes += s.Bytes
+		}
+	}
+
+	return bytes
 }

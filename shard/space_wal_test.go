@@ -54,16 +54,40 @@ func TestLightWritesFlushOnlyIfTheirLogMatters(t *testing.T) {
 
 func TestSegmentsFollowTheWrites(t *testing.T) {
 	for name, c := range map[string]struct{ currentKiB, filledKiB, tookMs, wantKiB int64 }{
-		"the first":             {0, 0, 0, 64},
-		"a trickle":             {64, 64, 60_000, 64},
-		"a burst":               {64, 64, 1, 256},
-		"the spare for a burst": {256, 64, 1, 1024},
-		"steady writes":         {512, 512, 1500, 512},
-		"fewer writes":          {4096, 4096, 7000, 1024},
-		"a huge batch":          {9000, 9000, 0, 4096},
+		"the first":          {0, 0, 0, 64},
+		"a trickle":          {64, 64, 60_000, 1024},
+		"a few quick writes": {64, 64, 1, 1024},
+		"a burst":            {1024, 1024, 1, 4096},
+		"steady writes":      {2048, 2048, 1500, 2048},
+		"fewer writes":       {4096, 4096, 7000, 1024},
+		"a huge batch":       {9000, 9000, 0, 4096},
 	} {
 		if got := NextSegmentBytes(c.currentKiB<<10, c.filledKiB<<10, c.tookMs*1e6); got != c.wantKiB<<10 {
 			t.Errorf("%s: got %d bytes, want %d KiB", name, got, c.wantKiB)
 		}
+	}
+}
+
+func TestTheWALShrinksOnlyIfItsSpaceIsNotAllowed(t *testing.T) {
+	const mb = 1 << 20
+	for name, c := range map[string]struct {
+		idle, overhead int64
+		want           bool
+	}{
+		"light writes":            {idle: 0, overhead: 3*lightSegmentBytes + MinSegmentBytes},
+		"a pause in light writes": {idle: 2 * FlushIdle, overhead: 2 * lightSegmentBytes},
+		"a trickle after a burst": {idle: 0, overhead: 5 * mb, want: true},
+		"at rest":                 {idle: KeepLogFor, overhead: MinSegmentBytes, want: true},
+	} {
+		if got := LogIsOversized(c.idle, c.overhead); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyOldUnflushedSegmentsAreOverdue(t *testing.T) {
+	segments := []LogSegment{{Last: 1, Bytes: 1}, {Last: 2, Bytes: 2}, {Last: 3, Bytes: 4}, {Last: 4, Bytes: 8, Closed: 1}}
+	if got := OverdueLog(segments, 1, KeepLogFor); got != 6 {
+		t.Errorf("got %d bytes, want the 6 of the second and third segment", got)
 	}
 }

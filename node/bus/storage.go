@@ -65,6 +65,8 @@ type Storage struct {
 	FlushWanted chan struct{}
 	// OptionalWAL has the bytes of WAL that the pruning loop would give up if the disk ran short of room.
 	OptionalWAL *atomic.Pointer[uint64]
+	// SurplusWAL has the bytes of the spare and of the overdue segments, which a new segment can free after a flush.
+	SurplusWAL *atomic.Pointer[int64]
 	// Aside lists the copies that are set aside, which the pruning loop gives up even sooner, unless they have
 	// lost writes.
 	Aside *atomic.Pointer[[]store.AsideCopy]

@@ -225,6 +225,7 @@ func NewWiring(node Node) *Wiring {
 			FormerStores:   published(new([]string)),
 			Aside:          published(new([]store.AsideCopy)),
 			OptionalWAL:    published(new(uint64)),
+			SurplusWAL:     published(new(int64)),
 		},
 		Peers: Peers{
 			Replaying:  make([]atomic.Pointer[bool], shard.MaxNodes),

@@ -52,7 +52,9 @@ func advanceFlush(storage *bus.Storage, w *walLoop, work *walWork) (rotate bool)
 
 	case work.tick:
 		w.flush = flushIfDue(storage, w.flush, w.synced.Sequence, work.began)
-		return isSealed(w.sealing) || shard.EndsSegmentEarly(work.began-w.rotatedAt, store.StateOf(w.log).Outdated)
+		current := store.StateOf(w.log)
+		oversized := shard.LogIsOversized(work.began-w.flush.lastWrite, current.Bytes+*storage.SurplusWAL.Load())
+		return isSealed(w.sealing) || (oversized && shard.EndsSegmentEarly(work.began-w.rotatedAt, current.Outdated))
 	}
 
 	// A purge needs the current segment closed even if it has no batch yet: its file may be a reused one that still
@@ -89,11 +91,9 @@ type seal struct {
 func isSealed(s seal) bool { return s.reply != nil && s.flushed }
 
 // reportFullSegment tells RunPruning about a segment that had no room for the next batch.
-func reportFullSegment(storage *bus.Storage, w *walLoop, closed store.LogState, began int64) {
-	next := store.StateOf(w.log)
+func reportFullSegment(storage *bus.Storage, w *walLoop, closed store.LogState, spare, began int64) {
 	storage.ClosedSegments <- bus.Segment{Number: closed.Segment, Last: closed.Sequence, Bytes: closed.Bytes,
-		ClosedAt: host.Clock(), Flushed: next.Flushed,
-		Spare: shard.NextSegmentBytes(next.Bytes, closed.Bytes, began-w.rotatedAt)}
+		ClosedAt: host.Clock(), Flushed: store.StateOf(w.log).Flushed, Spare: spare}
 	w.rotatedAt = began
 }
 

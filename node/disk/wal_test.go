@@ -3,6 +3,7 @@ package disk
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -51,36 +52,54 @@ func TestFailedIdleRotationClosesNoSegment(t *testing.T) {
 	}
 }
 
-// The writes never pause for an idle flush, and are too few for one by size.
-func TestTheWALGrowsWithABurstAndShrinksUnderATrickle(t *testing.T) {
+// A write that starts a segment waits for three more syncs. A slower machine only makes this load lighter.
+func TestLightWritesRarelyStartASegment(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	stored := startDisk(t, w)
+	go RunPruning(&w.Node, &w.Storage, nil, nil)
 
-	var closed bus.Segment
+	const writes = 120 // enough time for a flush, which must not end a segment either
+	for lsn := uint64(1); lsn <= writes; lsn++ {
+		w.Disk <- []store.Part{writePart(w.DB, 0, lsn)}
+		awaitReports(t, stored, 1)
+		time.Sleep(150 * time.Millisecond)
+	}
+
+	paths, _ := filepath.Glob(filepath.Join(w.Config.Data, "wal", "0*.wal"))
+	if newest := slices.Max(paths); newest != store.SegmentPath(w.Config.Data, 2) {
+		t.Errorf("%d writes reached the segment %s, want only the first to be filled", writes, filepath.Base(newest))
+	}
+}
+
+// The writes never pause for an idle flush, are too few for one by size, and do not fill the burst's last segment.
+func TestTheWALShrinksUnderATrickleAfterABurst(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	stored := startDisk(t, w)
+	go RunPruning(&w.Node, &w.Storage, nil, nil)
+
 	var lsn uint64
-	writeUntil := func(pause time.Duration, done func() bool) {
-		for end := time.Now().Add(2 * time.Minute); !done(); time.Sleep(pause) {
-			if time.Now().After(end) {
-				t.Fatalf("with pauses of %v, the last closed segment is %+v", pause, closed)
-			}
-			lsn++
-			w.Disk <- []store.Part{writePart(w.DB, 0, lsn)}
-			awaitReports(t, stored, 1)
-			if segment, ok := bus.Poll(w.ClosedSegments); ok {
-				closed = segment
-			}
+	write := func(entries uint64) {
+		part := store.EntriesPart(nodetest.EmptyCopy(w.DB, 0), nodetest.Log(0, lsn+1, lsn+entries, 1), true, 1)
+		w.Disk <- []store.Part{part}
+		awaitReports(t, stored, 1)
+		lsn += entries
+	}
+	size := func() int64 {
+		stats := store.ReadStats(w.DB)
+		return stats.LogBytes + stats.LogSpare
+	}
+
+	const allowed = 2 * shard.MaxSegmentBytes // see shard.SpaceLimit
+	for size() < 2*allowed {
+		write(400)
+	}
+	for trickled := 0; size() > allowed; trickled++ {
+		if trickled == 90 {
+			t.Fatalf("the WAL still takes %d KiB after %d s of a trickle", size()>>10, trickled)
 		}
-	}
-
-	writeUntil(0, func() bool { return closed.Bytes > shard.MinSegmentBytes && closed.Spare > closed.Bytes })
-	writeUntil(time.Second, func() bool { return closed.Flushed > 0 && closed.Spare <= shard.MinSegmentBytes })
-
-	current, err := os.Stat(store.SegmentPath(w.Config.Data, closed.Number+1))
-	if err != nil || current.Size() != shard.MinSegmentBytes {
-		t.Errorf("got the segment %+v and the error %v, want the smallest size", current, err)
-	}
-	if found, _, err := store.RecoverLog(w.DB, w.Config.Data, 0, nil); err != nil || found.Damage != "" {
-		t.Errorf("recovery fails with %v, or reports %q", err, found.Damage)
+		write(1)
+		time.Sleep(time.Second)
 	}
 }
