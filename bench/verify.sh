@@ -9,8 +9,9 @@ seconds=${VERIFY_SECONDS:-60} users=${VERIFY_USERS:-500000} # tests shorten the 
 all=(crud latency outage nodes space code)
 busy=4
 
-# Requirements that are not about time get long timeouts, so that a slow machine causes no retry or takeover.
-patient=(env TANDEM_{DEADLINE,ATTEMPT_TIMEOUT,NODE_TIMEOUT}=9s TANDEM_LEASE=5s TANDEM_GRACE=6s
+# Two checks must see no failover, even on a busy machine: a retry touches more nodes, and the bound on space leaves out
+# what a repair needs. The others run with the default timeouts.
+without_failover=(env TANDEM_{DEADLINE,ATTEMPT_TIMEOUT,NODE_TIMEOUT}=9s TANDEM_LEASE=5s TANDEM_GRACE=6s
   TANDEM_{PEER_TIMEOUT,SLOW_DISK}=4500ms)
 
 # figure PATTERN TEXT: adds TEXT, with the groups of the last match in the log, to the line. Fails without a match.
@@ -33,8 +34,8 @@ timed() {
 
 # Each check sets code to its command's exit code, and fails if a figure is missing.
 check_crud() {
-  "${patient[@]}" "$bench" run --cluster --indexes email --records 1000 --rate 300 --duration $((seconds / 6 + 1))s \
-    --timeout 10s --budget 10s --max-stall 10s --out "$out"
+  "$bench" run --cluster --indexes email --records 1000 --rate 300 --duration $((seconds / 6 + 1))s \
+    --budget 10s --max-stall 10s --out "$out"
   code=$?
   figure 'budget .* of ([0-9]+)' '\1 creates, reads, partial updates, deletes, counts and lists' &&
     figure 'histories +([0-9]+) .*: ([0-9]+) not lin' '\2 of \1 users had a wrong history'
@@ -56,14 +57,14 @@ check_outage() {
 }
 
 check_nodes() {
-  "${patient[@]}" "$bench" micro --strict --nodes 9 --operations $((20 * seconds + 200))
+  "${without_failover[@]}" "$bench" micro --strict --nodes 9 --operations $((20 * seconds + 200))
   code=$?
   figure '(of 9 nodes.*)' '\1'
 }
 
 # space USERS SECONDS: the rest just outlasts the WAL of the creates, and the writes fill the WAL to its peak.
 space() {
-  "${patient[@]}" "$bench" space --indexes email --users "$1" --rest 22s --write "$2s" --dir "$out/cluster/$1"
+  "${without_failover[@]}" "$bench" space --indexes email --users "$1" --rest 22s --write "$2s" --dir "$out/cluster/$1"
 }
 
 # The small cluster writes for longer, in the time that the large one needs for its creates.

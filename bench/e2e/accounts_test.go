@@ -37,7 +37,7 @@ func (c *testCluster) addAccounts(n int) {
 
 func TestCommandsFilterSortAndSelect(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	c.addAccounts(1000)
 	c.must(201, "POST", "/api/user", `{"id":"x","name":"a+b c","email":"","group":9,"attributes":{"a,b":"\u001b"}}`)
 	run := func(args ...string) (string, error) {
@@ -75,7 +75,7 @@ func TestCommandsFilterSortAndSelect(t *testing.T) {
 
 func TestExampleAdministrationPage(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	c.addAccounts(90)
 	c.must(201, "POST", "/api/user", `{"name":"No Plan","email":"","group":0}`)
 

@@ -20,7 +20,7 @@ import (
 )
 
 var timedAggregators = flag.Bool("aggregators.timed", false,
-	"run TestAggregators with the default timeouts, and require every read to take at most 250 ms")
+	"require every read of TestAggregators to take at most 250 ms")
 
 const (
 	gatewayProcess  = 3
@@ -137,11 +137,6 @@ func TestAggregators(t *testing.T) {
 	t.Parallel()
 	plan, err := dev.WithAggregators(planTest(t, 3), 3, freePorts(t, 3))
 	succeed(t, err)
-	if !*timedAggregators {
-		settings := slices.Concat([]string{"env"}, patientSettings, []string{"TANDEM_DEADLINE=2s", "TANDEM_TRY=300ms"})
-		plan.Wraps = slices.Repeat([][]string{settings}, 4)
-	}
-
 	c := &aggregated{testCluster: startPlan(t, plan).judged(), want: map[string]string{}}
 	for i := range aggregatedUsers {
 		c.ids = append(c.ids, "user-"+strconv.Itoa(i))

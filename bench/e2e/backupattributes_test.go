@@ -28,7 +28,7 @@ func (c *testCluster) usersWithCreation() map[string]string {
 
 func TestUndoBringsBackAttributesAndCreationTimes(t *testing.T) {
 	t.Parallel()
-	c, dir := startPatient(t, 3), t.TempDir()
+	c, dir := startTest(t, 3), t.TempDir()
 	apply := func(lines ...string) {
 		c.eventually(http.StatusOK, "POST", "/api/user/batch", strings.Join(lines, "\n"), "Content-Type",
 			"application/x-ndjson")

@@ -70,7 +70,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	}
 	run("init")
 	t.Setenv(dev.CertsVariable, dir)
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	secured, rest := fmt.Sprint("127.0.0.1:", freePorts(t, 1)), filepath.Join(dir, "rest")
 	args := dev.Commands(c.plan)[c.plan.Nodes] // the last occurrence of a flag wins
 	args = append(args, "--listen", secured, "--https-cert", filepath.Join(rest, "tls.crt"), "--https-key",
@@ -116,9 +116,10 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 			t.Fatal("the gateway with HTTPS is not ready")
 		}
 	}
-	if code, text := runGatewayStatus(t, c.plan.HTTP); code != 0 || strings.Contains(text, "suspect") {
-		t.Errorf("gateway status with TLS: got exit code %d, want 0 and no suspect node: %s", code, text)
-	}
+	awaitText(t, "gateway status with TLS", func() (string, error) {
+		code, text := runGatewayStatus(t, c.plan.HTTP)
+		return fmt.Sprintf("code %d, suspect: %t\n%s", code, strings.Contains(text, "suspect"), text), nil
+	}, "code 0, suspect: false")
 	stop, known := make(chan struct{}), map[string]bool{}
 	for i := range clients {
 		clients[i].wrong = make(chan []string, 1)

@@ -10,7 +10,7 @@ import (
 // TestCommandPageExample runs the example of docs/reference/cli.md on a cluster that has the README's user.
 func TestCommandPageExample(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	c.must(201, "POST", "/api/user", `{"id":"13AE742","name":"Ada Lovelace","email":"ada@example.org","group":1}`)
 
 	_, example, _ := strings.Cut(readManual(t, "docs/reference/cli.md"), "```sh\n")

@@ -123,7 +123,7 @@ func TestClientFollowsChangesOfTheNodes(t *testing.T) {
 }
 
 func TestClientFailsOverBetweenGateways(t *testing.T) {
-	nodes := startPatient(t, 3)
+	nodes := startTest(t, 3)
 	const first, second = 3, 4
 	address := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
 	command := append(dev.Commands(nodes.plan)[first], "--listen", address)
@@ -185,7 +185,7 @@ func awaitNoMoreGoroutines(t *testing.T, n int) {
 }
 
 func TestClientCloseEndsEverything(t *testing.T) {
-	nodes := startPatient(t, 3)
+	nodes := startTest(t, 3)
 	nodes.kill(2) // so that some links are dialing
 	before := len(libraryGoroutines())
 
@@ -227,7 +227,7 @@ func (c *testCluster) epochs() (sum uint64) {
 }
 
 func TestClientCrowds(t *testing.T) {
-	nodes := startPatient(t, 3)
+	nodes := startWithoutFailover(t, 3) // the test counts view changes
 	before, total := nodes.epochs(), 0
 
 	for _, crowd := range []struct{ clients, callers int }{{1, 4000}, {200, 2}} {

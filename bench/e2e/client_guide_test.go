@@ -43,7 +43,7 @@ func TestClientGuide(t *testing.T) {
 	succeed(t, os.WriteFile(filepath.Join(app, "main.go"), []byte(block("go")), 0o600))
 
 	want := ""
-	for _, url := range startPatient(t, 3).clientURLs() {
+	for _, url := range startTest(t, 3).clientURLs() {
 		want += "Alan Turing\n"
 		if got := run("go run . " + url); got != want {
 			t.Errorf("%s: got %q, want %q", url, got, want)
@@ -60,7 +60,7 @@ func TestClientWithCertificates(t *testing.T) {
 		}
 	}
 	t.Setenv(dev.CertsVariable, dir)
-	addrs := startPatient(t, 3).plan.Addrs
+	addrs := startTest(t, 3).plan.Addrs
 	ctx, url, options := t.Context(), "tandem://"+strings.Join(addrs, ","), client.Options{CertDir: filepath.Join(dir, "billing")}
 	before := len(libraryGoroutines())
 

@@ -68,7 +68,7 @@ func TestClient(t *testing.T) {
 
 	for _, transport := range []string{"rest", "direct"} {
 		t.Run(transport, func(t *testing.T) {
-			plan := planPatient(t, 3)
+			plan := planTest(t, 3)
 			plan.Indexes, plan.Shards = "email,group", 12
 			c := connect(t, startPlan(t, plan).clientURLs()[transport], client.Options{})
 			for name, run := range cases {
@@ -242,7 +242,7 @@ func clientHonoursItsContext(t *testing.T, c *client.Client) {
 // Both transports see the same users and ETags, and only a gateway has the feed.
 func TestClientTransportsAgree(t *testing.T) {
 	t.Parallel()
-	ctx, urls := t.Context(), startPatient(t, 3).clientURLs()
+	ctx, urls := t.Context(), startTest(t, 3).clientURLs()
 	rest, direct := connect(t, urls["rest"], client.Options{}), connect(t, urls["direct"], client.Options{})
 
 	first, err := direct.Create(ctx, client.User{Name: "Ada", Attributes: []byte(`{"a":"<é>"}`)})
@@ -288,7 +288,7 @@ func TestClientTransportsAgree(t *testing.T) {
 
 func TestClientKeepsValuesUnique(t *testing.T) {
 	t.Parallel()
-	plan := planPatient(t, 3)
+	plan := planTest(t, 3)
 	plan.Indexes = "email:unique,attributes.nick:unique"
 
 	for transport, url := range startPlan(t, plan).clientURLs() {

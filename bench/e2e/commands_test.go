@@ -57,16 +57,16 @@ func TestUsageErrorsExitWithCode1(t *testing.T) {
 	}
 }
 
-// TestARunOnAClusterOfItsOwn checks responses but not latencies, which depend on how busy the machine is.
+// TestARunOnAClusterOfItsOwn allows late responses, because the machine may be busy, but no failed ones.
 func TestARunOnAClusterOfItsOwn(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	code, out := runBench(t, "run", "--cluster", "--bin", binaries, "--out", dir, "--duration", "3s", "--rate", "200",
 		"--records", "300", "--timeout", "20s", "--budget", "15s",
 		"--max-stall", "15s", "--fault", "pause db-1 at 1s for 30ms; cut db-0 to db-1 at 1.5s for 30ms")
-	if code != check.ExitPass && code != check.ExitBudget || !strings.Contains(out, "0 not linearizable") ||
+	if code != check.ExitPass || !strings.Contains(out, "0 not linearizable") ||
 		!strings.Contains(out, "each is listed once") {
-		t.Errorf("got exit code %d, want ExitPass or ExitBudget, linearizable histories and a complete list: %s", code, out)
+		t.Errorf("got exit code %d, want ExitPass, linearizable histories and a complete list: %s", code, out)
 	}
 	for _, name := range []string{"report.html", "report.json", "latency.hgrm"} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Size() < 1000 {

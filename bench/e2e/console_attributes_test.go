@@ -26,7 +26,7 @@ func TestAttributesInBrowser(t *testing.T) {
 	const untouched = `"big":12345678901234567890,"one":1.0,"10":-0,"2":1E400,"group":5,"none":null,` +
 		`"__proto__":{"a":[null,{},[]]},"<b>":"<img src=x>\r\n\u0000\\\"é😀"`
 
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	expect := func(attributes string) {
 		t.Helper()
 		if attributes != "" {

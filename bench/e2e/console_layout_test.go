@@ -29,7 +29,7 @@ func (b browser) fitsWidth() {
 
 // TestLayoutInBrowser checks what the first screen shows, and edits and deletes a user with long values on a phone.
 func TestLayoutInBrowser(t *testing.T) {
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	id, long := strings.Repeat("W", 128), strings.Repeat("W", 2000)
 	c.eventually(201, "POST", "/api/user",
 		fmt.Sprintf(`{"id":%q,"name":%q,"email":%[2]q,"group":-9223372036854775808,"attributes":{"a":%[2]q}}`, id, long))

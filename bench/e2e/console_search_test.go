@@ -49,7 +49,7 @@ func (b browser) tabTo(selector, keys string, modifiers ...input.Modifier) {
 
 // TestTableInBrowser filters, sorts and pages on a cluster without indexes.
 func TestTableInBrowser(t *testing.T) {
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	c.addAccounts(180)
 	c.must(201, "POST", "/api/user", `{"id":"777","name":"Ada <b>Lovelace</b>","email":"ada+news@example.org","group":7,
 		"attributes":{"plan":"free","town, home":"New \"York\" & Co"}}`)

@@ -187,8 +187,8 @@ func lostTime(end <-chan struct{}, lost chan<- time.Duration) {
 // which the page must show within a second, then restarts it and watches the repair until it completes.
 func TestConsole(t *testing.T) {
 	plan := planTest(t, 3)
-	// Slow repairs give the page time to show them. The browser competes for the CPU, hence the deadline.
-	plan.Wraps = slices.Repeat([][]string{{"env", "TANDEM_REPAIR_MB=1", "TANDEM_DEADLINE=8s"}}, 4)
+	// Slow repairs give the page time to show them.
+	plan.Wraps = slices.Repeat([][]string{{"env", "TANDEM_REPAIR_MB=1"}}, 4)
 	c := startPlan(t, plan)
 	b := openBrowser(t, "http://"+plan.HTTP+"/")
 	b.says("health", "Healthy")

@@ -5,7 +5,7 @@ package e2e
 import "testing"
 
 func TestUniqueValuesInBrowser(t *testing.T) {
-	plan := planPatient(t, 3)
+	plan := planTest(t, 3)
 	plan.Indexes = "email:unique,attributes.login+each:unique"
 	c := startPlan(t, plan)
 	c.eventually(201, "POST", "/api/user", withLogin("a", "ada@example.org", `["ada","apple-id:1"]`))

@@ -94,7 +94,7 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 	}
 	plan := planTest(t, 3)
 	gateway, err := dev.Launch(plan.Dir, "gateway", []string{filepath.Join(binaries, "gateway"), "--listen", plan.HTTP,
-		"--nodes", strings.Join(nodes, ","), "--deadline", "8s", "--attempt-timeout", "8s", "--node-timeout", "8s"})
+		"--nodes", strings.Join(nodes, ",")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ const ada = `{"id":"13AE742","name":"Ada Lovelace","email":"ada@example.org","gr
 
 func TestUsersThroughREST(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3).judged()
+	c := startWithoutFailover(t, 3).judged() // a retry would add to the nodes that a request touches
 	t.Run("create", c.createUsers)
 	t.Run("read", c.readUsers)
 	t.Run("update", c.updateUsers)

@@ -18,7 +18,7 @@ func TestExampleApplication(t *testing.T) {
 		t.Fatal("docs/client.md shows no commands with their output")
 	}
 
-	plan := planPatient(t, 3)
+	plan := planTest(t, 3)
 	plan.Indexes = "email"
 	c := startPlan(t, plan)
 	c.must(201, "POST", "/api/user", `{"name":"Grace","email":"grace@example.org","group":7,"attributes":{"city":1}}`)

@@ -23,7 +23,7 @@ func TestEveryCertificateWarnsUntilItIsRenewed(t *testing.T) {
 	secured, aggregator := address(), address()
 	plan, err := dev.WithAggregators(planTest(t, 3), 1, freePorts(t, 1))
 	succeed(t, err)
-	plan.Metrics, plan.Env = []string{address(), address(), address()}, patientSettings
+	plan.Metrics = []string{address(), address(), address()}
 	plan.Aggregators.Commands[0] = append(plan.Aggregators.Commands[0], "--metrics-listen", aggregator)
 	c := startPlan(t, plan)
 

@@ -46,7 +46,7 @@ func TestFilters(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip(err)
 	}
-	plan := planPatient(t, 5)
+	plan := planWithoutFailover(t, 5) // a failover would add to the nodes that a list touches
 	plan.Indexes = "email,group"
 	c := startPlan(t, plan)
 

@@ -55,7 +55,8 @@ func (c *testCluster) flood(conns int, stop chan struct{}, responses *atomic.Int
 // changes, and another client is served during the flood.
 func TestFloodOfGetsCausesNoViewChange(t *testing.T) {
 	plan := planTest(t, 3)
-	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, plan.Nodes)
+	// The nodes must see no failover that the machine causes, because the test counts view changes.
+	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, noFailover...)}, plan.Nodes)
 	c := startPlan(t, plan)
 	_, _, before := c.ledBy("")
 	stop, responses := make(chan struct{}), &atomic.Int64{}

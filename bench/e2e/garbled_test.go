@@ -49,7 +49,7 @@ func TestAGarbledLastWriteWaitsForTheOtherReplica(t *testing.T) {
 	t.Parallel()
 	for _, peer := range []string{"returns", "is given up"} {
 		t.Run(peer, func(t *testing.T) {
-			plan := planPatient(t, 3)
+			plan := planWithoutFailover(t, 3) // db-0 must lead shard 0, with db-1 in sync
 			plan.Shards = 3
 			c := startPlan(t, plan)
 			users := c.garbleLastWrite()

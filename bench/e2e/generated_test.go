@@ -20,7 +20,7 @@ func TestGeneratedClients(t *testing.T) {
 		t.Fatal("docs/recipes.md does not show how to generate a client")
 	}
 
-	c, dir := startPatient(t, 3), t.TempDir()
+	c, dir := startTest(t, 3), t.TempDir()
 	here := strings.NewReplacer("127.0.0.1:8080", c.plan.HTTP)
 	run := func(script string) string {
 		shell := exec.CommandContext(t.Context(), "sh", "-ec", here.Replace(script))

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +13,7 @@ import (
 
 // TestThreeNodesHealUnderTLS lets a node die twice. It returns the first time, and is replaced the second time.
 func TestThreeNodesHealUnderTLS(t *testing.T) {
-	plan, certs := planPatient(t, 3), filepath.Join(t.TempDir(), "certs")
+	plan, certs := planTest(t, 3), filepath.Join(t.TempDir(), "certs")
 	nodeCommand(t, []string{"certs", "init", "--dir", certs, "--nodes", "db-0,db-1,db-2,db-3"}, 0)
 	t.Setenv(dev.CertsVariable, certs)
 	plan.Shards = 6
@@ -42,7 +41,7 @@ func TestThreeNodesHealUnderTLS(t *testing.T) {
 	address := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
 	c.change(cluster.Change{Action: "replace", Node: "db-2", Name: "db-3", Address: address})
 	join := cluster.JoinCommand(plan, "db-3", address, "db-0="+plan.Addrs[0])
-	c.processes = append(c.processes, c.launch("db-3", slices.Concat(plan.Wraps[0], join)))
+	c.processes = append(c.processes, c.launch("db-3", join))
 	c.awaitNodes([]string{"db-0", "db-1", "db-3"})
 	c.checkReplicas(users)
 }
@@ -50,7 +49,7 @@ func TestThreeNodesHealUnderTLS(t *testing.T) {
 // TestFillingWitnessStartsHealing keeps the default of --heal-after, so the node that returns has to wait for its share.
 func TestFillingWitnessStartsHealing(t *testing.T) {
 	t.Parallel()
-	plan := planPatient(t, 3)
+	plan := planWithoutFailover(t, 3) // all shards must stay in sync from HEALTHY until the last kill
 	plan.Shards = 6
 	plan.Flags = []string{"--alone-after", "never", "--witness-mb", "1"}
 	c := startPlan(t, plan)

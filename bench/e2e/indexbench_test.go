@@ -23,7 +23,7 @@ func removeEmailRecord(t *testing.T, dir string) {
 
 func TestVerifyFindsAMissingIndexRecord(t *testing.T) {
 	t.Parallel()
-	plan := planPatient(t, scrubLayout.Nodes)
+	plan := planTest(t, scrubLayout.Nodes)
 	plan.Shards = scrubLayout.Shards
 	plan.Indexes = "email,group"
 	plan.Flags = []string{"--scrub-every", "0"} // a scrub would find the fault first
@@ -59,7 +59,8 @@ func TestVerifyComparesAttributesAndTimes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			plan := planPatient(t, scrubLayout.Nodes)
+			// Bench verify has only a second to find the replicas in sync.
+			plan := planWithoutFailover(t, scrubLayout.Nodes)
 			plan.Shards = scrubLayout.Shards
 			plan.Flags = []string{"--scrub-every", "0"} // a scrub would find the fault first
 			c := startPlan(t, plan)
@@ -86,7 +87,7 @@ func TestVerifyComparesAttributesAndTimes(t *testing.T) {
 // TestBenchIndex checks the responses and the report, not the latencies, which depend on the machine.
 func TestBenchIndex(t *testing.T) {
 	t.Parallel()
-	plan := planPatient(t, 3)
+	plan := planTest(t, 3)
 	plan.Shards = 3
 	c := startPlan(t, plan)
 

@@ -15,7 +15,7 @@ import (
 // reported.
 func TestLoadPhaseUsesBatches(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 
 	const records = 2*load.DefaultBatchSize + 1
 	flags := load.Flags{Connections: 4, KeepAlive: true, Timeout: patience, Budget: patience, Settle: patience}

@@ -14,7 +14,7 @@ import (
 // restoreFreshSnapshot has db-1 take over from db-0 with a snapshot that lacks the last writes. It returns a nil
 // cluster if a checkpoint fell between the snapshot and the power failure, so that the snapshot was found out.
 func restoreFreshSnapshot(t *testing.T) (c *testCluster, users []workload.User) {
-	plan := planPatient(t, 3)
+	plan := planWithoutFailover(t, 3) // db-0 must lead shard 0, with db-1 in sync
 	plan.Shards = 3
 	c = startPlan(t, plan)
 	for i := range 60 {

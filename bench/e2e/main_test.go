@@ -151,23 +151,33 @@ func startWithoutWitnesses(t *testing.T, plan dev.Plan) *testCluster {
 	return startPlan(t, plan)
 }
 
-// patientSettings sets timeouts long enough that a busy machine does not affect a cluster. It is never modified.
-var patientSettings = []string{"TANDEM_DEADLINE=8s", "TANDEM_TRY=8s", "TANDEM_LEASE=1s", "TANDEM_GRACE=1200ms",
+// noFailover has timeouts so long that a busy machine causes no retry or takeover. It is never modified.
+//
+// Users do not run with these, and they hide failed requests. So only a test that must see no failover uses them, and
+// says why. All others run with the default timeouts.
+var noFailover = []string{"TANDEM_DEADLINE=8s", "TANDEM_TRY=8s", "TANDEM_LEASE=1s", "TANDEM_GRACE=1200ms",
 	"TANDEM_SILENT=900ms", "TANDEM_SLOW_DISK=900ms"}
 
-// startPatient is like startTest, but the gateway has long timeouts and makes a single attempt. Use it to test
-// responses that must not depend on machine load, or where a retry would distort a count.
-func startPatient(t *testing.T, nodes int) *testCluster {
-	t.Helper()
-	return startPlan(t, planPatient(t, nodes))
-}
-
-func planPatient(t *testing.T, nodes int) dev.Plan {
+// planWithoutFailover is planTest with the settings of noFailover.
+func planWithoutFailover(t *testing.T, nodes int) dev.Plan {
 	t.Helper()
 	plan := planTest(t, nodes)
-	// CPU contention between the many processes must not cause view changes.
-	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, nodes+1)
+	plan.Env = slices.Concat(plan.Env, noFailover)
 	return plan
+}
+
+// startWithoutFailover is startTest with the settings of noFailover.
+func startWithoutFailover(t *testing.T, nodes int) *testCluster {
+	t.Helper()
+	return startPlan(t, planWithoutFailover(t, nodes))
+}
+
+// releasedGateway returns the command line of a released gateway for this cluster. By default, releases up to v0.7.0
+// give up after 240 ms, which a busy machine exceeds.
+func (c *testCluster) releasedGateway(binary string) []string {
+	argv := append(dev.Commands(c.plan)[c.plan.Nodes], "--deadline=5s")
+	argv[slices.Index(argv, filepath.Join(c.plan.Bin, "gateway"))] = binary
+	return argv
 }
 
 // judged makes ask check every request and response against the OpenAPI description.

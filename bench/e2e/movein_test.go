@@ -10,7 +10,7 @@ import (
 // TestMoveIn imports Auth0's users and their hashes, and then does all that must neither show nor erase a password.
 func TestMoveIn(t *testing.T) {
 	t.Parallel()
-	c, file := startPatient(t, 3), filepath.Join(t.TempDir(), "users")
+	c, file := startTest(t, 3), filepath.Join(t.TempDir(), "users")
 	load := func(code int, text, flags, says string) {
 		t.Helper()
 		succeed(t, os.WriteFile(file, []byte(text), 0o600))

@@ -33,8 +33,6 @@ func startNetwork(t *testing.T) *network {
 	n := &network{testCluster: &testCluster{t: t, plan: plan}, pids: map[string][]int{}, certs: t.TempDir()}
 	succeed(t, exec.Command(filepath.Join(binaries, "node"), "certs", "init", "--dir", n.certs).Run())
 
-	// The gateways retry at the other replica, and give up before the client does.
-	plan.Env = append(append(plan.Env, patientSettings...), "TANDEM_DEADLINE=1500ms", "TANDEM_TRY=300ms", "TANDEM_SILENCE=1s")
 	for _, name := range dev.ProcessNames(plan) {
 		plan.Lists = append(plan.Lists, n.nodesFrom(name))
 	}

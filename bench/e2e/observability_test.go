@@ -119,12 +119,11 @@ func scrapeAll(t *testing.T, c *http.Client, addresses []string) (series, metric
 // startObserved starts a cluster whose nodes export metrics, and returns the nodes' metrics addresses.
 func startObserved(t *testing.T, size int) (c *testCluster, nodes []string) {
 	t.Helper()
-	plan := planTest(t, size)
+	plan := planWithoutFailover(t, size) // the series must be those of a cluster with nothing to alert on
 	for i, base := 0, freePorts(t, size); i < size; i++ {
 		nodes = append(nodes, "127.0.0.1:"+strconv.Itoa(base+i))
 	}
 	plan.Metrics = nodes
-	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, size+1)
 	return startPlan(t, plan), nodes
 }
 

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -34,7 +33,6 @@ func TestMarkingFencesWhateverWasRunning(t *testing.T) {
 	t.Parallel()
 	plan, err := dev.WithAggregators(planTest(t, 3), 1, freePorts(t, 1))
 	succeed(t, err)
-	plan.Env = slices.Concat(plan.Env, patientSettings, []string{"TANDEM_DEADLINE=2s", "TANDEM_TRY=300ms"})
 	n := &network{testCluster: startPlan(t, plan), pids: map[string][]int{}}
 	remote, aggregator := n.startGateway("remote", "http"), plan.Aggregators.Addrs[0]
 	clients := []*client.Client{n.connect("http://" + plan.HTTP), n.connect("tandem://" + n.nodesFrom("app"))}
@@ -91,7 +89,7 @@ func TestMarkingFencesWhateverWasRunning(t *testing.T) {
 
 func TestMarkingFencesTheAggregatorOfAnotherGateway(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	c.plant(markedID, marker)
 	feed := c.must(200, "GET", "/api/user/changes?since=now", "")
 
@@ -105,6 +103,7 @@ func TestMarkingFencesTheAggregatorOfAnotherGateway(t *testing.T) {
 	defer outdated.Close()
 
 	other := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+	// The fence must also hold for a gateway whose --node-timeout makes it slow to notice anything.
 	c.processes = append(c.processes, c.launch("other", append(dev.Commands(c.plan)[3], "--listen", other,
 		"--node-timeout=8s", "--aggregators", outdated.Listener.Addr().String())))
 	succeed(t, dev.AwaitGateway(t.Context(), c.processes[4], other))
@@ -169,12 +168,11 @@ func TestReleasedProgramsGetNoPrivateAttribute(t *testing.T) {
 		t.Skip("needs make build-release RELEASE=fc060840")
 	}
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	c.plant(markedID, marker)
 
 	old := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
-	argv := append(dev.Commands(c.plan)[3], "--listen", old, "--deadline=1s", "--attempt-timeout=500ms")
-	argv[slices.Index(argv, filepath.Join(c.plan.Bin, "gateway"))] = released
+	argv := append(c.releasedGateway(released), "--listen", old)
 	c.processes = append(c.processes, c.launch("released", argv))
 	succeed(t, dev.AwaitGateway(t.Context(), c.processes[4], old))
 	awaitText(t, "the released gateway", c.shows(old, ""), marker)

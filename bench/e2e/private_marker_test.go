@@ -158,14 +158,12 @@ func describedProbes(c *testCluster) (probes []probe) {
 // table, and its roles from package auth.
 func TestPrivateValueIsInNoOutput(t *testing.T) {
 	t.Parallel()
-	plan := planPatient(t, 3)
+	plan := planTest(t, 3)
 	plan.Flags = []string{"--event-retention", "1h"}
 	plan.Indexes = "email,attributes.pin:unique"
 	plan.Env = append(plan.Env, "TANDEM_LOG_LEVEL=debug", "TANDEM_SLOW_REQUEST=1ns")
-	var metrics []string
-	for i := range plan.Nodes {
-		metrics = append(metrics, fmt.Sprint("127.0.0.1:", freePorts(t, 1)))
-		plan.Wraps[i] = append(slices.Clone(plan.Wraps[i]), "TANDEM_METRICS_LISTEN="+metrics[i])
+	for range plan.Nodes {
+		plan.Metrics = append(plan.Metrics, fmt.Sprint("127.0.0.1:", freePorts(t, 1)))
 	}
 	c := startPlan(t, plan)
 	c.plant(markedID, marker)
@@ -222,7 +220,7 @@ func TestPrivateValueIsInNoOutput(t *testing.T) {
 	}
 
 	for i, address := range plan.Addrs {
-		_, text := probe{method: "GET", path: "/metrics"}.send(c, metrics[i], "none")
+		_, text := probe{method: "GET", path: "/metrics"}.send(c, plan.Metrics[i], "none")
 		lacksMarker(t, "a node's metrics", text)
 		lacksMarker(t, "a node's text port", netcat(t, address, "GET "+markedID+"\nLIST 0 100\nSTATUS\nUNIQUE LIST\nPRIVATE LIST\n"))
 	}
@@ -384,7 +382,7 @@ func checkPrivateTools(c *testCluster, address string) {
 	run("read", "user get "+markedID, 0, "role")
 	run("admin", "restore saved --overwrite --dry-run --at "+during, 0, `"role" would be made private`)
 
-	address = startPatient(c.t, 3).plan.HTTP
+	address = startTest(c.t, 3).plan.HTTP
 	run("admin", "private add pni", 0, `no user has the attribute "pni"`)
 	run("admin", "private add email", 0, "every reader still sees the field email")
 	run("admin", "restore saved --overwrite --dry-run --at "+before, 0, `"role" would be made private`)

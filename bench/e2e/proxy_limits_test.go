@@ -73,9 +73,9 @@ func largestHeaders(c *testCluster) (requests []largeRequest) {
 
 func TestProxiesPassTheLargestRequests(t *testing.T) {
 	t.Parallel()
-	plan := planPatient(t, 3)
+	plan := planTest(t, 3)
 	plan.Indexes = "email:unique"
-	plan.Wraps[3] = append([]string{"env", "TANDEM_CORS_ORIGINS=http://app.example"}, plan.Wraps[3]...)
+	plan.Wraps = [][]string{3: {"env", "TANDEM_CORS_ORIGINS=http://app.example"}}
 	c := startPlan(t, plan)
 	for _, id := range []string{"a", "b"} {
 		c.eventually(201, "POST", "/api/user", fmt.Sprintf(`{"id":%q,"name":"n","email":%[1]q,"group":1}`, id))

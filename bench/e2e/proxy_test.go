@@ -55,12 +55,11 @@ func guardedSettings(t *testing.T) []string {
 	return []string{"TANDEM_TOKENS=" + tokens, "TANDEM_TRUSTED_PROXIES=127.0.0.1/32"}
 }
 
-// startGuarded is like startPatient, but adds guardedSettings and the settings in more to the gateway's environment.
+// startGuarded is like startTest, but adds guardedSettings and the settings in more to the gateway's environment.
 func startGuarded(t *testing.T, more ...string) *testCluster {
 	t.Helper()
 	plan := planTest(t, 3)
-	plan.Wraps = slices.Repeat([][]string{slices.Concat([]string{"env"}, patientSettings)}, 4)
-	plan.Wraps[3] = slices.Concat(plan.Wraps[3], guardedSettings(t), more)
+	plan.Wraps = [][]string{3: slices.Concat([]string{"env"}, guardedSettings(t), more)}
 	return startPlan(t, plan)
 }
 

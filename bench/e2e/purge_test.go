@@ -105,8 +105,7 @@ func (c *testCluster) deleteMarked(prefix string) {
 	}
 }
 
-// lose kills a node and waits until the other nodes have taken over. A request sent earlier could stall, because a
-// gateway with patientSettings is slow to retry.
+// lose kills a node and waits until the other nodes have taken over.
 func (c *testCluster) lose(i int) {
 	c.t.Helper()
 	c.kill(i)
@@ -160,7 +159,7 @@ func (c *testCluster) restartWithOldLog() {
 // outcomes that a snapshot carries. A purge removes them all, while other writes continue.
 func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	name, email, earlier, inWindow, kept := newMarker(), newMarker(), newMarker(), newMarker(), newMarker()
 
 	c.writeMarked(201, "POST", "gone", name, email)
@@ -231,7 +230,8 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 // A node that is down is reported, and the others drop the WAL that they were retaining for it.
 func TestPurgeReportsUnreachableNodes(t *testing.T) {
 	t.Parallel()
-	c := startWithoutWitnesses(t, planPatient(t, 3))
+	// Without witnesses, db-2 may be killed only while all shards are in sync.
+	c := startWithoutWitnesses(t, planWithoutFailover(t, 3))
 	name := newMarker()
 
 	c.writeMarked(201, "POST", "gone", name, "e")

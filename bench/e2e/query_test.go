@@ -214,7 +214,7 @@ func TestQueriesAgreeWithSQLite(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip(err)
 	}
-	plan := planPatient(t, 4)
+	plan := planWithoutFailover(t, 4) // the test counts the nodes that a scan touches
 	plan.Shards = 8
 	c := startPlan(t, plan)
 	clients := map[string]*client.Client{}

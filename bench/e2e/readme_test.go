@@ -36,7 +36,7 @@ func TestREADMECalls(t *testing.T) {
 	if block == nil {
 		t.Fatal("README.md shows no calls")
 	}
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	parts := strings.Split(strings.ReplaceAll(block[3], "127.0.0.1:8080", c.plan.HTTP), "\ncurl ")
 	variables, calls := parts[0], parts[1:]
 	if len(calls) != 6 {
@@ -62,7 +62,7 @@ func TestREADMEExamples(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip(err)
 	}
-	c, dir := startPatient(t, 3), t.TempDir()
+	c, dir := startTest(t, 3), t.TempDir()
 	if err := os.Symlink(binaries, filepath.Join(dir, "bin")); err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestREADMEStatus(t *testing.T) {
 	if shown == nil {
 		t.Fatal("docs/operations.md shows no status")
 	}
-	c, output := startPatient(t, 3), ""
+	c, output := startTest(t, 3), ""
 	c.must(200, "GET", "/status", "")
 	c.kill(1)
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {

@@ -59,7 +59,7 @@ func TestSlowHangingAndFailingDiskReads(t *testing.T) {
 	succeed(t, err)
 	const noScrubs = "TANDEM_SCRUB_EVERY=0" // a scrub can leave a whole shard in the cache, which then needs no disk
 	for i := range wraps {                  // views must change because of the disk, not because the machine is busy
-		wraps[i] = slices.Concat(wraps[i], patientSettings, []string{noScrubs})
+		wraps[i] = slices.Concat(wraps[i], noFailover, []string{noScrubs})
 	}
 	plan.Wraps = wraps
 	c, users := startPlan(t, plan), largeUsers(600)

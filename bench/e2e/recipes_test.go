@@ -25,7 +25,7 @@ func TestAccountRecipes(t *testing.T) {
 		return code
 	}
 
-	c, dir := startPatient(t, 3), t.TempDir()
+	c, dir := startTest(t, 3), t.TempDir()
 	for line := range strings.Lines(codeOf("Accounts", "sh")) {
 		command, _, _ := strings.Cut(line, "#")
 		c.mustTandem(strings.Fields(command)[1:]...)

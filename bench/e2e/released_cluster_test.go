@@ -41,7 +41,7 @@ func startSurveyed(t *testing.T, bin string) surveyed {
 
 	// The metrics port is set through the environment, which a release without node metrics ignores.
 	start := commandOf(bin, "bench cluster", "--detach", "--dir", dir, "--port", strconv.Itoa(port), "--http", address(3))
-	start.Env = slices.Concat(os.Environ(), patientSettings, []string{"TANDEM_BENCH_METRICS_PORT=" + strconv.Itoa(port+4)})
+	start.Env = append(os.Environ(), "TANDEM_BENCH_METRICS_PORT="+strconv.Itoa(port+4))
 	if out, err := start.CombinedOutput(); err != nil {
 		t.Fatalf("bench cluster: %v\n%s", err, out)
 	}
@@ -172,6 +172,7 @@ var exchanges = []struct {
 	{"GET", "/api/user/a?include=private", "", "", 200},
 	{"DELETE", "/admin/private/role", "", "", 200},
 	{"PUT", "/admin/unique/email+ignore-case+per-group?dryRun=true", "", "", 200},
+	{"PUT", "/admin/unique/attributes.logins+each?dryRun=true", "", "", 200},
 	{"POST", "/admin/loss", "", `{"dryRun":true}`, 200},
 	{"DELETE", "/api/user/a", "", "", 204},
 	{"DELETE", "/api/user/b/", "", "", 204},

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -71,7 +70,7 @@ func TestReleasedHostArchivesRunThisBuild(t *testing.T) {
 		machine, program, _ := strings.Cut(service, " ")
 		local := strings.NewReplacer("/usr/local/bin/tandem-", binaries+"/", "/etc/", site+"/"+machine+"/etc/")
 		argv := strings.Fields(local.Replace(unitSetting(t, program, "ExecStart")))
-		p, err := dev.Launch(site, service, slices.Concat([]string{"env"}, patientSettings, argv))
+		p, err := dev.Launch(site, service, argv)
 		succeed(t, err)
 		t.Cleanup(func() {
 			if dev.HasExited(p) {

@@ -109,6 +109,7 @@ func TestRecordRelease(t *testing.T) {
 
 	// Record only what appears in every survey: a transient state, such as a node that is not ready, is not part of the
 	// interface.
+	preventFailover(t) // what a failover hides from one survey would be missing from the list
 	running := startSurveyed(t, bin)
 	time.Sleep(3 * time.Second)
 	surveyCluster(t, running) // creates the index and the constraint that later surveys query

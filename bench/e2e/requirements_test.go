@@ -41,7 +41,7 @@ $`)
 // The measurements behind "nodes" and "space" must notice a cluster that exceeds their bounds. A unique email is also
 // written to the replicas of its reservation, and a hundred users are far smaller than a node's fixed files.
 func TestStrictMeasurementsCanFail(t *testing.T) {
-	setPatient(t)
+	preventFailover(t) // a retry would add to the nodes that are touched
 	t.Setenv("TANDEM_INDEXES", "email:unique")
 
 	for want, args := range map[string][]string{

@@ -108,7 +108,8 @@ func (c *testCluster) resolveAfterLoss(users []workload.User, heir workload.User
 
 func TestReservationsSurviveAWitnessARebuildAScrubAndAMove(t *testing.T) {
 	t.Parallel()
-	c := startScrubbing(t, "--alone-after", "never")
+	// The test wipes db-0, which is safe only if no failover has left its backups out of sync.
+	c := startScrubbing(t, planWithoutFailover(t, scrubLayout.Nodes), "--alone-after", "never")
 	users := c.withEmails(20)
 
 	// Some of these reservations are stored only by db-0 and by its witness db-2.
@@ -130,7 +131,7 @@ func TestReservationsSurviveAWitnessARebuildAScrubAndAMove(t *testing.T) {
 
 	addr := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
 	c.change(cluster.Change{Action: "replace", Node: "db-1", Name: "db-3", Address: addr})
-	join := slices.Concat(c.plan.Wraps[0], cluster.JoinCommand(c.plan, "db-3", addr, "db-0="+c.plan.Addrs[0]))
+	join := slices.Concat([]string{"env"}, c.plan.Env, cluster.JoinCommand(c.plan, "db-3", addr, "db-0="+c.plan.Addrs[0]))
 	c.processes = append(c.processes, c.launch("db-3", join))
 	c.awaitNodes([]string{"db-0", "db-2", "db-3"})
 	c.holdsConstraint(users)
@@ -218,12 +219,10 @@ func TestAReleasedGatewayCannotBypassAConstraint(t *testing.T) {
 		t.Skip("needs make build-release RELEASE=9d73a358")
 	}
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	users := c.withEmails(2)
 
-	argv := dev.Commands(c.plan)[3]
-	argv[slices.Index(argv, filepath.Join(c.plan.Bin, "gateway"))] = released
-	c.restartWith(3, argv)
+	c.restartWith(3, c.releasedGateway(released))
 	c.must(http.StatusConflict, "PUT", "/api/user", userJSON(workload.User{ID: users[0].ID, Email: users[1].Email}))
 
 	const rounds, racers = 20, 4

@@ -24,7 +24,7 @@ import (
 // TestRESTRules checks the rules of docs/rest.md against the real processes.
 func TestRESTRules(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3).judged()
+	c := startTest(t, 3).judged()
 	upload := make(chan string, 1)
 	go slowUpload(c.plan.HTTP, upload)
 	t.Run("preconditions", c.preconditions)

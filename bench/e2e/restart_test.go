@@ -81,7 +81,7 @@ func (c *testCluster) walkByCursor(limit int) []string {
 
 func TestTenThousandUsersAreListedOnce(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	succeed(t, fillOneByOne("http://"+c.plan.HTTP, 1, 0, manyUsers, 64))
 	want := map[string]bool{}
 	for i := range uint64(manyUsers) {

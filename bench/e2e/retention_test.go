@@ -33,7 +33,6 @@ func TestEventsSurviveSnapshots(t *testing.T) {
 	plan := planTest(t, 3)
 	plan.Shards = 3
 	plan.Flags = []string{"--event-retention", "forever"}
-	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, 4)
 	c := startPlan(t, plan)
 
 	const users = 300

@@ -22,7 +22,7 @@ func TestSavedFormat7Opens(t *testing.T) {
 	c.hasSavedLists(t)
 	c.hasSavedEvents(t, 7)
 	c.continuesSavedBackup(t, "backup-format-2-fc060840", 23)
-	c.hasSavedConstraints(t, users)
+	c.hasSavedConstraints(t, users, 2)
 	c.acceptsSavedETag(t, users["u1"])
 }
 
@@ -36,7 +36,7 @@ func TestSavedSuffixesKeepAttributesAndReservations(t *testing.T) {
 	c.hasSavedUsers(t, users)
 	c.hasSavedIndexes(t, users)
 	c.hasSavedLists(t)
-	c.hasSavedConstraints(t, users)
+	c.hasSavedConstraints(t, users, 2)
 }
 
 // hasSavedLists follows the release's links to the end of their lists, and expects the users that it returned. Where a
@@ -62,7 +62,7 @@ func (c *testCluster) hasSavedLists(t *testing.T) {
 }
 
 // hasSavedConstraints checks that the values in use are refused, and that those which u21 gave up are free.
-func (c *testCluster) hasSavedConstraints(t *testing.T, users map[string]savedUser) {
+func (c *testCluster) hasSavedConstraints(t *testing.T, users map[string]savedUser, constraints int) {
 	t.Helper()
 	for _, saved := range users {
 		if saved.User.Email != "" {
@@ -74,7 +74,8 @@ func (c *testCluster) hasSavedConstraints(t *testing.T, users map[string]savedUs
 	c.eventually(409, "POST", "/api/user", fmt.Sprintf(heir, "new21"))
 	c.eventually(201, "POST", "/api/user", fmt.Sprintf(heir, "name21"))
 
-	if r := check.Replicas(c.plan.Addrs, patience); len(check.ReplicaFailures(r)) > 0 || len(r.Unique.Checked) != 2 {
-		t.Errorf("got %+v, want two constraints that hold on equal replicas", r)
+	r := check.Replicas(c.plan.Addrs, patience)
+	if len(check.ReplicaFailures(r)) > 0 || len(r.Unique.Checked) != constraints {
+		t.Errorf("got %+v, want %d constraints that hold on equal replicas", r, constraints)
 	}
 }

@@ -14,8 +14,8 @@ import (
 func startSavedProtocol6(t *testing.T, lost ...string) (*testCluster, map[string]savedUser) {
 	t.Helper()
 	plan, users := unpackArchive(t, "format-7-00331e70", savedLayouts[7])
-	for i, zone := range []string{"a", "b", "c"} {
-		plan.Wraps[i] = slices.Concat(plan.Wraps[i], []string{"TANDEM_ZONE=" + zone})
+	for _, zone := range []string{"a", "b", "c"} {
+		plan.Wraps = append(plan.Wraps, []string{"env", "TANDEM_ZONE=" + zone})
 	}
 	for _, name := range lost {
 		succeed(t, os.RemoveAll(filepath.Join(plan.Dir, name)))
@@ -33,7 +33,7 @@ func TestSavedProtocol6Opens(t *testing.T) {
 	c.hasSavedLists(t)
 	c.hasSavedEvents(t, 7)
 	c.continuesSavedBackup(t, "backup-format-3-00331e70", 19)
-	c.hasSavedConstraints(t, users)
+	c.hasSavedConstraints(t, users, 2)
 	c.acceptsSavedETag(t, users["u1"])
 	c.eventually(201, "POST", "/api/user", `{"name":"In another group","email":"u1@example.org","group":99}`)
 }
@@ -44,7 +44,7 @@ func TestSavedSuffixesKeepPrivateAttributesAndOptions(t *testing.T) {
 
 	c.hasSavedUsers(t, users)
 	c.hasSavedLists(t)
-	c.hasSavedConstraints(t, users)
+	c.hasSavedConstraints(t, users, 2)
 }
 
 // The users are deleted first, because a constraint could also keep a line with another id from creating a second user.

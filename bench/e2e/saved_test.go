@@ -53,7 +53,6 @@ func unpackArchive(t *testing.T, name string, layout shard.Layout) (dev.Plan, ma
 	t.Helper()
 	plan := planTest(t, layout.Nodes)
 	plan.Shards = layout.Shards
-	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, plan.Nodes+1)
 
 	packed, err := os.ReadFile("../testdata/saved/" + name + ".tar.zst")
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,13 +19,11 @@ import (
 var scrubLayout = shard.Layout{Nodes: 3, Shards: 3}
 
 // startScrubbing starts a cluster of three shards that scrubs all the time, with small table files.
-func startScrubbing(t *testing.T, flags ...string) *testCluster {
+func startScrubbing(t *testing.T, plan dev.Plan, flags ...string) *testCluster {
 	t.Helper()
-	plan := planTest(t, scrubLayout.Nodes)
 	plan.Shards = scrubLayout.Shards
 	plan.Flags = flags
-	env := slices.Concat([]string{"env", "TANDEM_SCRUB_EVERY=1ms", "TANDEM_TABLE_KB=4"}, patientSettings)
-	plan.Wraps = slices.Repeat([][]string{env}, plan.Nodes+1)
+	plan.Env = append(plan.Env, "TANDEM_SCRUB_EVERY=1ms", "TANDEM_TABLE_KB=4")
 
 	return startPlan(t, plan)
 }
@@ -59,7 +56,7 @@ func (c *testCluster) scrubbedSince(since time.Time) bool {
 // Replicas are compared while users are created, updated and deleted, and found equal.
 func TestScrubsUnderWrites(t *testing.T) {
 	t.Parallel()
-	c := startScrubbing(t)
+	c := startScrubbing(t, planTest(t, scrubLayout.Nodes))
 
 	for round, rounds, began := 0, 0, time.Now(); rounds < 3; round++ {
 		if time.Since(began) > patience {
@@ -130,7 +127,7 @@ func editShard(t *testing.T, dir string, n int, edit func(store.DB, store.Cursor
 // all users.
 func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 	t.Parallel()
-	c := startScrubbing(t)
+	c := startScrubbing(t, planWithoutFailover(t, scrubLayout.Nodes)) // only a replica that is in sync can be discarded
 	users := createMany(t, c, 0, 300)
 	dir := filepath.Join(c.plan.Dir, "db-0")
 	discard := func(flags ...string) (string, error) {
@@ -178,7 +175,8 @@ func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 // Discarding the only serving replica needs --force. The documented steps then restore the other replica's users.
 func TestOutOfSyncReplicaCanBeKept(t *testing.T) {
 	t.Parallel()
-	c := startScrubbing(t, "--alone-after", "0")
+	// The test chooses which replica leads alone, so it must see no other failover.
+	c := startScrubbing(t, planWithoutFailover(t, scrubLayout.Nodes), "--alone-after", "0")
 	users := createMany(t, c, 0, 300)
 	short := c.dataDirs()[0]
 

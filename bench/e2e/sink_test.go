@@ -3,7 +3,6 @@ package e2e
 import (
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -21,7 +20,6 @@ func TestSinkIsKilledAndResumes(t *testing.T) {
 	t.Parallel()
 	plan := planTest(t, 3)
 	plan.Flags = []string{"--event-retention", "1h"}
-	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, 4)
 	c := startPlan(t, plan)
 
 	brokers, err := kfake.NewCluster(kfake.SeedTopics(1, "Events"))

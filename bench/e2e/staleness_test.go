@@ -21,7 +21,7 @@ func TestStaleness(t *testing.T) {
 		t.Skip("this is a measurement; run it with -staleness.writes")
 	}
 
-	plan, err := dev.WithAggregators(planPatient(t, 3), 3, freePorts(t, 3))
+	plan, err := dev.WithAggregators(planTest(t, 3), 3, freePorts(t, 3))
 	succeed(t, err)
 	c := &aggregated{testCluster: startPlan(t, plan), ids: strings.Split("abcdefghijkl", ""), want: map[string]string{}}
 	for _, id := range c.ids {

@@ -30,13 +30,11 @@ func runGatewayStatus(t *testing.T, address string, flags ...string) (int, strin
 // then one of those outgrows --witness-mb.
 func TestWitnessesAreVisible(t *testing.T) {
 	t.Parallel()
-	plan := planTest(t, 3)
+	plan := planWithoutFailover(t, 3) // the test counts the witnesses, and the writes that have a single copy
 	for i, base := 0, freePorts(t, 3); i < 3; i++ {
 		plan.Metrics = append(plan.Metrics, "127.0.0.1:"+strconv.Itoa(base+i))
 	}
-	settings := append([]string{"env", "TANDEM_ALONE_AFTER=never", "TANDEM_WITNESS_MB=1", "TANDEM_HEAL_AFTER=never"},
-		patientSettings...)
-	plan.Wraps = slices.Repeat([][]string{settings}, 4)
+	plan.Flags = []string{"--alone-after", "never", "--witness-mb", "1", "--heal-after", "never"}
 	c := startPlan(t, plan)
 
 	c.awaitAdvice("24 with two replicas")
@@ -118,12 +116,12 @@ func TestStatus(t *testing.T) {
 func (c *testCluster) launchJoiner(name string, flags ...string) {
 	address := fmt.Sprint("127.0.0.1:", freePorts(c.t, 1))
 	join := cluster.JoinCommand(c.plan, name, address, "db-0="+c.plan.Addrs[0])
-	c.processes = append(c.processes, c.launch(name, slices.Concat([]string{"env"}, patientSettings, join, flags)))
+	c.processes = append(c.processes, c.launch(name, slices.Concat(join, flags)))
 }
 
 func TestWaitingNodeIsNoProblem(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 
 	c.launchJoiner("db-3")
 	c.awaitAdvice("HEALTHY", "tandem nodes add db-3=")

@@ -35,7 +35,6 @@ func TestInstalledTandem(t *testing.T) {
 	command := func(args string) *exec.Cmd {
 		run := exec.Command(link, strings.Fields(args)...)
 		run.Env = append(os.Environ(), "XDG_DATA_HOME="+plan.Dir, "TANDEM_DEV_DIR=", "TANDEM_GATEWAY=http://"+plan.HTTP)
-		run.Env = append(run.Env, patientSettings...)
 		return run
 	}
 	dir := filepath.Join(plan.Dir, "tandem", "dev")

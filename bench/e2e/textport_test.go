@@ -31,7 +31,7 @@ func netcat(t *testing.T, addr, text string) string {
 
 func TestTextPortCommands(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startWithoutFailover(t, 3) // each node must be ready when it is asked
 	c.must(201, "POST", "/api/user/", ada)
 	t.Run("one response per line", func(t *testing.T) {
 		for _, line := range []string{"PING", "ping", "HELP", "STATUS", "COUNT", "SHARDS", "LIST 0 10", "GET nobody",

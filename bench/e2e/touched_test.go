@@ -27,7 +27,7 @@ func (c *testCluster) served() []map[string]uint64 {
 func TestNodesTouched(t *testing.T) {
 	for _, nodes := range []int{3, 5, 9} {
 		t.Run(fmt.Sprintf("N=%d", nodes), func(t *testing.T) {
-			c := startPatient(t, nodes)
+			c := startWithoutFailover(t, nodes) // a failover would change the nodes that are touched
 			half := nodes/2 + 1
 			for i := range uint64(40) {
 				u := workload.MakeUser(7, i)
@@ -49,9 +49,9 @@ func TestNodesTouched(t *testing.T) {
 	}
 }
 
-// setPatient gives long timeouts to the clusters that bench starts during a test.
-func setPatient(t *testing.T) {
-	for _, setting := range patientSettings {
+// preventFailover gives the settings of noFailover to the clusters that bench starts during a test.
+func preventFailover(t *testing.T) {
+	for _, setting := range noFailover {
 		name, value, _ := strings.Cut(setting, "=")
 		t.Setenv(name, value)
 	}
@@ -59,7 +59,7 @@ func setPatient(t *testing.T) {
 
 // bench micro measures the same: a read needs one node and a write two, or only the leader if the write is rejected.
 func TestMicroCountsNodes(t *testing.T) {
-	setPatient(t)
+	preventFailover(t) // a retry would add to the nodes that are touched
 	code, out := runBench(t, "micro", "--bin", binaries, "--nodes", "3", "--operations", "200")
 	if code != check.ExitPass {
 		t.Fatalf("got exit code %d, want ExitPass: %s", code, out)

@@ -68,7 +68,7 @@ func TestTranscripts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := startPatient(t, 3)
+	c := startWithoutFailover(t, 3) // the page shows the responses of db-0 as the first leader
 	conn, err := net.Dial("tcp", c.plan.Addrs[0])
 	if err != nil {
 		t.Fatal(err)

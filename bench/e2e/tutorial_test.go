@@ -27,6 +27,8 @@ const outputEnds = "-- end of output --"
 
 // TestTutorial runs the commands of docs/tutorial.md in one shell, on ports of its own. Each text block must appear in
 // the output of the commands since the previous one. The example application runs where the page suggests it.
+//
+// The cluster must see no failover but the page's own, because the page shows its status and each node's shards.
 func TestTutorial(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	if err != nil {
@@ -89,7 +91,7 @@ func shownLines(shown string) *regexp.Regexp {
 }
 
 // localTutorial returns the start of the script for a local cluster. "make run" only starts the test's binaries, and
-// does so in the background, for want of a second terminal. The timeouts allow for a busy machine.
+// does so in the background, for want of a second terminal.
 func localTutorial(t *testing.T, _ string, port int) string {
 	dir := t.TempDir()
 	if err := errors.Join(buildAll(), os.Symlink(binaries, filepath.Join(dir, "bin"))); err != nil {
@@ -101,16 +103,16 @@ func localTutorial(t *testing.T, _ string, port int) string {
 		make() {
 			bin/tandem dev --dir data --port %d --http 127.0.0.1:%d --restart 10s >welcome &
 			until grep -s 'Tandem is running' welcome; do kill -0 $!; sleep 0.1; done
-		}`, dir, strings.Join(patientSettings, " "), port, port+4)
+		}`, dir, strings.Join(noFailover, " "), port, port+4)
 }
 
 // composeTutorial is localTutorial for a compose project of the test's own.
 func composeTutorial(t *testing.T, root string, port int) string {
 	override := "services:\n"
 	for _, service := range []string{"gateway", "db-0", "db-1", "db-2", "db-3"} {
-		override += fmt.Sprintf("  %s: {environment: [%s]}\n", service, strings.Join(patientSettings, ", "))
+		override += fmt.Sprintf("  %s: {environment: [%s]}\n", service, strings.Join(noFailover, ", "))
 	}
-	path := filepath.Join(t.TempDir(), "patient.yaml")
+	path := filepath.Join(t.TempDir(), "no-failover.yaml")
 	if err := os.WriteFile(path, []byte(override), 0o600); err != nil {
 		t.Fatal(err)
 	}

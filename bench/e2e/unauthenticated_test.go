@@ -234,7 +234,7 @@ func latencies(c *testCluster, clients int, every, during time.Duration) []time.
 // TestSlowClientsDoNotBlockOthers runs 5,000 clients that send a header or a body at one byte per second, or never read
 // their response. All other clients must be served. The test logs their latency with and without the slow clients.
 func TestSlowClientsDoNotBlockOthers(t *testing.T) {
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	c.must(201, "POST", "/api/user/", ada)
 	alone := latencies(c, 20, 40*time.Millisecond, 5*time.Second)
 	others := exec.Command("nice", "-n", "19", os.Args[0])

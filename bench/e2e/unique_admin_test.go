@@ -23,7 +23,7 @@ func (c *testCluster) expectTandem(args string, code int, texts ...string) {
 
 func TestConstraintIsVerifiedAfterACleanUp(t *testing.T) {
 	t.Parallel()
-	plan := planPatient(t, 3)
+	plan := planWithoutFailover(t, 3) // a new leader has not yet counted the conflicts in its metrics
 	plan.Shards, plan.Indexes = 6, "email"
 	for range plan.Nodes {
 		plan.Metrics = append(plan.Metrics, fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)))

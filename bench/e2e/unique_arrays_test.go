@@ -5,11 +5,8 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-
-	"tandem/cli/dev"
 )
 
 func userWithLogins(id, logins string) string {
@@ -49,9 +46,7 @@ func TestElementsAreUniqueAndLookedUp(t *testing.T) {
 	if _, err := os.Stat(released); err != nil {
 		t.Skip("the rest needs make build-release RELEASE=9a4e891a")
 	}
-	argv := dev.Commands(c.plan)[3]
-	argv[slices.Index(argv, filepath.Join(c.plan.Bin, "gateway"))] = released
-	c.restartWith(3, argv)
+	c.restartWith(3, c.releasedGateway(released))
 
 	c.eventually(201, "POST", "/api/user", userWithLogins("d", `["g:4","g:5"]`))
 	c.expectBody(409, `"field":"attributes.logins"`, "POST", "/api/user", userWithLogins("e", `["g:6","g:5"]`))

@@ -4,13 +4,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-
-	"tandem/cli/dev"
 )
 
 const withOptions = "email+per-group:unique,attributes.nick+ignore-case:unique"
@@ -90,7 +87,7 @@ func TestOptionsChangeWithoutAGap(t *testing.T) {
 
 func TestOptionsChangeUnderLookupsAndRivals(t *testing.T) {
 	t.Parallel()
-	plan := planPatient(t, 3)
+	plan := planTest(t, 3)
 	plan.Shards, plan.Indexes = 6, "email:unique"
 	c := startPlan(t, plan)
 	c.setAccounts(account("a", "a@x", ""))
@@ -103,8 +100,7 @@ func TestOptionsChangeUnderLookupsAndRivals(t *testing.T) {
 		for !ended.Load() {
 			found, _ := c.ask("GET", "/api/user?email=a@x&group=1", "")
 			rival, _ := c.ask("POST", "/api/user", account("b", "a@x", ""))
-			isSlow := found.status == 503 && !strings.Contains(string(found.body), "not_verified")
-			if rival.status == 201 || (!isSlow && !strings.Contains(string(found.body), `"id":"a"`)) {
+			if rival.status == 201 || !strings.Contains(string(found.body), `"id":"a"`) {
 				t.Errorf("a rival got %d, and a lookup %s", rival.status, found.body)
 				return
 			}
@@ -131,9 +127,7 @@ func TestReleasedProgramsKeepOptionsAndEightConstraints(t *testing.T) {
 	c, dir := startWithIndexes(t, indexes), t.TempDir()
 	c.expectTandem("index create attributes.ninth --unique", 5, "at most 8 fields")
 
-	argv := dev.Commands(c.plan)[3]
-	argv[slices.Index(argv, filepath.Join(c.plan.Bin, "gateway"))] = released
-	c.restartWith(3, argv)
+	c.restartWith(3, c.releasedGateway(released))
 
 	c.eventually(201, "POST", "/api/user", `{"id":"a","name":"n","email":"a@x","group":1,"attributes":{`+attributes+`}}`)
 	c.eventually(201, "POST", "/api/user", tenant(2, "b", "a@x", ""))

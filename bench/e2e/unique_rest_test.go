@@ -54,7 +54,7 @@ func (c *testCluster) mustLookUp(query, id string) {
 
 func TestUniqueValuesOverREST(t *testing.T) {
 	t.Parallel()
-	plan := planPatient(t, 4) // a retry would add to the nodes that a lookup touches
+	plan := planWithoutFailover(t, 4) // a retry would add to the nodes that a lookup touches
 	plan.Indexes = "email:unique,attributes.username:unique"
 	c := startPlan(t, plan).judged()
 

@@ -24,7 +24,7 @@ import (
 // startWithIndexes starts a new cluster with a value of --indexes.
 func startWithIndexes(t *testing.T, indexes string) *testCluster {
 	t.Helper()
-	plan := planPatient(t, 3)
+	plan := planTest(t, 3)
 	plan.Indexes = indexes
 	plan.Flags = []string{"--event-retention", "1h"}
 

@@ -7,7 +7,7 @@ import (
 
 func TestCommandsChangeUsersByFilter(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startTest(t, 3)
 	c.addAccounts(12)
 	c.mustTandem("private", "add", "customer")
 	c.mustTandem("index", "create", "email", "--unique", "--per-group", "--ignore-case")

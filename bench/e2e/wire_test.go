@@ -97,7 +97,7 @@ func awaitPort(t *testing.T, addr string) {
 // A session, the proxy that it goes through, a tap on its traffic and a replay of the capture all agree.
 func TestWireTools(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startWithoutFailover(t, 3) // the test counts frames, so db-0 must stay the leader
 	way := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1))
 	proxy := beginWire(t, "proxy", way+"="+c.plan.Addrs[0], "--format", "json")
 	awaitPort(t, way)

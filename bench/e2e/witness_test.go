@@ -46,8 +46,7 @@ func (c *testCluster) awaitWitnessBytes(i int, limit float64) {
 func TestWitnessKeepsASecondCopy(t *testing.T) {
 	t.Parallel()
 
-	// The test wipes db-0, which is safe only if its backups are in sync. Long timeouts keep them so on a busy machine.
-	plan := planPatient(t, 3)
+	plan := planWithoutFailover(t, 3) // the test wipes db-0, which is safe only if its backups are in sync
 	plan.Flags = []string{"--alone-after", "never", "--witness-mb", "1", "--heal-after", "never"}
 	for i, base := 0, freePorts(t, plan.Nodes); i < plan.Nodes; i++ {
 		plan.Metrics = append(plan.Metrics, fmt.Sprint("127.0.0.1:", base+i))
