@@ -25,7 +25,7 @@ type Options struct {
 	TokenFile      string        // a file with the token, which is read again when it changes
 	TokenSource    TokenSource   // supplies a token that changes
 	CAFile         string        // a PEM file with the CAs to trust for HTTPS, instead of the system's
-	AttemptTimeout time.Duration // the longest wait for one response; the default is 2 s
+	AttemptTimeout time.Duration // the longest wait for one response; the default is 2 s, and 6 s after a timeout
 
 	// Transport sends the HTTP requests instead of the client's own connections. It must end a request when its context
 	// ends, and must not repeat one itself, except as net/http does. Close leaves it open.
@@ -80,7 +80,7 @@ type transport interface {
 //	http://gw-0:8080,http://gw-1:8080       one or more gateways, with http or https
 //	tandem://db-0:7400,db-1:7400            one or more nodes, from which the client learns the others
 //
-// For gateways, Connect sends nothing. For nodes, it waits up to 4 s for the cluster to respond. ctx limits only that
+// For gateways, Connect sends nothing. For nodes, it waits up to 5 s for the cluster to respond. ctx limits only that
 // wait.
 //
 // With [Options].CertDir, the client may not ask the nodes about their cluster. The URL then repeats the gateways'

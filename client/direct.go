@@ -53,8 +53,9 @@ var routerConfig = router.Config{
 	DialTimeout: 500 * time.Millisecond,
 	Silence:     500 * time.Millisecond,
 	Try:         100 * time.Millisecond,
-	MaxTry:      httpapi.RetryWindow / 2,
+	MaxTry:      2 * time.Second,
 	Deadline:    httpapi.RetryWindow,
+	Patience:    httpapi.RetryWindow - router.Budget,
 	SlowRequest: time.Hour,
 }
 

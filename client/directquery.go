@@ -13,8 +13,8 @@ import (
 	"tandem/wire/host"
 )
 
-// roundTime is a gateway's default deadline. An attempt at a query cannot be canceled, so it gets no longer.
-const roundTime = 240 * time.Millisecond
+// queryPause is the pause before a query is repeated.
+const queryPause = 250 * time.Millisecond
 
 func (t directTransport) query(ctx context.Context, values url.Values, count bool) (Page, int, error) {
 	include, bad := api.ParseInclude(values)
@@ -29,10 +29,10 @@ func (t directTransport) query(ctx context.Context, values url.Values, count boo
 	q.Search.Count = count
 
 	r := t.router.Load()
-	caller := router.Caller{Began: host.Clock(), Timeout: r.Config.Deadline, Round: roundTime,
+	caller := router.Caller{Began: host.Clock(), Timeout: router.ListDeadline, Round: router.Budget,
 		ScanTimeout: httpapi.ScanTimeout(ctx)}
 	var job router.Job
-	for again := true; again; again = awaitQueryRetry(ctx, t.life, job.Err, caller.Began+int64(caller.Timeout)) {
+	for again := true; again; again = awaitQueryRetry(ctx, t.life, job.Err, caller.Began+int64(r.Config.Deadline)) {
 		job = router.NewJob(&q, caller)
 		job.Cancel = ctx.Done()
 
@@ -100,8 +100,8 @@ func awaitQueryRetry(ctx, life context.Context, err error, deadline int64) bool 
 	}
 
 	select {
-	case <-time.After(roundTime):
-		return host.Clock()+int64(roundTime) < deadline
+	case <-time.After(queryPause):
+		return host.Clock()+int64(queryPause) < deadline
 	case <-ctx.Done():
 	case <-life.Done():
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -16,8 +17,12 @@ import (
 	"tandem/wire"
 )
 
-// defaultAttemptTimeout leaves time to try again after a request that hangs.
-const defaultAttemptTimeout = httpapi.RetryWindow / 2
+// The timeouts without Options.AttemptTimeout. The first leaves time to try again after a request that hangs. The
+// second outlasts a gateway's 5 s.
+const (
+	defaultAttemptTimeout = 2 * time.Second
+	defaultLateTimeout    = 6 * time.Second
+)
 
 // restTransport sends requests through gateways.
 type restTransport struct {
@@ -66,7 +71,9 @@ func connectREST(life context.Context, urls string, o Options) (transport, error
 		gateways = append(gateways, c)
 	}
 
-	return restTransport{any: httpapi.WithMeta(httpapi.Failover(gateways)), life: life, log: o.Logger}, nil
+	all := httpapi.WithLateTimeout(httpapi.Failover(gateways), cmp.Or(o.AttemptTimeout, defaultLateTimeout))
+
+	return restTransport{any: httpapi.WithMeta(all), life: life, log: o.Logger}, nil
 }
 
 func (t restTransport) close() { httpapi.Close(t.any) }

@@ -31,7 +31,7 @@ type config struct {
 	Incarnation       string           `help:"Serve only the cluster with this UUID, as shown by a node's STATUS. By default, the gateway serves the cluster that most of its nodes belong to." placeholder:"UUID"`
 	Aggregators       []string         `help:"Comma-separated addresses of the aggregators, in the order of their partitions. A GET by id then goes to the user's aggregator and may be stale, unless it has Cache-Control: no-cache. The default is none." placeholder:"HOST:PORT"`
 	Links             int              `help:"Number of connections to each node." default:"2"`
-	Deadline          time.Duration    `help:"Time limit for responding to a request; at most 9s." default:"240ms"`
+	Deadline          time.Duration    `help:"Fixed time limit for responding to a request; at most 9s. 0 means 240ms under overload, and otherwise 5s, or 9s for a list or count." default:"0"`
 	AttemptTimeout    time.Duration    `name:"attempt-timeout" aliases:"try" help:"How long to wait for a node's response before retrying at the shard's other replica." default:"50ms"`
 	NodeTimeout       time.Duration    `name:"node-timeout" aliases:"silence" help:"How long a node may send nothing while a response is due before the gateway reconnects." default:"80ms"`
 	MaxConnections    int              `name:"max-connections" help:"Maximum number of open client connections; further ones wait to be accepted." default:"16384"`
@@ -126,8 +126,8 @@ func check(c config) ([]proc.Member, shard.Layout, error) {
 		proc.Within("--scan-deadline", c.ScanDeadline, time.Millisecond, time.Hour),
 		proc.Within("--buffered-mb", c.BufferedMB, minBufferedMB, maxBufferedMB),
 		proc.Within("--slow-kb", c.SlowKB, 1, maxSlowKB),
-		proc.Within("--deadline", c.Deadline, minTime, maxDeadline),
-		proc.Within("--attempt-timeout (at most --deadline)", c.AttemptTimeout, minTime, c.Deadline),
+		proc.Within("--deadline", budgetOf(c), minTime, maxDeadline),
+		proc.Within("--attempt-timeout (at most --deadline)", c.AttemptTimeout, minTime, budgetOf(c)+patienceOf(c)),
 		proc.Within("--slow-request", c.SlowRequest, 0, time.Hour),
 		proc.Within("--drain", c.Drain, 0, time.Hour),
 		proc.Within("--node-timeout", c.NodeTimeout, minTime, maxDeadline))
@@ -178,16 +178,33 @@ func parserOptions(out, log io.Writer, exit func(int)) []kong.Option {
 		kong.Help(cli.PrintHelp)}
 }
 
+// The limits that apply without --deadline, unless the gateway is overloaded.
+const (
+	patientDeadline = 5 * time.Second
+
+	// maxPatientTry limits how long after its client has left a write may still start at a node.
+	maxPatientTry = time.Second
+)
+
+// budgetOf returns the time in which requests should complete. It sizes the queues, and is the deadline under overload.
+func budgetOf(c config) time.Duration { return cmp.Or(c.Deadline, router.Budget) }
+
+// patienceOf returns how much longer requests may take without an overload.
+func patienceOf(c config) time.Duration { return cmp.Or(c.Deadline, patientDeadline) - budgetOf(c) }
+
 // routerConfigOf returns the settings that the router needs.
 func routerConfigOf(c config, traced bool) router.Config {
 	return router.Config{Cluster: c.Cluster, Incarnation: c.Incarnation, Listen: c.Listen, Links: c.Links,
-		Silence: c.NodeTimeout, Deadline: c.Deadline, Try: c.AttemptTimeout, SlowRequest: c.SlowRequest, Traced: traced,
+		Silence: c.NodeTimeout, Deadline: budgetOf(c) + patienceOf(c), Patience: patienceOf(c),
+		Try: c.AttemptTimeout, MaxTry: min(patienceOf(c), maxPatientTry), SlowRequest: c.SlowRequest, Traced: traced,
 		Leased: len(c.Aggregators) > 0, Build: proc.Build()}
 }
 
 // restConfigOf returns the settings that the REST service needs.
 func restConfigOf(c config) rest.Config {
-	return rest.Config{Deadline: c.Deadline, SlowRequest: c.SlowRequest, SlowKB: c.SlowKB, Lists: c.Lists,
+	return rest.Config{Deadline: budgetOf(c), Patience: patienceOf(c),
+		ListPatience: cmp.Or(c.Deadline, router.ListDeadline) - budgetOf(c),
+		SlowRequest:  c.SlowRequest, SlowKB: c.SlowKB, Lists: c.Lists,
 		Scans: c.Scans, ScanDeadline: c.ScanDeadline,
 		UnreadMB: c.BufferedMB, ClientConnections: c.ClientConnections, ClientRate: c.ClientRate,
 		ClientBurst: c.ClientBurst, OpenMetrics: c.OpenMetrics, OpenConsole: c.OpenConsole}

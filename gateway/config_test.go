@@ -72,7 +72,7 @@ func TestSettings(t *testing.T) {
 		// With a longer deadline, nodes may have forgotten the id of a retried write.
 		"--deadline":               func(c *config) { c.Deadline = 9*time.Second + 1 },
 		"--buffered-mb":            func(c *config) { c.BufferedMB = minBufferedMB - 1 },
-		"--deadline: ":             func(c *config) { c.Deadline = 0 },
+		"--deadline: ":             func(c *config) { c.Deadline = -1 },
 		"--lists: expected 1 to ":  func(c *config) { c.Lists = 0 },
 		"--slow-kb: expected":      func(c *config) { c.SlowKB = 0 },
 		"--slow-request: expected": func(c *config) { c.SlowRequest = -1 },

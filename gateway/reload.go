@@ -8,6 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/gateway/admission"
 	"tandem/gateway/auth"
 	"tandem/gateway/rest"
 	"tandem/wire/proc"
@@ -65,6 +66,7 @@ func runReload(service *rest.Service, h handlers, current *kong.Application, out
 		current = parser.Model
 
 		proc.SetLog(output, next.LogSettings)
+		admission.SetDeadline(service.Gate, budgetOf(next))
 		h.routes.Store(new(rest.Routes(reconfigured(*service, next))))
 		h.withCORS.Store(new(rest.AllowOrigins(next.CorsOrigins, h.api)))
 		service.Log.Info("settings reloaded", "taken", applied, "after a restart", needRestart)

@@ -12,7 +12,7 @@ import (
 	"tandem/gateway/api"
 )
 
-// minPatience is the least time that an attempt gets, which exceeds a gateway's default deadline.
+// minPatience is the least time that an attempt gets, which exceeds a failover on a quiet machine.
 const minPatience = 300 * time.Millisecond
 
 var errSilent = fmt.Errorf("the attempt timed out: %w", context.DeadlineExceeded)
@@ -24,8 +24,9 @@ type attempt struct {
 	began  time.Time
 	pool   *http.Transport
 
-	timeout, watcher *time.Timer // either may be nil
-	isHasty          bool        // timeout is shortened until the response begins
+	timeout, watcher *time.Timer   // either may be nil
+	isHasty          bool          // timeout is shortened until the response begins
+	limit            time.Duration // the timeout, unless it is shortened, or the request may scan
 	connections      int
 }
 
@@ -39,16 +40,20 @@ func begin(k *call) *attempt {
 	a.ctx, a.cancel = context.WithCancelCause(httptrace.WithClientTrace(c.ctx, trace))
 
 	// Probes do not find a single dead connection, or a hung gateway behind a proxy. So leave time for a second try.
-	limit, quiet := c.timeout, quietStream
+	a.limit = c.timeout
+	if k.wasSilent || !isRepeatable(&k.request) { // cutting this one short too would only lose a late response
+		a.limit = max(c.timeout, c.lateTimeout)
+	}
+	limit, quiet := a.limit, quietStream
 	isFirst := k.rounds == 0 && len(k.tried) == 0
 	if k.mayScan && limit > 0 {
-		limit += ScanTimeout(c.ctx)
+		limit = c.timeout + ScanTimeout(c.ctx)
 	} else if deadline, ok := c.ctx.Deadline(); ok && isFirst && isRepeatable(&k.request) && !k.once {
 		limit = min(limit, max(deadline.Sub(a.began)/2, minPatience))
 	}
 	if limit > 0 {
 		a.timeout = time.AfterFunc(limit, func() { a.cancel(errSilent) })
-		a.isHasty, quiet = limit < c.timeout, quietRequest
+		a.isHasty, quiet = limit < a.limit, quietRequest
 	}
 	if len(c.gateways) > 1 && isRepeatable(&k.request) {
 		a.watcher = startWatch(a.ctx, a.cancel, c, quiet)
@@ -69,7 +74,7 @@ func finish(k *call, a *attempt, response *http.Response, err error) (got reply,
 
 	if err == nil {
 		if a.isHasty {
-			a.timeout.Reset(k.Client.timeout - time.Since(a.began))
+			a.timeout.Reset(a.limit - time.Since(a.began))
 		}
 		got.header, fresh = response.Header, response.Header.Get(api.StampHeader)
 		got.body, err = io.ReadAll(io.LimitReader(response.Body, maxPageBytes))
@@ -78,6 +83,7 @@ func finish(k *call, a *attempt, response *http.Response, err error) (got reply,
 			err = context.Cause(a.ctx)
 		}
 	}
+	k.wasSilent = k.wasSilent || errors.Is(err, errSilent)
 	if fresh != "" || (err == nil && k.stamp == api.NoStamp) {
 		k.Client.stamp.Store(&stamp{fresh, a.began})
 	}

@@ -32,6 +32,7 @@ type call struct {
 
 	inDoubt    bool // an attempt may have been applied, or may still be
 	stampFixed bool // such an attempt had the current stamp, so a later one could outlast the memory of the key
+	wasSilent  bool // an attempt has timed out
 	amendments int
 	hasSlot    bool
 }

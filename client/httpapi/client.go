@@ -41,6 +41,8 @@ type Client struct {
 	ctx      context.Context
 	warn     func(string) // see WithWarnings; may be nil
 
+	lateTimeout time.Duration // see WithLateTimeout
+
 	stamp *atomic.Pointer[stamp]
 	slots chan struct{} // see retrySlots
 }
@@ -57,6 +59,14 @@ type gateway struct {
 // WithContext returns a client whose requests end with ctx.
 func WithContext(ctx context.Context, c Client) Client {
 	c.ctx = ctx
+
+	return c
+}
+
+// WithLateTimeout returns a client that waits this long for a response once an attempt has timed out, or if it cannot
+// repeat the request. Its first attempts then leave a hung gateway early, and yet it gets a slow one's response.
+func WithLateTimeout(c Client, timeout time.Duration) Client {
+	c.lateTimeout = timeout
 
 	return c
 }

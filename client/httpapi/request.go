@@ -15,7 +15,7 @@ import (
 
 const (
 	// RetryWindow is how long after a request's first attempt a retry may still start.
-	RetryWindow = 4 * time.Second
+	RetryWindow = 5 * time.Second
 
 	retryPause = 250 * time.Millisecond // wait before a retry, unless Retry-After asks for longer
 

@@ -63,6 +63,21 @@ func PeerOfConn(conn net.Conn) *Peer {
 	return local.state
 }
 
+// HasLeft reports whether a client has canceled its request, or closed its side of the connection. peer may be nil.
+func HasLeft(r *http.Request, peer *Peer) bool {
+	canceled := r.Context().Err() != nil
+	if canceled || peer == nil {
+		return canceled
+	}
+
+	ready := 0
+	err := peer.socket.Control(func(fd uintptr) {
+		ready, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0) // -1 after a signal
+	})
+
+	return ready > 0 || err != nil
+}
+
 // ArrivalTime returns when a request's last byte reached this machine, which is the time that its deadline is counted
 // from. On a busy gateway, the request may since have waited in the listener's backlog, the socket's buffer and the Go
 // runtime's queues.

@@ -78,6 +78,11 @@ func NewGate(c Config, m metrics.Metrics) *Gate {
 	return g
 }
 
+// SetDeadline changes Config.Deadline, from which the gate tells a ticket's age.
+func SetDeadline(g *Gate, deadline time.Duration) {
+	g.inbox <- message{kind: setDeadline, took: int64(deadline)}
+}
+
 // Snapshot returns a shallow copy of the gate's state. Read only its counters, because its queues are still shared.
 func Snapshot(g *Gate) admit.Gate {
 	snapshot := make(chan admit.Gate, 1)
@@ -87,7 +92,7 @@ func Snapshot(g *Gate) admit.Gate {
 
 // Pass records whether the gate started or rejected a request, or a group of a batch's lines.
 type Pass struct {
-	Ticket  admit.Ticket
+	Ticket  admit.Ticket // without its Patience, if the gate was overloaded
 	Verdict admit.Verdict
 	Started int64 // when the work started, in ns on the boot-time clock; 0 if it is not running
 	reply   chan decision
@@ -105,6 +110,9 @@ func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 	}
 	g.inbox <- message{kind: arrive, ticket: t, reply: p.reply}
 	d := <-p.reply
+	if d.overloaded {
+		t.Patience = 0
+	}
 
 	if d.verdict == admit.Wait {
 		queued := d.at

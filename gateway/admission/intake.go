@@ -20,7 +20,7 @@ const (
 	IntakeThreshold = 512
 
 	// noticeable is the shortest delay that must count against a request's deadline. Shorter delays can be ignored:
-	// they fit between the default deadline (240 ms) and the 250 ms within which clients are promised a response.
+	// they fit between router.Budget (240 ms) and the 250 ms within which clients are promised a response.
 	noticeable = 8 * time.Millisecond
 )
 

@@ -16,7 +16,7 @@ const lateAfter = int64(250 * time.Millisecond)
 type message struct {
 	kind     messageKind
 	ticket   admit.Ticket
-	took     int64           // for finish and endTurn: how long the work ran, in ns
+	took     int64           // for finish and endTurn: how long the work ran, in ns; for setDeadline: its value
 	reply    chan decision   // has room for every reply, and identifies a waiter
 	snapshot chan admit.Gate // for inspect
 }
@@ -32,6 +32,7 @@ const (
 	inspect
 	askTurn
 	endTurn
+	setDeadline
 )
 
 // decision is the reply to a message. Its times are in ns on the boot-time clock.
@@ -39,6 +40,7 @@ type decision struct {
 	verdict     admit.Verdict
 	at, startBy int64
 	hasRoom     bool // for hold and retry
+	overloaded  bool // for arrive
 }
 
 // runGate owns the state of a gate. It never waits for a caller.
@@ -55,9 +57,9 @@ func runGate(g *Gate, limits admit.Limits) {
 			gate = handle(gate, m, now)
 			switch {
 			case m.kind == finish && admit.IsInteractive(m.ticket):
-				took := now - (m.ticket.Deadline - limits.Deadline)
+				took := now - (m.ticket.Deadline - gate.Limits.Deadline)
 				turns = admit.NoteRequest(turns, took, now)
-				if took >= min(limits.Deadline, lateAfter) {
+				if took >= min(gate.Limits.Deadline, lateAfter) {
 					g.LateAt.Store(new(delays.Note(*g.LateAt.Load(), time.Now())))
 				}
 			case m.kind == askTurn:
@@ -108,6 +110,7 @@ func handle(gate admit.Gate, m message, now int64) admit.Gate {
 	switch m.kind {
 	case arrive:
 		gate, d.verdict, d.startBy = admit.Arrive(gate, m.ticket, d.at)
+		d.overloaded = admit.IsOverloaded(&gate, d.at)
 		if d.verdict == admit.Wait {
 			gate = admit.Enqueue(gate, m.ticket, m.reply, d.startBy)
 		}
@@ -136,6 +139,9 @@ func handle(gate admit.Gate, m message, now int64) admit.Gate {
 	case retry:
 		gate, d.hasRoom = admit.SpendRetry(gate)
 		m.reply <- d
+
+	case setDeadline:
+		gate.Limits.Deadline = m.took
 
 	case inspect:
 		m.snapshot <- gate

@@ -1,11 +1,13 @@
 package rest
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
+	"tandem/gateway/router"
 	"tandem/shard/admit"
 	"tandem/wire/host"
 )
@@ -17,6 +19,7 @@ const noShard = -1
 // request writes, if any.
 func ticketFor(service *Service, c *call, class admit.Class, shard, bytes int) admit.Ticket {
 	ticket := admit.Ticket{Class: class, Cost: 1, Deadline: c.start + int64(service.Config.Deadline)}
+	ticket.Patience = patienceOf(service.Config.Patience, c)
 	ticket.Impatient = c.peer != nil && admit.IsImpatient(c.peer.RejectedAt, c.start)
 	ticket.Bulk = isBulk(c)
 
@@ -29,6 +32,31 @@ func ticketFor(service *Service, c *call, class admit.Class, shard, bytes int) a
 	}
 
 	return ticket
+}
+
+// patienceOf returns how much of the configured patience a request has.
+func patienceOf(patience time.Duration, c *call) int64 {
+	// Without a stamp, a repeat may arrive just before the nodes forget its key (rule R18).
+	if c.expires == 0 && !isRead(c.req.Method) && c.req.Header["Idempotency-Key"] != nil {
+		return 0
+	}
+
+	// A bulk request has used some in waiting for its turn. So even without a stamp, it writes nothing 8 s after the
+	// end of its tool.
+	return int64(max(patience-c.yielded, 0))
+}
+
+// deadlineOf returns the deadline of the work that a pass has admitted.
+func deadlineOf(pass *admission.Pass) int64 { return pass.Ticket.Deadline + pass.Ticket.Patience }
+
+// limitWave sets when the wave of an admitted request ends. A write ends earlier if its stamp expires, or its client
+// leaves.
+func limitWave(w *router.Wave, c *call, deadline int64) {
+	w.Expires = deadline
+	if !isRead(c.req.Method) {
+		w.Expires = min(deadline, cmp.Or(c.expires, deadline))
+		w.HasLeft = c.hasLeft
+	}
 }
 
 // isBulk reports whether a request has asked to yield to others. Of several urgencies, the last counts.
@@ -45,7 +73,7 @@ func isBulk(c *call) (bulk bool) {
 	return bulk
 }
 
-// awaitTurn delays a bulk request. The client has asked for that, so it counts neither against the deadline nor as
+// awaitTurn delays a bulk request. The client has asked for that, so it counts neither against Config.Deadline nor as
 // latency. The caller must call admission.EndTurn.
 func awaitTurn(service *Service, c *call, lines int) {
 	asked := host.Clock()

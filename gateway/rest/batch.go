@@ -78,7 +78,7 @@ func writeBatch(service *Service, c *call) response {
 	}
 
 	// Reserve space for the response first: once lines have been applied, the client must get their results.
-	reserved, failed := reserve(service, len(body)+resultOverhead*maxCount, c.start+int64(service.Config.Deadline))
+	reserved, failed := reserve(service, len(body)+resultOverhead*maxCount, deadlineOf(&c.pass))
 	if failed != nil {
 		return *failed
 	}

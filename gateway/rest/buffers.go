@@ -46,6 +46,12 @@ func newBufferBudget(m metrics.Metrics, size string, limit int) *bufferBudget {
 // longBudgetBytes returns the budget for responses above maxSmallResponse: three quarters of the total.
 func longBudgetBytes(config Config) int { return config.UnreadMB << 20 / 4 * 3 }
 
+// reserveBy returns until when a response that is already in memory may wait for reserve. It gets no patience, during
+// which such responses would pile up outside the budget.
+func reserveBy(service *Service, deadline int64) int64 {
+	return min(deadline, host.Clock()+int64(service.Config.Deadline))
+}
+
 // reserve waits for buffer space until deadline, on the boot-time clock. It returns the reservation to release when the
 // space is no longer needed, or an error response.
 func reserve(service *Service, bytes int, deadline int64) (*reservation, *response) {

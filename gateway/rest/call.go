@@ -59,6 +59,7 @@ type workspace struct {
 	peer     *admission.Peer  // nil if admission does not track the connection
 	conn     *front.ConnState // nil unless the front serves the connection
 	exceeded chan clientLimit // likewise; see replyChannel
+	hasLeft  func() bool      // for router.Wave; created once, to save an allocation for each write
 }
 
 // newCall returns the state for a request. If the front serves the connection, it reuses that connection's workspace.
@@ -74,10 +75,17 @@ func newCall(w http.ResponseWriter, r *http.Request, pathID string, requestID wi
 	} else {
 		space = &workspace{peer: admission.PeerOfRequest(r)}
 	}
+	if space.hasLeft == nil {
+		space.hasLeft = watchClient(space)
+	}
 
 	space.call = call{req: r, writer: w, pathID: pathID, requestID: requestID, workspace: space,
 		pass: admission.Recycle(&space.call.pass)}
 	return &space.call
+}
+
+func watchClient(space *workspace) (hasLeft func() bool) {
+	return func() bool { return admission.HasLeft(space.call.req, space.peer) }
 }
 
 // maxRequestIDBytes limits the X-Request-Id that a client may choose.

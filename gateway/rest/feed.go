@@ -32,7 +32,7 @@ var endingCodes = map[feed.Ending]string{feed.Gap: api.CodeFeedGap, feed.Unavail
 // must keep up with the writes that were admitted.
 func feedHandler(service *Service) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		set := service.Router.Views.Load()
+		set := router.AwaitStart(service.Router)
 		include, badInclude := api.ParseInclude(r.URL.Query())
 		include.TagSuffix = shard.TagSuffix(set.Cluster)
 		out := feedWriter{w: w, service: service, include: include}

@@ -25,6 +25,7 @@ func getUser(service *Service, c *call) response {
 	}
 
 	c.wave = router.NextWave(c.wave, 1)
+	limitWave(c.wave, c, deadlineOf(&c.pass))
 	op := &c.wave.Operations[0]
 	op.Message = wire.Message{Kind: wire.Get, Shard: uint64(s), Request: c.requestID, Record: wire.Record{ID: c.pathID}}
 	op.Conditions = api.Preconditions{}
@@ -70,7 +71,7 @@ func getUsers(service *Service, c *call) response {
 	}
 	body = append(body, "]\n"...)
 
-	reserved, failed := reserve(service, len(body), c.start+int64(service.Config.Deadline))
+	reserved, failed := reserve(service, len(body), reserveBy(service, deadlineOf(&c.pass)))
 	if failed != nil {
 		return *failed
 	}

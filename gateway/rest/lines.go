@@ -133,7 +133,8 @@ func executeShard(service *Service, c *call, queue []*batchLine, start int64, do
 	for len(queue) > 0 {
 		n, cost := nextWaveSize(queue)
 		leader := service.Router.Views.Load().Views[queue[0].shard].Leader
-		ticket := admit.Ticket{Class: admit.Lines, Node: leader, Cost: cost, Deadline: start + int64(service.Config.Deadline)}
+		ticket := admit.Ticket{Class: admit.Lines, Node: leader, Cost: cost,
+			Deadline: start + int64(service.Config.Deadline), Patience: c.pass.Ticket.Patience}
 
 		if !admission.Enter(service.Gate, &pass, ticket, c.req) {
 			rejectLines(queue, rejectionFor(&pass))
@@ -146,9 +147,7 @@ func executeShard(service *Service, c *call, queue []*batchLine, start int64, do
 		default:
 		}
 		wave = router.NextWave(wave, n)
-		if !isRead(c.req.Method) {
-			wave.Expires = c.expires
-		}
+		limitWave(wave, c, deadlineOf(&pass))
 		for i, line := range queue[:n] {
 			wave.Operations[i].Message = lineMessage(line)
 			wave.Operations[i].Conditions = line.conditions

@@ -109,8 +109,8 @@ func invalidQuery(bad []api.FieldError, position int) response {
 
 // startJob returns the job for a query. Until stop is called, a scan is canceled if its client leaves.
 func startJob(service *Service, c *call, q *api.ListQuery) (job router.Job, stop func()) {
-	timeout := service.Config.Deadline
-	job = router.NewJob(q, router.Caller{Began: c.start, Timeout: timeout, Round: timeout,
+	timeout := service.Config.Deadline + time.Duration(patienceOf(service.Config.ListPatience, c))
+	job = router.NewJob(q, router.Caller{Began: c.start, Timeout: timeout, Round: service.Config.Deadline,
 		ScanTimeout: service.Config.ScanDeadline, NoLookup: c.req.Header.Get(api.NoLookupHeader) != ""})
 	if !job.MayScanAll {
 		return job, func() {}
@@ -171,8 +171,7 @@ func queryResponse(service *Service, c *call, q *api.ListQuery, job *router.Job,
 		// Like a GET by id, a lookup needs no buffer reservation if its response is small.
 		var failed *response
 		if c.slot != nil || len(resp.body) > api.SmallBodyBytes {
-			deadline := min(job.Deadline, host.Clock()+int64(service.Config.Deadline))
-			resp.reservation, failed = reserve(service, len(resp.body), deadline)
+			resp.reservation, failed = reserve(service, len(resp.body), reserveBy(service, job.Deadline))
 		}
 		if failed != nil {
 			return *failed
@@ -209,11 +208,14 @@ func admitQuery(service *Service, c *call, job *router.Job) error {
 		if !admission.Enter(service.Gate, &c.pass, ticket, c.req) {
 			return errNotAdmitted
 		}
+		if c.pass.Ticket.Patience == 0 {
+			router.Hurry(job)
+		}
 		return nil
 	}
 
 	slots, flag := service.lists, "--lists"
-	patience := service.Config.Deadline
+	patience := service.Config.Deadline + time.Duration(c.pass.Ticket.Patience)
 	if job.Cost == router.CostScan {
 		// The gate would take the duration of a scan for a sign of overload.
 		admission.Leave(service.Gate, &c.pass)

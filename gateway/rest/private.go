@@ -10,6 +10,7 @@ import (
 	"tandem/gateway/admin"
 	"tandem/gateway/api"
 	"tandem/gateway/forward"
+	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
@@ -105,7 +106,7 @@ func admitPrivateFeed(service *Service, w http.ResponseWriter, r *http.Request) 
 
 // servePrivate handles GET /admin/private. The list is as recent as the last user that this gateway has read.
 func servePrivate(service *Service, _ *call) response {
-	set := service.Router.Views.Load()
+	set := router.AwaitStart(service.Router)
 	if !set.Heard {
 		return problem(api.CodeUnavailable, "the gateway has not connected to the cluster yet")
 	}

@@ -22,12 +22,14 @@ const maxLargeBodies = 128
 // logBurst is how many failed or slow requests are logged in a burst. After that, the limit is one per second.
 const logBurst = 10
 
-// Config holds the settings of the REST API. Deadline, SlowRequest and SlowKB are read for each request, so a reload
-// can change them in a copy of the Service.
+// Config holds the settings of the REST API. The first group is read for each request, so a reload can change it in a
+// copy of the Service.
 type Config struct {
-	Deadline    time.Duration
-	SlowRequest time.Duration
-	SlowKB      int // min rate at which a client must read a long response, in KiB/s
+	Deadline     time.Duration
+	Patience     time.Duration // extends Deadline unless the gate is overloaded
+	ListPatience time.Duration // likewise for a list or a count
+	SlowRequest  time.Duration
+	SlowKB       int // min rate at which a client must read a long response, in KiB/s
 
 	Lists    int // max concurrent lists
 	UnreadMB int // max size of the responses buffered for clients, in MiB

@@ -465,7 +465,7 @@ func TestMovingShardIsCountedAtItsLeader(t *testing.T) {
 		return slices.ContainsFunc(r.nodes[1].Requests(), func(m *wire.Message) bool { return slices.Contains(m.Set, 0) })
 	}
 	for turn := range 12 {
-		counts, err := router.CountAll(r.service.Router, shard.Filter{}, router.NewExclusions(), turn, host.Clock()+int64(ample))
+		counts, err := router.CountAll(r.service.Router, shard.Filter{}, router.NewExclusions(), turn, host.Clock()+int64(ample), nil)
 		if err != nil || counts.Total != 50 || counts.NodesTouched > 3 || askedBackup() {
 			t.Fatalf("turn %d: got %+v, %v; backup asked: %v", turn, counts, err, askedBackup())
 		}
@@ -501,7 +501,7 @@ func TestCountStaysWithinAMajorityDuringAMove(t *testing.T) {
 	for moving := range 6 {
 		r.announce(map[int]int{moving: (moving + 3) % 6})
 		for turn := range 6 {
-			counts, err := router.CountAll(r.service.Router, shard.Filter{}, router.NewExclusions(), turn, host.Clock()+int64(ample))
+			counts, err := router.CountAll(r.service.Router, shard.Filter{}, router.NewExclusions(), turn, host.Clock()+int64(ample), nil)
 			if err != nil || counts.Total != 50 || counts.NodesTouched > 4 {
 				t.Errorf("shard %d moving, turn %d: got %+v, %v", moving, turn, counts, err)
 			}

@@ -92,7 +92,7 @@ func writeUser(service *Service, c *call) response {
 	}
 
 	c.wave = router.NextWave(c.wave, 1)
-	c.wave.Expires = c.expires
+	limitWave(c.wave, c, deadlineOf(&c.pass))
 	op := &c.wave.Operations[0]
 	op.Message = wire.Message{Kind: wire.Write, Shard: uint64(s), Request: c.requestID, Op: kind.op, Fields: fields,
 		Record: user}

@@ -31,9 +31,19 @@ type attempt struct {
 
 // attemptTimeout returns the timeout of an operation's next attempt. Where queues are longer than a fixed timeout,
 // every attempt would be overdue and no write would ever start. So each overdue attempt quadruples it, up to
-// Config.MaxTry.
-func attemptTimeout(c *Config, op *Operation) time.Duration {
+// Config.MaxTry. A gateway leaves queues to its admission control, and does so only for an operation that is late.
+func attemptTimeout(c *Config, op *Operation, isLate bool) time.Duration {
+	if !isLate && !c.Paced {
+		return c.Try
+	}
+
 	return max(c.Try, min(c.Try<<(2*min(op.overdue, 4)), c.MaxTry))
+}
+
+// mustSettle reports whether a late write should wait for its open attempts instead of sending another. On a slow
+// machine, there would otherwise always be a newer attempt, and no rejection could be trusted (rule R20).
+func mustSettle(c *Config, op *Operation, now int64) bool {
+	return op.rejected && op.pending > 0 && len(op.open) > 0 && now < op.open[len(op.open)-1].sent+int64(c.MaxTry)
 }
 
 // sendAttempt queues an attempt of operation i on a connection to the node that planRetry chose. If that node already
@@ -44,14 +54,16 @@ func sendAttempt(router *Router, w *Wave, i int, e *event) {
 	node := op.retry.node
 	tally := &op.byNode[node]
 
-	timeout := attemptTimeout(&router.Config, op)
+	isLate := lateness(&router.Config, op, e.now) > 0
+	timeout := attemptTimeout(&router.Config, op, isLate)
 	a := attempt{sent: e.now, startBy: min(e.deadline, e.now+int64(timeout-attemptMargin))}
 	if tally.pending > 0 {
 		timeout = shortTimeout
 	}
 	op.retry.waiting = true
 	op.retry.due = a.sent + int64(timeout)
-	if int(tally.pending) >= min(router.Config.Links, MaxAttemptsPerNode) || op.pending >= maxPendingAttempts {
+	isFull := int(tally.pending) >= min(router.Config.Links, MaxAttemptsPerNode) || op.pending >= maxPendingAttempts
+	if isFull || (isLate && mustSettle(&router.Config, op, e.now)) {
 		return
 	}
 
@@ -167,6 +179,7 @@ func classifyReply(got reply, node string) (failure, error) {
 // node, and none if the operation has already moved on.
 func recordFailure(op *Operation, kind failure, cause error, node int) failure {
 	op.uncertain = op.uncertain || !failures[kind].notExecuted
+	op.rejected = op.rejected || kind == ambiguous
 	if kind == overdue {
 		op.overdue++
 	}

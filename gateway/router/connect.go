@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -55,6 +56,7 @@ func runLink(router *Router, link *Link) {
 	down := downtime{since: time.Now(), pause: minRedialPause}
 	var mismatch shard.Misfit // why the last handshake was rejected, if it was
 	omitIncarnation := false
+	var process uint32 // of the last session
 
 	for {
 		slots := router.Views.Load().Topology.Slots
@@ -91,6 +93,10 @@ func runLink(router *Router, link *Link) {
 		if err == nil {
 			peer.RouteWorked(router.Book, down.route)
 			connected := time.Now()
+			if s.process == process { // the node has not restarted, so it may only have been slow
+				noteDelay(link, router.Config.Silence)
+			}
+			process = s.process
 			router.metrics.LinksUp(link.name, 1)
 			err = serveLink(router, link, s)
 			router.metrics.LinksUp(link.name, -1)
@@ -131,7 +137,7 @@ func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (s
 	began := host.Clock()
 	dialed := make(chan peer.Conn, 1)
 	go func() {
-		timeout := cmp.Or(router.Config.DialTimeout, defaultDialTimeout)
+		timeout := cmp.Or(router.Config.DialTimeout, defaultDialTimeout) + slackOf(link)
 		dialed <- peer.Dial(down.route.Names, timeout, greeting, link.name, router.certs)
 	}()
 	c := rejectUntil(link, down.err, dialed, nil)
@@ -235,13 +241,25 @@ func awaitRedial(router *Router, link *Link, down downtime, cause error, lifetim
 	if lifetime > stableAfter {
 		down.pause = minRedialPause
 	}
-	down.err = disconnectedError(down.route, cause, time.Since(down.since) > unreachableAfter)
+	down.err = disconnectedError(down.route, cause, isUnreachable(time.Since(down.since), cause, slackOf(link)))
 
 	router.outages <- outage{node: link.name, kind: outageKind(cause), err: cause, lifetime: lifetime, at: time.Now()}
+	due := time.Now().Add(down.pause)
 	rejectUntil(link, down.err, time.After(down.pause), link.Nudge)
+	noteDelay(link, time.Since(due)) // a gateway that starts on a busy machine has no other sign of that
 
 	down.pause = min(2*down.pause, maxRedialPause)
 	return down
+}
+
+// isUnreachable reports whether it is futile to wait for a link that has been down for some time. Only a timeout can be
+// the work of a busy machine.
+func isUnreachable(down time.Duration, cause error, slack time.Duration) bool {
+	if failure, ok := errors.AsType[net.Error](cause); ok && failure.Timeout() {
+		return down > unreachableAfter+SlackFactor*slack
+	}
+
+	return down > unreachableAfter
 }
 
 // rejectUntil runs instead of serveLink while a link is down: it fails requests with err and responds to state queries.

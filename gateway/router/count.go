@@ -28,12 +28,13 @@ type ShardCounts struct {
 // CountAll counts the users that a filter selects by querying a cover: a set of nodes that together can serve every
 // shard. Callers vary turn to spread the load over different covers. When a node fails, CountAll records the failure in
 // excluded and tries another cover, unless the error IsFinal.
-func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int, deadline int64) (ShardCounts, error) {
+func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int, deadline int64,
+	cancel <-chan struct{}) (ShardCounts, error) {
 	cause := ErrNotAttempted
 	var backfill error // the latest error from a replica that is still building the index; it gives the progress
 	previous := router.Views.Load().Views
 
-	for round := 0; host.Clock() < deadline; round++ {
+	for round := 0; host.Clock() < deadline && !host.IsClosed(cancel); round++ {
 		set := router.Views.Load()
 		views := set.Views
 		if &views[0] != &previous[0] { // the views have changed, so nodes that kept failing may work again
@@ -50,8 +51,9 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 
 			// Every replica of some shard has been excluded, so lift some exclusions. Retry the replicas that rejected
 			// the count, because a view change may let them serve it. Retry the unresponsive nodes only if some shard
-			// has no other replica that may serve it soon, because they can use up the remaining time.
-			if _, err := shard.Cover(router.Layout, views, excluded.unresponsive, excluded.stuck, turn); err != nil {
+			// has no other replica that may serve it soon, because they can use up the time of a short attempt.
+			_, err := shard.Cover(router.Layout, views, excluded.unresponsive, excluded.stuck, turn)
+			if err != nil || excluded.isLate {
 				clear(excluded.unresponsive)
 			}
 			clear(excluded.rejected)
@@ -78,7 +80,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 		frames, touched := planCount(views, cover, excluded.split, filter)
 		result := ShardCounts{NodesTouched: touched, counts: make([]uint64, router.Layout.Shards), nodes: cover,
 			filter: filter, users: map[uint64][]wire.Record{}}
-		responses, failed, err := awaitAll(router, sendFrames(router, frames), deadline)
+		responses, failed, err := awaitAll(router, sendFrames(router, frames), deadline, cancel)
 		if err == nil {
 			failed, err = addCounts(set, &result, frames, responses)
 		}

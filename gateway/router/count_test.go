@@ -52,7 +52,7 @@ func TestCountReturnsToAnUnresponsiveNodeIfItsPeerIsStuck(t *testing.T) {
 	excluded := NewExclusions()
 	excluded.unresponsive[0] = true
 
-	if got, err := CountAll(r.router, shard.Filter{}, excluded, 0, host.Clock()+int64(ample)); got.Total != 100 {
+	if got, err := CountAll(r.router, shard.Filter{}, excluded, 0, host.Clock()+int64(ample), nil); got.Total != 100 {
 		t.Errorf("counted %d users, %v, want 100", got.Total, err)
 	}
 }

@@ -61,7 +61,8 @@ func sendFrames(router *Router, frames []NodeFrame) exchange {
 //
 // It gives up if no response or partial response arrives for a third of the time until the deadline, so that the caller
 // can try other nodes twice.
-func awaitAll(router *Router, sent exchange, deadline int64) (responses []*wire.Message, failed int, err error) {
+func awaitAll(router *Router, sent exchange, deadline int64, cancel <-chan struct{}) (
+	responses []*wire.Message, failed int, err error) {
 	remaining := time.Duration(deadline - host.Clock())
 	idleTimeout := min(remaining, max(remaining/3, router.Config.Try))
 	idle := time.NewTimer(idleTimeout)
@@ -84,6 +85,8 @@ func awaitAll(router *Router, sent exchange, deadline int64) (responses []*wire.
 				got.err = timeoutError(node)
 			case <-expired.C:
 				got.err = timeoutError(node)
+			case <-cancel:
+				got.err = timeoutError(node)
 			}
 		}
 		if got.err != nil {
@@ -100,8 +103,13 @@ func awaitAll(router *Router, sent exchange, deadline int64) (responses []*wire.
 }
 
 // awaitEach returns each frame's response or error. Unlike awaitAll, it keeps waiting for the others when one fails.
+// The timeout grows with the slack of the nodes.
 func awaitEach(sent exchange, timeout time.Duration) []reply {
-	expired := time.NewTimer(timeout)
+	var slack time.Duration
+	for _, f := range sent.frames {
+		slack = max(slack, NodeSlack(&sent.nodes[f.node]))
+	}
+	expired := time.NewTimer(timeout + SlackFactor*slack)
 	defer expired.Stop()
 
 	results := make([]reply, len(sent.frames))
@@ -126,8 +134,11 @@ func awaitEach(sent exchange, timeout time.Duration) []reply {
 	return results
 }
 
-// Exclusions records the failures of one count or list, so that its next attempt avoids them. Copies share their state.
+// Exclusions records the failures of one count or list, so that its next attempt avoids them. Copies share their
+// slices and maps.
 type Exclusions struct {
+	isLate bool // the machine is slow, so an unresponsive node may work
+
 	// The slices are indexed by node.
 	unresponsive []bool
 	unreachable  []bool // the node has been disconnected for so long that waiting for it is pointless

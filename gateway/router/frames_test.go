@@ -20,7 +20,7 @@ func TestPartialResponsesExtendTheWaitUpToTheDeadline(t *testing.T) {
 			}
 
 			began := time.Now()
-			_, _, err := awaitAll(&Router{}, sent, host.Clock()+int64(deadline))
+			_, _, err := awaitAll(&Router{}, sent, host.Clock()+int64(deadline), nil)
 			if took := time.Since(began).Round(time.Hour); !errors.Is(err, errLink) || took != want {
 				t.Errorf("%d parts, one an hour: got %v after %v, want a timeout after %v", parts, err, took, want)
 			}

@@ -28,6 +28,7 @@ type Link struct {
 	clock       atomic.Pointer[shard.ClockSample] // of the node; nil before the first connection
 	confirmed   atomic.Pointer[int64]             // when the last answered ping was sent
 	pace        atomic.Pointer[admit.Pace]        // nil until the node first refuses a request, and without Config.Paced
+	slack       atomic.Pointer[admit.Slack]       // nil until the first delay
 }
 
 // request is a message for a link to send. The link delivers exactly one reply for each request.
@@ -100,7 +101,7 @@ func NodeStates(router *Router, set *ViewSet) []api.NodeHealth {
 			select {
 			case link.State <- response:
 				state = <-response
-			case <-time.After(router.Config.Try):
+			case <-time.After(router.Config.Try + slackOf(link)):
 			}
 
 			if !nodes[i].Up {
@@ -135,6 +136,7 @@ type heartbeat struct {
 	sincePing  int
 	awaiting   int // ticks since an unanswered ping, counted from 1; 0 if a frame has arrived since the last ping
 	skipped    int
+	slack      int // added to pongTicks
 }
 
 // advanceHeartbeat counts a tick. late says whether the tick was processed late, and responseDue whether any request is
@@ -151,7 +153,7 @@ func advanceHeartbeat(h *heartbeat, late, responseDue bool) (ping, dead bool) {
 	h.sincePing++
 
 	switch {
-	case h.awaiting >= pongTicks:
+	case h.awaiting >= pongTicks+h.slack:
 		return false, true
 	case h.awaiting > 0:
 		h.awaiting++

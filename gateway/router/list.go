@@ -13,7 +13,7 @@ import (
 func readList(router *Router, j *Job) (err error) {
 	q, result := j.query, &j.Result
 	if j.counts.nodes == nil { // otherwise the attempt resumes after errLargePage
-		j.counts, err = CountAll(router, j.plan.indexed, j.excluded, j.turn, j.attemptEnd)
+		j.counts, err = CountAll(router, j.plan.indexed, j.excluded, j.turn, j.attemptEnd, j.Cancel)
 		endQueryPhase(j, PhaseCounts)
 	}
 	result.Total = j.counts.Total
@@ -32,7 +32,7 @@ func readList(router *Router, j *Job) (err error) {
 		var frames []NodeFrame
 		var failed int
 		frames, next = PlanPage(router.Layout, *q, next, j.counts)
-		result.Users, result.Total, failed, err = ReadPage(router, frames, j.counts, q.Limit, j.attemptEnd)
+		result.Users, result.Total, failed, err = ReadPage(router, frames, j.counts, q.Limit, j.attemptEnd, j.Cancel)
 		if err != nil {
 			return retryWithout(router, j, frames[failed], err)
 		}
@@ -95,11 +95,11 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 //
 // total is the number of selected users. For each shard that was read, total includes the count that came with
 // the page rather than the older count in c, so that total is consistent with the page.
-func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, deadline int64) (
+func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, deadline int64, cancel <-chan struct{}) (
 	users []wire.Record, total uint64, failed int, err error) {
 	responses := pagesFromCounts(frames, c)
 	if len(responses) < len(frames) {
-		responses, failed, err = awaitAll(router, sendFrames(router, frames), deadline)
+		responses, failed, err = awaitAll(router, sendFrames(router, frames), deadline, cancel)
 		if err != nil {
 			return nil, 0, failed, err
 		}

@@ -33,7 +33,7 @@ func TestUsersThatComeWithTheirCountNeedNoSecondRequest(t *testing.T) {
 	}
 	for offset := range uint64(4) {
 		page, _ := PlanPage(shard.Layout{Nodes: 3, Shards: 3}, api.ListQuery{Offset: offset, Limit: 2}, 0, c)
-		got, total, _, err := ReadPage(nil, page, c, 2, 0) // the nil router makes any request to a node panic
+		got, total, _, err := ReadPage(nil, page, c, 2, 0, nil) // the nil router makes any request to a node panic
 		if want := users[offset:min(offset+2, 3)]; !slices.Equal(got, want) || total != 3 || err != nil {
 			t.Errorf("offset %d: got %v of %d and the error %v, want %v of 3", offset, got, total, err, want)
 		}

@@ -16,7 +16,7 @@ import (
 // LookupWave is NextWave for the reads of the users who can have the ids and unique values that a query requires.
 func LookupWave(router *Router, last *Wave, j *Job) *Wave {
 	w := NextWave(last, len(j.plan.lookups))
-	w.Cancel = j.Cancel
+	w.Cancel, w.Expires = j.Cancel, j.caller.Began+int64(j.caller.Timeout)
 	j.wave = w
 
 	for i, l := range j.plan.lookups {

@@ -23,7 +23,7 @@ type Caller struct {
 	Began       int64
 	Timeout     time.Duration
 	ScanTimeout time.Duration // replaces Timeout if Job.MayScanAll
-	Round       time.Duration // the timeout of one attempt
+	Round       time.Duration // the timeout of the first attempts; if Timeout is longer, later ones get that
 	NoLookup    bool          // do not use unique constraints
 }
 
@@ -48,7 +48,7 @@ type Result struct {
 type Job struct {
 	MayScanAll bool // see api.MayScanAll
 	Deadline   int64
-	Cancel     <-chan struct{} // checked between frames; the caller may set it
+	Cancel     <-chan struct{} // the caller may set it
 
 	Read func(*Router, *Job) error // reads the source that Advance has chosen
 
@@ -105,6 +105,34 @@ func NewJob(q *api.ListQuery, caller Caller) Job {
 	return Job{query: q, caller: caller, Deadline: caller.Began + int64(caller.Timeout), turn: rand.IntN(1 << 16)}
 }
 
+// Hurry takes a job's patience away: unless it is a scan, it ends after Caller.Round.
+func Hurry(j *Job) {
+	j.caller.Timeout = j.caller.Round
+	j.excluded.isLate = false
+	if !j.MayScanAll {
+		j.Deadline = j.caller.Began + int64(j.caller.Timeout)
+		j.attemptEnd = min(j.attemptEnd, j.Deadline)
+	}
+}
+
+// isLate reports whether a job is using its patience.
+func isLate(j *Job, now int64) bool {
+	return j.caller.Timeout > j.caller.Round && now-j.caller.Began >= int64(j.caller.Round)
+}
+
+// attemptEnd returns when an attempt that begins now times out. Short attempts find a working replica in time. Once the
+// job is late, they would only discard the responses of slow ones.
+func attemptEnd(j *Job, now int64) int64 {
+	switch {
+	case isLate(j, now):
+		return min(j.Deadline, now+int64(j.caller.Timeout))
+	case j.MayScanAll:
+		return min(j.Deadline, now+int64(j.caller.Round))
+	}
+
+	return min(j.Deadline, j.caller.Began+int64(j.caller.Round))
+}
+
 // Advance chooses a job's next step. If a replica or a source has failed, the job continues without it. Once Advance
 // reports false, Result and Err are final.
 func Advance(router *Router, j *Job) bool {
@@ -118,8 +146,9 @@ func Advance(router *Router, j *Job) bool {
 	case j.Err == errLargePage:
 		j.plan.costs |= CostPage
 	case j.Step == noStep || (j.Err != nil && prepareRetry(router, j)):
-		j.attemptEnd = min(j.Deadline, host.Clock()+int64(j.caller.Round))
-		uniques := appendUniqueFields(make([]uniqueField, 0, 8), currentConstraints(router, j))
+		now := host.Clock()
+		j.attemptEnd = attemptEnd(j, now)
+		uniques := appendUniqueFields(make([]uniqueField, 0, 8), currentConstraints(router, j, now))
 		j.plan = planQuery(j, uniques)
 		if j.query.IsGeneral && j.plan.source != FromUnique {
 			j.plan = planLookups(j, uniques, router.Views.Load().Views)
@@ -128,6 +157,7 @@ func Advance(router *Router, j *Job) bool {
 			j.plan = plan{source: FromScan, refusal: ErrLargeFilter}
 		}
 		startAttempt(router.Layout, j)
+		j.excluded.isLate = isLate(j, host.Clock())
 	default:
 		j.Err = finalError(j)
 		return false
@@ -144,8 +174,9 @@ func Advance(router *Router, j *Job) bool {
 
 // currentConstraints returns the constraints to plan with, and notes their revision. It may wait for them, because a
 // router that has just started must not report a missing index for a field that is unique.
-func currentConstraints(router *Router, j *Job) []shard.Constraint {
-	constraints := AwaitConstraints(router, j.attemptEnd-int64(router.Config.Deadline))
+func currentConstraints(router *Router, j *Job, now int64) []shard.Constraint {
+	until := min(j.attemptEnd, max(now+int64(j.caller.Round), router.started+int64(router.Config.Patience)))
+	constraints := AwaitConstraints(router, until-int64(router.Config.Deadline))
 	j.revision = constraints.Revision
 
 	return constraints.List

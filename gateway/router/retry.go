@@ -53,14 +53,15 @@ var failures = map[failure]struct {
 	phase       string // the name of the attempt's Phase, which includes the pause before the next attempt
 	notExecuted bool   // the attempt certainly did not execute its write
 	persistent  bool   // it should outlast the deadline, so a request that meets it at both replicas fails early
+	polls       bool   // the retry only asks whether the shard has recovered
 }{
 	none:        {phase: "silence", notExecuted: true},
 	timedOut:    {phase: "silence"},
-	unsent:      {phase: "connection", notExecuted: true},
+	unsent:      {phase: "connection", notExecuted: true, polls: true},
 	broken:      {phase: "connection"},
 	unreachable: {phase: "connection", notExecuted: true, persistent: true},
-	notLeader:   {phase: "new_view"},
-	unavailable: {phase: "new_view"},
+	notLeader:   {phase: "new_view", polls: true},
+	unavailable: {phase: "new_view", polls: true},
 	outdated:    {phase: "new_view"},
 	stuck:       {phase: "new_view", persistent: true},
 	notHere:     {phase: "new_view", notExecuted: true},
@@ -76,6 +77,11 @@ const (
 	unavailablePause = 10 * time.Millisecond // the minimum pause after a node responds that it cannot serve a shard
 	readyPause       = 2 * time.Millisecond  // the step by which the pause grows while a new leader is not ready yet
 	busyBackoff      = 30 * time.Millisecond // added to the pause if the node is busy and the retry budget is used up
+
+	// A late operation pauses longer, or hundreds of them would poll a slow machine every 10 ms. A new view still ends
+	// the pause.
+	latePauseDivisor = 8
+	maxLatePause     = 100 * time.Millisecond
 )
 
 const replicasPerShard = 2
@@ -116,7 +122,14 @@ func scheduleOrGiveUp(router *Router, op *Operation, failed failure, overBudget 
 		op.retry.due += int64(busyBackoff)
 	}
 
-	if expired := e.now >= e.deadline; expired || op.retry.persistent >= replicasPerShard {
+	late := lateness(&router.Config, op, e.now)
+	if late > 0 && failures[failed].polls && op.retry.due > e.now {
+		op.retry.due += int64(min(late/latePauseDivisor, maxLatePause))
+	}
+
+	// Waiting cures no full disk, and the waiting writes would crowd out a gateway's reads.
+	diskStillFails := failed == diskError && late > 0 && !router.Config.Paced
+	if expired := e.now >= e.deadline; expired || diskStillFails || op.retry.persistent >= replicasPerShard {
 		op.Outcome.Err = FailureError(expired, op.timing.LastError)
 	}
 }

@@ -177,7 +177,7 @@ func TestPlanRetry(t *testing.T) {
 func TestOverdueAttemptsLengthenTheTimeoutOnlyUpToMaxTry(t *testing.T) {
 	var op Operation
 	for _, want := range []time.Duration{50, 200, 800, 1000, 1000, 1000} {
-		fixed, growing := attemptTimeout(&Config{Try: 50}, &op), attemptTimeout(&Config{Try: 50, MaxTry: 1000}, &op)
+		fixed, growing := attemptTimeout(&Config{Try: 50}, &op, true), attemptTimeout(&Config{Try: 50, MaxTry: 1000}, &op, true)
 		if fixed != 50 || growing != want {
 			t.Errorf("after %d overdue attempts: got %d and %d, want 50 and %d", op.overdue, fixed, growing, want)
 		}

@@ -33,6 +33,7 @@ func startRound(router *Router, w *Wave, i int, next unique.Next, e *event) {
 
 		requests := NextWave(nil, len(next.Requests))
 		requests.Cancel, requests.Expires = w.Cancel, deadline
+		requests.HasLeft = w.HasLeft
 		requests.isRound, requests.bypassed = true, bypassed
 		for j, r := range next.Requests {
 			requests.Operations[j].Message = *peer.RequestFrame(r.Shard, &r.Change)

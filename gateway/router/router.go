@@ -14,6 +14,14 @@ import (
 	"tandem/wire/peer"
 )
 
+const (
+	// Budget is the time in which a request completes on a quiet machine, even through a failover.
+	Budget = 240 * time.Millisecond
+
+	// ListDeadline is the patient deadline of a list or a count, which takes several round trips, and can wait safely.
+	ListDeadline = 9 * time.Second
+)
+
 // Config holds a router's settings.
 type Config struct {
 	Cluster     string
@@ -30,6 +38,7 @@ type Config struct {
 
 	// The following fields are read on each request, so a copy of a Router may override them.
 	Deadline    time.Duration // timeout of a whole request, including retries
+	Patience    time.Duration // the last part of Deadline, in which a request is late, and retries wait for slow nodes
 	Try         time.Duration // timeout of one attempt
 	MaxTry      time.Duration // if longer than Try, the timeout grows up to this while attempts reach their node too late
 	SlowRequest time.Duration // a request that takes at least this long gets a Timing in its Outcome
@@ -44,6 +53,7 @@ type Router struct {
 	Book    peer.Book                // chooses the address at which to dial a node
 	Views   *atomic.Pointer[ViewSet] // written only by mergeReports
 
+	started        int64
 	process        uint32         // identifies this process's clock in stamps
 	greeting       shard.Greeting // what the gateway sends in handshakes; connect adds the incarnation and the roster
 	viewReports    chan viewReport
@@ -71,6 +81,7 @@ func Start(c Config, members []host.Member, layout shard.Layout, source certs.So
 		Members:        members,
 		Book:           peer.OpenBook(members, host.AskNameServer),
 		Views:          NewViews(ViewSet{Changed: make(chan struct{})}),
+		started:        host.Clock(),
 		process:        rand.Uint32(),
 		endedLinks:     make(chan string),
 		greeting:       peer.FirstGreeting(cmp.Or(c.Role, shard.RoleGateway), c.Cluster, c.Listen, members, layout.Shards),
@@ -94,6 +105,20 @@ func Start(c Config, members []host.Member, layout shard.Layout, source certs.So
 	router.loops.Go(func() { logOutages(router, time.Now()) })
 
 	return router
+}
+
+// AwaitStart returns the current ViewSet. If the router has just started, it first waits with Config.Patience for a
+// node to report its views.
+func AwaitStart(router *Router) *ViewSet {
+	for {
+		set := router.Views.Load()
+		left := time.Duration(router.started-host.Clock()) + router.Config.Patience
+		if set.Heard || left <= 0 {
+			return set
+		}
+
+		host.Await(set.Changed, left)
+	}
 }
 
 // Stop closes a router's connections and ends its goroutines. It waits for dials that are in progress. Requests that

@@ -57,12 +57,13 @@ type scanStep struct {
 // readScan serves a query by examining all users, or those that an index finds. It first counts them, which finds a
 // node that can serve each shard. Nodes work only on the frame at hand, so a scan ends when its frames stop.
 func readScan(router *Router, j *Job) error {
-	patience := int64(j.caller.Round)
+	patience := max(int64(j.caller.Round), j.attemptEnd-host.Clock())
 	if j.plan.costs == CostScan {
 		patience = int64(scanPatience)
 	}
 
-	counts, err := CountAll(router, j.plan.indexed, j.excluded, j.turn, min(j.Deadline, host.Clock()+patience))
+	countBy := min(j.Deadline, host.Clock()+patience)
+	counts, err := CountAll(router, j.plan.indexed, j.excluded, j.turn, countBy, j.Cancel)
 	endQueryPhase(j, PhaseCounts)
 	if err != nil {
 		return err
@@ -94,7 +95,7 @@ func readScan(router *Router, j *Job) error {
 			if !working[f.node] {
 				working[f.node] = true
 				own := slices.DeleteFunc(slices.Clone(frames), func(g NodeFrame) bool { return g.node != f.node })
-				go awaitStep(router, sendFrames(router, own), min(j.Deadline, host.Clock()+patience), ended)
+				go awaitStep(router, sendFrames(router, own), min(j.Deadline, host.Clock()+patience), j.Cancel, ended)
 			}
 		}
 		step := <-ended
@@ -199,8 +200,8 @@ func searchVersion(m *wire.Message) uint64 {
 	return version
 }
 
-func awaitStep(router *Router, sent exchange, deadline int64, ended chan<- scanStep) {
-	responses, failed, err := awaitAll(router, sent, deadline)
+func awaitStep(router *Router, sent exchange, deadline int64, cancel <-chan struct{}, ended chan<- scanStep) {
+	responses, failed, err := awaitAll(router, sent, deadline, cancel)
 	ended <- scanStep{sent, responses, failed, err}
 }
 

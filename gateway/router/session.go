@@ -122,8 +122,12 @@ func serveLink(router *Router, link *Link, s session) error {
 				wakeReader(s.conn)
 			}
 
+			delay := time.Since(due)
+			noteDelay(link, delay)
+			beat.slack = int(slackOf(link) / link.tick)
+
 			var dead bool
-			ping, dead = advanceHeartbeat(&beat, time.Since(due) > link.tick/2, len(out.pending) > 0)
+			ping, dead = advanceHeartbeat(&beat, delay > link.tick/2, len(out.pending) > 0)
 			if dead {
 				err = errors.New("ping timed out")
 			}
@@ -150,7 +154,8 @@ func serveLink(router *Router, link *Link, s session) error {
 		}
 
 		if err == nil && len(frames) > 0 {
-			_ = s.conn.SetWriteDeadline(time.Now().Add(cmp.Or(router.Config.SendTimeout, defaultSendTimeout)))
+			timeout := cmp.Or(router.Config.SendTimeout, defaultSendTimeout) + time.Duration(beat.slack)*link.tick
+			_ = s.conn.SetWriteDeadline(time.Now().Add(timeout))
 			_, err = s.conn.Write(frames)
 		}
 	}
@@ -170,6 +175,7 @@ func deliverResponses(link *Link, pending map[uint64]request, batch []*wire.Mess
 			s.failingChecks = m.Text
 			if len(s.pings) > 0 {
 				sampleClock(link, s, s.pings[0], host.Clock())
+				noteDelay(link, time.Duration(host.Clock()-s.pings[0]))
 				link.confirmed.Store(new(s.pings[0]))
 				s.pings = s.pings[1:]
 			}

@@ -104,7 +104,7 @@ func takeStep(router *Router, wave *Wave, i int, e *event) {
 	op.steps++
 	op.stepSent, op.byNode = 0, [shard.MaxNodes]nodeTally{}
 	op.open, op.uncertain = op.open[:0], false
-	op.reported = none
+	op.reported, op.rejected = none, false
 	op.timing.LastError = errUnfinished
 	op.Outcome = Outcome{}
 }

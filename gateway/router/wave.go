@@ -19,6 +19,11 @@ type Wave struct {
 	Cancel     <-chan struct{} // if it is closed, Do acts as if the deadline had passed; may be nil
 	Expires    int64           // if not 0, the deadline is no later than this
 
+	// HasLeft, if not nil, reports whether the client has stopped waiting. Its write could then undo its next one, so
+	// Do acts as if the deadline had passed. It asks only after Budget, which spares ordinary requests a system call,
+	// and serves clients that close their side after sending.
+	HasLeft func() bool
+
 	replies chan reply // has room for a reply to every attempt that can be pending, so links never block
 	timer   *time.Timer
 	shared  bool // a link or a Timing still refers to this wave, so it must not be reused
@@ -57,6 +62,7 @@ type progress struct {
 	retry     retryState
 	open      []attempt // attempts that a node may have started, or may still start
 	uncertain bool      // a failed attempt may have executed the write
+	rejected  bool      // a node has rejected the write while another attempt was open
 	timing    Timing
 	reported  failure // the kind of failure behind timing.LastError
 
@@ -90,7 +96,8 @@ type event struct {
 // reused if it is large enough and nothing else refers to it.
 func NextWave(last *Wave, n int) *Wave {
 	if last != nil && !last.shared && n <= cap(last.Operations) {
-		last.Operations, last.Expires = last.Operations[:n], 0
+		last.Operations = last.Operations[:n]
+		last.Expires, last.HasLeft = 0, nil
 		return last
 	}
 
@@ -130,6 +137,11 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 	}
 
 	for {
+		if w.HasLeft != nil && e.now-began > int64(Budget) && w.HasLeft() {
+			e.deadline = min(e.deadline, e.now)
+			e.from, e.to = 0, len(w.Operations)
+		}
+
 		for i := e.from; i < e.to; i++ {
 			op := &w.Operations[i]
 			if isFinished(op) {
@@ -223,6 +235,11 @@ func awaitEvent(router *Router, w *Wave, e *event) {
 		e.wakeAt = e.deadline
 		e.timerAt = 0
 	}
+}
+
+// lateness returns how much of Config.Patience an operation has used.
+func lateness(c *Config, op *Operation, now int64) time.Duration {
+	return min(max(time.Duration(now-op.timing.Start)-(c.Deadline-c.Patience), 0), c.Patience)
 }
 
 func isFinished(op *Operation) bool { return op.Outcome.Message != nil || op.Outcome.Err != nil }

@@ -20,6 +20,12 @@
 // latency, but at least a quarter and at most half of the total time allowed. A request is rejected on arrival if the
 // queue ahead of it is predicted to take too long. A queued request is rejected once less than the reserve remains.
 //
+// # Patience
+//
+// On a busy machine, requests miss their deadline although the cluster could serve them all. A ticket may therefore
+// have patience, by which its deadline is extended. That applies only while the gate has seen no backlog for two
+// seconds, so an overload is shed as early as without patience; see [IsOverloaded].
+//
 // # Retry storms
 //
 // A rejection costs the gateway nearly as much as a write, because system calls dominate both. Clients that retry

@@ -51,6 +51,7 @@ type Ticket struct {
 	Node      int   // the node that leads the request's shard; 0 for a list, a lookup or a batch
 	Cost      int   // how much of its lane's capacity the work takes, in a unit that depends on Class; at least 1
 	Deadline  int64 // the time by which the work must be finished, in ns
+	Patience  int64 // how much later it may be finished unless the gate IsOverloaded, in ns
 	Impatient bool  // the request immediately followed a rejection on the same connection
 	Bulk      bool  // the request is part of bulk work; see Turns
 }
@@ -92,6 +93,7 @@ type Gate struct {
 	holds         holds
 	rejectionsDue int64 // the time at which the rate limit on immediate rejections allows a full burst again
 	lastRejected  int64 // when Arrive last rejected a ticket
+	backlog       backlog
 }
 
 // New returns an empty gate.
@@ -117,29 +119,36 @@ const (
 func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 	l := laneOf(&g, t)
 	startBy = t.Deadline - reserve(t.Class, l.latency, g.Limits.Deadline)
+	age := now - (t.Deadline - g.Limits.Deadline)
+	watchBacklog(&g, t.Class, age, now)
+
+	patient := t.Patience > 0 && !IsOverloaded(&g, now)
+	if patient {
+		startBy += t.Patience
+	}
 	slack := startBy - now
 
 	// Predict the time in the queue. By Little's law, the lane completes l.cost worth of work every l.latency.
 	wait := l.latency * int64(l.queuedCost) / int64(max(l.cost, t.Cost))
 
-	delay := now - (t.Deadline - g.Limits.Deadline) + wait // from the request's arrival to its predicted start
+	delay := age + wait // from the request's arrival to its predicted start
 	g.holds.sample.arrivals++
 	g.holds.sample.inFlight += g.InFlight
 	g.holds.sample.delay += delay
 
-	if t.Impatient && mustHold(&g, delay) {
+	if t.Impatient && !patient && mustHold(&g, delay) {
 		g.Held++
-		g.lastRejected = now
+		noteRejection(&g, &t, now)
 		return g, Hold, startBy
 	}
 
 	// Under sustained overload, a long queue only adds latency. So after a recent rejection, a read or small write is
 	// rejected if it would start more than a third of the allowed time after its arrival.
 	isSingle := t.Class == Read || t.Class == Write
-	overloaded := g.lastRejected != 0 && now-g.lastRejected < g.Limits.Deadline
-	standing := isSingle && overloaded && delay > g.Limits.Deadline/3
+	rejecting := g.lastRejected != 0 && now-g.lastRejected < g.Limits.Deadline
+	standing := isSingle && rejecting && !patient && delay > g.Limits.Deadline/3
 	if slack < 0 || standing && wait == 0 {
-		verdict := reject(&g, t.Class, Late, now)
+		verdict := reject(&g, &t, Late, now)
 		return g, verdict, startBy
 	}
 
@@ -152,7 +161,7 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 	case t.Class == Lines: // lines may always queue, because the limit on batches in flight bounds their number
 		return g, Wait, startBy
 	case wait > slack, standing, t.Class == Large && g.queuedBytes+t.Cost > g.Limits.Bytes:
-		verdict := reject(&g, t.Class, Full, now)
+		verdict := reject(&g, &t, Full, now)
 		return g, verdict, startBy
 	}
 

@@ -72,9 +72,9 @@ func mustHold(g *Gate, delay int64) bool {
 // reject returns the verdict for work that is rejected on arrival. That is normally the given verdict, but is Hold if
 // immediate rejections exceed their rate limit. The limit slows down the retries that IsImpatient cannot recognize,
 // because they arrive on new connections, on HTTP/2 streams or through proxies.
-func reject(g *Gate, class Class, verdict Verdict, now int64) Verdict {
-	g.lastRejected = now
-	if class == Lines || g.Held >= g.Limits.Held {
+func reject(g *Gate, t *Ticket, verdict Verdict, now int64) Verdict {
+	noteRejection(g, t, now)
+	if t.Class == Lines || g.Held >= g.Limits.Held {
 		return verdict
 	}
 

@@ -1,0 +1,42 @@
+package admit
+
+// IdleDelay is the longest delay that occurs on a quiet machine, in ns.
+const IdleDelay = 10e6
+
+const (
+	delayWeight  = 4
+	decayDivisor = 10 // slack falls by a tenth of the time that passes
+	maxSlack     = 1e9
+
+	// oneFault is the most that a delay counts. So much yields no slack yet, because after a single pause on a quiet
+	// machine, the next fault must be found as fast.
+	oneFault = 200e6
+)
+
+// Slack is the time that a gateway adds to the timeouts of a connection while delays keep occurring. Those timeouts
+// find lost packets and dead nodes. On a busy machine they would also close good connections, with their responses.
+type Slack struct {
+	delays int64 // their weighted sum, which decays
+	at     int64 // the time of the last one
+}
+
+// SlackAt returns the time to add, in ns. s may be nil.
+func SlackAt(s *Slack, now int64) int64 { return max(delaysAt(s, now)-oneFault, 0) }
+
+// AddDelay returns the slack after a delay of more than IdleDelay has ended. s may be nil.
+func AddDelay(s *Slack, delay, now int64) Slack {
+	added := min(delayWeight*(delay-IdleDelay), oneFault)
+	if s != nil { // one stall delays several events, which then end together
+		added = min(added, delayWeight*(now-s.at))
+	}
+
+	return Slack{delays: min(delaysAt(s, now)+added, maxSlack+oneFault), at: now}
+}
+
+func delaysAt(s *Slack, now int64) int64 {
+	if s == nil {
+		return 0
+	}
+
+	return max(s.delays-(now-s.at)/decayDivisor, 0)
+}
