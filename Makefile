@@ -166,7 +166,7 @@ compare: build ## compare with PostgreSQL, etcd and NATS, in about 20 minutes; S
 overload: build ## measure and check successful requests per second at 256 to 8,000 connections, and at a fixed rate of twice the peak; ARGS=extra flags
 	@bin/bench overload --out $(RESULTS)/overload $(ARGS)
 
-chaos: build ## kill, pause and partition nodes under load 200 times each, then 10 times with a noisy disk; CHAOS=short for twice each plus some disk faults, KINDS=disk for disk faults, TLS=1 for TLS between processes, EACH=count
+chaos: build ## kill, pause and partition nodes under load 200 times each, then 10 times beside a noisy neighbour; CHAOS=short for twice each plus some disk faults, KINDS=kinds such as disk or noisy, TLS=1 for TLS between processes, EACH=count
 	@$(if $(TLS),bin/node certs init --if-missing --clients client --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),$(if $(filter short,$(CHAOS)),2,200)) $(if $(KINDS),--kinds $(KINDS)) --out $(RESULTS)/chaos $(ARGS)
 	@$(if $(KINDS),,$(if $(TLS),TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),10) --kinds noisy --out $(RESULTS)/chaos-noisy $(ARGS))
 

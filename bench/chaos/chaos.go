@@ -24,7 +24,7 @@ type Command struct {
 	load.Flags
 	Rate          float64  `help:"Operations per second." default:"300"`
 	Each          int      `help:"Number of faults of each kind." default:"200"`
-	Kinds         []string `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), halfway (kill -9 of the gateway while writes wait for a paused node), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see above). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
+	Kinds         []string `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), halfway (kill -9 of the gateway while writes wait for a paused node), all (kill -9 of all nodes); noisy (a neighbour takes the CPUs and the disk, then a kill) and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see above). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
 	Round         int      `help:"Faults per round. After each round, all users are read back and their histories checked." default:"20"`
 	Nodes         int      `help:"Number of nodes." default:"3"`
 	AloneAfter    string   `name:"alone-after" help:"Value of --alone-after to pass to the nodes; 0 turns witnesses off (default: the nodes' own default)."`
@@ -45,9 +45,13 @@ func (Command) Help() string {
 	return `The load has concurrent patches of attributes. With --unique, a tenth of it races for values. No two users
 may then share a value, no free value may be refused, and lookups must agree with the writes.
 
-These kinds combine two faults, and allow late requests:
+A request may be late, but one that fails makes the run exit with 2. Exempt are the faults that stop or cut off
+the gateway or all nodes, and the double-… and disk-lone-… kinds. The summary counts those requests.
 
-  noisy           bench syncs a 200 MiB file for 10 to 12 s, then a kill
+These kinds combine two faults, and allow late requests even with --strict:
+
+  noisy           bursts of 12 busy processes per CPU, and syncs of a 200 MiB
+                  file; after 10 to 12 s of that, a kill and a restart
   noisy-stall     all syncs hang for 100 to 300 ms at a time, then a kill
   double-stall    the leader is killed as its paused backup resumes
   double-wipe     the backup is dead, then the leader loses its data
@@ -151,10 +155,12 @@ func chaosVerdict(r chaosReport, strict bool, planned int) check.Verdict {
 		return check.Verdict{Code: check.ExitLagged, Summary: summary, Reasons: r.Shortages}
 	case r.Faults < planned || r.Stopped:
 		return check.Verdict{Code: check.ExitUsage, Summary: "the run ended early; no check had failed until then"}
+	case r.Failures.Forbidden > 0:
+		return check.FailuresVerdict(r.Failures)
 	case strict && len(r.Lagged) > 0:
 		summary := check.Summaries[check.ExitLagged] + ": " + r.Lagged[0]
 		return check.Verdict{Code: check.ExitLagged, Summary: summary, Reasons: r.Lagged}
-	case strict && r.OverBudget > lateUnderNoise(r)+r.lateInDoubles+r.withoutGateway:
+	case strict && r.OverBudget > lateUnderNoise(r)+r.lateInDoubles+r.Failures.Exempt[fault.GatewayDown]:
 		return check.Verdict{Code: check.ExitBudget, Summary: check.Summaries[check.ExitBudget]}
 	case strict && r.UnderNoise != nil && r.UnderNoise.Percent() > maxOneReplicaPercent:
 		return check.Verdict{Code: check.ExitAssert,

@@ -47,17 +47,16 @@ type chaosReport struct {
 	Trials        []diskTrial              `json:"diskTrials,omitempty"`
 	Resizes       []resizeCost             `json:"resizes,omitempty"`
 
+	Failures    check.Failures     `json:"failures"`
 	Races       check.Races        `json:"races,omitzero"`
 	Replication *load.Replication  `json:"replication,omitempty"` // measured over all rounds, including faults
-	UnderNoise  *load.Replication  `json:"underNoise,omitempty"`  // measured while all disks were slowed down
+	UnderNoise  *load.Replication  `json:"underNoise,omitempty"`  // measured while all nodes were slowed down
 	Noisy       []load.NoisyResult `json:"noisyTrials,omitempty"`
 
 	uncreated int    // the number of initial users, over all rounds, that could not be created
 	ballast   uint64 // the number of extra users outside the workload; see fault.CreateBallast
 
 	lateInDoubles int // requests in OverBudget that occurred during double faults, where the budget does not apply
-
-	withoutGateway int // requests in OverBudget that failed because the gateway had been killed
 }
 
 // faultCost holds the effects of the faults of one kind. Outages and Gaps have one element per fault.
@@ -191,10 +190,7 @@ func chaosText(r chaosReport) string {
 	fmt.Fprintf(&b, "\nrequests    %d; %d over %v (%d of them failed, max %v); %d more explained by generator stalls "+
 		"(max %v), and %d by stalls of the probed disk\n", r.Requests, r.OverBudget, r.Budget, r.Failed,
 		load.RoundDuration(r.Max), r.Explained, load.RoundDuration(r.Stall), r.DiskExplained)
-	if r.withoutGateway > 0 {
-		fmt.Fprintf(&b, "            %d failed while the gateway was down, to which the budget does not apply\n",
-			r.withoutGateway)
-	}
+	b.WriteString(check.FailuresText(r.Failures))
 
 	fmt.Fprintf(&b, "indexes     %s\n", r.Indexes)
 	b.WriteString(report.HistoriesText(r.Histories, r.Counts))

@@ -106,7 +106,8 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, upgrade *up
 		total = addDisks(total, result.report.Faults)
 		total = addNoisy(total, result.report.Faults)
 		total.Races = check.AddRaces(total.Races, result.outcome.Samples)
-		total.withoutGateway += failedWithoutGateway(result.outcome)
+		exempt := exemptions(round, result.outcome.Events)
+		total.Failures = check.AddFailures(total.Failures, result.outcome, result.report.Began, exempt)
 		total = addResizes(total, result.outcome)
 		total = addFaults(total, result.report, result.outcome.Stalls)
 
@@ -125,6 +126,38 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, upgrade *up
 	}
 
 	return total, nil
+}
+
+// exemptions returns the times of a round in which requests may fail. events are in order of time, and each trial
+// begins with one that is not a Heal. An exemption lasts until the next trial, or until a killed gateway is back.
+func exemptions(round []fault.Trial, events []load.Event) (list []check.Exemption) {
+	var previous time.Duration // when the previous trial began
+	for _, t := range round {
+		if len(events) == 0 { // the round has ended early
+			break
+		}
+		began, undone := events[0].At, events[0].At
+		for events = events[1:]; len(events) > 0 && events[0].Heal; events = events[1:] {
+			undone = events[0].At + events[0].Took
+		}
+		next := time.Duration(check.Never)
+		if len(events) > 0 {
+			next = events[0].At
+		}
+
+		while := fault.Exemption(t)
+		if while == fault.GatewayDown {
+			next = undone
+		}
+		if while != "" {
+			list = append(list, check.Exemption{While: while, From: began, To: next})
+		}
+		if t.OldGateway {
+			list = append(list, check.Exemption{While: fault.GatewayOld, From: previous, To: next})
+		}
+		previous = began
+	}
+	return list
 }
 
 // clusterDir returns the directory of a run's cluster with the given index, counted from 0: cluster, cluster-2, and so

@@ -121,8 +121,8 @@ func addNoisy(r chaosReport, faults []report.Fault) chaosReport {
 	return r
 }
 
-// lateUnderNoise counts the requests that failed or exceeded the latency budget during noisy trials. Such requests do
-// not fail the run, because a noisy trial slows all disks down.
+// lateUnderNoise counts the requests that failed or exceeded the latency budget during noisy trials. Being late does
+// not fail the run, because a noisy trial slows all nodes down.
 func lateUnderNoise(r chaosReport) int {
 	return r.Kinds[fault.KindNoisy].OverBudget + r.Kinds[fault.KindNoisyStall].OverBudget
 }
@@ -147,7 +147,7 @@ func noisyText(r chaosReport) string {
 	if total := r.UnderNoise; total != nil {
 		fmt.Fprintf(&b, "slow disks  %v; at most %g %% of the time is allowed\n", total, maxOneReplicaPercent)
 	}
-	fmt.Fprintf(&b, "            %d requests were late or failed, which is allowed while all disks are slow\n",
+	fmt.Fprintf(&b, "            %d requests were late or failed; only being late is allowed while all nodes are slow\n",
 		lateUnderNoise(r))
 
 	return b.String()

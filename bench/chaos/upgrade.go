@@ -43,8 +43,8 @@ func (UpgradeCommand) Help() string {
 wiped node of each version from the other. Each round is checked as in "bench chaos". Attributes must be
 refused until the new protocol is active, and an old gateway must then fail for the users that have some.
 
-Late requests do not fail the run, and requests fail while the single gateway restarts. Only a --soak above
-ten minutes, on an idle machine, covers the automatic switch to a new protocol version.`
+Requests may be late, but may fail only while the single gateway restarts or runs the old version. Only a
+--soak above ten minutes, on an idle machine, covers the automatic switch to a new protocol version.`
 }
 
 // Run treats the steps of the upgrade as the faults of a chaos run, so that the checks of "bench chaos" apply.

@@ -75,7 +75,7 @@ func TestInvalidSettingsAreRejectedByName(t *testing.T) {
 		{"run --size 1000000000", []string{"--size"}},
 		{"run --timeout 0s", []string{"--timeout"}},
 		{"run --budget 0s", []string{"--budget"}},
-		{"run --budget 2s", []string{"--budget", "--timeout"}},
+		{"run --budget 20s", []string{"--budget", "--timeout"}},
 		{"run --settle=-1s", []string{"--settle"}},
 		{"run --check-timeout 0s", []string{"--check-timeout"}},
 		{"run --max-stall=-1s", []string{"--max-stall"}},

@@ -160,7 +160,7 @@ func oldCopyStages(t Trial, names []string) []stage {
 
 	stop := single(time.Second+t.Lasts, stopKinds[choose(t, 1, 2)], t.Node)
 	start := single(t.Lasts/4, cluster.FaultStart, t.Node)
-	if choose(t, 0, 2) == 1 {
+	if hitsAllNodes(t) {
 		stop = everyNode(t, stop.Wait, cluster.FaultKill, names)
 		start = everyNode(t, start.Wait, cluster.FaultStart, names)
 	}
@@ -189,7 +189,7 @@ func powerLossStages(t Trial, quiet, downtime time.Duration, nodes []string) []s
 // tornStages simulates a power loss on one node or, in a third of the trials, on all nodes.
 func tornStages(t Trial, names []string) []stage {
 	nodes := []string{t.Node}
-	if choose(t, 0, 3) == 0 {
+	if hitsAllNodes(t) {
 		nodes = nil
 		for _, i := range t.Order {
 			nodes = append(nodes, names[i])

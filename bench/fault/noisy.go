@@ -15,21 +15,21 @@ import (
 	"tandem/bench/workload"
 )
 
-// Trial kinds that slow down all disks at the same time, and then kill one node.
+// Trial kinds that slow down all nodes at the same time, and meanwhile kill and restart one.
 const (
-	KindNoisy      = "noisy"       // bench writes and syncs large files on the nodes' disk, like a noisy neighbour
+	KindNoisy      = "noisy"       // a noisy neighbour takes the CPUs and the disk in bursts
 	KindNoisyStall = "noisy-stall" // a preloaded library repeatedly hangs all syncs, however fast the disk is
 )
 
 const (
-	probedUsers      = 200             // users to read after the kill; enough to include every shard
-	NoisyReadTimeout = 2 * time.Second // limit for each read; long, because only availability is tested
+	probedUsers      = 200              // users to read after the kill; enough to include every shard
+	NoisyReadTimeout = 10 * time.Second // limit for each read; long, because only availability is tested
 )
 
 func isNoisy(kind string) bool { return kind == KindNoisy || kind == KindNoisyStall }
 
-// runNoisyTrial kills a node while all disks are slow, counts the unreadable users, and waits until the cluster is
-// back in sync.
+// runNoisyTrial kills a node while all nodes are slow, counts the unreadable users, and restarts the node. It then
+// ends the noise, and waits until the cluster is back in sync.
 func runNoisyTrial(r trialRun) error {
 	t := r.trial
 	service := target.Service{URL: "http://" + r.site.Plan.HTTP}
@@ -45,7 +45,7 @@ func runNoisyTrial(r trialRun) error {
 		if t.Kind == KindNoisyStall {
 			return cluster.StallDisks(noisy, r.site.Plan, t.Draw)
 		}
-		return cluster.WriteNoise(noisy, r.site.Plan)
+		return cluster.MakeNoise(noisy, r.site.Plan.Dir)
 	})
 
 	_ = rig.Sleep(r.ctx, t.Lasts)
@@ -64,9 +64,6 @@ func runNoisyTrial(r trialRun) error {
 		result.Probed, result.Unreadable = probeUsers(c, r.workload)
 	}
 
-	stopNoise()
-	noiseErr := noise.Wait()
-
 	start := cluster.Step{Kind: cluster.FaultStart, Node: t.Node}
 	last := load.Event{Kind: t.Kind, Text: start.Text(), Heal: true, At: time.Since(r.begin), Noisy: &result}
 	if err == nil {
@@ -75,6 +72,9 @@ func runNoisyTrial(r trialRun) error {
 	last.Took = time.Since(r.begin) - last.At
 	r.events <- last
 
+	stopNoise()
+	noiseErr := noise.Wait()
+
 	if err == nil && r.ctx.Err() == nil {
 		err = cluster.AwaitSync(r.site.Plan.Addrs, r.site.Limit)
 	}
@@ -82,10 +82,11 @@ func runNoisyTrial(r trialRun) error {
 	return errors.Join(err, noiseErr)
 }
 
-// probeUsers reads the first users of a workload concurrently, and counts those that cannot be read in time.
+// probeUsers reads the first users of a workload concurrently, and counts those that cannot be read within the
+// client's timeout.
 func probeUsers(c target.Client, w workload.Workload) (probed, unreadable int) {
 	probed = int(min(w.Records, probedUsers))
-	deadline := time.Now().Add(NoisyReadTimeout)
+	deadline := time.Now().Add(c.Timeout)
 
 	readable := make([]bool, probed)
 	var reads sync.WaitGroup

@@ -87,6 +87,8 @@ func PlanUpgrade(rounds [][]UpgradeStep, from, to string, seed uint64, soak time
 				Stop:     cluster.FaultKill,
 				Bin:      from,
 				EndRound: i == len(round)-1,
+
+				OldGateway: !upgraded[GatewayName],
 			}
 
 			switch step.kind {

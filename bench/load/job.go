@@ -201,7 +201,7 @@ type Flags struct {
 	UsersSeed    uint64        `name:"users-seed" help:"Seed of the generated users. 0 picks a random one, so that runs do not share users." default:"0"`
 	Connections  int           `help:"Maximum number of connections and of requests in flight. 0 means 4096, or fewer if the open-file limit is lower." default:"0"`
 	KeepAlive    bool          `name:"keep-alive" help:"Reuse connections." default:"true" negatable:""`
-	Timeout      time.Duration `help:"Request timeout." default:"1s"`
+	Timeout      time.Duration `help:"Request timeout. The default outlasts a gateway's retries, so that a late response does not count as failed." default:"10s"`
 	Budget       time.Duration `help:"Latency that no request may exceed." default:"250ms"`
 	MaxStall     time.Duration `name:"max-stall" aliases:"most-stall" help:"Longest stall of the load generator that still allows a verdict." default:"100ms"`
 	Probe        string        `help:"Directory on the nodes' disk to probe for stalls. A request that overlaps a disk stall may exceed --budget without failing the run." type:"existingdir"`
@@ -214,7 +214,7 @@ type Flags struct {
 
 // BackgroundFlags describe the load that runs while a command measures something else, with the defaults of "bench run"
 // but fewer users and connections. The flags are read-only.
-var BackgroundFlags = Flags{Records: 1000, Seed: 1, Connections: 256, KeepAlive: true, Timeout: time.Second,
+var BackgroundFlags = Flags{Records: 1000, Seed: 1, Connections: 256, KeepAlive: true, Timeout: 10 * time.Second,
 	Budget: 250 * time.Millisecond, MaxStall: 100 * time.Millisecond, Settle: 30 * time.Second,
 	CheckTimeout: 20 * time.Second}
 

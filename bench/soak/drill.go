@@ -50,9 +50,8 @@ or than a dry run announced. A failed round prints its story and keeps its direc
 and exits with 3. A seed repeats the faults, but not the timing. It needs linux/amd64 and a C compiler.`
 }
 
-// calm is added to the settings of a drill, so that a busy machine causes few faults of its own.
-var calm = []string{"TANDEM_LEASE=500ms", "TANDEM_GRACE=600ms", "TANDEM_PEER_TIMEOUT=400ms", "TANDEM_SLOW_DISK=400ms",
-	"TANDEM_DEADLINE=2s", "TANDEM_EVENT_RETENTION=0", "TANDEM_TABLE_KB=256", "TANDEM_SCRUB_EVERY=1m"}
+// drillSettings override some of the soak's settings.
+var drillSettings = []string{"TANDEM_EVENT_RETENTION=0", "TANDEM_TABLE_KB=256", "TANDEM_SCRUB_EVERY=1m"}
 
 // drill is the state of one round. The writers use only its scene, its client and the acknowledged users.
 type drill struct {
@@ -134,6 +133,7 @@ func (c DrillCommand) Run(ctx context.Context) error {
 	if len(failed) > 0 {
 		v = check.Verdict{Code: check.ExitWrong, Summary: fmt.Sprintf("FAIL: seeds %v, of %d", failed, seed-c.Seed)}
 	}
+	fmt.Println("exempt: requests may fail until the cluster is healthy again, because each round has several faults")
 	fmt.Println(v.Summary)
 	return check.ErrorOf(v, nil)
 }
@@ -145,7 +145,7 @@ const drillTimeout = 15 * time.Second
 func startDrill(d *drill) (own rig.Cluster, err error) {
 	set := cluster.OwnSettings{Nodes: d.story.nodes, Shards: shards, Bin: d.Bin, Disks: true,
 		Dir:    filepath.Join(d.Out, "seed-"+strconv.FormatUint(d.Seed, 10)),
-		Env:    slices.Concat(settings, calm, []string{"TANDEM_ALONE_AFTER=" + d.story.aloneAfter}),
+		Env:    slices.Concat(settings, drillSettings, []string{"TANDEM_ALONE_AFTER=" + d.story.aloneAfter}),
 		Direct: !slices.Contains(d.story.faults, cluster.FaultCut)}
 	if d.story.activity == whileHealing {
 		set.Env = append(set.Env, "TANDEM_HEAL_AFTER="+healAfter.String())

@@ -25,19 +25,20 @@ const (
 // faults are the faults that the cluster promises to survive. plan gets the running nodes in random order, and its
 // steps leave them all running. Only a wipe destroys anything, so any other fault may hit a cluster in any state.
 var faults = []struct {
-	name  string
-	wipes bool
-	plan  func(nodes []string, random *rand.Rand) []step
+	name   string
+	wipes  bool
+	exempt string // why requests may fail even if it hits a healthy cluster
+	plan   func(nodes []string, random *rand.Rand) []step
 }{
-	{"kill of one node", false, planKill},
-	{"kill of two nodes", false, planTwoKills},
-	{"pause of one node", false, planPause},
-	{"kill of the gateway, while writes wait for a paused node", false, planHalfway},
-	{"power loss of all nodes", false, planPowerLoss},
-	{"full disk of one node", false, planFullDisk},
-	{"outage of one node, beside nearly full disks", false, planTightOutage},
-	{"wipe of one node", true, planWipe},
-	{"wipe of one node, as another returns", true, planSecondWipe},
+	{"kill of one node", false, "", planKill},
+	{"kill of two nodes", false, fault.TwoFaults, planTwoKills},
+	{"pause of one node", false, "", planPause},
+	{"kill of the gateway, while writes wait for a paused node", false, fault.GatewayDown, planHalfway},
+	{"power loss of all nodes", false, fault.AllNodesDown, planPowerLoss},
+	{"full disk of one node", false, "", planFullDisk},
+	{"outage of one node, beside nearly full disks", false, fault.TwoFaults, planTightOutage},
+	{"wipe of one node", true, "", planWipe},
+	{"wipe of one node, as another returns", true, fault.TwoFaults, planSecondWipe},
 }
 
 const didOverlap = "of these began while a shard was out of sync"

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/fault"
 	"tandem/bench/rig"
@@ -55,6 +57,16 @@ func injectFaults(s scene) (finalCheck, error) {
 			return nil, context.Cause(s.ctx)
 		}
 		overlaps := cluster.AwaitSync(stayers(r), 0) != nil
+		if !overlaps {
+			endExemptions(s)
+		}
+		while := f.exempt
+		if overlaps || r.wiped || r.kind == didReplaceDead {
+			while = cmp.Or(while, stillRecovering)
+		}
+		if while != "" {
+			*s.exempt = append(*s.exempt, check.Exemption{While: while, From: time.Since(s.began), To: check.Never})
+		}
 
 		var names []string
 		for _, n := range s.random.Perm(len(r.running)) {
@@ -82,7 +94,18 @@ func injectFaults(s scene) (finalCheck, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer endExemptions(s)
 	return nil, awaitSync(s, r)
+}
+
+// stillRecovering is the exemption for a fault that meets a shard out of sync, or a node that may be unable to vote.
+const stillRecovering = "a fault hit the recovery from an earlier one"
+
+// endExemptions forbids failed requests again, once the cluster is in sync.
+func endExemptions(s scene) {
+	for i, e := range *s.exempt {
+		(*s.exempt)[i].To = min(e.To, time.Since(s.began))
+	}
 }
 
 // killForGood kills the node that is to be replaced, at a moment when it has no write that the others lack.

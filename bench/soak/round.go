@@ -47,6 +47,10 @@ type scene struct {
 	busy context.Context    // ends when the round's faults are over and the cluster has recovered
 	rest context.CancelFunc // ends busy
 
+	failures *check.Failures    // the failed requests of the load, in all rounds so far
+	began    time.Time          // when the round's load began
+	exempt   *[]check.Exemption // when its requests may fail; only injectFaults uses it until the load has ended
+
 	logged  map[string]int64 // how much of each log has been checked, by path
 	round   int              // counted from 0
 	settled users            // the users of earlier rounds, which the load leaves alone; read-only
@@ -114,7 +118,7 @@ func turnOver(s scene, kept generations) (generations, users, error) {
 
 	c := target.NewClient(target.Service{URL: "http://" + s.site.Plan.HTTP}, 1, true, requestTimeout, time.Now())
 	defer c.Close()
-	c.HTTP.Timeout = load.FillTimeout
+	c.HTTP.Timeout = requestTimeout
 
 	for part := range slices.Chunk(slices.Collect(maps.Values(batch)), 100) {
 		err := await(s, op+" users", func() error {
@@ -157,8 +161,12 @@ func playRound(s scene) (users, []featureRun, error) {
 	job.Quiesce = func() error { return await(s, "return to full health", atRest(s)) }
 
 	runs := make([]featureRun, len(features))
-	job.Script = load.Meanwhile(func(context.Context) error {
+	var began time.Time
+	var exempt []check.Exemption
+	job.Script = func(_ context.Context, start, _ time.Time, _ chan<- load.Event) error {
+		began = start
 		s := s
+		s.began, s.exempt = start, &exempt
 		s.busy, s.rest = context.WithCancel(s.ctx)
 		var workers sync.WaitGroup
 		for i, f := range features {
@@ -175,9 +183,10 @@ func playRound(s scene) (users, []featureRun, error) {
 		}
 		workers.Wait()
 		return nil
-	})
+	}
 
 	outcome, err := load.Run(s.ctx, job)
+	*s.failures = check.AddFailures(*s.failures, outcome, began, exempt)
 	err = errors.Join(countSamples(outcome.Samples, s.did), err, context.Cause(s.ctx))
 	if err != nil {
 		return nil, runs, err

@@ -39,12 +39,11 @@ type Command struct {
 const (
 	shards         = 12 // half the default, so that a change of the nodes fits into a round
 	diskBytes      = 160 << 20
-	requestTimeout = 3 * time.Second
+	requestTimeout = 10 * time.Second // outlasts the gateway's retries
 )
 
-// settings is the environment of the cluster's processes. The timing of leases and takeovers stays at its defaults.
+// settings is the environment of the cluster's processes. All timeouts stay at their defaults.
 var settings = []string{
-	"TANDEM_DEADLINE=1s", // latency is not judged, and on a busy machine a long page must still succeed
 	"TANDEM_SCRUB_EVERY=10s",
 	"TANDEM_EVENT_RETENTION=2m",
 	"TANDEM_REPAIR_MB=1", // so that a repair lasts long enough for the next fault to hit it
@@ -57,10 +56,13 @@ func (Command) Help() string {
 	return `Each round adds, drains or replaces a node, and injects kills, pauses, power losses, full disks and wipes,
 within the cluster's guarantees. Meanwhile it uses attributes, unique values, indexes, searches, the feed,
 an aggregator, a backup, scrubs and purges. Then the cluster must become healthy, and each feature must
-agree with the users that are read back. Latency is not judged, so the machine may be busy. The disk faults
-need a C compiler. Unique arrays are left out with --bin, which may name a release that lacks them.
+agree with the users that are read back. The disk faults need a C compiler. Unique arrays are left out
+with --bin, which may name a release that lacks them.
 
-The run exits with 3 at the first failed check, or if a feature never succeeded. The cluster's directory
+Latency is not judged, so the machine may be busy. But a request of the load may fail only if the gateway is
+down or several faults overlap. Otherwise the run exits with 2.
+
+It exits with 3 at the first failed check, or if a feature never succeeded. The cluster's directory
 under --out then has the logs, the data, and the faults' times in faults.txt. A seed repeats the users and
 the random choices, but not the timing.`
 }
@@ -99,7 +101,7 @@ func (c Command) Run(ctx context.Context) error {
 	}
 	defer diary.Close()
 
-	s := scene{Command: c, gateway: gateway, did: counts{}, logged: map[string]int64{},
+	s := scene{Command: c, gateway: gateway, did: counts{}, logged: map[string]int64{}, failures: &check.Failures{},
 		diary: log.New(diary, "", log.LstdFlags|log.Lmicroseconds),
 		site:  cluster.Site{Plan: own.Plan, Do: own.Do, Limit: c.SyncTimeout}}
 	s.ctx, s.fail = context.WithCancelCause(context.WithoutCancel(ctx))
@@ -151,11 +153,14 @@ func (c Command) Run(ctx context.Context) error {
 	watcher.Wait()
 
 	v := conclude(context.Cause(s.ctx), s.did)
-	if v.Code == check.ExitWrong {
+	if v.Code == check.ExitPass && s.failures.Forbidden > 0 {
+		v = check.FailuresVerdict(*s.failures)
+	}
+	if v.Code == check.ExitWrong || v.Code == check.ExitBudget {
 		saveStatus(s)
 		v.Summary += fmt.Sprintf("\nseed %d; the logs, data, status and faults.txt are in %s", c.Seed, own.Plan.Dir)
 	}
-	fmt.Print(describe(s.did), v.Summary, "\n")
+	fmt.Print(describe(s.did), check.FailuresText(*s.failures), v.Summary, "\n")
 	return check.ErrorOf(v, nil)
 }
 

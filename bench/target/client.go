@@ -200,8 +200,8 @@ func fetch(c Client, request *http.Request) (*http.Response, []byte, error) {
 	return response, body, err
 }
 
-// PageTimeout is the timeout of the request for one page of users.
-const PageTimeout = 5 * time.Second
+// PageTimeout is the timeout of the request for one page of users. It outlasts a gateway's retries.
+const PageTimeout = 10 * time.Second
 
 // FetchPage gets a page of users, unless ctx has ended. It also returns the response, for NextPage.
 func FetchPage(ctx context.Context, c Client, url string) ([]workload.User, *http.Response, error) {

@@ -1,0 +1,30 @@
+package fault
+
+// The exemptions from the check that no request fails. Each completes the phrase "requests failed while".
+const (
+	GatewayDown   = "the only gateway was down"
+	GatewayCutOff = "the gateway was cut off from all nodes"
+	GatewayOld    = "the gateway ran the earlier release, which may give up after 240 ms"
+	AllNodesDown  = "all nodes were down"
+	TwoFaults     = "a shard had two faults at once"
+)
+
+// Exemption returns why requests may fail during a trial, or "" if the cluster must serve them all.
+func Exemption(t Trial) string {
+	switch {
+	case t.Kind == KindHalfway, t.Node == GatewayName:
+		return GatewayDown
+	case t.Kind == trialIdleHang:
+		return GatewayCutOff
+	case t.Kind == trialAll, hitsAllNodes(t):
+		return AllNodesDown
+	case IsDouble(t.Kind), IsSoleCopy(t.Kind):
+		return TwoFaults
+	}
+	return ""
+}
+
+// hitsAllNodes reports whether a disk trial is of the variant that kills all nodes.
+func hitsAllNodes(t Trial) bool {
+	return t.Kind == trialTorn && choose(t, 0, 3) == 0 || t.Kind == trialOldCopy && choose(t, 0, 2) == 1
+}
