@@ -39,7 +39,10 @@ func lateHints(late, gatewayWaits []int64, reports []nodeReport) (hints []string
 		case explains(node.Delays.CPUSecondsAgo, late):
 			busyCPU = append(busyCPU, node.Node)
 		}
-		if explains(node.Delays.DiskSecondsAgo, late) {
+
+		// A sync needs a CPU too, so one that was slow while the node waited for a CPU says nothing about the disk.
+		syncs := apartFrom(node.Delays.DiskSecondsAgo, node.Delays.CPUSecondsAgo)
+		if explains(syncs, late) {
 			slowDisk = append(slowDisk, node.Node)
 		}
 	}
@@ -61,16 +64,19 @@ func lateHints(late, gatewayWaits []int64, reports []nodeReport) (hints []string
 
 // explains reports whether a cause and late requests have repeatedly coincided. Both lists have ages in seconds.
 func explains(cause, late []int64) bool {
-	return min(countNear(cause, late), countNear(late, cause)) >= minDelays
+	causesAtLateTimes := len(cause) - len(apartFrom(cause, late))
+	lateWithCause := len(late) - len(apartFrom(late, cause))
+
+	return min(causesAtLateTimes, lateWithCause) >= minDelays
 }
 
-// countNear returns how many of the ages coincide with one of the others.
-func countNear(ages, others []int64) (count int) {
+// apartFrom returns the ages that coincide with none of the others.
+func apartFrom(ages, others []int64) (apart []int64) {
 	for _, age := range ages {
-		if slices.ContainsFunc(others, func(other int64) bool { return max(age-other, other-age) <= coincideWithin }) {
-			count++
+		if !slices.ContainsFunc(others, func(other int64) bool { return max(age-other, other-age) <= coincideWithin }) {
+			apart = append(apart, age)
 		}
 	}
 
-	return count
+	return apart
 }

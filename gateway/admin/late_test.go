@@ -25,6 +25,8 @@ func TestLateRequestsAreBlamedOnlyOnRepeatedDelaysAtTheSameTime(t *testing.T) {
 		{name: "a slow disk", status: slow, late: often, want: []string{"syncs were slow on db-1:"}},
 		{name: "two causes", status: slow, late: often, gateway: often,
 			want: []string{"because this gateway waited", "slow on db-1:"}},
+		{name: "syncs wait for the CPU", status: `"delays": {"cpuSecondsAgo": [0, 9, 20], "diskSecondsAgo": [0, 10, 20]}`,
+			late: often, want: []string{"db-1 waited for a CPU"}},
 		{name: "a quota explains the waits", status: busy + "," + throttled, late: often,
 			want: []string{"db-1 was throttled by its quota of 0.3 CPUs"}},
 
