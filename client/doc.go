@@ -11,7 +11,7 @@
 //
 // # Errors and retries
 //
-// The client retries temporary failures for 4 s, or until the context ends, and never applies a write twice. It then
+// The client retries temporary failures for 5 s, or until the context ends, and never applies a write twice. It then
 // returns an [Error], whose class errors.Is finds: [ErrNotFound], [ErrUnavailable] and so on. A failed write has had no
 // effect, unless its error also matches [ErrUncertain].
 package client

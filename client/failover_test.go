@@ -129,6 +129,25 @@ func TestARequestThatHangsAloneIsRepeatedInTime(t *testing.T) {
 	})
 }
 
+func TestASlowGatewayFailsNoCall(t *testing.T) {
+	withGateways(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/api/") {
+			select {
+			case <-time.After(5 * time.Second):
+			case <-r.Context().Done():
+			}
+		}
+		succeed(w, r)
+	}, func(t *testing.T, c *Client) {
+		if _, err := c.Get(t.Context(), "a"); err != nil {
+			t.Error(err)
+		}
+		if _, err := c.Update(t.Context(), "a", Patch{Name: new("n")}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestRetriesDoNotMultiplyAnOverload(t *testing.T) {
 	for name, overloaded := range map[string]http.HandlerFunc{
 		"rejecting": respond(503, "1", `{"detail":"overloaded","code":"overloaded"}`),

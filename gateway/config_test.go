@@ -89,6 +89,24 @@ func TestSettings(t *testing.T) {
 	}
 }
 
+func TestOnlyTheDefaultDeadlineIsPatient(t *testing.T) {
+	const ms = time.Millisecond
+	for flag, want := range map[time.Duration][3]time.Duration{
+		0:         {240 * ms, 5000 * ms, 9000 * ms},
+		240 * ms:  {240 * ms, 240 * ms, 240 * ms},
+		5000 * ms: {5000 * ms, 5000 * ms, 5000 * ms},
+	} {
+		service, nodes := restConfigOf(config{Deadline: flag}), routerConfigOf(config{Deadline: flag}, false)
+		got := [3]time.Duration{service.Deadline, nodes.Deadline, service.Deadline + service.ListPatience}
+		if got != want {
+			t.Errorf("--deadline %v: got %v under overload, for a user and for a list; want %v", flag, got, want)
+		}
+		if grows := nodes.MaxTry > 0; grows != (flag == 0) {
+			t.Errorf("--deadline %v: attempts grow up to %v", flag, nodes.MaxTry)
+		}
+	}
+}
+
 func TestVersion(t *testing.T) {
 	out, wrong, codes := bytes.Buffer{}, bytes.Buffer{}, []int{}
 	parser, err := kong.New(&config{}, parserOptions(&out, &wrong, func(code int) { codes = append(codes, code) })...)

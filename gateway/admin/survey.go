@@ -126,13 +126,14 @@ func queryAddress(cluster Cluster, name, address string) memberReport {
 
 // queryRoute returns the report of one node.
 func queryRoute(cluster Cluster, route peer.Route) memberReport {
-	conn := peer.Reach(route.Names, surveyTimeout, route.Name, cluster.Certs)
+	timeout := surveyTimeout + slackOf(cluster)
+	conn := peer.Reach(route.Names, timeout, route.Name, cluster.Certs)
 	if conn.Err != nil {
 		return memberReport{route: route, err: conn.Err}
 	}
 	defer conn.Raw.Close()
 
-	_ = conn.Raw.SetDeadline(time.Now().Add(surveyTimeout))
+	_ = conn.Raw.SetDeadline(time.Now().Add(timeout))
 	lines := bufio.NewReader(io.LimitReader(conn.In, maxResponseBytes))
 	r := memberReport{route: route}
 

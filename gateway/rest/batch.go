@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -23,6 +24,11 @@ import (
 const (
 	maxLines   = 1000 // most lines in one batch
 	maxBatches = 16   // most batches being read or executed at the same time
+
+	// A stall keeps batches in flight for long, so a few more may wait. With its 5 s, such a batch still writes nothing
+	// 8 s after it has arrived.
+	maxWaitingBatches = 64
+	maxBatchWait      = 2 * time.Second
 
 	// resultOverhead is the number of bytes reserved for the result of each batch line. The line's own length is
 	// reserved too, because an error may quote the line.
@@ -42,17 +48,38 @@ type lineJSON struct {
 var lineKinds = map[string]writeKind{"create": createKind, "update": updateKind, "delete": deleteKind,
 	"replace": replaceKind}
 
-// writeBatch handles POST /api/user/batch. A batch is not a transaction: each line succeeds or fails independently.
-func writeBatch(service *Service, c *call) response {
+// takeBatchSlot reports whether a batch may be read. It waits only with patience, and not under overload.
+func takeBatchSlot(service *Service, c *call) bool {
 	select {
 	case service.batches <- struct{}{}:
-		defer func() { <-service.batches }()
+		return true
 	default:
+	}
+
+	gate := admission.Snapshot(service.Gate)
+	if admit.IsOverloaded(&gate, host.Clock()) || !service.waitingBatches.TryAcquire(1) {
+		return false
+	}
+	defer service.waitingBatches.Release(1)
+
+	patience := time.Duration(patienceOf(service.Config.Patience, c))
+	select {
+	case service.batches <- struct{}{}:
+		return true
+	case <-time.After(min(patience, maxBatchWait)):
+		return false
+	}
+}
+
+// writeBatch handles POST /api/user/batch. A batch is not a transaction: each line succeeds or fails independently.
+func writeBatch(service *Service, c *call) response {
+	if !takeBatchSlot(service, c) {
 		detail := fmt.Sprintf("too many batches: %d others are in flight; no line was applied", cap(service.batches))
 		resp := problem(api.CodeOverloaded, detail)
 		resp.closeConn = true
 		return resp
 	}
+	defer func() { <-service.batches }()
 
 	// maxBatches already limits how many batches are read at a time.
 	body, invalid := readBody(bodyLimits{api.NDJSON, api.MaxBatchBytes, nil}, c.req)

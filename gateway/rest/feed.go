@@ -86,6 +86,7 @@ func feedHandler(service *Service) http.HandlerFunc {
 			set = service.Router.Views.Load()
 			e.Now, e.Wall = host.Clock(), time.Now().UnixMilli()
 			e.Incarnation, e.Views = set.Cluster, set.Views
+			e.Slack = 2 * int64(router.Slack(set.Nodes)) // so a feed gives up after at most 5 s
 			e.Backlog = isWriting(&out)
 
 			var fx feed.Effects

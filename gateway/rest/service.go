@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"tandem/gateway/admin"
@@ -70,6 +71,8 @@ type Service struct {
 	bodies  chan struct{}
 	batches chan struct{}
 
+	waitingBatches *semaphore.Weighted
+
 	feeds     chan feedMessage // to runFeedLimit
 	feedReads chan struct{}    // a semaphore for the feeds that are waiting for the nodes
 
@@ -90,6 +93,7 @@ func Start(s Service) *Service {
 	s.scans = make(chan struct{}, s.Config.Scans)
 	s.bodies = make(chan struct{}, maxLargeBodies)
 	s.batches = make(chan struct{}, maxBatches)
+	s.waitingBatches = semaphore.NewWeighted(maxWaitingBatches)
 	s.feeds = make(chan feedMessage)
 	go runFeedLimit(s.feeds)
 	s.feedReads = make(chan struct{}, maxFeedReads)

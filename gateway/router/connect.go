@@ -256,7 +256,7 @@ func awaitRedial(router *Router, link *Link, down downtime, cause error, lifetim
 // the work of a busy machine.
 func isUnreachable(down time.Duration, cause error, slack time.Duration) bool {
 	if failure, ok := errors.AsType[net.Error](cause); ok && failure.Timeout() {
-		return down > unreachableAfter+SlackFactor*slack
+		return down > unreachableAfter+slackFactor*slack
 	}
 
 	return down > unreachableAfter

@@ -39,7 +39,7 @@
 // forwards the request or rejects it, and the gateway then tries the other replica. A gateway that is cut off from a
 // leader is therefore still served, through the backup.
 //
-// A dead leader is replaced in about 150 ms, within the deadline of the requests that were waiting for it:
+// A dead leader is replaced in about 150 ms, within the [Budget] of the requests that were waiting for it:
 //
 //	ms    leader   backup       gateway
 //	0     dies                  the connection breaks, or the attempt times out after 50 ms
@@ -48,11 +48,17 @@
 //	90                          no pong: closes its connections to the leader and fails their pending attempts
 //	150            takes over   receives the new view and immediately tries the new leader
 //	152            responds     has the outcome; all attempts used the same request id
-//	240                         the deadline: would respond with 503 and the most informative error
+//	240                         the budget ends: under overload, would respond with 503
 //
 // A request fails before its deadline if both replicas have been unreachable or unable to serve for 1.5 s. A failed
 // write is reported as uncertain unless every attempt was certainly not executed: there was no connection, a queue was
 // full, or the attempt arrived after its deadline.
+//
+// # Slow machines
+//
+// Short attempts make failover fast, but on a busy machine they would all fail. So once a request is late, and is using
+// Config.Patience, writes get longer to start, lists wait for their responses, and retries slow down. The timeouts of a
+// link grow while delays keep occurring; see [Slack].
 //
 // # Overload
 //

@@ -105,11 +105,7 @@ func awaitAll(router *Router, sent exchange, deadline int64, cancel <-chan struc
 // awaitEach returns each frame's response or error. Unlike awaitAll, it keeps waiting for the others when one fails.
 // The timeout grows with the slack of the nodes.
 func awaitEach(sent exchange, timeout time.Duration) []reply {
-	var slack time.Duration
-	for _, f := range sent.frames {
-		slack = max(slack, NodeSlack(&sent.nodes[f.node]))
-	}
-	expired := time.NewTimer(timeout + SlackFactor*slack)
+	expired := time.NewTimer(timeout + slackFactor*Slack(sent.nodes))
 	defer expired.Stop()
 
 	results := make([]reply, len(sent.frames))

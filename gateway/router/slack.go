@@ -7,14 +7,15 @@ import (
 	"tandem/wire/host"
 )
 
-// SlackFactor is how many times its slack a node gets for an exchange that cannot be retried soon, or before it counts
-// as unreachable.
-const SlackFactor = 3
+// slackFactor is how many times its slack a node gets for a read of a feed, or before it counts as unreachable.
+const slackFactor = 3
 
-// NodeSlack returns how much longer a node's timeouts are, because it or this process has been slow; see admit.Slack.
-func NodeSlack(node *Node) (slack time.Duration) {
-	for _, link := range node.Links {
-		slack = max(slack, slackOf(link))
+// Slack returns how much to lengthen timeouts, because some of the nodes or this process are slow; see admit.Slack.
+func Slack(nodes []Node) (slack time.Duration) {
+	for _, node := range nodes {
+		for _, link := range node.Links {
+			slack = max(slack, slackOf(link))
+		}
 	}
 
 	return slack

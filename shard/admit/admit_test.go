@@ -36,7 +36,7 @@ type model struct {
 func sameLane(a, b *job) bool { return a.Class == b.Class && a.Node == b.Node }
 
 func (m *model) start(j *job) {
-	if left := j.Deadline - m.now; left < 0 || j.Class != Lines && left < deadline/4 {
+	if left := j.Deadline + j.Patience - m.now; left < 0 || j.Class != Lines && left < deadline/4 {
 		m.t.Fatalf("job %+v started with only %d ms left until its deadline, want it rejected", j, left/ms)
 	}
 	for _, w := range m.waiting {
@@ -156,6 +156,7 @@ func TestRandomEvents(t *testing.T) {
 			case event < 15:
 				next := ticket(Class(random.IntN(Classes)), random.IntN(3), m.now-random.Int64N(deadline))
 				next.Impatient = random.IntN(8) == 0
+				next.Patience = random.Int64N(2) * patience
 				m.arrive(next)
 			case event < 18:
 				m.finish(func(*job) bool { return random.IntN(8) == 0 })

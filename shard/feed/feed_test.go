@@ -167,6 +167,18 @@ func TestNowNeedsEveryShard(t *testing.T) {
 	}
 }
 
+func TestAFeedWaitsLongerOnASlowMachine(t *testing.T) {
+	f := Open(Token{Progress: []Progress{{}}}, Options{})
+	f.tracks[0].unavailable = true
+
+	if end, _ := endingAfter(&f, &Event{Now: giveUpAfter}); end != Unavailable {
+		t.Errorf("without slack: got the ending %d", end)
+	}
+	if end, _ := endingAfter(&f, &Event{Now: giveUpAfter, Slack: ms}); end != 0 {
+		t.Errorf("with slack: got the ending %d", end)
+	}
+}
+
 func TestUnreadablePagesHoldUpNoOtherShard(t *testing.T) {
 	d := newDriver(3, Waiting, Options{})
 	d.page = func(q PageQuery) Page {

@@ -30,7 +30,7 @@ func Step(f State, e *Event) (State, Effects) {
 		}
 
 		markUnavailable(&f, e.Now)
-		fx.End, fx.Reason = endingBefore(&f, e.Now)
+		fx.End, fx.Reason = endingBefore(&f, e)
 		if fx.End != 0 {
 			return f, fx
 		}
@@ -47,7 +47,7 @@ func Step(f State, e *Event) (State, Effects) {
 		if f.sinceCheckpoint > 0 || f.changed || e.Now-f.checkpointAt >= checkpointEvery {
 			fx.Lines = append(fx.Lines, checkpoint(&f, e.Now, f.caughtUp))
 		}
-		fx.End, fx.Reason = endingAfter(&f, e.Now)
+		fx.End, fx.Reason = endingAfter(&f, e)
 		if fx.End != 0 {
 			return f, fx
 		}
@@ -87,7 +87,7 @@ func nextPause(last int64, delivered bool) int64 {
 
 // endingBefore reports whether and why the feed must end before the finished round's lines are delivered. It returns 0
 // if the feed continues.
-func endingBefore(f *State, now int64) (Ending, string) {
+func endingBefore(f *State, e *Event) (Ending, string) {
 	for i, p := range f.token.Progress {
 		t := &f.tracks[i]
 		switch {
@@ -95,7 +95,7 @@ func endingBefore(f *State, now int64) (Ending, string) {
 			return Outdated, fmt.Sprintf("shard %d: %s", p.Shard, t.reason)
 
 		case t.unavailable:
-			if f.options.Origin != shard.FromPosition && now-t.failingSince >= giveUpAfter {
+			if f.options.Origin != shard.FromPosition && e.Now-t.failingSince >= giveUpAfter+e.Slack {
 				return Unavailable, fmt.Sprintf("shard %d is unavailable, so the feed cannot start: %s",
 					p.Shard, t.reason)
 			}
@@ -115,7 +115,7 @@ func endingBefore(f *State, now int64) (Ending, string) {
 
 // endingAfter reports whether and why the feed ends after the finished round's lines are delivered. It returns 0 if the
 // feed continues.
-func endingAfter(f *State, now int64) (Ending, string) {
+func endingAfter(f *State, e *Event) (Ending, string) {
 	if f.options.Follow {
 		return 0, ""
 	}
@@ -124,7 +124,7 @@ func endingAfter(f *State, now int64) (Ending, string) {
 	}
 
 	for i, p := range f.token.Progress {
-		if t := &f.tracks[i]; isFailing(t) && now-t.failingSince >= giveUpAfter {
+		if t := &f.tracks[i]; isFailing(t) && e.Now-t.failingSince >= giveUpAfter+e.Slack {
 			return Unavailable, fmt.Sprintf("shard %d is unavailable; resume from the last checkpoint later: %s", p.Shard,
 				t.reason)
 		}
