@@ -31,6 +31,12 @@ type alertCase struct {
 // vanishes is a series whose process is down from the third minute on.
 const vanishes = "1 1 stale"
 
+// lateGets makes TandemRequestsLate fire. It is never modified.
+var lateGets = seriesValues{
+	`tandem_request_seconds_count{operation="get"}`:            "0+60x9",
+	`tandem_request_seconds_bucket{operation="get",le="0.25"}`: "0+30x9",
+}
+
 // alertCases run against five nodes with 24 shards, and two gateways.
 var alertCases = []alertCase{
 	{"TandemBackupStale", "the backup hangs", 20, nil, seriesValues{backupMetric: "0 60x20"}, 1},
@@ -90,6 +96,14 @@ var alertCases = []alertCase{
 		`^tandem_scan_seconds`: "0+60x9"}, nil, 1},
 	{"TandemRequestsLate", "only gateway status is slow", 6, seriesValues{
 		`^tandem_request_seconds_.*"get"`: "0+1000x9", `^tandem_request_seconds_count.*"status"`: "0+60x9"}, nil, 0},
+	{"TandemLateForCPU", "a node and a gateway wait for a CPU", 6, seriesValues{
+		`^tandem_cpu_waits_total.*"(db-2|gateway-0)"`: "0+30x9"}, lateGets, 2},
+	{"TandemLateForCPU", "the CPUs are busy, but no request is late", 6, seriesValues{
+		`^tandem_cpu_waits_total`: "0+30x9"}, nil, 0},
+	{"TandemLateForDisk", "a node's syncs are slow", 6, seriesValues{
+		`^tandem_commit_seconds_count.*"db-2"`: "0+60x9"}, lateGets, 1},
+	{"TandemLateForDisk", "a node's syncs wait for a CPU", 6, seriesValues{
+		`^tandem_(commit_seconds_count|cpu_waits_total).*"db-2"`: "0+60x9"}, lateGets, 0},
 
 	{"TandemDiskSlow", "a disk is slow", 6, seriesValues{`^tandem_disk_state.*"db-2".*"slow"`: "0x3 1x9"}, nil, 1},
 	{"TandemDiskAlmostFull", "a disk fills up", 9, seriesValues{`^tandem_disk_size_bytes`: "100x9",

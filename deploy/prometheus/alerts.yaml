@@ -104,7 +104,25 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "more than 0.1% of requests take longer than 250 ms, not counting scans"
-          action: "Check disk latency (tandem_commit_seconds) and the CPU use of gateways and nodes."
+          action: "If a machine is the cause, TandemLateForCPU or TandemLateForDisk names it. Otherwise see the slow requests in the gateway's log."
+      - alert: TandemLateForCPU
+        expr: rate(tandem_cpu_waits_total[2m]) > 0.1 and on () ALERTS{alertname="TandemRequestsLate"}
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "requests are late, and {{ $labels.instance }} often waits for a CPU"
+          action: "Reduce other work on its machine, add CPUs, or raise its CPU quota."
+      # A sync needs a CPU too, so slow syncs say nothing about the disk of a node that waits for one.
+      - alert: TandemLateForDisk
+        expr: >
+          rate(tandem_commit_seconds_count[2m]) - ignoring (le) rate(tandem_commit_seconds_bucket{le="0.125"}[2m]) > 0.05
+          and on () ALERTS{alertname="TandemRequestsLate"}
+          unless rate(tandem_cpu_waits_total[2m]) > 0.1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "requests are late, and disk syncs on {{ $labels.instance }} often take longer than 125 ms"
+          action: "Reduce other work on the disk, or use a faster one."
       - alert: TandemDiskSlow
         expr: avg_over_time(tandem_disk_state{state="slow"}[5m]) > 0.1
         labels: {severity: warning}
@@ -147,7 +165,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "shard leaders change frequently"
-          action: "Look for process pauses or network delays; tandem_leases_lost_total identifies the node."
+          action: "Look for process pauses or network delays; tandem_leases_lost_total and tandem_cpu_waits_total identify the node."
       - alert: TandemStorageErrors
         expr: increase(tandem_rocksdb_errors_total[5m]) > 0 or tandem_rocksdb_stopped == 1
         labels: {severity: critical}

@@ -124,7 +124,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="TandemShardNotServed"}', value: 1}
 
-  - name: a disk is slow and almost full
+  - name: a disk is slow and almost full, and for a day the CPUs are busy
     interval: 1m
     input_series:
       - *backup
@@ -139,6 +139,9 @@ tests:
       - {series: 'tandem_resize_idle_seconds', values: 0x59 60+60x4319 0x720}
       - {series: 'tandem_request_seconds_count{operation="get"}', values: 0+2x5100}
       - {series: 'tandem_request_seconds_bucket{operation="get",le="0.25"}', values: 0+2x59 119+1x4319 4440+2x720}
+      - {series: 'tandem_commit_seconds_count{instance="db-0"}', values: 0+60x5100}
+      - {series: 'tandem_commit_seconds_bucket{instance="db-0",le="0.125"}', values: 0+30x5100}
+      - {series: 'tandem_cpu_waits_total{instance="db-0"}', values: 0+30x1499 44970x3600}
     promql_expr_test:
       - expr: *hours
         eval_time: 84h
@@ -150,6 +153,8 @@ tests:
           - {labels: '{alertname="TandemRepairStands"}', value: 72}
           - {labels: '{alertname="TandemMoveStalled"}', value: 72}
           - {labels: '{alertname="TandemRequestsLate"}', value: 72}
+          - {labels: '{alertname="TandemLateForCPU"}', value: 24}
+          - {labels: '{alertname="TandemLateForDisk"}', value: 48} # once the CPU no longer explains the slow syncs
 
   - name: faults that nobody attends to
     interval: 1m
