@@ -145,6 +145,41 @@ func TestProxiesDoNotRepeatWrites(t *testing.T) {
 	}
 }
 
+// A gateway stops a write when its client has left, which a proxy must not hide.
+func TestProxiesPassOnAHangUp(t *testing.T) {
+	for program, file := range map[string]string{"nginx": "nginx.conf", "haproxy": "haproxy.cfg"} {
+		arrived, noticed := make(chan struct{}), make(chan bool, 1)
+		stalled := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet { // a health check
+				return
+			}
+			close(arrived)
+			select {
+			case <-r.Context().Done():
+				noticed <- true
+			case <-time.After(20 * time.Second): // before HAProxy's own timeout
+				noticed <- false
+			}
+		}))
+		defer stalled.Close()
+
+		conn, err := net.Dial("tcp", startProxy(t, program, documentedProxy(t, file), stalled.Listener.Addr().String()))
+		succeed(t, err)
+		_, err = io.WriteString(conn, "DELETE /api/user/a HTTP/1.1\r\nHost: a\r\n\r\n")
+		succeed(t, err)
+		select {
+		case <-arrived:
+		case <-time.After(patience):
+			t.Fatalf("%s did not forward the write", program)
+		}
+		conn.Close()
+
+		if !<-noticed {
+			t.Errorf("%s kept the request open after its client had left", program)
+		}
+	}
+}
+
 // TestProxies runs the documented configurations, and the proxies' defaults with compression.
 func TestProxies(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit")
