@@ -39,9 +39,6 @@ type Cluster struct {
 	Certs  certs.Source
 }
 
-// slackOf returns how much longer to wait for a node on a busy machine.
-func slackOf(cluster Cluster) time.Duration { return router.Slack(cluster.Router.Views.Load().Nodes) }
-
 // usedSlots returns the slots that have a node.
 func usedSlots(slots []shard.Slot) []shard.Slot {
 	isEmpty := func(slot shard.Slot) bool { return slot.Status == shard.SlotEmpty }
@@ -69,7 +66,7 @@ func askEach[T any](slots []shard.Slot, ask func(shard.Slot) T) []T {
 // many succeeded. A rejection with a code is a response, for the caller to handle.
 func exchange(cluster Cluster, route peer.Route, timeout time.Duration, commands []string, responses ...any) (
 	int, error) {
-	slack := slackOf(cluster)
+	slack := router.Slack(cluster.Router.Views.Load().Nodes)
 	conn := peer.Reach(route.Names, min(timeout, surveyTimeout)+slack, route.Name, cluster.Certs)
 	if conn.Err != nil {
 		return 0, fmt.Errorf("%w: %w", errNotSent, conn.Err)

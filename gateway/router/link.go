@@ -28,7 +28,8 @@ type Link struct {
 	clock       atomic.Pointer[shard.ClockSample] // of the node; nil before the first connection
 	confirmed   atomic.Pointer[int64]             // when the last answered ping was sent
 	pace        atomic.Pointer[admit.Pace]        // nil until the node first refuses a request, and without Config.Paced
-	slack       atomic.Pointer[admit.Slack]       // nil until the first delay
+	slack       atomic.Pointer[time.Duration]     // added to its timeouts
+	delays      admit.Slack                       // only runLink's goroutine may use it
 }
 
 // request is a message for a link to send. The link delivers exactly one reply for each request.
@@ -60,7 +61,7 @@ type reply struct {
 }
 
 func newLink(node string, tick time.Duration, viewReports chan<- viewReport) *Link {
-	return &Link{
+	link := &Link{
 		State:       make(chan chan<- api.NodeHealth),
 		Nudge:       make(chan struct{}, 1),
 		name:        node,
@@ -69,6 +70,9 @@ func newLink(node string, tick time.Duration, viewReports chan<- viewReport) *Li
 		retired:     make(chan struct{}),
 		viewReports: viewReports,
 	}
+	link.slack.Store(new(time.Duration))
+
+	return link
 }
 
 // failRequest replies to a request with an error.

@@ -32,7 +32,8 @@ type session struct {
 	// Each pong from the node updates the following fields.
 	clockOffset   int64 // a lower bound on the node's clock minus the gateway's, in nanoseconds
 	failingChecks string
-	pings         []int64 // when each unanswered ping was sent, oldest first
+	pings         []int64       // when each unanswered ping was sent, oldest first
+	slowestPing   time.Duration // since the last tick
 }
 
 // serveLink sends a link's requests over a session and delivers the responses, until the connection fails. It then
@@ -123,7 +124,8 @@ func serveLink(router *Router, link *Link, s session) error {
 			}
 
 			delay := time.Since(due)
-			noteDelay(link, delay)
+			noteDelay(link, max(delay, s.slowestPing))
+			s.slowestPing = 0
 			beat.slack = int(slackOf(link) / link.tick)
 
 			var dead bool
@@ -175,7 +177,7 @@ func deliverResponses(link *Link, pending map[uint64]request, batch []*wire.Mess
 			s.failingChecks = m.Text
 			if len(s.pings) > 0 {
 				sampleClock(link, s, s.pings[0], host.Clock())
-				noteDelay(link, time.Duration(host.Clock()-s.pings[0]))
+				s.slowestPing = max(s.slowestPing, time.Duration(host.Clock()-s.pings[0]))
 				link.confirmed.Store(new(s.pings[0]))
 				s.pings = s.pings[1:]
 			}

@@ -21,14 +21,14 @@ func Slack(nodes []Node) (slack time.Duration) {
 	return slack
 }
 
-func slackOf(link *Link) time.Duration {
-	return time.Duration(admit.SlackAt(link.slack.Load(), host.Clock()))
-}
+func slackOf(link *Link) time.Duration { return *link.slack.Load() }
 
-// noteDelay records that a link's node or this process was late, but has not failed. Only runLink's goroutine may call
-// it.
+// noteDelay records how late a link's node or this process was, without having failed, and publishes the link's slack.
 func noteDelay(link *Link, delay time.Duration) {
-	if delay > admit.IdleDelay {
-		link.slack.Store(new(admit.AddDelay(link.slack.Load(), int64(delay), host.Clock())))
+	now := host.Clock()
+	link.delays = admit.AddDelay(link.delays, int64(delay), now)
+
+	if slack := time.Duration(admit.SlackAt(link.delays, now)); slack != slackOf(link) {
+		link.slack.Store(new(slack))
 	}
 }

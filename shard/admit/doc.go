@@ -24,7 +24,8 @@
 //
 // On a busy machine, requests miss their deadline although the cluster could serve them all. A ticket may therefore
 // have patience, by which its deadline is extended. That applies only while the gate has seen no backlog for two
-// seconds, so an overload is shed as early as without patience; see [IsOverloaded].
+// seconds, so an overload is shed as early as without patience; see [IsOverloaded]. The timeouts of
+// connections to the nodes grow on such a machine too; see [Slack].
 //
 // # Retry storms
 //

@@ -1,9 +1,8 @@
 package admit
 
-// IdleDelay is the longest delay that occurs on a quiet machine, in ns.
-const IdleDelay = 10e6
-
+// The constants of a Slack. Times are in ns.
 const (
+	idleDelay    = 10e6 // the longest delay that occurs on a quiet machine
 	delayWeight  = 4
 	decayDivisor = 10 // slack falls by a tenth of the time that passes
 	maxSlack     = 1e9
@@ -20,23 +19,19 @@ type Slack struct {
 	at     int64 // the time of the last one
 }
 
-// SlackAt returns the time to add, in ns. s may be nil.
-func SlackAt(s *Slack, now int64) int64 { return max(delaysAt(s, now)-oneFault, 0) }
+// SlackAt returns the time to add, in ns.
+func SlackAt(s Slack, now int64) int64 { return max(delaysAt(s, now)-oneFault, 0) }
 
-// AddDelay returns the slack after a delay of more than IdleDelay has ended. s may be nil.
-func AddDelay(s *Slack, delay, now int64) Slack {
-	added := min(delayWeight*(delay-IdleDelay), oneFault)
-	if s != nil { // one stall delays several events, which then end together
-		added = min(added, delayWeight*(now-s.at))
+// AddDelay returns the slack after a delay has ended.
+func AddDelay(s Slack, delay, now int64) Slack {
+	if delay <= idleDelay {
+		return s
 	}
+
+	own := min(delay-idleDelay, now-s.at) // one stall delays several events, and must count once
+	added := min(delayWeight*own, oneFault)
 
 	return Slack{delays: min(delaysAt(s, now)+added, maxSlack+oneFault), at: now}
 }
 
-func delaysAt(s *Slack, now int64) int64 {
-	if s == nil {
-		return 0
-	}
-
-	return max(s.delays-(now-s.at)/decayDivisor, 0)
-}
+func delaysAt(s Slack, now int64) int64 { return max(s.delays-(now-s.at)/decayDivisor, 0) }
