@@ -25,4 +25,7 @@ const (
 	OverlapSince = 7 // a node can have several WAL writes in flight
 
 	ElementsSince = 8 // constraints can have the option Each
+
+	// NewestVersion is the highest version that the binaries support, and the one that the simulator runs by default.
+	NewestVersion = 8
 )

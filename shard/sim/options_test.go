@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"tandem/shard"
 )
 
 // options is a set of the features that a run adds to the product's default configuration, or takes from it.
@@ -30,14 +32,19 @@ const (
 	static                                // a shard knows only its first two nodes, as before protocol 4
 	withTears                             // a power failure that tears a block makes the replicas doubtful
 	withUniqueArrays                      // four fields are unique, one of them by its elements
+	protocol7                             // protocol 8 is not active
 
 	product options = 0
+
+	// earlier has the options that choose an earlier protocol. A run with one of them draws none of the later faults,
+	// so that its recorded seeds keep their meaning.
+	earlier = previous | protocol6 | protocol7
 )
 
 // optionNames is in the order of the constants.
 var optionNames = strings.Fields(
 	"resize feed events index attributes unique unique-options recovery zones healing unattended sick protocol-6 " +
-		"no-witness previous static tears unique-arrays")
+		"no-witness previous static tears unique-arrays protocol-7")
 
 // has reports whether o has any of the given options.
 func (o options) has(some options) bool { return o&some != 0 }
@@ -64,15 +71,16 @@ func (o *options) Set(list string) error {
 	}
 
 	for _, c := range [][2]options{
-		{withZones, ^(withZones | protocol6)},
-		{withHealing, ^(withHealing | noWitness)},
-		{unattended, ^(unattended | withTears | protocol6)},
-		{sick, ^sick},
+		{withZones, ^(withZones | protocol6 | protocol7)},
+		{withHealing, ^(withHealing | noWitness | protocol7)},
+		{unattended, ^(unattended | withTears | protocol6 | protocol7)},
+		{sick, ^(sick | protocol7)},
 		{previous, protocol6},
-		{withRecovery, ^(withRecovery | withTears | noWitness | protocol6)},
+		{protocol7, previous | protocol6},
+		{withRecovery, ^(withRecovery | withTears | noWitness | protocol6 | protocol7)},
 		{static, withResize},
 		{previous, withUniqueOptions},
-		{withUniqueArrays, previous | protocol6},
+		{withUniqueArrays, earlier},
 	} {
 		if o.has(c[0]) && o.has(c[1]) {
 			return fmt.Errorf("the option %s does not combine with %s", c[0], *o&c[1])
@@ -121,6 +129,20 @@ var modes = []struct {
 	{withTears | unattended, 60},
 	{withUniqueArrays, 60},
 	{withUniqueArrays | withUniqueOptions | withResize, 30},
+}
+
+func TestRunsUseTheNewestProtocol(t *testing.T) {
+	for _, m := range modes {
+		if m.has(earlier) {
+			continue
+		}
+
+		w := newSim(run{m.options, 1}, nil, -1)
+		w.until(2000 * ms)
+		if got := w.newest().Version; got != shard.NewestVersion {
+			t.Errorf("options %q: got protocol %d, want %d", m.options, got, shard.NewestVersion)
+		}
+	}
 }
 
 func TestOptionsAloneChooseTheFeatures(t *testing.T) {

@@ -45,9 +45,9 @@ func (w *simWorld) load(n *simNode) {
 	}
 	upgrading := w.plan.raise > 0 || w.plan.oldPeers || w.seed%16 == 6
 	if !w.options.has(previous) && (n.maxVersion >= shard.SafeRepairSince || !upgrading) {
-		n.maxVersion = shard.HealingSince
-		if w.options.has(withUniqueArrays) { // protocol 8 adds nothing else, and its Raft entry would alter every run
-			n.maxVersion = shard.ElementsSince
+		n.maxVersion = shard.NewestVersion
+		if w.options.has(protocol7) {
+			n.maxVersion = shard.HealingSince
 		}
 		if w.options.has(protocol6) {
 			n.maxVersion = shard.RecoverySince
