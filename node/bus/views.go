@@ -119,6 +119,8 @@ type LeaseLoop struct {
 
 	// Slack is the extra time, by node, that is added to timeouts under load. The loop publishes it for the links.
 	Slack *atomic.Pointer[[shard.MaxNodes]time.Duration]
+	// Patience is the result of lease.Patience. It applies to all nodes, also to those without a session.
+	Patience *atomic.Pointer[time.Duration]
 }
 
 // NewLeaseLoop creates the channels of the lease loop.
@@ -132,11 +134,14 @@ func NewLeaseLoop() *LeaseLoop {
 		Inspect:  make(chan chan<- map[int]lease.Session),
 		Probed:   make(chan struct{}, shard.MaxNodes),
 		Slack:    published(&[shard.MaxNodes]time.Duration{}),
+		Patience: published(new(time.Duration)),
 	}
 }
 
 // TimeoutSlack returns how much to extend the timeouts for a peer.
-func TimeoutSlack(peers *Peers, peer int) time.Duration { return peers.Leases.Slack.Load()[peer] }
+func TimeoutSlack(peers *Peers, peer int) time.Duration {
+	return max(peers.Leases.Slack.Load()[peer], *peers.Leases.Patience.Load())
+}
 
 // LeaseEvent is an event for the lease session with Peer. For a ping, Conn is the connection to respond on.
 type LeaseEvent struct {

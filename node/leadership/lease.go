@@ -118,6 +118,9 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 			}
 		}
 
+		if patience := time.Duration(lease.Patience(sessions)); patience != *loop.Patience.Load() {
+			loop.Patience.Store(new(patience))
+		}
 		if due := earliestTick(sessions, &nextTicks); due < timerAt {
 			timerAt = due
 			timer.Reset(time.Duration(due - host.Clock()))

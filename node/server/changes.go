@@ -17,6 +17,7 @@ import (
 
 // changesTimeout is how long a change feed request waits for the replicas to confirm that their writes are committed
 // (rule R51). It is short because one request covers several shards, and a stalled shard delays them all.
+// Under sustained load it grows, because they may also wait for late leases (rule R105).
 const changesTimeout = 40 * time.Millisecond
 
 // changesBytes limits the size of a response, as measured by shard.ChangeSize. It is below wire.PageBytes, because a
@@ -26,7 +27,10 @@ const changesBytes = 256 << 10
 // serveChanges responds to a change feed request with the committed writes that follow each cursor. Recent writes come
 // from the replica's memory (its request-id window), and older ones from its event log. Like a page of a list, the
 // response counts against the page limits (reservePage) until it is sent.
-func serveChanges(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
+func serveChanges(wiring *bus.Wiring, conn *bus.Conn, m *wire.Message) {
+	node, replicas := &wiring.Node, &wiring.Replicas
+	clients := &wiring.Clients
+
 	if rejection := reservePage(clients, conn, m.ID); rejection != nil {
 		bus.Deliver(conn, bus.Responses{Message: rejection})
 		return
@@ -35,7 +39,8 @@ func serveChanges(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, 
 
 	response := &wire.Message{Kind: wire.Events, ID: m.ID}
 	room := changesBytes
-	for i, reply := range queryReplicas(replicas, m.Cursors) {
+	timeout := changesTimeout + *wiring.Leases.Patience.Load()
+	for i, reply := range queryReplicas(replicas, m.Cursors, timeout) {
 		s, origin := m.Cursors[i].Shard, m.Cursors[i].Origin
 
 		if after, needed := eventLogStart(node, origin, reply); needed {
@@ -103,7 +108,7 @@ func beforeAttributes(reply shard.Reply) shard.Reply {
 
 // queryReplicas asks each cursor's replica for its changes, and returns the replies in the order of the cursors. Each
 // shard gets an equal share of changesBytes.
-func queryReplicas(replicas *bus.Replicas, cursors []wire.Cursor) []shard.Reply {
+func queryReplicas(replicas *bus.Replicas, cursors []wire.Cursor, timeout time.Duration) []shard.Reply {
 	pending := make([]chan shard.Reply, len(cursors))
 	events := make([]*replica.Event, len(cursors))
 	for i, c := range cursors {
@@ -114,7 +119,7 @@ func queryReplicas(replicas *bus.Replicas, cursors []wire.Cursor) []shard.Reply 
 	}
 	bus.SendRequests(replicas, events)
 
-	ctx, cancel := context.WithTimeout(context.Background(), changesTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 
 	replies := make([]shard.Reply, len(cursors))

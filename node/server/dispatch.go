@@ -68,7 +68,7 @@ func dispatch(wiring *bus.Wiring, from bus.Caller, m *wire.Message) *replica.Eve
 		return nil
 	case wire.Changes:
 		request := *m
-		go serveChanges(node, replicas, clients, conn, &request)
+		go serveChanges(wiring, conn, &request)
 		return nil
 	case wire.Get:
 		e.Kind = replica.GetAsked

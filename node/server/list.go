@@ -14,6 +14,9 @@ import (
 // pageTimeout is how long a client may take to read each page of a list, except the last page.
 const pageTimeout = time.Second
 
+// slotTimeout is how long a request waits for a slot of a page or a scan before it is rejected as busy.
+const slotTimeout = 200 * time.Millisecond
+
 // serveList serves a list from one scan of its shard. Each page is read while the previous one is sent. No page is sent
 // before the replica has confirmed that the scan contains only committed writes (rules R1, R2).
 func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
@@ -120,7 +123,7 @@ func encodePage(codec wire.Codec, page *wire.Message) []byte {
 // reservePage takes a slot of conn.Pages and a slot of clients.Pages. These slots limit the number of pages in
 // memory. It returns an error frame on timeout.
 func reservePage(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message {
-	timeout := time.After(replicaTimeout)
+	timeout := time.After(slotTimeout)
 
 	text := "too many pages are waiting for clients to read them"
 	rejection := bus.ErrorFrame(id, wire.Busy, text)
@@ -152,7 +155,7 @@ func reserveScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *w
 	if !bus.Offer(clients.Scans, struct{}{}) { // create a timer only if there is no free slot
 		select {
 		case clients.Scans <- struct{}{}:
-		case <-time.After(replicaTimeout):
+		case <-time.After(slotTimeout):
 			return bus.ErrorFrame(id, wire.Busy, "too many pages are waiting for disk reads")
 		}
 	}

@@ -109,7 +109,7 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 		if entry.Error == "" && r.ReadError != "" {
 			entry.Error = "cannot read a user: " + r.ReadError
 		}
-		reason := replica.NotServing(r, info.Now)
+		reason := replica.NotAccepting(r, info.Now)
 		entry.NotServing = reason != ""
 		entry.Error = cmp.Or(entry.Error, reason)
 		if entry.Error == "" && r.View.Leader == node.Self {

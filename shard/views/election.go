@@ -6,6 +6,7 @@ import (
 	"tandem/shard"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 )
 
@@ -54,6 +55,7 @@ func tick(c Service, now int64) Service {
 
 // tickLeader advances the Raft leader's clock, and makes Raft resend snapshots that may have been lost.
 func tickLeader(c Service, raftTicks, now int64) Service {
+	excuseLateVoters(&c, now)
 	for range raftTicks {
 		c.Raft.Tick()
 	}
@@ -86,13 +88,25 @@ func tickLeader(c Service, raftTicks, now int64) Service {
 	return c
 }
 
+// excuseLateVoters keeps a Raft leader from stepping down merely because the load delays its voters (rule R30). Raft's
+// own timeout cannot be changed while it runs, so this repeats each late voter's last response to a heartbeat. Such a
+// response acknowledges nothing, and Raft tolerates duplicates.
+func excuseLateVoters(c *Service, now int64) {
+	for _, id := range c.Conf.Voters {
+		silence := now - c.peers[shard.NodeOf(id)].silentSince
+		if id != c.Self && silence > c.Timing.Forget && silence < c.patience {
+			_ = c.Raft.Step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(id), Term: new(c.Term)})
+		}
+	}
+}
+
 // tickFollower runs the election timer of a node that does not lead. The node first forgets an unresponsive leader, so
 // that it may vote for another, and later campaigns itself.
 func tickFollower(c Service, now int64) Service {
 	status := c.Raft.BasicStatus()
 
 	elapsed := now - c.leaderHeardAt
-	if elapsed >= c.Timing.Forget && status.Lead != 0 {
+	if elapsed >= forgetAfter(&c) && status.Lead != 0 {
 		_ = c.Raft.ForgetLeader()
 	}
 	if elapsed < c.electionTimeout || now < c.nextCampaign || c.saving > 0 {
@@ -127,8 +141,13 @@ func electionTimeoutOf(c Service) int64 {
 		}
 	}
 
-	return c.Timing.Campaign + c.Timing.Rank*min(rank, 3) + c.Timing.Rank/2*max(0, rank-3)
+	gap := c.Timing.Rank + c.patience/4 // under load, the earlier candidate's votes take longer too
+
+	return c.Timing.Campaign + c.patience + gap*min(rank, 3) + gap/2*max(0, rank-3)
 }
+
+// forgetAfter returns how long another node may be silent before this one counts as out of contact with it.
+func forgetAfter(c *Service) int64 { return c.Timing.Forget + c.patience }
 
 // slotsAfter returns how many node numbers lie between from and node, counting upwards and wrapping around.
 func slotsAfter(from, node int) int { return (node - from - 1 + shard.MaxNodes) % shard.MaxNodes }
@@ -140,13 +159,13 @@ func slotsAfter(from, node int) int { return (node - from - 1 + shard.MaxNodes) 
 // could be committed without it ever learning the result. No node would then serve those shards.
 func hasContact(c Service, now int64) bool {
 	if c.Raft.BasicStatus().RaftState != raft.StateLeader {
-		return now-c.leaderHeardAt < c.Timing.Forget
+		return now-c.leaderHeardAt < forgetAfter(&c)
 	}
 
 	for _, voters := range [...][]uint64{c.Conf.Voters, c.Conf.VotersOutgoing} { // a joint configuration needs both
 		reachable := 0
 		for _, id := range voters {
-			if id == c.Self || now-c.lastContact[shard.NodeOf(id)] < c.Timing.Forget {
+			if id == c.Self || now-c.lastContact[shard.NodeOf(id)] < forgetAfter(&c) {
 				reachable++
 			}
 		}

@@ -228,7 +228,7 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 		c.Dropped[DropRefused]++
 	}
 
-	if !usable && now-c.leaderHeardAt >= c.Timing.Forget {
+	if !usable && now-c.leaderHeardAt >= forgetAfter(&c) {
 		_ = c.Raft.ForgetLeader()
 	}
 	if member {
@@ -269,7 +269,7 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 		// again after a delay that differs between nodes (see electionTimeoutOf).
 		if m.GetReject() && status.RaftState == raft.StateCandidate && m.GetTerm() == status.GetTerm() {
 			c.awaitingVotes = true
-			c.nextCampaign = now + c.electionTimeout - c.Timing.Campaign
+			c.nextCampaign = now + c.electionTimeout - c.Timing.Campaign - c.patience
 		}
 
 	case raftpb.MsgVote:

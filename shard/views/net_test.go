@@ -74,6 +74,8 @@ type serviceNet struct {
 	stores  byte
 	most    []uint64 // by node: the highest version that its binary supports; nil means InitialVersion
 	raise   int64    // Timing.RaiseAfter; 0 means the default
+
+	patience int64 // of every node
 }
 
 // process returns a new process on node i's store.
@@ -183,7 +185,7 @@ func (n *serviceNet) step(h happening) {
 		n.add(20*msec, happening{node: h.node, ask: true})
 		h.event = Event{Kind: ProposalAsked, Proposals: slices.Clone(at.open)}
 	}
-	h.event.Now = n.now
+	h.event.Now, h.event.Patience = n.now, n.patience
 	if h.event.Kind == Saved {
 		for _, f := range at.saving {
 			if f.Delete {

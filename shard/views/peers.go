@@ -88,7 +88,7 @@ func watchPeers(c Service, now int64) Service {
 
 // responds reports whether the Raft leader has recently heard from a node's current store.
 func responds(c *Service, node int, now int64) bool {
-	return c.State.Members[node] != 0 && (node == c.Node || now-c.peers[node].silentSince < c.Timing.Absent)
+	return c.State.Members[node] != 0 && (node == c.Node || now-c.peers[node].silentSince < c.Timing.Absent+c.patience)
 }
 
 // Responding reports, by node, whether its store takes part in the cluster. It returns nil while this node cannot tell,

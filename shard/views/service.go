@@ -133,6 +133,7 @@ type Service struct {
 	nextCampaign    int64   // earliest time at which this node may campaign (start an election) again
 	campaignedAt    int64   // when this node last campaigned because its election timeout had expired
 	electionTimeout int64   // ns after leaderHeardAt at which this node campaigns
+	patience        int64   // ns that sustained load adds to the timeouts, as of the last tick (rule R30)
 	awaitingVotes   bool    // this candidate's wait for votes can no longer be extended in this election
 	inContact       bool    // the result of hasContact at the start of this step
 
@@ -207,6 +208,7 @@ type Event struct {
 	Entry     []byte // ProposalAsked: an encoded entry to propose instead of Proposals
 	Wrote     bool   // Ticked: the store has synced some shard's writes since the last tick
 	Blocked   []int  // Ticked: the shards whose move or repair cannot advance, so that the others go first
+	Patience  int64  // Ticked: the result of lease.Patience
 	Unhealthy bool
 	Member    uint64
 	To        int

@@ -139,3 +139,26 @@ func TestServiceLeaderThatStepsDownStandsAgain(t *testing.T) {
 		t.Error("the former leader did not campaign within 30 ms")
 	}
 }
+
+// Under sustained load, a silence within the patience costs no election, but a dead leader is still replaced (rule R30).
+func TestRaftKeepsItsLeaderUnderLoad(t *testing.T) {
+	n := newServiceNet(t, 3, 1)
+	n.same()
+	lead := n.mustLead()
+	n.patience = 600 * msec
+	n.run(50*msec, nil)
+
+	n.cut = func(_, _ int) bool { return true }
+	lost := func() bool {
+		return slices.ContainsFunc(n.nodes, func(at *serviceNode) bool { return at.service.Lead == 0 })
+	}
+	if n.run(500*msec, lost) {
+		t.Fatal("a node lost its Raft leader in a silence of 500 ms")
+	}
+
+	n.cut = nil
+	n.kill(lead)
+	if !n.run(1000*msec, n.replaced(lead)) {
+		t.Error("no other leader a second after the leader was killed")
+	}
+}

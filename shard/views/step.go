@@ -20,6 +20,9 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		return c, out
 	}
 
+	if e.Kind == Ticked {
+		c.patience = e.Patience
+	}
 	c.electionTimeout = electionTimeoutOf(c)
 	c.inContact = hasContact(c, e.Now)
 
