@@ -8,13 +8,14 @@ import (
 )
 
 const (
-	latencyBudget = 240 * ms // of every request in a single-fault run; it is a real gateway's deadline
-	raceBudget    = 500 * ms // of a write that has an excuse
+	latencyBudget = 240 * ms  // of every request in a single-fault run on a quiet machine
+	raceBudget    = 500 * ms  // of a write that has an excuse
+	busyBudget    = 5000 * ms // of every request beside a noisy neighbour; it is a real gateway's deadline
 )
 
 // budgetOf returns how long a client waits for a request.
 func (w *simWorld) budgetOf(op *simOp) int64 {
-	if w.plan.single && w.excuseOf(op) == "" {
+	if w.plan.single && !w.plan.noisy && w.excuseOf(op) == "" {
 		return latencyBudget
 	}
 
@@ -79,6 +80,13 @@ func (w *simWorld) hasSlowDisk(s int) bool {
 	return w.nodes[first].slowed || w.nodes[second].slowed
 }
 
+// hasStalledDisk reports whether the fault stall has struck a replica of shard s. Its takeover waits for --slow-disk
+// and then for a promise, which leaves enough of the latency budget for one step, but not for several.
+func (w *simWorld) hasStalledDisk(s int) bool {
+	first, second := w.pairOf(s)
+	return w.nodes[first].stalled || w.nodes[second].stalled
+}
+
 // excuseOf returns why a write of several steps is outside the latency bound, or "" if it is not.
 func (w *simWorld) excuseOf(op *simOp) exemption {
 	if op.step == nil || len(op.step.job.steps) == 1 {
@@ -87,11 +95,12 @@ func (w *simWorld) excuseOf(op *simOp) exemption {
 	j := op.step.job
 	delayed := slices.ContainsFunc(j.steps, func(s *simOp) bool { return s.attempts > 1 })
 	onSlowDisk := slices.ContainsFunc(j.steps, func(s *simOp) bool { return w.hasSlowDisk(s.shard) })
+	metStall := slices.ContainsFunc(j.steps, func(s *simOp) bool { return s.attempts > 1 && w.hasStalledDisk(s.shard) })
 
 	switch {
 	case op.lostRace:
 		return lateAfterRace
-	case w.plan.faults[0] == slowReads, delayed && onSlowDisk:
+	case w.plan.faults[0] == slowReads, delayed && onSlowDisk, metStall:
 		return lateSteps
 	case delayed && w.newest().Constraints.Revision != j.revision: // it has had to start again (rule R70)
 		return lateConstraint

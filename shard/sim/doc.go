@@ -1,7 +1,6 @@
 // Package sim is a deterministic simulator, and consists only of tests. Each run simulates a cluster of 3 to 8 nodes,
 // in virtual time and on one goroutine, and injects network, disk and clock faults. Its options and its seed determine
-// it completely. Without options, the cluster is the product's: it has witnesses and the latest protocol,
-// except that only runs with unique arrays activate version 8.
+// it completely. Without options, the cluster is the product's: it has witnesses and the newest protocol.
 //
 // The nodes run the real state machines (replica.Step, lease.Step and views.Step). The simulator checks their
 // invariants after every step, and the clients' history for linearizability at the end.
@@ -17,6 +16,9 @@
 // disks, and wiped or stale stores. Even seeds inject many faults, odd seeds one. Some runs aim at critical moments,
 // such as a barrier or a snapshot. One in 32 begins with a disaster and an operator's accept-loss, discard or recover;
 // the checks then forget the writes that the command gave up. TCP is not simulated.
+//
+// On the newest protocol, a quarter of the runs with many faults also have a noisy neighbour, whose delays exceed a
+// lease (noise_test.go). A power loss can also be a reboot, which erases the request ids (reboot_test.go).
 //
 // The runs of recovery_test.go instead have two or three faults that may last or destroy data, and an operator who
 // follows the status's advice. recovery_check_test.go lists their further checks.
@@ -37,23 +39,24 @@
 //     verified or dropped, and every free value can be taken.
 //   - With a single fault, every request completes within 240 ms, including lookups and writes of unique values.
 //     Every shard stays on two disks.
+//   - Beside a noisy neighbour, every request completes within 5 s, also while a node stops and returns. The noise
+//     changes no view and no Raft leader.
 //
 // # Exemptions
 //
 // A request may be late if all disks or CPUs are slow, if it meets both a fault and a cutover or a changed constraint,
-// or if it needs several steps on a slow disk or after a lost race. A shard skips checks after more faults than the
-// protocol tolerates, or after a silent or accepted loss. The other shards are still checked, except for unique values,
-// which span them all. exemptions_test.go names each case, with the share of runs above which the simulator fails.
+// or if it needs several steps on a slow or stalled disk, or after a lost race. A shard skips checks after more faults
+// than the protocol tolerates, or after a silent or accepted loss. The other shards are still checked, except for unique
+// values, which span them all. exemptions_test.go names each case, with the share of runs above which the simulator
+// fails.
 //
 // # Known failures
 //
 // These runs fail TestSimReplay. None loses a write. A change of the protocol alters every run, so a seed that
 // passes again proves no fix.
 //
-//   - -sim.with=unique-arrays -sim.seed=289: the takeover after a disk's stall takes over 200 ms, which can leave too
-//     little time for the other steps of a write of unique values.
-//   - -sim.with=resize -sim.seed=1803086000523, and -sim.with=resize,previous -sim.seed=1863215541537: a node of a
-//     new cluster crashes before witnesses are active, which leaves a shard on one disk.
-//   - -sim.with=healing -sim.seed=607987825723234440: after four faults, a replacement waits for a nearly full node,
-//     whose own replacement is refused meanwhile. The operator of this run frees no space.
+//   - -sim.with=resize,protocol-7 -sim.seed=1803086000523, and -sim.with=resize,previous -sim.seed=1863215541537: a
+//     node of a new cluster crashes before witnesses are active, which leaves a shard on one disk.
+//   - -sim.with=healing,protocol-7 -sim.seed=607987825723234440: after four faults, a replacement waits for a nearly
+//     full node, whose own replacement is refused meanwhile. The operator of this run frees no space.
 package sim

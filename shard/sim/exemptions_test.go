@@ -18,7 +18,7 @@ const (
 	lateInCutover  exemption = "late: a request waits for a cutover and a fault"
 	lateConstraint exemption = "late: the constraints change during a fault"
 	lateAfterRace  exemption = "late: a write loses a race for a unique value"
-	lateSteps      exemption = "late: the steps for a unique value wait for slow disks"
+	lateSteps      exemption = "late: the steps for a unique value wait for a slow or stalled disk"
 )
 
 // Shards that may be on one disk after a single fault.
@@ -39,6 +39,7 @@ const (
 // Shards that are exempt from some checks.
 const (
 	strandedBackup exemption = "no repair: the backup's new store must wait for an operator"
+	highBase       exemption = "no takeover: a rebooted leader cannot give the witness what its backup lacks"
 	silentLoss     exemption = "no check of the disks: one has silently lost writes"
 	acceptedLoss   exemption = "no earlier history: an operator has accepted a loss"
 	unnoticedLoss  exemption = "no R74: the better copy has only just been destroyed"
@@ -62,6 +63,7 @@ var maxShare = map[exemption]struct{ product, other float64 }{
 	staleTakeover:  {0.5, 1},
 	divergence:     {2, 8},
 	strandedBackup: {0.5, 6},
+	highBase:       {2, 2},
 	silentLoss:     {24, 24},
 	acceptedLoss:   {22, 50},
 	unnoticedLoss:  {0.5, 0.5},

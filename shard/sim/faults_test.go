@@ -37,6 +37,7 @@ const (
 	slowDisk          fault = "every write to one disk is slow"
 	slowData          fault = "slow data connection with fast pings"
 	saturated         fault = "all CPUs are saturated"
+	noisyNeighbour    fault = "a noisy neighbour delays leases beyond their end, and a node stops and returns"
 	twoPauses         fault = "a brief pause, then a long one"
 	hungReads         fault = "file reads hang"
 	failedReads       fault = "file reads fail"
@@ -361,7 +362,7 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 		w.slow[number][other] = 20*ms + w.delay(100*ms)
 		w.after(lasts, func() { w.slow[number][other] = 0 })
 	case stall:
-		n.disk.slow = 300 * ms
+		n.disk.slow, n.stalled = 300*ms, true
 		if w.plan.single {
 			n.disk.hungUntil = w.now + lasts
 		}

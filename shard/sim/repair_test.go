@@ -165,7 +165,8 @@ func (w *simWorld) checkSnapshotWindow(n *simNode, s int) {
 			continue
 		}
 
-		if !replica.Remembers(&log.Window, op.change.Request) {
+		at := shard.Position{Epoch: op.reply.Record.Epoch, LSN: op.reply.Record.LSN}
+		if !replica.Remembers(&log.Window, op.change.Request) && !w.isForgotten(s, at) {
 			w.fail("node %d shard %d: the replica at LSN %d is missing the request id of LSN %d",
 				n.number, s, log.Submitted, op.reply.Record.LSN)
 		}

@@ -19,6 +19,7 @@ type simLedger struct {
 	reigns    []*simReign     // the log with which each epoch's leader began
 	proposed  []shard.View    // every view that was proposed
 	givenOut  map[uint64]bool // by epoch: the witness has given out its suffix
+	highBase  uint64          // the last naming of a witness whose suffix begins after the end of the backup's log
 	corrupted bool            // a fault has corrupted a replica
 }
 
@@ -290,6 +291,9 @@ func (w *simWorld) checkSuffixIn(s int, v shard.View, k *simShard) {
 	for _, node := range []int{v.Leader, v.Backup} {
 		switch d := w.copyOn(node, s); {
 		case d == nil:
+		case !holds(d.history, d.last, base) && node == v.Backup && w.isForgotten(s, base):
+			w.exempt(highBase)
+			l.highBase = v.Witness.Named
 		case !holds(d.history, d.last, base):
 			w.fail("R44: node %d lacks the write %+v of shard %d, which the suffix follows in the view %+v", node, base, s, v)
 		case !holds(d.history, d.last, l.served) && !k.inSuffix(l.served):
@@ -311,6 +315,8 @@ func (w *simWorld) checkRefusal(n *simNode, r *replica.State) {
 	switch {
 	case diverged:
 		w.counters["witness: a backup has an abandoned write"]++
+	case w.ledgers[r.Shard].highBase == r.View.Witness.Named:
+		w.counters["witness: a backup does not reach the suffix of a rebooted leader"]++
 	case r.Doubtful:
 		w.counters["witness: a doubtful backup cannot use the suffix"]++
 	case !w.trustsDisks(r.Shard):

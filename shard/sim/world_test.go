@@ -80,6 +80,7 @@ type plan struct {
 	scrubs          bool        // leaders scrub continuously
 	altered         int         // percentage of snapshot chunks that are lost or modified
 	diverges        bool        // one shard's replicas diverge, and only the handling of that is checked
+	noisy           bool        // a noisy neighbour delays all frames between nodes
 	oldPeers        bool        // each node treats its peers as running a release without scrubs
 	outage          int64       // how long all nodes but one are paused
 	slots           int         // number of machines, which exceeds layout.Nodes if nodes can be added
@@ -254,7 +255,8 @@ func planOf(r run) (p plan, rng, times *rand.Rand) {
 	}
 
 	p = planFaults(seed, rng, times)
-	for _, feature := range []func(options, uint64, plan) plan{planCluster, planCommand, planIndexes, planEventLog, planUnique} {
+	for _, feature := range []func(options, uint64, plan) plan{planCluster, planCommand, planIndexes, planEventLog, planUnique,
+		planNoise} {
 		p = feature(r.options, seed, p)
 	}
 
@@ -419,7 +421,12 @@ func (w *simWorld) run() *simWorld {
 	if w.plan.resizes {
 		w.after(100*ms, w.operate)
 	}
+	if w.plan.noisy {
+		w.addNoise(w.now)
+	}
 	switch {
+	case w.plan.single && w.plan.noisy:
+		w.after(noiseRamp, w.outlastNoise)
 	case w.plan.single && w.plan.slots > w.plan.layout.Nodes: // a trigger usually injects the fault earlier
 		w.after(500*ms+w.delay(1500*ms), w.injectOnce)
 	case w.plan.single:
