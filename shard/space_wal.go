@@ -15,7 +15,7 @@ const (
 	MinSegmentBytes = 64 << 10
 	MaxSegmentBytes = 4 << 20
 
-	// lightSegmentBytes is the least size while writes fill segments. A write waits for the start of a segment, which
+	// lightSegmentBytes is the least size while users write. A write waits for the start of a segment, which
 	// must be too rare to show in the 99th percentile. The smallest segment holds 14 writes, and this one 254.
 	lightSegmentBytes = 1 << 20
 
@@ -26,12 +26,19 @@ const (
 // NextSegmentBytes returns the size of the segment that follows one of current bytes, if the WAL has just filled the
 // given bytes in took ns. Sizes are powers of two, so that a steady load can reuse its files.
 func NextSegmentBytes(current, filled, took int64) int64 {
-	if filled == 0 {
-		return MinSegmentBytes
-	}
 	size := min(filled*segmentSpan/max(took, 1), segmentGrowth*current, MaxSegmentBytes)
 
-	return 1 << (bits.Len64(uint64(max(size, lightSegmentBytes))) - 1)
+	return 1 << (bits.Len64(uint64(max(size, MinSegmentBytes))) - 1)
+}
+
+// LeastSegmentBytes returns the least size of the segment that follows a full one, idle ns after a user's last write.
+// Only those writes have an allowance in SpaceLimit, so Raft's alone must not enlarge the WAL of a cluster at rest.
+func LeastSegmentBytes(idle int64) int64 {
+	if idle >= KeepLogFor {
+		return MinSegmentBytes
+	}
+
+	return lightSegmentBytes
 }
 
 // EndsSegmentEarly reports whether to replace a segment of the given age in ns by the smallest one, before it is full,
@@ -39,8 +46,8 @@ func NextSegmentBytes(current, filled, took int64) int64 {
 func EndsSegmentEarly(age int64, flushedSince bool) bool { return flushedSince && age >= FlushIdle }
 
 // LogIsOversized reports whether the WAL must shrink to stay within SpaceLimit, because writes have stopped or slowed
-// down. Steady writes never cause that, or they would keep waiting for new segments. idle is the time in ns since the
-// last write. overhead is the size of the current segment, the spare, and the segments that OverdueLog counts.
+// down. Steady writes never cause that, or they would keep waiting for new segments. idle is the time in ns since a
+// user's last write. overhead is the size of the current segment, the spare, and those that OverdueLog counts.
 func LogIsOversized(idle, overhead int64) bool {
 	return idle >= KeepLogFor || overhead > MaxSegmentBytes
 }

@@ -54,13 +54,13 @@ func TestLightWritesFlushOnlyIfTheirLogMatters(t *testing.T) {
 
 func TestSegmentsFollowTheWrites(t *testing.T) {
 	for name, c := range map[string]struct{ currentKiB, filledKiB, tookMs, wantKiB int64 }{
-		"the first":          {0, 0, 0, 64},
-		"a trickle":          {64, 64, 60_000, 1024},
-		"a few quick writes": {64, 64, 1, 1024},
-		"a burst":            {1024, 1024, 1, 4096},
-		"steady writes":      {2048, 2048, 1500, 2048},
-		"fewer writes":       {4096, 4096, 7000, 1024},
-		"a huge batch":       {9000, 9000, 0, 4096},
+		"the first":             {0, 0, 0, 64},
+		"a trickle":             {64, 64, 60_000, 64},
+		"a burst":               {64, 64, 1, 256},
+		"the spare for a burst": {256, 64, 1, 1024},
+		"steady writes":         {512, 512, 1500, 512},
+		"fewer writes":          {4096, 4096, 7000, 1024},
+		"a huge batch":          {9000, 9000, 0, 4096},
 	} {
 		if got := NextSegmentBytes(c.currentKiB<<10, c.filledKiB<<10, c.tookMs*1e6); got != c.wantKiB<<10 {
 			t.Errorf("%s: got %d bytes, want %d KiB", name, got, c.wantKiB)

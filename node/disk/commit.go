@@ -107,6 +107,9 @@ func finishCommit(storage *bus.Storage, w *walLoop, positions []bus.StoredPositi
 	storage.IndexUpdates <- bus.IndexUpdate{Sequence: c.note.Sequence, Positions: positions}
 	for i := range c.group {
 		report.Entries += c.group[i].Entries
+		if c.group[i].Entries > 0 || c.group[i].Suffix.End > 0 {
+			w.userWroteAt = now
+		}
 		bus.Offer(c.group[i].Done, struct{}{}) // Done is mostly nil: few parts have a waiter
 	}
 	if len(positions) > 0 {

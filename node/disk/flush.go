@@ -53,7 +53,7 @@ func advanceFlush(storage *bus.Storage, w *walLoop, work *walWork) (rotate bool)
 	case work.tick:
 		w.flush = flushIfDue(storage, w.flush, w.synced.Sequence, work.began)
 		current := store.StateOf(w.log)
-		oversized := shard.LogIsOversized(work.began-w.flush.lastWrite, current.Bytes+*storage.SurplusWAL.Load())
+		oversized := shard.LogIsOversized(work.began-w.userWroteAt, current.Bytes+*storage.SurplusWAL.Load())
 		return isSealed(w.sealing) || (oversized && shard.EndsSegmentEarly(work.began-w.rotatedAt, current.Outdated))
 	}
 

@@ -72,6 +72,23 @@ func TestLightWritesRarelyStartASegment(t *testing.T) {
 	}
 }
 
+// A new cluster has no allowance for the writes that found it.
+func TestRaftsWritesDoNotEnlargeTheWAL(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	startDisk(t, w)
+
+	for len(w.ClosedSegments) == 0 {
+		stored := make(chan struct{}, 1)
+		w.Disk <- []store.Part{store.ProbePart(stored)}
+		<-stored
+		time.Sleep(150 * time.Millisecond)
+	}
+	if closed := <-w.ClosedSegments; closed.Spare > shard.MinSegmentBytes {
+		t.Errorf("got the size %d for the next segments, want the smallest", closed.Spare)
+	}
+}
+
 // The writes never pause for an idle flush, are too few for one by size, and do not fill the burst's last segment.
 func TestTheWALShrinksUnderATrickleAfterABurst(t *testing.T) {
 	t.Parallel()
