@@ -7,7 +7,7 @@ import (
 	"tandem/shard/replica"
 )
 
-// This file has the noisy neighbour, beside which round trips take longer than a lease (rules R30, R105).
+// This file has the noisy neighbour, beside which round trips take longer than a lease (rules R30, R107).
 
 // noiseRamp is how long the noise takes to reach its full strength. Nodes take a sudden silence for a failure.
 const noiseRamp = 1200 * ms
