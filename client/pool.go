@@ -18,7 +18,7 @@ func newPool(size int) wavePool {
 }
 
 // take waits for a slot, which the caller must give back, and returns an idle wave or nil. The wait needs no timeout:
-// callers are served in order, and those ahead reach their deadline first.
+// callers are served in order, and those ahead end within router.ListDeadline.
 func take(ctx, life context.Context, pool wavePool) (*router.Wave, error) {
 	for life.Err() == nil {
 		if ctx.Err() != nil {
