@@ -51,7 +51,10 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, upgrade *up
 	disks := slices.ContainsFunc(trials, func(t fault.Trial) bool {
 		return fault.IsDisk(t.Kind) || t.Kind == fault.KindNoisyStall
 	})
-	unproxied := fault.IsResize(trials[0].Kind) // "bench resize" cuts no connections
+	// Neither "bench resize" nor a noisy neighbour cuts connections. The neighbour would also starve bench's proxies,
+	// and so add a stalling network to its fault.
+	onlyNoisy := !slices.ContainsFunc(trials, func(t fault.Trial) bool { return t.Kind != fault.KindNoisy })
+	unproxied := fault.IsResize(trials[0].Kind) || onlyNoisy
 
 	var own rig.Cluster
 	own.End = func() {}
