@@ -77,8 +77,8 @@ func TestALateRequestPausesLonger(t *testing.T) {
 	}
 }
 
-func TestADiskErrorEndsALateRequest(t *testing.T) {
-	for now, want := range map[int64]error{onTime: nil, late: ErrUnavailable} {
+func TestADiskErrorEndsARequestOnlyAfterASlowTakeover(t *testing.T) {
+	for now, want := range map[int64]error{onTime: nil, int64(time.Second): nil, late: ErrUnavailable} {
 		w, e := pendingWrite(now)
 		scheduleOrGiveUp(&Router{Config: patientConfig()}, &w.Operations[0], diskError, false, e)
 

@@ -68,7 +68,7 @@ var failures = map[failure]struct {
 	overdue:     {phase: "busy_node", notExecuted: true},
 	busy:        {phase: "busy_node", notExecuted: true},
 	ambiguous:   {phase: "busy_node"},
-	diskError:   {phase: "broken_disk"},
+	diskError:   {phase: "broken_disk", polls: true},
 }
 
 const (
@@ -127,8 +127,10 @@ func scheduleOrGiveUp(router *Router, op *Operation, failed failure, overBudget 
 		op.retry.due += int64(min(late/latePauseDivisor, maxLatePause))
 	}
 
-	// Waiting cures no full disk, and the waiting writes would crowd out a gateway's reads.
-	diskStillFails := failed == diskError && late > 0 && !router.Config.Paced
+	// A node whose disk fails is replaced, but on a busy machine not within the budget. If the error outlasts that too,
+	// no other disk can help, and the waiting writes would crowd out a gateway's reads.
+	diskStillFails := failed == diskError && late > 0 && !router.Config.Paced &&
+		time.Duration(e.now-op.timing.Start) > shard.StuckFor+slackFactor*Slack(e.set.Nodes)
 	if expired := e.now >= e.deadline; expired || diskStillFails || op.retry.persistent >= replicasPerShard {
 		op.Outcome.Err = FailureError(expired, op.timing.LastError)
 	}
