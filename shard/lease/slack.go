@@ -1,5 +1,7 @@
 package lease
 
+import "tandem/shard"
+
 // Slack is the extra time that a session adds to its timeouts while pings are slow (rule R30). Durations are in ns.
 const (
 	idleRoundTrip = 5 * 1000 * 1000    // round trips up to this long add no slack
@@ -28,11 +30,16 @@ type Load struct {
 
 // nextLoad returns the load estimate after an event. A pong adds its round trip, but round trips that overlap count
 // only once, because a single pause delays them all.
+//
+// A pause of this process counts as two slow round trips. If the load begins abruptly, the connections time out before
+// any pong can report it, and they would go on doing so for lack of slack.
 func nextLoad(p *Session, e *Event) Load {
-	if e.Kind == LinkBroken && !e.TimedOut {
+	switch {
+	case e.Kind == LinkBroken && !e.TimedOut:
 		return Load{}
-	}
-	if e.Kind != PongReceived || e.Store != p.Store || e.At < p.Load.SampledAt {
+	case pauseBefore(p, e) > 0:
+		return Load{SlowShare: p.Load.SlowShare + 2*(1-p.Load.SlowShare)/loadWindow, SampledAt: p.Load.SampledAt}
+	case e.Kind != PongReceived || e.Store != p.Store || e.At < p.Load.SampledAt:
 		return p.Load
 	}
 
@@ -44,15 +51,28 @@ func nextLoad(p *Session, e *Event) Load {
 	return Load{SlowShare: p.Load.SlowShare + (slow-p.Load.SlowShare)/loadWindow, SampledAt: e.Now}
 }
 
+// pauseBefore returns how long this process was paused before a tick, or 0.
+func pauseBefore(p *Session, e *Event) int64 {
+	if gap := e.Now - p.LastTick; e.Kind == Ticked && p.LastTick > 0 && gap > shard.PauseGap {
+		return gap
+	}
+
+	return 0
+}
+
 // nextSlack returns the time, in ns, to add to the timeouts for the peer (rule R30). On a saturated machine, pings slow
 // down well before any of them times out. The slack therefore follows their round-trip times, as TCP's retransmission
 // timeout does. p.Load must not include the event yet.
 func nextSlack(p *Session, e *Event) int64 {
 	calm := p.Load.SlowShare < calmLoad
+	sustained := p.Load.SlowShare >= sustainedLoad
+	pause := pauseBefore(p, e)
 
 	switch {
 	case e.Kind == LinkBroken && !e.TimedOut: // the peer closed the connection, so it has probably exited
 		return 0
+	case pause > 0 && sustained: // in a round trip, both processes may be paused twice
+		return max(p.Slack, min(4*pause, maxSlack))
 	case e.Kind == Ticked && calm && p.Slack > briefSlack:
 		return max(briefSlack, p.Slack-(e.Now-p.LastTick)/calmDecay)
 	case e.Kind == Ticked:
@@ -63,7 +83,6 @@ func nextSlack(p *Session, e *Event) int64 {
 
 	trip := e.Now - e.At
 	wanted := slackFactor * (trip - idleRoundTrip)
-	sustained := p.Load.SlowShare >= sustainedLoad
 
 	// Unlike a round trip, the silence before this pong also covers pings that were lost with a connection.
 	silence := e.Now - p.Load.SampledAt

@@ -60,3 +60,16 @@ func TestLoadDelaysTheVerdictOnADisk(t *testing.T) {
 		t.Errorf("got %+v, want this disk to count as faster, but not within 200 ms of the peer's stall", o)
 	}
 }
+
+func TestRepeatedPausesRaiseTheSlackWithoutAPong(t *testing.T) {
+	for pauses, want := range map[int64]int64{2: 0, 6: 800 * ms} {
+		p := loaded(0, 0)
+		for i := range pauses {
+			p, _ = stepAll(p, Event{Kind: Ticked, Now: (1200 + 200*i) * ms})
+		}
+
+		if p.Slack != want {
+			t.Errorf("%d pauses of 200 ms: got a slack of %d ms, want %d", pauses, p.Slack/ms, want/ms)
+		}
+	}
+}
