@@ -160,7 +160,7 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 	}
 
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxRequests: c.MaxRequests,
-		MaxConnections: c.MaxConnections, Deadline: budgetOf(c)}, m)
+		MaxConnections: c.MaxConnections, Deadline: budgetOf(c), Intake: intake}, m)
 	nodes := router.Start(routerConfigOf(c, traces != nil), members, layout, source, admission.ForRouter(gate),
 		metrics.ForRouter(m), log)
 

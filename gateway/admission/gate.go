@@ -48,12 +48,14 @@ type Config struct {
 	MaxRequests    int // 0 selects a default based on the number of CPUs
 	MaxConnections int
 	Deadline       time.Duration
+	Intake         *Intake // may be nil
 }
 
 // Gate limits the requests in flight: each request must Enter it, and is started, queued or rejected.
 type Gate struct {
 	LateAt atomic.Pointer[delays.Log] // when applications' reads or writes ended late
 
+	intake    *Intake
 	inbox     chan message         // to runGate
 	busy      atomic.Pointer[bool] // published by runGate, so that the router need not wait for it
 	laneNodes int
@@ -64,6 +66,7 @@ type Gate struct {
 // most seven eighths of the allowed connections.
 func NewGate(c Config, m metrics.Metrics) *Gate {
 	g := &Gate{inbox: make(chan message, 1<<10), laneNodes: max(c.Nodes, minLaneNodes), metrics: newGateMetrics(m)}
+	g.intake = c.Intake
 	g.busy.Store(new(false))
 	g.LateAt.Store(&delays.Log{})
 	go runGate(g, admit.Limits{
@@ -121,6 +124,17 @@ func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 		g.metrics.queueTimes[t.Class].Observe(time.Duration(d.at - queued).Seconds())
 	}
 
+	// The first late requests of an overload look like those after a stall. So let the gate see what is behind them: by
+	// the next round of the Intake that has been read from the sockets, and a second pass then queues behind it all.
+	if needsPatience := t.Patience > 0 && d.at > d.startBy-t.Patience; needsPatience && d.verdict == admit.Start {
+		AwaitIntake(g.intake)
+		AwaitIntake(g.intake)
+		if isOverloaded(g, p.reply) {
+			g.inbox <- message{kind: finish, ticket: t}
+			d.verdict, t.Patience = admit.Late, 0
+		}
+	}
+
 	*p = Pass{Ticket: t, Verdict: d.verdict, reply: p.reply}
 	if d.verdict == admit.Start {
 		p.Started = d.at
@@ -130,6 +144,11 @@ func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 	countRejection(g, t.Class, d.verdict)
 
 	return false
+}
+
+func isOverloaded(g *Gate, reply chan decision) bool {
+	g.inbox <- message{kind: askOverload, reply: reply}
+	return (<-reply).overloaded
 }
 
 // awaitTurn returns the verdict on a queued ticket. It withdraws the ticket if maxWait passes or r is canceled first.

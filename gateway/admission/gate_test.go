@@ -20,3 +20,34 @@ func TestAReloadCanShortenTheDeadline(t *testing.T) {
 		t.Errorf("got the verdict %d", pass.Verdict)
 	}
 }
+
+func TestALateRequestWaitsForTheBacklogBehindIt(t *testing.T) {
+	const deadline = int64(time.Second)
+
+	for behind, want := range map[int]admit.Verdict{0: admit.Start, 100: admit.Late} {
+		intake := &Intake{tokens: make(chan intakeToken)}
+		g := NewGate(Config{MaxRequests: 100, Deadline: time.Duration(deadline), Intake: intake}, metrics.New())
+		late := admit.Ticket{Cost: 1, Deadline: host.Clock(), Patience: int64(time.Hour)}
+
+		verdict := make(chan admit.Verdict)
+		go func() {
+			var pass Pass
+			Enter(g, &pass, late, &http.Request{})
+			verdict <- pass.Verdict
+		}()
+
+		select {
+		case intake.tokens <- intakeToken{}:
+		case got := <-verdict:
+			t.Fatalf("got the verdict %d without a wait", got)
+		}
+		for range behind {
+			g.inbox <- message{kind: arrive, ticket: late, reply: make(chan decision, 2)}
+		}
+		intake.tokens <- intakeToken{}
+
+		if got := <-verdict; got != want {
+			t.Errorf("%d requests behind it: got the verdict %d, want %d", behind, got, want)
+		}
+	}
+}

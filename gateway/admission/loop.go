@@ -33,6 +33,7 @@ const (
 	askTurn
 	endTurn
 	setDeadline
+	askOverload
 )
 
 // decision is the reply to a message. Its times are in ns on the boot-time clock.
@@ -40,7 +41,7 @@ type decision struct {
 	verdict     admit.Verdict
 	at, startBy int64
 	hasRoom     bool // for hold and retry
-	overloaded  bool // for arrive
+	overloaded  bool // for arrive and askOverload
 }
 
 // runGate owns the state of a gate. It never waits for a caller.
@@ -138,6 +139,10 @@ func handle(gate admit.Gate, m message, now int64) admit.Gate {
 
 	case retry:
 		gate, d.hasRoom = admit.SpendRetry(gate)
+		m.reply <- d
+
+	case askOverload:
+		d.overloaded = admit.IsOverloaded(&gate, d.at)
 		m.reply <- d
 
 	case setDeadline:

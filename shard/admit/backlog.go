@@ -12,8 +12,11 @@ const (
 
 // backlog is what a gate knows about its overload.
 type backlog struct {
-	recent          float64 // about how many requests reached the machine in the last Limits.Deadline
-	countedAt       int64
+	// surplus is how many more requests have reached the machine than a slow machine may be left to work off, which is
+	// half of Limits.InFlight in each Limits.Deadline. It is a leaky bucket that runs on the times of arrival.
+	surplus   float64
+	arrivedAt int64 // of the latest request
+
 	overloadedUntil int64
 }
 
@@ -22,27 +25,29 @@ type backlog struct {
 func IsOverloaded(g *Gate, now int64) bool { return now < g.backlog.overloadedUntil }
 
 // watchBacklog counts a request that reached the machine age ns ago. A stall makes requests as late as an overload
-// does, but leaves few of them waiting. So the gate is overloaded only if half of Limits.InFlight are queued, or if as
-// many are unfinished and they arrive fast enough to have gathered within one deadline.
+// does, but leaves few of them waiting. So the gate is overloaded only if half of Limits.InFlight are queued, or if
+// requests pile up while they arrive fast enough for as many to gather within one deadline.
+//
+// The rate at which the gate sees requests says nothing: it is high after a stall, and low when the gateway is swamped.
 func watchBacklog(g *Gate, class Class, age, now int64) {
 	if class == Lines { // their batch has been counted
 		return
 	}
 
-	// The requests that are read at once after a stall have arrived over its whole length, so old ones count less.
-	b, window := &g.backlog, float64(g.Limits.Deadline)
-	b.recent *= max(0, 1-float64(now-b.countedAt)/window)
-	b.recent += window / max(float64(age), window)
-	b.countedAt = now
+	b, many := &g.backlog, g.Limits.InFlight/2
+	elapsed := max(now-age-b.arrivedAt, 0)
+	b.arrivedAt += elapsed
+	leaked := float64(many) * float64(elapsed) / float64(g.Limits.Deadline)
+	b.surplus = min(max(b.surplus-leaked, 0)+1, float64(many))
+	arriveFast := b.surplus >= float64(many)/2
 
 	queued := g.Held - g.Queued[Lines]
 	for _, n := range g.Queued {
 		queued += n
 	}
-	unread := b.recent * min(float64(age)/window, 1) // by Little's law
-	unfinished := float64(queued+g.InFlight) + unread
+	pileUp := queued+g.InFlight >= many || age > g.Limits.Deadline/2 // the gate cannot count the unread ones
 
-	if max(float64(queued), min(unfinished, b.recent)) >= float64(g.Limits.InFlight)/2 {
+	if queued >= many || (arriveFast && pileUp) {
 		b.overloadedUntil = now + overloadLasts
 	}
 }

@@ -64,6 +64,11 @@ func TestAnOverloadIsShedAsWithoutPatience(t *testing.T) {
 				m.arrive(Ticket{Class: Write, Node: i % 3, Cost: 1, Deadline: arrived + deadline, Patience: patience})
 			}
 		},
+		"the gateway is swamped, and reads only a few": func(m *model, patience int64) {
+			for i := range 2 {
+				m.arrive(Ticket{Class: Write, Node: i, Cost: 1, Deadline: m.now/10 + deadline, Patience: patience})
+			}
+		},
 	} {
 		strict, patient := &model{t: t, gate: newGate(1000)}, &model{t: t, gate: newGate(1000)}
 		strict.run(600, -1, func() { offer(strict, 0) })
