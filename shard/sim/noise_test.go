@@ -12,12 +12,16 @@ import (
 // noiseRamp is how long the noise takes to reach its full strength. Nodes take a sudden silence for a failure.
 const noiseRamp = 1200 * ms
 
-// planNoise adds the noise to a quarter of the runs with many faults, and reserves some others for it.
+// planNoise adds the noise to a quarter of the runs with many faults, and reserves some others for it. In another
+// quarter, the replicas overestimate the load.
 func planNoise(o options, seed uint64, p plan) plan {
 	ordinary := p.script == "" && p.command == "" && p.outage == 0 && !p.diverges && !p.unequal
 
 	switch {
-	case o.has(earlier) || !ordinary:
+	case o.has(earlier):
+	case p.script == sealedWitness, ordinary && seed%8 == 6: // a replaced leader still expects its lease
+		p.patience = 970 * ms
+	case !ordinary:
 	case o == product && seed%64 == 15:
 		p.noisy, p.faults = true, []fault{noisyNeighbour}
 		p.length, p.budget, p.aloneAfter = 12_000*ms, busyBudget, 1000*ms
