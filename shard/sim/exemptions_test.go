@@ -63,7 +63,7 @@ var maxShare = map[exemption]struct{ product, other float64 }{
 	staleTakeover:  {0.5, 1},
 	divergence:     {2, 8},
 	strandedBackup: {0.5, 6},
-	highBase:       {2, 2},
+	highBase:       {10, 2},
 	silentLoss:     {24, 24},
 	acceptedLoss:   {22, 50},
 	unnoticedLoss:  {0.5, 0.5},

@@ -8,6 +8,12 @@ import (
 
 // This file has the reboot of a machine, which empties its request-id windows: their times are from the former clock.
 
+// shardRequest identifies a write. The request ids of reservations are unique only within their shard.
+type shardRequest struct {
+	shard   int
+	request shard.RequestID
+}
+
 // reboot makes a node that starts after a power loss forget all request ids. A real reboot outlasts every request. So
 // while a client may still repeat a write that the node has stored, this counts as a restart of the process instead.
 // So it does if the windows are all that the feed has: its consumers would have read them during a real reboot.
@@ -17,13 +23,14 @@ func (w *simWorld) reboot(n *simNode) {
 		return
 	}
 
-	stored := map[shard.RequestID]bool{}
-	for _, d := range n.disk.shards {
+	stored := map[shardRequest]bool{}
+	for s, d := range n.disk.shards {
 		for _, e := range d.window() {
-			stored[e.Request] = true
+			stored[shardRequest{s, e.Request}] = true
 		}
 	}
-	if slices.ContainsFunc(w.ops, func(op *simOp) bool { return stored[op.change.Request] && w.mayBeRepeated(op) }) {
+	needsWindow := func(op *simOp) bool { return stored[shardRequest{op.shard, op.change.Request}] && w.mayBeRepeated(op) }
+	if slices.ContainsFunc(w.ops, needsWindow) {
 		return
 	}
 
@@ -44,12 +51,14 @@ func (w *simWorld) mayBeRepeated(op *simOp) bool {
 
 // windowAtStart returns the writes that a node's new process finds in the request-id window of shard s.
 func (n *simNode) windowAtStart(s int) []shard.Entry {
-	return slices.DeleteFunc(n.disk.shards[s].window(), func(e shard.Entry) bool { return n.forgotten[e.Request] })
+	forgotten := func(e shard.Entry) bool { return n.forgotten[shardRequest{s, e.Request}] }
+
+	return slices.DeleteFunc(n.disk.shards[s].window(), forgotten)
 }
 
 // isForgotten reports whether a reboot has removed a write of shard s from some node's memory.
 func (w *simWorld) isForgotten(s int, at shard.Position) bool {
 	request := w.written[[3]uint64{uint64(s), at.Epoch, at.LSN}].Request
 
-	return slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.forgotten[request] })
+	return slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.forgotten[shardRequest{s, request}] })
 }
