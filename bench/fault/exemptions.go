@@ -26,5 +26,8 @@ func Exemption(t Trial) string {
 
 // hitsAllNodes reports whether a disk trial is of the variant that kills all nodes.
 func hitsAllNodes(t Trial) bool {
-	return t.Kind == trialTorn && choose(t, 0, 3) == 0 || t.Kind == trialOldCopy && choose(t, 0, 2) == 1
+	tearsAll := t.Kind == trialTorn && choose(t, 0, 3) == 0
+	killsAll := t.Kind == trialOldCopy && choose(t, 0, 2) == 1
+
+	return tearsAll || killsAll
 }

@@ -43,7 +43,9 @@ func attemptTimeout(c *Config, op *Operation, isLate bool) time.Duration {
 // mustSettle reports whether a late write should wait for its open attempts instead of sending another. On a slow
 // machine, there would otherwise always be a newer attempt, and no rejection could be trusted (rule R20).
 func mustSettle(c *Config, op *Operation, now int64) bool {
-	return op.rejected && op.pending > 0 && len(op.open) > 0 && now < op.open[len(op.open)-1].sent+int64(c.MaxTry)
+	awaitsResponse := op.pending > 0 && len(op.open) > 0
+
+	return op.rejected && awaitsResponse && now < op.open[len(op.open)-1].sent+int64(c.MaxTry)
 }
 
 // sendAttempt queues an attempt of operation i on a connection to the node that planRetry chose. If that node already

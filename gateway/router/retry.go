@@ -129,7 +129,8 @@ func scheduleOrGiveUp(router *Router, op *Operation, failed failure, overBudget 
 
 	// A node whose disk fails is replaced, but on a busy machine not within the budget. If the error outlasts that too,
 	// no other disk can help, and the waiting writes would crowd out a gateway's reads.
-	diskStillFails := failed == diskError && late > 0 && !router.Config.Paced &&
+	isLateAtGateway := late > 0 && !router.Config.Paced
+	diskStillFails := failed == diskError && isLateAtGateway &&
 		time.Duration(e.now-op.timing.Start) > shard.StuckFor+slackFactor*Slack(e.set.Nodes)
 	if expired := e.now >= e.deadline; expired || diskStillFails || op.retry.persistent >= replicasPerShard {
 		op.Outcome.Err = FailureError(expired, op.timing.LastError)
