@@ -13,8 +13,8 @@ x-secured: &secured
       condition: service_completed_successfully
 
 # An aggregator may read every user, so it uses the gateway's certificate. The same CA signed the gateway's HTTPS
-# certificate, so TANDEM_CA names that CA.
-x-aggregator: &aggregator
+# certificate, so TANDEM_CA names that CA. Compose merges x- keys, so this one must differ from docker-compose.yaml's.
+x-secured-aggregator: &aggregator
   <<: *secured
   environment:
     TANDEM_CERTS: /certs
