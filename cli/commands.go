@@ -97,6 +97,7 @@ func Run(args []string, in io.Reader, out, log io.Writer) int {
 	parsed, err := parser.Parse(inGrammarOrder(args))
 	parser.FatalIfErrorf(err)
 	preferTokenFile(parsed)
+	shareFiles(parsed)
 
 	std := command.NewStreams(in, out, log)
 
@@ -178,23 +179,6 @@ func cutLeadingFlags(args []string) (flags, rest []string) {
 	}
 
 	return args, nil
-}
-
-// preferTokenFile drops the token of TANDEM_TOKEN if the command line names a token file, because flags take precedence
-// over variables.
-func preferTokenFile(parsed *kong.Context) {
-	typed := map[string]bool{}
-	for _, step := range parsed.Path {
-		if step.Flag != nil {
-			typed[step.Flag.Name] = parsed.FlagValue(step.Flag) != ""
-		}
-	}
-
-	for _, flag := range parsed.Flags() {
-		if flag.Name == "token" && typed["token-file"] && !typed["token"] {
-			flag.Target.SetZero()
-		}
-	}
 }
 
 // refuseRepeats fails if one of the named flags is given twice. It is for flags that select users: kong would use only

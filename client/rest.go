@@ -53,6 +53,7 @@ func connectREST(life context.Context, urls string, o Options) (transport, error
 	}
 
 	var gateways []httpapi.Client
+	flags := httpapi.ShareFiles(httpapi.Flags{Token: o.Token, TokenFile: o.TokenFile, CA: o.CAFile})
 	scheme := ""
 	for gateway := range strings.SplitSeq(urls, ",") {
 		gateway = strings.TrimSpace(gateway)
@@ -63,7 +64,7 @@ func connectREST(life context.Context, urls string, o Options) (transport, error
 			return nil, invalid("expected a URL that begins with http://, https:// or %s, found %.80q", directScheme, urls)
 		}
 
-		flags := httpapi.Flags{Gateway: scheme + "://" + gateway, Token: o.Token, TokenFile: o.TokenFile, CA: o.CAFile}
+		flags.Gateway = scheme + "://" + gateway
 		c, err := httpapi.NewWithHooks(flags, cmp.Or(o.AttemptTimeout, defaultAttemptTimeout), hooks)
 		if err != nil {
 			return nil, invalid("%s", inOwnTerms(err.Error(), err))

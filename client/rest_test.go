@@ -214,3 +214,25 @@ func TestErrorsQuoteDataThatLooksLikeFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestATokenFromAPipeGoesToEveryGateway(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	fmt.Fprintln(w, "piped")
+	w.Close()
+
+	c, arrivals := scripted(t, 2, Options{TokenFile: fmt.Sprint("/dev/fd/", r.Fd())},
+		hangUp, respond(204, "", ""))
+	if err := c.Delete(t.Context(), "ada"); err != nil {
+		t.Fatal(err)
+	}
+
+	for range 2 {
+		if a := <-arrivals; a.header.Get("Authorization") != "Bearer piped" {
+			t.Errorf("%s got %q", a.host, a.header.Get("Authorization"))
+		}
+	}
+}

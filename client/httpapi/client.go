@@ -20,6 +20,8 @@ type Flags struct {
 	Token     string `help:"Bearer token, if the gateway requires one. Other local users can see command lines, so prefer the environment variable or --token-file."`
 	TokenFile string `name:"token-file" help:"File that contains the token. It is read again when it changes." placeholder:"FILE"`
 	CA        string `name:"ca" help:"PEM file with the CA certificates to trust for HTTPS. The default is the system's CAs." placeholder:"FILE"`
+
+	shared *files // see ShareFiles; may be nil
 }
 
 // localGateway is where a local gateway listens by default.
@@ -170,11 +172,12 @@ func newClient(flags Flags, timeout time.Duration, template *http.Transport, hoo
 			base: strings.TrimSuffix(base, "/"), timeout: timeout, health: new(health)})
 	}
 
-	token, err := readToken(flags)
+	first := cmp.Or(flags.shared, new(filesOf(flags)))
+	token, err := readToken(flags, first.token)
 	if err != nil {
 		return Client{}, err
 	}
-	trusted, err := readTrust(flags.CA, template, trust{})
+	trusted, err := readTrust(flags.CA, first.ca, template, trust{})
 	if err != nil {
 		return Client{}, err
 	}

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"unicode"
 
@@ -22,6 +23,25 @@ import (
 type credentials struct {
 	token string
 	trust trust
+}
+
+// files reads the files of --token-file and --ca.
+type files struct{ token, ca func() ([]byte, error) }
+
+func filesOf(flags Flags) files {
+	return files{
+		token: func() ([]byte, error) { return textfile.Read(flags.TokenFile) },
+		ca:    func() ([]byte, error) { return textfile.Read(flags.CA) },
+	}
+}
+
+// ShareFiles returns flags for making several clients. They all start with what the first one has read from TokenFile
+// and CA, because a pipe can be read only once. Each client still reads a regular file again for its requests.
+func ShareFiles(flags Flags) Flags {
+	read := filesOf(flags)
+	flags.shared = &files{token: sync.OnceValues(read.token), ca: sync.OnceValues(read.ca)}
+
+	return flags
 }
 
 // trust is a pool of connections that accepts the certificates of some CAs.
@@ -84,12 +104,12 @@ func reload(t transport) credentials {
 	now := *before
 
 	if isRegular(t.flags.TokenFile) {
-		if token, err := readToken(t.flags); err == nil && token != "" {
+		if token, err := readToken(t.flags, filesOf(t.flags).token); err == nil && token != "" {
 			now.token = token
 		}
 	}
 	if isRegular(t.flags.CA) {
-		if trusted, err := readTrust(t.flags.CA, t.template, before.trust); err == nil {
+		if trusted, err := readTrust(t.flags.CA, filesOf(t.flags).ca, t.template, before.trust); err == nil {
 			now.trust = trusted
 		}
 	}
@@ -115,12 +135,12 @@ func isRegular(path string) bool {
 }
 
 // readToken returns the token, or "" if there is none. Its errors never quote the token.
-func readToken(flags Flags) (string, error) {
+func readToken(flags Flags, read func() ([]byte, error)) (string, error) {
 	token := strings.TrimSpace(flags.Token)
 	source, path := "--token (or TANDEM_TOKEN)", ""
 
 	if flags.TokenFile != "" {
-		text, err := textfile.Read(flags.TokenFile)
+		text, err := read()
 		if err != nil {
 			return "", flagErrorf("--token-file: %w", err)
 		}
@@ -146,12 +166,12 @@ func readToken(flags Flags) (string, error) {
 
 // readTrust returns a pool that trusts the CAs in a file, or the system's if path is "". If the file has not changed
 // since known was read, it returns known, whose connections stay in use.
-func readTrust(path string, template *http.Transport, known trust) (trust, error) {
+func readTrust(path string, read func() ([]byte, error), template *http.Transport, known trust) (trust, error) {
 	if path == "" {
 		return trust{pool: template.Clone()}, nil
 	}
 
-	text, err := textfile.Read(path)
+	text, err := read()
 	if err != nil {
 		return trust{}, flagErrorf("--ca: %w", err)
 	}
