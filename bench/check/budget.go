@@ -74,6 +74,12 @@ func Budget(o load.Outcome) (BudgetStats, GeneratorStats) {
 	return budget, gen
 }
 
+// IsExcused reports whether Budget leaves a late or failed request out of OverBudget. o.Stalls must be sorted.
+func IsExcused(o load.Outcome, s target.Sample) bool {
+	return s.Blame != cluster.OfTarget || explainedByGenerator(o.Stalls, s, o.Tally.Budget) ||
+		explainedByDisk(o.DiskStalls, s)
+}
+
 // generatorStats summarizes the stalls, lag and shortages of a run.
 func generatorStats(o load.Outcome) GeneratorStats {
 	gen := GeneratorStats{

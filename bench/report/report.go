@@ -99,7 +99,7 @@ type Fault struct {
 	Gap        time.Duration `json:"gap"`    // longest time without any successful response
 	Outage     time.Duration `json:"outage"` // longest time for which some users were unavailable
 	Max        time.Duration `json:"max"`    // longest latency of a request
-	OverBudget int           `json:"beyond"`
+	OverBudget int           `json:"beyond"` // counted like check.BudgetStats.OverBudget
 	Failed     int           `json:"failed"`
 }
 

@@ -2,9 +2,13 @@ package report
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/load"
 	"tandem/bench/target"
@@ -32,6 +36,43 @@ func TestFaultsOnTheTimelineShowTheirOutage(t *testing.T) {
 	if len(f) != 1 || f[0].At != at(100) || f[0].Outage != at(601) || f[0].Gap < at(200) || f[0].Gap > at(230) ||
 		f[0].Failed == 0 {
 		t.Errorf("got %+v, want one fault at 100 ms with failures, an outage of 601 ms and a gap of 200 to 230 ms", f)
+	}
+}
+
+func TestFaultsExcuseTheSameRequestsAsTheSummary(t *testing.T) {
+	o := load.Outcome{
+		Tally:      load.NewTally(250*time.Millisecond, time.Second),
+		Events:     []load.Event{{Kind: cluster.FaultKill}},
+		Stalls:     []load.Stall{{From: time.Second, To: 2 * time.Second}},
+		DiskStalls: []load.Stall{{From: 3 * time.Second, To: 4 * time.Second}},
+	}
+	for _, start := range []time.Duration{time.Second, 3 * time.Second, 5 * time.Second} {
+		o.Tally = load.AddSample(o.Tally, target.Sample{Phase: workload.PhaseRun, Op: workload.Operation{Kind: workload.OpGet},
+			Intended: start, Sent: start, Done: start + time.Second, Status: 200})
+	}
+
+	if summary, _ := check.Budget(o); summary.OverBudget != 1 {
+		t.Errorf("the summary has %d requests over budget, want 1", summary.OverBudget)
+	}
+	if got := faultsOf(o)[0].OverBudget; got != 1 {
+		t.Errorf("the fault has %d requests over budget, want 1", got)
+	}
+}
+
+func TestEachOutcomeHasARow(t *testing.T) {
+	get := Operation{Phase: "run", Kind: "get", Outcomes: map[string]uint64{"status 200": 1031, "status 404": 70}}
+	dir := t.TempDir()
+	if err := Publish(Report{Operations: []Operation{get}}, dir, "", nil); err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(dir, "report.html"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	const want = "<tr><td>run get<td>status 200<td>1031</tr><tr><td>run get<td>status 404<td>70</tr>"
+	if !strings.Contains(string(page), want) {
+		t.Errorf("the page lacks %s:\n%s", want, page)
 	}
 }
 

@@ -126,7 +126,7 @@ func CurveOf(groups map[load.GroupKey]load.Group) []Percentile {
 }
 
 // faultsOf measures how each fault event affected the responses between that event and the next. It sorts o.Events in
-// place.
+// place. o.Stalls must be sorted, as check.Budget leaves them.
 func faultsOf(o load.Outcome) []Fault {
 	// An outage (some users unavailable) or gap (no successful response at all) that was still going on when the run
 	// ended is counted up to the last request.
@@ -165,12 +165,17 @@ func faultsOf(o load.Outcome) []Fault {
 			}
 
 			latency := s.Done - s.Intended
-			f.OverBudget++
 			f.Max = max(f.Max, latency)
+			if !s.Failed {
+				f.Outage = max(f.Outage, latency)
+			}
+			if check.IsExcused(o, s) {
+				continue
+			}
+
+			f.OverBudget++
 			if s.Failed {
 				f.Failed++
-			} else {
-				f.Outage = max(f.Outage, latency)
 			}
 		}
 
