@@ -68,7 +68,7 @@ func TestEachProcessFindsItsSecrets(t *testing.T) {
 			t.Errorf("%s cannot read %s without fsGroup", name, want)
 		}
 	}
-	for _, file := range []string{"/ca.crt", "/tls.crt", "/tls.key"} {
+	for _, file := range []string{"/ca.crt", "/tls.crt", "/tls.key", "/revoked"} {
 		for i := range *nodes.Spec.Replicas {
 			name := fmt.Sprint("db-", i)
 			expect(nodes.Spec.Template.Spec, name, "TANDEM_CERTS", file, "tandem-"+name+file)
