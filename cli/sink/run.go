@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/semaphore"
 
 	terminal "tandem/cli/progress"
@@ -37,8 +38,8 @@ type Config struct {
 }
 
 // Run publishes the feed until ctx ends, and then returns nil. Once it has read its position, it retries while the
-// gateway or Kafka is unavailable, and fails if either rejects a request permanently. After a gap in the feed, the
-// error matches httpapi.ErrGap. After a loss in the topic, it matches ErrMismatch.
+// gateway or Kafka is unavailable or Kafka refuses the password, and fails if either rejects a request permanently.
+// After a gap in the feed, the error matches httpapi.ErrGap. After a loss in the topic, it matches ErrMismatch.
 func Run(ctx context.Context, c Config) error {
 	m := newMonitor(c.Log)
 	if c.MetricsListen != "" {
@@ -74,7 +75,8 @@ func Run(ctx context.Context, c Config) error {
 		case errors.Is(err, kafka.ErrLost):
 			m.losses.Inc()
 			reportKafka(m, err.Error()+"; going back to the saved position")
-		case s.hasRead && kafka.IsTemporary(err):
+		// A password cannot change in Kafka and in its file at the same moment.
+		case s.hasRead && (kafka.IsTemporary(err) || errors.Is(err, kerr.SaslAuthenticationFailed)):
 			reportKafka(m, err.Error()+"; retrying")
 		default:
 			return err

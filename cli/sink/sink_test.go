@@ -2,6 +2,8 @@ package sink
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -109,6 +111,58 @@ func TestBrokerOutageIsWaitedOut(t *testing.T) {
 	r.awaitPosition(len(feed.lines))
 	if repeats := checkUpdates(t, feed, r.events()); repeats != 0 {
 		t.Errorf("got %d repeats, want none", repeats)
+	}
+}
+
+// refuseLogins starts a broker that refuses every password while refusing is set, and returns a rig that logs in to it.
+func refuseLogins(t *testing.T, feed *script, refusing *atomic.Bool) (*kfake.Cluster, rig) {
+	cluster, brokers := startFake(t, kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "ada", "s3cret"))
+	cluster.ControlKey(kmsg.SASLAuthenticate.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		response := request.ResponseKind().(*kmsg.SASLAuthenticateResponse)
+		response.ErrorCode = kerr.SaslAuthenticationFailed.Code
+		return response, nil, refusing.Load()
+	})
+
+	password := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(password, []byte("s3cret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r := newRig(t, feed, brokers)
+	r.config.Kafka.SASL, r.config.Kafka.User, r.config.Kafka.PasswordFile = "plain", "ada", password
+
+	return cluster, r
+}
+
+func TestPasswordRotationIsWaitedOut(t *testing.T) {
+	t.Parallel()
+	feed := updates(100)
+	feed.released.Store(34)
+	var refusing atomic.Bool
+	cluster, r := refuseLogins(t, feed, &refusing)
+	r.start()
+	r.awaitPosition(34)
+
+	// This error ends the session, so the sink must log in again.
+	cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.UnknownProducerID, Count: 1})
+	refusing.Store(true)
+	feed.released.Store(int64(len(feed.lines)))
+	r.awaitLog("and the password; retrying")
+	refusing.Store(false)
+
+	r.awaitPosition(len(feed.lines))
+	checkUpdates(t, feed, r.events())
+}
+
+func TestWrongPasswordAtTheStartStopsTheSink(t *testing.T) {
+	t.Parallel()
+	var refusing atomic.Bool
+	refusing.Store(true)
+
+	_, r := refuseLogins(t, updates(0), &refusing)
+	wait := r.startToFail()
+	if err := wait(); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+		t.Errorf("got %v, want Kafka's refusal", err)
 	}
 }
 

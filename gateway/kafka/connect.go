@@ -176,6 +176,13 @@ func IsTemporary(err error) bool {
 		kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err)
 }
 
+// isUnanswered reports whether a request got no response, as after a timeout or a closed connection.
+func isUnanswered(err error) bool {
+	_, isResponse := errors.AsType[*kerr.Error](err)
+
+	return IsTemporary(err) && !isResponse
+}
+
 // loadTLS returns the TLS configuration that the flags specify, or nil if TLS is off.
 func loadTLS(flags Flags) (*tls.Config, error) {
 	if !flags.TLS && flags.CA == "" && flags.Cert == "" {

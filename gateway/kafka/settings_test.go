@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -136,5 +138,58 @@ func TestBrokersThatAreDownGetReplicas(t *testing.T) {
 		if got := describe(cluster); !strings.HasPrefix(got, want) {
 			t.Errorf("%+v: got %s, want %s", c, got, want)
 		}
+	}
+}
+
+func TestTooFewBrokersForAWriteAreReported(t *testing.T) {
+	t.Parallel()
+	for down, want := range map[int]bool{1: false, 2: true} {
+		cluster, flags := startBrokers(t)
+		listBrokers(cluster, cluster.ListenAddrs()[down:]...)
+
+		_, warnings := open(t, flags, Topic{Name: "T", Partitions: 1})
+		if got := len(warnings) > 0 && strings.Contains(<-warnings, "--kafka-replicas 1"); got != want {
+			t.Errorf("%d of 3 brokers down: got advice: %v, want %v", down, got, want)
+		}
+	}
+}
+
+func TestNewTopicThatABrokerDoesNotKnowIsNoWarning(t *testing.T) {
+	t.Parallel()
+	cluster, flags := startBrokers(t)
+	cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeConfigs}, Err: kerr.UnknownTopicOrPartition, Count: -1})
+
+	if _, warnings := open(t, flags, Topic{Name: "T", Partitions: 1}); len(warnings) > 0 {
+		t.Errorf("got the warning %q", <-warnings)
+	}
+}
+
+func TestCreationIsRepeatedAfterAClosedConnection(t *testing.T) {
+	t.Parallel()
+	cluster, flags := startBrokers(t)
+	left := 5 // more than franz-go repeats by itself; kfake calls one control function at a time
+	cluster.ControlKey(kmsg.CreateTopics.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		left--
+		return nil, errors.New("closed"), left >= 0
+	})
+
+	if w, _ := open(t, flags, Topic{Name: "T", Partitions: 1}); !w.Created {
+		t.Error("the topic was not created")
+	}
+}
+
+func TestUnansweredLookupMeansUnreachable(t *testing.T) {
+	t.Parallel()
+	cluster, flags := startBrokers(t)
+	cluster.ControlKey(kmsg.Metadata.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		return nil, errors.New("closed"), len(request.(*kmsg.MetadataRequest).Topics) > 0
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+
+	if _, err := OpenWriter(ctx, flags, Topic{Name: "T"}, func(string) {}); !errors.Is(err, ErrUnreachable) {
+		t.Errorf("got %v, want ErrUnreachable", err)
 	}
 }

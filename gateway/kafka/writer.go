@@ -45,6 +45,9 @@ func OpenWriter(ctx context.Context, flags Flags, topic Topic, warn func(string)
 	w, err = prepareTopic(ctx, w, topic)
 	if err != nil {
 		client.Close()
+		if isUnanswered(err) && !errors.Is(err, ErrUnreachable) {
+			err = fmt.Errorf("%w: %w", ErrUnreachable, err)
+		}
 		return Writer{}, err
 	}
 
@@ -65,8 +68,19 @@ func prepareTopic(ctx context.Context, w Writer, topic Topic) (Writer, error) {
 	w.Created = errors.Is(err, kerr.UnknownTopicOrPartition)
 	if w.Created {
 		wanted = chooseSettings(w.flags, topic, countBrokers(ctx, w.admin, topic.Name, len(metadata.Brokers)))
-		if err := createTopic(ctx, w.admin, topic, wanted, w.flags); err != nil {
+		err = createTopic(ctx, w.admin, topic, wanted, w.flags)
+		for isUnanswered(err) && ctx.Err() == nil {
+			time.Sleep(topicPoll)
+			err = createTopic(ctx, w.admin, topic, wanted, w.flags)
+		}
+		if err != nil {
 			return w, fmt.Errorf("create the topic %s: %w", topic.Name, namePermission(err, "CREATE"))
+		}
+
+		// Kafka cannot tell a removed broker from one that is down, and places replicas on both.
+		if up := len(metadata.Brokers); up < int(wanted.minInSync) {
+			w.warn(fmt.Sprintf("the new topic %s needs %d brokers for a write, and has %d; if the others are gone for "+
+				"good, delete the topic, and start again with --kafka-replicas %[3]d", topic.Name, wanted.minInSync, up))
 		}
 		metadata, err = awaitTopic(ctx, w.admin, topic.Name, true)
 	}
@@ -77,7 +91,8 @@ func prepareTopic(ctx context.Context, w Writer, topic Topic) (Writer, error) {
 	w.Replicas = metadata.Topics[topic.Name].Partitions.NumReplicas()
 
 	configs, err := readConfigs(ctx, w.admin, topic.Name)
-	if err != nil {
+	isTooNew := w.Created && IsUnknownTopic(err) // another broker may not know the topic yet
+	if err != nil && !isTooNew {
 		w.warn(fmt.Sprintf("cannot read the settings of the topic %s, so they may be unsafe; reading them needs the "+
 			"permission DESCRIBE_CONFIGS: %v", topic.Name, err))
 	}
