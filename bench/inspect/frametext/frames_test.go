@@ -2,6 +2,7 @@ package frametext
 
 import (
 	"encoding/hex"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -50,6 +51,7 @@ func TestInvalidLines(t *testing.T) {
 		`{"kind":"get","shrad":3}`:             `unknown field "shrad"; expected kind requestid shard id`,
 		`{"kind":"get","shard":-3}`:            "shard: expected a non-negative integer, found -3",
 		`{"kind":"get","shard":"3"}`:           "shard: expected",
+		`{"kind":"get","id":"a","id":"b"}`:     `duplicate object member name "id"`,
 		`{"kind":"get","id":3}`:                "id: expected a string",
 		`{"kind":"write","request":"xy"}`:      "request: expected bytes in hexadecimal",
 		`{"kind":"write","request":"00"}`:      "expected 16 bytes, found 1",
@@ -71,6 +73,33 @@ func TestInvalidLines(t *testing.T) {
 	}
 	if frame, err := Make(wire.NewCodec(), []byte(`{"kind":"raft","data":"00","crc":1}`), false); err != nil || frame == nil {
 		t.Errorf("wrong checksum without check: got error %v, want a frame", err)
+	}
+}
+
+func TestRequestWithAFieldGivenTwiceIsRefused(t *testing.T) {
+	for _, line := range []string{
+		`write op=update id=13AE742 name=Ada King`,
+		`write op=update King id=13AE742`,
+		`write op=update op=delete 13AE742`,
+		`write op=update id=13AE742 record={"id":"King"}`,
+		`write op=update record={"id":"King"} id=13AE742`,
+		`get 13AE742 King`,
+		`get kind=write`,
+		`{"kind":"write","record":{"id":"13AE742","id":"King"}}`,
+	} {
+		if request, err := ParseRequest(wire.NewCodec().Layouts(), line); !errors.Is(err, ErrLine) {
+			t.Errorf("%s: got %v, %v; want ErrLine", line, request, err)
+		}
+	}
+}
+
+func TestShorthandDropsNoPartOfAValue(t *testing.T) {
+	request, err := ParseRequest(wire.NewCodec().Layouts(), "list limit=1,000")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := request["limit"]; got != "1,000" {
+		t.Errorf("got the limit %v, want the whole text, which Make refuses", got)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/vmihailenco/msgpack/v5"
 
 	"tandem/wire"
@@ -71,7 +72,8 @@ func Make(codec wire.Codec, line []byte, check bool) ([]byte, error) {
 	return append(frame, body...), nil
 }
 
-// ParseObject parses a JSON object. It returns numbers as json.Number, so that 64-bit integers keep their precision.
+// ParseObject parses a JSON object, in which no field may be given twice. It returns numbers as json.Number, so that
+// 64-bit integers keep their precision.
 func ParseObject(line []byte) (map[string]any, error) {
 	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.UseNumber()
@@ -79,6 +81,11 @@ func ParseObject(line []byte) (map[string]any, error) {
 	var object map[string]any
 	if err := dec.Decode(&object); err != nil {
 		return nil, fmt.Errorf("%w: expected a JSON object: %w", ErrLine, err)
+	}
+
+	// encoding/json silently keeps the last of two members with one name.
+	if err := jsontext.NewDecoder(bytes.NewReader(line), jsontext.AllowInvalidUTF8(true)).SkipValue(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrLine, err)
 	}
 	return object, nil
 }

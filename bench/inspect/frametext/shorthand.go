@@ -11,8 +11,8 @@ import (
 
 // ParseRequest parses a request that a person typed into the object that Make expects. The line, which must not be
 // blank, is either a JSON object or shorthand: a kind followed by name=value pairs, as in "get id=13AE742". In
-// shorthand, the fields of the frame's user record are written like top-level fields, and a bare word is the id. Errors
-// wrap ErrLine.
+// shorthand, the fields of the frame's user record are written like top-level fields, and a bare word is the id. No
+// field may be given twice, or the last word of "id=1 name=Ada King" would select another user. Errors wrap ErrLine.
 func ParseRequest(table []wire.Layout, line string) (map[string]any, error) {
 	if strings.HasPrefix(line, "{") {
 		return ParseObject([]byte(line))
@@ -33,18 +33,19 @@ func ParseRequest(table []wire.Layout, line string) (map[string]any, error) {
 		}
 
 		shape, inRecord := findField(table[kind].Fields, name)
-		value := parseValue(shape, text)
-		if !inRecord {
-			object[name] = value
-			continue
+		parent := object
+		if inRecord {
+			if parent, ok = object["record"].(map[string]any); !ok {
+				parent = map[string]any{}
+				object["record"] = parent
+			}
 		}
 
-		record, _ := object["record"].(map[string]any)
-		if record == nil {
-			record = map[string]any{}
-			object["record"] = record
+		if _, isGiven := parent[name]; isGiven {
+			return nil, fmt.Errorf("%w: %s is given twice, again by %q; a value with spaces needs a frame in JSON",
+				ErrLine, name, word)
 		}
-		record[name] = value
+		parent[name] = parseValue(shape, text)
 	}
 	return object, nil
 }
@@ -72,7 +73,8 @@ func findField(fields []wire.Shape, name string) (shape wire.Shape, inRecord boo
 
 // parseValue returns text unchanged for a string or bytes field. For other fields, it parses text as JSON if possible.
 func parseValue(shape wire.Shape, text string) any {
-	if shape.Type == wire.String || shape.Type == wire.Bytes {
+	// The decoder alone would read 1,000 as 1.
+	if shape.Type == wire.String || shape.Type == wire.Bytes || !json.Valid([]byte(text)) {
 		return text
 	}
 
@@ -80,9 +82,7 @@ func parseValue(shape wire.Shape, text string) any {
 	dec.UseNumber()
 
 	var value any
-	if err := dec.Decode(&value); err != nil {
-		return text
-	}
+	_ = dec.Decode(&value) // the text is valid
 	return value
 }
 
