@@ -82,3 +82,11 @@ package store
 // There is one exception (fixed in 10.9). If a compaction in 9.10 ends a file exactly where a piece of a range deletion
 // starts, it records a key type that earlier versions reject. Such a file can exist only until the compaction that
 // follows a rebuild from a snapshot.
+//
+// # Later versions
+//
+// 11.0 removes the argument in_range of rocksdb_slicetransform_create, which probe.go passes.
+//
+// The option ignore_range_deletions is deprecated since 10.2, and may be removed. Its documentation warns against using
+// it on a database with range deletions. Scan and AdvanceRaw do so on purpose, for the first guard above, and allow for
+// the deleted keys that they then see. Once 7.8 is no longer supported, a Scan needs only its other iterator.
