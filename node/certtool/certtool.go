@@ -103,7 +103,7 @@ func (c initCerts) Run() error {
 	}
 
 	fmt.Printf("%s has one directory for each process's --certs; list them with %s certs show --dir %s\n", c.Dir,
-		filepath.Base(os.Args[0]), shell.Word(c.Dir))
+		proc.Program(), shell.Word(c.Dir))
 	return nil
 }
 
@@ -133,7 +133,7 @@ func hostsOf(leaf *x509.Certificate) []string {
 // issueCerts holds the flags of "node certs issue".
 type issueCerts struct {
 	issueFlags
-	Cluster string `help:"Name of the cluster." default:"tandem"`
+	Cluster string `help:"Name of the cluster. The default is that of the CA and the certificates in --dir."`
 	Role    string `arg:"" help:"Role of the certificate: node, gateway, client or debug." enum:"node,gateway,client,debug"`
 	Name    string `arg:"" help:"Name of the process or person."`
 }
@@ -145,12 +145,39 @@ func (c issueCerts) Run() error {
 		return err
 	}
 
-	who := shard.Identity{Cluster: c.Cluster, Role: c.Role, Name: c.Name}
+	cluster := c.Cluster
+	if cluster == "" {
+		found, err := listCerts(c.Dir)
+		if err != nil {
+			return err
+		}
+		cluster = clusterIn(found)
+	}
+
+	who := shard.Identity{Cluster: cluster, Role: c.Role, Name: c.Name}
 	files, err := issueFiles(c.issueFlags, ca, []certs.Wanted{{Who: who}})
 	if err != nil {
 		return err
 	}
 	return writeNew(files)
+}
+
+// caName matches the name that certs.NewAuthority gives a CA, and captures its cluster.
+var caName = regexp.MustCompile(`^Tandem CA of ([^ ,]+)`)
+
+// clusterIn returns the cluster that a directory's certificates are for. Its CA decides, because the other certificates
+// may have been moved to their machines, or issued for a wrong cluster. They count only beside a CA from elsewhere.
+func clusterIn(found []issuedCert) string {
+	cluster := "tandem"
+	for _, f := range found {
+		if name := caName.FindStringSubmatch(f.leaf.Subject.CommonName); name != nil && f.leaf.IsCA {
+			return name[1]
+		}
+		if len(f.leaf.URIs) > 0 {
+			cluster = f.leaf.URIs[0].Host
+		}
+	}
+	return cluster
 }
 
 // issueFiles issues certificates, and returns their files. Each has a directory named after its subject.
@@ -231,7 +258,8 @@ func listCerts(dir string) ([]issuedCert, error) {
 	}
 
 	if len(found) == 0 {
-		return nil, fmt.Errorf("%w: no certificate found in %s; create them with certs init", errCerts, dir)
+		return nil, fmt.Errorf("%w: no certificate found in %s; create them with %s certs init", errCerts, dir,
+			proc.Program())
 	}
 	return found, nil
 }

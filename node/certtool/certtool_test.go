@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -65,6 +66,39 @@ func TestInitCreatesAllCertificates(t *testing.T) {
 			t.Errorf("%s expires after the CA", f.dir)
 		}
 	}
+}
+
+func TestANewCertificateIsForTheClusterOfItsDirectory(t *testing.T) {
+	for name, before := range map[string]func(dir string) error{
+		"as created": func(string) error { return nil },
+		"only the CA is left": func(dir string) error {
+			return errors.Join(os.RemoveAll(dir+"/db-0"), os.RemoveAll(dir+"/db-1"), os.RemoveAll(dir+"/gw"))
+		},
+		"a stray certificate, then a new CA": func(dir string) error {
+			stray := issueCerts{issueFlags{Dir: dir, Days: 10}, "other", shard.RoleClient, "shop"}
+			return errors.Join(stray.Run(), renewCerts{Dir: dir, NewCA: true}.Run())
+		},
+	} {
+		_, dir := madeCerts(t)
+		if err := errors.Join(before(dir), runIssue("node", "db-3", "--dir", dir)); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+
+		found, _ := listCerts(dir)
+		i := slices.IndexFunc(found, func(f issuedCert) bool { return filepath.Base(f.dir) == "db-3" })
+		if got := found[i].leaf.URIs[0].Host; got != "test" {
+			t.Errorf("%s: got a certificate for the cluster %s, want test", name, got)
+		}
+	}
+}
+
+// runIssue runs "certs issue" with the defaults of its flags.
+func runIssue(args ...string) error {
+	var c issueCerts
+	if _, err := kong.Must(&c).Parse(args); err != nil {
+		return err
+	}
+	return c.Run()
 }
 
 // A node that is added later gets a certificate that the running nodes trust, and their files stay as they are.

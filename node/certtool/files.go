@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"tandem/wire/proc"
 )
 
 // newFile is a file to create.
@@ -67,7 +69,8 @@ func writeNew(files []newFile) (err error) {
 
 		file, err := os.OpenFile(f.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, f.mode)
 		if errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("%w: %s already exists; certs renew replaces certificates, and adds --hosts", errCerts, f.path)
+			return fmt.Errorf("%w: %s already exists; %s certs renew replaces certificates, and adds --hosts", errCerts,
+				f.path, proc.Program())
 		}
 		if err != nil {
 			return err

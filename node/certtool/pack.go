@@ -15,6 +15,7 @@ import (
 	"tandem/node/internal/machines"
 	"tandem/shard"
 	"tandem/wire/certs"
+	"tandem/wire/proc"
 	"tandem/wire/textfile"
 )
 
@@ -94,21 +95,22 @@ func clusterOf(dir string, all []machines.Machine) (string, error) {
 
 	gateway, rest := leaves["gateway"], leaves[restDirName]
 	if len(gateway.URIs) == 0 {
-		return "", fmt.Errorf("%w: the gateways have no certificate; run certs issue gateway gateway", errCerts)
+		return "", fmt.Errorf("%w: the gateways have no certificate; run %s certs issue gateway gateway", errCerts,
+			proc.Program())
 	}
 	cluster := gateway.URIs[0].Host
 
 	for _, m := range all {
 		want := shard.Identity{Cluster: cluster, Role: shard.RoleNode, Name: m.Name}
 		if uris := leaves[m.Name].URIs; len(uris) == 0 || uris[0].String() != want.String() {
-			return "", fmt.Errorf("%w: %s has no certificate for %s; run certs issue node %s --cluster %s", errCerts,
-				filepath.Join(dir, m.Name), want, m.Name, cluster)
+			return "", fmt.Errorf("%w: %s has no certificate for %s; run %s certs issue node %s --cluster %s", errCerts,
+				filepath.Join(dir, m.Name), want, proc.Program(), m.Name, cluster)
 		}
 	}
 	for _, m := range machines.With(all, machines.Gateway) {
 		if rest.VerifyHostname(m.Host) != nil {
-			return "", fmt.Errorf("%w: the REST API's certificate lacks the address of %s; run certs renew --hosts %s",
-				errCerts, m.Name, m.Host)
+			return "", fmt.Errorf("%w: the REST API's certificate lacks the address of %s; run %s certs renew "+
+				"--hosts %s", errCerts, m.Name, proc.Program(), m.Host)
 		}
 	}
 	return cluster, nil

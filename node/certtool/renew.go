@@ -12,6 +12,7 @@ import (
 
 	"tandem/shard"
 	"tandem/wire/certs"
+	"tandem/wire/proc"
 )
 
 // renewCerts holds the flags of "node certs renew".
@@ -95,8 +96,8 @@ func withoutOldCAs(trusted []byte, found []issuedCert) ([]byte, error) {
 		}
 	}
 	if outdated != nil {
-		return nil, fmt.Errorf("%w: --drop-old: an old CA is still needed by %s; first run certs renew, and "+
-			"distribute the files", errCerts, strings.Join(outdated, ", "))
+		return nil, fmt.Errorf("%w: --drop-old: an old CA is still needed by %s; first run %s certs renew, and "+
+			"distribute the files", errCerts, strings.Join(outdated, ", "), proc.Program())
 	}
 
 	return pem.EncodeToMemory(block), nil
@@ -105,15 +106,12 @@ func withoutOldCAs(trusted []byte, found []issuedCert) ([]byte, error) {
 // nextCA creates a CA with the same cluster name and lifetime as the current one.
 func nextCA(found []issuedCert, caDir string) (certs.Pair, error) {
 	life := found[0].leaf.NotAfter.Sub(found[0].leaf.NotBefore)
-	cluster := ""
 	for _, f := range found {
 		if f.dir == caDir {
 			life = f.leaf.NotAfter.Sub(f.leaf.NotBefore)
-		} else if len(f.leaf.URIs) > 0 {
-			cluster = f.leaf.URIs[0].Host
 		}
 	}
-	return certs.NewAuthority(cluster, time.Now(), life)
+	return certs.NewAuthority(clusterIn(found), time.Now(), life)
 }
 
 // renewOne replaces a certificate and its key, keeping the subject.
