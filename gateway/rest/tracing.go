@@ -2,7 +2,6 @@ package rest
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/url"
@@ -11,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
@@ -22,7 +22,6 @@ import (
 	"tandem/gateway/router"
 	"tandem/wire"
 	"tandem/wire/host"
-	"tandem/wire/proc"
 )
 
 // traceQueueSize is the most finished requests that may wait for RunTracer to create their spans. Any more are not
@@ -38,12 +37,16 @@ type Tracer struct {
 	Queue chan tracedRequest
 }
 
-// OpenTracer returns a Tracer, or nil if the environment names no collector. Errors wrap proc.ErrSettings.
-func OpenTracer(build string, log *slog.Logger) (*Tracer, error) {
-	exporter, err := openExporter(log)
+// OpenTracer returns a Tracer, or nil if the environment names no collector that it can use. It never fails, because
+// platforms set the OTEL_* variables for all their services.
+func OpenTracer(build string, log *slog.Logger) *Tracer {
+	exporter := openExporter(log)
 	if exporter == nil {
-		return nil, err
+		return nil
 	}
+
+	// By default, the library reports failed exports at the level INFO.
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("tracing failed", "error", err) }))
 
 	batches := sdk.NewBatchSpanProcessor(exporter)
 	newTracer := func(service, instance string) trace.Tracer {
@@ -61,7 +64,7 @@ func OpenTracer(build string, log *slog.Logger) (*Tracer, error) {
 		newNode: func(name string) trace.Tracer { return newTracer("tandem-node", name) },
 		Flush:   batches.Shutdown,
 		Queue:   make(chan tracedRequest, traceQueueSize),
-	}, nil
+	}
 }
 
 // tracedRequest describes a finished request. The caller of recordTrace fills in the exported fields.
@@ -191,15 +194,15 @@ func addSpan(parent context.Context, s span) context.Context {
 var otlpEncodings = map[string]otlptracehttp.Encoding{"": otlptracehttp.EncodingProtobuf,
 	"http/protobuf": otlptracehttp.EncodingProtobuf, "http/json": otlptracehttp.EncodingJSON}
 
-// openExporter returns the exporter that the OTEL_* variables describe, or nil if they name no collector or turn
-// tracing off. The OpenTelemetry library itself reads the remaining OTEL_* variables. Errors wrap proc.ErrSettings.
-func openExporter(log *slog.Logger) (sdk.SpanExporter, error) {
+// openExporter returns the exporter that the OTEL_* variables describe. It returns nil if they name no collector, turn
+// tracing off or cannot be used. The OpenTelemetry library itself reads the remaining OTEL_* variables.
+func openExporter(log *slog.Logger) sdk.SpanExporter {
 	named := strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER"))
 	exporters := strings.Fields(strings.ReplaceAll(named, ",", " "))
 	disabled := slices.Equal(exporters, []string{"none"}) || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true")
 	endpointName, endpoint := otlpVariable("ENDPOINT")
 	if endpoint == "" || disabled {
-		return nil, nil
+		return nil
 	}
 
 	// The OpenTelemetry specification requires an unknown exporter name to be logged and ignored.
@@ -213,15 +216,16 @@ func openExporter(log *slog.Logger) (sdk.SpanExporter, error) {
 	protocolName, protocol := otlpVariable("PROTOCOL")
 	encoding, isSupported := otlpEncodings[strings.ToLower(protocol)]
 	if !isSupported {
-		return nil, fmt.Errorf("%w: %s: expected http/protobuf or http/json, found %q",
-			proc.ErrSettings, protocolName, protocol)
+		log.Warn(protocolName+": expected http/protobuf or http/json; running without traces", "found", protocol)
+		return nil
 	}
 
 	exporter, err := otlptracehttp.New(context.Background(), otlptracehttp.WithEncoding(encoding))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", proc.ErrSettings, endpointName, err)
+		log.Warn(endpointName+": cannot use the collector; running without traces", "error", err)
+		return nil
 	}
-	return exporter, nil
+	return exporter
 }
 
 // otlpVariable returns the environment variable that sets an exporter option: OTEL_EXPORTER_OTLP_TRACES_<option> if

@@ -2,10 +2,13 @@ package rest
 
 import (
 	"context"
+	"encoding/pem"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -20,14 +23,34 @@ import (
 	"tandem/wire"
 )
 
-func TestOpenNeedsCollectorAndSupportedProtocol(t *testing.T) {
-	if traces, err := OpenTracer("", slog.Default()); traces != nil || err != nil {
-		t.Errorf("found %v, %v", traces, err)
+func TestTracingNeedsACollector(t *testing.T) {
+	if OpenTracer("", slog.Default()) != nil {
+		t.Error("got a tracer")
 	}
-	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://127.0.0.1:1")
-	t.Setenv("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc")
-	if _, err := OpenTracer("", slog.Default()); err == nil || !strings.Contains(err.Error(), "OTEL_EXPORTER_OTLP_PROTOCOL: expected http/protobuf") {
-		t.Errorf("found %v", err)
+}
+
+func TestUnusableVariablesTurnTracingOff(t *testing.T) {
+	server := httptest.NewTLSServer(nil) // only for its certificate
+	server.Close()
+	ca := filepath.Join(t.TempDir(), "ca.crt")
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	if err := os.WriteFile(ca, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+server.Listener.Addr().String())
+
+	for option, value := range map[string]string{"PROTOCOL": "grpc", "CERTIFICATE": ca} {
+		t.Run(option, func(t *testing.T) {
+			t.Setenv("OTEL_EXPORTER_OTLP_"+option, value)
+
+			var log strings.Builder
+			if OpenTracer("", slog.New(slog.NewTextHandler(&log, nil))) != nil {
+				t.Error("got a tracer")
+			}
+			if !strings.Contains(log.String(), "running without traces") {
+				t.Errorf("got the log %q, want a warning", &log)
+			}
+		})
 	}
 }
 
@@ -48,14 +71,14 @@ func TestVariablesForTracesOverrideTheGeneralOnes(t *testing.T) {
 		t.Setenv("OTEL_EXPORTER_OTLP_PROTOCOL", c.general)
 		t.Setenv("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", c.traces)
 		t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", c.endpoint)
-		traces, err := OpenTracer("", slog.Default())
-		if err != nil {
-			t.Fatalf("%+v: %v", c, err)
+		traces := OpenTracer("", slog.Default())
+		if traces == nil {
+			t.Fatalf("%+v: got no tracer", c)
 		}
 
 		_, span := traces.gateway.Start(t.Context(), "request")
 		span.End()
-		if err = traces.Flush(t.Context()); err != nil || len(received) == 0 {
+		if err := traces.Flush(t.Context()); err != nil || len(received) == 0 {
 			t.Fatalf("%+v: nothing was exported: %v", c, err)
 		}
 		if got := <-received; got != c.want {
@@ -64,8 +87,8 @@ func TestVariablesForTracesOverrideTheGeneralOnes(t *testing.T) {
 	}
 
 	t.Setenv("OTEL_TRACES_EXPORTER", "None")
-	if traces, err := OpenTracer("", slog.Default()); traces != nil || err != nil {
-		t.Errorf("turned off: found %v, %v", traces, err)
+	if OpenTracer("", slog.Default()) != nil {
+		t.Error("turned off: got a tracer")
 	}
 }
 
@@ -126,9 +149,9 @@ func TestTracesReachACollector(t *testing.T) {
 	defer server.Close()
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", server.URL)
 	r := newRig(t, ample, ample)
-	traces, err := OpenTracer("", r.service.Log)
-	if err != nil || traces == nil {
-		t.Fatal(traces, err)
+	traces := OpenTracer("", r.service.Log)
+	if traces == nil {
+		t.Fatal("got no tracer")
 	}
 	w := *r.service
 	nodes := *w.Router
@@ -144,7 +167,7 @@ func TestTracesReachACollector(t *testing.T) {
 	Routes(&w).ServeHTTP(httptest.NewRecorder(), request)
 	close(traces.Queue)
 	RunTracer(traces)
-	if err = traces.Flush(context.Background()); err != nil {
+	if err := traces.Flush(context.Background()); err != nil {
 		t.Fatal(err)
 	}
 	spans := <-got
