@@ -27,7 +27,7 @@ PACKAGES := g++ librocksdb-dev
 # ESLint is named by its path, because the versions from npm have other flags.
 LINTERS := shellcheck /usr/share/nodejs/eslint/bin/eslint.js:eslint
 # What tests run, as PROGRAM or PROGRAM:PACKAGE.
-TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat restic curl jq python3 node:nodejs systemd-analyze:systemd pg_createcluster:postgresql $(LINTERS)
+TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat restic curl nc.openbsd:netcat-openbsd jq python3 node:nodejs systemd-analyze:systemd pg_createcluster:postgresql $(LINTERS)
 SOURCES := bench cli client gateway internal node shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
 RACE := ./wire/... ./node/... ./gateway/... ./client/... ./cli/... ./internal/...
@@ -238,7 +238,7 @@ e2e: deps ## run the end-to-end tests, which start real processes and take minut
 peers-test: ## run the unit tests of the comparison with PostgreSQL, etcd and NATS; TESTFLAGS=go test flags
 	@$(PEERS_GO) test $(COMMON_FLAGS) $(TESTFLAGS) ./measure ./system
 
-manifest-test: ## check the Kubernetes manifest against the API's types
+manifest-test: ## check the Kubernetes manifest against the API's types, and the compose files with current Compose's loader
 	@$(TOOLS_GO) test $(COMMON_FLAGS) -count=1 -vet=off .
 
 # A test binary rejects unknown flags, so this selects the packages whose tests define -bylibrary.

@@ -106,6 +106,31 @@ func TestTranscripts(t *testing.T) {
 	}
 }
 
+// TestNetcatPipeline runs the pipeline of docs/internals/wire.md, changing only its port.
+func TestNetcatPipeline(t *testing.T) {
+	if _, err := exec.LookPath("nc.openbsd"); err != nil {
+		t.Skip("netcat-openbsd is not installed; run make test-deps")
+	}
+	t.Parallel()
+	_, section, _ := strings.Cut(readManual(t, "docs/internals/wire.md"), "## Send frames")
+	blocks := fence.FindAllStringSubmatch(section, 2)
+	if len(blocks) < 2 {
+		t.Fatal("the page shows no pipeline with its output")
+	}
+	script, shown := blocks[0][3], blocks[1][3]
+
+	succeed(t, buildAll())
+	c := startWithoutFailover(t, 3) // the page sends its write to db-0, the shard's first leader
+	here := strings.NewReplacer("127.0.0.1 7400", strings.Replace(c.plan.Addrs[0], ":", " ", 1), "bin/", binaries+"/")
+	output, err := exec.CommandContext(t.Context(), "sh", "-ec", here.Replace(script)).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	if !shownLines(shown).Match(output) {
+		t.Errorf("the page shows\n%s\nbut the pipeline prints\n%s", shown, output)
+	}
+}
+
 // TestDissectorReadsARealRun captures a cluster's traffic from startup, and has tshark decode it with the dissector.
 // tshark must find as many frames of each kind as the tap does in the same capture, and no malformed ones.
 func TestDissectorReadsARealRun(t *testing.T) {
