@@ -1,13 +1,13 @@
 package router
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
 
 	"tandem/wire"
-	"tandem/wire/peer"
 )
 
 // The error of a failed request wraps one of the following errors, and also the cause of the failure.
@@ -75,9 +75,19 @@ func FailureError(expired bool, cause error) error {
 
 // disconnectedError returns the error for requests to a node that has no connection. persistent says whether the node
 // has been disconnected for longer than unreachableAfter.
-func disconnectedError(route peer.Route, cause error, persistent bool) error {
+func disconnectedError(down downtime, cause error, persistent bool) error {
+	route := down.route
 	if dial, ok := errors.AsType[*net.OpError](cause); ok && dial.Addr != nil && dial.Addr.String() == route.Address {
 		cause = dial.Err // do not repeat the address
+	}
+
+	// Dials alternate between the roster's address and the one in the settings, which may be a former one.
+	node := route.Name
+	if address := cmp.Or(down.known, route.Address); address != "" {
+		node += " (" + address + ")"
+	}
+	if down.known != "" && down.known != route.Address {
+		cause = fmt.Errorf("also tried %s: %w", route.Address, cause)
 	}
 
 	state := "cannot be reached"
@@ -86,7 +96,7 @@ func disconnectedError(route peer.Route, cause error, persistent bool) error {
 		state = UnreachableText
 		classes = append(classes, errPersistent)
 	}
-	return classified{fmt.Errorf("%s (%s) %s: %w", route.Name, route.Address, state, cause), classes}
+	return classified{fmt.Errorf("%s %s: %w", node, state, cause), classes}
 }
 
 // outdatedError reports that a node's protocol version cannot carry a request.

@@ -10,7 +10,7 @@ import (
 
 // A message names the address once, and mentions the deadline only if it has passed.
 func TestFailureMessages(t *testing.T) {
-	at := peer.Route{Name: "db-2", Address: "127.0.0.1:7402"}
+	at := downtime{route: peer.Route{Name: "db-2", Address: "127.0.0.1:7402"}, known: "127.0.0.1:7402"}
 	cause := &net.OpError{Op: "dial", Net: "tcp", Addr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 7402},
 		Err: errors.New("connection refused")}
 	recent := disconnectedError(at, cause, false)
@@ -41,8 +41,16 @@ func TestFailureMessages(t *testing.T) {
 func TestResolvedAddressIsReported(t *testing.T) {
 	cause := &net.OpError{Op: "dial", Net: "tcp", Addr: &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 7400},
 		Err: errors.New("connection refused")}
-	got := disconnectedError(peer.Route{Name: "db-2", Address: "db-2:7400"}, cause, false).Error()
+	got := disconnectedError(downtime{route: peer.Route{Name: "db-2", Address: "db-2:7400"}}, cause, false).Error()
 	if got != "db-2 (db-2:7400) cannot be reached: dial tcp 10.0.0.1:7400: connection refused" {
 		t.Errorf("got %q, want both the name and the resolved address", got)
+	}
+}
+
+func TestCurrentAddressIsReportedAfterADialOfTheFormerOne(t *testing.T) {
+	down := downtime{route: peer.Route{Name: "db-2", Address: "former:7400"}, known: "current:7400"}
+	got := disconnectedError(down, errors.New("refused"), false).Error()
+	if want := "db-2 (current:7400) cannot be reached: also tried former:7400: refused"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
