@@ -22,6 +22,12 @@ const (
 
 // KnownCopy is what one node has of a shard.
 type KnownCopy struct {
+	Shard int
+
+	// Absent means that the node has nothing of the shard. Health is then CopyIntact, as for an empty copy, because
+	// released gateways take any other value for a fault.
+	Absent bool `json:",omitempty"`
+
 	Health   CopyHealth
 	At       Position
 	Users    uint64

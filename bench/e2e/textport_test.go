@@ -54,6 +54,12 @@ func TestTextPortCommands(t *testing.T) {
 			}
 		}
 	})
+	t.Run("copies", func(t *testing.T) {
+		const want = `{"Shard":1,"Absent":true,` // it is on db-1 and db-2
+		if response := netcat(t, c.plan.Addrs[0], "COPIES\n"); !strings.Contains(response, want) {
+			t.Errorf("got %s, want %s", response, want)
+		}
+	})
 	t.Run("get", func(t *testing.T) {
 		found := 0
 		for _, addr := range c.plan.Addrs {

@@ -38,8 +38,10 @@ func (c Copies) Run(out io.Writer) error {
 		Recovered: views.RecoveredIn(&found.State, found.State.Index)}
 	var corrupt []int
 	for s := range found.Layout.Shards {
-		r := found.Replicas[s]
-		known := shard.KnownCopy{Health: shard.CopyIntact, At: r.At, Users: r.Users, Suffix: found.Suffixes[s].At}
+		r, isReplica := found.Replicas[s]
+		suffix, isWitness := found.Suffixes[s]
+		known := shard.KnownCopy{Shard: s, Absent: !isReplica && !isWitness, Health: shard.CopyIntact, At: r.At,
+			Users: r.Users, Suffix: suffix.At}
 		if r.Defect != "" {
 			known.Health = replica.DamageKind(r.Defect)
 			corrupt = append(corrupt, s)

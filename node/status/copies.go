@@ -20,12 +20,13 @@ const measureAgainAfter = 10 * time.Second
 func Copies(handles *bus.Replicas, storage *bus.Storage) []shard.KnownCopy {
 	copies := make([]shard.KnownCopy, len(handles.ByShard))
 	for s := range copies {
-		copies[s].Health = shard.CopyIntact
+		copies[s] = shard.KnownCopy{Shard: s, Absent: true, Health: shard.CopyIntact}
 	}
 
 	for _, info := range bus.InspectReplicas(handles) {
 		s := info.State.Shard
 		c := replica.Describe(&info.State, info.Users)
+		c.Shard = s
 		if info.State.Damage.Reason != "" {
 			bus.Offer(storage.Measure, s)
 			readable, measured := (*storage.Measured.Load())[store.FamilyID(storage.DB, s)]

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os/exec"
 	"runtime"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -41,7 +40,12 @@ func AsideStores(node *bus.Node, storage *bus.Storage) (stores []textapi.Store) 
 }
 
 func unread(node *bus.Node, path string, health shard.CopyHealth) textapi.Store {
-	return textapi.Store{Path: path, Copies: slices.Repeat([]shard.KnownCopy{{Health: health}}, node.Layout.Shards)}
+	unread := textapi.Store{Path: path}
+	for s := range node.Layout.Shards {
+		unread.Copies = append(unread.Copies, shard.KnownCopy{Shard: s, Health: health})
+	}
+
+	return unread
 }
 
 // RunStoreMeasuring is like RunMeasuring, for the stores that AsideStores asks about. Another process opens them,
