@@ -143,6 +143,9 @@ func copiesTable(s api.LostShard) string {
 		case shard.CopyUnreachable, shard.CopyUnmeasured, shard.CopyUnknown, shard.CopyLost:
 			figures = "-\t-\t-"
 		}
+		if s.LastWritesOnly && c == *s.Keep {
+			c.Health += " except for a torn or garbled last write"
+		}
 		if c.Store != "" {
 			c.Health += ", in the former store " + c.Store
 		}
@@ -166,13 +169,19 @@ func lossText(s api.LostShard) string {
 	if s.Accepted {
 		verb = "continues"
 	}
+	text := fmt.Sprintf("Shard %d %s from the copy on %s, with exactly %s.\n", s.Shard, verb, s.Keep.Node,
+		shard.Quantity(int(s.Keep.Users), "user"))
+	if s.LastWritesOnly {
+		return text + fmt.Sprintf("At most the writes of the last moment before %s stopped are lost, and perhaps "+
+			"none.\nA node that is away may still return with its data.\n", s.Keep.Node)
+	}
+
 	count := "no reachable copy shows how many"
 	if s.MinLostWrites > 0 {
 		count = fmt.Sprintf("at least %d", s.MinLostWrites)
 	}
 
-	text := fmt.Sprintf("Shard %d %s from the copy on %s, with exactly %s.\nAll writes after LSN %d are lost: %s.\n",
-		s.Shard, verb, s.Keep.Node, shard.Quantity(int(s.Keep.Users), "user"), s.Keep.LSN, count)
+	text += fmt.Sprintf("All writes after LSN %d are lost: %s.\n", s.Keep.LSN, count)
 	if s.Keep.Health != string(shard.CopyIntact) {
 		text += "So are earlier writes that cannot be read: users may be missing, outdated or no longer deleted.\n"
 	}

@@ -110,8 +110,45 @@ func grammarOptions(out, log io.Writer) []kong.Option {
 		kong.Writers(out, log), kong.Vars{"version": versionLine()}, valueDecoder(parseUserID),
 		valueDecoder(parseExactText), valueDecoder(parseDecimal), valueDecoder(parseEntityTag),
 		valueDecoder(parseSoughtEmail), valueDecoder(parseNewNode), valueDecoder(parseBackupDir),
-		valueDecoder(parseKeepPeriod), valueDecoder(parseJSONObject), valueDecoder(parseIDOrEmail)}
+		valueDecoder(parseKeepPeriod), valueDecoder(parseJSONObject), valueDecoder(parseIDOrEmail),
+		kong.Help(printGroupedHelp)}
 }
+
+// commandGroups arranges the top-level commands for --help.
+var commandGroups = []struct{ title, names string }{
+	{"Commands for users", "user import export index private"},
+	{"Commands for the cluster", "status nodes purge accept-loss dev"},
+	{"Commands for backups", "backup restore offsite"},
+	{"Commands for the change feed", "changes sink aggregator"},
+	{"Commands for this program", "version completion"},
+}
+
+// printGroupedHelp prints the help of a command, or without one only the top-level commands. Kong's own groups would
+// also rename the headings in the help of each command.
+func printGroupedHelp(options kong.HelpOptions, ctx *kong.Context) error {
+	if ctx.Selected() != nil {
+		return kong.DefaultHelpPrinter(options, ctx)
+	}
+
+	summaries := map[string]string{}
+	for _, command := range ctx.Model.Children {
+		summaries[command.Name] = command.Help
+	}
+
+	text := "Usage: " + ctx.Model.Name + " <command> [flags]\n\n" + wrapped("", description) +
+		"\nFlags:\n  -h, --help    " + ctx.Model.HelpFlag.Help + "\n"
+	for _, group := range commandGroups {
+		text += "\n" + group.title + ":\n"
+		for name := range strings.FieldsSeq(group.names) {
+			text += wrapped(fmt.Sprintf("  %-13s", name), summaries[name])
+		}
+	}
+	_, err := fmt.Fprintf(ctx.Stdout, "%s\n"+moreHelp, text, ctx.Model.Name)
+
+	return err
+}
+
+const moreHelp = "Run \"%s <command> --help\" for more information on a command.\n"
 
 // PrintHelp prints the gateway server's help, followed by the subcommands. The subcommands have a separate kong
 // grammar, so that they neither accept nor read the server's settings.
@@ -125,8 +162,7 @@ func PrintHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	for _, command := range grammar.Model.Leaves(true) {
 		text += fmt.Sprintf("  %s\n    %s\n\n", command.Summary(), command.Help)
 	}
-	_, err := fmt.Fprintf(ctx.Stdout, "%sRun \"%s <command> --help\" for more information on a command.\n", text,
-		ctx.Model.Name)
+	_, err := fmt.Fprintf(ctx.Stdout, "%s"+moreHelp, text, ctx.Model.Name)
 
 	return err
 }

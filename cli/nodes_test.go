@@ -103,7 +103,7 @@ func TestNodesCommands(t *testing.T) {
 		"dry run": {add + " --dry-run", []any{api.NodeChangeResult{Plan: plan, After: adding}}, 0,
 			[]string{`"dryRun":true`, "12 (1.5 GiB), in about 1m30s", "unknown", "downgraded", "Nothing has changed"}},
 		"add": {add, []any{applied(adding)}, 0, []string{`{"action":"add","name":"db-3","address":"127.0.0.1:7403"}`,
-			"node --name db-3 --join db-0=127.0.0.1:7400,db-1=127.0.0.1:7401,db-2=127.0.0.1:7402 " +
+			"tandem-node --name db-3 --join db-0=127.0.0.1:7400,db-1=127.0.0.1:7401,db-2=127.0.0.1:7402 " +
 				"--listen 127.0.0.1:7403 --data DIR\n"}},
 		"other settings": {add, []any{applied(unusual)}, 0, []string{"--cluster blue --shards 48 --certs DIR"}},
 		"drain": {"drain db-3", []any{applied(draining)}, 0,
@@ -170,7 +170,7 @@ func TestNodesPrintsOnlyJSONToStandardOutput(t *testing.T) {
 
 	code, out, log, _ := commandAgainst(t, "nodes", "add db-3=127.0.0.1:7403 --watch -o json", applied(adding), adding,
 		clusterOf(2, nil, "db-0", "db-3"))
-	if code != 0 || strings.Count(out, "\n") != 3 || !strings.Contains(log, "node --name db-3") {
+	if code != 0 || strings.Count(out, "\n") != 3 || !strings.Contains(log, "tandem-node --name db-3") {
 		t.Errorf("exit code %d:\n%s%s", code, out, log)
 	}
 	for line := range strings.Lines(out) {

@@ -36,7 +36,7 @@ func nodesTable(cluster api.ClusterNodes) string {
 		if n.ReachedAt != "" {
 			address = n.ReachedAt
 			notes += fmt.Sprintf("%s is recorded at %s. If it has moved, run: %s nodes set-address %[1]s %[4]s\n",
-				n.Name, n.Address, proc.Program(), address)
+				n.Name, cmp.Or(n.Address, "no address"), proc.Program(), address)
 		}
 
 		free := "-"
@@ -272,7 +272,7 @@ func joinCommand(cluster api.ClusterNodes, node api.ClusterNode) string {
 		listen = ":" + port
 	}
 
-	command := "node --name " + node.Name + " --join " + strings.Join(seeds, ",") + " --listen " + listen
+	command := "tandem-node --name " + node.Name + " --join " + strings.Join(seeds, ",") + " --listen " + listen
 	if cluster.Cluster != defaultCluster {
 		command += " --cluster " + cluster.Cluster
 	}

@@ -93,68 +93,89 @@ var changeFormats = map[string]string{
 	shard.ViewChangeNames[shard.Moved]:      "%[2]s moved, now on %[1]s and %[3]s",
 }
 
-// PrintStatus prints an overview as text.
+// PrintStatus prints an overview as text, beginning with whatever needs an operator.
 func PrintStatus(out io.Writer, o api.Overview) {
-	fmt.Fprintf(out, "%s  %s: %s\n\n", healthLabels[o.Health], usersSummary(o.Shards), replicasSummary(o.Shards))
+	problems := groupFindings(o)
+	summary := usersSummary(o.Shards)
+	if len(problems) > 0 {
+		summary = shard.Quantity(len(problems), "problem") + "; " + summary
+	}
+	fmt.Fprintf(out, "%s  %s\n", healthLabels[o.Health], summary)
+
+	printProblems(out, problems)
+	if o.NodeOperation != nil {
+		progress, action, stalled := strings.Cut(progressLine(o.NodeOperation), "to do: ")
+		printField(out, "OPERATION", progress)
+		if stalled {
+			fmt.Fprint(out, wrapped("  to do: ", action))
+		}
+	}
+	printList(out, "HINTS", o.Hints)
 
 	printNodes(out, o)
-	for _, zone := range o.Zones {
-		fmt.Fprintf(out, "zone %s: %s\n", cmp.Or(zone.Name, "unknown"), strings.Join(zone.Nodes, ", "))
-	}
 	printAggregators(out, o.Aggregators)
-	printOutOfSync(out, o.Shards)
-	fmt.Fprintf(out, "\nSCRUB  %s\n", scrubSummary(o.Shards))
-	fmt.Fprintf(out, "\nTIME OUT OF SYNC  %s\n", timeOutOfSync(o.OneReplica))
+	printField(out, "SHARDS", replicasSummary(o.Shards))
+	printList(out, "OUT OF SYNC", describeOutOfSync(o.Shards))
+	printList(out, "REPAIRS", describeRepairs(o.Nodes))
+	printField(out, "SCRUB", scrubSummary(o.Shards))
+	printField(out, "TIME OUT OF SYNC", timeOutOfSync(o.OneReplica))
 	for _, name := range slices.Sorted(maps.Keys(o.BuildingIndexes)) {
-		fmt.Fprintf(out, "\nINDEX  %s is being built: %d %%\n", name, int(100*o.BuildingIndexes[name]))
+		printField(out, "INDEX", fmt.Sprintf("%s is being built: %d %%", name, int(100*o.BuildingIndexes[name])))
 	}
 	fmt.Fprint(out, constraintTable(o.Unique))
 	printChanges(out, o)
 
-	if o.NodeOperation != nil {
-		fmt.Fprint(out, "\nOPERATION  ", progressLine(o.NodeOperation))
+	printList(out, "SETTINGS THAT DIFFER", o.Differences)
+	printList(out, "INSECURE", o.Exposures)
+}
+
+func printField(out io.Writer, title, text string) { fmt.Fprint(out, "\n", wrapped(title+"  ", text)) }
+
+func printList(out io.Writer, title string, items []string) {
+	if len(items) > 0 {
+		fmt.Fprintf(out, "\n%s\n", title)
 	}
 
-	if len(o.Findings) > 0 {
-		fmt.Fprint(out, "\nPROBLEMS\n")
-	}
-	for _, finding := range o.Findings {
-		fmt.Fprintf(out, "- %s\n  to do: %s\n", finding.What, finding.Action)
-	}
-
-	if len(o.Hints) > 0 {
-		fmt.Fprintf(out, "\nHINTS\n- %s\n", strings.Join(o.Hints, "\n- "))
-	}
-	if len(o.Differences) > 0 {
-		fmt.Fprintf(out, "\nSETTINGS THAT DIFFER\n- %s\n", strings.Join(o.Differences, "\n- "))
-	}
-	if len(o.Exposures) > 0 {
-		fmt.Fprintf(out, "\nINSECURE\n- %s\n", strings.Join(o.Exposures, "\n- "))
+	for _, item := range items {
+		fmt.Fprint(out, wrapped("- ", item))
 	}
 }
 
 func printNodes(out io.Writer, o api.Overview) {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "NODE\tSTATE\tLEADS\tBACKS\tDISK\tFREE\tREPAIR\tVERSION")
+	fmt.Fprintln(table, "\nNODE\tSTATE\tLEADS\tBACKS\tDISK\tFREE\tVERSION")
 
 	for _, n := range o.Nodes {
 		if n.Disk.State == "" { // the node did not respond
-			fmt.Fprintf(table, "%s\t%s\t%d\t%d\t-\t-\t-\t-\n", n.Name, n.State, n.Leads, n.Backs)
+			fmt.Fprintf(table, "%s\t%s\t%d\t%d\t-\t-\t-\n", n.Name, n.State, n.Leads, n.Backs)
 			continue
 		}
 
-		repair := "-"
-		if n.Repair.Shards > 0 {
-			repair = fmt.Sprintf("%.0f %%, %s to go", 100*n.Repair.Done, shard.Quantity(n.Repair.ToGo, "write"))
+		version, _, _ := strings.Cut(n.Build, " go1.") // the versions of Go and RocksDB would not fit
+		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%.1f GiB\t%s\n", n.Name, n.State, n.Leads, n.Backs, n.Disk.State,
+			float64(n.Disk.Free)/(1<<30), version)
+	}
+	_ = table.Flush() // the exit code still reports the health
+
+	for _, zone := range o.Zones {
+		fmt.Fprint(out, wrapped("zone "+cmp.Or(zone.Name, "unknown")+": ", strings.Join(zone.Nodes, ", ")))
+	}
+}
+
+func describeRepairs(nodes []api.NodeOverview) (repairs []string) {
+	for _, n := range nodes {
+		if n.Repair.Shards == 0 || n.Disk.State == "" { // a node that does not respond is not being repaired
+			continue
 		}
+
+		text := fmt.Sprintf("%s: %.0f %%, %s to go", n.Name, 100*n.Repair.Done, shard.Quantity(n.Repair.ToGo, "write"))
 		if n.Repair.Snapshots > 0 {
-			repair += fmt.Sprintf(", %d of %s by snapshot", n.Repair.Snapshots, shard.Quantity(n.Repair.Shards, "shard"))
+			text += fmt.Sprintf(", %d of %s by snapshot", n.Repair.Snapshots, shard.Quantity(n.Repair.Shards, "shard"))
 		}
-		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%.1f GiB\t%s\t%s\n", n.Name, n.State, n.Leads, n.Backs, n.Disk.State,
-			float64(n.Disk.Free)/(1<<30), repair, n.Build)
+		repairs = append(repairs, text)
 	}
 
-	_ = table.Flush() // the exit code still reports the health
+	return repairs
 }
 
 func printAggregators(out io.Writer, aggregators []api.AggregatorOverview) {
@@ -162,8 +183,7 @@ func printAggregators(out io.Writer, aggregators []api.AggregatorOverview) {
 		return
 	}
 
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "\nAGGREGATOR\tADDRESS\tPARTITION\tSTATE")
+	rows, states := [][]string{{"AGGREGATOR", "ADDRESS", "PARTITION", ""}}, []string{"STATE"}
 	for _, a := range aggregators {
 		state := a.State
 		if state == api.AggregatorUp {
@@ -175,10 +195,14 @@ func printAggregators(out io.Writer, aggregators []api.AggregatorOverview) {
 		if a.Reason != "" {
 			state += ": " + a.Reason
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", a.Name, a.Address, a.Partition, state)
+		rows, states = append(rows, []string{a.Name, a.Address, a.Partition, ""}), append(states, state)
 	}
 
-	_ = table.Flush() // the exit code still reports the health
+	fmt.Fprintln(out)
+	labels := strings.Split(alignRows(rows, columnWidths(nil, rows)), "\n")
+	for i, state := range states {
+		fmt.Fprint(out, wrapped(labels[i], state))
+	}
 }
 
 func printChanges(out io.Writer, o api.Overview) {
@@ -192,7 +216,7 @@ func printChanges(out io.Writer, o api.Overview) {
 		if !known { // a reason from another release
 			format = "%[1]s leads %[2]s with %[3]s"
 		}
-		fmt.Fprintf(out, "%s  %s\n", c.At.Format(time.DateTime), fmt.Sprintf(format, c.Leader, shards, c.Backup))
+		fmt.Fprint(out, wrapped(c.At.Format(time.DateTime)+"  ", fmt.Sprintf(format, c.Leader, shards, c.Backup)))
 	}
 }
 
@@ -280,9 +304,9 @@ func replicasSummary(shards []api.ShardOverview) string {
 	return text + fmt.Sprintf("%d with one replica, %d not served", single, unserved)
 }
 
-// printOutOfSync lists the shards whose backup is out of sync. Shards with the same nodes and state share a row, which
-// shows when the first of them went out of sync.
-func printOutOfSync(out io.Writer, shards []api.ShardOverview) {
+// describeOutOfSync lists the shards whose backup is out of sync. Shards with the same nodes and state share a row,
+// which shows when the first of them went out of sync.
+func describeOutOfSync(shards []api.ShardOverview) (texts []string) {
 	type row struct {
 		leader, backup, state, shards string
 		since                         time.Time
@@ -308,21 +332,16 @@ func printOutOfSync(out io.Writer, shards []api.ShardOverview) {
 			rows[i].since = next.since
 		}
 	}
-	if len(rows) == 0 {
-		return
-	}
 
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "\nOUT OF SYNC\tLEADER\tBACKUP\tSINCE\tSTATE")
 	for _, r := range rows {
-		since := "-"
+		text := fmt.Sprintf("shards %s (leader %s, backup %s)", r.shards, r.leader, r.backup)
 		if !r.since.IsZero() {
-			since = r.since.Local().Format(time.DateTime)
+			text += " since " + r.since.Local().Format(time.DateTime)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", r.shards, r.leader, r.backup, since, r.state)
+		texts = append(texts, text+": "+r.state)
 	}
 
-	_ = table.Flush() // the exit code still reports the health
+	return texts
 }
 
 // replicationState describes a shard whose backup is out of sync. A gateway of an earlier release reports no details.

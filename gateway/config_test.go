@@ -36,7 +36,7 @@ func TestExposure(t *testing.T) {
 		}
 		cli.PrintStatus(&text, api.Overview{Exposures: []string{"this gateway: " + open}})
 		for _, w := range c.words {
-			if !strings.Contains(text.String(), w) {
+			if !strings.Contains(strings.ReplaceAll(text.String(), "\n ", ""), w) {
 				t.Errorf("%+v: no %q in %s", c.config, w, text.String())
 			}
 		}

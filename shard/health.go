@@ -161,7 +161,7 @@ func NodeChecks(p NodeStatus) []Check {
 		views = p.Replaced
 	case p.Joins:
 		views = NoMember + "; if its previous store led shards without a backup or witness, " + AskOperator +
-			AfterComparing + "; if the data directories were restored from copies, use the command node recover"
+			AfterComparing + "; if the data directories were restored from copies, use the command tandem-node recover"
 	case !p.Learnt && !p.Leader:
 		views = "it has not learned who leads the shards since it started, and knows no Raft leader"
 	case !p.Learnt:

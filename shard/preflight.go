@@ -64,7 +64,7 @@ func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 		p.Bytes += t.Bytes
 		if t.Differs != "" && !seen[t.Shard] {
 			p.Objections = append(p.Objections, fmt.Sprintf("shard %d would move, but its replicas differ (%s); "+
-				"first remove the wrong one with node discard", t.Shard, t.Differs))
+				"first remove the wrong one with tandem-node discard", t.Shard, t.Differs))
 		}
 		if !t.Sized && !seen[t.Shard] {
 			unsized = append(unsized, t.Shard)

@@ -132,7 +132,8 @@ func binaryVersion(flag, dir string) (string, error) {
 	for _, program := range []string{fault.GatewayName, "node"} {
 		out, err := exec.CommandContext(ctx, proc.Binary(dir, program), "--version").CombinedOutput()
 		if strings.Contains(string(out), "unknown flag --version") {
-			return "", fmt.Errorf("%w: %s: the %s in %s predates rolling upgrades; run 'node migrate' on its data",
+			return "", fmt.Errorf("%w: %s: the %s in %s predates rolling upgrades; run 'tandem-node migrate' on "+
+				"its data",
 				rig.ErrSettings, flag, program, dir)
 		}
 		if err != nil {

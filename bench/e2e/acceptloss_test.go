@@ -97,7 +97,7 @@ func TestAcceptLossNamesTheOfflineCommandIfSalvagingLosesLeast(t *testing.T) {
 	c.relaunch(0)
 	c.relaunch(1)
 
-	const advice = "best copy, stop db-0, run `node accept-loss --data DIR --shards 0,3 --dry-run`"
+	const advice = "best copy, stop db-0, run `tandem-node accept-loss --data DIR --shards 0,3 --dry-run`"
 	c.awaitAdvice(advice)
 	c.acceptLoss(5, "--force", advice, "would continue from the copy on db-0")
 

@@ -70,7 +70,7 @@ func TestAdviceForTwoLostDirectories(t *testing.T) {
 		c.wipe(0)
 		c.wipe(1)
 		c.launchNodes()
-		c.awaitAdvice("no node serves shards 0 1 2 3 4 5", "node recover --dry-run")
+		c.awaitAdvice("no node serves shards 0 1 2 3 4 5", "tandem-node recover --dry-run")
 
 		c.killNodes()
 		nodeCommand(t, recoverArgs(c.dataDirs(nodes...)), 1, "the shards [0 3] have no complete copy")
@@ -104,12 +104,12 @@ func TestAdviceWhenEveryRaftStateIsCorrupt(t *testing.T) {
 	}
 	c.launchNodes()
 	c.awaitAdvice("if this persists, the node's log says")
-	c.awaitLog(t, "db-0", "stop all nodes and run node recover")
+	c.awaitLog(t, "db-0", "stop all nodes and run tandem-node recover")
 
 	c.killNodes()
-	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "a new incarnation", "node accept-loss --data")
+	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "a new incarnation", "tandem-node accept-loss --data")
 	c.launchNodes()
-	c.awaitAdvice("the only whole copy", "run `node accept-loss --data DIR --shards ")
+	c.awaitAdvice("the only whole copy", "run `tandem-node accept-loss --data DIR --shards ")
 
 	c.killNodes()
 	for _, dir := range c.dataDirs() {
@@ -130,7 +130,7 @@ func TestAdviceWhenBothCopiesAreCorrupt(t *testing.T) {
 		corruptTables(t, dir, func(int64) int64 { return 20 })
 	}
 	c.launchNodes()
-	c.awaitAdvice("does not serve them either", "run `node accept-loss --data DIR --shards ")
+	c.awaitAdvice("does not serve them either", "run `tandem-node accept-loss --data DIR --shards ")
 
 	c.stop(1)
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[1], "--shards", "0,3"}, 0, "the loss is accepted")

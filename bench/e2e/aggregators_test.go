@@ -279,7 +279,7 @@ func checkHungAndDead(c *aggregated) {
 	c.poll("the status names the dead aggregator", func() bool {
 		// Ignore the exit code: on a busy machine the cluster may be degraded.
 		out, _ := c.tandemCommand("status").Output()
-		return listed.Match(out)
+		return listed.MatchString(unwrapped(string(out)))
 	})
 
 	c.signal(firstAggregator, syscall.SIGCONT)
@@ -302,6 +302,6 @@ func checkBothReplicasDown(c *aggregated) {
 	})
 	c.poll("the status calls the aggregator stale", func() bool {
 		out, _ := c.tandemCommand("status").Output()
-		return strings.Contains(string(out), "live, but stale: the feed has no news of the shards [0 3 ")
+		return strings.Contains(unwrapped(string(out)), "live, but stale: the feed has no news of the shards [0 3 ")
 	})
 }

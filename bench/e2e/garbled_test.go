@@ -58,7 +58,9 @@ func TestAGarbledLastWriteWaitsForTheOtherReplica(t *testing.T) {
 			c.start(0)
 			c.kill(0) // the doubt must outlast the WAL that raised it
 			c.start(0)
-			c.awaitAdvice("db-0: intact except for a torn or garbled last write", "start db-1 with its data")
+			c.awaitAdvice("db-0: intact except for a torn or garbled last write", "start db-1 with its data",
+				"at most the writes of the last moment before db-0 stopped")
+			c.acceptLoss(0, "--dry-run", "At most the writes of the last moment before db-0 stopped")
 
 			if peer == "is given up" {
 				c.mustTandem("accept-loss", "--shards", "0", "--force")

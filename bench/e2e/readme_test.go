@@ -112,7 +112,7 @@ var varying = regexp.MustCompile(`\d+ shards, different.*|\d{4}-\S+ \S+|:\d+\)|\
 // statusLines returns the lines of a status without the varying parts and the column padding.
 func statusLines(status string) (lines []string) {
 	for line := range strings.Lines(varying.ReplaceAllString(status, "")) {
-		lines = append(lines, strings.Join(strings.Fields(strings.TrimSuffix(line, "…\n")), " "))
+		lines = append(lines, strings.Join(strings.Fields(line), " "))
 	}
 	return lines
 }
@@ -124,11 +124,14 @@ func TestREADMEStatus(t *testing.T) {
 	if shown == nil {
 		t.Fatal("docs/operations.md shows no status")
 	}
+	want := strings.FieldsFunc(strings.Join(statusLines(unwrapped(shown[1])), "\n"), func(r rune) bool {
+		return r == '\n' || r == '…'
+	})
 	c, output := startTest(t, 3), ""
 	c.must(200, "GET", "/status", "")
 	c.kill(1)
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if _, output = runGatewayStatus(t, c.plan.HTTP); containsAll(strings.Join(statusLines(output), "\n"), statusLines(shown[1])) {
+		if _, output = runGatewayStatus(t, c.plan.HTTP); containsAll(strings.Join(statusLines(output), "\n"), want) {
 			return
 		}
 	}

@@ -158,12 +158,12 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 
 	c.restore(copies)
 	c.launchNodes()
-	c.awaitAdvice("DOWN", "half of the nodes or more", "node recover --dry-run")
-	c.awaitLog(t, "db-0", "stop all nodes and run node recover")
+	c.awaitAdvice("DOWN", "half of the nodes or more", "tandem-node recover --dry-run")
+	c.awaitLog(t, "db-0", "stop all nodes and run tandem-node recover")
 	nodeCommand(t, recoverArgs(c.dataDirs()), 1, c.dataDirs()[0]+" is in use")
 
 	c.killNodes()
-	nodeCommand(t, []string{"accept-loss", "--dry-run", "--data", c.dataDirs()[0]}, 0, "node recover")
+	nodeCommand(t, []string{"accept-loss", "--dry-run", "--data", c.dataDirs()[0]}, 0, "tandem-node recover")
 
 	before := directoryContents(t, c.dataDirs()...)
 	nodeCommand(t, recoverArgs(c.dataDirs(), "--dry-run"), 0, "winner", "is moved back", "4 users in 6 complete shards")

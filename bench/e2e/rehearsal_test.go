@@ -93,7 +93,8 @@ func TestACopyNeverContactsItsOriginal(t *testing.T) {
 	plan = planTest(t, 3)
 	plan.Shards = 8
 	staging := launchCopy(t, plan, c.plan.Dir, false)
-	staging.awaitAdvice("db-3 is dead", "add the node to --nodes")
+	staging.awaitAdvice("db-3 is dead", "`tandem nodes set-address db-3 HOST:PORT`",
+		"`tandem nodes set-address db-0 "+plan.Addrs[0]+"`")
 	connect(t, "tandem://"+plan.Addrs[0], client.Options{})
 
 	// One address that agrees with the settings must not bring the inherited ones back.

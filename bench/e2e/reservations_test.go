@@ -182,7 +182,7 @@ func TestReservationsAreCheckedAfterASalvage(t *testing.T) {
 	c.relaunch(0)
 	c.relaunch(2)
 	c.awaitAdvice("shards [0 3] are corrupt on this node",
-		"start db-1 with its data; only if that is gone for good, stop db-0, run `node accept-loss --data DIR --shards 0,3")
+		"start db-1 with its data; only if that is gone for good, stop db-0, run `tandem-node accept-loss --data DIR --shards 0,3")
 
 	c.stop(0)
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0], "--shards", "0,3"}, 0, "the loss is accepted")

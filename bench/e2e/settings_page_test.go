@@ -35,7 +35,7 @@ func listedCommands(t *testing.T, bin, program string) []string {
 			t.Fatalf("%s --help: %v", names[i], err)
 		}
 
-		_, list, _ := strings.Cut(string(help), "\nCommands:\n")
+		_, list, _ := strings.Cut(string(help), "\nCommands")
 		for _, m := range subcommandLine.FindAllStringSubmatch(list, -1) {
 			if name := program + " " + m[1]; !slices.Contains(names, name) {
 				names = append(names, name)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +16,10 @@ import (
 	"tandem/bench/cluster"
 )
 
-// runGatewayStatus runs "gateway status" and returns its exit code and what it prints.
+// unwrapped joins each indented line of a status to the one before, so that a phrase is found wherever it was broken.
+func unwrapped(status string) string { return regexp.MustCompile(`\n +`).ReplaceAllString(status, " ") }
+
+// runGatewayStatus runs "gateway status" and returns its exit code and what it prints, unwrapped.
 func runGatewayStatus(t *testing.T, address string, flags ...string) (int, string) {
 	t.Helper()
 	out := bytes.Buffer{}
@@ -23,7 +27,7 @@ func runGatewayStatus(t *testing.T, address string, flags ...string) (int, strin
 		flags...)...)
 	ask.Stdout, ask.Stderr = &out, &out
 	_ = ask.Run() // only the exit code matters
-	return ask.ProcessState.ExitCode(), out.String()
+	return ask.ProcessState.ExitCode(), unwrapped(out.String())
 }
 
 // TestWitnessesAreVisible follows the status and the metrics while a node is down: first its shards have witnesses, and
@@ -81,7 +85,7 @@ func TestStatus(t *testing.T) {
 		}
 		t.Fatalf("got exit code %d, want %d and %q in %s", found, code, words, text)
 	}
-	becomes(0, "HEALTHY", "1 user in 24 shards: 24 with two replicas", "db-2", "live")
+	becomes(0, "HEALTHY  1 user in 24 shards", "24 with two replicas", "db-2", "live")
 	_, text := runGatewayStatus(t, c.plan.HTTP, "-o", "json")
 	var o struct {
 		Nodes []struct{ Name, State, Build string }
@@ -90,9 +94,9 @@ func TestStatus(t *testing.T) {
 		t.Errorf("JSON status: got error %v, want 3 nodes with their builds: %s", err, text)
 	}
 	c.kill(1)
-	becomes(1, "DEGRADED", "db-1 is dead", "start it again", "continues without db-1", "over from db-1")
+	becomes(1, "DEGRADED  1 problem;", "db-1 is dead", "start it again", "continues without db-1", "over from db-1")
 	c.kill(2)
-	becomes(2, "DOWN  at least ", "not counted", "no node serves shards")
+	becomes(2, "DOWN  ", "; at least ", "not counted", "no node serves shards")
 	c.start(1)
 	c.start(2)
 	becomes(0, "HEALTHY", "24 with two replicas", "TIME OUT OF SYNC", "counted by db-0")

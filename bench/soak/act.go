@@ -177,7 +177,8 @@ func runCommand(d *drill, next step) error {
 	words := strings.Fields(line)
 	ctx, cancel := context.WithTimeout(d.ctx, d.SyncTimeout)
 	defer cancel()
-	command := exec.CommandContext(ctx, proc.Binary(plan.Bin, words[0]), words[1:]...)
+	program := proc.Binary(plan.Bin, strings.TrimPrefix(words[0], "tandem-"))
+	command := exec.CommandContext(ctx, program, words[1:]...)
 	command.Dir = plan.Dir
 	command.Env = append(os.Environ(), "TANDEM_GATEWAY=http://"+plan.HTTP)
 

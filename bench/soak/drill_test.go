@@ -77,17 +77,18 @@ func TestNeedlessLossesAreFound(t *testing.T) {
 
 func TestOperatorFollowsLastingAdvice(t *testing.T) {
 	const online = "start db-1; only if that is gone for good, run `tandem accept-loss --force --dry-run`"
-	const offline = "stop db-0, run `node accept-loss --data DIR --shards N,... --dry-run`, and start it"
+	const offline = "stop db-0, run `tandem-node accept-loss --data DIR --shards N,... --dry-run`, and start it"
 	for _, c := range []struct {
 		peer         machine
 		advice, want string
 	}{
-		{machine{}, offline, "kill;node accept-loss --data DIR --shards 1,4 --dry-run;" +
-			"node accept-loss --data DIR --shards 1,4;launch;"},
+		{machine{}, offline, "kill;tandem-node accept-loss --data DIR --shards 1,4 --dry-run;" +
+			"tandem-node accept-loss --data DIR --shards 1,4;launch;"},
 		{machine{stopped: true}, "If that is lost, " + offline, ""},
 		{machine{}, online, ""},
-		{machine{stopped: true, gone: true}, "a store of db-0 that cannot return: stop it, run `node export X FILE`; " + online,
-			"kill;node export X FILE;unmount;launch;tandem accept-loss --force --dry-run;tandem accept-loss --force;"},
+		{machine{}, "start db-1; if you cannot wait for that, run `tandem accept-loss --force --dry-run`", ""},
+		{machine{stopped: true, gone: true}, "a store of db-0 that cannot return: stop it, run `tandem-node export X FILE`; " + online,
+			"kill;tandem-node export X FILE;unmount;launch;tandem accept-loss --force --dry-run;tandem accept-loss --force;"},
 		{machine{stopped: true, gone: true}, online, "tandem accept-loss --force --dry-run;tandem accept-loss --force;"},
 	} {
 		remedies := readStatus(&drill{machines: map[string]machine{"db-1": c.peer}}, api.Overview{

@@ -29,10 +29,11 @@ const (
 // What the operator looks for in the text of the status.
 var (
 	nodeName     = regexp.MustCompile(`db-\d+`)
-	quoted       = regexp.MustCompile("(?:stop (db-\\d+|all nodes), (?:and )?run )?`((?:tandem|node) [^`]+)`")
+	quoted       = regexp.MustCompile("(?:stop (db-\\d+|all nodes), (?:and )?run )?`((?:tandem|\\S*node) [^`]+)`")
 	shardList    = regexp.MustCompile(`shards \[([\d ]+)\] are corrupt`)
-	exportFirst  = regexp.MustCompile("store of (db-\\d+) that cannot return.*?(stop it, )?run `(node export [^`]+)`")
+	exportFirst  = regexp.MustCompile("store of (db-\\d+) that cannot return.*?(stop it, )?run `(\\S*node export [^`]+)`")
 	asksForSpace = regexp.MustCompile(`[Ff]ree (up )?space|how full|slow or full|cannot store`)
+	lastResort   = regexp.MustCompile(`only if that is gone for good|if you cannot wait for that`)
 	conditional  = regexp.MustCompile(`\b[Ii]f\b`)
 )
 
@@ -84,7 +85,8 @@ func conditionsHold(d *drill, o api.Overview, advice string) bool {
 	if strings.Contains(advice, "if half of the data directories") && 2*d.story.ruins < len(o.Nodes) {
 		return false
 	}
-	if first, _, found := strings.Cut(advice, "only if that is gone for good"); found {
+	if at := lastResort.FindStringIndex(advice); at != nil {
+		first := advice[:at[0]]
 		names := nodeName.FindAllString(first[strings.LastIndex(first, "`")+1:], -1) // after any advice to export
 		return !slices.ContainsFunc(names, func(name string) bool { return !d.machines[name].gone })
 	}

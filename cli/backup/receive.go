@@ -151,7 +151,7 @@ func store(r *run, batch httpapi.Batch, at api.FeedLine) error {
 
 	if wasOpen && !r.writer.Manifest.Open && !r.isNext {
 		progress.Note(r.display, "the cluster no longer has all events since the last backup, so shards are copied "+
-			"again; earlier states stay restorable (see node --event-retention)")
+			"again; earlier states stay restorable (see tandem-node --event-retention)")
 	}
 
 	return nil

@@ -177,13 +177,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the two replicas of shard {{ $labels.shard }} differ"
-          action: "tandem status shows the difference. Discard the wrong replica with node discard."
+          action: "tandem status shows the difference. Discard the wrong replica with tandem-node discard."
       - alert: TandemWritesLost
         expr: tandem_lost_write_copies > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has a copy of acknowledged writes that the cluster has lost"
-          action: "tandem status names the copy. Rescue its users with node export, and then delete it with node forget."
+          action: "tandem status names the copy. Rescue its users with tandem-node export, and then delete it with tandem-node forget."
       - alert: TandemUniqueConflicts
         expr: sum by (field) (tandem_unique_conflicts) > 0
         for: 5m
@@ -225,7 +225,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'the {{ or $labels.certificate "TLS" }} certificate at {{ $labels.instance }} has {{ $value | humanizeDuration }} left'
-          action: "Run node certs renew, or ask the certificate's issuer, and distribute the files. To replace the CA, see SECURITY.md."
+          action: "Run tandem-node certs renew, or ask the certificate's issuer, and distribute the files. To replace the CA, see SECURITY.md."
       - alert: TandemTokenFileInvalid
         expr: tandem_token_file_invalid == 1
         for: 1m

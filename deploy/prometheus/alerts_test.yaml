@@ -227,7 +227,7 @@ tests:
           - exp_labels: {severity: warning, instance: a, certificate: https}
             exp_annotations:
               summary: the https certificate at a has 29d 0h 0m 0s left
-              action: Run node certs renew, or ask the certificate's issuer, and distribute the files. To replace the CA, see SECURITY.md.
+              action: Run tandem-node certs renew, or ask the certificate's issuer, and distribute the files. To replace the CA, see SECURITY.md.
 
   - name: a gateway's token file stays invalid for three days
     interval: 1m

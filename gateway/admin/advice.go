@@ -12,7 +12,7 @@ import (
 
 const (
 	// recoverAdvice is the last resort when the nodes cannot form a cluster from their current data directories.
-	recoverAdvice = "stop all nodes, run `node recover --dry-run DIR...` on all their data directories, " +
+	recoverAdvice = "stop all nodes, run `tandem-node recover --dry-run DIR...` on all their data directories, " +
 		"run it again without --dry-run, and start them"
 
 	lostMajorityAdvice = "half of the nodes or more have a data directory that is not a cluster member, as " +
@@ -26,7 +26,7 @@ const (
 		"a shard"
 
 	certificateAdvice = "give each side a valid certificate for this cluster and its role and name " +
-		"(see `node certs`); if one has expired, " + renewAdvice
+		"(see `tandem-node certs`); if one has expired, " + renewAdvice
 
 	layoutAdvice = "use the same --nodes, --shards and --cluster on both sides; a data directory keeps the values of " +
 		"its first start, so a node that started with wrong ones also needs an empty directory" + keepAdvice
@@ -177,8 +177,12 @@ func removalAction(first, node string, ring []string) string {
 
 // nodeAction returns the advice for a node that is not live. down says whether any shard is unserved.
 func nodeAction(n api.NodeOverview, ring []string, down bool) string {
-	const restart = "see its log for the cause, and start it again with its data; use an empty directory only if the " +
+	first := "see its log for the cause, and start it again with its data; use an empty directory only if the " +
 		"data is lost"
+	if n.NoAddress {
+		first = "the cluster has moved, and " + n.Name + " may well be running, so record its address with " +
+			"`tandem nodes set-address " + n.Name + " HOST:PORT`"
+	}
 
 	switch {
 	case n.BadCertificate:
@@ -190,11 +194,11 @@ func nodeAction(n api.NodeOverview, ring []string, down bool) string {
 	case n.State == stateSuspect:
 		return "wait a moment; if this persists, check its log"
 	case down:
-		return restart
+		return first
 	case n.Membership == shard.SlotStatusNames[shard.SlotLeaving]:
 		return "it is being drained, so wait until its replicas have been rebuilt on other nodes, or start it again"
 	}
-	return restart + removalAction(". If the machine of %s is gone for good, ", n.Name, ring)
+	return first + removalAction(". If the machine of %s is gone for good, ", n.Name, ring)
 }
 
 // unservedAction returns the advice for shards that no node serves.
@@ -212,7 +216,7 @@ func unservedAction(nodes []api.NodeOverview, copies CopySurvey, majorityLost bo
 	if slices.ContainsFunc(nodes, func(n api.NodeOverview) bool { return n.BadCertificate || isFenced(n) }) {
 		return action
 	}
-	if slices.ContainsFunc(nodes, func(n api.NodeOverview) bool { return n.State == stateDead }) {
+	if slices.ContainsFunc(nodes, func(n api.NodeOverview) bool { return n.State == stateDead && !n.NoAddress }) {
 		action = "start the nodes that are dead"
 	}
 	if copies.Latest == nil {
@@ -225,7 +229,7 @@ func unservedAction(nodes []api.NodeOverview, copies CopySurvey, majorityLost bo
 // divergenceAction returns the advice for a shard whose replicas differ. While the cluster runs, the operator may
 // discard a replica only if the other one can serve the shard alone.
 func divergenceAction(s api.ShardOverview) string {
-	discard := fmt.Sprintf("run `node discard --data DIR --shards %d` on that node only, and start it", s.Shard)
+	discard := fmt.Sprintf("run `tandem-node discard --data DIR --shards %d` on that node only, and start it", s.Shard)
 	if s.InSync {
 		return "decide which replica is wrong (usually the one with fewer users), stop its node, " + discard
 	}

@@ -16,7 +16,7 @@ type tlsStatus struct {
 	Expires map[string]time.Time // from certs.Expiries
 }
 
-const renewAdvice = "run `node certs renew` and distribute the files, which needs no restart"
+const renewAdvice = "run `tandem-node certs renew` and distribute the files, which needs no restart"
 
 // certificateKinds says what to call each kind of certificate, and how to renew it. The CA comes first, because no
 // renewed certificate outlives it.
@@ -24,7 +24,7 @@ var certificateKinds = []struct{ key, name, action string }{
 	{certs.OfCA, "the CA", `follow "Replace the CA" in SECURITY.md`},
 	{certs.OfProcess, "the certificate", renewAdvice},
 	{certs.OfHTTPS, "the HTTPS certificate or chain", "renew the files of --https-cert and --https-key, with " +
-		"`node certs renew` if they are from the cluster's CA"},
+		"`tandem-node certs renew` if they are from the cluster's CA"},
 }
 
 // addExpiries reports the certificates that have expired or soon will. The latter are only hints, because scripts that

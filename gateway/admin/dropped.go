@@ -30,8 +30,9 @@ func lostWriteFindings(status nodeStatus) (findings []api.Finding) {
 
 		what := fmt.Sprintf("shard %d has lost acknowledged writes, because it continued from an outdated copy; %s "+
 			"keeps them in %s", c.Shard, status.Node, c.Path)
-		action := fmt.Sprintf("on %s, run `node export %s FILE`; review the file, bring missing users back with "+
-			"`tandem import FILE --on-conflict skip`, and repeat lost updates and deletes; then run `node forget %[2]s`",
+		action := fmt.Sprintf("on %s, run `tandem-node export %s FILE`; review the file, bring missing users "+
+			"back with `tandem import FILE --on-conflict skip`, and repeat lost updates and deletes; then run "+
+			"`tandem-node forget %[2]s`",
 			status.Node, c.Path)
 		findings = append(findings, degraded(what, action))
 	}
@@ -56,7 +57,8 @@ func lostWriteNotes(survey NodeSurvey, leaving string) (notes []string) {
 func leftoverNotes(status nodeStatus, lost []api.LostShard) (notes []string) {
 	for _, c := range status.SetAside {
 		if c.Leftover && slices.ContainsFunc(lost, func(s api.LostShard) bool { return s.Shard == c.Shard }) {
-			notes = append(notes, fmt.Sprintf("%s may have more users of shard %d: read them with `node export %s FILE`",
+			notes = append(notes, fmt.Sprintf("%s may have more users of shard %d: read them with "+
+				"`tandem-node export %s FILE`",
 				status.Node, c.Shard, c.Path))
 		}
 	}

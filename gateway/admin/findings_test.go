@@ -2,6 +2,7 @@ package admin
 
 import (
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,50 @@ import (
 	"tandem/gateway/router"
 	"tandem/shard"
 )
+
+func printedStatus(o api.Overview) string {
+	var text strings.Builder
+	cli.PrintStatus(&text, o)
+
+	return text.String()
+}
+
+// unwrappedStatus joins each indented line to the one before, so that a phrase is found wherever it was broken.
+func unwrappedStatus(o api.Overview) string {
+	return regexp.MustCompile(`\n +`).ReplaceAllString(printedStatus(o), " ")
+}
+
+func TestOneDeadNodeIsOneProblem(t *testing.T) {
+	dead := api.NodeOverview{Name: "db-1", State: stateDead, Reason: strings.Repeat("refused ", 20),
+		Healing: &api.Healing{State: "pending", Detail: "healing begins"}}
+	o := api.Overview{
+		Nodes: []api.NodeOverview{{Name: "db-0", State: stateLive}, dead, {Name: "db-2", State: stateLive}},
+		Ring:  []string{"db-0", "db-1", "db-2"},
+		Shards: []api.ShardOverview{{Shard: 0, Leader: "db-0", Backup: "db-1", Witness: "db-2", Served: true},
+			{Shard: 1, Leader: "db-2", Backup: "db-1", Served: true}},
+	}
+	o.Health, o.Findings = diagnose(&o, CopySurvey{}, nil)
+	text := printedStatus(o)
+
+	if !strings.HasPrefix(text, "DEGRADED  1 problem; 0 users in 2 shards\n\nPROBLEMS\n- db-1 is dead") {
+		t.Errorf("the status does not begin with the one problem:\n%s", text)
+	}
+	if got := strings.Count(text, "to do: "); got != 4 {
+		t.Errorf("got %d actions, want those of the node, its healing and both shards:\n%s", got, text)
+	}
+	if !strings.Contains(text, "`tandem nodes replace db-1 NAME=HOST:PORT`") {
+		t.Errorf("the command is broken:\n%s", text)
+	}
+	if line := regexp.MustCompile(`.{81,}`).FindString(text); line != "" {
+		t.Errorf("a line does not fit a terminal: %s", line)
+	}
+
+	o.Nodes[0].Disk = api.DiskStatus{Free: 1 << 20, Size: 1 << 30}
+	o.Health, o.Findings = diagnose(&o, CopySurvey{}, nil)
+	if text := printedStatus(o); !strings.HasPrefix(text, "DEGRADED  2 problems") {
+		t.Errorf("another node's full disk is not a problem of its own:\n%s", text)
+	}
+}
 
 // Each problem yields a finding with advice, and determines the health of the cluster.
 func TestDiagnose(t *testing.T) {
@@ -52,14 +97,13 @@ func TestDiagnose(t *testing.T) {
 			Shards: []api.ShardOverview{c.shard}, Ring: []string{"db-0", "db-1", "db-2"}}
 		o.Health, o.Findings = diagnose(&o, CopySurvey{}, nil)
 
-		text := strings.Builder{}
-		cli.PrintStatus(&text, o)
+		text := unwrappedStatus(o)
 		if o.Health != c.health || len(o.Findings) == 0 != (c.words == nil) {
 			t.Errorf("%+v: got health %s with findings %+v, want %s", c.node, o.Health, o.Findings, c.health)
 		}
 		for _, w := range c.words {
-			if !strings.Contains(text.String(), w) {
-				t.Errorf("got status\n%s\nwant it to contain %q", text.String(), w)
+			if !strings.Contains(text, w) {
+				t.Errorf("got status\n%s\nwant it to contain %q", text, w)
 			}
 		}
 	}
@@ -222,7 +266,7 @@ func TestNoFormerStoreIsEmptiedWhileAShardIsDown(t *testing.T) {
 
 		_, got := diagnose(&o, CopySurvey{}, nil)
 		empties := slices.ContainsFunc(got, func(f api.Finding) bool { return strings.Contains(f.Action, "empty") })
-		if empties || !strings.Contains(got[0].Action, "node recover") {
+		if empties || !strings.Contains(got[0].Action, "tandem-node recover") {
 			t.Errorf("got %+v, want a recovery from all directories, and none emptied", got)
 		}
 	}

@@ -63,7 +63,7 @@ func healingDetail(h textapi.Healing) string {
 // healingActions has the advice for each state of a dead node's healing, as a format for its name.
 var healingActions = map[string]string{
 	textapi.HealingOff:     "start or replace %s before its witnesses give up",
-	textapi.HealingPending: "nothing; no replica moves if %s is back in sync by then",
+	textapi.HealingPending: "get %s back in sync before then, and no replica moves",
 	textapi.HealingWaiting: "remove that cause, and healing begins by itself; or start or replace %s",
 	textapi.HealingRunning: "keep the other nodes running; %s can be started or replaced at any time",
 	textapi.HealingDone:    "keep more than half of all nodes running; once %s is back, it gets its share by itself",

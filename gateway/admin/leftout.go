@@ -34,7 +34,7 @@ func leftOutAction(n api.NodeOverview, down bool) string {
 		return "a recovery has left " + n.Name + " out; keep any directory that it has, and " + bestCopyAdvice
 	case n.Forked:
 		return "stop " + n.Name + ", move its data directory away, and start it with an empty one. Then bring the lost " +
-			"users back with `node export DIR FILE` and `tandem import FILE --on-conflict skip`"
+			"users back with `tandem-node export DIR FILE` and `tandem import FILE --on-conflict skip`"
 	}
 
 	start := "start"
@@ -43,5 +43,6 @@ func leftOutAction(n api.NodeOverview, down bool) string {
 	}
 
 	return "a recovery has left " + n.Name + " out, so " + start + " it with an empty directory. Keep any former one " +
-		"elsewhere: `node export DIR FILE` reads its users. If that recovery was a rehearsal, stop its copies first"
+		"elsewhere: `tandem-node export DIR FILE` reads its users. If that recovery was a rehearsal, stop its " +
+		"copies first"
 }

@@ -130,6 +130,7 @@ func JudgeCopies(survey CopySurvey) (verdicts []Verdict) {
 			v = describeSpares(survey, all, v, choice)
 			v.MinLostWrites = minLostWrites(v.LostShard)
 			v.silent = absentWith(v, shard.CopyUnreachable)
+			v.LastWritesOnly = risksLastWritesOnly(v)
 			v.condition = lossCondition(v)
 			verdicts = append(verdicts, v)
 		}
@@ -178,6 +179,17 @@ func describeLoss(survey CopySurvey, s int, copies []shard.KnownCopy, loss shard
 	}
 
 	return v
+}
+
+// risksLastWritesOnly reports whether the chosen copy would be complete if it were not doubtful (rule R102).
+func risksLastWritesOnly(v Verdict) bool {
+	if v.Keep == nil || v.Keep.Node != v.doubtful || v.Keep.Store != "" {
+		return false
+	}
+
+	hadAllWrites := v.Keep.Role == "leader" || (v.Keep.Role == "backup" && v.view.InSync)
+
+	return hadAllWrites && v.Keep.Health == string(shard.CopyIntact)
 }
 
 func minLostWrites(s api.LostShard) uint64 {
@@ -262,7 +274,7 @@ func AcceptLoss(survey CopySurvey, verdicts []Verdict, request api.LossRequest) 
 		result.Notes = append(result.Notes, leftoverNotes(r.status, result.Shards)...)
 		if r.SetAside > len(r.Stores) && len(result.Shards) > 0 { // an earlier release
 			result.Notes = append(result.Notes, fmt.Sprintf("%s has set aside %s, which may have later writes; only "+
-				"`node recover` compares and uses those", r.route.Name, shard.Quantity(r.SetAside, "store")))
+				"`tandem-node recover` compares and uses those", r.route.Name, shard.Quantity(r.SetAside, "store")))
 		}
 	}
 

@@ -32,19 +32,19 @@ func TestLossAdvice(t *testing.T) {
 		reports []copyReport
 		version uint64
 	}{
-		"Shards:[] Next:[]":                                              {[]copyReport{lost, older, witness}, 6},
-		"MinLostWrites:10 Acceptable:true":                               {[]copyReport{lost, stranded, witness}, 6},
+		"Shards:[] Next:[]": {[]copyReport{lost, older, witness}, 6},
+		"MinLostWrites:10 LastWritesOnly:false Acceptable:true":          {[]copyReport{lost, stranded, witness}, 6},
 		"db-0 has set aside 1 store":                                     {[]copyReport{lost, stranded, witness}, 6},
 		"start db-2 with its data; only if":                              {[]copyReport{lost, older, stopped}, 6},
 		"for good, use an empty directory":                               {[]copyReport{lost, stopped, witness}, 6},
 		"wait while the nodes find out":                                  {[]copyReport{has(shard.CopyUnmeasured, 0, 0), stranded, witness}, 6},
-		"stop db-1, run `node accept-loss":                               {[]copyReport{ruined, has(shard.CopyCorrupt, 90, 80), witness}, 6},
-		"stop db-0, run `node accept-loss":                               {[]copyReport{lost, stranded, witness}, 5},
-		"stop all nodes, run `node recover":                              {[]copyReport{ruined, stranded, witness}, 5},
+		"stop db-1, run `tandem-node accept-loss":                        {[]copyReport{ruined, has(shard.CopyCorrupt, 90, 80), witness}, 6},
+		"stop db-0, run `tandem-node accept-loss":                        {[]copyReport{lost, stranded, witness}, 5},
+		"stop all nodes, run `tandem-node recover":                       {[]copyReport{ruined, stranded, witness}, 5},
 		"only if you cannot, run `tandem accept-loss --shards 0 --force": {[]copyReport{unknown, stranded, witness}, 6},
-		"Remedy:revive":                                                  {[]copyReport{lost, replaced, witness}, 6},
-		"`node export --shards 0 data FILE`":                             {[]copyReport{leftOut, stranded, witness}, 6},
-		"upgrade them before":                                            {[]copyReport{ruined, {outdated: true}, witness}, 5},
+		"Remedy:revive": {[]copyReport{lost, replaced, witness}, 6},
+		"`tandem-node export --shards 0 data FILE`": {[]copyReport{leftOut, stranded, witness}, 6},
+		"upgrade them before":                       {[]copyReport{ruined, {outdated: true}, witness}, 5},
 	} {
 		for i := range c.reports {
 			c.reports[i].route.Name = fmt.Sprint("db-", i)
@@ -57,6 +57,27 @@ func TestLossAdvice(t *testing.T) {
 		got := fmt.Sprintf("%+v", AcceptLoss(survey, JudgeCopies(survey), api.LossRequest{DryRun: true}))
 		if !strings.Contains(got, want) {
 			t.Errorf("got %s, want %q", got, want)
+		}
+	}
+}
+
+// db-0 has a doubtful replica, and the other one, on db-1, is away.
+func TestADoubtfulReplicaRisksLittleOnlyIfItHadAllWrites(t *testing.T) {
+	const member = 1 << 40
+	for view, want := range map[shard.View]bool{
+		{Leader: 0, Backup: 1, InSync: true}: true,
+		{Leader: 1, Backup: 0, InSync: true}: true,
+		{Leader: 1, Backup: 0}:               false,
+	} {
+		doubtful := shard.KnownCopy{Health: shard.CopyIntact, At: shard.Position{Epoch: 1, LSN: 9}, Doubtful: true}
+		reports := []copyReport{{Copies: textapi.Copies{Member: member, Copies: []shard.KnownCopy{doubtful}}}, {}}
+		reports[0].route.Name, reports[1].route.Name = "db-0", "db-1"
+		survey := CopySurvey{reports: reports, Latest: &textapi.Copies{Version: shard.RecoverySince,
+			Members: []uint64{member, member}, Views: []shard.View{view}}}
+
+		advice := lossFindings(survey, JudgeCopies(survey), []int{0})[0].Action
+		if got := strings.Contains(advice, "at most the writes of the last moment"); got != want {
+			t.Errorf("%+v: got the advice %q", view, advice)
 		}
 	}
 }

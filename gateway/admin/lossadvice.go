@@ -69,8 +69,8 @@ func lossFindings(survey CopySurvey, verdicts []Verdict, shards []int) (findings
 
 // lossAction returns the advice for the verdict v, which is one of all. version is the active protocol version.
 func lossAction(v Verdict, all []Verdict, version uint64) string {
-	const offline = "stop %s, run `node accept-loss --data DIR %s--dry-run` on its directory, run it again without " +
-		"--dry-run, and start it"
+	const offline = "stop %s, run `tandem-node accept-loss --data DIR %s--dry-run` on its directory, run it again " +
+		"without --dry-run, and start it"
 
 	condition, force := v.condition, ""
 	if len(v.Absent) > 0 {
@@ -102,7 +102,7 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 		return condition + "use an empty directory, and check the status again"
 	case remedy == shard.Await && !slices.ContainsFunc(all, func(other Verdict) bool { return other.choice.Best != nil }):
 		return condition + "give any node whose store was replaced or left out an empty directory, and keep the former " +
-			"one, whose users `node export DIR FILE` reads. Wait until one of the new stores has joined, and " +
+			"one, whose users `tandem-node export DIR FILE` reads. Wait until one of the new stores has joined, and " +
 			"check the status again"
 	case remedy == shard.Await:
 		return condition + "wait until one of the new stores has joined, and check the status again"
@@ -124,8 +124,12 @@ func lossCondition(v Verdict) (condition string) {
 			"(see the log); only if you cannot, "
 	}
 	if len(v.silent) > 0 {
-		condition += "start " + strings.Join(v.silent, " with its data, and ") + " with its data; only if that is gone " +
-			"for good, "
+		otherwise := "only if that is gone for good, "
+		if v.LastWritesOnly {
+			otherwise = "if you cannot wait for that, you risk at most the writes of the last moment before " +
+				v.Keep.Node + " stopped, and " + strings.Join(v.silent, " and ") + " may still return later: "
+		}
+		condition += "start " + strings.Join(v.silent, " with its data, and ") + " with its data; " + otherwise
 	}
 
 	switch {
@@ -157,6 +161,6 @@ func droppedCopyHints(status nodeStatus) []string {
 	}
 
 	return []string{fmt.Sprintf("%s keeps dropped copies (%d), the oldest in %s for %d more minutes: after a loss, "+
-		"bring their users back with `node export DIR FILE` and `tandem import FILE --on-conflict skip`", status.Node,
-		len(copies), copies[0].Path, copies[0].SecondsLeft/60)}
+		"bring their users back with `tandem-node export DIR FILE` and `tandem import FILE --on-conflict skip`",
+		status.Node, len(copies), copies[0].Path, copies[0].SecondsLeft/60)}
 }

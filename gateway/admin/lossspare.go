@@ -98,7 +98,7 @@ func reviveCommand(v Verdict) string {
 
 // exportAdvice says how to save the users of a best copy that cannot lead. store is its path, quoted for a shell.
 func exportAdvice(v Verdict, store string) string {
-	export := "run `node export --shards " + theShards + " " + store + " FILE`"
+	export := "run `tandem-node export --shards " + theShards + " " + store + " FILE`"
 	if v.choice.Best.Running {
 		export = "stop it, " + export + ", keep that directory, and give the node an empty one unless it was drained"
 	}

@@ -45,6 +45,7 @@ func buildOverview(monitor *Monitor) api.Overview {
 	o.Exposures = listExposures(monitor, set.Topology.Slots, reports)
 	o.Nodes = describeNodes(set, links, reports)
 	o.Hints = waitingNodeHints(set.Topology.Slots, reports, o.Nodes)
+	addUnrecorded(&o, set.Topology.Slots, monitor.router.Members)
 	late := delays.SecondsAgo(*monitor.late.Load(), o.At)
 	o.Hints = append(o.Hints, lateHints(late, delays.SecondsAgo(*monitor.metrics.CPUWaits.Load(), o.At), reports)...)
 	for i := range reports {
@@ -125,6 +126,7 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 			Events:        report.Status.Events.EventSpace,
 			FailingChecks: []api.CheckResult{},
 			OneReplica:    report.Status.OneReplica,
+			Usage:         report.Status.Usage,
 			Cause:         causeOf(report.Status),
 			LeftOut:       isLeftOut(slot.Name, reports),
 			Forked:        report.Status.Forked,

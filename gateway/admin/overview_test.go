@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/cli"
 	"tandem/gateway/api"
 	"tandem/gateway/router"
 	"tandem/shard"
@@ -27,9 +26,9 @@ func TestStatusMarksAPartialUserCount(t *testing.T) {
 		report nodeReport
 		want   string
 	}{
-		"both leaders report":                 {true, leading(1, 5), "  12 users in 2 shards: "},
-		"a leader is down":                    {false, silent, "  at least 7 users in 2 shards (1 not counted): "},
-		"a connected leader does not respond": {true, silent, "  at least 7 users in 2 shards (1 not counted): "},
+		"both leaders report":                 {true, leading(1, 5), "  12 users in 2 shards\n"},
+		"a leader is down":                    {false, silent, "  at least 7 users in 2 shards (1 not counted)\n"},
+		"a connected leader does not respond": {true, silent, "  at least 7 users in 2 shards (1 not counted)\n"},
 	} {
 		shards := describeShards(
 			&router.ViewSet{Nodes: []router.Node{{Name: "db-0"}, {Name: "db-1"}},
@@ -38,10 +37,9 @@ func TestStatusMarksAPartialUserCount(t *testing.T) {
 			[]nodeReport{leading(0, 7), c.report},
 		)
 
-		out := strings.Builder{}
-		cli.PrintStatus(&out, api.Overview{Shards: shards})
-		if !strings.HasPrefix(out.String(), c.want) {
-			t.Errorf("%s: got %q, want prefix %q", name, out.String(), c.want)
+		out := printedStatus(api.Overview{Shards: shards})
+		if !strings.HasPrefix(out, c.want) {
+			t.Errorf("%s: got %q, want prefix %q", name, out, c.want)
 		}
 	}
 }
@@ -99,11 +97,10 @@ func TestStatusShowsTheTimeOnOneReplica(t *testing.T) {
 			t.Errorf("%s: got %+v for a node without the counter, want nil", name, o.Nodes[0].OneReplica)
 		}
 
-		out := strings.Builder{}
-		cli.PrintStatus(&out, o)
+		out := unwrappedStatus(o)
 		for _, want := range c.want {
-			if !strings.Contains(out.String(), want) {
-				t.Errorf("%s: got %q, want it to contain %q", name, out.String(), want)
+			if !strings.Contains(out, want) {
+				t.Errorf("%s: got %q, want it to contain %q", name, out, want)
 			}
 		}
 	}

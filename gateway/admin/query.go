@@ -147,6 +147,7 @@ type nodeStatus struct {
 	Disk         api.DiskStatus
 	TLS          tlsStatus
 	OneReplica   *api.OneReplicaStatus // nil if the node runs a release that does not report it
+	Usage        *api.NodeUsage        // likewise
 	SetAside     []droppedCopy
 	FormerStores []string
 	Witness      struct{ Shards []suffixStatus }

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cli"
 	"tandem/gateway/api"
 	"tandem/gateway/router"
 	"tandem/shard"
@@ -36,7 +35,7 @@ func TestStatusShowsWitnesses(t *testing.T) {
 		words               []string
 	}{
 		"witnessed": {[3]nodeReport{report(leader)}, "witnessed", api.HealthDegraded, []string{
-			"1 with one replica and a witness, 0 with one replica,", "2026-01-02 03:04:05  witnessed by db-2", "do not stop db-0 or db-2"}},
+			"1 with one replica and a witness, 0 with one replica,", "2026-01-02 03:04:05: witnessed by db-2", "do not stop db-0 or db-2"}},
 		"alone": {[3]nodeReport{report(replicaStatus{Role: "leader", Epoch: 5, Replication: "alone", WhyAlone: "why"})},
 			"alone", api.HealthDegraded, []string{"0 with two replicas, 1 with one replica,", "alone: why", "one replica, on db-0"}},
 		"a released leader": {[3]nodeReport{report(replicaStatus{Role: "leader", Epoch: 5})}, "alone",
@@ -49,7 +48,7 @@ func TestStatusShowsWitnesses(t *testing.T) {
 		"the backup cannot take over": {[3]nodeReport{1: report(stranded)}, "witnessed", api.HealthDown, []string{
 			"db-1 cannot take over shards 0 from db-0: it has a write", "start db-0 with its data"}},
 		"only the witness reports": {[3]nodeReport{2: witness}, "witnessed", api.HealthDown, []string{
-			"03:04:05  witnessed by db-2"}},
+			"03:04:05: witnessed by db-2"}},
 		"a report on an earlier view": {[3]nodeReport{1: report(outdated)}, "unknown", api.HealthDown, []string{
 			"not reported"}},
 	} {
@@ -63,11 +62,10 @@ func TestStatusShowsWitnesses(t *testing.T) {
 			t.Errorf("%s: got %s and %s, want %s and %s", name, got, o.Health, c.replication, c.health)
 		}
 
-		text := strings.Builder{}
-		cli.PrintStatus(&text, o)
+		text := unwrappedStatus(o)
 		for _, w := range c.words {
-			if !strings.Contains(text.String(), w) {
-				t.Errorf("%s: got status\n%s\nwant it to contain %q", name, text.String(), w)
+			if !strings.Contains(text, w) {
+				t.Errorf("%s: got status\n%s\nwant it to contain %q", name, text, w)
 			}
 		}
 	}

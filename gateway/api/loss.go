@@ -28,6 +28,9 @@ type LostShard struct {
 	// MinLostWrites counts the writes after Keep that other copies show. Any number of later ones may be lost too.
 	MinLostWrites uint64 `json:"minLostWrites"`
 
+	// LastWritesOnly means that Keep had every acknowledged write, but its last ones may be torn or garbled.
+	LastWritesOnly bool `json:"lastWritesOnly,omitzero"`
+
 	Acceptable bool `json:"acceptable"` // the request, unless it is a dry run, tries to let Keep lead
 	Accepted   bool `json:"accepted"`
 

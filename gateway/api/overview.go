@@ -95,6 +95,7 @@ type NodeOverview struct {
 	Repair        RepairStatus  `json:"repair"`
 
 	OneReplica *OneReplicaStatus `json:"oneReplica,omitempty"` // nil if the node does not report this measurement
+	Usage      *NodeUsage        `json:"usage,omitempty"`      // likewise
 
 	// EventRetention is the node's --event-retention: NoRetention if it keeps no events, and "" if that is unknown.
 	EventRetention string `json:"eventRetention,omitempty"`
@@ -111,6 +112,13 @@ type NodeOverview struct {
 	Mismatches []shard.Misfit `json:"-"` // of the handshakes that are being rejected
 
 	BadCertificate bool `json:"-"` // the node or the gateway rejects the other's certificate
+	NoAddress      bool `json:"-"` // neither the roster nor the gateway's settings say where the node is
+}
+
+// NodeUsage is what a node's process consumes.
+type NodeUsage struct {
+	CPUSeconds    float64 `json:"cpuSeconds"` // since the process started
+	ResidentBytes int64   `json:"residentBytes"`
 }
 
 // Healing says what becomes of the replicas of a node that is dead, or has returned.

@@ -125,6 +125,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	fields["repairs"] = len(status.Repairs(&wiring.Node, replicas))
 	fields["disk"] = status.QueryDisk(&wiring.Storage)
 	fields["cpu"] = wiring.CPU.Load()
+	fields["usage"] = status.ProcessUsage()
 	fields["delays"] = map[string][]int64{
 		"cpuSecondsAgo":  delays.SecondsAgo(*wiring.CPUWaits.Load(), time.Now()),
 		"diskSecondsAgo": delays.SecondsAgo(bus.Query(wiring.DiskStats).SlowSyncs, time.Now()),

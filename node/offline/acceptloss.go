@@ -34,12 +34,12 @@ const acceptLossHelp = "Accepts the loss of data that has no other replica. " + 
 	"This node lost its data directory while it led shards without a backup, so the cluster refuses its new, empty " +
 	"store. The store is then allowed to join, and those shards continue from their other replicas, which may lack " +
 	"any number of writes.\n\n" +
-	"For data directories that were restored from copies, use \"node recover\" instead."
+	"For data directories that were restored from copies, use \"tandem-node recover\" instead."
 
 // recoverHint tells the operator when to use "node recover" instead of "node accept-loss".
 const recoverHint = "If the data directories were restored from copies, or half of them or more are lost, this " +
-	"command does not help: run `node recover --dry-run` on the directories of all nodes. That command also finds " +
-	"the old stores in set-aside-* subdirectories."
+	"command does not help: run `tandem-node recover --dry-run` on the directories of all nodes. That command " +
+	"also finds the old stores in set-aside-* subdirectories."
 
 // dataDir is an open data directory.
 type dataDir struct {
@@ -325,8 +325,8 @@ func reportWitnessed(out io.Writer, chosen, skipped []int, roles shardRoles) {
 	for _, s := range chosen {
 		if slices.Contains(roles.ledWitnessed, s) {
 			fmt.Fprintf(out, "shard %d has a witness, but this command does not use the witness's copy of the recent "+
-				"writes: those that are unreadable here are lost. `node recover --dry-run` on all data directories counts "+
-				"them, and shows whether they can be kept\n", s)
+				"writes: those that are unreadable here are lost. `tandem-node recover --dry-run` on all data "+
+				"directories counts them, and shows whether they can be kept\n", s)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 const forgetHelp = "A dropped copy with acknowledged writes that the cluster has lost never expires, and degrades " +
-	"the status. This command deletes it for good, so run \"node export\" first. The node may be running."
+	"the status. This command deletes it for good, so run \"tandem-node export\" first. The node may be running."
 
 // Forget holds the argument of "node forget".
 type Forget struct {

@@ -25,7 +25,7 @@ func excludeLeftOut(all []Found, incarnation [16]byte) []Found {
 			wasTold := f.LeftOutIn > 0 && f.LeftOutIn <= epoch // it may have lost its Raft state since
 			isBackup := views.MemberSince(state, epoch, f.Member) && !outranks(f, recovered)
 			if wasTold || (predates && !isBackup) {
-				all[i].Unusable = "an earlier recovery has left it out; `node export` reads its users"
+				all[i].Unusable = "an earlier recovery has left it out; `tandem-node export` reads its users"
 			}
 		}
 	}

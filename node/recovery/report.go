@@ -186,7 +186,8 @@ func shardNotes(p Plan, s, leader, other int) []string {
 		note = "has no copy; with --allow-loss it starts empty"
 	case source == shard.FromCorrupt:
 		note = fmt.Sprintf("has no complete copy; with --allow-loss it is not served until you accept the loss as "+
-			"`tandem status` advises, usually with `node accept-loss --data %s`", shell.Word(p.Stores[leader].Dir))
+			"`tandem status` advises, usually with `tandem-node accept-loss --data %s`",
+			shell.Word(p.Stores[leader].Dir))
 	case hasLater:
 		at := later.Replicas[s].At
 		note = fmt.Sprintf("loses the writes up to position %d-%d, which only the corrupt copy has", at.Epoch, at.LSN)

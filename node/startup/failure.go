@@ -58,7 +58,7 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 		node.Log.Error("the store cannot be used; it is set aside, and a new one begins", "reason", cause, "aside", aside)
 	}
 	if errors.Is(cause, store.ErrStaleStore) {
-		node.Log.Warn("if all data directories were restored from copies, stop all nodes and run node recover")
+		node.Log.Warn("if all data directories were restored from copies, stop all nodes and run tandem-node recover")
 	}
 
 	if len(stop) > 0 {

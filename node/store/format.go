@@ -70,7 +70,7 @@ func formatError(dir string, format int) error {
 		return nil
 	case format == MigratableFormat:
 		return fmt.Errorf("%w: %s has format %d, but this program reads format %d: stop the cluster and run "+
-			"`node migrate --data %s`, then do the same on every other node", ErrDataDir, dir, format, Format,
+			"`tandem-node migrate --data %s`, then do the same on every other node", ErrDataDir, dir, format, Format,
 			shell.Word(dir))
 	case format < Format:
 		return fmt.Errorf("%w: %s has format %d, which this program no longer reads (it reads format %d): "+

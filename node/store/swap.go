@@ -62,8 +62,8 @@ func CheckRecovered(dir string) error {
 		return nil
 	}
 
-	return fmt.Errorf("%w: a recovery of %s has not finished: stop all nodes and run `node recover` again, with the "+
-		"same directories", ErrDataDir, dir)
+	return fmt.Errorf("%w: a recovery of %s has not finished: stop all nodes and run `tandem-node recover` again, "+
+		"with the same directories", ErrDataDir, dir)
 }
 
 // PendingSwap returns the moves that an interrupted recovery still has to make.

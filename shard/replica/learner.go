@@ -140,7 +140,7 @@ func LearnerBlocked(r *State) string {
 	case r.Damage.Reason != "":
 		return "its leader's replica is corrupt"
 	case r.Scrub.Dispute != "": // the cutover would discard a replica that may be the correct one (rule R28)
-		return "its two replicas differ; first remove the wrong one with node discard"
+		return "its two replicas differ; first remove the wrong one with tandem-node discard"
 	case r.Learner.Error != "":
 		return r.Learner.Name + " cannot store the new replica: " + r.Learner.Error
 	case linkTo(r, r.Learner.Node).Stream == 0:

@@ -8,7 +8,7 @@ import (
 )
 
 // Disputed is the reason that a backup gives for postponing a snapshot until an operator ends a dispute.
-const Disputed = "the two replicas differ; first remove the wrong one with node discard"
+const Disputed = "the two replicas differ; first remove the wrong one with tandem-node discard"
 
 // takingOver is the reason that a backup gives for postponing a snapshot while it uses the witness's writes.
 const takingOver = "it is taking over with the witness's writes"

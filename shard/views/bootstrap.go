@@ -64,7 +64,7 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 	switch {
 	case rejoining:
 		return Bootstrap{Reason: "a store has lost its Raft state and is waiting for nodes that still have theirs; " +
-			"if there are none, stop all nodes and run node recover"}
+			"if there are none, stop all nodes and run tandem-node recover"}
 	case len(missing) > 0:
 		return Bootstrap{Reason: fmt.Sprintf("a new cluster needs all %d nodes; waiting for nodes %v", l.Nodes, missing)}
 	case members[0] != self:
