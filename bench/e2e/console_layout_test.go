@@ -35,8 +35,11 @@ func TestLayoutInBrowser(t *testing.T) {
 		fmt.Sprintf(`{"id":%q,"name":%q,"email":%[2]q,"group":-9223372036854775808,"attributes":{"a":%[2]q}}`, id, long))
 	const change, remove = "#list [aria-label^=Change]", "#list [aria-label^=Delete]"
 
+	c.must(200, "GET", "/admin/nodes", "") // administration is not listed among the requests
 	b := openBrowser(t, "http://"+c.plan.HTTP+"/")
 	b.becomes("[...document.querySelectorAll('#operations td:first-child')].map(e => e.textContent).sort().join() === 'count,create,list'")
+
+	b.becomes(`/up \d+ (s|min) · CPU \d+% of a core · memory \d+ MiB/.test(document.getElementById('nodes').textContent)`)
 
 	c.launchJoiner("db-3")
 	b.says("hints", "tandem nodes add db-3=")
@@ -69,4 +72,18 @@ func TestLayoutInBrowser(t *testing.T) {
 	b.press("#confirm .danger")
 	b.says("said", "deleted")
 	b.says("operations", "delete")
+}
+
+// TestEditorOnALaptopInBrowser edits a user whose form is taller than the window.
+func TestEditorOnALaptopInBrowser(t *testing.T) {
+	c := startTest(t, 3)
+	c.eventually(201, "POST", "/api/user", `{"id":"a","name":"Ada","email":"","group":1,"attributes":{"n":[1,2,3,4,5,6,7,8,9]}}`)
+	b := openBrowser(t, "http://"+c.plan.HTTP+"/")
+	b.run(chromedp.EmulateViewport(1366, 640)) // what a browser leaves of a screen of 1366×768
+
+	b.press("[aria-label='Change a']")
+	b.inView("#user [type=submit]")
+	b.submit(map[string]string{"attributes": "{"})
+	b.says("refused", "attributes: ")
+	b.inView("#refused")
 }

@@ -135,6 +135,19 @@ func checkFilters(b browser) {
 	b.lists()
 	b.says("page", "No users match")
 	b.shows("#warning:not(:empty)", false)
+	b.shows("#bulk", false)
+	b.find("Oslo")
+	b.says("searched", "Searched in name and email, and whole values of id.")
+
+	// The commands have the filter that the text stands for, quoted for a shell.
+	b.find("777")
+	b.says("commands", `--filter='id="777"' --dry-run`)
+	b.shows("#searched:not(:empty)", false)
+	b.find(`name="Mei O'Roth"`)
+	b.says("commands", `--filter='name="Mei O'\''Roth"'`)
+	b.run(chromedp.Click("#bulk"))
+	b.shoot("table-commands")
+	b.run(chromedp.KeyEvent(kb.Escape))
 
 	// The examples are valid, also together.
 	b.press("#all")

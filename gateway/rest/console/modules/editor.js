@@ -19,6 +19,7 @@ const refuse = (text, field = '') => {
   (input?.closest('label') ?? $('times')).after(message);
   message.textContent = text;
   input?.focus();
+  if (text) message.scrollIntoView({block: 'nearest'}); // Save can be pressed wherever the form is scrolled
 };
 let editing = null; // the stored user; null for a new one
 

@@ -27,10 +27,10 @@ const quote = value => JSON.stringify(value).replaceAll('*', '\\u002a').replaceA
  * that the results say nothing about secrets.
  * @param {string} value
  * @param {import('./session.js').Session} session
- * @returns {{lookups: string[], scans: string[]}}
+ * @returns {{lookups: string[], scans: string[], keys: string[]}} keys names the attributes that are tested
  */
 const conditionsFor = (value, {unique, privateKeys}) => {
-  const lookups = [], scans = [];
+  const lookups = [], scans = [], keys = [];
   if (id.test(value)) lookups.push(`id=${quote(value)}`);
   if (email.test(value)) lookups.push(`email=${quote(value)}`);
 
@@ -38,11 +38,12 @@ const conditionsFor = (value, {unique, privateKeys}) => {
   for (const constraint of unique) {
     const [, key] = constraint.match(/^attributes\.([^+]+)/) || [];
     if (!key || privateKeys.includes(key)) continue;
+    keys.push(key);
     const conditions = constraint.endsWith('+per-group') ? scans : lookups;
     const operator = constraint.includes('+each') ? ':' : '=';
     for (const spelling of spellings) conditions.push(pathOf('attributes', key) + operator + quote(spelling));
   }
-  return {lookups, scans};
+  return {lookups, scans, keys};
 };
 
 /**
@@ -62,10 +63,11 @@ const satisfied = async (conditions, signal) => {
 /**
  * searchFor returns the API's filter for a text. Someone's id, email or unique attribute finds just that user, which
  * spares a scan. A text of only letters may be a name as well; then `first` selects the users to list before the others.
+ * Unless the text is a filter, `searched` says where it is sought.
  * @param {string} text
  * @param {import('./session.js').Session} session
  * @param {AbortSignal} signal
- * @returns {Promise<{filter: string, first?: string}>}
+ * @returns {Promise<{filter: string, first?: string, searched?: string}>}
  */
 export const searchFor = async (text, session, signal) => {
   const value = text.trim().replace(mailbox, '$1');
@@ -75,18 +77,21 @@ export const searchFor = async (text, session, signal) => {
 
   const pasted = value.split(/[\s,;]+/).filter(Boolean);
   const isEmailList = pasted.length > 1 && pasted.every(word => email.test(word) && !/^[-(]/.test(word));
-  if (isEmailList) return {filter: `email=(${pasted.map(quote).join(' OR ')})`};
+  if (isEmailList) return {filter: `email=(${pasted.map(quote).join(' OR ')})`, searched: 'whole emails'};
 
-  const {lookups, scans} = conditionsFor(value, session), mayBeName = personalName.test(value);
+  const {lookups, scans, keys} = conditionsFor(value, session), mayBeName = personalName.test(value);
   const all = [...lookups, ...scans];
-  if (login.test(value) && all.length > 0) return {filter: all.join(' OR ')};
+  const whole = [...id.test(value) ? ['id'] : [], ...keys].join(', ');
+  if (login.test(value) && all.length > 0) return {filter: all.join(' OR '), searched: `whole values of ${whole || 'email'}`};
 
   const found = await satisfied(lookups, signal);
   if (mayBeName || found.length === 0) found.push(...await satisfied(scans, signal));
 
   const isLiteral = id.test(value) || phone.test(value);
-  const words = isLiteral ? quote(value) : syntax.test(value) ? text : value.replace(reservedWord, '"$1"');
-  if (found.length === 0) return {filter: words};
+  const isFilter = !isLiteral && syntax.test(value);
+  const words = isLiteral ? quote(value) : isFilter ? text : value.replace(reservedWord, '"$1"');
+  const searched = isFilter ? '' : 'name and email' + (whole && `, and whole values of ${whole}`);
+  if (found.length === 0) return {filter: words, searched};
 
   const exact = found.join(' OR ');
   return mayBeName ? {filter: `${exact} OR (${words})`, first: exact} : {filter: exact};

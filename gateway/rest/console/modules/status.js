@@ -3,7 +3,7 @@
 import {titleOf} from './columns.js';
 import {$, draw, fill, make, setText, withCode} from './dom.js';
 import {hueOf, replicationOf, showRing, unserved, witnessed} from './ring.js';
-import {clock, count, gib, integer, millis, percent, short} from './units.js';
+import {clock, count, duration, gib, integer, mib, millis, percent, short} from './units.js';
 
 const healthLabels = {well: 'Healthy', degraded: 'Degraded: all users are available', down: 'Down: some users are unavailable'};
 
@@ -22,11 +22,14 @@ const showHints = ({hints = []}) => {
   fill('hints', hints, () => hints.map(hint => make('p', {}, ...withCode(hint))));
 };
 
+// The gateway also measures its administration, under internal names such as change_private.
+const accessesUsers = r => ['create', 'get', 'update', 'delete', 'batch', 'list', 'count'].includes(r.operation);
+
 // The latency target does not apply to administration, or to the scans among lists and counts.
 const hasTarget = r => ['create', 'get', 'update', 'delete', 'batch'].includes(r.operation);
 
 const showFigures = o => {
-  const rate = o.operations.reduce((sum, r) => sum + r.perSecond, 0);
+  const rate = o.operations.filter(accessesUsers).reduce((sum, r) => sum + r.perSecond, 0);
   const counted = o.shards.filter(s => s.served && !s.usersUnknown);
   const users = counted.reduce((sum, s) => sum + s.users, 0);
   const usersLabel = (users === 1 ? 'user' : 'users') + (counted.length < o.shards.length ? ` in ${counted.length} of ${o.shards.length} shards` : '');
@@ -63,6 +66,24 @@ const showResize = ({nodeOperation: op}) => {
   });
 };
 
+const cpuSamples = new Map(); // by node: its CPU time in the overviews of the last 5 s, oldest first
+
+// cpuShare records a node's CPU time, and returns how much of one core it has used lately, or null if that is unknown.
+const cpuShare = ({name, usage}, time) => {
+  const now = {at: Date.parse(time) / 1000, used: usage.cpuSeconds};
+  const isRecent = ({at, used}) => at < now.at && now.at - at <= 5 && used <= now.used; // a restart resets the CPU time
+  const earlier = (cpuSamples.get(name) ?? []).filter(isRecent);
+  cpuSamples.set(name, [...earlier, now]);
+  return earlier.length > 0 ? (now.used - earlier[0].used) / (now.at - earlier[0].at) : null;
+};
+
+// describeProcess leaves out what a node does not report. Its observation of the shards begins when it starts to serve.
+const describeProcess = (n, time) => {
+  const uptime = n.oneReplica?.observedSeconds, cpu = n.usage ? cpuShare(n, time) : null;
+  return [uptime && `up ${duration(uptime)}`, cpu !== null && `CPU ${percent.format(cpu)} of a core`,
+    n.usage?.residentBytes && `memory ${mib(n.usage.residentBytes)}`].filter(Boolean).join(' · ');
+};
+
 const diskUsed = disk => disk.size ? Math.round(100 * (1 - disk.free / disk.size)) / 100 : 0;
 const witnessedBy = (o, n) => o.shards.filter(s => s.witness === n.name).length;
 const showNodes = o => fill('nodes', o.nodes.map(n => ({...n, witnessed: witnessedBy(o, n),
@@ -71,6 +92,8 @@ const showNodes = o => fill('nodes', o.nodes.map(n => ({...n, witnessed: witness
     const node = make('article', {class: 'node', hue: hueOf(i), 'aria-label': n.name},
       make('h3', {}, n.name, ...n.membership ? [make('small', {}, n.membership)] : []), make('span', {class: 'state ' + n.state}, n.state),
       make('p', {}, ['dead', 'standby'].includes(n.state) ? n.reason : `leads ${n.leads}, backs ${n.backs} · disk ${n.disk.state || 'unknown'}`));
+    const process = describeProcess(n, o.at);
+    if (process) node.append(make('p', {}, process));
     if (n.healing) node.append(make('p', {}, n.healing.detail));
     if (witnessedBy(o, n) > 0) node.append(make('p', {}, `witness of ${count(witnessedBy(o, n), 'shard')}`));
     if (n.state !== 'dead' && n.disk.size) {
@@ -104,7 +127,8 @@ const operationRow = r => {
 };
 
 // showOperations omits the operations that have had no request since the gateway started.
-const showOperations = o => $('operations').replaceChildren(...o.operations.filter(r => r.requests !== 0).map(operationRow));
+const showOperations = o =>
+  $('operations').replaceChildren(...o.operations.filter(r => accessesUsers(r) && r.requests !== 0).map(operationRow));
 
 const changeLabels = {
   takeover: (c, n) => `${c.leader} took ${n} over from ${c.backup}`,

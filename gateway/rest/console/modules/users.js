@@ -2,6 +2,7 @@
 
 import {countUsers, readUsers} from './api.js';
 import {offeredColumns, suggestedColumns, withFiltered} from './columns.js';
+import {showCommands} from './commands.js';
 import {$, setText, withCode} from './dom.js';
 import {editUser, startEditor} from './editor.js';
 import {clearFilterError, showFilterError, startFilter} from './filter.js';
@@ -52,6 +53,11 @@ const describePage = ({view, rows, total, failed}) => {
   return `${range} of ${total === null ? '…' : count(total, 'user')}`;
 };
 
+// showSearched explains an empty result, since a value in a visible column may not have been searched.
+const showSearched = searched => $('searched').replaceChildren(...withCode(!searched ? ''
+  : `Searched in ${searched}. For anything else, write a filter, such as \`attributes.address.city="Oslo"\` or `
+    + '`starts_with(id, "13AE")`.'));
+
 // showPager uses aria-disabled, because a disabled button would lose the focus.
 const showPager = () => {
   setText('page', describePage(state));
@@ -80,13 +86,15 @@ const loadTotal = async () => {
 // readPage returns the page of a view, or the last page if it lies beyond the end. A link has only a page's number, so
 // readPage skips to it from the nearest known cursor.
 const readPage = async (view, cursors, signal) => {
-  const {filter, first} = await state.search, query = {filter, order_by: view.order};
+  const {filter, first, searched} = await state.search, query = {filter, order_by: view.order};
   const known = cursors.slice(0, view.page).findLastIndex(cursor => typeof cursor === 'string');
   const skipped = await readUsers({...query, fields: 'id'}, cursors[known], (view.page - 1 - known) * pageSize, signal);
   const {users, next, warning} = await readUsers({...query, include: 'meta'}, skipped.next, pageSize, signal);
   const hasTop = first && view.page === 1 && !view.order;
   const top = hasTop ? (await readUsers({filter: first, include: 'meta'}, '', pageSize, signal)).users : [];
-  if (users.length > 0 || view.page === 1) return {page: view.page, users, top, start: skipped.next, next, warning};
+  if (users.length > 0 || view.page === 1) {
+    return {page: view.page, users, top, start: skipped.next, next, warning, filter, searched};
+  }
   return readPage({...view, page: Math.max(1, known + Math.ceil(skipped.users.length / pageSize))}, cursors, signal);
 };
 
@@ -97,10 +105,12 @@ const loadPage = async created => {
   clearFilterError();
   say('');
   warn('');
+  showSearched('');
+  $('bulk').hidden = true;
   select([]);
   showPager();
 
-  const {page, users = [], top = [], start, next, warning = '', error} =
+  const {page, users = [], top = [], start, next, warning = '', filter, searched, error} =
     await readPage(state.view, state.cursors, signal).catch(error => ({error}));
   if (signal.aborted) return;
   state.users = [...new Map([created ?? [], top, users].flat().map(user => [user.id, user])).values()];
@@ -114,6 +124,8 @@ const loadPage = async created => {
     if (users.length > 1) state.view.columns ??= columns(); // or they would change from page to page
     state.rows = users.length;
     state.cursors = Object.assign(state.cursors.slice(0, page), {[page - 1]: start, [page]: next});
+    if (users.length === 0) showSearched(searched);
+    else showCommands(filter, session.mayWrite);
   }
   warn(warning);
   select([]); // a row that was selected while loading showed an older version
