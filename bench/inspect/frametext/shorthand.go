@@ -35,7 +35,8 @@ func ParseRequest(table []wire.Layout, line string) (map[string]any, error) {
 		shape, inRecord := findField(table[kind].Fields, name)
 		parent := object
 		if inRecord {
-			if parent, ok = object["record"].(map[string]any); !ok {
+			parent, _ = object["record"].(map[string]any)
+			if parent == nil {
 				parent = map[string]any{}
 				object["record"] = parent
 			}
