@@ -44,7 +44,10 @@ func (c Client) Do(method, path, body string, headers ...string) Result {
 	if c.URL == "" {
 		recorder := httptest.NewRecorder()
 		c.Handler.ServeHTTP(recorder, request)
-		got := Result{recorder.Code, recorder.Header(), recorder.Body.String()}
+		got := Result{recorder.Code, http.Header{}, recorder.Body.String()}
+		for name, values := range recorder.Header() {
+			got.Header[http.CanonicalHeaderKey(name)] = values // as a client would, when it parses the response
+		}
 		CheckDescribed(c.T, request, body, got)
 		return got
 	}

@@ -12,9 +12,14 @@ import (
 //go:embed pages.yaml
 var pagesFile embed.FS
 
+// attributesParameter describes the parameters attributes.KEY=TEXT.
+const attributesParameter = `{"name": "attributes", "in": "query", "style": "form", "explode": true,
+	"schema": {"type": "object", "additionalProperties": {"type": "string"}}}`
+
 // CompleteDescription turns the published OpenAPI description into the one that tests hold a gateway to, in JSON. That
-// one also has the routes of pages.yaml, and forbids every field that is not described. It undoes two concessions to
-// generators: the schema of an NDJSON body is that of one line, and attributes may be null.
+// one also has the routes of pages.yaml, and forbids every field that is not described. It undoes the concessions to
+// generators: the schema of an NDJSON body is that of one line, attributes may be null, only the known values are
+// valid, and lists and counts have the parameters attributes.KEY.
 func CompleteDescription(published []byte) ([]byte, error) {
 	var document, pages map[string]any
 	text, err := pagesFile.ReadFile("pages.yaml")
@@ -41,6 +46,13 @@ func CompleteDescription(published []byte) ([]byte, error) {
 		}
 		if attributes, _ := object["Attributes"].(map[string]any); attributes["type"] == "object" {
 			attributes["type"] = []string{"object", "null"}
+		}
+		if values, ok := object["x-known-values"]; ok {
+			object["enum"] = values
+		}
+		if id := object["operationId"]; id == "listUsers" || id == "countUsers" {
+			parameters, _ := object["parameters"].([]any)
+			object["parameters"] = append(parameters, json.RawMessage(attributesParameter))
 		}
 		for _, value := range object {
 			if inner, ok := value.(map[string]any); ok {

@@ -29,6 +29,7 @@ func TestSchemaViolationsAreFound(t *testing.T) {
 		{"GET", "/api/user/count", "", "text/plain", `{"count":1}`, false},
 		{"GET", "/api/user/changes", "", ndjson, `{"op":"reset","shard":1}`, true},
 		{"GET", "/api/user/changes", "", ndjson, `{"op":"reset","shard":"1"}`, false},
+		{"GET", "/api/user/changes", "", ndjson, `{"op":"rename","shard":1}`, false},
 		{"POST", "/api/user/batch", line, ndjson, `{"status":204}`, true},
 		{"POST", "/api/user/batch", `{"op":"update","user":{"attributes":null}}`, ndjson, `{"status":200}`, true},
 		{"POST", "/api/user/batch", line + line, ndjson, `{"status":204}`, false},

@@ -204,7 +204,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 					want = 403
 				}
 				handler.ServeHTTP(answer, request)
-				challenges := fmt.Sprint(answer.Header()["Www-Authenticate"])
+				challenges := fmt.Sprint(answer.Header()["WWW-Authenticate"])
 				if answer.Code != want || strings.Contains(challenges, "Basic realm=") != (want == 401) ||
 					strings.Contains(challenges, "Bearer realm=") != (want != 299) {
 					t.Errorf("%s with %s %q: %d %s, expected %d", route, scheme, token, answer.Code, challenges, want)

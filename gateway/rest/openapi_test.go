@@ -91,6 +91,15 @@ func checkForGenerators(t *testing.T, path string, value any) {
 		checkForGenerators(t, path+" "+key, member)
 	}
 
+	headers, _ := v["headers"].(map[string]any)
+	for described := range headers {
+		for _, sent := range headerNames {
+			if sent != described && strings.EqualFold(sent, described) {
+				t.Errorf("%s: Python does not find the header %s if it is sent as %s", path, described, sent)
+			}
+		}
+	}
+
 	schema, _ := v["schema"].(map[string]any)
 	isLines, isRequest := schema != nil && strings.Contains(path, api.NDJSON), strings.Contains(path, "requestBody")
 	switch {
@@ -104,6 +113,10 @@ func checkForGenerators(t *testing.T, path string, value any) {
 		t.Errorf("%s: clients handle several lines only as a string, which is binary only in a response", path)
 	case isLines && isRequest && !strings.HasSuffix(path, "charset=utf-8"):
 		t.Errorf("%s: Spring sends Latin-1 without a charset", path)
+	case v["in"] == "query" && schema["type"] == "object":
+		t.Errorf("%s: many clients encode an object in a query wrongly", path)
+	case strings.HasSuffix(path, "FeedLine properties op") && v["enum"] != nil:
+		t.Errorf("%s: Python throws on a value that a later release adds to an enum", path)
 	case v["in"] == "query" && v["name"] == "id" && schema["minItems"] == nil:
 		t.Errorf("%s: without minItems, an empty list of ids lists everybody", path)
 	}

@@ -79,12 +79,13 @@ func isUnencodedProblem(resp *response) bool {
 	return resp.body == nil && resp.contentType == problemType
 }
 
-// headerNames are the headers that writeResponse sets, in the order of that function's array of values.
+// headerNames are the headers that writeResponse sets, in the order of that function's array of values. They are
+// spelled as in the OpenAPI description, and not in Go's canonical form, because some generated clients compare case.
 var headerNames = [...]string{
-	"X-Request-Id", "Tandem-Nodes-Touched", "Etag", "Location", "Content-Location",
+	"X-Request-Id", "Tandem-Nodes-Touched", "ETag", "Location", "Content-Location",
 	"Link", "X-Total-Count", "Allow", "Content-Type", "Connection",
 	"Retry-After", "Cache-Control", "Content-Length", "Content-Encoding", "Accept-Patch",
-	"Preference-Applied", "Www-Authenticate", "Www-Authenticate", "Vary", api.ReadFromHeader,
+	"Preference-Applied", "WWW-Authenticate", "WWW-Authenticate", "Vary", api.ReadFromHeader,
 	api.DisconnectedHeader, api.UniqueHeader, api.SourceHeader, api.StampHeader, api.WarningHeader,
 }
 

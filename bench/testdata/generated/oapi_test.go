@@ -34,7 +34,7 @@ func TestOapiCodegen(t *testing.T) {
 	equal(t, next[oapi.LineAnswer](json.NewDecoder(results)).Status, 200)
 
 	// No update has mentioned the attributes, so none may have removed them by sending null.
-	search := oapi.ListUsersParams{Attributes: &map[string]string{"attributes.hut": "8"}}
+	search := oapi.ListUsersParams{Filter: new("attributes.hut=8")}
 	equal(t, len(*must(c.ListUsersWithResponse(ctx, &search)).JSON200), 1)
 	equal(t, len(*must(c.ListUsersWithResponse(ctx, &oapi.ListUsersParams{Id: &[]string{id, "nobody"}})).JSON200), 1)
 

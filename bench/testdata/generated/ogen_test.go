@@ -40,7 +40,7 @@ func TestOgenUsers(t *testing.T) {
 	as[*ogen.Same](c.GetUser(ctx, ogen.GetUserParams{ID: id, IfNoneMatch: renamed.ETag}))
 
 	found := as[*ogen.ListUsersOKHeaders](c.ListUsers(ctx, ogen.ListUsersParams{Include: ogen.NewOptInclude("meta"),
-		Attributes: ogen.NewOptListUsersAttributes(ogen.ListUsersAttributes{"attributes.rank": "rear admiral"})})).Response
+		Filter: text(`attributes.rank="rear admiral"`)})).Response
 	equal(t, len(found), 1)
 	equal(t, found[0].Group, user.Group)
 	equal(t, found[0].Meta.Value.Etag, renamed.ETag.Value)
