@@ -42,6 +42,10 @@ class Recipes(unittest.TestCase):
         self.assertIsNone(accounts.sign_in("google", "", "Nobody", "nobody@example.org"))
         self.assertIsNone(accounts.log_in("mo@example.org", ""))
 
+    def test_provider_without_email(self) -> None:
+        ids = {accounts.sign_in("apple", subject, None, None) for subject in ("1", "2")}
+        self.assertEqual(len(ids - {None}), 2)
+
     def test_linking(self) -> None:
         def owner(provider: str, subject: str) -> str | None:
             return accounts.sign_in(provider, subject, "", "ed@example.org")  # the taken email prevents a sign-up
