@@ -107,3 +107,26 @@ func TestMergeByIDGuessesOnlyForNewUsers(t *testing.T) {
 	r.expectUser("a", `"first_name":"Mo","last_name":"Ek","work_email":"w@x"`)
 	r.expectUser("b", `"name":"Al Oz","email":"b@x"`)
 }
+
+func TestAGuessedNameNeverChangesAStoredUser(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+	r.store.Put(wire.Record{ID: "a", Name: "Ann Lee", Email: "a@x"})
+	const table = "Email Address,First Name,Last Name\na@x,ann,\n"
+
+	for _, text := range []string{table, `{"email":"a@x","name":{"first":"ann","last":""}}`} {
+		r.expectImport(text, "--match=email", "1 skipped", "only new users get their name")
+	}
+	r.expectImport(table, "--match=email --map=name=FirstName", "1 changed")
+}
+
+func TestAColumnOfUniqueElementsNeedsItsType(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+	r.URL = r.withUniqueFields("attributes.logins+each", "attributes.nick")
+	const text = "id;name;email;group;nick;logins\na;n;e;1;al;\nb;n;e;1;bo;[\"x:1\"]\n"
+
+	r.expectImport(text, "--attributes", "nothing imported", "--type logins=json")
+	r.expectImport(text, "--attributes --on-conflict=merge --dry-run", "--type logins=json")
+	r.expectImport(text, "--attributes --type=logins=json", "2 created")
+}

@@ -99,6 +99,31 @@ func TestMergeChangesOnlyWhatTheFileHas(t *testing.T) {
 	r.expectUser("a", `"name":"n","email":"moved","group":7,"attributes":{"k":{"x":1,"y":2}}`)
 }
 
+func TestMergeTurnsNoValueIntoAText(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+	r.store.Put(wire.Record{ID: "a", Attributes: `{"admin":true,"use":{"n":1},"tags":["x"],"gone":null}`})
+	const flags = "--on-conflict=merge --attributes"
+
+	r.expectImport("id,admin,attributes.use.n,tags\na,false,2,y\n", flags, "1 rejected",
+		`--type "admin=boolean" --type "use.n=number" --type "tags=json"`)
+	r.expectImport("id,admin,tags,gone\na,false,,now\n", flags+" --type=admin=boolean", "1 changed")
+	r.expectUser("a", `{"admin":false,"use":{"n":1},"tags":["x"],"gone":"now"}`)
+
+	r.expectImport(`{"id":"a","admin":"no"}`, flags, "1 changed") // JSON states its types
+}
+
+func TestImportCountsUsersWithoutANameOrAnEmail(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+	const text = "id,name,email,group\na,,a@x,1\nb,,,1\nc,Cy,c@x,1\n"
+
+	r.expectImport(text, "", "2 users without a name, 1 without an email")
+	if output := r.expectImport("id,group\nc,2\n", "--on-conflict=merge"); strings.Contains(output, "without") {
+		t.Error(output)
+	}
+}
+
 func TestDerivedIDsKeepPeopleApartAndTogether(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)

@@ -106,12 +106,12 @@ func TestVersionsOfExports(t *testing.T) {
 
 func TestSurprisesGetNotes(t *testing.T) {
 	checkAccounts(t, Options{}, []accountCase{
-		{"django", "id,email,last_name,forename\n1,a@x,Ek,Mo", "--map 'name=forename+last_name|last_name'", ""},
+		{"django", "id,email,last_name,forename\n1,a@x,Ek,Mo", "1 of 1 accounts lack a full name", ""},
 		{"django", "id,email,first_name,last_name\n1,a@x,Mo,Ek\n2,b@x,Al,", `"name":"Al"`, "name="},
 		{"auth0", `{"user_id":"sms|1","name":"a@x","email":"a@x","user_metadata":{"full_name":"Mo"}}`,
-			"--map 'name=user_metadata.full_name|name'", "password="},
-		{"kratos", `{"id":"a","schema_id":"s","traits":{"login":"a@x"}}`, "--map email=traits.login", ""},
-		{"supabase", "id,email,pw\n1,a@x,HASH", "--map password=pw", ""},
+			"--map name=PATH", "password="},
+		{"kratos", `{"id":"a","schema_id":"s","traits":{"login":"a@x"}}`, "--map email=PATH", ""},
+		{"supabase", "id,email,pw\n1,a@x,HASH", "--map password=PATH", ""},
 		{"django", `{"id":1,"email":"a@x","pin":730155,"tokens":5000}`, "private add pin", "add tokens"},
 		{"cognito", "sub,email,api_key\n1,a@x,k", "private add api_key", ""},
 		{"django", "id,email\n1,a@x\n2,b@x\n1,c@x", "line 4 has the id of line 2", ""},

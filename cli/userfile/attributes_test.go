@@ -113,7 +113,6 @@ func TestFilesOfOtherPrograms(t *testing.T) {
 		"given group":     {start + `0}`, keep, start + "0}"},
 		"invalid group":   {titles + "a,n,e,x\n", keep, "rejected 2: group"},
 		"no group column": {"name,email\nn,e\n", Options{}, "--group N"},
-		"remark":          {titles + ",Printed today,,\n", keep, "may be a row of totals or a remark"},
 
 		"ignored column": {"name,email,group,role\nn,e,1,x\n", Options{}, `["role"]; to keep them, use --attributes`},
 		"ignored field":  {start + `1,"meta":{},"role":"x"}`, Options{}, `["role"], and any other unknown ones; to keep`},

@@ -40,7 +40,7 @@ func openDelimited(r reading, text codec.Text) (entryReader, error) {
 	line := 1 + codec.CountLines(text.Sample[:start.offset], text.CREndings)
 	_, _ = text.Reader.Discard(start.offset)
 
-	return readDelimited(r, text, dialectOf(text, h, start), table{header: h, decimal: r.Decimal}, line), nil
+	return readDelimited(r, text, dialectOf(text, h, start), table{header: h}, line), nil
 }
 
 // guessSeparator returns the separator that splits some line into a number of cells closest to that of titles.

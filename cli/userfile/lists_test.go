@@ -65,6 +65,7 @@ func TestUsualTitles(t *testing.T) {
 		{"", `{"email":"e","first":1,"last":9}`, `"name":""`, "reading"},
 		{"", `{"first_name":"Mo","firstName":"Mo","last_name":"Ek","email":"mo@x"}`, `"email":"mo@x"`, "rejected"},
 		{"", "Contact name,Contact email\nBoss,b@x\n\nname,email\nMo Ek,mo@x", mo, "Boss"},
+		{"", "name,email\nMo Ek,", `"name":"Mo Ek"`, "totals"},
 		{"", "name,Manager email\nn,m@x", `lacks ["email"]`, ""},
 	})
 	checkAccounts(t, Options{Merges: true, Attributes: true, Match: "email"}, []accountCase{
@@ -96,7 +97,7 @@ func TestTitlesOfSecrets(t *testing.T) {
 	for title, want := range map[string]bool{
 		"Password [Required]": true, "Initial password [passwordProfile] Required": true, "password_plain": true,
 		"API key (live)": true, "clientSecret": true, "remember_digest": true, "Password (required)": true,
-		"secretary": false, "email_digest": false, "password_changed_at": false, "Change Password at Next Sign-In": false,
+		"prefer_digests": false, "secretary": false, "email_digest": false, "password_changed_at": false, "Change Password at Next Sign-In": false,
 	} {
 		object := members.Object([]members.Member{{Name: title, Value: members.Quote("text")}})
 		var scanner members.Scanner
@@ -131,6 +132,7 @@ func TestDumpsGiveTheirUsers(t *testing.T) {
 		{"", `{"roles":[{"name":"junk"}],"users":[]}`, noteEmpty, "junk"},
 		{"", `[{"name":"junk","users":[` + first + "]}]", "--array 0.users", "junk"},
 		{"", "id,name,email\n1,n,e\nid,name,price\n2,junk,3", "line 3: this is the header of another table", "junk"},
+		{"", `{"db":[{"meta":{},"data":{"users":[` + first + "]}}]}", "--array", ""},
 		{"", `{"users":[null,` + first + "]}", first, ""},
 		{"", keyed, `"id":"k2"`, ""},
 		{"", `{"posts":{"p":{"name":"junk"}},"users":` + keyed + "}", `"id":"k2"`, "junk"},
@@ -178,6 +180,25 @@ func TestFormatsDoNotDistortNumbers(t *testing.T) {
 	if got := transcript(t, file.String(), options); !strings.Contains(got, want) {
 		t.Error(got)
 	}
+}
+
+func TestOnlyTextCellsFollowTheDecimalMark(t *testing.T) {
+	book := excelize.NewFile()
+	_ = book.SetSheetRow("Sheet1", "A1", &[]any{"id", "name", "email", "n"})
+	_ = book.SetSheetRow("Sheet1", "A2", &[]any{"text", "n", "e", "1.400"})
+	_ = book.SetSheetRow("Sheet1", "A5", &[]any{"number", nil, "e", 2.125})
+	file, _ := book.WriteToBuffer()
+
+	for decimal, text := range map[string]string{"": "ambiguous", "comma": `{"n":1400}`, "point": `{"n":1.400}`} {
+		checkAccounts(t, Options{Attributes: true, Types: []string{"n=number"}, Decimal: decimal}, []accountCase{
+			{"", file.String(), text, ""},
+			{"", file.String(), `{"n":2.125}`, ""},
+		})
+	}
+}
+
+func TestABooleanCellIsNoSecret(t *testing.T) {
+	checkAccounts(t, Options{Attributes: true}, []accountCase{{"", "name,email,otp\nn,e,FALSE", `"otp"`, "secret"}})
 }
 
 func TestSecondFactorsAreCounted(t *testing.T) {

@@ -188,8 +188,9 @@ func findLack(r reading, s survey) error {
 		return fmt.Errorf("%s an email, but the first has users of its own; read those with --array 0.users, "+
 			"or the next one's with --array 1.users", start)
 	case !s.isNamed && !isKnown && !(isMapped && name == ""):
-		return fmt.Errorf("%s a name or an email; the first has %.40q; say where they are, as in "+
-			"--map email=contact.mail, or that there are none, with --map name=", start, titles)
+		return fmt.Errorf("%s a name or an email; the first has %.40q; if that is a whole dump, give the path of its "+
+			"users, as in --array data.users; if it is one user, use --map, as in --map email=contact.mail, or "+
+			"--map name= if it has neither", start, titles)
 	case r.From != "" && !hasLogins && !isVouchedFor:
 		return fmt.Errorf("--from %s: these records are unlike its accounts; the first has %.40q; if they are accounts, "+
 			"use --map email=PATH, or --map email= for none", r.From, titles)

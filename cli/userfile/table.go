@@ -20,8 +20,7 @@ import (
 // table is the state of reading the rows of a CSV file or a sheet.
 type table struct {
 	header
-	decimal string
-	sum     int64 // sum of the group values so far, to recognize a row of totals
+	sum int64 // sum of the group values so far, to recognize a row of totals
 
 	guardsAll bool // every text has an apostrophe before it
 }
@@ -50,7 +49,6 @@ func isUser(t table, cells []codec.Cell) bool {
 
 // rowEntry converts a row. all is the result of readCells for it.
 func rowEntry(r reading, t *table, line int, cells []codec.Cell, all []members.Member) entry {
-	r.rules.Decimal = t.decimal
 	e := entry{Record: Record{Line: line}, all: all, layout: t.Layout, user: fields.Convert(all, t.Layout, r.rules, true)}
 	user := &e.user
 	group, _ := strconv.ParseInt(string(user.Values[fields.Group]), 10, 64)
@@ -61,14 +59,13 @@ func rowEntry(r reading, t *table, line int, cells []codec.Cell, all []members.M
 	mayBeRemark := user.Text[fields.Email] == "" && !user.LacksGroup && !fields.IsPartial(t.Layout, r.rules)
 	if mayBeRemark && user.Invalid == nil {
 		isTotal := totalLabel.MatchString(user.Text[fields.ID] + user.Text[fields.Name])
-		isSparse := !user.Filled[fields.Group] || user.Text[fields.Name] == ""
 		isBare := user.Text[fields.Name]+user.Created == "" && user.Values[fields.Attributes] == nil
 		if isTotal && group == t.sum && group != 0 && !t.mayBeExport {
 			user.Invalid = errTotals
 		} else if r.From != "" && (isTotal || isBare) {
 			user.Invalid = errors.New("this is a title or a row of totals, not an account")
-		} else if isTotal || isSparse && r.From == "" {
-			note(r, "line %d is imported, but may be a row of totals or a remark: %.40q", line, user.Text)
+		} else if isTotal {
+			note(r, "line %d is imported, but may be a row of totals: %.40q", line, user.Text)
 		}
 	}
 	t.sum += group

@@ -135,21 +135,15 @@ func readSheet(r reading, book codec.Workbook, h header, first int, next func() 
 			isEmpty = false
 
 			if column := t.Columns[fields.Group]; column >= 0 && column < len(row.Values) {
-				t.decimal = r.Decimal
-				// If the displayed text differs from the stored value, the cell is numeric. A stored number always uses
-				// a point as its decimal mark, whatever --decimal says.
-				if cells[column].Text != row.Values[column] {
-					t.decimal = fields.Point
-				}
 				cells[column].Text = row.Values[column]
 			}
 
-			if column := t.Columns[fields.Created]; column >= 0 && column < min(len(row.Values), len(row.Shown)) {
+			if column := t.Columns[fields.Created]; column >= 0 && column < len(row.Shown) {
 				cells[column].Text = codec.TimeText(book, row, column)
 			}
 
 			all := readCells(r, &t, row.Number, trimCells(r, t.header, row.Number, cells))
-			e := rowEntry(r, &t, row.Number, cells, storedCells(r, book, t.header, row, all))
+			e := rowEntry(r, &t, row.Number, cells, storedCells(book, t.header, row, all))
 			e.all, e.isRewritten = all, true // a derived id depends on the cells as they are displayed
 
 			return e, nil
@@ -159,18 +153,20 @@ func readSheet(r reading, book codec.Workbook, h header, first int, next func() 
 
 // storedCells returns a row with the stored values in place of the displayed ones, where a column has a type or a
 // format distorts a number. Other formats, such as 00000 for postal codes, are part of what a cell means.
-func storedCells(r reading, book codec.Workbook, h header, row codec.SheetRow, all []members.Member) []members.Member {
+func storedCells(book codec.Workbook, h header, row codec.SheetRow, all []members.Member) []members.Member {
 	all = slices.Clone(all)
 
-	for column := range min(len(all), len(row.Shown), len(row.Values)) {
+	for column := range min(len(all), len(row.Shown)) {
 		stored := row.Values[column]
 		isFormatted := stored != row.Shown[column]
-		isNumeric := h.Types[column] == fields.Number && (isFormatted || r.Decimal == "")
+		isNumber := row.IsNumber[column] // as JSON, it has a decimal point whatever --decimal says
 
 		switch {
+		case column == h.Columns[fields.Group] && isNumber:
+			all[column].Value = jsontext.Value(stored)
 		case column == h.Columns[fields.Group], column == h.Columns[fields.Created]:
 			continue
-		case isNumeric && jsontext.Value(stored).Kind() == '0' && jsontext.Value(stored).IsValid():
+		case isNumber && h.Types[column] == fields.Number:
 			all[column].Value = jsontext.Value(codec.NumberText(stored))
 		case isFormatted && h.Types[column] == fields.Time:
 			text := codec.TimeText(book, row, column)

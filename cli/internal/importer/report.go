@@ -34,6 +34,7 @@ const (
 // tracker is the state of an import. Batches can finish out of order.
 type tracker struct {
 	created, changed, skipped, rejected int
+	withoutName, withoutEmail           int // among the users that were written whole
 
 	tally userfile.Tally // of the accounts that were not rejected
 
@@ -50,6 +51,8 @@ type jsonSummary struct {
 	Changed      int    `json:"changed"`
 	Skipped      int    `json:"skipped"`
 	Rejected     int    `json:"rejected"`
+	WithoutName  int    `json:"withoutName,omitzero"` // of the users that were created or replaced
+	WithoutEmail int    `json:"withoutEmail,omitzero"`
 	Warnings     int    `json:"warnings,omitzero"`
 	RejectedFile string `json:"rejectedFile,omitempty"`
 
@@ -135,7 +138,7 @@ func collectResults(flags Flags, size int64, pool bulk.Pool[lineBatch], cancel f
 	}
 
 	summary := jsonSummary{DryRun: flags.DryRun, Created: p.created, Changed: p.changed, Skipped: p.skipped,
-		Rejected: p.rejected, Warnings: warnings, Fields: p.tally,
+		Rejected: p.rejected, WithoutName: p.withoutName, WithoutEmail: p.withoutEmail, Warnings: warnings, Fields: p.tally,
 		Outcome: command.Outcome{Complete: failure == nil && reachedEOF, Seconds: command.SecondsSince(start)}}
 	if flags.DryRun {
 		summary.Valid = new(p.created + p.changed + p.skipped)
@@ -144,6 +147,10 @@ func collectResults(flags Flags, size int64, pool bulk.Pool[lineBatch], cancel f
 		fmt.Fprintf(log, "warning: %d lines have warnings, of which %d were shown\n", warnings, warningsShown)
 	}
 	printExcerpts(userfile.Describe(p.tally), log)
+	if p.withoutName+p.withoutEmail > 0 && flags.From == "" { // the tally says it in more detail
+		fmt.Fprintf(log, "%s without a name, %d without an email; if the file has these elsewhere, use --map\n",
+			shard.Quantity(p.withoutName, "user"), p.withoutEmail)
+	}
 	printTotals(p, flags.DryRun, time.Since(start), log)
 	if p.rejected > 0 && saveErr == nil && !flags.DryRun {
 		fmt.Fprintf(log, "rejected lines and the reasons were appended to %s\n", flags.Rejected)
@@ -177,6 +184,14 @@ func countBatch(p tracker, batch lineBatch, flags Flags) (tracker, []rejectedLin
 
 	for _, line := range batch.lines {
 		end = position{line.Line, line.offset}
+
+		isWrittenWhole := line.State == bulk.Created || (line.State == bulk.Changed && !line.merges)
+		if isWrittenWhole && !line.Filled[fields.Name] {
+			p.withoutName++
+		}
+		if isWrittenWhole && !line.Filled[fields.Email] {
+			p.withoutEmail++
+		}
 
 		switch {
 		case line.State == bulk.Created:

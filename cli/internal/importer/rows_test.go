@@ -34,6 +34,8 @@ func TestMovedCellsAreToldFromEdits(t *testing.T) {
 		{"common name", fields.Name, "1123", "1113", "...."},
 		{"fill", fields.Name, "123", "111", ".xx"},
 		{"cleared column", fields.Email, "123", "   ", "xxx"},
+		{"one new name for two users", fields.Name, "123", "929", "..."},
+		{"cleared column", fields.Attributes, "12 2", "    ", "xx.x"},
 		{"sort", fields.Group, "2121", "1122", "x..x"},
 		{"sort of single users", fields.Group, "231", "123", "xxx"},
 		{"exchange of shared values", fields.Group, "2211", "1122", "...."},

@@ -3,7 +3,6 @@ package codec
 import (
 	"archive/zip"
 	"bytes"
-	"cmp"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -18,17 +17,12 @@ import (
 	"github.com/xuri/excelize/v2"
 )
 
-// SheetRow is a row of a sheet. Both slices omit trailing empty cells.
-type SheetRow struct {
-	Number int
-	Shown  []string // as a spreadsheet displays the cells, such as 00123 for a number with the format 00000
-	Values []string // the cells' stored values, without number formats applied
-}
-
 // Workbook is an open file.
 type Workbook struct {
 	Sheets []string // names of the visible sheets
-	file   *excelize.File
+
+	file    *excelize.File
+	archive *zip.Reader
 }
 
 // OpenWorkbook opens a workbook. The index of a zip archive is at its end, so OpenWorkbook first copies the input to
@@ -38,7 +32,11 @@ func OpenWorkbook(in io.Reader, dir string) (Workbook, error) {
 	if err := copyToFile(in, path); err != nil {
 		return Workbook{}, err
 	}
-	if err := checkArchive(path); err != nil {
+	archive, err := zip.OpenReader(path)
+	if err != nil {
+		return Workbook{}, fmt.Errorf("cannot open the workbook: %w", err)
+	}
+	if err := checkArchive(&archive.Reader); err != nil {
 		return Workbook{}, err
 	}
 
@@ -48,7 +46,7 @@ func OpenWorkbook(in io.Reader, dir string) (Workbook, error) {
 		return Workbook{}, fmt.Errorf("cannot open the workbook: %w", err)
 	}
 
-	book := Workbook{file: file}
+	book := Workbook{file: file, archive: &archive.Reader}
 	for _, sheet := range file.GetSheetList() {
 		if visible, _ := file.GetSheetVisible(sheet); visible {
 			book.Sheets = append(book.Sheets, sheet)
@@ -75,32 +73,6 @@ func copyToFile(in io.Reader, path string) error {
 	}
 
 	return errors.Join(err, file.Close())
-}
-
-// SheetRows returns a function that returns each row of a sheet, and then io.EOF.
-func SheetRows(book Workbook, sheet string) (func() (SheetRow, error), error) {
-	shown, err := book.file.Rows(sheet)
-	if err != nil {
-		return nil, err
-	}
-
-	values, err := book.file.Rows(sheet)
-	if err != nil {
-		return nil, err
-	}
-
-	number := 0
-	return func() (SheetRow, error) {
-		if !shown.Next() || !values.Next() {
-			return SheetRow{}, cmp.Or(shown.Error(), values.Error(), io.EOF)
-		}
-
-		number++
-		formatted, shownErr := shown.Columns()
-		raw, err := values.Columns(excelize.Options{RawCellValue: true})
-
-		return SheetRow{number, formatted, raw}, cmp.Or(shownErr, err)
-	}, nil
 }
 
 // maxDays is the number with which a workbook stores the last day of the year 9999.

@@ -35,13 +35,7 @@ type tally struct {
 // checkArchive verifies that excelize can read a workbook completely and in bounded memory. Without this check,
 // excelize would treat a syntax error as the end of a sheet, treat a missing shared string as an empty cell, and read
 // rows of any size.
-func checkArchive(name string) error {
-	archive, err := zip.OpenReader(name)
-	if err != nil {
-		return fmt.Errorf("cannot open the workbook: %w", err)
-	}
-	defer archive.Close()
-
+func checkArchive(archive *zip.Reader) error {
 	// The declared sizes can be trusted, because archive/zip fails when a file unpacks to more than it declares.
 	var unzipped, inMemory uint64
 	isWorkbook := false

@@ -26,6 +26,15 @@ func otherMembers(user *Object, record []members.Member, l *Layout, rules Rules,
 			member.Name = l.paths[i][0]
 		}
 
+		isAttribute := rules.KeepOthers && !l.omitted[i] && user.uses[i] != taken
+		if isRow && isAttribute && l.Types[i] == "" {
+			path := l.paths[i]
+			if path == nil {
+				path = []string{member.Name}
+			}
+			user.UntypedColumns = append(slices.Grow(user.UntypedColumns, len(record)-i), path)
+		}
+
 		switch {
 		case l.omitted[i]:
 			user.Omitted = append(user.Omitted, record[i].Name)

@@ -20,6 +20,7 @@ type Object struct {
 	Text    [Group]string         // the id, name and email, if they are strings
 	Found   Set                   // the fields that the record has, if only empty or null
 	Filled  Set                   // those that are neither
+	Guessed [Group]string         // as in Layout, and for a name that was joined from an object
 	Created string                // as in api.Meta
 	Base    string
 	Invalid error
@@ -35,6 +36,8 @@ type Object struct {
 	Omitted     []string // those that the rules leave out
 	Cleared     []string // the attributes that are left out because they are empty
 	Null        string   // a text that is kept, but looks like a database's NULL
+
+	UntypedColumns [][]string // in a row, the paths of the attributes whose columns have no --type
 
 	// Of an account from a system.
 	Origin        Origin
@@ -62,7 +65,7 @@ const (
 // Convert finds a user in a record, whose names are those that the layout was made for. In a row, all values are
 // strings.
 func Convert(record []members.Member, l *Layout, rules Rules, isRow bool) Object {
-	user := Object{uses: make([]use, len(record))}
+	user := Object{Guessed: l.Guessed, uses: make([]use, len(record))}
 	if isRow && l.System.Null != "" {
 		record = withoutNulls(&user, record, l)
 	}
@@ -91,10 +94,11 @@ func Convert(record []members.Member, l *Layout, rules Rules, isRow bool) Object
 	user.Base = strings.TrimSpace(members.Text(user.Values[Base]))
 
 	if user.Values[Name].Kind() == '{' {
-		joinName(&user, l)
+		joinName(&user, l, rules)
 	}
+	mergesByID := rules.Merges && rules.Match == "" // scripts do that with columns such as first_name, to set attributes
 	for field := Name; field < Group; field++ {
-		if l.Guessed[field] != "" && (!isRow || GuessesOnlyCreate(rules)) {
+		if l.Guessed[field] != "" && (!isRow || mergesByID) {
 			keepGuessed(&user, l, field)
 		}
 		value := user.Values[field]

@@ -60,10 +60,6 @@ func guessTitles(titles, keys []string, rules Rules) (guesses [count][]string) {
 	return guesses
 }
 
-// GuessesOnlyCreate reports whether stored users keep their names and emails if the file's were only guessed. Scripts
-// merge columns such as first_name by id to set attributes.
-func GuessesOnlyCreate(rules Rules) bool { return rules.Merges && rules.Match == "" }
-
 // findName returns the columns whose texts make up a person's name.
 func findName(keys []string) (columns []int, isWhole bool) {
 	if full := findFirst(keys, fullNameTitles); full != nil {
@@ -115,7 +111,7 @@ func keepGuessed(user *Object, l *Layout, field int) {
 }
 
 // joinName turns a name such as {"first": "Ada", "last": "Okoro"} into text.
-func joinName(user *Object, l *Layout) {
+func joinName(user *Object, l *Layout, rules Rules) {
 	all := members.Of(user.Values[Name])
 	keys := members.Names(all)
 	for i, key := range keys {
@@ -123,9 +119,13 @@ func joinName(user *Object, l *Layout) {
 	}
 
 	columns, _ := findName(keys)
-	name := ""
+	name, paths := "", ""
 	for _, column := range columns {
 		name += " " + members.Text(all[column].Value)
+		paths += "+" + l.wanted[Name] + "." + all[column].Name
+	}
+	if rules.From == "" && !IsMapped(rules, Name) {
+		user.Guessed[Name] = strings.TrimPrefix(paths, "+")
 	}
 	if columns != nil {
 		user.Values[Name], user.uses[l.Columns[Name]] = members.Quote(strings.TrimSpace(name)), copied

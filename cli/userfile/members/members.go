@@ -141,24 +141,6 @@ func element(array jsontext.Value, step string) jsontext.Value {
 	return nil
 }
 
-// Strings returns the strings in a value that are not empty, at any depth, each named by its path.
-func Strings(value jsontext.Value) (all []Member) {
-	decoder := jsontext.NewDecoder(bytes.NewBuffer(value))
-	for {
-		token, err := decoder.ReadToken()
-		if err != nil {
-			return all
-		}
-
-		container, length := decoder.StackIndex(decoder.StackDepth())
-		isName := container == '{' && length%2 == 1
-		if token.Kind() == '"' && !isName && token.String() != "" {
-			text, steps := Quote(token.String()), decoder.StackPointer().Tokens()
-			all = append(all, Member{strings.Join(slices.Collect(steps), "."), text})
-		}
-	}
-}
-
 // Object returns the object that has some members.
 func Object(all []Member) jsontext.Value {
 	size := len("{}")

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
 	"tandem/gateway/api"
@@ -20,6 +22,8 @@ type Change struct {
 	Sums   []Sums     // with Base, by field
 	Moved  string     // why the row seems to have cells of other rows, if it does
 
+	Untyped [][]string // the attributes that are texts only because a table's cells are; see fields.Object
+
 	// Mirrors is set for an export of another system, which is right about each top-level attribute that it has. So
 	// these are set whole, and a role that was removed from one does not survive.
 	Mirrors bool
@@ -30,14 +34,17 @@ type Change struct {
 	Unknown  []string // with Replaces, the credentials that were either removed or not exported
 }
 
-// Apply returns the user that results from a change. It fails if that could undo a change in the cluster, or keep a
-// credential that was removed.
+// Apply returns the user that results from a change. It fails if that could undo a change in the cluster, keep a
+// credential that was removed, or turn a value into a text.
 func Apply(change Change, stored, line api.User) (api.User, error) {
 	for _, key := range change.Unknown {
 		if members.At(stored.Attributes, key) != nil {
 			return stored, fmt.Errorf("has a %s, but the file seems to have none at all; export it with the hashes, "+
 				"or keep the stored ones with --omit %[1]s", key)
 		}
+	}
+	if flags := missingTypes(change, stored, line); flags != "" {
+		return stored, fmt.Errorf("has values of other types, which its cells would turn into texts; add%s", flags)
 	}
 
 	user := stored
@@ -79,6 +86,41 @@ func Apply(change Change, stored, line api.User) (api.User, error) {
 	}
 
 	return user, nil
+}
+
+// missingTypes returns the flags without which cells would replace stored values of other types.
+func missingTypes(change Change, stored, line api.User) (flags string) {
+	old, given := members.Of(stored.Attributes), members.Of(line.Attributes)
+
+	for _, path := range change.Untyped {
+		kind := ""
+		switch kindAt(old, path) {
+		case 't', 'f':
+			kind = fields.Boolean
+		case '0':
+			kind = fields.Number
+		case '[', '{':
+			kind = fields.JSON
+		}
+		if kind != "" && kindAt(given, path) == '"' {
+			flags += fmt.Sprintf(" --type %q", strings.Join(path, ".")+"="+kind)
+		}
+	}
+
+	return flags
+}
+
+// kindAt returns the kind of the value at a path, or of one that is in its way, or 0.
+func kindAt(all []members.Member, path []string) jsontext.Kind {
+	var value jsontext.Value
+	if i := members.Index(all, path[0]); i >= 0 {
+		value = all[i].Value
+	}
+	for path = path[1:]; len(path) > 0 && value.Kind() == '{'; path = path[1:] {
+		value = members.At(value, path[0])
+	}
+
+	return value.Kind()
 }
 
 func mirror(stored, given []byte, cleared []string) []byte {

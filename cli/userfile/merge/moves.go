@@ -69,7 +69,9 @@ func Compare(cells iter.Seq2[int, Sums], field int) Column {
 				moved++
 			}
 
-			isFilled := taken.had == 0 && taken.got > 1 && taken.replacesOwn // a user's cell was edited, then copied
+			// A user's cell was edited, then copied. But users do get one name on purpose, such as "Deleted user".
+			isRepeated := taken.had == 0 && taken.got > 1
+			isFilled := isRepeated && taken.replacesOwn && field != fields.Name
 			switch {
 			case taken.had == 1:
 				pairs[line] = taken.owner
@@ -86,7 +88,7 @@ func Compare(cells iter.Seq2[int, Sums], field int) Column {
 		return Column{isDamaged: isSorted || (o.emptied > 0 && anyPassedOn)}
 	}
 	isShifted := moved >= minShifted && 2*moved >= o.edited-o.emptied
-	isCleared := field != fields.Attributes && o.emptied >= minShifted && o.runsNow == 1
+	isCleared := o.emptied >= minShifted && o.runsNow == 1
 
 	return Column{pairs, isSorted || isShifted || isCleared || len(pairs) == maxPairs}
 }
