@@ -16,10 +16,10 @@ func putUntidyUsers(r *rig) {
 		"ann": `{"plan":"pro","verified":true,"logins":120,"seen":"2026-06-30T10:00:00Z","roles":["admin"],"zip":150,` +
 			`"address":{"city":"Oslo"},"deleted":null,"ms":"1735689600000","paid":"TRUE","visits":"120","ends":"",` +
 			`"at":1735689600,"quota":2000000000000,"land":"no ",` +
-			`"us":"12/30/2026","links":[{"provider":"github","id":7}],"may":{"edit":true},"note":"","app":"2.1.0"}`,
+			`"us":"12/30/2026","links":[{"provider":"github","id":7}],"may":{"edit":true},"note":"","app":"2.1.0","step":"sent"}`,
 		"joann": `{"plan":"trial","verified":false,"logins":3,"seen":"2019-03-14 10:00:00","roles":["guest",7],` +
 			`"zip":"N1","address":{"city":"Bergen"},"ms":"1500000000000","paid":false,"ends":"2020-01-01","app":"1.9.3",` +
-			`"links":[{"provider":"google","id":"x"}],"may":{"read":true},"off":"10%","at":1500000000000}`,
+			`"links":[{"provider":"google","id":"x"}],"may":{"read":true},"off":"10%","at":1500000000000,"step":"seat"}`,
 		"blank": `{"plan":null,"verified":"","logins":null,"seen":null,"roles":[],"address":{},"ends":"never"}`,
 		"bare":  "",
 	} {
@@ -86,6 +86,13 @@ func TestOrdinaryCleanUpsAndTheirRepeatsAreNotStopped(t *testing.T) {
 		`$ms:*`:                                          `{"ms":null}`,
 		`NOT $off="none"`:                                `{"off":null}`,
 		`$plan="trial"`:                                  `null`,
+		`$plan!="banned"`:                                "",
+		`$plan!="pre"`:                                   "",
+		`$plan!="retrial"`:                               "",
+		`$app!="2.1.1"`:                                  "",
+		`$plan!="trail" AND $plan="trial"`:               "",
+		`$plan!="trials"`:                                `{"plan":"trials"}`,
+		`$step!="sent" AND $step:*`:                      "",
 	} {
 		putUntidyUsers(r)
 		for _, isRepeat := range []bool{false, true} {
@@ -119,6 +126,13 @@ func TestAnAccidentalMatchStopsABulkWrite(t *testing.T) {
 		`NOT (id=bare OR ($visits>=5))`:           "is a text, but 5 is a number",
 		`$visits<"5"`:                             "digit by digit",
 		`$paid!=true OR $paid=false`:              "is a text",
+		`NOT $roles:"admins"`:                     "nearly that",
+		`$plan!="tral"`:                           "nearly that",
+		`NOT $plan=("pro" OR "trail")`:            "nearly that",
+		`email!="Joann@exampel.org"`:              "nearly that",
+		`$roles!="admin"`:                         `write NOT attributes.roles:"admin"`,
+		`$verified!="true"`:                       `is a boolean, but "true" is a text`,
+		`$zip!="150" AND $zip!=0`:                 `is a number, but "150" is a text`,
 		`$plan!="Pro"`:                            "only in case",
 		`$land!="no"`:                             "surrounding spaces",
 		`id=ann AND NOT $roles:"Admin"`:           "only in case",
@@ -151,6 +165,16 @@ func TestOneOddUserOnALaterPageStopsABulkWrite(t *testing.T) {
 	}
 	if _, out := runJob(r.URL, "NOT $verified=true", "", "--trust-filter"); !strings.Contains(out, "1001 deleted") {
 		t.Errorf("with --trust-filter:\n%s", out)
+	}
+}
+
+func TestTrustOverrulesTheGatewaysDoubtAboutUsers(t *testing.T) {
+	t.Parallel()
+	r := newBulkRig(t, 0)
+	putUntidyUsers(r)
+
+	if _, out := runJob(r.URL, `id=ann AND $verified!="true"`, "", "--trust-filter"); !strings.Contains(out, "1 deleted") {
+		t.Error(out)
 	}
 }
 

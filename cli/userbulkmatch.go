@@ -56,20 +56,29 @@ func expectedKeys(conditions []api.Condition, change httpapi.Fields) (excluded, 
 }
 
 // unusedFields returns the fields in which no user has anything but null.
-func unusedFields(gateway httpapi.Client, fields []string, log io.Writer) ([]string, error) {
-	var unused []string
-	for _, field := range fields {
-		query := url.Values{"filter": {field + ":* OR " + field + "!=0"}, "fields": {"id"}} // != finds empty values
-		page, _, err := bulk.FetchPage(context.Background(), gateway, query, "", 1, log)
-		if err != nil {
-			return nil, err
-		}
-		if len(page.Users) == 0 {
-			unused = append(unused, field)
-		}
-	}
+func unusedFields(gateway httpapi.Client, fields []string, log io.Writer) (unused []string, err error) {
+	findsAnybody := newFinder(gateway, log, &err)
+	unused = slices.DeleteFunc(fields, func(field string) bool {
+		return findsAnybody(field + ":* OR " + field + "!=0") // != finds empty values
+	})
 
-	return unused, nil
+	return unused, err
+}
+
+// newFinder returns a function that reports whether a filter matches any user. It asks only once about each filter,
+// and not at all after it has set failure.
+func newFinder(gateway httpapi.Client, log io.Writer, failure *error) func(filter string) bool {
+	answers := map[string]bool{}
+
+	return func(filter string) bool {
+		if _, isKnown := answers[filter]; !isKnown && *failure == nil {
+			var page httpapi.Page
+			query := url.Values{"filter": {filter}, "fields": {"id"}}
+			page, _, *failure = bulk.FetchPage(context.Background(), gateway, query, "", 1, log)
+			answers[filter] = len(page.Users) > 0
+		}
+		return answers[filter]
+	}
 }
 
 // noteArrays says if = has missed a value in an array. Otherwise a job that matches nobody would seem to be done.
@@ -108,10 +117,18 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 	display := progress.Start(log)
 	defer progress.Stop(display)
 
+	notes := progress.Notes(display)
+	findsAnybody := newFinder(gateway, notes, &err)
+
 	var page httpapi.Page
 	for limit, more := bulk.MaxPageUsers, true; more; more = page.Next != "" {
 		progress.Set(display, progress.Update{Phase: "matching", Unit: "users", Done: s.Matched})
-		page, limit, err = bulk.FetchPage(context.Background(), gateway, query, page.Next, limit, progress.Notes(display))
+		cursor := page.Next
+		page, limit, err = bulk.FetchPage(context.Background(), gateway, query, cursor, limit, notes)
+		if isRefused(err, "filter", api.MissedExclusion) { // job.check names the user, and can be overruled
+			query.Del("strict")
+			page, limit, err = bulk.FetchPage(context.Background(), gateway, query, cursor, limit, notes)
+		}
 		if err != nil {
 			return s, err
 		}
@@ -130,12 +147,15 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 			}
 
 			s.Remaining++
-			filtercheck.Inspect(job.check, &user)
+			filtercheck.Inspect(job.check, &user, findsAnybody)
 			fmt.Fprintln(lines, user.ID, user.Meta.ETag)
 			if len(s.Sample) < sampleUsers {
 				user.Attributes = shownAttributes(user.Attributes, job.columns, job.private)
 				s.Sample = append(s.Sample, user)
 			}
+		}
+		if err != nil {
+			return s, err
 		}
 		if err = lines.Flush(); err != nil {
 			return s, fmt.Errorf("%w: %w", errMatchFile, err)
@@ -184,9 +204,9 @@ func applyChange(user api.User, job *bulkJob) api.User {
 	return user
 }
 
-// lacksStrict reports whether a gateway has rejected a query because its release has no parameter strict.
-func lacksStrict(err error) bool {
+// isRefused reports whether a gateway has rejected a query's parameter, for a reason that starts with a text.
+func isRefused(err error, parameter, reason string) bool {
 	return slices.ContainsFunc(httpapi.ProblemOf(err).Errors, func(bad api.FieldError) bool {
-		return bad.Field == "strict" && strings.HasPrefix(bad.Detail, "unknown parameter")
+		return bad.Field == parameter && strings.HasPrefix(bad.Detail, reason)
 	})
 }

@@ -184,6 +184,9 @@ func nearMisses(branches []branch) (terms []search.Term) {
 	return terms
 }
 
+// MissedExclusion starts the warning of CheckPage. Commands recognize it, also from earlier releases.
+const MissedExclusion = "an excluded value is compared as a whole and with its type"
+
 // CheckPage sets the warning that only a query's users can show. If the query is strict, it returns that as an error.
 func CheckPage(q *ListQuery, users []wire.Record) []FieldError {
 	if q.nearMisses == nil || q.Warning.Detail != "" {
@@ -193,8 +196,8 @@ func CheckPage(q *ListQuery, users []wire.Record) []FieldError {
 	matcher := search.NewMatcher(&search.Query{Terms: q.nearMisses})
 	for i := range users {
 		if search.Matches(matcher, (*shard.Record)(&users[i])) {
-			q.Warning = FieldError{"filter", "an excluded value is compared as a whole and with its type, so users who have " +
-				`it in an array or as another type are selected; write NOT FIELD:"text" for arrays, or exclude both 12 and "12"`}
+			q.Warning = FieldError{"filter", MissedExclusion + ", so users who have it in an array or as another type are " +
+				`selected; write NOT FIELD:"text" for arrays, or exclude the value both with and without quotes`}
 			return strictErrors(q)
 		}
 	}

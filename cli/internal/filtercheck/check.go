@@ -77,7 +77,8 @@ func NoteKeys(check Check, user *api.User) {
 }
 
 // Inspect records a doubt about a match, unless the filter also selects it with every doubtful condition against it.
-func Inspect(check Check, user *api.User) {
+// findsAnybody asks the cluster about another filter. That can take a scan, so it is called only to settle a doubt.
+func Inspect(check Check, user *api.User, findsAnybody func(filter string) bool) {
 	record := (*shard.Record)(api.RecordOf(user))
 	record.Created, _ = api.ParseTime(user.Meta.Created) // a gateway has written both
 	record.Updated, _ = api.ParseTime(user.Meta.Updated)
@@ -86,7 +87,7 @@ func Inspect(check Check, user *api.User) {
 	for i, c := range check {
 		holds[i] = search.Matches(c.matcher, record)
 		if favoursUser := holds[i] != c.Negated; favoursUser {
-			reasons[i] = doubtCondition(&c, record)
+			reasons[i] = cmp.Or(doubtCondition(&c, record), doubtExclusion(&c, record, findsAnybody))
 		}
 	}
 
@@ -132,8 +133,7 @@ func doubtCondition(c *condition, user *shard.Record) (reason string) {
 	if c.unused {
 		return fmt.Sprintf("no user has the attribute %q; check its spelling and case", strings.Join(c.Keys, "."))
 	}
-	seeksOtherTypes := slices.Contains(c.excluded, "true") && slices.Contains(c.excluded, "false")
-	if c.Keys == nil || term.Value == "" || seeksOtherTypes {
+	if c.Keys == nil || term.Value == "" || seeksOtherTypes(c) {
 		return ""
 	}
 
@@ -170,13 +170,52 @@ func doubtCondition(c *condition, user *shard.Record) (reason string) {
 // filter names the other spelling too, or if the update corrects it.
 func missedSpelling(c *condition, values []string) string {
 	for _, value := range values {
-		isNamed := slices.ContainsFunc(c.operands, func(term search.Term) bool { return term.Value == value })
 		for _, excluded := range c.excluded {
-			if !isNamed && looksAlike(value, excluded) && !slices.Contains(c.written, excluded) {
+			if !isNamed(c, value) && looksAlike(value, excluded) && !slices.Contains(c.written, excluded) {
 				return excluded
 			}
 		}
 	}
 
 	return ""
+}
+
+// doubtExclusion explains why a value that a condition rules out was probably meant to spare a user, or returns "".
+func doubtExclusion(c *condition, user *shard.Record, findsAnybody func(filter string) bool) string {
+	values, holders := ValuesAt(user.Attributes, c.Keys, true), "%s=%s OR %[1]s:%[2]s"
+	if c.Name == shard.EmailField {
+		values, holders = []string{search.Quote(user.Email)}, "%s=%s"
+	} else if c.Keys == nil || seeksOtherTypes(c) {
+		return ""
+	}
+
+	for _, excluded := range excludedBy(c.Condition) {
+		for _, value := range values {
+			isCorrected := slices.Contains(c.written, excluded)
+			switch {
+			case isBlank(value), isBlank(excluded):
+				continue
+			case value == excluded:
+				return fmt.Sprintf("its %s has %s inside an array; write NOT %[1]s:%[2]s", c.Name, excluded)
+			case strings.Trim(value, `"`) == strings.Trim(excluded, `"`) && !isNamed(c, value):
+				return "its " + c.Name + " " + mismatch(value, search.Term{Op: search.Equal, Value: excluded})
+			case isCorrected || !isTypo(value, excluded) || isNamed(c, value):
+				continue
+			case !findsAnybody(fmt.Sprintf(holders, c.Name, excluded)):
+				return fmt.Sprintf("nobody's %s is %s, but its own is nearly that; check the spelling", c.Name, excluded)
+			}
+		}
+	}
+
+	return ""
+}
+
+// isNamed reports whether the filter itself mentions a stored value, and so knows of it.
+func isNamed(c *condition, value string) bool {
+	return slices.ContainsFunc(c.operands, func(term search.Term) bool { return term.Value == value })
+}
+
+// seeksOtherTypes reports whether a filter is meant to find the values that are not booleans.
+func seeksOtherTypes(c *condition) bool {
+	return slices.Contains(c.excluded, "true") && slices.Contains(c.excluded, "false")
 }

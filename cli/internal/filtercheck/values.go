@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"tandem/shard/attributes"
 	"tandem/shard/search"
@@ -66,6 +68,28 @@ func looksAlike(a, b string) bool {
 	areTexts := !isBlank(a) && !isBlank(b) && a[0] == '"' && b[0] == '"'
 
 	return areTexts && strings.EqualFold(strings.Trim(a, `" `), strings.Trim(b, `" `))
+}
+
+// minTypoLength leaves out short codes, such as US and UK.
+const minTypoLength = len(`"free"`)
+
+// isTypo reports whether two values are texts that differ in one character, or in the order of two. A digit does not
+// count, because "tier2" follows "tier1".
+func isTypo(a, b string) bool {
+	if a[0] != '"' || b[0] != '"' || max(len(a), len(b)) < minTypoLength {
+		return false
+	}
+
+	x, y := []rune(strings.ToLower(a)), []rune(strings.ToLower(b))
+	for min(len(x), len(y)) > 0 && x[0] == y[0] {
+		x, y = x[1:], y[1:]
+	}
+	for min(len(x), len(y)) > 0 && x[len(x)-1] == y[len(y)-1] {
+		x, y = x[:len(x)-1], y[:len(y)-1]
+	}
+	isSwap := len(x) == 2 && slices.Equal(y, []rune{x[1], x[0]})
+
+	return (max(len(x), len(y)) == 1 || isSwap) && !slices.ContainsFunc(slices.Concat(x, y), unicode.IsDigit)
 }
 
 func typeOf(value string) string {
