@@ -41,3 +41,14 @@ func TestSharedElementsAreListedOnceEach(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestRefusalNamesOnlyNewValuesOfAnotherType(t *testing.T) {
+	names, wanted := []string{"attributes.logins+each"}, []byte(`{"id":"a","attributes":{"logins":["x",7]}}`)
+
+	if got := Refusal(names, nil, wanted); !strings.Contains(got, "attributes.logins: expected an array") {
+		t.Errorf("a new value: got %q", got)
+	}
+	if got := Refusal(names, &api.User{Attributes: []byte(`{"logins":["x",7]}`)}, wanted); got != "" {
+		t.Errorf("a value that the user has: got %q", got)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/cli/internal/preview"
 	"tandem/cli/progress"
+	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/shard"
 )
@@ -110,13 +112,13 @@ func writeDifferences(ctx context.Context, u *undo) error {
 	j := u.job
 
 	// Nothing refuses the writes of a dry run, so all of them are planned as if they had to wait.
-	allWait := false
+	var constraints []string
 	if j.flags.DryRun {
-		fields, _, err := httpapi.UniqueFields(j.gateway)
+		var err error
+		constraints, _, err = httpapi.UniqueFields(j.gateway)
 		if err != nil {
 			progress.Note(u.display, "warning: unique values are not checked: "+err.Error())
 		}
-		allWait = len(fields) > 0
 	}
 
 	for pairs, err := range pendingWrites(ctx, j, u.census, &u.result) {
@@ -125,6 +127,11 @@ func writeDifferences(ctx context.Context, u *undo) error {
 		}
 
 		writes, err := writeUsers(ctx, u, pairs)
+		for _, w := range writes {
+			if reason := uniques.Refusal(constraints, w.before, w.pair.JSON); reason != "" && !isUnmet(w.line) {
+				bulk.Reject(w.line, http.StatusUnprocessableEntity, reason)
+			}
+		}
 		if j.flags.DryRun && j.flags.Output == "json" {
 			j.summary.Writes = append(j.summary.Writes, planWrites(writes, j.private)...)
 		} else if j.flags.DryRun {
@@ -134,7 +141,7 @@ func writeDifferences(ctx context.Context, u *undo) error {
 
 		for _, w := range writes {
 			isTaken := w.line.State == bulk.Taken
-			if isTaken || (allWait && !isUnmet(w.line)) {
+			if isTaken || (len(constraints) > 0 && w.line.State == bulk.Changed) {
 				u.result.waiting = append(u.result.waiting, w.pair)
 			} else {
 				u.result = countWrite(u.result, w, u.display)

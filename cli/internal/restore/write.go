@@ -235,7 +235,7 @@ func readVersion(j job, id string) (version, error) {
 func planWrites(pretended []undoWrite, private []string) (writes []preview.Write) {
 	for _, w := range pretended {
 		pair := w.pair
-		if isUnmet(w.line) {
+		if w.line.State != bulk.Changed {
 			continue
 		}
 		var wanted api.User
