@@ -98,7 +98,7 @@ type Fault struct {
 	load.Event
 	Gap        time.Duration `json:"gap"`    // longest time without any successful response
 	Outage     time.Duration `json:"outage"` // longest time for which some users were unavailable
-	Max        time.Duration `json:"max"`    // longest latency of a request
+	Max        time.Duration `json:"max"`    // longest latency of a late or failed request
 	OverBudget int           `json:"beyond"` // counted like check.BudgetStats.OverBudget
 	Failed     int           `json:"failed"`
 }
