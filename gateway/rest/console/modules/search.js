@@ -82,7 +82,9 @@ export const searchFor = async (text, session, signal) => {
   const {lookups, scans, keys} = conditionsFor(value, session), mayBeName = personalName.test(value);
   const all = [...lookups, ...scans];
   const whole = [...id.test(value) ? ['id'] : [], ...keys].join(', ');
-  if (login.test(value) && all.length > 0) return {filter: all.join(' OR '), searched: `whole values of ${whole || 'email'}`};
+  if (login.test(value) && all.length > 0) {
+    return {filter: all.join(' OR '), searched: `whole values of ${whole || 'email'}`};
+  }
 
   const found = await satisfied(lookups, signal);
   if (mayBeName || found.length === 0) found.push(...await satisfied(scans, signal));
