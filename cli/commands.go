@@ -97,7 +97,7 @@ func Run(args []string, in io.Reader, out, log io.Writer) int {
 	parsed, err := parser.Parse(inGrammarOrder(args))
 	parser.FatalIfErrorf(err)
 	preferTokenFile(parsed)
-	shareFiles(parsed)
+	readPipes(parsed)
 
 	std := command.NewStreams(in, out, log)
 

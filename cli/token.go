@@ -25,13 +25,13 @@ func preferTokenFile(parsed *kong.Context) {
 	}
 }
 
-// shareFiles lets the selected command make any number of clients, even if its token or its CAs come from a pipe.
-func shareFiles(parsed *kong.Context) {
+// readPipes lets the selected command make any number of clients, even if its token or its CAs come from a pipe.
+func readPipes(parsed *kong.Context) {
 	for node := parsed.Selected(); node != nil; node = node.Parent {
 		for _, field := range reflect.VisibleFields(node.Target.Type()) {
 			if field.Type == reflect.TypeFor[httpapi.Flags]() {
 				flags := node.Target.FieldByIndex(field.Index).Addr().Interface().(*httpapi.Flags)
-				*flags = httpapi.ShareFiles(*flags)
+				*flags = httpapi.ReadPipes(*flags)
 			}
 		}
 	}

@@ -29,7 +29,7 @@ func TestEveryClientOfACommandGetsThePipedTokenAndCA(t *testing.T) {
 	t.Parallel()
 	gateway := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
-		fmt.Fprintf(w, `{"error":"got (%s)"}`, r.Header.Get("Authorization"))
+		fmt.Fprintf(w, `{"detail":"got (%s)"}`, r.Header.Get("Authorization"))
 	}))
 	defer gateway.Close()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: gateway.Certificate().Raw})

@@ -53,7 +53,7 @@ func connectREST(life context.Context, urls string, o Options) (transport, error
 	}
 
 	var gateways []httpapi.Client
-	flags := httpapi.ShareFiles(httpapi.Flags{Token: o.Token, TokenFile: o.TokenFile, CA: o.CAFile})
+	flags := httpapi.ReadPipes(httpapi.Flags{Token: o.Token, TokenFile: o.TokenFile, CA: o.CAFile})
 	scheme := ""
 	for gateway := range strings.SplitSeq(urls, ",") {
 		gateway = strings.TrimSpace(gateway)

@@ -21,7 +21,7 @@ type Flags struct {
 	TokenFile string `name:"token-file" help:"File that contains the token. It is read again when it changes." placeholder:"FILE"`
 	CA        string `name:"ca" help:"PEM file with the CA certificates to trust for HTTPS. The default is the system's CAs." placeholder:"FILE"`
 
-	shared *files // see ShareFiles; may be nil
+	pipedToken, pipedCA *piped // see ReadPipes; nil for a regular file
 }
 
 // localGateway is where a local gateway listens by default.
@@ -172,12 +172,11 @@ func newClient(flags Flags, timeout time.Duration, template *http.Transport, hoo
 			base: strings.TrimSuffix(base, "/"), timeout: timeout, health: new(health)})
 	}
 
-	first := cmp.Or(flags.shared, new(filesOf(flags)))
-	token, err := readToken(flags, first.token)
+	token, err := readToken(flags)
 	if err != nil {
 		return Client{}, err
 	}
-	trusted, err := readTrust(flags.CA, first.ca, template, trust{})
+	trusted, err := readTrust(flags, template, trust{})
 	if err != nil {
 		return Client{}, err
 	}

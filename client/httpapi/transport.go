@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"os"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"unicode"
 
@@ -23,25 +22,6 @@ import (
 type credentials struct {
 	token string
 	trust trust
-}
-
-// files reads the files of --token-file and --ca.
-type files struct{ token, ca func() ([]byte, error) }
-
-func filesOf(flags Flags) files {
-	return files{
-		token: func() ([]byte, error) { return textfile.Read(flags.TokenFile) },
-		ca:    func() ([]byte, error) { return textfile.Read(flags.CA) },
-	}
-}
-
-// ShareFiles returns flags for making several clients. They all start with what the first one has read from TokenFile
-// and CA, because a pipe can be read only once. Each client still reads a regular file again for its requests.
-func ShareFiles(flags Flags) Flags {
-	read := filesOf(flags)
-	flags.shared = &files{token: sync.OnceValues(read.token), ca: sync.OnceValues(read.ca)}
-
-	return flags
 }
 
 // trust is a pool of connections that accepts the certificates of some CAs.
@@ -104,12 +84,12 @@ func reload(t transport) credentials {
 	now := *before
 
 	if isRegular(t.flags.TokenFile) {
-		if token, err := readToken(t.flags, filesOf(t.flags).token); err == nil && token != "" {
+		if token, err := readToken(t.flags); err == nil && token != "" {
 			now.token = token
 		}
 	}
 	if isRegular(t.flags.CA) {
-		if trusted, err := readTrust(t.flags.CA, filesOf(t.flags).ca, t.template, before.trust); err == nil {
+		if trusted, err := readTrust(t.flags, t.template, before.trust); err == nil {
 			now.trust = trusted
 		}
 	}
@@ -134,13 +114,45 @@ func isRegular(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
+// piped is the result of reading a pipe.
+type piped struct {
+	text []byte
+	err  error
+}
+
+// ReadPipes returns flags from which several clients can be made, even if TokenFile or CA is a pipe, which can be read
+// only once. It leaves any error for those clients to report.
+func ReadPipes(flags Flags) Flags {
+	flags.pipedToken, flags.pipedCA = readPipe(flags.TokenFile), readPipe(flags.CA)
+
+	return flags
+}
+
+func readPipe(path string) *piped {
+	if path == "" || isRegular(path) {
+		return nil
+	}
+	text, err := textfile.Read(path)
+
+	return &piped{text, err}
+}
+
+// readFile reads a file, unless it is a pipe that has been read before.
+func readFile(path string, before *piped) ([]byte, error) {
+	if before != nil {
+		return before.text, before.err
+	}
+
+	return textfile.Read(path)
+}
+
 // readToken returns the token, or "" if there is none. Its errors never quote the token.
-func readToken(flags Flags, read func() ([]byte, error)) (string, error) {
+func readToken(flags Flags) (string, error) {
 	token := strings.TrimSpace(flags.Token)
 	source, path := "--token (or TANDEM_TOKEN)", ""
 
 	if flags.TokenFile != "" {
-		text, err := read()
+		text, err := readFile(flags.TokenFile, flags.pipedToken)
 		if err != nil {
 			return "", flagErrorf("--token-file: %w", err)
 		}
@@ -164,14 +176,15 @@ func readToken(flags Flags, read func() ([]byte, error)) (string, error) {
 	return token, nil
 }
 
-// readTrust returns a pool that trusts the CAs in a file, or the system's if path is "". If the file has not changed
+// readTrust returns a pool that trusts the CAs in the file of --ca, or else the system's. If the file has not changed
 // since known was read, it returns known, whose connections stay in use.
-func readTrust(path string, read func() ([]byte, error), template *http.Transport, known trust) (trust, error) {
+func readTrust(flags Flags, template *http.Transport, known trust) (trust, error) {
+	path := flags.CA
 	if path == "" {
 		return trust{pool: template.Clone()}, nil
 	}
 
-	text, err := read()
+	text, err := readFile(path, flags.pipedCA)
 	if err != nil {
 		return trust{}, flagErrorf("--ca: %w", err)
 	}
