@@ -101,7 +101,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 				r.pace, err = nextPace(r.pace, info)
 				if r.pace.flushes < shard.UsualFlushes {
 					pausedUntil = max(pausedUntil, info.Now-int64(reclaimInterval)) // small shards share one check
-					pausedUntil += shard.CatchUpPause(store.TablesOf(info.DB, s).Bytes)
+					pausedUntil += shard.CatchUpPause(compactedBytes(info, firstRetained(node.Retention, &r.events)))
 				}
 			}
 			if err == nil && settled {

@@ -1,6 +1,7 @@
 package purge
 
 import (
+	"math"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -14,8 +15,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// Three flushes are too few for RocksDB to compact by itself.
-func TestOverwrittenUsersAreReclaimedOnce(t *testing.T) {
+// overwrittenTwice returns a replica with three files of the same users. RocksDB compacts only after a fourth.
+func overwrittenTwice(t *testing.T) (*bus.Wiring, bus.ReplicaInfo) {
 	const users = 300
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	c := nodetest.EmptyCopy(w.DB, 0)
@@ -30,6 +31,12 @@ func TestOverwrittenUsersAreReclaimedOnce(t *testing.T) {
 		writeAndFlush(t, w.DB, store.EntriesPart(c, entries, result == shard.Created, 1))
 	}
 
+	return w, info
+}
+
+func TestOverwrittenUsersAreReclaimedOnce(t *testing.T) {
+	w, info := overwrittenTwice(t)
+
 	var r reclaimState
 	for check, want := range []bool{false, true, false, false} {
 		took, err := reclaim(&w.Node, &r, info)
@@ -42,6 +49,19 @@ func TestOverwrittenUsersAreReclaimedOnce(t *testing.T) {
 
 	if tables := store.TablesOf(w.DB, 0); !tables.Clean {
 		t.Errorf("old values remain in %v", tables.Names)
+	}
+}
+
+// Pausing for the old versions too would keep them on disk beyond the allowance of their writes.
+func TestCatchingUpPausesOnlyForLiveData(t *testing.T) {
+	w, info := overwrittenTwice(t)
+
+	all := store.TablesOf(w.DB, 0).Bytes
+	if got := compactedBytes(info, math.MaxUint64); got < all/6 || got > all/3 { // files have metadata too
+		t.Errorf("got %d bytes, want nearly a third of %d", got, all)
+	}
+	if got := compactedBytes(info, 1); got < all*3/4 {
+		t.Errorf("with retained events, got %d bytes, want nearly all %d", got, all)
 	}
 }
 

@@ -175,8 +175,9 @@ func ReservationBytes(db DB, s int, n uint64) (uint64, error) {
 type Tables struct {
 	Names   []string
 	Bytes   uint64
-	Deepest int  // the deepest level that has a file
-	Clean   bool // the files contain no tombstones and no overwritten values
+	Entries uint64 // live or dead
+	Deepest int    // the deepest level that has a file
+	Clean   bool   // the files contain no tombstones and no overwritten values
 }
 
 // TablesOf describes the current table files of shard s.
@@ -195,6 +196,7 @@ func TablesOf(db DB, s int) Tables {
 		tables.Clean = tables.Clean && sameLevel && f.Level > 0 && f.Deletions == 0
 		tables.Names = append(tables.Names, f.Name)
 		tables.Bytes += uint64(f.Size)
+		tables.Entries += f.Entries
 		tables.Deepest = max(tables.Deepest, f.Level)
 	}
 
