@@ -5,7 +5,30 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
+
+// member is a member of an object, as JSON text.
+type member struct{ name, value string }
+
+// membersOf returns the members of an object by a real decoder, and none for any other value.
+func membersOf(text string) (members []member) {
+	if !isObject(text) {
+		return nil
+	}
+
+	dec := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowDuplicateNames(true))
+	read := func() string {
+		value, _ := dec.ReadValue()
+		return string(value)
+	}
+	for _, _ = dec.ReadToken(); dec.PeekKind() == '"'; {
+		members = append(members, member{name: read(), value: read()})
+	}
+
+	return members
+}
 
 // selected is AppendSelected by recursion, with a real decoder.
 func selected(text string, paths Paths, hidden []string) string {
