@@ -118,22 +118,22 @@ func TestCachedUserReadsNoFile(t *testing.T) {
 		_, bucket := shard.ShardOf(shard.Layout{Nodes: 1, Shards: 1}, id)
 		return shard.AppendKey(nil, bucket, id)
 	}
-	if value, known := CachedUser(db, 0, keyOf("u7")); value == nil || !known {
+	if value, known := CachedUser(db, 0, keyOf("u7")); value == "" || !known {
 		t.Error("a user in a memtable is unknown")
 	}
 	if err := FlushShard(db, 0); err != nil {
 		t.Fatal(err)
 	}
-	if value, known := CachedUser(db, 0, keyOf("u7")); value != nil || known {
+	if value, known := CachedUser(db, 0, keyOf("u7")); value != "" || known {
 		t.Errorf("a user that is only in a file is known: %q", value)
 	}
-	if value, known := CachedUser(db, 0, keyOf("nobody")); value != nil || !known {
+	if value, known := CachedUser(db, 0, keyOf("nobody")); value != "" || !known {
 		t.Error("the filter does not rule out a missing user")
 	}
 	if value, err := GetUser(db, 0, keyOf("u7")); value == nil || err != nil {
 		t.Fatalf("GetUser: got %q, error %v; want the user", value, err)
 	}
-	if value, known := CachedUser(db, 0, keyOf("u7")); value == nil || !known {
+	if value, known := CachedUser(db, 0, keyOf("u7")); value == "" || !known {
 		t.Error("a user that was read is not cached")
 	}
 }

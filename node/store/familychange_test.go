@@ -130,7 +130,7 @@ func TestShardWithoutAFamilyReadsAsEmpty(t *testing.T) {
 	Compact(db, 0, shard.AllBuckets())
 	mustDo(t, getErr, scanErr, stampErr, eraseErr, garbageErr, sampleErr, FlushShard(db, 0))
 
-	if value != nil || cached != nil || !known || scanned != nil || stamp != 0 || erased || garbage.Bytes > 0 ||
+	if value != nil || cached != "" || !known || scanned != nil || stamp != 0 || erased || garbage.Bytes > 0 ||
 		sample.Users > 0 || countUsers(t, db) > 0 || ShardBytes(db, 0) > 0 || !slices.Equal(Shards(db), []int{2}) {
 		t.Error("a shard without a column family is not empty")
 	}

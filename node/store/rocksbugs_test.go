@@ -185,7 +185,7 @@ func checkGets(t *testing.T, db DB, l leveled) (failed int) {
 
 	for _, id := range l.ids {
 		if value, known := CachedUser(db, 0, userKey(id)); known {
-			check("from memory", id, value)
+			check("from memory", id, append([]byte(nil), value...))
 		}
 
 		value, err := GetUser(db, 0, userKey(id))

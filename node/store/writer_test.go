@@ -20,7 +20,7 @@ func TestAWriterAppliesBatchesAndReportsTheirErrors(t *testing.T) {
 	if wrong := checkIndexes(t, db, users); wrong != 0 {
 		t.Errorf("got the wrong indexes %b", wrong)
 	}
-	if stored, _ := CachedUser(db, 0, []byte(MetaIndexes)); stored == nil {
+	if stored, _ := CachedUser(db, 0, []byte(MetaIndexes)); stored == "" {
 		t.Error("the batch was not applied")
 	}
 
