@@ -19,8 +19,10 @@ type Load struct {
 	Users      int           `help:"Number of users that are created first, to be updated and read." default:"20000"`
 	Accounts   bool          `help:"Use realistic accounts of about 720 bytes, which do not compress well."`
 	Operations []string      `help:"Operations to measure, in order." enum:"update,read,create" default:"update,read,create"`
-	Duration   time.Duration `help:"How long each operation is measured. The warm-up takes half as long." default:"3s"`
+	Duration   time.Duration `help:"How long each operation is measured. The warm-up takes half as long, but at most 5 s." default:"3s"`
 	Servers    []int         `help:"Process ids of the servers, to measure their CPU time." placeholder:"PID"`
+
+	ReadDuration time.Duration `help:"How long reads are measured instead." placeholder:"DURATION"`
 }
 
 // Run connects the clients, and runs a round.
@@ -45,7 +47,7 @@ func Run(ctx context.Context, load Load) ([]loop.Sample, error) {
 	}
 
 	return loop.Run(ctx, loop.Round{Callers: callers, Users: load.Users, Operations: load.Operations,
-		Duration: load.Duration, Servers: load.Servers, Accounts: load.Accounts})
+		Duration: load.Duration, ReadDuration: load.ReadDuration, Servers: load.Servers, Accounts: load.Accounts})
 }
 
 // send performs an operation, and checks that it returns the user want. An update sends all fields, as over REST.

@@ -44,7 +44,7 @@ const (
 )
 
 type flags struct {
-	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and like postgres takes part only in the throughput. etcd-fast has a shorter election timeout, and takes part only in the failover. With postgres or --other, sign-ups with a unique email are measured too." enum:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats" default:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats"`
+	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and like postgres takes part only in the throughput. etcd-fast has a shorter election timeout, and takes part only in the failover. nats-cas updates by a get and a conditional put, and takes part only in the updates. With postgres or --other, sign-ups with a unique email are measured too." enum:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats,nats-cas" default:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats,nats-cas"`
 	Only    string   `help:"Run only one part: throughput or failover." enum:",throughput,failover" default:"" placeholder:"PART"`
 	Strict  bool     `help:"Also fail if a target for the throughput or the memory is missed."`
 
@@ -55,12 +55,14 @@ type flags struct {
 	Accounts bool          `help:"Use realistic accounts of about 720 bytes, which do not compress well."`
 	Trials   int           `help:"Number of failover trials for each fault." default:"3"`
 
+	ReadDuration time.Duration `help:"How long reads are measured instead. Unlike writes, they need no time for compactions." placeholder:"DURATION"`
+
 	SyncDelay string `help:"Emulate a slow disk by adding this time, such as 2ms, to each durable write of every server." placeholder:"DURATION"`
 
 	Bin         string `help:"Directory of Tandem's binaries." default:"bin" type:"path"`
 	PeersBin    string `help:"Directory of etcd, nats-server, direct and syncdelay." default:"bin/peers" type:"path"`
 	PostgresBin string `help:"Directory of PostgreSQL's programs (default: the newest in /usr/lib/postgresql)." type:"path"`
-	Other       string `help:"Directory of another build's binaries, which adds the systems other and other-direct. The latter uses this build's Go client." type:"existingdir" placeholder:"BIN"`
+	Other       string `help:"Directory of another build's binaries, which adds the system other, and beside tandem-direct also other-direct. The latter uses this build's Go client." type:"existingdir" placeholder:"BIN"`
 	Dir         string `help:"Directory on a disk, for the clusters' temporary data." default:"/var/tmp" type:"existingdir"`
 	Out         string `help:"Directory for comparison.txt, comparison.json and comparison.svg." default:"results/compare" type:"path"`
 	Port        int    `help:"First of the nine loopback ports that a cluster may use." default:"7700"`
@@ -71,6 +73,8 @@ func (f flags) Validate() error {
 	switch {
 	case len(f.Callers) == 0 || min(f.Rounds, f.Trials, slices.Min(f.Callers)) < 1 || f.Duration <= 0:
 		return errors.New("--rounds, --trials, --callers and --duration must be positive")
+	case f.ReadDuration < 0:
+		return errors.New("--read-duration must be positive")
 	case len(slices.Compact(slices.Sorted(slices.Values(f.Callers)))) < len(f.Callers):
 		return errors.New("--callers must not repeat a number")
 	case f.Users < slices.Max(f.Callers):
@@ -111,12 +115,16 @@ func compare(ctx context.Context, f flags) error {
 		ClientEnv: []string{fmt.Sprint("GOGC=", gcPercent), fmt.Sprint("GOMAXPROCS=", runtime.GOMAXPROCS(0))}}
 	setup := measure.Setup{Cores: runtime.NumCPU(), Callers: f.Callers[0], CallerCounts: f.Callers, Users: f.Users,
 		Rounds: f.Rounds, Seconds: f.Duration.Seconds(), Trials: f.Trials, Accounts: f.Accounts,
-		SyncDelay: f.SyncDelay}
+		SyncDelay: f.SyncDelay, ReadSeconds: f.ReadDuration.Seconds()}
 	known := []system.System{system.Tandem(f.Bin), system.DirectTandem(f.Bin, f.PeersBin), system.Etcd(f.PeersBin),
-		system.FastEtcd(f.PeersBin), system.NATS(f.PeersBin), system.Postgres(f.PostgresBin)}
+		system.FastEtcd(f.PeersBin), system.NATS(f.PeersBin), system.ConditionalNATS(f.PeersBin),
+		system.Postgres(f.PostgresBin)}
 	known = slices.DeleteFunc(known, func(s system.System) bool { return !slices.Contains(f.Systems, s.Name) })
 	if f.Other != "" {
-		known = append(known, system.Other(system.Tandem(f.Other)), system.Other(system.DirectTandem(f.Other, f.PeersBin)))
+		known = append(known, system.Other(system.Tandem(f.Other)))
+	}
+	if f.Other != "" && slices.Contains(f.Systems, measure.Direct) {
+		known = append(known, system.Other(system.DirectTandem(f.Other, f.PeersBin)))
 	}
 	for _, s := range known {
 		if (s.FailoverOnly && f.Only == "throughput") || (s.ThroughputOnly && f.Only == "failover") {
@@ -177,7 +185,8 @@ func loadsOf(f flags) []measure.Load {
 
 	var loads []measure.Load
 	for _, n := range f.Callers {
-		loads = append(loads, measure.Load{Callers: n, Users: f.Users, Duration: f.Duration, Accounts: f.Accounts})
+		loads = append(loads, measure.Load{Callers: n, Users: f.Users, Duration: f.Duration, Accounts: f.Accounts,
+			ReadDuration: f.ReadDuration})
 		if f.Other != "" || slices.Contains(f.Systems, "postgres") {
 			loads = append(loads, measure.Load{Callers: n, Users: n, Duration: f.Duration, Accounts: true, SignUps: true})
 		}

@@ -34,13 +34,14 @@ func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]lo
 		return s.FailoverOnly || (load.SignUps && !s.UniqueEmails)
 	})
 	p.Site.UniqueEmails = load.SignUps
-	limit := allowance + 4*load.Duration
+	limit := allowance + 4*load.Duration + load.ReadDuration
 
 	var all []loop.Sample
 	for round := range rounds {
 		for _, s := range rotate(systems, round) {
 			var samples []loop.Sample
-			err := withCluster(ctx, s, p.Site, limit, func(ctx context.Context, c system.Cluster) (err error) {
+			err := withCluster(ctx, s, p.Site, limit, func(ctx context.Context, c system.Cluster, dir string) (err error) {
+				load.UpdatesOnly, load.Dir = s.UpdatesOnly, dir
 				if s.Program != "" {
 					samples, err = measure.ThroughputOf(ctx, s.Program, p.ClientEnv, system.DirectURL(p.Site), c, load)
 				} else {
@@ -79,7 +80,7 @@ func runTrials(ctx context.Context, p plan, trials int) ([]measure.Trial, error)
 
 		for _, s := range rotate(systems, n) {
 			var trial measure.Trial
-			err := withCluster(ctx, s, p.Site, allowance, func(ctx context.Context, c system.Cluster) (err error) {
+			err := withCluster(ctx, s, p.Site, allowance, func(ctx context.Context, c system.Cluster, _ string) (err error) {
 				trial, err = measure.Failover(ctx, c.(system.Electing), fault)
 				return err
 			})
@@ -104,7 +105,7 @@ func rotate(systems []system.System, round int) []system.System {
 
 // withCluster starts a cluster, uses it for at most limit, and removes it.
 func withCluster(ctx context.Context, s system.System, at system.Site, limit time.Duration,
-	use func(context.Context, system.Cluster) error,
+	use func(ctx context.Context, c system.Cluster, dir string) error,
 ) error {
 	if err := system.CheckPorts(at); err != nil {
 		return err
@@ -126,5 +127,5 @@ func withCluster(ctx context.Context, s system.System, at system.Site, limit tim
 		return fmt.Errorf("start: %w", err)
 	}
 
-	return use(ctx, cluster)
+	return use(ctx, cluster, dir)
 }

@@ -26,6 +26,9 @@ const (
 	// be required to return the latest value.
 	rest = 200 * time.Millisecond
 
+	// maxWarmUp is enough for the servers' heaps to grow.
+	maxWarmUp = 5 * time.Second
+
 	// A round's ids start at a random multiple of idsPerRound, so that rounds can follow each other on one cluster.
 	idsPerRound = 10_000_000
 	idRanges    = 899
@@ -42,6 +45,9 @@ type Round struct {
 	Operations []string
 	Duration   time.Duration // of each operation
 	Servers    []int         // the processes whose CPU time is measured
+
+	ReadDuration time.Duration // replaces Duration for reads, unless it is 0
+	Dir          string        // has the servers' files; with "", their disk space and memory are not measured
 }
 
 // phase is a period in which all callers repeat one operation.
@@ -69,7 +75,7 @@ func Run(ctx context.Context, r Round) ([]Sample, error) {
 	fill, warmUp := p, p
 	fill.operation, fill.duration = Create, math.MaxInt64
 	fill.last = r.Users
-	warmUp.operation, warmUp.duration = Update, r.Duration/2
+	warmUp.operation, warmUp.duration = Update, min(r.Duration/2, maxWarmUp)
 	for _, p := range []phase{fill, warmUp} {
 		s, err := measure(ctx, p, r.Servers)
 		if err != nil || s.Failed > 0 {
@@ -78,10 +84,18 @@ func Run(ctx context.Context, r Round) ([]Sample, error) {
 	}
 
 	var samples []Sample
-	p.duration, p.first = r.Duration, r.Users
+	p.first = r.Users
 	for _, p.operation = range r.Operations {
+		p.duration = r.Duration
+		if p.operation == Read {
+			p.duration = cmp.Or(r.ReadDuration, r.Duration)
+		}
+
 		time.Sleep(rest)
 		s, err := measure(ctx, p, r.Servers)
+		if err == nil && r.Dir != "" {
+			s.Disk, s.Memory, err = footprint(r.Dir, r.Servers)
+		}
 		if err != nil {
 			return nil, err
 		}

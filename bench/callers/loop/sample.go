@@ -7,7 +7,6 @@ import (
 	"math"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -32,6 +31,10 @@ type Sample struct {
 	ServerCPU    float64 `json:"serverCpuMicros"`
 	ClientCPU    float64 `json:"clientCpuMicros"`
 	ClientMemory float64 `json:"clientPeakMiB,omitzero"` // the peak resident memory of this process so far
+
+	// What the servers take at the end of the operation.
+	Disk   float64 `json:"diskMiB,omitzero"`
+	Memory float64 `json:"memoryMiB,omitzero"`
 }
 
 // tally is the result of one caller in a phase. It counts as the client's memory, so its histogram is sparse: an
@@ -111,11 +114,8 @@ func readUsage(servers []int) (usage, error) {
 	}
 
 	// The peak that getrusage(2) reports would include the memory of the parent process.
-	status, err := os.ReadFile("/proc/self/status")
-	if err == nil {
-		_, peak, _ := strings.Cut(string(status), "VmHWM:")
-		_, err = fmt.Sscan(peak, &u.peakKiB)
-	}
+	peak, err := readKiB("/proc/self/status", "VmHWM:")
+	u.peakKiB = peak
 	if err != nil {
 		return u, fmt.Errorf("read the peak memory: %w", err)
 	}

@@ -3,6 +3,7 @@ package measure
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"strings"
 	"sync"
@@ -108,10 +109,29 @@ func TestSignUpsNeedUniqueEmails(t *testing.T) {
 	}
 }
 
+func TestReadsCanBeShorterThanWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		load := Load{Callers: 3, Users: 10, Duration: 100 * time.Millisecond, ReadDuration: 10 * time.Millisecond}
+		samples, err := Throughput(t.Context(), &store{}, load)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := map[string]int{}
+		for _, s := range samples {
+			got[s.Operation] = s.Requests
+		}
+		if want := map[string]int{loop.Update: 300, loop.Read: 30, loop.Create: 300}; !maps.Equal(got, want) {
+			t.Errorf("got the requests %v, want %v", got, want)
+		}
+	})
+}
+
 func TestThroughputChecksEveryRead(t *testing.T) {
 	for _, loses := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			samples, err := Throughput(t.Context(), &store{losesUpdates: loses}, Load{3, 10, 100 * time.Millisecond, true, false})
+			load := Load{Callers: 3, Users: 10, Duration: 100 * time.Millisecond, Accounts: true}
+			samples, err := Throughput(t.Context(), &store{losesUpdates: loses}, load)
 			if err != nil || len(samples) != 3 {
 				t.Fatalf("got %v, %v", samples, err)
 			}

@@ -30,6 +30,8 @@ type Setup struct {
 	CallerCounts []int `json:"callerCounts"`
 	Accounts     bool  `json:"accounts"`
 
+	ReadSeconds float64 `json:"readSeconds,omitzero"` // replaces Seconds for reads
+
 	SyncDelay string `json:"syncDelay,omitempty"` // what bench/fault/syncdelay adds to each durable write
 }
 
@@ -76,6 +78,10 @@ type ThroughputSummary struct {
 	Max       float64 `json:"maxMs"`
 	ServerCPU float64 `json:"serverCpuMicros"`
 	ClientCPU float64 `json:"clientCpuMicros"`
+
+	// What the servers take when the operation ends; see loop.Sample.
+	Disk   Spread `json:"diskMiB,omitzero"`
+	Memory Spread `json:"memoryMiB,omitzero"`
 }
 
 // FailoverSummary summarizes the trials of one fault on one system.
@@ -147,7 +153,7 @@ func summarizeRounds(system SystemInfo, own, rivals []loop.Sample) ThroughputSum
 	t := ThroughputSummary{System: system, Operation: own[0].Operation, Callers: own[0].Callers}
 
 	ratios := map[string][]float64{} // by the rival
-	var rates, p50s, p99s, servers, clients []float64
+	var rates, p50s, p99s, servers, clients, disks, memories []float64
 	for _, s := range own {
 		t.Failed += s.Failed
 		t.Max = max(t.Max, s.Max)
@@ -155,6 +161,7 @@ func summarizeRounds(system SystemInfo, own, rivals []loop.Sample) ThroughputSum
 		rates = append(rates, s.Rate)
 		p50s, p99s = append(p50s, s.P50), append(p99s, s.P99)
 		servers, clients = append(servers, s.ServerCPU), append(clients, s.ClientCPU)
+		disks, memories = append(disks, s.Disk), append(memories, s.Memory)
 
 		for _, b := range rivals {
 			if b.Round == s.Round && b.System != s.System && s.Rate > 0 {
@@ -167,6 +174,7 @@ func summarizeRounds(system SystemInfo, own, rivals []loop.Sample) ThroughputSum
 	t.Ratio, t.DirectRatio = spreadOf(ratios[Baseline]), spreadOf(ratios[Direct])
 	t.P50, t.P99 = spreadOf(p50s).Median, spreadOf(p99s).Median
 	t.ServerCPU, t.ClientCPU = spreadOf(servers).Median, spreadOf(clients).Median
+	t.Disk, t.Memory = spreadOf(disks), spreadOf(memories)
 	return t
 }
 
@@ -221,7 +229,12 @@ func Text(r Report) string {
 		}
 		fmt.Fprintf(w, "\nThroughput: %d callers, %d %s; medians of %d × %g s; CPU time in µs per request\n",
 			callers, r.Setup.Users, users, r.Setup.Rounds, r.Setup.Seconds)
+		if r.Setup.ReadSeconds > 0 {
+			fmt.Fprintf(w, "Reads run for %g s.\n", r.Setup.ReadSeconds)
+		}
 		writeThroughput(w, rows)
+		fmt.Fprint(w, "\nSpace of all servers after the updates, in MiB\n")
+		writeFootprints(w, rows)
 	}
 	if len(r.Targets) > 0 {
 		fmt.Fprint(w, "\nTargets; of the direct transport unless they name REST\n")
@@ -250,6 +263,18 @@ func writeThroughput(w io.Writer, rows []ThroughputSummary) {
 		fmt.Fprintf(w, "%s\t%s\t%.0f\t%.0f–%.0f\t%.1f\t%.1f\t%.0f\t%.1f\t%.1f\t%d\t%s\t\n",
 			t.Operation, t.System.Name+mark(t.System, t.Operation == loop.Read), t.Rate.Median, t.Rate.Min, t.Rate.Max,
 			t.P50, t.P99, t.Max, t.ServerCPU, t.ClientCPU, t.Failed, ratio)
+	}
+}
+
+// writeFootprints compares the systems after their updates, when they all have the same users.
+func writeFootprints(w io.Writer, rows []ThroughputSummary) {
+	fmt.Fprintln(w, "system\tdisk\tmin–max\tmemory\tmin–max\t")
+
+	for _, t := range rows {
+		if t.Operation == loop.Update && t.Disk.Max > 0 {
+			fmt.Fprintf(w, "%s\t%.0f\t%.0f–%.0f\t%.0f\t%.0f–%.0f\t\n", t.System.Name,
+				t.Disk.Median, t.Disk.Min, t.Disk.Max, t.Memory.Median, t.Memory.Min, t.Memory.Max)
+		}
 	}
 }
 

@@ -95,6 +95,20 @@ func TestText(t *testing.T) {
 	}
 }
 
+func TestSpaceIsComparedAfterTheUpdates(t *testing.T) {
+	setup := Setup{Systems: []SystemInfo{{Name: Baseline}}, CallerCounts: []int{64}}
+	r := NewReport(setup, []loop.Sample{
+		{System: Baseline, Operation: loop.Update, Callers: 64, Round: 1, Disk: 600, Memory: 1000},
+		{System: Baseline, Operation: loop.Update, Callers: 64, Round: 2, Disk: 700, Memory: 1200},
+		{System: Baseline, Operation: loop.Create, Callers: 64, Round: 1, Disk: 9999, Memory: 9999},
+	}, nil)
+
+	text := strings.Join(strings.Fields(Text(r)), " ")
+	if want := "memory min–max tandem 650 600–700 1100 1000–1200"; !strings.HasSuffix(text, want) {
+		t.Errorf("got %s, want the ending %q", text, want)
+	}
+}
+
 func TestAnEmulatedDiskIsReported(t *testing.T) {
 	fast := example()
 	setup := fast.Setup

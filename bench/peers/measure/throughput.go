@@ -24,6 +24,10 @@ type Load struct {
 	Duration time.Duration
 	Accounts bool
 	SignUps  bool // measure only creates, on a cluster with unique emails
+
+	ReadDuration time.Duration // 0 for Duration
+	UpdatesOnly  bool
+	Dir          string // has the cluster's files
 }
 
 // SignUp is the report's name for a create with a unique email.
@@ -32,6 +36,9 @@ const SignUp = "sign-up"
 // prepare returns the operations to measure, after checking that the cluster suits them. Creates come last, because a
 // faster system creates more users, which would slow down its updates and reads.
 func prepare(ctx context.Context, c system.Cluster, load Load) ([]string, error) {
+	if load.UpdatesOnly {
+		return []string{loop.Update}, nil
+	}
 	if !load.SignUps {
 		return []string{loop.Update, loop.Read, loop.Create}, nil
 	}
@@ -58,8 +65,8 @@ func Throughput(ctx context.Context, c system.Cluster, load Load) ([]loop.Sample
 		return nil, fmt.Errorf("connect: %w", err)
 	}
 
-	round := loop.Round{Users: load.Users, Operations: operations,
-		Duration: load.Duration, Servers: c.Servers(), Callers: callers, Accounts: load.Accounts}
+	round := loop.Round{Users: load.Users, Operations: operations, Duration: load.Duration,
+		ReadDuration: load.ReadDuration, Servers: c.Servers(), Dir: load.Dir, Callers: callers, Accounts: load.Accounts}
 
 	samples, err := loop.Run(ctx, round)
 	for i := range samples {
@@ -78,7 +85,7 @@ func ThroughputOf(ctx context.Context, program string, env []string, url string,
 
 	args := []string{"--json", "--target", url, "--callers", strconv.Itoa(load.Callers),
 		"--users", strconv.Itoa(load.Users), "--duration", load.Duration.String(),
-		"--operations", strings.Join(operations, ",")}
+		"--read-duration", load.ReadDuration.String(), "--operations", strings.Join(operations, ",")}
 	if load.Accounts {
 		args = append(args, "--accounts")
 	}

@@ -39,16 +39,35 @@ cluster { name: peers, listen: %q, routes: [%s] }
 //
 // With "sync_interval: always", a replica syncs each batch to its Raft log before it acknowledges the batch, so a put
 // is on two disks when it returns. The stream's own files are synced later, since the log can restore them.
+//
+// This is NATS at its fastest. Its writes are blind puts, and it keeps 64 old values, so that an update need not remove
+// the previous one.
 func NATS(bin string) System {
 	return System{
 		Name:       "nats",
 		Binary:     filepath.Join(bin, "nats-server"),
-		Start:      startNATS,
+		Start:      natsUse{history: jetstream.KeyValueMaxHistory}.start,
 		StaleReads: true,
 	}
 }
 
+// ConditionalNATS is NATS doing the job of Tandem's update: a get, and a put on condition that the value is still the
+// same. It keeps the default history of one value.
+func ConditionalNATS(bin string) System {
+	s := NATS(bin)
+	s.Name, s.Start = "nats-cas", natsUse{conditional: true}.start
+	s.ThroughputOnly, s.UpdatesOnly = true, true
+	return s
+}
+
+// natsUse is a way to use a bucket.
+type natsUse struct {
+	history     uint8 // 0 for the default
+	conditional bool  // updates compare and swap
+}
+
 type natsCluster struct {
+	use   natsUse
 	at    Site
 	pids  []int
 	admin jetstream.JetStream
@@ -56,7 +75,7 @@ type natsCluster struct {
 
 func natsName(i int) string { return "nats-" + strconv.Itoa(i) }
 
-func startNATS(ctx context.Context, binary string, at Site) (Cluster, []Process, error) {
+func (use natsUse) start(ctx context.Context, binary string, at Site) (Cluster, []Process, error) {
 	var processes []Process
 	for i := range Nodes {
 		p, err := launchNATS(binary, at, i)
@@ -66,7 +85,7 @@ func startNATS(ctx context.Context, binary string, at Site) (Cluster, []Process,
 		processes = append(processes, p)
 	}
 
-	c := natsCluster{at: at, pids: IDs(processes)}
+	c := natsCluster{use: use, at: at, pids: IDs(processes)}
 	err := Await(ctx, processes, func(context.Context) (err error) {
 		c.admin, err = connectNATS(ctx, at.Addr(0))
 		return err
@@ -75,11 +94,10 @@ func startNATS(ctx context.Context, binary string, at Site) (Cluster, []Process,
 		return nil, processes, err
 	}
 
-	// Keep old values (History), which makes an update cheaper because it need not remove the previous value. Reads are
-	// left as NATS's direct gets, which any replica may serve; reading through the leader's JSON API was a quarter
-	// slower.
+	// Reads are left as NATS's direct gets, which any replica may serve; reading through the leader's JSON API was a
+	// quarter slower.
 	settings := jetstream.KeyValueConfig{Bucket: natsBucket, Replicas: Nodes, Storage: jetstream.FileStorage,
-		History: jetstream.KeyValueMaxHistory}
+		History: use.history}
 	err = Await(ctx, processes, func(ctx context.Context) error {
 		_, err := c.admin.CreateKeyValue(ctx, settings)
 		return err
@@ -163,7 +181,7 @@ func (c natsCluster) open(ctx context.Context, server int) (Client, error) {
 	}
 
 	kv, err := js.KeyValue(ctx, natsBucket)
-	return natsClient{kv}, err
+	return natsClient{kv, c.use.conditional}, err
 }
 
 func (c natsCluster) Servers() []int { return c.pids }
@@ -197,16 +215,32 @@ func (c natsCluster) Endpoints(ctx context.Context) ([]Client, error) {
 	return clients, nil
 }
 
-// natsClient writes with plain puts. Checking whether the key exists, as Tandem does, would cost more.
-type natsClient struct{ kv jetstream.KeyValue }
+// natsClient creates with plain puts. Checking whether the key exists, as Tandem does, would cost more.
+type natsClient struct {
+	kv          jetstream.KeyValue
+	conditional bool
+}
 
 func (c natsClient) Create(ctx context.Context, key string, value []byte) error {
 	_, err := c.kv.Put(ctx, key, value)
 	return err
 }
 
+// Update is given the whole new value, so NATS is not charged for merging a patch into the old one.
 func (c natsClient) Update(ctx context.Context, key string, value []byte) error {
-	return c.Create(ctx, key, value)
+	if !c.conditional {
+		return c.Create(ctx, key, value)
+	}
+
+	for {
+		entry, err := c.kv.Get(ctx, key)
+		if err == nil {
+			_, err = c.kv.Update(ctx, key, value, entry.Revision())
+		}
+		if !errors.Is(err, jetstream.ErrKeyExists) { // that error means that the get was stale
+			return err
+		}
+	}
 }
 
 func (c natsClient) Read(ctx context.Context, key string) ([]byte, error) {

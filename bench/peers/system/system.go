@@ -36,6 +36,7 @@ type System struct {
 	FailoverOnly bool // skip the throughput rounds, because only election timing sets it apart from another system
 
 	ThroughputOnly bool // skip the failover trials; otherwise the cluster must be Electing
+	UpdatesOnly    bool // skip reads and creates, because only its updates set it apart from another system
 	UniqueEmails   bool // it supports Site.UniqueEmails
 
 	// Program, if set, runs the throughput rounds in a process of its own.
