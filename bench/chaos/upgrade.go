@@ -133,8 +133,7 @@ func binaryVersion(flag, dir string) (string, error) {
 		out, err := exec.CommandContext(ctx, proc.Binary(dir, program), "--version").CombinedOutput()
 		if strings.Contains(string(out), "unknown flag --version") {
 			return "", fmt.Errorf("%w: %s: the %s in %s predates rolling upgrades; run 'tandem-node migrate' on "+
-				"its data",
-				rig.ErrSettings, flag, program, dir)
+				"its data", rig.ErrSettings, flag, program, dir)
 		}
 		if err != nil {
 			return "", fmt.Errorf("%w: %s: expected a directory with the binaries node and gateway; %s --version: %w",

@@ -146,8 +146,7 @@ func logAside(node *bus.Node, part *store.Part, path string, err error) {
 		log.Error(`the cluster has lost acknowledged writes; a copy with them is kept for "tandem-node export"`,
 			"path", path)
 	case part.Worth == replica.Leftover:
-		log.Info("a leftover copy of a shard is set aside", "path", path,
-			"for", keepFor)
+		log.Info("a leftover copy of a shard is set aside", "path", path, "for", keepFor)
 	default:
 		log.Warn(`a dropped copy of a shard is set aside; "tandem-node export" reads its users`, "path", path, "for", keepFor)
 	}
