@@ -168,6 +168,17 @@ func TestOneOddUserOnALaterPageStopsABulkWrite(t *testing.T) {
 	}
 }
 
+func TestTheGatewaysDoubtStandsIfTheCommandHasNone(t *testing.T) {
+	t.Parallel()
+	r := newBulkRig(t, 0)
+	putUntidyUsers(r)
+
+	_, out := runJob(r.URL, `$roles!=true AND $roles!=false AND $roles!="admin"`, "")
+	if !strings.Contains(out, "--trust-filter") {
+		t.Error(out)
+	}
+}
+
 func TestTrustOverrulesTheGatewaysDoubtAboutUsers(t *testing.T) {
 	t.Parallel()
 	r := newBulkRig(t, 0)

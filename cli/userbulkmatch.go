@@ -120,12 +120,14 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 	notes := progress.Notes(display)
 	findsAnybody := newFinder(gateway, notes, &err)
 
+	var refusal error // of a strict query; job.check can name the user instead, and be overruled
 	var page httpapi.Page
 	for limit, more := bulk.MaxPageUsers, true; more; more = page.Next != "" {
 		progress.Set(display, progress.Update{Phase: "matching", Unit: "users", Done: s.Matched})
 		cursor := page.Next
 		page, limit, err = bulk.FetchPage(context.Background(), gateway, query, cursor, limit, notes)
-		if isRefused(err, "filter", api.MissedExclusion) { // job.check names the user, and can be overruled
+		if isRefused(err, "filter", api.MissedExclusion) {
+			refusal = err
 			query.Del("strict")
 			page, limit, err = bulk.FetchPage(context.Background(), gateway, query, cursor, limit, notes)
 		}
@@ -170,6 +172,8 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 	s.Doubt = filtercheck.Result(job.check)
 	if s.Doubt != nil {
 		s.Doubt.User.Attributes = shownAttributes(s.Doubt.User.Attributes, job.columns, job.private)
+	} else if isChecked := len(job.check) > 0; isChecked && refusal != nil {
+		return s, fmt.Errorf("%w; or confirm the filter with --trust-filter", refusal)
 	}
 
 	return s, err
