@@ -113,6 +113,18 @@ func TestMergeTurnsNoValueIntoAText(t *testing.T) {
 	r.expectImport(`{"id":"a","admin":"no"}`, flags, "1 changed") // JSON states its types
 }
 
+func TestMergeTurnsNoValueIntoAnObject(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+	r.store.Put(wire.Record{ID: "a", Attributes: `{"tags":["x"],"zip":"00123"}`})
+	const flags = "--on-conflict=merge --attributes"
+
+	r.expectImport("id,attributes.tags.0\na,7\n", flags+" --type=tags.0=number", "1 rejected", "tags.0 would replace")
+	r.expectImport("id,attributes.zip.x\na,y\n", flags, "1 rejected", "zip.x would replace")
+	r.expectImport("id,attributes.zip.x,attributes.home.city\na,,Oslo\n", flags, "1 changed")
+	r.expectUser("a", `{"tags":["x"],"zip":"00123","home":{"city":"Oslo"}}`)
+}
+
 func TestImportCountsUsersWithoutANameOrAnEmail(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)

@@ -34,6 +34,9 @@ func otherMembers(user *Object, record []members.Member, l *Layout, rules Rules,
 			}
 			user.UntypedColumns = append(slices.Grow(user.UntypedColumns, len(record)-i), path)
 		}
+		if isRow && isAttribute && len(l.paths[i]) > 1 {
+			user.NestedColumns = append(user.NestedColumns, l.paths[i])
+		}
 
 		switch {
 		case l.omitted[i]:

@@ -38,6 +38,7 @@ type Object struct {
 	Null        string   // a text that is kept, but looks like a database's NULL
 
 	UntypedColumns [][]string // in a row, the paths of the attributes whose columns have no --type
+	NestedColumns  [][]string // and those of the columns that are members of objects
 
 	// Of an account from a system.
 	Origin        Origin

@@ -23,6 +23,7 @@ type Change struct {
 	Moved  string     // why the row seems to have cells of other rows, if it does
 
 	Untyped [][]string // the attributes that are texts only because a table's cells are; see fields.Object
+	Nested  [][]string // those for which a column's title implies an object
 
 	// Mirrors is set for an export of another system, which is right about each top-level attribute that it has. So
 	// these are set whole, and a role that was removed from one does not survive.
@@ -35,13 +36,17 @@ type Change struct {
 }
 
 // Apply returns the user that results from a change. It fails if that could undo a change in the cluster, keep a
-// credential that was removed, or turn a value into a text.
+// credential that was removed, or turn a value into a text or an object.
 func Apply(change Change, stored, line api.User) (api.User, error) {
 	for _, key := range change.Unknown {
 		if members.At(stored.Attributes, key) != nil {
 			return stored, fmt.Errorf("has a %s, but the file seems to have none at all; export it with the hashes, "+
 				"or keep the stored ones with --omit %[1]s", key)
 		}
+	}
+	if path := blockedPath(change, stored, line); path != "" {
+		return stored, fmt.Errorf("has a value that is no object, which the column %s would replace with one; give the "+
+			"whole attribute in one column, with --type KEY=json", path)
 	}
 	if flags := missingTypes(change, stored, line); flags != "" {
 		return stored, fmt.Errorf("has values of other types, which its cells would turn into texts; add%s", flags)
@@ -86,6 +91,24 @@ func Apply(change Change, stored, line api.User) (api.User, error) {
 	}
 
 	return user, nil
+}
+
+// blockedPath returns a column such as tags.0, whose cell would turn a stored array or other value into an object.
+func blockedPath(change Change, stored, line api.User) string {
+	if change.Nested == nil || change.Base != "" { // the row of an editable export has all attributes
+		return ""
+	}
+	old, given := members.Of(stored.Attributes), members.Of(line.Attributes)
+
+	for _, path := range change.Nested {
+		parent := kindAt(old, path[:len(path)-1])
+		isInTheWay := parent != 0 && parent != 'n' && parent != '{'
+		if isInTheWay && kindAt(given, path) != 0 {
+			return strings.Join(path, ".")
+		}
+	}
+
+	return ""
 }
 
 // missingTypes returns the flags without which cells would replace stored values of other types.
