@@ -15,22 +15,23 @@ func TestOnlySmallFlushesPileUp(t *testing.T) {
 
 func TestCompactionsFollowTheLoad(t *testing.T) {
 	for name, c := range map[string]struct {
-		writes, totalMiB uint64
-		roomMiB          int64
-		want             int
+		writes, added, totalMiB uint64
+		roomMiB                 int64
+		want                    int
 	}{
-		"an import":                       {5000, 8, 1000, 16},
-		"an import onto a full disk":      {5000, 8, 5, 4},
-		"updates of a small shard":        {5000, 20, 1000, 16},
-		"updates of a large shard":        {5000, 110, 1000, 16},
-		"a few sign-ups after an import":  {200, 20, 1000, 1},
-		"steady updates after an import":  {500, 20, 1000, 1},
-		"a few sign-ups in a large shard": {200, 120, 1000, 8},
-		"rest":                            {10, 20, 1000, 1},
-		"rest on a full disk":             {10, 20, 5, 4},
-		"rest with little to gain":        {0, 500, 1000, 8},
+		"an import":                       {5000, 5000, 8, 1000, 16},
+		"an import onto a full disk":      {5000, 5000, 8, 5, 4},
+		"updates of a small shard":        {5000, 0, 20, 1000, 4},
+		"updates of a medium shard":       {5000, 0, 32, 1000, 8},
+		"updates of a large shard":        {5000, 0, 110, 1000, 16},
+		"a few sign-ups after an import":  {200, 200, 20, 1000, 1},
+		"steady updates after an import":  {500, 0, 20, 1000, 1},
+		"a few sign-ups in a large shard": {200, 200, 120, 1000, 8},
+		"rest":                            {10, 0, 20, 1000, 1},
+		"rest on a full disk":             {10, 0, 20, 5, 4},
+		"rest with little to gain":        {0, 0, 500, 1000, 8},
 	} {
-		load := Load{Writes: c.writes, Records: 100_000}
+		load := Load{Writes: c.writes, Added: c.added, Records: 100_000}
 		if got := FlushesUnderLoad(load, 2, 8<<20, c.totalMiB<<20, c.roomMiB<<20); got != c.want {
 			t.Errorf("%s: got %d flushes, want %d", name, got, c.want)
 		}
