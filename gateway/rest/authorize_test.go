@@ -204,7 +204,8 @@ func TestWhoMayCallWhat(t *testing.T) {
 					want = 403
 				}
 				handler.ServeHTTP(answer, request)
-				challenges := fmt.Sprint(answer.Header()["WWW-Authenticate"])
+				spelled := map[string][]string(answer.Header()) // the gateway's spelling is not Go's canonical one
+				challenges := fmt.Sprint(spelled["WWW-Authenticate"])
 				if answer.Code != want || strings.Contains(challenges, "Basic realm=") != (want == 401) ||
 					strings.Contains(challenges, "Bearer realm=") != (want != 299) {
 					t.Errorf("%s with %s %q: %d %s, expected %d", route, scheme, token, answer.Code, challenges, want)
