@@ -104,7 +104,9 @@ func nativeFiles(tree map[string]string) (names []string) {
 
 func TestPagesNameTheExemptions(t *testing.T) {
 	tree := readTree(t, os.DirFS(root))
-	want := "per package in: " + strings.Join(exemptions(), ", ") + "."
+	parts := exemptions()
+	last := len(parts) - 1
+	want := "restarts at each package boundary in " + strings.Join(parts[:last], ", ") + " and " + parts[last] + "."
 	if !strings.Contains(strings.Join(strings.Fields(tree["README.md"]), " "), want) {
 		t.Errorf("README.md does not say %q", want)
 	}

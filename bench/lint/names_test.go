@@ -18,7 +18,9 @@ var foreignWords = map[string]bool{"OpenTelemetry": true, "PowerShell": true, "m
 	"LogData": true, "PacificA": true, "HdrHistogram": true, "OpenAPI": true, "RocksDB": true,
 	"KiB": true, "MiB": true, "GiB": true, "TiB": true, "SipHash": true, "GitHub": true, "W3C": true, "McKenney": true,
 	"gRPC": true, "minReadySeconds": true, "RequiresMountsFor": true,
+	"StringConverter": true, "JsonConverter": true, // in Kafka Connect
 	// in generated clients
+	"ApiException":     true,
 	"OptNilAttributes": true, "OptAttributes": true, "AttributesType0": true, "Live200JSONResponseBodyLive": true}
 
 // A mixed-case word counts as an identifier anywhere in a comment, and between backquotes in Markdown.
