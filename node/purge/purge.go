@@ -69,7 +69,7 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 
 		progress <- purgeProgress{step: "waiting for scans (lists, exports or repairs) that still read files with " +
 			"deleted users"}
-		errs = append(errs, awaitReleased(storage.DB))
+		errs = append(errs, awaitReleased(storage.DB), store.RenewManifest(storage.DB))
 
 		// Check that every replica still has all acknowledged writes, and that no replica moved here or was rebuilt
 		// during the pass. A move or a rebuild can bring deleted users back into the files, because a snapshot includes

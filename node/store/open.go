@@ -133,9 +133,8 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetMaxBackgroundJobs(2)
 	o.SetBytesPerSync(1 << 20) // otherwise syncing a large new file delays the WAL's syncs
 
-	// The manifest grows with every flush, by default to 1 GiB in steps of 4 MiB. Each new one lists all table files.
-	o.SetMaxManifestFileSize(uint64(max(c.Shards, 32)) << 12)
-	o.SetManifestPreallocationSize(16 << 10)
+	o.SetMaxManifestFileSize(uint64(maxManifestBytes(c.Shards)))
+	o.SetManifestPreallocationSize(16 << 10) // instead of 4 MiB
 
 	// Level 0 starts with RocksDB's default of compacting after four flushes; see PaceCompactions. All shards become
 	// due together, and more flushes pile up while each awaits its turn. That must not stall writes.
