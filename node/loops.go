@@ -217,6 +217,8 @@ func runRoster(wiring *bus.Wiring) {
 		state := wiring.State.Load()
 		format := store.Format
 		switch {
+		case state.Version >= shard.FieldIndexesSince:
+			format = store.FieldIndexFormat
 		case state.Version >= shard.OverlapSince:
 			format = store.OverlapFormat
 		case state.Version >= shard.SafeRepairSince:

@@ -104,6 +104,10 @@ type Entry struct {
 	Before           Before `msgpack:"-"`
 	Attributes       string `msgpack:"-"`
 	Created, Updated int64  `msgpack:"-"`
+
+	// Replaced is like Before, for the other indexes that the leader knew. It is a JSON object with an array under the
+	// name of each, which has the old value if the write changes it: {"attributes.org":["acme"],"name":[]}.
+	Replaced string `msgpack:"-"`
 }
 
 // RecordOf returns the state of the user after an entry. After a delete, only the id and the version are meaningful.
@@ -115,8 +119,8 @@ func RecordOf(e *Entry) Record {
 // RecordText returns the bytes of a user that count towards MaxText.
 func RecordText(r *Record) int { return len(r.Name) + len(r.Email) + len(r.Attributes) }
 
-// EntryText is RecordText for the user after an entry.
-func EntryText(e *Entry) int { return len(e.Name) + len(e.Email) + len(e.Attributes) }
+// EntryText is RecordText for the user after an entry, plus the old values that the entry carries.
+func EntryText(e *Entry) int { return len(e.Name) + len(e.Email) + len(e.Attributes) + len(e.Replaced) }
 
 // IsExtended reports whether a user has attributes or times, which releases before AttributesSince do not know.
 func IsExtended(r *Record) bool { return r.Attributes != "" || r.Created != 0 || r.Updated != 0 }

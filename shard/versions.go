@@ -26,6 +26,8 @@ const (
 
 	ElementsSince = 8 // constraints can have the option Each
 
+	FieldIndexesSince = 9 // fields other than email and group can have an index
+
 	// NewestVersion is the highest version that the binaries support, and the one that the simulator runs by default.
-	NewestVersion = 8
+	NewestVersion = 9
 )

@@ -63,6 +63,7 @@
 // and the selection of a search. Version 7 adds those from 42 on: a witness that is also a learner uses position and
 // stored for its suffix, and copyend and copied for its new replica. A former replica sends the leader a fetch, and
 // gets stored if the shard is served and in sync. Version 8 has the same frames, and allows unique arrays.
+// Version 9 adds the fields replaced, indexrevision, indexed and index, for indexes on any field.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
@@ -101,32 +102,32 @@
 //	11    page         crc  replica → gw       shard users more records
 //	12    ask          -    leader → backup    shard epoch stream
 //	13    position     -    backup → leader    shard epoch lsn lastepoch
-//	14    append       crc  leader → backup    shard epoch lsn applied entries befores
+//	14    append       crc  leader → backup    shard epoch lsn applied entries befores replaced
 //	15    stored       -    backup → leader    shard epoch lsn
 //	16    applied      -    leader → backup    shard epoch lsn
 //	17    streamerror  -    backup → leader    shard epoch code text
 //	18    snapbegin    -    leader → backup    shard epoch lsn bytes
 //	19    snapdata     crc  leader → backup    shard epoch records
-//	20    snapend      crc  leader → backup    shard epoch lsn history entries befores
+//	20    snapend      crc  leader → backup    shard epoch lsn history entries befores replaced
 //	21    leaseping    -    node → node        start at lease state claims lastentries
 //	22    leasepong    -    node → node        at state claims
 //	23    raft         crc  node → node        data
-//	24    views        crc  node → gw          views revision constraints
+//	24    views        crc  node → gw          views revision constraints indexrevision indexed
 //	25    storedpiece  -    backup → leader    shard epoch
 //	26    ages         crc  leader → backup    shard epoch expiry
 //	27    snapsum      crc  leader → backup    shard epoch users checksum
 //	28    scrub        crc  replica → replica  shard epoch lsn phase users checksum text
 //	29    cluster      crc  node → gw          revision slots ring targets learners
-//	30    witness      crc  leader → witness   shard epoch lsn lastepoch applied more entries befores
+//	30    witness      crc  leader → witness   shard epoch lsn lastepoch applied more entries befores replaced
 //	31    fetch        -    backup → witness   shard epoch lsn
-//	32    suffix       crc  witness → backup   shard epoch named marker base lsn history expiry entries befores
+//	32    suffix       crc  witness → backup   shard epoch named marker base lsn history expiry entries befores replaced
 //	33    changes      -    gw → node          cursors
 //	34    events       crc  node → gw          runs text entries
 //	35    snapevents   crc  leader → backup    shard epoch entries
 //	36    countby      -    gw → replica       shards fields email group
 //	37    listby       -    gw → replica       shard offset after limit fields email group
 //	38    matches      crc  replica → gw       counts records
-//	39    search       -    gw → replica       shard after limit fields email group query selection
+//	39    search       -    gw → replica       shard after limit fields email group query selection index
 //	40    hits         crc  replica → gw       shard more after records users
 //	41    private      crc  node → dialer      revision text
 //	42    copyend      -    witness → leader   shard epoch lsn lastepoch
@@ -278,6 +279,15 @@
 //	                        delete; [] while the cluster has no index. entry is the write's position in entries, from
 //	                        0. emailhash is the low 32 bits of the xxhash64 of the email in ASCII lower case. The value
 //	                        0 is reserved for an empty email, so a hash of 0 is sent as 1
+//	replaced                since version 9: [entry values …], likewise for the other indexes that the leader knew. values
+//	                        is a JSON object as a string, such as {"attributes.org":["acme"],"name":[]}. Each array has
+//	                        the old value, or null for none. It is empty if an update leaves the field as it is
+//	indexed indexrevision   since version 9: [name name …], the cluster's indexes other than email and group; and an
+//	                        unsigned integer that increases with each change of an index
+//	index                   since version 9: a field as in a term, whose index must serve the search, or "" for a scan.
+//	                        Fails with backfilling if this replica lacks the index, and with toomany if it has too many
+//	                        candidates. If the field is also the order, the records come in that order, and after is a
+//	                        rank in both frames
 //
 // Integers may use any msgpack integer format; Tandem writes the shortest. Nothing else is converted. A nil, float,
 // negative number or string in a field of another type is rejected with an error that names the field. A frame with

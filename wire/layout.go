@@ -16,18 +16,18 @@ var layouts = [][]field{
 	Page:        {shard, users, more, plainRecords, records},
 	Ask:         {shard, epoch, stream},
 	Position:    {shard, epoch, lsn, lastEpoch},
-	Append:      {shard, epoch, lsn, applied, plainEntries, entries, befores},
+	Append:      {shard, epoch, lsn, applied, plainEntries, entries, befores, replaced},
 	Stored:      {shard, epoch, lsn},
 	Applied:     {shard, epoch, lsn},
 	StreamError: {shard, epoch, code, text},
 
 	SnapBegin: {shard, epoch, lsn, addedIn(SafeRepair, size)},
 	SnapData:  {shard, epoch, plainRecords, records},
-	SnapEnd:   {shard, epoch, lsn, history, plainEntries, entries, befores},
+	SnapEnd:   {shard, epoch, lsn, history, plainEntries, entries, befores, replaced},
 	LeasePing: {start, at, lease, state, claims, lastEntries},
 	LeasePong: {at, state, claims},
 	Raft:      {data},
-	Views:     {views, constraintRevision, constraints},
+	Views:     {views, constraintRevision, constraints, indexRevision, indexed},
 
 	StoredPiece: {shard, epoch},
 
@@ -35,9 +35,9 @@ var layouts = [][]field{
 	SnapSum: {shard, epoch, users, checksum},
 	Scrub:   {shard, epoch, lsn, phase, users, checksum, text},
 	Cluster: {revision, slots, ring, targets, learners},
-	Witness: {shard, epoch, lsn, lastEpoch, applied, more, plainEntries, entries, befores},
+	Witness: {shard, epoch, lsn, lastEpoch, applied, more, plainEntries, entries, befores, replaced},
 	Fetch:   {shard, epoch, lsn},
-	Suffix:  {shard, epoch, named, marker, base, lsn, history, expiry, plainEntries, entries, befores},
+	Suffix:  {shard, epoch, named, marker, base, lsn, history, expiry, plainEntries, entries, befores, replaced},
 	Changes: {cursors},
 	Events:  {runs, text, plainEntries, entries},
 
@@ -47,7 +47,7 @@ var layouts = [][]field{
 	ListBy:  {shard, offset, after, limit, fields, email, group},
 	Matches: {counts, plainRecords, records},
 
-	Search: {shard, after, limit, fields, email, group, query, selection},
+	Search: {shard, after, limit, fields, email, group, query, selection, searchIndex},
 	Hits:   {shard, more, after, records, addedIn(Selections, users)},
 
 	Private: {revision, text},

@@ -78,7 +78,7 @@ const (
 	WrongCertificate                 // handshake: a certificate is missing, invalid, or for another role or name
 	NoIndex                          // the filter needs an index that the cluster does not have
 	Backfilling                      // this replica is still building the index; the other replica may have it
-	TooMany                          // too many users of one shard have the filter's email
+	TooMany                          // too many users of one shard have the filter's email, or are in a search's index
 	Unsupported                      // the request needs a protocol version that the cluster has not activated
 )
 
@@ -194,6 +194,7 @@ type Entry struct {
 	Before           Before
 	Attributes       string
 	Created, Updated int64
+	Replaced         string // like Before, for the other indexed fields; a JSON object, or ""
 }
 
 // Before has a user's indexed fields as they were before an update or a delete, so that a replica can remove the old
@@ -326,6 +327,10 @@ type Message struct {
 	// Unique constraints. In Get, Write and Views, Revision is that of the constraints.
 	Tokens      []Token
 	Constraints []Constraint
+
+	// In Views: the names of the indexes other than email and group, and a number that grows when any index changes.
+	Indexed       []string
+	IndexRevision uint64
 
 	Query     *Query     // in Search; a pointer, because other frames should not pay for its size
 	Selection *Selection // likewise

@@ -15,6 +15,8 @@ type Selection struct {
 	Order             string
 	Descending, Count bool
 	Above, Below      []byte
+
+	Index string // protocol versions before FieldIndexes do not transmit it
 }
 
 // Term is one test of a Selection.

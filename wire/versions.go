@@ -3,7 +3,7 @@ package wire
 // The lowest and highest protocol version that this build supports.
 const (
 	Least = 3
-	Most  = 8
+	Most  = 9
 )
 
 // The first protocol version with each addition to the frames. A connection has those of the version that it has
@@ -21,4 +21,6 @@ const (
 
 	Recoveries = 7 // Greeting.Recovered, and the checkpoints of a welcome
 	Affixes    = 7 // the terms of a selection that test how a string starts or ends
+
+	FieldIndexes = 9 // Entry.Replaced, Selection.Index, and the indexes in Views
 )

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/search"
 	"tandem/shard/unique"
 )
@@ -57,8 +58,8 @@ type plan struct {
 	costs   Cost
 	start   string       // the id whose shard is read first, if any
 	lookups []lookup     // what FromUnique reads
-	indexed shard.Filter // what FromIndex looks for
-	rest    search.Query // what the source's users must match, and their order
+	indexed shard.Filter // what FromIndex looks for in the email or group index
+	rest    search.Query // what the source's users must match, and their order; it names any field index
 
 	fullPages    bool // a scan fills its page, however long that takes
 	mayFallBack  bool // a scan replaces an index that is missing or not ready
@@ -106,7 +107,7 @@ func planQuery(j *Job, uniques []uniqueField) plan {
 	}
 
 	p := plan{source: FromScan, step: stepScan, costs: CostList | CostPage, start: q.After, rest: q.Search,
-		fullPages: mayScanAll, mayFallBack: mayScanAll, cursorIfFull: !q.IsSearch}
+		fullPages: mayScanAll, mayFallBack: q.IsSearch, cursorIfFull: !q.IsSearch}
 	if mayScanAll {
 		p.costs = CostScan
 	}
@@ -176,8 +177,9 @@ func planQuery(j *Job, uniques []uniqueField) plan {
 	switch {
 	case isCovered && covered == 0:
 		p.source = FromShards
-	case hasIndex && (isCovered || mayScanAll):
+	case hasIndex:
 		p.source, p.indexed = FromIndex, indexed
+		p.fullPages = true
 	default:
 		return p
 	}
@@ -191,6 +193,28 @@ func planQuery(j *Job, uniques []uniqueField) plan {
 		p.step, p.costs = stepList, CostList
 	default:
 		p.step, p.costs = stepList, CostList|CostPage
+	}
+
+	return p
+}
+
+// indexedFields returns the fields, as in a term, that have a field index which has not failed a job.
+func indexedFields(j *Job, indexed Indexed) (fields []string) {
+	for _, name := range indexed.Names {
+		if field := index.TermField(name); !slices.Contains(j.unsuitableFields, field) {
+			fields = append(fields, field)
+		}
+	}
+
+	return fields
+}
+
+// withFieldIndex turns a scan into a plan that examines only the users whom the index of a field proposes, unless that
+// is "". The nodes limit its work, so it is admitted like a list.
+func withFieldIndex(p plan, field string) plan {
+	if field != "" {
+		p.source, p.rest.Index = FromIndex, field
+		p.costs, p.fullPages = CostList|CostPage, true
 	}
 
 	return p

@@ -8,6 +8,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/shard/search"
 	"tandem/wire"
 	"tandem/wire/host"
 )
@@ -71,11 +72,12 @@ type Job struct {
 	wave       *Wave       // of finishLookup
 
 	// What outlasts an attempt.
-	admitted   Cost
-	unsuitable []Source
-	excluded   Exclusions
-	failure    error // why the latest read of users failed
-	scan       scan
+	admitted         Cost
+	unsuitable       []Source
+	unsuitableFields []string // likewise, the fields of field indexes
+	excluded         Exclusions
+	failure          error // why the latest read of users failed
+	scan             scan
 }
 
 var (
@@ -156,6 +158,10 @@ func Advance(router *Router, j *Job) bool {
 		if j.plan.source == FromScan && !fitsInFrame(&j.plan.rest) {
 			j.plan = plan{source: FromScan, refusal: ErrLargeFilter}
 		}
+		if j.plan.source == FromScan && j.plan.step == stepScan {
+			fields := indexedFields(j, router.Views.Load().Indexed)
+			j.plan = withFieldIndex(j.plan, search.ChooseIndex(&j.plan.rest, fields))
+		}
 		startAttempt(router.Layout, j)
 		j.excluded.isLate = isLate(j, host.Clock())
 	default:
@@ -208,6 +214,9 @@ func prepareRetry(router *Router, j *Job) bool {
 	switch {
 	case j.Err == errUnsuitable && isLookup && changed:
 		return true // a constraint with other options may have taken over
+	case j.Err == errUnsuitable && j.plan.rest.Index != "":
+		j.unsuitableFields = append(j.unsuitableFields, j.plan.rest.Index)
+		return true
 	case j.Err == errUnsuitable, lacksIndex && j.plan.mayFallBack:
 		j.unsuitable = append(j.unsuitable, j.plan.source)
 		j.excluded = Exclusions{}

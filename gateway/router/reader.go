@@ -72,6 +72,7 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 					report.topology, revision = m, m.Revision
 				} else {
 					report.constraints = constraintsOf(m)
+					report.indexed = Indexed{Revision: m.IndexRevision, Names: m.Indexed}
 				}
 
 				select {

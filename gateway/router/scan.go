@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	framesPerNode = 2      // in flight for one scan
-	minFrameUsers = 256    // with fewer, a small page could need many frames
-	maxIndexed    = 10_000 // beyond that, the nodes scan faster than they send an index's users here
+	framesPerNode      = 2      // in flight for one scan
+	indexFramesPerNode = 6      // likewise by a field index, whose frames are short
+	minFrameUsers      = 256    // with fewer, a small page could need many frames
+	maxIndexed         = 10_000 // beyond that, the nodes scan faster than they send an index's users here
 
 	// scanPatience replaces Caller.Round for a scan with its own deadline, which need not hurry away from a slow node.
 	scanPatience = 3 * time.Second
@@ -35,7 +36,8 @@ var errScanUnfinished = errors.New("the scan did not reach the last user in time
 // scan is how far a query has examined the users. They have a fixed order in each shard, and each response says how far
 // it got. So no user is skipped or repeated, even if the next part comes from another replica or source.
 type scan struct {
-	after []string // by shard: the id of the last user examined
+	order string   // the field in whose order they are examined, with a field index; "" for the stored order
+	after []string // by shard: the id of the last user examined, or with order its rank
 	done  []bool   // by shard
 	count uint64
 	best  []ranked // the first matches so far, in order: at most a page and one more
@@ -67,7 +69,7 @@ func readScan(router *Router, j *Job) error {
 	endQueryPhase(j, PhaseCounts)
 	if err != nil {
 		return err
-	} else if j.plan.source == FromIndex && counts.Total > maxIndexed {
+	} else if j.plan.indexed.Fields != 0 && counts.Total > maxIndexed {
 		return errUnsuitable
 	}
 	defer endQueryPhase(j, PhasePages)
@@ -80,6 +82,7 @@ func readScan(router *Router, j *Job) error {
 	var working [shard.MaxNodes]bool
 	ended := make(chan scanStep, len(working))
 
+frames:
 	for parallel := rest.Count || rest.Order != ""; ; parallel = j.plan.fullPages {
 		frames := planScan(j, nodes, parallel)
 		mayEnd := !j.plan.fullPages && frontier(&j.scan) != j.query.After // a short page keeps the ordinary deadline
@@ -108,15 +111,20 @@ func readScan(router *Router, j *Job) error {
 				if matches && rest.Order == "" {
 					addMatch(&j.scan, user, storedRank(router.Layout, user.ID))
 				} else if matches {
+					forgetMoved(&j.scan, user.ID)
 					addMatch(&j.scan, user, bytes.Clone(matcher.Rank))
 				}
 			}
 			j.scan.best = firstRanked(j.scan.best, int(j.query.Limit)+1)
 		}
 
-		if err != nil && mayEnd && !IsFinal(err) {
-			break // the next page continues at another node
-		} else if err != nil {
+		switch {
+		case err == nil:
+		case rest.Index != "" && (IsFinal(err) || errors.Is(err, ErrBackfilling)):
+			return errUnsuitable // a scan gives the same result, whatever the other replica has
+		case mayEnd && !IsFinal(err):
+			break frames // the next page continues at another node
+		default:
 			return retryWithout(router, j, step.frames[failed], err)
 		}
 	}
@@ -130,7 +138,12 @@ func readScan(router *Router, j *Job) error {
 // startScan marks the shards that need not be examined, and returns the node for each shard. It keeps the progress of
 // earlier attempts.
 func startScan(router *Router, j *Job, counts ShardCounts) []int {
-	if j.scan.done == nil {
+	order := ""
+	if search.IsRanked(&j.plan.rest) {
+		order = j.plan.rest.Order
+	}
+	if j.scan.done == nil || j.scan.order != order {
+		j.scan = scan{order: order}
 		j.scan.after, j.scan.done = make([]string, router.Layout.Shards), make([]bool, router.Layout.Shards)
 		j.scan.after[j.Shard] = j.query.After
 	}
@@ -156,15 +169,33 @@ func planScan(j *Job, nodes []int, parallel bool) (frames []NodeFrame) {
 		selection.Below = j.scan.best[q.Limit].rank
 	}
 
+	perNode := framesPerNode
+	if selection.Index != "" {
+		perNode = indexFramesPerNode
+	}
+
+	// The users without a value to order by come last, and cost much more to find. So they wait for all others.
+	rankedRemain := false
+	for s, after := range j.scan.after {
+		if j.scan.order != "" && len(selection.Below) > 0 && after >= string(selection.Below) {
+			j.scan.done[s] = true
+		}
+		rankedRemain = rankedRemain || !j.scan.done[s] && after < search.FirstUnranked
+	}
+
 	var busy [shard.MaxNodes]int
 	for s, node := range nodes {
-		if j.scan.done[s] || busy[node] == framesPerNode {
+		waits := rankedRemain && j.scan.after[s] >= search.FirstUnranked
+		if j.scan.done[s] || waits || busy[node] == perNode {
 			continue
 		}
 		busy[node]++
 
 		room := max(int(q.Limit), minFrameUsers)
-		if selection.Order == "" && !selection.Count {
+		switch {
+		case j.scan.order != "": // twice the shard's share of the page usually saves a second frame
+			room = min(2*int(q.Limit)/len(nodes)+3, int(q.Limit))
+		case selection.Order == "" && !selection.Count:
 			room = int(q.Limit) - matchesThrough(j.scan.best, s)
 		}
 		if room <= 0 || (len(frames) > 0 && !parallel) {
@@ -173,7 +204,7 @@ func planScan(j *Job, nodes []int, parallel bool) (frames []NodeFrame) {
 
 		m := newQuery(wire.Search, wire.Search, q.Filter)
 		m.Selection = &selection
-		if j.plan.source == FromIndex {
+		if j.plan.indexed.Fields != 0 {
 			m, room = newQuery(wire.List, wire.ListBy, j.plan.indexed), minFrameUsers
 		} else if !j.plan.fullPages {
 			m.Query = (*wire.Query)(&q.Simple)
@@ -193,6 +224,9 @@ func searchVersion(m *wire.Message) uint64 {
 	}
 
 	version := uint64(wire.Selections)
+	if m.Selection.Index != "" {
+		version = wire.FieldIndexes
+	}
 	for _, t := range m.Selection.Terms {
 		version = max(version, search.OperatorOf(t.Op).Since)
 	}
@@ -237,6 +271,13 @@ func addMatch(progress *scan, user wire.Record, rank []byte) {
 	}
 	progress.best = append(progress.best, ranked{rank, user})
 	progress.count++
+}
+
+// forgetMoved drops an earlier match of a user. In the order of an index, a user whose value changes can be met twice.
+func forgetMoved(progress *scan, id string) {
+	if progress.order != "" {
+		progress.best = slices.DeleteFunc(progress.best, func(r ranked) bool { return r.user.ID == id })
+	}
 }
 
 // firstRanked sorts matches, and keeps the first n.

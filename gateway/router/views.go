@@ -25,6 +25,7 @@ type ViewSet struct {
 	History []ViewChange // the view changes since the first report, oldest first
 
 	Constraints shard.Constraints // the latest that a node has reported
+	Indexed     Indexed           // likewise
 
 	// Private is at least as recent as every response that was delivered before this set was loaded (rule R86). So load
 	// the set after reading the users that it is meant for.
@@ -48,6 +49,12 @@ type ViewSet struct {
 	Changed chan struct{} // closed when a set with different Views, Topology, Cluster or Reported has been published
 }
 
+// Indexed lists a cluster's field indexes. It is only a hint: a replica that lacks one says so, and the query scans.
+type Indexed struct {
+	Revision uint64
+	Names    []string
+}
+
 // viewReport passes the views or the topology that a node has sent from its link to mergeReports.
 type viewReport struct {
 	node        string
@@ -55,6 +62,7 @@ type viewReport struct {
 	recovered   uint64
 	views       []wire.View
 	constraints shard.Constraints
+	indexed     Indexed
 	topology    *wire.Message // a wire.Cluster frame; nil in a report of views
 	revision    uint64        // that of the last topology on the same connection, to which the views belong
 
@@ -210,6 +218,9 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 	set.Heard = true
 	if report.constraints.Revision > set.Constraints.Revision || supersedes(report.views, old) {
 		set.Constraints = report.constraints
+	}
+	if report.indexed.Revision > set.Indexed.Revision || supersedes(report.views, old) {
+		set.Indexed = report.indexed
 	}
 	set.History = extendHistory(old.History, changes)
 	publishViews(router, set, len(changed) > 0 || !old.Heard)

@@ -13,6 +13,7 @@ import (
 	"tandem/internal/ndjson"
 	"tandem/node/bus"
 	"tandem/shard"
+	"tandem/shard/index"
 )
 
 // maxLine is the max length of a command line in bytes.
@@ -80,15 +81,17 @@ var commands = map[string]command{
 	"INDEX LIST": {usage: "INDEX LIST", help: "each index, with its progress and size on the local replicas",
 		long: true, health: true, run: handleIndexList},
 	"INDEX SAMPLE": {usage: "INDEX SAMPLE", help: "the size of some local users as JSON, on disk, and in each index",
-		long: true, health: true, run: handleIndexSample},
+		long: true, health: true, run: sampler(index.CheckName, false)},
+	"INDEX ESTIMATE": {usage: "INDEX ESTIMATE name", help: "like INDEX SAMPLE, with an index that does not exist yet",
+		args: 1, long: true, health: true, run: sampler(index.CheckName, false)},
 	"INDEX CREATE": {usage: "INDEX CREATE name", help: "enables an index; \"tandem index\" checks its size first",
-		args: 1, tool: "tandem index", run: changer(shard.CheckIndex, stepIndex, true)},
+		args: 1, tool: "tandem index", run: changer(index.CheckName, stepIndex, true)},
 	"INDEX DROP": {usage: "INDEX DROP name", help: "disables an index, and deletes its records",
-		args: 1, tool: "tandem index", run: changer(shard.CheckIndex, stepIndex, false)},
+		args: 1, tool: "tandem index", run: changer(index.CheckName, stepIndex, false)},
 	"UNIQUE LIST": {usage: "UNIQUE LIST", help: "each unique constraint, with this node's progress in checking it",
 		long: true, health: true, run: handleUniqueList},
 	"UNIQUE SAMPLE": {usage: "UNIQUE SAMPLE field", help: "like INDEX SAMPLE, and how many of those users lack the field",
-		args: 1, long: true, health: true, run: handleIndexSample},
+		args: 1, long: true, health: true, run: sampler(shard.CheckConstraint, true)},
 	"UNIQUE CREATE": {usage: "UNIQUE CREATE field", help: "makes email or attributes.KEY unique, or repeats its check",
 		args: 1, tool: "tandem index", run: changer(shard.CheckConstraint, constraintStep(true), true)},
 	"UNIQUE FORCE": {usage: "UNIQUE FORCE field", help: "like UNIQUE CREATE, even if that removes all options",
@@ -189,7 +192,7 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 	switch {
 	case name == "INDEX":
 		return ErrorResponse{fmt.Sprintf("INDEX needs an action, found %q", strings.Join(args, " ")),
-			"INDEX LIST, INDEX SAMPLE, INDEX CREATE name or INDEX DROP name"}, false
+			"INDEX LIST, INDEX SAMPLE, INDEX ESTIMATE name, INDEX CREATE name or INDEX DROP name"}, false
 	case name == "UNIQUE":
 		return ErrorResponse{fmt.Sprintf("UNIQUE needs an action, found %q", strings.Join(args, " ")),
 			"UNIQUE LIST, UNIQUE SAMPLE field, UNIQUE CREATE field, UNIQUE FORCE field or UNIQUE DROP field"}, false

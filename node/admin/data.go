@@ -19,6 +19,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/shard/index"
+	"tandem/shard/views"
 	"tandem/wire"
 )
 
@@ -294,11 +295,13 @@ func handleVerify(wiring *bus.Wiring, args []string) any {
 	}
 
 	cursor, cursorErr := store.NewCursor(scanned.Scan)
-	check, err := walk.NewCheck(wiring.Layout, scanned.Scan, cursor)
+	check, err := walk.NewCheck(scanned.Scan, cursor)
 	err = cmp.Or(cursorErr, err)
 
 	for err == nil && !check.Indexes.Done {
-		_, _, err = walk.Advance(&check)
+		var users []shard.Record
+		users, _, err = walk.Advance(&check)
+		store.Expect(&check.Indexes, index.Derive(&check.Indexes.Built, wiring.Layout, users, nil))
 	}
 	if err != nil {
 		bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, scanned.Scan, err, walk.IsCorrupt(&scanned, err))
@@ -307,19 +310,21 @@ func handleVerify(wiring *bus.Wiring, args []string) any {
 
 	wrong := walk.WrongIndexes(&check, scanned.Indexes)
 	if wrong != 0 {
-		bus.RejectIndexes(&wiring.Node, &wiring.Replicas, s, scanned.Indexes.Serial, wrong, "found by VERIFY")
+		bus.RejectIndexes(&wiring.Node, &wiring.Replicas, s, &scanned.Indexes, wrong, "found by VERIFY")
 	}
 
-	enabled := wiring.State.Load().Indexes
+	enabled := views.EnabledIndexes(wiring.State.Load())
 	response := verifyResponse{s, []string{}, []string{}, []string{}, scanned.Indexes.Faults}
-	for i := range shard.NumIndexes {
-		switch name := shard.IndexNames[i]; {
-		case shard.HasIndex(wrong, i):
+	for i := range index.Slots {
+		isComplete := index.Has(scanned.Indexes.Ready, i) && check.Indexes.Progress[i] == index.Complete
+
+		switch name := index.NameOf(&check.Indexes.Fields, i); {
+		case index.Has(wrong, i):
 			response.Wrong = append(response.Wrong, name)
-		case shard.HasIndex(scanned.Indexes.Ready, i) && check.Indexes.Progress[i] == index.Complete:
+		case isComplete && name == index.NameOf(&enabled.Fields, i):
 			response.Correct = append(response.Correct, name)
-		case shard.HasIndex(enabled, i):
-			response.Building = append(response.Building, name)
+		case index.Has(enabled.Set, i):
+			response.Building = append(response.Building, index.NameOf(&enabled.Fields, i))
 		}
 	}
 

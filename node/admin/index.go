@@ -8,15 +8,20 @@ import (
 	"tandem/node/status"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/shard/unique"
 	"tandem/shard/views"
 	"tandem/wire/textapi"
 )
 
-// noIndexesYet is the error for creating an index while the cluster's protocol version is too old for indexes.
-const noIndexesYet = "indexes need protocol 4, but the cluster still runs protocol 3; protocol 4 becomes active ten " +
-	"minutes after the last node was upgraded or started"
+// The errors for creating an index while the cluster's protocol version is too old for it.
+const (
+	noIndexesYet = "indexes need protocol 4, but the cluster still runs protocol 3; protocol 4 becomes active ten " +
+		"minutes after the last node was upgraded or started"
+	noFieldIndexesYet = "an index on a field other than email and group needs protocol 9, which becomes active ten " +
+		"minutes after the last node was upgraded or started"
+)
 
 func handleIndexList(wiring *bus.Wiring, _ []string) any {
 	report := bus.InspectViews(&wiring.Peers)
@@ -30,15 +35,22 @@ func handleIndexList(wiring *bus.Wiring, _ []string) any {
 		list.Unsupported = noIndexesYet
 	}
 
-	for i := range shard.NumIndexes {
-		entry := textapi.Index{Name: shard.IndexNames[i], Enabled: shard.HasIndex(report.State.Indexes, i),
-			Replicas: []textapi.IndexReplica{}}
+	if report.State.Version < shard.FieldIndexesSince {
+		list.FieldsUnsupported = noFieldIndexesYet
+	}
+
+	for _, name := range status.IndexNames(&report.State, replicas) {
+		entry := textapi.Index{Name: name, Enabled: views.HasIndex(&report.State, name), Replicas: []textapi.IndexReplica{}}
 
 		for _, r := range replicas {
+			built, exists := r.Indexes[name]
+			described := textapi.IndexReplica{Shard: r.Shard, Leads: r.State.View.Leader == wiring.Self,
+				Progress: built.Progress, Ready: built.Ready, Users: r.Users}
+			if exists {
+				described.Bytes = store.IndexBytes(wiring.DB, r.Shard, built.Slot)
+			}
 			if r.State.Known {
-				entry.Replicas = append(entry.Replicas, textapi.IndexReplica{Shard: r.Shard,
-					Leads: r.State.View.Leader == wiring.Self, Progress: r.Indexes[i].Progress, Ready: r.Indexes[i].Ready,
-					Users: r.Users, Bytes: store.IndexBytes(wiring.DB, r.Shard, i)})
+				entry.Replicas = append(entry.Replicas, described)
 			}
 		}
 		list.Indexes = append(list.Indexes, entry)
@@ -54,59 +66,75 @@ const (
 	samplePacedFor = 700 * time.Millisecond
 )
 
-// handleIndexSample measures the sizes of a sample of users. It takes the first users of each local replica in turn,
-// until the sample is large enough. The fields in args count as unique.
-func handleIndexSample(wiring *bus.Wiring, args []string) any {
-	constraints := slices.Clone(bus.InspectViews(&wiring.Peers).State.Constraints.List)
-	for _, field := range args {
-		if err := shard.CheckConstraint(field); err != nil {
-			return ErrorResponse{Error: err.Error()}
-		}
-		constraints = append(constraints, shard.Constraint{Field: field})
-	}
-
-	var sample store.Sample
-	for _, info := range bus.InspectReplicas(&wiring.Replicas) {
-		if !replica.CanIndex(&info.State) || store.SampleIsFull(&sample) {
-			continue
-		}
-
-		scanned := bus.OpenScan(&wiring.Replicas, info.State.Shard, bus.ScanBackfill)
-		err := store.AddToSample(&sample, scanned.Scan)
-		store.CloseScan(scanned.Scan)
-		if err != nil {
-			return ErrorResponse{err.Error(), "a retry on another node"}
-		}
-	}
-
-	began, rested := time.Now(), time.Now()
-	yield := func() {
-		if worked := time.Since(rested); worked >= sampleStep && time.Since(began) < samplePacedFor {
-			time.Sleep(max(worked, bus.BulkPause(&wiring.Node, worked)))
-			rested = time.Now()
-		}
-	}
-
-	response := textapi.IndexSample{Users: uint64(len(sample.Users)), JSON: sample.JSON,
-		Stored: store.TableBytes(sample.Users, 1, yield), Indexes: map[string]uint64{}, Exempt: map[string]uint64{},
-		Further: map[string]uint64{}}
-	for i, name := range shard.IndexNames {
-		response.Indexes[name] = store.TableBytes(sample.Indexes[i], store.FilterEntries[i], yield)
-	}
-	for i, c := range constraints {
-		response.Exempt[c.Field] = response.Users
-		delete(response.Further, c.Field) // args may repeat a constraint
-		for _, record := range sample.Users {
-			user, _ := store.DecodeValue(record.Value) // AddToSample has checked it
-			values := unique.Gained(constraints[i:i+1], &shard.Record{}, &user)
-			response.Exempt[c.Field] -= uint64(min(len(values), 1))
-			if len(values) > 1 {
-				response.Further[c.Field] += uint64(len(values) - 1)
+// sampler returns the handler that measures the sizes of a sample of users. It takes the first users of each local
+// replica in turn, until the sample is large enough. Its argument, if any, counts as a constraint if addsUnique is set,
+// and otherwise as an index.
+func sampler(check func(name string) error, addsUnique bool) func(*bus.Wiring, []string) any {
+	return func(wiring *bus.Wiring, args []string) any {
+		state := bus.InspectViews(&wiring.Peers).State
+		constraints := slices.Clone(state.Constraints.List)
+		fields := index.FieldNames(state.IndexedFields)
+		for _, name := range args {
+			switch err := check(name); {
+			case err != nil:
+				return ErrorResponse{Error: err.Error()}
+			case addsUnique:
+				constraints = append(constraints, shard.Constraint{Field: name})
+			case index.IsField(name):
+				fields = append(fields, name)
 			}
 		}
-	}
 
-	return response
+		var sample store.Sample
+		for _, info := range bus.InspectReplicas(&wiring.Replicas) {
+			if !replica.CanIndex(&info.State) || store.SampleIsFull(&sample) {
+				continue
+			}
+
+			scanned := bus.OpenScan(&wiring.Replicas, info.State.Shard, bus.ScanBackfill)
+			err := store.AddToSample(&sample, scanned.Scan)
+			store.CloseScan(scanned.Scan)
+			if err != nil {
+				return ErrorResponse{err.Error(), "a retry on another node"}
+			}
+		}
+
+		began, rested := time.Now(), time.Now()
+		yield := func() {
+			if worked := time.Since(rested); worked >= sampleStep && time.Since(began) < samplePacedFor {
+				time.Sleep(max(worked, bus.BulkPause(&wiring.Node, worked)))
+				rested = time.Now()
+			}
+		}
+
+		response := textapi.IndexSample{Users: uint64(len(sample.Users)), JSON: sample.JSON,
+			Stored: store.TableBytes(sample.Users, 1, yield), Indexes: map[string]uint64{}, Exempt: map[string]uint64{},
+			Further: map[string]uint64{}}
+		for i, name := range shard.IndexNames {
+			response.Indexes[name] = store.TableBytes(sample.Indexes[i], store.FilterEntries[i], yield)
+		}
+
+		users := store.SampledUsers(&sample)
+		for _, name := range fields {
+			var built index.Built
+			built.Progress[shard.NumIndexes], built.Fields[shard.NumIndexes] = index.Complete, name
+			records := store.FieldRecords(index.Derive(&built, wiring.Layout, users, nil))
+			response.Indexes[name] = store.TableBytes(records, 1, yield)
+		}
+		for i, c := range constraints {
+			response.Exempt[c.Field] = response.Users
+			delete(response.Further, c.Field) // args may repeat a constraint
+			for _, user := range users {
+				values := unique.Gained(constraints[i:i+1], &shard.Record{}, &user)
+				response.Exempt[c.Field] -= uint64(min(len(values), 1))
+				if len(values) > 1 {
+					response.Further[c.Field] += uint64(len(values) - 1)
+				}
+			}
+		}
+
+		return response
+	}
 }
 
 // changeStep returns the entry to propose for a change, or its result once there is one. first is the cluster state
@@ -149,18 +177,27 @@ func changer(check func(name string) error, step changeStep, create bool) func(*
 	}
 }
 
-func stepIndex(first, now *views.State, name string, create bool) (_ []byte, result *textapi.IndexResult) {
-	i, _ := shard.ParseIndex(name) // the handler has checked it
+func stepIndex(first, now *views.State, name string, create bool) ([]byte, *textapi.IndexResult) {
+	isField, had := index.IsField(name), views.HasIndex(first, name)
+	_, fits := index.WithField(now.IndexedFields, name)
+
 	switch {
-	case !create && first.IndexRevision == 0:
-		// No index has ever existed, so there is nothing to drop. Proposing the drop would needlessly convert the data
-		// directories to the format for indexes.
-		result = &textapi.IndexResult{}
+	case !create && (first.IndexRevision == 0 || isField && first.Version < shard.FieldIndexesSince):
+		// No such index has ever existed, so there is nothing to drop. Proposing the drop would need a newer format.
+		return nil, &textapi.IndexResult{Revision: first.IndexRevision}
+	case isField && first.Version < shard.FieldIndexesSince:
+		return nil, &textapi.IndexResult{Code: textapi.Refused, Error: noFieldIndexesYet}
 	case first.Version < shard.IndexesSince:
-		result = &textapi.IndexResult{Code: textapi.Refused, Error: noIndexesYet}
-	case now.IndexRevision > first.IndexRevision && shard.HasIndex(now.Indexes, i) == create:
-		result = &textapi.IndexResult{Revision: now.IndexRevision, Changed: shard.HasIndex(first.Indexes, i) != create}
+		return nil, &textapi.IndexResult{Code: textapi.Refused, Error: noIndexesYet}
+	case now.IndexRevision > first.IndexRevision && views.HasIndex(now, name) == create:
+		return nil, &textapi.IndexResult{Revision: now.IndexRevision, Changed: had != create}
+	case isField && create && !fits:
+		return nil, &textapi.IndexResult{Code: textapi.Refused, Error: index.ErrTooManyFields.Error() + "; drop one first"}
+	case isField:
+		return views.FieldIndexEntry(now.IndexRevision, name, create), nil
 	}
 
-	return views.IndexEntry(now.IndexRevision, i, create), result
+	i, _ := shard.ParseIndex(name) // the handler has checked it
+
+	return views.IndexEntry(now.IndexRevision, i, create), nil
 }

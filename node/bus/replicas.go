@@ -124,11 +124,11 @@ type ScanRequest struct {
 // ScanPurpose selects how a scan is opened, and which optional fields of ShardScan are set.
 type ScanPurpose uint8
 
-// The purposes of a scan. ScanUsers and ScanGroup wait until RocksDB has all writes that are in the WAL. The others do
+// The purposes of a scan. ScanUsers and ScanIndex wait until RocksDB has all writes that are in the WAL. The others do
 // not wait, because their callers get the newer writes in another way.
 const (
 	ScanUsers    ScanPurpose = iota
-	ScanGroup                // for the group index; reads scattered keys, so readahead is off
+	ScanIndex                // for the group index or a field index; reads scattered keys, so readahead is off
 	ScanSnapshot             // sets Window; the backup later gets the newer writes from the WAL
 	ScanBackfill             // for building an index; the caller uses Written and CanIndex
 	ScanEmail                // for the email index; no readahead; sets Unapplied, or NoMatch instead of opening a scan
@@ -168,16 +168,16 @@ type IndexTask struct {
 	index.Task
 }
 
-// RejectIndexes logs that some indexes of shard s are wrong, and triggers their rebuild. serial is
-// ShardScan.Indexes.Serial of the scan that showed the fault.
-func RejectIndexes(node *Node, replicas *Replicas, s int, serial uint64, wrong shard.IndexSet, reason string) {
-	for i, name := range shard.IndexNames {
-		if shard.HasIndex(wrong, shard.Index(i)) {
+// RejectIndexes logs that some indexes of shard s are wrong, and triggers their rebuild. state is
+// ShardScan.Indexes of the scan that showed the fault.
+func RejectIndexes(node *Node, replicas *Replicas, s int, state *index.State, wrong index.Set, reason string) {
+	for i := range index.Slots {
+		if name := index.NameOf(&state.Fields, i); index.Has(wrong, i) {
 			node.Log.Error("an index differs from the users; rebuilding it", "index", name, "shard", s, "reason", reason)
 		}
 	}
 
-	task := index.Task{Action: index.Reject, Indexes: wrong, Serial: serial}
+	task := index.Task{Action: index.Reject, Indexes: wrong, Serial: state.Serial}
 	replicas.ByShard[s].IndexTasks <- IndexTask{Shard: s, Task: task}
 }
 

@@ -15,6 +15,7 @@ import (
 	"tandem/node/internal/cgroup"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/wire/certs"
@@ -31,7 +32,7 @@ type Config struct {
 	Cluster           string           `help:"Name of the cluster; saved in the data directory and checked on every connection." default:"tandem"`
 	Zone              string           `help:"Availability zone or rack of this node. Once every node has one, a shard's replicas go to different zones." placeholder:"NAME"`
 	Shards            int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
-	Indexes           string           `help:"Indexes that a new cluster starts with, comma-separated: email, group, email:unique or attributes.KEY:unique; the same on every node. Options go before the colon: attributes.KEY+each+ignore-case+per-group:unique. An existing cluster ignores this; use \"tandem index\" there." placeholder:"email,group" sep:","`
+	Indexes           string           `help:"Indexes that a new cluster starts with, comma-separated: email, group, name, created, updated, attributes.KEY, email:unique or attributes.KEY:unique; the same on every node. Options go before the colon: attributes.KEY+each+ignore-case+per-group:unique. An existing cluster ignores this; use \"tandem index\" there." placeholder:"email,group" sep:","`
 	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB; 0 means a sixteenth of the available memory, but at least 128 and at most 512 MiB, and never more than an eighth. Separate caches of recently used users take up to a quarter of this value on top, or 32 MiB if it is 0." default:"0"`
 	TableKB           uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
 	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max size of the WAL that is retained so that a dead node can later catch up, in MiB. Less is retained if the disk is short of room. The last few seconds are always retained." default:"1024"`
@@ -98,7 +99,7 @@ func Check(c Config) ([]proc.Member, int, error) {
 		return nil, 0, fmt.Errorf("%w: %w", proc.ErrSettings, err)
 	}
 
-	if _, _, err = shard.ParseIndexList(c.Indexes); err != nil {
+	if _, err = index.ParseList(c.Indexes); err != nil {
 		return nil, 0, fmt.Errorf("%w: --indexes: %w", proc.ErrSettings, err)
 	}
 
@@ -288,15 +289,16 @@ func Shared(c Config) map[string]string {
 
 // FirstIndexes returns --indexes in a form that is the same for equal values.
 func FirstIndexes(c Config) string {
-	set, unique, _ := shard.ParseIndexList(c.Indexes) // Check has rejected an invalid value
+	list, _ := index.ParseList(c.Indexes) // Check has rejected an invalid value
 
 	var names []string
 	for i := range shard.NumIndexes {
-		if shard.HasIndex(set, i) {
+		if shard.HasIndex(list.BuiltIn, i) {
 			names = append(names, shard.IndexNames[i])
 		}
 	}
-	for _, field := range unique {
+	names = append(names, list.Fields...)
+	for _, field := range list.Unique {
 		names = append(names, field+shard.UniqueSuffix)
 	}
 	return strings.Join(names, ",")

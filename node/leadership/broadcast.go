@@ -6,6 +6,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/views"
 	"tandem/wire"
 	"tandem/wire/host"
@@ -85,6 +86,7 @@ func sendViews(conn *bus.Conn, cluster *wire.Message, state *views.State) {
 func viewsFrame(state *views.State, version uint64) *wire.Message {
 	frame := &wire.Message{Kind: wire.Views, Revision: state.Constraints.Revision}
 	frame.Constraints = bus.ConstraintsFor(&state.Constraints, version)
+	frame.Indexed, frame.IndexRevision = index.FieldNames(state.IndexedFields), state.IndexRevision
 	for _, v := range state.Views {
 		view := wire.View{Epoch: v.Epoch, Leader: uint64(v.Leader), Backup: uint64(v.Backup), InSync: v.InSync}
 		frame.Views = append(frame.Views, view)

@@ -51,7 +51,7 @@ func Prepare(o Options) (Plan, error) {
 	}
 
 	format, err := store.CheckFormat(o.Dir)
-	if format >= store.Format && format <= store.OverlapFormat {
+	if format >= store.Format && format <= store.NewestFormat {
 		return Plan{Done: true, Format: format}, nil
 	}
 	if err != nil && format != store.MigratableFormat {

@@ -235,7 +235,8 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	due := action == shard.CompactShard || r.pace.compact
 	var unexplained uint64
 	if !due && action == shard.SampleShard {
-		sample, err := store.SampleShard(db, s, indexes)
+		sample, sampled, err := store.SampleShard(db, s)
+		sample = store.WithIndexRecords(sample, indexes, index.Derive(&info.Indexes.Built, node.Layout, sampled, nil))
 		size, sizeErr := store.ReservationBytes(db, s, info.Reserved)
 		if err := errors.Join(err, sizeErr); err != nil {
 			return 0, err

@@ -223,7 +223,7 @@ func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) erro
 			var changes []index.Change
 			indexes, changes = index.Maintain(indexes, to.layout, entries, nil)
 			part = store.WithIndexChanges(part, target.Family, changes)
-			part = store.WithProgress(part, target.Family, indexes.Progress)
+			part = store.WithProgress(part, target.Family, &indexes.Built)
 		}
 		if err := store.WriteBatch(to.DB, store.JoinParts(nil, []store.Part{part})); err != nil {
 			return err

@@ -28,23 +28,23 @@ func finishFill(parts []store.Part, l shard.Layout, r *Replica, t *index.Task) [
 	}
 
 	before := r.indexes.Progress
-	var changes []index.Change
-	r.indexes, changes = index.Finish(r.indexes, t, l, since, nil)
+	r.indexes = index.Finish(r.indexes, t)
 	if r.indexes.Progress == before {
 		return parts
 	}
 
+	filled, users := index.UsersToFill(t, l, since)
 	family := store.FamilyID(r.db, r.state.Shard)
-	part := store.WithIndexChanges(emptyPart(r), family, changes)
+	part := store.WithIndexChanges(emptyPart(r), family, index.Derive(&filled, l, users, nil))
 
-	return append(parts, store.WithProgress(part, family, r.indexes.Progress))
+	return append(parts, store.WithProgress(part, family, &r.indexes.Built))
 }
 
 // finishChange applies a task that affects whole indexes: it clears them, makes them ready for queries, or rejects them
 // as wrong.
-func finishChange(parts []store.Part, l shard.Layout, r *Replica, t *index.Task) []store.Part {
+func finishChange(parts []store.Part, _ shard.Layout, r *Replica, t *index.Task) []store.Part {
 	before := r.indexes.Progress
-	r.indexes, _ = index.Finish(r.indexes, t, l, nil, nil)
+	r.indexes = index.Finish(r.indexes, t)
 	if r.indexes.Progress == before {
 		return parts
 	}
@@ -55,7 +55,7 @@ func finishChange(parts []store.Part, l shard.Layout, r *Replica, t *index.Task)
 		part = store.WithoutIndexes(part, family, t.Indexes)
 	}
 
-	return append(parts, store.WithProgress(part, family, r.indexes.Progress))
+	return append(parts, store.WithProgress(part, family, &r.indexes.Built))
 }
 
 // emptyPart returns a WAL part without entries, to which index changes can be added. The part repeats the shard's last

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tandem/node/bus"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/shard/views"
 	"tandem/wire"
@@ -24,6 +25,7 @@ type loop struct {
 	byShard     []*Replica
 	cluster     *views.State
 	constrained *replica.Cluster // of cluster
+	indexes     *index.Enabled   // likewise
 
 	events []*replica.Event // the current batch
 	box    outbox
@@ -48,6 +50,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 		// Load the state only after taking the events, so that it is as new as any view in them (see replica.Cluster).
 		if state := node.State.Load(); state != l.cluster {
 			l.cluster, l.constrained = state, constrainedBy(node, state)
+			l.indexes = new(views.EnabledIndexes(state))
 		}
 		now, wall := host.Clock(), time.Now().UnixMilli()
 
@@ -160,7 +163,10 @@ func prepareStep(node *bus.Node, storage *bus.Storage, l *loop, r *Replica, even
 	}
 	event.Users = r.users
 	event.Indexed = l.cluster.Indexes != 0
-	r.enabled = l.cluster.Indexes
+	if l.indexes.Set != index.Set(l.cluster.Indexes) {
+		event.IndexedFields = &l.indexes.Fields
+	}
+	r.enabled = l.indexes
 }
 
 // resumeScans opens the waiting scans that the batch has unblocked. Their events, if any, replace the batch.

@@ -38,7 +38,7 @@ func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, buffer 
 	case request.Purpose == bus.ScanEmail && !replica.MayHaveUnapplied(&r.state, request.Email) &&
 		!store.MayHaveEmail(r.db, request.Shard, hash):
 		opened.NoMatch = true
-	case request.Purpose == bus.ScanEmail, request.Purpose == bus.ScanGroup:
+	case request.Purpose == bus.ScanEmail, request.Purpose == bus.ScanIndex:
 		opened.Scan = store.OpenScan(store.WithoutReadahead(r.db), request.Shard)
 	default:
 		opened.Scan = store.OpenScan(r.db, request.Shard)

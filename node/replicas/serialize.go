@@ -47,7 +47,7 @@ func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replic
 			r.indexes, r.changes = index.Maintain(r.indexes, l, entries, r.changes[:0])
 			part = store.WithIndexChanges(part, target.Family, r.changes)
 			if r.indexes.Progress != progress {
-				part = store.WithProgress(part, target.Family, r.indexes.Progress)
+				part = store.WithProgress(part, target.Family, &r.indexes.Built)
 			}
 		}
 		part.Replicated = r.state.View.InSync
@@ -73,7 +73,7 @@ func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replic
 
 // serializeWipe appends the parts that delete all keys of the shard but those of a suffix.
 func serializeWipe(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
-	r.contents = contents{suffix: r.suffix, indexes: index.Emptied(r.indexes, r.enabled)}
+	r.contents = contents{suffix: r.suffix, indexes: index.Emptied(r.indexes, *r.enabled)}
 
 	family := store.FamilyID(r.db, r.state.Shard)
 	part := store.WipePart(r.state.Shard, family)
@@ -81,8 +81,8 @@ func serializeWipe(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Ef
 		steps := store.WipeAroundSuffix(r.state.Shard, family)
 		parts, part = append(parts, steps[:2]...), steps[2]
 	}
-	if r.enabled != 0 {
-		part = store.WithProgress(part, family, r.indexes.Progress)
+	if r.enabled.Set != 0 {
+		part = store.WithProgress(part, family, &r.indexes.Built)
 	}
 
 	return append(parts, part)
@@ -91,7 +91,7 @@ func serializeWipe(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Ef
 // serializeDrop appends the part that drops the shard's column family with its files.
 func serializeDrop(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
 	resetContents(r)
-	r.indexes = index.Emptied(r.indexes, 0)
+	r.indexes = index.Emptied(r.indexes, index.Enabled{})
 
 	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Change: store.RenewCopy, AtOnce: true,
 		Aside: fx.Aside, Worth: fx.Worth})

@@ -50,7 +50,7 @@ func stagedIf(fx *replica.Effect, part store.Part) store.Part {
 
 // serializeStage appends the part that creates the staged copy.
 func serializeStage(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
-	r.staged = &contents{indexes: index.Emptied(r.indexes, r.enabled)}
+	r.staged = &contents{indexes: index.Emptied(r.indexes, *r.enabled)}
 
 	return append(parts, store.Part{Shard: r.state.Shard, Change: store.StageCopy})
 }
@@ -64,9 +64,9 @@ func serializeUnstage(parts []store.Part, _ shard.Layout, r *Replica, _ *replica
 
 // serializeSwap appends the part that replaces the replica's data with the staged copy.
 func serializeSwap(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
-	built := r.staged.indexes.Ready
+	built := index.Enabled{Set: r.staged.indexes.Ready, Fields: r.staged.indexes.Fields}
 	if fx.LSN == 0 { // an empty snapshot stores nothing, not even its indexes' progress
-		built = 0
+		built = index.Enabled{}
 	}
 	r.staged.indexes = index.Emptied(r.indexes, built)
 	r.contents, r.staged = *r.staged, nil
@@ -88,7 +88,7 @@ func serializeSnapshotUsers(parts []store.Part, l shard.Layout, r *Replica, fx *
 	if r.keepsEvents {
 		part = store.WithEvents(part, target, fx.Entries)
 	}
-	changes := index.Derive(c.indexes.Progress, l, fx.Records, nil)
+	changes := index.Derive(&c.indexes.Built, l, fx.Records, nil)
 
 	return append(parts, stagedIf(fx, store.WithIndexChanges(part, target.Family, changes)))
 }
@@ -114,7 +114,7 @@ func serializeSnapshotEnd(parts []store.Part, _ shard.Layout, r *Replica, fx *re
 	family := store.FamilyID(r.db, s)
 	part := store.SnapshotEndPart(s, family, fx, c.counts, store.EncodeWindow(fx.Entries, now))
 	if fx.Staged && c.indexes.Ready != 0 { // in place, the wipe has stored the progress
-		part = store.WithProgress(part, family, c.indexes.Progress)
+		part = store.WithProgress(part, family, &c.indexes.Built)
 	}
 
 	return append(parts, stagedIf(fx, part))

@@ -36,7 +36,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 		purpose = bus.ScanEmail
 		start, read = walk.StartEmail, walk.ReadFiltered
 	default:
-		purpose = bus.ScanGroup
+		purpose = bus.ScanIndex
 		start, read = walk.StartGroup, walk.ReadFiltered
 	}
 

@@ -9,6 +9,7 @@ import (
 	"tandem/node/store"
 	"tandem/node/walk"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/search"
 	"tandem/wire"
 	"tandem/wire/host"
@@ -43,18 +44,31 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	if len(q.Terms) == 0 {
 		q.Terms = search.Compile(filter, (*search.Parameters)(m.Query), nil)
 	}
-	request := requestScan(replicas, int(m.Shard), bus.ScanUsers, &filter)
+	purpose := bus.ScanUsers
+	if q.Index != "" {
+		purpose = bus.ScanIndex
+	}
+	request := requestScan(replicas, int(m.Shard), purpose, &filter)
 	scanned := <-request.opened
 
 	response := awaitConfirmation(m.ID, request.confirmed)
+	slot, isReady := index.ReadySlot(&scanned.Indexes, q.Index)
+	if response == nil && q.Index != "" && !isReady {
+		response = bus.ErrorFrame(m.ID, wire.Backfilling, "this replica has no complete index on that field")
+	}
 	if response == nil {
 		response = reserveScan(clients, m.ID, nil)
 	}
 	began := time.Now()
 	if response == nil {
 		var hits wire.Message
-		_, cursor, err := walk.StartPage(node.Layout, &scanned, m)
-		if err == nil {
+		var cursor walk.Cursor
+		var err error
+		if q.Index != "" {
+			matcher := search.NewMatcher(q)
+			hits, err = walk.SearchIndex(node.Layout, walk.IndexSearch{Scan: scanned.Scan, Slot: slot, Query: q,
+				Matcher: matcher, Ranges: search.Ranges(matcher, q.Index), After: m.After, Limit: int(m.Limit)})
+		} else if _, cursor, err = walk.StartPage(node.Layout, &scanned, m); err == nil {
 			hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime), true)
 			if errors.Is(err, shard.ErrScan) || errors.Is(err, store.ErrValue) {
 				hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime/2), false)

@@ -6,7 +6,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/views"
 	"tandem/wire"
 )
@@ -43,7 +43,9 @@ func resumeFounding(wiring *bus.Wiring, service *views.Service) error {
 	}
 
 	service.FirstVersion = first.Version
-	service.FirstIndexes, wiring.FirstUnique, _ = shard.ParseIndexList(first.Indexes) // config.Check has accepted it
+	list, _ := index.ParseList(first.Indexes) // config.Check has accepted it
+	service.FirstIndexes, service.FirstFields = list.BuiltIn, list.Fields
+	wiring.FirstUnique = list.Unique
 	wiring.FirstVersion, wiring.FirstIndexes = service.FirstVersion, service.FirstIndexes
 	service.FirstUnique = len(wiring.FirstUnique) > 0
 	if first.Zone != "" && first.Zone == wiring.Config.Zone {

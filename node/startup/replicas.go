@@ -18,7 +18,7 @@ type Replica struct {
 	store.Meta
 	Window      []shard.Entry // the recent writes, by whose request ids retries are recognized; oldest first
 	Suffix      shard.Suffix  // what the node has stored as the shard's witness
-	Indexes     index.Progress
+	Indexes     index.Built
 	Corruption  string // why the replica's data cannot be trusted; "" if it is intact
 	StaleEvents bool   // the replica has an event log that must be discarded
 	// Wiped means that the replica has no log, but its files may still take space: they have an interrupted snapshot,
@@ -42,7 +42,7 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 		if r.Suffix.Named > 0 && r.Last == 0 { // the node is only the shard's witness
 			replicas[s] = Replica{Suffix: r.Suffix, Indexes: r.Indexes, Wiped: true}
 			if hasData {
-				replicas[s].Indexes = index.Progress{}
+				replicas[s].Indexes = index.Built{}
 				log, err = wipeAroundSuffix(wiring.DB, log, s)
 				if err != nil {
 					return nil, log, err

@@ -135,18 +135,18 @@ var nodeMetrics = [...]metric{
 			return copies
 		})},
 	{"tandem_index_enabled", "1 if the cluster has the index.", gauge, []string{"index"},
-		byIndex(func(i shard.Index, s *scrape) float64 { return oneIf(shard.HasIndex(s.views.State.Indexes, i)) })},
+		byIndex(func(name string, s *scrape) float64 { return oneIf(views.HasIndex(&s.views.State, name)) })},
 	{"tandem_index_ready_replicas", "Local replicas on which the index serves queries.", gauge, []string{"index"},
-		byIndex(func(i shard.Index, s *scrape) (ready float64) {
+		byIndex(func(name string, s *scrape) (ready float64) {
 			for _, r := range s.replicas {
-				ready += oneIf(r.Indexes[i].Ready)
+				ready += oneIf(r.Indexes[name].Ready)
 			}
 			return ready
 		})},
 	{"tandem_index_progress_ratio", "Fraction of users indexed so far, averaged over local replicas.", gauge,
-		[]string{"index"}, byIndex(func(i shard.Index, s *scrape) (sum float64) {
+		[]string{"index"}, byIndex(func(name string, s *scrape) (sum float64) {
 			for _, r := range s.replicas {
-				sum += r.Indexes[i].Progress
+				sum += r.Indexes[name].Progress
 			}
 			return sum / float64(max(1, len(s.replicas)))
 		})},
@@ -283,15 +283,15 @@ func byLedShard(value func(r *Replica) float64) func(s *scrape) []sample {
 	}
 }
 
-// byIndex yields a sample for each index, enabled or not, once the node is serving.
-func byIndex(value func(i shard.Index, s *scrape) float64) func(s *scrape) []sample {
+// byIndex yields a sample for each of IndexNames, once the node is serving.
+func byIndex(value func(name string, s *scrape) float64) func(s *scrape) []sample {
 	return func(s *scrape) (all []sample) {
 		if !s.wiring.Started {
 			return nil
 		}
 
-		for i := range shard.NumIndexes {
-			all = append(all, sample{value(i, s), []string{shard.IndexNames[i]}})
+		for _, name := range IndexNames(&s.views.State, s.replicas) {
+			all = append(all, sample{value(name, s), []string{name}})
 		}
 		return all
 	}

@@ -11,6 +11,7 @@ import (
 	"tandem/shard/healing"
 	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/shard/views"
 )
 
 // Replica is the status of a local replica, as SHARDS reports it.
@@ -48,8 +49,8 @@ type Replica struct {
 
 	Building map[string]float64 `json:"building,omitempty"` // the progress of each enabled index that is not ready
 
-	Indexes     [shard.NumIndexes]ReplicaIndex `json:"-"`
-	IndexFaults uint64                         `json:"-"` // how often an index was found to differ from the users
+	Indexes     map[string]ReplicaIndex `json:"-"` // by name; a field index only if it has records
+	IndexFaults uint64                  `json:"-"` // how often an index was found to differ from the users
 
 	Unwritten  uint64            `json:"-"`
 	Requests   bus.RequestCounts `json:"-"`
@@ -121,7 +122,7 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 			entry.Scrubbed = time.UnixMilli(r.Scrub.Compared).UTC()
 		}
 		entry.Differs = r.Scrub.Dispute
-		describeIndexes(&entry, &info, node.State.Load().Indexes)
+		describeIndexes(&entry, &info, views.EnabledIndexes(node.State.Load()))
 
 		list = append(list, entry)
 	}
@@ -217,10 +218,11 @@ func Repairs(node *bus.Node, replicas []Replica) []Repair {
 type ReplicaIndex struct {
 	Progress float64 // the fraction of the users that the index has
 	Ready    bool
+	Slot     shard.Index
 }
 
 // describeIndexes sets the fields of a replica's status that are about its indexes.
-func describeIndexes(entry *Replica, info *bus.ReplicaInfo, enabled shard.IndexSet) {
+func describeIndexes(entry *Replica, info *bus.ReplicaInfo, enabled index.Enabled) {
 	entry.IndexFaults = info.Indexes.Faults
 
 	// Report no progress while a replica is corrupt or being rebuilt in place. During such a rebuild its indexes count as
@@ -228,19 +230,41 @@ func describeIndexes(entry *Replica, info *bus.ReplicaInfo, enabled shard.IndexS
 	r := &info.State
 	hasUsers := r.Damage.Reason == "" && (!r.Backing.Filling || r.Backing.Staged) && r.Log.Wiping == 0
 
-	for i := range shard.NumIndexes {
+	entry.Indexes = map[string]ReplicaIndex{}
+	for i := range index.Slots {
+		built := ReplicaIndex{Slot: i}
 		if hasUsers {
-			entry.Indexes[i] = ReplicaIndex{Progress: float64(max(0, info.Indexes.Progress[i])) / index.Complete,
-				Ready: shard.HasIndex(info.Indexes.Ready, i)}
+			built.Progress = float64(max(0, info.Indexes.Progress[i])) / index.Complete
+			built.Ready = index.Has(info.Indexes.Ready, i)
 		}
+		if name := index.NameOf(&info.Indexes.Fields, i); name != "" {
+			entry.Indexes[name] = built
+		}
+	}
 
-		if shard.HasIndex(enabled, i) && !entry.Indexes[i].Ready {
+	for i := range index.Slots {
+		if name := index.NameOf(&enabled.Fields, i); index.Has(enabled.Set, i) && !entry.Indexes[name].Ready {
 			if entry.Building == nil {
 				entry.Building = map[string]float64{}
 			}
-			entry.Building[shard.IndexNames[i]] = entry.Indexes[i].Progress
+			entry.Building[name] = entry.Indexes[name].Progress
 		}
 	}
+}
+
+// IndexNames returns email and group, and then the field indexes that the cluster or one of some replicas has.
+func IndexNames(state *views.State, replicas []Replica) []string {
+	fields := index.FieldNames(state.IndexedFields)
+	for _, r := range replicas {
+		for name := range r.Indexes {
+			if index.IsField(name) {
+				fields = append(fields, name)
+			}
+		}
+	}
+	slices.Sort(fields)
+
+	return slices.Concat(shard.IndexNames[:], slices.Compact(fields))
 }
 
 // Witness describes what a node stores as a witness, as STATUS reports it.

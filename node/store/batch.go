@@ -25,6 +25,10 @@ const (
 	// fields before the write. Releases without indexes cannot read it.
 	indexedHeaderVersion = 4
 	beforeSize           = 1 + 4 + 8 // added per entry: whether Before is known, its email hash and its group
+
+	// replacedHeaderVersion extends indexedHeaderVersion for a part in which an entry has a Replaced. That of each entry
+	// follows the header's last entry, with a varint length.
+	replacedHeaderVersion = 5
 )
 
 // Copy is the node's replica of a shard, with the state that is needed to serialize its writes into a Part.
@@ -77,7 +81,15 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 		version = indexedHeaderVersion
 	}
 
-	headerSize := partHeaderSize + headerEntrySize(version)*len(entries)
+	var replaced []byte
+	if slices.ContainsFunc(entries, func(e shard.Entry) bool { return e.Replaced != "" }) {
+		version = replacedHeaderVersion
+		for i := range entries {
+			replaced = appendBytes(replaced, []byte(entries[i].Replaced))
+		}
+	}
+
+	headerSize := partHeaderSize + headerEntrySize(version)*len(entries) + len(replaced)
 	size := headerSize
 	for i := range entries {
 		size += entryOverhead + len(entries[i].ID) + shard.EntryText(&entries[i])
@@ -96,12 +108,12 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 		b = append(b, entries[i].Request[:]...)
 		b = append(b, entries[i].Result)
 		b = binary.BigEndian.AppendUint64(b, uint64(entries[i].Wall))
-		if version == indexedHeaderVersion {
+		if version >= indexedHeaderVersion {
 			b = appendBefore(b, &entries[i].Before)
 		}
 	}
 
-	p.Bytes = b
+	p.Bytes = append(b, replaced...)
 
 	var keyBuf, valueBuf [maxKeySize]byte
 	key := keyBuf[:0]
@@ -162,7 +174,7 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 
 // headerEntrySize returns the bytes that each entry takes in a part header of the given version.
 func headerEntrySize(version byte) int {
-	if version == indexedHeaderVersion {
+	if version >= indexedHeaderVersion {
 		return partEntrySize + beforeSize
 	}
 

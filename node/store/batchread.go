@@ -91,15 +91,20 @@ func checkPartHeader(header []byte) (int, error) {
 	switch {
 	case len(header) > 0 && header[0] == batchHeadMagic:
 		return -1, nil
-	case len(header) > 0 && header[0] != partHeaderVersion && header[0] != indexedHeaderVersion:
-		return 0, fmt.Errorf("%w: a shard's header in the batch has version %d, expected version %d or %d",
-			ErrBatch, header[0], partHeaderVersion, indexedHeaderVersion)
+	case len(header) > 0 && (header[0] < partHeaderVersion || header[0] > replacedHeaderVersion):
+		return 0, fmt.Errorf("%w: a shard's header in the batch has version %d, expected version %d to %d",
+			ErrBatch, header[0], partHeaderVersion, replacedHeaderVersion)
 	case len(header) < partHeaderSize:
 		return 0, fmt.Errorf("%w: a shard's header in the batch is truncated to %d bytes", ErrBatch, len(header))
 	}
 
 	count := int(binary.BigEndian.Uint32(header[29:]))
-	if len(header) != partHeaderSize+headerEntrySize(header[0])*count {
+	size := partHeaderSize + headerEntrySize(header[0])*count
+	for i := 0; header[0] == replacedHeaderVersion && i < count && size <= len(header); i++ {
+		length, n := binary.Uvarint(header[size:])
+		size += max(n, 1) + int(min(length, uint64(len(header))))
+	}
+	if len(header) != size {
 		return 0, fmt.Errorf("%w: a shard's header in the batch has %d bytes, the wrong size for its %d entries",
 			ErrBatch, len(header), count)
 	}
@@ -119,6 +124,7 @@ func decodePartHeader(header []byte, sequence uint64) Logged {
 		Entries:  make([]shard.Entry, binary.BigEndian.Uint32(header[29:])),
 	}
 
+	replaced := header[partHeaderSize+headerEntrySize(header[0])*len(part.Entries):]
 	for i := range part.Entries {
 		b := header[partHeaderSize+headerEntrySize(header[0])*i:]
 		part.Entries[i] = shard.Entry{
@@ -128,8 +134,11 @@ func decodePartHeader(header []byte, sequence uint64) Logged {
 			Epoch:   epoch,
 			LSN:     firstLSN + uint64(i),
 		}
-		if header[0] == indexedHeaderVersion {
+		if header[0] >= indexedHeaderVersion {
 			part.Entries[i].Before = readBefore(b[partEntrySize:])
+		}
+		if length, n := binary.Uvarint(replaced); n > 0 {
+			part.Entries[i].Replaced, replaced = string(replaced[n:][:length]), replaced[n:][length:]
 		}
 	}
 

@@ -17,6 +17,7 @@ import (
 	"github.com/linxGnu/grocksdb"
 
 	"tandem/shard"
+	"tandem/shard/index"
 )
 
 // tableSuffix is the extension of RocksDB's table files.
@@ -105,12 +106,11 @@ func PaceCompactions(db DB, s, flushes int) error {
 // bucket, to find long runs of dead entries (tombstones and obsolete values). After shard.HollowGap dead entries in a
 // row, it adds the bucket to the sample's Hollow list and skips the rest of it.
 //
-// indexes is the number of the shard's secondary indexes. Each index has one record per user, and the sample's Users
-// and Bytes include those records.
-func SampleShard(db DB, s, indexes int) (shard.Sample, error) {
+// It also returns the users that it has measured, for WithIndexRecords.
+func SampleShard(db DB, s int) (sample shard.Sample, users []shard.Record, err error) {
 	f := db.families[s].Load()
 	if f == nil {
-		return shard.Sample{}, nil
+		return sample, nil, nil
 	}
 
 	options := grocksdb.NewDefaultReadOptions()
@@ -123,7 +123,6 @@ func SampleShard(db DB, s, indexes int) (shard.Sample, error) {
 	defer runtime.KeepAlive(f)
 	defer it.Close()
 
-	sample := shard.Sample{}
 	for bucket := range len(Buckets{}) {
 		prefix := []byte{shard.UserPrefix, byte(bucket)}
 		measure := sample.Users < shard.SampleUsers
@@ -131,9 +130,12 @@ func SampleShard(db DB, s, indexes int) (shard.Sample, error) {
 		it.Seek(prefix)
 		for n := 0; (measure || n < shard.SampleRun) && it.Valid() && bytes.HasPrefix(it.Key().Data(), prefix); n++ {
 			if measure {
-				key := it.Key().Size() + keyTrailer
-				sample.Users += uint64(1 + indexes)
-				sample.Bytes += uint64(key + it.Value().Size() + indexes*(emailPrefixSize+key))
+				sample.Users++
+				sample.Bytes += uint64(it.Key().Size() + keyTrailer + it.Value().Size())
+
+				user, _ := DecodeValue(it.Value().Data()) // a corrupt user only makes the estimate worse
+				user.ID, _ = shard.KeyID(it.Key().Data())
+				users = append(users, user)
 			}
 			it.Next()
 		}
@@ -144,11 +146,30 @@ func SampleShard(db DB, s, indexes int) (shard.Sample, error) {
 		case strings.HasPrefix(err.Error(), "Result incomplete"): // hit the limit on skipped entries
 			sample.Hollow = append(sample.Hollow, byte(bucket))
 		default:
-			return sample, fmt.Errorf("%w: sampling shard %d: %w", ErrStore, s, err)
+			return sample, nil, fmt.Errorf("%w: sampling shard %d: %w", ErrStore, s, err)
 		}
 	}
 
-	return sample, nil
+	return sample, users, nil
+}
+
+// WithIndexRecords adds the index records of its users to a sample. Like the users of a Garbage, it counts one record
+// for each user and index, but with the size of all that an array has.
+func WithIndexRecords(sample shard.Sample, indexes int, records []index.Change) shard.Sample {
+	sample.Users *= uint64(1 + indexes)
+
+	var buffer [maxKeySize]byte
+	for _, r := range records {
+		key := len(shard.AppendKey(buffer[:0], r.Row.Bucket, r.Row.ID)) + keyTrailer
+		if r.Index < shard.NumIndexes {
+			sample.Bytes += uint64(emailPrefixSize + key)
+		}
+		for _, value := range r.Values {
+			sample.Bytes += uint64(len(value) + key)
+		}
+	}
+
+	return sample
 }
 
 // ReservationBytes estimates how much the n live reservations of shard s add to Garbage.Bytes. It reads the first ones,

@@ -21,6 +21,7 @@
 //	't' + hash               the reservation of a unique value, under a 16-byte hash of the field and the value
 //	'w' + email hash + …     the email index: one key per user, without a value
 //	'y' + group + …          the group index: likewise, and a user count under the group alone
+//	'{' + value + …          the first field index: one key per value of a user; the next is under '}', and so on
 //
 // The column family "raft" has the view service's log, hard state and snapshot, and the key "applied", its equivalent
 // of "ma". The default column family has the local keys, which are not replicated: "facts" (Identity), "start" (recent

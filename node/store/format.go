@@ -29,10 +29,17 @@ const StagingFormat = 7
 // In addition, writes to the WAL may have overlapped.
 const OverlapFormat = 8
 
+// FieldIndexFormat is the format of a directory whose cluster has activated shard.FieldIndexesSince. It includes
+// OverlapFormat. In addition, there may be field indexes, and entries with their old values.
+const FieldIndexFormat = 9
+
+// NewestFormat is the highest format that this build opens.
+const NewestFormat = FieldIndexFormat
+
 // MigratableFormat is the earlier released format, which "node migrate" converts to Format.
 const MigratableFormat = 2
 
-// CheckFormat returns the format of a data directory. For any format outside Format to OverlapFormat, it also
+// CheckFormat returns the format of a data directory. For any format outside Format to NewestFormat, it also
 // returns ErrDataDir. It changes no file, and must be called before any write to the directory: merely opening a
 // RocksDB database for writing replaces its manifest and its log.
 //
@@ -66,7 +73,7 @@ func CheckFormat(dir string) (format int, err error) {
 // supported format.
 func formatError(dir string, format int) error {
 	switch {
-	case format >= Format && format <= OverlapFormat:
+	case format >= Format && format <= NewestFormat:
 		return nil
 	case format == MigratableFormat:
 		return fmt.Errorf("%w: %s has format %d, but this program reads format %d: stop the cluster and run "+
@@ -78,7 +85,7 @@ func formatError(dir string, format int) error {
 	}
 
 	return fmt.Errorf("%w: %s has format %d, which this program is too old to read (it reads formats %d to %d): "+
-		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format, OverlapFormat)
+		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format, NewestFormat)
 }
 
 // peekIdentity opens the database in dir read-only and returns its identity, or nil if it has none. foreign is true if

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -14,7 +15,8 @@ import (
 
 // An index record is a key without a value: a prefix for the email or group, then the user's key without its first
 // byte. The records of one email or group are therefore in the order in which users are listed. The group index also
-// has a user count for each group, whose key remains when the count reaches 0.
+// has a user count for each group, whose key remains when the count reaches 0. In a field index, the
+// prefix is the slot's byte and an index value (see search.IndexValues).
 //
 // Index records sort after the users, so that CompactUsers compacts them too. No key may start with the byte value just
 // below one of these prefixes: the range deletion of an index starts there, to avoid a RocksDB bug (see WipePart).
@@ -23,11 +25,15 @@ const (
 	groupPrefix = 'y' // followed by the group as a varint; a key that ends there holds the group's count
 )
 
+// slotPrefix returns the first byte of the records of the index in a slot.
+func slotPrefix(i shard.Index) byte { return emailPrefix + 2*byte(i) }
+
 // emailPrefixSize is the length of the prefix that the records of one email share.
 const emailPrefixSize = 1 + 4
 
-// MetaIndexes is the key of a shard's index.Progress, which says how far each index is built. The value consists of
-// varints. The key is absent if the shard never had an index.
+// MetaIndexes is the key of a shard's index.Built. The value is the progress of the email and group indexes, as varints.
+// If there are field indexes, each further slot follows with its progress and its name, which has a length prefix. The
+// key is absent if the shard never had an index.
 const MetaIndexes = "mi"
 
 // ErrIndex reports an index that disagrees with its shard's users. The users are intact, so the index can be rebuilt
@@ -72,17 +78,29 @@ func WithIndexChanges(p Part, family uint32, changes []index.Change) Part {
 		}
 
 		user := shard.AppendKey(userBuf[:0], c.Row.Bucket, c.Row.ID)
-		addRecord(&p, tag, family, append(key, user[1:]...), nil)
+		if c.Index < shard.NumIndexes {
+			addRecord(&p, tag, family, append(key, user[1:]...), nil)
+		}
+		for _, value := range c.Values {
+			addRecord(&p, tag, family, appendFieldRecord(keyBuf[:0], c.Index, value, user), nil)
+		}
 	}
 
 	return p
 }
 
 // WithProgress extends p with a record that stores how far the shard's indexes are built.
-func WithProgress(p Part, family uint32, progress index.Progress) Part {
+func WithProgress(p Part, family uint32, built *index.Built) Part {
 	var value []byte
-	for _, buckets := range progress {
-		value = binary.AppendVarint(value, int64(buckets))
+	for i := range index.Slots {
+		if i == shard.NumIndexes && built.Fields == (index.Fields{}) {
+			break
+		}
+
+		value = binary.AppendVarint(value, int64(built.Progress[i]))
+		if i >= shard.NumIndexes {
+			value = appendBytes(value, []byte(built.Fields[i]))
+		}
 	}
 	addRecord(&p, tagFamilyPut, family, []byte(MetaIndexes), value)
 
@@ -90,9 +108,9 @@ func WithProgress(p Part, family uint32, progress index.Progress) Part {
 }
 
 // WithoutIndexes extends p with range deletions that remove all records of the given indexes.
-func WithoutIndexes(p Part, family uint32, indexes shard.IndexSet) Part {
-	for i, prefix := range [shard.NumIndexes]byte{emailPrefix, groupPrefix} {
-		if shard.HasIndex(indexes, shard.Index(i)) {
+func WithoutIndexes(p Part, family uint32, indexes index.Set) Part {
+	for i := range index.Slots {
+		if prefix := slotPrefix(i); index.Has(indexes, i) {
 			addRecord(&p, tagFamilyRange, family, []byte{prefix - 1}, []byte{prefix + 1})
 			p.AtOnce = true
 		}
@@ -103,17 +121,26 @@ func WithoutIndexes(p Part, family uint32, indexes shard.IndexSet) Part {
 
 // DecodeProgress decodes the value of MetaIndexes, which is nil if the key is absent. If the value is malformed, all
 // indexes are reported as index.Stale.
-func DecodeProgress(value []byte) (p index.Progress) {
-	for i := 0; i < len(p) && len(value) > 0; i++ {
+func DecodeProgress(value []byte) (built index.Built) {
+	for i := shard.Index(0); i < index.Slots && len(value) > 0; i++ {
 		buckets, n := binary.Varint(value)
-		if n <= 0 || buckets < index.Stale || buckets > index.Complete {
-			return index.Progress{index.Stale, index.Stale}
+		value = value[max(n, 0):]
+
+		var nameLen uint64
+		if n > 0 && i >= shard.NumIndexes {
+			nameLen, n = binary.Uvarint(value)
+			value = value[max(n, 0):]
 		}
-		p[i] = int16(buckets)
-		value = value[n:]
+
+		isValid := index.Stale <= buckets && buckets <= index.Complete
+		if n <= 0 || !isValid || nameLen > uint64(len(value)) {
+			return index.Built{Progress: index.Progress(slices.Repeat([]int16{index.Stale}, int(index.Slots)))}
+		}
+		built.Progress[i], built.Fields[i] = int16(buckets), string(value[:nameLen])
+		value = value[nameLen:]
 	}
 
-	return p
+	return built
 }
 
 // GroupCount returns the number of users that the group index has for a group. The scan must not be from OpenRawScan.
@@ -144,10 +171,10 @@ func GroupCount(scan Scan, group int64) (uint64, error) {
 	return binary.LittleEndian.Uint64(value), nil
 }
 
-// ReadRows returns the users of the buckets in [first, end), for building an index. It returns shard.ErrScan if the
+// ReadBuckets returns the users of the buckets in [first, end), for building an index. It returns shard.ErrScan if the
 // number of users in a bucket differs from counts, the scan's stored bucket counts.
-func ReadRows(scan Scan, counts *Buckets, first, end int) ([]index.Row, error) {
-	var rows []index.Row
+func ReadBuckets(scan Scan, counts *Buckets, first, end int) ([]shard.Record, error) {
+	var users []shard.Record
 	var found Buckets
 
 	w := NewWalk(scan, []byte{shard.UserPrefix, byte(first)})
@@ -162,37 +189,38 @@ func ReadRows(scan Scan, counts *Buckets, first, end int) ([]index.Row, error) {
 			return nil, err
 		}
 
-		rows = append(rows, index.Row{ID: id, Bucket: w.Key[1], EmailHash: shard.EmailHash(user.Email), Group: user.Group})
+		user.ID = id
+		users = append(users, user)
 		found[w.Key[1]]++
 	}
 	if w.Err != nil {
 		return nil, w.Err
 	}
 
-	return rows, shard.CheckScan((*[256]uint64)(counts), (*[256]uint64)(&found), first, end)
+	return users, shard.CheckScan((*[256]uint64)(counts), (*[256]uint64)(&found), first, end)
 }
 
 // IndexCheck compares the indexes in a scan with its users, in constant memory. Pass the records that all users should
 // have (index.Derive) to Expect, and call ReadIndexes until the check is Done.
 type IndexCheck struct {
-	Progress index.Progress
-	Done     bool
+	index.Built
+	Done bool
 
 	next []byte // key at which the read continues
 
 	// balance is, for each index, the sum of the hashes of the expected keys minus the sum for the keys found. It ends
 	// at 0 if the index is correct. To cover the groups' user counts too, the hash of a count's key is added once per
 	// expected user, and subtracted as many times as the stored count says.
-	balance [shard.NumIndexes]uint64
+	balance [index.Slots]uint64
 }
 
 // NewIndexCheck begins a check of the indexes that a scan has.
 func NewIndexCheck(scan Scan) (IndexCheck, error) {
 	value, err := GetFrom(scan, []byte(MetaIndexes))
-	p := DecodeProgress(value)
-	unused := p[shard.EmailIndex] <= 0 && p[shard.GroupIndex] <= 0
+	built := DecodeProgress(value)
+	unused := slices.Max(built.Progress[:]) <= 0
 
-	return IndexCheck{Progress: p, Done: unused, next: []byte{emailPrefix}}, err
+	return IndexCheck{Built: built, Done: unused, next: []byte{emailPrefix}}, err
 }
 
 // Expect adds records that the indexes should have.
@@ -208,7 +236,12 @@ func Expect(c *IndexCheck, records []index.Change) {
 		}
 
 		user := shard.AppendKey(userBuf[:0], r.Row.Bucket, r.Row.ID)
-		c.balance[r.Index] += xxhash.Sum64(append(key, user[1:]...))
+		if r.Index < shard.NumIndexes {
+			c.balance[r.Index] += xxhash.Sum64(append(key, user[1:]...))
+		}
+		for _, value := range r.Values {
+			c.balance[r.Index] += xxhash.Sum64(appendFieldRecord(keyBuf[:0], r.Index, value, user))
+		}
 	}
 }
 
@@ -222,15 +255,14 @@ func ReadIndexes(scan Scan, c *IndexCheck, maxKeys int) (size int, err error) {
 		}
 		size += len(w.Key)
 
+		slot := min(shard.Index(w.Key[0]-emailPrefix)/2, index.Slots-1)
 		switch hash := xxhash.Sum64(w.Key); {
-		case w.Key[0] == emailPrefix:
-			c.balance[shard.EmailIndex] -= hash
-		case len(w.Value) == countSize: // a group's count; only scan.live has its correct value (see GroupCount)
+		case slot == shard.GroupIndex && len(w.Value) == countSize: // a count; only scan.live has it right (see GroupCount)
 			var count [countSize]byte
 			copy(count[:], scan.live.Value().Data())
 			c.balance[shard.GroupIndex] -= hash * binary.LittleEndian.Uint64(count[:])
 		default:
-			c.balance[shard.GroupIndex] -= hash
+			c.balance[slot] -= hash
 		}
 	}
 	c.Done = w.Err == nil
@@ -239,10 +271,10 @@ func ReadIndexes(scan Scan, c *IndexCheck, maxKeys int) (size int, err error) {
 }
 
 // WrongIndexes returns the indexes that a finished check has found to differ from the users.
-func WrongIndexes(c *IndexCheck) (wrong shard.IndexSet) {
-	for i := range shard.NumIndexes {
+func WrongIndexes(c *IndexCheck) (wrong index.Set) {
+	for i := range index.Slots {
 		if c.Progress[i] > 0 && c.balance[i] != 0 {
-			wrong |= shard.IndexBit(i)
+			wrong |= index.Bit(i)
 		}
 	}
 

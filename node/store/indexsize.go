@@ -11,6 +11,7 @@ import (
 	"github.com/linxGnu/grocksdb"
 
 	"tandem/shard"
+	"tandem/shard/index"
 )
 
 // IndexBytes returns the approximate size of an index in the table files of shard s, or 0 if that is unavailable.
@@ -21,7 +22,7 @@ func IndexBytes(db DB, s int, i shard.Index) uint64 {
 	}
 	defer runtime.KeepAlive(f)
 
-	prefix := [shard.NumIndexes]byte{emailPrefix, groupPrefix}[i]
+	prefix := slotPrefix(i)
 	sizes, err := db.rocks.GetApproximateSizesCF(f.handle,
 		[]grocksdb.Range{{Start: []byte{prefix}, Limit: []byte{prefix + 1}}})
 	if err != nil {
@@ -78,6 +79,29 @@ func AddToSample(s *Sample, scan Scan) error {
 	}
 
 	return w.Err
+}
+
+// SampledUsers returns the users of a sample.
+func SampledUsers(s *Sample) []shard.Record {
+	users := make([]shard.Record, len(s.Users))
+	for i, record := range s.Users {
+		users[i], _ = DecodeValue(record.Value) // AddToSample has checked it
+		users[i].ID, _ = shard.KeyID(record.Key)
+	}
+
+	return users
+}
+
+// FieldRecords returns the records of some changes to a field index.
+func FieldRecords(changes []index.Change) (records []SampleRecord) {
+	for _, c := range changes {
+		user := shard.AppendKey(nil, c.Row.Bucket, c.Row.ID)
+		for _, value := range c.Values {
+			records = append(records, SampleRecord{Key: appendFieldRecord(nil, c.Index, value, user)})
+		}
+	}
+
+	return records
 }
 
 // FilterEntries is, for each index, how many entries a record adds to a Bloom filter: one for its key, and in the email

@@ -113,10 +113,11 @@ type Walk struct {
 	Key, Value []byte // valid until the scan is used again
 	Err        error  // why Advance returned false; nil at the end of the shard
 
-	scan    Scan
-	start   []byte
-	started bool
-	aligned bool // the iterator scan.live is positioned at Key
+	scan     Scan
+	start    []byte
+	backward bool // in descending order; not for AdvanceRaw
+	started  bool
+	aligned  bool // the iterator scan.live is positioned at Key
 
 	// For AdvanceRaw.
 	native         unsafe.Pointer // the C iterator of scan.all
@@ -135,10 +136,15 @@ func Advance(w *Walk) bool {
 		return false
 	}
 
+	seek, step := (*grocksdb.Iterator).Seek, (*grocksdb.Iterator).Next
+	if w.backward {
+		seek, step = (*grocksdb.Iterator).SeekForPrev, (*grocksdb.Iterator).Prev
+	}
+
 	if w.started {
-		all.Next()
+		step(all)
 	} else {
-		all.Seek(w.start)
+		seek(all, w.start)
 		w.started = true
 	}
 
@@ -146,12 +152,12 @@ func Advance(w *Walk) bool {
 		key := all.Key().Data()
 
 		if w.aligned {
-			live.Next()
+			step(live)
 			w.aligned = live.Valid() && bytes.Equal(live.Key().Data(), key)
 		}
 
 		if live != nil && !w.aligned {
-			live.Seek(key) // if RocksDB silently skipped a level (see Scan), a seek reads it again or fails
+			seek(live, key) // if RocksDB silently skipped a level (see Scan), a seek reads it again or fails
 			if !live.Valid() {
 				break
 			}
@@ -159,7 +165,7 @@ func Advance(w *Walk) bool {
 			next := live.Key().Data()
 			w.aligned = bytes.Equal(next, key)
 			if !w.aligned { // key was wiped, and so were all keys between it and next
-				all.Seek(next)
+				seek(all, next)
 				continue
 			}
 		}

@@ -16,7 +16,7 @@ import (
 
 // SuffixKey is the key of a shard.Suffix, which describes the log suffix that this node stores as a shard's witness.
 // Each entry of that suffix has the key SuffixKey followed by its LSN. The values are msgpack arrays. If an entry has a
-// known shard.Before, that follows the array and takes beforeSize bytes.
+// known shard.Before or a Replaced, the first follows the array and takes beforeSize bytes, and the second is the rest.
 const SuffixKey = "s"
 
 // maxKeyDeletes is the most entries that are deleted one by one when a suffix is cleared. A longer suffix is cleared
@@ -70,8 +70,8 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 		value.Reset()
 		err = errors.Join(err, encodeEntry(enc, &fx.Entries[i]))
 		stored := value.Bytes()
-		if fx.Entries[i].Before.Known {
-			stored = appendBefore(stored, &fx.Entries[i].Before)
+		if e := &fx.Entries[i]; e.Before.Known || e.Replaced != "" {
+			stored = append(appendBefore(stored, &e.Before), e.Replaced...)
 		}
 		addRecord(&p, tagFamilyPut, family, lsnKey(SuffixKey[0], fx.Entries[i].LSN), stored)
 	}
@@ -145,8 +145,8 @@ func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries
 		if !found || entry.LSN != lsn || entry.Epoch != shard.EpochAt(suffix.History, lsn) {
 			return nil, fmt.Errorf("%w: the entry at LSN %d is missing or malformed", ErrSuffix, lsn)
 		}
-		if value.Len() == beforeSize {
-			entry.Before = readBefore(w.Value[len(w.Value)-beforeSize:])
+		if rest := w.Value[len(w.Value)-value.Len():]; len(rest) >= beforeSize {
+			entry.Before, entry.Replaced = readBefore(rest), string(rest[beforeSize:])
 		}
 
 		entries = append(entries, entry)

@@ -22,18 +22,17 @@ type Check struct {
 	Users   store.Cursor
 	Indexes store.IndexCheck // Done from the start if the shard has no index
 
-	scan   store.Scan
-	layout shard.Layout
+	scan store.Scan
 }
 
 // NewCheck begins a check of the shard in scan. users is a new cursor on that scan.
-func NewCheck(l shard.Layout, scan store.Scan, users store.Cursor) (Check, error) {
+func NewCheck(scan store.Scan, users store.Cursor) (Check, error) {
 	indexes, err := store.NewIndexCheck(scan)
-	return Check{users, indexes, scan, l}, err
+	return Check{Users: users, Indexes: indexes, scan: scan}, err
 }
 
 // Advance checks the next batch of users or, after the last user, of index records. It returns the users, and the size
-// of the batch in bytes.
+// of the batch in bytes. The caller must pass the users' index records to store.Expect.
 func Advance(c *Check) (users []shard.Record, size int, err error) {
 	if c.Users.Done {
 		size, err = store.ReadIndexes(c.scan, &c.Indexes, batchKeys)
@@ -41,9 +40,6 @@ func Advance(c *Check) (users []shard.Record, size int, err error) {
 	}
 
 	users, c.Users, err = store.ReadUsers(c.scan, c.Users, batchUsers, batchBytes)
-	if !c.Indexes.Done {
-		store.Expect(&c.Indexes, index.Derive(c.Indexes.Progress, c.layout, users, nil))
-	}
 	for i := range users {
 		size += len(users[i].ID) + shard.RecordText(&users[i])
 	}
@@ -53,7 +49,7 @@ func Advance(c *Check) (users []shard.Record, size int, err error) {
 
 // WrongIndexes returns the indexes that a finished check has found to differ from the users. state is the state of the
 // indexes when the scan was opened. An index that was rejected by then is left out: RocksDB still shows it for a while.
-func WrongIndexes(c *Check, state index.State) shard.IndexSet {
+func WrongIndexes(c *Check, state index.State) index.Set {
 	return store.WrongIndexes(&c.Indexes) &^ index.Rejected(state)
 }
 

@@ -7,6 +7,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/shard/views"
 )
 
 const (
@@ -30,7 +31,7 @@ func RunIndexer(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 
 		for _, info := range bus.InspectReplicas(handles) {
 			s := info.State.Shard
-			hasWork := index.NextTask(info.Indexes, node.State.Load().Indexes).Action != index.Idle
+			hasWork := index.NextTask(info.Indexes, views.EnabledIndexes(node.State.Load())).Action != index.Idle
 			if !hasWork || !replica.CanIndex(&info.State) || info.State.Log.DiskError != "" {
 				continue
 			}
@@ -38,17 +39,17 @@ func RunIndexer(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 
 			began := time.Now()
 			scanned := bus.OpenScan(handles, s, bus.ScanBackfill)
-			task := index.NextTask(scanned.Indexes, node.State.Load().Indexes)
+			task := index.NextTask(scanned.Indexes, views.EnabledIndexes(node.State.Load()))
 			task.Seen = scanned.Written
 
 			stored, err := store.GetFrom(scanned.Scan, []byte(store.MetaIndexes))
-			canStart := err == nil && scanned.CanIndex && store.DecodeProgress(stored) == scanned.Indexes.Progress
+			canStart := err == nil && scanned.CanIndex && store.DecodeProgress(stored) == scanned.Indexes.Built
 			if canStart && task.Action == index.Fill {
 				var cursor store.Cursor
 				cursor, err = store.NewCursor(scanned.Scan)
 				if err == nil {
 					task.End = endOf(&task, &cursor.Counts)
-					task.Rows, err = store.ReadRows(scanned.Scan, &cursor.Counts, int(task.First), int(task.End))
+					task.Users, err = store.ReadBuckets(scanned.Scan, &cursor.Counts, int(task.First), int(task.End))
 				}
 			}
 			store.CloseScan(scanned.Scan)

@@ -21,36 +21,39 @@ const (
 // Task is the next step in building or removing a replica's indexes.
 type Task struct {
 	Action  Action
-	Indexes shard.IndexSet
+	Indexes Set
 	Serial  uint64 // State.Serial when the task was created; Finish ignores the task if that has changed
 
 	// For Fill: the range of buckets, and their users. The goroutine that runs the task may lower End to scan fewer
-	// buckets. It sets Rows from a scan that includes all writes up to the LSN Seen, and possibly later ones.
+	// buckets. It sets Users from a scan that includes all writes up to the LSN Seen, and possibly later ones.
 	First, End int16
-	Rows       []Row
+	Users      []shard.Record
 	Seen       uint64
+	Fields     Fields // the cluster's
 }
 
 // NextTask returns the next task that builds an enabled index, or removes a disabled or stale one.
 //
 // The caller must not start the task until the batch that stored s.Progress has reached RocksDB. Otherwise Publish
 // could expose an incomplete index to queries, and a backfill could produce records faster than the disk takes them.
-func NextTask(s State, enabled shard.IndexSet) Task {
+func NextTask(s State, enabled Enabled) Task {
 	remove := Task{Action: Clear, Serial: s.Serial}
 	publish := Task{Action: Publish, Serial: s.Serial}
-	fill := Task{Action: Fill, Serial: s.Serial, First: Complete, End: Complete}
+	fill := Task{Action: Fill, Serial: s.Serial, First: Complete, End: Complete, Fields: enabled.Fields}
 
-	for i := range shard.NumIndexes {
-		bit := shard.IndexBit(i)
+	for i := range Slots {
+		bit := Bit(i)
+		isWanted := Has(enabled.Set, i) && s.Fields[i] == enabled.Fields[i] // a slot may have passed to another field
 
 		switch buckets := s.Progress[i]; {
-		case buckets == Stale, buckets > 0 && enabled&bit == 0:
+		case buckets == Stale, buckets > 0 && !isWanted:
 			remove.Indexes |= bit
-		case enabled&bit == 0, s.Ready&bit != 0:
+		case !Has(enabled.Set, i), Has(s.Ready, i):
 		case buckets == Complete:
 			publish.Indexes |= bit
 		case buckets < fill.First: // fill the index that is behind first, so that both can then share one scan
-			fill = Task{Action: Fill, Indexes: bit, Serial: s.Serial, First: buckets, End: fill.First}
+			fill.Indexes, fill.End = bit, fill.First
+			fill.First = buckets
 		case buckets == fill.First:
 			fill.Indexes |= bit
 		default:
@@ -67,56 +70,58 @@ func NextTask(s State, enabled shard.IndexSet) Task {
 	return Task{}
 }
 
-// Finish applies the result of a task, unless the state has changed since the task began. For Fill, it appends to out
-// the index records that must be stored together with the new progress.
-//
-// since must hold the entries after t.Seen that were submitted to the disk. They override t.Rows, because the scan may
-// have missed them and Maintain has skipped them (rule R55).
-func Finish(s State, t *Task, l shard.Layout, since []shard.Entry, out []Change) (State, []Change) {
+// Finish applies the result of a task, unless the state has changed since the task began. For Fill, the records of
+// UsersToFill must be stored together with the new progress.
+func Finish(s State, t *Task) State {
 	if t.Serial != s.Serial {
-		return s, out
+		return s
 	}
 
-	rows := t.Rows
-	if t.Action == Fill {
-		written := make(map[string]bool, len(since))
-		var latest []Row
-		for _, e := range slices.Backward(since) {
-			_, bucket := shard.ShardOf(l, e.ID)
-			isUser := e.Result != shard.Deleted && !shard.IsReservation(e.ID)
-			if !written[e.ID] && isUser && t.First <= int16(bucket) && int16(bucket) < t.End {
-				latest = append(latest, Row{ID: e.ID, Bucket: bucket, EmailHash: shard.EmailHash(e.Email), Group: e.Group})
-			}
-			written[e.ID] = true
-		}
-
-		rows = slices.DeleteFunc(rows, func(row Row) bool { return written[row.ID] })
-		rows = append(rows, latest...)
-	}
-
-	for i := range shard.NumIndexes {
+	for i := range Slots {
 		switch {
-		case !shard.HasIndex(t.Indexes, i):
+		case !Has(t.Indexes, i):
 		case t.Action == Reject:
 			s = Invalidate(s, i)
 			s.Faults++
 		case t.Action == Publish:
-			s.Ready |= shard.IndexBit(i)
+			s.Ready |= Bit(i)
 		case t.Action == Clear:
-			s.Progress[i] = 0
-			s.Ready &^= shard.IndexBit(i)
+			s.Progress[i], s.Fields[i] = 0, ""
+			s.Ready &^= Bit(i)
 			s.Serial++
 			s.Clears++
 		case t.Action == Fill:
-			s.Progress[i] = t.End
+			s.Progress[i], s.Fields[i] = t.End, t.Fields[i]
 			s.Serial++
-			for n := range rows {
-				if isIndexed(i, &rows[n]) {
-					out = append(out, Change{Index: i, Row: rows[n]})
-				}
-			}
 		}
 	}
 
-	return s, out
+	return s
+}
+
+// UsersToFill returns the arguments of Derive for the records that a Fill adds.
+//
+// since must hold the entries after t.Seen that were submitted to the disk. They override t.Users, because the scan may
+// have missed them and Maintain has skipped them (rule R55).
+func UsersToFill(t *Task, l shard.Layout, since []shard.Entry) (filled Built, users []shard.Record) {
+	for i := range Slots {
+		if Has(t.Indexes, i) {
+			filled.Progress[i], filled.Fields[i] = t.End, t.Fields[i]
+		}
+	}
+
+	written := make(map[string]bool, len(since))
+	var latest []shard.Record
+	for _, e := range slices.Backward(since) {
+		_, bucket := shard.ShardOf(l, e.ID)
+		isUser := e.Result != shard.Deleted && !shard.IsReservation(e.ID)
+		isInTask := t.First <= int16(bucket) && int16(bucket) < t.End
+		if !written[e.ID] && isUser && isInTask {
+			latest = append(latest, shard.RecordOf(&e))
+		}
+		written[e.ID] = true
+	}
+	users = slices.DeleteFunc(t.Users, func(u shard.Record) bool { return written[u.ID] })
+
+	return filled, append(users, latest...)
 }

@@ -3,8 +3,15 @@ package index
 import "tandem/shard"
 
 // Progress holds, for each index, how many of the shard's buckets have been indexed so far, or Stale. Buckets are
-// indexed in order. Progress is stored with the index.
-type Progress [shard.NumIndexes]int16
+// indexed in order.
+type Progress [Slots]int16
+
+// Built describes the records that a replica has, and is stored with them. Its Fields may differ from the cluster's
+// until the replica has cleared a dropped index.
+type Built struct {
+	Progress Progress
+	Fields   Fields
+}
 
 // Special elements of Progress.
 const (
@@ -14,9 +21,9 @@ const (
 
 // State describes a replica's indexes, including the writes that are submitted to the disk but not stored yet.
 type State struct {
-	Progress Progress
-	Ready    shard.IndexSet // the indexes that are complete in RocksDB too, and so can serve queries
-	Serial   uint64         // incremented whenever Progress changes, which invalidates a task that is running
+	Built
+	Ready  Set    // the indexes that are complete in RocksDB too, and so can serve queries
+	Serial uint64 // incremented whenever Progress changes, which invalidates a task that is running
 
 	// Counts since start-up.
 	Clears uint64 // indexes that were cleared
@@ -24,11 +31,11 @@ type State struct {
 }
 
 // Load returns the state of a replica at start-up, when RocksDB has everything that was stored.
-func Load(stored Progress) State {
-	s := State{Progress: stored}
-	for i := range shard.NumIndexes {
-		if stored[i] == Complete {
-			s.Ready |= shard.IndexBit(i)
+func Load(stored Built) State {
+	s := State{Built: stored}
+	for i := range Slots {
+		if stored.Progress[i] == Complete {
+			s.Ready |= Bit(i)
 		}
 	}
 
@@ -37,10 +44,10 @@ func Load(stored Progress) State {
 
 // Emptied returns the state after a replica's data is deleted. The indexes in kept count as complete, since there are
 // no users to index. If a snapshot follows, its users are therefore indexed as they arrive.
-func Emptied(s State, kept shard.IndexSet) State {
-	s = State{Ready: kept, Serial: s.Serial + 1, Clears: s.Clears, Faults: s.Faults}
-	for i := range shard.NumIndexes {
-		if shard.HasIndex(kept, i) {
+func Emptied(s State, kept Enabled) State {
+	s = State{Built: Built{Fields: kept.Fields}, Ready: kept.Set, Serial: s.Serial + 1, Clears: s.Clears, Faults: s.Faults}
+	for i := range Slots {
+		if Has(kept.Set, i) {
 			s.Progress[i] = Complete
 		}
 	}
@@ -52,7 +59,7 @@ func Emptied(s State, kept shard.IndexSet) State {
 func Invalidate(s State, i shard.Index) State {
 	if s.Progress[i] > 0 {
 		s.Progress[i] = Stale
-		s.Ready &^= shard.IndexBit(i)
+		s.Ready &^= Bit(i)
 		s.Serial++
 	}
 
@@ -62,10 +69,10 @@ func Invalidate(s State, i shard.Index) State {
 // Rejected returns the indexes that were found to be wrong and are not cleared yet. Callers skip them when they verify
 // indexes: RocksDB lags behind the State and may still show them as complete, so the same fault would be reported
 // again.
-func Rejected(s State) (rejected shard.IndexSet) {
-	for i := range shard.NumIndexes {
+func Rejected(s State) (rejected Set) {
+	for i := range Slots {
 		if s.Progress[i] == Stale {
-			rejected |= shard.IndexBit(i)
+			rejected |= Bit(i)
 		}
 	}
 
@@ -81,4 +88,16 @@ func InUse(p Progress) (n int) {
 	}
 
 	return n
+}
+
+// ReadySlot returns the slot in which a replica has the index of a field, as in a search.Term. ok is false unless that
+// index can serve queries.
+func ReadySlot(s *State, field string) (slot shard.Index, ok bool) {
+	for i := shard.NumIndexes; i < Slots; i++ {
+		if Has(s.Ready, i) && TermField(s.Fields[i]) == field {
+			return i, true
+		}
+	}
+
+	return 0, false
 }

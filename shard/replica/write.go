@@ -3,6 +3,7 @@ package replica
 import (
 	"tandem/shard"
 	"tandem/shard/attributes"
+	"tandem/shard/index"
 	"tandem/shard/unique"
 )
 
@@ -45,6 +46,9 @@ func onWrite(r *State, e *Event, out []Effect) []Effect {
 		return append(out, refuse(e, refusal, why))
 	}
 	entry := newEntry(e, result, &current, &record)
+	if e.IndexedFields != nil && result != shard.Created {
+		entry.Replaced = index.Replaced(e.IndexedFields, &current, new(shard.RecordOf(&entry)), result)
+	}
 	remember(&r.Log.Window, sequence(r, e, &entry), nodesNeeded(r))
 
 	return out

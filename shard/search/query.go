@@ -17,7 +17,12 @@ type Query struct {
 	Count      bool // only the number of users is wanted
 
 	Above, Below []byte // exclusive bounds on a user's Rank; empty for none
+
+	Index string // the field, as in Term, whose index proposes the users to examine; "" for a scan
 }
+
+// IsRanked reports whether the users of a query are examined in its order, rather than in the stored order.
+func IsRanked(q *Query) bool { return q.Index != "" && q.Index == q.Order }
 
 // Term is one test of a user. A list of terms is a branching program: Then or Else says how many terms to advance, and
 // 0 rejects the user. Reaching the end selects it. So appending two lists requires both, and no nesting is left.

@@ -3,7 +3,6 @@ package views
 import (
 	"errors"
 	"fmt"
-	"math/bits"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -66,6 +65,9 @@ const (
 
 	// EntryCheckpoint records a Checkpoint. Its numbers are the member id, its process's nonce, and the number.
 	EntryCheckpoint
+
+	// EntryFieldIndex enables or disables a field index; see FieldIndexEntry.
+	EntryFieldIndex
 )
 
 // EntryRule defines a kind of entry.
@@ -98,6 +100,8 @@ var EntryRules = map[uint64]EntryRule{
 	EntryZone:    {Since: shard.ZonesSince, Apply: applyZone},
 
 	EntryCheckpoint: {Since: shard.HealingSince, Apply: applyCheckpoint},
+
+	EntryFieldIndex: {Since: shard.FieldIndexesSince, Apply: applyFieldIndex},
 }
 
 func applyViews(state State, numbers []uint64) (State, error) {
@@ -304,62 +308,6 @@ func nextState(rules map[uint64]EntryRule, state State, data []byte) (State, err
 
 // unreadableEntry is the common prefix of the format strings of nextState's errors.
 const unreadableEntry = "%w: cannot read a Raft log entry (this binary is older than the cluster, or the log is corrupt): "
-
-// IndexEntry returns the Raft log entry that enables or disables one index. It is a compare-and-set: it applies only if
-// State.IndexRevision still equals revision, so a late copy cannot undo a later change.
-func IndexEntry(revision uint64, i shard.Index, enable bool) []byte {
-	enabled := uint64(0)
-	if enable {
-		enabled = 1
-	}
-
-	return packNumbers([]uint64{entryFormat, EntryIndex, revision, uint64(i), enabled})
-}
-
-// applyIndex applies an IndexEntry. It raises the revision even if the index is already in the requested state, so that
-// a delayed entry with the opposite request has no effect.
-func applyIndex(state State, numbers []uint64) (State, error) {
-	if len(numbers) != 3 || numbers[1] >= uint64(shard.NumIndexes) || numbers[2] > 1 {
-		return state, fmt.Errorf("%w: the Raft entry that changes an index is %v, expected a revision, an index below %d, and 0 or 1",
-			ErrState, numbers, shard.NumIndexes)
-	}
-	if numbers[0] != state.IndexRevision {
-		return state, nil
-	}
-
-	state.IndexRevision++
-	state.Indexes &^= 1 << numbers[1]
-	state.Indexes |= shard.IndexSet(numbers[2] << numbers[1])
-
-	return state, nil
-}
-
-// PendingIndexes returns those of a new cluster's first indexes that have yet to be enabled. An index that an operator
-// has dropped must not come back. So there are some only while IndexRevision, which counts all changes, equals the
-// number of enabled indexes. After a drop that is never true again.
-func PendingIndexes(state *State, first shard.IndexSet) shard.IndexSet {
-	if state.IndexRevision != uint64(bits.OnesCount8(uint8(state.Indexes))) {
-		return 0
-	}
-
-	return first &^ state.Indexes
-}
-
-// enableFirstIndexes makes a founder propose the indexes in Service.FirstIndexes, one at a time.
-func enableFirstIndexes(c Service, now int64) Service {
-	state := &c.State
-	missing := PendingIndexes(state, c.FirstIndexes)
-	if missing == 0 || state.Version < shard.IndexesSince || now < c.nextIndexProposal || c.Unhealthy || c.CatchingUp {
-		return c
-	}
-
-	c.nextIndexProposal = now + plannerEvery
-	next := uint64(bits.TrailingZeros8(uint8(missing)))
-	// If the proposal is lost, a later call repeats it.
-	_ = c.Raft.Propose(packNumbers(entryNumbers(EntryIndex, state.IndexRevision, next, 1)))
-
-	return c
-}
 
 // witnessFields is how many numbers encode a proposal in an EntryWitness: those of an EntryViews, then Witness.Node and
 // Witness.Named.

@@ -89,9 +89,10 @@ func checkStateChange(old, state *State, accepted []shard.Proposal) error {
 		return fmt.Errorf("R22: the cluster's protocol version decreased from %d to %d", old.Version, state.Version)
 	case state.Incarnation != old.Incarnation:
 		return fmt.Errorf("R14: the cluster's incarnation changed from %x to %x, but must never change", old.Incarnation, state.Incarnation)
-	case state.IndexRevision < old.IndexRevision, state.IndexRevision == old.IndexRevision && state.Indexes != old.Indexes:
-		return fmt.Errorf("the indexes changed from %b at revision %d to %b at revision %d, but need a higher revision",
-			old.Indexes, old.IndexRevision, state.Indexes, state.IndexRevision)
+	case state.IndexRevision < old.IndexRevision,
+		state.IndexRevision == old.IndexRevision && EnabledIndexes(state) != EnabledIndexes(old):
+		return fmt.Errorf("the indexes changed from %v at revision %d to %v at revision %d, but need a higher revision",
+			EnabledIndexes(old), old.IndexRevision, EnabledIndexes(state), state.IndexRevision)
 	case state.Constraints.Revision < old.Constraints.Revision:
 		return fmt.Errorf("R70: the revision of the constraints decreased from %d to %d", old.Constraints.Revision,
 			state.Constraints.Revision)

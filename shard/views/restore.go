@@ -46,8 +46,9 @@ func SavedLayout(saved []SavedEntry, shards int) shard.Layout {
 	const nodesField = 5 // see stateNumbers
 	var numbers []uint64
 	_, err = unpack.First(snapshot.GetData(), &numbers)
+	_, numbers = cutFields(numbers)
 	_, _, numbers = cutProgress(numbers, shards)
-	_, numbers = cutZones(numbers)
+	_, numbers = cutNames(numbers, zonedFormat)
 	_, numbers = cutPrivate(numbers)
 	if err == nil && len(numbers) > 0 && numbers[0] == constrainedFormat {
 		_, numbers, err = cutConstraints(numbers)
@@ -126,6 +127,7 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 		state.Version = max(state.Version, known.Version)
 		if known.IndexRevision >= state.IndexRevision {
 			state.Indexes, state.IndexRevision = known.Indexes, known.IndexRevision
+			state.IndexedFields = known.IndexedFields
 		}
 		if known.Constraints.Revision >= state.Constraints.Revision {
 			state.Constraints = known.Constraints

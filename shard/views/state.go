@@ -10,6 +10,7 @@ import (
 
 	"tandem/internal/unpack"
 	"tandem/shard"
+	"tandem/shard/index"
 
 	"github.com/vmihailenco/msgpack/v5"
 )
@@ -53,10 +54,11 @@ type State struct {
 	// in a new epoch (rule R34).
 	Topology shard.Topology
 
-	// Indexes is the set of enabled secondary indexes, which every replica builds and maintains.
+	// Indexes and IndexedFields are the enabled secondary indexes, which every replica builds and maintains.
 	//
-	// Invariant: IndexRevision grows whenever the set changes. It is 0 until the first index is enabled.
+	// Invariant: IndexRevision grows whenever either changes. It is 0 until the first index is enabled.
 	Indexes       shard.IndexSet
+	IndexedFields index.Fields
 	IndexRevision uint64
 
 	Constraints shard.Constraints
@@ -91,6 +93,9 @@ const (
 	// progressFormat is followed by the numbers of checkpoints and of tenures, their fields, and then a state in any of
 	// the formats above.
 	progressFormat = 9
+
+	// fieldsFormat is like zonedFormat, for the name in each slot of a field index. It is used while there is one.
+	fieldsFormat = 10
 )
 
 // indexFields is how many numbers indexedFormat appends to a state: the format of the preceding data, State.Indexes,
@@ -243,6 +248,10 @@ func stateNumbers(state State) []uint64 {
 		numbers = append(progressNumbers(&state), numbers...)
 	}
 
+	if state.IndexedFields != (index.Fields{}) {
+		numbers = append(fieldNumbers(state.IndexedFields), numbers...)
+	}
+
 	return numbers
 }
 
@@ -258,8 +267,9 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, len(trailing))
 	}
 
+	fields, numbers := cutFields(numbers)
 	checkpoints, tenures, numbers := cutProgress(numbers, l.Shards)
-	zones, numbers := cutZones(numbers)
+	zones, numbers := cutNames(numbers, zonedFormat)
 	private, numbers := cutPrivate(numbers)
 	var constraints shard.Constraints
 	if len(numbers) > 0 && numbers[0] == constrainedFormat {
@@ -269,9 +279,9 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		}
 	}
 
-	if len(numbers) > 0 && numbers[0] > progressFormat {
+	if len(numbers) > 0 && numbers[0] > fieldsFormat {
 		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: the state has format %d, the binary reads format %d",
-			ErrVersion, ErrState, numbers[0], progressFormat)
+			ErrVersion, ErrState, numbers[0], fieldsFormat)
 	}
 
 	var indexes, indexRevision uint64
@@ -310,7 +320,7 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	}
 
 	state := State{Index: numbers[1], Version: numbers[2], Indexes: shard.IndexSet(indexes), IndexRevision: indexRevision,
-		Constraints: constraints, Private: private, Checkpoints: checkpoints, Tenures: tenures}
+		IndexedFields: fields, Constraints: constraints, Private: private, Checkpoints: checkpoints, Tenures: tenures}
 	binary.BigEndian.PutUint64(state.Incarnation[:8], numbers[3])
 	binary.BigEndian.PutUint64(state.Incarnation[8:], numbers[4])
 	rest := numbers[stateHeader:]

@@ -49,9 +49,9 @@ func applyZone(state State, numbers []uint64) (State, error) {
 	return state, nil
 }
 
-// cutZones is like cutPrivate, for zonedFormat.
-func cutZones(numbers []uint64) (shard.Zones, []uint64) {
-	if len(numbers) < 2 || numbers[0] != zonedFormat || numbers[1] > uint64(len(numbers)-2) {
+// cutNames is like cutPrivate, for a format that begins with names that are joined by commas.
+func cutNames(numbers []uint64, format uint64) (names []string, rest []uint64) {
+	if len(numbers) < 2 || numbers[0] != format || numbers[1] > uint64(len(numbers)-2) {
 		return nil, numbers
 	}
 	end := 2 + numbers[1]

@@ -14,6 +14,7 @@
 //	PROMOTE shard epoch name                      ChangeResult, without After
 //	INDEX LIST                                    IndexList
 //	INDEX SAMPLE                                  IndexSample
+//	INDEX ESTIMATE name                           IndexSample, as if the cluster had that index
 //	INDEX CREATE name                             IndexResult
 //	INDEX DROP name                               IndexResult
 //	UNIQUE LIST                                   UniqueList
@@ -126,9 +127,12 @@ const (
 // IndexList is the response to INDEX LIST.
 type IndexList struct {
 	Revision uint64  `json:"revision"` // increases with every change; 0 if the cluster never had an index
-	Indexes  []Index `json:"indexes"`  // every index that exists in this release, enabled or not
+	Indexes  []Index `json:"indexes"`  // email and group, and any other that is enabled or has records
 
 	Unsupported string `json:"unsupported,omitempty"` // why the cluster cannot have indexes yet
+
+	// FieldsUnsupported is like Unsupported, for the indexes other than email and group. Earlier releases report none.
+	FieldsUnsupported string `json:"fieldsUnsupported,omitempty"`
 }
 
 // Index describes one index on the responding node.
