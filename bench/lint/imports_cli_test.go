@@ -44,7 +44,7 @@ var cliRows = map[string]row{
 
 	"client": {perPackage: "the Go client", imports: []string{"client/httpapi", "gateway/api", "gateway/router",
 		"shard", "shard/attributes", "wire", "wire/certs", "wire/host", "wire/textapi"}},
-	"client/clienttest": {perPackage: "the Go client", imports: []string{"client"}},
+	"client/clienttest": {perPackage: "the Go client", imports: []string{"client", "client/httpapi"}},
 	"client/example":    {perPackage: "the example application", imports: []string{"client"}},
 	"client/httpapi": {perPackage: "the Go client", imports: []string{"wire/textfile", "shard", "shard/feed",
 		"gateway/api"}},
