@@ -40,7 +40,8 @@ var benchRows = map[string]row{
 
 	"bench/indexbench": {imports: with(benchLoad, "bench/check", "bench/report", "gateway/api", "client/httpapi")},
 	"bench/overload":   {imports: with(benchLoad, "bench/callers/...", "bench/check", "bench/report")},
-	"bench/chaos":      {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "client/httpapi")},
+	"bench/chaos": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "client/httpapi",
+		"gateway/api", "wire/textapi")},
 	"bench/soak": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "wire/textapi", "gateway/api",
 		"client/httpapi")},
 }
