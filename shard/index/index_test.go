@@ -14,43 +14,68 @@ var layout = shard.Layout{Nodes: 3, Shards: 1}
 
 const both = shard.IndexSet(1<<shard.NumIndexes - 1)
 
+var (
+	modelFields = []string{"name", "created", "updated", "attributes.org", "attributes.tags"}
+
+	modelAttributes = []string{"", `{"org":"a"}`, `{"org":1,"tags":[]}`, `{"tags":["a","b","a"],"org":"a"}`,
+		`{"tags":["b",{"k":1}]}`, `{"x":{"org":"a"},"org":null}`}
+)
+
+// record is one key of an index.
+type record struct {
+	index     shard.Index
+	value, id string
+}
+
 // model is a replica that counts how often each index record was added, so that a change applied twice is detected.
 type model struct {
 	state   State
 	users   map[string]shard.Record
 	log     []shard.Entry
-	records map[Change]int
+	records map[record]int
 }
 
 func (m *model) store(changes []Change) {
 	for _, c := range changes {
-		delta := map[bool]int{false: 1, true: -1}[c.Remove]
-		c.Remove = false
-		if c.Index == shard.EmailIndex {
-			c.Row.Group = 0
-		} else {
-			c.Row.EmailHash = 0
+		switch c.Index {
+		case shard.EmailIndex:
+			c.Values = []string{fmt.Sprint(c.Row.EmailHash)}
+		case shard.GroupIndex:
+			c.Values = []string{fmt.Sprint(c.Row.Group)}
 		}
-		if m.records[c] += delta; m.records[c] == 0 {
-			delete(m.records, c)
+
+		delta := 1
+		if c.Remove {
+			delta = -1
+		}
+		for _, value := range c.Values {
+			r := record{index: c.Index, value: value, id: c.Row.ID}
+			if m.records[r] += delta; m.records[r] == 0 {
+				delete(m.records, r)
+			}
 		}
 	}
 }
 
-func (m *model) write(rng *rand.Rand, known bool) {
+// write applies a random entry of a leader that knows of some indexes.
+func (m *model) write(rng *rand.Rand, known Enabled) {
 	e := shard.Entry{Result: shard.Created, ID: fmt.Sprint(rng.IntN(60)), Email: []string{"", "a", "A", "b"}[rng.IntN(4)],
-		Group: rng.Int64N(3)}
+		Group: rng.Int64N(3), Name: []string{"", "n", `"`}[rng.IntN(3)], Created: rng.Int64N(2), Updated: rng.Int64N(3),
+		Attributes: modelAttributes[rng.IntN(len(modelAttributes))]}
 	if old, exists := m.users[e.ID]; exists {
 		e.Result = shard.Updated
 		if rng.IntN(3) == 0 {
 			e = shard.Entry{Result: shard.Deleted, ID: e.ID}
 		}
-		if known {
+		if known.Set&Set(both) != 0 {
 			e.Before = shard.Before{Known: true, EmailHash: shard.EmailHash(old.Email), Group: old.Group}
+		}
+		if known.Fields != (Fields{}) {
+			e.Replaced = Replaced(&known.Fields, &old, new(shard.RecordOf(&e)), e.Result)
 		}
 	}
 
-	m.users[e.ID] = shard.Record{ID: e.ID, Email: e.Email, Group: e.Group}
+	m.users[e.ID] = shard.RecordOf(&e)
 	if e.Result == shard.Deleted {
 		delete(m.users, e.ID)
 	}
@@ -61,71 +86,99 @@ func (m *model) write(rng *rand.Rand, known bool) {
 	m.store(changes)
 }
 
-// runTask carries out the next task, with some writes between its scan and its end.
-func (m *model) runTask(rng *rand.Rand, enabled shard.IndexSet, writes int) {
+// runTask carries out the next task, with some writes between its scan and its end. A few come from a leader that knows
+// of other indexes.
+func (m *model) runTask(rng *rand.Rand, enabled Enabled, writes int) {
 	task := NextTask(m.state, enabled)
-	task.End = min(task.End, task.First+1+int16(rng.IntN(100)))
+	task.End = min(task.End, task.First+1+int16(rng.IntN(200)))
 	task.Seen = uint64(len(m.log))
-	for _, c := range Derive(Progress{0, task.End}, layout, slices.Collect(maps.Values(m.users)), nil) {
-		if int16(c.Row.Bucket) >= task.First {
-			task.Rows = append(task.Rows, c.Row)
+	for id, u := range m.users {
+		if _, bucket := shard.ShardOf(layout, id); task.First <= int16(bucket) && int16(bucket) < task.End {
+			task.Users = append(task.Users, u)
 		}
 	}
 
 	for range writes {
-		m.write(rng, rng.IntN(50) > 0)
+		known := enabled
+		if rng.IntN(50) == 0 {
+			known = drawEnabled(rng, enabled.Fields)
+		}
+		m.write(rng, known)
 	}
 
 	before := m.state
-	var changes []Change
-	m.state, changes = Finish(m.state, &task, layout, m.log[task.Seen:], nil)
-	if m.state.Clears > before.Clears {
-		maps.DeleteFunc(m.records, func(c Change, _ int) bool { return shard.HasIndex(task.Indexes, c.Index) })
+	m.state = Finish(m.state, &task)
+	switch {
+	case m.state == before:
+	case task.Action == Clear:
+		maps.DeleteFunc(m.records, func(r record, _ int) bool { return Has(task.Indexes, r.index) })
+	case task.Action == Fill:
+		filled, users := UsersToFill(&task, layout, m.log[task.Seen:])
+		m.store(Derive(&filled, layout, users, nil))
 	}
-	m.store(changes)
+}
+
+// drawEnabled creates and drops some indexes, so that a slot may pass to another field.
+func drawEnabled(rng *rand.Rand, fields Fields) Enabled {
+	for range 3 {
+		name := modelFields[rng.IntN(len(modelFields))]
+		if slot := slices.Index(fields[:], name); slot >= 0 {
+			fields[slot] = ""
+		} else {
+			fields, _ = WithField(fields, name)
+		}
+	}
+
+	return Enable(shard.IndexSet(rng.IntN(int(both)+1)), fields)
 }
 
 func TestIndexesFollowTheUsers(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range uint64(100) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		m := model{users: map[string]shard.Record{}, records: map[Change]int{}}
+		m := model{users: map[string]shard.Record{}, records: map[record]int{}}
 
-		enabled := shard.IndexSet(0)
+		var enabled Enabled
 		for step := range 60 {
 			writes := rng.IntN(20)
 			switch {
 			case step >= 40:
-				enabled, writes = both, 0
+				enabled, writes = Enable(both, enabled.Fields), 0
 			case rng.IntN(8) == 0:
-				enabled = shard.IndexSet(rng.IntN(int(both) + 1))
+				enabled = drawEnabled(rng, enabled.Fields)
 			}
 			m.runTask(rng, enabled, writes)
 
-			want := model{records: map[Change]int{}}
-			want.store(Derive(m.state.Progress, layout, slices.Collect(maps.Values(m.users)), nil))
+			want := model{records: map[record]int{}}
+			want.store(Derive(&m.state.Built, layout, slices.Collect(maps.Values(m.users)), nil))
 			got := maps.Clone(m.records)
-			maps.DeleteFunc(got, func(c Change, _ int) bool { return m.state.Progress[c.Index] == Stale })
+			maps.DeleteFunc(got, func(r record, _ int) bool { return m.state.Progress[r.index] == Stale })
 			if !maps.Equal(got, want.records) {
-				t.Fatalf("seed %d, step %d, progress %v: got %v, want %v", seed, step, m.state.Progress, got, want.records)
+				t.Fatalf("seed %d, step %d, %v: got %v, want %v", seed, step, m.state.Built, got, want.records)
 			}
 		}
 
-		if m.state.Ready != both || NextTask(m.state, both).Action != Idle {
-			t.Fatalf("seed %d: got %+v in the end, want both indexes ready", seed, m.state)
+		if m.state.Ready != enabled.Set || m.state.Fields != enabled.Fields {
+			t.Fatalf("seed %d: got %+v in the end, want %v ready", seed, m.state, enabled)
+		}
+		if next := NextTask(m.state, enabled); next.Action != Idle {
+			t.Fatalf("seed %d: got the task %+v in the end, want none", seed, next)
 		}
 	}
 }
 
 func TestARejectedIndexIsRebuilt(t *testing.T) {
-	s := Load(Progress{Complete, Complete})
-	group := shard.IndexBit(shard.GroupIndex)
+	s := Load(Built{Progress: Progress{Complete, Complete}})
+	email, group := Bit(shard.EmailIndex), Bit(shard.GroupIndex)
 
-	if late, _ := Finish(s, &Task{Action: Reject, Indexes: group, Serial: s.Serial + 1}, layout, nil, nil); late != s {
+	if late := Finish(s, &Task{Action: Reject, Indexes: group, Serial: s.Serial + 1}); late != s {
 		t.Errorf("a verdict on another state changed %+v to %+v", s, late)
 	}
 
-	s, _ = Finish(s, &Task{Action: Reject, Indexes: group, Serial: s.Serial}, layout, nil, nil)
-	if next := NextTask(s, both); s.Ready != both&^group || s.Faults != 1 || next.Action != Clear || next.Indexes != group {
-		t.Errorf("got %+v and the task %+v, want the group index to be cleared", s, next)
+	s = Finish(s, &Task{Action: Reject, Indexes: group, Serial: s.Serial})
+	if s.Ready != email || s.Faults != 1 {
+		t.Errorf("got %+v, want one fault, and only the email index ready", s)
+	}
+	if next := NextTask(s, Enable(both, Fields{})); next.Action != Clear || next.Indexes != group {
+		t.Errorf("got the task %+v, want the group index to be cleared", next)
 	}
 }

@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/index"
 )
 
 // storedAda is the user that the writes in this file find in RocksDB.
@@ -61,6 +63,29 @@ func TestPatchesAreMergedIntoPendingWrites(t *testing.T) {
 	}
 	if got := Cached(&r, "a"); got == nil || *got != want {
 		t.Errorf("the row cache has %+v, want %+v", got, want)
+	}
+}
+
+// The window is a source of repairs, so it must return the old values too (rule R108).
+func TestEntriesHaveTheValuesThatPendingWritesLeft(t *testing.T) {
+	writes := []Event{
+		asked(1, patch(`{"role":"user"}`), storedAda),
+		asked(2, patch(`{"other":1}`), storedAda),
+		asked(3, shard.Change{Op: shard.Delete}, storedAda),
+		asked(4, shard.Change{Op: shard.Create, Name: "Eve"}, storedAda),
+	}
+	for i := range writes {
+		writes[i].IndexedFields = &index.Fields{shard.NumIndexes: "attributes.role"}
+	}
+	r, _ := commit(writes...)
+
+	var got []string
+	for _, e := range EntriesOf(CopyChunks(&r.Log.Window)) {
+		got = append(got, e.Replaced)
+	}
+	want := []string{`{"attributes.role":["admin"]}`, `{"attributes.role":[]}`, `{"attributes.role":["user"]}`, ""}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -21,7 +21,8 @@ func TestWindowMatchesListModel(t *testing.T) {
 			lsn++
 			list = append(list, shard.Entry{Request: shard.RequestID{byte(round), byte(round >> 8), byte(i)}, LSN: lsn, Wall: now,
 				ID: fmt.Sprint(lsn), Name: strings.Repeat("n", rng.IntN(1<<rng.IntN(12))), Email: "e", Group: int64(i),
-				Attributes: strings.Repeat("a", i%3*50), Created: int64(i), Updated: int64(round)})
+				Attributes: strings.Repeat("a", i%3*50), Created: int64(i), Updated: int64(round),
+				Replaced: strings.Repeat("r", i%4*30)})
 			added = append(added, list[len(list)-1].Request)
 			r := State{Known: true, Log: Log{Applied: lsn, Window: w}}
 			remember(&r.Log.Window, list[len(list)-1:], 2)

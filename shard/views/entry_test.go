@@ -60,6 +60,8 @@ func TestGoldenBytes(t *testing.T) {
 		"state-zoned":           packNumbers(stateNumbers(zoned)),
 		"entry-checkpoint":      EncodeEntry(EntryCheckpoint, members[1], 1<<60, 9),
 		"state-healing":         packNumbers(stateNumbers(healing)),
+		"entry-field-index":     FieldIndexEntry(7, "attributes.org", true),
+		"state-fields":          packNumbers(stateNumbers(withFields(healing))),
 		"hard-checkpoint":       marshal(hard),
 		"entry-raft":            entry,
 		"state":                 packNumbers(stateNumbers(someState())),
@@ -78,8 +80,8 @@ func TestGoldenBytes(t *testing.T) {
 		}
 	}
 	list, err := filepath.Glob("testdata/golden/*.hex")
-	if err != nil || len(list) != len(files) || len(EntryRules) != 13 {
-		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 13 kinds", len(list), len(files), len(EntryRules))
+	if err != nil || len(list) != len(files) || len(EntryRules) != 14 {
+		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 14 kinds", len(list), len(files), len(EntryRules))
 	}
 	if b, err := readState(files["state"], shard.Layout{Nodes: 3, Shards: 6}); err != nil ||
 		fmt.Sprint(b) != fmt.Sprint(someState()) {
@@ -356,7 +358,8 @@ func TestIndexesAreEncodedWithEveryKindOfState(t *testing.T) {
 	dropped.IndexRevision = 2
 
 	for _, state := range []State{withIndexes(someState()), withIndexes(resizedState()), dropped,
-		withIndexes(withWitness(someState())), withIndexes(withWitness(resizedState()))} {
+		withIndexes(withWitness(someState())), withIndexes(withWitness(resizedState())),
+		withFields(someState()), withFields(withIndexes(withWitness(resizedState())))} {
 		l := shard.Layout{Nodes: 3, Shards: len(state.Views)}
 		numbers := stateNumbers(state)
 		if got, err := readState(packNumbers(numbers), l); err != nil || fmt.Sprint(got) != fmt.Sprint(state) {
@@ -382,15 +385,17 @@ func TestRecoveryKeepsTheLatestIndexes(t *testing.T) {
 	members := []uint64{shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{3})}
 	early := initialState(l, members)
 	early.Indexes, early.IndexRevision = bothIndexes, 2
-	late := withIndexes(early)
+	late := withFields(withIndexes(early))
 	late.Index = 50
 
 	entries := RecoveredEntries(l, Recovery{Known: []State{late, early}, Members: members,
 		Winners: []shard.Winner{{Node: 0}, {Node: 1}, {Node: 2}}, Epoch: 100})
 	c, err := Load(Process{Member: members[0], Most: InitialVersion}, l, DefaultTiming, entries, 0)
-	if err != nil || c.State.Indexes != late.Indexes || c.State.IndexRevision != late.IndexRevision {
-		t.Errorf("got indexes %b at revision %d, error %v; want those of the later state", c.State.Indexes,
-			c.State.IndexRevision, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := EnabledIndexes(&c.State); got != EnabledIndexes(&late) || c.State.IndexRevision != late.IndexRevision {
+		t.Errorf("got indexes %v at revision %d, want those of the later state", got, c.State.IndexRevision)
 	}
 }
 

@@ -53,6 +53,7 @@ func TestCheckStep(t *testing.T) {
 		}},
 		{"version decreased", func(_, a *Service) { a.State.Version-- }},
 		{"incarnation changed", func(_, a *Service) { a.State.Incarnation[0]++ }},
+		{"need a higher revision", func(_, a *Service) { a.State.IndexedFields = inSlots("name") }},
 		{"replaced stores changed", func(_, a *Service) { a.State.Replaced = nil }},
 		{"replaced stores changed", func(_, a *Service) { a.State.Replaced[0] = memberID(2, 9) }},
 		{"left without being recorded", func(_, a *Service) { a.State.Members[1] = memberID(1, 2) }},

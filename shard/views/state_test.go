@@ -76,7 +76,7 @@ func TestServiceRecordsRoundTrip(t *testing.T) {
 		t.Errorf("state of another layout: got %v, want ErrState", err)
 	}
 	later := stateNumbers(state)
-	later[0] = progressFormat + 1
+	later[0] = fieldsFormat + 1
 	if _, err := readState(packNumbers(later), l); !errors.Is(err, ErrVersion) {
 		t.Errorf("state of a later format: got %v, want ErrVersion", err)
 	}

@@ -1,0 +1,79 @@
+package index
+
+import (
+	"errors"
+	"reflect"
+	"strings"
+	"testing"
+
+	"tandem/shard"
+)
+
+func TestCheckName(t *testing.T) {
+	longest := "attributes." + strings.Repeat("k", 128)
+
+	for _, name := range []string{"email", "group", "name", "created", "updated", "attributes.org", "attributes.name",
+		"attributes.größe", longest} {
+		if err := CheckName(name); err != nil {
+			t.Errorf("%q: %v", name, err)
+		}
+	}
+
+	for _, name := range []string{"", "id", "org", "Name", "attributes", "attributes.", "attributes.a.b", "attributes.a,b",
+		"attributes.a b", `attributes.a"`, `attributes.a\`, "attributes.\x01", "attributes.\xff", "email:unique",
+		"attributes.org:unique", longest + "k"} {
+		if err := CheckName(name); !errors.Is(err, shard.ErrIndexName) {
+			t.Errorf("%q: got %v, want ErrIndexName", name, err)
+		}
+	}
+}
+
+func TestParseList(t *testing.T) {
+	const eight = "attributes.a,attributes.b,attributes.c,attributes.d,attributes.e,created,name,updated"
+
+	for text, want := range map[string]List{
+		"":                                 {},
+		"group,email":                      {BuiltIn: both},
+		"name":                             {Fields: []string{"name"}},
+		"name, attributes.org ,name,group": {BuiltIn: shard.IndexBit(shard.GroupIndex), Fields: []string{"attributes.org", "name"}},
+		"attributes.a:unique,attributes.a": {Fields: []string{"attributes.a"}, Unique: []string{"attributes.a"}},
+		eight + ",name,email,group":        {BuiltIn: both, Fields: strings.Split(eight, ",")},
+	} {
+		if got, err := ParseList(text); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %+v, error %v; want %+v", text, got, err, want)
+		}
+	}
+
+	for text, want := range map[string]error{
+		"id":                    shard.ErrIndexName,
+		"name,":                 shard.ErrIndexName,
+		"name,attributes.a.b":   shard.ErrIndexName,
+		eight + ",attributes.f": ErrTooManyFields,
+	} {
+		if _, err := ParseList(text); !errors.Is(err, want) {
+			t.Errorf("%q: got %v, want %v", text, err, want)
+		}
+	}
+
+	if got, err := ParseList("name:unique"); err == nil {
+		t.Errorf("a unique name: got %+v, want an error", got)
+	}
+}
+
+// Other releases read this text from entries.
+func TestReplacedHasOnlyTheValuesThatChange(t *testing.T) {
+	fields := Fields{shard.NumIndexes: "name", "", "attributes.org", "attributes.tags", "updated"}
+	before := shard.Record{Name: "Ada", Attributes: `{"x":{"tags":1},"org":["a"]}`, Updated: 5}
+	after := shard.Record{Name: "Ada", Attributes: `{"org":["b"]}`, Updated: 6}
+
+	want := `{"name":[],"attributes.org":[["a"]],"attributes.tags":[],"updated":[5]}`
+	if got := Replaced(&fields, &before, &after, shard.Updated); got != want {
+		t.Errorf("an update: got %s, want %s", got, want)
+	}
+
+	// A user without a value has a record too, which a delete must remove.
+	want = `{"name":["Ada"],"attributes.org":[["a"]],"attributes.tags":[null],"updated":[5]}`
+	if got := Replaced(&fields, &before, &shard.Record{}, shard.Deleted); got != want {
+		t.Errorf("a delete: got %s, want %s", got, want)
+	}
+}
