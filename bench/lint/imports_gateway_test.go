@@ -2,7 +2,7 @@ package lint
 
 // gatewayBase is what the packages of the gateway's server may import.
 var gatewayBase = []string{"wire/...", "shard", "shard/admit", "shard/feed", "shard/attributes", "shard/search",
-	"shard/unique", "shard/spare", "internal/delays"}
+	"shard/unique", "shard/spare", "shard/index", "internal/delays"}
 
 var gatewayRows = map[string]row{
 	"gateway":           {imports: with(gatewayBase, "gateway/...", "cli")}, // "gateway import" and the like
@@ -12,7 +12,7 @@ var gatewayRows = map[string]row{
 	"gateway/admission": {imports: with(gatewayBase, "gateway/metrics", "gateway/router")},
 	"gateway/front":     {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
 	"gateway/router": {imports: []string{"wire", "wire/host", "wire/certs", "wire/peer", "shard", "shard/feed", "shard/unique",
-		"shard/search", "shard/admit", "gateway/api"}},
+		"shard/search", "shard/index", "shard/admit", "gateway/api"}},
 	"gateway/admin": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward",
 		"internal/shell")},
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/auth", "gateway/admission",
