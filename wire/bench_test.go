@@ -12,7 +12,7 @@ func hot() map[string]*Message {
 	batch := &Message{Kind: Append, Shard: 5, Epoch: 3, LSN: 123441, Applied: 123440}
 	for i := range uint64(16) {
 		batch.Entries = append(batch.Entries, Entry{RequestID{byte(i)}, Updated, r.ID, r.Name, r.Email, r.Group, 3,
-			123441 + i, 1790000000000, Before{}, "", r.Created, r.Updated})
+			123441 + i, 1790000000000, Before{}, "", r.Created, r.Updated, ""})
 	}
 	return map[string]*Message{
 		"get": {Kind: Get, ID: 70000, Shard: 5, Record: Record{ID: r.ID}},

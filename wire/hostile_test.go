@@ -141,19 +141,22 @@ func TestHostileBodies(t *testing.T) {
 			"byte 3: field at: expected at most 9223372036854775807"},
 		"start text": {"\x98\x15\x00\xa0\x05\x00\x00\x90\x90",
 			"byte 3: field start: expected an integer, found 0xa0"},
-		"odd history": {"\x99\x14\x00\x01\x01\x01\x91\x01\x90\x90\xce\x00\x00\x00\x00",
+		"odd history": {"\x9a\x14\x00\x01\x01\x01\x91\x01\x90\x90\x90\xce\x00\x00\x00\x00",
 			"byte 6: field history: expected pairs of epoch and lsn, found 1 elements"},
 		"raft text": {"\x94\x17\x00\xa1a\xce\x00\x00\x00\x00",
 			"byte 3: field data: expected a byte string, found 0xa1"},
 		"raft bytes of 4 GiB": {"\x94\x17\x00\xc6\xff\xff\xff\xff\xce\x00\x00\x00\x00",
 			"byte 3: expected a length of at most the 5 bytes left, found 4294967295"},
-		"views of three": {"\x96\x18\x00\x93\x01\x00\x01\x00\x90\xce\x00\x00\x00\x00",
+		"views of three": {"\x98\x18\x00\x93\x01\x00\x01\x00\x90\x00\x90\xce\x00\x00\x00\x00",
 			"byte 3: field views: expected groups of epoch, leader, backup and insync, found 3 elements"},
-		"insync a number": {"\x96\x18\x00\x94\x01\x00\x01\x01\x00\x90\xce\x00\x00\x00\x00",
+		"insync a number": {"\x98\x18\x00\x94\x01\x00\x01\x01\x00\x90\x00\x90\xce\x00\x00\x00\x00",
 			"byte 3: field views: insync: expected a boolean, found 0x01"},
-		"leader below zero": {"\x96\x18\x00\x94\x01\xff\x01\xc3\x00\x90\xce\x00\x00\x00\x00",
+		"leader below zero": {"\x98\x18\x00\x94\x01\xff\x01\xc3\x00\x90\x00\x90\xce\x00\x00\x00\x00",
 			"byte 3: field views: leader: expected an unsigned integer, found 0xff"},
-		"too many views": {"\x96\x18\x00\xdc\x10\x04" + strings.Repeat("\x01", 4100) + "\x00\x90\xce\x00\x00\x00\x00",
+		"too many indexes": {"\x98\x18\x00\x90\x00\x90\x00\xdc\x00\x21" + strings.Repeat("\xa0", 33) + "\xce\x00\x00\x00\x00",
+			"field indexed: expected 0 to 32 elements, found 33"},
+		"too many views": {"\x98\x18\x00\xdc\x10\x04" + strings.Repeat("\x01", 4100) +
+			"\x00\x90\x00\x90\xce\x00\x00\x00\x00",
 			"byte 3: field views: expected 0 to 4096 elements, found 4100"},
 		"position of old": {"\x95\x0d\x00\x01\x01\x01", "byte 0: expected 6 elements for kind 13, found 5"},
 		"no checksum": {"\x98\x0b\x01\x02\x05\xc2\x90\x90\x90",
@@ -246,19 +249,23 @@ func TestHostileListsOfNodes(t *testing.T) {
 // TestHostileWitnessFrames is TestHostileBodies for the frames witness, fetch and suffix.
 func TestHostileWitnessFrames(t *testing.T) {
 	const crc = "\xce\x00\x00\x00\x00"
-	witness := func(end string) string { return "\x9b\x1e\x00\x01\x05\x03\x04\x02" + end + "\x90" + crc }
-	suffix := func(end string) string { return "\x9d\x20\x00\x01\x07" + end + "\x90" + crc }
-	before := func(end string) string {
-		return "\x9b\x1e\x00\x01\x05\x03\x04\x02\xc2\x94\xc4\x10" + strings.Repeat("r", 16) +
-			"\x03" + emptyRecord + "\x00" + end + crc
+	witness := func(end string) string { return "\x9c\x1e\x00\x01\x05\x03\x04\x02" + end + "\x90\x90" + crc }
+	suffix := func(end string) string { return "\x9e\x20\x00\x01\x07" + end + "\x90\x90" + crc }
+	withEntry := func(befores, replaced string) string {
+		return "\x9c\x1e\x00\x01\x05\x03\x04\x02\xc2\x94\xc4\x10" + strings.Repeat("r", 16) +
+			"\x03" + emptyRecord + "\x00" + befores + replaced + crc
 	}
 	ones := func(n int) string { return "\xdc" + string([]byte{byte(n >> 8), byte(n)}) + strings.Repeat("\x01", n) }
 
 	for _, c := range []struct{ body, want string }{
-		{"\x9a" + witness("\xc2")[1:], "expected 11 elements for kind 30, found 10"},
-		{before("\x93\x01\x05\x05"), "field befores: entry: expected at most 0, found 1"},
-		{before("\x92\x00\x05"), "field befores: expected groups of entry, emailhash and group, found 2"},
-		{before(ones(6)), "field befores: expected 0 to 3 elements, found 6"},
+		{"\x9b" + witness("\xc2")[1:], "expected 12 elements for kind 30, found 11"},
+		{withEntry("\x90", "\x92\x01\xa0"), "field replaced: entry: expected at most 0, found 1"},
+		{withEntry("\x90", "\x92\x00\x05"), "field replaced: values: expected a string"},
+		{withEntry("\x90", "\x91\x00"), "field replaced: expected pairs of entry and values"},
+		{withEntry("\x90", ones(4)), "field replaced: expected 0 to 2 elements, found 4"},
+		{withEntry("\x93\x01\x05\x05", "\x90"), "field befores: entry: expected at most 0, found 1"},
+		{withEntry("\x92\x00\x05", "\x90"), "field befores: expected groups of entry, emailhash and group, found 2"},
+		{withEntry(ones(6), "\x90"), "field befores: expected 0 to 3 elements, found 6"},
 		{witness("\x01\x90"), "field more: expected a boolean, found 0x01"},
 		{witness("\xc2\xc0"), "field entries: expected an array, found 0xc0"},
 		{witness("\xc2" + ones(4*(maxEntries+1))), "field entries: expected 0 to 16384 elements, found 16388"},

@@ -31,7 +31,11 @@ func TestPreconditions(t *testing.T) {
 func samples() []*Message {
 	r := Record{"13AE742", "Ada", "ada@example.org", -7, 1, 42, `{"role":"admin"}`, 1780000000001, 1790000000123}
 	created := func(request RequestID, epoch, lsn uint64) Entry {
-		return Entry{request, Created, "a", "n", "e", 4, epoch, lsn, 1790000000123, Before{}, `{"k":1}`, 5, 1790000000123}
+		return Entry{request, Created, "a", "n", "e", 4, epoch, lsn, 1790000000123, Before{}, `{"k":1}`, 5, 1790000000123, ""}
+	}
+	replacing := func(e Entry) Entry {
+		e.Replaced = `{"name":["o"]}`
+		return e
 	}
 	g := Greeting{Least: Least, Most: Most, Cluster: "tandem", Role: "node", Name: "db-0", Build: "v1.0.0",
 		Incarnation: [16]byte{0xa1, 15: 0x0f}, Ring: 1 << 63, Shards: 24,
@@ -57,19 +61,20 @@ func samples() []*Message {
 		{Kind: Position, Shard: 1, Epoch: 2, LSN: 3, LastEpoch: 1},
 		{Kind: Append, Shard: 1, Epoch: 2, LSN: 3, Applied: 2,
 			Entries: []Entry{created(RequestID{5}, 2, 3),
-				{RequestID{6}, Deleted, "a", "", "", 0, 2, 4, -1, Before{true, 1 << 31, -4}, "", 0, 0}}},
+				{RequestID{6}, Deleted, "a", "", "", 0, 2, 4, -1, Before{true, 1 << 31, -4}, "", 0, 0, `{"attributes.k":[1]}`}}},
 		{Kind: Stored, Shard: 1, Epoch: 2, LSN: 3},
 		{Kind: Applied, Shard: 1, Epoch: 2, LSN: 3},
 		{Kind: StreamError, Shard: 1, Epoch: 2, Code: Disk, Text: "no space left on device"},
 		{Kind: SnapBegin, Shard: 1, Epoch: 2, LSN: 3},
 		{Kind: SnapData, Shard: 1, Epoch: 2, Records: []Record{r, {ID: "b", Epoch: 1, LSN: 2}}},
 		{Kind: SnapEnd, Shard: 1, Epoch: 2, LSN: 3, History: []LogPosition{{1, 1}, {2, 3}},
-			Entries: []Entry{created(RequestID{5}, 2, 3)}},
+			Entries: []Entry{replacing(created(RequestID{5}, 2, 3))}},
 		{Kind: LeasePing, Start: 5, At: 1 << 50, Lease: 100e6, State: IsUnhealthy | IsLeaving,
 			Claims: []Claim{{0, 1}, {23, 1 << 40}}, LastEntries: []LastEntry{{3, 7, 6, 1 << 33}}},
 		{Kind: LeasePong, At: 1 << 50, State: IsUnanswered, Claims: []Claim{{23, 1 << 40}}},
 		{Kind: Raft, Data: []byte{8, 1, 16, 2, 0xff}},
-		{Kind: Views, Views: []View{{1, 0, 1, true}, {7, 2, 1, false}}},
+		{Kind: Views, Views: []View{{1, 0, 1, true}, {7, 2, 1, false}}, IndexRevision: 3,
+			Indexed: []string{"attributes.org", "name"}},
 		{Kind: StoredPiece, Shard: 23, Epoch: 7},
 		{Kind: Ages, Shard: 1, Epoch: 2, Expiry: []uint64{7, 7, 1 << 33}},
 		{Kind: SnapSum, Shard: 1, Epoch: 2, Users: 1000, Checksum: 1<<63 + 5},
@@ -77,11 +82,11 @@ func samples() []*Message {
 		{Kind: Cluster, Revision: 300, Slots: nodes, Ring: []uint64{0, 3}, Targets: []Pair{{0, 3}, {3, 0}},
 			Learners: []Learner{{1, 3}}},
 		{Kind: Witness, Shard: 1, Epoch: 5, LSN: 3, LastEpoch: 4, Applied: 2, More: true,
-			Entries: []Entry{created(RequestID{5}, 5, 4)}},
+			Entries: []Entry{replacing(created(RequestID{5}, 5, 4))}},
 		{Kind: Fetch, Shard: 1, Epoch: 5, LSN: 3},
 		{Kind: Suffix, Shard: 1, Epoch: 7, Named: 5, Marker: 6, Base: 2, LSN: 1 << 33,
 			History: []LogPosition{{4, 2}, {5, 4}}, Expiry: []uint64{0, 3},
-			Entries: []Entry{created(RequestID{5}, 5, 4)}},
+			Entries: []Entry{replacing(created(RequestID{5}, 5, 4))}},
 		{Kind: Changes, ID: 9, Cursors: []Cursor{{1, FromPosition, LogPosition{4, 3}}, {2, FromOldest, LogPosition{}}}},
 		{Kind: Events, ID: 9, Text: "shard 2: no lease from db-1",
 			Runs:    []Run{{1, RunFound, LogPosition{4, 3}, LogPosition{5, 1 << 33}, 1}, {Shard: 2, State: RunUnavailable}},
@@ -95,7 +100,7 @@ func samples() []*Message {
 			Query: &Query{Text: "love", CreatedAfter: 1, CreatedBefore: 2, UpdatedAfter: 3,
 				Attributes: []struct{ Key, Text string }{{"role", "admin"}}},
 			Selection: &Selection{Terms: []Term{{Field: "group", Op: 2, Value: "7", Then: 1}}, Order: "name",
-				Descending: true, Above: []byte("a"), Below: []byte("b")}},
+				Descending: true, Above: []byte("a"), Below: []byte("b"), Index: "name"}},
 		{Kind: Hits, ID: 12, Shard: 2, More: true, After: []byte("m"), Records: []Record{r}},
 		{Kind: Private, Revision: 31, Text: "password totp"},
 		{Kind: CopyEnd, Shard: 1, Epoch: 2, LSN: 3, LastEpoch: 1},
@@ -113,6 +118,16 @@ func sentBy(version uint64, m Message) *Message {
 		}
 		for i := range m.Entries {
 			m.Entries[i].Attributes, m.Entries[i].Created, m.Entries[i].Updated = "", 0, 0
+		}
+	}
+	if version < FieldIndexes {
+		m.Indexed, m.IndexRevision = nil, 0
+		for i := range m.Entries {
+			m.Entries[i].Replaced = ""
+		}
+		if m.Selection != nil {
+			m.Selection = new(*m.Selection)
+			m.Selection.Index = ""
 		}
 	}
 	if version < Selections {
@@ -140,13 +155,15 @@ func plain(r Record) Record {
 	return r
 }
 
-// TestEarlierVersionsOmitAttributesAndTimes checks that the new fields leave no trace in a frame of a released version.
-func TestEarlierVersionsOmitAttributesAndTimes(t *testing.T) {
-	codec := NewCodec().As(Attributes - 1)
-	for _, m := range samples()[Ping:kindCount(codec.Version())] {
-		got, want := codec.AppendFrame(nil, m), codec.AppendFrame(nil, sentBy(codec.Version(), *m))
-		if !bytes.Equal(got, want) {
-			t.Errorf("kind %d: got % x, want % x", m.Kind, got, want)
+// TestEarlierVersionsOmitLaterFields checks that new fields leave no trace in a frame of a released version.
+func TestEarlierVersionsOmitLaterFields(t *testing.T) {
+	for version := uint64(Least); version < Most; version++ {
+		codec := NewCodec().As(version)
+		for _, m := range samples()[Ping:kindCount(version)] {
+			got, want := codec.AppendFrame(nil, m), codec.AppendFrame(nil, sentBy(version, *m))
+			if !bytes.Equal(got, want) {
+				t.Errorf("kind %d in version %d: got % x, want % x", m.Kind, version, got, want)
+			}
 		}
 	}
 }
