@@ -279,9 +279,9 @@
 //	                        delete; [] while the cluster has no index. entry is the write's position in entries, from
 //	                        0. emailhash is the low 32 bits of the xxhash64 of the email in ASCII lower case. The value
 //	                        0 is reserved for an empty email, so a hash of 0 is sent as 1
-//	replaced                since version 9: [entry values …], likewise for the other indexes that the leader knew. values
-//	                        is a JSON object as a string, such as {"attributes.org":["acme"],"name":[]}. Each array has
-//	                        the old value, or null for none. It is empty if an update leaves the field as it is
+//	replaced                since version 9: [entry values …], likewise for the other indexes that the leader knew.
+//	                        values is a JSON object as a string, such as {"attributes.org":["acme"],"name":[]}. Each
+//	                        array has the old value, or null for none. It is empty if an update keeps the value
 //	indexed indexrevision   since version 9: [name name …], the cluster's indexes other than email and group; and an
 //	                        unsigned integer that increases with each change of an index
 //	index                   since version 9: a field as in a term, whose index must serve the search, or "" for a scan.

@@ -99,7 +99,9 @@ func Check(c Config) ([]proc.Member, int, error) {
 		return nil, 0, fmt.Errorf("%w: %w", proc.ErrSettings, err)
 	}
 
-	if _, err = index.ParseList(c.Indexes); err != nil {
+	fields, otherIndexes := index.SplitList(c.Indexes)
+	_, _, err = shard.ParseIndexList(otherIndexes)
+	if err = cmp.Or(index.CheckNames(fields), err); err != nil {
 		return nil, 0, fmt.Errorf("%w: --indexes: %w", proc.ErrSettings, err)
 	}
 
@@ -289,16 +291,17 @@ func Shared(c Config) map[string]string {
 
 // FirstIndexes returns --indexes in a form that is the same for equal values.
 func FirstIndexes(c Config) string {
-	list, _ := index.ParseList(c.Indexes) // Check has rejected an invalid value
+	fields, rest := index.SplitList(c.Indexes)
+	set, unique, _ := shard.ParseIndexList(rest) // Check has rejected an invalid value
 
 	var names []string
 	for i := range shard.NumIndexes {
-		if shard.HasIndex(list.BuiltIn, i) {
+		if shard.HasIndex(set, i) {
 			names = append(names, shard.IndexNames[i])
 		}
 	}
-	names = append(names, list.Fields...)
-	for _, field := range list.Unique {
+	names = append(names, fields...)
+	for _, field := range unique {
 		names = append(names, field+shard.UniqueSuffix)
 	}
 	return strings.Join(names, ",")

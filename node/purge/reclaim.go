@@ -1,7 +1,6 @@
 package purge
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -104,9 +103,14 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 					pausedUntil += shard.CatchUpPause(compactedBytes(info, firstRetained(node.Retention, &r.events)))
 				}
 			}
+			var found findings
 			if err == nil && settled {
+				found, err = inspectGarbage(node, r, info)
+			}
+			if err == nil && settled {
+				records := index.Derive(&info.Indexes.Built, node.Layout, found.sampled, nil)
 				var took time.Duration
-				took, err = reclaim(node, r, info)
+				took, err = compactIfDue(node, r, info, found, records)
 				time.Sleep(took / 2)
 			}
 
@@ -192,9 +196,18 @@ func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled
 	return true, nil
 }
 
-// reclaim compacts a replica if it has enough deleted or overwritten data, and returns how long the compaction took. It
-// fails with store.ErrStore or store.ErrFull.
-func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Duration, error) {
+// findings is what a check has found of a replica's deleted or overwritten data.
+type findings struct {
+	garbage shard.Garbage
+	action  shard.ReclaimAction
+
+	// For shard.SampleShard.
+	sample  shard.Sample
+	sampled []shard.Record
+}
+
+// inspectGarbage estimates a replica's garbage, and samples its users if the counts are inconclusive.
+func inspectGarbage(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (found findings, err error) {
 	db := info.DB
 	s := info.State.Shard
 
@@ -211,37 +224,52 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	indexes := index.InUse(info.Indexes.Progress)
 	garbage, err := store.GarbageOf(db, s, info.Users*uint64(1+indexes)+info.Reserved)
 	if err != nil {
-		return 0, err
+		return found, err
 	}
 
 	superseded := shard.Superseded(info.State.Log.Applied, info.Users+info.Reserved)
 	r.overwriting, garbage.Overwrites = shard.SettledOverwrites(r.overwriting, superseded, garbage.Bytes, host.Clock())
 
-	first := firstRetained(node.Retention, &r.events)
 	if node.Retention.For > 0 {
-		space, err := store.EventSpaceOf(db, s, first)
+		space, err := store.EventSpaceOf(db, s, firstRetained(node.Retention, &r.events))
 		if err != nil {
-			return 0, err
+			return found, err
 		}
 		garbage = shard.WithoutEvents(garbage, space)
 	}
 	garbage = shard.WithoutSuffix(garbage, &suffix)
 	garbage.Refilled = garbage.Refilled || r.refilled
 
-	var action shard.ReclaimAction
-	r.decision, action = shard.NextReclaim(r.decision, garbage, node.Layout.Shards, host.Clock())
+	found.garbage = garbage
+	r.decision, found.action = shard.NextReclaim(r.decision, garbage, node.Layout.Shards, host.Clock())
+	if r.pace.compact {
+		found.action = shard.CompactShard
+	}
+	if found.action == shard.SampleShard {
+		found.sample, found.sampled, err = store.SampleShard(db, s)
+	}
+
+	return found, err
+}
+
+// compactIfDue compacts a replica if it has enough garbage, and returns how long that took. records are the index
+// records of the sampled users. It fails with store.ErrStore or store.ErrFull.
+func compactIfDue(node *bus.Node, r *reclaimState, info bus.ReplicaInfo, found findings, records []index.Change) (
+	time.Duration, error) {
+	db := info.DB
+	s := info.State.Shard
+	garbage := found.garbage
 
 	buckets := shard.AllBuckets()
-	due := action == shard.CompactShard || r.pace.compact
+	due := found.action == shard.CompactShard
 	var unexplained uint64
-	if !due && action == shard.SampleShard {
-		sample, sampled, err := store.SampleShard(db, s)
-		sample = store.WithIndexRecords(sample, indexes, index.Derive(&info.Indexes.Built, node.Layout, sampled, nil))
-		size, sizeErr := store.ReservationBytes(db, s, info.Reserved)
-		if err := errors.Join(err, sizeErr); err != nil {
+	if found.action == shard.SampleShard {
+		size, err := store.ReservationBytes(db, s, info.Reserved)
+		if err != nil {
 			return 0, err
 		}
 
+		sample := store.WithIndexRecords(found.sample, index.InUse(info.Indexes.Progress), records)
 		users := shard.WithoutReservations(garbage, info.Reserved, size)
 		unexplained = shard.Unexplained(users, sample)
 		due = shard.ReclaimAtRest(users, sample, r.pace.load, r.bias)
@@ -257,7 +285,7 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	r.pace.compact = false
 
 	before := store.TablesOf(db, s)
-	space, err := store.EventSpaceOf(db, s, first)
+	space, err := store.EventSpaceOf(db, s, firstRetained(node.Retention, &r.events))
 	if err == nil {
 		err = store.CheckCompactionSpace(db, shard.RoomWithEvents(garbage, space))
 	}
@@ -284,7 +312,7 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	}
 
 	if buckets == shard.AllBuckets() {
-		r.overwriting.Compacted = superseded
+		r.overwriting.Compacted = shard.Superseded(info.State.Log.Applied, info.Users+info.Reserved)
 		left, _ := store.GarbageOf(db, s, 0) // an error leaves no bias
 		freed := r.overwriting.Bytes - min(r.overwriting.Bytes, left.Bytes)
 		r.bias = unexplained - min(unexplained, freed)

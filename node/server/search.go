@@ -68,7 +68,10 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 			matcher := search.NewMatcher(q)
 			hits, err = walk.SearchIndex(node.Layout, walk.IndexSearch{Scan: scanned.Scan, Slot: slot, Query: q,
 				Matcher: matcher, Ranges: search.Ranges(matcher, q.Index), After: m.After, Limit: int(m.Limit)})
-		} else if _, cursor, err = walk.StartPage(node.Layout, &scanned, m); err == nil {
+		} else {
+			_, cursor, err = walk.StartPage(node.Layout, &scanned, m)
+		}
+		if q.Index == "" && err == nil {
 			hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime), true)
 			if errors.Is(err, shard.ErrScan) || errors.Is(err, store.ErrValue) {
 				hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime/2), false)

@@ -31,9 +31,9 @@ func slotPrefix(i shard.Index) byte { return emailPrefix + 2*byte(i) }
 // emailPrefixSize is the length of the prefix that the records of one email share.
 const emailPrefixSize = 1 + 4
 
-// MetaIndexes is the key of a shard's index.Built. The value is the progress of the email and group indexes, as varints.
-// If there are field indexes, each further slot follows with its progress and its name, which has a length prefix. The
-// key is absent if the shard never had an index.
+// MetaIndexes is the key of a shard's index.Built. The value is the progress of the email and group indexes, as
+// varints. If there are field indexes, each further slot follows with its progress and its name, which has a length
+// prefix. The key is absent if the shard never had an index.
 const MetaIndexes = "mi"
 
 // ErrIndex reports an index that disagrees with its shard's users. The users are intact, so the index can be rebuilt

@@ -10,8 +10,8 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// maxManifestBytes returns the size at which RocksDB starts a new manifest. By default it would grow with every flush to
-// 1 GiB. Each new one lists all table files.
+// maxManifestBytes returns the size at which RocksDB starts a new manifest. By default it would grow with every flush
+// to 1 GiB. Each new one lists all table files.
 func maxManifestBytes(shards int) int { return max(shards, 32) << 12 }
 
 // RenewManifest makes RocksDB replace its manifest. That file keeps the first and last key of table files that are long

@@ -43,9 +43,9 @@ type IndexSearch struct {
 
 // candidate is a user whom an index proposes.
 type candidate struct {
-	key    []byte
-	place  []byte // in the response: the user's rank, or else its key
-	proven bool   // see search.Proves
+	key   []byte
+	place []byte // in the response: the user's rank, or else its key
+	value string // the index value under which it was found
 }
 
 // SearchIndex is like SearchPage, but examines only the users whom an index proposes (rule R109). If the query is
@@ -78,12 +78,12 @@ func SearchIndex(l shard.Layout, s IndexSearch) (wire.Message, error) {
 		}
 
 		for n, c := range sortCandidates(candidates) {
-			if c.proven {
-				hits.Users++
-				continue
-			}
 			if n%yieldAfter == yieldAfter-1 {
 				runtime.Gosched()
+			}
+			if q.Count && search.Proves(s.Matcher, q.Index, c.value) {
+				hits.Users++
+				continue
 			}
 
 			user, err := readCandidate(s.Scan, c.key)
@@ -129,7 +129,7 @@ func readCandidates(s *IndexSearch, start []byte, batch int) (found []candidate,
 	q := s.Query
 	isRanked := search.IsRanked(q)
 	backward := isRanked && q.Descending
-	value, proven := "", false
+	value := ""
 
 	for ; len(s.Ranges) > 0; s.Ranges = withoutFirst(s.Ranges, backward) {
 		r := &s.Ranges[0]
@@ -145,12 +145,15 @@ func readCandidates(s *IndexSearch, start []byte, batch int) (found []candidate,
 			enough = len(found) + s.Limit + maxWasted
 		}
 
-		w := store.WalkIndex(s.Scan, s.Slot, *r, backward)
+		w := store.WalkIndex(s.Scan, s.Slot, firstOf(*r, backward), backward)
 		for len(found) < enough && store.Advance(&w) {
-			next, key, inRange := store.SplitIndexRecord(w.Key, s.Slot, *r)
-			if !inRange {
+			record, inIndex := store.IndexRecord(w.Key, s.Slot)
+			if !inIndex || string(record) < r.From || string(record) >= r.To {
 				break
 			}
+
+			next := record[:search.IndexValueLen(record)]
+			key := store.UserKeyOf(record, next)
 			id, isUser := shard.KeyID(key)
 			if !isUser {
 				return nil, fmt.Errorf("%w: a record is malformed", store.ErrIndex)
@@ -162,7 +165,6 @@ func readCandidates(s *IndexSearch, start []byte, batch int) (found []candidate,
 					*r = remainder(*r, value, backward)
 					return found, nil
 				}
-				proven = q.Count && search.Proves(s.Matcher, q.Index, value)
 			}
 
 			s.records++
@@ -173,7 +175,7 @@ func readCandidates(s *IndexSearch, start []byte, batch int) (found []candidate,
 				runtime.Gosched()
 			}
 
-			c := candidate{key: key, place: key, proven: proven}
+			c := candidate{key: key, place: key, value: value}
 			if isRanked {
 				c.place = search.IndexRank(value, id, q.Descending)
 			}
@@ -188,6 +190,15 @@ func readCandidates(s *IndexSearch, start []byte, batch int) (found []candidate,
 	}
 
 	return found, nil
+}
+
+// firstOf returns where the walk over a range starts. No record equals its To.
+func firstOf(r search.Range, backward bool) string {
+	if backward {
+		return r.To
+	}
+
+	return r.From
 }
 
 // withoutFirst removes the range that is read first.

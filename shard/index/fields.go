@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -85,18 +86,43 @@ var ErrTooManyFields = errors.New("a cluster can have at most 8 indexes besides 
 func IsField(name string) bool { return !slices.Contains(shard.IndexNames[:], name) }
 
 // CheckName returns a shard.ErrIndexName unless an index can have a name.
-func CheckName(name string) error {
-	switch {
-	case !IsField(name), name == "name", name == "created", name == "updated":
-		return nil
-	case !strings.HasPrefix(name, shard.AttributePrefix), strings.HasSuffix(name, shard.UniqueSuffix):
-		return fmt.Errorf("%w %q: expected email, group, name, created, updated or attributes.KEY", shard.ErrIndexName, name)
-	case shard.CheckField(name) != nil:
-		return fmt.Errorf(`%w %q: expected the key of a top-level attribute, of 1 to 128 bytes, without white space `+
-			`or any of . , + / " \`, shard.ErrIndexName, name)
+func CheckName(name string) error { return CheckNames([]string{name}) }
+
+// CheckNames is like CheckName, and returns ErrTooManyFields for more than MaxFields names.
+func CheckNames(names []string) error {
+	for _, name := range names {
+		switch {
+		case !IsField(name), name == "name", name == "created", name == "updated":
+		case !strings.HasPrefix(name, shard.AttributePrefix), strings.HasSuffix(name, shard.UniqueSuffix):
+			return fmt.Errorf("%w %q: expected email, group, name, created, updated or attributes.KEY; a unique "+
+				"constraint is email:unique or attributes.KEY:unique in --indexes, and --unique elsewhere",
+				shard.ErrIndexName, name)
+		case shard.CheckField(name) != nil:
+			return fmt.Errorf(`%w %q: expected the key of a top-level attribute, of 1 to 128 bytes, without white space `+
+				`or any of . , + / " \`, shard.ErrIndexName, name)
+		}
+	}
+	if len(names) > MaxFields {
+		return fmt.Errorf("%w, found %d", ErrTooManyFields, len(names))
 	}
 
 	return nil
+}
+
+// SplitList takes the field indexes out of a value of --indexes, and sorts them. shard.ParseIndexList reads the rest.
+func SplitList(text string) (fields []string, rest string) {
+	var others []string
+	for name := range strings.SplitSeq(text, ",") {
+		name = strings.TrimSpace(name)
+		if text != "" && IsField(name) && !strings.HasSuffix(name, shard.UniqueSuffix) {
+			fields = append(fields, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	slices.Sort(fields)
+
+	return slices.Compact(fields), strings.Join(others, ",")
 }
 
 // List is a value of --indexes.
@@ -105,30 +131,15 @@ type List struct {
 	Fields, Unique []string // sorted
 }
 
-// ParseList is like shard.ParseIndexList, but also accepts the names of field indexes.
-func ParseList(text string) (list List, err error) {
-	var others []string
-	for name := range strings.SplitSeq(text, ",") {
-		name = strings.TrimSpace(name)
-		if text == "" || !IsField(name) || strings.HasSuffix(name, shard.UniqueSuffix) {
-			others = append(others, name)
-			continue
-		}
-
-		if err := CheckName(name); err != nil {
-			return List{}, fmt.Errorf("%w; or email:unique or attributes.KEY:unique (with options: email%s%s:unique)", err,
-				shard.IgnoreCase, shard.PerGroup)
-		}
-		list.Fields = append(list.Fields, name)
+// ParseList parses and checks a value of --indexes.
+func ParseList(text string) (List, error) {
+	fields, rest := SplitList(text)
+	builtIn, unique, err := shard.ParseIndexList(rest)
+	if err = cmp.Or(CheckNames(fields), err); err != nil {
+		return List{}, err
 	}
 
-	slices.Sort(list.Fields)
-	if list.Fields = slices.Compact(list.Fields); len(list.Fields) > MaxFields {
-		return List{}, fmt.Errorf("%w, found %d", ErrTooManyFields, len(list.Fields))
-	}
-	list.BuiltIn, list.Unique, err = shard.ParseIndexList(strings.Join(others, ","))
-
-	return list, err
+	return List{BuiltIn: builtIn, Fields: fields, Unique: unique}, nil
 }
 
 // TermField returns the field of an index as a search.Term spells it.

@@ -22,7 +22,7 @@ const (
 	byValue
 )
 
-// maxLooseSeparators limits the spaces and pluses in a HasLooseText term that uses an index. Each doubles the spellings.
+// maxLooseSeparators limits the spaces and pluses of a HasLooseText that uses an index. Each doubles the spellings.
 const maxLooseSeparators = 3
 
 // ChooseIndex returns the one among some indexed fields that promises to serve a query best, or "" if none helps.
@@ -79,8 +79,8 @@ func accessOf(t *Term, field string) access {
 	return byScan
 }
 
-// Range is the records of an index from From up to, but excluding, To. A record is an index value and a user's position.
-// In a list, ranges ascend and do not overlap.
+// Range is the records of an index from From up to, but excluding, To. A record is an index value and a user's
+// position. In a list, ranges ascend and do not overlap.
 type Range struct{ From, To string }
 
 // lastPosition follows every user's position.
@@ -181,7 +181,7 @@ const FirstUnranked = "\xff"
 // InBounds narrows the ranges of the field by which a query is ordered to its bounds.
 //
 // The users without a value to order by come last, and all their records must be read to find the first. So the result
-// has either these users, once q.Above has reached FirstUnranked, or the others. more says that these are still to come.
+// has them only once q.Above has reached FirstUnranked. Until then, more says whether any can follow.
 func InBounds(ranges []Range, q *Query) (narrowed []Range, more bool) {
 	if string(q.Above) >= FirstUnranked {
 		return intersect(ranges, unranked), false
@@ -210,7 +210,8 @@ func InBounds(ranges []Range, q *Query) (narrowed []Range, more bool) {
 // intersect returns the parts of ranges that are within bounds.
 func intersect(ranges []Range, bounds Range) (common []Range) {
 	for _, r := range ranges {
-		if r = (Range{max(r.From, bounds.From), min(r.To, bounds.To)}); r.From < r.To {
+		r.From, r.To = max(r.From, bounds.From), min(r.To, bounds.To)
+		if r.From < r.To {
 			common = append(common, r)
 		}
 	}

@@ -32,7 +32,9 @@ func IndexEntry(revision uint64, i shard.Index, enable bool) []byte {
 
 // FieldIndexEntry is like IndexEntry, for the field index with a valid name.
 func FieldIndexEntry(revision uint64, name string, enable bool) []byte {
-	return packNumbers(appendText(entryNumbers(EntryFieldIndex, revision, numberOf(enable)), name))
+	numbers := entryNumbers(EntryFieldIndex, revision, numberOf(enable))
+
+	return packNumbers(appendText(numbers, name))
 }
 
 func numberOf(condition bool) uint64 {
@@ -111,9 +113,12 @@ func PendingIndexes(state *State, first shard.IndexSet) shard.IndexSet {
 // hasDroppedIndex reports whether an operator may have dropped one of the first indexes, which must not come back.
 // IndexRevision counts all changes, so after a drop it never again equals the number of enabled indexes.
 func hasDroppedIndex(state *State) bool {
-	enabled := index.Enable(state.Indexes, state.IndexedFields)
+	enabled := uint64(bits.OnesCount8(uint8(state.Indexes)))
+	for _, name := range state.IndexedFields {
+		enabled += numberOf(name != "")
+	}
 
-	return state.IndexRevision != uint64(bits.OnesCount16(uint16(enabled.Set)))
+	return state.IndexRevision != enabled
 }
 
 // enableFirstIndexes makes a founder propose Service.FirstIndexes and then Service.FirstFields, one at a time. If a
@@ -126,7 +131,7 @@ func enableFirstIndexes(c Service, now int64) Service {
 	}
 
 	missing := c.FirstIndexes &^ state.Indexes
-	field := slices.IndexFunc(c.FirstFields, func(name string) bool { return !slices.Contains(state.IndexedFields[:], name) })
+	field := slices.IndexFunc(c.FirstFields, func(name string) bool { return !HasIndex(state, name) })
 
 	switch {
 	case missing != 0 && state.Version >= shard.IndexesSince:
