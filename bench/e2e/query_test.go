@@ -261,6 +261,7 @@ func TestQueriesAgreeWithSQLite(t *testing.T) {
 	during("without indexes", len(queries), func() {})
 	during("indexing", 0, func() {
 		for path, filter := range map[string]string{"indexes/email": "email=a", "indexes/group": "group=1",
+			"indexes/attributes.a": "attributes.a:1", "indexes/name": "name=a", "indexes/created": "created>2020-01-01",
 			"unique/attributes.nick": "attributes.nick=a", "unique/attributes.seat+per-group": "attributes.seat=a+group=1"} {
 			c.must(200, "PUT", "/admin/"+path, "")
 			source := map[bool]string{true: "unique", false: "index"}[strings.HasPrefix(path, "unique")]

@@ -20,6 +20,9 @@ func TestStepsOfAQuery(t *testing.T) {
 	for i := range maxLookupUsers + 1 {
 		r.store.Put(wire.Record{ID: strconv.Itoa(i), Email: "many", Group: 7})
 	}
+	set := *r.router.Views.Load()
+	set.Indexed = Indexed{Revision: 1, Names: []string{"name", "updated"}} // which no replica has built yet
+	r.router.Views.Store(&set)
 	costs := map[Cost]string{CostRead: "read", CostLookup: "lookup", CostList: "list", CostPage: "page", CostScan: "scan"}
 	steps := map[Step]string{StepLookup: "Do", stepList: "readList", stepScan: "readScan"}
 
@@ -27,14 +30,17 @@ func TestStepsOfAQuery(t *testing.T) {
 		steps         string
 		counts, users int
 	}{
-		"":                      {"list page readList", 1, 10},
-		"filter=id=ada":         {"read Do", 0, 1},
-		"email=one":             {"lookup readList", 1, 1},
-		"email=many":            {"lookup readList page readList", 1, 9},
-		"q=many":                {"list page readScan", 1, 9},
-		"order_by=id":           {"scan readScan", 1, 10},
-		"email=one&order_by=id": {"list page readScan", 1, 1},
-		"filter=group=7":        {"list page readList scan readScan", 2, 9}, // without its index
+		"":                                {"list page readList", 1, 10},
+		"filter=id=ada":                   {"read Do", 0, 1},
+		"email=one":                       {"lookup readList", 1, 1},
+		"email=many":                      {"lookup readList page readList", 1, 9},
+		"q=many":                          {"list page readScan", 1, 9},
+		"order_by=id":                     {"scan readScan", 1, 10},
+		"email=one&order_by=id":           {"list page readScan", 1, 1},
+		"filter=group=7":                  {"list page readList scan readScan", 2, 9}, // without its index
+		"email=one&q=one":                 {"list page readScan", 1, 1},
+		"order_by=name":                   {"list page readScan scan readScan", 2, 10},
+		`filter=name=""&order_by=updated`: {"list page readScan readScan scan readScan", 3, 10},
 	} {
 		values, _ := url.ParseQuery(text)
 		q, _ := api.ParseListQuery(values)

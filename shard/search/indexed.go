@@ -115,7 +115,7 @@ func Proves(m *Matcher, field, value string) bool {
 		advance := s.Else
 
 		switch {
-		case s.Field != field, s.caseless, s.operator.test == nil:
+		case s.Field != field, s.caseless, s.Op == Present, s.operator.test == nil:
 			return false
 		case s.operator.members && bytes.Equal(key, s.key):
 			advance = s.Then

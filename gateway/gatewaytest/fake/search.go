@@ -10,6 +10,10 @@ import (
 
 // search responds to a search frame. It examines at most MaxPage users, as a node does that runs out of time.
 func (s *Store) search(m *wire.Message) *wire.Message {
+	if m.Selection != nil && m.Selection.Index != "" {
+		return &wire.Message{Kind: wire.Error, Code: wire.Backfilling, Text: "the fake has no field indexes"}
+	}
+
 	page := s.page(&wire.Message{Kind: wire.List, Shard: m.Shard, After: m.After, Limit: uint64(s.MaxPage)})
 	filter := shard.Filter{Fields: m.Fields, Email: m.Record.Email, Group: m.Record.Group}
 	simple := search.Query{Terms: search.Compile(filter, (*search.Parameters)(m.Query), nil)}

@@ -1,0 +1,96 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/api"
+)
+
+var nextLink = regexp.MustCompile(`<([^>]*)>; rel="next"`)
+
+// sourcedPage returns the ids of a page, what served it, and the query of the next page.
+func (c *testCluster) sourcedPage(query string) (ids []string, source, next string) {
+	c.t.Helper()
+	got := c.must(200, "GET", "/api/user"+query, "")
+
+	var users []api.User
+	succeed(c.t, json.Unmarshal([]byte(got.body), &users))
+	for _, u := range users {
+		ids = append(ids, u.ID)
+	}
+	if link := nextLink.FindStringSubmatch(got.header.Get("Link")); link != nil {
+		next = link[1]
+	}
+
+	return ids, got.header.Get(api.SourceHeader), next
+}
+
+// awaitSource waits until the count of a query, which asks every shard, has a source.
+func (c *testCluster) awaitSource(query, source string) {
+	c.t.Helper()
+	for began := time.Now(); c.must(200, "GET", "/api/user/count"+query, "").header.Get(api.SourceHeader) != source; {
+		time.Sleep(20 * time.Millisecond)
+		if time.Since(began) > time.Minute {
+			c.t.Fatalf("%s does not get the source %s", query, source)
+		}
+	}
+}
+
+func TestCursorsSurviveAnIndex(t *testing.T) {
+	t.Parallel()
+	plan := planWithoutFailover(t, 3)
+	plan.Shards = 4
+	c := startPlan(t, plan)
+
+	// A third of the users have no value to order by, and the others tie.
+	var lines strings.Builder
+	for i := range 90 {
+		org := []string{fmt.Sprint(i % 7), `"a b"`, `[3,"a b"]`}[i%3]
+		fmt.Fprintf(&lines, `{"op":"create","user":{"id":"u%d","name":"","email":"","group":%d,"attributes":{"org":%s}}}`+"\n",
+			i, i%2, org)
+	}
+	c.must(200, "POST", "/api/user/batch", lines.String(), "Content-Type", api.NDJSON)
+
+	queries := []string{"order_by=attributes.org", "order_by=attributes.org+desc&filter=group=1", "attributes.org=a+b",
+		"filter=" + url.QueryEscape("attributes.org:3"), "filter=" + url.QueryEscape("attributes.org>1") + "&order_by=id"}
+	want, got := make([][]string, len(queries)), make([][]string, len(queries))
+	next := make([]string, len(queries))
+	for i, query := range queries {
+		want[i], _, _ = c.sourcedPage("?limit=1000&" + query)
+		next[i] = "?limit=4&" + query
+	}
+
+	// Each phase but the last reads two pages of every query.
+	for phase, step := range []struct{ method, source string }{{"", "scan"}, {"PUT", "index"}, {"DELETE", "scan"}, {"PUT", "index"}} {
+		if step.method != "" {
+			c.must(200, step.method, "/admin/indexes/attributes.org", "")
+			c.awaitSource("?attributes.org=3", step.source)
+		}
+
+		for i := range queries {
+			for pages := 0; next[i] != "" && (pages < 2 || phase == 3); pages++ {
+				ids, source, following := c.sourcedPage(next[i])
+				if source != step.source {
+					t.Errorf("phase %d, %s: got the source %s, want %s", phase, next[i], source, step.source)
+				}
+				got[i], next[i] = append(got[i], ids...), following
+			}
+		}
+	}
+
+	for i, query := range queries {
+		if len(want[i]) < 20 {
+			t.Errorf("%s selects only %d users", query, len(want[i]))
+		}
+		if !slices.Equal(got[i], want[i]) {
+			t.Errorf("%s: got %v, want %v", query, got[i], want[i])
+		}
+	}
+}
