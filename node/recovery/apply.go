@@ -12,6 +12,7 @@ import (
 
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/views"
 )
 
@@ -37,7 +38,14 @@ func Resume(dir string) error {
 // that Apply makes to user data is to append a witness's writes to a replica's log.
 func Apply(p Plan, now time.Time) error {
 	entries := savedState(p)
-	indexed := slices.ContainsFunc(p.Known, func(s views.State) bool { return s.IndexRevision > 0 })
+	format := store.Format // the oldest whose releases can read the new Raft state
+	for _, known := range p.Known {
+		if known.IndexedFields != (index.Fields{}) {
+			format = store.FieldIndexFormat
+		} else if known.IndexRevision > 0 {
+			format = max(format, store.ExtendedFormat)
+		}
+	}
 	stores := slices.DeleteFunc(slices.Clone(p.Stores), func(f Found) bool { return f.Dir == "" })
 
 	for _, f := range stores {
@@ -64,7 +72,7 @@ func Apply(p Plan, now time.Time) error {
 		if err := store.FinishSwap(f.Dir, swap); err != nil {
 			return err
 		}
-		if err := rewrite(f, entries, p.Topology.Revision > 0, indexed); err != nil {
+		if err := rewrite(f, entries, p.Topology.Revision > 0, format); err != nil {
 			return fmt.Errorf("%s: %w", f.Dir, err)
 		}
 	}
@@ -91,7 +99,7 @@ func savedState(p Plan) []views.SavedEntry {
 // rewrite gives the current store of a directory a new Raft state, and marks the replicas that failed verification as
 // corrupt, so that they are rebuilt. Like a starting node, it also increments the store's start number and begins a new
 // WAL.
-func rewrite(f Found, entries []views.SavedEntry, resized, indexed bool) error {
+func rewrite(f Found, entries []views.SavedEntry, resized bool, format int) error {
 	o, err := open(f.Dir, false)
 	if err != nil {
 		return err
@@ -105,11 +113,12 @@ func rewrite(f Found, entries []views.SavedEntry, resized, indexed bool) error {
 
 	// This directory may have been copied before a change of the nodes, or an index, that the new Raft state includes.
 	// Update the store's identity as a running node would have done.
-	switch {
-	case resized:
-		_, err = store.AssignSlot(o.DB, o.Identity, o.node)
-	case indexed:
-		_, err = store.Extend(o.DB, o.Identity, store.ExtendedFormat)
+	identity := o.Identity
+	if resized {
+		identity, err = store.AssignSlot(o.DB, identity, o.node)
+	}
+	if err == nil && identity.Format < format {
+		_, err = store.Extend(o.DB, identity, format)
 	}
 	if err != nil {
 		return err

@@ -102,7 +102,10 @@ func checkPartHeader(header []byte) (int, error) {
 	size := partHeaderSize + headerEntrySize(header[0])*count
 	for i := 0; header[0] == replacedHeaderVersion && i < count && size <= len(header); i++ {
 		length, n := binary.Uvarint(header[size:])
-		size += max(n, 1) + int(min(length, uint64(len(header))))
+		if n <= 0 || length > uint64(len(header)) {
+			return 0, fmt.Errorf("%w: a shard's header in the batch has malformed old values", ErrBatch)
+		}
+		size += n + int(length)
 	}
 	if len(header) != size {
 		return 0, fmt.Errorf("%w: a shard's header in the batch has %d bytes, the wrong size for its %d entries",
