@@ -116,6 +116,9 @@ func (w *simWorld) client(number, count int) {
 	if w.hasAttributes() {
 		drawAttributes(&op.change, number, count)
 	}
+	if w.hasFields() {
+		w.drawFields(&op.change)
+	}
 	if w.hasUnique() {
 		w.drawUnique(op)
 	}

@@ -10,34 +10,35 @@ import (
 
 // simIndexes is what a shard's column family has of its indexes.
 type simIndexes struct {
-	progress index.Progress
-	records  map[indexRecord]bool
-	counts   map[int64]int // users by group, without zeros; a change that is applied twice makes it wrong
+	built   index.Built
+	records map[indexRecord]bool
+	counts  map[int64]int // users by group, without zeros; a change that is applied twice makes it wrong
 }
 
-// indexRecord is the key of an index record. value is an email's hash or a group.
+// indexRecord is the key of an index record.
 type indexRecord struct {
 	index shard.Index
-	value int64
+	value int64  // an email's hash or a group
+	text  string // in a field index: an index value
 	id    string
 }
 
 // indexWrite is the change that a simPart makes to the indexes. The fields are applied in order.
 type indexWrite struct {
-	task     bool // the part stores an index task's result and no write; its effect carries only an LSN
-	cleared  shard.IndexSet
-	changes  []index.Change
-	progress *index.Progress // nil if it is unchanged
+	task    bool // the part stores an index task's result and no write; its effect carries only an LSN
+	cleared index.Set
+	changes []index.Change
+	built   *index.Built // nil if it is unchanged
 }
 
 func (p *simPart) isIndexTask() bool { return p.index != nil && p.index.task }
 
 func (x simIndexes) clone() simIndexes {
-	return simIndexes{x.progress, maps.Clone(x.records), maps.Clone(x.counts)}
+	return simIndexes{x.built, maps.Clone(x.records), maps.Clone(x.counts)}
 }
 
 func (x simIndexes) equal(y simIndexes) bool {
-	return x.progress == y.progress && maps.Equal(x.records, y.records) && maps.Equal(x.counts, y.counts)
+	return x.built == y.built && maps.Equal(x.records, y.records) && maps.Equal(x.counts, y.counts)
 }
 
 // take applies a write, which may be nil.
@@ -49,13 +50,18 @@ func (x *simIndexes) take(write *indexWrite) {
 		x.records, x.counts = map[indexRecord]bool{}, map[int64]int{}
 	}
 
-	maps.DeleteFunc(x.records, func(r indexRecord, _ bool) bool { return shard.HasIndex(write.cleared, r.index) })
-	if shard.HasIndex(write.cleared, shard.GroupIndex) {
+	maps.DeleteFunc(x.records, func(r indexRecord, _ bool) bool { return index.Has(write.cleared, r.index) })
+	if index.Has(write.cleared, shard.GroupIndex) {
 		clear(x.counts)
 	}
 
 	for _, c := range write.changes {
-		record := indexRecord{c.Index, int64(c.Row.EmailHash), c.Row.ID}
+		if c.Index >= shard.NumIndexes {
+			x.takeField(&c)
+			continue
+		}
+
+		record := indexRecord{index: c.Index, value: int64(c.Row.EmailHash), id: c.Row.ID}
 		if c.Index == shard.GroupIndex {
 			record.value = c.Row.Group
 		}
@@ -75,20 +81,31 @@ func (x *simIndexes) take(write *indexWrite) {
 		}
 	}
 
-	if write.progress != nil {
-		x.progress = *write.progress
+	if write.built != nil {
+		x.built = *write.built
+	}
+}
+
+// takeField applies a change to a field index.
+func (x *simIndexes) takeField(c *index.Change) {
+	for _, value := range c.Values {
+		record := indexRecord{index: c.Index, text: value, id: c.Row.ID}
+		x.records[record] = true
+		if c.Remove {
+			delete(x.records, record)
+		}
 	}
 }
 
 // wipeAtStart deletes what an interrupted snapshot has left in a shard without a log. Like a real node, it keeps the
 // progress of the indexes if the shard had no data, or if it stores a witness's suffix.
 func (s *simShard) wipeAtStart() {
-	progress := s.indexes.progress
+	built := s.indexes.built
 	hasData := len(s.records)+len(s.filled)+len(s.events) > 0
 
 	s.wipe()
 	if !hasData {
-		s.indexes.progress = progress
+		s.indexes.built = built
 	}
 }
 
@@ -96,24 +113,31 @@ func (s *simShard) wipeAtStart() {
 // buckets that are already indexed, and skips stale indexes. It does not use the logic of package index, so that it
 // does not share its bugs.
 func (w *simWorld) indexProblem(x simIndexes, users map[string]shard.Record) string {
-	want := simIndexes{x.progress, map[indexRecord]bool{}, map[int64]int{}}
+	want := simIndexes{x.built, map[indexRecord]bool{}, map[int64]int{}}
 	for id, u := range usersOf(users) {
 		_, bucket := shard.ShardOf(w.plan.layout, id)
-		if int16(bucket) < x.progress[shard.EmailIndex] && u.Email != "" {
-			want.records[indexRecord{shard.EmailIndex, int64(shard.EmailHash(u.Email)), id}] = true
+		if int16(bucket) < x.built.Progress[shard.EmailIndex] && u.Email != "" {
+			want.records[indexRecord{index: shard.EmailIndex, value: int64(shard.EmailHash(u.Email)), id: id}] = true
 		}
-		if int16(bucket) < x.progress[shard.GroupIndex] {
-			want.records[indexRecord{shard.GroupIndex, u.Group, id}] = true
+		if int16(bucket) < x.built.Progress[shard.GroupIndex] {
+			want.records[indexRecord{index: shard.GroupIndex, value: u.Group, id: id}] = true
 			want.counts[u.Group]++
+		}
+		for i := shard.NumIndexes; i < index.Slots; i++ {
+			if int16(bucket) < x.built.Progress[i] {
+				for _, value := range w.indexValues(x.built.Fields[i], &u) {
+					want.records[indexRecord{index: i, text: value, id: id}] = true
+				}
+			}
 		}
 	}
 
 	for record := range x.records {
-		if x.progress[record.index] == index.Stale {
+		if x.built.Progress[record.index] == index.Stale {
 			want.records[record] = true
 		}
 	}
-	if x.progress[shard.GroupIndex] == index.Stale {
+	if x.built.Progress[shard.GroupIndex] == index.Stale {
 		want.counts = x.counts
 	}
 
@@ -140,18 +164,19 @@ func (w *simWorld) checkStoredIndexes(n *simNode, s int) {
 // indexesSettled returns "" if both replicas of a shard have built the enabled indexes and removed the others, and
 // otherwise describes what is missing.
 func (w *simWorld) indexesSettled(s int) string {
-	var want index.Progress
-	for i := range shard.NumIndexes {
-		if shard.HasIndex(w.enabled, i) {
-			want[i] = index.Complete
+	want := index.Built{Fields: w.enabled.Fields}
+	for i := range index.Slots {
+		if index.Has(w.enabled.Set, i) {
+			want.Progress[i] = index.Complete
 		}
 	}
 
 	first, second := w.pairOf(s)
 	for _, n := range []*simNode{w.nodes[first], w.nodes[second]} {
-		got, stored := n.indexes[s], n.tables[s].indexes.progress
-		if n.learnsAt >= w.now || got.Ready != w.enabled || got.Progress != want || stored != want {
-			return fmt.Sprintf("node %d shard %d: got the indexes %+v, and the progress %v in RocksDB; want %02b ready",
+		got, stored := n.indexes[s], n.tables[s].indexes.built
+		isBuilt := got.Ready == w.enabled.Set && got.Built == want && stored == want
+		if n.learnsAt >= w.now || !isBuilt {
+			return fmt.Sprintf("node %d shard %d: got the indexes %+v, and %v in RocksDB; want %v ready",
 				n.number, s, got, stored, w.enabled)
 		}
 	}

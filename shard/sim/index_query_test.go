@@ -48,7 +48,7 @@ func selected(f shard.Filter, users map[string]shard.Record) map[string]shard.Re
 type simScan struct {
 	users     map[string]shard.Record
 	indexes   simIndexes
-	ready     shard.IndexSet
+	state     index.State
 	unapplied [][]shard.Entry // shared with the replica, as on a real node
 	noMatch   bool            // neither the index nor the unapplied entries have the email
 }
@@ -57,7 +57,7 @@ type simScan struct {
 // may have the email, and reads the users only if so.
 func (w *simWorld) query(n *simNode, t *simAttempt) {
 	op, i := t.op, shard.IndexFor(&t.op.filter)
-	if !shard.HasIndex(n.enabled, i) {
+	if !index.Has(n.enabled.Set, i) {
 		w.counters["index: a query finds no index"]++
 		w.reply(n, t, shard.Reply{Refusal: shard.Unavailable, Reason: unindexed})
 		return
@@ -92,7 +92,7 @@ func (w *simWorld) scanIndex(n *simNode, t *simAttempt, read func(*simScan)) {
 
 	open := func() {
 		w.detectCorruption(n, s)
-		scan := &simScan{users: maps.Clone(n.tables[s].records), indexes: n.tables[s].indexes.clone(), ready: n.indexes[s].Ready}
+		scan := &simScan{users: maps.Clone(n.tables[s].records), indexes: n.tables[s].indexes.clone(), state: n.indexes[s]}
 		e := &replica.Event{Kind: replica.PageAsked, Shard: s}
 		if i == shard.EmailIndex {
 			scan.unapplied, e.EmailHash = replica.Unapplied(n.replicas[s]), shard.EmailHash(t.op.filter.Email)
@@ -101,10 +101,14 @@ func (w *simWorld) scanIndex(n *simNode, t *simAttempt, read func(*simScan)) {
 		}
 
 		e.Caller = &simCallback{func(reply shard.Reply) {
+			if reply.Refusal == 0 && w.hasFields() {
+				w.searchFields(n, s, scan)
+			}
+
 			switch {
 			case reply.Refusal != 0:
 				w.reply(n, t, reply)
-			case !shard.HasIndex(scan.ready, i):
+			case !index.Has(scan.state.Ready, i):
 				w.counters["index: a query finds it being built"]++
 				w.reply(n, t, shard.Reply{Refusal: shard.Unavailable, Reason: unindexed})
 			default:
@@ -119,9 +123,9 @@ func (w *simWorld) scanIndex(n *simNode, t *simAttempt, read func(*simScan)) {
 
 // checkServedIndex checks that a scan from which a query is served has the whole index, and that it is right.
 func (w *simWorld) checkServedIndex(n *simNode, s int, i shard.Index, scan *simScan) {
-	if got := scan.indexes.progress[i]; got != index.Complete {
+	if got := scan.indexes.built.Progress[i]; got != index.Complete {
 		w.fail("node %d shard %d: the %s index serves a query, but RocksDB has only %d buckets of it", n.number, s,
-			shard.IndexNames[i], got)
+			index.NameOf(&scan.state.Fields, i), got)
 	}
 	if problem := w.indexProblem(scan.indexes, scan.users); problem != "" {
 		w.fail("node %d shard %d, in the scan of a query: %s", n.number, s, problem)

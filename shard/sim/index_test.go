@@ -8,7 +8,7 @@ import (
 	"tandem/shard/replica"
 )
 
-// allIndexes is the set of all indexes.
+// allIndexes is the set of the indexes on email and group.
 const allIndexes = shard.IndexSet(1<<shard.NumIndexes - 1)
 
 // indexPlan is the part of a plan that concerns indexes. It is zero in runs without them. Durations are in nanoseconds.
@@ -40,6 +40,8 @@ func planIndexes(o options, seed uint64, p plan) plan {
 
 func (w *simWorld) hasIndexes() bool { return w.plan.index != indexPlan{} }
 
+func builtInOf(enabled index.Enabled) shard.IndexSet { return shard.IndexSet(enabled.Set) & allIndexes }
+
 // changeIndexes acts as the operator until the load ends. The enabled set is not replicated by Raft here: each node
 // just learns of a change after its own delay.
 func (w *simWorld) changeIndexes() {
@@ -50,12 +52,14 @@ func (w *simWorld) changeIndexes() {
 	// Drop all indexes often. Only a leader without any index writes entries that lack the users' previous values. Such
 	// an entry makes an index stale on a node that has already learned of a new index.
 	lasts := w.delay(w.plan.index.every)
-	if w.enabled != 0 && w.chance(40) {
-		w.enabled, lasts = 0, 1+lasts/4
+	builtIn := builtInOf(w.enabled)
+	if builtIn != 0 && w.chance(40) {
+		builtIn, lasts = 0, 1+lasts/4
 	} else {
-		w.enabled = 1 + shard.IndexSet(w.rng.IntN(int(allIndexes)))
+		builtIn = 1 + shard.IndexSet(w.rng.IntN(int(allIndexes)))
 	}
-	w.tracef("the enabled indexes are now %02b", w.enabled)
+	w.enabled = index.Enable(builtIn, w.changeFields(w.enabled.Fields))
+	w.tracef("the enabled indexes are now %02b %q", builtIn, w.enabled.Fields[shard.NumIndexes:])
 
 	for _, n := range w.nodes {
 		w.announceIndexes(n)
@@ -77,7 +81,8 @@ func (w *simWorld) announceIndexes(n *simNode) {
 func (w *simWorld) rejectIndexes() {
 	n, s := w.nodes[w.rng.IntN(len(w.nodes))], w.rng.IntN(w.plan.layout.Shards)
 	if n.up && n.replicas[s] != nil {
-		wrong := 1 + shard.IndexSet(w.rng.IntN(int(allIndexes)))
+		all := index.Set(allIndexes) | n.enabled.Set
+		wrong := 1 + index.Set(w.rng.IntN(int(all)))
 		w.sendIndexTask(n, s, index.Task{Action: index.Reject, Indexes: wrong, Serial: n.indexes[s].Serial})
 	}
 }
@@ -102,11 +107,11 @@ func (w *simWorld) runIndexer(n *simNode) {
 			continue
 		}
 
-		if t := &n.tables[s]; t.indexes.progress == n.indexes[s].Progress {
+		if t := &n.tables[s]; t.indexes.built == n.indexes[s].Built {
 			task.Seen = r.Log.Overlay.Written
 			if task.Action == index.Fill {
 				task.End = min(task.End, task.First+1+int16(w.rng.IntN(w.plan.index.buckets)))
-				task.Rows = w.readRows(t, task.First, task.End)
+				task.Users = w.readUsers(t, task.First, task.End)
 			}
 			w.sendIndexTask(n, s, task)
 		}
@@ -116,15 +121,15 @@ func (w *simWorld) runIndexer(n *simNode) {
 	}
 }
 
-// readRows returns the users that RocksDB has in the buckets from first up to end.
-func (w *simWorld) readRows(t *simTables, first, end int16) (rows []index.Row) {
+// readUsers returns the users that RocksDB has in the buckets from first up to end.
+func (w *simWorld) readUsers(t *simTables, first, end int16) (users []shard.Record) {
 	for _, u := range inOrder(t.records) {
 		if _, bucket := shard.ShardOf(w.plan.layout, u.ID); first <= int16(bucket) && int16(bucket) < end {
-			rows = append(rows, index.Row{ID: u.ID, Bucket: bucket, EmailHash: shard.EmailHash(u.Email), Group: u.Group})
+			users = append(users, u)
 		}
 	}
 
-	return rows
+	return users
 }
 
 // sendIndexTask hands a task's result to the replica's loop after a delay, during which the loop handles other events.
@@ -160,7 +165,7 @@ func (w *simWorld) finishIndexTask(n *simNode, s int, task *index.Task) {
 	}
 
 	before := n.indexes[s]
-	after, changes := index.Finish(before, task, w.plan.layout, since, nil)
+	after := index.Finish(before, task)
 	n.indexes[s] = after
 	if after == before {
 		w.counters["index: a task is outdated"]++
@@ -179,9 +184,14 @@ func (w *simWorld) finishIndexTask(n *simNode, s int, task *index.Task) {
 		return
 	}
 
-	write := &indexWrite{task: true, changes: changes, progress: &after.Progress}
-	if task.Action == index.Clear {
+	write := &indexWrite{task: true, built: &after.Built}
+	switch task.Action {
+	case index.Clear:
 		write.cleared = task.Indexes
+		w.countPassedSlots(n, &before, task.Indexes)
+	case index.Fill:
+		filled, users := index.UsersToFill(task, w.plan.layout, since)
+		write.changes = index.Derive(&filled, w.plan.layout, users, nil)
 	}
 	w.write(n, simPart{shard: s, effect: replica.Effect{LSN: r.Log.Submitted}, index: write})
 }
@@ -192,18 +202,28 @@ func (w *simWorld) stageIndexes(n *simNode, s int, fx *replica.Effect) *indexWri
 
 	switch {
 	case fx.Kind == replica.PersistRecords:
-		changes := index.Derive(built.Progress, w.plan.layout, fx.Records, nil)
-		w.counters["index: record derived from a snapshot"] += len(changes)
+		changes := index.Derive(&built.Built, w.plan.layout, fx.Records, nil)
+		w.countDerived(changes)
 		return &indexWrite{changes: changes}
 	case fx.Kind == replica.PersistHistory:
-		return &indexWrite{progress: &built.Progress}
+		return &indexWrite{built: &built.Built}
 	case fx.Kind == replica.Swap && fx.LSN == 0:
-		n.indexes[s] = index.Emptied(built, 0)
+		n.indexes[s] = index.Emptied(built, index.Enabled{})
 	case fx.Kind == replica.Swap:
 		n.indexes[s] = built
 	}
 
 	return nil
+}
+
+func (w *simWorld) countDerived(changes []index.Change) {
+	for _, c := range changes {
+		if c.Index < shard.NumIndexes {
+			w.counters["index: record derived from a snapshot"]++
+		} else {
+			w.counters["field index: record derived from a snapshot"]++
+		}
+	}
 }
 
 // maintainIndexes updates a replica's index.State for an effect that it submits to the disk, and returns what is stored
@@ -217,16 +237,19 @@ func (w *simWorld) maintainIndexes(n *simNode, s int, fx *replica.Effect) *index
 		after, write.changes = index.Maintain(before, w.plan.layout, fx.Entries, nil)
 		if after.Progress != before.Progress {
 			w.counters["index: an entry without the old values makes it stale"]++
-			write.progress = &after.Progress
+			if index.Rejected(after)&^index.Rejected(before) > index.Set(allIndexes) {
+				w.counters["field index: an entry that does not name it makes it stale"]++
+			}
+			write.built = &after.Built
 		}
 	case replica.PersistRecords:
-		write.changes = index.Derive(before.Progress, w.plan.layout, fx.Records, nil)
-		w.counters["index: record derived from a snapshot"] += len(write.changes)
+		write.changes = index.Derive(&before.Built, w.plan.layout, fx.Records, nil)
+		w.countDerived(write.changes)
 	case replica.Wipe:
 		after = index.Emptied(before, n.enabled)
-		write.progress = &after.Progress
+		write.built = &after.Built
 	case replica.Drop:
-		after = index.Emptied(before, 0)
+		after = index.Emptied(before, index.Enabled{})
 	}
 	n.indexes[s] = after
 

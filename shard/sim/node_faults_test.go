@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"tandem/shard/index"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 )
@@ -154,7 +155,7 @@ func (w *simWorld) wipe(n *simNode, down int64) {
 	n.disk = newSimDisk(w.plan.layout, w.plan.slow[n.number])
 	w.newStore(n)
 	if w.hasIndexes() {
-		n.enabled = 0
+		n.enabled = index.Enabled{}
 		w.announceIndexes(n)
 	}
 }

@@ -22,7 +22,7 @@ func planNoise(o options, seed uint64, p plan) plan {
 	case p.script == sealedWitness, ordinary && seed%8 == 6: // a replaced leader still expects its lease
 		p.patience = 970 * ms
 	case !ordinary:
-	case o == product && seed%64 == 15:
+	case o&^protocol8 == product && seed%64 == 15:
 		p.noisy, p.faults = true, []fault{noisyNeighbour}
 		p.length, p.budget, p.aloneAfter = 12_000*ms, busyBudget, 1000*ms
 	case seed%8 == 2:

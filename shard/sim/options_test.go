@@ -33,10 +33,11 @@ const (
 	withTears                             // a power failure that tears a block makes the replicas doubtful
 	withUniqueArrays                      // four fields are unique, one of them by its elements
 	protocol7                             // protocol 8 is not active
+	protocol8                             // protocol 9 is not active
 
 	product options = 0
 
-	// earlier has the options that choose an earlier protocol. A run with one of them draws none of the later faults,
+	// earlier has the options that choose a protocol before 8. A run with one of them draws none of the later faults,
 	// so that its recorded seeds keep their meaning.
 	earlier = previous | protocol6 | protocol7
 )
@@ -44,7 +45,7 @@ const (
 // optionNames is in the order of the constants.
 var optionNames = strings.Fields(
 	"resize feed events index attributes unique unique-options recovery zones healing unattended sick protocol-6 " +
-		"no-witness previous static tears unique-arrays protocol-7")
+		"no-witness previous static tears unique-arrays protocol-7 protocol-8")
 
 // has reports whether o has any of the given options.
 func (o options) has(some options) bool { return o&some != 0 }
@@ -71,13 +72,14 @@ func (o *options) Set(list string) error {
 	}
 
 	for _, c := range [][2]options{
-		{withZones, ^(withZones | protocol6 | protocol7)},
-		{withHealing, ^(withHealing | noWitness | protocol7)},
-		{unattended, ^(unattended | withTears | protocol6 | protocol7)},
-		{sick, ^(sick | protocol7)},
+		{withZones, ^(withZones | protocol6 | protocol7 | protocol8)},
+		{withHealing, ^(withHealing | noWitness | protocol7 | protocol8)},
+		{unattended, ^(unattended | withTears | protocol6 | protocol7 | protocol8)},
+		{sick, ^(sick | protocol7 | protocol8)},
 		{previous, protocol6},
 		{protocol7, previous | protocol6},
-		{withRecovery, ^(withRecovery | withTears | noWitness | protocol6 | protocol7)},
+		{protocol8, earlier},
+		{withRecovery, ^(withRecovery | withTears | noWitness | protocol6 | protocol7 | protocol8)},
 		{static, withResize},
 		{previous, withUniqueOptions},
 		{withUniqueArrays, earlier},
@@ -133,7 +135,7 @@ var modes = []struct {
 
 func TestRunsUseTheNewestProtocol(t *testing.T) {
 	for _, m := range modes {
-		if m.has(earlier) {
+		if m.has(earlier | protocol8) {
 			continue
 		}
 

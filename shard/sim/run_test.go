@@ -53,8 +53,8 @@ func TestSim(t *testing.T) {
 	}
 }
 
-// search runs the modes in turns, from the seed -sim.from on, until the time is over.
-func search(t *testing.T) {
+// searchModes runs the modes in turns, from the seed -sim.from on, until the time is over.
+func searchModes(t *testing.T) {
 	if *simSeconds <= 0 || simWith != product {
 		t.Fatal("a search needs a positive time limit, and chooses the options itself")
 	}
@@ -88,7 +88,7 @@ func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)
 	switch {
 	case *simSearch:
-		search(t)
+		searchModes(t)
 		return
 	case *simStride > 0:
 		stride = *simStride

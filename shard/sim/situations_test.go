@@ -31,9 +31,13 @@ func TestSimEventLogs(t *testing.T) {
 }
 
 func TestSimIndexes(t *testing.T) {
-	runModes(t, map[options]uint64{withIndex: 10}).require(t, "index: ", "query by email", "query by group",
-		"task clear", "a task is outdated", "entries follow a backfill's scan",
-		"an entry without the old values makes it stale", "record derived from a snapshot")
+	report := runModes(t, map[options]uint64{withIndex: 10})
+	report.require(t, "index: ", "query by email", "query by group", "task clear", "a task is outdated",
+		"entries follow a backfill's scan", "an entry without the old values makes it stale",
+		"record derived from a snapshot")
+	report.require(t, "field index: ", "a search finds a user", "a search skips a user", "a record proves a match",
+		"a slot passes to another field", "an entry that does not name it makes it stale",
+		"record derived from a snapshot")
 
 	if last := simEmails[len(simEmails)-2:]; shard.EmailHash(last[0]) != shard.EmailHash(last[1]) {
 		t.Errorf("the emails %q have different hashes, want a collision", last)
@@ -145,11 +149,11 @@ func TestSimRareSituations(t *testing.T) {
 		{"a doubtful backup finds an empty suffix",
 			run{unattended | withTears | protocol7, 1906165214604}},
 		{"a write of unique values has little time left after a disk's stall",
-			run{withUniqueArrays, 1910543520709}},
+			run{withUniqueArrays | protocol8, 1910543520709}},
 		{"a step for a unique value ends just after the takeover from a stalled disk",
-			run{withUniqueArrays, 289}},
+			run{withUniqueArrays | protocol8, 289}},
 		{"many batches of writes end while a shard has a witness",
-			run{withUniqueArrays, 36}},
+			run{withUniqueArrays | protocol8, 36}},
 	} {
 		t.Run(c.name, func(t *testing.T) { newReport().runSeeds(c.run, 1, 1).log(t) })
 	}

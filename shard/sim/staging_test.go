@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 )
 
@@ -50,7 +51,7 @@ func (w *simWorld) checkStaging(n *simNode, before, r *replica.State, out []repl
 type stagedCounts struct {
 	users   int
 	counts  simCounts
-	indexes shard.IndexSet
+	indexes index.Enabled
 }
 
 // persistStaged submits an effect that concerns a staged copy to the disk, and keeps the counts as a real node does.

@@ -46,6 +46,9 @@ func (w *simWorld) load(n *simNode) {
 	upgrading := w.plan.raise > 0 || w.plan.oldPeers || w.seed%16 == 6
 	if !w.options.has(previous) && (n.maxVersion >= shard.SafeRepairSince || !upgrading) {
 		n.maxVersion = shard.NewestVersion
+		if w.options.has(protocol8) {
+			n.maxVersion = shard.ElementsSince
+		}
 		if w.options.has(protocol7) {
 			n.maxVersion = shard.HealingSince
 		}

@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 )
 
@@ -152,7 +153,8 @@ type simWorld struct {
 	feedsAway   bool           // the consumers stay disconnected
 	feedsEnding bool           // the consumers catch up, and then stop
 
-	enabled shard.IndexSet // the indexes that the operator has created
+	enabled index.Enabled          // the indexes that the operator has created
+	indexed map[[2]string][]string // by field and attributes: the results of indexValues, which are costly
 
 	unique   simUnique
 	recovery *simRecovery // set only in runs with lasting faults
@@ -316,7 +318,7 @@ func newSim(r run, trace io.Writer, only int) *simWorld {
 	w := &simWorld{seed: r.seed, options: r.options, plan: plan, trace: trace, only: only,
 		rng: rng, times: times, files: rand.New(rand.NewPCG(r.seed, 37)),
 		epochs: map[[2]uint64]shard.View{}, states: map[uint64]string{}, written: map[[3]uint64]shard.Entry{},
-		counters: map[string]int{}, versions: map[string]shard.Position{}}
+		counters: map[string]int{}, versions: map[string]shard.Position{}, indexed: map[[2]string][]string{}}
 	w.open()
 	if plan.activity != "" {
 		w.recovery = &simRecovery{latest: w.nodes[0].service, shards: make([]simStake, plan.layout.Shards)}

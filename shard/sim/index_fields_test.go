@@ -1,0 +1,214 @@
+package sim
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tandem/shard"
+	"tandem/shard/index"
+	"tandem/shard/search"
+)
+
+// simFields are the fields that the operator indexes.
+var simFields = []string{"name", "created", "updated", "attributes.org", "attributes.tags"}
+
+// simScalars are few, so that users share them. Some are a prefix or another spelling of others.
+var simScalars = []string{`"a"`, `"ab"`, `"a b"`, `"a+b"`, `"12"`, `12`, `-1.5`, `true`}
+
+// simValues are what clients store in the indexed attributes.
+var simValues = append([]string{`["a","ab"]`, `["ab",12,"ab"]`, `[true,{"a":1}]`, `{"a":1}`, `[]`, `null`,
+	crowdedArray()}, simScalars...)
+
+// crowdedArray returns an array with too many elements for a record each.
+func crowdedArray() string {
+	numbers := make([]int, search.MaxIndexValues+1)
+	for i := range numbers {
+		numbers[i] = i
+	}
+	text, _ := json.Marshal(numbers)
+
+	return string(text)
+}
+
+// hasFields reports whether a run has field indexes, once their protocol is active.
+func (w *simWorld) hasFields() bool { return w.hasIndexes() && !w.options.has(earlier|protocol8) }
+
+// changeFields creates and drops some field indexes. If it does both, a slot may pass to another field at once, as it
+// does for a node that skips a cluster state.
+func (w *simWorld) changeFields(fields index.Fields) index.Fields {
+	if !w.hasFields() || w.newest().Version < shard.FieldIndexesSince {
+		return fields
+	}
+
+	for range 1 + w.rng.IntN(3) {
+		name := simFields[w.rng.IntN(len(simFields))]
+		if slot := slices.Index(fields[:], name); slot >= 0 {
+			fields[slot] = ""
+		} else {
+			fields, _ = index.WithField(fields, name)
+		}
+	}
+
+	return fields
+}
+
+// countPassedSlots counts the indexes that a node clears while it knows of another field in their slot.
+func (w *simWorld) countPassedSlots(n *simNode, s *index.State, cleared index.Set) {
+	for i := range index.Slots {
+		if index.Has(cleared&n.enabled.Set, i) && s.Fields[i] != n.enabled.Fields[i] {
+			w.counters["field index: a slot passes to another field"]++
+		}
+	}
+}
+
+// drawFields makes half of the writes set one or both of the indexed attributes.
+func (w *simWorld) drawFields(c *shard.Change) {
+	if c.Op == shard.Delete || c.Fields&shard.OldClient != 0 || w.chance(50) {
+		return
+	}
+
+	org := `"org":` + simValues[w.rng.IntN(len(simValues))]
+	tags := `"tags":` + simValues[w.rng.IntN(len(simValues))]
+	c.Attributes = "{" + []string{org, tags, org + "," + tags}[w.rng.IntN(3)] + "}"
+	if c.Op == shard.Update {
+		c.Fields |= shard.HasAttributes
+	}
+}
+
+// fieldOf returns the JSON that a user has in a field. It does not use index.ValuesOf, so that it does not share its
+// bugs.
+func fieldOf(u *shard.Record, field string) string {
+	switch {
+	case field == "name":
+		return search.Quote(u.Name)
+	case field == "created" && u.Created != 0:
+		return fmt.Sprint(u.Created)
+	case field == "updated" && u.Updated != 0:
+		return fmt.Sprint(u.Updated)
+	}
+
+	var members map[string]json.RawMessage
+	_ = json.Unmarshal([]byte(u.Attributes), &members) // a user may have none
+	if value, found := members[strings.TrimPrefix(field, shard.AttributePrefix)]; found {
+		return string(value)
+	}
+
+	return "null"
+}
+
+// indexValues returns the values under which the index of a field must list a user. searchFields checks that they are
+// the ones that a query looks for.
+func (w *simWorld) indexValues(field string, u *shard.Record) []string {
+	if !strings.HasPrefix(field, shard.AttributePrefix) {
+		return search.IndexValues(field, fieldOf(u, field))
+	}
+
+	key := [2]string{field, u.Attributes}
+	if w.indexed[key] == nil {
+		w.indexed[key] = search.IndexValues(field, fieldOf(u, field))
+	}
+
+	return w.indexed[key]
+}
+
+// searchFields runs a random query on each field index that may serve one from a scan.
+func (w *simWorld) searchFields(n *simNode, s int, scan *simScan) {
+	users := inOrder(scan.users)
+
+	for _, field := range simFields {
+		slot, isReady := index.ReadySlot(&scan.state, index.TermField(field))
+		if !isReady || len(users) == 0 {
+			continue
+		}
+
+		stored := &scan.indexes.built
+		if stored.Fields[slot] != field || stored.Progress[slot] != index.Complete {
+			w.fail("node %d shard %d: the index of %s serves a query, but RocksDB has %v", n.number, s, field, *stored)
+		}
+		q := search.Query{Terms: w.drawTerms(field, users), Index: index.TermField(field)}
+		if problem := w.searchProblem(scan, slot, &q); problem != "" {
+			w.fail("R109: node %d shard %d: the query %+v %s", n.number, s, q, problem)
+		}
+	}
+}
+
+// drawTerms returns up to three terms in any combination of AND, OR and NOT. Most are about one field.
+func (w *simWorld) drawTerms(indexed string, users []shard.Record) (terms []search.Term) {
+	for left := 1 + w.rng.IntN(3); left > 0; left-- {
+		field := indexed
+		if w.chance(20) {
+			field = simFields[w.rng.IntN(len(simFields))]
+		}
+
+		term := w.drawTerm(field, &users[w.rng.IntN(len(users))])
+		term.Then = 1
+		if w.chance(40) {
+			term.Then, term.Else = uint64(w.rng.IntN(left+1)), uint64(w.rng.IntN(left+1))
+		}
+		terms = append(terms, term)
+	}
+
+	return terms
+}
+
+// drawTerm returns a test of a field. A name or a time is compared with that of a user.
+func (w *simWorld) drawTerm(field string, u *shard.Record) search.Term {
+	term := search.Term{Field: index.TermField(field), Op: search.Less + search.Op(w.rng.IntN(6))}
+	scalar := simScalars[w.rng.IntN(len(simScalars))]
+
+	switch {
+	case field == "created", field == "updated":
+		term.Value = fmt.Sprint(u.Updated)
+	case field == "name" && w.chance(30):
+		term.Op, term.Value = search.StartsWith, search.Quote(u.Name[:w.rng.IntN(len(u.Name)+1)])
+	case field == "name":
+		term.Value = search.Quote(u.Name)
+	case w.chance(10):
+		term.Field, term.Op = search.Path(term.Field, "a"), search.Present
+	case w.chance(30):
+		term.Op = []search.Op{search.HasText, search.HasLooseText, search.StartsWith}[w.rng.IntN(3)]
+		term.Value = search.Quote(strings.Trim(scalar, `"`))
+	case w.chance(50):
+		term.Op, term.Value = search.Has, scalar
+	default:
+		term.Value = scalar
+	}
+
+	return term
+}
+
+// searchProblem describes how the index in a slot would give a query another result than a scan, or returns "".
+func (w *simWorld) searchProblem(scan *simScan, slot shard.Index, q *search.Query) string {
+	matcher := search.NewMatcher(q)
+	ranges := search.Ranges(matcher, q.Index)
+
+	proposed, proven := map[string]bool{}, map[string]bool{}
+	for record := range scan.indexes.records {
+		_, bucket := shard.ShardOf(w.plan.layout, record.id)
+		key := record.text + string(shard.AppendKey(nil, bucket, record.id)[1:])
+		hasKey := func(r search.Range) bool { return r.From <= key && key < r.To }
+		if record.index == slot && slices.ContainsFunc(ranges, hasKey) {
+			proposed[record.id] = true
+			proven[record.id] = proven[record.id] || search.Proves(matcher, q.Index, record.text)
+		}
+	}
+
+	for _, u := range inOrder(scan.users) {
+		switch matches := search.Matches(matcher, &u); {
+		case matches && !proposed[u.ID]:
+			return fmt.Sprintf("selects %+v, who has no record in the ranges %q", u, ranges)
+		case !matches && proven[u.ID]:
+			return fmt.Sprintf("does not select %+v, but a count would include that user unread", u)
+		case proven[u.ID]:
+			w.counters["field index: a record proves a match"]++
+		case matches:
+			w.counters["field index: a search finds a user"]++
+		case !proposed[u.ID]:
+			w.counters["field index: a search skips a user"]++
+		}
+	}
+
+	return ""
+}
