@@ -22,6 +22,7 @@ import (
 type Commands struct {
 	Queries queriesCommand `cmd:"" default:"withargs" help:"Fill a cluster, create both indexes under load, and measure queries by email and by group. This is the default."`
 	Writes  writesCommand  `cmd:"" help:"Compare the write throughput of new clusters with no index, the email index, and both."`
+	Fields  fieldsCommand  `cmd:"" help:"Measure the indexes of attributes and times: their queries' CPU time, their size, and the rate of writes."`
 	Unique  uniqueCommand  `cmd:"" help:"Fill a cluster, make emails unique under load, and compare its lookups and writes with plain ones."`
 }
 

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -46,6 +47,26 @@ func TestWrongResponsesAreFound(t *testing.T) {
 		users.groups[want.Group] = 2
 		if mismatch := c.check(&users, want, []byte(c.body)); (mismatch == "") != c.correct {
 			t.Errorf("case %d, %s: got the mismatch %q, want correct = %v", i, c.body, mismatch, c.correct)
+		}
+	}
+}
+
+func TestWrongMembersAreFound(t *testing.T) {
+	const a, b = `{"id":"a"}`, `{"id":"b"}`
+	for name, c := range map[string]struct {
+		source, found  string
+		ordered, wrong bool
+	}{
+		"right":        {"index", a + "," + b, true, false},
+		"in any order": {"index", b + "," + a, false, false},
+		"out of order": {"index", b + "," + a, true, true},
+		"incomplete":   {"index", a, false, true},
+		"repeated":     {"index", a + "," + b + "," + b, false, true},
+		"scanned":      {"scan", a + "," + b, false, true},
+	} {
+		err := checkMembers(c.source, []byte("["+c.found+"]"), []string{"a", "b"}, c.ordered)
+		if errors.Is(err, errWrong) != c.wrong {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

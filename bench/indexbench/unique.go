@@ -156,6 +156,9 @@ func createConstraint(ctx context.Context, url string) error {
 	return err
 }
 
+// usersPerRound is more than the longest round can create.
+const usersPerRound = 1 << 28
+
 // contestsOf returns what a run compares. Creates come last, because they add more users to the faster cluster.
 func contestsOf(c uniqueCommand, unique, plain dev.Plan) []contest {
 	anyUser := func() workload.User { return workload.MakeUser(load.DefaultSeed, rand.Uint64N(c.Records)) }
@@ -165,7 +168,6 @@ func contestsOf(c uniqueCommand, unique, plain dev.Plan) []contest {
 		return httpload.AppendWrite(b, "PUT", `{"id":"`+anyUser().ID+`","name":"Name `+strconv.FormatUint(n, 10)+`"}`)
 	}
 	create := func(b []byte, round int, n uint64) []byte {
-		const usersPerRound = 1 << 28 // more than the longest round can create
 		return appendWrite(b, workload.OpCreate, c.Records, uint64(round)*usersPerRound+n)
 	}
 

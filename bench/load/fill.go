@@ -55,6 +55,7 @@ type FillSettings struct {
 	Accounts     bool   // see workload.AsAccount
 
 	Change func(workload.User) workload.User // if set, it is applied to each generated user
+	Make   func(number uint64) workload.User // if set, it generates the users instead of Seed
 }
 
 // Fill creates users through the REST API. Unlike the load phase of a Job, it records nothing about each user, so it
@@ -62,6 +63,9 @@ type FillSettings struct {
 func Fill(ctx context.Context, service target.Service, set FillSettings) error {
 	set.Connections = cmp.Or(set.Connections, Workers)
 	set.BatchSize = cmp.Or(set.BatchSize, DefaultBatchSize)
+	if set.Make == nil {
+		set.Make = func(number uint64) workload.User { return workload.MakeUser(set.Seed, number) }
+	}
 	if set.BatchSize > 1 {
 		set.Connections = min(set.Connections, maxBatchesInFlight)
 	}
@@ -162,7 +166,7 @@ func fillWorker(ctx context.Context, c target.Client, set FillSettings, worker u
 	for offset := worker * size; offset < set.Count && ctx.Err() == nil; offset += uint64(set.Connections) * size {
 		pending := make([]workload.User, min(size, set.Count-offset))
 		for i := range pending {
-			pending[i] = workload.MakeUser(set.Seed, set.First+offset+uint64(i))
+			pending[i] = set.Make(set.First + offset + uint64(i))
 			if set.Accounts {
 				pending[i] = workload.AsAccount(pending[i])
 			}
