@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"time"
 
+	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/rig"
 	"tandem/cli/dev"
@@ -48,14 +50,7 @@ func backUp(s scene) (finalCheck, error) {
 			{s.site.Plan, []string{"backup", "verify", dir}},
 			{fresh.Plan, []string{"restore", dir, "--resume"}},
 		} {
-			err := await(s, command.args[0], func() error {
-				p, err := launch(s, command.against, command.args...)
-				if err != nil {
-					return errors.Join(errWrong, err)
-				}
-				return awaitExit(s, p)
-			})
-			if err != nil {
+			if err := runToEnd(s, command.against, command.args...); err != nil {
 				return err
 			}
 		}
@@ -65,12 +60,61 @@ func backUp(s scene) (finalCheck, error) {
 		original, originalErr := listMetas(s, s.gateway)
 		err = cmp.Or(fresh.Died(), compareList(s, fresh.Plan, all), restoredErr, originalErr,
 			compareMetas(restored, original, true))
+		if err == nil && isThisBuild(s.Command) {
+			err = checkUndo(s, fresh, dir, all)
+		}
 		if err != nil {
 			return fmt.Errorf("the restored cluster in %s: %w", fresh.Plan.Dir, err)
 		}
 		s.did[didRestore]++
 		return nil
 	}, nil
+}
+
+// checkUndo checks the field indexes of a restored cluster. Every fourth round first damages some users, and has
+// the backup in dir undo that.
+func checkUndo(s scene, restored rig.Cluster, dir string, all users) error {
+	picked := pickUsers(s, 4)
+	if (s.round+1)%len(changes) == 0 {
+		gateway, _ := httpapi.New(httpapi.Flags{Gateway: restored.URL}, requestTimeout) // the URL is valid
+		patch := []byte(patchOf(indexed{Role: "damaged", Tags: indexedOf(picked[0]).Tags}))
+		for i, u := range picked[1:] {
+			err := await(s, "damage a user", func() error {
+				if i > 0 {
+					return errorOf(httpapi.UpdateUser(gateway, httpapi.Fields{ID: &u.ID, Attributes: patch}, ""))
+				}
+				if err := httpapi.DeleteUser(gateway, u.ID, ""); httpapi.StatusOf(err) != http.StatusNotFound {
+					return err
+				}
+				return nil // an earlier attempt took effect
+			})
+			if err != nil {
+				return err
+			}
+		}
+		if err := runToEnd(s, restored.Plan, "restore", dir, "--overwrite"); err != nil {
+			return err
+		}
+	}
+
+	if err := checkFieldQueries(s, restored.URL, all, picked); err != nil {
+		return err
+	}
+	if failures := check.ReplicaFailures(check.Replicas(restored.Plan.Addrs, s.SyncTimeout)); len(failures) > 0 {
+		return fmt.Errorf("%q", failures)
+	}
+	return nil
+}
+
+// runToEnd runs a backup or a restore, and repeats it as its exit code asks.
+func runToEnd(s scene, against dev.Plan, args ...string) error {
+	return await(s, args[0], func() error {
+		p, err := launch(s, against, args...)
+		if err != nil {
+			return errors.Join(errWrong, err)
+		}
+		return awaitExit(s, p)
+	})
 }
 
 // runWhileBusy runs a subcommand of the gateway's binary, and kills it after the faults.

@@ -60,40 +60,6 @@ const (
 	didPurge     = "nodes purged"
 )
 
-// changeIndexes drops indexes and creates them again. In the end, all must be ready.
-func changeIndexes(s scene) (finalCheck, error) {
-	names := []string{"email", "group"}
-	for wait := upTo(s.random, 5*time.Second); pause(s.busy, wait); wait = upTo(s.random, 20*time.Second) {
-		name := names[s.random.IntN(len(names))]
-		if err := await(s, "drop "+name, func() error { return errorOf(httpapi.DropIndex(s.gateway, name)) }); err != nil {
-			return nil, err
-		}
-		s.did[didDrop]++
-
-		pause(s.busy, upTo(s.random, 3*time.Second))
-		create := func() error { return errorOf(httpapi.CreateIndex(s.gateway, name, false, true)) }
-		if err := await(s, "create "+name, create); err != nil {
-			return nil, err
-		}
-		s.did[didCreate]++
-	}
-
-	return func(users) error {
-		return await(s, "build", func() error {
-			list, err := httpapi.Indexes(s.gateway)
-			for _, index := range list.Indexes {
-				if index.State == api.IndexOff { // a drop that got no response can take effect late
-					_, err = httpapi.CreateIndex(s.gateway, index.Name, false, true)
-				}
-				if index.State != api.IndexReady {
-					return errors.Join(fmt.Errorf("%+v", index), err)
-				}
-			}
-			return err
-		})
-	}, nil
-}
-
 func errorOf[T any](_ T, err error) error { return err }
 
 // watchScrubs fails as soon as a scrub finds a difference, which a later one might not. In the end, every shard must

@@ -2,7 +2,6 @@ package soak
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -22,15 +21,16 @@ type query struct {
 	count   string // the key in scene.did
 	filter  url.Values
 	matches func(workload.User) bool
+	order   func(a, b api.User) int // nil for any order
 }
 
 // queriesFor returns the lookups by the email and by the group of u.
 func queriesFor(u workload.User) []query {
 	return []query{
-		{didEmail, url.Values{"email": {u.Email}, "limit": {"1000"}},
-			func(other workload.User) bool { return other.Email == u.Email }},
-		{didGroup, url.Values{"group": {strconv.FormatInt(u.Group, 10)}, "limit": {"1000"}},
-			func(other workload.User) bool { return other.Group == u.Group }},
+		{count: didEmail, filter: url.Values{"email": {u.Email}, "limit": {"1000"}},
+			matches: func(other workload.User) bool { return other.Email == u.Email }},
+		{count: didGroup, filter: url.Values{"group": {strconv.FormatInt(u.Group, 10)}, "limit": {"1000"}},
+			matches: func(other workload.User) bool { return other.Group == u.Group }},
 	}
 }
 
@@ -38,26 +38,20 @@ func queriesFor(u workload.User) []query {
 // it. settled has the creation times of all such users. The pages are short, so that faults fall between them.
 func searchesFor(u workload.User, settled metas) []query {
 	name := strings.ToUpper(strings.Fields(u.Name)[1])
-	role, created := roleOf(u), settled[u.ID].Created
+	role, created := indexedOf(u).Role, settled[u.ID].Created
 
 	return []query{
-		{didText, url.Values{"q": {name}, "limit": {"50"}},
-			func(other workload.User) bool {
+		{count: didText, filter: url.Values{"q": {name}, "limit": {"50"}},
+			matches: func(other workload.User) bool {
 				return strings.Contains(strings.ToUpper(other.Name+" "+other.Email), name)
 			}},
-		{didAttribute, url.Values{"attributes.role": {cmp.Or(role, "none")}, "created_before": {created}, "limit": {"20"}},
-			func(other workload.User) bool {
+		{count: didAttribute,
+			filter: url.Values{"attributes.role": {cmp.Or(role, "none")}, "created_before": {created}, "limit": {"20"}},
+			matches: func(other workload.User) bool {
 				meta, isSettled := settled[other.ID]
-				return isSettled && meta.Created < created && role != "" && roleOf(other) == role
+				return isSettled && meta.Created < created && role != "" && indexedOf(other).Role == role
 			}},
 	}
-}
-
-// roleOf returns the attribute role, or "".
-func roleOf(u workload.User) string {
-	var attributes struct{ Role string }
-	_ = json.Unmarshal([]byte(u.Attributes), &attributes) // fails for a user without attributes
-	return attributes.Role
 }
 
 // readAll follows the cursor of a list to its end.
@@ -74,17 +68,19 @@ func readAll(gateway httpapi.Client, filter url.Values) ([]api.User, error) {
 	}
 }
 
-// lookUp gives one settled user after another a new email and group, and then the old ones back. After each write, it
-// looks up the old and the new values, and searches for the user.
+// lookUp gives one settled user after another a new email, group, role and tag, and then the old ones back. After each
+// write, it looks up the old and the new values, and searches for the user.
 func lookUp(s scene) (finalCheck, error) {
 	known := maps.Clone(s.settled)
 	ids := slices.Sorted(maps.Keys(known))
 	pick := func() workload.User { return known[ids[s.random.IntN(len(ids))]] }
+	newValues := strings.NewReplacer(`"role":"`, `"role":"new.`, `"tags":["`, `"tags":["new.`)
 
 	for pause(s.busy, 100*time.Millisecond) {
 		original := pick()
 		changed := original
 		changed.Email, changed.Group = "new."+original.Email, pick().Group
+		changed.Attributes = newValues.Replace(original.Attributes)
 
 		for _, next := range []workload.User{changed, original} {
 			if err := rewrite(s, known[next.ID], next); err != nil {
@@ -93,7 +89,11 @@ func lookUp(s scene) (finalCheck, error) {
 			known[next.ID] = next
 			s.did[didID]++
 
-			for _, q := range slices.Concat(queriesFor(original), queriesFor(changed), searchesFor(next, s.metas)) {
+			queries := slices.Concat(queriesFor(original), queriesFor(changed), searchesFor(next, s.metas))
+			if isThisBuild(s.Command) {
+				queries = slices.Concat(queries, fieldQueriesFor(original, s.metas), fieldQueriesFor(changed, s.metas)[:2])
+			}
+			for _, q := range queries {
 				found, err := readAll(s.gateway, q.filter)
 				if err != nil { // a shard is unavailable, or the index is missing
 					continue
@@ -123,11 +123,11 @@ func lookUp(s scene) (finalCheck, error) {
 				}
 			}
 		}
-		return nil
+		return checkFieldQueries(s, "http://"+s.site.Plan.HTTP, all, pickUsers(s, 5))
 	}, nil
 }
 
-// rewrite changes a user's email and group, and reads the user by id before and after. The write has a precondition, so
+// rewrite changes a user's indexed values, and reads the user by id before and after. The write has a precondition, so
 // that an attempt without a response cannot take effect after a later write.
 func rewrite(s scene, before, after workload.User) error {
 	acknowledged, sent := false, false
@@ -147,6 +147,9 @@ func rewrite(s scene, before, after workload.User) error {
 
 			sent = true
 			fields := httpapi.Fields{ID: &after.ID, Email: &after.Email, Group: &after.Group}
+			if after.Attributes != before.Attributes {
+				fields.Attributes = []byte(patchOf(indexedOf(after)))
+			}
 			if _, err = httpapi.UpdateUser(s.gateway, fields, got.ETag); err != nil {
 				return err
 			}
@@ -158,6 +161,10 @@ func rewrite(s scene, before, after workload.User) error {
 // checkFound checks the result of a query. It must have each known user that matches, once and with its value. Unless
 // known is complete, it may also have other users that match.
 func checkFound(q query, found []api.User, known users, complete bool) error {
+	if q.order != nil && !slices.IsSortedFunc(found, q.order) {
+		return fmt.Errorf("%w: %v returned its %d users out of order", errWrong, q.filter, len(found))
+	}
+
 	seen := map[string]bool{}
 	for _, listed := range found {
 		u := workloadUser(listed)

@@ -52,6 +52,7 @@ type scene struct {
 	exempt   *[]check.Exemption // when its requests may fail; only injectFaults uses it until the load has ended
 
 	logged  map[string]int64 // how much of each log has been checked, by path
+	dropped map[string]bool  // the indexes that changeIndexes has ever dropped; any other must never be missing
 	round   int              // counted from 0
 	settled users            // the users of earlier rounds, which the load leaves alone; read-only
 	metas   metas            // those of the settled users when the round began; read-only
@@ -108,6 +109,10 @@ func turnOver(s scene, kept generations) (generations, users, error) {
 		for i := range uint64(residentUsers) {
 			u := workload.MakeUser(s.Seed<<32, i)
 			u.Attributes = workload.MakeAttributes(i)
+			if i%5 > 0 { // the two tags are sometimes equal
+				tags := []string{fmt.Sprint("t", i%41), fmt.Sprint("t", i%43)}
+				u = workload.Merge(u, workload.User{Attributes: patchOf(indexed{Tags: tags})})
+			}
 			batch[u.ID] = u
 		}
 		kept = generations{batch}
@@ -157,7 +162,7 @@ func playRound(s scene) (users, []featureRun, error) {
 		Settle: s.SyncTimeout, CheckTimeout: s.SyncTimeout, Out: s.site.Plan.Dir}
 	service := target.Service{URL: "http://" + s.site.Plan.HTTP}
 	job := load.NewJob(flags, load.NewWorkload(flags, "unique"), service, s.Rate, 0)
-	job.Workload.Arrays = hasArrays(s.Command)
+	job.Workload.Arrays = isThisBuild(s.Command)
 	job.Quiesce = func() error { return await(s, "return to full health", atRest(s)) }
 
 	runs := make([]featureRun, len(features))

@@ -56,8 +56,8 @@ func (Command) Help() string {
 	return `Each round adds, drains or replaces a node, and injects kills, pauses, power losses, full disks and wipes,
 within the cluster's guarantees. Meanwhile it uses attributes, unique values, indexes, searches, the feed,
 an aggregator, a backup, scrubs and purges. Then the cluster must become healthy, and each feature must
-agree with the users that are read back. The disk faults need a C compiler. Unique arrays are left out
-with --bin, which may name a release that lacks them.
+agree with the users that are read back, also after a restore and an undo. The disk faults need a C compiler.
+Unique arrays, field indexes and the undo are left out with --bin, which may name a release that lacks them.
 
 Latency is not judged, so the machine may be busy. But a request of the load may fail only if the gateway is
 down or several faults overlap. Otherwise the run exits with 2.
@@ -82,10 +82,10 @@ func (c Command) Run(ctx context.Context) error {
 		return err
 	}
 
-	constraints := workload.Constraints(workload.Workload{Arrays: hasArrays(c)})
+	constraints := workload.Constraints(workload.Workload{Arrays: isThisBuild(c)})
 	own, err := rig.Start(ctx, cluster.OwnSettings{Nodes: shard.MinNodes, Shards: shards, Bin: c.Bin,
-		Dir: filepath.Join(c.Out, "cluster"), Indexes: "email,group," + constraints, Env: settings,
-		Disks: true, Direct: true})
+		Dir: filepath.Join(c.Out, "cluster"), Indexes: strings.Join(append(indexNames(c), constraints), ","),
+		Env: settings, Disks: true, Direct: true})
 	if err != nil {
 		return err
 	}
@@ -102,8 +102,8 @@ func (c Command) Run(ctx context.Context) error {
 	defer diary.Close()
 
 	s := scene{Command: c, gateway: gateway, did: counts{}, logged: map[string]int64{}, failures: &check.Failures{},
-		diary: log.New(diary, "", log.LstdFlags|log.Lmicroseconds),
-		site:  cluster.Site{Plan: own.Plan, Do: own.Do, Limit: c.SyncTimeout}}
+		dropped: map[string]bool{}, diary: log.New(diary, "", log.LstdFlags|log.Lmicroseconds),
+		site: cluster.Site{Plan: own.Plan, Do: own.Do, Limit: c.SyncTimeout}}
 	s.ctx, s.fail = context.WithCancelCause(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() { s.fail(dev.ErrInterrupted) })
 
@@ -164,8 +164,8 @@ func (c Command) Run(ctx context.Context) error {
 	return check.ErrorOf(v, nil)
 }
 
-// hasArrays reports whether a run races for unique arrays, which the release that --bin names may lack.
-func hasArrays(c Command) bool { return c.Bin == "" }
+// isThisBuild reports whether a run can use unique arrays and field indexes, which the release in --bin may lack.
+func isThisBuild(c Command) bool { return c.Bin == "" }
 
 // errFinished ends a run in which nothing has failed.
 var errFinished = errors.New("finished")

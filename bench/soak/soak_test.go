@@ -101,6 +101,30 @@ func TestWrongSearchesAreFound(t *testing.T) {
 	}
 }
 
+func TestWrongFieldQueriesAreFound(t *testing.T) {
+	early := api.User{ID: "e", Attributes: []byte(`{"role":"r1","tags":["b","a"]}`)}
+	late := api.User{ID: "l", Attributes: []byte(`{"role":"r2","tags":["a"]}`)}
+	queries := fieldQueriesFor(workloadUser(late),
+		metas{"e": {Created: "2027-01-01T00:00:00.001Z"}, "l": {Created: "2027-01-01T00:00:00.002Z"}})
+
+	for name, c := range map[string]struct {
+		query int
+		found []api.User
+		wrong bool
+	}{
+		"right by role":            {0, []api.User{late}, false},
+		"of another role":          {0, []api.User{early, late}, true},
+		"right by tag":             {1, []api.User{early, late}, false},
+		"a second element ignored": {1, []api.User{late}, true},
+		"newest first":             {2, []api.User{late, early}, false},
+		"oldest first":             {2, []api.User{early, late}, true},
+	} {
+		if err := checkFound(queries[c.query], c.found, byID(early, late), true); errors.Is(err, errWrong) != c.wrong {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
 func TestWrongTimesAreFound(t *testing.T) {
 	before := metas{ada.ID: {ETag: "a", Created: "1", Updated: "2"}}
 	for name, c := range map[string]struct {
